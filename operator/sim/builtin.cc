@@ -141,6 +141,7 @@ std::vector<ResourceInfo> builtin_resources() {
       resource({"", "v1", "serviceaccounts"}, "ServiceAccount", "serviceaccount", false, false, true),
       resource({"", "v1", "persistentvolumes", false}, "PersistentVolume", "persistentvolume", true, false, true),
       resource({"storage.k8s.io", "v1", "storageclasses", false}, "StorageClass", "storageclass", false, false, true),
+      resource({"batch", "v1", "jobs"}, "Job", "job", true, true, true),
       resource({"apps", "v1", "deployments"}, "Deployment", "deployment", true, true, true),
   };
 }
