@@ -14,14 +14,14 @@ import yaml
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/kubernetes/fields.md"
-CRDS = ("fairleadclusters", "fairleadmembers", "fairleadoperations")
+CRDS = ("fairleadclusters", "fairleadmembers", "fairleadoperations", "fairleadbackups", "fairleadbackupschedules", "fairleadrestores")
 FIXED = "self == oldSelf"  # the rule of a spec that cannot be changed
 Schema = dict[str, Any]
 
 INTRO = """\
 # Fields
 
-Every field of the three kinds. `kubectl explain flc.spec` has the same text. This page is made from `manifests/crds` by
+Every field of every kind. `kubectl explain flc.spec` has the same text. This page is made from `manifests/crds` by
 `e2e/docs/fields.py --rewrite`.
 """
 

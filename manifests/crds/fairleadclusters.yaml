@@ -61,6 +61,8 @@ spec:
             x-kubernetes-validations:
             - rule: "!has(self.auth) || (has(self.tls) && self.tls.mode != 'Off')"
               message: "spec.auth needs spec.tls: passwords do not belong on a network without it"
+            - rule: "!has(self.repair) || self.repair.totalLoss == 'Wait' || has(self.backup)"
+              message: "repair.totalLoss RestoreLatestVerified needs spec.backup.store"
             properties:
               replicas:
                 description: Number of voting members. 1, 3, 5 or 7 make sense. 0 ends all pods and keeps members and volumes. A change lets members join or leave one at a time.
@@ -203,6 +205,45 @@ spec:
                     type: string
                     minLength: 1
                     maxLength: 253
+              backup:
+                type: object
+                required: [store]
+                properties:
+                  store:
+                    description: Where backups go that name no store. A last backup goes there before the volumes of a deleted cluster are deleted. A change takes effect with the next backup.
+                    type: object
+                    x-kubernetes-validations:
+                    - rule: "has(self.s3) != has(self.volume)"
+                      message: "a store has either s3 or volume"
+                    properties:
+                      s3:
+                        description: A bucket of Amazon S3 or of a compatible server.
+                        type: object
+                        required: [bucket, credentialsSecret]
+                        properties:
+                          bucket: {type: string, maxLength: 255, pattern: '^[A-Za-z0-9._-]+$', description: Name of the bucket. It must exist.}
+                          prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$', description: Folder in the bucket.}
+                          endpoint: {type: string, maxLength: 512, pattern: '^https?://[^ ]+$', description: "URL of the server. Absent, Amazon's."}
+                          region: {type: string, maxLength: 63, description: "Region of the bucket. Absent, us-east-1."}
+                          proxy: {type: string, maxLength: 512, pattern: '^https?://[^ ]+$', description: URL of an HTTP proxy on the way to the server.}
+                          credentialsSecret: {type: string, minLength: 1, maxLength: 253, description: "Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN."}
+                          caSecret: {type: string, minLength: 1, maxLength: 253, description: "Secret whose ca.crt verifies the server. Absent, the public authorities do."}
+                      volume:
+                        description: A PersistentVolumeClaim in the same namespace.
+                        type: object
+                        required: [claimName]
+                        properties:
+                          claimName: {type: string, minLength: 1, maxLength: 253, description: Name of the claim.}
+                          prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$', description: Folder on the volume.}
+                      encryptionKeySecret: {type: string, minLength: 1, maxLength: 253, description: "Secret whose entry key has 32 bytes, or their hex or base64 text. Absent, backups are not encrypted."}
+              repair:
+                type: object
+                properties:
+                  totalLoss:
+                    description: When the data of every member is gone. Wait leaves it to people. RestoreLatestVerified restores the newest good backup in spec.backup.store, and all later writes are lost. A change takes effect at once.
+                    type: string
+                    enum: [Wait, RestoreLatestVerified]
+                    default: Wait
               paused:
                 description: While this is set the operator only reports, and replaces no member. It still renews certificates. The deletion of the cluster is carried out. A change takes effect at once.
                 type: boolean
@@ -222,13 +263,15 @@ spec:
                   message: "mode Discovery needs the block discovery, and no other mode has it"
                 - rule: "!has(self.dnsSRV) || self.mode == 'DNSSRV'"
                   message: "the block dnsSRV belongs to mode DNSSRV"
+                - rule: "!has(self.restore) || self.mode == 'Restore'"
+                  message: "the block restore belongs to mode Restore"
                 - rule: "has(self.joinExisting) == (self.mode == 'JoinExisting')"
                   message: "mode JoinExisting needs the block joinExisting, and no other mode has it"
                 properties:
                   mode:
-                    description: By a list, in a registry or by SRV records; or there is a cluster already, and its members are replaced by those of the operator. A change is refused as soon as the first members have names.
+                    description: By a list, in a registry or by SRV records; or there is a cluster already, and its members are replaced by those of the operator; or the first member begins with a snapshot. A change is refused as soon as the first members have names.
                     type: string
-                    enum: [Static, Discovery, DNSSRV, JoinExisting]
+                    enum: [Static, Discovery, DNSSRV, JoinExisting, Restore]
                     default: Static
                   static:
                     description: Every member is given the list of all first members.
@@ -274,6 +317,54 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 63
+                  restore:
+                    description: The snapshot that the cluster begins with, as in a FairleadRestore. Absent, the newest good backup of a cluster of this name and namespace in spec.backup.store.
+                    type: object
+                    properties:
+                      source:
+                        type: object
+                        x-kubernetes-validations:
+                        - rule: "[has(self.backup), has(self.dataVolume), has(self.store) || has(self.path)].filter(given, given).size() <= 1"
+                          message: "name one source: backup, dataVolume, or store and path"
+                        properties:
+                          backup: {type: string, minLength: 1, maxLength: 63}
+                          store:
+                            type: object
+                            x-kubernetes-validations:
+                            - rule: "has(self.s3) != has(self.volume)"
+                              message: "a store has either s3 or volume"
+                            properties:
+                              s3:
+                                type: object
+                                required: [bucket, credentialsSecret]
+                                properties:
+                                  bucket: {type: string, maxLength: 255, pattern: '^[A-Za-z0-9._-]+$'}
+                                  prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$'}
+                                  endpoint: {type: string, maxLength: 512, pattern: '^https?://[^ ]+$'}
+                                  region: {type: string, maxLength: 63}
+                                  proxy: {type: string, maxLength: 512, pattern: '^https?://[^ ]+$'}
+                                  credentialsSecret: {type: string, minLength: 1, maxLength: 253}
+                                  caSecret: {type: string, minLength: 1, maxLength: 253}
+                              volume:
+                                type: object
+                                required: [claimName]
+                                properties:
+                                  claimName: {type: string, minLength: 1, maxLength: 253}
+                                  prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$'}
+                              encryptionKeySecret: {type: string, minLength: 1, maxLength: 253}
+                          path: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$'}
+                          dataVolume: {type: string, minLength: 1, maxLength: 253}
+                      users:
+                        type: string
+                        enum: [Keep, Reset]
+                        default: Keep
+                      bumpRevision:
+                        type: integer
+                        format: int64
+                        minimum: 0
+                        maximum: 1000000000000
+                        default: 1000000000
+                      timeoutSeconds: {type: integer, format: int32, minimum: 1, default: 3600}
                   joinExisting:
                     description: A running cluster of Fairlead becomes this one. Each of its members is replaced by one of the operator's.
                     type: object
@@ -342,13 +433,21 @@ spec:
               quorum: {type: string, maxLength: 64, description: "Healthy members, voters, and how many of them a quorum needs."}
               version: {type: string, maxLength: 64, description: Lowest API version among the members that answer.}
               dbSize: {type: string, maxLength: 64, description: Size of the data of the largest member.}
+              lastRestore:
+                description: The last restore. Writes between snapshotTime and time are not in the cluster.
+                type: object
+                properties:
+                  name: {type: string, maxLength: 63, description: Name of the FairleadRestore.}
+                  location: {type: string, maxLength: 2048, description: URL of the snapshot.}
+                  snapshotTime: {type: string, format: date-time, description: When it was taken. Absent for a volume and for a snapshot of another tool.}
+                  time: {type: string, format: date-time, description: When it replaced the data.}
               intent:
                 description: The operator's own record. What it promised before it did it; the only part of status that it reads. Do not edit it.
                 type: object
                 required: [token, members]
                 x-kubernetes-validations:
-                - rule: "self.token == oldSelf.token || (has(self.operation) && self.operation.kind == 'RecoverQuorum')"
-                  message: "only the recovery of a lost quorum changes the token"
+                - rule: "self.token == oldSelf.token || (has(self.operation) && self.operation.kind in ['RecoverQuorum', 'Restore'])"
+                  message: "only a restore or the recovery of a lost quorum changes the token"
                 - rule: "self.members.all(m, oldSelf.members.all(o, o.name != m.name || ((!has(o.volumeUID) || (has(m.volumeUID) && m.volumeUID == o.volumeUID)) && (!has(o.memberUID) || (has(m.memberUID) && m.memberUID == o.memberUID)) && (!has(o.memberID) || (has(m.memberID) && m.memberID == o.memberID)) && (!has(o.started) || !o.started || (has(m.started) && m.started)))))"
                   message: "what a member was started with is written once"
                 - rule: "!has(oldSelf.operations) || (has(self.operations) && self.operations >= oldSelf.operations)"
@@ -358,7 +457,6 @@ spec:
                   members:
                     description: The members that there are or shall be.
                     type: array
-                    minItems: 1
                     maxItems: 9
                     x-kubernetes-list-type: map
                     x-kubernetes-list-map-keys: [name]
@@ -390,7 +488,8 @@ spec:
                       properties:
                         name: {type: string, minLength: 1, maxLength: 63, description: Name that it had.}
                         memberID: {type: string, maxLength: 16, description: ID that it had.}
-                        keepVolume: {type: boolean, description: Its volume is from before the recovery of a lost quorum and is left to people.}
+                        keepVolume: {type: boolean, description: Its volume is from before a restore or the recovery of a lost quorum and is left to people.}
+                        scratch: {type: boolean, description: Its volume was for a restore that did not take place. It is deleted whatever spec.storage.reclaim says.}
                   operations:
                     description: Number of the newest change of the members.
                     type: integer
@@ -399,12 +498,32 @@ spec:
                   secrets: {type: boolean, description: The cluster has Secrets with certificates.}
                   resizes: {type: boolean, description: Members on volumes of another size than target.storageSize are replaced.}
                   credential: {type: string, maxLength: 64, description: resourceVersion of the Secret that root's password is from.}
+                  revision: {type: integer, format: int64, description: "A revision that the cluster has reached, written once in 100,000,000. A restore goes above it."}
+                  restore:
+                    description: The FairleadRestore for which a volume is being prepared.
+                    type: object
+                    required: [name, uid, member]
+                    properties:
+                      name: {type: string, maxLength: 63}
+                      uid: {type: string, maxLength: 64}
+                      member: {type: string, maxLength: 63}
+                      memberUID: {type: string, maxLength: 64}
+                      volumeUID: {type: string, maxLength: 64}
+                      snapshot: {type: object, x-kubernetes-preserve-unknown-fields: true}
+                  lastRestore:
+                    description: The last FairleadRestore that replaced the members.
+                    type: object
+                    properties:
+                      name: {type: string, maxLength: 63}
+                      uid: {type: string, maxLength: 64}
+                      time: {type: string, format: date-time}
+                      snapshot: {type: object, x-kubernetes-preserve-unknown-fields: true}
                   operation:
                     description: The change of the members that is under way.
                     type: object
                     required: [kind, member]
                     properties:
-                      kind: {type: string, maxLength: 64, description: "AddMember, RemoveMember or RecoverQuorum."}
+                      kind: {type: string, maxLength: 64, description: "AddMember, RemoveMember, RecoverQuorum or Restore."}
                       member: {type: string, maxLength: 63, description: Who joins or leaves.}
                       reason: {type: string, maxLength: 128, description: Why.}
                       deadline: {type: string, format: date-time, description: A member that does not answer by then is removed again.}
