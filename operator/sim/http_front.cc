@@ -22,6 +22,9 @@ constexpr size_t kOpenListsMax = 64;     // paged lists that can be continued
 constexpr milliseconds kStreamPoll{50};  // how soon an open watch notices stop()
 constexpr int64_t kWatchDefaultS = 1800;
 constexpr size_t kBodyBytesMax = 3u << 20;  // kube-apiserver's limit
+// httplib compresses application/json and text/* for clients that accept it, and that holds a stream's data back.
+constexpr const char* kWatchType = "application/json;stream=watch";
+constexpr const char* kStreamType = "application/octet-stream";
 
 struct HttpError {
   int code;
@@ -113,9 +116,26 @@ Result<Request> parse_target(const Server& server, const std::string& path) {
   return request;
 }
 
-int64_t number_param(const httplib::Request& http, const char* name, int64_t otherwise) {
-  if (!http.has_param(name)) return otherwise;
-  return std::atoll(http.get_param_value(name).c_str());
+HttpRequest read_request(const httplib::Request& http, int server_port) {
+  HttpRequest request;
+  request.method = http.method;
+  request.path = http.path;
+  request.body = http.body;
+  request.params = {http.params.begin(), http.params.end()};
+  for (const auto& [name, value] : http.headers) {
+    std::string lower = name;
+    for (char& c : lower) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    request.headers.emplace(std::move(lower), value);
+  }
+  request.client_address = http.remote_addr;
+  request.client_port = http.remote_port;
+  request.server_port = server_port;
+  return request;
+}
+
+int64_t number_param(const HttpRequest& http, const char* name, int64_t otherwise) {
+  if (!http.params.contains(name)) return otherwise;
+  return std::atoll(http.param(name).c_str());
 }
 
 Status read_delete_options(const Json& body, Request& request) {
@@ -137,21 +157,21 @@ Status read_delete_options(const Json& body, Request& request) {
   return {};
 }
 
-Status read_write(const httplib::Request& http, Request& request) {
+Status read_write(const HttpRequest& http, Request& request) {
   Json body;
   if (!http.body.empty()) {
     body = Json::parse(http.body, nullptr, false);
     if (body.is_discarded()) return invalid_argument("the body is not JSON");
   }
-  request.field_manager = http.get_param_value("fieldManager");
-  const std::string type = http.get_header_value("Content-Type");
+  request.field_manager = http.param("fieldManager");
+  const std::string type = http.header("content-type");
   if (http.method == "POST") {
     request.verb = kube::Verb::kCreate;
   } else if (http.method == "PUT") {
     request.verb = kube::Verb::kReplace;
   } else if (http.method == "PATCH" && type == "application/apply-patch+yaml") {
     request.verb = kube::Verb::kApply;
-    request.force = http.get_param_value("force") == "true";
+    request.force = http.param("force") == "true";
   } else if (http.method == "PATCH" && type == "application/merge-patch+json") {
     request.verb = kube::Verb::kMergePatch;
   } else if (http.method == "DELETE") {
@@ -179,10 +199,16 @@ Json line_of(const kube::WatchEvent& event) {
 
 }  // namespace
 
+std::string HttpRequest::param(const std::string& name) const { return params.contains(name) ? params.at(name) : ""; }
+std::string HttpRequest::header(const std::string& name) const {
+  return headers.contains(name) ? headers.at(name) : "";
+}
+
 struct HttpFront::Impl {
   const Server& server;
   kube::Api& api;
   std::unique_ptr<httplib::Server> http;
+  FrontExtension* extension = nullptr;
   std::string url;
   int port = 0;
   std::thread thread;
@@ -199,8 +225,13 @@ struct HttpFront::Impl {
   Impl(const Server& s, kube::Api& a) : server(s), api(a) {}
 
   void handle(const httplib::Request& request, httplib::Response& response);
-  void handle_watch(const httplib::Request& request, const Request& target, httplib::Response& response);
-  Result<Json> list(Request request, int64_t limit, const std::string& continue_token);
+  void handle_watch(const HttpRequest& request, httplib::Response& response);
+  bool prepare_event(const HttpRequest& request, kube::WatchEvent& event) const;
+  void send(const HttpAnswer& answer, httplib::Response& response);
+  Result<Json> read(const HttpRequest& http_request);
+  Result<Json> write(const HttpRequest& http_request);
+  Result<Json> list(const HttpRequest& http_request, const Request& request);
+  Status listen(const HttpFrontOptions& options);
   Json cut_page(Json list, int64_t limit);
 };
 
@@ -215,33 +246,62 @@ void HttpFront::Impl::handle(const httplib::Request& http_request, httplib::Resp
       return answer_error(response, Status(Code::kUnauthenticated, "Unauthorized"));
     }
   }
-  Result<Request> target = parse_target(server, http_request.path);
-  if (!target.is_ok()) return answer_error(response, target.status());
-  Request request = *target;
-  Result<Json> answer = Json();
-  if (http_request.method == "GET") {
-    const std::string watch = http_request.get_param_value("watch");
-    if (watch == "true" || watch == "1") return handle_watch(http_request, request, response);
-    request.resource_version = http_request.get_param_value("resourceVersion");
-    request.label_selector = http_request.get_param_value("labelSelector");
-    request.verb = request.key.name.empty() ? kube::Verb::kList : kube::Verb::kGet;
-    answer = request.verb == kube::Verb::kGet
-                 ? api.call(request)
-                 : list(request, number_param(http_request, "limit", 0), http_request.get_param_value("continue"));
-  } else {
-    Status readable = read_write(http_request, request);
-    if (!readable.is_ok()) return answer_error(response, readable);
-    answer = api.call(request);
+  HttpRequest request = read_request(http_request, port);
+  Result<Request> target = parse_target(server, request.path);
+  if (target.is_ok()) request.target = *target;
+  if (extension != nullptr) {
+    Result<std::optional<HttpAnswer>> answer = extension->intercept(request);
+    if (!answer.is_ok()) return answer_error(response, answer.status());
+    if (*answer) return send(**answer, response);
   }
+  if (!target.is_ok()) return answer_error(response, target.status());
+  const std::string watch = request.param("watch");
+  if (request.method == "GET" && (watch == "true" || watch == "1")) return handle_watch(request, response);
+  const Result<Json> answer = request.method == "GET" ? read(request) : write(request);
   if (!answer.is_ok()) return answer_error(response, answer.status());
-  response.status = request.verb == kube::Verb::kCreate ? 201 : 200;
+  response.status = request.method == "POST" ? 201 : 200;
   response.set_content(answer->dump(), "application/json");
 }
 
+void HttpFront::Impl::send(const HttpAnswer& answer, httplib::Response& response) {
+  if (!answer.stream) return response.set_content(answer.body, answer.content_type);
+  const auto provider = [this, stream = answer.stream](size_t, httplib::DataSink& sink) {
+    const std::optional<std::string> text = stopping ? std::nullopt : stream();
+    if (!text) {
+      sink.done();
+      return true;
+    }
+    if (!text->empty()) return sink.write(text->data(), text->size());
+    std::this_thread::sleep_for(kStreamPoll);
+    return sink.is_writable();
+  };
+  response.set_chunked_content_provider(kStreamType, provider);
+}
+
+Result<Json> HttpFront::Impl::read(const HttpRequest& http_request) {
+  Request request = *http_request.target;
+  request.resource_version = http_request.param("resourceVersion");
+  request.label_selector = http_request.param("labelSelector");
+  request.verb = request.key.name.empty() ? kube::Verb::kList : kube::Verb::kGet;
+  ASSIGN_OR_RETURN(Json answer, request.verb == kube::Verb::kGet ? api.call(request) : list(http_request, request));
+  if (extension == nullptr) return answer;
+  return extension->present(http_request, std::move(answer));
+}
+
+Result<Json> HttpFront::Impl::write(const HttpRequest& http_request) {
+  Request request = *http_request.target;
+  RETURN_IF_ERROR(read_write(http_request, request));
+  return api.call(request);
+}
+
 // Lists are cut into pages here: the rest of a list waits under its token, as of the first page's version.
-Result<Json> HttpFront::Impl::list(Request request, int64_t limit, const std::string& continue_token) {
+Result<Json> HttpFront::Impl::list(const HttpRequest& http_request, const Request& request) {
+  const int64_t limit = number_param(http_request, "limit", 0);
+  const std::string continue_token = http_request.param("continue");
   if (continue_token.empty()) {
     ASSIGN_OR_RETURN(Json whole, api.call(request));
+    std::erase_if(whole["items"].get_ref<Json::array_t&>(),
+                  [&](const Json& item) { return extension != nullptr && !extension->selects(http_request, item); });
     return cut_page(std::move(whole), limit);
   }
   Json rest;
@@ -286,8 +346,17 @@ Json HttpFront::Impl::cut_page(Json list, int64_t limit) {
   return list;
 }
 
-void HttpFront::Impl::handle_watch(const httplib::Request& http_request, const Request& target,
-                                   httplib::Response& response) {
+// False: it is not for this watcher.
+bool HttpFront::Impl::prepare_event(const HttpRequest& request, kube::WatchEvent& event) const {
+  if (event.type == kube::WatchEventType::kBookmark) return request.param("allowWatchBookmarks") == "true";
+  if (extension == nullptr) return true;
+  if (!extension->selects(request, event.object)) return false;
+  event.object = extension->present(request, std::move(event.object));
+  return true;
+}
+
+void HttpFront::Impl::handle_watch(const HttpRequest& http_request, httplib::Response& response) {
+  const Request& target = *http_request.target;
   struct Stream {
     kube::WatchOptions options;
     std::chrono::steady_clock::time_point deadline;
@@ -295,26 +364,27 @@ void HttpFront::Impl::handle_watch(const httplib::Request& http_request, const R
   };
   auto stream = std::make_shared<Stream>();
   stream->options.ns = target.key.ns;
-  stream->options.label_selector = http_request.get_param_value("labelSelector");
-  stream->options.resource_version = http_request.get_param_value("resourceVersion");
+  stream->options.label_selector = http_request.param("labelSelector");
+  stream->options.resource_version = http_request.param("resourceVersion");
   stream->generation = generation.load();
   stream->deadline = std::chrono::steady_clock::now() +
                      std::chrono::seconds(number_param(http_request, "timeoutSeconds", kWatchDefaultS));
   // each turn of the provider watches for a moment and writes what came
   response.set_chunked_content_provider(
-      "application/json", [this, stream, gvr = target.gvr](size_t, httplib::DataSink& sink) {
+      kWatchType, [this, stream, http_request, gvr = target.gvr](size_t, httplib::DataSink& sink) {
         const auto left = std::chrono::duration_cast<milliseconds>(stream->deadline - std::chrono::steady_clock::now());
         if (stopping || left.count() <= 0) {
           sink.done();
           return true;
         }
         if (stream->generation != generation.load()) return false;  // cut off, without a proper end
-        bool writable = true;
+        bool writable = sink.is_writable();  // else a client that is gone holds its thread until the next event
         stream->options.timeout = std::min(left, kStreamPoll);
         Status status = api.watch(
             gvr, stream->options,
             [&](kube::WatchEvent event) {
               stream->options.resource_version = kube::resource_version_of(event.object);
+              if (!prepare_event(http_request, event)) return true;
               const std::string line = line_of(event).dump() + "\n";
               writable = sink.write(line.data(), line.size());
               return writable && !stopping;
@@ -332,12 +402,28 @@ void HttpFront::Impl::handle_watch(const httplib::Request& http_request, const R
 
 // ---- life ----
 
+Status HttpFront::Impl::listen(const HttpFrontOptions& options) {
+  socket_t listener = -1;
+  // Not SO_REUSEPORT, httplib's default: a second server on the port must fail.
+  http->set_socket_options([&listener](socket_t socket) {
+    const int on = 1;
+    ::setsockopt(listener = socket, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+  });
+  if (options.port == 0) port = http->bind_to_any_port(options.address);
+  if (options.port != 0 && http->bind_to_port(options.address, options.port)) port = options.port;
+  http->set_socket_options(nullptr);
+  if (port <= 0) return unavailable("cannot listen on " + options.address + ":" + std::to_string(options.port));
+  ::listen(listener, SOMAXCONN);  // with httplib's backlog of 5, a burst of connections waits a second
+  return {};
+}
+
 HttpFront::HttpFront(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 HttpFront::~HttpFront() { stop(); }
 
 Result<std::unique_ptr<HttpFront>> HttpFront::start(const Server& server, kube::Api& api, HttpFrontOptions options) {
   auto impl = std::make_unique<Impl>(server, api);
   impl->token = options.required_token;
+  impl->extension = options.extension;
   const bool tls = !options.certificate_file.empty();
   if (tls) {
     impl->http =
@@ -348,15 +434,14 @@ Result<std::unique_ptr<HttpFront>> HttpFront::start(const Server& server, kube::
   }
   httplib::Server& http = *impl->http;
   if (!http.is_valid()) return invalid_argument("HTTP front: the certificate or key cannot be used");
-  http.new_task_queue = [] { return new httplib::ThreadPool(kFrontThreads); };
-  http.set_keep_alive_timeout(1);
-  http.set_keep_alive_max_count(1'000'000);
+  http.new_task_queue = [threads = options.threads] { return new httplib::ThreadPool(threads); };
+  http.set_keep_alive_timeout(options.keep_alive ? 1 : 5);  // also the wait for the first request
+  http.set_keep_alive_max_count(options.keep_alive ? 1'000'000 : 1);
   http.set_tcp_nodelay(true);
   http.set_payload_max_length(kBodyBytesMax);
   const auto handler = [raw = impl.get()](const httplib::Request& q, httplib::Response& a) { raw->handle(q, a); };
   http.Get(".*", handler).Post(".*", handler).Put(".*", handler).Patch(".*", handler).Delete(".*", handler);
-  impl->port = http.bind_to_any_port(options.address);
-  if (impl->port <= 0) return unavailable("HTTP front: no free port");
+  RETURN_IF_ERROR(impl->listen(options));
   const bool ipv6 = options.address.find(':') != std::string::npos;
   impl->url = (tls ? "https://" : "http://") + (ipv6 ? "[" + options.address + "]" : options.address) + ":" +
               std::to_string(impl->port);

@@ -2,10 +2,13 @@
 // the URLs, bodies and Status objects of the Kubernetes API, so that the real client can be tested against it.
 // Watches are chunked streams of JSON lines with bookmarks.
 //
-// Threads: cpp-httplib's pool of kFrontThreads; an open watch holds one of them. stop() ends all of them.
+// Threads: cpp-httplib's pool; an open watch holds one of them. stop() ends all of them.
 #pragma once
 
+#include <functional>
+#include <map>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/status.h"
@@ -14,12 +17,44 @@
 
 namespace fairlead::apisim {
 
-inline constexpr int kFrontThreads = 32;
+struct HttpRequest {
+  std::string method, path, body;
+  std::map<std::string, std::string> params, headers;  // names of headers in lower case
+  std::string client_address;
+  int client_port = 0, server_port = 0;
+  std::optional<Request> target;  // the resource, key and subresource that the path names
+
+  std::string param(const std::string& name) const;  // empty: absent
+  std::string header(const std::string& name) const;
+};
+
+struct HttpAnswer {
+  std::string body;
+  std::string content_type = "application/json";
+  // If set, a stream in place of both: this returns what has come since its last call, and nothing at the end.
+  std::function<std::optional<std::string>()> stream = nullptr;
+};
+
+// Adds what other clients than the operator need. Called from several threads at once.
+class FrontExtension {
+ public:
+  virtual ~FrontExtension() = default;
+  // Sees each request first. It may refuse it, answer it, or pass it on (no answer), also changed.
+  virtual Result<std::optional<HttpAnswer>> intercept(HttpRequest& request) = 0;
+  // Whether an object belongs into the list or watch.
+  virtual bool selects(const HttpRequest& request, const Json& object) = 0;
+  // The form in which the answer to a GET is sent: an object, a list, or the object of a watch event.
+  virtual Json present(const HttpRequest& request, Json answer) = 0;
+};
 
 struct HttpFrontOptions {
   std::string required_token;                              // not empty: other bearer tokens get 401
   std::string certificate_file, key_file, client_ca_file;  // not empty: TLS
   std::string address = "127.0.0.1";                       // or "::1"
+  int port = 0;                                            // 0: any free one
+  int threads = 32;
+  bool keep_alive = true;               // false: one request for each connection
+  FrontExtension* extension = nullptr;  // outlives the front
 };
 
 class HttpFront {

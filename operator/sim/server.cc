@@ -232,6 +232,9 @@ Status Server::watch(const Gvr& gvr, const kube::WatchOptions& options, const ku
 
   uint64_t told = from_state ? 0 : cursor;  // the version the watcher knows of
   while (true) {
+    if (!log_.empty() && cursor + 1 < log_.front().resource_version) {
+      return Status(Code::kOutOfRange, "too old resource version: " + std::to_string(cursor));
+    }
     auto it = std::upper_bound(log_.begin(), log_.end(), cursor,
                                [](uint64_t v, const WriteRecord& r) { return v < r.resource_version; });
     for (; it != log_.end(); ++it) {
@@ -257,7 +260,8 @@ Status Server::watch(const Gvr& gvr, const kube::WatchOptions& options, const ku
       if (stop.stop_requested()) return Status(Code::kCancelled, "watch: stopped");
       if (!handler(std::move(ready.front()))) return {};
     }
-    told = cursor;
+    // The state comes ordered by name, so only a bookmark says where to go on.
+    if (!from_state) told = cursor;
     lock.lock();
   }
 }

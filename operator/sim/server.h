@@ -1,4 +1,4 @@
-// An API server in one process, for tests: the state of a cluster, and the rules by which requests change it.
+// An API server in one process, for tests and operator/local: the state of a cluster, and how requests change it.
 //
 // It implements strictly what the operator relies on, and the contract test runs the same cases against the real
 // kube-apiserver, so that the two cannot drift apart:
@@ -65,6 +65,8 @@ struct ServerOptions {
   int64_t start_ms = 1'767'225'600'000;  // 2026-01-01T00:00:00Z
   bool show_owners = true;               // managedFields are in answers, and also say who writes the fields of status
   std::string uid_prefix = "00000000-0000-4000-8000-";
+  bool keep_log = true;                      // false: changes beyond history_max are freed, and missing from log()
+  std::string service_network = "10.96.0.";  // a cluster IP without its last number
 };
 
 // How a resource behaves. Built-in ones are registered from the start; custom ones by their definitions.
@@ -144,6 +146,7 @@ class Server {
   size_t collect_namespace_locked();
   bool owner_exists_locked(const Json& object, const Json& owner) const;
   std::string new_uid_locked();
+  Result<std::string> free_cluster_ip_locked();
 
   const ServerOptions options_;
   mutable std::mutex mutex_;
@@ -151,11 +154,11 @@ class Server {
   // all below: guarded by mutex_
   std::map<Gvr, ResourceInfo> resources_;
   std::map<Gvr, Collection> objects_;
-  std::vector<WriteRecord> log_;  // ordered by resource_version
+  std::deque<WriteRecord> log_;  // ordered by resource_version
   uint64_t version_ = 1;
   uint64_t compacted_ = 0;  // history starts after this version
   uint64_t next_uid_ = 1;
-  uint64_t next_address_ = 10;
+  uint64_t next_address_ = 0;
   int64_t now_ms_;
 };
 

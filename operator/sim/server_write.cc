@@ -3,6 +3,7 @@
 #include "operator/sim/server_write.h"
 
 #include <algorithm>
+#include <set>
 
 #include "operator/sim/builtin.h"
 #include "operator/sim/managed_fields.h"
@@ -157,6 +158,7 @@ Json Server::commit_locked(const Write& w, const ObjectKey& key, const ObjectPtr
   log_.push_back(std::move(record));
   if (log_.size() > options_.history_max) {
     compacted_ = std::max(compacted_, log_[log_.size() - options_.history_max - 1].resource_version);
+    if (!options_.keep_log) log_.pop_front();
   }
   changed_.notify_all();
   Json answer = answer_of(stored ? *stored : *before);
@@ -192,6 +194,20 @@ Result<Json> Server::create_locked(const Write& w) {
   return insert_locked(w, std::move(object));
 }
 
+// In turn, so that a client of a deleted Service does not soon reach another one.
+Result<std::string> Server::free_cluster_ip_locked() {
+  constexpr uint64_t kFirst = 10, kCount = 245;
+  std::set<std::string> used;
+  for (const auto& [key, service] : collection_locked(kube::gvr::kServices)) {
+    used.insert(string_at(*service, {"spec", "clusterIP"}));
+  }
+  for (uint64_t i = 0; i < kCount; i++, next_address_++) {
+    std::string address = options_.service_network + std::to_string(kFirst + next_address_ % kCount);
+    if (!used.contains(address)) return address;
+  }
+  return internal_error("failed to allocate a serviceIP: range is full");
+}
+
 Result<Json> Server::insert_locked(const Write& w, Json object) {
   const ObjectKey key{w.info.gvr.namespaced ? w.request.key.ns : "", kube::name_of(object)};
   if (w.info.gvr.namespaced) {
@@ -209,7 +225,11 @@ Result<Json> Server::insert_locked(const Write& w, Json object) {
   if (collection_locked(w.info.gvr).contains(key)) {
     return Status(Code::kAlreadyExists, w.resource() + " \"" + key.name + "\" already exists");
   }
-  complete_builtin(w.info, object, "10.96.0." + std::to_string(next_address_));
+  std::string cluster_ip;
+  if (w.info.gvr == kube::gvr::kServices) {
+    ASSIGN_OR_RETURN(cluster_ip, free_cluster_ip_locked());
+  }
+  complete_builtin(w.info, object, cluster_ip);
   RETURN_IF_ERROR(prepare_locked(w, object, nullptr));
   if (w.info.gvr == kube::gvr::kCustomResourceDefinitions) {
     RETURN_IF_ERROR(register_crd_locked(object));
