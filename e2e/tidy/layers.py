@@ -19,7 +19,9 @@ MEMBERSHIP = "server/node/membership"
 MEMBERSHIP_FILES = {"member_change", "membership", "requests"}
 SERVER = [RAFT, MVCC, IO, NET, BOLT, STORAGE, PEER, API, NODE]
 PLAN, CRD, KUBE, MEMBER = "operator/plan", "operator/crd", "operator/kube", "operator/member"
-PKI = "operator/pki"
+PKI, CRON, LOCAL = "operator/pki", "operator/cron", "operator/local"
+# The entry point of fairlead-operator is above the library of its folder: it also starts the sub-command `local`.
+OPERATOR_ENTRY = "operator/main/main.cc"
 BACKUP = "ctl/backup"
 
 # folder: what it may use besides itself and base
@@ -46,8 +48,12 @@ LAYERS = {
     KUBE: [CRD, PLAN],
     MEMBER: [PLAN, "proto"],
     PKI: [],
-    "operator/main": [PLAN, CRD, KUBE, MEMBER, PKI],
+    CRON: [],
+    "operator/main": [PLAN, CRD, KUBE, MEMBER, PKI, CRON],
     "operator/sim": [PLAN, CRD, KUBE, MEMBER, PKI, "operator/main", RAFT, MEMBERSHIP],
+    LOCAL: [KUBE, "operator/sim"],
+    OPERATOR_ENTRY: [PLAN, CRD, KUBE, MEMBER, PKI, CRON, "operator/main", LOCAL],
+    "operator/kubectl": [KUBE, CRD],
     "fuzz": [],
     BACKUP: [],
     "ctl": [BACKUP, IMPORT, BOLT, STORAGE, IO, MVCC, "proto"],
@@ -92,6 +98,8 @@ def tracked_files(root):
 
 def layer_of(path):
     """The folder of the table that a path belongs to, or None."""
+    if path == OPERATOR_ENTRY:
+        return path
     best = None
     for folder in LAYERS:
         if path.startswith(folder + "/") and (best is None or len(folder) > len(best)):

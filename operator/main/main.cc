@@ -16,6 +16,7 @@
 #include "operator/kube/http_api.h"
 #include "operator/kube/leader_api.h"
 #include "operator/kube/lease.h"
+#include "operator/local/local.h"
 #include "operator/main/leader_client.h"
 #include "operator/main/log.h"
 #include "operator/main/metrics.h"
@@ -223,6 +224,22 @@ class Process {
   std::unique_ptr<StatusServer> server_;  // last: its pages read all of the above
 };
 
+// The flags of the main command must be there already: none of them applies to this one.
+CLI::App* add_local_command(CLI::App& app, local::Options& options) {
+  CLI::App* command =
+      app.add_subcommand("local", "Runs FairleadClusters as processes of this machine, without Kubernetes.");
+  for (CLI::Option* flag : app.get_options()) command->excludes(flag);
+  command->add_option("-f,--filename", options.files, "YAML file with objects to create; can be repeated");
+  command->add_option("--port", options.port, "port of the API server on 127.0.0.1; 0: any free one")
+      ->check(CLI::Range(0, 65535))
+      ->capture_default_str();
+  command->add_option("--dir", options.directory,
+                      "new directory for volumes, logs and the kubeconfig, removed at the end (default: in $TMPDIR)");
+  command->add_option("--bin-dir", options.bin_directory,
+                      "where fairlead and fairleadctl are (default: beside this program)");
+  return command;
+}
+
 }  // namespace
 }  // namespace fairlead::ops
 
@@ -252,11 +269,14 @@ int main(int argc, char** argv) {
       ->check(CLI::Range(1, kWorkersMax))
       ->capture_default_str();
   app.add_option("--log-level", flags.log_level, "debug, info, warn or error")->capture_default_str();
+  fairlead::local::Options local_options;
+  const CLI::App* local = add_local_command(app, local_options);
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
     return app.exit(error);
   }
+  if (local->parsed()) return fairlead::local::run(local_options);
   const auto level = parse_log_level(flags.log_level);
   if (!level.is_ok()) return fail("bad flag --log-level", level.status());
   set_log_level(*level);

@@ -1,0 +1,30 @@
+find_package(Boost 1.74 REQUIRED)
+find_package(OpenSSL REQUIRED)
+
+# Preloaded into the programs of pods, which need not have a sanitizer's runtime.
+add_library(fairlead_pod_resolver MODULE pod_resolver.cc)
+target_compile_options(fairlead_pod_resolver PRIVATE -fno-sanitize=all -fno-exceptions -g0)
+target_link_options(fairlead_pod_resolver PRIVATE -fno-sanitize=all -s LINKER:--as-needed)
+
+file(GLOB crds CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/manifests/crds/*.yaml)
+add_custom_command(OUTPUT embedded.cc
+  COMMAND ${CMAKE_COMMAND} "-Dcrds=${crds}" -Dresolver=$<TARGET_FILE:fairlead_pod_resolver> -P ${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake
+  DEPENDS ${crds} fairlead_pod_resolver embed.cmake
+  VERBATIM)
+
+fairlead_library(fairlead_local
+  SOURCES access.cc admission.cc api_extension.cc command.cc console.cc container.cc control_plane.cc discovery.cc files.cc
+    kubelet.cc local.cc network.cc pod.cc pod_logs.cc probe.cc process.cc protobuf_body.cc service_proxy.cc services.cc
+    table.cc volumes.cc ${CMAKE_CURRENT_BINARY_DIR}/embedded.cc
+  DEPS fairlead_apisim fairlead_kube)
+target_include_directories(fairlead_local PRIVATE ${Boost_INCLUDE_DIRS})
+target_link_libraries(fairlead_local PRIVATE cpp-httplib OpenSSL::SSL OpenSSL::Crypto Threads::Threads)
+# Debian's cpp-httplib is a compiled library, built with OpenSSL: class layouts depend on this macro.
+target_compile_definitions(fairlead_local PRIVATE CPPHTTPLIB_OPENSSL_SUPPORT)
+# Nothing here is a hot path, and -O1 compiles faster. At -O1 gcc 12 suspects std::variant.
+target_compile_options(fairlead_local PRIVATE $<$<CONFIG:RelWithDebInfo>:-O1> $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
+fairlead_precompile(fairlead_local operator/sim/server.h)
+
+target_link_libraries(fairlead-operator PRIVATE fairlead_local)
+
+fairlead_test(operator_local_test SOURCES local_test.cc DEPS fairlead_local)

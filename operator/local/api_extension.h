@@ -1,0 +1,26 @@
+// Makes the simulated API server one for kubectl: hands each request to the part that is in charge. Threads: any.
+#pragma once
+
+#include <string>
+
+#include "operator/local/node.h"
+#include "operator/sim/http_front.h"
+
+namespace fairlead::local {
+
+class ApiExtension : public apisim::FrontExtension {
+ public:
+  ApiExtension(const apisim::Server& server, const Node& node, std::string token)
+      : server_(server), node_(node), token_(std::move(token)) {}
+
+  Result<std::optional<apisim::HttpAnswer>> intercept(apisim::HttpRequest& request) override;
+  bool selects(const apisim::HttpRequest& request, const Json& object) override;
+  Json present(const apisim::HttpRequest& request, Json answer) override;
+
+ private:
+  const apisim::Server& server_;
+  const Node& node_;
+  const std::string token_;
+};
+
+}  // namespace fairlead::local

@@ -1,0 +1,36 @@
+// What a user without kubectl needs: a line on standard output whenever a cluster's state changes, and for each cluster
+// a file with the variables for fairleadctl, beside its client certificate. Threads: one.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "operator/local/node.h"
+
+namespace fairlead::local {
+
+void print_line(const std::string& text);
+std::string shell_word(const std::string& text);  // quoted where necessary
+
+class Console {
+ public:
+  Console(const apisim::Server& server, const Node& node) : server_(server), node_(node) {}
+  Status step();
+
+ private:
+  struct Seen {
+    std::string state, printed;
+    Clock::time_point since;
+  };
+
+  void add_client_files(const Json& cluster, Files& files) const;
+  std::string state_of(const Json& cluster) const;
+  std::map<std::string, std::string> states() const;
+
+  const apisim::Server& server_;
+  const Node& node_;
+  Files files_;
+  std::map<std::string, Seen> seen_;  // by object
+};
+
+}  // namespace fairlead::local

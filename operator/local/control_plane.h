@@ -1,0 +1,37 @@
+// What kube-scheduler, kube-controller-manager and a volume provisioner do for one node. A write that fails has met a
+// newer one, which causes another step. Threads: one.
+#pragma once
+
+#include <set>
+#include <string>
+
+#include "operator/local/node.h"
+#include "operator/sim/client.h"
+
+namespace fairlead::local {
+
+inline constexpr size_t kPodsMax = 110;  // that run at one time; kubelet's default
+inline constexpr size_t kEventsMax = 1000;
+
+class ControlPlane {
+ public:
+  ControlPlane(apisim::Server& server, const Node& node);  // registers the Node
+  void step();
+
+ private:
+  void sync_claims();
+  void provision(Json claim);
+  void release(Json claim);
+  void schedule_pods();
+  std::string why_unschedulable(const Json& pod) const;
+  bool bind(const Json& pod);
+  void expire_events();
+
+  apisim::Server& server_;
+  apisim::Client api_;
+  const Node& node_;
+  const Json capacity_;
+  std::set<std::string> volumes_;  // UIDs of the claims that may have a directory
+};
+
+}  // namespace fairlead::local

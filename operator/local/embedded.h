@@ -1,0 +1,11 @@
+// Files that are compiled into the program (embed.cmake), so that it needs no checkout.
+#pragma once
+
+#include <string_view>
+
+namespace fairlead::local {
+
+extern const std::string_view kCrdsYaml;            // manifests/crds/*.yaml
+extern const std::string_view kPodResolverLibrary;  // the shared object made of pod_resolver.cc
+
+}  // namespace fairlead::local

@@ -1,0 +1,34 @@
+// Runs the pods that are bound to the node, reports their status, and removes those that have terminated. The operator
+// is a static pod: the kubelet creates it again when it is deleted. Threads: the main thread.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "operator/local/pod.h"
+#include "operator/sim/client.h"
+
+namespace fairlead::local {
+
+class Kubelet {
+ public:
+  Kubelet(apisim::Server& server, const Node& node);
+
+  // Gives new pods their address. Their names can be published before step() starts them.
+  void admit();
+  void step();
+
+ private:
+  void keep_operator();
+  void report(const Json& object, const Pod& pod);
+  std::string free_ip();
+
+  apisim::Server& server_;
+  apisim::Client api_;
+  const Node& node_;
+  std::map<std::string, Pod> pods_;  // by UID
+  std::string operator_uid_;
+  uint32_t next_ip_ = 0;
+};
+
+}  // namespace fairlead::local

@@ -1,0 +1,11 @@
+// The subresource `log` of pods, for `kubectl logs`. Threads: any.
+#pragma once
+
+#include "operator/local/node.h"
+#include "operator/sim/http_front.h"
+
+namespace fairlead::local {
+
+Result<apisim::HttpAnswer> pod_logs(const apisim::Server& server, const Node& node, const apisim::HttpRequest& request);
+
+}  // namespace fairlead::local

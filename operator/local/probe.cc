@@ -1,0 +1,56 @@
+#include "operator/local/probe.h"
+
+#include <httplib.h>
+
+namespace fairlead::local {
+namespace {
+
+// A process starts much faster than a container, so the first verdict does not wait for the period.
+constexpr std::chrono::milliseconds kFirstPeriod{100};
+
+bool answers(const std::string& ip, int port, const std::string& path, std::chrono::seconds timeout) {
+  httplib::Client client(ip, port);
+  client.set_connection_timeout(timeout.count());
+  client.set_read_timeout(timeout.count());
+  const httplib::Result result = client.Get(path.empty() ? "/" : path);
+  return result && result->status >= 200 && result->status < 400;
+}
+
+}  // namespace
+
+Probe::Probe(const Json& container, std::string_view kind, std::string ip)
+    : spec_(at(container, {kind})),
+      ip_(std::move(ip)),
+      port_(port_number(container, at(spec_, {"httpGet", "port"}))),
+      next_request_(Clock::now() + seconds("initialDelaySeconds", 0)) {}
+
+std::chrono::seconds Probe::seconds(std::string_view field, int64_t otherwise) const {
+  const int64_t given = std::min<int64_t>(int_at(spec_, {field}), INT32_MAX);
+  return std::chrono::seconds(given > 0 ? given : otherwise);
+}
+
+Probe::Verdict Probe::step() {
+  if (spec_.is_null()) return Verdict::kSuccess;
+  if (request_.valid()) {
+    if (request_.wait_for(Clock::duration::zero()) == std::future_status::ready) count(request_.get());
+  } else if (Clock::now() >= next_request_) {
+    next_request_ = Clock::now() + (verdict_ == Verdict::kUnknown ? kFirstPeriod : seconds("periodSeconds", 10));
+    request_ = std::async(std::launch::async, answers, ip_, port_, string_at(spec_, {"httpGet", "path"}),
+                          seconds("timeoutSeconds", 1));
+  }
+  return verdict_;
+}
+
+void Probe::count(bool success) {
+  if (success) {
+    failures_ = 0;
+    if (++successes_ >= int_at(spec_, {"successThreshold"}, 1)) verdict_ = Verdict::kSuccess;
+    return;
+  }
+  successes_ = 0;
+  if (verdict_ == Verdict::kUnknown && Clock::now() < next_failure_) return;  // the extra requests do not count
+  next_failure_ = Clock::now() + seconds("periodSeconds", 10);
+  if (++failures_ >= int_at(spec_, {"failureThreshold"}, 3)) verdict_ = Verdict::kFailure;
+}
+
+}  // namespace fairlead::local

@@ -1,0 +1,141 @@
+#include "operator/local/process.h"
+
+#include <fcntl.h>
+#include <linux/landlock.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <csignal>
+#include <cstring>
+
+#include "operator/local/embedded.h"
+
+namespace fairlead::local {
+namespace {
+
+constexpr int kResolverFd = 3;
+constexpr int kCannotExecute = 126;               // as in a shell
+constexpr uint64_t kAccessTruncate = 1ULL << 14;  // Landlock 3, newer than Debian 12's headers
+constexpr uint64_t kAccessWrite =
+    LANDLOCK_ACCESS_FS_WRITE_FILE | LANDLOCK_ACCESS_FS_REMOVE_DIR | LANDLOCK_ACCESS_FS_REMOVE_FILE |
+    LANDLOCK_ACCESS_FS_MAKE_CHAR | LANDLOCK_ACCESS_FS_MAKE_DIR | LANDLOCK_ACCESS_FS_MAKE_REG |
+    LANDLOCK_ACCESS_FS_MAKE_SOCK | LANDLOCK_ACCESS_FS_MAKE_FIFO | LANDLOCK_ACCESS_FS_MAKE_BLOCK |
+    LANDLOCK_ACCESS_FS_MAKE_SYM | LANDLOCK_ACCESS_FS_REFER;
+
+long landlock_version() { return ::syscall(SYS_landlock_create_ruleset, nullptr, 0, LANDLOCK_CREATE_RULESET_VERSION); }
+
+Status allow(const Descriptor& rules, const Path& path, uint64_t access) {
+  const Descriptor file(::open(path.c_str(), O_PATH | O_CLOEXEC));
+  const landlock_path_beneath_attr rule{access, file.get()};
+  if (file.is_open() && ::syscall(SYS_landlock_add_rule, rules.get(), LANDLOCK_RULE_PATH_BENEATH, &rule, 0) == 0) {
+    return {};
+  }
+  return io_error("allow writes to " + path.string(), errno);
+}
+
+Result<Descriptor> write_rules(const std::vector<Path>& writable) {
+  if (!can_restrict_writes()) return Descriptor();
+  landlock_ruleset_attr handled{};
+  handled.handled_access_fs = kAccessWrite | (landlock_version() >= 3 ? kAccessTruncate : 0);
+  Descriptor rules(static_cast<int>(::syscall(SYS_landlock_create_ruleset, &handled, sizeof handled, 0)));
+  if (!rules.is_open()) return io_error("create Landlock rules", errno);
+  for (const Path& path : writable) RETURN_IF_ERROR(allow(rules, path, handled.handled_access_fs));
+  RETURN_IF_ERROR(allow(rules, "/dev/null", LANDLOCK_ACCESS_FS_WRITE_FILE));
+  return rules;
+}
+
+// In memory, because a temporary directory may be mounted noexec. Sealed, because Landlock does not cover such files.
+Result<Descriptor> resolver_library() {
+  Descriptor file(::memfd_create("fairlead-pod-resolver", MFD_CLOEXEC | MFD_ALLOW_SEALING));
+  const std::string_view bytes = kPodResolverLibrary;
+  if (!file.is_open() || ::write(file.get(), bytes.data(), bytes.size()) != std::ssize(bytes) ||
+      ::fcntl(file.get(), F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_GROW | F_SEAL_SHRINK) != 0) {
+    return io_error("load the resolver of pods", errno);
+  }
+  return file;
+}
+
+std::vector<char*> pointers_to(std::vector<std::string>& words) {
+  std::vector<char*> pointers;
+  for (std::string& word : words) pointers.push_back(word.data());
+  pointers.push_back(nullptr);
+  return pointers;
+}
+
+// All is prepared before the fork: the child of a process with threads must not allocate.
+struct Child {
+  const Launch& launch;
+  std::vector<char*> arguments, environment;
+  Descriptor input, log, resolver, rules;
+  pid_t parent = ::getpid();
+
+  bool confine() const {
+    // In a process group of its own, a Ctrl-C reaches the parent alone.
+    return ::prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && ::getppid() == parent && ::setpgid(0, 0) == 0 &&
+           ::prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 &&
+           (!rules.is_open() || ::syscall(SYS_landlock_restrict_self, rules.get(), 0) == 0);
+  }
+
+  [[noreturn]] void execute() const {
+    sigset_t none;
+    sigemptyset(&none);
+    ::sigprocmask(SIG_SETMASK, &none, nullptr);
+    if (::dup2(input.get(), STDIN_FILENO) >= 0 && ::dup2(log.get(), STDOUT_FILENO) >= 0 &&
+        ::dup2(log.get(), STDERR_FILENO) >= 0 && ::chdir(launch.directory.c_str()) == 0 && confine() &&
+        ::dup2(resolver.get(), kResolverFd) >= 0 && ::fcntl(kResolverFd, F_SETFD, 0) == 0) {
+      ::closefrom(kResolverFd + 1);  // the sockets of httplib and Asio lack O_CLOEXEC
+      ::execve(launch.program.c_str(), arguments.data(), environment.data());
+    }
+    for (const char* part : {"cannot execute ", launch.program.c_str(), ": ", ::strerrordesc_np(errno), "\n"}) {
+      if (::write(STDERR_FILENO, part, std::strlen(part)) < 0) break;
+    }
+    ::_exit(kCannotExecute);
+  }
+};
+
+}  // namespace
+
+// Version 1 forbids every rename between directories.
+bool can_restrict_writes() { return landlock_version() >= 2; }
+
+Result<std::unique_ptr<Process>> Process::start(Launch launch) {
+  launch.environment.push_back("LD_PRELOAD=/proc/self/fd/" + std::to_string(kResolverFd));
+  Descriptor log(::open(launch.log.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
+  if (!log.is_open()) return io_error("open " + launch.log.string(), errno);
+  ASSIGN_OR_RETURN(Descriptor resolver, resolver_library());
+  ASSIGN_OR_RETURN(Descriptor rules, write_rules(launch.writable));
+  const Child child{launch,
+                    pointers_to(launch.arguments),
+                    pointers_to(launch.environment),
+                    open_to_read("/dev/null"),
+                    std::move(log),
+                    std::move(resolver),
+                    std::move(rules)};
+  const pid_t pid = ::fork();
+  if (pid < 0) return io_error("start " + launch.program.string(), errno);
+  if (pid == 0) child.execute();
+  return std::unique_ptr<Process>(new Process(pid));
+}
+
+Process::~Process() {
+  signal(SIGKILL);
+  if (!exit_code_) ::waitpid(pid_, nullptr, 0);
+}
+
+void Process::signal(int number) {
+  if (!exit_code_) ::kill(pid_, number);  // afterwards the ID may be another process's
+}
+
+std::optional<int> Process::exit_code() {
+  int status = 0;
+  if (!exit_code_ && ::waitpid(pid_, &status, WNOHANG) == pid_) {
+    exit_code_ = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+  }
+  return exit_code_;
+}
+
+}  // namespace fairlead::local

@@ -1,0 +1,47 @@
+// A child process that cannot outlive this one, resolves the cluster's names, and writes only where it is allowed to.
+//
+// Threads: the main thread only, because the kernel kills a child when the thread that started it ends.
+#pragma once
+
+#include <sys/types.h>
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "operator/local/files.h"
+
+namespace fairlead::local {
+
+struct Launch {
+  Path program;
+  std::vector<std::string> arguments;    // with the program's name
+  std::vector<std::string> environment;  // NAME=value; nothing is inherited
+  Path directory;
+  Path log;                    // standard output and error
+  std::vector<Path> writable;  // directories
+};
+
+// Whether the kernel enforces Launch::writable: Landlock of Linux 5.19 or later.
+bool can_restrict_writes();
+
+class Process {
+ public:
+  static Result<std::unique_ptr<Process>> start(Launch launch);
+  Process(const Process&) = delete;
+  Process& operator=(const Process&) = delete;
+  ~Process();  // kills it and waits
+
+  pid_t pid() const { return pid_; }
+  void signal(int number);
+  // Nothing while it runs; 128 + N after signal N.
+  std::optional<int> exit_code();
+
+ private:
+  explicit Process(pid_t pid) : pid_(pid) {}
+  const pid_t pid_;
+  std::optional<int> exit_code_;
+};
+
+}  // namespace fairlead::local

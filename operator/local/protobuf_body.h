@@ -1,0 +1,12 @@
+// `kubectl create secret`, `configmap` and `namespace` send Kubernetes' Protobuf encoding. This reads those three.
+#pragma once
+
+#include <string_view>
+
+#include "operator/local/node.h"
+
+namespace fairlead::local {
+
+Result<Json> parse_protobuf_body(std::string_view body);
+
+}  // namespace fairlead::local

@@ -1,0 +1,16 @@
+// Objects as a meta.k8s.io/v1 Table: the columns that `kubectl get` prints.
+#pragma once
+
+#include <string_view>
+
+#include "operator/local/node.h"
+
+namespace fairlead::local {
+
+// The JSONPath of printer columns: fields, [N] and [?(@.field=="value")]. Null: nothing is there.
+Json value_at(const Json& object, std::string_view path);
+
+// `answer` is one object or a list.
+Json table_of(const apisim::Server& server, const kube::Gvr& gvr, const Json& answer);
+
+}  // namespace fairlead::local

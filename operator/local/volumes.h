@@ -1,0 +1,38 @@
+// The volumes of one pod as directories: PersistentVolumeClaims, emptyDir, Secrets and ConfigMaps. Threads: one.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "operator/local/node.h"
+
+namespace fairlead::local {
+
+// The keys of a Secret or ConfigMap with their decoded values.
+Files data_of(const Json& object);
+
+class Volumes {
+ public:
+  Volumes(const apisim::Server& server, const Node& node) : server_(server), node_(node) {}
+
+  // Creates the directories, and updates those of Secrets and ConfigMaps.
+  Status sync(const Json& pod);
+
+  struct Volume {
+    Path path;
+    bool writable = false;
+    Files files;  // of a Secret or ConfigMap
+    uint64_t generation = 0;
+  };
+  const Volume* find(const std::string& name) const;  // null: the pod has none of this name
+
+ private:
+  Status sync_one(const Json& pod, const Json& spec);
+  Status project(const kube::Gvr& gvr, const kube::ObjectKey& key, const Json& source, Volume& volume) const;
+
+  const apisim::Server& server_;
+  const Node& node_;
+  std::map<std::string, Volume> volumes_;
+};
+
+}  // namespace fairlead::local
