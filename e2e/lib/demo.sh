@@ -6,6 +6,8 @@
 . "$root/e2e/lib/image.sh"
 # shellcheck source=scenario.sh
 . "$root/e2e/lib/scenario.sh"
+# shellcheck source=demo_local.sh
+. "$root/e2e/lib/demo_local.sh"
 
 # tell TEXT STEP...: what is done now, then the step; a step that fails ends the demo with what is known.
 tell() {
@@ -146,23 +148,30 @@ run_demo() {
 }
 
 verb_demo() {
-  local action=run
+  local action=run where=kubernetes
   context=
   while [ $# -gt 0 ]; do
     case $1 in
       down) action=down ;;
+      --local) where=local ;;
       --context)
         [ -n "${2:-}" ] || fail "--context needs a name" "kubectl config get-contexts lists them"
         context=$2 && shift
         ;;
       --context=*) context=${1#*=} ;;
-      *) fail "'./dev demo $1' is unknown" "./dev demo [down] [--context NAME]" ;;
+      *) fail "'./dev demo $1' is unknown" "./dev demo [down] [--local | --context NAME]" ;;
     esac
     shift
   done
+  [ $where != local ] || [ -z "$context" ] || fail "--local and --context exclude each other"
   [ -z "$context" ] || use_context
-  case $action in
-    run) run_demo ;;
-    down) demo_down ;;
+  case $where-$action in
+    kubernetes-run) run_demo ;;
+    kubernetes-down) demo_down ;;
+    local-run) run_local_demo ;;
+    local-down)
+      local_down
+      note "nothing of the local demo is left"
+      ;;
   esac
 }

@@ -95,6 +95,6 @@ verb_e2e() {
       run_smoke
       ;;
     *) fail "'./dev e2e $*' is unknown" \
-      "./dev e2e smoke | alerts | operator | kube up [--store ours|etcd] [--nodes N] | kube node NAME off|cut|on | kube down | kube env" ;;
+      "./dev e2e smoke | alerts | operator [--local] | kube up [--store ours|etcd] [--nodes N] | kube node NAME off|cut|on | kube down | kube env" ;;
   esac
 }

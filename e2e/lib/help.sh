@@ -22,6 +22,7 @@ verb_help() {
                         etcd's own black-box tests; the reference's result is kept  20 min, 10 min
       conformance kubernetes [--server ours|etcd] [--run REGEX]
                         the storage tests of Kubernetes' API server                  5 min, 2 min
+      local [NAME]      the operator without Kubernetes, and its demo                40 s
       docs              the commands, links and names in our pages                    2 min
       charts [NAME]     Helm charts and manifests: lint, schemas, every set of values  15 s; once 3 min more
       charts --rewrite  writes manifests/operator.yaml and the schema of the cluster's values
@@ -43,6 +44,7 @@ verb_help() {
   fuzz [NAME ...] [--seconds S]
                         each fuzz target for a minute, or for S seconds              6 min after a build
   demo                  Kubernetes, operator, a cluster that is put to the test      15 min, 90 s
+      --local [down]    without Kubernetes, root and Go: pods are processes          10 min, 15 s
       --context NAME    in a Kubernetes of yours (kubectl context NAME)
       down              ends the demo, leaves nothing behind                         5 s
   bench [--only PART] [--quick]
@@ -53,6 +55,8 @@ verb_help() {
       alerts            etcd's alert rules and dashboard on live clusters              5 min
       operator [--short | NAME ...]
                         clusters grow, shrink, lose pods, disks and nodes under load   15 min, short 2
+      operator --local [--short | NAME ...]
+                        those that need no real node, without Kubernetes and root      12 min, short 1
       kube up [--store ours|etcd] [--nodes N] | down | env
                         only the Kubernetes, of one node or more                       7 min, 20 s
       kube node NAME off | cut | on

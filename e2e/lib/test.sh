@@ -172,6 +172,9 @@ test_upgrade() {
   run_jobs 1
 }
 
+# The operator without Kubernetes: e2e/local.
+local_jobs() { job local env "FAIRLEAD_BIN=$bin_dir" python3 -B "$root/e2e/local/local_test.py" "$@"; }
+
 # All that has no part of its own in the night.
 test_all() {
   test_unit
@@ -181,6 +184,7 @@ test_all() {
   released_setup
   charts_setup
   interop_jobs ''
+  local_jobs
   released_jobs
   docs_jobs
   charts_jobs
@@ -200,6 +204,7 @@ test_sample() {
   job conformance counted both_conformances
   interop_jobs ''
   upgrade_jobs --short
+  local_jobs
   job clients-go counted test_clients go # all six in the night
   job clients-python counted test_clients python
   released_jobs
@@ -233,6 +238,11 @@ verb_test() {
       shift
       build_programs fairlead
       test_upgrade "$@"
+      ;;
+    local)
+      build_programs fairlead fairleadctl fairlead-operator
+      local_jobs "${@:2}"
+      run_jobs 1
       ;;
     docs)
       build_programs
@@ -289,7 +299,7 @@ verb_test() {
       ;;
     *)
       fail "'./dev test $1' is unknown" \
-        "./dev test [all | unit | sim [--seconds N] | interop [NAME] | clients [LANGUAGE] [--reference] | ctl | failpoints [NAME ...] | docs | charts [NAME | --rewrite | --live KUBECONFIG] | released | upgrade [--short] | matrix | conformance [--short] ... | --sanitize asan|tsan]"
+        "./dev test [all | unit | sim [--seconds N] | interop [NAME] | clients [LANGUAGE] [--reference] | ctl | failpoints [NAME ...] | local [NAME] | docs | charts [NAME | --rewrite | --live KUBECONFIG] | released | upgrade [--short] | matrix | conformance [--short] ... | --sanitize asan|tsan]"
       ;;
   esac
   print_score

@@ -83,7 +83,7 @@ def _save(here: Namespace, folder: pathlib.Path) -> None:
         with contextlib.suppress(CallError):
             (folder / f"{name}.txt").write_text(here(*words))
     with contextlib.suppress(CallError):
-        (folder / "operator.txt").write_text(OPERATOR("logs", "deployment/fairlead-operator", "--tail=2000"))
+        (folder / "operator.txt").write_text(OPERATOR("logs", "--selector=app.kubernetes.io/name=fairlead-operator", "--tail=2000"))
 
 
 def _clear(here: Namespace) -> None:

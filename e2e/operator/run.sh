@@ -7,6 +7,11 @@
 
 # run_operator [--short | NAME ...]: on the Kubernetes that `./dev e2e kube up --nodes 3` left, or on one of its own.
 run_operator() {
+  if [ "${1:-}" = --local ]; then
+    run_operator_locally "${@:2}"
+    return
+  fi
+  [[ " $* " != *" --local "* ]] || fail "--local comes first" "./dev e2e operator --local [--short | NAME ...]"
   anything_runs || for_test operator
   make_images
   writer=$root/build/e2e-writer
@@ -23,6 +28,19 @@ run_operator() {
   eval "$(kube_env)"
   FAIRLEAD_STATE=$state_dir FAIRLEAD_WRITER=$writer FAIRLEAD_RELEASE=$released_commit HELM=$(module_dir helm)/helm \
     python3 -B "$root/e2e/operator/operator_test.py" "$@"
+}
+
+# Those that need no real node, on `fairlead-operator local`: without root, and with the user's kubectl if there is one.
+run_operator_locally() {
+  build_programs fairlead fairleadctl fairlead-operator
+  writer=$root/build/e2e-writer
+  go_own writer "$writer"
+  setup_packages python3-yaml openssl
+  go_programs etcd
+  command -v kubectl >/dev/null || go_programs kubernetes
+  say "Scenarios with the operator in local mode: ${*:-all}"
+  PATH=$(etcd_bin_dir):$PATH:$(module_dir kubernetes) FAIRLEAD_BIN=$bin_dir FAIRLEAD_WRITER=$writer \
+    python3 -B "$root/e2e/operator/local_test.py" "$@"
 }
 
 # Images of the last release, and its manifests beside them.

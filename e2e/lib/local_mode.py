@@ -1,0 +1,62 @@
+"""`fairlead-operator local` as a child process of a test."""
+
+import json
+import os
+import pathlib
+import subprocess
+import urllib.error
+import urllib.request
+
+from members import PATIENCE, CallError, Json, wait_for
+
+
+def process_of(pod: Json) -> int:
+    """The ID of the process of its first container; 0 if none runs."""
+    statuses = pod["status"].get("containerStatuses", [{}])
+    return int(statuses[0].get("containerID", "0").removeprefix("process://"))
+
+
+class LocalMode:
+    """Runs within a `with` block, on a free port, as the user who owns `work`."""
+
+    def __init__(self, bin_dir: pathlib.Path, work: pathlib.Path, *flags: str) -> None:
+        self.bin_dir, self.directory, self.log = bin_dir, work / "node", work / "output"
+        self.kubeconfig = self.directory / "kubeconfig"
+        with self.log.open("wb") as log:
+            self.process = subprocess.Popen([bin_dir / "fairlead-operator", "local", "--port=0", f"--dir={self.directory}", *flags],
+                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log, user=work.stat().st_uid, cwd=work)
+
+    def __enter__(self) -> "LocalMode":
+        wait_for("the API server", lambda: self.kubeconfig.exists() or self.process.poll() is not None)
+        assert self.process.poll() is None, self.log.read_text()
+        self.url = str(json.loads(self.kubeconfig.read_text())["clusters"][0]["cluster"]["server"])
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.process.terminate()
+        try:
+            self.process.wait(PATIENCE)
+        finally:
+            self.process.kill()
+
+    def text(self, method: str, path: str, body: Json | None = None, **headers: str) -> str:
+        content_type = "application/merge-patch+json" if method == "PATCH" else "application/json"
+        request = urllib.request.Request(self.url + path, json.dumps(body).encode() if body else None,
+                                         {"Content-Type": content_type, **headers}, method=method)
+        try:
+            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE) as reply:
+                return str(reply.read().decode())
+        except urllib.error.HTTPError as error:
+            raise CallError(error.code, error.read().decode()) from None
+
+    def get(self, path: str, **headers: str) -> Json:
+        return dict(json.loads(self.text("GET", path, None, **headers)))
+
+    def fairleadctl(self, cluster: str, *words: str) -> str:
+        """As the output tells a user to call it. `cluster` is NAME.NAMESPACE."""
+        variables = self.directory / "clients" / f"{cluster}.env"
+        run = subprocess.run(["sh", "-c", '. "$0" && exec "$@"', variables, self.bin_dir / "fairleadctl", *words],
+                             capture_output=True, text=True, timeout=PATIENCE, env={"PATH": os.defpath})
+        if run.returncode != 0:
+            raise CallError(run.returncode, run.stderr)
+        return run.stdout
