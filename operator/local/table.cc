@@ -5,6 +5,7 @@
 #include <map>
 
 #include "base/text.h"
+#include "operator/local/objects.h"
 
 namespace fairlead::local {
 namespace {
