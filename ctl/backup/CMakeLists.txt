@@ -14,7 +14,6 @@ fairlead_library(fairlead_backup
     manifest.cc
     place.cc
     reason.cc
-    retention.cc
     s3_error.cc
     s3_store.cc
     unpack.cc

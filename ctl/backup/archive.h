@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
+#include "base/retention.h"
 #include "ctl/backup/key.h"
 #include "ctl/backup/manifest.h"
 #include "ctl/backup/place.h"
-#include "ctl/backup/retention.h"
 #include "ctl/backup/store.h"
 
 namespace fairlead::backup {

@@ -1,4 +1,4 @@
-#include "ctl/backup/retention.h"
+#include "base/retention.h"
 
 #include <gtest/gtest.h>
 
