@@ -3,7 +3,7 @@
 #   docker build --target server   -t fairlead .
 #   docker build --target operator -t fairlead-operator .
 # Each holds its programs with the shared libraries they ask for, the list of Debian packages that these are from, and hardly anything
-# else (e2e/image/rootfs.sh): the server's fairleadctl too, also under the names etcdctl and etcdutl.
+# else (e2e/image/rootfs.sh): the server's fairleadctl too, also under the names etcdctl and etcdutl, and the operator's time zones.
 # It runs as user 65532, also with a read-only root file system; the server keeps its data in /var/lib/fairlead.
 
 FROM debian:bookworm-slim AS build

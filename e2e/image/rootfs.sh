@@ -34,6 +34,14 @@ install_debian() {
   done
   from_debian+=("$@")
 }
+# install_time_zones: for the timeZone of a schedule. IANA names begin with a capital letter; the rest is tables and variants.
+install_time_zones() {
+  local zones=(/usr/share/zoneinfo/[[:upper:]]*) files
+  mkdir -p "$out/usr/share/zoneinfo"
+  cp -RP --preserve=mode "${zones[@]}" "$out/usr/share/zoneinfo/"
+  mapfile -t files < <(find "${zones[@]}" -type f)
+  from_debian+=("${files[@]}")
+}
 
 rm -rf "$out"
 mkdir -p "$out"/{etc,tmp,usr/local/bin,usr/lib,var/lib/fairlead}
@@ -58,6 +66,7 @@ case $kind in
     ;;
   operator)
     install_program "$bin/fairlead-operator" fairlead-operator
+    install_time_zones
     rmdir "$out/var/lib/fairlead"
     programs=("$bin/fairlead-operator")
     ;;

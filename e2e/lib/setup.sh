@@ -1,7 +1,7 @@
 # ./dev setup: Debian packages by apt, a check of Go. Everything else is built from source.
 
 packages_build=(
-  build-essential cmake ninja-build ccache pkg-config python3 ca-certificates curl
+  build-essential cmake ninja-build ccache pkg-config python3 ca-certificates curl tzdata
   libnghttp2-dev libboost1.81-dev libcpp-httplib-dev libabsl-dev
   libprotobuf-dev protobuf-compiler libgrpc++-dev protobuf-compiler-grpc
   nlohmann-json3-dev libyaml-cpp-dev prometheus-cpp-dev liburing-dev libzstd-dev zlib1g-dev
