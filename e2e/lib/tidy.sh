@@ -87,7 +87,7 @@ check_new_files() {
   (cd "$root/e2e/tidy" && python3 -B new_files_test.py) >"$log_dir/new-files-test.log" 2>&1 || code=$?
   case_result $code "the choice of new files is right"
   for linter in clang-tidy ruff mypy; do
-    if "$lint_python" -B "$root/e2e/tidy/new_files.py" $linter --jobs "$jobs" >"$log_dir/$linter.log" 2>&1; then
+    if "$lint_python" -B "$root/e2e/tidy/new_files.py" $linter --cache "$cache_dir/tidy" --jobs "$jobs" >"$log_dir/$linter.log" 2>&1; then
       case_passed "$linter ($(tail -n 1 "$log_dir/$linter.log"))"
     else
       sed 's/^/   | /' "$log_dir/$linter.log"

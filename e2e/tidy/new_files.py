@@ -2,8 +2,8 @@
 """Linters for the sources that came after a commit: `new_files.py clang-tidy|ruff|mypy`. Older files are left alone.
 
 ruff and mypy are modules of the Python that runs this (./dev tidy has one with both). The last line counts the files; the
-exit code is 1 if there is a finding. What clang-tidy found clean is remembered in build/tidy under a hash of
-all that it read, so that a repeated run costs nothing.
+exit code is 1 if there is a finding. What clang-tidy found clean is remembered in --cache under a hash of
+all that it read, so that a repeated run costs nothing, also in another clone.
 """
 import argparse
 import concurrent.futures
@@ -79,13 +79,13 @@ def read_with_others(files: list[str], root: pathlib.Path) -> set[str]:
     return {name for name in files if name.endswith(".h") and name in included}
 
 
-def clang_tidy(files: list[str], build: pathlib.Path, jobs: int) -> Iterator[str]:
+def clang_tidy(files: list[str], build: pathlib.Path, cache: pathlib.Path, jobs: int) -> Iterator[str]:
     program = "clang-tidy-14"
     headers = read_with_others(files, ROOT)
     header_filter = "^(.*/)?(" + "|".join(map(re.escape, sorted(headers))) + ")$" if headers else "^$"
     version = subprocess.run([program, "--version"], check=True, capture_output=True).stdout
     commands = commands_for_clang(build)
-    clean = Clean(ROOT, build / "tidy", version + (ROOT / ".clang-tidy").read_bytes())
+    clean = Clean(ROOT, cache, version + (ROOT / ".clang-tidy").read_bytes())
 
     def check(name: str) -> str:
         stamp = clean.stamp(name)
@@ -131,12 +131,13 @@ def main() -> int:
     parser.add_argument("linter", choices=["clang-tidy", "ruff", "mypy"])
     parser.add_argument("--since", default=SINCE, help="the commit whose files are left alone")
     parser.add_argument("--build", type=pathlib.Path, default=ROOT / "build", help="a configured tree")
+    parser.add_argument("--cache", type=pathlib.Path, default=ROOT / "build/tidy", help="for what was found clean")
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
     options = parser.parse_args()
     files = new_files(ROOT, options.since)
     if options.linter == "clang-tidy":
         files = [name for name in files if name.endswith((".h", ".cc"))]
-        findings: Iterable[str] = clang_tidy(files, options.build, options.jobs) if files else []
+        findings: Iterable[str] = clang_tidy(files, options.build, options.cache, options.jobs) if files else []
     else:
         files = [name for name in files if name.endswith(".py")]
         if options.linter == "ruff":
