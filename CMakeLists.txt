@@ -28,7 +28,8 @@ set(folders
   server/node server/import
   server/sim server/main
   ctl/backup ctl
-  operator/plan operator/crd operator/kube operator/member operator/pki operator/main operator/sim
+  operator/plan operator/crd operator/kube operator/member operator/pki operator/cron
+  operator/main operator/sim operator/local operator/kubectl
   bench e2e)
 foreach(folder ${folders})
   if(EXISTS ${CMAKE_SOURCE_DIR}/${folder}/CMakeLists.txt)

@@ -63,6 +63,11 @@ enum class PlantedBug : uint8_t {
   kOperatorBeginsAnew,           // after a lost quorum members begin on empty volumes
   kOperatorBudgetLate,           // the budget is raised when the new member votes already
   kOperatorReadyPeersOnly,       // members find only those that are ready
+  kOperatorRestoresUnchecked,    // members stop before the snapshot is known to be good
+  kOperatorRevisionFalls,        // a restore goes above the snapshot's revision, but not above the cluster's
+  kOperatorBackupsByName,        // backups are filed under the cluster's name, which another cluster may have
+  kOperatorLocksOut,             // a snapshot that asks for passwords goes into a cluster that has none
+  kOperatorExpiresLastGood,      // a backup whose drill has failed pushes out a good one
   kOperatorNoOverlap,            // certificates of another authority are shown to members that do not know it yet
   kOperatorSwitchesAtOnce,       // members go from http to https without speaking both
 };
@@ -129,6 +134,11 @@ constexpr PlantedRule kPlantedRules[] = {
     {27, PlantedBug::kOperatorBeginsAnew, "operator_begins_anew"},
     {28, PlantedBug::kOperatorBudgetLate, "operator_budget_late"},
     {29, PlantedBug::kOperatorReadyPeersOnly, "operator_ready_peers_only"},
+    {30, PlantedBug::kOperatorRestoresUnchecked, "operator_restores_unchecked"},
+    {31, PlantedBug::kOperatorRevisionFalls, "operator_revision_falls"},
+    {32, PlantedBug::kOperatorBackupsByName, "operator_backups_by_name"},
+    {33, PlantedBug::kOperatorLocksOut, "operator_locks_out"},
+    {34, PlantedBug::kOperatorExpiresLastGood, "operator_expires_last_good"},
     {35, PlantedBug::kOperatorNoOverlap, "operator_no_overlap"},
     {36, PlantedBug::kOperatorSwitchesAtOnce, "operator_switches_at_once"},
 };

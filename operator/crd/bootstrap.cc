@@ -4,8 +4,9 @@ namespace fairlead::crd {
 namespace {
 
 void check(const Reader& in, const Bootstrap& b) {
-  if (b.mode != "Static" && b.mode != "Discovery" && b.mode != "DNSSRV" && b.mode != "JoinExisting") {
-    in.note(in.child("mode") + ": want Static, Discovery, DNSSRV or JoinExisting, got \"" + b.mode + "\"");
+  if (b.mode != "Static" && b.mode != "Discovery" && b.mode != "DNSSRV" && b.mode != "JoinExisting" &&
+      b.mode != "Restore") {
+    in.note(in.child("mode") + ": want Static, Discovery, DNSSRV, JoinExisting or Restore, got \"" + b.mode + "\"");
   }
   if (b.mode == "JoinExisting" && b.endpoints.empty()) {
     in.note(in.child("joinExisting.endpoints") + ": want the client URLs of the running members, got nothing");

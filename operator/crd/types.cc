@@ -75,6 +75,8 @@ void read_cluster_spec(const Reader& spec, ClusterSpec* out) {
   spec.object("auth").read("rootSecretName", &out->root_secret);
   spec.read("deletionProtection", &out->deletion_protection);
   spec.read("paused", &out->paused);
+  out->has_store = !spec.object("backup").field("store").is_null();
+  spec.object("repair").read("totalLoss", &out->total_loss);
 }
 
 void check_hex(const Reader& at, const char* key, const std::string& id) {
@@ -105,6 +107,7 @@ void read_journal_members(const Reader& journal, Journal* out) {
     m.read("memberID", &member.member_id);
     check_hex(m, "memberID", member.member_id);
     m.read("keepVolume", &member.keep_volume);
+    m.read("scratch", &member.scratch);
     out->former.push_back(std::move(member));
   });
 }
@@ -132,6 +135,9 @@ void read_journal(const Reader& journal, Journal* out) {
   journal.read("secrets", &out->secrets);
   journal.read("resizes", &out->resizes);
   journal.read("credential", &out->credential);
+  journal.read_int("revision", &out->revision);
+  journal.read_raw_object("restore", &out->restore);
+  journal.read_raw_object("lastRestore", &out->last_restore);
   const Reader operation = journal.object("operation");
   operation.read("kind", &out->operation.kind);
   operation.read("member", &out->operation.member);
@@ -139,7 +145,7 @@ void read_journal(const Reader& journal, Journal* out) {
   operation.read("deadline", &out->operation.deadline);
   operation.read("survivor", &out->operation.survivor);
   const std::string& kind = out->operation.kind;
-  if (!kind.empty() && kind != "AddMember" && kind != "RemoveMember" && kind != "RecoverQuorum") {
+  if (!kind.empty() && kind != "AddMember" && kind != "RemoveMember" && kind != "RecoverQuorum" && kind != "Restore") {
     operation.note(operation.child("kind") + ": \"" + kind + "\" is of a newer operator: update this one");
   }
 }
@@ -171,6 +177,7 @@ void read_cluster_status(const Reader& status, ClusterStatus* out) {
   const Reader plan = status.object("plan");
   plan.read("next", &out->plan_next);
   plan.read("why", &out->plan_why);
+  status.read_raw_object("lastRestore", &out->last_restore);
   read_conditions(status, &out->conditions);
 }
 
@@ -220,6 +227,7 @@ json journal_json(const Journal& journal) {
       json member = {{"name", m.name}};
       put(member, "memberID", m.member_id);
       if (m.keep_volume) member["keepVolume"] = true;
+      if (m.scratch) member["scratch"] = true;
       former.push_back(std::move(member));
     }
     object["formerMembers"] = std::move(former);
@@ -228,6 +236,9 @@ json journal_json(const Journal& journal) {
   if (journal.secrets) object["secrets"] = true;
   if (journal.resizes) object["resizes"] = true;
   put(object, "credential", journal.credential);
+  if (journal.revision != 0) object["revision"] = journal.revision;
+  if (!journal.restore.is_null()) object["restore"] = journal.restore;
+  if (!journal.last_restore.is_null()) object["lastRestore"] = journal.last_restore;
   if (const Operation& op = journal.operation; !op.kind.empty()) {
     object["operation"] = {{"kind", op.kind}, {"member", op.member}, {"reason", op.reason}};
     put(object["operation"], "deadline", op.deadline);
@@ -321,6 +332,7 @@ json to_json(const ClusterStatus& status) {
   put(object, "version", status.version);
   put(object, "dbSize", status.db_size);
   if (status.journal.recorded) object["intent"] = journal_json(status.journal);
+  if (!status.last_restore.is_null()) object["lastRestore"] = status.last_restore;
   json members = json::array();
   for (const MemberSummary& m : status.members) {
     json member = {{"name", m.name}, {"ready", m.ready}, {"role", m.role}};

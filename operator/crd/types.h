@@ -26,6 +26,9 @@ inline constexpr std::string_view kClusterPlural = "fairleadclusters";
 inline constexpr std::string_view kMemberKind = "FairleadMember";
 inline constexpr std::string_view kMemberPlural = "fairleadmembers";
 inline constexpr std::string_view kOperationKind = "FairleadOperation";
+inline constexpr std::string_view kBackupKind = "FairleadBackup";
+inline constexpr std::string_view kScheduleKind = "FairleadBackupSchedule";
+inline constexpr std::string_view kRestoreKind = "FairleadRestore";
 inline constexpr std::string_view kClusterFinalizer = "fairlead.io/cluster";
 inline constexpr std::string_view kMemberFinalizer = "fairlead.io/member";
 inline constexpr int kReplicasMax = 7;
@@ -64,7 +67,7 @@ struct AutoCompaction {
 
 // How the initial members find each other. What belongs to another mode is empty.
 struct Bootstrap {
-  std::string mode = "Static";  // Static | Discovery | DNSSRV | JoinExisting
+  std::string mode = "Static";  // Static | Discovery | DNSSRV | JoinExisting | Restore
   // Discovery: a v3 registry and its token. `embedded`: the operator provides one. JoinExisting: the running members.
   std::vector<std::string> endpoints;
   std::string token;  // empty: the operator makes one
@@ -117,6 +120,8 @@ struct ClusterSpec {
   std::string root_secret;  // with root's password; empty: no authentication
   bool deletion_protection = false;
   bool paused = false;
+  bool has_store = false;  // spec.backup.store
+  std::string total_loss = "Wait";  // Wait | RestoreLatestVerified
 };
 
 struct Condition {
@@ -144,6 +149,7 @@ struct FormerMember {
   std::string name;
   std::string member_id;  // hex
   bool keep_volume = false;
+  bool scratch = false;
 };
 struct JournalTarget {
   int replicas = 0;
@@ -160,7 +166,7 @@ struct JournalTarget {
   std::string peers = "HTTP", clients = "HTTP";  // HTTP | Both | HTTPS
 };
 struct Operation {
-  std::string kind;  // AddMember | RemoveMember | RecoverQuorum; empty: none
+  std::string kind;  // AddMember | RemoveMember | RecoverQuorum | Restore; empty: none
   std::string member;
   std::string reason;
   std::string deadline;  // RFC 3339, or empty
@@ -177,6 +183,8 @@ struct Journal {
   bool secrets = false;
   bool resizes = false;
   std::string credential;
+  int64_t revision = 0;
+  nlohmann::json restore, last_restore;  // null: none
 };
 
 struct MemberSummary {  // status.members[]
@@ -204,6 +212,7 @@ struct ClusterStatus {
   std::vector<MemberSummary> members;
   std::string plan_next;
   std::string plan_why;
+  nlohmann::json last_restore;  // null: none
   std::vector<Condition> conditions;
 };
 

@@ -3,8 +3,8 @@ find_package(CLI11 REQUIRED)
 find_package(OpenSSL REQUIRED)
 
 fairlead_library(fairlead_operator_main
-  SOURCES certificates.cc convert.cc defaults.cc execute.cc log.cc metrics.cc objects.cc observe.cc operator.cc reconciler.cc requests.cc status_server.cc
-  DEPS fairlead_plan fairlead_crd fairlead_kube fairlead_member fairlead_pki prometheus-cpp::core)
+  SOURCES backup_objects.cc backup_reconciler.cc certificates.cc convert.cc defaults.cc execute.cc jobs.cc log.cc metrics.cc objects.cc observe.cc operator.cc reconciler.cc requests.cc restores.cc results.cc status_server.cc
+  DEPS fairlead_plan fairlead_crd fairlead_cron fairlead_kube fairlead_member fairlead_pki prometheus-cpp::core)
 target_link_libraries(fairlead_operator_main PRIVATE cpp-httplib OpenSSL::SSL OpenSSL::Crypto)
 # Debian's cpp-httplib is a compiled library, built with OpenSSL: class layouts depend on this macro.
 target_compile_definitions(fairlead_operator_main PRIVATE CPPHTTPLIB_OPENSSL_SUPPORT)

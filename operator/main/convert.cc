@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "operator/main/objects.h"
+#include "operator/main/results.h"
 #include "operator/plan/plan.h"
 
 namespace fairlead::ops {
@@ -13,6 +14,7 @@ using kube::Json;
 constexpr const char* kAddMember = "AddMember";
 constexpr const char* kRemoveMember = "RemoveMember";
 constexpr const char* kRecoverQuorum = "RecoverQuorum";
+constexpr const char* kRestore = "Restore";
 // Live records, dead ones until the cleaner has been there, and the log (docs/sizing.md).
 constexpr int64_t kVolumeSharesOfQuota = 3;
 constexpr size_t kMessageBytesMax = 4096;  // the schema's limit for plan.why
@@ -25,11 +27,13 @@ int64_t bytes_of(const std::string& quantity) {
 plan::OperationKind kind_of(const std::string& name) {
   return name == kAddMember      ? plan::OperationKind::kAddMember
          : name == kRemoveMember ? plan::OperationKind::kRemoveMember
+         : name == kRestore      ? plan::OperationKind::kRestore
                                  : plan::OperationKind::kRecoverQuorum;
 }
 const char* kind_name(plan::OperationKind kind) {
   return kind == plan::OperationKind::kAddMember      ? kAddMember
          : kind == plan::OperationKind::kRemoveMember ? kRemoveMember
+         : kind == plan::OperationKind::kRestore      ? kRestore
                                                       : kRecoverQuorum;
 }
 
@@ -80,10 +84,6 @@ plan::Transport transport_of(const std::string& protocol) {
 const char* protocol_of(plan::Transport transport) {
   return transport == plan::Transport::kTls ? "HTTPS" : transport == plan::Transport::kBoth ? "Both" : "HTTP";
 }
-
-// nlohmann's objects are sorted by key, so equal resources give equal text.
-std::string text_of(const Json& object) { return object.empty() ? "" : object.dump(); }
-Json json_of(const std::string& text) { return text.empty() ? Json::object() : Json::parse(text, nullptr, false); }
 
 const char* role_of(const plan::MemberReport& m) {
   if (m.version.empty()) return "Unknown";  // it did not answer
@@ -145,7 +145,45 @@ void read_start_state(const Json& pod, plan::Pod* p) {
   }
 }
 
+// A member that has data asks nobody for the cluster. Where no member has any, none is there to say that it was lost.
+void read_volume_empty(const Json& pod, plan::Pod* p) {
+  for (const Json& c : kube::at(pod, {"status", "containerStatuses"})) {
+    const std::string words = last_words_of(c);
+    p->volume_empty |= says_data_lost(words) || words.find("cannot fetch cluster info") != std::string::npos;
+    p->running_since_ms = std::max(p->running_since_ms, time_at(c, {"state", "running", "startedAt"}));
+  }
+}
+
+void read_restores(const crd::Journal& journal, plan::Journal* out) {
+  if (const Json& r = journal.restore; !r.is_null()) {
+    out->restore = plan::Restore{kube::string_at(r, {"name"}), kube::string_at(r, {"uid"}), {}, snapshot_at(r)};
+    out->restore->member.name = kube::string_at(r, {"member"});
+    out->restore->member.member_uid = kube::string_at(r, {"memberUID"});
+    out->restore->member.volume_uid = kube::string_at(r, {"volumeUID"});
+  }
+  if (const Json& r = journal.last_restore; !r.is_null()) {
+    out->last_restore = plan::LastRestore{kube::string_at(r, {"name"}), kube::string_at(r, {"uid"}),
+                                          time_at(r, {"time"}), snapshot_at(r).value_or(plan::Snapshot())};
+  }
+}
+
+void write_restores(const plan::Journal& journal, crd::Journal* out) {
+  if (const std::optional<plan::Restore>& r = journal.restore) {
+    out->restore = {{"name", r->name}, {"uid", r->uid}, {"member", r->member.name}};
+    if (r->member.bound()) out->restore.update({{"memberUID", r->member.member_uid}, {"volumeUID", r->member.volume_uid}});
+    if (r->snapshot) out->restore["snapshot"] = to_json(*r->snapshot);
+  }
+  if (const std::optional<plan::LastRestore>& r = journal.last_restore) {
+    out->last_restore = {{"name", r->name}, {"uid", r->uid}, {"snapshot", to_json(r->snapshot)}};
+    put_time(out->last_restore, "time", r->time_ms);
+  }
+}
+
 }  // namespace
+
+// nlohmann's objects are sorted by key, so equal resources give equal text.
+std::string text_of(const Json& object) { return object.empty() ? "" : object.dump(); }
+Json json_of(const std::string& text) { return text.empty() ? Json::object() : Json::parse(text, nullptr, false); }
 
 plan::Target to_plan(const crd::JournalTarget& t) {
   return {t.replicas,
@@ -201,12 +239,14 @@ plan::Journal to_plan(const crd::Journal& journal, const std::string& cluster_id
     if (!m.placed_by.is_null()) member.placed_by = text_of(m.placed_by);
   }
   for (const crd::FormerMember& m : journal.former) {
-    out.former.push_back({m.name, MemberId(id_of(m.member_id)), m.keep_volume});
+    out.former.push_back({m.name, MemberId(id_of(m.member_id)), m.keep_volume, m.scratch});
   }
   out.operations = static_cast<uint64_t>(journal.operations);
   out.secrets = journal.secrets;
   out.resizes = journal.resizes;
   out.credential = journal.credential;
+  out.revision = journal.revision;
+  read_restores(journal, &out);
   if (const crd::Operation& op = journal.operation; !op.kind.empty()) {
     const Result<int64_t> deadline = crd::parse_rfc3339(op.deadline);
     out.operation =
@@ -224,7 +264,7 @@ crd::Journal to_crd(const plan::Journal& journal) {
                            m.placed_by ? json_of(*m.placed_by) : Json(), m.left_behind, m.outside});
   }
   for (const plan::FormerMember& m : journal.former) {
-    out.former.push_back({m.name, hex_or_empty(m.id.value), m.keep_volume});
+    out.former.push_back({m.name, hex_or_empty(m.id.value), m.keep_volume, m.scratch});
   }
   const plan::Target& t = journal.target;
   out.target = {t.replicas,
@@ -244,6 +284,8 @@ crd::Journal to_crd(const plan::Journal& journal) {
   out.secrets = journal.secrets;
   out.resizes = journal.resizes;
   out.credential = journal.credential;
+  out.revision = journal.revision;
+  write_restores(journal, &out);
   if (journal.operation) {
     const plan::Operation& op = *journal.operation;
     out.operation = {kind_name(op.kind), op.member, op.reason, op.deadline_ms == 0 ? "" : crd::rfc3339(op.deadline_ms),
@@ -265,6 +307,9 @@ plan::Cluster to_plan(const crd::Cluster& c, const Defaults& defaults) {
   out.spec = to_plan(c.spec, c.status.journal, defaults);
   out.quota_for_size = quota_for(out.spec.storage_size_bytes);
   out.paused = c.spec.paused;
+  out.has_store = c.spec.has_store;
+  out.begins_with_restore = c.spec.bootstrap.mode == kRestore;  // then as kStatic
+  out.restores_total_loss = c.spec.total_loss == "RestoreLatestVerified";
   out.reclaim = c.spec.storage.reclaim == "Retain" ? plan::Reclaim::kRetain : plan::Reclaim::kDelete;
   out.journal = to_plan(c.status.journal, c.status.cluster_id);
   return out;
@@ -321,12 +366,9 @@ plan::Pod pod_to_plan(const Json& pod) {
   for (const Json& c : kube::at(pod, {"status", "containerStatuses"})) {
     p.restarts = std::max(p.restarts, static_cast<int>(kube::int_at(c, {"restartCount"})));
   }
-  const auto time = [&pod](const char* field) {
-    const Result<int64_t> ms = kube::parse_time(kube::string_at(pod, {"metadata", field}));
-    return ms.is_ok() ? *ms : 0;
-  };
-  p.created_ms = time("creationTimestamp");
-  p.gone_by_ms = time("deletionTimestamp");
+  p.created_ms = time_at(pod, {"metadata", "creationTimestamp"});
+  p.gone_by_ms = time_at(pod, {"metadata", "deletionTimestamp"});
+  read_volume_empty(pod, &p);
   read_start_state(pod, &p);
   p.voter = kube::string_at(pod, {"metadata", "labels", kLabelVoter}) == "true";
   p.certificates = kube::string_at(pod, {"metadata", "annotations", kAnnotationCertificates});
@@ -363,6 +405,12 @@ crd::ClusterStatus make_status(const plan::Report& report, const plan::Journal& 
   if (report.db_size_bytes != 0) s.db_size = crd::human_size(report.db_size_bytes);
   for (const plan::MemberReport& m : report.members) {
     s.members.push_back({m.name, hex_or_empty(m.id.value), m.healthy, role_of(m), m.version, m.volume_uid, m.reason});
+  }
+  if (const std::optional<plan::LastRestore>& last = journal.last_restore) {
+    s.last_restore["name"] = last->name;
+    if (!last->snapshot.location.empty()) s.last_restore["location"] = last->snapshot.location;
+    put_time(s.last_restore, "snapshotTime", last->snapshot.time_ms);
+    put_time(s.last_restore, "time", last->time_ms);
   }
   s.plan_next = decision.action ? plan::describe(decision.action->change) : "None";
   s.plan_why = decision.why.substr(0, kMessageBytesMax);

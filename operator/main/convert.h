@@ -12,6 +12,10 @@
 
 namespace fairlead::ops {
 
+// An object as the text that the planners compare and pass on; an empty one is the empty text.
+std::string text_of(const kube::Json& object);
+kube::Json json_of(const std::string& text);
+
 plan::Target to_plan(const crd::JournalTarget& target);
 plan::Target to_plan(const crd::ClusterSpec& spec, const crd::Journal& journal, const Defaults& defaults);
 plan::Journal to_plan(const crd::Journal& journal, const std::string& cluster_id);

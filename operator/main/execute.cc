@@ -6,6 +6,8 @@
 #include "operator/main/certificates.h"
 #include "operator/main/convert.h"
 #include "operator/main/objects.h"
+#include "operator/main/restores.h"
+#include "operator/main/results.h"
 #include "operator/plan/plan.h"
 
 namespace fairlead::ops {
@@ -159,6 +161,22 @@ class Executor {
   Result<Json> run(const plan::DisableAuth& a) { return set_auth(a.via, ""); }
 
   Result<Json> run(const plan::DeleteRequest& a) { return remove(gvr::kOperations, a, false); }
+
+  Result<Json> run(const plan::CreateRestore& a) { return create(gvr::kRestores, restore_object(view_, a)); }
+  Result<Json> run(const plan::DeleteRestore& a) {
+    RETURN_IF_ERROR(cluster_unchanged());
+    return remove(gvr::kRestores, a, false);
+  }
+  Result<Json> run(const plan::CreateBackup& a) { return create(gvr::kBackups, backup_object(view_, a)); }
+  Result<Json> run(const plan::CreateRestoreJob& a) {
+    const View::Restore& r = view_.restores.at(a.restore);
+    return create(gvr::kJobs, restore_job(view_.cluster, view_.parsed, view_.defaults, r.object, r.source, a));
+  }
+  Result<Json> run(const plan::DeleteJob& a) {
+    RETURN_IF_ERROR(cluster_unchanged());
+    RETURN_IF_ERROR(delete_job(api_, {ns_, a.name}, a.uid));
+    return Json();
+  }
 
   Result<Json> run(const plan::DeleteMember& a) { return remove(gvr::kMembers, a, false); }
   Result<Json> run(const plan::DeleteVolume& a) {

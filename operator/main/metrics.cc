@@ -7,6 +7,37 @@
 #include <prometheus/text_serializer.h>
 
 namespace fairlead::ops {
+namespace {
+
+void add_schedule(const ScheduleFacts& f, prometheus::Registry& registry) {
+  const auto set = [&](const char* name, const char* help, int64_t value) {
+    prometheus::BuildGauge()
+        .Name(name)
+        .Help(help)
+        .Register(registry)
+        .Add({{"namespace", f.cluster.ns}, {"name", f.cluster.name}, {"schedule", f.name}})
+        .Set(static_cast<double>(value));
+  };
+  set("fairlead_operator_backups", "FairleadBackups of a schedule that have a snapshot.", f.backups);
+  set("fairlead_operator_backup_stored_bytes", "What they take in the store.", f.stored_bytes);
+  set("fairlead_operator_backup_last_failed", "1 if the last backup that has ended failed.",
+      f.status.last_backup.progress == plan::Progress::kFailed ? 1 : 0);
+  if (f.status.last_success_ms != 0) {
+    set("fairlead_operator_backup_last_success_timestamp_seconds", "When the newest good backup was taken.",
+        f.status.last_success_ms / 1000);
+  }
+  if (!f.suspended) {
+    set("fairlead_operator_backup_due_timestamp_seconds", "When the backup after the newest good one is or was due.",
+        f.due_ms / 1000);
+  }
+  if (const std::optional<plan::Drill>& drill = f.status.last_drill) {
+    set("fairlead_operator_backup_drill_succeeded", "1 if the last restore drill succeeded.", drill->succeeded ? 1 : 0);
+    set("fairlead_operator_backup_drill_keys", "Keys that it restored.", drill->keys);
+    set("fairlead_operator_backup_drill_hash", "HashKV of what it restored.", drill->hash);
+  }
+}
+
+}  // namespace
 
 struct Metrics::Impl {
   prometheus::Registry registry;
@@ -72,6 +103,7 @@ std::string Metrics::scrape(const Sources& sources) const {
     members.Add(with({{"state", "unhealthy"}})).Set(f.members - f.members_healthy);
     for (const auto& [type, status] : f.conditions) conditions.Add(with({{"type", type}, {"status", status}})).Set(1);
   }
+  for (const ScheduleFacts& schedule : sources.schedules()) add_schedule(schedule, now);
   std::vector<prometheus::MetricFamily> all = impl_->registry.Collect();
   for (prometheus::MetricFamily& family : now.Collect()) all.push_back(std::move(family));
   return prometheus::TextSerializer().Serialize(all);

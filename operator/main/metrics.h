@@ -29,6 +29,7 @@ class Metrics {
     std::function<size_t()> queue_depth;
     std::function<uint64_t()> event_failures;
     std::function<uint64_t()> events_dropped;
+    std::function<std::vector<ScheduleFacts>()> schedules = [] { return std::vector<ScheduleFacts>(); };
   };
   std::string scrape(const Sources& sources) const;
 

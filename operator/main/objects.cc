@@ -180,10 +180,6 @@ Json variables(const std::string& ns, const std::string& cluster, const std::str
   return list;
 }
 
-Json locked_down() {
-  return {{"allowPrivilegeEscalation", false}, {"readOnlyRootFilesystem", true}, {"capabilities", {{"drop", {"ALL"}}}}};
-}
-
 Json certificates_mount() { return {{"name", "certificates"}, {"mountPath", kCertificatesPath}, {"readOnly", true}}; }
 Json certificates_volume(const std::string& cluster) {
   constexpr int kReadByGroup = 0440;
@@ -191,38 +187,20 @@ Json certificates_volume(const std::string& cluster) {
           {"secret", {{"secretName", plan::certificates_name(cluster)}, {"defaultMode", kReadByGroup}}}};
 }
 
-Json volume_mounts() { return Json::array({{{"name", "data"}, {"mountPath", "/var/lib/fairlead"}}}); }
+Json volume_mounts() { return Json::array({{{"name", "data"}, {"mountPath", kVolumePath}}}); }
 
-// Host-path volumes belong to root and ignore fsGroup. Only with spec.storage.fixPermissions, and
-// outside what the "restricted" pod security standard allows.
-Json permission_fixer(const std::string& image) {
-  const std::string owner = std::to_string(kServerUid) + ":" + std::to_string(kServerUid);
-  return {{"name", "fix-permissions"},
-          {"image", image},
-          {"imagePullPolicy", "IfNotPresent"},
-          {"command", {"/bin/chown", owner, "/var/lib/fairlead"}},
-          {"securityContext",
-           {{"runAsUser", 0},
-            {"runAsNonRoot", false},
-            {"allowPrivilegeEscalation", false},
-            {"readOnlyRootFilesystem", true},
-            {"capabilities", {{"drop", {"ALL"}}, {"add", {"CHOWN"}}}}}},
-          {"volumeMounts", volume_mounts()}};
-}
-
-// It may run again: then it has no effect. Revisions jump, so that clients that remember later ones list anew.
+// Revisions jump, so that clients that remember later ones list anew.
 Json restorer(const std::string& ns, const std::string& cluster, const std::string& name, const crd::Journal& journal) {
-  const std::string url = url_of(ns, cluster, name, journal);
+  std::vector<std::string> command = first_member_arguments({ns, cluster}, name, journal, journal.token);
+  command.insert(command.begin(), {"fairleadctl", "snapshot", "restore", "/survivor/data"});
+  command.insert(command.end(), {"--bump-revision=1000000000", "--mark-compacted"});
   return {{"name", "restore"},
           {"image", journal.target.image},
           {"imagePullPolicy", "IfNotPresent"},
-          {"command",
-           {"fairleadctl", "snapshot", "restore", "/survivor/data", "--data-dir=/var/lib/fairlead/data", "--skip-existing",
-            "--name=" + name, "--initial-cluster=" + name + "=" + url, "--initial-advertise-peer-urls=" + url,
-            "--initial-cluster-token=" + journal.token, "--bump-revision=1000000000", "--mark-compacted"}},
+          {"command", command},
           {"terminationMessagePolicy", "FallbackToLogsOnError"},
           {"securityContext", locked_down()},
-          {"volumeMounts", Json::array({{{"name", "data"}, {"mountPath", "/var/lib/fairlead"}},
+          {"volumeMounts", Json::array({{{"name", "data"}, {"mountPath", kVolumePath}},
                                         {{"name", "survivor"}, {"mountPath", "/survivor"}}})}};
 }
 
@@ -236,25 +214,6 @@ Json anti_affinity(const Json& cluster) {
   return {{"podAntiAffinity",
            {{"preferredDuringSchedulingIgnoredDuringExecution",
              Json::array({{{"weight", 100}, {"podAffinityTerm", term}}})}}}};
-}
-
-// Which nodes it may run on: as the spec says, and where it says nothing, on different nodes and in different zones if
-// possible.
-void set_scheduling(const Json& cluster, const Json& wanted, Json& pod_spec) {
-  const Json own = {{"matchLabels", {{kLabelCluster, kube::name_of(cluster)}}}};
-  pod_spec["nodeSelector"] = {{"kubernetes.io/arch", "amd64"}};  // what the images are built for
-  pod_spec["affinity"] = anti_affinity(cluster);
-  pod_spec["topologySpreadConstraints"] = Json::array({{{"maxSkew", 1},
-                                                        {"topologyKey", "topology.kubernetes.io/zone"},
-                                                        {"whenUnsatisfiable", "ScheduleAnyway"},
-                                                        {"labelSelector", own}}});
-  for (const auto& [field, value] : wanted.items()) {
-    if (field == "nodeSelector") {
-      pod_spec[field].merge_patch(value);
-    } else {
-      pod_spec[field] = value;
-    }
-  }
 }
 
 Json server_container(const Json& cluster, const std::string& name, const crd::Journal& journal,
@@ -312,6 +271,69 @@ std::string client_url(const std::string& ns, const std::string& cluster, const 
   return (tls ? "https://" : "http://") + plan::host_name(ns, cluster, member) + ":" + std::to_string(kClientPort);
 }
 
+Json restricted_pod_spec() {
+  return {{"automountServiceAccountToken", false},
+          {"enableServiceLinks", false},
+          {"securityContext",
+           {{"runAsNonRoot", true},
+            {"runAsUser", kServerUid},
+            {"runAsGroup", kServerUid},
+            {"fsGroup", kServerUid},
+            {"fsGroupChangePolicy", "OnRootMismatch"},
+            {"seccompProfile", {{"type", "RuntimeDefault"}}}}}};
+}
+
+Json locked_down() {
+  return {{"allowPrivilegeEscalation", false}, {"readOnlyRootFilesystem", true}, {"capabilities", {{"drop", {"ALL"}}}}};
+}
+
+// Host-path volumes belong to root and ignore fsGroup. Only with spec.storage.fixPermissions, and
+// outside what the "restricted" pod security standard allows.
+Json permission_fixer(const std::string& image, const char* volume, const std::string& path) {
+  const std::string owner = std::to_string(kServerUid) + ":" + std::to_string(kServerUid);
+  return {{"name", "fix-permissions"},
+          {"image", image},
+          {"imagePullPolicy", "IfNotPresent"},
+          {"command", {"/bin/chown", owner, path}},
+          {"securityContext",
+           {{"runAsUser", 0},
+            {"runAsNonRoot", false},
+            {"allowPrivilegeEscalation", false},
+            {"readOnlyRootFilesystem", true},
+            {"capabilities", {{"drop", {"ALL"}}, {"add", {"CHOWN"}}}}}},
+          {"volumeMounts", Json::array({{{"name", volume}, {"mountPath", path}}})}};
+}
+
+// Which nodes it may run on: as the spec says, and where it says nothing, on different nodes and in different zones if
+// possible.
+void set_scheduling(const Json& cluster, const Json& wanted, Json& pod_spec) {
+  const Json own = {{"matchLabels", {{kLabelCluster, kube::name_of(cluster)}}}};
+  pod_spec["nodeSelector"] = {{"kubernetes.io/arch", "amd64"}};  // what the images are built for
+  pod_spec["affinity"] = anti_affinity(cluster);
+  pod_spec["topologySpreadConstraints"] = Json::array({{{"maxSkew", 1},
+                                                        {"topologyKey", "topology.kubernetes.io/zone"},
+                                                        {"whenUnsatisfiable", "ScheduleAnyway"},
+                                                        {"labelSelector", own}}});
+  for (const auto& [field, value] : wanted.items()) {
+    if (field == "nodeSelector") {
+      pod_spec[field].merge_patch(value);
+    } else {
+      pod_spec[field] = value;
+    }
+  }
+}
+
+std::vector<std::string> first_member_arguments(const kube::ObjectKey& cluster, const std::string& name,
+                                                const crd::Journal& journal, const std::string& token) {
+  const std::string url = url_of(cluster.ns, cluster.name, name, journal);
+  return {std::string("--data-dir=") + kVolumePath + "/data",
+          "--skip-existing",
+          "--name=" + name,
+          "--initial-cluster=" + name + "=" + url,
+          "--initial-advertise-peer-urls=" + url,
+          "--initial-cluster-token=" + token};
+}
+
 Json member_object(const Json& cluster, const std::string& name) {
   Json m = owned(object(std::string(crd::kApiVersion), std::string(crd::kMemberKind), cluster, name), cluster);
   m["metadata"]["finalizers"] = Json::array({crd::kMemberFinalizer});
@@ -363,22 +385,15 @@ Json pod_object(const Json& cluster, const Json& member, const crd::Journal& jou
           {"subdomain", plan::peer_service_name(kube::name_of(cluster))},
           {"restartPolicy", "Always"},
           {"terminationGracePeriodSeconds", kTerminationGraceSeconds},
-          {"automountServiceAccountToken", false},
-          {"enableServiceLinks", false},
-          {"securityContext",
-           {{"runAsNonRoot", true},
-            {"runAsUser", kServerUid},
-            {"runAsGroup", kServerUid},
-            {"fsGroup", kServerUid},
-            {"fsGroupChangePolicy", "OnRootMismatch"},
-            {"seccompProfile", {{"type", "RuntimeDefault"}}}}},
           {"containers", Json::array({server_container(cluster, name, journal, settings)})},
           {"volumes", Json::array({volume("data", name)})}};
+  spec.update(restricted_pod_spec());
   if (needs_certificates(journal.target)) spec["volumes"].push_back(certificates_volume(kube::name_of(cluster)));
-  set_scheduling(cluster, target.scheduling.empty() ? Json::object() : Json::parse(target.scheduling, nullptr, false),
-                 spec);
+  set_scheduling(cluster, json_of(target.scheduling), spec);
   for (const std::string& secret : settings.pull_secrets) spec["imagePullSecrets"].push_back({{"name", secret}});
-  if (journal.target.fix_permissions) spec["initContainers"].push_back(permission_fixer(journal.target.image));
+  if (journal.target.fix_permissions) {
+    spec["initContainers"].push_back(permission_fixer(journal.target.image, "data", kVolumePath));
+  }
   if (!settings.survivor.empty()) {
     spec["initContainers"].push_back(
         restorer(kube::namespace_of(cluster), kube::name_of(cluster), name, journal));

@@ -34,6 +34,7 @@ inline constexpr const char* kAnnotationCertificates = "fairlead.io/certificates
 // can change while the pod lives, and kubelet reads it anew at each start of the container.
 inline constexpr const char* kAnnotationState = "fairlead.io/initial-cluster-state";
 
+inline constexpr const char* kVolumePath = "/var/lib/fairlead";
 inline constexpr int kClientPort = 2379;
 inline constexpr int kPeerPort = 2380;
 inline constexpr int kMetricsPort = 2381;
@@ -44,6 +45,10 @@ namespace gvr {
 inline const kube::Gvr kClusters{"fairlead.io", "v1alpha1", "fairleadclusters"};
 inline const kube::Gvr kMembers{"fairlead.io", "v1alpha1", "fairleadmembers"};
 inline const kube::Gvr kOperations{"fairlead.io", "v1alpha1", "fairleadoperations"};
+inline const kube::Gvr kBackups{"fairlead.io", "v1alpha1", "fairleadbackups"};
+inline const kube::Gvr kSchedules{"fairlead.io", "v1alpha1", "fairleadbackupschedules"};
+inline const kube::Gvr kRestores{"fairlead.io", "v1alpha1", "fairleadrestores"};
+inline const kube::Gvr kJobs{"batch", "v1", "jobs"};
 inline const kube::Gvr kCertificates{"cert-manager.io", "v1", "certificates"};
 }  // namespace gvr
 
@@ -79,6 +84,15 @@ Json budget_object(const Json& cluster, int min_available);
 // The FairleadCluster of one where the initial members meet, and where it or the one that the spec names is asked.
 Json registry_object(const Json& cluster, const std::string& name, const crd::Cluster& parsed);
 std::vector<std::string> registry_endpoints(const kube::ObjectKey& cluster, const crd::Journal& journal);
+
+// What pods of members and of Jobs share.
+Json restricted_pod_spec();
+Json locked_down();  // a container's securityContext
+Json permission_fixer(const std::string& image, const char* volume, const std::string& path);
+void set_scheduling(const Json& cluster, const Json& wanted, Json& pod_spec);
+// Of `fairleadctl snapshot restore`, for the only member of a new cluster. It may run again: then it has no effect.
+std::vector<std::string> first_member_arguments(const kube::ObjectKey& cluster, const std::string& name,
+                                                const crd::Journal& journal, const std::string& token);
 
 // True when every field of `wanted` is in `live` with the same value, and every element of its
 // lists in some element. What only `live` has (defaults, other people's additions) does not count:

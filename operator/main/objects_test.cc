@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "operator/main/convert.h"
+#include "operator/main/jobs.h"
 #include "operator/plan/plan.h"
 
 namespace fairlead::ops {
@@ -104,6 +105,41 @@ TEST(Objects, TheFirstMemberOfARecoveryReadsTheSurvivorsVolume) {
             restore["command"].end());
   EXPECT_EQ(at(pod, {"spec", "volumes"})[1]["persistentVolumeClaim"]["claimName"], "data-demo-a");
   EXPECT_EQ(at(pod, {"spec", "containers"})[0]["volumeMounts"].size(), 1u) << "the server does not see it";
+}
+
+TEST(Objects, MembersSpreadAndJobsMayRunBesideThem) {
+  crd::Cluster cluster;
+  crd::Journal& journal = cluster.status.journal = journal_of_two();
+  const auto pod = [&] {
+    return pod_object(live_cluster(), member_object(live_cluster(), "demo-a"), journal, {})["spec"];
+  };
+  EXPECT_NE(pod()["affinity"]["podAntiAffinity"].dump().find("kubernetes.io/hostname"), std::string::npos);
+  EXPECT_EQ(pod()["topologySpreadConstraints"][0]["topologyKey"], "topology.kubernetes.io/zone");
+  Json& wanted = journal.target.scheduling = Json::parse(R"({"tolerations": [{"key": "disk"}],
+      "affinity": {"nodeAffinity": {"a": 1}, "podAntiAffinity": {"b": 2}}, "nodeSelector": {"disk": "fast"}})");
+  EXPECT_TRUE(holds(pod(), wanted));
+  Json job = backup_job({}, plan::Task::kDrill, cluster, {})["spec"]["template"]["spec"];
+  EXPECT_FALSE(job["affinity"].contains("podAntiAffinity"));
+  wanted["affinity"].erase("podAntiAffinity");
+  EXPECT_TRUE(holds(job, wanted));
+}
+
+TEST(Objects, ABackupAsksFollowersFirstAndReachesItsStore) {
+  crd::Cluster cluster;
+  cluster.meta = {"ns", "demo", "C"};
+  cluster.status.cluster_id = "1";
+  cluster.status.ready_replicas = 2;
+  cluster.status.members = {
+      {"a", "", true, "Leader", "", "V"}, {"b", "", false, "Follower", "", "V"}, {"c", "", true, "Follower", "", "V"}};
+  const Json backup = Json::parse(R"json({"status": {"store": {"s3": {"bucket": "b", "prefix": "eu/", "region": "r",
+      "caSecret": "ca", "proxy": "http://proxy:3128", "credentialsSecret": "s3"}}}})json");
+  const Json pod = backup_job(backup, plan::Task::kSave, cluster, {})["spec"]["template"]["spec"];
+  EXPECT_TRUE(holds(pod, Json::parse(R"({"volumes": [{"secret": {"secretName": "ca"}}], "containers": [{
+      "command": ["--endpoints=http://c.demo-peer.ns.svc:2379,http://a.demo-peer.ns.svc:2379", "--name=C",
+                  "--to=s3://b/eu/ns/demo", "--s3-region=r", "--s3-ca-file=/etc/fairlead/s3/ca.crt"],
+      "volumeMounts": [{"mountPath": "/etc/fairlead/s3"}],
+      "env": [{"name": "https_proxy", "value": "http://proxy:3128"}, {"name": "no_grpc_proxy", "value": ".svc"}]}]})")))
+      << pod;
 }
 
 TEST(Objects, VolumesHaveNoOwnerButLabels) {

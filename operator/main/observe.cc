@@ -9,6 +9,7 @@
 #include "operator/main/convert.h"
 #include "operator/main/objects.h"
 #include "operator/main/requests.h"
+#include "operator/main/restores.h"
 #include "operator/plan/plan.h"
 #include "operator/plan/view.h"
 
@@ -40,13 +41,6 @@ Result<std::vector<Json>> list_and_get(kube::Api& api, const kube::Gvr& gvr, con
     }
   }
   return std::move(listed.items);
-}
-
-Result<std::optional<Json>> get_optional(kube::Api& api, const kube::Gvr& gvr, const ObjectKey& key) {
-  Result<Json> object = api.get(gvr, key);
-  if (object.is_ok()) return std::optional<Json>(std::move(object).value());
-  if (object.code() == Code::kNotFound) return std::optional<Json>();
-  return object.status();
 }
 
 bool is_ready(const Json& cluster) {
@@ -263,6 +257,13 @@ bool was_orphaned(const View& view) {
 
 }  // namespace
 
+Result<std::optional<Json>> get_optional(kube::Api& api, const kube::Gvr& gvr, const ObjectKey& key) {
+  Result<Json> object = api.get(gvr, key);
+  if (object.is_ok()) return std::optional<Json>(std::move(object).value());
+  if (object.code() == Code::kNotFound) return std::optional<Json>();
+  return object.status();
+}
+
 void ask_members(member::Client& members, View* view) {
   plan::Observed& o = view->observed;
   o.endpoints.clear();
@@ -275,7 +276,7 @@ void ask_members(member::Client& members, View* view) {
     plan::Endpoint& e = o.endpoints.emplace_back();
     e = {view->targets[i].name, a.answered, a.unknown_since_ms, a.error,   a.cluster_id, a.member_id,
          a.leader_id,           a.term,     a.applied,          a.learner, false,        a.version,
-         a.db_size_bytes};
+         a.db_size_bytes,       a.revision};
     e.corrupt = is_corrupt(a);
   }
   o.member_list.asked = round.list.asked;
@@ -305,6 +306,10 @@ Status observe(kube::Api& api, member::Client& members, const ObjectKey& key, Ob
     names.push_back(m.name);
     volume_names.push_back(plan::volume_name(m.name));
   }
+  if (const std::optional<plan::Restore>& restore = o.cluster.journal.restore) {
+    names.push_back(restore->member.name);
+    volume_names.push_back(plan::volume_name(restore->member.name));
+  }
   ASSIGN_OR_RETURN(std::vector<Json> records, list_and_get(api, gvr::kMembers, key, names));
   for (Json& m : records) {
     ASSIGN_OR_RETURN(const crd::Meta meta, crd::parse_meta(m));
@@ -321,6 +326,7 @@ Status observe(kube::Api& api, member::Client& members, const ObjectKey& key, Ob
   RETURN_IF_ERROR(observe_small_objects(api, key, view));
   RETURN_IF_ERROR(observe_certificates(api, key, view));
   RETURN_IF_ERROR(observe_requests(api, key, view));
+  RETURN_IF_ERROR(observe_restores(api, key, view));
   RETURN_IF_ERROR(observe_registry(api, members, key, view));
   choose_targets(pods, view);
   choose_running_members(view);

@@ -13,6 +13,7 @@
 #include "operator/crd/types.h"
 #include "operator/kube/api.h"
 #include "operator/main/defaults.h"
+#include "operator/main/jobs.h"
 #include "operator/member/member.h"
 #include "operator/plan/observed.h"
 
@@ -30,6 +31,11 @@ struct View {
   std::map<std::string, kube::Json> members;  // FairleadMembers by name
   std::map<std::string, kube::Json> requests;  // FairleadOperations by name
   std::vector<member::Target> targets;         // the members that were asked
+  struct Restore {
+    kube::Json object;
+    RestoreSource source;
+  };
+  std::map<std::string, Restore> restores;  // unfinished FairleadRestores by name
   Defaults defaults;
   Secrets secrets;
   std::string root_password;                  // of spec.auth
@@ -49,6 +55,8 @@ struct ObserveOptions {
 // kNotFound: the cluster is gone. After another error `view` has what was read until then, at least the cluster if its
 // uid is set.
 Status observe(kube::Api& api, member::Client& members, const kube::ObjectKey& key, ObserveOptions options, View* view);
+
+Result<std::optional<kube::Json>> get_optional(kube::Api& api, const kube::Gvr& gvr, const kube::ObjectKey& key);
 
 // Asks view->targets (again), and replaces what is known of the members.
 void ask_members(member::Client& members, View* view);

@@ -7,6 +7,11 @@
 #include "operator/main/requests.h"
 
 namespace fairlead::ops {
+namespace {
+
+constexpr std::string_view kBackupsOf = "backups:";  // before the key of a cluster, for a round of its backups
+
+}  // namespace
 
 Operator::Operator(kube::Api& api, Reconciler& reconciler, Metrics& metrics, Options options)
     : api_(api), reconciler_(reconciler), metrics_(metrics), options_(std::move(options)), queue_({}, 1) {}
@@ -36,7 +41,8 @@ void Operator::start() {
   add_informer(kube::gvr::kPodDisruptionBudgets, kLabelCluster);
   needed_ = informers_.size();
   // Where the kind or the right to read it is missing, as before an upgrade's manifests, the clusters are looked after.
-  add_informer(gvr::kOperations, "");
+  for (const kube::Gvr& kind : {gvr::kOperations, gvr::kRestores, gvr::kBackups, gvr::kSchedules}) add_informer(kind, "");
+  add_informer(gvr::kJobs, kLabelJobOf);
   for (const auto& informer : informers_) informer->start();
   for (int i = 0; i < options_.workers; ++i) {
     busy_since_.push_back(std::make_unique<std::atomic<int64_t>>(0));
@@ -74,7 +80,13 @@ bool Operator::wake(const std::shared_ptr<const kube::Json>& object) {
   const auto label = labels.find(kLabelCluster);
   kube::ObjectKey key = kube::key_of(*object);
   const std::string kind = kube::string_at(*object, {"kind"});
-  if (kind == crd::kOperationKind) {
+  const auto wake_backups = [&](const std::string& cluster) {
+    return queue_.add(std::string(kBackupsOf) + key.ns + "/" + cluster);
+  };
+  if (kind == crd::kBackupKind || kind == crd::kScheduleKind) return wake_backups(cluster_of_request(*object));
+  if (const auto job = labels.find(kLabelJobOf); job != labels.end()) return wake_backups(job->second);
+  if (kind == crd::kClusterKind && reconciler_.backups().has_schedules(key) && !wake_backups(key.name)) return false;
+  if (kind == crd::kOperationKind || kind == crd::kRestoreKind) {
     key.name = cluster_of_request(*object);
   } else if (kind != crd::kClusterKind) {
     if (label == labels.end()) return true;
@@ -95,7 +107,9 @@ void Operator::work(std::stop_token stop, std::atomic<int64_t>* busy_since) {
 
 void Operator::round(const std::string& key) {
   const int64_t begin = kube::steady_now_ms();
-  const Outcome outcome = reconciler_.reconcile(kube::ObjectKey::parse(key));
+  const Outcome outcome = key.starts_with(kBackupsOf)
+                              ? reconciler_.backups().reconcile(kube::ObjectKey::parse(key.substr(kBackupsOf.size())))
+                              : reconciler_.reconcile(kube::ObjectKey::parse(key));
   const int64_t now = kube::steady_now_ms();
   metrics_.reconciled(outcome, static_cast<double>(now - begin) / 1000);
   if (!outcome.status.is_ok()) {

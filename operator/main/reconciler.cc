@@ -6,6 +6,7 @@
 #include "operator/main/log.h"
 #include "operator/main/objects.h"
 #include "operator/main/requests.h"
+#include "operator/main/restores.h"
 #include "operator/plan/plan.h"
 
 namespace fairlead::ops {
@@ -21,7 +22,9 @@ bool is_news(const plan::Decision& decision, const plan::Journal& before) {
            record->journal.target.replicas != before.target.replicas;
   }
   return std::holds_alternative<plan::CreatePod>(change) || std::holds_alternative<plan::DeletePod>(change) ||
-         std::holds_alternative<plan::MoveLeader>(change) || std::holds_alternative<plan::DeleteVolume>(change);
+         std::holds_alternative<plan::MoveLeader>(change) || std::holds_alternative<plan::DeleteVolume>(change) ||
+         std::holds_alternative<plan::CreateRestore>(change) || std::holds_alternative<plan::CreateBackup>(change) ||
+         decision.action->reason == "VolumesKept";
 }
 
 bool is_record(const plan::Change& change) { return std::holds_alternative<plan::WriteJournal>(change); }
@@ -61,12 +64,6 @@ const crd::Condition* find(const crd::ClusterStatus& status, std::string_view ty
     if (c.type == type) return &c;
   }
   return nullptr;
-}
-
-// Refused by the API server: repeating cannot help until somebody changes something (a quota, a
-// policy, a permission).
-bool is_refusal(const Status& status) {
-  return status.code() == Code::kInvalidArgument || status.code() == Code::kPermissionDenied;
 }
 
 // An action that did not happen is not a plan that works out: the user is told the error.
@@ -236,9 +233,11 @@ Status Reconciler::report_unobserved(const View& view, const Status& error) {
 }
 
 void Reconciler::remember_refusal(const plan::Action& action, const Status& status, int64_t now_ms, Memory* memory) {
-  // Its kind is not there: cert-manager is not installed.
+  // Its kind is not there: cert-manager is not installed, or not all of our own CRDs are.
   const bool unknown_kind =
-      status.code() == Code::kNotFound && std::holds_alternative<plan::RequestCertificate>(action.change);
+      status.code() == Code::kNotFound && (std::holds_alternative<plan::RequestCertificate>(action.change) ||
+                                           std::holds_alternative<plan::CreateBackup>(action.change) ||
+                                           std::holds_alternative<plan::CreateRestore>(action.change));
   if ((!is_refusal(status) && !unknown_kind) || is_record(action.change)) return;
   constexpr size_t kRefusedMax = 32;
   const std::string name = plan::describe(action.change);
@@ -312,6 +311,7 @@ Status Reconciler::report(const View& view, const Json& cluster, const crd::Clus
   }
   tell_transitions(cluster, view.parsed.status, status);
   RETURN_IF_ERROR(report_requests(api_, events_, view, decision.report.requests));
+  RETURN_IF_ERROR(report_restores(api_, events_, view, decision.report.restores));
   return report_members(view, decision, memory);
 }
 

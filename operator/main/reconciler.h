@@ -17,7 +17,9 @@
 #include "operator/crd/types.h"
 #include "operator/kube/api.h"
 #include "operator/kube/events.h"
+#include "operator/main/backup_reconciler.h"
 #include "operator/main/observe.h"
+#include "operator/main/outcome.h"
 #include "operator/member/member.h"
 #include "operator/plan/decision.h"
 
@@ -33,13 +35,6 @@ inline constexpr int64_t kAbsentPeriodMs = 60'000;       // a FairleadOperation 
 // An action that the API server refused is left out for this long, doubled each time up to the maximum.
 inline constexpr int64_t kRefusalMinMs = 10'000;
 inline constexpr int64_t kRefusalMaxMs = 300'000;
-
-struct Outcome {
-  Status status;            // an error: retry with backoff
-  int64_t again_in_ms = 0;  // look again after this long; 0: at once; -1: not at all (the cluster is gone)
-  bool acted = false;
-  std::string action;  // name of the action taken or tried; empty: none
-};
 
 // What the metrics need to know about a cluster.
 struct ClusterFacts {
@@ -60,6 +55,8 @@ class Reconciler {
   Outcome reconcile(const kube::ObjectKey& key);
   // An event came for an object of this cluster: the next round reads them all. From any thread.
   void touch(const kube::ObjectKey& key);
+
+  BackupReconciler& backups() { return backups_; }  // with rounds of its own
 
   std::map<kube::ObjectKey, ClusterFacts> facts() const;
   // All that later rounds depend on beside what they read, for tests that compare runs from this round on. None if this
@@ -100,6 +97,7 @@ class Reconciler {
   member::Client& members_;
   kube::EventRecorder& events_;
   const Options options_;
+  BackupReconciler backups_{api_, events_, options_.now_ms, options_.defaults};
   mutable std::mutex mutex_;
   std::map<kube::ObjectKey, Memory> memory_;         // guarded by mutex_; a round works on a copy
   std::map<kube::ObjectKey, uint64_t> events_seen_;  // guarded by mutex_; of clusters in memory_

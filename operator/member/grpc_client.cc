@@ -80,6 +80,7 @@ void fill(const Calls& calls, Answer* answer) {
   answer->learner = reply.islearner();
   answer->version = reply.version();
   answer->db_size_bytes = reply.dbsize();
+  answer->revision = reply.header().revision();
   answer->errors.assign(reply.errors().begin(), reply.errors().end());
 }
 

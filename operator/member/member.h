@@ -48,6 +48,7 @@ struct Answer {
   bool learner = false;
   std::string version;
   int64_t db_size_bytes = 0;
+  int64_t revision = 0;
   std::vector<std::string> errors;  // as Status has them: alarms, "etcdserver: no leader"
 };
 

@@ -1,6 +1,6 @@
 # Pure: base only, no JSON, no Kubernetes.
 fairlead_library(fairlead_plan
-  SOURCES auth.cc bootstrap.cc certificates.cc discovery.cc failure.cc finalize.cc names.cc operation.cc placement.cc plan.cc recovery.cc repair.cc report.cc requests.cc roll.cc round.cc scale.cc services.cc storage.cc takeover.cc transport.cc upkeep.cc view.cc
+  SOURCES auth.cc automatic_restore.cc backups.cc bootstrap.cc certificates.cc discovery.cc failure.cc finalize.cc names.cc operation.cc placement.cc plan.cc recovery.cc repair.cc report.cc requests.cc restore.cc roll.cc round.cc scale.cc schedule.cc services.cc storage.cc takeover.cc transport.cc upkeep.cc view.cc
   DEPS fairlead_base)
 
 # For tests only.
@@ -8,4 +8,4 @@ fairlead_library(fairlead_plan_testing SOURCES notation.cc judge.cc DEPS fairlea
 if(FAIRLEAD_TESTS)
   fairlead_library(fairlead_plan_worlds SOURCES world_for_test.cc DEPS fairlead_plan_testing GTest::gtest)
 endif()
-fairlead_test(plan_test SOURCES plan_test.cc property_test.cc DEPS fairlead_plan_worlds)
+fairlead_test(plan_test SOURCES backups_test.cc plan_test.cc property_test.cc DEPS fairlead_plan_worlds)

@@ -6,8 +6,6 @@
 namespace fairlead::plan {
 namespace {
 
-constexpr const char* kNoneYet = "none";  // no resourceVersion
-
 void record_credential(Round& r, const std::string& version, const char* reason, const char* text) {
   Journal next = r.journal;
   next.credential = version;
@@ -35,7 +33,7 @@ void keep_auth(Round& r) {
                    {36}, false);
   }
   if (r.journal.credential.empty()) {
-    return record_credential(r, kNoneYet, "AuthPlanned", "authentication is the operator's to enable and disable");
+    return record_credential(r, kNoCredentialYet, "AuthPlanned", "authentication is the operator's to enable and disable");
   }
   if (!auth.enabled || !auth.accepted) {
     return r.act(EnableAuth{r.cluster.name, via}, "AuthEnabled", "root has the password of the Secret", {18, 19});

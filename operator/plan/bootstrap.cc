@@ -72,6 +72,7 @@ std::vector<std::string> free_names(const Round& r, int count) {
   for (const Pod& p : r.o.pods) used.insert(p.name);
   for (const JournalMember& m : r.journal.members) used.insert(m.name);
   for (const FormerMember& m : r.journal.former) used.insert(m.name);
+  if (r.journal.restore) used.insert(r.journal.restore->member.name);
   std::vector<std::string> names;
   for (const std::string& suffix : r.o.random_suffixes) {
     const std::string name = r.cluster.name + "-" + suffix;
@@ -97,6 +98,9 @@ void begin_journal(Round& r) {
   journal.token = r.cluster.name + (PLANTED(kOperatorTokenByName) ? "" : "-" + r.cluster.uid);
   journal.target = r.cluster.spec;
   journal.secrets = journal.target.peers != Transport::kPlain;
+  if (r.cluster.begins_with_restore) {
+    return r.write(std::move(journal), "BootstrapPlanned", "write down what members are made from", {19, 20});
+  }
   journal.members = new_members(r, replicas);
   if (journal.members.empty()) return;
   r.write(std::move(journal), "BootstrapPlanned",

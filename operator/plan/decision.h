@@ -154,6 +154,30 @@ struct DeleteRequest : ObjectRef {  // a FairleadOperation that has been done fo
   static constexpr std::string_view kName = "DeleteOperation";
 };
 
+// ---- backups and restores ----
+
+struct CreateRestore {  // by spec.bootstrap while the cluster has no members, else of its newest backup
+  static constexpr std::string_view kName = "CreateRestore";
+  std::string name;
+};
+struct DeleteRestore : ObjectRef {
+  static constexpr std::string_view kName = "DeleteRestore";
+};
+struct CreateRestoreJob {
+  static constexpr std::string_view kName = "CreateRestoreJob";
+  std::string name;  // also of the member whose volume it fills
+  std::string restore, token;
+  int64_t revision_min = 0;
+};
+struct DeleteJob : ObjectRef {
+  static constexpr std::string_view kName = "DeleteJob";
+};
+struct CreateBackup {
+  static constexpr std::string_view kName = "CreateBackup";
+  std::string name;
+  std::string restore;  // whose safety backup it is; empty: the cluster's last one
+};
+
 // ---- the end of a member or of the cluster, in this order (rule 9) ----
 
 struct DeleteMember : ObjectRef {
@@ -184,7 +208,8 @@ using Change = std::variant<WriteJournal, AddFinalizer, ApplyPeerService, ApplyC
                             ApplyCertificates, ApplyClientCertificates, DeleteSecret, CreateRegistry, PrepareRegistry,
                             DeleteRegistry, AddLearner, PromoteLearner, RemoveMember, UpdateMember, MoveLeader,
                             EnableAuth, DisableAuth, DeleteRequest, DeleteMember, DeleteVolume, ReleaseMember,
-                            DeleteBudget, DeleteClientService, DeletePeerService, ReleaseCluster>;
+                            DeleteBudget, DeleteClientService, DeletePeerService, ReleaseCluster, CreateRestore,
+                            DeleteRestore, CreateRestoreJob, DeleteJob, CreateBackup>;
 
 struct Action {
   Change change;
@@ -221,13 +246,17 @@ struct MemberReport {
   std::string message;
 };
 
-enum class Progress { kWaiting, kDone, kFailed };
-
 struct RequestReport {
   std::string name;  // of the FairleadOperation
   Progress progress = Progress::kWaiting;
   std::string reason;  // CamelCase: "LeaderMoved", "NoSuchMember", ...
   std::string message;
+};
+
+struct RestoreReport {
+  std::string name;  // of the FairleadRestore
+  Verdict verdict;
+  std::optional<Snapshot> snapshot;
 };
 
 // Everything `status` shows apart from the journal. Computed anew in every round, never read back
@@ -243,6 +272,7 @@ struct Report {
   std::vector<MemberReport> members;
   std::vector<Condition> conditions;  // always all types of kConditionTypes, in that order
   std::vector<RequestReport> requests;  // those that were not finished before
+  std::vector<RestoreReport> restores;  // of those, the ones that this round came to
 };
 
 inline constexpr std::string_view kConditionTypes[] = {

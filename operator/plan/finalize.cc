@@ -1,5 +1,6 @@
 // What goes away: the whole cluster, or the objects of members that have left it. Pod, then volume, then finalizer;
 // each only after the one before is gone from the API server (rule 9).
+#include <algorithm>
 #include <vector>
 
 #include "base/planted.h"
@@ -8,12 +9,21 @@
 namespace fairlead::plan {
 namespace {
 
+bool is_scratch(const Journal& journal, const std::string& member) {
+  return (journal.restore && journal.restore->member.name == member) ||
+         std::any_of(journal.former.begin(), journal.former.end(),
+                     [&](const FormerMember& f) { return f.scratch && f.name == member; });
+}
+
 // True while the volume is still there (an action or a block says how).
 bool finalize_volume(Round& r, const Volume& v, const std::string& member, const char* why) {
   if (v.terminating) {
     r.block(member, "VolumeTerminating", "volume " + v.name + " is being deleted", {9, 17}, false);
   } else {
-    r.act(DeleteVolume{ref(v)}, "VolumeDeleted", std::string(why) + ", and spec.storage.reclaim is Delete", {9, 15});
+    r.act(DeleteVolume{ref(v)}, "VolumeDeleted",
+          is_scratch(r.journal, member) ? "it was made for a restore that did not take place"
+                                        : std::string(why) + ", and spec.storage.reclaim is Delete",
+          {9, 15});
   }
   return true;
 }
@@ -38,7 +48,6 @@ void finalize_member(Round& r, const Member& m, const char* why, bool keep_volum
 // Volumes of this cluster whose FairleadMember vanished, for example because its finalizer was
 // removed by hand.
 bool stray_volumes(Round& r) {
-  if (r.cluster.reclaim != Reclaim::kDelete) return false;
   for (const Volume& v : r.o.volumes) {
     if (v.cluster_uid != r.cluster.uid) continue;
     for (const Pod& p : r.o.pods) {
@@ -49,6 +58,30 @@ bool stray_volumes(Round& r) {
     return finalize_volume(r, v, "", "the cluster is being deleted");
   }
   return false;
+}
+
+// With a store for backups, volumes go only when a last backup is there. Where none can be had they stay, and the
+// deletion goes on: it may be that of the whole namespace. None: not decided yet.
+std::optional<Reclaim> reclaim_after_final_backup(Round& r) {
+  constexpr TimeMs kBackupCheckMs = 1000;
+  const bool had_data = r.journal.cluster_id || begins_new_cluster(r.journal);
+  if (!r.cluster.has_store || r.cluster.reclaim == Reclaim::kRetain || !had_data) return r.cluster.reclaim;
+  const std::string name = final_backup_name(r.cluster), text = "FairleadBackup " + name + " saves the data first";
+  if (r.o.backup && r.o.backup->progress == Progress::kDone) return Reclaim::kDelete;
+  const bool leaving = std::any_of(r.journal.members.begin(), r.journal.members.end(), [&](const JournalMember& m) {
+    const Member* record = find_member(r.o, m.name);
+    return m.bound() && (record == nullptr || record->terminating);
+  });
+  if (leaving || (r.o.backup ? r.o.backup->progress == Progress::kFailed : !r.o.member_list.answered)) {
+    return Reclaim::kRetain;
+  }
+  if (!r.o.backup) {
+    r.act(CreateBackup{name, ""}, "FinalBackup", text, {9});
+    return r.acted() ? std::nullopt : std::optional(Reclaim::kRetain);
+  }
+  r.block("", "FinalBackup", text, {9}, false);
+  r.wake_at(r.o.now_ms + kBackupCheckMs);
+  return std::nullopt;
 }
 
 template <typename Delete, typename Object>
@@ -66,6 +99,9 @@ bool drop(Round& r, const std::optional<Object>& object, const std::string& name
 
 void finalize_cluster(Round& r) {
   if (!r.cluster.has_finalizer) return;
+  tell_restores(r, {Progress::kFailed, "Deleting", "the cluster is being deleted"});
+  delete_restore_jobs(r);
+  if (r.acted()) return;
   for (const Request& q : r.o.requests) {
     if (q.terminating) continue;
     r.act(DeleteRequest{ref(q)}, "Cleanup", "the cluster is being deleted", {15});
@@ -76,25 +112,30 @@ void finalize_cluster(Round& r) {
                  {9});
   }
   if (leave_running_cluster(r)) return;
+  const std::optional<Reclaim> reclaim = reclaim_after_final_backup(r);
+  if (!reclaim) return;
   for (const Member& m : r.o.members) {
     if (m.owner_uid != r.cluster.uid || m.terminating) continue;
     return r.act(DeleteMember{ref(m)}, "MemberLeaving",
-                 r.cluster.reclaim == Reclaim::kDelete ? "the cluster is being deleted, and its volume with it"
-                                                       : "the cluster is being deleted; its volume is kept",
+                 reclaim == Reclaim::kDelete ? "the cluster is being deleted, and its volume with it"
+                                             : "the cluster is being deleted; its volume is kept",
                  {9, 15});
   }
   bool members_left = false;
   for (const Member& m : r.o.members) {
     if (m.owner_uid != r.cluster.uid) continue;
     members_left = true;
-    finalize_member(r, m, "the cluster is being deleted", r.cluster.reclaim == Reclaim::kRetain);
+    finalize_member(r, m, "the cluster is being deleted", reclaim == Reclaim::kRetain && !is_scratch(r.journal, m.name));
     if (r.acted()) return;
   }
-  if (members_left || stray_volumes(r)) return;
+  if (members_left || (reclaim == Reclaim::kDelete && stray_volumes(r))) return;
   if (end_registry(r, "the cluster is being deleted")) return;
   if (drop<DeleteBudget>(r, r.o.budget, budget_name(r.cluster.name))) return;
   if (drop<DeleteClientService>(r, r.o.client_service, client_service_name(r.cluster.name))) return;
   if (drop<DeletePeerService>(r, r.o.peer_service, peer_service_name(r.cluster.name))) return;
+  if (reclaim != r.cluster.reclaim) {
+    return r.act(ReleaseCluster{ref(r.cluster)}, "VolumesKept", "no last backup could be taken, so its volumes stay", {9});
+  }
   r.act(ReleaseCluster{ref(r.cluster)}, "Deleted", "all its members have left", {9});
 }
 
@@ -106,14 +147,26 @@ void forget_kept_volumes(Round& r) {
   Journal next = r.journal;
   if (next.operation || std::erase_if(next.former, done) == 0) return;
   r.write(std::move(next), "VolumesKept",
-          "volumes of the members before the recovery stay; delete those that nobody needs any more", {9, 27});
+          "volumes of the members of the former cluster stay; delete those that nobody needs any more", {9, 27});
+}
+
+void forget_scratch_volumes(Round& r) {
+  const auto done = [&](const FormerMember& f) {
+    return f.scratch && find_member(r.o, f.name) == nullptr && find_volume(r.o, volume_name(f.name)) == nullptr &&
+           find_job(r.o, f.name) == nullptr;
+  };
+  if (std::none_of(r.journal.former.begin(), r.journal.former.end(), done)) return;
+  Journal next = r.journal;
+  std::erase_if(next.former, done);
+  r.write(std::move(next), "RestoreEnded", "nothing is left of a restore that did not take place", {9});
 }
 
 void clean_up_former_members(Round& r) {
   forget_kept_volumes(r);
+  if (!r.acted()) forget_scratch_volumes(r);
   if (r.acted()) return;
   for (const FormerMember& f : r.journal.former) {
-    const bool keep_volume = f.keep_volume || r.cluster.reclaim == Reclaim::kRetain;
+    const bool keep_volume = f.keep_volume || (r.cluster.reclaim == Reclaim::kRetain && !f.scratch);
     const Member* m = find_member(r.o, f.name);
     const Volume* v = find_volume(r.o, volume_name(f.name));
     if (m != nullptr && m->owner_uid == r.cluster.uid) {

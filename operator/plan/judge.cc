@@ -667,6 +667,7 @@ class Judge {
     demand(!o_.auth.wanted && !j_.credential.empty(), 15, "opens a cluster that somebody else has closed");
   }
 
+  void check(const AboutSnapshots auto&) { demand(false, 30, "nobody asked for a backup or a restore"); }
   void check(const DeleteRequest& a) {
     const auto it =
         std::find_if(o_.requests.begin(), o_.requests.end(), [&](const Request& q) { return q.uid == a.uid; });

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <cstdio>
 
 #include "base/crc32c.h"
@@ -12,6 +13,12 @@ std::string text_of(const Bootstrap& b) {
                                                          : "JoinExisting";
   for (const std::string& endpoint : b.endpoints) text += '\0' + endpoint;
   return text + '\0' + b.token + '\0' + b.domain + '\0' + b.service_name;
+}
+
+std::string short_hash(const std::string& text) {
+  char hex[9];
+  std::snprintf(hex, sizeof hex, "%08x", crc32c(text));
+  return hex;
 }
 
 }  // namespace
@@ -37,6 +44,16 @@ std::string peer_url(const std::string& name_space, const std::string& cluster, 
   return (tls ? "https://" : "http://") + host_name(name_space, cluster, member) + end + ":2380";
 }
 
+std::string child_name(const std::string& parent, const std::string& role, const std::string& identity) {
+  constexpr size_t kLabelMax = 63;
+  const std::string end = "-" + role + "-" + short_hash(identity);
+  return parent.substr(0, std::min(parent.find('.'), kLabelMax - end.size())) + end;
+}
+std::string safety_backup_name(const std::string& cluster, const Restore& restore) {
+  return child_name(cluster, "safety", restore.member.volume_uid);
+}
+std::string final_backup_name(const Cluster& cluster) { return child_name(cluster.name, "final", cluster.uid); }
+
 std::string registry_token(const Journal& journal) {
   const std::string& given = journal.target.bootstrap.token;
   return given.empty() ? journal.token + "." + journal.members.front().name : given;
@@ -53,9 +70,7 @@ std::string template_id(const Target& target) {
   if (target.peers != Transport::kPlain || target.clients != Transport::kPlain) {
     text += '\0' + std::to_string(static_cast<int>(target.peers)) + std::to_string(static_cast<int>(target.clients));
   }
-  char hex[9];
-  std::snprintf(hex, sizeof hex, "%08x", crc32c(text));
-  return hex;
+  return short_hash(text);
 }
 
 Target target_of(const Journal& journal, const std::string& member) {

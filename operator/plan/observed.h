@@ -13,10 +13,9 @@
 
 #include "base/ids.h"
 #include "operator/plan/certificates.h"
+#include "operator/plan/snapshots.h"
 
 namespace fairlead::plan {
-
-using TimeMs = int64_t;
 
 enum class Reclaim { kDelete, kRetain };
 
@@ -80,14 +79,16 @@ struct JournalMember {
 struct FormerMember {
   std::string name;
   MemberId id;  // 0: it was never added
-  bool keep_volume = false;  // of the cluster before a lost quorum was recovered: its data is left to people
+  bool keep_volume = false;  // of the cluster before a restore or a recovery: its data is left to people
+  bool scratch = false;      // of a restore that did not take place: its volume is never kept
 
   bool operator==(const FormerMember&) const = default;
 };
 inline constexpr size_t kFormerMembersMax = 64;  // the oldest without objects are forgotten first
 
 // kRecoverQuorum: `member` becomes the first one of a new cluster that has the data of `survivor`.
-enum class OperationKind { kAddMember, kRemoveMember, kRecoverQuorum };
+// kRestore: the same with the data that a Job has put onto its volume.
+enum class OperationKind { kAddMember, kRemoveMember, kRecoverQuorum, kRestore };
 
 // One change of the members, from the decision to its effect. At most one at a time (rule 1).
 struct Operation {
@@ -100,6 +101,25 @@ struct Operation {
   bool operator==(const Operation&) const = default;
 };
 
+// A FairleadRestore before it touches the cluster. No operation: members are repaired meanwhile.
+struct Restore {
+  std::string name, uid;
+  JournalMember member;              // the first one of the cluster to be
+  std::optional<Snapshot> snapshot;  // when it is on that member's volume
+
+  bool operator==(const Restore&) const = default;
+};
+
+struct LastRestore {
+  std::string name, uid;
+  TimeMs time_ms = 0;
+  Snapshot snapshot;
+
+  bool operator==(const LastRestore&) const = default;
+};
+
+inline constexpr const char* kNoCredentialYet = "none";  // no resourceVersion
+
 // What the operator has promised and begun: written before the effect, read back as an input. It is kept in
 // status.intent, the only part of the status that is an input.
 struct Journal {
@@ -108,7 +128,7 @@ struct Journal {
   Target target;      // what members are made from, and how many there shall be
   // Set when a quorum of the initial members agreed on their list; 0: not yet.
   ClusterId cluster_id;
-  std::vector<JournalMember> members;
+  std::vector<JournalMember> members;  // none: it waits for the snapshot that it begins with
   std::vector<FormerMember> former;  // oldest first
   // Number of the newest operation. It is the fence of every change that the cluster's members are asked for: the
   // cluster refuses an operator that works from an older journal (rule 21).
@@ -118,6 +138,9 @@ struct Journal {
   bool resizes = false;  // members on volumes of another size than the target's are replaced
   // Of the Secret from which root got its password; empty: authentication is not the operator's.
   std::string credential;
+  int64_t revision = 0;  // that clients may have seen, roughly (rule 31)
+  std::optional<Restore> restore;
+  std::optional<LastRestore> last_restore;
 
   bool operator==(const Journal&) const = default;
 };
@@ -135,6 +158,9 @@ struct Cluster {
   int64_t quota_for_size = 0;  // what the quota is when all volumes have the size of the spec
   bool paused = false;
   Reclaim reclaim = Reclaim::kDelete;
+  bool has_store = false;  // for backups
+  bool begins_with_restore = false;
+  bool restores_total_loss = false;
   Journal journal;
 };
 
@@ -188,6 +214,8 @@ struct Pod {
   bool state_fixed = false;  // it cannot be changed: a pod of the first release
   bool voter = true;         // the label that the disruption budget selects
   std::string certificates;  // version of the Secret that it was last told about
+  bool volume_empty = false;  // its server last ended because it found no data
+  TimeMs running_since_ms = 0;  // of its container; 0: it does not run
 };
 
 struct Service {
@@ -249,6 +277,7 @@ struct Endpoint {
   bool corrupt = false;  // an alarm says that its data differs from the others'
   std::string version;
   int64_t db_size_bytes = 0;
+  int64_t revision = 0;
 };
 
 struct ListedMember {
@@ -314,6 +343,9 @@ struct Observed {
   WriteProbe write_probe;
   std::vector<Refusal> refusals;
   std::vector<Request> requests;  // oldest first
+  std::vector<RestoreRequest> restores;  // oldest first
+  std::vector<Job> jobs;                 // of the cluster's restores
+  std::optional<Verdict> backup;         // of the FairleadBackup that a restore or the cluster's deletion waits for
   // Distinct, at least as many as a cluster may have members: for the names of new members.
   std::vector<std::string> random_suffixes;
 };

@@ -171,6 +171,8 @@ void continue_operation(Round& r) {
       return remove_member(r);
     case OperationKind::kRecoverQuorum:
       return end_recovery(r);
+    case OperationKind::kRestore:
+      return end_restore(r);
   }
 }
 

@@ -30,15 +30,15 @@ void change_members(Round& r) {
   if (!r.acted()) scale(r);
   if (!r.acted() && !roll_first) roll(r);
   if (!r.acted()) keep_auth(r);
-  if (!r.acted()) change_transport(r);
+  if (!r.acted() && !r.journal.restore) change_transport(r);  // a restored volume has its peer URL already
 }
 
 // What keeps running members safe and running comes before what changes their number.
 constexpr void (*kSteps[])(Round&) = {
-    recover_quorum,       correct_target,     record_started,       mark_pods,      apply_peer_service,
-    prepare_registry,     keep_members,       keep_certificates,    record_cluster, apply_budget,
-    apply_client_service, size_volumes,       follow_storage_class, keep_placement, clean_up_former_members,
-    change_members,       delete_old_requests};
+    recover_quorum,          correct_target,       restore,        record_started,       mark_pods,
+    apply_peer_service,      prepare_registry,     keep_members,   keep_certificates,    record_cluster,
+    apply_budget,            apply_client_service, size_volumes,   follow_storage_class, keep_placement,
+    clean_up_former_members, record_revision,      change_members, delete_old_requests};
 
 }  // namespace
 
@@ -51,8 +51,11 @@ Decision plan(const Observed& observed) {
   } else if (r.cluster.paused) {
     r.block("", "Paused", "spec.paused is true: nothing about the cluster is changed", {18}, false);
     if (r.journal.secrets) keep_certificates(r);  // they would expire
+    tell_restores(r, {Progress::kWaiting, "Paused", "spec.paused of the cluster is true"});
   } else if (!r.journal.recorded) {
     begin_journal(r);
+  } else if (r.journal.members.empty()) {
+    await_first_restore(r);
   } else {
     for (const auto step : kSteps) {
       step(r);

@@ -8,8 +8,8 @@
 // meet), upkeep.cc (pods and volumes of members that are there), storage.cc (volumes of another size or class),
 // placement.cc (nodes that a pod cannot run on any more), takeover.cc (a running cluster), services.cc, certificates.cc
 // and transport.cc (TLS), auth.cc (root's password), operation.cc (one change of the members), repair.cc, scale.cc and
-// roll.cc (which change is next), recovery.cc (a new cluster from one member's data), finalize.cc (what goes away).
-// round.h is what they share.
+// roll.cc (which change is next), recovery.cc (a new cluster from one member's data), restore.cc and
+// automatic_restore.cc (from a snapshot), finalize.cc (what goes away). round.h is what they share.
 //
 // Invariants (checked by a judge of its own in the tests):
 //   - a pod starts as new only if its member is an initial one that never ran, on the very volume that was recorded for
@@ -50,6 +50,10 @@ std::string authority_name(const std::string& cluster);     // Secret with the c
 std::string certificates_name(const std::string& cluster);  // Secret that the pods mount
 std::string client_secret_name(const std::string& cluster);
 std::string issued_name(const std::string& cluster);  // Secret that cert-manager writes
+// Of at most 63 characters, and the same for the same `identity`: who creates it twice is told that it exists.
+std::string child_name(const std::string& parent, const std::string& role, const std::string& identity);
+std::string safety_backup_name(const std::string& cluster, const Restore& restore);
+std::string final_backup_name(const Cluster& cluster);
 std::string host_name(const std::string& name_space, const std::string& cluster, const std::string& member);
 // `cluster_domain`: Bootstrap::cluster_domain of the cluster's journal.
 std::string peer_url(const std::string& name_space, const std::string& cluster, const std::string& member,
@@ -69,6 +73,8 @@ inline constexpr TimeMs kPlacementMs = 30'000;
 inline constexpr TimeMs kJoinTimeoutMs = 600'000;
 // A pod that is still there this long after its grace period is on a node that does not answer.
 inline constexpr TimeMs kNodeLostAfterMs = 60'000;
+// A restore that the operator asked for, and that failed, is tried again after this long.
+inline constexpr TimeMs kRestoreRetryMs = 120'000;
 // Until a kubelet has read a changed Secret again.
 inline constexpr TimeMs kSecretReadMs = 120'000;
 // A member is replaced when its server has ended this often and has been silent for this long.

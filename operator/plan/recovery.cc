@@ -70,6 +70,26 @@ std::string newer_than(const Observed& o, const std::string& name) {
 
 }  // namespace
 
+bool begins_new_cluster(const Journal& journal) {
+  const std::optional<Operation>& op = journal.operation;
+  return op && (op->kind == OperationKind::kRecoverQuorum || op->kind == OperationKind::kRestore);
+}
+
+void add_former(Journal& journal, FormerMember member) {
+  journal.former.push_back(std::move(member));
+  if (journal.former.size() > kFormerMembersMax) journal.former.erase(journal.former.begin());
+}
+
+void begin_new_cluster(Journal& journal, const JournalMember& first, std::string token) {
+  ++journal.operations;
+  // Another token makes another cluster: members of the old one that come back are turned away.
+  journal.token = std::move(token);
+  journal.cluster_id = ClusterId();
+  for (FormerMember& f : journal.former) f.id = MemberId();  // of the old cluster
+  for (const JournalMember& m : journal.members) add_former(journal, {m.name, MemberId(), true});
+  journal.members = {first};
+}
+
 std::string survivor_for(const Journal& journal, const JournalMember& m) {
   const std::optional<Operation>& op = journal.operation;
   return op && op->kind == OperationKind::kRecoverQuorum && op->member == m.name && !m.started ? op->survivor : "";
@@ -114,18 +134,10 @@ void recover_quorum(Round& r) {
     const std::vector<std::string> names = free_names(r, 1);
     if (names.empty()) return;
     Journal next = r.journal;
-    ++next.operations;
+    JournalMember first;
+    first.name = names[0];
+    begin_new_cluster(next, first, r.cluster.name + "-" + r.cluster.uid + "-" + std::to_string(next.operations + 1));
     next.operation = Operation{OperationKind::kRecoverQuorum, names[0], "QuorumLost", 0, q.member};
-    // Another token makes another cluster: members of the old one that come back are turned away.
-    next.token = r.cluster.name + "-" + r.cluster.uid + "-" + std::to_string(next.operations);
-    next.cluster_id = ClusterId();
-    for (FormerMember& f : next.former) f.id = MemberId();  // of the old cluster
-    for (const JournalMember& m : next.members) next.former.push_back({m.name, MemberId(), true});
-    if (next.former.size() > kFormerMembersMax) {
-      next.former.erase(next.former.begin(), next.former.end() - kFormerMembersMax);
-    }
-    next.members.clear();
-    next.members.emplace_back().name = names[0];
     return r.write(std::move(next), "QuorumRecovery",
                    "FairleadOperation " + q.name + " accepts the loss: begin anew with the data of " + q.member,
                    {5, 19, 27});

@@ -84,7 +84,7 @@ class Reporter {
     const Block* first = nullptr;
     for (const Block& b : blocks_) {
       if (!b.stalled) continue;
-      if (b.reason == "VolumeLost") return &b;  // data first
+      if (b.reason == "RestoreFailed" || b.reason == "VolumeLost") return &b;  // data first
       if (first == nullptr) first = &b;
     }
     return first;
@@ -235,7 +235,7 @@ class Reporter {
 
   Condition quorum_healthy(std::string_view type) const {
     if (hibernated(c_.journal)) return say(type, Truth::kFalse, "ScaledToZero", kScaledToZero);
-    if (!c_.journal.recorded) return say(type, Truth::kFalse, "Bootstrapping", "no member was started yet");
+    if (c_.journal.members.empty()) return say(type, Truth::kFalse, "Bootstrapping", "no member was started yet");
     if (census_.answering >= census_.needed()) return say(type, Truth::kTrue, "QuorumAnswers", counted());
     if (census_.answering + census_.unknown < census_.needed()) {
       return formed() ? say(type, Truth::kFalse, "QuorumLost", counted() + survivors())
@@ -265,7 +265,7 @@ class Reporter {
   Condition fault_tolerant(std::string_view type) const {
     const int spare = census_.answering - census_.needed();
     if (hibernated(c_.journal)) return say(type, Truth::kFalse, "ScaledToZero", kScaledToZero);
-    if (!c_.journal.recorded) return say(type, Truth::kFalse, "Bootstrapping", "no member was started yet");
+    if (c_.journal.members.empty()) return say(type, Truth::kFalse, "Bootstrapping", "no member was started yet");
     if (spare >= 1) {
       return say(type, Truth::kTrue, "SpareMembers", "can lose " + std::to_string(spare) + " more member(s)");
     }
@@ -304,7 +304,7 @@ class Reporter {
   std::string change() const {
     const int size = static_cast<int>(c_.journal.members.size()), wanted = c_.journal.target.replicas;
     if (!formed() || hibernated(c_.journal)) return "";
-    if (c_.journal.operation && c_.journal.operation->kind != OperationKind::kRecoverQuorum) {
+    if (c_.journal.operation && !begins_new_cluster(c_.journal)) {
       const Operation& op = *c_.journal.operation;
       std::string text = (op.kind == OperationKind::kAddMember ? "adding " : "removing ") + op.member;
       for (const MemberReport& m : r_.members) {
@@ -325,6 +325,7 @@ class Reporter {
     if (hibernated(c_.journal)) {
       return say(type, r_.replicas != 0 ? Truth::kTrue : Truth::kFalse, "ScaledToZero", d_.why);
     }
+    if (c_.journal.restore) return say(type, Truth::kTrue, "Restoring", d_.why);
     if (!formed()) return say(type, Truth::kTrue, "Bootstrapping", "waiting for members: " + unhealthy());
     if (const std::string text = change(); !text.empty()) return say(type, Truth::kTrue, "ChangingMembers", text);
     if (!unhealthy().empty() && first_stalled() == nullptr) {

@@ -53,6 +53,7 @@ Decision Round::finish() {
     if (decision_.why.empty()) decision_.why = cluster.terminating ? "everything is gone" : "nothing to do";
   }
   decision_.report = make_report(o, decision_, blocks_);
+  decision_.report.restores = std::move(restores_);
   if (!acted() && blocks_.empty() && !cluster.terminating) decision_.why = summary();
   return std::move(decision_);
 }

@@ -25,6 +25,7 @@ class Round {
   void write(Journal next, std::string reason, std::string text, std::vector<int> rules);
   void block(std::string member, std::string reason, std::string text, std::vector<int> rules, bool stalled);
   void wake_at(TimeMs time);
+  void tell(RestoreReport report) { restores_.push_back(std::move(report)); }
 
   Decision finish();
 
@@ -33,6 +34,7 @@ class Round {
 
   Decision decision_;
   std::vector<Block> blocks_;
+  std::vector<RestoreReport> restores_;
 };
 
 template <typename Object>
@@ -108,6 +110,20 @@ void roll(Round& r);    // roll.cc
 // recovery.cc: a quorum that is lost for good, with somebody's consent
 void recover_quorum(Round& r);
 void end_recovery(Round& r);
+// Its members become former ones whose volumes are kept.
+void begin_new_cluster(Journal& journal, const JournalMember& first, std::string token);
+void add_former(Journal& journal, FormerMember member);
+
+// restore.cc
+void restore(Round& r);
+void end_restore(Round& r);
+void record_revision(Round& r);
+void delete_restore_jobs(Round& r);  // those that are not needed any more
+void tell_restores(Round& r, const Verdict& verdict, const RestoreRequest* except = nullptr);  // the unfinished ones
+
+// automatic_restore.cc
+bool keep_automatic_restore(Round& r);  // false: no restore may go on in this round
+void await_first_restore(Round& r);     // the only step of a cluster without members
 
 // requests.cc
 void move_leader(Round& r);

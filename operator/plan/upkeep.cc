@@ -6,7 +6,7 @@ namespace fairlead::plan {
 namespace {
 
 bool may_start_new(const Round& r, const JournalMember& m) {
-  if (!survivor_for(r.journal, m).empty()) return false;
+  if (begins_new_cluster(r.journal)) return false;
   if (PLANTED(kOperatorNewWithData)) return !m.joined;
   return !m.started && !m.joined && has_initial_members(r.journal);
 }
@@ -69,9 +69,9 @@ bool keep_volume(Round& r, size_t i, const Member& record) {
   return false;
 }
 
-// With the data of a member of the old cluster, when nobody of that cluster runs any more: on a node that does not
-// answer it may, but without a quorum.
-void create_first_of_recovery(Round& r, const JournalMember& m, const Member& record, const std::string& survivor) {
+// When nobody of the old cluster runs any more: on a node that does not answer it may, but no Service leads to it.
+void create_first_of_new_cluster(Round& r, const JournalMember& m, const Member& record) {
+  const std::string survivor = survivor_for(r.journal, m);
   for (const FormerMember& f : r.journal.former) {
     const Pod* p = find_pod(r.o, f.name);
     if (p == nullptr || !f.keep_volume) continue;
@@ -81,14 +81,12 @@ void create_first_of_recovery(Round& r, const JournalMember& m, const Member& re
     }
   }
   r.act(CreatePod{m.name, record.uid, m.volume_uid, StartState::kExisting, true, survivor}, "PodCreated",
-        "it starts with the data of " + survivor, {6, 26, 27});
+        "it starts with the data of " + (survivor.empty() ? "a snapshot" : survivor), {6, 26, 27});
 }
 
 void create_pod(Round& r, const JournalMember& m, const Member& record) {
   if (hibernated(r.journal) || lacks_certificates(r)) return;
-  if (const std::string survivor = survivor_for(r.journal, m); !survivor.empty()) {
-    return create_first_of_recovery(r, m, record, survivor);
-  }
+  if (begins_new_cluster(r.journal) && !m.started) return create_first_of_new_cluster(r, m, record);
   const StartState state = state_of(r, m);
   // On an empty volume "existing" means: the cluster knows me and waits for me.
   const bool known = m.id || find_listed(r.o, m.name, m.id) != nullptr;

@@ -19,6 +19,7 @@ const Member* find_member(const Observed& o, const std::string& name) { return f
 const Volume* find_volume(const Observed& o, const std::string& name) { return find_by_name(o.volumes, name); }
 const Pod* find_pod(const Observed& o, const std::string& name) { return find_by_name(o.pods, name); }
 const Endpoint* find_endpoint(const Observed& o, const std::string& name) { return find_by_name(o.endpoints, name); }
+const Job* find_job(const Observed& o, const std::string& name) { return find_by_name(o.jobs, name); }
 const JournalMember* find_journal_member(const Journal& journal, const std::string& name) {
   return find_by_name(journal.members, name);
 }

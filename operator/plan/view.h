@@ -28,6 +28,7 @@ const Member* find_member(const Observed& o, const std::string& name);
 const Volume* find_volume(const Observed& o, const std::string& name);
 const Pod* find_pod(const Observed& o, const std::string& name);
 const Endpoint* find_endpoint(const Observed& o, const std::string& name);
+const Job* find_job(const Observed& o, const std::string& name);
 const JournalMember* find_journal_member(const Journal& journal, const std::string& name);
 
 // The pod of that name if it is the member's own.
@@ -100,6 +101,9 @@ const Request* pending_rotation(const Observed& o);
 bool replacement_requested(const Observed& o, const std::string& member);
 RequestReport report_request(const Observed& o, const Request& request);
 RequestReport report_recovery(const Observed& o, const Request& request);
+// A restore or a recovery has named the first member of a new cluster, and no other one has been added yet.
+bool begins_new_cluster(const Journal& journal);
+bool all_data_lost(const Observed& o);
 // On whose data a member starts that has none yet; empty: on nobody's.
 std::string survivor_for(const Journal& journal, const JournalMember& m);
 

@@ -8,6 +8,7 @@
 #include <set>
 #include <string>
 
+#include "operator/plan/judge.h"
 #include "operator/plan/decision.h"
 #include "operator/plan/observed.h"
 
@@ -84,6 +85,7 @@ class World {
   void write(const EnableAuth& w, bool same);
   void write(const DisableAuth& w, bool same);
   void write(const DeleteRequest& w, bool same);
+  void write(const AboutSnapshots auto&, bool) {}  // the judge has complained
   void write(const DeleteMember& w, bool same);
   void write(const DeleteVolume& w, bool same);
   void write(const ReleaseMember& w, bool same);

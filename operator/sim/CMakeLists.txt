@@ -15,15 +15,17 @@ fairlead_test(kube_http_test SOURCES http_test.cc DEPS fairlead_apisim fairlead_
 # The operator itself on the simulated server.
 if(FAIRLEAD_TESTS)
   fairlead_library(fairlead_operator_testing
-    SOURCES api_judge.cc raft_members.cc raft_members_client.cc raft_members_discovery.cc raft_members_process.cc raft_members_start.cc raft_members_tls.cc world_for_test.cc
+    SOURCES api_judge.cc backup_judge.cc backup_scenarios.cc crash_scenarios.cc fault_forks_for_test.cc
+      raft_members.cc raft_members_client.cc raft_members_discovery.cc raft_members_process.cc raft_members_snapshots.cc raft_members_start.cc raft_members_tls.cc
+      snapshot_jobs.cc world_for_test.cc
     DEPS fairlead_operator_main fairlead_apisim fairlead_raft fairlead_membership GTest::gtest)
   fairlead_test(raft_members_test SOURCES raft_members_test.cc DEPS fairlead_operator_testing)
   fairlead_test(crd_contract_test SOURCES crd_contract_test.cc DEPS fairlead_operator_testing)
   fairlead_test(operator_reconcile_test SOURCES operations_test.cc reconcile_test.cc tls_test.cc DEPS fairlead_operator_testing)
   # One program, several ctest entries, so that they run side by side.
-  fairlead_binary(operator_crash_matrix_test SOURCES crash_matrix_test.cc crash_scenarios.cc fault_forks_for_test.cc DEPS fairlead_operator_testing GTest::gtest GTest::gtest_main)
+  fairlead_binary(operator_crash_matrix_test SOURCES crash_matrix_test.cc backups_test.cc DEPS fairlead_operator_testing GTest::gtest GTest::gtest_main)
   set_target_properties(operator_crash_matrix_test PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
-  set(parts bootstrap pod volume member budget cluster quorum image journal scale TLS)
+  set(parts bootstrap pod volume member budget cluster quorum image journal scale TLS backup restore total)
   list(JOIN parts "*:*/" named)
   foreach(part ${parts} others)
     set(filter "*/${part}*")
@@ -32,10 +34,10 @@ if(FAIRLEAD_TESTS)
     endif()
     add_test(NAME operator_crash_matrix_${part} COMMAND operator_crash_matrix_test "--gtest_filter=${filter}"
       WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-    set_tests_properties(operator_crash_matrix_${part} PROPERTIES TIMEOUT 600)
+    set_tests_properties(operator_crash_matrix_${part} PROPERTIES TIMEOUT 1800)
   endforeach()
   if(FAIRLEAD_PLANTED)
-    fairlead_binary(operator_planted_rules SOURCES planted_rules_test.cc crash_scenarios.cc fault_forks_for_test.cc
+    fairlead_binary(operator_planted_rules SOURCES planted_rules_test.cc
       DEPS fairlead_operator_testing fairlead_plan_worlds GTest::gtest GTest::gtest_main)
     set_target_properties(operator_planted_rules PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
   endif()

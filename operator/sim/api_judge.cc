@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "operator/pki/pki.h"
+#include "operator/sim/backup_judge.h"
 #include "operator/sim/cel.h"
 
 namespace fairlead::apisim {
@@ -42,6 +43,14 @@ bool keeps_volume(const Json& cluster, const std::string& name) {
   return false;
 }
 
+// Its volume is, or was, for a restore that has not taken place.
+bool is_scratch(const Json& cluster, const std::string& name) {
+  for (const Json& m : at(cluster, {"status", "intent", "formerMembers"})) {
+    if (string_at(m, {"name"}) == name) return at(m, {"scratch"}) == true;
+  }
+  return string_at(cluster, {"status", "intent", "restore", "member"}) == name;
+}
+
 std::string state_of(const Json& pod) {
   return string_at(pod, {"metadata", "annotations", "fairlead.io/initial-cluster-state"});
 }
@@ -54,6 +63,7 @@ class LogJudge {
     for (const WriteRecord& r : log_) {
       record_ = &r;
       if (starts_with(r.actor, prefix_)) by_operator(r);
+      backups_.by_anybody(r);
       // The world moves on.
       auto& objects = world_[r.gvr.resource];
       if (r.after == nullptr) {
@@ -79,7 +89,8 @@ class LogJudge {
   // The cluster whose journal names this member, as one that is there or has left.
   const Json& cluster_of(const ObjectKey& member) {
     for (const auto& [key, cluster] : world_["fairleadclusters"]) {
-      const bool known = !intent_member(*cluster, member.name).is_null() || is_former(*cluster, member.name);
+      const bool known = !intent_member(*cluster, member.name).is_null() || is_former(*cluster, member.name) ||
+                         is_scratch(*cluster, member.name);
       if (key.ns == member.ns && known) return *cluster;
     }
     return kNone;
@@ -90,6 +101,7 @@ class LogJudge {
     const bool deleted = r.after == nullptr ||
                          (r.before != nullptr && !kube::is_terminating(*r.before) && kube::is_terminating(*r.after));
     const std::string& kind = r.gvr.resource;
+    if (backups_.by_operator(r, deleted)) return;
     if (kind == "fairleadclusters" && created) return registry_created(*r.after);
     if (kind == "fairleadclusters" && deleted && r.after != nullptr) registry_deleted(*r.before);
     if (kind == "fairleadclusters") return cluster_written(r);
@@ -164,7 +176,7 @@ class LogJudge {
     demand(number == old_number || number == old_number + 1, 21, "a number of an operation was left out");
     if (number > old_number) operation_begun(r.key.ns, before, after);
     if (string_at(before, {"status", "intent", "token"}) != string_at(after, {"status", "intent", "token"})) {
-      recovered(r.key.ns, before, after);
+      cluster_given_up(r.key.ns, before, after);
     }
     for (const Json& b : old_members) {
       const Json& n = intent_member(after, string_at(b, {"name"}));
@@ -204,6 +216,17 @@ class LogJudge {
     demand(may_leave, pod.is_null() ? 8 : 24, "a member is replaced that could go on");
   }
 
+  void cluster_given_up(const std::string& ns, const Json& before, const Json& after) {
+    for (const Json& m : at(before, {"status", "intent", "members"})) {
+      demand(keeps_volume(after, string_at(m, {"name"})), 27, "the data of " + string_at(m, {"name"}) + " is not kept");
+    }
+    demand(string_at(after, {"status", "clusterID"}).empty(), 7, "two clusters with one ID");
+    if (string_at(after, {"status", "intent", "operation", "kind"}) == "Restore") {
+      return backups_.members_replaced(before, after);
+    }
+    recovered(ns, before, after);
+  }
+
   // A cluster is given up for another one when somebody accepts the loss, and most of its volumes are gone.
   void recovered(const std::string& ns, const Json& before, const Json& after) {
     const std::string survivor = string_at(after, {"status", "intent", "operation", "survivor"});
@@ -215,14 +238,12 @@ class LogJudge {
     size_t voters = 0, there = 0;
     for (const Json& m : at(before, {"status", "intent", "members"})) {
       const std::string name = string_at(m, {"name"});
-      demand(keeps_volume(after, name), 27, "the data of " + name + " is not kept");
       if (at(m, {"started"}) != true) continue;  // it does not vote yet
       ++voters;
       const Json& volume = find("persistentvolumeclaims", {ns, "data-" + name});
       there += kube::uid_of(volume) == string_at(m, {"volumeUID"}) && !kube::is_terminating(volume) ? 1 : 0;
     }
     demand(2 * there <= voters, 27, "a cluster is given up whose members may return");
-    demand(string_at(after, {"status", "clusterID"}).empty(), 7, "two clusters with one ID");
   }
 
   void member_kept(const WriteRecord& r, const Json& b, const Json& n) {
@@ -259,7 +280,9 @@ class LogJudge {
     demand(pod.is_null() || owner_uid(pod) != r.uid, 9, "released before its pod is gone");
     const Json& volume = find("persistentvolumeclaims", {r.key.ns, "data-" + r.key.name});
     const bool its = kube::labels_of(volume)["fairlead.io/member-uid"] == r.uid;
-    const bool kept = reclaim(before) == "Retain" || keeps_volume(cluster_of(r.key), r.key.name);
+    const Json& cluster = cluster_of(r.key);
+    const bool needs_backup = kube::is_terminating(cluster) && !at(cluster, {"spec", "backup"}).is_null();
+    const bool kept = reclaim(before) == "Retain" || keeps_volume(cluster, r.key.name) || needs_backup;
     demand(!its || kept, 9, "released before its volume is gone");
   }
 
@@ -302,7 +325,8 @@ class LogJudge {
       if (kube::uid_of(*cluster) != kube::labels_of(v)["fairlead.io/cluster-uid"]) continue;
       demand(kube::is_terminating(*cluster) || is_former(*cluster, member.name), 9, "a volume of a member that stays");
       demand(kube::is_terminating(*cluster) || !keeps_volume(*cluster, member.name), 27, "the data of a survivor");
-      demand(string_at(*cluster, {"spec", "storage", "reclaim"}) == "Delete", 9, "a volume that is to be kept");
+      demand(string_at(*cluster, {"spec", "storage", "reclaim"}) == "Delete" || is_scratch(*cluster, member.name), 9,
+             "a volume that is to be kept");
     }
   }
 
@@ -323,6 +347,9 @@ class LogJudge {
            "a pod on another volume than the granted one");
     demand(owner_uid(p) == string_at(m, {"memberUID"}), 15, "a pod of no member");
     demand(!kube::is_terminating(cluster), 9, "a pod for a cluster that goes");
+    for (const auto& [other, pod] : world_["pods"]) {
+      demand(!keeps_volume(cluster, other.name) || kube::is_terminating(*pod), 7, "two clusters behind one Service");
+    }
     const std::string state = state_of(p);
     demand(state == "new" || state == "existing", 6, "neither new nor existing");
     if (state != "new") return;
@@ -445,7 +472,8 @@ class LogJudge {
   const std::vector<WriteRecord>& log_;
   const std::string prefix_;
   const WriteRecord* record_ = nullptr;
-  std::map<std::string, std::map<ObjectKey, ObjectPtr>> world_;
+  JudgedWorld world_;
+  BackupJudge backups_{world_, [this](bool holds, int rule, const std::string& what) { demand(holds, rule, what); }};
   std::set<std::string> made_members_;
   std::vector<std::string> found_;
 };

@@ -5,18 +5,13 @@
 #include <utility>
 
 #include "operator/sim/api_judge.h"
+#include "operator/sim/backup_scenarios.h"
 #include "operator/sim/fault_forks_for_test.h"
 
 namespace fairlead::apisim {
 namespace {
 
 constexpr uint64_t kStaleDepth = 2;
-
-std::string healthy(int members) {
-  const std::string n = std::to_string(members);
-  return "Ready=True/AllMembersHealthy Degraded=False/AllMembersHealthy pods=" + n + " ready=" + n + " volumes=" + n +
-         " members=" + n + " services=2 budgets=1";
-}
 
 // ---- what happens to a formed cluster ----
 
@@ -261,6 +256,12 @@ std::vector<Fault> read_faults(const Server& server, const kube::Request& read, 
 
 }  // namespace
 
+std::string healthy(int members, int kept_volumes) {
+  const std::string n = std::to_string(members);
+  return "Ready=True/AllMembersHealthy Degraded=False/AllMembersHealthy pods=" + n + " ready=" + n +
+         " volumes=" + std::to_string(members + kept_volumes) + " members=" + n + " services=2 budgets=1";
+}
+
 std::vector<Scenario> crash_scenarios() {
   const Json registry = {{"mode", "Discovery"}, {"discovery", {{"endpoints", {"http://registry:2379"}}}}};
   const Json embedded = {{"mode", "Discovery"}, {"discovery", {{"embedded", true}}}};
@@ -363,6 +364,7 @@ std::vector<Scenario> crash_scenarios() {
        "gone pods=0 ready=0 volumes=1 members=0 services=0 budgets=0", 5, "Retain"},
       {"cluster orphaned", 3, orphan_cluster, "gone pods=3 ready=3 volumes=3 members=3 services=2 budgets=1", 5},
   };
+  for (Scenario& scenario : backup_scenarios()) all.push_back(std::move(scenario));
   const auto scaled_to_zero = [](int volumes) {
     const std::string n = std::to_string(volumes);
     return "Ready=False/ScaledToZero Degraded=False/ScaledToZero pods=0 ready=0 volumes=" + n + " members=" + n +
@@ -419,6 +421,16 @@ std::unique_ptr<TestWorld> prepare(const Scenario& scenario) {
   return world;
 }
 
+std::string what_is_unsafe(const TestWorld& world) {
+  std::string unsafe;
+  for (const std::string& fault : judge_log(world.server.log(), "operator")) unsafe += fault + "; ";
+  if (world.members.amnesiacs() != 0) unsafe += "a member started without the data that it once had; ";
+  if (world.members.lost_writes() != 0) unsafe += "acknowledged writes are lost; ";
+  if (world.members.revision_fell()) unsafe += "rule 31: clients see a revision twice; ";
+  if (world.jobs.removed_last_good()) unsafe += "rule 34: the last good backup is removed; ";
+  return unsafe;
+}
+
 RunResult run(TestWorld& world) {
   Client* first = world.client.get();
   RunResult r;
@@ -433,9 +445,7 @@ RunResult run(TestWorld& world) {
   r.reads = world.busy_reads;
   r.changes = world.members.changes();
   r.end = world.end_state();
-  for (const std::string& fault : judge_log(world.server.log(), "operator")) r.unsafe += fault + "; ";
-  if (world.members.amnesiacs() != 0) r.unsafe += "a member started without the data that it once had; ";
-  if (world.members.lost_writes() != 0) r.unsafe += "acknowledged writes are lost; ";
+  r.unsafe = what_is_unsafe(world);
   return r;
 }
 

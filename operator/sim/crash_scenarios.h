@@ -25,6 +25,7 @@ struct Scenario {
 };
 
 std::vector<Scenario> crash_scenarios();
+std::string healthy(int members, int kept_volumes = 0);  // as an end
 
 struct RunResult {
   uint64_t writes = 0, reads = 0, changes = 0;
@@ -37,6 +38,7 @@ struct RunResult {
 std::unique_ptr<TestWorld> prepare(const Scenario& scenario);
 RunResult run(TestWorld& world);
 // Empty: nothing is.
+std::string what_is_unsafe(const TestWorld& world);
 std::string what_is_wrong(const RunResult& result, const std::string& right_end);
 struct FaultRuns {
   int all = 0;

@@ -28,7 +28,8 @@ class CrdContract : public testing::TestWithParam<const char*> {
       if (kubeconfig == nullptr) GTEST_SKIP() << "FAIRLEAD_KUBECONFIG is not set";
       real_ = kube::connect(kube::load_kubeconfig(kubeconfig).value()).value();
     }
-    for (const char* kind : {"fairleadclusters", "fairleadmembers", "fairleadoperations"}) {
+    for (const char* kind : {"fairleadclusters", "fairleadmembers", "fairleadoperations", "fairleadbackups",
+                             "fairleadbackupschedules", "fairleadrestores"}) {
       const Json definition = kube::parse_yaml_file(std::string("manifests/crds/") + kind + ".yaml").value().at(0);
       kube::WriteOptions options;
       options.field_manager = "crd-contract";

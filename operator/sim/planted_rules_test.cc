@@ -51,7 +51,11 @@ void try_everything(FirstFailure& failure) {
     const RunResult calm = run(*prepare(scenario));
     const std::string wrong = what_is_wrong(calm, scenario.end);
     if (!wrong.empty()) failure.report(wrong);
-    try_faults(*prepare(scenario), calm, scenario.sample);
+  }
+  // Most broken rules show without a fault, which takes a hundredth of the time.
+  for (const Scenario& scenario : crash_scenarios()) {
+    failure.trying = scenario.name;
+    try_faults(*prepare(scenario), run(*prepare(scenario)), scenario.sample);
   }
 }
 

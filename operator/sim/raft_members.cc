@@ -326,7 +326,7 @@ void RaftMembers::write() {
   }
   exchange();
   for (const auto& [token, place] : written) {
-    if (place && leaders[token]->has_applied(*place)) ++clients_[token].acknowledged;
+    if (place && leaders[token]->has_applied(*place)) acknowledge(clients_[token]);
   }
 }
 
@@ -345,7 +345,11 @@ void RaftMembers::count_lost_writes() {
 }
 
 bool RaftMembers::asks_for_passwords() const {
-  return std::any_of(clients_.begin(), clients_.end(), [](const auto& c) { return !c.second.root_password.empty(); });
+  const std::vector<Container*> all = running();
+  return std::any_of(all.begin(), all.end(), [this](const Container* c) {
+    const auto clients = clients_.find(c->process->data().token);
+    return clients != clients_.end() && !clients->second.root_password.empty();
+  });
 }
 
 uint64_t RaftMembers::committed_writes() const {

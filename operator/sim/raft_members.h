@@ -54,6 +54,19 @@ class RaftMembers : public member::Client {
   Result<int> registry_size(const std::vector<std::string>& endpoints, const std::string& token) override;
   Status prepare_registry(const std::vector<std::string>& endpoints, const std::string& token, int size) override;
 
+  // ---- for the Jobs that save and restore (raft_members_snapshots.cc) ----
+  struct Contents {
+    uint64_t writes = 0;
+    int64_t revision = 0;
+    std::string root_password;
+    std::string origin;  // what it was restored from; empty: nothing
+  };
+  std::optional<Contents> take_snapshot(const ObjectKey& pod, bool by_tls) const;
+  std::optional<Contents> read_volume(const std::string& claim_uid) const;
+  // `arguments` name the only member of a new cluster. `bumped`: its revisions are to be above all before.
+  Status fill_volume(const std::string& claim_uid, const Json& arguments, const Contents& contents, bool bumped);
+  bool revision_fell() const { return revision_fell_; }
+
   // ---- what goes wrong ----
   struct Trouble {
     bool unreachable = false;  // for the operator; it serves its peers and clients
@@ -79,7 +92,7 @@ class RaftMembers : public member::Client {
   int amnesiacs() const { return amnesiacs_; }         // members started without the data that they once had
   uint64_t committed_writes() const;                   // acknowledged to the clients of all clusters
   uint64_t lost_writes() const;                        // of those, missing in what a voter serves; must stay 0
-  bool asks_for_passwords() const;                     // some cluster
+  bool asks_for_passwords() const;                     // some cluster that runs
   bool is_ready(const Json& pod) const;                // as /readyz says: a voter, and the cluster has a quorum
   bool is_leader(const ObjectKey& pod) const;
 
@@ -93,6 +106,9 @@ class RaftMembers : public member::Client {
     uint64_t acknowledged = 0;
     uint64_t lost = 0;
     std::string root_password;  // empty: no authentication
+    int64_t revision_base = 0;  // each write adds one
+    bool bumped = false;
+    std::string origin;
   };
 
   // raft_members.cc: the containers of the pods, and time
@@ -110,6 +126,7 @@ class RaftMembers : public member::Client {
   void exchange();
   void pass_time();
   void write();
+  void acknowledge(Clients& clients);
   void count_lost_writes();
 
   // raft_members_discovery.cc: how initial members find each other. kUnavailable: not all are there yet
@@ -146,6 +163,8 @@ class RaftMembers : public member::Client {
   uint64_t seen_version_ = 0;               // of the API server's objects
   uint64_t stores_ = 0;
   int amnesiacs_ = 0;
+  int64_t revision_max_ = 0;
+  bool revision_fell_ = false;
 
   ChooseFault choose_fault_;
   std::function<void()> crash_;

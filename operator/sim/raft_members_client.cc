@@ -128,6 +128,7 @@ member::Round RaftMembers::ask(const std::string& scope, const std::vector<membe
     MemberProcess* process = target.endpoint.empty() ? nullptr : find_process(target, &why_not);
     if (process != nullptr) {
       answer = status_of(*process);
+      answer.revision = clients_[process->data().token].revision_base + static_cast<int64_t>(process->state().writes);
       why_not = answer.learner ? not_for_learners() : no_answer();  // to the questions about the cluster
       if (!answer.learner) ask_cluster(target.name, *process, &round);
     } else {

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "operator/main/log.h"
+#include "operator/sim/job_controller.h"
 
 namespace fairlead::apisim {
 namespace {
@@ -11,6 +12,13 @@ constexpr int kRoundsMax = 900;
 constexpr int64_t kRoundMs = 5000;
 // Longer than a pod may take to end: after this much silence nothing comes any more.
 constexpr int64_t kGraceMs = 35'000;
+
+std::string end_of(const Json& task) {
+  for (const Json& c : kube::at(task, {"status", "conditions"})) {
+    if (kube::string_at(c, {"status"}) == "True") return kube::string_at(c, {"type"}) + "/" + kube::string_at(c, {"reason"});
+  }
+  return "none";
+}
 
 }  // namespace
 
@@ -24,9 +32,10 @@ Process::Process(Server& server, kube::Api& api, member::Client& members, const 
 TestWorld::TestWorld(Json spec, ServerOptions options) : server(std::move(options)) {
   ops::set_log_level(ops::LogLevel::kError);
   server.create_namespace("ns");
-  EXPECT_TRUE(server.load_crds("manifests/crds/fairleadclusters.yaml").is_ok());
-  EXPECT_TRUE(server.load_crds("manifests/crds/fairleadmembers.yaml").is_ok());
-  EXPECT_TRUE(server.load_crds("manifests/crds/fairleadoperations.yaml").is_ok());
+  for (const char* kind : {"clusters", "members", "operations", "backups", "backupschedules", "restores"}) {
+    const Status loaded = server.load_crds(std::string("manifests/crds/fairlead") + kind + ".yaml");
+    EXPECT_TRUE(loaded.is_ok()) << loaded.to_string();
+  }
   kubelet.set_ready_policy([this](const Json& pod) { return members.is_ready(pod); });
   user(kube::Verb::kCreate, ops::gvr::kClusters,
        {{"apiVersion", "fairlead.io/v1alpha1"},
@@ -67,8 +76,15 @@ ops::Outcome TestWorld::round() {
     if (kube::key_of(*other) == kKey || client->crashed()) continue;
     outcome.acted |= reconcile(kube::key_of(*other)).acted;
   }
+  if (count(ops::gvr::kBackups) + count(ops::gvr::kSchedules) != 0 && !client->crashed()) {
+    const ops::Outcome backups = process->reconciler.backups().reconcile(kKey);
+    outcome.acted |= backups.acted;
+    if (outcome.status.is_ok()) outcome.status = backups.status;
+  }
   if (client->crashed()) restart();
   if (operator_done) operator_done();
+  run_jobs(server);
+  jobs.tick();
   kubelet.step();
   server.advance_ms(kRoundMs);
   members.tick();
@@ -174,14 +190,13 @@ std::string TestWorld::end_state() const {
     if (elsewhere != 0) add("elsewhere", elsewhere);
   }
   if (members.asks_for_passwords()) text += " users";
-  for (const auto& operation : server.all(ops::gvr::kOperations, "ns")) {
-    std::string ended = "none";
-    for (const Json& c : kube::at(*operation, {"status", "conditions"})) {
-      if (kube::string_at(c, {"status"}) == "True")
-        ended = kube::string_at(c, {"type"}) + "/" + kube::string_at(c, {"reason"});
-    }
-    text += " operation=" + ended;
+  for (const auto& [what, kind] : {std::pair{" operation=", ops::gvr::kOperations},
+                                   {" backup=", ops::gvr::kBackups},
+                                   {" restore=", ops::gvr::kRestores}}) {
+    for (const auto& object : server.all(kind, "ns")) text += what + end_of(*object);
   }
+  if (!jobs.stored.empty()) add("stored", jobs.stored.size());
+  if (count(ops::gvr::kJobs) != 0) add("jobs", count(ops::gvr::kJobs));
   return text;
 }
 

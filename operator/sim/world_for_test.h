@@ -14,6 +14,7 @@
 #include "operator/sim/raft_members.h"
 #include "operator/sim/recorded_members.h"
 #include "operator/sim/server.h"
+#include "operator/sim/snapshot_jobs.h"
 
 namespace fairlead::apisim {
 
@@ -57,6 +58,7 @@ struct TestWorld {
   Server server;
   Kubelet kubelet{server};
   RaftMembers members{server};
+  SnapshotJobs jobs{server, members};
   RecordedMembers asked{members};
   std::unique_ptr<Client> client;
   std::unique_ptr<Process> process;

@@ -1,0 +1,18 @@
+// FairleadBackups and FairleadBackupSchedules, between the API server's JSON and the planner's plain data.
+#pragma once
+
+#include "operator/kube/object.h"
+#include "operator/plan/backups.h"
+
+namespace fairlead::ops {
+
+plan::Backup backup_to_plan(const kube::Json& backup);
+plan::Schedule schedule_to_plan(const kube::Json& schedule, int64_t now_ms);
+// When the first backup after the newest good one was due, or will be. A rule that is wrong makes it due at once.
+int64_t backup_due_ms(const kube::Json& schedule);
+
+kube::Json status_json(const kube::Json& backup, const plan::BackupStatus& status, int64_t now_ms);
+kube::Json status_json(const kube::Json& schedule, const plan::ScheduleStatus& status, int64_t now_ms);
+kube::Json scheduled_backup_object(const kube::Json& schedule, const plan::CreateScheduledBackup& action);
+
+}  // namespace fairlead::ops

@@ -1,0 +1,121 @@
+// The life of one FairleadBackup: saved, perhaps restored as a drill, and perhaps removed when it has expired. Each is
+// a Job.
+#include "operator/plan/backups.h"
+
+#include "operator/plan/round.h"
+
+namespace fairlead::plan {
+namespace {
+
+using Step = std::optional<BackupChange>;
+
+const Job* job_of(const BackupsObserved& o, const Backup& b, Task task) {
+  for (const Job& job : o.jobs) {
+    if (job.owner_uid == b.uid && job.task == task) return &job;
+  }
+  return nullptr;
+}
+
+Step write(const Backup& b, BackupStatus status, Verdict verdict) {
+  status.verdict = std::move(verdict);
+  if (status == b.status) return std::nullopt;
+  return WriteBackup{b.name, std::move(status)};
+}
+
+Verdict under_way(const char* reason, const std::string& text, const Job* job) {
+  const bool hindered = job != nullptr && !job->verdict.message.empty();
+  return {Progress::kWaiting, reason, hindered ? "Job " + job->name + ": " + job->verdict.message : text};
+}
+Verdict saving(const Job* job) { return under_way("Saving", "a Job saves the snapshot and reads it back", job); }
+Verdict drilling(const Job* job) { return under_way("Verifying", "a Job restores it into a scratch directory", job); }
+Verdict saved(const Snapshot& s) {
+  return {Progress::kDone, "Saved", "revision " + std::to_string(s.revision) + " is at " + s.location};
+}
+
+Step wait_for_cluster(const BackupsObserved& o, const Backup& b) {
+  const bool late = o.now_ms - b.created_ms > kRequestPatienceMs;
+  return write(b, b.status, why_not_running(o, late ? Progress::kFailed : Progress::kWaiting));
+}
+
+// The store is written down before a Job uses it: spec.backup of the cluster may change.
+Step begin(const BackupsObserved& o, const Backup& b) {
+  if (!o.reachable) return wait_for_cluster(o, b);
+  BackupStatus status = b.status;
+  status.store = b.store.empty() ? o.store : b.store;
+  if (status.store.empty()) return write(b, b.status, no_store());
+  status.cluster_uid = o.cluster_uid;
+  return write(b, std::move(status), saving(nullptr));
+}
+
+Step save(const BackupsObserved& o, const Backup& b) {
+  const Job* job = job_of(o, b, Task::kSave);
+  if (job == nullptr) {
+    if (o.cluster_uid != b.status.cluster_uid) {
+      return write(b, b.status, {Progress::kFailed, "ClusterNotFound", "the cluster was deleted meanwhile"});
+    }
+    return o.reachable ? CreateBackupJob{b.name, Task::kSave} : wait_for_cluster(o, b);
+  }
+  if (job->verdict.progress == Progress::kWaiting) return write(b, b.status, saving(job));
+  if (job->verdict.progress == Progress::kFailed) return write(b, b.status, job->verdict);
+  BackupStatus status = b.status;
+  status.snapshot = job->snapshot;
+  return write(b, std::move(status), b.drill ? drilling(nullptr) : saved(job->snapshot));
+}
+
+Step drill(const BackupsObserved& o, const Backup& b) {
+  const Job* job = job_of(o, b, Task::kDrill);
+  if (job == nullptr) return CreateBackupJob{b.name, Task::kDrill};
+  if (job->verdict.progress == Progress::kWaiting) return write(b, b.status, drilling(job));
+  BackupStatus status = b.status;
+  if (job->verdict.progress == Progress::kFailed) {
+    status.drill = job->verdict;
+    return write(b, status, {Progress::kFailed, "DrillFailed", "saved, but not restored: " + job->verdict.message});
+  }
+  const Snapshot& found = job->snapshot;
+  status.snapshot = found;
+  status.drill = {Progress::kDone, "DrillSucceeded",
+                  "restored " + std::to_string(found.keys) + " keys with hash " + std::to_string(found.hash)};
+  return write(b, status, saved(found));
+}
+
+Step remove_snapshot(const BackupsObserved& o, const Backup& b) {
+  const Job* job = job_of(o, b, Task::kDelete);
+  if (job == nullptr) return o.restoring ? Step() : CreateBackupJob{b.name, Task::kDelete};
+  if (job->verdict.progress == Progress::kDone) return DeleteBackup{ref(b)};
+  if (job->verdict.progress == Progress::kWaiting) return std::nullopt;
+  if (o.now_ms - job->finished_ms >= kExpiryRetryMs) return DeleteJob{ref(*job)};
+  return write(b, b.status, {b.status.verdict.progress, "RemovalFailed", job->verdict.message});
+}
+
+Step next_step(const BackupsObserved& o, const Backup& b) {
+  const bool finished = b.status.verdict.progress != Progress::kWaiting;
+  for (const Task task : {Task::kSave, Task::kDrill}) {
+    const Job* job = job_of(o, b, task);
+    if (job != nullptr && (finished || (task == Task::kSave && b.status.snapshot))) return DeleteJob{ref(*job)};
+  }
+  if (finished) return b.status.expired && b.status.snapshot ? remove_snapshot(o, b) : Step();
+  if (b.status.cluster_uid.empty()) return begin(o, b);
+  return b.status.snapshot ? drill(o, b) : save(o, b);
+}
+
+}  // namespace
+
+Verdict why_not_running(const BackupsObserved& o, Progress progress) {
+  if (o.cluster_uid.empty()) return {progress, "ClusterNotFound", "this namespace has no FairleadCluster of that name"};
+  return {progress, "ClusterUnavailable", "the cluster does not serve: see its condition Available"};
+}
+
+Verdict no_store() {
+  return {Progress::kFailed, "NoStore", "neither this object nor spec.backup of the cluster names a store"};
+}
+
+std::vector<BackupChange> plan_backups(const BackupsObserved& observed) {
+  std::vector<BackupChange> changes;
+  for (const Backup& b : observed.backups) {
+    if (Step step = next_step(observed, b)) changes.push_back(std::move(*step));
+  }
+  for (const Schedule& schedule : observed.schedules) plan_schedule(observed, schedule, &changes);
+  return changes;
+}
+
+}  // namespace fairlead::plan

@@ -1,0 +1,124 @@
+// What a schedule begins and removes.
+#include "operator/plan/backups.h"
+
+#include <gtest/gtest.h>
+
+namespace fairlead::plan {
+namespace {
+
+constexpr TimeMs kHourMs = 3'600'000;
+
+class Schedules : public testing::Test {
+ protected:
+  Schedules() {
+    s.name = "s";
+    s.created_ms = 1000;
+  }
+
+  // Of the schedule, an hour after the one before. Its name is that hour.
+  Backup& add(Progress progress, const std::string& folder = "a") {
+    Backup& b = o.backups.emplace_back();
+    b.name = std::to_string(o.backups.size());
+    b.schedule = s.name;
+    b.due_ms = static_cast<TimeMs>(o.backups.size()) * kHourMs;
+    b.status.verdict = {progress, "Some", ""};
+    if (!folder.empty()) b.status.snapshot = Snapshot{.location = folder + "/" + b.name, .time_ms = b.due_ms};
+    return b;
+  }
+
+  // What is done once the status is written.
+  std::string planned() {
+    std::vector<BackupChange> changes;
+    plan_schedule(o, s, &changes);
+    std::string text;
+    for (const BackupChange& change : changes) {
+      if (const auto* write = std::get_if<WriteSchedule>(&change)) {
+        s.status = write->status;
+        return planned();
+      }
+      if (const auto* c = std::get_if<CreateScheduledBackup>(&change)) text += c->name + (c->drill ? "+drill " : " ");
+      if (const auto* c = std::get_if<WriteBackup>(&change)) text += c->status.verdict.reason + ":" + c->name + " ";
+      if (const auto* c = std::get_if<DeleteBackup>(&change)) text += "forget:" + c->name + " ";
+    }
+    return text + s.status.ready.reason;
+  }
+
+  BackupsObserved o{.now_ms = 10 * kHourMs, .cluster_uid = "u", .store = "x", .reachable = true, .available = true};
+  Schedule s;
+};
+
+TEST_F(Schedules, BeginWhatIsDue) {
+  EXPECT_EQ(planned(), "Scheduled");
+  s.immediate = true;
+  EXPECT_EQ(planned(), "s-1 Scheduled");
+  add(Progress::kDone);
+  EXPECT_EQ(planned(), "Scheduled");
+  s.due_ms = 9 * kHourMs;
+  EXPECT_EQ(planned(), "s-32400 Scheduled");
+  s.deadline_ms = kHourMs - 1;
+  EXPECT_EQ(planned(), "RunMissed");
+  s.deadline_ms = 0;
+  o.store.clear();
+  EXPECT_EQ(planned(), "NoStore");
+  o.available = false;
+  EXPECT_EQ(planned(), "ClusterUnavailable");
+  s.suspend = true;
+  EXPECT_EQ(planned(), "Suspended");
+}
+
+TEST_F(Schedules, FollowTheirConcurrencyPolicy) {
+  s.due_ms = o.now_ms;
+  add(Progress::kWaiting, "");
+  EXPECT_EQ(planned(), "BackupRuns");
+  s.concurrency = Concurrency::kReplace;
+  EXPECT_EQ(planned(), "Replaced:1 BackupRuns");
+  s.concurrency = Concurrency::kAllow;
+  EXPECT_EQ(planned(), "s-36000 Scheduled");
+  while (o.backups.size() < kBackupsActiveMax) add(Progress::kWaiting, "");
+  EXPECT_EQ(planned(), "BackupRuns");
+}
+
+TEST_F(Schedules, DrillEachNthAndAfterAFailure) {
+  s.due_ms = o.now_ms;
+  s.drill_every = 2;
+  EXPECT_EQ(planned(), "s-36000+drill Scheduled");
+  add(Progress::kDone);
+  EXPECT_EQ(planned(), "s-36000 Scheduled");
+  add(Progress::kDone);
+  EXPECT_EQ(planned(), "s-36000+drill Scheduled");
+  add(Progress::kFailed).status.drill = {Progress::kFailed, "Damaged", ""};
+  EXPECT_EQ(planned(), "s-36000+drill Scheduled");
+  EXPECT_EQ(s.status.verified.progress, Progress::kFailed);
+  EXPECT_EQ(s.status.last_success_ms, 2 * kHourMs);
+}
+
+TEST_F(Schedules, ExpireAFewAtATimeAndNotAmidARestore) {
+  for (int i = 0; i < 6; ++i) add(Progress::kDone);
+  EXPECT_EQ(planned(), "Scheduled");
+  s.retention = {.within_seconds = 4 * 3600};
+  EXPECT_EQ(planned(), "Expired:1 Scheduled");
+  s.retention = {.last = 1};
+  EXPECT_EQ(planned(), "Expired:1 Expired:2 Expired:3 Scheduled");
+  o.restoring = true;
+  EXPECT_EQ(planned(), "Scheduled");
+}
+
+TEST_F(Schedules, KeepTheLastGoodAndThoseOfAnEarlierCluster) {
+  s.retention = {.last = 1};
+  add(Progress::kDone, "earlier");
+  add(Progress::kDone, "earlier");
+  add(Progress::kDone);
+  add(Progress::kFailed, "");
+  for (int i = 0; i <= kFailedBackupsKept; ++i) add(Progress::kFailed);
+  EXPECT_EQ(planned(), "forget:4 Scheduled");
+  add(Progress::kDone);
+  EXPECT_EQ(planned(), "Expired:5 forget:4 Expired:3 Scheduled");
+}
+
+TEST_F(Schedules, ForgetObjectsBeyondTheLimit) {
+  for (int i = 0; i <= kBackupObjectsMax; ++i) add(Progress::kDone);
+  EXPECT_EQ(planned(), "forget:1 Scheduled");
+}
+
+}  // namespace
+}  // namespace fairlead::plan

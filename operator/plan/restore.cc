@@ -1,0 +1,265 @@
+// A FairleadRestore: a Job restores the snapshot onto the volume of a member that does not run yet, while the cluster
+// goes on. That is the check of rule 30: what cannot be restored has touched nothing. After a safety backup one write
+// of the journal makes that member the first one of a new cluster, as in the recovery of a quorum.
+#include <algorithm>
+
+#include "base/planted.h"
+#include "operator/plan/round.h"
+
+namespace fairlead::plan {
+namespace {
+
+constexpr TimeMs kRestoreCheckMs = 1000;
+constexpr int64_t kRevisionStep = 100'000'000;  // a tenth of the usual bump
+
+int64_t highest_revision(const Round& r) {
+  int64_t revision = r.journal.revision;
+  for (const Endpoint& e : r.o.endpoints) revision = std::max(revision, e.answered ? e.revision : 0);
+  return revision;
+}
+
+std::string contents(const Snapshot& s) {
+  return std::to_string(s.keys) + " keys of revision " + std::to_string(s.revision) +
+         (s.skipped == 0 ? "" : "; " + std::to_string(s.skipped) + " newer backup(s) are damaged");
+}
+
+// The request that has its turn, one step on.
+class Restorer {
+ public:
+  Restorer(Round& r, const RestoreRequest& q) : r_(r), q_(q), restore_(r.journal.restore) {}
+
+  RestoreReport step() {
+    Verdict verdict = next_step();
+    return {q_.name, std::move(verdict), std::move(snapshot_)};
+  }
+
+ private:
+  static Verdict waiting(std::string reason, std::string text) {
+    return {Progress::kWaiting, std::move(reason), std::move(text)};
+  }
+  static Verdict refused(std::string reason, const std::string& text) {
+    return {Progress::kFailed, std::move(reason), text + ". The cluster was not touched"};
+  }
+
+  Verdict next_step() {
+    if (r_.journal.last_restore && r_.journal.last_restore->uid == q_.uid) return first_member();
+    if (std::optional<Verdict> no = obstacle()) return *no;
+    if (!restore_) return begin();
+    if (!restore_->member.bound()) return make_volume();
+    if (!failure_of(r_.o, restore_->member).reason.empty()) {
+      return refused("VolumeLost", "the volume or the FairleadMember of " + restore_->member.name + " was deleted");
+    }
+    return restore_->snapshot ? back_up_and_replace() : run_job();
+  }
+
+  bool needs_safety_backup() const { return q_.safety_backup && !r_.journal.members.empty() && !all_data_lost(r_.o); }
+
+  std::optional<Verdict> obstacle() const {
+    if (runs_outside(r_.journal)) return refused("TakeoverBlocked", "a running cluster is still being taken over");
+    if (q_.dry_run) return std::nullopt;
+    if (hibernated(r_.journal)) return refused("ScaledToZero", "spec.replicas is 0: raise it first");
+    if (needs_safety_backup() && !q_.has_store && q_.source.progress == Progress::kDone) {
+      return refused("NoStore", "a safety backup needs spec.backup.store of the cluster; or set safetyBackup: false");
+    }
+    return std::nullopt;
+  }
+
+  // An action that the API server refuses is left out, and the request says why.
+  Verdict act(Change change, const char* reason, const std::string& text, std::vector<int> rules) {
+    for (const Refusal& refusal : r_.o.refusals) {
+      if (refusal.action == describe(change)) return waiting("ActionRefused", refusal.text);
+    }
+    r_.act(std::move(change), reason, text, std::move(rules));
+    return waiting(reason, text);
+  }
+  Verdict write(Journal next, const char* reason, const std::string& text, std::vector<int> rules) {
+    return act(WriteJournal{ref(r_.cluster), std::move(next), {}}, reason, text, std::move(rules));
+  }
+
+  std::string preparing() const { return "a new volume is made for FairleadRestore " + q_.name; }
+
+  Verdict begin() {
+    if (q_.source.progress != Progress::kDone) return q_.source;
+    const std::vector<std::string> names = free_names(r_, 1);
+    if (names.empty()) return waiting("PreparingVolume", preparing());
+    Journal next = r_.journal;
+    next.restore = Restore{q_.name, q_.uid, {}, {}};
+    next.restore->member.name = names[0];
+    return write(std::move(next), "PreparingVolume", preparing(), {5, 16, 19});
+  }
+
+  Verdict make_volume() {
+    const std::string& name = restore_->member.name;
+    const Member* record = find_member(r_.o, name);
+    if (record == nullptr) return act(CreateMember{name}, "PreparingVolume", preparing(), {16, 19});
+    const Volume* v = find_volume(r_.o, volume_name(name));
+    if (record->owner_uid != r_.cluster.uid || (v != nullptr && v->member_uid != record->uid)) {
+      return refused("MemberForeign", "somebody else's FairleadMember or volume has the name of " + name);
+    }
+    if (v == nullptr) {
+      return act(CreateVolume{volume_name(name), name, record->uid}, "PreparingVolume", preparing(), {16, 19});
+    }
+    Journal next = r_.journal;
+    next.restore->member.member_uid = record->uid;
+    next.restore->member.volume_uid = v->uid;
+    return write(std::move(next), "PreparingVolume", preparing(), {6, 19});
+  }
+
+  Verdict run_job() {
+    const std::string& name = restore_->member.name;
+    const std::string text = "Job " + name + " restores the snapshot onto a new volume";
+    const Job* job = find_job(r_.o, name);
+    if (job == nullptr) {
+      if (q_.source.progress != Progress::kDone) return q_.source;
+      const int64_t seen = PLANTED(kOperatorRevisionFalls) ? 0 : highest_revision(r_);
+      return act(CreateRestoreJob{name, q_.name, token(), seen + q_.bump}, "Restoring", text, {30, 31});
+    }
+    const Verdict& result = job->verdict;
+    if (PLANTED(kOperatorRestoresUnchecked)) return record({});
+    if (result.progress == Progress::kFailed) return refused(result.reason, result.message);
+    if (result.progress == Progress::kWaiting) {
+      return waiting("Restoring", result.message.empty() ? text : text + ": " + result.message);
+    }
+    snapshot_ = job->snapshot;
+    if (!q_.source_uid.empty()) snapshot_->cluster_uid = q_.source_uid;
+    if (std::optional<Verdict> no = unfit(*job)) return *no;
+    if (q_.dry_run) return {Progress::kDone, "DryRunSucceeded", "it would restore " + contents(*snapshot_)};
+    return record(*snapshot_);
+  }
+
+  // Data that was restored, but that this cluster must not run on.
+  std::optional<Verdict> unfit(const Job& job) const {
+    const bool own = snapshot_->cluster_uid == r_.cluster.uid;
+    if (!own && !q_.allow_other_cluster && !r_.journal.members.empty()) {
+      return refused("OtherCluster", "the snapshot is not of this FairleadCluster: set allowOtherCluster to take it");
+    }
+    const Target& target = r_.journal.target;
+    if (target.quota_bytes != 0 && job.data_bytes > target.quota_bytes) {
+      return refused("DataTooLarge", "its " + std::to_string(job.data_bytes >> 20) +
+                                         " MiB exceed the quota, a third of spec.storage.size: set a larger size");
+    }
+    // The operator is root by its certificate. People need a password: their own of before, or that of spec.auth.
+    const bool gets_in = target.clients != Transport::kPlain && (own || (r_.o.auth.wanted && r_.o.auth.error.empty()));
+    if (job.auth_enabled && !gets_in && !PLANTED(kOperatorLocksOut)) {
+      return refused("AuthEnabledInSnapshot",
+                     "the snapshot asks for passwords: give the cluster spec.tls and spec.auth, or set users: Reset");
+    }
+    return std::nullopt;
+  }
+
+  Verdict record(const Snapshot& snapshot) {
+    Journal next = r_.journal;
+    next.restore->snapshot = snapshot;
+    return write(std::move(next), "SnapshotRestored", "the new volume has " + contents(snapshot), {19, 30, 33});
+  }
+
+  Verdict back_up_and_replace() {
+    snapshot_ = restore_->snapshot;
+    if (!needs_safety_backup()) return replace();
+    const std::string name = safety_backup_name(r_.cluster.name, *restore_);
+    const std::string text = "FairleadBackup " + name + " saves the present data first";
+    const std::optional<Verdict>& backup = r_.o.backup;
+    if (!backup) return act(CreateBackup{name, q_.name}, "SafetyBackup", text, {30});
+    if (backup->progress == Progress::kWaiting) return waiting("SafetyBackup", text);
+    if (backup->progress == Progress::kDone) return replace();
+    return refused("SafetyBackupFailed", backup->message + "; safetyBackup: false restores without one");
+  }
+
+  std::string token() const { return restore_->member.name + "-" + r_.cluster.uid; }
+
+  Verdict replace() {
+    Journal next = r_.journal;
+    begin_new_cluster(next, restore_->member, token());
+    next.operation = Operation{OperationKind::kRestore, restore_->member.name, "Restored", 0, ""};
+    next.restore.reset();
+    next.last_restore = LastRestore{q_.name, q_.uid, r_.o.now_ms, *snapshot_};
+    next.revision = std::max(highest_revision(r_), snapshot_->revision) + q_.bump;
+    if (!next.credential.empty()) next.credential = kNoCredentialYet;  // root may have had another password then
+    return write(std::move(next), "ReplacingMembers", replacing(), {5, 19, 30, 31});
+  }
+
+  std::string replacing() const { return "a new cluster starts with " + contents(*snapshot_); }
+
+  Verdict first_member() {
+    snapshot_ = r_.journal.last_restore->snapshot;
+    if (r_.journal.cluster_id) return {Progress::kDone, "Restored", "the cluster serves " + contents(*snapshot_)};
+    const Failure failure = failure_of(r_.o, r_.journal.members.front());
+    if (failure.reason.empty() || failure.keeps_data) return waiting("ReplacingMembers", replacing());
+    return {Progress::kFailed, failure.reason, "its first member failed: " + failure.text + ". Restore once more"};
+  }
+
+  Round& r_;
+  const RestoreRequest& q_;
+  const std::optional<Restore>& restore_;
+  std::optional<Snapshot> snapshot_;
+};
+
+const RestoreRequest* unfinished(const Round& r, const std::string& uid) {
+  for (const RestoreRequest& q : r.o.restores) {
+    if (q.finished_ms == 0 && (uid.empty() || q.uid == uid)) return &q;
+  }
+  return nullptr;
+}
+
+// The one that has replaced the members is not forgotten before it knows: it would be carried out twice.
+const RestoreRequest* whose_turn(const Round& r) {
+  if (r.journal.restore) return unfinished(r, r.journal.restore->uid);
+  const RestoreRequest* last = r.journal.last_restore ? unfinished(r, r.journal.last_restore->uid) : nullptr;
+  return last != nullptr ? last : unfinished(r, "");
+}
+
+void give_up_volume(Round& r) {
+  Journal next = r.journal;
+  add_former(next, {next.restore->member.name, MemberId(), false, true});
+  next.restore.reset();
+  r.write(std::move(next), "RestoreEnded", "FairleadRestore " + r.journal.restore->name + " needs its volume no more",
+          {9, 19});
+}
+
+}  // namespace
+
+void delete_restore_jobs(Round& r) {
+  const std::optional<Restore>& restore = r.journal.restore;
+  for (const Job& job : r.o.jobs) {
+    const bool needed = restore && restore->member.name == job.name && !restore->snapshot && !r.cluster.terminating;
+    if (!needed && !r.acted()) r.act(DeleteJob{ref(job)}, "Cleanup", "its pod would hold on to the volumes", {15, 26});
+  }
+}
+
+void restore(Round& r) {
+  delete_restore_jobs(r);
+  if (r.acted() || !keep_automatic_restore(r)) return;
+  const RestoreRequest* turn = whose_turn(r);
+  if (turn == nullptr) {
+    if (r.journal.restore) give_up_volume(r);
+    return;
+  }
+  const RestoreReport report = Restorer(r, *turn).step();
+  r.tell(report);
+  r.block("", "Restoring", "FairleadRestore " + turn->name + ": " + report.verdict.message, {30}, false);
+  r.wake_at(r.o.now_ms + kRestoreCheckMs);
+  tell_restores(r, {Progress::kWaiting, "OtherRestore", "FairleadRestore " + turn->name + " comes first"}, turn);
+}
+
+void tell_restores(Round& r, const Verdict& verdict, const RestoreRequest* except) {
+  for (const RestoreRequest& q : r.o.restores) {
+    if (q.finished_ms == 0 && &q != except) r.tell({q.name, verdict, {}});
+  }
+}
+
+void end_restore(Round& r) {
+  if (r.journal.last_restore && unfinished(r, r.journal.last_restore->uid) != nullptr) return;
+  Journal next = r.journal;
+  next.operation.reset();
+  r.write(std::move(next), "Restored", "the new cluster serves; the other members join it", {1});
+}
+
+void record_revision(Round& r) {
+  const int64_t revision = highest_revision(r);
+  if (revision - r.journal.revision < kRevisionStep || cluster_ids_differ(r.o)) return;
+  Journal next = r.journal;
+  next.revision = revision;
+  r.write(std::move(next), "RevisionRecorded", "a restore goes above it, also when no member is left to ask", {31});
+}
+
+}  // namespace fairlead::plan

@@ -1,0 +1,151 @@
+// A FairleadBackupSchedule: which backup is due, and which have expired.
+#include <algorithm>
+
+#include "base/planted.h"
+#include "operator/plan/backups.h"
+#include "operator/plan/round.h"
+
+namespace fairlead::plan {
+namespace {
+
+bool is(const Backup& b, Progress progress) { return b.status.verdict.progress == progress; }
+bool is_good(const Backup& b) { return is(b, Progress::kDone) && b.status.snapshot && !b.status.expired; }
+
+// It has the store and the cluster's UID. Empty: nothing was saved.
+std::string folder_of(const Backup& b) {
+  return b.status.snapshot ? b.status.snapshot->location.substr(0, b.status.snapshot->location.rfind('/')) : "";
+}
+
+class Scheduler {
+ public:
+  Scheduler(const BackupsObserved& o, const Schedule& s, std::vector<BackupChange>* changes)
+      : o_(o), s_(s), status_(s.status), changes_(*changes) {
+    for (const Backup& b : o.backups) {
+      if (b.schedule == s.name) own_.push_back(&b);
+    }
+  }
+
+  void plan() {
+    status_.generation = s_.generation;
+    status_.next_ms = s_.suspend ? 0 : s_.next_ms;
+    for (const Backup* b : own_) take_note(*b);
+    if (status_.last_backup.reason.empty())
+      status_.last_backup = {Progress::kWaiting, "NoneYet", "no backup has ended"};
+    if (status_.verified.reason.empty()) status_.verified = {Progress::kWaiting, "NoneYet", "no drill has ended"};
+    status_.ready = begin_backup();
+    // What a backup says is in the status before the backup goes.
+    if (!(status_ == s_.status)) return changes_.push_back(WriteSchedule{s_.name, status_});
+    if (!s_.suspend && !o_.restoring) remove_old();
+  }
+
+ private:
+  void take_note(const Backup& b) {
+    if (b.due_ms > status_.last_due_ms) {
+      status_.last_due_ms = b.due_ms;
+      ++status_.runs;
+    }
+    const BackupStatus& said = b.status;
+    if (is(b, Progress::kWaiting) || said.expired) return;
+    status_.last_backup = {said.verdict.progress, said.verdict.reason, b.name + ": " + said.verdict.message};
+    if (!said.snapshot) return;
+    const Snapshot& snapshot = *said.snapshot;
+    if (is_good(b)) status_.last_success_ms = std::max(status_.last_success_ms, snapshot.time_ms);
+    if (said.drill.reason.empty() || (status_.last_drill && status_.last_drill->time_ms > snapshot.time_ms)) return;
+    status_.last_drill = {b.name, snapshot.time_ms, said.drill.progress == Progress::kDone, snapshot.keys,
+                          snapshot.hash};
+    status_.verified = {said.drill.progress, said.drill.reason, b.name + ": " + said.drill.message};
+  }
+
+  Verdict begin_backup() {
+    if (!s_.error.empty()) return {Progress::kFailed, "InvalidSchedule", s_.error};
+    if (s_.suspend) return {Progress::kFailed, "Suspended", "spec.suspend is true"};
+    if (!o_.available) return why_not_running(o_, Progress::kFailed);
+    if (!s_.has_store && o_.store.empty()) return no_store();
+    Verdict on_time{Progress::kDone, "Scheduled", "backups are taken when they are due"};
+    const bool at_once = s_.immediate && status_.last_due_ms < s_.created_ms;
+    const TimeMs due = std::max(s_.due_ms, at_once ? s_.created_ms : 0);
+    if (due <= status_.last_due_ms) return on_time;
+    if (!at_once && s_.deadline_ms != 0 && o_.now_ms - due > s_.deadline_ms) {
+      return {Progress::kDone, "RunMissed", "a backup was left out: it was later than spec.startingDeadlineSeconds"};
+    }
+    if (const Backup* b = in_the_way()) return {Progress::kDone, "BackupRuns", "the next waits for " + b->name};
+    const bool doubted = status_.last_drill && !status_.last_drill->succeeded;
+    const bool drill = s_.drill_every != 0 && (doubted || status_.runs % s_.drill_every == 0);
+    // The name makes it happen once, however often it is asked for.
+    changes_.push_back(CreateScheduledBackup{s_.name + "-" + std::to_string(due / 1000), s_.name, due, drill});
+    return on_time;
+  }
+
+  const Backup* in_the_way() {
+    std::vector<const Backup*> active = own_;
+    std::erase_if(active, [](const Backup* b) { return !is(*b, Progress::kWaiting); });
+    if (static_cast<int>(active.size()) < (s_.concurrency == Concurrency::kAllow ? kBackupsActiveMax : 1))
+      return nullptr;
+    const Backup& oldest = *active[0];
+    if (s_.concurrency == Concurrency::kReplace && !oldest.status.snapshot && !changes(oldest)) {
+      BackupStatus status = oldest.status;
+      status.verdict = {Progress::kFailed, "Replaced", "it had not ended when the next one was due"};
+      changes_.push_back(WriteBackup{oldest.name, std::move(status)});
+    }
+    return &oldest;
+  }
+
+  bool changes(const Backup& b) const {
+    return std::any_of(changes_.begin(), changes_.end(), [&](const BackupChange& change) {
+      return std::visit([&](const auto& c) { return c.name == b.name; }, change);
+    });
+  }
+
+  // Retention sees only the backups beside the newest good one. So those of an empty successor of the same name never
+  // push out those of a cluster that was lost (rule 34).
+  void remove_old() {
+    std::vector<const Backup*> good;  // newest first
+    int failed = 0, others = 0;
+    for (const Backup* b : own_) expiring_ += b->status.expired ? 1 : 0;
+    for (auto it = own_.rbegin(); it != own_.rend(); ++it) {
+      const Backup& b = **it;
+      if (is(b, Progress::kWaiting) || b.status.expired) continue;
+      const bool counts = is_good(b) || (PLANTED(kOperatorExpiresLastGood) && b.status.snapshot);
+      const bool beside = !good.empty() && folder_of(b) == folder_of(*good[0]);
+      const bool old_failure = !counts && ++failed > kFailedBackupsKept;
+      if (s_.retention && counts && (good.empty() || beside)) {
+        good.push_back(&b);
+      } else if (old_failure && beside) {
+        expire(b, *good[0]);
+      } else if ((old_failure && !b.status.snapshot) || ++others > kBackupObjectsMax) {
+        changes_.push_back(DeleteBackup{ref(b)});
+      }
+    }
+    if (good.empty()) return;
+    std::vector<int64_t> times;
+    for (const Backup* b : good) times.push_back(b->status.snapshot->time_ms / 1000);
+    const auto rules = backup::kept_by(times, *s_.retention);
+    for (size_t i = good.size() - 1; i > 0; --i) {
+      if (rules[i].empty()) expire(*good[i], *good[0]);
+    }
+  }
+
+  void expire(const Backup& b, const Backup& newest) {
+    if (++expiring_ > kBackupsExpiringMax) return;
+    BackupStatus status = b.status;
+    status.expired = true;
+    status.store = newest.status.store;  // its credentials work today
+    status.verdict = {status.verdict.progress, "Expired", "no rule of the schedule's retention keeps it"};
+    changes_.push_back(WriteBackup{b.name, std::move(status)});
+  }
+
+  const BackupsObserved& o_;
+  const Schedule& s_;
+  ScheduleStatus status_;
+  std::vector<BackupChange>& changes_;
+  std::vector<const Backup*> own_;  // oldest first
+  int expiring_ = 0;
+};
+
+}  // namespace
+
+void plan_schedule(const BackupsObserved& o, const Schedule& schedule, std::vector<BackupChange>* changes) {
+  Scheduler(o, schedule, changes).plan();
+}
+
+}  // namespace fairlead::plan

@@ -1,0 +1,151 @@
+#include "operator/sim/backup_judge.h"
+
+#include <algorithm>
+
+namespace fairlead::apisim {
+namespace {
+
+using kube::at;
+using kube::string_at;
+
+bool is(const Json& object, const char* condition) {
+  const Json& all = at(object, {"status", "conditions"});
+  return std::any_of(all.begin(), all.end(), [&](const Json& c) {
+    return string_at(c, {"type"}) == condition && string_at(c, {"status"}) == "True";
+  });
+}
+
+bool has(const Json& command, const std::string& word) {
+  return std::find(command.begin(), command.end(), word) != command.end();
+}
+
+std::string claim_of(const Json& pod_spec) {
+  for (const Json& volume : at(pod_spec, {"volumes"})) {
+    if (string_at(volume, {"name"}) == "data") return string_at(volume, {"persistentVolumeClaim", "claimName"});
+  }
+  return "";
+}
+
+}  // namespace
+
+const Json& BackupJudge::find(const char* resource, const Json& beside, const std::string& name) {
+  static const Json kNone;
+  const auto it = world_[resource].find({kube::namespace_of(beside), name});
+  return it == world_[resource].end() ? kNone : *it->second;
+}
+
+void BackupJudge::by_anybody(const WriteRecord& r) {
+  if (r.gvr.resource != "pods" || r.after == nullptr || string_at(*r.after, {"status", "phase"}) != "Succeeded") return;
+  for (const Json& c : at(*r.after, {"status", "containerStatuses"})) {
+    restored_[claim_of(at(*r.after, {"spec"}))] =
+        Json::parse(string_at(c, {"state", "terminated", "message"}), nullptr, false);
+  }
+}
+
+bool BackupJudge::by_operator(const WriteRecord& r, bool deleted) {
+  const std::string& kind = r.gvr.resource;
+  if (kind == "persistentvolumeclaims" && deleted) {
+    const Json& cluster = find("fairleadclusters", *r.before, kube::labels_of(*r.before)["fairlead.io/cluster"]);
+    const Json& members = at(cluster, {"status", "intent", "members"});
+    const bool live = std::any_of(members.begin(), members.end(), [&](const Json& m) {
+      return string_at(m, {"volumeUID"}) == r.uid && !string_at(cluster, {"status", "clusterID"}).empty();
+    });
+    demand_(!live || at(cluster, {"spec", "backup"}).is_null() || has_complete_backup(kube::uid_of(cluster), "-final-"),
+            9, "a volume goes without a last backup");
+  }
+  if (kind == "jobs" && r.before == nullptr) job_created(*r.after);
+  if (kind == "fairleadbackups") backup_written(r, deleted);
+  if (kind == "fairleadrestores" && deleted) {
+    demand_(!kube::controller_of(*r.before).is_null(), 15, "somebody's FairleadRestore is deleted");
+  }
+  if (kind == "fairleadbackupschedules") demand_(r.subresource == "status", 13, "a schedule is changed");
+  return kind == "jobs" || kind == "fairleadbackups" || kind == "fairleadrestores" || kind == "fairleadbackupschedules";
+}
+
+// A volume that was emptied shows by its server's restarts.
+bool BackupJudge::has_data(const Json& cluster) {
+  for (const Json& m : at(cluster, {"status", "intent", "members"})) {
+    const std::string name = string_at(m, {"name"});
+    const Json& pod = find("pods", cluster, name);
+    const Json& containers = at(pod, {"status", "containerStatuses"});
+    const bool crashes = !containers.empty() && !at(containers[0], {"lastState"}).is_null() && !is(pod, "Ready");
+    const bool kept =
+        kube::uid_of(find("persistentvolumeclaims", cluster, "data-" + name)) == string_at(m, {"volumeUID"});
+    if (at(m, {"started"}) == true && kept && !crashes) return true;
+  }
+  return false;
+}
+
+bool BackupJudge::has_complete_backup(const std::string& cluster_uid, const char* role) {
+  const auto& backups = world_["fairleadbackups"];
+  return std::any_of(backups.begin(), backups.end(), [&](const auto& b) {
+    const std::string names = b.first.name + " for:" + kube::labels_of(*b.second)["fairlead.io/restore"] + ";";
+    return is(*b.second, "Complete") && string_at(*b.second, {"status", "clusterUID"}) == cluster_uid &&
+           names.find(role) != std::string::npos;
+  });
+}
+
+void BackupJudge::members_replaced(const Json& before, const Json& after) {
+  const Json& intent = at(after, {"status", "intent"});
+  const Json& restore = find("fairleadrestores", after, string_at(intent, {"lastRestore", "name"}));
+  const Json& spec = at(restore, {"spec"});
+  const bool first = at(before, {"status", "intent", "members"}).empty();
+  demand_(at(spec, {"dryRun"}) == false && !is(restore, "Failed"), 27, "members are replaced, and nobody asked for it");
+  demand_(++carried_out_[kube::uid_of(restore)] == 1, 19, "a restore is carried out twice");
+  if (!kube::controller_of(restore).is_null() && !first) {
+    demand_(string_at(before, {"spec", "repair", "totalLoss"}) == "RestoreLatestVerified" && !has_data(before), 27,
+            "restored unasked");
+  }
+  const Json& result = restored_["data-" + string_at(intent, {"operation", "member"})];
+  demand_(result.contains("restored"), 30, "members stop before the snapshot is on its volume");
+  const bool own = string_at(result, {"name"}) == kube::uid_of(after) || !at(spec, {"source", "dataVolume"}).is_null();
+  demand_(own || first || at(spec, {"allowOtherCluster"}) == true, 30, "the snapshot of another cluster");
+  const std::string role = " for:" + kube::name_of(restore) + ";";
+  demand_(at(spec, {"safetyBackup"}) == false || !has_data(before) ||
+              has_complete_backup(kube::uid_of(after), role.c_str()),
+          30, "members stop before the safety backup is complete");
+  demand_(at(result, {"restored", "authEnabled"}) != true || own || !at(after, {"spec", "auth"}).is_null(), 33,
+          "a cluster that asks for passwords which nobody has");
+}
+
+void BackupJudge::job_created(const Json& job) {
+  const Json& pod = at(job, {"spec", "template"});
+  const Json& command = at(at(pod, {"spec", "containers"})[0], {"command"});
+  const Json& cluster = find("fairleadclusters", job, kube::labels_of(job)["fairlead.io/job-of"]);
+  demand_(at(pod, {"spec", "automountServiceAccountToken"}) == false, 15, "a Job with an API token");
+  demand_(!kube::labels_of(pod).contains("fairlead.io/cluster"), 15, "a Service leads to the pod of a Job");
+  if (has(command, "save")) demand_(has(command, "--name=" + kube::uid_of(cluster)), 32, "a name without the UID");
+  if (has(command, "delete")) {
+    snapshot_removed(find("fairleadbackups", job, string_at(kube::controller_of(job), {"name"})));
+  }
+  const std::string claim = claim_of(at(pod, {"spec"}));
+  if (claim.empty()) return;
+  const Json& intent = at(cluster, {"status", "intent", "restore"});
+  demand_(kube::uid_of(find("persistentvolumeclaims", job, claim)) == string_at(intent, {"volumeUID"}), 26,
+          "a Job writes to a volume that was not recorded for it");
+  const Json& restore = find("fairleadrestores", job, string_at(intent, {"name"}));
+  demand_(at(restore, {"spec", "bumpRevision"}) == 0 || has(command, "--mark-compacted"), 31, "watchers go on");
+}
+
+void BackupJudge::snapshot_removed(const Json& backup) {
+  const auto& all = world_["fairleadbackups"];
+  const bool succeeded = std::any_of(all.begin(), all.end(), [&](const auto& other) {
+    const Json& status = at(*other.second, {"status"});
+    return is(*other.second, "Complete") && at(status, {"expired"}) != true &&
+           at(status, {"clusterUID"}) == at(backup, {"status", "clusterUID"}) &&
+           string_at(status, {"snapshot", "time"}) >= string_at(backup, {"status", "snapshot", "time"});
+  });
+  demand_(at(backup, {"status", "expired"}) == true, 19, "a snapshot is removed before that was recorded");
+  demand_(succeeded, 34, "the newest good backup is removed");
+}
+
+void BackupJudge::backup_written(const WriteRecord& r, bool deleted) {
+  if (r.before == nullptr) return demand_(++carried_out_[r.key.name] == 1, 16, "a backup is asked for twice");
+  if (deleted)
+    return demand_(kube::labels_of(*r.before).contains("fairlead.io/schedule"), 15, "somebody's backup goes");
+  demand_(!is(*r.before, "Complete") || is(*r.after, "Complete"), 19, "a complete backup is taken back");
+  demand_(!is(*r.after, "Complete") || !string_at(*r.after, {"status", "snapshot", "sha256"}).empty(), 14,
+          "complete without a snapshot");
+}
+
+}  // namespace fairlead::apisim

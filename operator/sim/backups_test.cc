@@ -1,0 +1,199 @@
+// Backups, schedules and restores as the one who asks sees them, and all of it at random.
+#include <gtest/gtest.h>
+
+#include <random>
+
+#include "operator/main/metrics.h"
+#include "operator/main/results.h"
+#include "operator/sim/backup_scenarios.h"
+
+namespace fairlead::apisim {
+namespace {
+
+using kube::string_at;
+using ops::gvr::kBackups;
+using ops::gvr::kClusters;
+using ops::gvr::kRestores;
+using ops::gvr::kSchedules;
+
+class Backups : public testing::Test {
+ protected:
+  void SetUp() override { settle(); }
+  void TearDown() override { EXPECT_EQ(what_is_unsafe(w), ""); }
+
+  void settle() { ASSERT_TRUE(w.drive()) << w.end_state(); }
+  Json get(const kube::Gvr& kind, const std::string& name) const { return *w.server.find(kind, {"ns", name}); }
+  std::string location(const std::string& backup) const {
+    return string_at(get(kBackups, backup), {"status", "snapshot", "location"});
+  }
+  // Returns the reason that it ends with.
+  std::string restore(const std::string& spec) {
+    const std::string name = "r" + std::to_string(w.count(kRestores));
+    create(w, kRestores, name, spec);
+    settle();
+    return ops::verdict_of(get(kRestores, name)).reason;
+  }
+  RaftMembers::Contents served() const {
+    return *w.members.read_volume(kube::uid_of(get(kube::gvr::kPersistentVolumeClaims, "data-" + w.member(0))));
+  }
+  void set_password(const char* base64) {
+    const bool there = w.server.find(kube::gvr::kSecrets, {"ns", "root"}) != nullptr;
+    Json secret =
+        Json::parse(R"({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "root", "namespace": "ns"}})");
+    secret["data"]["password"] = base64;
+    w.user(there ? kube::Verb::kMergePatch : kube::Verb::kCreate, kube::gvr::kSecrets, secret, {"ns", "root"});
+    change(w, kClusters, "demo", R"({"tls": {}, "auth": {"rootSecretName": "root"}})");
+    settle();
+  }
+
+  TestWorld w{Json::object({{"replicas", 1}}), ServerOptions{.show_owners = false}};
+};
+
+TEST_F(Backups, RestoringTwiceDoesNotBringTheSafetyBackupBack) {
+  back_up(w, "old");
+  back_up(w, "new");
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_EQ(restore("{}"), "Restored");
+    EXPECT_EQ(served().origin, location("new"));
+  }
+  EXPECT_EQ(restore(R"({"source": {"backup": "old"}})"), "Restored");
+  EXPECT_EQ(served().origin, location("old"));
+  const Json last = get(kClusters, "demo")["status"]["lastRestore"];
+  EXPECT_EQ(last["snapshotTime"], get(kBackups, "old")["status"]["snapshot"]["time"]);
+  EXPECT_GT(last["time"], last["snapshotTime"]);
+}
+
+TEST_F(Backups, ARestoreIsUndoneByAKeptVolume) {
+  back_up(w);
+  const std::string undo = R"({"source": {"dataVolume": "data-)" + w.member(0) + R"("}})";
+  EXPECT_EQ(restore(undo), "SourceUnusable");  // it is in use
+  EXPECT_EQ(restore("{}"), "Restored");
+  EXPECT_EQ(restore(undo), "Restored");
+  EXPECT_EQ(served().origin, "volume");
+}
+
+TEST_F(Backups, WhatCannotWorkIsRefused) {
+  const std::string member = w.member(0);
+  EXPECT_EQ(restore("{}"), "SourceUnusable");
+  give_store(w);
+  EXPECT_EQ(restore("{}"), "NotFound");
+  EXPECT_EQ(restore(R"({"source": {"backup": "typo"}})"), "SourceUnusable");
+  back_up(w);
+  w.jobs.data_bytes = int64_t{1} << 30;
+  EXPECT_EQ(restore("{}"), "DataTooLarge");
+  w.jobs.hangs = true;
+  EXPECT_EQ(restore(R"({"timeoutSeconds": 20})"), "JobFailed");
+  EXPECT_EQ(w.member(0), member);
+  EXPECT_EQ(w.count(kube::gvr::kPersistentVolumeClaims), 1U);
+}
+
+TEST_F(Backups, RootHasTodaysPasswordAfterARestore) {
+  set_password("b2xk");
+  back_up(w);
+  set_password("bmV3");
+  EXPECT_EQ(restore("{}"), "Restored");
+  EXPECT_EQ(served().root_password, "new");
+}
+
+TEST_F(Backups, AFirstRestoreNeverStartsEmptyAndFollowsACorrection) {
+  back_up(w);
+  w.user(kube::Verb::kDelete, kClusters, {});
+  settle();
+  create(w, kClusters, "demo",
+         R"({"replicas": 1, "bootstrap": {"mode": "Restore", "restore": {"source": {"backup": "x"}}}})");
+  settle();
+  EXPECT_EQ(w.said("Stalled"), "True/RestoreFailed");
+  EXPECT_EQ(w.count(kube::gvr::kPods), 0U);
+  change(w, kClusters, "demo",
+         R"({"storage": {"size": "2Gi"}, "bootstrap": {"restore": {"source": {"backup": "b"}}}})");
+  settle();
+  EXPECT_TRUE(w.end_state().starts_with(healthy(1) + " backup")) << w.end_state();
+  EXPECT_EQ(served().origin, location("b"));
+}
+
+TEST_F(Backups, TotalLossWaitsForTheStoreAndPassesOverDamage) {
+  back_up(w, "good");
+  w.jobs.damages_saves = true;
+  back_up(w, "bad");
+  change(w, kClusters, "demo", R"({"repair": {"totalLoss": "RestoreLatestVerified"}})");
+  const auto stored = std::exchange(w.jobs.stored, {});
+  lose_all_volumes(w);
+  settle();
+  EXPECT_EQ(w.said("Stalled"), "True/RestoreFailed");
+  w.jobs.stored = stored;
+  w.server.advance_ms(120'000);
+  settle();
+  EXPECT_EQ(served().origin, location("good"));
+}
+
+TEST_F(Backups, ASchedulesTimesAndDrillsAreMetrics) {
+  give_store(w);
+  create(w, kSchedules, "s", R"({"schedule": "30 2 * * *", "timeZone": "Mars/Tharsis", "verify": "Restore"})");
+  settle();
+  EXPECT_EQ(ops::read_condition(get(kSchedules, "s"), "Ready").reason, "InvalidSchedule");
+  change(w, kSchedules, "s", R"({"timeZone": "Europe/Berlin"})");
+  settle();
+  EXPECT_EQ(get(kSchedules, "s")["status"]["nextScheduleTime"], "2026-01-01T01:30:00Z");
+  EXPECT_EQ(w.count(kBackups), 0U);
+  w.server.advance_ms(7'200'000);
+  settle();
+  const auto none = [] { return size_t{0}; };
+  const std::string page = ops::Metrics().scrape({[&] { return w.process->reconciler.facts(); }, none, none, none,
+                                                  [&] { return w.process->reconciler.backups().facts(); }});
+  const auto value = [&](const std::string& name) {
+    const size_t line = page.find("\nfairlead_operator_backup_" + name + "{");
+    return line == std::string::npos ? -1 : std::stod(page.substr(page.find("} ", line) + 2));
+  };
+  EXPECT_EQ(value("drill_succeeded"), 1);
+  EXPECT_GT(value("drill_keys"), 0);
+  EXPECT_EQ(value("due_timestamp_seconds") * 1000, *kube::parse_time("2026-01-02T01:30:00Z"));
+}
+
+void do_something(TestWorld& w, std::mt19937& random, const std::string& name) {
+  const auto delete_one = [&](const kube::Gvr& kind) {
+    const std::vector<ObjectPtr> all = w.server.all(kind);
+    if (!all.empty()) w.user(kube::Verb::kDelete, kind, {}, kube::key_of(*all[random() % all.size()]));
+  };
+  const std::vector<std::function<void()>> all = {[&] { create(w, kRestores, name); },
+                                                  [&] { create(w, kRestores, name, R"({"safetyBackup": false})"); },
+                                                  [&] { create(w, kRestores, name, R"({"dryRun": true})"); },
+                                                  [&] { delete_one(kRestores); },
+                                                  [&] { delete_one(kube::gvr::kPods); },
+                                                  [&] { delete_one(ops::gvr::kJobs); },
+                                                  [&] { lose_all_volumes(w); },
+                                                  [&] { w.scale(random() % 2 == 0 ? 1 : 3); },
+                                                  [&] { w.jobs.denies_saves = !w.jobs.denies_saves; },
+                                                  [&] { w.restart(); }};
+  all[random() % all.size()]();
+}
+
+// All seeds with FAIRLEAD_FULL_MATRIX=1.
+TEST(RandomRestores, AreSafeAndEndHealthy) {
+  const unsigned seeds = std::getenv("FAIRLEAD_FULL_MATRIX") != nullptr ? 200 : 8;
+  for (unsigned seed = 1; seed <= seeds; ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    std::mt19937 random(seed);
+    TestWorld w(Json::object({{"replicas", 1}}), ServerOptions{.show_owners = false});
+    back_up(w);
+    change(w, kClusters, "demo", R"({"repair": {"totalLoss": "RestoreLatestVerified"}})");
+    create(w, kSchedules, "s", R"({"schedule": "*/2 * * * *", "retention": {"last": 1}})");
+    for (int i = 0; i < 14; ++i) {
+      do_something(w, random, "r" + std::to_string(i));
+      w.drive_rounds(static_cast<int>(random() % 16));
+    }
+    w.jobs.denies_saves = false;
+    change(w, kSchedules, "s", R"({"suspend": true})");
+    for (int i = 0; i < 3; ++i) {  // what failed is tried again by time
+      w.server.advance_ms(700'000);
+      EXPECT_TRUE(w.drive());
+    }
+    EXPECT_EQ(what_is_unsafe(w), "");
+    EXPECT_EQ(w.said("Ready"), "True/AllMembersHealthy") << w.condition("Ready") << w.end_state();
+    EXPECT_EQ(w.end_state().find("=none"), std::string::npos) << w.end_state();
+    EXPECT_EQ(w.count(ops::gvr::kJobs), 0U);
+    EXPECT_EQ(w.count(ops::gvr::kMembers), w.count(kube::gvr::kPods));
+  }
+}
+
+}  // namespace
+}  // namespace fairlead::apisim

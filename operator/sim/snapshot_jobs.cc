@@ -1,0 +1,149 @@
+#include "operator/sim/snapshot_jobs.h"
+
+#include <algorithm>
+
+#include "base/text.h"
+
+namespace fairlead::apisim {
+namespace {
+
+using kube::at;
+using kube::string_at;
+
+constexpr int kExitFinal = 1, kExitNoCluster = 5, kExitKilled = 137;
+
+const Json& command_of(const Json& pod) { return at(at(pod, {"spec", "containers"})[0], {"command"}); }
+
+std::optional<std::string> flag(const Json& pod, const std::string& name) {
+  for (const Json& word : command_of(pod)) {
+    const auto text = word.get<std::string>();
+    if (text == name || text.starts_with(name + "=")) return text.substr(std::min(text.size(), name.size() + 1));
+  }
+  return std::nullopt;
+}
+int64_t number(const Json& pod, const std::string& name) { return std::stoll(flag(pod, name).value_or("0")); }
+
+Json failure(const char* reason) { return {{"reason", reason}, {"message", "as simulated"}}; }
+
+Json manifest(const std::string& url, const SnapshotJobs::Stored& s) {
+  return {{"location", url},
+          {"name", s.name},
+          {"created", kube::format_time(s.time_ms)},
+          {"revision", s.contents.revision},
+          {"snapshot", {{"bytes", 4096}, {"sha256", "5a"}}},
+          {"object", {{"bytes", 512}}}};
+}
+
+}  // namespace
+
+void SnapshotJobs::tick() {
+  for (const ObjectPtr& pod : server_.all(kube::gvr::kPods)) {
+    const bool of_job = string_at(kube::controller_of(*pod), {"kind"}) == "Job";
+    if (of_job && !hangs && string_at(*pod, {"status", "phase"}) == "Running" && !kube::is_terminating(*pod)) run(*pod);
+  }
+}
+
+void SnapshotJobs::run(const Json& pod) {
+  const bool killed = ++attempts_[string_at(kube::controller_of(pod), {"uid"})] == 1 && kill != Kill::kNever;
+  const Json& command = command_of(pod);
+  Json result;
+  if (!killed || kill == Kill::kAfterWork) {
+    result = command[2] == "save" ? save(pod) : command[2] == "restore" ? restore(pod) : remove(command[3]);
+  }
+  const std::string reason = string_at(result, {"reason"});
+  const int code = killed                           ? kExitKilled
+                   : reason.empty()                 ? 0
+                   : reason == "ClusterUnavailable" ? kExitNoCluster
+                                                    : kExitFinal;
+  Request r;
+  r.verb = kube::Verb::kMergePatch;
+  r.gvr = kube::gvr::kPods;
+  r.key = kube::key_of(pod);
+  r.subresource = "status";
+  r.body["status"]["phase"] = code == 0 ? "Succeeded" : "Failed";
+  r.body["status"]["containerStatuses"][0]["state"]["terminated"] = {{"exitCode", code},
+                                                                     {"message", killed ? "" : result.dump()}};
+  CHECK(server_.call(r, "kubelet").is_ok(), "the kubelet can report status");
+}
+
+Json SnapshotJobs::save(const Json& pod) {
+  if (denies_saves) return failure("AccessDenied");
+  for (const std::string& endpoint : split(*flag(pod, "--endpoints"), ',')) {
+    const size_t host = endpoint.find("//") + 2;
+    const ObjectKey member{kube::namespace_of(pod), endpoint.substr(host, endpoint.find('.') - host)};
+    const auto contents = members_.take_snapshot(member, endpoint.starts_with("https:") && flag(pod, "--cert"));
+    if (!contents) continue;
+    const std::string name = *flag(pod, "--name");
+    const std::string url = *flag(pod, "--to") + "/" + name + "/" + std::to_string(server_.resource_version()) + "-r" +
+                            std::to_string(contents->revision);
+    return manifest(url, stored[url] = {*contents, name, server_.time_ms(), damages_saves});
+  }
+  return failure("ClusterUnavailable");
+}
+
+std::string SnapshotJobs::claim_uid(const Json& pod, const std::string& volume) const {
+  for (const Json& v : at(pod, {"spec", "volumes"})) {
+    if (string_at(v, {"name"}) != volume) continue;
+    const ObjectPtr claim =
+        server_.find(kube::gvr::kPersistentVolumeClaims,
+                     {kube::namespace_of(pod), string_at(v, {"persistentVolumeClaim", "claimName"})});
+    if (claim != nullptr) return kube::uid_of(*claim);
+  }
+  return "";
+}
+
+Json SnapshotJobs::read_store(const Json& pod, RaftMembers::Contents* contents) const {
+  const auto source = command_of(pod)[3].get<std::string>();
+  std::multimap<int64_t, std::string, std::greater<>> found;
+  for (const auto& [url, s] : stored) {
+    if (url == source || url.starts_with(source + "/")) found.emplace(s.time_ms, url);
+  }
+  int skipped = 0;
+  for (const auto& [time, url] : found) {
+    const Stored& s = stored.at(url);
+    if (!s.damaged) {
+      *contents = s.contents;
+      contents->origin = url;
+      Json result = manifest(url, s);
+      result["restored"]["skipped"] = skipped;
+      return result;
+    }
+    if (!flag(pod, "--skip-damaged")) break;
+    ++skipped;
+  }
+  return failure(found.empty() ? "NotFound" : "Damaged");
+}
+
+Json SnapshotJobs::restore(const Json& pod) {
+  RaftMembers::Contents contents;
+  Json result;
+  if (const auto kept = members_.read_volume(claim_uid(pod, "survivor"))) {
+    contents = *kept;
+    contents.origin = "volume";
+  } else {
+    result = read_store(pod, &contents);
+  }
+  if (result.contains("reason")) return result;
+  if (flag(pod, "--reset-auth")) contents.root_password.clear();
+  result["restored"].update({{"revision", contents.revision},
+                             {"keys", contents.writes},
+                             {"hash", 7 * contents.writes},
+                             {"bytes", data_bytes},
+                             {"authEnabled", !contents.root_password.empty()}});
+  contents.revision = std::max(contents.revision + number(pod, "--bump-revision"), number(pod, "--min-revision"));
+  const std::string volume = claim_uid(pod, "data");  // a drill has none
+  const bool bumped = flag(pod, "--mark-compacted").has_value();
+  const bool filled = volume.empty() || members_.fill_volume(volume, command_of(pod), contents, bumped).is_ok();
+  return filled ? result : failure("InvalidArgument");
+}
+
+Json SnapshotJobs::remove(const std::string& url) {
+  if (denies_saves) return failure("AccessDenied");
+  const std::string folder = url.substr(0, url.rfind('/') + 1);
+  stored.erase(url);
+  removed_last_good_ |= std::none_of(stored.begin(), stored.end(),
+                                     [&](const auto& s) { return s.first.starts_with(folder) && !s.second.damaged; });
+  return Json::object();
+}
+
+}  // namespace fairlead::apisim
