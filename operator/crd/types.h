@@ -120,7 +120,7 @@ struct ClusterSpec {
   std::string root_secret;  // with root's password; empty: no authentication
   bool deletion_protection = false;
   bool paused = false;
-  bool has_store = false;  // spec.backup.store
+  bool has_store = false;           // spec.backup.store
   std::string total_loss = "Wait";  // Wait | RestoreLatestVerified
 };
 

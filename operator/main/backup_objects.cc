@@ -73,6 +73,7 @@ plan::Backup backup_to_plan(const Json& backup) {
   b.schedule = string_at(backup, {"metadata", "labels", kLabelSchedule});
   b.due_ms = time_at(backup, {"metadata", "annotations", kAnnotationDue});
   b.store = text_of(at(backup, {"spec", "store"}));
+  b.place = string_at(status, {"store", "s3", "endpoint"}) + string_at(status, {"store", "volume", "claimName"});
   b.drill = drills(backup);
   b.status = {.verdict = verdict_of(backup),
               .drill = read_condition(backup, kVerified),

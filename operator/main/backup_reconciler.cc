@@ -27,7 +27,7 @@ class BackupRound {
   // Jobs before backups: a Job is deleted only when its backup has its result, so neither is missed.
   Status observe(int64_t now_ms) {
     o_.now_ms = now_ms;
-    ASSIGN_OR_RETURN(o_.jobs, observe_jobs(api_, key_));
+    ASSIGN_OR_RETURN(o_.jobs, observe_jobs(api_, key_, now_ms));
     ASSIGN_OR_RETURN(std::vector<Json> schedules, list_referring(api_, gvr::kSchedules, key_));
     ASSIGN_OR_RETURN(std::vector<Json> backups, list_referring(api_, gvr::kBackups, key_));
     for (Json& schedule : schedules) {

@@ -170,7 +170,8 @@ void read_restores(const crd::Journal& journal, plan::Journal* out) {
 void write_restores(const plan::Journal& journal, crd::Journal* out) {
   if (const std::optional<plan::Restore>& r = journal.restore) {
     out->restore = {{"name", r->name}, {"uid", r->uid}, {"member", r->member.name}};
-    if (r->member.bound()) out->restore.update({{"memberUID", r->member.member_uid}, {"volumeUID", r->member.volume_uid}});
+    if (r->member.bound())
+      out->restore.update({{"memberUID", r->member.member_uid}, {"volumeUID", r->member.volume_uid}});
     if (r->snapshot) out->restore["snapshot"] = to_json(*r->snapshot);
   }
   if (const std::optional<plan::LastRestore>& r = journal.last_restore) {

@@ -193,7 +193,7 @@ Json volume_mounts() { return Json::array({{{"name", "data"}, {"mountPath", kVol
 Json restorer(const std::string& ns, const std::string& cluster, const std::string& name, const crd::Journal& journal) {
   std::vector<std::string> command = first_member_arguments({ns, cluster}, name, journal, journal.token);
   command.insert(command.begin(), {"fairleadctl", "snapshot", "restore", "/survivor/data"});
-  command.insert(command.end(), {"--bump-revision=1000000000", "--mark-compacted"});
+  command.insert(command.end(), {"--bump-revision=" + std::to_string(plan::kRecoveryBump), "--mark-compacted"});
   return {{"name", "restore"},
           {"image", journal.target.image},
           {"imagePullPolicy", "IfNotPresent"},

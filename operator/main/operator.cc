@@ -41,7 +41,8 @@ void Operator::start() {
   add_informer(kube::gvr::kPodDisruptionBudgets, kLabelCluster);
   needed_ = informers_.size();
   // Where the kind or the right to read it is missing, as before an upgrade's manifests, the clusters are looked after.
-  for (const kube::Gvr& kind : {gvr::kOperations, gvr::kRestores, gvr::kBackups, gvr::kSchedules}) add_informer(kind, "");
+  for (const kube::Gvr& kind : {gvr::kOperations, gvr::kRestores, gvr::kBackups, gvr::kSchedules})
+    add_informer(kind, "");
   add_informer(gvr::kJobs, kLabelJobOf);
   for (const auto& informer : informers_) informer->start();
   for (int i = 0; i < options_.workers; ++i) {

@@ -53,8 +53,10 @@ Result<Verdict> find_source(kube::Api& api, const View& view, const Json& given,
   source->store = given.contains("store") ? at(given, {"store"}) : store_of(view);
   if (source->store.is_null()) return unusable("it names no source, and the cluster has no spec.backup.store");
   std::string path = string_at(given, {"path"});
-  if (path.empty()) {
-    const bool any_uid = q->allow_other_cluster || view.parsed.status.journal.members.empty();
+  q->newest = path.empty();
+  if (q->newest) {
+    const bool any_uid = q->allow_other_cluster || view.parsed.status.journal.members.empty() ||
+                         (q->automatic && !plan::predecessor(view.observed.cluster).empty());
     path = cluster.name_space + "/" + cluster.name + (any_uid ? "" : "/" + cluster.uid);
   }
   source->url = store_url(source->store, path);
@@ -103,12 +105,14 @@ Status observe_restores(kube::Api& api, const kube::ObjectKey& cluster, View* vi
   const auto scratch = [](const plan::FormerMember& f) { return f.scratch; };
   if (journal.restore || (journal.operation && journal.operation->kind == plan::OperationKind::kRestore) ||
       std::any_of(journal.former.begin(), journal.former.end(), scratch)) {
-    ASSIGN_OR_RETURN(o.jobs, observe_jobs(api, cluster));
+    ASSIGN_OR_RETURN(o.jobs, observe_jobs(api, cluster, o.now_ms));
     std::erase_if(o.jobs, [&](const plan::Job& job) { return job.owner_uid != o.cluster.uid; });
   }
   if (const std::string name = awaited_backup(o.cluster); !name.empty()) {
-    ASSIGN_OR_RETURN(const std::optional<Json> backup, get_optional(api, gvr::kBackups, {cluster.ns, name}));
-    if (backup) o.backup = verdict_of(*backup);
+    const Result<Json> backup = api.get(gvr::kBackups, {cluster.ns, name});
+    if (backup.is_ok()) o.backup = verdict_of(*backup);
+    // An older role refuses its creation too, and that is reported.
+    if (backup.code() != Code::kNotFound && backup.code() != Code::kPermissionDenied) return backup.status();
   }
   return {};
 }

@@ -4,6 +4,7 @@
 
 #include "operator/main/jobs.h"
 #include "operator/main/objects.h"
+#include "operator/plan/plan.h"
 
 namespace fairlead::ops {
 namespace {
@@ -59,7 +60,22 @@ Json words_of(const Json& pod) {
   return string_at(scheduled, {"status"}) == "False" ? problem(scheduled) : Json();
 }
 
-plan::Job job_to_plan(const Json& object, const std::vector<Json>& pods) {
+// Kubernetes says only in Events that a volume cannot be mounted, or that a quota allows no pod.
+Verdict not_started(const Json& job, std::string problem, int64_t age_ms) {
+  constexpr int64_t kSlowStartMs = 30'000;
+  if (problem.empty() && age_ms >= kSlowStartMs) {
+    problem = "its pod does not start, and kubectl get events says why";
+    for (const Json& volume : at(job, {"spec", "template", "spec", "volumes"})) {
+      const std::string secret = string_at(volume, {"secret", "secretName"});
+      const std::string claim = string_at(volume, {"persistentVolumeClaim", "claimName"});
+      if (!secret.empty()) problem += "; it needs Secret " + secret;
+      if (!claim.empty()) problem += "; it needs PersistentVolumeClaim " + claim;
+    }
+  }
+  return {age_ms > plan::kRequestPatienceMs ? Progress::kFailed : Progress::kWaiting, "JobFailed", std::move(problem)};
+}
+
+plan::Job job_to_plan(const Json& object, const std::vector<Json>& pods, int64_t now_ms) {
   plan::Job job;
   job.name = kube::name_of(object);
   job.uid = kube::uid_of(object);
@@ -68,10 +84,12 @@ plan::Job job_to_plan(const Json& object, const std::vector<Json>& pods) {
   job.task = task_of(object);
   job.finished_ms = finish_time_of(object);
   Json words;
+  bool started = int_at(object, {"status", "failed"}) != 0;
   bool runs = false;  // then the Job has ended only in the eyes of its controller, and the result is still to come
   for (const Json& pod : pods) {
     if (string_at(kube::controller_of(pod), {"uid"}) != job.uid) continue;
     if (Json said = words_of(pod); !said.is_null()) words = std::move(said);
+    started |= string_at(pod, {"status", "phase"}) != "Pending";
     runs |= string_at(pod, {"status", "phase"}) == "Running";
     // The Job's condition follows seconds later.
     if (string_at(pod, {"status", "phase"}) != "Succeeded") continue;
@@ -80,7 +98,11 @@ plan::Job job_to_plan(const Json& object, const std::vector<Json>& pods) {
   }
   const Verdict own = verdict_of(object);
   const std::string reason = string_at(words, {"reason"}), message = string_at(words, {"message"});
-  if (own.progress == Progress::kDone && !runs) {
+  if (own.progress == Progress::kWaiting && !started) {
+    const int64_t created_ms = time_at(object, {"metadata", "creationTimestamp"});
+    job.verdict = not_started(object, message, now_ms - created_ms);
+    if (job.verdict.progress == Progress::kFailed) job.finished_ms = created_ms + plan::kRequestPatienceMs;
+  } else if (own.progress == Progress::kDone && !runs) {
     read_result({}, &job);
   } else if (own.progress != Progress::kFailed || (runs && reason.empty() && own.reason != "DeadlineExceeded")) {
     job.verdict.message = message;
@@ -186,7 +208,7 @@ Json to_json(const plan::Snapshot& s) {
   return out;
 }
 
-Result<std::vector<plan::Job>> observe_jobs(kube::Api& api, const kube::ObjectKey& cluster) {
+Result<std::vector<plan::Job>> observe_jobs(kube::Api& api, const kube::ObjectKey& cluster, int64_t now_ms) {
   kube::ListOptions options;
   options.ns = cluster.ns;
   options.label_selector = std::string(kLabelJobOf) + "=" + cluster.name;
@@ -196,7 +218,7 @@ Result<std::vector<plan::Job>> observe_jobs(kube::Api& api, const kube::ObjectKe
   // Read after the Jobs: the pod of one that is complete has its result.
   ASSIGN_OR_RETURN(kube::ObjectList pods, api.list(kube::gvr::kPods, options));
   sort_oldest_first(pods.items);
-  for (const Json& job : listed.items) jobs.push_back(job_to_plan(job, pods.items));
+  for (const Json& job : listed.items) jobs.push_back(job_to_plan(job, pods.items, now_ms));
   return jobs;
 }
 

@@ -28,7 +28,7 @@ std::optional<plan::Snapshot> snapshot_at(const kube::Json& parent);  // its fie
 kube::Json to_json(const plan::Snapshot& snapshot);
 
 // The Jobs that work for a cluster, each with what its last pod reported.
-Result<std::vector<plan::Job>> observe_jobs(kube::Api& api, const kube::ObjectKey& cluster);
+Result<std::vector<plan::Job>> observe_jobs(kube::Api& api, const kube::ObjectKey& cluster, int64_t now_ms);
 Status delete_job(kube::Api& api, const kube::ObjectKey& job, const std::string& uid);
 
 }  // namespace fairlead::ops

@@ -33,7 +33,8 @@ void keep_auth(Round& r) {
                    {36}, false);
   }
   if (r.journal.credential.empty()) {
-    return record_credential(r, kNoCredentialYet, "AuthPlanned", "authentication is the operator's to enable and disable");
+    return record_credential(r, kNoCredentialYet, "AuthPlanned",
+                             "authentication is the operator's to enable and disable");
   }
   if (!auth.enabled || !auth.accepted) {
     return r.act(EnableAuth{r.cluster.name, via}, "AuthEnabled", "root has the password of the Secret", {18, 19});

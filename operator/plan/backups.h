@@ -40,6 +40,7 @@ struct Backup : ObjectRef {
   std::string store;     // empty: the cluster's
   bool drill = false;
   BackupStatus status;
+  std::string place;  // server or volume of status.store, which a location does not tell
 };
 
 struct Drill {

@@ -109,10 +109,33 @@ TEST_F(Schedules, KeepTheLastGoodAndThoseOfAnEarlierCluster) {
   add(Progress::kDone, "earlier");
   add(Progress::kDone);
   add(Progress::kFailed, "");
-  for (int i = 0; i <= kFailedBackupsKept; ++i) add(Progress::kFailed);
+  for (int i = 0; i <= kFailedBackupsKept; ++i) add(Progress::kFailed).status.drill.reason = "Damaged";
   EXPECT_EQ(planned(), "forget:4 Scheduled");
   add(Progress::kDone);
   EXPECT_EQ(planned(), "Expired:5 forget:4 Expired:3 Scheduled");
+}
+
+TEST_F(Schedules, KeepHistoryWhoseDrillsCouldNotRun) {
+  s.retention = {.last = 6};
+  add(Progress::kDone);
+  for (int i = 0; i < 6; ++i) add(Progress::kFailed).status.drill.reason = "JobFailed";
+  add(Progress::kDone);
+  EXPECT_EQ(planned(), "Expired:2 Scheduled");
+}
+
+TEST_F(Schedules, LeaveAnEarlierStoreAloneAndTryNewCredentials) {
+  s.retention = {.last = 1};
+  add(Progress::kDone).place = "earlier";
+  for (const char* place : {"earlier", "earlier", "earlier", ""}) {
+    Backup& stuck = add(Progress::kDone);
+    stuck.place = place;
+    stuck.status.store = "revoked";
+    stuck.status.expired = true;
+    stuck.status.verdict.reason = "RemovalFailed";
+  }
+  add(Progress::kDone);
+  add(Progress::kDone);
+  EXPECT_EQ(planned(), "Expired:5 Expired:6 RemovalFailed");
 }
 
 TEST_F(Schedules, ForgetObjectsBeyondTheLimit) {

@@ -125,7 +125,8 @@ void finalize_cluster(Round& r) {
   for (const Member& m : r.o.members) {
     if (m.owner_uid != r.cluster.uid) continue;
     members_left = true;
-    finalize_member(r, m, "the cluster is being deleted", reclaim == Reclaim::kRetain && !is_scratch(r.journal, m.name));
+    finalize_member(r, m, "the cluster is being deleted",
+                    reclaim == Reclaim::kRetain && !is_scratch(r.journal, m.name));
     if (r.acted()) return;
   }
   if (members_left || (reclaim == Reclaim::kDelete && stray_volumes(r))) return;
@@ -134,7 +135,8 @@ void finalize_cluster(Round& r) {
   if (drop<DeleteClientService>(r, r.o.client_service, client_service_name(r.cluster.name))) return;
   if (drop<DeletePeerService>(r, r.o.peer_service, peer_service_name(r.cluster.name))) return;
   if (reclaim != r.cluster.reclaim) {
-    return r.act(ReleaseCluster{ref(r.cluster)}, "VolumesKept", "no last backup could be taken, so its volumes stay", {9});
+    return r.act(ReleaseCluster{ref(r.cluster)}, "VolumesKept", "no last backup could be taken, so its volumes stay",
+                 {9});
   }
   r.act(ReleaseCluster{ref(r.cluster)}, "Deleted", "all its members have left", {9});
 }

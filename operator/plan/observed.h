@@ -214,7 +214,7 @@ struct Pod {
   bool state_fixed = false;  // it cannot be changed: a pod of the first release
   bool voter = true;         // the label that the disruption budget selects
   std::string certificates;  // version of the Secret that it was last told about
-  bool volume_empty = false;  // its server last ended because it found no data
+  bool volume_empty = false;    // its server last ended because it found no data
   TimeMs running_since_ms = 0;  // of its container; 0: it does not run
 };
 

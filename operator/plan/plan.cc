@@ -34,11 +34,25 @@ void change_members(Round& r) {
 }
 
 // What keeps running members safe and running comes before what changes their number.
-constexpr void (*kSteps[])(Round&) = {
-    recover_quorum,          correct_target,       restore,        record_started,       mark_pods,
-    apply_peer_service,      prepare_registry,     keep_members,   keep_certificates,    record_cluster,
-    apply_budget,            apply_client_service, size_volumes,   follow_storage_class, keep_placement,
-    clean_up_former_members, record_revision,      change_members, delete_old_requests};
+constexpr void (*kSteps[])(Round&) = {recover_quorum,
+                                      correct_target,
+                                      restore,
+                                      record_started,
+                                      mark_pods,
+                                      apply_peer_service,
+                                      prepare_registry,
+                                      keep_members,
+                                      keep_certificates,
+                                      record_cluster,
+                                      apply_budget,
+                                      apply_client_service,
+                                      size_volumes,
+                                      follow_storage_class,
+                                      keep_placement,
+                                      clean_up_former_members,
+                                      change_members,
+                                      record_revision,
+                                      delete_old_requests};
 
 }  // namespace
 

@@ -54,6 +54,8 @@ std::string issued_name(const std::string& cluster);  // Secret that cert-manage
 std::string child_name(const std::string& parent, const std::string& role, const std::string& identity);
 std::string safety_backup_name(const std::string& cluster, const Restore& restore);
 std::string final_backup_name(const Cluster& cluster);
+// UID of the other cluster whose snapshot was restored last; empty: none. Its backups serve until there are own ones.
+std::string predecessor(const Cluster& cluster);
 std::string host_name(const std::string& name_space, const std::string& cluster, const std::string& member);
 // `cluster_domain`: Bootstrap::cluster_domain of the cluster's journal.
 std::string peer_url(const std::string& name_space, const std::string& cluster, const std::string& member,
@@ -75,6 +77,8 @@ inline constexpr TimeMs kJoinTimeoutMs = 600'000;
 inline constexpr TimeMs kNodeLostAfterMs = 60'000;
 // A restore that the operator asked for, and that failed, is tried again after this long.
 inline constexpr TimeMs kRestoreRetryMs = 120'000;
+// Revisions jump by this in the recovery of a quorum.
+inline constexpr int64_t kRecoveryBump = 1'000'000'000;
 // Until a kubelet has read a changed Secret again.
 inline constexpr TimeMs kSecretReadMs = 120'000;
 // A member is replaced when its server has ended this often and has been silent for this long.

@@ -138,6 +138,7 @@ void recover_quorum(Round& r) {
     first.name = names[0];
     begin_new_cluster(next, first, r.cluster.name + "-" + r.cluster.uid + "-" + std::to_string(next.operations + 1));
     next.operation = Operation{OperationKind::kRecoverQuorum, names[0], "QuorumLost", 0, q.member};
+    next.revision += kRecoveryBump;
     return r.write(std::move(next), "QuorumRecovery",
                    "FairleadOperation " + q.name + " accepts the loss: begin anew with the data of " + q.member,
                    {5, 19, 27});

@@ -23,6 +23,18 @@ std::string contents(const Snapshot& s) {
          (s.skipped == 0 ? "" : "; " + std::to_string(s.skipped) + " newer backup(s) are damaged");
 }
 
+// Otherwise the target follows the spec member by member, which takes members. The snapshot may need the larger volume.
+void follow_spec_at_once(const Cluster& cluster, Target& target) {
+  const Target& spec = cluster.spec;
+  if (target.storage_size_bytes != spec.storage_size_bytes) target.quota_bytes = cluster.quota_for_size;
+  target.storage_size_bytes = spec.storage_size_bytes;
+  target.storage_class = spec.storage_class;
+  target.image = spec.image;
+  target.resources = spec.resources;
+  target.scheduling = spec.scheduling;
+  target.fix_permissions = spec.fix_permissions;
+}
+
 // The request that has its turn, one step on.
 class Restorer {
  public:
@@ -85,6 +97,7 @@ class Restorer {
     Journal next = r_.journal;
     next.restore = Restore{q_.name, q_.uid, {}, {}};
     next.restore->member.name = names[0];
+    if (all_data_lost(r_.o)) follow_spec_at_once(r_.cluster, next.target);
     return write(std::move(next), "PreparingVolume", preparing(), {5, 16, 19});
   }
 
@@ -129,7 +142,13 @@ class Restorer {
 
   // Data that was restored, but that this cluster must not run on.
   std::optional<Verdict> unfit(const Job& job) const {
-    const bool own = snapshot_->cluster_uid == r_.cluster.uid;
+    const std::string& uid = snapshot_->cluster_uid;
+    const bool own = uid == r_.cluster.uid || (q_.automatic && !uid.empty() && uid == predecessor(r_.cluster));
+    if (!own && q_.newest && snapshot_->revision <= 1) {
+      return refused("EmptySnapshot", "the newest backup, " + snapshot_->location +
+                                          ", is of a cluster that was never written to: name the right one in "
+                                          "source.path; fairleadctl snapshot list shows all");
+    }
     if (!own && !q_.allow_other_cluster && !r_.journal.members.empty()) {
       return refused("OtherCluster", "the snapshot is not of this FairleadCluster: set allowOtherCluster to take it");
     }
@@ -165,7 +184,7 @@ class Restorer {
     return refused("SafetyBackupFailed", backup->message + "; safetyBackup: false restores without one");
   }
 
-  std::string token() const { return restore_->member.name + "-" + r_.cluster.uid; }
+  std::string token() const { return r_.cluster.name + "-" + r_.cluster.uid + "-" + restore_->member.volume_uid; }
 
   Verdict replace() {
     Journal next = r_.journal;
@@ -218,6 +237,11 @@ void give_up_volume(Round& r) {
 
 }  // namespace
 
+std::string predecessor(const Cluster& cluster) {
+  const std::optional<LastRestore>& last = cluster.journal.last_restore;
+  return last && last->snapshot.cluster_uid != cluster.uid ? last->snapshot.cluster_uid : "";
+}
+
 void delete_restore_jobs(Round& r) {
   const std::optional<Restore>& restore = r.journal.restore;
   for (const Job& job : r.o.jobs) {
@@ -248,6 +272,13 @@ void tell_restores(Round& r, const Verdict& verdict, const RestoreRequest* excep
 }
 
 void end_restore(Round& r) {
+  // Before the cluster grows, which may take long: the snapshot may ask for no password, or for an old one.
+  if (r.o.auth.wanted && r.o.auth.error.empty()) {
+    const Pod* pod = own_pod(r.o, r.journal.members.front());
+    if (pod == nullptr || !pod->ready || !r.o.auth.answered) return;
+    keep_auth(r);
+    if (r.acted()) return;
+  }
   if (r.journal.last_restore && unfinished(r, r.journal.last_restore->uid) != nullptr) return;
   Journal next = r.journal;
   next.operation.reset();
@@ -255,6 +286,8 @@ void end_restore(Round& r) {
 }
 
 void record_revision(Round& r) {
+  // Either shows that the CRD has the field. An older one would drop it, round after round.
+  if (!r.cluster.has_store && r.journal.revision == 0) return;
   const int64_t revision = highest_revision(r);
   if (revision - r.journal.revision < kRevisionStep || cluster_ids_differ(r.o)) return;
   Journal next = r.journal;

@@ -13,7 +13,8 @@ bool is_good(const Backup& b) { return is(b, Progress::kDone) && b.status.snapsh
 
 // It has the store and the cluster's UID. Empty: nothing was saved.
 std::string folder_of(const Backup& b) {
-  return b.status.snapshot ? b.status.snapshot->location.substr(0, b.status.snapshot->location.rfind('/')) : "";
+  return b.status.snapshot ? b.place + b.status.snapshot->location.substr(0, b.status.snapshot->location.rfind('/'))
+                           : "";
 }
 
 class Scheduler {
@@ -33,6 +34,11 @@ class Scheduler {
       status_.last_backup = {Progress::kWaiting, "NoneYet", "no backup has ended"};
     if (status_.verified.reason.empty()) status_.verified = {Progress::kWaiting, "NoneYet", "no drill has ended"};
     status_.ready = begin_backup();
+    for (const Backup* b : own_) {
+      const Verdict& said = b->status.verdict;
+      if (said.reason != "RemovalFailed" || status_.ready.progress != Progress::kDone) continue;
+      status_.ready = {Progress::kDone, said.reason, b->name + ": " + said.message};
+    }
     // What a backup says is in the status before the backup goes.
     if (!(status_ == s_.status)) return changes_.push_back(WriteSchedule{s_.name, status_});
     if (!s_.suspend && !o_.restoring) remove_old();
@@ -99,34 +105,47 @@ class Scheduler {
   // Retention sees only the backups beside the newest good one. So those of an empty successor of the same name never
   // push out those of a cluster that was lost (rule 34).
   void remove_old() {
-    std::vector<const Backup*> good;  // newest first
+    std::vector<const Backup*> good, saved;  // newest first; the latter also with those whose drill could not run
     int failed = 0, others = 0;
-    for (const Backup* b : own_) expiring_ += b->status.expired ? 1 : 0;
     for (auto it = own_.rbegin(); it != own_.rend(); ++it) {
       const Backup& b = **it;
+      const bool beside = !good.empty() && folder_of(b) == folder_of(*good[0]);
+      if (b.status.expired && beside && b.status.store != good[0]->status.store && !changes(b)) expire(b, *good[0]);
       if (is(b, Progress::kWaiting) || b.status.expired) continue;
       const bool counts = is_good(b) || (PLANTED(kOperatorExpiresLastGood) && b.status.snapshot);
-      const bool beside = !good.empty() && folder_of(b) == folder_of(*good[0]);
       const bool old_failure = !counts && ++failed > kFailedBackupsKept;
       if (s_.retention && counts && (good.empty() || beside)) {
         good.push_back(&b);
+        saved.push_back(&b);
+      } else if (beside && b.status.drill.reason != "Damaged") {
+        saved.push_back(&b);
       } else if (old_failure && beside) {
         expire(b, *good[0]);
       } else if ((old_failure && !b.status.snapshot) || ++others > kBackupObjectsMax) {
         changes_.push_back(DeleteBackup{ref(b)});
       }
     }
-    if (good.empty()) return;
+    apply_retention(good, Progress::kDone);
+    apply_retention(saved, Progress::kFailed);
+  }
+
+  // Only backups that ended as `which` expire: one that was never restored must not push out one that was.
+  void apply_retention(const std::vector<const Backup*>& backups, Progress which) {
+    if (backups.empty()) return;
     std::vector<int64_t> times;
-    for (const Backup* b : good) times.push_back(b->status.snapshot->time_ms / 1000);
+    for (const Backup* b : backups) times.push_back(b->status.snapshot->time_ms / 1000);
     const auto rules = backup::kept_by(times, *s_.retention);
-    for (size_t i = good.size() - 1; i > 0; --i) {
-      if (rules[i].empty()) expire(*good[i], *good[0]);
+    for (size_t i = backups.size() - 1; i > 0; --i) {
+      if (rules[i].empty() && is(*backups[i], which)) expire(*backups[i], *backups[0]);
     }
   }
 
   void expire(const Backup& b, const Backup& newest) {
-    if (++expiring_ > kBackupsExpiringMax) return;
+    // Those that are stuck in a store of the past hold nothing up.
+    const auto under_way = std::count_if(own_.begin(), own_.end(), [&](const Backup* other) {
+      return other->status.expired && other->status.store == newest.status.store;
+    });
+    if (under_way + ++expiring_ > kBackupsExpiringMax) return;
     BackupStatus status = b.status;
     status.expired = true;
     status.store = newest.status.store;  // its credentials work today
@@ -139,7 +158,7 @@ class Scheduler {
   ScheduleStatus status_;
   std::vector<BackupChange>& changes_;
   std::vector<const Backup*> own_;  // oldest first
-  int expiring_ = 0;
+  int expiring_ = 0;                // in this round
 };
 
 }  // namespace

@@ -64,6 +64,7 @@ struct RestoreRequest {
   bool safety_backup = true;
   bool allow_other_cluster = false;
   int64_t bump = 0;
+  bool newest = false;     // it names no snapshot and no folder
   Verdict source;          // done: a Job can be told where the snapshot is
   std::string source_uid;  // of the cluster whose volume it is; empty: the snapshot says it
   bool has_store = false;  // for a safety backup

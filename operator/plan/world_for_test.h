@@ -8,8 +8,8 @@
 #include <set>
 #include <string>
 
-#include "operator/plan/judge.h"
 #include "operator/plan/decision.h"
+#include "operator/plan/judge.h"
 #include "operator/plan/observed.h"
 
 namespace fairlead::plan {

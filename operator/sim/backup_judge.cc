@@ -98,7 +98,10 @@ void BackupJudge::members_replaced(const Json& before, const Json& after) {
   }
   const Json& result = restored_["data-" + string_at(intent, {"operation", "member"})];
   demand_(result.contains("restored"), 30, "members stop before the snapshot is on its volume");
-  const bool own = string_at(result, {"name"}) == kube::uid_of(after) || !at(spec, {"source", "dataVolume"}).is_null();
+  const bool again = result.contains("name") &&
+                     at(result, {"name"}) == at(before, {"status", "intent", "lastRestore", "snapshot", "clusterUID"});
+  const bool own =
+      string_at(result, {"name"}) == kube::uid_of(after) || again || !at(spec, {"source", "dataVolume"}).is_null();
   demand_(own || first || at(spec, {"allowOtherCluster"}) == true, 30, "the snapshot of another cluster");
   const std::string role = " for:" + kube::name_of(restore) + ";";
   demand_(at(spec, {"safetyBackup"}) == false || !has_data(before) ||

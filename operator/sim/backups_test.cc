@@ -126,6 +126,59 @@ TEST_F(Backups, TotalLossWaitsForTheStoreAndPassesOverDamage) {
   EXPECT_EQ(served().origin, location("good"));
 }
 
+TEST_F(Backups, PasswordsAreAskedForBeforeTheClusterGrows) {
+  back_up(w);
+  w.scale(3);
+  set_password("bmV3");
+  create(w, kRestores, "r");
+  const auto grows = [&] {
+    return string_at(get(kClusters, "demo"), {"status", "intent", "operation", "kind"}) == "AddMember";
+  };
+  for (int i = 0; i < 200 && !grows(); ++i) w.round();
+  ASSERT_TRUE(grows());
+  EXPECT_EQ(served().root_password, "new");
+}
+
+TEST_F(Backups, ASuccessorTakesNoEmptyBackupAndHealsByItsPredecessors) {
+  back_up(w);
+  Json spec = get(kClusters, "demo")["spec"];
+  w.user(kube::Verb::kDelete, kClusters, {});
+  settle();
+  const std::string empty = "s3://b/ns/demo/by-mistake/1";
+  w.jobs.stored[empty] = {{0, 1, "", ""}, "by-mistake", w.server.time_ms(), false};
+  spec["bootstrap"]["mode"] = "Restore";
+  spec["repair"]["totalLoss"] = "RestoreLatestVerified";
+  create(w, kClusters, "demo", spec.dump());
+  settle();
+  EXPECT_EQ(ops::verdict_of(*w.server.all(kRestores).at(0)).reason, "EmptySnapshot");
+  w.jobs.stored.erase(empty);
+  w.server.advance_ms(120'000);
+  settle();
+  const std::string origin = served().origin;
+  lose_all_volumes(w);
+  settle();
+  ASSERT_EQ(w.said("Ready"), "True/AllMembersHealthy");
+  EXPECT_EQ(served().origin, origin);
+}
+
+TEST_F(Backups, ALargerSizeHelpsAfterATotalLoss) {
+  back_up(w);
+  lose_all_volumes(w);
+  w.jobs.data_bytes = int64_t{1} << 30;
+  EXPECT_EQ(restore("{}"), "DataTooLarge");
+  change(w, kClusters, "demo", R"({"storage": {"size": "8Gi"}})");
+  EXPECT_EQ(restore("{}"), "Restored");
+}
+
+TEST_F(Backups, AJobThatCannotStartSaysWhatItNeedsAndEnds) {
+  create(w, kBackups, "b", R"({"store": {"volume": {"claimName": "typo"}}})");
+  settle();
+  EXPECT_TRUE(ops::verdict_of(get(kBackups, "b")).message.ends_with("PersistentVolumeClaim typo"));
+  w.server.advance_ms(600'000);
+  settle();
+  EXPECT_EQ(w.end_state(), healthy(1) + " backup=Failed/JobFailed");
+}
+
 TEST_F(Backups, ASchedulesTimesAndDrillsAreMetrics) {
   give_store(w);
   create(w, kSchedules, "s", R"({"schedule": "30 2 * * *", "timeZone": "Mars/Tharsis", "verify": "Restore"})");

@@ -15,7 +15,8 @@ constexpr int64_t kGraceMs = 35'000;
 
 std::string end_of(const Json& task) {
   for (const Json& c : kube::at(task, {"status", "conditions"})) {
-    if (kube::string_at(c, {"status"}) == "True") return kube::string_at(c, {"type"}) + "/" + kube::string_at(c, {"reason"});
+    if (kube::string_at(c, {"status"}) == "True")
+      return kube::string_at(c, {"type"}) + "/" + kube::string_at(c, {"reason"});
   }
   return "none";
 }
@@ -26,7 +27,7 @@ Process::Process(Server& server, kube::Api& api, member::Client& members, const 
     : events(api, "fairlead-operator", name),
       reconciler(api, members, events,
                  {[&server] { return server.time_ms(); },
-                  [name, n = 0]() mutable { return name + "n" + std::to_string(n++ % 90); },
+                  [name, n = 0]() mutable { return name + "n" + std::to_string(n++); },
                   {}}) {}
 
 TestWorld::TestWorld(Json spec, ServerOptions options) : server(std::move(options)) {
