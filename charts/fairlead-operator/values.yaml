@@ -55,6 +55,17 @@ podMonitor:
   enabled: false
   labels: {}  # those that your Prometheus selects
 
+# Alerts for backups that are overdue or have failed, and for failed restore drills.
+prometheusRule:
+  enabled: false
+  labels: {}  # those that your Prometheus selects
+
+# A ConfigMap with the Grafana dashboard of backups, for Grafana's sidecar.
+dashboard:
+  enabled: false
+  labels:
+    grafana_dashboard: "1"
+
 # Only these may connect, and only for metrics. Probes of the nodes always work.
 networkPolicy:
   enabled: false

@@ -20,9 +20,17 @@ spec:
     mode: Auto  # an authority of the cluster's own; clients need the Secret NAME-client. Off: everybody speaks http
   deletionProtection: false  # true: the API server refuses to delete the FairleadCluster
   bootstrap:
-    mode: Static  # how the first members find each other
+    mode: Static  # how the first members find each other. Restore: begin with the newest backup in the store
+  # backup:  # docs/kubernetes/backup.md
+  #   store:
+  #     s3: {bucket: backups, region: eu-central-1, credentialsSecret: s3}
+  #     encryptionKeySecret: backup-key
 
-# `helm uninstall` leaves the FairleadCluster with its members and data. Everything else goes, the NetworkPolicy too.
+# FairleadBackupSchedules by the end of their names, each with its spec but for clusterRef.
+backupSchedules: {}
+#   hourly: {schedule: "17 * * * *", verify: Restore, verifyEvery: 24, retention: {last: 24, daily: 7}}
+
+# `helm uninstall` leaves the FairleadCluster with its members and data. Everything else goes, the NetworkPolicy and the schedules too.
 keepOnUninstall: true
 
 # For prometheus-operator. The job is NAMESPACE/NAME-etcd, because etcd's alert rules look for this word.
@@ -41,7 +49,7 @@ dashboard:
   labels:
     grafana_dashboard: "1"
 
-# Only these may connect to the members. The members themselves, the operator and the proxies always may.
+# Only these may connect to the members. The members themselves, the operator, its Jobs and the proxies always may.
 networkPolicy:
   enabled: false
   clientsFrom:  # NetworkPolicyPeers; an empty list: nobody. Default: all pods of this namespace

@@ -15,7 +15,7 @@ import yaml  # noqa: E402
 from fields import wrong_fields  # noqa: E402
 from helm import CHARTS, CLUSTER, OPERATOR, ROOT, HelmError, Json, helm, objects, program_version, template, variants  # noqa: E402
 from pair import run_tests  # noqa: E402
-from render import old_files  # noqa: E402
+from render import old_files, spec_of  # noqa: E402
 
 # Values that must be refused, and what the message must name.
 REFUSED = {
@@ -27,7 +27,8 @@ REFUSED = {
     CLUSTER: {"spec.replcas=3": "replcas", "replicas=3": "replicas", "spec.replicas=8": "/spec/replicas", "spec.storage.sise=1Gi": "sise",
               "spec.storage.size=1GB": "/spec/storage/size", "spec.autoCompaction.mode=Revision": "retention",
               "spec.storage.reclaim=Keep": "/spec/storage/reclaim", "proxy.enabled=yes": "/proxy/enabled", "proxy.arg[0]=x": "arg",
-              "networkPolicy.clientsFrom[0].x=1": "x", "dashboard.enable=true": "enable", "name=Demo": "'Demo' cannot be the name"},
+              "networkPolicy.clientsFrom[0].x=1": "x", "dashboard.enable=true": "enable", "name=Demo": "'Demo' cannot be the name",
+              "backupSchedules.a.schedule=@daily": "spec.backup.store", "backupSchedules.a.shedule=x": "shedule"},
 }
 
 
@@ -173,6 +174,22 @@ def one_source() -> None:
     assert json.loads(monitoring["ConfigMap"]["data"]["fairlead.json"]) == json.loads((ROOT / "packaging/dashboard.json").read_text())
 
 
+def one_form_of_stores() -> None:
+    """The operator copies stores and sources from kind to kind: a field that one of them lacks would be dropped."""
+    def fields(schema: Json) -> Json:
+        return {key: fields(value) if isinstance(value, dict) else value for key, value in schema.items() if key != "description"}
+
+    cluster, backup, schedule, restore = (fields(spec_of(f"fairlead{kind}"))["properties"]
+                                          for kind in ("clusters", "backups", "backupschedules", "restores"))
+    assert cluster["backup"]["properties"]["store"] == backup["store"] == schedule["store"] == restore["source"]["properties"]["store"]
+    assert cluster["bootstrap"]["properties"]["restore"]["properties"].items() <= restore.items()
+
+
+def backup_alerts() -> None:
+    run = subprocess.run(["promtool", "test", "rules", HERE / "backup_alerts.yaml"], capture_output=True, text=True, check=False)
+    assert run.returncode == 0, run.stdout + run.stderr
+
+
 def promised() -> None:
     """Nor can a Deployment change its selector."""
     found = {(body["kind"], body["metadata"]["name"]): body for body in objects((ROOT / "manifests/operator.yaml").read_text())}
@@ -199,7 +216,8 @@ OF_EACH = {"passes helm lint --strict": linted, "refuses unknown and wrong value
 
 def main() -> None:
     tests = {f"{chart} {what}": functools.partial(test, chart) for chart in (OPERATOR, CLUSTER) for what, test in OF_EACH.items()}
-    run_tests({**tests, "one value sets the registry": registries,
+    run_tests({**tests, "one value sets the registry": registries, "all kinds have one form of a store": one_form_of_stores,
+               "alerts of backups fire": backup_alerts,
                "proxies speak TLS where members do": proxies_follow_tls, "helm uninstall keeps clusters and their kinds": uninstall_keeps,
                "manifests and charts are the same": one_source, "manifests have the objects of the first release": promised})
 

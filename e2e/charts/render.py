@@ -2,7 +2,7 @@
 """render.py [--check]: writes what is made from the charts and the CRDs, or with --check names the files that are not up to date.
 
 - manifests/operator.yaml is the chart fairlead-operator with the values in values/fairlead-operator/manifests.yaml, without the CRDs.
-- `spec` in the schema of the chart fairlead is the spec of manifests/crds/fairleadclusters.yaml.
+- `spec` and `backupSchedules` in the schema of the chart fairlead are the specs of their kinds in manifests/crds.
 
 `./dev test charts --rewrite` runs it.
 """
@@ -49,11 +49,17 @@ def as_json_schema(crd: Any) -> Json:
     return schema
 
 
+def spec_of(plural: str) -> Json:
+    crd = yaml.safe_load((ROOT / f"manifests/crds/{plural}.yaml").read_text())
+    return as_json_schema(crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"])
+
+
 def cluster_schema(file: pathlib.Path) -> str:
-    crd = yaml.safe_load((ROOT / "manifests/crds/fairleadclusters.yaml").read_text())
-    fields = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]
-    schema = json.loads(file.read_text())
-    schema["properties"]["spec"] = as_json_schema(fields["spec"])
+    schema, schedule = json.loads(file.read_text()), spec_of("fairleadbackupschedules")
+    del schedule["properties"]["clusterRef"]
+    schedule["required"].remove("clusterRef")
+    schema["properties"]["spec"] = spec_of("fairleadclusters")
+    schema["properties"]["backupSchedules"] = {"type": "object", "additionalProperties": schedule}
     return json.dumps(schema, indent=2) + "\n"
 
 

@@ -105,7 +105,7 @@ def main() -> int:
     ours = [page for page in pages if (ROOT / "docs") in page.parents or page.parent == ROOT]
     wrong += [f"{page.relative_to(ROOT)} {what}" for page in ours for what in unknown_flags(page)]
     monitored = [page for page in ours if page != ROOT / METRICS_PAGE]
-    monitored += [ROOT / "packaging/alerts.yaml", ROOT / "packaging/dashboard.json"]
+    monitored += [ROOT / "packaging/alerts.yaml", ROOT / "packaging/dashboard.json", *ROOT.glob("charts/fairlead-operator/files/*.*")]
     wrong += [f"{page.relative_to(ROOT)} {what}" for page in monitored for what in unknown_metrics(page)]
     return report(len(pages), wrong)
 

@@ -12,10 +12,11 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/kubernetes/conditions.md"
 WORD = re.compile(r'"([A-Z]+[a-z]+(?:[A-Z][A-Za-z]*)?)"')
 # Sources whose words in CamelCase are those of Kubernetes' objects and of the planner's tests.
-OTHERS = {"main/certificates.cc", "convert.cc", "judge.cc", "names.cc", "notation.cc", "objects.cc", "observe.cc"}
-# What other sources compare with: a condition's status, and why Kubernetes cannot start a pod.
+OTHERS = {"main/certificates.cc", "convert.cc", "jobs.cc", "judge.cc", "names.cc", "notation.cc", "objects.cc", "observe.cc"}
+# What other sources compare with: a condition's status, what Kubernetes says of pods and Jobs, and values of fields.
 NO_REASONS = {"True", "False", "Unknown", "CrashLoopBackOff", "ErrImageNeverPull", "ErrImagePull", "ImagePullBackOff", "InvalidImageName",
-              "Unschedulable"}
+              "Unschedulable", "DeadlineExceeded", "PodScheduled", "Running", "Succeeded", "Allow", "Replace", "Checksum", "Restore",
+              "Damaged"}
 
 
 def in_code() -> set[str]:

@@ -279,6 +279,33 @@ kill_container() {
   ctr -a "$containerd_socket" -n k8s.io tasks kill -s SIGKILL "${id#containerd://}"
 }
 
+# A schedule saves to a volume, somebody deletes a key, and the cluster goes back to the snapshot.
+backup_and_restore() {
+  local begin
+  remove_backups || return 1
+  typed kubectl apply "${here[@]}" -f manifests/samples/backup/schedule.yaml &&
+    typed kubectl wait flbs/$cluster "${here[@]}" --for=condition=LastBackupSucceeded --timeout=${ready_seconds}s || explain_backups || return 1
+  kn get flb | sed 's/^/   /'
+  note "etcdctl del hello: $(ctl del hello)"
+  [ "$(ctl get hello -w json | jq '.count // 0')" = 0 ] || return 1
+  begin=$SECONDS
+  typed kubectl create "${here[@]}" -f manifests/samples/backup/restore.yaml &&
+    typed kubectl wait flr/$cluster "${here[@]}" --for=condition=Complete --timeout=${ready_seconds}s &&
+    typed kubectl wait flc/$cluster "${here[@]}" --for=condition=Ready --timeout=${ready_seconds}s || explain_backups || return 1
+  open_forwards && wait_for 30 "the client service to lead to a member" service_answers || return 1
+  [ "$(ctl get hello --print-value-only)" = again ] || return 1
+  note "three new members are ready after $((SECONDS - begin)) s; etcdctl get hello: again"
+}
+explain_backups() {
+  kn get flbs,flb,flr -o json | jq -r '.items[] | "   | \(.kind) \(.metadata.name): \(.status.conditions[0].message)"'
+  explain_cluster
+  return 1
+}
+remove_backups() {
+  kn delete --ignore-not-found --timeout=90s -f "$root/manifests/samples/backup" >/dev/null &&
+    kn delete flb -l fairlead.io/cluster=$cluster >/dev/null
+}
+
 # metrics_of_pod POD: their address, as seen from here.
 metrics_of_pod() {
   if [ "$reach" = pods ]; then

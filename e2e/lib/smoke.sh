@@ -23,11 +23,13 @@ smoke_steps() {
     smoke_step "figures in Prometheus" step_figures &&
     smoke_step "the leader is killed under load, nothing is lost" leader_dies killed &&
     smoke_step "helm upgrade replaces all pods under load, nothing is lost" settings_change &&
+    smoke_step "a scheduled snapshot is restored" backup_and_restore &&
     smoke_step "the cluster is deleted, nothing of it stays" step_delete &&
     smoke_step "the operator is removed, nothing of it stays" step_remove
 }
 step_prometheus() { start_prometheus && members_are_scraped; }
 step_delete() {
+  remove_backups || return 1
   typed helm uninstall $cluster || return 1
   typed kubectl delete flc/$cluster --timeout=90s || return 1
   wait_for 60 "members, pods and volumes to go" nothing_left || {

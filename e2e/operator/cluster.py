@@ -20,6 +20,13 @@ class Cluster:
                           "spec": {"replicas": replicas, "storage": storage, **spec}})
         self.healthy(replicas)
 
+    @classmethod
+    def existing(cls, namespace: Namespace, name: str) -> "Cluster":
+        """One that somebody else has made."""
+        cluster = cls.__new__(cls)
+        cluster.namespace, cluster.name = namespace, name
+        return cluster
+
     # ---- what Kubernetes says ----
 
     def body(self) -> Json:

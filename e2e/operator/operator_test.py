@@ -10,6 +10,7 @@ import sys
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[1:1] = [str(HERE.parent / folder) for folder in ("lib", "interop", "upgrade", "charts")]
 import admission  # noqa: E402
+import backups  # noqa: E402
 import failures  # noqa: E402
 import issuer  # noqa: E402
 import modes  # noqa: E402
@@ -28,7 +29,7 @@ SCENARIOS = {test.__name__: test for test in (
     owners.release, failures.pod, failures.process, sizes.scale, sizes.rolling, volumes.storage, volumes.placement, modes.bootstrap,
     volumes.takeover, secure.tls, issuer.issuer, failures.emptied, failures.volume, failures.gibibyte, failures.quorum,
     failures.recovery, failures.node, owners.budget, owners.operations, owners.kinds, owners.orphan, admission.restricted, sizes.many,
-    sizes.operator)}
+    sizes.operator, backups.worstday, backups.totalloss, backups.refusals, backups.migration, backups.bigrestore)}
 SHORT = ("kinds", "pod", "volume", "operations")
 
 

@@ -32,7 +32,7 @@ class Traffic:
             return subprocess.Popen([WRITER, verb, "--endpoints", self.endpoint, "--log", str(self.folder / log), *self._flags, *flags],
                                     stdout=said, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL)
 
-    def _writes(self) -> list[Write]:
+    def writes(self) -> list[Write]:
         """What was acknowledged; a last line that is being written does not count yet."""
         writes = []
         for line in (self.folder / "writes").read_text().rpartition("\n")[0].splitlines():
@@ -65,14 +65,14 @@ class Traffic:
     def slowest(self, seconds: float = 0) -> float:
         """The time in ms that 99 of 100 writes were faster than: those of the last so many seconds, or since the last gap()."""
         since = time.time() - seconds if seconds else self._mark
-        took = sorted(write.end - write.begin for write in self._writes() if write.end > since)
+        took = sorted(write.end - write.begin for write in self.writes() if write.end > since)
         assert len(took) > 100, "too few writes for a percentile"
         return took[len(took) * 99 // 100] * 1000
 
     def gap(self) -> str:
         """The longest time without an acknowledged write since the last call."""
         now = time.time()  # reading takes its time on a busy machine
-        ends = sorted(write.end for write in self._writes())
+        ends = sorted(write.end for write in self.writes())
         times = [self._mark, *(end for end in ends if self._mark < end < now), now]
         self._mark = times[-1]
         return f"{max(later - earlier for earlier, later in itertools.pairwise(times)):.2f} s"
@@ -86,7 +86,7 @@ class Traffic:
         wait_for("the watcher to see the last event", lambda: self._watched() >= last)
         self._end(self._watcher)
         record = Record()
-        record.writes = self._writes()
+        record.writes = self.writes()
         # Somebody else may go on writing.
         record.watches = {"watcher": [event for event in self._events() if event.revision <= last]}
         figures = dict(line.split() for line in (self.folder / "writes.log").read_text().splitlines() if len(line.split()) == 2)

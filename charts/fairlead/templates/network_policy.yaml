@@ -29,6 +29,9 @@ spec:
       podSelector:
         matchLabels:
           app.kubernetes.io/name: fairlead-operator
+    - podSelector:
+        matchLabels:
+          fairlead.io/job-of: {{ include "fairlead.name" . }}
     {{- if .Values.proxy.enabled }}
     - podSelector:
         matchLabels:

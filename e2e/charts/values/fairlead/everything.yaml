@@ -19,6 +19,11 @@ spec:
       - {maxSkew: 1, topologyKey: topology.kubernetes.io/zone, whenUnsatisfiable: DoNotSchedule, labelSelector: {matchLabels: {a: b}}}
   clientService: {type: LoadBalancer, annotations: {external-dns.alpha.kubernetes.io/hostname: store.example.com}}
   bootstrap: {mode: Static, static: {}}
+  backup: {store: {s3: {bucket: backups, prefix: eu/, region: eu-central-1, credentialsSecret: s3}, encryptionKeySecret: backup-key}}
+  repair: {totalLoss: RestoreLatestVerified}
+backupSchedules:
+  hourly: {schedule: "17 * * * *", timeZone: Europe/Berlin, verify: Restore, verifyEvery: 24, retention: {last: 24, within: 48h}}
+  local: {schedule: "@daily", store: {volume: {claimName: backups}}}
 podMonitor: {enabled: true, labels: {release: prometheus}}
 prometheusRule: {enabled: true, labels: {release: prometheus}}
 dashboard: {enabled: true}

@@ -1,0 +1,27 @@
+# Prometheus alert rules for FairleadBackupSchedules. Another operator that takes over does not begin an alert anew.
+groups:
+  - name: fairlead-backups
+    rules:
+      - alert: FairleadBackupOverdue
+        expr: time() - max without (instance, pod) (fairlead_operator_backup_due_timestamp_seconds) > 3600
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A backup of {{ $labels.name }} has been due for over an hour."
+          description: "`kubectl describe flbs/{{ $labels.schedule }}` says why."
+      - alert: FairleadBackupFailed
+        expr: max without (instance, pod) (fairlead_operator_backup_last_failed) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The last backup of {{ $labels.name }} failed."
+          description: "`kubectl describe flbs/{{ $labels.schedule }}` says why."
+      - alert: FairleadRestoreDrillFailed
+        expr: min without (instance, pod) (fairlead_operator_backup_drill_succeeded) == 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "A backup of {{ $labels.name }} could not be restored."
+          description: "`kubectl describe flbs/{{ $labels.schedule }}` says why."

@@ -1,0 +1,21 @@
+# For `promtool test rules`: each alert of the operator's chart fires for the schedule `bad`, in time, and not for `good`.
+rule_files: [../../charts/fairlead-operator/files/alerts.yaml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'fairlead_operator_backup_due_timestamp_seconds{schedule="bad"}', values: 600x120}
+      - {series: 'fairlead_operator_backup_due_timestamp_seconds{schedule="good"}', values: 600+60x120}
+      - {series: 'fairlead_operator_backup_last_failed{schedule="bad"}', values: 0x9 1x110}
+      - {series: 'fairlead_operator_backup_last_failed{schedule="good"}', values: 0x120}
+      - {series: 'fairlead_operator_backup_drill_succeeded{schedule="bad"}', values: 1x9 0x110}
+      - {series: 'fairlead_operator_backup_drill_succeeded{schedule="good"}', values: 1x120}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 5m, exp_samples: []}
+      - expr: count by (alertname, schedule) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples:
+          - {labels: '{alertname="FairleadBackupFailed", schedule="bad"}', value: 1}
+          - {labels: '{alertname="FairleadRestoreDrillFailed", schedule="bad"}', value: 1}
+      - expr: count by (schedule) (ALERTS{alertstate="firing", alertname="FairleadBackupOverdue"})
+        eval_time: 80m
+        exp_samples: [{labels: '{schedule="bad"}', value: 1}]

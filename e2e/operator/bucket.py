@@ -1,0 +1,55 @@
+"""An S3 server that checks signatures, on this machine's end of the nodes' network."""
+
+import contextlib
+import dataclasses
+import os
+import pathlib
+import secrets
+import socket
+import subprocess
+import tempfile
+import urllib.parse
+from collections.abc import Iterator
+
+from kube import Namespace, kubectl
+from members import Json, wait_for
+
+
+@dataclasses.dataclass
+class Bucket:
+    url: str
+    folder: pathlib.Path  # its objects are files
+    credentials: dict[str, str]
+
+    def store(self, here: Namespace, **s3: str) -> Json:
+        """As in spec.backup, with the Secrets that it names."""
+        if not here.find("secret", "s3"):
+            secret(here, "s3", self.credentials)
+            secret(here, "key", {"key": secrets.token_hex(32)})
+        return {"s3": {"bucket": "backups", "endpoint": self.url, "credentialsSecret": "s3", **s3}, "encryptionKeySecret": "key"}
+
+    def file_of(self, backup: Json) -> pathlib.Path:
+        return self.folder / str(backup["status"]["snapshot"]["location"]).removeprefix("s3://backups/")
+
+
+def secret(here: Namespace, name: str, entries: dict[str, str]) -> None:
+    here.create({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": entries})
+
+
+@contextlib.contextmanager
+def bucket() -> Iterator[Bucket]:
+    # Pods reach the API server at an address of this machine.
+    host = urllib.parse.urlparse(kubectl("config", "view", "--minify", "-o", "jsonpath={.clusters[0].cluster.server}")).hostname
+    with socket.create_server((host, 0)) as probe:
+        port = probe.getsockname()[1]
+    access, key = secrets.token_hex(8), secrets.token_hex(16)
+    with tempfile.TemporaryDirectory() as root:
+        folder = pathlib.Path(root, "backups")
+        folder.mkdir()
+        command = [f"{os.environ['VERSITYGW_BIN']}/versitygw", "--port", f"{host}:{port}", "posix", root]
+        with subprocess.Popen(command, env={"ROOT_ACCESS_KEY": access, "ROOT_SECRET_KEY": key}, stdout=subprocess.DEVNULL) as server:
+            try:
+                wait_for("the S3 server", lambda: socket.create_connection((host, port), 1)).close()
+                yield Bucket(f"http://{host}:{port}", folder, {"AWS_ACCESS_KEY_ID": access, "AWS_SECRET_ACCESS_KEY": key})
+            finally:
+                server.kill()
