@@ -10,6 +10,7 @@
 
 #include "base/text.h"
 #include "operator/kube/backoff.h"
+#include "operator/kube/exec_api.h"
 #include "operator/kube/http_connection.h"
 #include "operator/kube/http_request.h"
 #include "operator/kube/http_status.h"
@@ -152,6 +153,7 @@ Result<Json> HttpApi::attempt(const Request& r, const std::string& continue_toke
     if (result.stage == HttpResult::Stage::kNotSent) return unavailable(what);
     return Status(Code::kDeadlineExceeded, what + (is_write(r.verb) ? "; it may have been executed" : ""));
   }
+  if (result.http_code < 300 && is_log(r)) return Json(std::move(body));
   Json answer = Json::parse(body, nullptr, false);
   const bool readable = !answer.is_discarded();
   if (result.http_code < 300) return readable ? Result<Json>(answer) : internal_error("the answer is not JSON");
@@ -238,6 +240,11 @@ Status HttpApi::watch(const Gvr& gvr, const WatchOptions& options, const WatchHa
   return watch_events(connection, std::move(request), gvr, options, handler, stop);
 }
 
+bool has_credential(const ConnectionConfig& config) {
+  return !config.token.empty() || !config.token_file.empty() || !config.username.empty() ||
+         !config.client_certificate_pem.empty() || !config.client_certificate_file.empty();
+}
+
 // httplib writes without MSG_NOSIGNAL: a server that went away would end the process.
 void ignore_sigpipe() {
   struct sigaction current {};
@@ -255,6 +262,7 @@ Result<std::unique_ptr<Api>> connect(const ConnectionConfig& config) {
   route.skip_verify = config.insecure_skip_tls_verify;
   auto api = std::make_unique<HttpApi>(config, std::move(route));
   RETURN_IF_ERROR(api->check());
+  if (config.exec && !has_credential(config)) return make_exec_api(config);
   return std::unique_ptr<Api>(std::move(api));
 }
 

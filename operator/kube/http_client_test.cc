@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "operator/kube/http_request.h"
 #include "operator/kube/http_watch.h"
 #include "operator/kube/test_server.h"
 
@@ -40,6 +41,17 @@ TEST(Http, BrokenConnectionIsAnUnknownOutcomeForWritesOnly) {
   EXPECT_EQ(server.requests(), 1);
   EXPECT_TRUE(api->call(request(Verb::kGet)).is_ok());  // a read is tried again
   EXPECT_EQ(server.requests(), 3);
+}
+
+TEST(Http, ALogIsPlainText) {
+  Request r = request(Verb::kGet);
+  r.gvr = gvr::kPods;
+  r.subresource = "log";
+  r.body = {{"container", "c"}, {"previous", true}, {"tailLines", 5}};
+  EXPECT_EQ(target_of(r), "/api/v1/namespaces/default/pods/a/log?container=c&previous=true&tailLines=5");
+  ScriptedServer server({http_answer(200, "one\ntwo\n"), http_answer(403, "{}")});
+  EXPECT_EQ(server.client()->call(r).value(), "one\ntwo\n");
+  EXPECT_EQ(server.client()->call(r).code(), Code::kPermissionDenied);
 }
 
 TEST(Http, NobodyThereIsCertain) {

@@ -91,6 +91,11 @@ std::string target_of(const Request& r, const std::string& continue_token) {
   if (!is_write(r.verb) && !r.resource_version.empty() && continue_token.empty()) {
     query.add("resourceVersion", r.resource_version);
   }
+  if (is_log(r)) {
+    for (const auto& [option, value] : r.body.items()) {
+      query.add(option, value.is_string() ? value.get<std::string>() : value.dump());
+    }
+  }
   if (is_write(r.verb) && r.verb != Verb::kDelete) {
     if (!r.field_manager.empty()) query.add("fieldManager", r.field_manager);
     if (r.verb == Verb::kApply && r.force) query.add("force", "true");

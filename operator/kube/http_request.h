@@ -9,6 +9,7 @@
 namespace fairlead::kube {
 
 std::string_view method_of(Verb verb);
+inline bool is_log(const Request& request) { return request.verb == Verb::kGet && request.subresource == "log"; }
 
 // `continue_token`: of the list's next page; empty: its first.
 std::string target_of(const Request& request, const std::string& continue_token = "");

@@ -65,18 +65,57 @@ Status inline_or_file(const Entry& entry, const std::string& field, std::string*
 Status refuse_unsupported(const Json& user, const std::string& name) {
   constexpr const char* kUseToken =
       "put a token there instead (`kubectl create token SERVICEACCOUNT`, in `token` or `tokenFile`), use a client "
-      "certificate, or run the operator in the cluster";
+      "certificate, or an exec plugin";
   constexpr const char* kUseRights =
-      "take it out, and give the user itself the rights that manifests/operator.yaml lists";
-  constexpr std::pair<const char*, const char*> kUnsupported[] = {
-      {"exec", kUseToken},    {"auth-provider", kUseToken}, {"as", kUseRights},
-      {"as-uid", kUseRights}, {"as-groups", kUseRights},    {"as-user-extra", kUseRights}};
+      "take it out, and give the user itself the rights (manifests/operator.yaml lists the operator's)";
+  constexpr std::pair<const char*, const char*> kUnsupported[] = {{"auth-provider", kUseToken},
+                                                                  {"as", kUseRights},
+                                                                  {"as-uid", kUseRights},
+                                                                  {"as-groups", kUseRights},
+                                                                  {"as-user-extra", kUseRights}};
   for (const auto& [field, advice] : kUnsupported) {
     if (at(user, {field}).is_null()) continue;
     return Status(Code::kUnimplemented,
                   "kubeconfig: user '" + name + "' has '" + field + "', which is not supported: " + advice);
   }
   return {};
+}
+
+// YAML reads an unquoted 8000 as a number.
+std::string word_of(const Json& value) {
+  return value.is_number() || value.is_boolean() ? value.dump() : string_at(value, {});
+}
+
+Status check_exec(const ExecConfig& exec) {
+  if (exec.command[0].empty()) return invalid_argument("kubeconfig: exec needs a command");
+  if (exec.api_version != "client.authentication.k8s.io/v1" &&
+      exec.api_version != "client.authentication.k8s.io/v1beta1") {
+    return invalid_argument("kubeconfig: exec.apiVersion must be client.authentication.k8s.io/v1 or v1beta1");
+  }
+  if (exec.interactive_mode != "Never" && exec.interactive_mode != "IfAvailable" && exec.interactive_mode != "Always") {
+    return invalid_argument("kubeconfig: exec.interactiveMode must be Never, IfAvailable or Always");
+  }
+  return {};
+}
+
+Status read_exec(const Entry& user, const Entry& cluster, ConnectionConfig* config) {
+  const Json& given = at(user.value, {"exec"});
+  if (given.is_null()) return {};
+  ExecConfig& exec = config->exec.emplace();
+  const std::string program = string_at(given, {"command"});
+  exec.command = {program.find('/') == std::string::npos ? program : (user.folder / program).string()};
+  for (const Json& argument : at(given, {"args"})) exec.command.push_back(word_of(argument));
+  for (const Json& entry : at(given, {"env"})) exec.env[string_at(entry, {"name"})] = word_of(at(entry, {"value"}));
+  exec.api_version = string_at(given, {"apiVersion"});
+  exec.install_hint = string_at(given, {"installHint"});
+  exec.interactive_mode = string_at(given, {"interactiveMode"});
+  if (exec.interactive_mode.empty()) exec.interactive_mode = "IfAvailable";
+  exec.provide_cluster_info = bool_at(given, {"provideClusterInfo"});
+  for (const Json& entry : at(cluster.value, {"extensions"})) {
+    if (string_at(entry, {"name"}) == "client.authentication.k8s.io/exec")
+      exec.cluster_config = at(entry, {"extension"});
+  }
+  return check_exec(exec);
 }
 
 Status read_user(const Entry& user, const std::string& name, ConnectionConfig* config) {
@@ -92,8 +131,11 @@ Status read_user(const Entry& user, const std::string& name, ConnectionConfig* c
   return inline_or_file(user, "client-key", &config->client_key_pem, &config->client_key_file);
 }
 
-Result<ConnectionConfig> read_context(const Kubeconfig& all, const std::string& wanted) {
+Result<ConnectionConfig> read_context(const Kubeconfig& all, const std::string& wanted, const std::string& server) {
+  ConnectionConfig config;
+  config.server = server;
   const std::string name = wanted.empty() ? all.current_context : wanted;
+  if (name.empty() && !server.empty()) return config;
   if (name.empty()) return invalid_argument(all.name + ": no current-context; name a context with --context");
   const auto context = all.contexts.find(name);
   if (context == all.contexts.end()) return invalid_argument(all.name + ": no context '" + name + "'");
@@ -101,8 +143,7 @@ Result<ConnectionConfig> read_context(const Kubeconfig& all, const std::string& 
   const auto cluster = all.clusters.find(cluster_name);
   if (cluster == all.clusters.end()) return invalid_argument(all.name + ": no cluster '" + cluster_name + "'");
 
-  ConnectionConfig config;
-  config.server = string_at(cluster->second.value, {"server"});
+  if (server.empty()) config.server = string_at(cluster->second.value, {"server"});
   if (config.server.empty()) return invalid_argument(all.name + ": cluster '" + cluster_name + "' has no server");
   config.proxy_url = string_at(cluster->second.value, {"proxy-url"});
   config.tls_server_name = string_at(cluster->second.value, {"tls-server-name"});
@@ -115,18 +156,21 @@ Result<ConnectionConfig> read_context(const Kubeconfig& all, const std::string& 
   const auto user = all.users.find(user_name);
   if (user == all.users.end()) return invalid_argument(all.name + ": no user '" + user_name + "'");
   RETURN_IF_ERROR(read_user(user->second, user_name, &config));
+  RETURN_IF_ERROR(read_exec(user->second, cluster->second, &config));
   return config;
 }
 
 }  // namespace
 
-Result<ConnectionConfig> load_kubeconfig(const std::string& path, const std::string& context) {
+Result<ConnectionConfig> load_kubeconfig(const std::string& path, const std::string& context,
+                                         const std::string& server) {
   Kubeconfig all;
   RETURN_IF_ERROR(merge(path, &all));
-  return read_context(all, context);
+  return read_context(all, context, server);
 }
 
-Result<ConnectionConfig> load_kubeconfig_list(const std::string& paths, const std::string& context) {
+Result<ConnectionConfig> load_kubeconfig_list(const std::string& paths, const std::string& context,
+                                              const std::string& server) {
   Kubeconfig all;
   for (const std::string& path : split(paths, ':')) {
     std::error_code ignored;
@@ -134,7 +178,7 @@ Result<ConnectionConfig> load_kubeconfig_list(const std::string& paths, const st
     RETURN_IF_ERROR(merge(path, &all));
   }
   if (all.name.empty()) return not_found("kubeconfig: there is no file " + paths);
-  return read_context(all, context);
+  return read_context(all, context, server);
 }
 
 Result<ConnectionConfig> load_in_cluster(const std::string& mount) {

@@ -84,8 +84,7 @@ users: [{name: u, user: {tokenFile: token}}]
 TEST(Kubeconfig, WhatIsNotSupportedIsSaidWithAWayOut) {
   const Folder folder;
   for (const auto& [user, way_out] :
-       {std::pair("exec: {command: aws}", "kubectl create token"),
-        std::pair("auth-provider: {name: gcp}", "client certificate"), std::pair("{token: a, as: b}", "the rights")}) {
+       {std::pair("auth-provider: {name: gcp}", "client certificate"), std::pair("{token: a, as: b}", "the rights")}) {
     const std::string path = folder.write("config", R"(
 current-context: x
 clusters: [{name: c, cluster: {server: "https://127.0.0.1:1"}}]
