@@ -1,0 +1,53 @@
+// The command line as values, and the exit codes. main.cc describes each flag.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+namespace fairlead::kubectl {
+
+enum class Exit : uint8_t { kOk = 0, kFailed = 1, kUsage = 2, kNotReady = 3, kTimeout = 4 };
+
+struct ConnectionOptions {
+  std::string kubeconfig, context, ns, server, token, certificate_authority;
+};
+
+struct StoreOptions {
+  std::string bucket, endpoint, region, proxy, credentials_secret, ca_secret;
+  std::string claim;
+  std::string prefix, encryption_key_secret;
+};
+
+struct RestoreOptions {
+  std::string backup, path, data_volume, users;
+  std::optional<int64_t> bump_revision;
+  bool dry_run = false;
+  bool safety_backup = true;
+  bool allow_other_cluster = false;
+};
+
+struct ReportOptions {
+  std::string output;
+  std::string operator_namespace = "fairlead-system";
+  int tail_lines = 10'000;
+};
+
+struct Options {
+  ConnectionOptions connection;
+  std::string cluster;
+  bool yes = false;
+  bool wait = true;
+  std::chrono::nanoseconds timeout = std::chrono::minutes(30);  // 0: none
+  std::string name;                                             // of the object that is created
+  std::string member;                                           // move-leader, recover-quorum
+  std::string verify;                                           // backup
+  bool undo = false;                                            // hibernate
+  int replicas = 0;                                             // hibernate --undo; 0: as many as there are members
+  StoreOptions store;
+  RestoreOptions restore;
+  ReportOptions report;
+};
+
+}  // namespace fairlead::kubectl

@@ -1,0 +1,51 @@
+// The cluster that a verb is about, and the way to its objects. They stay plain JSON, so that the plugin also works
+// with an operator of another release.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "operator/kube/api.h"
+#include "operator/kubectl/verbs.h"
+
+namespace fairlead::kubectl {
+
+using kube::at;
+using kube::bool_at;
+using kube::Gvr;
+using kube::int_at;
+using kube::Json;
+using kube::name_of;
+using kube::string_at;
+using Objects = std::vector<Json>;
+
+inline const Gvr kClusters{"fairlead.io", "v1alpha1", "fairleadclusters"};
+inline const Gvr kMembers{"fairlead.io", "v1alpha1", "fairleadmembers"};
+inline const Gvr kOperations{"fairlead.io", "v1alpha1", "fairleadoperations"};
+inline const Gvr kBackups{"fairlead.io", "v1alpha1", "fairleadbackups"};
+inline const Gvr kSchedules{"fairlead.io", "v1alpha1", "fairleadbackupschedules"};
+inline const Gvr kRestores{"fairlead.io", "v1alpha1", "fairleadrestores"};
+inline const kube::WriteOptions kAsPlugin{.field_manager = "kubectl-fairlead", .subresource = ""};
+
+struct Target {
+  kube::Api& api;
+  std::string server, ns, name;
+  Json cluster;  // as it was at the start
+
+  std::string description() const { return "cluster " + ns + "/" + name + " on " + server; }
+  // The cluster's objects of one resource: ours by spec.clusterRef, those of Kubernetes by label.
+  Result<Objects> list(const Gvr& gvr, const std::string& label = "fairlead.io/cluster") const;
+  // The events about these objects, and about earlier ones of the same name; oldest first.
+  Result<Objects> events(const Objects& about) const;
+};
+
+// Null if the object does not have it.
+const Json& condition(const Json& object, std::string_view type);
+bool is_true(const Json& object, std::string_view type);
+std::string explanation(const Json& object, std::string_view type);  // "Reason: message", or empty
+bool status_is_current(const Json& object);
+std::string event_time(const Json& event);
+
+Status with_advice(const Status& status, const std::string& advice);
+
+}  // namespace fairlead::kubectl

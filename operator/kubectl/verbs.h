@@ -1,0 +1,20 @@
+// The verbs of `kubectl fairlead`. Results go to standard output; progress, questions and errors to standard error.
+#pragma once
+
+#include "base/status.h"
+#include "operator/kubectl/options.h"
+
+namespace fairlead::kubectl {
+
+struct Target;
+using Verb = Result<Exit>(const Target& target, const Options& options);
+
+Verb status, why, members;                          // show.cc
+Verb backup, restore, move_leader, recover_quorum;  // tasks.cc
+Verb hibernate;                                     // hibernate.cc
+Verb report;                                        // report.cc
+
+// Connects, finds the cluster and runs the verb on it (target.cc).
+Result<Exit> run(Verb* verb, const Options& options);
+
+}  // namespace fairlead::kubectl
