@@ -13,7 +13,7 @@ commit_time() { git -C "$root" log -1 --format=%ct 2>/dev/null || date +%s; }
 have_ctl() { [ -x "$bin_dir/fairleadctl" ]; }
 build_packaged() {
   setup_packages "${packages_build[@]}" "${packages_package[@]}"
-  build_programs fairlead
+  build_programs fairlead kubectl-fairlead
   if ninja -C "$root/build" -t targets all | grep -q '^bin/fairleadctl:'; then build_programs fairleadctl; fi
 }
 
@@ -47,7 +47,8 @@ make_deb() {
   deb=$package_dir/fairlead_${version}_amd64.deb
   rm -rf "$tree"
   stripped "$bin_dir/fairlead" "$tree/usr/bin/fairlead"
-  programs=("$tree/usr/bin/fairlead")
+  stripped "$bin_dir/kubectl-fairlead" "$tree/usr/bin/kubectl-fairlead"
+  programs=("$tree/usr/bin/fairlead" "$tree/usr/bin/kubectl-fairlead")
   if have_ctl; then
     stripped "$bin_dir/fairleadctl" "$tree/usr/bin/fairleadctl"
     programs+=("$tree/usr/bin/fairleadctl")
@@ -74,6 +75,7 @@ Recommends: ca-certificates
 Description: replicated key-value store that speaks etcd's protocols
  Clients of etcd work unchanged. This package has the server, its systemd unit
  and fairleadctl, which has etcdctl's and etcdutl's verbs; settings are in /etc/default/fairlead, data is in /var/lib/fairlead.
+ It also has kubectl-fairlead, the plugin for clusters on Kubernetes.
 CONTROL
   (cd "$tree" && find usr lib etc -type f -exec md5sum {} + | sort -k2 >DEBIAN/md5sums)
   SOURCE_DATE_EPOCH=$(commit_time) quietly "Debian package" "$log_dir/package-deb.log" \
@@ -120,11 +122,13 @@ make_archive() {
     missing=$'\n'"This archive has no client tools yet: use etcd's own \`etcdctl\`."$'\n'
     note "no client tools in this checkout: the archive has the server only, and says so"
   fi
+  archive_program "$bin_dir/kubectl-fairlead" kubectl-fairlead
+  programs+=$'\n'"| \`kubectl-fairlead\` | the plugin for kubectl, once it is linked into PATH |"
   while read -r library; do
     install -m 644 "$library" "$tree/lib/"
     # A library's own libraries are beside it.
     patchelf --set-rpath "\$ORIGIN" "$tree/lib/$(basename "$library")"
-  done < <([ -z "$opened" ] || echo "$opened"; bundled_libraries "$tree/fairlead" "${more[@]}")
+  done < <([ -z "$opened" ] || echo "$opened"; bundled_libraries "$tree/fairlead" "$tree/kubectl-fairlead" "${more[@]}")
   install -m 644 "$root/packaging/fairlead.service" "$root/packaging/fairlead.default" "$root/packaging/alerts.yaml" "$root/packaging/dashboard.json" "$root/LICENSE" "$tree/"
   mkdir "$tree/charts" "$tree/manifests"
   "$root/e2e/charts/package.sh" "$tree/charts" "$(commit_time)"

@@ -100,7 +100,7 @@ archive_names() {
 # The check that has no exception: whatever a program asks for comes from lib/ or is glibc.
 archive_needs_only_glibc() {
   local lines
-  lines=$(inside sh -c "for f in $archive/fairlead $archive/lib/*; do ldd \$f; done") || return 1
+  lines=$(inside sh -c "for f in $archive/fairlead $archive/kubectl-fairlead $archive/lib/*; do ldd \$f; done") || return 1
   ! grep 'not found' <<<"$lines" || return 1
   ! awk '/=> \// {print $3}' <<<"$lines" | grep -v "^$archive/lib/" |
     grep -Ev '/(libc|libm|libdl|librt|libpthread|libresolv)\.so\.'
@@ -127,6 +127,7 @@ deb_runs() {
     tools_work /tmp/a.db fairleadctl && stop_server &&
     [ -d "$tree/var/lib/fairlead/data" ]
 }
+deb_has_the_kubectl_plugin() { [ "$(inside kubectl-fairlead --version)" = "kubectl-fairlead $version" ]; }
 reinstall_keeps_settings() {
   echo 'ETCD_HEARTBEAT_INTERVAL=200' >>"$tree/etc/default/fairlead"
   inside dpkg -i --force-confold /fairlead.deb >>"$log_dir/package-apt.log" 2>&1 &&
@@ -218,7 +219,8 @@ test_packages() {
   chmod 755 "$tree/usr/sbin/policy-rc.d"
   check_package_lists
   for c in archive_has_its_checksum sbom_is_reproducible archive_unpacks archive_says_its_version archive_needs_only_glibc archive_names archive_runs \
-    deb_installs deb_has_user_and_folder manual_has_no_dead_links unit_is_valid deb_runs three_machines_are_one_cluster reinstall_keeps_settings removal_keeps_data \
+    deb_installs deb_has_user_and_folder deb_has_the_kubectl_plugin \
+    manual_has_no_dead_links unit_is_valid deb_runs three_machines_are_one_cluster reinstall_keeps_settings removal_keeps_data \
     data_is_there_after_a_new_install purge_removes_all; do
     if "$c"; then case_passed "${c//_/ }"; else case_failed "${c//_/ } (logs: $log_dir/package-*.log)"; fi
   done
