@@ -4,6 +4,7 @@ fairlead_library(fairlead_ctl
   SOURCES
     address.cc
     auth.cc
+    backup_delete.cc
     backup_save.cc
     backup_source.cc
     backup_verbs.cc
@@ -30,6 +31,8 @@ fairlead_library(fairlead_ctl
     outage.cc
     print.cc
     progress.cc
+    restore.cc
+    restore_result.cc
     result_file.cc
     screen.cc
     snapshot_file.cc

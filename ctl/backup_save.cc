@@ -12,6 +12,8 @@ namespace {
 
 using backup::Reason;
 
+constexpr int kNamesMax = 10;  // that one save tries
+
 Status cluster_error(Client& client, const grpc::Status& status) {
   return backup::failure(Reason::kClusterUnavailable,
                          "the cluster gives no snapshot: " + error_text(client.noted(status)));
@@ -54,6 +56,40 @@ Status stream(Client& client, pb::Maintenance::Stub& member, backup::Sink& to) {
   return status.ok() ? Status() : cluster_error(client, status);
 }
 
+struct Target {
+  std::string name;
+  std::optional<backup::Key> key;
+  backup::Place place;
+};
+
+// Where another save has the name of this second and revision, the next second is waited for: a name from the future
+// would count as newer than the backups that follow.
+Result<backup::Backup> save_member(Client& client, const std::string& endpoint, const Target& target) {
+  const auto member = pb::Maintenance::NewStub(open_channel(client.options(), endpoint, true));
+  const backup::Produce produce = [&](backup::Sink& to) { return stream(client, *member, to); };
+  for (int tried = 1;; tried++) {
+    ASSIGN_OR_RETURN(const backup::Manifest facts, facts_of(client, *member, target.name));
+    Result<backup::Backup> saved =
+        backup::save_backup(*target.place.store, target.place.folder(), facts, target.key, produce);
+    if (saved.code() != Code::kAlreadyExists || tried == kNamesMax) return saved;
+    std::this_thread::sleep_for(std::chrono::seconds(1));
+  }
+}
+
+// In the given order, so that the caller can spare the leader.
+Result<backup::Backup> save_first_that_answers(Client& client, const Target& target) {
+  if (!client.connected_channel()) return cluster_error(client, client.no_connection());
+  for (size_t i = 0;; i++) {
+    const std::string& endpoint = client.endpoints()[i];
+    Result<backup::Backup> saved = save_member(client, endpoint, target);
+    if (backup::reason_of(saved.status()) != Reason::kClusterUnavailable || i + 1 == client.endpoints().size())
+      return saved;
+    fprintf(stderr, "%s: %s. Asking the next endpoint\n", endpoint.c_str(),
+            std::string(saved.status().message()).c_str());
+    explain_error(nullptr);  // a later failure has another cause
+  }
+}
+
 }  // namespace
 
 void save_to_store(Context& c) {
@@ -64,18 +100,12 @@ void save_to_store(Context& c) {
   const std::string name = c.text("name");
   if (const std::string why = name.empty() ? "" : backup::unfit_name(name); !why.empty())
     fail_backup(invalid_argument(why));
-  const std::optional<backup::Key> key = encryption_key(c);
-  const backup::Place place = open_place(c, c.text("to"));
+  const Target target{name, encryption_key(c), open_place(c, c.text("to"))};
+  const backup::Place& place = target.place;
   Printer printer(c);
 
   Client client = make_client(c);
-  const auto channel = client.connected_channel();
-  if (!channel) fail_backup(cluster_error(client, client.no_connection()));
-  const auto member = pb::Maintenance::NewStub(channel);
-  Result<backup::Manifest> facts = facts_of(client, *member, name);
-  if (!facts.is_ok()) fail_backup(facts.status());
-  Result<backup::Backup> saved = backup::save_backup(*place.store, place.folder(), *facts, key,
-                                                     [&](backup::Sink& to) { return stream(client, *member, to); });
+  Result<backup::Backup> saved = save_first_that_answers(client, target);
   if (!saved.is_ok()) fail_backup(saved.status());
 
   write_result(facts_json(*saved, *place.store, -1));

@@ -6,6 +6,7 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
+#include "ctl/backup/checksum.h"
 #include "ctl/backup/folder_store.h"
 #include "ctl/backup/unpack.h"
 #include "ctl/exit.h"
@@ -18,21 +19,20 @@
 namespace fairlead::ctl {
 namespace {
 
-// On its way to a file: how much there is.
-class Shown : public backup::Sink {
+// A file that is read once and removed: it need not reach the disk.
+class ScratchFile : public backup::Sink {
  public:
-  Shown(backup::Sink& next, uint64_t total) : next_(next), progress_(total) {}
+  ScratchFile(io::File& file, uint64_t total) : file_(file), progress_(total) {}
+  ~ScratchFile() override { progress_.end(); }
   Status write(std::string_view bytes) override {
     progress_.add(bytes.size());
-    return next_.write(bytes);
+    return file_.write_at(std::exchange(at_, at_ + bytes.size()), bytes);
   }
-  Status finish() override {
-    progress_.end();
-    return next_.finish();
-  }
+  Status finish() override { return {}; }
 
  private:
-  backup::Sink& next_;
+  io::File& file_;
+  uint64_t at_ = 0;
   Progress progress_;
 };
 
@@ -43,17 +43,13 @@ bool is_packed_file(const std::string& path) {
   return backup::is_packed({head.data(), size});
 }
 
-// What restores left that did not end.
-void remove_remains(const std::string& path) {
-  std::error_code error;
-  const std::filesystem::path whole = std::filesystem::absolute(path);
-  std::vector<std::filesystem::path> remains = {whole};
-  for (std::filesystem::directory_iterator at(whole.parent_path(), error), end; !error && at != end;
-       at.increment(error)) {
-    const std::string name = at->path().filename().string();
-    if (name.starts_with(whole.filename().string() + ".") && name.ends_with(".part")) remains.push_back(at->path());
-  }
-  for (const std::filesystem::path& file : remains) std::filesystem::remove(file, error);
+void announce(const backup::Store& store, const backup::Chosen& chosen) {
+  fprintf(stderr, "reading %s\n", store.url(chosen.object).c_str());
+  if (!chosen.backup && backup::is_object_name(backup::base_name(chosen.object)))
+    fprintf(stderr,
+            "it has no manifest: its save did not end, or the manifest was left behind. Its own checksum is checked\n");
+  if (backup::full_snapshot_time(chosen.object))
+    fprintf(stderr, "it is a full snapshot of etcd-backup-restore: later delta snapshots are not applied\n");
 }
 
 }  // namespace
@@ -89,7 +85,21 @@ std::string facts_json(const backup::Backup& b, const backup::Store& store, int 
   nlohmann::ordered_json json = nlohmann::ordered_json::parse(backup::to_json(b.manifest));
   json["location"] = store.url(b.object);
   if (!b.problem.empty()) json["problem"] = b.problem;
-  return json.dump(indent);
+  return json.dump(indent, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
+}
+
+std::string facts_json(const std::string& location, uint64_t bytes, const std::string& sha256) {
+  nlohmann::ordered_json json = {{"snapshot", {{"bytes", bytes}, {"sha256", sha256}}}, {"location", location}};
+  if (const std::optional<int64_t> time = backup::full_snapshot_time(location))
+    json["created"] = backup::rfc3339(*time);
+  return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
+}
+
+Result<std::string> facts_of_file(const std::string& path, const std::string& location) {
+  backup::NullSink nowhere;
+  backup::Measure measure(nowhere);
+  RETURN_IF_ERROR(backup::FolderStore().get(std::filesystem::current_path().append(path).string().substr(1), measure));
+  return facts_json(location, measure.bytes(), measure.sha256());
 }
 
 bool must_be_fetched(const std::string& source) {
@@ -100,29 +110,18 @@ bool must_be_fetched(const std::string& source) {
   return !storage::is_data_directory(disk, source) && !import::is_etcd_directory(disk, source);
 }
 
-std::string fetch_snapshot(Context& c, const std::string& source, const std::string& path) {
-  const std::optional<backup::Key> key = encryption_key(c);
-  const backup::Place place = open_place(c, source);
-  Result<backup::Chosen> chosen = backup::choose_backup(place, c.text("backup-name"));
-  if (!chosen.is_ok()) fail_backup(chosen.status());
-  fprintf(stderr, "reading %s\n", place.store->url(chosen->object).c_str());
-  if (!chosen->backup && backup::is_object_name(std::filesystem::path(chosen->object).filename().string()))
-    fprintf(stderr,
-            "it has no manifest: its save did not end, or the manifest was left behind. Its own checksum is checked\n");
-
-  remove_remains(path);
-  backup::FolderStore files;
-  Status status;
-  {
-    Result<std::unique_ptr<backup::Sink>> file =
-        files.put(std::filesystem::absolute(path).lexically_normal().string().substr(1));
-    if (!file.is_ok()) fail_backup(file.status());
-    Shown shown(**file, chosen->backup ? chosen->backup->manifest.snapshot_bytes : 0);
-    status = backup::read_chosen(*place.store, *chosen, key, shown);
+Result<std::string> fetch_snapshot(backup::Store& store, const backup::Chosen& chosen,
+                                   const std::optional<backup::Key>& key, const std::string& path) {
+  announce(store, chosen);
+  ASSIGN_OR_RETURN(const std::unique_ptr<io::File> file, local_world().disk->open(path, io::OpenMode::kCreate));
+  ScratchFile scratch(*file, chosen.backup ? chosen.backup->manifest.snapshot_bytes : 0);
+  if (chosen.backup) {
+    RETURN_IF_ERROR(backup::read_chosen(store, chosen, key, scratch));
+    return facts_json(*chosen.backup, store, -1);
   }
-  if (!status.is_ok()) fail_backup(status);
-  if (chosen->backup) return facts_json(*chosen->backup, *place.store, -1);
-  return nlohmann::ordered_json{{"location", place.store->url(chosen->object)}}.dump();
+  backup::Measure measure(scratch);
+  RETURN_IF_ERROR(backup::read_chosen(store, chosen, key, measure));
+  return facts_json(store.url(chosen.object), measure.bytes(), measure.sha256());
 }
 
 }  // namespace fairlead::ctl

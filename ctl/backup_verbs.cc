@@ -91,7 +91,8 @@ void verify(Context& c) {
   backup::NullSink nowhere;
   backup::MeasureSnapshot snapshot(nowhere);
   if (Status s = backup::read_chosen(*place.store, *chosen, key, snapshot); !s.is_ok()) fail_backup(s);
-  if (chosen->backup) write_result(facts_json(*chosen->backup, *place.store, -1));
+  write_result(chosen->backup ? facts_json(*chosen->backup, *place.store, -1)
+                              : facts_json(place.store->url(chosen->object), snapshot.bytes(), snapshot.sha256()));
   printf("%s is whole: %s, SHA-256 %s\n", place.store->url(chosen->object).c_str(), go_bytes(snapshot.bytes()).c_str(),
          snapshot.sha256().c_str());
 }
@@ -155,8 +156,12 @@ void add_backup_verbs(Command& snapshot) {
   add_key_flag(add_store_flags(save));
 
   Command& restore = *snapshot.child("restore");
-  restore.flag(Kind::kString, "backup-name", "",
-               "name of the backups, where <filename> is the URL of a store with several");
+  restore
+      .flag(Kind::kString, "backup-name", "",
+            "name of the backups, where <filename> is the URL of a store with several; '*' for any")
+      .flag(Kind::kBool, "skip-damaged", "false", "where the newest backup of a folder is damaged, try older ones")
+      .flag(Kind::kUint, "min-revision", "0", "raise --bump-revision so that the revision is at least this")
+      .flag(Kind::kBool, "reset-auth", "false", "restore no users and no roles, and turn authentication off");
   add_key_flag(add_store_flags(restore));
 
   add_store_flags(snapshot.add("list <url>", "Lists the backups in a store, the newest last", list))
@@ -164,6 +169,8 @@ void add_backup_verbs(Command& snapshot) {
   add_key_flag(add_store_flags(snapshot.add("verify <url>",
                                             "Reads a backup and checks all of it; of a store the newest one", verify)))
       .flag(Kind::kString, "name", "", "name of the backups, where the store has several");
+  add_store_flags(snapshot.add("delete <url>...", "Removes these backups from their store", delete_backups))
+      .flag(Kind::kBool, "force", "false", "remove even the last good backup of a folder");
   add_store_flags(snapshot.add("prune <url>", "Removes old backups of one name; the newest one always stays", prune))
       .flag(Kind::kString, "name", "", "name of the backups")
       .flag(Kind::kUint, "keep-last", "0", "keep so many of the newest")

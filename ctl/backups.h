@@ -6,6 +6,7 @@
 #include <string>
 
 #include "ctl/backup/archive.h"
+#include "ctl/backup/choice.h"
 #include "ctl/backup/key.h"
 #include "ctl/backup/place.h"
 #include "ctl/command.h"
@@ -14,6 +15,8 @@ namespace fairlead::ctl {
 
 void add_backup_verbs(Command& snapshot);  // list, verify, prune, and the flags of save and restore for stores
 void save_to_store(Context& context);      // snapshot save --to
+void delete_backups(Context& context);     // snapshot delete
+void snapshot_restore(Context& context);
 
 Command& add_store_flags(Command& verb);
 Command& add_key_flag(Command& verb);
@@ -23,11 +26,15 @@ std::optional<backup::Key> encryption_key(Context& context);
 
 // The manifest and where the backup is, as one JSON object; indent -1: in one line.
 std::string facts_json(const backup::Backup& backup, const backup::Store& store, int indent);
+// The same of a snapshot without a manifest.
+std::string facts_json(const std::string& location, uint64_t bytes, const std::string& sha256);
+// Reads the plain snapshot at `path` for them.
+Result<std::string> facts_of_file(const std::string& path, const std::string& location);
 
 // Whether `source` is for fetch_snapshot(), and no snapshot or data directory itself.
 bool must_be_fetched(const std::string& source);
-// Writes the snapshot to the new file `path`, whole and checked, or ends the program. Returns what facts_json() says of
-// it.
-std::string fetch_snapshot(Context& context, const std::string& source, const std::string& path);
+// Writes the snapshot to the new file `path`, which is not synced. Returns what facts_json() says of it.
+Result<std::string> fetch_snapshot(backup::Store& store, const backup::Chosen& chosen,
+                                   const std::optional<backup::Key>& key, const std::string& path);
 
 }  // namespace fairlead::ctl

@@ -1,5 +1,9 @@
 #include "ctl/result_file.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <csignal>
 #include <cstdio>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -42,18 +46,34 @@ int exit_code(Reason reason) {
       return kExitInterrupted;
     case Reason::kAccessDenied:
     case Reason::kStoreFull:
+    case Reason::kDiskFull:
       return kExitIo;
     default:
       return kExitError;
   }
 }
 
+// The first process of a container gets no signal that it has no handler for. Nothing is undone here: each verb can be
+// repeated wherever it ended.
+void on_terminate(int number) {
+  constexpr std::string_view kText = "{\"reason\":\"Interrupted\",\"message\":\"ended by SIGTERM\"}\n";
+  const int fd = open(result_file().path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
+  [[maybe_unused]] const bool told = fd >= 0 && write(fd, kText.data(), kText.size()) > 0;
+  _exit(128 + number);
+}
+
 }  // namespace
 
-void begin_result(Context& context, Reason reason) { result_file() = {context.text("result-file"), reason}; }
+void begin_result(Context& context, Reason reason) {
+  result_file() = {context.text("result-file"), reason};
+  signal(SIGTERM, on_terminate);
+}
 
-void note_failure(const std::string& message) {
-  if (result_file().path.empty()) return;
+bool wants_result() { return !result_file().path.empty(); }
+
+void note_failure(int code, const std::string& message) {
+  if (!wants_result()) return;
+  if (code == kExitBadArgs) result_file().reason = Reason::kInvalidArgument;
   const std::string why = take_explanation();
   fputs(why.c_str(), stderr);
   std::string part = why.empty() ? message : message + "\n" + why;
@@ -75,6 +95,11 @@ void fail_backup(const Status& status) {
   const Reason reason = backup::reason_of(status);
   result_file().reason = reason;
   fail(exit_code(reason), message_of(status));
+}
+
+void fail_as(Reason reason, int code, const std::string& message) {
+  if (wants_result()) fail_backup(backup::failure(reason, message));
+  fail(code, message);
 }
 
 }  // namespace fairlead::ctl

@@ -11,11 +11,15 @@
 namespace fairlead::ctl {
 
 // From here on each failure of the program is written. `reason`: of those that say none themselves.
+// SIGTERM then ends the program at once, with code 143.
 void begin_result(Context& context, backup::Reason reason);
+bool wants_result();
 void write_result(const std::string& json);  // only where a file was asked for
 // Called by fail(). With a result file it also says why and what to do (exit.h).
-void note_failure(const std::string& message);
+void note_failure(int code, const std::string& message);
 // Ends the program, with the exit code of the reason.
 [[noreturn]] void fail_backup(const Status& status);
+// The same where a result file was asked for; else with `code`, which scripts know from etcd's tools.
+[[noreturn]] void fail_as(backup::Reason reason, int code, const std::string& message);
 
 }  // namespace fairlead::ctl

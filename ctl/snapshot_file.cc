@@ -1,18 +1,11 @@
-// snapshot status, snapshot restore, hashkv: etcdutl's verbs for files. A file is never written to.
-#include <algorithm>
+// snapshot status, hashkv, the flags of snapshot restore: etcdutl's verbs for files. A file is never written to.
 #include <cstdio>
-#include <filesystem>
-#include <map>
 
-#include "ctl/address.h"
 #include "ctl/backups.h"
 #include "ctl/local.h"
 #include "ctl/progress.h"
-#include "ctl/result_file.h"
-#include "ctl/survivor.h"
 #include "ctl/verbs.h"
 #include "server/bolt/inspect.h"
-#include "server/import/import.h"
 #include "server/mvcc/errors.h"
 #include "server/storage/hash_kv.h"
 #include "server/storage/offline.h"
@@ -20,8 +13,7 @@
 namespace fairlead::ctl {
 namespace {
 
-constexpr uint64_t kReads = 2;         // of the whole file: its structure or what a compaction left, then its content
-constexpr uint64_t kRestoreReads = 2;  // the checksum, then the content
+constexpr uint64_t kReads = 2;  // of the whole file: its structure or what a compaction left, then its content
 constexpr size_t kHashStepBytes = 4 << 20;  // between two looks at the progress
 
 Result<std::unique_ptr<bolt::Reader>> open_database(const std::string& path, Progress& progress) {
@@ -105,108 +97,6 @@ void hashkv(Context& c) {
 }
 
 // ---- snapshot restore -----------------------------------------------------------------------------------------------
-
-std::map<std::string, std::vector<std::string>> cluster_of(const std::string& text) {
-  std::map<std::string, std::vector<std::string>> out;
-  for (const std::string& item : split(text, ',')) {
-    if (item.empty()) continue;
-    size_t equals = std::min(item.find('='), item.size());
-    out[item.substr(0, equals)].push_back(equals < item.size() ? item.substr(equals + 1) : "");
-  }
-  for (auto& [name, urls] : out) urls = peer_urls(urls);
-  return out;
-}
-
-// Of a snapshot or of a stopped member's data directory, which is saved to a file beside the new one first.
-Result<import::Report> restore(Context& c, import::RestoreArgs args) {
-  const std::string source = args.snapshot_path;
-  const bool stopped_member = is_directory(source);
-  std::error_code error;
-  if (stopped_member) {
-    if (storage::is_data_directory(*local_world().disk, source) && !local_world().disk->exists(source + "/log"))
-      fail(kExitError, "the log of " + source +
-                           " is not in it. Save a snapshot first, and restore that: snapshot save " +
-                           "FILE --data-dir " + source + " --wal-dir LOG");
-    args.snapshot_path = args.data_dir + ".snapshot";
-    RETURN_IF_ERROR(local_world().disk->make_dirs(std::filesystem::absolute(args.data_dir).parent_path()));
-    std::filesystem::remove(args.snapshot_path, error);
-    save_survivor(c, source, "", args.snapshot_path);
-  }
-  Progress progress(file_bytes(args.snapshot_path) * kRestoreReads);
-  args.on_read = [&](uint64_t n) { progress.add(n); };
-  Result<import::Report> report = import::restore_snapshot(local_world(), args);
-  progress.end();
-  if (stopped_member) std::filesystem::remove(args.snapshot_path, error);
-  return report;
-}
-
-// The directory takes its name when it is whole, so that the command can be repeated wherever it ended:
-// --skip-existing, and backups of a store.
-Result<import::Report> restore_whole(Context& c, import::RestoreArgs args) {
-  const std::string dir = std::exchange(args.data_dir, args.data_dir + ".part");
-  std::error_code error;
-  if (std::filesystem::exists(dir, error) && !std::filesystem::is_empty(dir, error))
-    return failed_precondition("data-dir \"" + dir + "\" is no data directory, and not empty");
-  std::filesystem::remove_all(args.data_dir, error);
-  Result<import::Report> report = restore(c, args);
-  if (!report.is_ok()) return report;
-  io::Disk& disk = *local_world().disk;
-  RETURN_IF_ERROR(disk.rename(args.data_dir, dir));
-  RETURN_IF_ERROR(disk.sync_dir(std::filesystem::absolute(dir).parent_path()));
-  return report;
-}
-
-// Of a backup in a store, or of a packed file. What is there already is told before it is read.
-Result<import::Report> restore_backup(Context& c, import::RestoreArgs args) {
-  std::error_code error;
-  const std::string source = std::exchange(args.snapshot_path, args.data_dir + ".snapshot");
-  if (std::filesystem::exists(args.data_dir, error) && !std::filesystem::is_empty(args.data_dir, error))
-    return failed_precondition("data-dir \"" + args.data_dir + "\" not empty or could not be read");
-  const std::string facts = fetch_snapshot(c, source, args.snapshot_path);
-  Result<import::Report> report = args.wal_dir.empty() ? restore_whole(c, args) : restore(c, args);
-  std::filesystem::remove(args.snapshot_path, error);
-  if (report.is_ok()) write_result(facts);
-  return report;
-}
-
-void snapshot_restore(Context& c) {
-  if (!speaks_as_etcd) begin_result(c, backup::Reason::kError);
-  if (c.args().size() != 1) fail(kExitBadArgs, "snapshot restore requires exactly one argument");
-  import::RestoreArgs args;
-  args.bump_revision = static_cast<uint64_t>(c.number("bump-revision"));
-  args.mark_compacted = c.on("mark-compacted");
-  if ((args.bump_revision > 0) != args.mark_compacted)
-    fail(kExitBadArgs, "--mark-compacted required if --revision-bump > 0");
-  args.snapshot_path = c.args()[0];
-  args.name = c.text("name");
-  args.data_dir = c.text("data-dir").empty() ? args.name + ".etcd" : c.text("data-dir");
-  while (args.data_dir.size() > 1 && args.data_dir.ends_with('/')) args.data_dir.pop_back();  // names are made of it
-  args.initial_advertise_peer_urls = peer_urls(split(c.text("initial-advertise-peer-urls"), ','));
-  args.initial_cluster = cluster_of(c.text("initial-cluster"));
-  args.initial_cluster_token = c.text("initial-cluster-token");
-  args.skip_hash_check = c.on("skip-hash-check");
-  args.wal_dir = c.text("wal-dir");
-  if (c.given("initial-memory-map-size"))
-    fprintf(stderr, "--initial-memory-map-size has no effect: no file is mapped into memory\n");
-
-  const bool skip_existing = c.given("skip-existing") && c.on("skip-existing");
-  if (skip_existing && !args.wal_dir.empty()) fail(kExitBadArgs, "--skip-existing does not go with --wal-dir");
-  if (skip_existing && storage::is_data_directory(*local_world().disk, args.data_dir)) {
-    fprintf(stderr, "%s is there already: nothing is restored\n", args.data_dir.c_str());
-    return;
-  }
-  Result<import::Report> report = must_be_fetched(args.snapshot_path) ? restore_backup(c, args)
-                                  : skip_existing                     ? restore_whole(c, args)
-                                                                      : restore(c, args);
-  if (report.code() == Code::kNotFound) fail(kExitError, "open " + args.snapshot_path + ": no such file or directory");
-  // Where the checksum is not looked at, damage is found where etcdutl opens the database, by a panic.
-  if (report.code() == Code::kDataLoss && args.skip_hash_check) fail(kExitUnusable, message_of(report.status()));
-  if (!report.is_ok()) fail(kExitError, message_of(report.status()));
-  fprintf(stderr, "restored %s to %s: revision %lld, %llu revisions of keys, %llu leases, %llu users, %llu roles\n",
-          args.snapshot_path.c_str(), args.data_dir.c_str(), static_cast<long long>(report->revision),
-          static_cast<unsigned long long>(report->records), static_cast<unsigned long long>(report->leases),
-          static_cast<unsigned long long>(report->users), static_cast<unsigned long long>(report->roles));
-}
 
 Command& add_restore(Command& snapshot) {
   return snapshot

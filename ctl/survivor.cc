@@ -6,20 +6,30 @@
 
 #include "ctl/local.h"
 #include "ctl/progress.h"
+#include "ctl/result_file.h"
 #include "ctl/verbs.h"
 
 namespace fairlead::ctl {
 namespace {
+
+using backup::Reason;
 
 std::string folder_of(const std::string& path) {
   const size_t slash = path.rfind('/');
   return slash == std::string::npos ? "." : slash == 0 ? "/" : path.substr(0, slash);
 }
 
-// Its exit code is that of `snapshot save` for what is wrong with the file.
-[[noreturn]] void give_up(const std::string& part, int code, const std::string& why) {
+// `code` is that of `snapshot save` for what is wrong with the file.
+[[noreturn]] void fail_by(const Status& why, int code) {
+  if (why.code() == Code::kDataLoss) fail_as(Reason::kDamaged, kExitUnusable, message_of(why));
+  if (why.code() == Code::kResourceExhausted)
+    fail_as(Reason::kDiskFull, code, message_of(why) + ". Free some of that disk, or name a file on another one");
+  fail_as(Reason::kError, code, message_of(why));
+}
+
+[[noreturn]] void give_up(const std::string& part, int code, const Status& why) {
   [[maybe_unused]] Status gone = local_world().disk->remove(part);
-  fail(code, why);
+  fail_by(why, code);
 }
 
 void must_be_free(const std::string& path) {
@@ -33,20 +43,27 @@ std::unique_ptr<import::Survivor> open_survivor(Context& c, const std::string& d
   must_be_there(dir);
   if (Status s = import::check_survivor(*local_world().disk, dir); !s.is_ok()) fail(kExitError, message_of(s));
   std::string why = wait_for_directory(c, dir);
-  if (why.find("is locked") != std::string::npos)
+  const bool locked = why.find("is locked") != std::string::npos;
+  if (locked)
     why +=
         ". Leave --data-dir out and ask the member itself (--endpoints): it gives a snapshot without a quorum too. A "
         "member that was restarted without a quorum has no client port: stop it first";
   else if (!why.empty())
     why += ". The lock file must be writable: it keeps the member from starting meanwhile";
-  if (!why.empty()) fail(kExitUnusable, why);
+  if (!why.empty()) fail_as(locked ? Reason::kUnreachable : Reason::kAccessDenied, kExitUnusable, why);
   Result<std::unique_ptr<import::Survivor>> survivor = import::Survivor::open(local_world(), dir, wal_dir);
-  if (!survivor.is_ok())
-    fail(survivor.code() == Code::kDataLoss ? kExitUnusable : kExitError, message_of(survivor.status()));
+  if (!survivor.is_ok()) fail_by(survivor.status(), kExitError);
   return *std::move(survivor);
 }
 
 }  // namespace
+
+Status replay(import::Survivor& survivor) {
+  std::optional<Status> replayed;
+  survivor.replay([&](const Status& status) { replayed = status; });
+  while (!replayed) local_loop().run_turn(100 * io::kMillisecond);
+  return *replayed;
+}
 
 // As `snapshot save` of a member that runs: into <file>.part, which takes its name once it is whole and durable.
 std::unique_ptr<import::Survivor> save_survivor(Context& c, const std::string& dir, const std::string& wal_dir,
@@ -58,22 +75,16 @@ std::unique_ptr<import::Survivor> save_survivor(Context& c, const std::string& d
 
   [[maybe_unused]] Status old = disk.remove(part);
   Result<std::unique_ptr<io::File>> file = disk.open(part, io::OpenMode::kCreate);  // its owner's alone
-  if (!file.is_ok()) fail(kExitInterrupted, "could not open " + part + " (" + message_of(file.status()) + ")");
-  std::optional<Status> replayed;
-  survivor->replay([&](const Status& status) { replayed = status; });
-  while (!replayed) local_loop().run_turn(100 * io::kMillisecond);
-  if (!replayed->is_ok())
-    give_up(part, replayed->code() == Code::kDataLoss ? kExitUnusable : kExitError, message_of(*replayed));
+  if (!file.is_ok())
+    fail_by({file.code(), "could not open " + part + " (" + message_of(file.status()) + ")"}, kExitInterrupted);
+  if (Status s = replay(*survivor); !s.is_ok()) give_up(part, kExitError, s);
 
   Progress progress;
   Status written = survivor->write(**file, [&](uint64_t done, uint64_t total) { progress.show(done, total); });
   progress.end();
-  if (written.code() == Code::kResourceExhausted)
-    give_up(part, kExitInterrupted, message_of(written) + ". Free some of that disk, or name a file on another one");
-  if (!written.is_ok())
-    give_up(part, written.code() == Code::kDataLoss ? kExitUnusable : kExitInterrupted, message_of(written));
-  if (Status s = disk.rename(part, path); !s.is_ok()) give_up(part, kExitInterrupted, message_of(s));
-  if (Status s = disk.sync_dir(folder_of(path)); !s.is_ok()) fail(kExitInterrupted, message_of(s));
+  if (!written.is_ok()) give_up(part, kExitInterrupted, written);
+  if (Status s = disk.rename(part, path); !s.is_ok()) give_up(part, kExitInterrupted, s);
+  if (Status s = disk.sync_dir(folder_of(path)); !s.is_ok()) fail_by(s, kExitInterrupted);
 
   if (survivor->is_older_copy())
     fprintf(stderr, "%s is an older copy of this member's data: other members knew a later state\n", dir.c_str());

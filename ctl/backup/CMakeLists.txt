@@ -6,6 +6,7 @@ fairlead_library(fairlead_backup
   SOURCES
     archive.cc
     checksum.cc
+    choice.cc
     cipher.cc
     compress.cc
     folder_store.cc

@@ -29,7 +29,6 @@ class Text : public Sink {
   std::string text;
 };
 
-std::string base_name(const std::string& name) { return name.substr(name.rfind('/') + 1); }
 std::string manifest_of(const std::string& object) { return object + std::string(kManifestSuffix); }
 
 Status damaged(const Store& store, const std::string& object, const std::string& why) {
@@ -38,10 +37,14 @@ Status damaged(const Store& store, const std::string& object, const std::string&
 
 Result<Backup> load(Store& store, const std::string& object, const std::optional<Object>& there) {
   Text text;
-  RETURN_IF_ERROR(store.get(manifest_of(object), text));
+  const Status got = store.get(manifest_of(object), text);
+  if (!got.is_ok() && reason_of(got) != Reason::kDamaged) return got;
   Backup out{object, {}, ""};
-  Result<Manifest> manifest = parse_manifest(text.text);
+  Result<Manifest> manifest = got.is_ok() ? parse_manifest(text.text) : got;
   if (!manifest.is_ok()) {
+    out.manifest = facts_of_name(base_name(object));
+    out.manifest.name = base_name(object.substr(0, object.rfind('/')));
+    out.too_new = reason_of(manifest.status()) == Reason::kUnsupported;
     out.problem = manifest.status().message();
     return out;
   }
@@ -84,44 +87,12 @@ Result<std::vector<Backup>> list_backups(Store& store, const std::string& folder
 }
 
 Result<std::optional<Backup>> find_backup(Store& store, const std::string& name) {
-  const std::string object =
-      name.ends_with(kManifestSuffix) ? name.substr(0, name.size() - kManifestSuffix.size()) : name;
+  const std::string object = object_of(name);
   ASSIGN_OR_RETURN(const std::optional<Object> manifest, store.find(manifest_of(object)));
   if (!manifest) return std::optional<Backup>();
   ASSIGN_OR_RETURN(const std::optional<Object> there, store.find(object));
   ASSIGN_OR_RETURN(Backup backup, load(store, object, there));
   return std::optional(std::move(backup));
-}
-
-Result<Chosen> choose_backup(const Place& place, const std::string& name) {
-  Store& store = *place.store;
-  if (name.empty() && !place.name.empty()) {
-    ASSIGN_OR_RETURN(std::optional<Backup> one, find_backup(store, place.name));
-    if (one) return Chosen{one->object, std::move(one)};
-    ASSIGN_OR_RETURN(const std::optional<Object> other, store.find(place.name));
-    if (other) return Chosen{other->name, {}};
-  }
-  ASSIGN_OR_RETURN(std::vector<Backup> all, list_backups(store, place.folder()));
-  std::set<std::string> names;
-  std::erase_if(all, [&](const Backup& b) { return !b.problem.empty() || (!name.empty() && b.manifest.name != name); });
-  for (const Backup& b : all) names.insert(b.manifest.name);
-  if (all.empty())
-    return failure(Reason::kNotFound, "there is no backup" + (name.empty() ? "" : " of name " + name) + " below " +
-                                          place.url() + ". `fairleadctl snapshot list` shows what is there");
-  if (names.size() > 1) {
-    std::string list;
-    for (const std::string& one : names) list += (list.empty() ? "" : ", ") + one;
-    return failure(Reason::kInvalidArgument,
-                   "there are backups of several names below " + place.url() + ": " + list + ". Choose one");
-  }
-  return Chosen{all.back().object, std::move(all.back())};
-}
-
-Status read_chosen(Store& store, const Chosen& chosen, const std::optional<Key>& key, Sink& to) {
-  if (chosen.backup) return read_backup(store, *chosen.backup, key, to);
-  const std::unique_ptr<Sink> unpacked = unpack(key, to);
-  const Status status = store.get(chosen.object, *unpacked);
-  return status.is_ok() ? unpacked->finish() : status;
 }
 
 Result<Backup> save_backup(Store& store, const std::string& folder, Manifest m, const std::optional<Key>& key,
@@ -157,6 +128,7 @@ Result<Backup> save_backup(Store& store, const std::string& folder, Manifest m, 
 
 Status read_backup(Store& store, const Backup& backup, const std::optional<Key>& key, Sink& to) {
   const Manifest& m = backup.manifest;
+  if (backup.too_new) return failure(Reason::kUnsupported, store.url(backup.object) + ": " + backup.problem);
   if (!backup.problem.empty()) return damaged(store, backup.object, backup.problem);
   if (!m.encryption.empty() && (!key || key->id_text() != m.key_id))
     return failure(Reason::kWrongKey, store.url(backup.object) + " is encrypted with key " + m.key_id +
@@ -207,19 +179,31 @@ Result<Pruned> prune_backups(Store& store, const std::string& folder, const std:
   for (size_t i = 0; i < kept.size(); i++) {
     out.backups[i].kept_by = kept[i];
     if (!kept[i].empty() || dry) continue;
-    // Without its manifest it is no backup any more, wherever this ends.
-    RETURN_IF_ERROR(store.remove(manifest_of(out.backups[i].backup.object)));
-    RETURN_IF_ERROR(store.remove(out.backups[i].backup.object));
+    RETURN_IF_ERROR(remove_backup(store, out.backups[i].backup.object));
   }
+  ASSIGN_OR_RETURN(out.left_over, remove_left_over(store, own, now, dry, [](const std::string&) { return true; }));
+  return out;
+}
 
-  ASSIGN_OR_RETURN(out.left_over, store.clean(own, now - kLeftOverSeconds, dry));
-  ASSIGN_OR_RETURN(const std::vector<Object> objects, store.list(own));
+Status remove_backup(Store& store, const std::string& object) {
+  RETURN_IF_ERROR(store.remove(manifest_of(object)));
+  return store.remove(object);
+}
+
+Result<std::vector<std::string>> remove_left_over(Store& store, const std::string& folder, int64_t now, bool dry,
+                                                  const NameFilter& ours) {
+  const Store::Stale stale = [&](const std::string& name, int64_t changed) {
+    return changed < now - kLeftOverSeconds && ours(name);
+  };
+  ASSIGN_OR_RETURN(std::vector<std::string> out, store.clean(folder, stale, dry));
+  ASSIGN_OR_RETURN(const std::vector<Object> objects, store.list(folder));
+  std::set<std::string> names;
+  for (const Object& o : objects) names.insert(o.name);
   for (const Object& o : objects) {
-    const bool has_manifest = std::any_of(objects.begin(), objects.end(),
-                                          [&](const Object& other) { return other.name == manifest_of(o.name); });
-    if (has_manifest || !is_object_name(base_name(o.name)) || o.changed >= now - kLeftOverSeconds) continue;
+    if (names.contains(manifest_of(o.name)) || !is_object_name(base_name(o.name)) || !stale(o.name, o.changed))
+      continue;
     if (!dry) RETURN_IF_ERROR(store.remove(o.name));
-    out.left_over.push_back(o.name);
+    out.push_back(o.name);
   }
   return out;
 }

@@ -18,25 +18,16 @@ namespace fairlead::backup {
 struct Backup {
   std::string object;  // its name in the store
   Manifest manifest;
-  std::string problem;  // why it cannot be restored, as far as names and sizes tell; empty: nothing
+  std::string problem;   // why it cannot be restored, as far as names and sizes tell; empty: nothing
+  bool too_new = false;  // the problem is no damage: a later program wrote it
+
+  bool is_damaged() const { return !problem.empty() && !too_new; }
 };
 
 // All below a folder; the newest last.
 Result<std::vector<Backup>> list_backups(Store& store, const std::string& folder);
 // The one whose object or manifest has this name; none if there is none.
 Result<std::optional<Backup>> find_backup(Store& store, const std::string& name);
-
-// What a URL names: one backup, an object of another tool (then `backup` is empty), or of a folder the newest good one.
-struct Chosen {
-  std::string object;
-  std::optional<Backup> backup;
-};
-// `name`: of the backups in the folder; empty where they have one name. kNotFound, kInvalidArgument: what else there
-// is.
-Result<Chosen> choose_backup(const Place& place, const std::string& name);
-// Writes the snapshot in it. Of another tool's object only its form is checked: the rest is the snapshot's own
-// checksum.
-Status read_chosen(Store& store, const Chosen& chosen, const std::optional<Key>& key, Sink& to);
 
 // The snapshot that `produce` writes goes to a new object below `folder`. It is read back whole and compared before its
 // manifest is written. `facts`: what is known of it without reading it.
@@ -46,6 +37,13 @@ Result<Backup> save_backup(Store& store, const std::string& folder, Manifest fac
 
 // Writes the snapshot, and fails with kDamaged unless all that the manifest says is true. `to` is finished only then.
 Status read_backup(Store& store, const Backup& backup, const std::optional<Key>& key, Sink& to);
+
+// The manifest goes first: without it the object is no backup any more, wherever this ends.
+Status remove_backup(Store& store, const std::string& object);
+// What saves that did not end left below `folder` more than a day ago, as far as its name is `ours`. Returns the names.
+using NameFilter = std::function<bool(const std::string& name)>;
+Result<std::vector<std::string>> remove_left_over(Store& store, const std::string& folder, int64_t now, bool dry,
+                                                  const NameFilter& ours);
 
 struct Pruned {
   struct Item {

@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <cstdio>
 #include <filesystem>
+#include <random>
 
 #include "ctl/backup/reason.h"
 
@@ -35,6 +36,12 @@ Status file_error(const std::string& what, int number) {
       return failure(Reason::kNotFound, text);
     case EEXIST:
       return failure(Reason::kAlreadyExists, text + ". Nothing is overwritten");
+    case EIO:  // what a soft NFS mount makes of a timeout
+    case ESTALE:
+    case ETIMEDOUT:
+    case ENOTCONN:
+    case EHOSTDOWN:
+      return failure(Reason::kUnreachable, text + ". Check the disk or the file server, and try again");
     default:
       return failure(Reason::kError, text);
   }
@@ -143,8 +150,8 @@ Result<std::unique_ptr<Sink>> FolderStore::put(const std::string& name) {
   umask(mask);
   if (error) return file_error("make " + folder.string(), error.value());
   if (access(path.c_str(), F_OK) == 0) return file_error("write " + path, EEXIST);
-  const std::string part = path + "." + std::to_string(getpid()) + std::string(kPartSuffix);
-  unlink(part.c_str());  // of a process long ago with the same number
+  // Not by the process ID: containers that share a volume all have the same one.
+  const std::string part = path + "." + std::to_string(std::random_device()()) + std::string(kPartSuffix);
   const int fd = open(part.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   if (fd < 0) return file_error("open " + part, errno);
   return std::unique_ptr<Sink>(std::make_unique<FileSink>(path, part, fd));
@@ -155,11 +162,11 @@ Status FolderStore::remove(const std::string& name) {
   return unlink(path.c_str()) == 0 || errno == ENOENT ? Status() : file_error("remove " + path, errno);
 }
 
-Result<std::vector<std::string>> FolderStore::clean(const std::string& folder, int64_t before, bool dry) {
+Result<std::vector<std::string>> FolderStore::clean(const std::string& folder, const Stale& stale, bool dry) {
   std::vector<std::string> out;
   ASSIGN_OR_RETURN(const std::vector<Object> all, files_below(folder));
   for (const Object& o : all) {
-    if (!o.name.ends_with(kPartSuffix) || o.changed >= before) continue;
+    if (!o.name.ends_with(kPartSuffix) || !stale(o.name, o.changed)) continue;
     if (!dry) RETURN_IF_ERROR(remove(o.name));
     out.push_back(o.name);
   }

@@ -40,6 +40,9 @@ std::string rfc3339(int64_t seconds);  // "2026-12-20T22:34:55Z"
 
 std::string object_name(const Manifest& manifest);  // without folders
 bool is_object_name(std::string_view name);         // likewise: what object_name() makes
+// Time and revision as an object's name has them: all that is known where the manifest cannot be read.
+Manifest facts_of_name(const std::string& name);
+std::string object_of(const std::string& name);  // of a manifest; any other name stays
 // "" or why this cannot be the name of backups: it is a folder.
 std::string unfit_name(std::string_view name);
 

@@ -20,6 +20,8 @@ std::string_view reason_name(Reason reason) {
       return "AlreadyExists";
     case Reason::kStoreFull:
       return "StoreFull";
+    case Reason::kDiskFull:
+      return "DiskFull";
     case Reason::kUnsupported:
       return "Unsupported";
     case Reason::kUntrustedCertificate:

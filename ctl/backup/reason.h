@@ -18,6 +18,7 @@ enum class Reason : uint8_t {
   kNotFound = static_cast<uint8_t>(Code::kNotFound),
   kAlreadyExists = static_cast<uint8_t>(Code::kAlreadyExists),
   kStoreFull = static_cast<uint8_t>(Code::kResourceExhausted),
+  kDiskFull = static_cast<uint8_t>(Code::kCancelled),         // the one that a restore writes to
   kUnsupported = static_cast<uint8_t>(Code::kUnimplemented),  // the store refuses what the request needs
   kUntrustedCertificate = static_cast<uint8_t>(Code::kUnauthenticated),
   kUnreachable = static_cast<uint8_t>(Code::kUnavailable),

@@ -28,8 +28,9 @@ Status skewed(const S3Answer& a) {
 }  // namespace
 
 bool s3_busy(int status, const std::string& body) {
-  constexpr int kTooManyRequests = 429, kNotImplemented = 501, kNoRoom = 507;
-  if (status == kTooManyRequests || one_of(xml_text(body, "Code"), {"RequestTimeout", "SlowDown", "OperationAborted"}))
+  constexpr int kTimeout = 408, kTooManyRequests = 429, kNotImplemented = 501, kNoRoom = 507;
+  if (status == kTimeout || status == kTooManyRequests ||
+      one_of(xml_text(body, "Code"), {"RequestTimeout", "SlowDown", "OperationAborted", "ConditionalRequestConflict"}))
     return true;
   return status >= 500 && status != kNotImplemented && status != kNoRoom &&
          !one_of(xml_text(body, "Code"), {"XMinioStorageFull", "QuotaExceeded", "XMinioAdminBucketQuotaExceeded"});
@@ -75,7 +76,8 @@ Status s3_error(const S3Answer& a) {
   if (a.status == 501)
     return failure(Reason::kUnsupported, "the store does not know what the request needs (" + said +
                                              "). Use a newer version of it, or another one");
-  if (a.status >= 500 || a.status == 429)
+  // The end of an upload may report an error under status 200.
+  if (s3_busy(a.status, a.body) || one_of(code, {"InternalError", "ServiceUnavailable", "IncompleteBody"}))
     return failure(Reason::kUnreachable,
                    "the store cannot serve requests (" + said + "). Try again later, and look at its log");
   return failure(Reason::kError, "the store refuses the request (" + said + ")");

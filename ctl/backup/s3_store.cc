@@ -268,12 +268,12 @@ Status S3Store::remove(const std::string& name) {
 }
 
 // The first thousand: the next call finds the others.
-Result<std::vector<std::string>> S3Store::clean(const std::string& folder, int64_t before, bool dry) {
+Result<std::vector<std::string>> S3Store::clean(const std::string& folder, const Stale& stale, bool dry) {
   ASSIGN_OR_RETURN(const Answer answer, must({.query = "prefix=" + url_encoded(folder, true) + "&uploads="}));
   std::vector<std::string> out;
   for (std::string_view item : xml_elements(answer.reply.body, "Upload")) {
     const std::string name = xml_text(item, "Key"), id = xml_text(item, "UploadId");
-    if (!name.starts_with(folder) || unix_time(xml_text(item, "Initiated")) >= before) continue;
+    if (!name.starts_with(folder) || !stale(name, unix_time(xml_text(item, "Initiated")))) continue;
     if (!dry) {
       ASSIGN_OR_RETURN(const Answer dropped,
                        ask({.method = "DELETE", .name = name, .query = "uploadId=" + url_encoded(id, true)}));

@@ -38,7 +38,7 @@ class S3Store : public Store {
   Status get(const std::string& name, Sink& to) override;
   Result<std::unique_ptr<Sink>> put(const std::string& name) override;
   Status remove(const std::string& name) override;
-  Result<std::vector<std::string>> clean(const std::string& folder, int64_t before, bool dry) override;
+  Result<std::vector<std::string>> clean(const std::string& folder, const Stale& stale, bool dry) override;
   std::string url(const std::string& name) const override { return "s3://" + bucket_ + "/" + name; }
 
  private:

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -19,6 +20,9 @@ struct Object {
   uint64_t bytes = 0;
   int64_t changed = 0;  // Unix seconds, by the store's clock
 };
+
+inline std::string base_name(const std::string& name) { return name.substr(name.rfind('/') + 1); }
+inline std::string folder_of(const std::string& name) { return name.substr(0, name.rfind('/') + 1); }
 
 class Store {
  public:
@@ -37,9 +41,9 @@ class Store {
   virtual Result<std::unique_ptr<Sink>> put(const std::string& name) = 0;
   virtual Status remove(const std::string& name) = 0;  // fine if it is not there
 
-  // What puts left behind that never ended, begun before `before` (Unix seconds): their names. Removes them unless
-  // `dry`.
-  virtual Result<std::vector<std::string>> clean(const std::string& folder, int64_t before, bool dry) = 0;
+  // What puts left behind that never ended, as far as it is `stale`: their names. Removes them unless `dry`.
+  using Stale = std::function<bool(const std::string& name, int64_t unix_seconds)>;
+  virtual Result<std::vector<std::string>> clean(const std::string& folder, const Stale& stale, bool dry) = 0;
 
   virtual std::string url(const std::string& name) const = 0;  // for people, and to be given to this program again
 };

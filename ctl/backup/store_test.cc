@@ -8,6 +8,7 @@
 
 #include "ctl/backup/archive.h"
 #include "ctl/backup/checksum.h"
+#include "ctl/backup/choice.h"
 #include "ctl/backup/folder_store.h"
 #include "ctl/backup/reason.h"
 #include "ctl/backup/s3_error.h"

@@ -22,12 +22,17 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
+from collections.abc import Callable, Iterator
 
 from doctor_test import CTL, ENV
 from pair import Server, etcd_binary, fairlead_binary, free_port, run_tests, tests_of, wait_for
 
 GATEWAY = os.path.join(os.environ["VERSITYGW_BIN"], "versitygw")
 CLEAN = {k: v for k, v in ENV.items() if not k.startswith("AWS_") and not k.lower().endswith("_proxy")}
+PATIENT = ("--command-timeout", "60s")  # megabytes on a busy machine
+EXIT_CODES = {"Unreachable": 2, "WrongKey": 3, "Damaged": 3, "ClusterUnavailable": 5, "AccessDenied": 6, "StoreFull": 6, "DiskFull": 6,
+              "InvalidArgument": 128}
 IN_OWN_SPACE = "BACKUP_TEST_MOUNTS"
 ID = "20\\d{6}T\\d{6}Z-r\\d+"
 
@@ -93,13 +98,13 @@ def source():
     work = tempfile.mkdtemp(prefix="interop-backup-")
     s = Server(fairlead_binary(), work).ready()
     for i in range(20):
-        subprocess.run([CTL, "--endpoints", s.url, "put", f"big{i:02}"], input=secrets.token_bytes(500_000).hex(), text=True, check=True,
-                       capture_output=True, env=CLEAN, timeout=60)
+        subprocess.run([CTL, *PATIENT, "--endpoints", s.url, "put", f"big{i:02}"], input=secrets.token_hex(500_000), text=True,
+                       check=True, capture_output=True, env=CLEAN, timeout=60)
     return s, work
 
 
 def tool(*words, env=CLEAN, wrapper=(), timeout=120):
-    return subprocess.run([*wrapper, CTL, *words], capture_output=True, text=True, timeout=timeout, env=env)
+    return subprocess.run([*wrapper, CTL, *PATIENT, *words], capture_output=True, text=True, timeout=timeout, env=env)
 
 
 def save(to, *words, env=CLEAN, server=None, **more):
@@ -113,7 +118,7 @@ def good(done):
 
 def refused(done, result, reason, *words):
     """The command failed, and people and programs are told why."""
-    assert done.returncode != 0, done
+    assert done.returncode == EXIT_CODES.get(reason, 1), done
     told = json.loads(pathlib.Path(result).read_text())
     assert told["reason"] == reason, (told, done)
     assert os.path.getsize(result) <= 4096
@@ -246,8 +251,13 @@ def test_what_a_store_refuses_is_told_with_its_reason():
         refused(tool("snapshot", "verify", *to, env=proxied), r, "Unreachable", "proxies")
         good(tool("snapshot", "list", "s3://backups", env={**proxied, "no_proxy": "127.0.0.1"}))
         refused(tool("snapshot", "verify", *to, env=b.env), r, "NotFound", "snapshot list")
-        refused(tool("--endpoints", f"http://127.0.0.1:{free_port()}", "snapshot", "save", "--to", *to, env=b.env), r, "ClusterUnavailable")
-        assert "no server listens there" in json.loads(pathlib.Path(r).read_text())["message"]
+        nobody = ("--endpoints", f"http://127.0.0.1:{free_port()}", "--command-timeout", "1s")
+
+        def says_why() -> bool:  # the tool looks for the cause for one second only
+            refused(tool(*nobody, "snapshot", "save", "--to", *to, env=b.env), r, "ClusterUnavailable")
+            return "no server listens there" in json.loads(pathlib.Path(r).read_text())["message"]
+
+        wait_for(says_why, 60, "the cause")
         assert b.files() == []
 
 
@@ -304,17 +314,19 @@ class Cutter:
 
 class Moody(http.server.ThreadingHTTPServer):
     """A way to the server on which `mood` looks at each request: it returns an error to answer with, "lost" to have the request served
-    and its answer lost, or None."""
+    and its answer lost, or None. It serves as a proxy too."""
 
     def __init__(self, port, mood):
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_GET(self):
+                # First: to close with unread bytes resets the connection, and the answer may be lost.
+                body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
                 mine = mood(self)
                 if isinstance(mine, tuple):
                     return self.answer(mine[0], {}, f"<Error><Code>{mine[1]}</Code></Error>".encode())
-                body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
                 server = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
-                server.request(self.command, self.path, body, dict(self.headers.items()))  # signed with this Host
+                server.request(self.command, re.sub("^http://[^/]*", "", self.path), body,
+                               dict(self.headers.items()))  # signed with this Host
                 reply = server.getresponse()
                 content = reply.read()
                 server.close()
@@ -338,6 +350,56 @@ class Moody(http.server.ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), Handler)
         self.url = f"http://127.0.0.1:{self.server_address[1]}"
         threading.Thread(target=self.serve_forever, daemon=True).start()
+
+
+Request = http.server.BaseHTTPRequestHandler
+Answer = tuple[int, str] | str | None
+
+
+@contextlib.contextmanager
+def through(b: Bucket, mood: Callable[[Request], Answer]) -> Iterator[dict[str, str]]:
+    """The variables that lead to the bucket by way of `mood`."""
+    with Moody(b.port, mood) as moody:
+        try:
+            yield {**b.env, "AWS_ENDPOINT_URL": moody.url}
+        finally:
+            moody.shutdown()
+
+
+def test_a_slow_store_that_refuses_checksum_headers() -> None:
+    slow = []
+
+    def mood(request: Request) -> Answer:
+        if re.search("x-amz-(sdk-)?checksum|x-amz-trailer|aws-chunked|STREAMING-", str(request.headers), re.I):
+            return 400, "InvalidArgument"
+        if "partNumber=1&" in request.path:
+            slow.append(request.path)
+            time.sleep(12)  # longer than the member's connection goes without a ping
+        return None
+
+    with bucket() as (b, _), through(b, mood) as env:
+        good(save("s3://backups/a", env=env))
+        assert slow
+        good(tool("snapshot", "verify", "s3://backups/a", env=env))
+
+
+def test_the_store_is_asked_through_a_proxy_and_members_are_not() -> None:
+    seen = []
+    with bucket() as (b, _), through(b, lambda request: seen.append(request.path)) as env:
+        proxy = env["AWS_ENDPOINT_URL"]  # it refuses CONNECT, which gRPC would send
+        hidden = f"http://127.0.0.1:{free_port()}"
+        good(save("s3://backups/a", env={**env, "AWS_ENDPOINT_URL": hidden, "http_proxy": proxy, "https_proxy": proxy,
+                                         "no_grpc_proxy": ".svc"}))
+        assert seen and all(path.startswith(hidden + "/backups") for path in seen), seen
+        assert len(b.files()) == 2
+
+
+def test_faults_that_pass_have_a_code_to_try_again() -> None:
+    with bucket() as (b, work):
+        r = f"{work}/result"
+        for answer in ((400, "RequestTimeout"), (200, "InternalError")):
+            with through(b, lambda _, answer=answer: answer) as env:
+                refused(save("s3://backups/a", "--result-file", r, env=env), r, "Unreachable", answer[1])
 
 
 def test_a_store_with_moods():
@@ -467,13 +529,17 @@ def test_pruning_keeps_what_the_rules_say_and_the_newest():
         good(tool("snapshot", "verify", "s3://backups/prod", env=b.env))
 
 
-if __name__ == "__main__":
+def main(module: dict[str, object]) -> None:
     if IN_OWN_SPACE not in os.environ:  # the small disk is nobody else's business
         os.environ[IN_OWN_SPACE] = "1"
         os.execvp("unshare", ["unshare", "--mount", sys.executable, "-B", *sys.argv])
     try:
-        run_tests(tests_of(globals()))
+        run_tests(tests_of(module))
     finally:
         if source.cache_info().currsize:
             source()[0].stop()
             shutil.rmtree(source()[1], ignore_errors=True)
+
+
+if __name__ == "__main__":
+    main(globals())

@@ -52,7 +52,8 @@ DirectoryWriter::DirectoryWriter(const io::World& world, std::string dir, const 
       log_dir_(log_dir.empty() ? dir_ + "/log" : std::move(log_dir)),
       from_(from) {}
 
-Result<Report> DirectoryWriter::write(const Identity& identity, const bolt::EtcdState& state, uint64_t bump) {
+Result<Report> DirectoryWriter::write(const Identity& identity, const bolt::EtcdState& state, uint64_t bump,
+                                      int64_t min_revision) {
   for (const bolt::EtcdLease& lease : state.leases) leases_.insert(lease.id);
   RETURN_IF_ERROR(write_keys());
   if (!dangling_.empty()) {  // once more, without the leases that are not there
@@ -64,7 +65,11 @@ Result<Report> DirectoryWriter::write(const Identity& identity, const bolt::Etcd
   RETURN_IF_ERROR(write_side(state, identity.applied));
   report_.compact_revision = state.compact_revision;
   report_.revision = std::max({report_.revision, last_.main, state.compact_revision});
-  if (bump > 0) report_.compact_revision = report_.revision = report_.revision + static_cast<int64_t>(bump);
+  report_.revision_before_bump = report_.revision;
+  if (bump > 0) {
+    report_.revision = std::max(report_.revision + static_cast<int64_t>(bump), min_revision);
+    report_.compact_revision = report_.revision;
+  }
 
   storage::Manifest m;
   m.shared.applied = identity.applied;

@@ -39,7 +39,8 @@ class DirectoryWriter {
   DirectoryWriter(const io::World& world, std::string dir, const bolt::Reader& from, std::string log_dir = {});
 
   // `bump`: so much is added to the revision, and everything below is compacted; 0: nothing of that.
-  Result<Report> write(const Identity& identity, const bolt::EtcdState& state, uint64_t bump);
+  // A bump ends at `min_revision` at least.
+  Result<Report> write(const Identity& identity, const bolt::EtcdState& state, uint64_t bump, int64_t min_revision = 0);
 
  private:
   Status write_keys();

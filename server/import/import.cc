@@ -83,6 +83,14 @@ Status check_state(const bolt::EtcdState& state) {
   return {};
 }
 
+// The auth revision goes on, so that a token from before is too old for a new user of the same name.
+void reset_auth(bolt::EtcdState& state) {
+  state.users.clear();
+  state.roles.clear();
+  state.auth_enabled = false;
+  ++state.auth_revision;
+}
+
 bool absent_or_empty(io::Disk& disk, const std::string& dir) {
   if (!disk.exists(dir)) return true;
   Result<std::vector<std::string>> names = disk.list(dir);
@@ -229,10 +237,10 @@ Result<Report> restore_snapshot(const io::World& world, const RestoreArgs& args)
   ASSIGN_OR_RETURN(std::unique_ptr<bolt::Reader> reader, bolt::Reader::open(source));
   ASSIGN_OR_RETURN(bolt::EtcdState state, bolt::read_state(*reader));
   RETURN_IF_ERROR(check_state(state));
+  if (args.reset_auth) reset_auth(state);
   RETURN_IF_ERROR(world.disk->make_dirs(args.data_dir));
-  ASSIGN_OR_RETURN(
-      Report report,
-      DirectoryWriter(world, args.data_dir, *reader, args.wal_dir).write(identity, state, args.bump_revision));
+  ASSIGN_OR_RETURN(Report report, DirectoryWriter(world, args.data_dir, *reader, args.wal_dir)
+                                      .write(identity, state, args.bump_revision, args.min_revision));
   RETURN_IF_ERROR(world.disk->sync_dir(parent_of(args.data_dir)));
   if (!args.wal_dir.empty()) RETURN_IF_ERROR(world.disk->sync_dir(parent_of(args.wal_dir)));
   return report;

@@ -23,6 +23,7 @@ namespace fairlead::import {
 
 struct Report {
   int64_t revision = 1;
+  int64_t revision_before_bump = 1;
   int64_t compact_revision = -1;
   uint64_t records = 0;  // revisions of keys
   uint64_t bytes = 0;    // of all segments written
@@ -44,7 +45,9 @@ struct RestoreArgs {
   bool skip_hash_check = false;
   uint64_t bump_revision = 0;  // with mark_compacted, or not at all
   bool mark_compacted = false;
-  bolt::OnRead on_read;  // for progress: the file is read twice at least
+  int64_t min_revision = 0;  // raises a bump that would end below it
+  bool reset_auth = false;   // no users, no roles, authentication off
+  bolt::OnRead on_read;      // for progress: the file is read twice at least
 };
 Result<Report> restore_snapshot(const io::World& world, const RestoreArgs& args);
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "server/import/import.h"
+#include "server/storage/hash_kv.h"
 #include "server/storage/offline.h"
 
 namespace fairlead::import {
@@ -63,6 +64,15 @@ void Survivor::replay(std::function<void(Status)> done) {
     if (pinned.is_ok()) pinned_ = *pinned;
     end(pinned.status());
   });
+}
+
+Result<Survivor::Content> Survivor::content() {
+  CHECK(pinned_, "the log is applied first");
+  constexpr size_t kStepBytes = 4 << 20;
+  const mvcc::Keyspace& keys = node_->keyspace();
+  storage::HashKvJob job(overlay_, node_->store().dir(), pinned_->pin, keys.compact_revision(), keys.revision());
+  while (!job.done()) RETURN_IF_ERROR(job.step(kStepBytes));
+  return Content{keys.stats().keys, job.result().hash, keys.bytes_logical(), node_->auth().enabled()};
 }
 
 Status Survivor::write(io::File& file, const OnWrite& on_write) {

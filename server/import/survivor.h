@@ -36,6 +36,15 @@ class Survivor {
   using OnWrite = std::function<void(uint64_t done, uint64_t total)>;
   Status write(io::File& file, const OnWrite& on_write = {});
 
+  // Blocking, after replay(): what the member would answer. Every record is read for the hash.
+  struct Content {
+    uint64_t keys = 0;   // live
+    uint32_t hash = 0;   // HashKV at the newest revision
+    uint64_t bytes = 0;  // that count against the quota
+    bool auth_enabled = false;
+  };
+  Result<Content> content();
+
   int64_t revision() const { return node_->keyspace().revision(); }
   // Of several survivors, the one whose log ends with the highest term, then index, has all that the others know to be
   // acknowledged.
