@@ -8,6 +8,12 @@
 verb_bench() {
   [ -x "$root/bench/run" ] || fail "there is no bench/run in this checkout"
   case " $* " in *" -h "* | *" --help "*) exec "$root/bench/run" --help ;; esac
+  if [ "${1:-}" = backup ]; then
+    setup_packages zstd
+    build_programs fairlead fairleadctl
+    say "A backup and its restore"
+    FAIRLEAD_BIN=$bin_dir exec python3 -B "$root/bench/backup.py" "${@:2}"
+  fi
   need_go
   build_programs
   go_programs etcd
