@@ -260,7 +260,7 @@ def stalled_loop():
                 return False
         wait("recovery", fine)
         check(m.ctl("put", "after", "1").returncode == 0)
-        check(m.lines("the loop does not turn: nothing is served; probes are told so"), "no line")
+        wait("line of the stall", lambda: m.lines("the loop does not turn: nothing is served; probes are told so"))
         wait("line", lambda: m.lines("the loop turns again"))
         wait("count", lambda: b"fairlead_loop_stalls_total 1" in http(m.metrics + "/metrics")[1])
 

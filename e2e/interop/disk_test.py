@@ -238,7 +238,7 @@ def test_without_syncs():
             m.server.stop()
             m.start()
             assert m.ask("kv/range", key=b"k1")[0].get("count", "0") == "0"
-            assert '"log-io":"no-sync"' in (log := pathlib.Path(work, "log").read_text()), log
+            assert '"log-io":"no-sync"' in (log := m.server.start_log()), log
             assert "nothing is synced" in log
             m.server.stop()
         finally:

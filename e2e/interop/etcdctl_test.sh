@@ -201,7 +201,7 @@ another_name_is_published() { # as with etcd; but not the name of another member
   pids+=("$!")
   wait_for 60 "the member of another name" on 1 endpoint health || return 1
   on 2 member list | grep ", renamed, "
-  grep '"old-name":"m1","name":"renamed"' "$work/renamed.log" || return 1
+  in_log "$work/renamed.log" '"old-name":"m1","name":"renamed"' || return 1
   stop_server "${members[1]}" TERM || true
   start_member 1
   wait_for 60 "the member with its first name" on 1 endpoint health || return 1

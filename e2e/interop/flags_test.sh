@@ -204,7 +204,8 @@ small_segments() { # each log segment but the first, which is small at once, has
   put_megabytes 4
   [ "$(find "$work/m.data/log" -type f -size +2M | wc -l)" = 0 ]
 }
-small_cache() { put_megabytes 3 && [ "$(metric fairlead_keyspace_cache_bytes | cut -d' ' -f2)" -le 2097152 ]; }
+small_cache() { put_megabytes 3 && wait_for 60 "the cache to shrink" cache_is_small; }
+cache_is_small() { [ "$(metric fairlead_keyspace_cache_bytes | cut -d' ' -f2)" -le 2097152 ]; }
 serves() { ctl endpoint health; }
 
 # A limit on locked memory decides whether it can be obeyed: then it is, or the start says why not.
@@ -234,7 +235,7 @@ YAML
   pids+=($!)
   pid=$!
   local code=0
-  wait_for 60 "$kind to serve" serves && ctl member list | grep -q ', from-file,' && txn_ops || code=1
+  wait_for 60 "$kind to serve" serves && ctl member list | has_line ', from-file,' && txn_ops || code=1
   stop_server "$pid" TERM || true
   return $code
 }
@@ -379,6 +380,7 @@ snapshots_sent() {
   for i in 0 1; do curl -sf "http://127.0.0.1:${c_port[$i]}/metrics"; done |
     awk '/^etcd_network_snapshot_send_success/ { n += $2 } END { print n + 0 }'
 }
+a_snapshot_was_sent() { [ "$(snapshots_sent)" -gt 0 ]; }
 level() { # who was away has caught up
   [ "$(on 2 get last --consistency=s --print-value-only)" = "$1" ]
 }
@@ -403,7 +405,7 @@ catches_up() {
   if [ "$want" = log ]; then
     [ "$(snapshots_sent)" = 0 ] || code=1
   else
-    wait_for 60 "the count of snapshots" [ "$(snapshots_sent)" -gt 0 ] || code=1
+    wait_for 60 "the count of snapshots" a_snapshot_was_sent || code=1
   fi
   end_three
   return $code
@@ -415,7 +417,7 @@ catch_up() {
 # The majority is lost for good: its only survivor becomes a cluster of one, with its data.
 force_new() {
   local kind=$1 code=0
-  three "$kind" && on 1 put k v && on 0 get k | grep -qx v || return 1
+  three "$kind" && on 1 put k v && on 0 get k | has_line -x v || return 1
   stop_server "${m_pid[1]}" KILL || true
   stop_server "${m_pid[2]}" KILL || true
   ! on 0 put maybe lost || return 1 # ours keeps what may have been acknowledged, etcd does not

@@ -85,7 +85,7 @@ checkpoints() {
   move ours || return 1
   between "$(left ours "$id")" $((100 - gone - 20)) 95 || return 1
   # A renewal holds for the next leader, too.
-  ctl ours lease keep-alive --once "$id" | grep -q 'TTL(100)' || return 1
+  ctl ours lease keep-alive --once "$id" | has_line 'TTL(100)' || return 1
   move ours || return 1
   between "$(left ours "$id")" 80 101 || return 1
   # Over a start of all.
@@ -118,7 +118,7 @@ long_beside() {
   for label in etcd ours; do
     if [ $label = etcd ]; then set -- "$id_etcd"; else set -- "$id_ours"; fi
     between "$(left $label "$1")" $((1000 - gone - 20)) 705 || return 1
-    ctl $label lease keep-alive --once "$1" | grep -q 'TTL(1000)' || return 1
+    ctl $label lease keep-alive --once "$1" | has_line 'TTL(1000)' || return 1
     move $label || return 1
     between "$(left $label "$1")" 970 1001 || return 1
     end_of $label

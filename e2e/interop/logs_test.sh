@@ -39,6 +39,8 @@ if found is None:
 print(found, end="")
 PY
 }
+# soon LOG [FIELD=REGEX...]: the same of a member that runs, whose line may still be on its way.
+soon() { wait_for 60 "a line" look "$@" || look "$@"; }
 
 # ---- three members
 
@@ -55,10 +57,10 @@ no_decimal_ids() { # of peers, leaders and members
   local i
   ctl alarm list
   for i in 1 2 3; do
-    grep -E '"(remote-peer-id|leader-id|member-id|local-member-id|peer|to)":[0-9]' "$work/m$i.log" && return 1
-    look "$work/m$i.log" msg="established a connection to a peer" remote-peer-id='^[0-9a-f]{8,16}$'
-    look "$work/m$i.log" msg="the cluster has a leader" leader-id='^[0-9a-f]{8,16}$'
-    look "$work/m$i.log" msg="starting fairlead" fairlead-version=. etcd-version='^3\.'
+    soon "$work/m$i.log" msg="established a connection to a peer" remote-peer-id='^[0-9a-f]{8,16}$'
+    soon "$work/m$i.log" msg="the cluster has a leader" leader-id='^[0-9a-f]{8,16}$'
+    soon "$work/m$i.log" msg="starting fairlead" fairlead-version=. etcd-version='^3\.'
+    ! grep -E '"(remote-peer-id|leader-id|member-id|local-member-id|peer|to)":[0-9]' "$work/m$i.log" || return 1
   done
 }
 actions() {
@@ -84,21 +86,21 @@ actions() {
   wait_for 60 "the members to be healthy" added
   ctl --user root:secret-1 member remove "$id"
   ctl --user root:secret-1 auth disable
-  look "$log" msg="^added a user" user-name=ann by-user='^$' remote-address=127.0.0.1
-  look "$log" msg="^changed a password of a user" user-name=ann
-  look "$log" msg="^created a role" role-name=readers
-  look "$log" msg="^granted/updated a permission" role-name=readers permission-name=READ key=k
-  look "$log" msg="^revoked a permission on range" role-name=readers key=k
-  look "$log" msg="^granted a role to a user" user-name=ann added-role-name=readers
-  look "$log" msg="^revoked a role from a user" user-name=ann revoked-role-name=readers
-  look "$log" msg="^enabled authentication"
-  look "$log" msg="^deleted a user" user-name=ann by-user='^root$' remote-address=127.0.0.1
-  look "$log" msg="^deleted a role" role-name=readers by-user='^root$'
-  look "$log" msg="^compacted for a client" compact-revision='^2$' by-user='^root$'
-  look "$log" msg="^starting defragment" by-user='^root$'
-  look "$log" msg="^a client changed the members" change=add member-id="^$id" by-user='^root$'
-  look "$log" msg="^a client changed the members" change=remove member-id="^$id" by-user='^root$'
-  look "$log" msg="^disabled authentication" by-user='^root$'
+  soon "$log" msg="^added a user" user-name=ann by-user='^$' remote-address=127.0.0.1
+  soon "$log" msg="^changed a password of a user" user-name=ann
+  soon "$log" msg="^created a role" role-name=readers
+  soon "$log" msg="^granted/updated a permission" role-name=readers permission-name=READ key=k
+  soon "$log" msg="^revoked a permission on range" role-name=readers key=k
+  soon "$log" msg="^granted a role to a user" user-name=ann added-role-name=readers
+  soon "$log" msg="^revoked a role from a user" user-name=ann revoked-role-name=readers
+  soon "$log" msg="^enabled authentication"
+  soon "$log" msg="^deleted a user" user-name=ann by-user='^root$' remote-address=127.0.0.1
+  soon "$log" msg="^deleted a role" role-name=readers by-user='^root$'
+  soon "$log" msg="^compacted for a client" compact-revision='^2$' by-user='^root$'
+  soon "$log" msg="^starting defragment" by-user='^root$'
+  soon "$log" msg="^a client changed the members" change=add member-id="^$id" by-user='^root$'
+  soon "$log" msg="^a client changed the members" change=remove member-id="^$id" by-user='^root$'
+  soon "$log" msg="^disabled authentication" by-user='^root$'
   ! cat "$work"/m?.log | grep -n "secret-"
 }
 without_quorum() {

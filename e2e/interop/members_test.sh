@@ -40,9 +40,9 @@ id_of() { on "${2:-0}" member list | awk -F', ' -v name="m$1" '$3 == name {print
 eventually() { wait_for 60 "$*" "$@"; }
 # Each may be tried again when its answer did not come.
 add_once() { # BY N FLAG...
-  on "$1" member list | grep -q "$(peer_url "$2"), " || on "$1" member add "m$2" --peer-urls="$(peer_url "$2")" "${@:3}"
+  on "$1" member list | has_line "$(peer_url "$2"), " || on "$1" member add "m$2" --peer-urls="$(peer_url "$2")" "${@:3}"
 }
-promote_once() { on "$1" member list | grep -q "^$2, .*, false$" || on "$1" member promote "$2"; }
+promote_once() { on "$1" member list | has_line "^$2, .*, false$" || on "$1" member promote "$2"; }
 remove_once() {
   local list
   list=$(on "$1" member list) || return 1

@@ -23,7 +23,7 @@ SETTINGS = "starting an etcd server"
 
 
 def lines(server: Server) -> list[dict[str, object]]:
-    text = pathlib.Path(server.log.name).read_text(encoding="utf-8")
+    text = server.start_log()
     return [json.loads(line) for line in text.splitlines() if line.startswith("{")]
 
 

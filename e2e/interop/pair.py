@@ -63,6 +63,12 @@ class Server:
         wait_for(healthy, 60, "health of " + self.process.args[0])
         return self
 
+    def start_log(self) -> str:
+        """Whole lines, with all that is said at a start: the log is written behind the first answers."""
+        path = pathlib.Path(self.log.name)
+        wait_for(lambda: b"ready to serve client requests" in path.read_bytes(), what="the log of the start")
+        return path.read_bytes().rpartition(b"\n")[0].decode()
+
     def tail(self):
         return pathlib.Path(self.log.name).read_text()[-2000:]
 

@@ -458,7 +458,7 @@ def test_logging():
         ctl(proxy.address, "put", "logged", "1")
         assert '"grpc.method"' not in proxy.log()
     with Proxy("fairlead", MAIN.endpoints, "--debug") as proxy:
-        assert '"level":"debug"' in proxy.log()
+        wait_for(lambda: '"level":"debug"' in proxy.log(), WAIT, "a line of level debug")
 
 
 def test_what_is_not_there():

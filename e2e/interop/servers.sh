@@ -29,7 +29,7 @@ compare_outputs() {
       case_passed "$1: $name"
     else
       case_failed "$1: $name"
-      cut -c 1-400 "$work/diff" | head -n 30 | sed 's/^/   | /'
+      cut -c 1-400 "$work/diff" | sed -n 1,30p | sed 's/^/   | /'
     fi
   done
 }

@@ -51,7 +51,7 @@ hash_of() {
 status_prints() {
   local format
   for format in simple json table fields; do "$etcdutl" snapshot status "$1" -w $format; done
-  "$etcdutl" snapshot status "$1" -w json | grep -q '"version":"3.7.0"'
+  "$etcdutl" snapshot status "$1" -w json | has_line '"version":"3.7.0"'
 }
 etcd_serves_the_same() {
   "$etcdutl" snapshot restore "$work/ours.db" --data-dir "$work/from-ours.data" --name one \
@@ -233,7 +233,10 @@ version_commands() {
   $ctl endpoint status -w json | grep -o '"storageVersion".*' | sed 's/"dbSizeQuota":[0-9]*,//'
   curl -s "$url/metrics" | grep ^etcd_cluster_version
 }
-version_is() { curl -s "$url/version" | grep -q "\"etcdcluster\":\"$1\",\"storage\":\"$1\""; }
+version_is() {
+  curl -s "$url/version" | has_line "\"etcdcluster\":\"$1\",\"storage\":\"$1\"" &&
+    curl -s "$url/metrics" | has_line "^etcd_cluster_version{cluster_version=\"${1%.0}\"} 1"
+}
 versions_as_etcd() {
   local label
   for label in etcd fairlead; do

@@ -106,13 +106,13 @@ alarm_survives_restart() {
   serve fairlead-restart --quota-backend-bytes "$quota_bytes" && fill || return 1
   stop_server "$last_pid" KILL || true
   serve fairlead-restart --quota-backend-bytes "$quota_bytes" || return 1
-  $ctl alarm list | grep -q 'alarm:NOSPACE' && ! $ctl put a b
+  $ctl alarm list | has_line 'alarm:NOSPACE' && ! $ctl put a b
 }
 disarms_itself() {
   serve fairlead-auto --quota-backend-bytes "$quota_bytes" --fairlead-auto-disarm-delay=10s && fill || return 1
   sleep 12
-  $ctl alarm list | grep -q 'alarm:NOSPACE' || { note "it ended although the store is full"; return 1; }
-  $ctl del filler && $ctl compact 14 && $ctl alarm list | grep -q 'alarm:NOSPACE' || return 1
+  $ctl alarm list | has_line 'alarm:NOSPACE' || { note "it ended although the store is full"; return 1; }
+  $ctl del filler && $ctl compact 14 && $ctl alarm list | has_line 'alarm:NOSPACE' || return 1
   wait_for 60 "the alarm to end" sh -c "[ -z \"\$($ctl alarm list)\" ]" && wait_for 60 "a write" $ctl put a b
 }
 no_quota() {
@@ -208,7 +208,7 @@ hash_after_restart() {
   wait_for 60 "the round to end" sh -c "curl -sS $url/metrics | grep -q '^etcd_disk_backend_defrag_duration_seconds_count 1'" || return 2
   after=$($ctl endpoint hashkv -w json | grep -o '"hash":[0-9]*')
   [ -n "$before" ] && [ "$before" = "$after" ] || return 1
-  curl -sS "$url/metrics" | grep -E '^fairlead_cleaner_records_dropped_total [1-9]' || return 1
+  wait_for 60 "dropped records" sh -c "curl -sS $url/metrics | grep -q '^fairlead_cleaner_records_dropped_total [1-9]'" || return 1
   stop_server "$last_pid" KILL || true
   serve fairlead-rehash || return 1
   [ "$before" = "$($ctl endpoint hashkv -w json | grep -o '"hash":[0-9]*')" ]

@@ -64,6 +64,7 @@ killed_is_taken_over() { # VERSION
   $ctl endpoint hashkv | cut -d, -f2 >"$work/hash.$label"
   kill_one
   start_one "$label" "$server"
+  in_log "$work/$label.log" '"msg":"imported'
   grep -o '"msg":"imported[^}]*' "$work/$label.log"
   look | diff "$work/look.$label" -
   $ctl member list | diff "$work/members.$label" -
@@ -103,7 +104,7 @@ three_killed_under_load() { # VERSION: all at once; every put that was answered 
   "$etcdctl" --endpoints "$all" get --prefix key/ --keys-only | sed -n 's/^key.//p' | sort >"$work/there"
   [ "$(sort "$work/answered-$1" | comm -23 - "$work/there" | wc -l)" = 0 ]
   echo "$answered answered, $(wc -l <"$work/there") there"
-  for i in 1 2 3; do "$etcdctl" --endpoints "http://127.0.0.1:${clients[i]}" endpoint hashkv | cut -d, -f2; done | sort -u | wc -l | grep -qx 1
+  for i in 1 2 3; do "$etcdctl" --endpoints "http://127.0.0.1:${clients[i]}" endpoint hashkv | cut -d, -f2; done | sort -u | wc -l | has_line -x 1
 }
 
 v2() { curl -sf "$url/v2/keys/$1" "${@:2}"; }
@@ -133,7 +134,7 @@ v2_keys_are_not_lost_in_silence() {
   stop_server "$last_pid" TERM || true
   refused "1 key of the v2 API: /late"
   start_one v2 "$server" --fairlead-drop-v2-keys
-  grep '"level":"warn"' "$work/v2.log" | grep "keys of the v2 API"
+  in_log "$work/v2.log" '"level":"warn".*keys of the v2 API'
   [ "$($ctl get greeting --print-value-only)" = hello ]
 }
 

@@ -110,7 +110,7 @@ goes_and_comes() {
   local code=0 i
   stop_server "${members[0]}" KILL || true
   for i in 1 2 3 4; do [ "$(reached)" = 1 ] || code=1; done
-  grep -q "deactivated endpoint" "$work/gateway-$1.log" || code=2
+  in_log "$work/gateway-$1.log" "deactivated endpoint" || code=2
   start_one 0
   wait_for 60 "the member" serves 12370
   wait_for 60 "the endpoint" grep -q '"activated"' "$work/gateway-$1.log" || code=3
@@ -137,7 +137,7 @@ load() { # many connections and large values
   done
   for i in "${load[@]}"; do wait "$i" || code=1; done
   ctl --endpoints=127.0.0.1:23790 get --prefix load- --write-out=json | jq -r '.kvs[].value | length' | sort | uniq -c | tee -a "$work/check.log" |
-    grep -qE '^ *24 1333336$' || code=2
+    has_line -E '^ *24 1333336$' || code=2
   ctl --endpoints=127.0.0.1:23790 del --prefix load- || code=3
   stop_gateway
   return $code
@@ -261,7 +261,7 @@ help_of() {
   for kind in etcd fairlead; do
     "$(binary_of $kind)" gateway start --help | grep -oE -- '--[a-z-]+( [a-z]+)?  ' | sort >"$work/flags-$kind"
   done
-  diff -u "$work/flags-etcd" "$work/flags-fairlead" && "$FAIRLEAD_BIN/fairlead" gateway | grep -q '^  start '
+  diff -u "$work/flags-etcd" "$work/flags-fairlead" && "$FAIRLEAD_BIN/fairlead" gateway | has_line '^  start '
 }
 
 make_certificates >"$work/openssl.log" 2>&1

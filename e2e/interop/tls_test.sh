@@ -15,6 +15,7 @@ pki=$work/pki
 mkdir -p "$pki"
 trap 'stop_all; [ -n "${FAIRLEAD_KEEP:-}" ] || rm -rf "$work"' EXIT
 recheck=1.2 # seconds after which a changed file has been seen
+patience=30s # of a call that is to succeed; one that is to fail waits all of it, and gets less
 
 here=DNS:localhost,IP:127.0.0.1
 make_ca ca
@@ -43,9 +44,9 @@ end_member() { stop_server "$member" TERM || true; }
 as() {
   local cert=()
   [ -z "$1" ] || cert=(--cert "$pki/$1.crt" --key "$pki/$1.key")
-  "$etcdctl" --endpoints="$url" --cacert "$pki/ca.crt" "${cert[@]}" --command-timeout=3s --dial-timeout=2s "${@:2}"
+  "$etcdctl" --endpoints="$url" --cacert "$pki/ca.crt" "${cert[@]}" --command-timeout="$patience" --dial-timeout="$patience" "${@:2}"
 }
-page() { curl -sS --max-time 5 --cacert "$pki/ca.crt" --cert "$pki/alice.crt" --key "$pki/alice.key" "$@"; }
+page() { curl -sS --max-time 60 --cacert "$pki/ca.crt" --cert "$pki/alice.crt" --key "$pki/alice.key" "$@"; }
 # served_certificate FIELD: of the server's certificate. (Without one of our own the connection may end badly.)
 served_certificate() {
   echo | openssl s_client -connect "127.0.0.1:$port" >"$work/served" 2>/dev/null || true
@@ -56,13 +57,13 @@ shows() {
   local text
   text=$(page "${@:2}") && grep -q "$1" <<<"$text"
 }
-refused() { ! as "$@" >>"$work/refused.out" 2>&1; }
-logged() { grep -q "$1" "$log" || { tail -n 5 "$log" && return 1; }; }
+refused() { ! patience=3s as "$@" >>"$work/refused.out" 2>&1; }
+logged() { in_log "$log" "$1" || { tail -n 5 "$log" && return 1; }; }
 
 mutual_tls() {
   as alice put a 1 && [ "$(as alice get a --print-value-only)" = 1 ] && as bob get a || return 1
   [ "$(page "$url/health")" = '{"health":"true","reason":""}' ] || return 1
-  shows 'fairlead_tls_handshakes_total{side="client",result="ok"} [1-9]' "$url/metrics" || return 1
+  wait_for 60 "the count of handshakes" shows 'fairlead_tls_handshakes_total{side="client",result="ok"} [1-9]' "$url/metrics" || return 1
   shows 'fairlead_tls_certificate_not_after_seconds{side="client"} 1' "$url/metrics"
 }
 bad_certificates() {
@@ -105,6 +106,10 @@ h2_answers() { # of the server at $url: one line a question
     echo "$offer: $(echo | openssl s_client -connect "${url#https://}" -CAfile "$pki/ca.crt" -cert "$pki/alice.crt" -key "$pki/alice.key" -alpn "$offer" 2>/dev/null | grep -aio 'ALPN protocol: [a-z0-9./]*' | head -n 1)"
   done
 }
+watch_and_leave() {
+  page --max-time 2 -N -d '{"create_request":{"key":"aDI="}}' "$url/v3/watch" >"$work/h2.watch" || true
+  grep -q '"created":true' "$work/h2.watch"
+}
 pages_over_h2() {
   h2_answers >"$work/h2.ours" || return 1
   local ours=$url etcd_port peer_port pid code=0
@@ -117,15 +122,14 @@ pages_over_h2() {
   [ "$(page -o "$work/h2.body" -w '%{http_version} %{http_code}' --data-binary "@$work/h2.large" -H 'Expect:' "$url/v3/kv/put")" = "2 413" ] || return 1
   [ "$(page --parallel --parallel-max 50 "$url/version?n=[1-200]" | grep -o '"etcdserver"' | wc -l)" = 200 ] || return 1
   # A stream that its client leaves is ended.
-  page --max-time 2 -N -d '{"create_request":{"key":"aDI="}}' "$url/v3/watch" >"$work/h2.watch" 2>/dev/null || true
-  grep -q '"created":true' "$work/h2.watch" || return 1
+  wait_for 60 "a watch" watch_and_leave || return 1
   wait_for 60 "the watch to end" shows '^etcd_debugging_mvcc_watcher_total 0' "$url/metrics" || return 1
   as alice put a 1 || return 1
   etcd_port=$(free_port) peer_port=$(free_port) url=https://127.0.0.1:$etcd_port
   start_server h2etcd "$ETCD_BIN/etcd" one "$etcd_port" "$peer_port" "one=http://127.0.0.1:$peer_port" \
     --listen-client-urls "$url" --advertise-client-urls "$url" --cert-file "$pki/server.crt" --key-file "$pki/server.key" --trusted-ca-file "$pki/ca.crt" --client-cert-auth
   pid=$last_pid
-  wait_for 60 "etcd to serve" page "$url/health" && h2_answers >"$work/h2.etcd" || code=1
+  wait_for 60 "etcd to serve" shows true "$url/health" && h2_answers >"$work/h2.etcd" || code=1
   stop_server "$pid" TERM || true
   url=$ours
   [ $code = 0 ] && diff "$work/h2.etcd" "$work/h2.ours"
@@ -165,7 +169,7 @@ rotation() {
   cp "$pki/alice.crt" "$pki/now.crt" && cp "$pki/alice.key" "$pki/now.key"
   cat "$pki/ca.crt" "$pki/next.crt" >"$pki/trusted.crt"
   one_member rotation --cert-file "$served.crt" --key-file "$served.key" --trusted-ca-file "$served.ca" --client-cert-auth || return 1
-  rotating() { "$etcdctl" --endpoints="$url" --cacert "$pki/trusted.crt" --cert "$pki/$1.crt" --key "$pki/$1.key" --command-timeout=3s "${@:2}"; }
+  rotating() { "$etcdctl" --endpoints="$url" --cacert "$pki/trusted.crt" --cert "$pki/$1.crt" --key "$pki/$1.key" --command-timeout="$patience" --dial-timeout="$patience" "${@:2}"; }
   # The program itself, not a shell around it: it is to be ended.
   "$etcdctl" --endpoints="$url" --cacert "$pki/trusted.crt" --cert "$pki/alice.crt" --key "$pki/alice.key" watch load >"$work/rotation.watch" 2>&1 &
   watch=$!
@@ -177,6 +181,7 @@ rotation() {
       n=$((n + 1))
       name=$(cat "$work/rotation.name")
       rotating "$name" put load $n >/dev/null 2>>"$work/rotation.err" || echo "put $n as $name failed" >>"$work/rotation.err"
+      touch "$work/rotation.$name"
     done
     echo $n >"$work/rotation.n"
   ) &
@@ -186,7 +191,8 @@ rotation() {
   replace "$pki/trusted.crt" "$served.ca" && sleep $recheck
   replace "$pki/next_server.crt" "$served.crt" && sleep $recheck # the key is late: the old pair stays
   replace "$pki/next_server.key" "$served.key" && sleep $recheck
-  echo next_alice >"$work/rotation.name" && sleep $recheck
+  echo next_alice >"$work/next.name" && replace "$work/next.name" "$work/rotation.name"
+  wait_for 60 "a put with the new certificate" test -e "$work/rotation.next_alice" || echo "no put as next_alice" >>"$work/rotation.err"
   replace "$pki/next.crt" "$served.ca" && sleep $recheck
   touch "$stop"
   wait $puts || true
@@ -194,7 +200,7 @@ rotation() {
   watched_all() { [ "$(grep -c '^PUT' "$work/rotation.watch")" = "$(cat "$work/rotation.n")" ]; }
   wait_for 60 "the watch of all that was written" watched_all || return 1
   kill $watch 2>/dev/null || true
-  ! rotating alice get load >/dev/null 2>&1 || { echo "the old authority is still trusted" && return 1; }
+  ! patience=3s rotating alice get load >/dev/null 2>&1 || { echo "the old authority is still trusted" && return 1; }
   [ "$(served_certificate -issuer)" = 'issuer=CN = next' ]
 }
 
@@ -208,16 +214,17 @@ versions() {
 
 # The same refusal as etcd's, and a start that ends with 1.
 contradiction() {
-  local etcd_says we_say code=0 ports urls
-  ports=$(free_port)
+  local etcd_says we_say code=0 ports urls client
+  ports=$(free_port) client=http://127.0.0.1:$(free_port)
   urls=(--listen-peer-urls "http://127.0.0.1:$ports" --initial-advertise-peer-urls "http://127.0.0.1:$ports" --initial-cluster "default=http://127.0.0.1:$ports")
+  urls+=(--listen-client-urls "$client" --advertise-client-urls "$client") # port 2379 may be taken
   rm -rf "$work/c1" "$work/c2"
-  timeout 10 "$ETCD_BIN/etcd" --data-dir "$work/c1" "${urls[@]}" "$@" >"$work/etcd.out" 2>&1 || true
+  timeout 60 "$ETCD_BIN/etcd" --data-dir "$work/c1" "${urls[@]}" "$@" >"$work/etcd.out" 2>&1 || true
   etcd_says=$(python3 -c '
 import json, sys
 found = [json.loads(l) for l in sys.stdin if l.startswith("{")]
 print([l["error"] for l in found if l["level"] == "fatal" or "verify flags" in l["msg"]][-1])' <"$work/etcd.out") || { echo "etcd takes $*" && return 1; }
-  timeout 10 "$server" --data-dir "$work/c2" "${urls[@]}" "$@" >"$work/our.out" 2>&1 || code=$?
+  timeout 60 "$server" --data-dir "$work/c2" "${urls[@]}" "$@" >"$work/our.out" 2>&1 || code=$?
   we_say=$(sed -n 's/^fairlead: //p' "$work/our.out")  # before there is a log
   [ -n "$we_say" ] || we_say=$(python3 -c '
 import json, sys
@@ -249,7 +256,7 @@ auto_tls() {
   [ "$(stat -c %a "$work/auto.data/fixtures/client/key.pem")" = 600 ] || return 1
   openssl x509 -in "$work/auto.data/fixtures/client/cert.pem" -noout -checkend $((700 * 86400)) || return 1
   ! openssl x509 -in "$work/auto.data/fixtures/client/cert.pem" -noout -checkend $((740 * 86400)) || return 1
-  openssl x509 -in "$work/auto.data/fixtures/client/cert.pem" -noout -checkip 127.0.0.1 | grep -q 'does match' || return 1
+  openssl x509 -in "$work/auto.data/fixtures/client/cert.pem" -noout -checkip 127.0.0.1 | has_line 'does match' || return 1
   end_member
   one_member auto --auto-tls || return 1
   [ "$(served_certificate -fingerprint)" = "$first" ] || return 1 # made once
@@ -265,7 +272,7 @@ apart() {
   as alice put e 1 || return 1
   ! page -f "$url/health" >/dev/null 2>&1 || return 1
   shows true "https://127.0.0.1:$http/health" || return 1
-  ! (url=https://127.0.0.1:$http && as alice get e) >/dev/null 2>&1 || return 1
+  ! (url=https://127.0.0.1:$http && patience=3s as alice get e) >/dev/null 2>&1 || return 1
   shows '^etcd_server_has_leader 1' "http://127.0.0.1:$metrics/metrics" || return 1
   shows true "https://127.0.0.1:$plain/health" || return 1
   end_member
@@ -292,7 +299,7 @@ import resource, socket, ssl, sys, threading, time
 port, pki = int(sys.argv[1]), sys.argv[2]
 hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
 resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, 8192), hard))
-end = time.time() + 20
+end = time.time() + 120
 def shake():
     context = ssl.create_default_context(cafile=pki + "/ca.crt")
     context.load_cert_chain(pki + "/alice.crt", pki + "/alice.key")
@@ -378,7 +385,7 @@ three_tls() { # also a certificate of its own for dialing, and a revocation list
   three_flags=("${peer_flags[@]}" --peer-client-cert-file "$pki/member.crt" --peer-client-key-file "$pki/member.key"
     --peer-cert-allowed-cn "other,member" --peer-crl-file "$pki/peers.crl")
   three_start "${three_flags[@]}" || return 1
-  "$etcdctl" --endpoints="$endpoints" put three 1 || return 1
+  wait_for 60 "a put" "$etcdctl" --endpoints="$endpoints" put three 1 || return 1
   curl -sS --cacert "$pki/peers.crt" --cert "$pki/member.crt" --key "$pki/member.key" "https://127.0.0.1:${peer_ports[0]}/members" >"$work/members" || return 1
   grep -q t2 "$work/members" || return 1
   ! curl -sS --cacert "$pki/peers.crt" "https://127.0.0.1:${peer_ports[0]}/members" 2>/dev/null
@@ -389,7 +396,8 @@ three_alone() {
   three_member 2 "${three_flags[@]}" --peer-cert-file "$pki/$1.crt" --peer-key-file "$pki/$1.key" --peer-client-cert-file "$pki/$1.crt" --peer-client-key-file "$pki/$1.key"
   wait_for 60 "the refusal" three_logged "rejected connection on peer endpoint.*$2" || { tail -n 3 "$work"/t[012].log && return 1; }
   ! health_of 2 2>/dev/null || { echo "the member was let in" && return 1; }
-  health_of 0 && health_of 1 || return 1
+  # The one that was stopped may have been the leader.
+  wait_for 60 "the first member" health_of 0 && wait_for 60 "the second member" health_of 1 || return 1
   stop_server "${members[2]}" TERM || true
   three_member 2 "${three_flags[@]}"
   wait_for 60 "the member with its own certificate" health_of 2
@@ -440,7 +448,7 @@ three_wrong_address() {
 three_auto() {
   three_fresh
   three_start --peer-auto-tls || return 1
-  "$etcdctl" --endpoints="$endpoints" put auto 1 || return 1
+  wait_for 60 "a put" "$etcdctl" --endpoints="$endpoints" put auto 1 || return 1
   three_stop
 }
 

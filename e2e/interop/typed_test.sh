@@ -64,7 +64,7 @@ settings_after_the_first_start() {
   for i in 1 2; do member $i "$all"; done
   up 1
   up 2
-  grep "the cluster is formed anew" "$work/m1.log"
+  in_log "$work/m1.log" "the cluster is formed anew"
   [ "$(ctl member list | grep -c started)" = 2 ]
   ctl put shared yes
   stop_server "${members[1]}"

@@ -12,7 +12,7 @@ cd "$run"
 
 # Nothing here outlives the machine.
 no_sync=()
-! "$store_program" --help 2>&1 | grep -q '^ *--unsafe-no-fsync' || no_sync=(--unsafe-no-fsync)
+! "$store_program" --help 2>&1 | has_line '^ *--unsafe-no-fsync' || no_sync=(--unsafe-no-fsync)
 start etcd "$store_program" --name store --data-dir "$state_dir/etcd" --log-level warn \
   --listen-client-urls "http://127.0.0.1:$etcd_port" --advertise-client-urls "http://127.0.0.1:$etcd_port" \
   --listen-peer-urls "http://127.0.0.1:$etcd_peer_port" \

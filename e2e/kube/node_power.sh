@@ -13,7 +13,7 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 need_root "taking a node away"
 name=${1:-}
 [ -n "$(node_names)" ] || fail "no Kubernetes of ours is up" "./dev e2e kube up --nodes 3 starts one"
-[ -n "$name" ] && node_names | grep -qx "$name" || fail "there is no node '$name'" "there are: $(node_names | paste -sd' ')"
+[ -n "$name" ] && node_names | has_line -x "$name" || fail "there is no node '$name'" "there are: $(node_names | paste -sd' ')"
 case ${2:-} in
   off)
     touch "$run/$name.off"

@@ -5,7 +5,7 @@ plug_in() {
   local unshare_pid child last=${2##*.}
   read -r unshare_pid _ <"$run/$1.pid"
   wait_for 60 "the first process of $1" pgrep -P "$unshare_pid"
-  child=$(pgrep -P "$unshare_pid" | head -n 1)
+  child=$(pgrep -P "$unshare_pid" | sed -n 1p)
   wait_for 60 "the network namespace of $1" not test /proc/self/ns/net -ef "/proc/$child/ns/net"
   # The same hardware address each time: others remember it for minutes.
   ip link del "fl-$1" 2>/dev/null || true

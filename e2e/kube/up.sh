@@ -36,8 +36,8 @@ check_machine() {
   unshare --mount --net --pid --fork true 2>/dev/null || fail "this machine lets nobody make namespaces" \
     "run it on a machine or virtual machine, or in a privileged container"
   local group
-  group=$(find /sys/fs/cgroup -maxdepth 3 -name kubepods -type d 2>/dev/null | head -n 1)
-  if [ -n "$group" ] && find "$group" -name cgroup.procs -exec cat {} + 2>/dev/null | grep -q .; then
+  group=$(find /sys/fs/cgroup -maxdepth 3 -name kubepods -type d 2>/dev/null | sed -n 1p)
+  if [ -n "$group" ] && find "$group" -name cgroup.procs -exec cat {} + 2>/dev/null | has_line .; then
     fail "a kubelet runs pods on this machine already (see $group)" "./dev demo --context NAME uses an existing cluster"
   fi
   [ -z "$(ip route show root "$pod_network")$(ip route show root "$service_cidr")" ] || fail \

@@ -19,8 +19,8 @@ need_version() {
   local program=$1 want=$2 have
   shift 2
   command -v "$program" >/dev/null || setup_packages "$@"
-  have=$("$program" --version 2>&1 | grep -oE '[0-9]+\.[0-9]+' | head -n 1)
-  [ "$(printf '%s\n' "$want" "$have" | sort -V | head -n 1)" = "$want" ] ||
+  have=$("$program" --version 2>&1 | grep -oE '[0-9]+\.[0-9]+' | sed -n 1p)
+  [ "$(printf '%s\n' "$want" "$have" | sort -V | sed -n 1p)" = "$want" ] ||
     fail "$program $want or later is needed, and this is ${have:-unknown}" "put a newer one into PATH"
 }
 

@@ -87,6 +87,11 @@ wait_for() {
   done
 }
 
+# ... | has_line [FLAG...] PATTERN: grep -q for pipes. It reads to the end, as a writer that gets SIGPIPE fails the pipe.
+has_line() { grep -c "$@" >/dev/null; }
+# in_log FILE PATTERN: a server writes its log on a thread of its own, so a line may come after the answer that it belongs to.
+in_log() { wait_for 60 "'$2' in $1" grep -q -- "$2" "$1"; }
+
 # free_ports N: so many, distinct.
 free_ports() { python3 "$root/e2e/lib/ports.py" "$1"; }
 free_port() { free_ports 1; }

@@ -23,7 +23,7 @@ buildah_here() {
   buildah --storage-driver "$driver" --root "$cache_dir/buildah-$driver" --runroot "$root/build/buildah-run" "$@"
 }
 
-have_image() { buildah_here images -q "$1" 2>/dev/null | grep -q .; }
+have_image() { buildah_here images -q "$1" 2>/dev/null | has_line .; }
 
 debian_base() {
   ! have_image localhost/debian:bookworm-slim || return 0
@@ -78,7 +78,7 @@ compare_images() {
     if python3 "$root/e2e/image/compare.py" "$image_dir/$name.tar" "$image_dir/$name.dockerfile.tar" >"$log_dir/compare-$name.log"; then
       case_passed "$name: $(tail -n 1 "$log_dir/compare-$name.log")"
     else
-      sed 's/^/   | /' "$log_dir/compare-$name.log" | head -n 40
+      sed 's/^/   | /' "$log_dir/compare-$name.log" | sed -n 1,40p
       case_failed "$name: the images differ"
     fi
   done

@@ -74,7 +74,7 @@ check_scripts() {
     >"$log_dir/shellcheck.log" 2>&1; then
     case_passed "shellcheck"
   else
-    sed 's/^/   | /' "$log_dir/shellcheck.log" | head -n 60
+    sed 's/^/   | /' "$log_dir/shellcheck.log" | sed -n 1,60p
     case_failed "shellcheck"
   fi
 }

@@ -146,6 +146,7 @@ class Promises:
                      variables=variables)
         member.ready()
         fill(member.url)
+        wait_for("the log of the start", lambda: "ready to serve" in member.log())
         unknown = set(re.findall(r"unrecognized environment variable (\w+)", member.log()))
         yield from (f"variable {name}" for name in variables.keys() - unknown)
         for port, what in ((2379, "client"), (2380, "peer"), (2381, "metrics")):

@@ -143,7 +143,7 @@ def away_for_long(cluster, load):
         load.goes_on()
         cluster.start(member, program)
         member.ready()
-        assert "installed a snapshot" in member.log(), f"{member.name} caught up by the log alone"
+        wait_for(f"{member.name} to catch up by a snapshot", lambda m=member: "installed a snapshot" in m.log())
         load.goes_on()
 
 
