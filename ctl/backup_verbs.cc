@@ -161,6 +161,7 @@ void add_backup_verbs(Command& snapshot) {
             "name of the backups, where <filename> is the URL of a store with several; '*' for any")
       .flag(Kind::kBool, "skip-damaged", "false", "where the newest backup of a folder is damaged, try older ones")
       .flag(Kind::kUint, "min-revision", "0", "raise --bump-revision so that the revision is at least this")
+      .flag(Kind::kBool, "disarm", "false", "restore no alarms")
       .flag(Kind::kBool, "reset-auth", "false", "restore no users and no roles, and turn authentication off");
   add_key_flag(add_store_flags(restore));
 

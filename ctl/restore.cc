@@ -75,6 +75,7 @@ RestoreArgs args_of(Context& c) {
   args.initial_cluster_token = c.text("initial-cluster-token");
   args.skip_hash_check = c.on("skip-hash-check");
   args.reset_auth = c.on("reset-auth");
+  args.disarm = c.on("disarm");
   args.wal_dir = c.text("wal-dir");
   if (c.given("initial-memory-map-size"))
     fprintf(stderr, "--initial-memory-map-size has no effect: no file is mapped into memory\n");

@@ -141,6 +141,7 @@ run_demo() {
   tell "The leader's pod is deleted while a load writes" leader_dies deleted
   tell "A setting of all members changes while a load writes" settings_change
   tell "A member's volume is lost while a load writes" volume_is_lost
+  tell "A scheduled snapshot, and its restore" backup_and_restore
   tell "Three figures from Prometheus" step_figures
   tell "kubectl get flc" step_show
   next_steps

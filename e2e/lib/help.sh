@@ -51,6 +51,7 @@ verb_help() {
                         Fairlead beside etcd 3.7.1, report with plots                20 min
       start [--rounds N] [--starts N]
                         from a start to the first write; 1,000 starts and stops      2 min
+      backup            a backup of 1 GiB beside a plain copy, and its restore       2 min
   e2e smoke             as demo, but silent, checked, and taken down afterwards      15 min, 90 s
       alerts            etcd's alert rules and dashboard on live clusters              5 min
       operator [--short | NAME ...]

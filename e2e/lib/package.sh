@@ -14,7 +14,7 @@ have_ctl() { [ -x "$bin_dir/fairleadctl" ]; }
 build_packaged() {
   setup_packages "${packages_build[@]}" "${packages_package[@]}"
   build_programs fairlead kubectl-fairlead
-  if ninja -C "$root/build" -t targets all | grep -q '^bin/fairleadctl:'; then build_programs fairleadctl; fi
+  if ninja -C "$root/build" -t targets all | has_line '^bin/fairleadctl:'; then build_programs fairleadctl; fi
 }
 
 # stripped FROM TO: without debug information, which would be nine tenths of it.

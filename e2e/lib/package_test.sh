@@ -77,7 +77,7 @@ archive_unpacks() {
   archive=/empty/fairlead-$version-linux-amd64
   [ "$(ls "$tree/empty")" = "fairlead-$version-linux-amd64" ]
 }
-archive_says_its_version() { inside $archive/etcd --version | grep -q "^Fairlead Version: $version$"; }
+archive_says_its_version() { inside $archive/etcd --version | has_line "^Fairlead Version: $version$"; }
 archive_runs() {
   inside ln -s $archive/etcd /usr/local/bin/etcd || return 1 # as the README in it says
   start_server archive archive_server /usr/local/bin/etcd && put_and_get from archive &&
@@ -85,7 +85,7 @@ archive_runs() {
 }
 # tools_work SNAPSHOT COMMAND: the tool's verbs for files, on a snapshot of the server that runs.
 tools_work() {
-  client snapshot save "$tree$1" >/dev/null && inside "$2" snapshot status "$1" -w json | grep -q '"totalKey":[1-9]' &&
+  client snapshot save "$tree$1" >/dev/null && inside "$2" snapshot status "$1" -w json | has_line '"totalKey":[1-9]' &&
     inside "$2" snapshot restore "$1" --data-dir "$1.data" 2>/dev/null && [ -f "$tree$1.data/manifest" ]
 }
 # Every name that the README of the archive lists is there and starts.
@@ -113,7 +113,7 @@ deb_installs() {
 deb_has_user_and_folder() {
   [ "$(stat -c %a "$tree/var/lib/fairlead")" = 700 ] &&
     [ "$(inside stat -c %U:%G /var/lib/fairlead)" = fairlead:fairlead ] &&
-    inside dpkg-query -W -f '${Conffiles}' fairlead | grep -q /etc/default/fairlead
+    inside dpkg-query -W -f '${Conffiles}' fairlead | has_line /etc/default/fairlead
 }
 manual_has_no_dead_links() { "$root/e2e/docs/pages.py" "$tree/usr/share/doc/fairlead"; }
 # Only systemd itself knows whether the unit is right; its checker runs without a running systemd.
@@ -175,7 +175,7 @@ three_machines_are_one_cluster() {
   root_starts 1
   sleep 1
   for i in 1 2 3; do
-    grep -q "the cluster is formed anew" "$log_dir/package-root$i.log" || code=1
+    in_log "$log_dir/package-root$i.log" "the cluster is formed anew" || code=1
     kill -KILL "${roots[i]}" 2>/dev/null
     rm -rf --one-file-system "$work/root$i"
   done

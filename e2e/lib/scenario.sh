@@ -37,7 +37,7 @@ member_pods() {
   kn get flc $cluster -o jsonpath='{range .status.members[*]}{.name}{"\n"}{end}' | sort
 }
 pod_field() { kn get pod "$1" -o jsonpath="$2"; }
-pod_ready() { pod_field "$1" '{.status.conditions[?(@.type=="Ready")].status}' | grep -q True; }
+pod_ready() { pod_field "$1" '{.status.conditions[?(@.type=="Ready")].status}' | has_line True; }
 # cluster_ready [MEMBERS]
 cluster_ready() {
   local wanted seen ready members
@@ -102,12 +102,12 @@ open_forwards() {
 step_operator() {
   local system=--namespace=fairlead-system words there
   there=$(k get "$system" deployment/fairlead-operator --ignore-not-found -o name) || return 1
-  if h list "$system" --deployed --short | grep -qx fairlead-operator; then
+  if h list "$system" --deployed --short | has_line -x fairlead-operator; then
     words=(upgrade fairlead-operator charts/fairlead-operator "$system" --reset-then-reuse-values)
   else
     h uninstall fairlead-operator "$system" --ignore-not-found >/dev/null 2>&1 || true # an installation that was interrupted
     words=(install fairlead-operator charts/fairlead-operator "$system" --create-namespace)
-    ! k get crd -l 'app.kubernetes.io/managed-by!=Helm' -o name | grep -q 'fairlead\.io$' || words+=(--take-ownership)
+    ! k get crd -l 'app.kubernetes.io/managed-by!=Helm' -o name | has_line 'fairlead\.io$' || words+=(--take-ownership)
   fi
   # Without a registry in the values, names of images stay as they are.
   [ -z "${FAIRLEAD_OPERATOR_IMAGE:-}" ] ||
@@ -263,7 +263,7 @@ volume_is_lost() {
   note "a new member has its place after $((SECONDS - begin)) s"
   check_load
 }
-is_replaced() { ! member_pods | grep -qx "$1" && cluster_ready; }
+is_replaced() { ! member_pods | has_line -x "$1" && cluster_ready; }
 whole_again() {
   cluster_ready && pod_ready "$2" || return 1
   case $1 in

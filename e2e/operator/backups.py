@@ -213,6 +213,7 @@ def migration() -> None:
         cluster = Cluster(here, 3, storage={"reclaim": "Retain"},
                           bootstrap={"mode": "Restore", "restore": {"source": source, "bumpRevision": 0}})
         assert _contents(cluster.endpoint()) == theirs
+        assert not call(cluster.endpoint(), "maintenance/alarm", {"action": "GET"}).get("alarms")
         assert here.all("flr")[0]["status"]["snapshot"]["hash"] == theirs["hash"]
 
         call(cluster.endpoint(), "kv/put", {"key": b64("later"), "value": b64("x")})
@@ -239,6 +240,7 @@ def _snapshot_of_etcd(work: str, file: str) -> Json:
         for i in range(300):
             call(etcd.url, "kv/deleterange" if i % 11 == 0 else "kv/put", {"key": b64(f"k{i % 70}"), "value": b64(f"v{i}")})
         call(etcd.url, "kv/compaction", {"revision": 100, "physical": True})
+        call(etcd.url, "maintenance/alarm", {"action": "ACTIVATE", "alarm": "NOSPACE", "memberID": 1})
         subprocess.run([f"{os.environ['ETCD_BIN']}/etcdctl", "--endpoints", etcd.url, "snapshot", "save", file], check=True,
                        capture_output=True)
         return _contents(etcd.url)

@@ -76,7 +76,7 @@ def under_load(name: str, replicas: int = 3, **spec: object) -> Iterator[tuple[C
 
 def _save(here: Namespace, folder: pathlib.Path) -> None:
     """What one would look at to find out why it went wrong."""
-    questions = {"objects": ["get", "flc,flm,pods,pvc,services,pdb", "-o", "wide"], "clusters": ["get", "flc,flm", "-o", "yaml"],
+    questions = {"objects": ["get", "flc,flm,pods,pvc,services,pdb", "-o", "wide"], "clusters": ["get", "fairlead", "-o", "yaml"],
                  "events": ["get", "events", "--sort-by=.lastTimestamp"], "pods": ["describe", "pods"],
                  "members": ["logs", "--selector=app.kubernetes.io/name=fairlead", "--prefix", "--tail=1000"]}
     for name, words in questions.items():

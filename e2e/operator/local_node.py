@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import pathlib
 import random
 import shutil
 import signal
@@ -25,11 +26,16 @@ class LocalNode:
     def replace_real_nodes(self) -> None:
         for name, function in {"failures.signal": send_signal, "failures.empty": self.empty, "failures.bare_pod": bare_pod,
                                "sizes.operator_dies": operator_dies, "secure.operator_dies": operator_dies,
+                               "backups.operator_dies": operator_dies, "backups.signal": send_signal, "backups.empty": self.empty,
+                               "backups.folder_of": self.folder_of,
                                "secure._etcdctl": self.etcdctl, "lab.power": lambda *_: None}.items():
             mock.patch(name, function).start()
 
+    def folder_of(self, namespace: Namespace, claim: str) -> pathlib.Path:
+        return pathlib.Path(self.local.directory, "volumes", namespace.get("pvc", claim)["spec"]["volumeName"])
+
     def empty(self, namespace: Namespace, claim: str) -> int:
-        folder = self.local.directory / "volumes" / namespace.get("pvc", claim)["spec"]["volumeName"] / "data"
+        folder = self.folder_of(namespace, claim) / "data"
         size = sum(path.stat().st_size for path in folder.rglob("*") if path.is_file())
         shutil.rmtree(folder)
         return int(size)

@@ -17,7 +17,7 @@ run_operator() {
   writer=$root/build/e2e-writer
   go_own writer "$writer"
   setup_packages python3-yaml
-  go_programs helm
+  go_programs helm etcd versitygw
   (cd "$root/e2e/operator" && quietly "the check of roles" "$log_dir/replay-test.log" python3 -B replay_test.py) ||
     fail "e2e/operator/replay_test.py failed" "the reason is above"
   compile "$root/build" crd_contract_test
@@ -27,7 +27,7 @@ run_operator() {
   say "Scenarios with the operator: ${*:-all}"
   eval "$(kube_env)"
   FAIRLEAD_STATE=$state_dir FAIRLEAD_WRITER=$writer FAIRLEAD_RELEASE=$released_commit HELM=$(module_dir helm)/helm \
-    python3 -B "$root/e2e/operator/operator_test.py" "$@"
+    ETCD_BIN=$(etcd_bin_dir) VERSITYGW_BIN=$(module_dir versitygw) python3 -B "$root/e2e/operator/operator_test.py" "$@"
 }
 
 # Those that need no real node, on `fairlead-operator local`: without root, and with the user's kubectl if there is one.
@@ -36,11 +36,11 @@ run_operator_locally() {
   writer=$root/build/e2e-writer
   go_own writer "$writer"
   setup_packages python3-yaml openssl
-  go_programs etcd
+  go_programs etcd versitygw
   command -v kubectl >/dev/null || go_programs kubernetes
   say "Scenarios with the operator in local mode: ${*:-all}"
   PATH=$(etcd_bin_dir):$PATH:$(module_dir kubernetes) FAIRLEAD_BIN=$bin_dir FAIRLEAD_WRITER=$writer \
-    python3 -B "$root/e2e/operator/local_test.py" "$@"
+    ETCD_BIN=$(etcd_bin_dir) VERSITYGW_BIN=$(module_dir versitygw) python3 -B "$root/e2e/operator/local_test.py" "$@"
 }
 
 # Images of the last release, and its manifests beside them.

@@ -154,7 +154,7 @@ def check_own_include(where, layer, header, test, found):
             found.append(f'{where}: include "{header}" from the root of the tree')
         return
     allowed = allowed_for(layer)
-    if test and layer == MEMBER:
+    if test and layer in (MEMBER, "operator/kubectl"):
         allowed = allowed + ["operator/sim"]
     if target not in allowed:
         found.append(f"{where}: {layer} must not use {target}")

@@ -219,6 +219,7 @@ Json restore_job(const Json& owner, const crd::Cluster& cluster, const Defaults&
     job.add({"--bump-revision=" + std::to_string(bump), "--mark-compacted",
              "--min-revision=" + std::to_string(action.revision_min)});
   }
+  job.add({"--disarm"});  // alarms are about members that are no more
   if (string_at(restore, {"spec", "users"}) == "Reset") job.add({"--reset-auth"});
   return job.finish(action.name, owner, restore);
 }

@@ -143,7 +143,8 @@ class Process {
     StatusServer::Pages pages;
     pages.metrics = [this] {
       return metrics_.scrape({[this] { return reconciler_->facts(); }, [this] { return operator_->queue_depth(); },
-                              [this] { return events_->failures(); }, [this] { return events_->dropped(); }});
+                              [this] { return events_->failures(); }, [this] { return events_->dropped(); },
+                              [this] { return reconciler_->backups().facts(); }});
     };
     pages.unhealthy = [this] { return leading_ ? operator_->unhealthy() : std::string(); };
     // A process that waits for the lease is ready: it does what it is there for.

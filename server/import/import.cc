@@ -238,6 +238,7 @@ Result<Report> restore_snapshot(const io::World& world, const RestoreArgs& args)
   ASSIGN_OR_RETURN(bolt::EtcdState state, bolt::read_state(*reader));
   RETURN_IF_ERROR(check_state(state));
   if (args.reset_auth) reset_auth(state);
+  if (args.disarm) state.alarms.clear();
   RETURN_IF_ERROR(world.disk->make_dirs(args.data_dir));
   ASSIGN_OR_RETURN(Report report, DirectoryWriter(world, args.data_dir, *reader, args.wal_dir)
                                       .write(identity, state, args.bump_revision, args.min_revision));

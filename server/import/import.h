@@ -47,6 +47,7 @@ struct RestoreArgs {
   bool mark_compacted = false;
   int64_t min_revision = 0;  // raises a bump that would end below it
   bool reset_auth = false;   // no users, no roles, authentication off
+  bool disarm = false;       // no alarms
   bolt::OnRead on_read;      // for progress: the file is read twice at least
 };
 Result<Report> restore_snapshot(const io::World& world, const RestoreArgs& args);
