@@ -6,6 +6,7 @@ fairlead_library(fairlead_backup
   SOURCES
     archive.cc
     checksum.cc
+    choice.cc
     cipher.cc
     compress.cc
     folder_store.cc
@@ -14,7 +15,6 @@ fairlead_library(fairlead_backup
     manifest.cc
     place.cc
     reason.cc
-    retention.cc
     s3_error.cc
     s3_store.cc
     unpack.cc

@@ -77,7 +77,7 @@ archive_unpacks() {
   archive=/empty/fairlead-$version-linux-amd64
   [ "$(ls "$tree/empty")" = "fairlead-$version-linux-amd64" ]
 }
-archive_says_its_version() { inside $archive/etcd --version | grep -q "^Fairlead Version: $version$"; }
+archive_says_its_version() { inside $archive/etcd --version | has_line "^Fairlead Version: $version$"; }
 archive_runs() {
   inside ln -s $archive/etcd /usr/local/bin/etcd || return 1 # as the README in it says
   start_server archive archive_server /usr/local/bin/etcd && put_and_get from archive &&
@@ -85,7 +85,7 @@ archive_runs() {
 }
 # tools_work SNAPSHOT COMMAND: the tool's verbs for files, on a snapshot of the server that runs.
 tools_work() {
-  client snapshot save "$tree$1" >/dev/null && inside "$2" snapshot status "$1" -w json | grep -q '"totalKey":[1-9]' &&
+  client snapshot save "$tree$1" >/dev/null && inside "$2" snapshot status "$1" -w json | has_line '"totalKey":[1-9]' &&
     inside "$2" snapshot restore "$1" --data-dir "$1.data" 2>/dev/null && [ -f "$tree$1.data/manifest" ]
 }
 # Every name that the README of the archive lists is there and starts.
@@ -100,7 +100,7 @@ archive_names() {
 # The check that has no exception: whatever a program asks for comes from lib/ or is glibc.
 archive_needs_only_glibc() {
   local lines
-  lines=$(inside sh -c "for f in $archive/fairlead $archive/lib/*; do ldd \$f; done") || return 1
+  lines=$(inside sh -c "for f in $archive/fairlead $archive/kubectl-fairlead $archive/lib/*; do ldd \$f; done") || return 1
   ! grep 'not found' <<<"$lines" || return 1
   ! awk '/=> \// {print $3}' <<<"$lines" | grep -v "^$archive/lib/" |
     grep -Ev '/(libc|libm|libdl|librt|libpthread|libresolv)\.so\.'
@@ -113,7 +113,7 @@ deb_installs() {
 deb_has_user_and_folder() {
   [ "$(stat -c %a "$tree/var/lib/fairlead")" = 700 ] &&
     [ "$(inside stat -c %U:%G /var/lib/fairlead)" = fairlead:fairlead ] &&
-    inside dpkg-query -W -f '${Conffiles}' fairlead | grep -q /etc/default/fairlead
+    inside dpkg-query -W -f '${Conffiles}' fairlead | has_line /etc/default/fairlead
 }
 manual_has_no_dead_links() { "$root/e2e/docs/pages.py" "$tree/usr/share/doc/fairlead"; }
 # Only systemd itself knows whether the unit is right; its checker runs without a running systemd.
@@ -127,6 +127,7 @@ deb_runs() {
     tools_work /tmp/a.db fairleadctl && stop_server &&
     [ -d "$tree/var/lib/fairlead/data" ]
 }
+deb_has_the_kubectl_plugin() { [ "$(inside kubectl-fairlead --version)" = "kubectl-fairlead $version" ]; }
 reinstall_keeps_settings() {
   echo 'ETCD_HEARTBEAT_INTERVAL=200' >>"$tree/etc/default/fairlead"
   inside dpkg -i --force-confold /fairlead.deb >>"$log_dir/package-apt.log" 2>&1 &&
@@ -174,7 +175,7 @@ three_machines_are_one_cluster() {
   root_starts 1
   sleep 1
   for i in 1 2 3; do
-    grep -q "the cluster is formed anew" "$log_dir/package-root$i.log" || code=1
+    in_log "$log_dir/package-root$i.log" "the cluster is formed anew" || code=1
     kill -KILL "${roots[i]}" 2>/dev/null
     rm -rf --one-file-system "$work/root$i"
   done
@@ -218,7 +219,8 @@ test_packages() {
   chmod 755 "$tree/usr/sbin/policy-rc.d"
   check_package_lists
   for c in archive_has_its_checksum sbom_is_reproducible archive_unpacks archive_says_its_version archive_needs_only_glibc archive_names archive_runs \
-    deb_installs deb_has_user_and_folder manual_has_no_dead_links unit_is_valid deb_runs three_machines_are_one_cluster reinstall_keeps_settings removal_keeps_data \
+    deb_installs deb_has_user_and_folder deb_has_the_kubectl_plugin \
+    manual_has_no_dead_links unit_is_valid deb_runs three_machines_are_one_cluster reinstall_keeps_settings removal_keeps_data \
     data_is_there_after_a_new_install purge_removes_all; do
     if "$c"; then case_passed "${c//_/ }"; else case_failed "${c//_/ } (logs: $log_dir/package-*.log)"; fi
   done

@@ -37,7 +37,7 @@ member_pods() {
   kn get flc $cluster -o jsonpath='{range .status.members[*]}{.name}{"\n"}{end}' | sort
 }
 pod_field() { kn get pod "$1" -o jsonpath="$2"; }
-pod_ready() { pod_field "$1" '{.status.conditions[?(@.type=="Ready")].status}' | grep -q True; }
+pod_ready() { pod_field "$1" '{.status.conditions[?(@.type=="Ready")].status}' | has_line True; }
 # cluster_ready [MEMBERS]
 cluster_ready() {
   local wanted seen ready members
@@ -102,12 +102,12 @@ open_forwards() {
 step_operator() {
   local system=--namespace=fairlead-system words there
   there=$(k get "$system" deployment/fairlead-operator --ignore-not-found -o name) || return 1
-  if h list "$system" --deployed --short | grep -qx fairlead-operator; then
+  if h list "$system" --deployed --short | has_line -x fairlead-operator; then
     words=(upgrade fairlead-operator charts/fairlead-operator "$system" --reset-then-reuse-values)
   else
     h uninstall fairlead-operator "$system" --ignore-not-found >/dev/null 2>&1 || true # an installation that was interrupted
     words=(install fairlead-operator charts/fairlead-operator "$system" --create-namespace)
-    ! k get crd -l 'app.kubernetes.io/managed-by!=Helm' -o name | grep -q 'fairlead\.io$' || words+=(--take-ownership)
+    ! k get crd -l 'app.kubernetes.io/managed-by!=Helm' -o name | has_line 'fairlead\.io$' || words+=(--take-ownership)
   fi
   # Without a registry in the values, names of images stay as they are.
   [ -z "${FAIRLEAD_OPERATOR_IMAGE:-}" ] ||
@@ -263,7 +263,7 @@ volume_is_lost() {
   note "a new member has its place after $((SECONDS - begin)) s"
   check_load
 }
-is_replaced() { ! member_pods | grep -qx "$1" && cluster_ready; }
+is_replaced() { ! member_pods | has_line -x "$1" && cluster_ready; }
 whole_again() {
   cluster_ready && pod_ready "$2" || return 1
   case $1 in
@@ -277,6 +277,33 @@ kill_container() {
   local id
   id=$(pod_field "$1" '{.status.containerStatuses[0].containerID}')
   ctr -a "$containerd_socket" -n k8s.io tasks kill -s SIGKILL "${id#containerd://}"
+}
+
+# A schedule saves to a volume, somebody deletes a key, and the cluster goes back to the snapshot.
+backup_and_restore() {
+  local begin
+  remove_backups || return 1
+  typed kubectl apply "${here[@]}" -f manifests/samples/backup/schedule.yaml &&
+    typed kubectl wait flbs/$cluster "${here[@]}" --for=condition=LastBackupSucceeded --timeout=${ready_seconds}s || explain_backups || return 1
+  kn get flb | sed 's/^/   /'
+  note "etcdctl del hello: $(ctl del hello)"
+  [ "$(ctl get hello -w json | jq '.count // 0')" = 0 ] || return 1
+  begin=$SECONDS
+  typed kubectl create "${here[@]}" -f manifests/samples/backup/restore.yaml &&
+    typed kubectl wait flr/$cluster "${here[@]}" --for=condition=Complete --timeout=${ready_seconds}s &&
+    typed kubectl wait flc/$cluster "${here[@]}" --for=condition=Ready --timeout=${ready_seconds}s || explain_backups || return 1
+  open_forwards && wait_for 30 "the client service to lead to a member" service_answers || return 1
+  [ "$(ctl get hello --print-value-only)" = again ] || return 1
+  note "three new members are ready after $((SECONDS - begin)) s; etcdctl get hello: again"
+}
+explain_backups() {
+  kn get flbs,flb,flr -o json | jq -r '.items[] | "   | \(.kind) \(.metadata.name): \(.status.conditions[0].message)"'
+  explain_cluster
+  return 1
+}
+remove_backups() {
+  kn delete --ignore-not-found --timeout=90s -f "$root/manifests/samples/backup" >/dev/null &&
+    kn delete flb -l fairlead.io/cluster=$cluster >/dev/null
 }
 
 # metrics_of_pod POD: their address, as seen from here.
