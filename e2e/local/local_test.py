@@ -160,6 +160,8 @@ def jobs_write_to_their_volumes_only(tree: pathlib.Path) -> None:
         local.text("POST", f"{CORE}/secrets", named("Secret", "job", stringData=data))
         claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
         local.text("POST", f"{CORE}/persistentvolumeclaims", named("PersistentVolumeClaim", "backup", spec=claim))
+        volume = wait_for("its volume", lambda: local.get(f"{CORE}/persistentvolumeclaims/backup")["spec"].get("volumeName"))
+        assert (local.directory / "volumes" / volume).is_dir()
         first = container("fairleadctl", "put", "a", "1", "--endpoints=demo-client:2379", "--command-timeout=60s", name="first")
         saved = run_job(local, "save", "save", "--to=file:///backup", initContainers=[first])
         assert saved["exitCode"] == 0 and json.loads(saved["message"])["location"].startswith("/backup/"), saved

@@ -75,9 +75,11 @@ void ControlPlane::sync_claims() {
   volumes_ = std::move(present);
 }
 
-// Also enlarges: a directory has any size. The first pod that mounts the volume creates it.
+// Also enlarges: a directory has any size.
 void ControlPlane::provision(Json claim) {
-  claim["spec"]["volumeName"] = node_.volume(kube::uid_of(claim)).filename().string();
+  const Path directory = node_.volume(kube::uid_of(claim));
+  if (!make_directories(directory).is_ok()) return;  // a pod that mounts it reports why
+  claim["spec"]["volumeName"] = directory.filename().string();
   Result<Json> bound = api_.replace(kPersistentVolumeClaims, claim, kWriteSpec);
   if (!bound.is_ok()) return;
   (*bound)["status"] = {{"phase", "Bound"},
