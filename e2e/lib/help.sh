@@ -57,7 +57,7 @@ verb_help() {
       operator [--short | NAME ...]
                         clusters grow, shrink, lose pods, disks and nodes under load   15 min, short 2
       operator --local [--short | NAME ...]
-                        those that need no real node, without Kubernetes and root      12 min, short 1
+                        those that need no real node, without Kubernetes and root      25 min, short 2
       kube up [--store ours|etcd] [--nodes N] | down | env
                         only the Kubernetes, of one node or more                       7 min, 20 s
       kube node NAME off | cut | on
