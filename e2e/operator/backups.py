@@ -248,6 +248,38 @@ def _snapshot_of_etcd(work: str, file: str) -> Json:
         etcd.stop()
 
 
+def plugin() -> None:
+    """`kubectl fairlead` on a cluster with TLS and passwords."""
+    with bucket() as s3, namespace("plugin") as here, tempfile.TemporaryDirectory() as work:
+        def run(*words: str) -> str:
+            done = subprocess.run(["kubectl", "fairlead", *words, "-n", here.name], capture_output=True, text=True, check=False,
+                                  env=os.environ | {"PATH": f"{ROOT}/build/bin:{os.environ['PATH']}"})
+            assert done.returncode == 0, done.stdout + done.stderr
+            return done.stdout
+
+        def ctl(*words: str) -> str:
+            return here("exec", "svc/c-client", "--", "fairleadctl", *words)
+
+        password = secrets.token_hex(8)
+        secret(here, "root", {"password": password})
+        here.create({"apiVersion": "fairlead.io/v1alpha1", "kind": "FairleadCluster", "metadata": {"name": "c"},
+                     "spec": {"replicas": 1, "tls": {}, "auth": {"rootSecretName": "root"}, "backup": {"store": s3.store(here)},
+                              "storage": {"storageClassName": "local"}}})
+        cluster = Cluster.existing(here, "c")
+        cluster.wait_until("passwords", lambda: "Status: true" in ctl("auth", "status"))
+        ctl("put", "a", "saved")
+        run("backup", "c", "--name=first", "--verify=Restore")
+        ctl("put", "a", "later")
+        run("restore", "c", "--backup=first", "--yes")
+        here("wait", "flc/c", "--for=condition=Ready", "--timeout=300s")
+        assert ctl("get", "a", f"--user=root:{password}") == "a\nsaved\n" and "Status: true" in ctl("auth", "status")
+        (pod,) = cluster.pods()
+        assert pod in run("status") and pod in run("members") and "healthy" in run("why")
+        run("report", "-o", f"{work}/report.tar.gz")
+        bundle = subprocess.check_output(["tar", "-xvOf", f"{work}/report.tar.gz"], text=True, stderr=subprocess.STDOUT)
+        assert f"logs/{pod}/" in bundle and not any(word in bundle for word in (password, "PRIVATE KEY", *s3.credentials.values()))
+
+
 def bigrestore() -> None:
     """Times with 1 GiB of data that compresses to a half."""
     with bucket() as s3, namespace("bigrestore") as here:

@@ -20,7 +20,7 @@ run_operator() {
   go_programs helm etcd versitygw
   (cd "$root/e2e/operator" && quietly "the check of roles" "$log_dir/replay-test.log" python3 -B replay_test.py) ||
     fail "e2e/operator/replay_test.py failed" "the reason is above"
-  compile "$root/build" crd_contract_test
+  compile "$root/build" crd_contract_test bin/kubectl-fairlead
   kube_up --nodes 3
   import_images
   if [ $# = 0 ] || [[ " $* " == *" release "* ]]; then release_images; fi
