@@ -63,6 +63,22 @@ Status write_small(Store& store, const std::string& name, const std::string& tex
   return to->finish();
 }
 
+// Decrypts and decompresses the object, and compares it with the manifest.
+Status read_object(Store& store, const Backup& backup, const std::optional<Key>& key, Sink& snapshot) {
+  const Manifest& m = backup.manifest;
+  const std::unique_ptr<Sink> unpacked = unpack(key, snapshot);
+  Measure stored(*unpacked);
+  Status status = store.get(backup.object, stored);
+  if (status.is_ok()) status = stored.finish();
+  // The key was the right one: a header that says otherwise was changed.
+  if (status.code() == Code::kDataLoss || reason_of(status) == Reason::kWrongKey)
+    return damaged(store, backup.object, std::string(status.message()));
+  RETURN_IF_ERROR(status);
+  if (stored.bytes() != m.object_bytes || stored.sha256() != m.object_sha256)
+    return damaged(store, backup.object, "the object is not the one that its manifest describes");
+  return {};
+}
+
 }  // namespace
 
 Result<std::vector<Backup>> list_backups(Store& store, const std::string& folder) {
@@ -117,7 +133,8 @@ Result<Backup> save_backup(Store& store, const std::string& folder, Manifest m, 
   }
   Backup out{object, std::move(m), ""};
   NullSink nowhere;
-  if (Status read = read_backup(store, out, key, nowhere); !read.is_ok()) {
+  // The snapshot's SHA-256 was checked on its way in, and zstd's own checksum shows that the same comes out.
+  if (Status read = read_object(store, out, key, nowhere); !read.is_ok()) {
     if (read.code() == Code::kDataLoss) [[maybe_unused]]
       Status gone = store.remove(object);
     return read;
@@ -146,16 +163,7 @@ Status read_backup(Store& store, const Backup& backup, const std::optional<Key>&
   };
   Hold hold(to);
   MeasureSnapshot snapshot(hold);
-  const std::unique_ptr<Sink> unpacked = unpack(key, snapshot);
-  Measure stored(*unpacked);
-  Status status = store.get(backup.object, stored);
-  if (status.is_ok()) status = stored.finish();
-  // The key was the right one: a header that says otherwise was changed.
-  if (status.code() == Code::kDataLoss || reason_of(status) == Reason::kWrongKey)
-    return damaged(store, backup.object, std::string(status.message()));
-  RETURN_IF_ERROR(status);
-  if (stored.bytes() != m.object_bytes || stored.sha256() != m.object_sha256)
-    return damaged(store, backup.object, "the object is not the one that its manifest describes");
+  RETURN_IF_ERROR(read_object(store, backup, key, snapshot));
   if (snapshot.bytes() != m.snapshot_bytes || snapshot.sha256() != m.snapshot_sha256)
     return damaged(store, backup.object, "the snapshot in it is not the one that its manifest describes");
   return to.finish();
