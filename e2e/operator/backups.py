@@ -195,7 +195,8 @@ def refusals() -> None:
         assert (chosen["location"], chosen["skipped"]) == (older["status"]["snapshot"]["location"], 1), chosen
         cluster.wait_until("volumes and Jobs to go", lambda: len(cluster.claims()) == 1 and not here.all("jobs"))
         assert (uids(cluster.pods()), uids(cluster.claims())) == before
-        for source in ({"path": "a/../b"}, {"backup": "a", "dataVolume": "b"}, {"store": {}}):
+        invalid: list[Json] = [{"path": "a/../b"}, {"backup": "a", "dataVolume": "b"}, {"store": {}}]
+        for source in invalid:
             with contextlib.suppress(CallError):
                 raise AssertionError(f"{_create(cluster, RESTORE, source=source)} is accepted with {source}")
 
