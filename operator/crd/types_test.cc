@@ -31,7 +31,7 @@ TEST(Types, ErrorsNameTheField) {
       {{{"storage", 7}}, "spec.storage: want an object, got a number"},
       {{{"storage", {{"reclaim", "Burn"}}}}, "spec.storage.reclaim: want Delete or Retain, got \"Burn\""},
       {{{"bootstrap", {{"mode", "Magic"}}}},
-       "spec.bootstrap.mode: want Static, Discovery, DNSSRV or JoinExisting, got \"Magic\""},
+       "spec.bootstrap.mode: want Static, Discovery, DNSSRV, JoinExisting or Restore, got \"Magic\""},
       {{{"bootstrap", {{"mode", "Discovery"}}}}, "spec.bootstrap.discovery: want either endpoints, or embedded: true"},
       {{{"image", json::array()}}, "spec.image: want a string, got a array"},
   };
