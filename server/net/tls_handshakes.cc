@@ -175,7 +175,8 @@ void TlsHandshakes::refuse_plain(Place place) {
 void TlsHandshakes::erase(Place place) {
   // It may be the stream that calls.
   std::shared_ptr<TlsStream> gone(place->stream.release());
-  if (gone) world_.loop->post([gone] {});
+  gone->abandon();  // its callbacks hold `place`
+  world_.loop->post([gone] {});
   (place->begun ? begun_ : fresh_).erase(place);
   count();
 }

@@ -286,6 +286,11 @@ void TlsStream::linger(std::function<void()> gone) {
   update_reading();
 }
 
+void TlsStream::abandon() {
+  state_ = State::kDead;
+  update_reading();
+}
+
 void TlsStream::discard() {
   io::IoResult got = inner_->read(cipher_buffer());
   if ((got.eof || !got.error.is_ok()) && gone_) std::exchange(gone_, nullptr)();

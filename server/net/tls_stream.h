@@ -60,6 +60,8 @@ class TlsStream final : public io::Stream, private io::StreamHandler {
   std::string_view first_bytes() const { return input_; }
   // Sends what is left, then only waits for the other side to hang up: its answer to the alert must not be a reset.
   void linger(std::function<void()> gone);
+  // Of a stream without a handler that is destroyed later: neither `done` nor `gone` is called any more.
+  void abandon();
 
  private:
   enum class State { kConnecting, kHandshake, kOpen, kPlain, kLinger, kDead };

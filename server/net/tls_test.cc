@@ -615,6 +615,23 @@ TEST_F(Tls, HandshakesAreCountedToTheLimit) {
   EXPECT_FALSE(begun[1]->closed);
 }
 
+// Its stream lives until the next turn, and its client's last words may be due before that.
+TEST_F(Tls, AHandshakeThatWasPushedOutHearsNoMore) {
+  ServerOptions options;
+  options.tls_fresh_max = 1;
+  server.emplace(world, options);
+  start();
+  RawPeer first(dial_raw());
+  loop.settle();
+  first.send("GET / HTTP/1.1\r\n\r\n");
+  RawPeer second(dial_raw());
+  loop.settle();
+  EXPECT_EQ(server->tls_stats().pushed_out, 1u);
+  EXPECT_EQ(server->tls_stats().not_tls, 0u);
+  EXPECT_TRUE(first.closed);
+  EXPECT_FALSE(second.closed);
+}
+
 TEST_F(Tls, LookUpsOfMembersNamesAreBounded) {
   TestWorkers resolvers(loop);
   listen.look_ups = &resolvers;
