@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""packages_test.py ARCHIVE...: the images list their Debian packages, in the versions that are installed on this machine.
+"""packages_test.py [--as-installed] ARCHIVE...: the images list their Debian packages, in the versions that are installed on this machine.
 
 The sums that Debian gave its packages tell which one a file is from, whatever packages.py has found.
+With --as-installed a file that was changed on this machine counts as its package's too, with a warning: good for a test, not for a release.
 """
 import hashlib
 import pathlib
@@ -20,16 +21,22 @@ def md5(data):
 
 
 def installed(package, architecture):
-    """The version, and the sums of all files."""
+    """The version, and all files by their sums."""
     version = subprocess.run(["dpkg-query", "-W", "-f", "${Version}", f"{package}:{architecture}"],
                              check=True, capture_output=True, text=True)
     info = pathlib.Path("/var/lib/dpkg/info")
     file = next(file for file in (info / f"{package}:{architecture}.md5sums", info / f"{package}.md5sums") if file.exists())
-    return version.stdout, {line.split()[0] for line in file.read_text().splitlines()}
+    return version.stdout, dict(line.split(maxsplit=1) for line in file.read_text().splitlines())
 
 
-def findings(files):
-    owner = {}
+def changed_here(sums):
+    """Today's sums of the libraries and programs that are no longer as Debian made them."""
+    paths = [pathlib.Path("/", name) for name in sums.values() if FROM_DEBIAN.search(name)]
+    return {md5(path.read_bytes()) for path in paths if path.is_file()} - sums.keys()
+
+
+def findings(files, as_installed):
+    owner, changed = {}, {}
     for name, data in files.items():
         if not name.startswith(LIST) or name.endswith(".md5sums"):
             continue
@@ -39,6 +46,7 @@ def findings(files):
         if name != LIST + package or fields["Version"] != version:
             yield f"{name} is about {package} {fields['Version']}, and {version} is installed"
         owner |= dict.fromkeys(sums, package)
+        changed |= dict.fromkeys(changed_here(sums), package)
         listed = [line.split() for line in files[f"{name}.md5sums"].decode().splitlines()]
         if not listed:
             yield f"{package} is listed without a file"
@@ -48,6 +56,12 @@ def findings(files):
         yield "there is no library"
     for name in libraries:
         package = owner.get(md5(files[name]))
+        if not package and (package := changed.get(md5(files[name]))):
+            text = f"{name} was changed on this machine: see dpkg --verify {package}"
+            if as_installed:
+                print(f"warning: {text}")
+            else:
+                yield text
         if not package:
             yield f"{name} is from no listed package"
         elif name not in files[f"{LIST}{package}.md5sums"].decode():
@@ -55,10 +69,10 @@ def findings(files):
 
 
 def main():
-    failed = 0
-    for path in map(pathlib.Path, sys.argv[1:]):
+    failed, as_installed = 0, sys.argv[1] == "--as-installed"
+    for path in map(pathlib.Path, sys.argv[1 + as_installed:]):
         for image in read_images(path):
-            wrong = list(findings(image.files))
+            wrong = list(findings(image.files, as_installed))
             failed += bool(wrong)
             print("\n".join([f"{image.names[0]}: {len(wrong)} findings", *wrong]))
     return 1 if failed else 0

@@ -46,10 +46,11 @@ make_images() {
 }
 
 # What a scanner reads in the images is true.
+# shellcheck disable=SC2120 # smoke.sh passes --as-installed
 check_package_lists() {
   local code=0
-  python3 -B "$root/e2e/image/packages_test.py" "$image_dir"/{fairlead,fairlead-operator}.tar >"$log_dir/image-packages.log" || code=$?
-  [ $code = 0 ] || sed 's/^/   | /' "$log_dir/image-packages.log"
+  python3 -B "$root/e2e/image/packages_test.py" "$@" "$image_dir"/{fairlead,fairlead-operator}.tar >"$log_dir/image-packages.log" || code=$?
+  sed '/: 0 findings$/d; s/^/   | /' "$log_dir/image-packages.log"
   case_result $code "the images list the Debian packages that their libraries are from"
 }
 

@@ -56,7 +56,7 @@ run_smoke() {
   import_images
   on_own_kubernetes
   say "Smoke: a cluster, and its leader dies under load"
-  check_package_lists
+  check_package_lists --as-installed
   smoke_steps || true
   clean_up
   print_score
