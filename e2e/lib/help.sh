@@ -43,7 +43,7 @@ verb_help() {
       planted           an extra build with planted bugs; each must be found         5 min
   fuzz [NAME ...] [--seconds S]
                         each fuzz target for a minute, or for S seconds              6 min after a build
-  demo                  Kubernetes, operator, a cluster that is put to the test      15 min, 90 s
+  demo                  Kubernetes, operator, a cluster that is put to the test      15 min, 95 s
       --local [down]    without Kubernetes, root and Go: pods are processes          10 min, 15 s
       --context NAME    in a Kubernetes of yours (kubectl context NAME)
       down              ends the demo, leaves nothing behind                         5 s
