@@ -183,7 +183,9 @@ Result<Pruned> prune_backups(Store& store, const std::string& folder, const std:
     out.backups.push_back({b, {}});
     times.push_back(b.manifest.created);
   }
-  const std::vector<std::vector<std::string>> kept = kept_by(times, rules);
+  // Of equal times kept_by() takes the first for the newer, and here the higher revision comes last.
+  std::vector<std::vector<std::string>> kept = kept_by({times.rbegin(), times.rend()}, rules);
+  std::reverse(kept.begin(), kept.end());
   for (size_t i = 0; i < kept.size(); i++) {
     out.backups[i].kept_by = kept[i];
     if (!kept[i].empty() || dry) continue;

@@ -517,13 +517,16 @@ def test_pruning_keeps_what_the_rules_say_and_the_newest():
             good(save("s3://backups", "--name", "prod", env=b.env))
             good(tool("--endpoints", source()[0].url, "put", "again", "x"))
         prune = ("snapshot", "prune", "s3://backups", "--name", "prod")
-        before = b.files()
+        before = sorted(b.files(), key=lambda name: int(re.search(r"-r(\d+)", name)[1]))
+        for name in before[1::2]:  # as if all were of one second: then the revision tells which is newer
+            manifest = b.root / "backups" / name
+            manifest.write_text(re.sub(r"\d{4}-\d\d-\d\dT[0-9:]{8}Z", "2026-01-01T00:00:00Z", manifest.read_text()))
         assert tool(*prune, env=b.env).returncode == 128  # without a rule
         dry = good(tool(*prune, "--keep-last", "2", "--dry-run", env=b.env))
-        assert dry.stdout.count("would remove") == 1 and b.files() == before, dry
+        assert dry.stdout.count("would remove") == 1 and b.files() == sorted(before), dry
         for _ in range(2):
             good(tool(*prune, "--keep-last", "2", env=b.env))
-            assert b.files() == before[2:]
+            assert b.files() == sorted(before[2:])
         good(tool(*prune, "--keep-within", "1ns", "--keep-daily", "1", env=b.env))
         assert b.files() == before[4:]
         good(tool("snapshot", "verify", "s3://backups/prod", env=b.env))
