@@ -323,6 +323,10 @@ while time.time() < end:
         s = socket.create_connection(("127.0.0.1", port))
         s.sendall(hello if len(held) % 2 else hello[:60])
         held.append(s)
+        # 200 hellos always wait. An open loop would make it a matter of the machine's speed whether they wait beyond the timeout.
+        if len(held) > 400 and len(held) % 2 == 0:
+            held[-401].settimeout(15)
+            held[-401].recv(1)
     except OSError:
         pass
     if len(held) > 3000:
