@@ -89,11 +89,6 @@ Result<node::Caller> Api::caller(const net::CallRef& call) {
   return identities_.resolve(*call);
 }
 
-Status Api::require_user(const net::CallRef& call) {
-  ASSIGN_OR_RETURN(node::Caller who, caller(call));
-  return node_.auth().enabled() && who.nobody() ? mvcc::err_user_empty() : Status();
-}
-
 Status Api::require_admin(const net::CallRef& call) {
   ASSIGN_OR_RETURN(node::Caller who, caller(call));
   return node_.check_admin(who);

@@ -150,7 +150,6 @@ class Api {
   Result<node::Caller> caller(const net::CallRef& call);
   // For the log; take it while the call is not done.
   Asker asker(const net::CallRef& call);
-  Status require_user(const net::CallRef& call);   // any authenticated user
   Status require_admin(const net::CallRef& call);  // etcd's error unless the caller has the role root
   // The same for streams, and for whoever must not be wrong: a token that this member does not know yet is waited for.
   // Runs `use` inside the call where nothing has to be waited for; not at all once the call is done.

@@ -69,7 +69,6 @@ bool Keyspace::trim_cache(size_t chunks) { return impl_->trim_cache(chunks); }
 FrozenTail Keyspace::freeze() { return impl_->freeze(); }
 void Keyspace::flushed() { impl_->flushed(); }
 void Keyspace::thaw(FrozenTail tail) { impl_->thaw(std::move(tail)); }
-bool Keyspace::checkpoint_open() const { return impl_->checkpoint_open_; }
 
 std::unique_ptr<BulkLoader> Keyspace::load(int64_t revision, int64_t compact_revision) {
   CHECK(impl_->revision_ == 1 && impl_->tree_.size() == 0, "only a new keyspace can be loaded");

@@ -130,7 +130,6 @@ class Keyspace {
   FrozenTail freeze();
   void flushed();
   void thaw(FrozenTail tail);
-  bool checkpoint_open() const;
   // The keyspace must be new. The loader borrows it until finish().
   std::unique_ptr<BulkLoader> load(int64_t revision, int64_t compact_revision);
 

@@ -90,7 +90,6 @@ class KeyTree {
   static uint32_t shared_prefix(const Fences& fences);
   uint32_t lower_bound(const Leaf& leaf, std::string_view key) const;
   static uint32_t child_index(const Inner& inner, std::string_view key);
-  bool find_with_fences(std::string_view key, Path& path, Fences* fences) const;
   Fences fences_of(const Path& path, int level) const;
   void refit(void* node, int level, const Fences& fences);
   void split(const Path& path, std::string_view key);

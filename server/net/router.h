@@ -85,7 +85,6 @@ class Router {
   const HttpHandler& http() const { return http_; }
   const std::vector<std::pair<std::string, RawProtocol>>& raw() const { return raw_; }
   const std::vector<std::unique_ptr<Route>>& routes() const { return routes_; }
-  bool empty_of_grpc() const { return routes_.empty(); }
 
  private:
   Route& add(std::string path, MethodKind kind);

@@ -427,7 +427,6 @@ class Node {
   void propose_command(const Caller& caller, const mvcc::Command& command, bool leader_only, ApplyDone done);
   void propose_new();
   void fail_pending(uint64_t id, const Status& why);
-  void fail_new_proposals(const Status& why);
   void on_forwarded(const raft::ProposeReply& reply);
   void expire();
 

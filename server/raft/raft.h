@@ -303,7 +303,6 @@ class Raft {
   void on_rejected(Progress& peer, const AppendReply& r);
   void advance_commit();
   Index reached(const Configuration& by) const;
-  void after_commit(Index before);
   void leave_after_removal();
   void maybe_send_timeout_now(Progress& peer);
   void abort_transfer();

@@ -39,7 +39,6 @@ class Workload {
   void stop();        // no new operations
   bool idle() const;  // nothing is waited for any more
   void stop_losses() { config_.loss = 0; }
-  void keep_leases(bool keep) { keep_leases_ = keep; }
   // A put by the client of the last phase; true to the callback if it was acknowledged.
   void probe(size_t member, std::function<void(bool)> done);
   uint64_t ops_asked() const { return next_op_ - 1; }
@@ -88,7 +87,6 @@ class Workload {
   int64_t newest_seen_ = 1;
   int64_t last_mod_[64] = {};  // of each key, as some client saw it last: what compare-and-swap compares with
   bool running_ = false;
-  bool keep_leases_ = true;
   uint64_t next_op_ = 1;
 };
 
