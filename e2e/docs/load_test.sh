@@ -4,8 +4,8 @@
 # parser must accept the same arguments (it then fails for want of an engine or of the cluster, not of an argument).
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-. "$root/e2e/lib/common.sh"
-. "$root/e2e/lib/demo.sh"
+. "$root/tools/dev/common.sh"
+. "$root/tools/dev/demo.sh"
 
 real_kind=$(command -v kind || true)
 work=$(mktemp -d)

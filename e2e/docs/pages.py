@@ -65,7 +65,7 @@ def sources(*folders: str) -> str:
 
 
 def unknown_flags(page: pathlib.Path) -> Iterator[str]:
-    tables, scripts = sources("server", "ctl"), sources("server", "ctl", "e2e", "bench", "operator")
+    tables, scripts = sources("server", "ctl"), sources("server", "ctl", "e2e", "tools", "bench", "operator")
     for name in sorted(set(FLAG.findall(without_code(page.read_text()))) - OTHER_FLAGS):
         if f'"{name}"' not in tables and f"--{name}" not in scripts:
             yield f"names the flag --{name}, which no program has"

@@ -5,7 +5,7 @@
 # One line a case; the last line is "N passed, N failed".
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-. "$root/e2e/lib/common.sh"
+. "$root/tools/dev/common.sh"
 . "$root/e2e/interop/servers.sh"
 
 server=$FAIRLEAD_BIN/fairlead

@@ -5,8 +5,8 @@
 # One line a case; the last line is "N passed, N failed".
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-. "$root/e2e/lib/common.sh"
-. "$root/e2e/lib/go.sh"
+. "$root/tools/dev/common.sh"
+. "$root/tools/dev/go.sh"
 . "$root/e2e/interop/servers.sh"
 . "$root/e2e/interop/history.sh"
 

@@ -10,7 +10,7 @@ if [ -z "${FAIRLEAD_ISOLATED:-}" ]; then
   unshare --net --mount true 2>/dev/null || user=(--map-root-user)
   FAIRLEAD_ISOLATED=1 exec unshare "${user[@]}" --net --mount "${BASH_SOURCE[0]}" "$@"
 fi
-. "$root/e2e/lib/common.sh"
+. "$root/tools/dev/common.sh"
 . "$root/e2e/interop/servers.sh"
 
 work=$(mktemp -d "${TMPDIR:-/tmp}/fairlead-tcp-gateway.XXXXXX")

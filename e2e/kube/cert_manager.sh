@@ -3,14 +3,14 @@
 # Secrets of ClusterIssuers are in the namespace cert-manager.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-. "$root/e2e/lib/common.sh"
-. "$root/e2e/lib/go.sh"
+. "$root/tools/dev/common.sh"
+. "$root/tools/dev/go.sh"
 . "$root/e2e/kube/net.sh"
 
 source=$root/e2e/kube/cert_manager
 kubectl() { "$(module_dir kubernetes)/kubectl" --kubeconfig "$admin_kubeconfig" "$@"; }
 
-# Sets program, which is built once like those of ../lib/go.sh.
+# Sets program, which is built once like those of ../../tools/dev/go.sh.
 build() {
   need_go
   program=$cache_dir/cert-manager-$(cat "$source"/* | sha256sum | cut -c 1-12)/cert-manager

@@ -2,7 +2,7 @@
 # control.sh: the control plane: the store (Fairlead, or etcd), kube-apiserver, controller manager, scheduler. Process 1 of
 # its own PID and mount namespace; started by up.sh, with the environment that up.sh prepares.
 set -euo pipefail
-. "$root/e2e/lib/common.sh"
+. "$root/tools/dev/common.sh"
 . "$root/e2e/kube/net.sh"
 . "$root/e2e/kube/supervise.sh"
 

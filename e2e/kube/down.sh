@@ -2,7 +2,7 @@
 # down.sh: ends the Kubernetes of up.sh, and only that, by the process IDs that up.sh recorded. Can be repeated.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-. "$root/e2e/lib/common.sh"
+. "$root/tools/dev/common.sh"
 . "$root/e2e/kube/net.sh"
 
 [ -e "$state_dir/.fairlead-state" ] || {

@@ -1,4 +1,4 @@
-# Names and addresses of our Kubernetes. Sourced by the scripts here and by those in ../lib that use it.
+# Names and addresses of our Kubernetes. Sourced by the scripts here and by those in tools/dev that use it.
 
 bridge=br-fairlead
 host_ip=10.78.0.1      # our end of the bridge; the API server listens here and nowhere else

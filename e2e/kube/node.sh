@@ -3,7 +3,7 @@
 # namespace, so that pods, mounts, network rules and addresses of the node vanish with it.
 # Started by nodes.sh with the environment that up.sh prepares; prints nothing.
 set -euo pipefail
-. "$root/e2e/lib/common.sh"
+. "$root/tools/dev/common.sh"
 this_node=$node
 . "$root/e2e/kube/net.sh"
 . "$root/e2e/kube/supervise.sh"

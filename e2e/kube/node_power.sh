@@ -5,8 +5,8 @@
 #   on:  it has electricity and network again
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-. "$root/e2e/lib/common.sh"
-. "$root/e2e/lib/go.sh"
+. "$root/tools/dev/common.sh"
+. "$root/tools/dev/go.sh"
 . "$root/e2e/kube/net.sh"
 . "$root/e2e/kube/nodes.sh"
 

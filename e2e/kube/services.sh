@@ -2,7 +2,7 @@
 # services.sh: leads connections of this machine to services. A kube-proxy in a network namespace without pods, so that
 # services can be reached while any node is away. Started by up.sh with the environment that up.sh prepares.
 set -euo pipefail
-. "$root/e2e/lib/common.sh"
+. "$root/tools/dev/common.sh"
 . "$root/e2e/kube/net.sh"
 . "$root/e2e/kube/supervise.sh"
 

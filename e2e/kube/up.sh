@@ -3,8 +3,8 @@
 # cluster that is up stays as it is. Everything it makes is in the state folder; down.sh ends it.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-. "$root/e2e/lib/common.sh"
-. "$root/e2e/lib/go.sh"
+. "$root/tools/dev/common.sh"
+. "$root/tools/dev/go.sh"
 . "$root/e2e/kube/net.sh"
 . "$root/e2e/kube/pki.sh"
 . "$root/e2e/kube/configs.sh"

@@ -29,7 +29,7 @@ SAMPLE = "manifests/samples/cluster.yaml"
 def copy_checkout(tree: pathlib.Path) -> None:
     """What the tests need of it, where the user can read it and cannot build."""
     tree.chmod(0o755)
-    for folder in ("e2e/lib", "e2e/kube", "e2e/image", "manifests/samples"):
+    for folder in ("tools/dev", "e2e/lib", "e2e/kube", "e2e/image", "manifests/samples"):
         shutil.copytree(ROOT / folder, tree / folder)
     shutil.copy(ROOT / "dev", tree)
     (tree / "build/bin").mkdir(parents=True)

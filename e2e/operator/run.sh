@@ -1,9 +1,9 @@
 # ./dev e2e operator: scenarios with the operator on a real Kubernetes of three nodes.
 
-# shellcheck source=../lib/image.sh
-. "$root/e2e/lib/image.sh"
-# shellcheck source=../lib/release.sh
-. "$root/e2e/lib/release.sh"
+# shellcheck source=../../tools/dev/image.sh
+. "$root/tools/dev/image.sh"
+# shellcheck source=../../tools/dev/release.sh
+. "$root/tools/dev/release.sh"
 
 # run_operator [--short | NAME ...]: on the Kubernetes that `./dev e2e kube up --nodes 3` left, or on one of its own.
 run_operator() {

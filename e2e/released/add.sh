@@ -3,10 +3,10 @@
 # list of all that it offers. Run once for a release; later builds are compared with it for ever.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-# shellcheck source=../lib/common.sh
-. "$root/e2e/lib/common.sh"
-# shellcheck source=../lib/release.sh
-. "$root/e2e/lib/release.sh"
+# shellcheck source=../../tools/dev/common.sh
+. "$root/tools/dev/common.sh"
+# shellcheck source=../../tools/dev/release.sh
+. "$root/tools/dev/release.sh"
 
 commit=${1:?add.sh COMMIT}
 out=$root/e2e/released/$commit

@@ -1,9 +1,9 @@
 # ./dev bench: Fairlead and the reference etcd side by side; bench/ has the benchmark itself.
 
 # shellcheck source=build.sh
-. "$root/e2e/lib/build.sh"
+. "$root/tools/dev/build.sh"
 # shellcheck source=go.sh
-. "$root/e2e/lib/go.sh"
+. "$root/tools/dev/go.sh"
 
 verb_bench() {
   [ -x "$root/bench/run" ] || fail "there is no bench/run in this checkout"

@@ -1,13 +1,13 @@
 # ./dev demo: the whole of Fairlead on a real Kubernetes, told step by step; it stays up afterwards.
 
 # shellcheck source=e2e.sh
-. "$root/e2e/lib/e2e.sh"
+. "$root/tools/dev/e2e.sh"
 # shellcheck source=image.sh
-. "$root/e2e/lib/image.sh"
+. "$root/tools/dev/image.sh"
 # shellcheck source=scenario.sh
-. "$root/e2e/lib/scenario.sh"
+. "$root/tools/dev/scenario.sh"
 # shellcheck source=demo_local.sh
-. "$root/e2e/lib/demo_local.sh"
+. "$root/tools/dev/demo_local.sh"
 
 # tell TEXT STEP...: what is done now, then the step; a step that fails ends the demo with what is known.
 tell() {

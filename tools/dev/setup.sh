@@ -55,7 +55,7 @@ setup_packages() {
 
 # Linters from PyPI, pinned, in a folder of the cache that changes with their versions: sets lint_python, which has them.
 setup_lint() {
-  local dir requirements=$root/e2e/tidy/requirements.txt
+  local dir requirements=$root/tools/tidy/requirements.txt
   dir=$cache_dir/lint-$({ cat "$requirements"; python3 --version; } | sha256sum | cut -c 1-12)
   lint_python=$dir/bin/python
   [ ! -x "$lint_python" ] || return 0

@@ -1,9 +1,9 @@
 # ./dev fuzz: the fuzz targets, each for a while; fuzz/README.md. They share a tree with ./dev test --sanitize asan.
 
 # shellcheck source=build.sh
-. "$root/e2e/lib/build.sh"
+. "$root/tools/dev/build.sh"
 # shellcheck source=side_by_side.sh
-. "$root/e2e/lib/side_by_side.sh"
+. "$root/tools/dev/side_by_side.sh"
 
 fuzz_tree=$root/build/asan
 fuzz_names() { ninja -C "$fuzz_tree" -t targets all | sed -n 's/^targets\/\(.*\)_fuzz: .*/\1/p' | sort -u; }

@@ -1,7 +1,7 @@
 # ./dev sim: the deterministic simulator. One seed is one whole history of three members.
 
 # shellcheck source=build.sh
-. "$root/e2e/lib/build.sh"
+. "$root/tools/dev/build.sh"
 
 sim_planted() {
   setup_build

@@ -2,7 +2,7 @@
 # ./dev test conformance kubernetes: the storage tests of Kubernetes' API server.
 
 # shellcheck source=go.sh
-. "$root/e2e/lib/go.sh"
+. "$root/tools/dev/go.sh"
 
 conformance_dir() {
   local hash

@@ -1,7 +1,7 @@
 # ./dev package: the Debian package, archives of programs and of images, a bill of materials, checksums; `test` installs and runs them.
 
 # shellcheck source=image.sh
-. "$root/e2e/lib/image.sh"
+. "$root/tools/dev/image.sh"
 
 package_dir=$root/build/package
 package_work=$root/build/package-work
@@ -190,9 +190,9 @@ verb_package() {
     '') make_packages ;;
     test)
       # shellcheck source=package_test.sh
-      . "$root/e2e/lib/package_test.sh"
+      . "$root/tools/dev/package_test.sh"
       # shellcheck source=package_kubernetes.sh
-      . "$root/e2e/lib/package_kubernetes.sh"
+      . "$root/tools/dev/package_kubernetes.sh"
       need_root "a Debian of its own to install into"
       make_packages
       test_packages

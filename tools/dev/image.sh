@@ -1,7 +1,7 @@
 # ./dev image: server and operator image as archives that `ctr images import` and `docker load` take.
 
 # shellcheck source=build.sh
-. "$root/e2e/lib/build.sh"
+. "$root/tools/dev/build.sh"
 # shellcheck source=../image/settings.sh
 . "$root/e2e/image/settings.sh"
 
@@ -59,7 +59,7 @@ verb_image() {
     '') make_images ;;
     --dockerfile)
       # shellcheck source=dockerfile.sh
-      . "$root/e2e/lib/dockerfile.sh"
+      . "$root/tools/dev/dockerfile.sh"
       need_root "building the Dockerfile without a Docker engine"
       make_images
       check_package_lists

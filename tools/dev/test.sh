@@ -1,19 +1,19 @@
 # ./dev test: unit and interaction tests, fresh simulator seeds, interop; one score at the end.
 
 # shellcheck source=sim.sh
-. "$root/e2e/lib/sim.sh"
+. "$root/tools/dev/sim.sh"
 # shellcheck source=go.sh
-. "$root/e2e/lib/go.sh"
+. "$root/tools/dev/go.sh"
 # shellcheck source=conformance.sh
-. "$root/e2e/lib/conformance.sh"
+. "$root/tools/dev/conformance.sh"
 # shellcheck source=clients.sh
-. "$root/e2e/lib/clients.sh"
+. "$root/tools/dev/clients.sh"
 # shellcheck source=release.sh
-. "$root/e2e/lib/release.sh"
+. "$root/tools/dev/release.sh"
 # shellcheck source=charts.sh
-. "$root/e2e/lib/charts.sh"
+. "$root/tools/dev/charts.sh"
 # shellcheck source=side_by_side.sh
-. "$root/e2e/lib/side_by_side.sh"
+. "$root/tools/dev/side_by_side.sh"
 
 # Scripts of e2e/interop that take longest come first, so that none of them is left alone at the end.
 interop_longest=(flags_test.sh ctl_test.py tls_test.sh space_test.sh doctor_test.py debug_test.py etcdctl_test.sh backup_test.py)
@@ -25,7 +25,7 @@ test_unit() {
   mkdir -p "$log_dir"
   quietly "ctest" "$log_dir/ctest.log" ctest --test-dir "$root/build" -j "$jobs" \
     --output-on-failure --no-tests=error --output-junit "$report" || true
-  python3 "$root/e2e/lib/ctest_score.py" "$report" >"$log_dir/ctest.score" || true
+  python3 "$root/tools/dev/ctest_score.py" "$report" >"$log_dir/ctest.score" || true
   sed '$d' "$log_dir/ctest.score"
   add_score "$log_dir/ctest.score"
 }
@@ -294,7 +294,7 @@ verb_test() {
       ;;
     --sanitize | --sanitize=*)
       # shellcheck source=sanitize.sh
-      . "$root/e2e/lib/sanitize.sh"
+      . "$root/tools/dev/sanitize.sh"
       case $1 in --sanitize) test_sanitize "${2:-}" ;; *) test_sanitize "${1#*=}" ;; esac
       ;;
     *)

@@ -48,7 +48,7 @@ build_all() {
 }
 
 # shellcheck source=setup.sh
-. "$root/e2e/lib/setup.sh"
+. "$root/tools/dev/setup.sh"
 
 verb_build() {
   build_programs

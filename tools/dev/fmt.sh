@@ -1,7 +1,7 @@
 # ./dev fmt: clang-format over our C++ sources.
 
 # shellcheck source=setup.sh
-. "$root/e2e/lib/setup.sh"
+. "$root/tools/dev/setup.sh"
 
 cpp_sources() { git -C "$root" ls-files -co --exclude-standard -- '*.h' '*.cc'; }
 

@@ -1,9 +1,9 @@
 # ./dev tidy: the layer rule, the purity of raft, mvcc and plan, file sizes, linters for new files; formatting as a warning.
 
 # shellcheck source=build.sh
-. "$root/e2e/lib/build.sh"
+. "$root/tools/dev/build.sh"
 # shellcheck source=fmt.sh
-. "$root/e2e/lib/fmt.sh"
+. "$root/tools/dev/fmt.sh"
 
 # check_purity NAME FOLDER...: the libraries of these folders ask only for harmless symbols.
 check_purity() {
@@ -18,7 +18,7 @@ check_purity() {
     libraries+=("$root/build/$folder/libfairlead_$(basename "$folder").a")
   done
   compile "$root/build" "${targets[@]}" >/dev/null
-  if python3 "$root/e2e/tidy/purity.py" "$root/build" "${libraries[@]}" >"$log_dir/purity.log" 2>&1; then
+  if python3 "$root/tools/tidy/purity.py" "$root/build" "${libraries[@]}" >"$log_dir/purity.log" 2>&1; then
     case_passed "purity of $name ($(tail -n 1 "$log_dir/purity.log"))"
   else
     sed 's/^/   | /' "$log_dir/purity.log"
@@ -28,9 +28,9 @@ check_purity() {
 
 check_layers() {
   local code=0
-  (cd "$root/e2e/tidy" && python3 -B layers_test.py) >"$log_dir/layers-test.log" 2>&1 || code=$?
+  (cd "$root/tools/tidy" && python3 -B layers_test.py) >"$log_dir/layers-test.log" 2>&1 || code=$?
   case_result $code "the layer check finds what it should"
-  if python3 "$root/e2e/tidy/layers.py" >"$log_dir/layers.log" 2>&1; then
+  if python3 "$root/tools/tidy/layers.py" >"$log_dir/layers.log" 2>&1; then
     case_passed "layer rule, file sizes ($(tail -n 1 "$log_dir/layers.log"))"
   else
     sed 's/^/   | /' "$log_dir/layers.log"
@@ -40,9 +40,9 @@ check_layers() {
 
 check_flags() {
   local code=0
-  (cd "$root/e2e/tidy" && python3 -B flags_test.py) >"$log_dir/flags-test.log" 2>&1 || code=$?
+  (cd "$root/tools/tidy" && python3 -B flags_test.py) >"$log_dir/flags-test.log" 2>&1 || code=$?
   case_result $code "the check of flags finds what it should"
-  if python3 -B "$root/e2e/tidy/flags.py" >"$log_dir/flags.log" 2>&1; then
+  if python3 -B "$root/tools/tidy/flags.py" >"$log_dir/flags.log" 2>&1; then
     case_passed "every flag has a test ($(tail -n 1 "$log_dir/flags.log"))"
   else
     sed 's/^/   | /' "$log_dir/flags.log"
@@ -52,9 +52,9 @@ check_flags() {
 
 check_rules() {
   local code=0
-  (cd "$root/e2e/tidy" && python3 -B rules_test.py) >"$log_dir/rules-test.log" 2>&1 || code=$?
+  (cd "$root/tools/tidy" && python3 -B rules_test.py) >"$log_dir/rules-test.log" 2>&1 || code=$?
   case_result $code "the check of rules finds what it should"
-  if python3 -B "$root/e2e/tidy/rules.py" >"$log_dir/rules.log" 2>&1; then
+  if python3 -B "$root/tools/tidy/rules.py" >"$log_dir/rules.log" 2>&1; then
     case_passed "every rule of the API has a test ($(tail -n 1 "$log_dir/rules.log"))"
   else
     sed 's/^/   | /' "$log_dir/rules.log"
@@ -65,7 +65,7 @@ check_rules() {
 # The compiler's cache, with precompiled headers: the gate builds on one that has served other commits.
 check_cache() {
   local code=0
-  (cd "$root/e2e/tidy" && python3 -B precompile_test.py) >"$log_dir/precompile-test.log" 2>&1 || code=$?
+  (cd "$root/tools/tidy" && python3 -B precompile_test.py) >"$log_dir/precompile-test.log" 2>&1 || code=$?
   case_result $code "ccache keeps precompiled headers apart"
 }
 
@@ -84,10 +84,10 @@ check_new_files() {
   local linter code=0 headers
   mapfile -t headers < <(ninja -C "$root/build" -t targets all | sed -n 's/^\(generated\/[^:]*\.pb\.h\): .*/\1/p')
   compile "$root/build" "${headers[@]}" >/dev/null
-  (cd "$root/e2e/tidy" && python3 -B new_files_test.py) >"$log_dir/new-files-test.log" 2>&1 || code=$?
+  (cd "$root/tools/tidy" && python3 -B new_files_test.py) >"$log_dir/new-files-test.log" 2>&1 || code=$?
   case_result $code "the choice of new files is right"
   for linter in clang-tidy ruff mypy; do
-    if "$lint_python" -B "$root/e2e/tidy/new_files.py" $linter --cache "$cache_dir/tidy" --jobs "$jobs" >"$log_dir/$linter.log" 2>&1; then
+    if "$lint_python" -B "$root/tools/tidy/new_files.py" $linter --cache "$cache_dir/tidy" --jobs "$jobs" >"$log_dir/$linter.log" 2>&1; then
       case_passed "$linter ($(tail -n 1 "$log_dir/$linter.log"))"
     else
       sed 's/^/   | /' "$log_dir/$linter.log"

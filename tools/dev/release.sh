@@ -1,7 +1,7 @@
 # Programs of an earlier commit of this project, built from git once and kept in the cache.
 
 # shellcheck source=build.sh
-. "$root/e2e/lib/build.sh"
+. "$root/tools/dev/build.sh"
 
 # The last release: its programs may run beside today's, and its data may be brought along.
 released_commit=0aa57c2
@@ -31,5 +31,5 @@ release_compile() {
   shift
   [[ " $* " != *" bin/fairlead-operator "* ]] || operator=ON
   (cd "$tree" && cmake --preset release -DFAIRLEAD_TESTS=OFF -DFAIRLEAD_OPERATOR=$operator "-DCMAKE_CXX_FLAGS_RELWITHDEBINFO=-O1" \
-    "-DCMAKE_PROJECT_fairlead_INCLUDE=$root/e2e/lib/release.cmake") && ninja -C "$tree/build" -j "$jobs" "$@"
+    "-DCMAKE_PROJECT_fairlead_INCLUDE=$root/tools/dev/release.cmake") && ninja -C "$tree/build" -j "$jobs" "$@"
 }

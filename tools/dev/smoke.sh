@@ -1,9 +1,9 @@
 # ./dev e2e smoke: the scenario on a Kubernetes of its own, checked step by step, and taken down afterwards.
 
 # shellcheck source=image.sh
-. "$root/e2e/lib/image.sh"
+. "$root/tools/dev/image.sh"
 # shellcheck source=scenario.sh
-. "$root/e2e/lib/scenario.sh"
+. "$root/tools/dev/scenario.sh"
 
 # smoke_step NAME FUNCTION...: the rest makes no sense after a failure.
 smoke_step() {

@@ -2,7 +2,7 @@
 # and run in an empty folder of the same Debian before anything was installed there.
 
 # shellcheck source=debian.sh
-. "$root/e2e/lib/debian.sh"
+. "$root/tools/dev/debian.sh"
 
 inside() { chroot "$tree" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LC_ALL=C DEBIAN_FRONTEND=noninteractive "$@"; }
 client() { ETCDCTL_API=3 etcdctl --endpoints="127.0.0.1:$client_port" "$@"; }

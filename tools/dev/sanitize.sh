@@ -6,7 +6,7 @@
 # A finding is a report in build/log/sanitize-NAME/, whatever the exit code of the program was.
 
 # shellcheck source=fuzz.sh
-. "$root/e2e/lib/fuzz.sh"
+. "$root/tools/dev/fuzz.sh"
 
 # asan: every unit test of the tree but these. The operator's whole matrix is one thread of plain code, an hour there.
 sanitize_asan_without='operator_crash_matrix_test'

@@ -17,7 +17,7 @@ buildah_driver() {
 }
 
 # shellcheck source=debian.sh
-. "$root/e2e/lib/debian.sh"
+. "$root/tools/dev/debian.sh"
 
 buildah_here() {
   buildah --storage-driver "$driver" --root "$cache_dir/buildah-$driver" --runroot "$root/build/buildah-run" "$@"

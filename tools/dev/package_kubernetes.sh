@@ -2,7 +2,7 @@
 # images are all it has; the folder is outside of the checkout.
 
 # shellcheck source=e2e.sh
-. "$root/e2e/lib/e2e.sh"
+. "$root/tools/dev/e2e.sh"
 
 release_is_unpacked() {
   tar -C "$elsewhere" -xzf "$package_dir/fairlead-$version-linux-amd64.tar.gz" &&

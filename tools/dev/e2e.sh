@@ -1,9 +1,9 @@
 # ./dev e2e: tests with real processes on a real Kubernetes.
 
 # shellcheck source=build.sh
-. "$root/e2e/lib/build.sh"
+. "$root/tools/dev/build.sh"
 # shellcheck source=go.sh
-. "$root/e2e/lib/go.sh"
+. "$root/tools/dev/go.sh"
 # shellcheck source=../kube/net.sh
 . "$root/e2e/kube/net.sh"
 
@@ -81,7 +81,7 @@ verb_e2e() {
     "kube env") kube_env ;;
     "alerts "*)
       # shellcheck source=alerts.sh
-      . "$root/e2e/lib/alerts.sh"
+      . "$root/tools/dev/alerts.sh"
       run_alerts
       ;;
     "operator "*)
@@ -91,7 +91,7 @@ verb_e2e() {
       ;;
     "smoke "*)
       # shellcheck source=smoke.sh
-      . "$root/e2e/lib/smoke.sh"
+      . "$root/tools/dev/smoke.sh"
       run_smoke
       ;;
     *) fail "'./dev e2e $*' is unknown" \

@@ -2,7 +2,7 @@
 # with --reference, against the reference etcd. What a language needs is set up only when it is asked for, and kept.
 
 # shellcheck source=go.sh
-. "$root/e2e/lib/go.sh"
+. "$root/tools/dev/go.sh"
 
 clients_dir=$root/e2e/clients
 client_languages=(go python rust node java cpp)
