@@ -20,11 +20,11 @@ include(cmake/Fairlead.cmake)
 # A folder appears here when it has content.
 set(folders
   base
-  server/raft server/mvcc
+  server/raft server/mvcc server/state
   server/io server/bolt server/storage
-  server/net server/peer
+  server/tls server/net server/peer server/identity
   proto
-  server/api server/discovery server/proxy
+  server/gateway server/telemetry server/api server/discovery server/proxy
   server/node server/import
   server/sim server/main
   ctl/backup ctl

@@ -28,7 +28,7 @@ struct Url {
 
   std::string host_port() const;     // "h:1", "[::1]:1"; without a port "h"
   std::string address() const;       // as io::Net takes it: "h:1", "unix:PATH"
-  std::string dial_address() const;  // as net::TlsNet takes it: "tls:h:1" where it is secure
+  std::string dial_address() const;  // as tls::Net takes it: "tls:h:1" where it is secure
   std::string text() const;          // the whole, without the user
 };
 

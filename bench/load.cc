@@ -5,7 +5,7 @@
 #include "bench/closed_loop.h"
 #include "bench/modes.h"
 #include "bench/result.h"
-#include "server/net/tls_net.h"
+#include "server/tls/net.h"
 
 namespace fairlead::bench {
 
@@ -31,13 +31,13 @@ Window measure(io::RealLoop& loop, const Options& options, const std::function<v
 Result<io::World> world_of(io::RealWorld& real, const Options& options) {
   io::World world = real.world();
   if (options.ca_file.empty()) return world;
-  static std::unique_ptr<net::TlsNet> net;
-  net::TlsConfig config;
+  static std::unique_ptr<tls::Net> net;
+  tls::Config config;
   config.trusted_ca_file = options.ca_file;
-  ASSIGN_OR_RETURN(auto context, net::TlsContext::create(world, config));
-  auto gate = std::make_shared<net::TlsGate>(world.workers);
-  net = std::make_unique<net::TlsNet>(*world.loop, *world.net, [context, gate]() -> Result<net::TlsDial> {
-    return net::TlsDial{context, gate};
+  ASSIGN_OR_RETURN(auto context, tls::Context::create(world, config));
+  auto gate = std::make_shared<tls::Gate>(world.workers);
+  net = std::make_unique<tls::Net>(*world.loop, *world.net, [context, gate]() -> Result<tls::DialOptions> {
+    return tls::DialOptions{context, gate};
   });
   world.net = net.get();
   return world;

@@ -65,7 +65,7 @@ void defrag_etcds(Context& c, const std::string& dir) {
 }
 
 // "3.6", and nothing else.
-node::ApiLevel target_version(const std::string& text) {
+state::ApiLevel target_version(const std::string& text) {
   const size_t dot = text.find('.');
   if (dot == std::string::npos || text.find('.', dot + 1) != std::string::npos)
     fail(kExitBadArgs, "wrong target version format, expected \"X.Y\", got " + go_quote(text));
@@ -73,23 +73,23 @@ node::ApiLevel target_version(const std::string& text) {
   for (auto [part, number] : {std::pair{text.substr(0, dot), &major}, {text.substr(dot + 1), &minor}})
     if (std::string e = go_parse_int(part, 10, *number); !e.empty())
       fail(kExitBadArgs, "failed to parse target version: " + e);
-  node::ApiLevel out{static_cast<int>(std::min<int64_t>(major, 1'000'000)),
-                     static_cast<int>(std::min<int64_t>(minor, 1'000'000))};
+  state::ApiLevel out{static_cast<int>(std::min<int64_t>(major, 1'000'000)),
+                      static_cast<int>(std::min<int64_t>(minor, 1'000'000))};
   if (out < import::kMigrateMin)
-    fail(kExitBadArgs, "target version " + go_quote(node::to_short(out)) + " not supported. Minimal \"" +
-                           node::to_short(import::kMigrateMin) + "\"");
+    fail(kExitBadArgs, "target version " + go_quote(state::to_short(out)) + " not supported. Minimal \"" +
+                           state::to_short(import::kMigrateMin) + "\"");
   return out;
 }
 
 void migrate(Context& c) {
-  const node::ApiLevel target = target_version(c.text("target-version"));
+  const state::ApiLevel target = target_version(c.text("target-version"));
   const std::string dir = c.text("data-dir");
   if (is_ours(dir)) {
     if (target != import::kMigrateMax)
       fail(kExitError, dir +
                            " is a Fairlead data directory, which no version of etcd reads and which does not change "
                            "with etcd's. To go on with etcd " +
-                           node::to_short(target) +
+                           state::to_short(target) +
                            ": downgrade enable, snapshot save, and etcd's own etcdutl snapshot restore");
     fprintf(stderr, "storage version up-to-date: a Fairlead data directory does not change with etcd's versions\n");
     return;
@@ -103,7 +103,7 @@ void migrate(Context& c) {
           done->up_to_date ? "storage version up-to-date:"
           : done->forced   ? "forcefully set storage version"
                            : "updated storage version:",
-          node::to_short(target).c_str());
+          state::to_short(target).c_str());
 }
 
 }  // namespace

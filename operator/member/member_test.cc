@@ -277,7 +277,7 @@ TEST(GrpcClient, AChangeWithoutAnAnswerEndsAtItsDeadline) {
   a.wake();
 }
 
-// What node::members_hash() of the server gives; operator/sim compares the two on a cluster's members.
+// What state::members_hash() of the server gives; operator/sim compares the two on a cluster's members.
 TEST(MembersHash, DependsOnIdsAndRolesAlone) {
   const ListedMember one{MemberId(0x1f), "a", {"http://a:2380"}, false}, two{MemberId(0x2), "", {}, true};
   const std::string hash = members_hash({one, two});

@@ -18,7 +18,7 @@ if(FAIRLEAD_TESTS)
     SOURCES api_judge.cc backup_judge.cc backup_scenarios.cc crash_scenarios.cc fault_forks_for_test.cc
       raft_members.cc raft_members_client.cc raft_members_discovery.cc raft_members_process.cc raft_members_snapshots.cc raft_members_start.cc raft_members_tls.cc
       snapshot_jobs.cc world_for_test.cc
-    DEPS fairlead_operator_main fairlead_apisim fairlead_raft fairlead_membership GTest::gtest)
+    DEPS fairlead_operator_main fairlead_apisim fairlead_raft fairlead_state GTest::gtest)
   fairlead_test(raft_members_test SOURCES raft_members_test.cc DEPS fairlead_operator_testing)
   fairlead_test(crd_contract_test SOURCES crd_contract_test.cc DEPS fairlead_operator_testing)
   fairlead_test(operator_reconcile_test SOURCES operations_test.cc reconcile_test.cc tls_test.cc DEPS fairlead_operator_testing)

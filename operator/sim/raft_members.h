@@ -24,7 +24,7 @@
 #include "operator/sim/client.h"
 #include "operator/sim/server.h"
 
-namespace fairlead::node {
+namespace fairlead::state {
 struct MemberChange;
 }
 
@@ -148,7 +148,7 @@ class RaftMembers : public member::Client {
   void ask_cluster(const std::string& name, MemberProcess& process, member::Round* round);
   Result<member::Changed> execute(const member::Target& voter, const member::Change& change);
   Result<member::Changed> move_leader(MemberProcess& asked, MemberId to);
-  Result<MemberId> change_members(MemberProcess& asked, node::MemberChange change);
+  Result<MemberId> change_members(MemberProcess& asked, state::MemberChange change);
   bool wait_until(const std::function<bool()>& done);
 
   Server& server_;

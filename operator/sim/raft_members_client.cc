@@ -9,7 +9,7 @@ namespace fairlead::apisim {
 namespace {
 
 using member::Changed;
-using node::MemberChange;
+using state::MemberChange;
 
 constexpr char kVersion[] = "3.7.1";
 constexpr int64_t kDbSizeBytes = 20480;
@@ -26,7 +26,7 @@ bool is_learner(const MemberProcess& process) {
   return self != process.state().members.end() && self->second.is_learner;
 }
 
-std::vector<member::ListedMember> listed(const node::MemberMap& members) {
+std::vector<member::ListedMember> listed(const state::MemberMap& members) {
   std::vector<member::ListedMember> out;
   for (const auto& [id, m] : members) out.push_back({id, m.name, m.peer_urls, m.is_learner});
   return out;
@@ -57,23 +57,23 @@ Result<MemberChange> request_of(const member::Change& change) {
   out.request_id = change.guards.request_id;
   out.expected_members = change.guards.expected_members;
   out.fence = change.guards.fence;
-  if (out.request_id.size() > node::kRequestIdBytesMax) {
-    return invalid_argument("fairlead: a request id has at most " + std::to_string(node::kRequestIdBytesMax) +
+  if (out.request_id.size() > state::kRequestIdBytesMax) {
+    return invalid_argument("fairlead: a request id has at most " + std::to_string(state::kRequestIdBytesMax) +
                             " bytes");
   }
   if (!change.peer_urls.empty()) {
-    out.peer_urls = node::tidy_peer_urls(change.peer_urls);
-    RETURN_IF_ERROR(node::check_peer_urls(out.peer_urls));
+    out.peer_urls = state::tidy_peer_urls(change.peer_urls);
+    RETURN_IF_ERROR(state::check_peer_urls(out.peer_urls));
   }
   if (out.kind != MemberChange::Kind::kAdd) return out;
   out.id = MemberId();
   out.is_learner = true;
-  out.peer_urls = node::tidy_peer_urls(change.peer_urls);
-  RETURN_IF_ERROR(node::check_peer_urls(out.peer_urls));
+  out.peer_urls = state::tidy_peer_urls(change.peer_urls);
+  RETURN_IF_ERROR(state::check_peer_urls(out.peer_urls));
   return out;
 }
 
-const node::ChangeLog::Done* find_done(const MemberProcess& leader, const MemberChange& change) {
+const state::ChangeLog::Done* find_done(const MemberProcess& leader, const MemberChange& change) {
   const auto& all = leader.state().changes.done;
   const auto it =
       std::find_if(all.begin(), all.end(), [&](const auto& d) { return d.request_id == change.request_id; });
@@ -83,25 +83,25 @@ const node::ChangeLog::Done* find_done(const MemberProcess& leader, const Member
 Status check_learner_ready(const MemberProcess& leader, MemberId id) {
   const std::vector<raft::MemberProgress> all = leader.raft().progress();
   const auto it = std::find_if(all.begin(), all.end(), [id](const auto& p) { return p.id == id; });
-  if (it == all.end()) return id == leader.id() ? Status() : node::err_member_not_found();
+  if (it == all.end()) return id == leader.id() ? Status() : state::err_member_not_found();
   const double match = it->lost ? 0 : static_cast<double>(it->match.value);
   const bool ready = match / static_cast<double>(leader.raft().last_index().value) >= kLearnerReady;
-  return ready ? Status() : node::err_learner_not_ready();
+  return ready ? Status() : state::err_learner_not_ready();
 }
 
 Status check(const MemberProcess& leader, const MemberChange& change, int64_t now_ms) {
   const ClusterState& state = leader.state();
-  RETURN_IF_ERROR(node::check_guards(state.members, state.changes, change));
+  RETURN_IF_ERROR(state::check_guards(state.members, state.changes, change));
   if (change.kind == MemberChange::Kind::kPromote) RETURN_IF_ERROR(check_learner_ready(leader, change.id));
-  node::Connections connections;
+  state::Connections connections;
   connections.self = leader.id();
   connections.any = [&](MemberId id) { return leader.linked(id); };
   connections.healthy = [&](MemberId id) {
     const std::optional<int64_t> since = leader.linked_since_ms(id);
     return since && now_ms - *since >= kHealthyAfterMs;
   };
-  RETURN_IF_ERROR(node::check_quorum_kept(state.members, change, connections));
-  return node::check_change(state.members, state.removed, change, kLearnersMax);
+  RETURN_IF_ERROR(state::check_quorum_kept(state.members, change, connections));
+  return state::check_change(state.members, state.removed, change, kLearnersMax);
 }
 
 }  // namespace
@@ -202,7 +202,7 @@ Result<MemberId> RaftMembers::change_members(MemberProcess& asked, MemberChange 
     const ReadId quorum = leader->read();
     exchange();
     if (!leader->has_read(quorum)) return false;
-    if (const node::ChangeLog::Done* done = find_done(*leader, change)) {
+    if (const state::ChangeLog::Done* done = find_done(*leader, change)) {
       answer = done->member;
       if (done->kind != change.kind) {
         answer = failed_precondition("fairlead: the request id was used for another change");
@@ -215,7 +215,7 @@ Result<MemberId> RaftMembers::change_members(MemberProcess& asked, MemberChange 
     }
     if (change.kind == MemberChange::Kind::kAdd) {
       const ClusterState& state = leader->state();
-      change.id = node::added_member_id(state.members, state.removed, change.peer_urls, server_.time_ms() / 1000);
+      change.id = state::added_member_id(state.members, state.removed, change.peer_urls, server_.time_ms() / 1000);
     }
     const Result<raft::Proposed> proposed = leader->propose_change(change);
     if (!proposed.is_ok()) return false;  // leadership is being handed over

@@ -21,28 +21,28 @@ std::string entry_of(Kind kind, std::string_view payload = {}) {
 }
 
 // Of a configuration entry, which the core has checked.
-node::MemberChange change_in(const raft::Entry& entry) {
+state::MemberChange change_in(const raft::Entry& entry) {
   Result<raft::ConfigEntry> config = raft::ConfigEntry::decode(entry.data);
   CHECK(config.is_ok(), "a configuration entry is well formed");
-  Result<node::MemberChange> change = node::decode_change(config->context.view());
+  Result<state::MemberChange> change = state::decode_change(config->context.view());
   CHECK(change.is_ok(), "a configuration comes with its change");
   return *std::move(change);
 }
 
 // Of a member's URLs: nobody's vote depends on them.
-node::MemberChange update_in(std::string_view payload) {
-  Result<node::MemberChange> change = node::decode_change(payload);
+state::MemberChange update_in(std::string_view payload) {
+  Result<state::MemberChange> change = state::decode_change(payload);
   CHECK(change.is_ok(), "an update is well formed");
   return *std::move(change);
 }
 
-node::Member member_in(std::string_view payload) {
-  Result<node::Member> member = node::decode_member(payload);
+state::Member member_in(std::string_view payload) {
+  Result<state::Member> member = state::decode_member(payload);
   CHECK(member.is_ok(), "attributes are well formed");
   return *std::move(member);
 }
 
-void set_attributes(node::MemberMap& members, const node::Member& published) {
+void set_attributes(state::MemberMap& members, const state::Member& published) {
   const auto it = members.find(published.id);
   if (it == members.end()) return;  // removed meanwhile
   it->second.name = published.name;
@@ -61,13 +61,13 @@ void apply_write(ClusterState& s, uint64_t number) {
 void apply_entry(ClusterState& s, const raft::Entry& entry) {
   CHECK(entry.index == s.applied + 1, "entries are applied in order");
   if (entry.type == raft::EntryType::kConfig) {
-    const node::MemberChange change = change_in(entry);
-    CHECK(node::check_change(s.members, s.removed, change, SIZE_MAX).is_ok(), "a change is checked before the append");
-    node::apply_change({s.members, s.removed, s.changes}, change);
+    const state::MemberChange change = change_in(entry);
+    CHECK(state::check_change(s.members, s.removed, change, SIZE_MAX).is_ok(), "a change is checked before the append");
+    state::apply_change({s.members, s.removed, s.changes}, change);
   } else if (entry.type == raft::EntryType::kNormal) {
     const std::string_view payload = entry.data.view().substr(kKindBytes);
     if (entry.data.view()[0] == kAttributes) set_attributes(s.members, member_in(payload));
-    if (entry.data.view()[0] == kUpdate) node::apply_change({s.members, s.removed, s.changes}, update_in(payload));
+    if (entry.data.view()[0] == kUpdate) state::apply_change({s.members, s.removed, s.changes}, update_in(payload));
     if (entry.data.view()[0] == kWrite) apply_write(s, Reader(payload).fixed<uint64_t>());
   }
   s.applied = entry.index;
@@ -82,21 +82,21 @@ ClusterState MemberData::state_with_log() const {
   return out;
 }
 
-node::MemberMap MemberData::members_to_come() const {
-  node::MemberMap out = state.members;
+state::MemberMap MemberData::members_to_come() const {
+  state::MemberMap out = state.members;
   for (size_t i = state.applied - log_start; i < log.size(); ++i) {
     const raft::Entry& entry = log[i];
     if (entry.type == raft::EntryType::kConfig) {
-      const node::MemberChange change = change_in(entry);
-      if (change.kind != node::ChangeKind::kAdd) continue;
-      node::Member& fresh = out[change.id];
+      const state::MemberChange change = change_in(entry);
+      if (change.kind != state::ChangeKind::kAdd) continue;
+      state::Member& fresh = out[change.id];
       fresh.id = change.id;
       fresh.peer_urls = change.peer_urls;
       fresh.is_learner = change.is_learner;
     } else if (entry.type == raft::EntryType::kNormal && entry.data.view()[0] == kAttributes) {
       set_attributes(out, member_in(entry.data.view().substr(kKindBytes)));
     } else if (entry.type == raft::EntryType::kNormal && entry.data.view()[0] == kUpdate) {
-      const node::MemberChange change = update_in(entry.data.view().substr(kKindBytes));
+      const state::MemberChange change = update_in(entry.data.view().substr(kKindBytes));
       if (const auto it = out.find(change.id); it != out.end()) it->second.peer_urls = change.peer_urls;
     }
   }
@@ -114,7 +114,7 @@ MemberProcess::MemberProcess(std::shared_ptr<MemberData> data, std::string name,
   raft::Restored restored;
   restored.hard_state = data_->hard;
   restored.applied = data_->state.applied;
-  if (!data_->joining) restored.config = node::configuration_of(data_->state.members);
+  if (!data_->joining) restored.config = state::configuration_of(data_->state.members);
   restored.log_start = data_->log_start;
   restored.log_start_term = data_->log_start_term;
   restored.entries = data_->log;
@@ -125,7 +125,7 @@ MemberProcess::MemberProcess(std::shared_ptr<MemberData> data, std::string name,
 // ---- peers
 
 MemberProcess::Verdict MemberProcess::judge(const MemberData& peer) const {
-  const auto say = [&peer](const node::MemberMap& members) {
+  const auto say = [&peer](const state::MemberMap& members) {
     const auto known = members.find(peer.id);
     if (known == members.end()) return Verdict::kUnknown;
     return known->second.started() && known->second.store != peer.store ? Verdict::kAmnesiac : Verdict::kAccepted;
@@ -243,7 +243,7 @@ void MemberProcess::send_snapshots() {
 void MemberProcess::install(const ClusterState& state) {
   data_->state = state;
   data_->joining = false;
-  raft_->installed_snapshot(state.applied, state.applied_term, node::configuration_of(state.members));
+  raft_->installed_snapshot(state.applied, state.applied_term, state::configuration_of(state.members));
 }
 
 // ---- requests
@@ -266,16 +266,16 @@ std::optional<MemberProcess::Place> MemberProcess::propose_probe() {
   return to == nullptr ? std::nullopt : to->propose(entry_of(kProbe));
 }
 
-Result<raft::Proposed> MemberProcess::propose_change(const node::MemberChange& change) {
-  if (change.kind == node::ChangeKind::kUpdate) {
-    const raft::Proposed proposed = raft_->propose({Bytes::take(entry_of(kUpdate, node::encode_change(change)))});
+Result<raft::Proposed> MemberProcess::propose_change(const state::MemberChange& change) {
+  if (change.kind == state::ChangeKind::kUpdate) {
+    const raft::Proposed proposed = raft_->propose({Bytes::take(entry_of(kUpdate, state::encode_change(change)))});
     return proposed.ok() ? Result<raft::Proposed>(proposed) : unavailable("leadership is being handed over");
   }
-  node::MemberMap next = state().members;
+  state::MemberMap next = state().members;
   std::vector<MemberId> removed = state().removed;
-  node::ChangeLog log;
-  node::apply_change({next, removed, log}, change);
-  return raft_->propose_config(node::configuration_of(next), Bytes::take(node::encode_change(change)));
+  state::ChangeLog log;
+  state::apply_change({next, removed, log}, change);
+  return raft_->propose_config(state::configuration_of(next), Bytes::take(state::encode_change(change)));
 }
 
 bool MemberProcess::has_applied(const Place& place) const {
@@ -286,12 +286,12 @@ void MemberProcess::publish() {
   const auto known = state().members.find(id());
   if (known == state().members.end()) return;  // a newcomer that has not applied its own addition
   if (known->second.store == data_->store && known->second.start_counter == data_->starts) return;
-  node::Member self = known->second;
+  state::Member self = known->second;
   self.name = name_;
   self.client_urls = client_urls_;
   self.store = data_->store;
   self.start_counter = data_->starts;
-  if (MemberProcess* to = leader()) to->propose(entry_of(kAttributes, node::encode_member(self)));
+  if (MemberProcess* to = leader()) to->propose(entry_of(kAttributes, state::encode_member(self)));
 }
 
 void MemberProcess::hand_over() {

@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "server/node/member_change.h"
-#include "server/node/membership.h"
 #include "server/raft/raft.h"
+#include "server/state/member_change.h"
+#include "server/state/membership.h"
 
 namespace fairlead::apisim {
 
@@ -23,9 +23,9 @@ namespace fairlead::apisim {
 struct ClusterState {
   Index applied;
   Term applied_term;
-  node::MemberMap members;
+  state::MemberMap members;
   std::vector<MemberId> removed;
-  node::ChangeLog changes;
+  state::ChangeLog changes;
   uint64_t writes = 0;          // the clients' writes 1 to this one are here,
   uint64_t writes_missing = 0;  // but for so many
 };
@@ -45,7 +45,7 @@ struct MemberData {
   ClusterState state;
 
   // With what is in the log and not known to be committed: newcomers, and whose store is whose.
-  node::MemberMap members_to_come() const;
+  state::MemberMap members_to_come() const;
   ClusterState state_with_log() const;
 };
 
@@ -84,7 +84,7 @@ class MemberProcess {
   // ---- requests. What comes of them is known after the next turns of all.
   std::optional<Place> propose_write(uint64_t number);                      // a client's; this member leads
   std::optional<Place> propose_probe();                                     // by way of the leader
-  Result<raft::Proposed> propose_change(const node::MemberChange& change);  // checked; this member leads
+  Result<raft::Proposed> propose_change(const state::MemberChange& change);  // checked; this member leads
   bool has_applied(const Place& place) const;
   ReadId read() { return raft_->read(); }
   bool has_read(ReadId id) const { return read_done_ >= id && state().applied >= read_index_; }

@@ -52,7 +52,7 @@ Result<std::string> setting(const Json& pod, const std::string& flag) {
 
 std::vector<std::string> urls_of(const std::string& list) {
   std::vector<std::string> out;
-  if (!list.empty()) out = node::tidy_peer_urls(split(list, ','));
+  if (!list.empty()) out = state::tidy_peer_urls(split(list, ','));
   return out;
 }
 
@@ -66,8 +66,8 @@ Result<std::map<std::string, std::vector<std::string>>> initial_cluster_of(const
     out[one.substr(0, sign)].push_back(one.substr(sign + 1));
   }
   for (auto& [name, urls] : out) {
-    urls = node::tidy_peer_urls(std::move(urls));
-    RETURN_IF_ERROR(node::check_peer_urls(urls));
+    urls = state::tidy_peer_urls(std::move(urls));
+    RETURN_IF_ERROR(state::check_peer_urls(urls));
   }
   return out;
 }
@@ -124,11 +124,11 @@ Result<MemberData> form_cluster(const MemberSettings& settings) {
                             "\" than --initial-advertise-peer-urls");
   }
   MemberData out;
-  ASSIGN_OR_RETURN(out.state.members, node::bootstrap_members(settings.initial_cluster, settings.token));
+  ASSIGN_OR_RETURN(out.state.members, state::bootstrap_members(settings.initial_cluster, settings.token));
   std::vector<MemberId> ids;
   for (const auto& [id, member] : out.state.members) ids.push_back(id);
-  out.id = node::bootstrap_member_id(own, settings.token);
-  out.cluster = node::bootstrap_cluster_id(ids);
+  out.id = state::bootstrap_member_id(own, settings.token);
+  out.cluster = state::bootstrap_cluster_id(ids);
   out.token = settings.token;
   return out;
 }
@@ -143,7 +143,7 @@ Result<MemberData> restore_cluster(const MemberSettings& settings, const MemberD
 
 Result<MemberData> join_cluster(const MemberSettings& settings, const MemberData& running) {
   RETURN_IF_ERROR(check_own_name(settings));
-  const node::MemberMap members = running.members_to_come();
+  const state::MemberMap members = running.members_to_come();
   const std::string front = "error validating peerURLs: ";
   if (settings.initial_cluster.size() != members.size()) {
     return failed_precondition(front + "member count is unequal: --initial-cluster must name the members that there " +
@@ -162,7 +162,7 @@ Result<MemberData> join_cluster(const MemberSettings& settings, const MemberData
   }
   if (learners > kLearnersMax) return failed_precondition("membership: too many learner members in cluster");
   if (!out.id) return failed_precondition(front + "two names of --initial-cluster have the same peer URLs");
-  const node::Member& self = members.at(out.id);
+  const state::Member& self = members.at(out.id);
   if (!self.name.empty() || !self.client_urls.empty()) {
     return failed_precondition(
         "the data directory is empty and --initial-cluster-state is existing: a member that lost its data must not "

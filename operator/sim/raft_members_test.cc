@@ -6,7 +6,7 @@
 #include <ctime>
 
 #include "operator/sim/kubelet.h"
-#include "server/node/member_change.h"
+#include "server/state/member_change.h"
 
 namespace fairlead::apisim {
 namespace {
@@ -181,9 +181,9 @@ TEST(RaftMembers, ALearnerJoinsIsPromotedAndLeads) {
   const auto refusal = [&] {
     return std::string(world.members.change(world.target("a"), promote(added->id)).status().message());
   };
-  EXPECT_EQ(refusal(), node::err_learner_not_ready().message()) << "nothing of it runs";
+  EXPECT_EQ(refusal(), state::err_learner_not_ready().message()) << "nothing of it runs";
   world.tick(2);  // it runs, and has asked for the members
-  EXPECT_EQ(refusal(), node::err_learner_not_ready().message()) << "its snapshot is on the way";
+  EXPECT_EQ(refusal(), state::err_learner_not_ready().message()) << "its snapshot is on the way";
   EXPECT_FALSE(world.members.is_ready(world.pod("d")));
   const Result<Changed> asked = world.members.change(world.target("d"), remove(added->id));
   EXPECT_EQ(asked.status().message(), "etcdserver: rpc not supported for learner");
@@ -192,7 +192,7 @@ TEST(RaftMembers, ALearnerJoinsIsPromotedAndLeads) {
   EXPECT_TRUE(round.answers[3].learner);
   EXPECT_EQ(round.answers[3].member_id, added->id);
   EXPECT_EQ(refusal(), "");
-  EXPECT_EQ(refusal(), node::err_not_a_learner().message());
+  EXPECT_EQ(refusal(), state::err_not_a_learner().message());
   world.tick(2);
   EXPECT_TRUE(world.members.is_ready(world.pod("d")));
 
@@ -222,7 +222,7 @@ TEST(RaftMembers, ARemovedMemberEndsAndRefusesToStartAgain) {
   EXPECT_GT(world.restarts(gone), restarts) << "Kubernetes tries again";
   EXPECT_FALSE(world.ask().answers[world.index(gone)].answered);
   EXPECT_EQ(world.members.change(world.target(leader), remove(id)).status().message(),
-            node::err_member_not_found().message());
+            state::err_member_not_found().message());
 
   // The leader itself: the other one leads.
   ASSERT_TRUE(world.members.change(world.target(leader), remove(world.id(leader))).is_ok());
@@ -237,15 +237,15 @@ TEST(RaftMembers, GuardsAreTheServers) {
   World world(3);
   const member::Target asked = world.target("a");
   const std::vector<member::ListedMember> before = world.ask().list.members;
-  node::MemberMap same;
+  state::MemberMap same;
   for (const member::ListedMember& m : before) same[m.id].id = m.id;
-  EXPECT_EQ(member::members_hash(before), node::members_hash(same));
+  EXPECT_EQ(member::members_hash(before), state::members_hash(same));
 
   const member::Guards guards{"r-1", member::members_hash(before), 7};
   const Result<Changed> added = world.members.change(asked, add_learner("d", guards));
   ASSERT_TRUE(added.is_ok()) << added.status().to_string();
   same[added->id] = {.id = added->id, .is_learner = true};
-  EXPECT_EQ(member::members_hash(added->members), node::members_hash(same));
+  EXPECT_EQ(member::members_hash(added->members), state::members_hash(same));
   EXPECT_EQ(world.ask().write.fence, 7u);
 
   const Result<Changed> repeated = world.members.change(asked, add_learner("d", guards));
@@ -262,8 +262,8 @@ TEST(RaftMembers, GuardsAreTheServers) {
   EXPECT_EQ(refusal(remove(added->id), {"r-1", "", 7}), "fairlead: the request id was used for another change");
   EXPECT_EQ(refusal(remove(added->id), {"r-2", "", 6}), "fairlead: fence 6 is older than the cluster's, 7");
   EXPECT_EQ(refusal(remove(added->id), {"r-3", guards.expected_members, 7}),
-            "fairlead: the members are not those that were expected; their hash is " + node::members_hash(same));
-  EXPECT_EQ(refusal(add_learner("e"), {}), node::err_too_many_learners().message());
+            "fairlead: the members are not those that were expected; their hash is " + state::members_hash(same));
+  EXPECT_EQ(refusal(add_learner("e"), {}), state::err_too_many_learners().message());
   EXPECT_EQ(world.ask().list.members.size(), 4u);
 }
 
@@ -274,7 +274,7 @@ TEST(RaftMembers, AQuorumIsKept) {
   world.members.set_trouble({"ns", away}, {.paused = true});
   world.tick(2);
   const std::string third = world.names[3 - world.index(leader) - world.index(away)];
-  EXPECT_EQ(world.members.change(world.target(leader), remove(world.id(third))).status(), node::err_unhealthy());
+  EXPECT_EQ(world.members.change(world.target(leader), remove(world.id(third))).status(), state::err_unhealthy());
   EXPECT_EQ(world.members.change(world.target(away), remove(world.id(away))).status().code(), Code::kDeadlineExceeded);
   // Without a quorum nothing is written, and nobody says that it was not.
   world.members.set_trouble({"ns", third}, {.paused = true});

@@ -61,7 +61,7 @@ bool RaftMembers::knows_caller(const MemberProcess& asked, const member::Credent
 
 // By the URL under which `from` knows it.
 bool RaftMembers::finds(const Container& from, const Container& to) {
-  const node::MemberMap& known = from.process->state().members;
+  const state::MemberMap& known = from.process->state().members;
   const auto it = known.find(to.process->id());
   const std::vector<std::string>& urls = it == known.end() ? to.settings.peer_urls : it->second.peer_urls;
   return !urls.empty() && handshake(from.certificates.get(), to.settings.peers, to, urls[0].starts_with("https:"));

@@ -79,24 +79,24 @@ const Access* access_of(std::string_view path) {
 }
 
 Asker Api::asker(const net::CallRef& call) {
-  Result<node::Caller> who = caller(call);
+  Result<state::Caller> who = caller(call);
   return {who.is_ok() ? who->user : std::string(), std::string(call->peer_address())};
 }
 
-Result<node::Caller> Api::caller(const net::CallRef& call) {
-  if (!node_.auth().enabled()) return node::Caller();
+Result<state::Caller> Api::caller(const net::CallRef& call) {
+  if (!node_.auth().enabled()) return state::Caller();
   if (admitted_call_ == call.get()) return *admitted_;
   return identities_.resolve(*call);
 }
 
 Status Api::require_admin(const net::CallRef& call) {
-  ASSIGN_OR_RETURN(node::Caller who, caller(call));
+  ASSIGN_OR_RETURN(state::Caller who, caller(call));
   return node_.check_admin(who);
 }
 
-void Api::with_caller(const net::CallRef& call, std::function<void(const Result<node::Caller>&)> use) {
-  if (!node_.auth().enabled()) return use(node::Caller());
-  Result<node::Caller> who = caller(call);
+void Api::with_caller(const net::CallRef& call, std::function<void(const Result<state::Caller>&)> use) {
+  if (!node_.auth().enabled()) return use(state::Caller());
+  Result<state::Caller> who = caller(call);
   if (who.is_ok() && !who->nobody()) return use(who);
   identities_.learn(call, [this, call, use = std::move(use)](const Status& learned) {
     if (!call->done()) use(learned.is_ok() ? caller(call) : learned);
@@ -108,7 +108,7 @@ void Api::with_http_admin(const net::HttpRequest& request, std::string common_na
   if (!node_.auth().enabled()) return use(Status());
   std::string token(Identities::without_bearer(request.header("authorization")));
   auto judge = [this, token, common_name = std::move(common_name)]() -> Status {
-    ASSIGN_OR_RETURN(node::Caller who, identities_.resolve(token, common_name));
+    ASSIGN_OR_RETURN(state::Caller who, identities_.resolve(token, common_name));
     return node_.check_admin(who);
   };
   if (judge().is_ok()) return use(Status());
@@ -118,7 +118,7 @@ void Api::with_http_admin(const net::HttpRequest& request, std::string common_na
 
 // ---- the gate before every handler
 
-Status Api::admit(Access access, const Result<node::Caller>& who) const {
+Status Api::admit(Access access, const Result<state::Caller>& who) const {
   RETURN_IF_ERROR(who.status());
   if (!node_.auth().enabled()) return {};
   if (access == Access::kAdmin) return node_.check_admin(*who);
@@ -128,7 +128,7 @@ Status Api::admit(Access access, const Result<node::Caller>& who) const {
 // A refusal is said only after this member has caught up: it may not know the token yet, or a right that was granted
 // through another member.
 void Api::run_admitted(Access access, const net::UnaryMethod& inner, net::CallRef call, Bytes request, bool again) {
-  Result<node::Caller> who = caller(call);
+  Result<state::Caller> who = caller(call);
   if (Status s = admit(access, who); !s.is_ok()) {
     if (again) return call->finish(s);
     return identities_.learn(call, [this, access, &inner, call, request](const Status& learned) {

@@ -62,7 +62,7 @@ void Api::watch_for_a_leader() {
     if (looks_without_leader_ >= kLooksWithoutLeaderMax)
       end_streams(node::err_no_leader(), [](const OpenStream& stream) { return stream.needs_leader; });
     if (fenced())
-      end_streams(node::err_fenced(), [this](const OpenStream& s) { return !served_here(s.call->path()).is_ok(); });
+      end_streams(state::err_fenced(), [this](const OpenStream& s) { return !served_here(s.call->path()).is_ok(); });
     watch_for_a_leader();
   });
 }

@@ -18,18 +18,19 @@
 #include "base/version.h"
 #include "server/api/access.h"
 #include "server/api/audit.h"
-#include "server/api/gateway.h"
-#include "server/api/hot_keys.h"
 #include "server/api/identity.h"
 #include "server/api/kv_codec.h"
-#include "server/api/passwords.h"
-#include "server/api/request_log.h"
-#include "server/api/tracer.h"
+#include "server/gateway/gateway.h"
+#include "server/identity/passwords.h"
 #include "server/io/io.h"
 #include "server/io/real/watchdog.h"
 #include "server/net/router.h"
 #include "server/net/server.h"
 #include "server/node/node.h"
+#include "server/telemetry/hot_keys.h"
+#include "server/telemetry/metrics_page.h"
+#include "server/telemetry/request_log.h"
+#include "server/telemetry/tracer.h"
 
 namespace fairleadpb {
 class SlowWatch;
@@ -47,12 +48,12 @@ constexpr size_t kKeepAlivesInFlightMax = 1000;  // of one stream; then its inpu
 
 struct AuthOptions {
   std::string token = "simple";  // --auth-token
-  int bcrypt_cost = kBcryptCostDefault;
+  int bcrypt_cost = identity::kBcryptCostDefault;
 };
 
 // --enable-distributed-tracing and what belongs to it.
 struct TracingOptions {
-  ExportOptions collector;
+  telemetry::ExportOptions collector;
   int64_t sampling_rate = 0;  // of a million
 };
 
@@ -70,13 +71,12 @@ struct ApiOptions {
   std::optional<TracingOptions> tracing;
   DebugOptions debug;
   bool gateway_enabled = true;
-  GatewayOptions gateway;
+  gateway::GatewayOptions gateway;
   std::set<std::string> cors = {"*"};            // origins; "*" or none: all
   std::set<std::string> host_whitelist = {"*"};  // hosts of plain HTTP requests; "*" or none: all
 };
 
 class Claim;
-class Page;
 
 // What a probe is told while the loop has stood for so long; a whole HTTP response. Any thread.
 std::string answer_while_stalled(std::string_view path, io::Nanos stalled);
@@ -107,7 +107,7 @@ class Api {
   struct TlsSide {
     const char* name;
     const net::Server* server;
-    const net::TlsContext* context;
+    const tls::Context* context;
   };
   void set_watchdog(const io::Watchdog* watchdog) { watchdog_ = watchdog; }
   void set_tls(std::vector<TlsSide> sides) { tls_sides_ = std::move(sides); }
@@ -132,28 +132,28 @@ class Api {
   node::Node& node() { return node_; }
   const io::World& world() const { return world_; }
   std::string metrics_text();
-  RequestLog& requests() { return *requests_; }
-  Tracer* tracer() { return tracer_.get(); }  // null: no tracing
+  telemetry::RequestLog& requests() { return *requests_; }
+  telemetry::Tracer* tracer() { return tracer_.get(); }  // null: no tracing
   // Spans that wait are sent, once; for the end of the program.
   void flush_traces(std::function<void()> done);
   // Snapshots on their way to clients.
   size_t snapshots_open() const { return snapshots_open_; }
   void snapshot_opened(int by) { snapshots_open_ += static_cast<size_t>(by); }
   // What `top` shows (top.cc): keys that are asked for, streams of watches that are open.
-  HotKeys& hot_keys() { return hot_keys_; }
+  telemetry::HotKeys& hot_keys() { return hot_keys_; }
   void watch_opened(mvcc::StreamId stream, const net::ServerCall& call) { watch_calls_.emplace(stream, &call); }
   void watch_closed(mvcc::StreamId stream) { watch_calls_.erase(stream); }
 
   // --- who asks (access.h)
   // The caller's identity; nobody while authentication is off or where none was shown. Unauthenticated "invalid auth
   // token" for a token that is not valid.
-  Result<node::Caller> caller(const net::CallRef& call);
+  Result<state::Caller> caller(const net::CallRef& call);
   // For the log; take it while the call is not done.
   Asker asker(const net::CallRef& call);
   Status require_admin(const net::CallRef& call);  // etcd's error unless the caller has the role root
   // The same for streams, and for whoever must not be wrong: a token that this member does not know yet is waited for.
   // Runs `use` inside the call where nothing has to be waited for; not at all once the call is done.
-  void with_caller(const net::CallRef& call, std::function<void(const Result<node::Caller>&)> use);
+  void with_caller(const net::CallRef& call, std::function<void(const Result<state::Caller>&)> use);
 
   // For pages that only root may use: judged by the token in the header Authorization, else by the name of a
   // certificate.
@@ -196,14 +196,14 @@ class Api {
 
   // access.cc
   void guard(net::Router& router);
-  Status admit(Access access, const Result<node::Caller>& who) const;
+  Status admit(Access access, const Result<state::Caller>& who) const;
   void run_admitted(Access access, const net::UnaryMethod& inner, net::CallRef call, Bytes request, bool again);
   std::unique_ptr<net::CallHandler> open_admitted(Access access, const net::StreamMethod& inner, net::ServerCall& call);
 
   // auth.cc
   struct LogIn;
-  void change_users(net::CallRef call, const mvcc::AuthChange& change);
-  void change_users_hashed(net::CallRef call, std::string password, mvcc::AuthChange change);
+  void change_users(net::CallRef call, const state::AuthChange& change);
+  void change_users_hashed(net::CallRef call, std::string password, state::AuthChange change);
   void change_password(net::CallRef call, const Bytes& request);
   void log_in(std::shared_ptr<LogIn> attempt);
   void give_token(std::shared_ptr<LogIn> attempt);
@@ -235,7 +235,7 @@ class Api {
 
   // The members service (members.cc) and the peer port's pages (peer_pages.cc).
   template <typename Response, typename Shape>
-  void change_members(net::CallRef call, node::MemberChange change, Shape shape);
+  void change_members(net::CallRef call, state::MemberChange change, Shape shape);
   void promote(const net::HttpRequest& request, net::HttpReplyPtr reply);
   net::HttpResponse with_cluster_id(net::HttpResponse response);
   // A learner serves Range (serializable), Status and Snapshot only.
@@ -250,10 +250,10 @@ class Api {
 
   void handle_client_http(net::Router& router, net::HttpRequest request, net::HttpReplyPtr reply);
   void handle_http(net::HttpRequest request, net::HttpReplyPtr reply, bool client_port);
-  void add_health(Page& page) const;
+  void add_health(telemetry::Page& page) const;
   void health(const net::HttpRequest& request, net::HttpReplyPtr reply);
   void metrics(net::HttpReplyPtr reply);
-  void add_requests(Page& page) const;
+  void add_requests(telemetry::Page& page) const;
 
   // debug_pages.cc; false: not one of them, or not served here
   bool serve_debug(const net::HttpRequest& request, net::HttpReplyPtr& reply, bool client_port);
@@ -268,15 +268,15 @@ class Api {
   node::Node& node_;
   ApiOptions options_;
   Identities identities_;
-  Passwords passwords_;
+  identity::Passwords passwords_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
-  std::unique_ptr<Tracer> tracer_;  // null: no tracing
-  std::unique_ptr<RequestLog> requests_;
+  std::unique_ptr<telemetry::Tracer> tracer_;  // null: no tracing
+  std::unique_ptr<telemetry::RequestLog> requests_;
   double metrics_page_seconds_ = 0;
   size_t symbol_pages_ = 0;  // being made
   // While an admitted handler's first part runs: whose call it is.
   const net::ServerCall* admitted_call_ = nullptr;
-  const node::Caller* admitted_ = nullptr;
+  const state::Caller* admitted_ = nullptr;
   mvcc::RangeResult point_read_;  // while range() runs
   const net::Server* server_ = nullptr;
   const net::Router* client_router_ = nullptr;
@@ -284,7 +284,7 @@ class Api {
   std::vector<TlsSide> tls_sides_;
   std::deque<storage::HashKv> hashes_told_;  // to clients, newest last
   size_t snapshots_open_ = 0;
-  HotKeys hot_keys_;
+  telemetry::HotKeys hot_keys_;
   std::map<mvcc::StreamId, const net::ServerCall*> watch_calls_;
   uint64_t health_success_ = 0;
   uint64_t health_failures_ = 0;

@@ -7,27 +7,27 @@ namespace {
 
 std::string_view permission_name(int32_t type) {
   switch (type) {
-    case mvcc::Permission::kRead:
+    case state::Permission::kRead:
       return "READ";
-    case mvcc::Permission::kWrite:
+    case state::Permission::kWrite:
       return "WRITE";
-    case mvcc::Permission::kReadWrite:
+    case state::Permission::kReadWrite:
       return "READWRITE";
   }
   return "unknown";
 }
 
-std::string_view change_name(node::ChangeKind kind) {
+std::string_view change_name(state::ChangeKind kind) {
   switch (kind) {
-    case node::ChangeKind::kAdd:
+    case state::ChangeKind::kAdd:
       return "add";
-    case node::ChangeKind::kRemove:
+    case state::ChangeKind::kRemove:
       return "remove";
-    case node::ChangeKind::kUpdate:
+    case state::ChangeKind::kUpdate:
       return "update";
-    case node::ChangeKind::kPromote:
+    case state::ChangeKind::kPromote:
       return "promote";
-    case node::ChangeKind::kAlone:
+    case state::ChangeKind::kAlone:
       return "force-new-cluster";
   }
   return "unknown";
@@ -35,8 +35,8 @@ std::string_view change_name(node::ChangeKind kind) {
 
 }  // namespace
 
-void log_auth_change(io::Logger& log, const Asker& asker, const mvcc::AuthChange& c) {
-  using Kind = mvcc::AuthChange::Kind;
+void log_auth_change(io::Logger& log, const Asker& asker, const state::AuthChange& c) {
+  using Kind = state::AuthChange::Kind;
   io::Field by{"by-user", asker.user}, from{"remote-address", asker.address};
   switch (c.kind) {
     case Kind::kEnable:
@@ -74,7 +74,7 @@ void log_auth_change(io::Logger& log, const Asker& asker, const mvcc::AuthChange
   }
 }
 
-void log_member_change(io::Logger& log, const Asker& asker, const node::MemberChange& change) {
+void log_member_change(io::Logger& log, const Asker& asker, const state::MemberChange& change) {
   std::string urls;
   for (const std::string& url : change.peer_urls) urls += (urls.empty() ? "" : ",") + url;
   log.info("a client changed the members", {{"change", change_name(change.kind)},

@@ -5,8 +5,8 @@
 #include <string>
 
 #include "server/io/io.h"
-#include "server/mvcc/auth.h"
-#include "server/node/member_change.h"
+#include "server/state/auth.h"
+#include "server/state/member_change.h"
 
 namespace fairlead::api {
 
@@ -15,7 +15,7 @@ struct Asker {
   std::string address;
 };
 
-void log_auth_change(io::Logger& log, const Asker& asker, const mvcc::AuthChange& change);
-void log_member_change(io::Logger& log, const Asker& asker, const node::MemberChange& change);
+void log_auth_change(io::Logger& log, const Asker& asker, const state::AuthChange& change);
+void log_member_change(io::Logger& log, const Asker& asker, const state::MemberChange& change);
 
 }  // namespace fairlead::api

@@ -1,4 +1,4 @@
-// The Auth service: users, roles, permissions, log-in. Who may call what is in access.cc; the rules are mvcc::Auth's.
+// The Auth service: users, roles, permissions, log-in. Who may call what is in access.cc; the rules are state::Auth's.
 #include <openssl/crypto.h>
 
 #include "base/text.h"
@@ -9,22 +9,22 @@
 namespace fairlead::api {
 
 using namespace etcdserverpb;
-using Kind = mvcc::AuthChange::Kind;
+using Kind = state::AuthChange::Kind;
 
 namespace {
 
 constexpr int kLogInTriesMax = 10;  // when users keep changing between the check of a password and its token
 constexpr std::string_view kLetters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 
-mvcc::AuthChange change_of(Kind kind, std::string name = {}, std::string role = {}) {
-  mvcc::AuthChange change;
+state::AuthChange change_of(Kind kind, std::string name = {}, std::string role = {}) {
+  state::AuthChange change;
   change.kind = kind;
   change.name = std::move(name);
   change.role = std::move(role);
   return change;
 }
 
-void add_permission(AuthRoleGetResponse& reply, const mvcc::Permission& from) {
+void add_permission(AuthRoleGetResponse& reply, const state::Permission& from) {
   authpb::Permission* to = reply.add_perm();
   to->set_permtype(static_cast<authpb::Permission::Type>(from.type));
   to->set_key(from.key);
@@ -34,7 +34,7 @@ void add_permission(AuthRoleGetResponse& reply, const mvcc::Permission& from) {
 std::string random_letters(io::Random& random) {
   constexpr uint64_t kFair = UINT64_MAX - UINT64_MAX % kLetters.size();
   std::string out;
-  while (out.size() < node::kTokenLetters) {
+  while (out.size() < identity::kTokenLetters) {
     uint64_t bits = random.next();
     if (bits < kFair) out.push_back(kLetters[bits % kLetters.size()]);
   }
@@ -58,15 +58,15 @@ struct Api::LogIn {
 };
 
 Status Api::open_auth() {
-  ASSIGN_OR_RETURN(std::optional<JwtOptions> jwt, parse_auth_token(options_.auth.token));
+  ASSIGN_OR_RETURN(std::optional<identity::JwtOptions> jwt, parse_auth_token(options_.auth.token));
   if (!jwt) return {};
   return identities_.use_jwt(*jwt);
 }
 
-void Api::change_users(net::CallRef call, const mvcc::AuthChange& change) {
-  Result<node::Caller> who = caller(call);
+void Api::change_users(net::CallRef call, const state::AuthChange& change) {
+  Result<state::Caller> who = caller(call);
   if (!who.is_ok()) return call->finish(who.status());
-  mvcc::AuthChange told = change;
+  state::AuthChange told = change;
   told.password.clear();
   node_.propose_auth(*who, change, [this, call, asker = asker(call), told](const Status& status, Index) {
     if (!status.is_ok()) return call->finish(status);
@@ -75,7 +75,7 @@ void Api::change_users(net::CallRef call, const mvcc::AuthChange& change) {
   });
 }
 
-void Api::change_users_hashed(net::CallRef call, std::string password, mvcc::AuthChange change) {
+void Api::change_users_hashed(net::CallRef call, std::string password, state::AuthChange change) {
   passwords_.hash(std::move(password), [this, call, change = std::move(change)](Result<std::string> hash) mutable {
     if (call->done()) return;
     if (!hash.is_ok()) return call->finish(hash.status());
@@ -90,7 +90,7 @@ void Api::add_auth(net::Router& router) {
   router.add_unary("/etcdserverpb.Auth/AuthDisable",
                    [this](net::CallRef call, Bytes) { change_users(call, change_of(Kind::kDisable)); });
   router.add_unary("/etcdserverpb.Auth/AuthStatus", [this](net::CallRef call, Bytes) {
-    with_caller(call, [this, call](const Result<node::Caller>& who) {
+    with_caller(call, [this, call](const Result<state::Caller>& who) {
       if (!who.is_ok()) return call->finish(who.status());
       node_.barrier([this, call](const Status& status) {
         if (!status.is_ok()) return call->finish(status);
@@ -126,7 +126,7 @@ void Api::log_in(std::shared_ptr<LogIn> attempt) {
   if (attempt->call->done()) return;
   if (!node_.auth().enabled()) return attempt->call->finish(mvcc::err_auth_not_enabled());
   if (++attempt->tries > kLogInTriesMax) return attempt->call->finish(mvcc::err_auth_old_revision());
-  const mvcc::User* user = node_.auth().user(attempt->name);
+  const state::User* user = node_.auth().user(attempt->name);
   if (user && user->no_password) return attempt->call->finish(mvcc::err_no_password_user());
   attempt->auth_revision = node_.auth().revision();
   passwords_.check(user ? user->password : "", attempt->password, [this, attempt](Result<bool> fits) {
@@ -155,9 +155,9 @@ void Api::give_token(std::shared_ptr<LogIn> attempt) {
     });
     return;
   }
-  mvcc::AuthChange change = change_of(Kind::kToken, attempt->name);
+  state::AuthChange change = change_of(Kind::kToken, attempt->name);
   change.token = random_letters(*world_.random);
-  node_.propose_auth(node::Caller(), change,
+  node_.propose_auth(state::Caller(), change,
                      [attempt, reply_with, letters = change.token](const Status& status, Index entry) {
                        if (!status.is_ok()) return attempt->call->finish(status);
                        reply_with(letters + "." + std::to_string(entry.value));
@@ -171,7 +171,7 @@ void Api::add_users(net::Router& router) {
     AuthUserAddRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
     if (request.name().empty()) return call->finish(mvcc::err_user_empty());
-    mvcc::AuthChange change = change_of(Kind::kUserAdd, request.name());
+    state::AuthChange change = change_of(Kind::kUserAdd, request.name());
     change.no_password = request.options().no_password();
     if (change.no_password) return change_users(call, change);
     std::string password = request.password();
@@ -198,13 +198,13 @@ void Api::add_users(net::Router& router) {
   router.add_unary("/etcdserverpb.Auth/UserGet", [this](net::CallRef call, Bytes in) {
     AuthUserGetRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
-    Result<node::Caller> who = caller(call);
+    Result<state::Caller> who = caller(call);
     if (!who.is_ok()) return call->finish(who.status());
     node_.barrier([this, call, who = *who, name = request.name()](const Status& barrier) {
       Status status = barrier;
       // Everybody may know what they are.
       if (status.is_ok() && name != who.user) status = node_.check_admin(who);
-      const mvcc::User* user = node_.auth().user(name);
+      const state::User* user = node_.auth().user(name);
       if (status.is_ok() && !user) status = mvcc::err_user_not_found();
       if (!status.is_ok()) return call->finish(status);
       AuthUserGetResponse reply;
@@ -228,7 +228,7 @@ void Api::add_users(net::Router& router) {
 void Api::change_password(net::CallRef call, const Bytes& in) {
   AuthUserChangePasswordRequest request;
   if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
-  mvcc::AuthChange change = change_of(Kind::kUserPassword, request.name());
+  state::AuthChange change = change_of(Kind::kUserPassword, request.name());
   if (!request.password().empty()) {
     std::string password = request.password();
     wipe(request.mutable_password());
@@ -237,7 +237,7 @@ void Api::change_password(net::CallRef call, const Bytes& in) {
   if (std::optional<std::string> hash = decode_base64(request.hashedpassword())) {
     change.password = std::move(*hash);
   } else {
-    const mvcc::User* user = node_.auth().user(request.name());
+    const state::User* user = node_.auth().user(request.name());
     if (!user || !user->no_password)
       return call->finish(user ? mvcc::err_no_password_user() : mvcc::err_user_not_found());
   }
@@ -261,24 +261,24 @@ void Api::add_roles(net::Router& router) {
     AuthRoleGrantPermissionRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
     if (!request.has_perm()) return call->finish(mvcc::err_permission_not_given());
-    mvcc::AuthChange change = change_of(Kind::kRoleGrant, request.name());
+    state::AuthChange change = change_of(Kind::kRoleGrant, request.name());
     change.permission = {request.perm().permtype(), request.perm().key(), request.perm().range_end()};
     change_users(call, change);
   });
   router.add_unary("/etcdserverpb.Auth/RoleRevokePermission", [this](net::CallRef call, Bytes in) {
     AuthRoleRevokePermissionRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
-    mvcc::AuthChange change = change_of(Kind::kRoleRevoke, request.role());
+    state::AuthChange change = change_of(Kind::kRoleRevoke, request.role());
     change.permission = {0, request.key(), request.range_end()};
     change_users(call, change);
   });
   router.add_unary("/etcdserverpb.Auth/RoleGet", [this](net::CallRef call, Bytes in) {
     AuthRoleGetRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
-    Result<node::Caller> who = caller(call);
+    Result<state::Caller> who = caller(call);
     if (!who.is_ok()) return call->finish(who.status());
     node_.barrier([this, call, who = *who, name = request.role()](const Status& barrier) {
-      const mvcc::Auth& auth = node_.auth();
+      const state::Auth& auth = node_.auth();
       Status status = barrier;
       if (status.is_ok() && !auth.has_role(who.user, name)) status = node_.check_admin(who);
       auto role = auth.roles().find(name);
@@ -287,9 +287,9 @@ void Api::add_roles(net::Router& router) {
       AuthRoleGetResponse reply;
       fill(reply.mutable_header(), header());
       if (name == "root") {
-        add_permission(reply, {mvcc::Permission::kReadWrite, "", std::string(1, '\0')});
+        add_permission(reply, {state::Permission::kReadWrite, "", std::string(1, '\0')});
       } else {
-        for (const mvcc::Permission& permission : role->second.permissions) add_permission(reply, permission);
+        for (const state::Permission& permission : role->second.permissions) add_permission(reply, permission);
       }
       call->reply(serialize(reply));
     });

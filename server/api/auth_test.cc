@@ -46,7 +46,7 @@ class AuthTest : public ::testing::Test {
         member.world = cluster->io(m);
         if (auth_token != "simple") write_secret(m, "first secret");
         ApiOptions options;
-        options.auth = {auth_token, kBcryptCostMin};
+        options.auth = {auth_token, identity::kBcryptCostMin};
         member.api = std::make_unique<Api>(member.world, n, options);
         ASSERT_EQ(member.api->open_auth(), Status());
         member.api->add_client_routes(member.router);
@@ -303,7 +303,7 @@ TEST_F(AuthTest, LogIn) {
   ASSERT_EQ(auth("UserAdd", r, root), Status());
   EXPECT_EQ(log_in("tls", "x", &token), mvcc::err_no_password_user());
   ASSERT_EQ(log_in("root", "root-pw", &token), Status());
-  EXPECT_EQ(token.find('.'), node::kTokenLetters);
+  EXPECT_EQ(token.find('.'), identity::kTokenLetters);
   // Each header, with and without the word before it.
   EXPECT_EQ(put("b", token), Status());
   EXPECT_EQ(put("b", "Bearer " + token), Status());
@@ -347,21 +347,22 @@ class CountingRandom final : public io::Random {
   uint64_t n_ = 0;
 };
 
-TEST(Passwords, HashesUnderWayAreBounded) {
+TEST(identity::Passwords, HashesUnderWayAreBounded) {
   StuckWorkers workers;
   CountingRandom random;
   io::World world;
   world.workers = &workers;
   world.random = &random;
-  Passwords passwords(world, kBcryptCostMin);
+  identity::Passwords passwords(world, identity::kBcryptCostMin);
   size_t answered = 0;
   auto refused = [&](const Result<bool>& r) {
     EXPECT_EQ(r.status(), node::err_too_many_requests());
     ++answered;
   };
-  for (size_t i = 0; i < kHashesRunningMax + kHashesWaitingMax; ++i) passwords.check("", "x", refused);
-  EXPECT_EQ(workers.taken, kHashesRunningMax);
-  EXPECT_EQ(passwords.waiting(), kHashesWaitingMax);
+  for (size_t i = 0; i < identity::kHashesRunningMax + identity::kHashesWaitingMax; ++i)
+    passwords.check("", "x", refused);
+  EXPECT_EQ(workers.taken, identity::kHashesRunningMax);
+  EXPECT_EQ(passwords.waiting(), identity::kHashesWaitingMax);
   EXPECT_EQ(answered, 0u);
   passwords.check("", "x", refused);
   EXPECT_EQ(answered, 1u);

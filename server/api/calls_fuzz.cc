@@ -41,7 +41,7 @@ class Member {
     cluster_.form();
     cluster_.in_turn(0, [this](node::Node& n) {
       ApiOptions options;
-      options.auth.bcrypt_cost = kBcryptCostMin;
+      options.auth.bcrypt_cost = identity::kBcryptCostMin;
       api_ = std::make_unique<Api>(cluster_.io(0), n, options);
       CHECK(api_->open_auth().is_ok());
       api_->add_client_routes(router_);

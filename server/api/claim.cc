@@ -23,7 +23,7 @@ std::string lease_text(int64_t lease) {
   return lease < 0 ? "-" + hex(0 - static_cast<uint64_t>(lease)) : hex(static_cast<uint64_t>(lease));
 }
 
-Claim::Claim(Api& api, node::Caller caller, Kind kind, std::string name, int64_t lease, std::string value)
+Claim::Claim(Api& api, state::Caller caller, Kind kind, std::string name, int64_t lease, std::string value)
     : api_(api),
       caller_(std::move(caller)),
       kind_(kind),

@@ -19,7 +19,7 @@ class Claim final : public std::enable_shared_from_this<Claim>, public node::Wat
   enum class Kind : uint8_t { kLock, kElection };
   using Done = std::function<void(const Status& status, int64_t revision)>;
 
-  Claim(Api& api, node::Caller caller, Kind kind, std::string name, int64_t lease, std::string value);
+  Claim(Api& api, state::Caller caller, Kind kind, std::string name, int64_t lease, std::string value);
   ~Claim() override;
 
   // Answers once the key owns. A lease of 0 is granted first; the caller's own is renewed.
@@ -45,7 +45,7 @@ class Claim final : public std::enable_shared_from_this<Claim>, public node::Wat
   void finish(const Status& status, int64_t revision);
 
   Api& api_;
-  node::Caller caller_;
+  state::Caller caller_;
   Kind kind_;
   std::string prefix_;
   std::string prefix_end_;

@@ -95,14 +95,14 @@ void Api::log_level_page(const net::HttpRequest& request, net::HttpReplyPtr repl
 // Keys and addresses are shown where the debug pages are asked for; times always.
 void Api::slow_requests_page(const net::HttpRequest& request, net::HttpReplyPtr reply) {
   if (request.method != "GET" && request.method != "HEAD") return reply->send(only("GET"));
-  std::vector<SlowRequest> calls = requests_->slowest();
+  std::vector<telemetry::SlowRequest> calls = requests_->slowest();
   if (!options_.debug.enabled && !world_.log->enabled(io::LogLevel::kDebug))
-    for (SlowRequest& r : calls) r.content.clear(), r.peer.clear();
+    for (telemetry::SlowRequest& r : calls) r.content.clear(), r.peer.clear();
   std::vector<std::string> format = request.query_values("format");
   bool json = (!format.empty() && format[0] == "json") ||
               request.header("accept").find("application/json") != std::string_view::npos;
-  if (json) return reply->send(net::HttpResponse::json(200, slow_requests_json(calls)));
-  net::HttpResponse page = plain(200, slow_requests_html(calls));
+  if (json) return reply->send(net::HttpResponse::json(200, telemetry::slow_requests_json(calls)));
+  net::HttpResponse page = plain(200, telemetry::slow_requests_html(calls));
   page.content_type = "text/html; charset=utf-8";
   reply->send(std::move(page));
 }

@@ -10,7 +10,7 @@ using etcdserverpb::DowngradeResponse;
 
 std::string short_version(const node::Node& node) {
   auto level = node.cluster_version().level();
-  return level ? node::to_short(*level) : std::string();
+  return level ? state::to_short(*level) : std::string();
 }
 
 }  // namespace
@@ -38,19 +38,19 @@ void Api::add_downgrade(net::Router& router) {
       // One that is not there is cancelled already: etcd answers so too.
       return node_.barrier([this, answer](const Status& status) {
         if (!status.is_ok() || !node_.cluster_version().downgrade_enabled()) return answer(status);
-        node_.change_version({node::VersionChange::Kind::kCancelDowngrade, {}}, answer);
+        node_.change_version({state::VersionChange::Kind::kCancelDowngrade, {}}, answer);
       });
     }
     bool enable = request.action() == DowngradeRequest::ENABLE;
     if (!enable && request.action() != DowngradeRequest::VALIDATE)
       return call->finish({Code::kUnknown, "etcdserver: unknown method"});
-    std::optional<node::ApiLevel> target = node::parse_level(request.version());
+    std::optional<state::ApiLevel> target = state::parse_level(request.version());
     if (!target) return call->finish(invalid_argument("etcdserver: wrong downgrade target version format"));
     node_.barrier([this, answer, enable, target = *target](const Status& status) {
       if (!status.is_ok()) return answer(status);
-      Status s = node::check_downgrade(node_.cluster_version(), target);
+      Status s = state::check_downgrade(node_.cluster_version(), target);
       if (!s.is_ok() || !enable) return answer(s);
-      node_.change_version({node::VersionChange::Kind::kEnableDowngrade, node::to_version(target)}, answer);
+      node_.change_version({state::VersionChange::Kind::kEnableDowngrade, state::to_version(target)}, answer);
     });
   });
 }

@@ -60,7 +60,7 @@ class ObserveCall final : public net::CallHandler, public node::WatchSink {
     if (!status.is_ok()) return call.finish(status);
     prefix_ = request.name() + "/";
     end_ = prefix_end(prefix_);
-    api_.with_caller(call_, [this](const Result<node::Caller>& who) {
+    api_.with_caller(call_, [this](const Result<state::Caller>& who) {
       if (!who.is_ok()) return call_->finish(who.status());
       caller_ = *who;
       look();
@@ -146,7 +146,7 @@ class ObserveCall final : public net::CallHandler, public node::WatchSink {
 
   Api& api_;
   net::CallRef call_;
-  node::Caller caller_;
+  state::Caller caller_;
   std::string prefix_, end_;
   bool following_ = false;  // a leader's key; else the prefix, until one appears
   mvcc::StreamId stream_ = 0;
@@ -160,7 +160,7 @@ class ObserveCall final : public net::CallHandler, public node::WatchSink {
 void Api::campaign(net::CallRef call, const Bytes& in) {
   CampaignRequest request;
   if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
-  Result<node::Caller> who = caller(call);
+  Result<state::Caller> who = caller(call);
   if (!who.is_ok()) return call->finish(who.status());
   auto claim =
       std::make_shared<Claim>(*this, *who, Claim::Kind::kElection, request.name(), request.lease(), request.value());
@@ -179,7 +179,7 @@ void Api::campaign(net::CallRef call, const Bytes& in) {
 void Api::proclaim(net::CallRef call, const Bytes& in) {
   ProclaimRequest request;
   if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
-  Result<node::Caller> who = caller(call);
+  Result<state::Caller> who = caller(call);
   if (!who.is_ok()) return call->finish(who.status());
   if (!request.has_leader()) return call->finish(missing_leader());
   mvcc::PutRequest put;
@@ -201,7 +201,7 @@ void Api::proclaim(net::CallRef call, const Bytes& in) {
 void Api::resign(net::CallRef call, const Bytes& in) {
   ResignRequest request;
   if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
-  Result<node::Caller> who = caller(call);
+  Result<state::Caller> who = caller(call);
   if (!who.is_ok()) return call->finish(who.status());
   if (!request.has_leader()) return call->finish(missing_leader());
   mvcc::DeleteRangeRequest gone;
@@ -219,7 +219,7 @@ void Api::resign(net::CallRef call, const Bytes& in) {
 void Api::leader(net::CallRef call, const Bytes& in) {
   LeaderRequest request;
   if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
-  Result<node::Caller> who = caller(call);
+  Result<state::Caller> who = caller(call);
   if (!who.is_ok()) return call->finish(who.status());
   auto prefix = std::make_shared<std::pair<std::string, std::string>>();
   prefix->first = request.name() + "/";

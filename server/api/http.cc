@@ -6,8 +6,8 @@
 
 #include "base/text.h"
 #include "server/api/api.h"
-#include "server/api/gateway_socket.h"
 #include "server/api/pages.h"
+#include "server/gateway/gateway_socket.h"
 #include "server/net/websocket.h"
 
 namespace fairlead::api {
@@ -99,8 +99,8 @@ Api::Api(const io::World& world, node::Node& node, ApiOptions options)
   options_.gateway.message_bytes_max = node.config().request_bytes_max + kGrpcOverheadBytes;
   options_.gateway.input_bytes_max = 2 * options_.gateway.message_bytes_max;
   if (options_.tracing)
-    tracer_ = std::make_unique<Tracer>(world_, options_.tracing->collector, options_.tracing->sampling_rate);
-  requests_ = std::make_unique<RequestLog>(world_, node_, options_.warning_unary_request, tracer_.get());
+    tracer_ = std::make_unique<telemetry::Tracer>(world_, options_.tracing->collector, options_.tracing->sampling_rate);
+  requests_ = std::make_unique<telemetry::RequestLog>(world_, node_, options_.warning_unary_request, tracer_.get());
   watch_for_a_leader();
 }
 
@@ -154,7 +154,7 @@ void Api::handle_client_http(net::Router& router, net::HttpRequest request, net:
     world_.log->warn("rejecting HTTP request to prevent DNS rebinding attacks", {{"host", host}});
     return reply->send(plain_error(421, unknown_host_text(host)));
   }
-  bool gateway = options_.gateway_enabled && is_gateway_path(request.path);
+  bool gateway = options_.gateway_enabled && gateway::is_gateway_path(request.path);
   // A certificate's name would be silently ignored there: nobody should believe otherwise.
   if (gateway && !request.peer_common_name.empty() && node_.auth().enabled())
     return reply->send(plain_error(400,
@@ -169,8 +169,8 @@ void Api::handle_client_http(net::Router& router, net::HttpRequest request, net:
   }
   if (request.method == "OPTIONS") return reply->send(net::HttpResponse::text(200, ""));
   if (gateway && net::wants_websocket(request))
-    return serve_gateway_socket(world_, router, options_.gateway, request, std::move(reply));
-  if (gateway) return serve_gateway(world_, router, options_.gateway, std::move(request), std::move(reply));
+    return gateway::serve_gateway_socket(world_, router, options_.gateway, request, std::move(reply));
+  if (gateway) return gateway::serve_gateway(world_, router, options_.gateway, std::move(request), std::move(reply));
   handle_http(std::move(request), std::move(reply), true);
 }
 
@@ -213,11 +213,11 @@ void Api::health(const net::HttpRequest& request, net::HttpReplyPtr reply) {
 
 // The first active alarm that is not excluded, as etcd's /health words it.
 std::string Api::alarm_reason(const std::vector<std::string>& excluded) const {
-  for (const node::Alarm& alarm : node_.alarms().all()) {
-    std::string name = node::alarm_name(alarm.type);
+  for (const state::Alarm& alarm : node_.alarms().all()) {
+    std::string name = state::alarm_name(alarm.type);
     if (std::find(excluded.begin(), excluded.end(), name) != excluded.end()) continue;
-    if (alarm.type == node::AlarmType::kCorrupt && !corrupt_cluster() && !fenced()) continue;  // another's
-    bool known = alarm.type == node::AlarmType::kNoSpace || alarm.type == node::AlarmType::kCorrupt;
+    if (alarm.type == state::AlarmType::kCorrupt && !corrupt_cluster() && !fenced()) continue;  // another's
+    bool known = alarm.type == state::AlarmType::kNoSpace || alarm.type == state::AlarmType::kCorrupt;
     return "ALARM " + (known ? name : "UNKNOWN");
   }
   return "";

@@ -22,7 +22,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "server/api/jwt.h"
+#include "server/identity/jwt.h"
 #include "server/net/call.h"
 #include "server/node/node.h"
 
@@ -34,7 +34,7 @@ constexpr io::Nanos kKeyFilesInterval = 5 * io::kSecond;
 
 // "simple", or "jwt,pub-key=FILE,priv-key=FILE,sign-method=NAME,ttl=DURATION"; nothing for simple ones. Unknown
 // options are left out, as etcd does.
-Result<std::optional<JwtOptions>> parse_auth_token(std::string_view text);
+Result<std::optional<identity::JwtOptions>> parse_auth_token(std::string_view text);
 // Whether a member could start with it: also its key files are there and fit.
 Status check_auth_token(io::Disk& disk, std::string_view text);
 
@@ -44,13 +44,13 @@ class Identities {
   ~Identities() { *alive_ = false; }
 
   // Reads the key files: blocks, for the start.
-  static Status check_keys(io::Disk& disk, const JwtOptions& options);
-  Status use_jwt(const JwtOptions& options);
+  static Status check_keys(io::Disk& disk, const identity::JwtOptions& options);
+  Status use_jwt(const identity::JwtOptions& options);
   bool jwt() const { return jwt_options_.has_value(); }
 
   // While authentication is on. Nobody when nothing was shown; Unauthenticated for a token that is not known.
-  Result<node::Caller> resolve(const net::ServerCall& call);
-  Result<node::Caller> resolve(std::string_view token, std::string_view common_name);
+  Result<state::Caller> resolve(const net::ServerCall& call);
+  Result<state::Caller> resolve(std::string_view token, std::string_view common_name);
   // Whatever it takes to know better who makes the call; then resolve() again. An error: it was not tried.
   using Learned = std::function<void(const Status&)>;
   void learn(const net::CallRef& call, Learned done);
@@ -62,7 +62,7 @@ class Identities {
 
  private:
   struct Known {
-    JwtClaims claims;
+    identity::JwtClaims claims;
   };
   struct Hash {
     using is_transparent = void;
@@ -74,16 +74,16 @@ class Identities {
   };
   static std::string_view token_of(const net::ServerCall& call);
   int64_t now_seconds() const { return world_.loop->wall_ms() / 1000; }
-  void verified(const std::string& token, const Jwt* signer, std::optional<JwtClaims> claims);
-  void remember(std::string token, JwtClaims claims);
-  static Result<KeyFiles> read_keys(io::Disk& disk, const JwtOptions& options);
+  void verified(const std::string& token, const identity::Jwt* signer, std::optional<identity::JwtClaims> claims);
+  void remember(std::string token, identity::JwtClaims claims);
+  static Result<KeyFiles> read_keys(io::Disk& disk, const identity::JwtOptions& options);
   void look_at_keys();
 
   io::World world_;
   node::Node& node_;
-  std::optional<JwtOptions> jwt_options_;
+  std::optional<identity::JwtOptions> jwt_options_;
   KeyFiles keys_;
-  std::shared_ptr<const Jwt> signer_;
+  std::shared_ptr<const identity::Jwt> signer_;
   std::unordered_map<std::string, Known, Hash, std::equal_to<>> known_;
   std::deque<std::string> order_;                                    // of known_, oldest first
   std::unordered_map<std::string, std::vector<Learned>> verifying_;  // token -> who waits for it

@@ -13,7 +13,7 @@ namespace {
 
 constexpr char kKeyFile[] = "/vol/secret";
 constexpr char kAuthToken[] = "jwt,sign-method=HS256,priv-key=/vol/secret";
-const JwtOptions kOptions = {"HS256", "", kKeyFile, 300};
+const identity::JwtOptions kOptions = {"HS256", "", kKeyFile, 300};
 
 class IdentityTest : public ::testing::Test {
  protected:
@@ -36,7 +36,7 @@ class IdentityTest : public ::testing::Test {
   }
   // As another member would make it.
   static std::string token_of(const std::string& user) {
-    auto jwt = Jwt::create("HS256", "", "a shared secret");
+    auto jwt = identity::Jwt::create("HS256", "", "a shared secret");
     return *(*jwt)->sign({user, 1, 2'000'000'000});
   }
   bool known(const std::string& token) { return identities_->resolve(token, "").is_ok(); }
@@ -54,7 +54,7 @@ TEST_F(IdentityTest, ManyCallsWithOneNewTokenWaitForOneVerification) {
     for (size_t i = 0; i < kCalls; ++i)
       identities_->learn(token, [&](const Status& s) {
         EXPECT_EQ(s, Status());
-        Result<node::Caller> who = identities_->resolve(token, "");
+        Result<state::Caller> who = identities_->resolve(token, "");
         ASSERT_TRUE(who.is_ok());
         EXPECT_EQ(who->user, "ann");
         ++learned;
@@ -112,9 +112,9 @@ TEST_F(IdentityTest, TheOldestOfTooManyTokensIsForgotten) {
 }
 
 TEST_F(IdentityTest, KeyFilesAreBounded) {
-  write_key(std::string(kKeyFileBytesMax, 'k'));
+  write_key(std::string(identity::kKeyFileBytesMax, 'k'));
   EXPECT_EQ(check_auth_token(*cluster_.io(0).disk, kAuthToken), Status());
-  write_key(std::string(kKeyFileBytesMax + 1, 'k'));
+  write_key(std::string(identity::kKeyFileBytesMax + 1, 'k'));
   EXPECT_EQ(check_auth_token(*cluster_.io(0).disk, kAuthToken),
             invalid_argument(std::string(kKeyFile) + " is too large for a key"));
 }

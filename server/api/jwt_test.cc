@@ -1,4 +1,4 @@
-#include "server/api/jwt.h"
+#include "server/identity/jwt.h"
 
 #include <gtest/gtest.h>
 #include <openssl/ec.h>
@@ -39,13 +39,13 @@ KeyPair new_rsa() { return pems_of(EVP_RSA_gen(2048)); }
 KeyPair new_ec(const char* curve) { return pems_of(EVP_EC_gen(curve)); }
 KeyPair new_ed() { return pems_of(EVP_PKEY_Q_keygen(nullptr, nullptr, "ED25519")); }
 
-std::shared_ptr<const Jwt> make(std::string_view method, std::string_view pub, std::string_view priv) {
-  auto jwt = Jwt::create(method, pub, priv);
+std::shared_ptr<const identity::Jwt> make(std::string_view method, std::string_view pub, std::string_view priv) {
+  auto jwt = identity::Jwt::create(method, pub, priv);
   EXPECT_TRUE(jwt.is_ok()) << method << " " << jwt.status().to_string();
   return jwt.is_ok() ? *jwt : nullptr;
 }
 
-TEST(Jwt, EveryAlgorithmSignsAndVerifies) {
+TEST(identity::Jwt, EveryAlgorithmSignsAndVerifies) {
   KeyPair rsa = new_rsa(), p256 = new_ec("P-256"), p384 = new_ec("P-384"), p521 = new_ec("P-521"), ed = new_ed();
   KeyPair secret{"a shared secret of many bytes", ""};
   const std::pair<const char*, const KeyPair*> methods[] = {
@@ -78,7 +78,7 @@ TEST(Jwt, EveryAlgorithmSignsAndVerifies) {
   }
 }
 
-TEST(Jwt, AnotherAlgorithmOrKeyIsRefused) {
+TEST(identity::Jwt, AnotherAlgorithmOrKeyIsRefused) {
   KeyPair rsa = new_rsa(), other = new_rsa();
   auto rs256 = make("RS256", rsa.public_pem, rsa.private_pem);
   auto rs512 = make("RS512", rsa.public_pem, rsa.private_pem);
@@ -94,7 +94,7 @@ TEST(Jwt, AnotherAlgorithmOrKeyIsRefused) {
 }
 
 // Signed by the right key all the same: these have to be refused for what they say.
-TEST(Jwt, ClaimsThatAreMissingOrWrong) {
+TEST(identity::Jwt, ClaimsThatAreMissingOrWrong) {
   auto jwt = make("HS256", "", "secret");
   auto sign = [&](const std::string& head, const std::string& body) {
     // By hand: Jwt::sign() makes only good ones.
@@ -120,13 +120,13 @@ TEST(Jwt, ClaimsThatAreMissingOrWrong) {
     EXPECT_FALSE(jwt->verify(sign(bad, R"({"username":"ann","revision":3})"), 5)) << bad;
 }
 
-TEST(Jwt, NoiseIsRefused) {
+TEST(identity::Jwt, NoiseIsRefused) {
   auto jwt = make("HS256", "", "secret");
   std::string good = *jwt->sign({"ann", 7, 1000});
   EXPECT_FALSE(jwt->verify("", 0));
   EXPECT_FALSE(jwt->verify("...", 0));
   EXPECT_FALSE(jwt->verify(good + ".x", 0));
-  EXPECT_FALSE(jwt->verify(good + std::string(kTokenBytesMax, 'A'), 0));
+  EXPECT_FALSE(jwt->verify(good + std::string(identity::kTokenBytesMax, 'A'), 0));
   std::mt19937 random(11);
   for (int i = 0; i < 20000; ++i) {
     std::string noise = good.substr(0, random() % good.size());
@@ -139,22 +139,22 @@ TEST(Jwt, NoiseIsRefused) {
   EXPECT_FALSE(jwt->verify(deep + "." + deep + ".AAAA", 0));
 }
 
-TEST(Jwt, TokensAreBounded) {
+TEST(identity::Jwt, TokensAreBounded) {
   auto jwt = make("HS256", "", "secret");
   std::string token, longer;
-  for (size_t name = 1; longer.size() <= kTokenBytesMax; ++name) {
+  for (size_t name = 1; longer.size() <= identity::kTokenBytesMax; ++name) {
     token = std::exchange(longer, *jwt->sign({std::string(name, 'n'), 7, 1000}));
   }
-  EXPECT_GE(token.size(), kTokenBytesMax - 2);  // a byte more of the name is one or two of the token
+  EXPECT_GE(token.size(), identity::kTokenBytesMax - 2);  // a byte more of the name is one or two of the token
   EXPECT_TRUE(jwt->verify(token, 0));
-  EXPECT_LE(longer.size(), kTokenBytesMax + 2);
+  EXPECT_LE(longer.size(), identity::kTokenBytesMax + 2);
   EXPECT_FALSE(jwt->verify(longer, 0));
 }
 
-TEST(Jwt, KeysAreCheckedAtTheStart) {
+TEST(identity::Jwt, KeysAreCheckedAtTheStart) {
   KeyPair rsa = new_rsa(), other = new_rsa(), p256 = new_ec("P-256"), ed = new_ed();
   auto error = [](std::string_view method, std::string_view pub, std::string_view priv) {
-    return std::string(Jwt::create(method, pub, priv).status().message());
+    return std::string(identity::Jwt::create(method, pub, priv).status().message());
   };
   EXPECT_EQ(error("", "", ""), "auth: invalid auth signature method");
   EXPECT_EQ(error("none", "", ""), "auth: invalid auth signature method");
@@ -168,7 +168,7 @@ TEST(Jwt, KeysAreCheckedAtTheStart) {
   EXPECT_EQ(error("EdDSA", "", ed.private_pem), "");
 }
 
-TEST(Jwt, AuthTokenOption) {
+TEST(identity::Jwt, AuthTokenOption) {
   auto options = parse_auth_token("simple");
   ASSERT_TRUE(options.is_ok());
   EXPECT_FALSE(options->has_value());

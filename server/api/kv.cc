@@ -49,7 +49,7 @@ class RangeStreamCall final : public net::CallHandler, public node::RangeSink {
     chunk_order_.sort_target = request.sort_target;
     chunk_order_.keys_only = request.keys_only;
     if (request.sort_target != mvcc::SortTarget::kValue) request.sort_target = mvcc::SortTarget::kKey;
-    api_.with_caller(call.ref(), [this, in, request](const Result<node::Caller>& who) {
+    api_.with_caller(call.ref(), [this, in, request](const Result<state::Caller>& who) {
       if (!who.is_ok()) return call_->finish(who.status());
       api_.hot_keys().saw_read(request.key);
       id_ = api_.node().open_range(*who, in, request, this);
@@ -134,7 +134,7 @@ void Api::range(net::CallRef call, const Bytes& in) {
   if (Status s = decode(in.view(), request); !s.is_ok()) return call->finish(s);
   if (!request.serializable && node_.is_learner()) return call->finish(node::err_not_for_learner());
   if (Status s = mvcc::check(request); !s.is_ok()) return call->finish(s);
-  Result<node::Caller> who = caller(call);
+  Result<state::Caller> who = caller(call);
   if (!who.is_ok()) return call->finish(who.status());
   hot_keys_.saw_read(request.key);
   if (std::optional<Status> status = node_.range_now(*who, request, point_read_)) {
@@ -160,7 +160,7 @@ void Api::put(net::CallRef call, const Bytes& in) {
   mvcc::PutRequest request;
   if (Status s = decode(in.view(), request); !s.is_ok()) return call->finish(s);
   if (Status s = mvcc::check(request); !s.is_ok()) return call->finish(s);
-  Result<node::Caller> who = caller(call);
+  Result<state::Caller> who = caller(call);
   if (!who.is_ok()) return call->finish(who.status());
   hot_keys_.saw_write(request.key);
   node_.propose(*who, request, [this, call](const Status& status, const mvcc::ApplyResult* result) {
@@ -173,7 +173,7 @@ void Api::delete_range(net::CallRef call, const Bytes& in) {
   mvcc::DeleteRangeRequest request;
   if (Status s = decode(in.view(), request); !s.is_ok()) return call->finish(s);
   if (Status s = mvcc::check(request); !s.is_ok()) return call->finish(s);
-  Result<node::Caller> who = caller(call);
+  Result<state::Caller> who = caller(call);
   if (!who.is_ok()) return call->finish(who.status());
   hot_keys_.saw_write(request.key);
   node_.propose(*who, request, [this, call](const Status& status, const mvcc::ApplyResult* result) {
@@ -188,7 +188,7 @@ void Api::txn(net::CallRef call, const Bytes& in) {
   if (Status s = decode(in.view(), request); !s.is_ok()) return call->finish(s);
   if (Status s = mvcc::check(request, {static_cast<int64_t>(node_.config().txn_ops_max)}); !s.is_ok())
     return call->finish(s);
-  Result<node::Caller> who = caller(call);
+  Result<state::Caller> who = caller(call);
   if (!who.is_ok()) return call->finish(who.status());
   if (mvcc::is_read_only(request)) {
     hot_keys_.saw_read(first_key(request));

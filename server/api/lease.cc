@@ -37,7 +37,7 @@ class KeepAliveCall final : public net::CallHandler {
   };
 
   void ask(net::CallRef call, uint64_t number, int64_t id) {
-    api_.with_caller(call, [this, call, number, id, alive = alive_](const Result<node::Caller>& who) {
+    api_.with_caller(call, [this, call, number, id, alive = alive_](const Result<state::Caller>& who) {
       if (!*alive || call->done()) return;
       if (!who.is_ok()) return answer(call, number, who.status(), 0);
       api_.node().lease_keep_alive(*who, id, [this, call, number, alive](const Status& status, int64_t ttl) {
@@ -89,7 +89,7 @@ void Api::add_lease(net::Router& router) {
   auto revoke = [this](net::CallRef call, Bytes in) {
     LeaseRevokeRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
-    Result<node::Caller> who = caller(call);
+    Result<state::Caller> who = caller(call);
     if (!who.is_ok()) return call->finish(who.status());
     node_.propose(*who, mvcc::LeaseRevokeRequest{request.id()},
                   [this, call](const Status& status, const mvcc::ApplyResult* result) {
@@ -104,7 +104,7 @@ void Api::add_lease(net::Router& router) {
   router.add_unary("/etcdserverpb.Lease/LeaseTimeToLive", [this](net::CallRef call, Bytes in) {
     LeaseTimeToLiveRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
-    Result<node::Caller> who = caller(call);
+    Result<state::Caller> who = caller(call);
     if (!who.is_ok()) return call->finish(who.status());
     node_.lease_time_to_live(*who, request.id(), request.keys(),
                              [this, call](const Status& status, const node::LeaseTimeToLive* ttl) {
@@ -119,7 +119,7 @@ void Api::add_lease(net::Router& router) {
                              });
   });
   router.add_unary("/etcdserverpb.Lease/LeaseLeases", [this](net::CallRef call, Bytes) {
-    Result<node::Caller> who = caller(call);
+    Result<state::Caller> who = caller(call);
     if (!who.is_ok()) return call->finish(who.status());
     node_.lease_list(*who, [this, call](const Status& status, const std::vector<int64_t>* ids) {
       if (!status.is_ok()) return call->finish(status);

@@ -33,7 +33,7 @@ void Api::add_lock(net::Router& router) {
   router.add_unary("/v3lockpb.Lock/Lock", [this](net::CallRef call, Bytes in) {
     v3lockpb::LockRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
-    Result<node::Caller> who = caller(call);
+    Result<state::Caller> who = caller(call);
     if (!who.is_ok()) return call->finish(who.status());
     auto claim = std::make_shared<Claim>(*this, *who, Claim::Kind::kLock, request.name(), request.lease(), "");
     run_claim(call, std::move(claim), [this](const Claim& c, int64_t revision) {
@@ -46,7 +46,7 @@ void Api::add_lock(net::Router& router) {
   router.add_unary("/v3lockpb.Lock/Unlock", [this](net::CallRef call, Bytes in) {
     v3lockpb::UnlockRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
-    Result<node::Caller> who = caller(call);
+    Result<state::Caller> who = caller(call);
     if (!who.is_ok()) return call->finish(who.status());
     mvcc::DeleteRangeRequest gone;
     gone.key = request.key();

@@ -43,7 +43,7 @@ Bytes Api::status_reply() const {
   reply.mutable_downgradeinfo()->set_enabled(node_.cluster_version().downgrade_enabled());
   reply.mutable_downgradeinfo()->set_targetversion(node_.cluster_version().downgrade_target);
   if (s.leader.value == 0) reply.add_errors("etcdserver: no leader");
-  for (const node::Alarm& alarm : node_.alarms().all()) reply.add_errors(node::alarm_text(alarm));
+  for (const state::Alarm& alarm : node_.alarms().all()) reply.add_errors(state::alarm_text(alarm));
   for (const storage::Damage& damage : node_.store().damages()) reply.add_errors(storage::damage_text(damage));
   return serialize(reply);
 }
@@ -51,12 +51,12 @@ Bytes Api::status_reply() const {
 void Api::alarm(net::CallRef call, const Bytes& in) {
   AlarmRequest request;
   if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
-  auto type = static_cast<node::AlarmType>(request.alarm());
-  auto answer = [this, call](const Status& status, const std::vector<node::Alarm>& alarms) {
+  auto type = static_cast<state::AlarmType>(request.alarm());
+  auto answer = [this, call](const Status& status, const std::vector<state::Alarm>& alarms) {
     if (!status.is_ok()) return call->finish(status);
     AlarmResponse reply;
     fill(reply.mutable_header(), header());
-    for (const node::Alarm& alarm : alarms) {
+    for (const state::Alarm& alarm : alarms) {
       AlarmMember* m = reply.add_alarms();
       m->set_memberid(alarm.member.value);
       m->set_alarm(static_cast<etcdserverpb::AlarmType>(alarm.type));
@@ -67,8 +67,8 @@ void Api::alarm(net::CallRef call, const Bytes& in) {
   if (Status s = require_admin(call); !s.is_ok()) return call->finish(s);
   if (request.action() != AlarmRequest::ACTIVATE && request.action() != AlarmRequest::DEACTIVATE)
     return call->finish({Code::kInvalidArgument, "fairlead: unknown alarm action"});
-  node::AlarmAction action =
-      request.action() == AlarmRequest::ACTIVATE ? node::AlarmAction::kActivate : node::AlarmAction::kDeactivate;
+  state::AlarmAction action =
+      request.action() == AlarmRequest::ACTIVATE ? state::AlarmAction::kActivate : state::AlarmAction::kDeactivate;
   node_.alarm(action, {MemberId(request.memberid()), type}, answer);
 }
 

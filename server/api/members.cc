@@ -9,11 +9,11 @@
 namespace fairlead::api {
 
 using namespace etcdserverpb;
-using node::MemberChange;
+using state::MemberChange;
 
 namespace {
 
-Member to_proto(const node::Member& in) {
+Member to_proto(const state::Member& in) {
   Member out;
   out.set_id(in.id.value);
   out.set_name(in.name);
@@ -67,15 +67,15 @@ Header Api::header(int64_t revision) const {
 }
 
 bool Api::corrupt_cluster() const {
-  return node::corrupt_cluster(node_.alarms(), node_.members(), node_.feature_level().in_force());
+  return state::corrupt_cluster(node_.alarms(), node_.members(), node_.feature_level().in_force());
 }
 bool Api::fenced() const {
-  return node::is_fenced(node_.alarms(), node_.members(), node_.feature_level().in_force(), node_.member_id());
+  return state::is_fenced(node_.alarms(), node_.members(), node_.feature_level().in_force(), node_.member_id());
 }
 
 Status Api::served_here(std::string_view path) const {
   FAILPOINT(afterIsMemberExist);
-  if (fenced() && !served_when_fenced(path)) return node::err_fenced();
+  if (fenced() && !served_when_fenced(path)) return state::err_fenced();
   if (!node_.is_learner()) return {};
   bool served = path == "/etcdserverpb.Maintenance/Status" || path == "/etcdserverpb.Maintenance/Snapshot" ||
                 path == "/etcdserverpb.KV/Range";  // which asks itself whether it is serializable

@@ -3,12 +3,12 @@
 #include "base/status.h"
 #include "base/text.h"
 #include "server/api/api.h"
-#include "server/api/metrics_page.h"
+#include "server/telemetry/metrics_page.h"
 
 namespace fairlead::api {
 namespace {
 
-void add_server(Page& page, const node::Node& node) {
+void add_server(telemetry::Page& page, const node::Node& node) {
   const raft::Raft& raft = node.raft();
   const node::Stats& s = node.stats();
   page.gauge("etcd_debugging_auth_revision", "The current revision of auth store.",
@@ -24,14 +24,14 @@ void add_server(Page& page, const node::Node& node) {
              {{"server_id", hex(node.member_id().value)}});
   page.gauge("etcd_server_version", "Which version is running. 1 for 'server_version' label with current version.", 1,
              {{"server_version", std::string(kEtcdVersion)}});
-  for (node::ApiLevel level : node.versions_seen())
+  for (state::ApiLevel level : node.versions_seen())
     page.gauge("etcd_cluster_version",
                "Which version is running. 1 for 'cluster_version' label with current cluster version",
-               node.cluster_version().level() == level, {{"cluster_version", node::to_short(level)}});
+               node.cluster_version().level() == level, {{"cluster_version", state::to_short(level)}});
   page.gauge("fairlead_feature_level", "The feature level that all members have agreed on.",
              node.feature_level().in_force());
   page.gauge("fairlead_fenced", "Whether the alarm CORRUPT names this member, so that it serves no client.",
-             node::is_fenced(node.alarms(), node.members(), node.feature_level().in_force(), node.member_id()));
+             state::is_fenced(node.alarms(), node.members(), node.feature_level().in_force(), node.member_id()));
   page.gauge("etcd_server_proposals_committed_total", "The total number of consensus proposals committed.",
              static_cast<double>(s.proposals_committed));
   page.gauge("etcd_server_proposals_applied_total", "The total number of consensus proposals applied.",
@@ -59,14 +59,14 @@ void add_server(Page& page, const node::Node& node) {
 }
 
 // Only what has happened is listed, as in etcd.
-void add_operations(Page& page, const node::Stats& s) {
-  auto each = [&](const char* name, const char* help, const auto& seconds, const Labels& first) {
-    for (size_t op = 0; op < node::kOperationCount; ++op) {
+void add_operations(telemetry::Page& page, const node::Stats& s) {
+  auto each = [&](const char* name, const char* help, const auto& seconds, const telemetry::Labels& first) {
+    for (size_t op = 0; op < state::kOperationCount; ++op) {
       for (bool ok : {true, false}) {
         const auto& histogram = seconds.of(op, ok);
         if (histogram.count == 0) continue;
-        Labels labels = first;
-        labels.emplace_back(first.empty() ? "type" : "op", node::kOperationNames[op]);
+        telemetry::Labels labels = first;
+        labels.emplace_back(first.empty() ? "type" : "op", state::kOperationNames[op]);
         labels.emplace_back("success", ok ? "true" : "false");
         page.histogram(name, help, histogram, labels);
       }
@@ -82,7 +82,7 @@ void add_operations(Page& page, const node::Stats& s) {
     page.histogram("etcd_server_range_duration_seconds", help, s.range_failed, {{"success", "false"}});
 }
 
-void add_promotions(Page& page, const node::Stats& s) {
+void add_promotions(telemetry::Page& page, const node::Stats& s) {
   page.counter("etcd_server_learner_promote_successes",
                "The total number of successful learner promotions while this member is leader.",
                static_cast<double>(s.promotions));
@@ -93,7 +93,7 @@ void add_promotions(Page& page, const node::Stats& s) {
         static_cast<double>(count), {{"Reason", reason}});
 }
 
-void add_compaction(Page& page, const node::Stats& s) {
+void add_compaction(telemetry::Page& page, const node::Stats& s) {
   page.gauge("etcd_debugging_mvcc_db_compaction_last", "The unix time of the last db compaction. Resets to 0 on start.",
              static_cast<double>(s.compaction_last_unix_s));
   page.histogram("etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
@@ -102,7 +102,7 @@ void add_compaction(Page& page, const node::Stats& s) {
                  "Bucketed histogram of index compaction pause duration.", s.compaction_slice_ms);
 }
 
-void add_leases(Page& page, const node::Stats& s) {
+void add_leases(telemetry::Page& page, const node::Stats& s) {
   page.counter("etcd_debugging_server_lease_expired_total", "The total number of expired leases.",
                static_cast<double>(s.leases_expired));
   page.counter("etcd_debugging_lease_granted_total", "The total number of granted leases.",
@@ -114,7 +114,7 @@ void add_leases(Page& page, const node::Stats& s) {
   page.histogram("etcd_debugging_lease_ttl_total", "Bucketed histogram of lease TTLs.", s.lease_ttl);
 }
 
-void add_alarms(Page& page, const node::Node& node) {
+void add_alarms(telemetry::Page& page, const node::Node& node) {
   const node::Stats& s = node.stats();
   page.counter("fairlead_proposals_repeated_total", "Proposals found in the log once more, or too late, and left out.",
                static_cast<double>(s.proposals_repeated));
@@ -126,14 +126,14 @@ void add_alarms(Page& page, const node::Node& node) {
              static_cast<double>(s.free_bytes));
   page.gauge("etcd_server_quota_backend_bytes", "Current backend storage quota size in bytes.",
              static_cast<double>(node.status().db_quota_bytes));
-  for (const node::Alarm& alarm : node.alarms().all())
+  for (const state::Alarm& alarm : node.alarms().all())
     page.gauge("etcd_debugging_server_alarms",
                "Alarms for every member in cluster. 1 for 'server_id' label with current ID. 2 for 'alarm_type' label "
                "with type of this alarm",
-               1, {{"alarm_type", node::alarm_name(alarm.type)}, {"server_id", hex(alarm.member.value)}});
+               1, {{"alarm_type", state::alarm_name(alarm.type)}, {"server_id", hex(alarm.member.value)}});
 }
 
-void add_store(Page& page, const node::Node& node) {
+void add_store(telemetry::Page& page, const node::Node& node) {
   mvcc::KeyspaceStats k = node.keyspace().stats();
   mvcc::WatchStats w = node.watch_hub().stats();
   node::NodeStatus status = node.status();
@@ -177,7 +177,7 @@ void add_store(Page& page, const node::Node& node) {
   page.gauge("fairlead_leases", "Leases that exist.", static_cast<double>(k.leases));
 }
 
-void add_watch_sends(Page& page, const node::WatchSendStats& s) {
+void add_watch_sends(telemetry::Page& page, const node::WatchSendStats& s) {
   const std::string name = "etcd_debugging_server_watch_send_loop_";
   page.histogram(name + "control_stream_duration_seconds", "Time to send a created or canceled response, mean of an iteration.",
                  s.seconds[node::WatchSendStats::kControl]);
@@ -188,7 +188,7 @@ void add_watch_sends(Page& page, const node::WatchSendStats& s) {
                  s.seconds[node::WatchSendStats::kProgress]);
 }
 
-void add_disk(Page& page, const node::Node& node, std::string_view log_mode) {
+void add_disk(telemetry::Page& page, const node::Node& node, std::string_view log_mode) {
   const storage::LogStats& log = node.log().stats();
   storage::StoreStats store = node.store().stats();
   const node::Stats& s = node.stats();
@@ -260,12 +260,12 @@ void add_disk(Page& page, const node::Node& node, std::string_view log_mode) {
 
 namespace {
 
-void add_tls(Page& page, const std::vector<Api::TlsSide>& all) {
+void add_tls(telemetry::Page& page, const std::vector<Api::TlsSide>& all) {
   std::vector<Api::TlsSide> sides;
   for (const Api::TlsSide& side : all)
     if (side.context) sides.push_back(side);
   for (const Api::TlsSide& side : sides) {
-    const net::TlsStats& s = side.server->tls_stats();
+    const tls::Stats& s = side.server->tls_stats();
     for (auto [result, count] :
          {std::pair{"ok", s.ok}, std::pair{"failed", s.failed}, std::pair{"timeout", s.timed_out},
           std::pair{"pushed_out", s.pushed_out}, std::pair{"not_tls", s.not_tls}})
@@ -304,7 +304,7 @@ void Api::metrics(net::HttpReplyPtr reply) {
 
 std::string Api::metrics_text() {
   io::Nanos began = world_.loop->now_precise();
-  Page page;
+  telemetry::Page page;
   add_server(page, node_);
   add_operations(page, node_.stats());
   add_promotions(page, node_.stats());
@@ -314,13 +314,14 @@ std::string Api::metrics_text() {
   add_leases(page, node_.stats());
   add_watch_sends(page, node_.stats().watch_sends);
   add_disk(page, node_, world_.disk->log_mode());
-  add_network_metrics(page, node_, server_);
+  telemetry::add_network_metrics(page, node_, server_);
   add_tls(page, tls_sides_);
   for (const ClientVersion& v : client_versions_)
     page.counter("etcd_server_client_requests_total", "The total number of client requests per client version.",
                  static_cast<double>(v.calls),
                  {{"type", v.unary ? "unary" : "stream"}, {"client_api_version", v.version}});
-  if (client_router_) add_call_metrics(page, *client_router_, server_ && server_->options().measure_handling);
+  if (client_router_)
+    telemetry::add_call_metrics(page, *client_router_, server_ && server_->options().measure_handling);
   add_health(page);
   page.histogram("etcd_mvcc_hash_duration_seconds", "The latency distribution of storage hash operation.",
                  durations_.hash);
@@ -339,21 +340,21 @@ std::string Api::metrics_text() {
   page.gauge("fairlead_uptime_seconds", "Seconds since this process began to serve.",
              static_cast<double>(world_.loop->now() - started_at_) / 1e9);
   add_requests(page);
-  add_process_metrics(page, io::process_stats());
+  telemetry::add_process_metrics(page, io::process_stats());
   page.gauge("fairlead_metrics_page_seconds", "How long the last page of metrics took the loop.",
              metrics_page_seconds_);
   metrics_page_seconds_ = static_cast<double>(world_.loop->now_precise() - began) / 1e9;
   return page.text();
 }
 
-void Api::add_requests(Page& page) const {
+void Api::add_requests(telemetry::Page& page) const {
   page.counter("fairlead_slow_requests_total", "Calls that took longer than --warning-unary-request-duration.",
                static_cast<double>(requests_->slow_total()));
   if (watchdog_)
     page.counter("fairlead_loop_stalls_total", "Times that the loop stood for so long that probes were told.",
                  static_cast<double>(watchdog_->stalls()));
   if (!tracer_) return;
-  const ExportStats& s = tracer_->exporter().stats();
+  const telemetry::ExportStats& s = tracer_->exporter().stats();
   page.counter("fairlead_trace_spans_exported_total", "Spans that the trace collector took.",
                static_cast<double>(s.exported));
   const char* help = "Spans that were not sent: the queue was full, the collector failed, or too many calls at a time.";
@@ -368,19 +369,19 @@ void Api::add_requests(Page& page) const {
              static_cast<double>(tracer_->exporter().queued()));
 }
 
-void Api::add_health(Page& page) const {
+void Api::add_health(telemetry::Page& page) const {
   page.counter("etcd_server_health_success", "The total number of successful health checks.",
                static_cast<double>(health_success_));
   page.counter("etcd_server_health_failures", "The total number of failed health checks.",
                static_cast<double>(health_failures_));
-  auto labels = [](const auto& check) { return Labels{{"type", check.first}, {"name", check.second}}; };
+  auto labels = [](const auto& check) { return telemetry::Labels{{"type", check.first}, {"name", check.second}}; };
   for (const auto& [check, count] : health_checks_)
     page.gauge("etcd_server_healthcheck", "The result of each kind of healthcheck.", count.last, labels(check));
   for (const auto& [check, count] : health_checks_) {
     const char* help = "The total number of each kind of healthcheck.";
     for (bool ok : {true, false}) {
       uint64_t n = ok ? count.succeeded : count.failed;
-      Labels l = labels(check);
+      telemetry::Labels l = labels(check);
       l.emplace_back("status", ok ? "success" : "error");
       if (n > 0) page.counter("etcd_server_healthchecks_total", help, static_cast<double>(n), l);
     }

@@ -14,7 +14,7 @@ namespace {
 constexpr std::string_view kPromote = "/members/promote/";
 
 // As etcd writes members: what is empty is left out.
-std::string members_body(const node::MemberMap& members) {
+std::string members_body(const state::MemberMap& members) {
   nlohmann::ordered_json list = nlohmann::ordered_json::array();
   for (const auto& [id, m] : members) {
     nlohmann::ordered_json one = {{"id", id.value}, {"peerURLs", m.peer_urls}};
@@ -35,9 +35,9 @@ net::HttpResponse only(std::string method) {
 // The words of etcd's peers, who look at them.
 net::HttpResponse promotion_refused(const Status& status) {
   std::string text(status.message());
-  if (status == node::err_member_not_found()) return plain_error(404, "membership: ID not found");
-  if (status == node::err_not_a_learner()) return plain_error(412, "membership: can only promote a learner member");
-  if (status == node::err_learner_not_ready()) return plain_error(412, text);
+  if (status == state::err_member_not_found()) return plain_error(404, "membership: ID not found");
+  if (status == state::err_not_a_learner()) return plain_error(412, "membership: can only promote a learner member");
+  if (status == state::err_learner_not_ready()) return plain_error(412, text);
   if (status == node::err_timeout()) return plain_error(408, text);
   return plain_error(500, text);
 }
@@ -70,8 +70,8 @@ net::HttpResponse Api::with_cluster_id(net::HttpResponse response) {
 void Api::promote(const net::HttpRequest& request, net::HttpReplyPtr reply) {
   if (request.method != "POST") return reply->send(only("POST"));
   std::string_view text = std::string_view(request.path).substr(kPromote.size());
-  node::MemberChange change;
-  change.kind = node::MemberChange::Kind::kPromote;
+  state::MemberChange change;
+  change.kind = state::MemberChange::Kind::kPromote;
   auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), change.id.value);
   if (error != std::errc() || end != text.data() + text.size() || text.empty())
     return reply->send(with_cluster_id(plain_error(404, "member " + std::string(text) + " not found in cluster")));
@@ -80,7 +80,7 @@ void Api::promote(const net::HttpRequest& request, net::HttpReplyPtr reply) {
   // user.
   with_http_admin(request, "", [this, shared, change](const Status& allowed) {
     if (!allowed.is_ok()) return shared->send(with_cluster_id(plain_error(401, std::string(allowed.message()))));
-    node_.change_members(change, 0, [this, shared](const Status& status, const node::MemberChange*) {
+    node_.change_members(change, 0, [this, shared](const Status& status, const state::MemberChange*) {
       if (!status.is_ok()) return shared->send(with_cluster_id(promotion_refused(status)));
       shared->send(with_cluster_id(net::HttpResponse::json(200, members_body(node_.members()))));
     });

@@ -8,9 +8,9 @@
 #include "proto/rpc.pb.h"
 #include "server/api/api.h"
 #include "server/api/kv_codec.h"
-#include "server/api/request_text.h"
 #include "server/net/client.h"
 #include "server/node/cluster_for_test.h"
+#include "server/telemetry/request_text.h"
 
 namespace fairlead::api {
 namespace {
@@ -135,10 +135,10 @@ TEST_F(RequestsTest, TheSlowestAreKeptWithTheirStages) {
   etcdserverpb::RangeRequest range;
   range.set_key("quick");
   ASSERT_TRUE(call("/etcdserverpb.KV/Range", range).is_ok());
-  std::vector<SlowRequest> calls = api_->requests().slowest();
+  std::vector<telemetry::SlowRequest> calls = api_->requests().slowest();
   ASSERT_EQ(calls.size(), 2u);
   for (size_t i = 1; i < calls.size(); ++i) EXPECT_GE(calls[i - 1].took, calls[i].took);
-  for (const SlowRequest& r : calls) {
+  for (const telemetry::SlowRequest& r : calls) {
     ASSERT_TRUE(r.stages) << r.method;
     const node::Stages& s = *r.stages;
     EXPECT_EQ(r.receive + r.check + s.queue + s.raft + s.apply_wait + s.apply + r.answer, r.took) << r.method;
@@ -148,20 +148,21 @@ TEST_F(RequestsTest, TheSlowestAreKeptWithTheirStages) {
     EXPECT_LE(s.log_sync, s.raft);
     EXPECT_EQ(r.content, "key:\"quick\" value_size:1");
   }
-  nlohmann::json json = nlohmann::json::parse(slow_requests_json(calls));
+  nlohmann::json json = nlohmann::json::parse(telemetry::slow_requests_json(calls));
   EXPECT_EQ(json["requests"].size(), 2u);
-  EXPECT_NE(slow_requests_html(calls).find("etcdserverpb.KV/Put"), std::string::npos);
+  EXPECT_NE(telemetry::slow_requests_html(calls).find("etcdserverpb.KV/Put"), std::string::npos);
 }
 
 TEST_F(RequestsTest, ABoundedNumberIsKeptTheSlowestOfEachMinute) {
   serve({});
   for (int i = 0; i < 100; ++i) ASSERT_TRUE(put("k" + std::to_string(i)).is_ok());
-  EXPECT_EQ(api_->requests().slowest().size(), kSlowPerWindow);
-  for (size_t minute = 0; minute < kSlowWindows + 2; ++minute) {
-    cluster_.run_for(kSlowWindow + io::kSecond);
+  EXPECT_EQ(api_->requests().slowest().size(), telemetry::kSlowPerWindow);
+  for (size_t minute = 0; minute < telemetry::kSlowWindows + 2; ++minute) {
+    cluster_.run_for(telemetry::kSlowWindow + io::kSecond);
     ASSERT_TRUE(put("later").is_ok());
   }
-  EXPECT_EQ(api_->requests().slowest().size(), kSlowWindows) << "one of each window, and the first minute forgotten";
+  EXPECT_EQ(api_->requests().slowest().size(), telemetry::kSlowWindows)
+      << "one of each window, and the first minute forgotten";
 }
 
 TEST_F(RequestsTest, SlowCallsAreCounted) {
@@ -233,15 +234,15 @@ TEST_F(RequestsTest, WhatTheCollectorMissesIsSentWhenItIsBack) {
 
 TEST_F(RequestsTest, ACollectorThatStaysAwayCostsABoundedQueue) {
   serve(traced(1'000'000));
-  for (size_t i = 0; i < kSpansQueueMax; ++i) {
-    Span s;
+  for (size_t i = 0; i < telemetry::kSpansQueueMax; ++i) {
+    telemetry::Span s;
     s.name = "x";
     api_->tracer()->exporter().add(std::move(s));
   }
   cluster_.run_for(10 * io::kSecond);
   ASSERT_TRUE(put("k").is_ok()) << "calls do not care";
-  for (size_t i = 0; i < 2 * kSpansQueueMax; ++i) api_->tracer()->exporter().add(Span());
-  EXPECT_LE(api_->tracer()->exporter().queued(), kSpansQueueMax + kSpansPerExport);
+  for (size_t i = 0; i < 2 * telemetry::kSpansQueueMax; ++i) api_->tracer()->exporter().add(telemetry::Span());
+  EXPECT_LE(api_->tracer()->exporter().queued(), telemetry::kSpansQueueMax + telemetry::kSpansPerExport);
   EXPECT_GT(api_->tracer()->exporter().stats().dropped_full, 0u);
   cluster_.run_for(120 * io::kSecond);
   EXPECT_GT(api_->tracer()->exporter().stats().dropped_failed, 0u) << "nothing is kept for ever";
@@ -269,16 +270,17 @@ TEST(RequestText, ShowsNoValues) {
   etcdserverpb::TxnResponse reply;
   reply.set_succeeded(true);
   Bytes answer = bytes_of(reply);
-  RequestShape s = request_shape("/etcdserverpb.KV/Txn", bytes_of(txn), std::span<const Bytes>(&answer, 1));
+  telemetry::RequestShape s =
+      telemetry::request_shape("/etcdserverpb.KV/Txn", bytes_of(txn), std::span<const Bytes>(&answer, 1));
   EXPECT_EQ(s.content.find("secret"), std::string::npos);
   EXPECT_NE(s.content.find("target:VALUE key:\"c\" value_size:6"), std::string::npos) << s.content;
   EXPECT_NE(s.content.find("request_put:<key:\"k\\\"\\012\" value_size:6"), std::string::npos) << s.content;
   EXPECT_EQ(s.request_count, 1);
   EXPECT_EQ(s.request_size, static_cast<int64_t>(txn.success(0).ByteSizeLong()));
-  EXPECT_EQ(request_shape("/etcdserverpb.Lease/LeaseGrant", Bytes(), {}).request_count, -1);
+  EXPECT_EQ(telemetry::request_shape("/etcdserverpb.Lease/LeaseGrant", Bytes(), {}).request_count, -1);
   std::string long_key(10'000, 'x');
-  EXPECT_LE(request_shape("/etcdserverpb.KV/Put", bytes_of(put_request(long_key, "v")), {}).content.size(),
-            kRequestTextMax + 64);
+  EXPECT_LE(telemetry::request_shape("/etcdserverpb.KV/Put", bytes_of(put_request(long_key, "v")), {}).content.size(),
+            telemetry::kRequestTextMax + 64);
 }
 
 TEST(StalledLoop, ProbesAreTold) {
@@ -328,17 +330,17 @@ TEST(RequestText, OfALargeReplyOnlyItsNumbersAreRead) {
   ASSERT_GT(pieces.size(), 3u);
   for (size_t i = 1; i + 1 < pieces.size(); ++i) pieces[i] = Bytes::literal("\xff\xff noise");
   const std::string path = "/etcdserverpb.KV/Range";
-  EXPECT_EQ(request_shape(path, bytes_of(request), pieces).response_count, 777);
+  EXPECT_EQ(telemetry::request_shape(path, bytes_of(request), pieces).response_count, 777);
   Bytes whole = encode_range_response({1, 2, 3, 4}, result);
-  EXPECT_EQ(request_shape(path, bytes_of(request), {&whole, 1}).response_count, 777);
-  EXPECT_EQ(request_shape(path, bytes_of(request), {}).response_count, 0);
+  EXPECT_EQ(telemetry::request_shape(path, bytes_of(request), {&whole, 1}).response_count, 777);
+  EXPECT_EQ(telemetry::request_shape(path, bytes_of(request), {}).response_count, 0);
 
   etcdserverpb::DeleteRangeResponse deleted;
   deleted.mutable_header()->set_revision(9);
   deleted.set_deleted(5);
   deleted.add_prev_kvs()->set_key("k");
   Bytes reply = bytes_of(deleted);
-  EXPECT_EQ(request_shape("/etcdserverpb.KV/DeleteRange", Bytes(), {&reply, 1}).response_count, 5);
+  EXPECT_EQ(telemetry::request_shape("/etcdserverpb.KV/DeleteRange", Bytes(), {&reply, 1}).response_count, 5);
 
   etcdserverpb::TxnRequest txn;
   txn.add_success()->mutable_request_put()->set_key("k");
@@ -349,7 +351,8 @@ TEST(RequestText, OfALargeReplyOnlyItsNumbersAreRead) {
     response.set_succeeded(succeeded);
     response.add_responses()->mutable_response_range()->set_count(1);
     reply = bytes_of(response);
-    EXPECT_EQ(request_shape("/etcdserverpb.KV/Txn", bytes_of(txn), {&reply, 1}).request_count, succeeded ? 1 : 2);
+    EXPECT_EQ(telemetry::request_shape("/etcdserverpb.KV/Txn", bytes_of(txn), {&reply, 1}).request_count,
+              succeeded ? 1 : 2);
   }
 }
 

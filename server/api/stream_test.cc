@@ -110,7 +110,7 @@ class FencedTest : public StreamTest {
 // Nothing that its clients read there may be believed: new calls are refused, open streams end, so that clients go on
 // elsewhere; what it says of itself is still to be had.
 TEST_F(FencedTest, ServesNoClient) {
-  ASSERT_TRUE(cluster_.wait([&] { return cluster_.node(0).feature_level().in_force() >= node::kLevelIdentity; }));
+  ASSERT_TRUE(cluster_.wait([&] { return cluster_.node(0).feature_level().in_force() >= state::kLevelIdentity; }));
   WatchClient watch;
   cluster_.world().post(client_host_, [&] {
     net::ClientCall* call = &client_->open("/etcdserverpb.Watch/Watch", &watch);
@@ -121,12 +121,12 @@ TEST_F(FencedTest, ServesNoClient) {
   ASSERT_TRUE(cluster_.wait([&] { return watch.responses.size() == 1; }));
   EXPECT_EQ(range(), Status());
   cluster_.in_turn(1, [&](node::Node& n) {
-    n.alarm(node::AlarmAction::kActivate, {cluster_.node(0).member_id(), node::AlarmType::kCorrupt},
-            [](const Status& s, const std::vector<node::Alarm>&) { EXPECT_TRUE(s.is_ok()); });
+    n.alarm(state::AlarmAction::kActivate, {cluster_.node(0).member_id(), state::AlarmType::kCorrupt},
+            [](const Status& s, const std::vector<state::Alarm>&) { EXPECT_TRUE(s.is_ok()); });
   });
   ASSERT_TRUE(cluster_.wait([&] { return watch.ended.has_value(); }));
-  EXPECT_EQ(*watch.ended, node::err_fenced());
-  EXPECT_EQ(range(), node::err_fenced());
+  EXPECT_EQ(*watch.ended, state::err_fenced());
+  EXPECT_EQ(range(), state::err_fenced());
   std::optional<Status> answer;
   etcdserverpb::StatusResponse status;
   cluster_.world().post(client_host_, [&] {
@@ -465,7 +465,7 @@ TEST_F(StreamTest, LargeRevisionsComeInFragmentsToThoseWhoAsk) {
   for (int round = 0; round < 2; ++round) {
     bool done = false;
     cluster_.in_turn(0, [&](node::Node& n) {
-      n.propose(node::Caller::cluster(), txn, [&](const Status& s, const mvcc::ApplyResult*) { done = s.is_ok(); });
+      n.propose(state::Caller::cluster(), txn, [&](const Status& s, const mvcc::ApplyResult*) { done = s.is_ok(); });
     });
     ASSERT_TRUE(cluster_.wait([&] { return done; }));
   }

@@ -60,10 +60,10 @@ void Api::add_top(net::Router& router) {
     reply.set_cluster_id(node_.cluster_id().value);
     reply.set_member_id(node_.member_id().value);
     reply.set_revision(node_.keyspace().revision());
-    HotKeys::Report hot = hot_keys_.report(listed(request.prefixes_max()));
+    telemetry::HotKeys::Report hot = hot_keys_.report(listed(request.prefixes_max()));
     reply.set_seconds(hot.seconds);
     reply.set_requests(hot.requests);
-    for (HotKeys::Hot& h : hot.hot) {
+    for (telemetry::HotKeys::Hot& h : hot.hot) {
       fairleadpb::HotPrefix* p = reply.add_prefixes();
       p->set_prefix(std::move(h.prefix));
       p->set_whole_key(h.whole_key);

@@ -132,7 +132,7 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
   void judge(const etcdserverpb::WatchRequest& request) {
     judging_ = true;
     call_->pause_input(true);
-    api_.with_caller(call_->ref(), [this, request, alive = alive_](const Result<node::Caller>& who) {
+    api_.with_caller(call_->ref(), [this, request, alive = alive_](const Result<state::Caller>& who) {
       if (!*alive || !open_) return;
       if (!who.is_ok()) return judged(request, who.status());
       auto may = [this, alive, request, caller = *who]() -> Status {

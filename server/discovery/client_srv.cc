@@ -29,7 +29,7 @@ struct Verification : std::enable_shared_from_this<Verification> {
     bool open = false;
   };
 
-  void start(const net::TlsDial& dial, const std::string& domain) {
+  void start(const tls::DialOptions& dial, const std::string& domain) {
     attempts.resize(endpoints.size());
     for (size_t i = 0; i < endpoints.size(); ++i) {
       attempts[i] = std::make_unique<Attempt>();
@@ -41,8 +41,8 @@ struct Verification : std::enable_shared_from_this<Verification> {
       }
       attempt.open = true;
       ++open;
-      attempt.stream = net::TlsStream::client(*world.loop, world.net->connect(endpoints[i].host_port()), dial.context,
-                                              dial.gate, domain);
+      attempt.stream = tls::Stream::client(*world.loop, world.net->connect(endpoints[i].host_port()), dial.context,
+                                           dial.gate, domain);
       attempt.stream->set_handler(&attempt);
     }
     auto self = shared_from_this();
@@ -96,7 +96,7 @@ Result<std::vector<ClientEndpoint>> find_client_endpoints(Resolver& resolver, co
                 "dns lookup errors: " + std::string(secure.message()) + " and " + std::string(plain.message()));
 }
 
-void verify_client_endpoints(const io::World& world, net::TlsDial dial, const std::string& domain,
+void verify_client_endpoints(const io::World& world, tls::DialOptions dial, const std::string& domain,
                              std::vector<ClientEndpoint> endpoints, Verified done) {
   auto verification = std::make_shared<Verification>();
   verification->world = world;

@@ -12,7 +12,7 @@
 #include "base/status.h"
 #include "server/discovery/dns.h"
 #include "server/io/io.h"
-#include "server/net/tls_net.h"
+#include "server/tls/net.h"
 
 namespace fairlead::discovery {
 
@@ -31,7 +31,7 @@ Result<std::vector<ClientEndpoint>> find_client_endpoints(Resolver& resolver, co
 // `done` runs once on the loop, not inside this call, with those that passed, in their order, and with what is wrong
 // with the others ("URL: why", joined).
 using Verified = std::function<void(std::vector<ClientEndpoint> good, std::string why_not)>;
-void verify_client_endpoints(const io::World& world, net::TlsDial dial, const std::string& domain,
+void verify_client_endpoints(const io::World& world, tls::DialOptions dial, const std::string& domain,
                              std::vector<ClientEndpoint> endpoints, Verified done);
 
 }  // namespace fairlead::discovery

@@ -231,9 +231,9 @@ TEST_F(Srv, EndpointsThatCannotProveWhoTheyAreAreLeftOut) {
   std::optional<std::string> why;
   size_t good = 9;
   sim.post(0, [&] {
-    auto context = net::TlsContext::create(world, net::TlsConfig());
+    auto context = tls::Context::create(world, tls::Config());
     ASSERT_TRUE(context.is_ok());
-    net::TlsDial dial{*context, std::make_shared<net::TlsGate>(world.workers)};
+    tls::DialOptions dial{*context, std::make_shared<tls::Gate>(world.workers)};
     verify_client_endpoints(world, dial, "example.com", endpoints, [&](auto left, const std::string& text) {
       good = left.size();
       why = text;

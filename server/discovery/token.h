@@ -7,7 +7,7 @@
 // Asynchronous on the loop, before node starts. A service that does not answer is asked again, after 2, 4, ... 256
 // seconds, for as long as it takes, as etcd does. Watches that break are followed by a new look at the whole.
 //
-// TLS: the net of the world dials "tls:HOST:PORT" (server/net/tls_net.h).
+// TLS: the net of the world dials "tls:HOST:PORT" (server/tls/net.h).
 // Protocol: etcd's --discovery-token, --discovery-endpoints. Errors are etcd's texts, all final.
 #pragma once
 

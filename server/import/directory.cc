@@ -4,8 +4,8 @@
 
 #include "base/codec.h"
 #include "base/crc32c.h"
-#include "server/node/alarm.h"
-#include "server/node/version.h"
+#include "server/state/alarm.h"
+#include "server/state/version.h"
 #include "server/storage/log_format.h"
 
 namespace fairlead::import {
@@ -34,11 +34,11 @@ Status bad_key(std::string_view key, std::string_view what) {
 Status check_versions(const bolt::EtcdState& state) {
   for (const std::string* version : {&state.cluster_version, &state.storage_version}) {
     if (version->empty()) continue;
-    std::optional<node::ApiLevel> level = node::parse_level(*version);
+    std::optional<state::ApiLevel> level = state::parse_level(*version);
     if (!level) return data_loss("the database names a version that is none: " + *version);
-    if (*level > node::kOwnLevel)
+    if (*level > state::kOwnLevel)
       return failed_precondition("the database is of version " + *version + "; this program reads up to " +
-                                 node::to_short(node::kOwnLevel));
+                                 state::to_short(state::kOwnLevel));
   }
   auto format = state.fairlead.find("format");
   if (format != state.fairlead.end() && format->second != kFormat)
@@ -74,7 +74,7 @@ Result<Report> DirectoryWriter::write(const Identity& identity, const bolt::Etcd
   storage::Manifest m;
   m.shared.applied = identity.applied;
   m.shared.applied_term = identity.applied_term;
-  m.shared.config = node::encode_cluster_config(identity.config, identity.members, identity.removed);
+  m.shared.config = state::encode_cluster_config(identity.config, identity.members, identity.removed);
   m.shared.revision = report_.revision;
   m.shared.compact_revision = report_.compact_revision;
   m.shared.segments = segments_;
@@ -168,13 +168,13 @@ Status DirectoryWriter::write_side(const bolt::EtcdState& state, Index applied) 
   report_.users = state.users.size();
   report_.roles = state.roles.size();
   if (!state.cluster_version.empty()) {
-    node::ClusterVersion version{state.cluster_version, state.downgrade_known,
-                                 state.downgrade_enabled ? state.downgrade_target : ""};
-    RETURN_IF_ERROR(add(mvcc::SideKind::kNode, node::kVersionRecordId, node::encode_cluster_version(version)));
+    state::ClusterVersion version{state.cluster_version, state.downgrade_known,
+                                  state.downgrade_enabled ? state.downgrade_target : ""};
+    RETURN_IF_ERROR(add(mvcc::SideKind::kNode, state::kVersionRecordId, state::encode_cluster_version(version)));
   }
   for (const bolt::EtcdAlarm& alarm : state.alarms) {
     if (alarm.type == 0) continue;
-    std::string id = node::alarm_side_id({MemberId{alarm.member}, static_cast<node::AlarmType>(alarm.type)});
+    std::string id = state::alarm_side_id({MemberId{alarm.member}, static_cast<state::AlarmType>(alarm.type)});
     RETURN_IF_ERROR(add(mvcc::SideKind::kAlarm, id, ""));
   }
   return close_segment();

@@ -10,7 +10,7 @@
 #include "base/ids.h"
 #include "server/bolt/etcd.h"
 #include "server/import/import.h"
-#include "server/node/membership.h"
+#include "server/state/membership.h"
 #include "server/storage/manifest.h"
 #include "server/storage/segment_writer.h"
 
@@ -21,7 +21,7 @@ struct Identity {
   ClusterId cluster;
   MemberId member;
   raft::Configuration config;
-  node::MemberMap members;
+  state::MemberMap members;
   std::vector<MemberId> removed;
   Index applied;
   Term applied_term;

@@ -9,19 +9,19 @@
 
 #include "base/text.h"
 #include "server/bolt/proto_wire.h"
-#include "server/mvcc/auth.h"
 #include "server/mvcc/lease.h"
 #include "server/mvcc/proto_decode.h"
-#include "server/node/alarm.h"
-#include "server/node/entry.h"
-#include "server/node/member_change.h"
-#include "server/node/version.h"
+#include "server/state/alarm.h"
+#include "server/state/auth.h"
+#include "server/state/entry.h"
+#include "server/state/member_change.h"
+#include "server/state/version.h"
 
 namespace fairlead::import {
 namespace {
 
-using AuthKind = mvcc::AuthChange::Kind;
-using ChangeKind = node::ChangeKind;
+using AuthKind = state::AuthChange::Kind;
+using ChangeKind = state::ChangeKind;
 
 constexpr MemberId kNobody;   // no member proposed it in our numbers of requests
 constexpr uint8_t kUser = 1;  // of kEntryAs: in a user's name
@@ -95,9 +95,9 @@ Result<std::string> password_of(const Message& m, uint32_t clear, uint32_t hashe
   return *hash;
 }
 
-Result<mvcc::AuthChange> auth_change_of(uint32_t request, std::string_view bytes) {
+Result<state::AuthChange> auth_change_of(uint32_t request, std::string_view bytes) {
   Message m(bytes);
-  mvcc::AuthChange c;
+  state::AuthChange c;
   c.name = m.text(1);
   switch (request) {
     case 1000:
@@ -154,20 +154,20 @@ bool leaves_nothing(uint32_t request) {
 }
 
 std::string attributes_of(uint64_t id, std::string name, std::vector<std::string> client_urls) {
-  node::Member member;  // without a store: it has not started as a member of ours
+  state::Member member;  // without a store: it has not started as a member of ours
   member.id = MemberId(id);
   member.name = std::move(name);
   member.client_urls = std::move(client_urls);
-  return node::encode_member(member);
+  return state::encode_member(member);
 }
 
 std::string version_of(std::string version) {
-  return node::encode_version_change({node::VersionChange::Kind::kSet, std::move(version)});
+  return state::encode_version_change({state::VersionChange::Kind::kSet, std::move(version)});
 }
 
 }  // namespace
 
-EntryConverter::EntryConverter(node::MemberMap members, std::vector<MemberId> removed, int64_t lease_ttl_min)
+EntryConverter::EntryConverter(state::MemberMap members, std::vector<MemberId> removed, int64_t lease_ttl_min)
     : members_(std::move(members)), removed_(std::move(removed)), lease_ttl_min_(lease_ttl_min) {}
 
 Result<raft::Entry> EntryConverter::convert(const WalEntry& entry) {
@@ -191,7 +191,7 @@ Result<raft::Entry> EntryConverter::convert(const WalEntry& entry) {
   Result<Payload> payload = entry.v2 ? convert_v2(entry) : convert_request(entry);
   if (!payload.is_ok()) return refused(payload.status());
   std::string data;
-  node::append_envelope(data, payload->kind, kNobody, entry.index);
+  state::append_envelope(data, payload->kind, kNobody, entry.index);
   out.data = Bytes::take(data + payload->bytes);
   return out;
 }
@@ -199,7 +199,7 @@ Result<raft::Entry> EntryConverter::convert(const WalEntry& entry) {
 Result<EntryConverter::Payload> EntryConverter::convert_request(const WalEntry& entry) {
   Message request(entry.data), header(request.bytes(100));
   if (!request.whole || entry.request == 0) return data_loss("it cannot be read");
-  if (leaves_nothing(entry.request)) return Payload{node::kEntryProbe, ""};
+  if (leaves_nothing(entry.request)) return Payload{state::kEntryProbe, ""};
   const Asker asker{header.text(2), header.number(3)};
   const std::string_view bytes = request.bytes(entry.request);
   const Message m(bytes);
@@ -229,32 +229,32 @@ Result<EntryConverter::Payload> EntryConverter::convert_request(const WalEntry& 
       break;
     case 10: {
       const auto action = m.number(1);  // 0: only asks for them
-      if (action == 0) return Payload{node::kEntryProbe, ""};
-      node::Alarm alarm{MemberId(m.number(2)), static_cast<node::AlarmType>(m.number(3))};
-      return Payload{node::kEntryAlarm, node::encode_alarm({static_cast<node::AlarmAction>(action), alarm})};
+      if (action == 0) return Payload{state::kEntryProbe, ""};
+      state::Alarm alarm{MemberId(m.number(2)), static_cast<state::AlarmType>(m.number(3))};
+      return Payload{state::kEntryAlarm, state::encode_alarm({static_cast<state::AlarmAction>(action), alarm})};
     }
     case 1300:
-      return Payload{node::kEntryVersion, version_of(m.text(1))};
+      return Payload{state::kEntryVersion, version_of(m.text(1))};
     case 1301: {
       std::vector<std::string> urls;
       bolt::ProtoReader attributes(m.bytes(2));
       for (bolt::ProtoField f; attributes.next(f);)
         if (f.number == 2) urls.emplace_back(f.bytes);
-      return Payload{node::kEntryAttributes, attributes_of(m.number(1), Message(m.bytes(2)).text(1), std::move(urls))};
+      return Payload{state::kEntryAttributes, attributes_of(m.number(1), Message(m.bytes(2)).text(1), std::move(urls))};
     }
     case 1302: {
-      using Kind = node::VersionChange::Kind;
-      node::VersionChange change{m.number(1) != 0 ? Kind::kEnableDowngrade : Kind::kCancelDowngrade, m.text(2)};
-      return Payload{node::kEntryVersion, node::encode_version_change(change)};
+      using Kind = state::VersionChange::Kind;
+      state::VersionChange change{m.number(1) != 0 ? Kind::kEnableDowngrade : Kind::kCancelDowngrade, m.text(2)};
+      return Payload{state::kEntryVersion, state::encode_version_change(change)};
     }
     default: {
-      ASSIGN_OR_RETURN(mvcc::AuthChange change, auth_change_of(entry.request, bytes));
-      return Payload{node::kEntryAuth, asker.prefix() + mvcc::encode_auth_change(change)};
+      ASSIGN_OR_RETURN(state::AuthChange change, auth_change_of(entry.request, bytes));
+      return Payload{state::kEntryAuth, asker.prefix() + state::encode_auth_change(change)};
     }
   }
   if (!command.is_ok()) return command.status();
-  if (asker.user.empty()) return Payload{node::kEntryCommand, *std::move(command)};
-  return Payload{node::kEntryAs, std::string(1, static_cast<char>(kUser)) + asker.prefix() + *command};
+  if (asker.user.empty()) return Payload{state::kEntryCommand, *std::move(command)};
+  return Payload{state::kEntryAs, std::string(1, static_cast<char>(kUser)) + asker.prefix() + *command};
 }
 
 // Up to 3.5 members say so who they are, and the leader which version the cluster has. Users' keys are not ours.
@@ -262,22 +262,22 @@ EntryConverter::Payload EntryConverter::convert_v2(const WalEntry& entry) {
   constexpr std::string_view kMembers = "/0/members/", kAttributes = "/attributes";
   V2Request request = parse_v2_request(entry.data);
   if (request.method == "PUT" && request.path == "/0/version")
-    return {node::kEntryVersion, version_of(std::string(request.value))};
+    return {state::kEntryVersion, version_of(std::string(request.value))};
   if (request.method == "PUT" && request.path.starts_with(kMembers) && request.path.ends_with(kAttributes)) {
     uint64_t id = 0;
     std::from_chars(request.path.data() + kMembers.size(), request.path.data() + request.path.size(), id, 16);
     nlohmann::json said = nlohmann::json::parse(request.value, nullptr, /*allow_exceptions=*/false);
     if (said.is_object())
-      return {node::kEntryAttributes, attributes_of(id, json_text(said, "name"), strings_of(said, "clientURLs"))};
+      return {state::kEntryAttributes, attributes_of(id, json_text(said, "name"), strings_of(said, "clientURLs"))};
   }
-  return {node::kEntryProbe, ""};
+  return {state::kEntryProbe, ""};
 }
 
 // raftpb.ConfChange: 2 type, 3 member, 4 what it is, as JSON. One that etcd refuses when it applies it does nothing.
 Result<raft::Entry> EntryConverter::convert_members(const WalEntry& entry) {
   const Message m(entry.data);
   if (entry.type != 1 || !m.whole) return failed_precondition("");
-  node::MemberChange change;
+  state::MemberChange change;
   change.id = MemberId(m.number(3));
   nlohmann::json context = nlohmann::json::parse(m.bytes(4), nullptr, /*allow_exceptions=*/false);
   if (context.is_object()) change.peer_urls = strings_of(context, "peerURLs");
@@ -297,21 +297,21 @@ Result<raft::Entry> EntryConverter::convert_members(const WalEntry& entry) {
   out.term = Term(entry.term);
   out.index = Index(entry.index);
   std::string data;
-  if (!node::check_change(members_, removed_, change, SIZE_MAX).is_ok()) {
-    node::append_envelope(data, node::kEntryProbe, kNobody, entry.index);
+  if (!state::check_change(members_, removed_, change, SIZE_MAX).is_ok()) {
+    state::append_envelope(data, state::kEntryProbe, kNobody, entry.index);
     out.data = Bytes::take(std::move(data));
     return out;
   }
-  node::append_envelope(data, node::kEntryMembers, kNobody, entry.index);
-  data += node::encode_change(change);
-  node::ChangeLog log;
-  node::apply_change({members_, removed_, log}, change);
+  state::append_envelope(data, state::kEntryMembers, kNobody, entry.index);
+  data += state::encode_change(change);
+  state::ChangeLog log;
+  state::apply_change({members_, removed_, log}, change);
   if (change.kind == ChangeKind::kUpdate) {
     out.data = Bytes::take(std::move(data));
     return out;
   }
   out.type = raft::EntryType::kConfig;
-  out.data = raft::ConfigEntry{node::configuration_of(members_), Bytes::take(std::move(data))}.encode();
+  out.data = raft::ConfigEntry{state::configuration_of(members_), Bytes::take(std::move(data))}.encode();
   return out;
 }
 

@@ -10,15 +10,15 @@
 #include <vector>
 
 #include "server/import/etcd_wal.h"
-#include "server/node/membership.h"
 #include "server/raft/types.h"
+#include "server/state/membership.h"
 
 namespace fairlead::import {
 
 class EntryConverter {
  public:
   // The members as the database has them; `lease_ttl_min`: as the member grants them (mvcc::min_ttl).
-  EntryConverter(node::MemberMap members, std::vector<MemberId> removed, int64_t lease_ttl_min);
+  EntryConverter(state::MemberMap members, std::vector<MemberId> removed, int64_t lease_ttl_min);
 
   Result<raft::Entry> convert(const WalEntry& entry);  // in order
 
@@ -31,7 +31,7 @@ class EntryConverter {
   Payload convert_v2(const WalEntry& entry);
   Result<raft::Entry> convert_members(const WalEntry& entry);
 
-  node::MemberMap members_;
+  state::MemberMap members_;
   std::vector<MemberId> removed_;
   int64_t lease_ttl_min_;
 };

@@ -6,12 +6,12 @@
 
 #include "base/text.h"
 #include "server/bolt/proto_wire.h"
-#include "server/mvcc/auth.h"
 #include "server/mvcc/types.h"
-#include "server/node/alarm.h"
-#include "server/node/entry.h"
-#include "server/node/member_change.h"
-#include "server/node/version.h"
+#include "server/state/alarm.h"
+#include "server/state/auth.h"
+#include "server/state/entry.h"
+#include "server/state/member_change.h"
+#include "server/state/version.h"
 
 namespace fairlead::import {
 namespace {
@@ -57,8 +57,8 @@ WalEntry change_of(int type, int member, const std::string& context) {
   return e;
 }
 
-node::MemberMap members() {
-  node::MemberMap out;
+state::MemberMap members() {
+  state::MemberMap out;
   out[MemberId(0xA)].id = MemberId(0xA);
   out[MemberId(0xA)].peer_urls = {"http://a:1"};
   return out;
@@ -75,7 +75,7 @@ class Entries : public ::testing::Test {
     last = *out;
     if (out->type == raft::EntryType::kEmpty) return {0, ""};
     Bytes data = out->type == raft::EntryType::kConfig ? raft::ConfigEntry::decode(out->data)->context : out->data;
-    Result<node::Envelope> envelope = node::decode_envelope(data.view());
+    Result<state::Envelope> envelope = state::decode_envelope(data.view());
     EXPECT_TRUE(envelope.is_ok());
     EXPECT_EQ(envelope->request, entry.index);
     return {envelope->kind, std::string(envelope->payload)};
@@ -83,7 +83,7 @@ class Entries : public ::testing::Test {
   template <typename Request>
   Request command(const WalEntry& entry) {
     auto [kind, payload] = convert(entry);
-    EXPECT_EQ(kind, node::kEntryCommand);
+    EXPECT_EQ(kind, state::kEntryCommand);
     bytes = payload;
     Result<mvcc::Command> c = mvcc::decode_command(bytes);
     EXPECT_TRUE(c.is_ok());
@@ -113,7 +113,7 @@ TEST_F(Entries, CommandsOfTheKeyspace) {
 
 TEST_F(Entries, InTheNameOfAUser) {
   auto [kind, payload] = convert(entry_of(4, message({{1, "k"}, {2, "v"}}), message({{1, 1}, {2, "ann"}, {3, 9}})));
-  EXPECT_EQ(kind, node::kEntryAs);
+  EXPECT_EQ(kind, state::kEntryAs);
   Reader in(payload);
   EXPECT_EQ(in.fixed<uint8_t>(), 1);
   EXPECT_EQ(in.lengthed(), "ann");
@@ -124,20 +124,20 @@ TEST_F(Entries, InTheNameOfAUser) {
 TEST_F(Entries, UsersAndRoles) {
   auto change = [&](uint32_t request, const std::string& content) {
     auto [kind, payload] = convert(entry_of(request, content));
-    EXPECT_EQ(kind, node::kEntryAuth) << payload;
+    EXPECT_EQ(kind, state::kEntryAuth) << payload;
     Reader in(payload);
     EXPECT_EQ(in.lengthed(), "");
     in.varint();
-    return *mvcc::decode_auth_change(in.rest());
+    return *state::decode_auth_change(in.rest());
   };
-  using Kind = mvcc::AuthChange::Kind;
-  mvcc::AuthChange added = change(1100, message({{1, "ann"}, {4, base64("$2a$10$hash")}}));
+  using Kind = state::AuthChange::Kind;
+  state::AuthChange added = change(1100, message({{1, "ann"}, {4, base64("$2a$10$hash")}}));
   EXPECT_EQ(added.kind, Kind::kUserAdd);
   EXPECT_EQ(added.password, "$2a$10$hash");
   EXPECT_TRUE(change(1100, message({{1, "ann"}, {3, message({{1, 1}})}})).no_password);
   EXPECT_EQ(change(1104, message({{1, "ann"}, {2, "readers"}})).role, "readers");
-  mvcc::AuthChange granted = change(1203, message({{1, "readers"}, {2, message({{1, 2}, {2, "a"}, {3, "b"}})}}));
-  EXPECT_EQ(granted.permission, (mvcc::Permission{2, "a", "b"}));
+  state::AuthChange granted = change(1203, message({{1, "readers"}, {2, message({{1, 2}, {2, "a"}, {3, "b"}})}}));
+  EXPECT_EQ(granted.permission, (state::Permission{2, "a", "b"}));
   EXPECT_EQ(change(1204, message({{1, "readers"}, {2, "a"}, {3, "b"}})).permission.range_end, "b");
   EXPECT_EQ(change(1000, "").kind, Kind::kEnable);
   // Each member of an older etcd made a hash of its own.
@@ -147,26 +147,26 @@ TEST_F(Entries, UsersAndRoles) {
 
 TEST_F(Entries, WhatTheClusterSaysOfItself) {
   auto [kind, payload] = convert(entry_of(10, message({{1, 1}, {2, 0xA}, {3, 1}})));
-  EXPECT_EQ(kind, node::kEntryAlarm);
-  EXPECT_EQ(node::decode_alarm(payload)->alarm, (node::Alarm{MemberId(0xA), node::AlarmType::kNoSpace}));
+  EXPECT_EQ(kind, state::kEntryAlarm);
+  EXPECT_EQ(state::decode_alarm(payload)->alarm, (state::Alarm{MemberId(0xA), state::AlarmType::kNoSpace}));
   for (const WalEntry& e : {entry_of(1300, message({{1, "3.6.0"}})), v2_entry("PUT", "/0/version", "3.6.0")}) {
     std::tie(kind, payload) = convert(e);
-    EXPECT_EQ(kind, node::kEntryVersion);
-    EXPECT_EQ(node::decode_version_change(payload)->version, "3.6.0");
+    EXPECT_EQ(kind, state::kEntryVersion);
+    EXPECT_EQ(state::decode_version_change(payload)->version, "3.6.0");
   }
   for (const WalEntry& e :
        {entry_of(1301, message({{1, 0xA}, {2, message({{1, "m1"}, {2, "http://a:2"}})}})),
         v2_entry("PUT", "/0/members/a/attributes", R"({"name":"m1","clientURLs":["http://a:2"]})")}) {
     std::tie(kind, payload) = convert(e);
-    EXPECT_EQ(kind, node::kEntryAttributes);
-    node::Member member = *node::decode_member(payload);
+    EXPECT_EQ(kind, state::kEntryAttributes);
+    state::Member member = *state::decode_member(payload);
     EXPECT_EQ(member.id, MemberId(0xA));
     EXPECT_EQ(member.name + member.client_urls.at(0), "m1http://a:2");
   }
   for (const WalEntry& e :
        {entry_of(1012, ""), entry_of(9900, message({{1, "3.6.0"}})), entry_of(3, message({{1, "k"}})),
         v2_entry("PUT", "/1/shop", "x"), v2_entry("SYNC", "", "")})
-    EXPECT_EQ(convert(e).first, node::kEntryProbe);
+    EXPECT_EQ(convert(e).first, state::kEntryProbe);
   WalEntry empty = entry_of(0, "");
   empty.data.clear();
   empty.empty = true;
@@ -175,16 +175,16 @@ TEST_F(Entries, WhatTheClusterSaysOfItself) {
 
 TEST_F(Entries, ChangesOfTheMembersFollowEachOther) {
   EXPECT_EQ(convert(change_of(3, 0xB, R"({"id":11,"peerURLs":["http://b:1"],"isLearner":true})")).first,
-            node::kEntryMembers);
+            state::kEntryMembers);
   EXPECT_EQ(raft::ConfigEntry::decode(last.data)->config.learners, std::vector<MemberId>{MemberId(0xB)});
-  EXPECT_EQ(convert(change_of(0, 0xB, R"({"id":11,"isPromote":true})")).first, node::kEntryMembers);
+  EXPECT_EQ(convert(change_of(0, 0xB, R"({"id":11,"isPromote":true})")).first, state::kEntryMembers);
   EXPECT_EQ(raft::ConfigEntry::decode(last.data)->config.voters, (std::vector<MemberId>{MemberId(0xA), MemberId(0xB)}));
   auto [kind, payload] = convert(change_of(2, 0xB, R"({"id":11,"peerURLs":["http://b:2"]})"));
-  EXPECT_EQ(node::decode_change(payload)->peer_urls, std::vector<std::string>{"http://b:2"});
+  EXPECT_EQ(state::decode_change(payload)->peer_urls, std::vector<std::string>{"http://b:2"});
   EXPECT_EQ(last.type, raft::EntryType::kNormal);
   // etcd refuses it when it applies it: there is such a member.
-  EXPECT_EQ(convert(change_of(0, 0xB, R"({"id":11,"peerURLs":["http://b:3"]})")).first, node::kEntryProbe);
-  EXPECT_EQ(convert(change_of(1, 0xB, "")).first, node::kEntryMembers);
+  EXPECT_EQ(convert(change_of(0, 0xB, R"({"id":11,"peerURLs":["http://b:3"]})")).first, state::kEntryProbe);
+  EXPECT_EQ(convert(change_of(1, 0xB, "")).first, state::kEntryMembers);
   EXPECT_EQ(raft::ConfigEntry::decode(last.data)->config.voters, std::vector<MemberId>{MemberId(0xA)});
 }
 

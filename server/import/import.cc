@@ -5,7 +5,7 @@
 #include "server/bolt/etcd.h"
 #include "server/import/directory.h"
 #include "server/import/etcd_wal.h"
-#include "server/node/version.h"
+#include "server/state/version.h"
 #include "server/storage/log_format.h"
 #include "server/storage/segment_format.h"
 
@@ -71,11 +71,11 @@ Result<std::shared_ptr<const bolt::Source>> open_snapshot(io::Disk& disk, const 
 Status check_state(const bolt::EtcdState& state) {
   for (const std::string* version : {&state.cluster_version, &state.storage_version}) {
     if (version->empty()) continue;
-    std::optional<node::ApiLevel> level = node::parse_level(*version);
+    std::optional<state::ApiLevel> level = state::parse_level(*version);
     if (!level) return data_loss("the database names a version that is none: " + *version);
-    if (*level > node::kOwnLevel)
+    if (*level > state::kOwnLevel)
       return failed_precondition("the database is of version " + *version + "; this program reads up to " +
-                                 node::to_short(node::kOwnLevel));
+                                 state::to_short(state::kOwnLevel));
   }
   auto format = state.fairlead.find("format");
   if (format != state.fairlead.end() && format->second != kFormat)
@@ -129,12 +129,12 @@ Result<Identity> new_identity(const RestoreArgs& args) {
   if (listed != advertised)
     return invalid_argument("--initial-cluster has " + args.name + "=" + joined(listed) +
                             " but missing from --initial-advertise-peer-urls=" + joined(advertised));
-  ASSIGN_OR_RETURN(out.members, node::bootstrap_members(args.initial_cluster, args.initial_cluster_token));
+  ASSIGN_OR_RETURN(out.members, state::bootstrap_members(args.initial_cluster, args.initial_cluster_token));
   for (const auto& [id, member] : out.members) out.config.voters.push_back(id);
   for (const auto& [name, urls] : args.initial_cluster)
-    out.members.at(node::bootstrap_member_id(urls, args.initial_cluster_token)).name = name;
-  out.cluster = node::bootstrap_cluster_id(out.config.voters);
-  out.member = node::bootstrap_member_id(own->second, args.initial_cluster_token);
+    out.members.at(state::bootstrap_member_id(urls, args.initial_cluster_token)).name = name;
+  out.cluster = state::bootstrap_cluster_id(out.config.voters);
+  out.member = state::bootstrap_member_id(own->second, args.initial_cluster_token);
   // As if the members had been the first entries of the log, in the first term.
   out.applied = Index{out.members.size()};
   out.applied_term = out.term = Term{1};
@@ -152,7 +152,7 @@ Result<Identity> same_identity(const bolt::EtcdState& state, const EtcdWal& wal)
   out.term = Term{std::max(wal.term, state.term)};
   out.vote = out.term.value == wal.term ? MemberId{wal.vote} : MemberId();
   for (const bolt::EtcdMember& m : state.members) {
-    node::Member member;
+    state::Member member;
     member.id = MemberId{m.id};
     member.name = m.name;
     member.peer_urls = m.peer_urls;

@@ -12,8 +12,8 @@
 #include "server/import/takeover.h"
 #include "server/mvcc/keyspace.h"
 #include "server/mvcc/proto_encode.h"
-#include "server/node/alarm.h"
-#include "server/node/membership.h"
+#include "server/state/alarm.h"
+#include "server/state/membership.h"
 #include "server/storage/segment_format.h"
 #include "server/storage/store.h"
 #include "server/storage/testing/fake_world.h"
@@ -169,7 +169,7 @@ TEST_F(Restore, EverythingIsThere) {
   EXPECT_EQ(k.lease_keys(7), std::vector<std::string>{"b"});
   EXPECT_EQ(k.lease(9)->remaining_ttl, 50);
   EXPECT_EQ(*k.side().find(mvcc::SideKind::kUser, "u"), "x");
-  EXPECT_NE(k.side().find(mvcc::SideKind::kAlarm, node::alarm_side_id({MemberId{0xA}, node::AlarmType::kNoSpace})),
+  EXPECT_NE(k.side().find(mvcc::SideKind::kAlarm, state::alarm_side_id({MemberId{0xA}, state::AlarmType::kNoSpace})),
             nullptr);
   EXPECT_EQ((*loaded)->state.applied, Index{1});
   EXPECT_EQ((*loaded)->state.applied_term, Term{1});
@@ -480,7 +480,7 @@ TEST(ImportDirectory, TheMembersAreTheConfiguration) {
   ASSERT_TRUE(report.is_ok()) << report.status().to_string();
   auto loaded = load(disk, "/etcd");
   ASSERT_TRUE(loaded.is_ok()) << loaded.status().to_string();
-  Result<node::ClusterConfig> config = node::decode_cluster_config((*loaded)->state.config);
+  Result<state::ClusterConfig> config = state::decode_cluster_config((*loaded)->state.config);
   ASSERT_TRUE(config.is_ok());
   EXPECT_EQ(config->raft.voters, std::vector<MemberId>{MemberId{0xA}});
   EXPECT_TRUE(config->raft.learners.empty());

@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::string_view kMetaBucket = "meta";
 constexpr std::string_view kStorageVersion = "storageVersion";
-constexpr node::ApiLevel kFirstNamed{3, 6};  // the first version that writes down which one it is
+constexpr state::ApiLevel kFirstNamed{3, 6};  // the first version that writes down which one it is
 constexpr size_t kPieceBytes = 1 << 20;
 
 using Items = std::map<std::string, std::string>;
@@ -83,19 +83,19 @@ Result<Rewritten> rewrite(io::Disk& disk, const std::string& dir, const Edit& ed
   return Rewritten{reader->meta().pages * reader->meta().page_bytes, *written};
 }
 
-Result<node::ApiLevel> version_of(const bolt::EtcdState& meta) {
-  if (std::optional<node::ApiLevel> level = node::parse_level(meta.storage_version)) return *level;
+Result<state::ApiLevel> version_of(const bolt::EtcdState& meta) {
+  if (std::optional<state::ApiLevel> level = state::parse_level(meta.storage_version)) return *level;
   if (meta.term == 0) return failed_precondition("missing term information");  // before 3.5, or just made
   return kMigrateMin;
 }
 
 // Whether there is a way from one version to the other; each minor version has a step of its own.
-Status check_plan(node::ApiLevel from, node::ApiLevel to) {
+Status check_plan(state::ApiLevel from, state::ApiLevel to) {
   auto no_plan = [](const std::string& why) { return failed_precondition("cannot create migration plan: " + why); };
   if (from.major != to.major) return no_plan("changing major storage version is not supported");
   if (from <= kMigrateMax && to <= kMigrateMax) return {};
-  node::ApiLevel unknown{to.major, from <= kMigrateMax ? kMigrateMax.minor + 1 : from.minor + (from < to)};
-  return no_plan("version \"" + node::to_version(unknown) + "\" is not supported");
+  state::ApiLevel unknown{to.major, from <= kMigrateMax ? kMigrateMax.minor + 1 : from.minor + (from < to)};
+  return no_plan("version \"" + state::to_version(unknown) + "\" is not supported");
 }
 
 }  // namespace
@@ -106,7 +106,7 @@ Result<Rewritten> defrag_database(io::Disk& disk, const std::string& dir, bolt::
   return rewrite(disk, dir, nullptr, std::move(on_read));
 }
 
-Result<Migrated> migrate_database(io::Disk& disk, const std::string& dir, node::ApiLevel target, bool force,
+Result<Migrated> migrate_database(io::Disk& disk, const std::string& dir, state::ApiLevel target, bool force,
                                   bolt::OnRead on_read) {
   Migrated out;
   bolt::EtcdState meta;
@@ -114,22 +114,23 @@ Result<Migrated> migrate_database(io::Disk& disk, const std::string& dir, node::
     ASSIGN_OR_RETURN(std::unique_ptr<bolt::Reader> reader, open_database(disk, database_path(dir), nullptr));
     ASSIGN_OR_RETURN(meta, bolt::read_meta_bucket(*reader));
   }
-  ASSIGN_OR_RETURN(node::ApiLevel current, version_of(meta));
+  ASSIGN_OR_RETURN(state::ApiLevel current, version_of(meta));
   out.up_to_date = current == target;
   if (out.up_to_date) return out;
   Result<EtcdWal> wal = read_wal(disk, dir + "/member/wal", meta.consistent_index);
   if (!wal.is_ok()) return data_loss("failed to read wal: " + std::string(wal.status().message()));
   Status plan = check_plan(current, target);
   if (plan.is_ok() && target < current && target < kFirstNamed && wal->version_test)
-    plan = failed_precondition("cannot downgrade storage, WAL contains newer entries, as the target version (" +
-                               node::to_version(target) + ") is lower than the version (3.6.0) detected from WAL logs");
+    plan =
+        failed_precondition("cannot downgrade storage, WAL contains newer entries, as the target version (" +
+                            state::to_version(target) + ") is lower than the version (3.6.0) detected from WAL logs");
   if (!plan.is_ok() && !force) return plan;
   out.forced = !plan.is_ok();
   Edit edit = [&](Items& items) {
     if (target < kFirstNamed)
       items.erase(std::string(kStorageVersion));
     else
-      items[std::string(kStorageVersion)] = node::to_version(target);
+      items[std::string(kStorageVersion)] = state::to_version(target);
   };
   RETURN_IF_ERROR(rewrite(disk, dir, edit, std::move(on_read)).status());
   return out;

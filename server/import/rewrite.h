@@ -12,7 +12,7 @@
 #include "base/status.h"
 #include "server/bolt/reader.h"
 #include "server/io/io.h"
-#include "server/node/version.h"
+#include "server/state/version.h"
 
 namespace fairlead::import {
 
@@ -24,15 +24,15 @@ struct Rewritten {
 };
 Result<Rewritten> defrag_database(io::Disk& disk, const std::string& dir, bolt::OnRead on_read = nullptr);
 
-constexpr node::ApiLevel kMigrateMin{3, 5};
-constexpr node::ApiLevel kMigrateMax = node::kOwnLevel;
+constexpr state::ApiLevel kMigrateMin{3, 5};
+constexpr state::ApiLevel kMigrateMax = state::kOwnLevel;
 
 struct Migrated {
   bool up_to_date = false;  // nothing was to do
   bool forced = false;      // the version was set in spite of what stands against it
 };
 // `force`: sets the version even where there is no way to it, as etcdutl does.
-Result<Migrated> migrate_database(io::Disk& disk, const std::string& dir, node::ApiLevel target, bool force,
+Result<Migrated> migrate_database(io::Disk& disk, const std::string& dir, state::ApiLevel target, bool force,
                                   bolt::OnRead on_read = nullptr);
 
 }  // namespace fairlead::import

@@ -174,12 +174,12 @@ TEST_F(SurvivorTest, AMemberThatWasRemovedIsOfUseToo) {
   cluster.form();
   ASSERT_TRUE(cluster.put(0, "k", "v").is_ok());
   bool removed = false;
-  node::MemberChange change;
-  change.kind = node::MemberChange::Kind::kRemove;
+  state::MemberChange change;
+  change.kind = state::MemberChange::Kind::kRemove;
   change.id = cluster.node(2).member_id();
   cluster.run_for(10 * io::kSecond);
   cluster.in_turn(0, [&](node::Node& n) {
-    n.change_members(change, 0, [&](const Status& status, const node::MemberChange*) { removed = status.is_ok(); });
+    n.change_members(change, 0, [&](const Status& status, const state::MemberChange*) { removed = status.is_ok(); });
   });
   ASSERT_TRUE(cluster.wait([&] { return removed && !cluster.running(2); }));
   end_all();

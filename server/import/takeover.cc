@@ -7,7 +7,7 @@
 #include "server/import/entries.h"
 #include "server/import/etcd_wal.h"
 #include "server/import/v2_keys.h"
-#include "server/node/version.h"
+#include "server/state/version.h"
 #include "server/storage/log_format.h"
 
 namespace fairlead::import {
@@ -30,7 +30,7 @@ Result<Identity> same_identity(const bolt::EtcdState& state, const EtcdWal& wal)
   out.term = Term{std::max(wal.term, state.term)};
   out.vote = out.term.value == wal.term ? MemberId{wal.vote} : MemberId();
   for (const bolt::EtcdMember& m : state.members) {
-    node::Member member;
+    state::Member member;
     member.id = MemberId{m.id};
     member.name = m.name;
     member.peer_urls = m.peer_urls;

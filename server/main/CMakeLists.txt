@@ -6,7 +6,7 @@ fairlead_test(options_test SOURCES options_test.cc sub_command_test.cc DEPS fair
 fairlead_library(fairlead_notify SOURCES notify.cc DEPS fairlead_base fairlead_io)
 fairlead_test(notify_test SOURCES notify_test.cc DEPS fairlead_notify)
 fairlead_library(fairlead_join SOURCES join.cc majority.cc DEPS fairlead_base fairlead_discovery fairlead_net fairlead_node nlohmann_json::nlohmann_json)
-fairlead_test(join_test SOURCES join_test.cc ../net/tls_test_pki.cc DEPS fairlead_join fairlead_io)
+fairlead_test(join_test SOURCES join_test.cc DEPS tls_test_pki fairlead_join fairlead_io)
 # Failpoints: base/failpoint.h. Their language is tested in every build, and linked into none without the option.
 fairlead_library(fairlead_failpoint_terms SOURCES failpoint_terms.cc DEPS fairlead_base fairlead_options)
 fairlead_test(failpoint_terms_test SOURCES failpoint_terms_test.cc DEPS fairlead_failpoint_terms)

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/node/membership.h"
+#include "server/state/membership.h"
 #include "server/storage/manifest.h"
 #include "server/storage/store.h"
 
@@ -67,7 +67,7 @@ void Bootstrap::find_by_token() {
   if (Status s = set_up_tls(); !s.is_ok()) return finish(s);
   io::World world = world_;
   world.net = tls_net_.get();
-  request.self = node::bootstrap_member_id(advertised_, options_.discovery_token);
+  request.self = state::bootstrap_member_id(advertised_, options_.discovery_token);
   for (const std::string& url : advertised_)
     request.contents += (request.contents.empty() ? "" : ",") + options_.name + "=" + url;
   join_ = std::make_unique<discovery::TokenJoin>(world, std::move(request), [this](Result<discovery::PeerMap> found) {
@@ -78,14 +78,14 @@ void Bootstrap::find_by_token() {
 
 // The service has files of its own: it is another cluster.
 Status Bootstrap::set_up_tls() {
-  net::TlsConfig config;
+  tls::Config config;
   config.cert_file = options_.discovery_cert;
   config.key_file = options_.discovery_key;
   config.trusted_ca_file = options_.discovery_cacert;
   config.self_signed = options_.discovery_insecure_skip_tls_verify;  // then nothing is verified
-  ASSIGN_OR_RETURN(std::shared_ptr<net::TlsContext> context, net::TlsContext::create(world_, std::move(config)));
-  net::TlsDial dial{std::move(context), std::make_shared<net::TlsGate>(world_.workers)};
-  tls_net_ = std::make_unique<net::TlsNet>(*world_.loop, *world_.net, [dial] { return dial; });
+  ASSIGN_OR_RETURN(std::shared_ptr<tls::Context> context, tls::Context::create(world_, std::move(config)));
+  tls::DialOptions dial{std::move(context), std::make_shared<tls::Gate>(world_.workers)};
+  tls_net_ = std::make_unique<tls::Net>(*world_.loop, *world_.net, [dial] { return dial; });
   return {};
 }
 
@@ -110,7 +110,7 @@ void Bootstrap::ask_cluster() {
 void Bootstrap::ask_majority() {
   Result<storage::Manifest> manifest = storage::read_manifest(world_, config_.data_dir);
   if (!manifest.is_ok()) return finish(manifest.status());
-  Result<node::ClusterConfig> cluster = node::decode_cluster_config(manifest->shared.config);
+  Result<state::ClusterConfig> cluster = state::decode_cluster_config(manifest->shared.config);
   if (!cluster.is_ok()) return finish(cluster.status());
   if (options_.given.contains("initial-advertise-peer-urls")) config_.peer_urls = advertised_;
   const storage::LocalManifest& own = manifest->local;

@@ -11,8 +11,8 @@
 #include "server/main/join.h"
 #include "server/main/majority.h"
 #include "server/main/options.h"
-#include "server/net/tls_net.h"
 #include "server/node/config.h"
+#include "server/tls/net.h"
 
 namespace fairlead::server {
 
@@ -37,7 +37,7 @@ class Bootstrap {
   io::World world_;
   const Options& options_;
   discovery::Asker asker_;
-  std::unique_ptr<net::TlsNet> tls_net_;
+  std::unique_ptr<tls::Net> tls_net_;
   std::unique_ptr<discovery::TokenJoin> join_;
   JoinQuestion::TlsOf tls_of_members_;
   std::unique_ptr<JoinQuestion> question_;

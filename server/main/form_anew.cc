@@ -4,8 +4,8 @@
 
 #include "base/text.h"
 #include "server/mvcc/keyspace.h"
-#include "server/node/entry.h"
-#include "server/node/membership.h"
+#include "server/state/entry.h"
+#include "server/state/membership.h"
 #include "server/storage/log_format.h"
 #include "server/storage/manifest.h"
 #include "server/storage/store.h"
@@ -22,23 +22,23 @@ Result<bool> names_another_cluster(const Options& options, const node::Config& c
                      split_urls("initial-advertise-peer-urls", options.initial_advertise_peer_urls));
     const std::string& token =
         options.discovery_endpoints.empty() ? options.initial_cluster_token : options.discovery_token;
-    return node::bootstrap_member_id(std::move(urls), token) != own.member;
+    return state::bootstrap_member_id(std::move(urls), token) != own.member;
   }
-  ASSIGN_OR_RETURN(node::MemberMap members,
-                   node::bootstrap_members(config.initial_cluster, config.initial_cluster_token));
+  ASSIGN_OR_RETURN(state::MemberMap members,
+                   state::bootstrap_members(config.initial_cluster, config.initial_cluster_token));
   std::vector<MemberId> ids;
   for (const auto& [id, member] : members) ids.push_back(id);
-  return node::bootstrap_cluster_id(ids) != own.cluster;
+  return state::bootstrap_cluster_id(ids) != own.cluster;
 }
 
 // What a member writes by itself: who it is, which version the cluster has, that it can write.
 bool is_own_talk(const raft::Entry& entry) {
   if (entry.type == raft::EntryType::kEmpty) return true;
   if (entry.type != raft::EntryType::kNormal) return false;
-  Result<node::Envelope> envelope = node::decode_envelope(entry.data.view());
+  Result<state::Envelope> envelope = state::decode_envelope(entry.data.view());
   if (!envelope.is_ok()) return false;
-  constexpr uint8_t kTalk[] = {node::kEntryAttributes, node::kEntryVersion, node::kEntryProbe,
-                               node::kEntryFeatureLevel, node::kEntryTerm};
+  constexpr uint8_t kTalk[] = {state::kEntryAttributes, state::kEntryVersion, state::kEntryProbe,
+                               state::kEntryFeatureLevel, state::kEntryTerm};
   return std::find(std::begin(kTalk), std::end(kTalk), envelope->kind) != std::end(kTalk);
 }
 
@@ -46,7 +46,7 @@ bool is_own_talk(const raft::Entry& entry) {
 Result<bool> was_never_written_to(io::World& world, const node::Config& config) {
   ASSIGN_OR_RETURN(storage::Manifest manifest, storage::read_manifest(world, config.data_dir));
   if (manifest.shared.revision != 1) return false;
-  ASSIGN_OR_RETURN(node::ClusterConfig cluster, node::decode_cluster_config(manifest.shared.config));
+  ASSIGN_OR_RETURN(state::ClusterConfig cluster, state::decode_cluster_config(manifest.shared.config));
   if (cluster.members.size() != 1 || !cluster.removed.empty()) return false;
   storage::OpenArgs args;
   args.dir = config.data_dir;

@@ -10,8 +10,8 @@
 #include "server/main/proxy_process.h"
 #include "server/main/tls_setup.h"
 #include "server/net/server.h"
-#include "server/net/tls_net.h"
 #include "server/proxy/grpc_proxy.h"
+#include "server/tls/net.h"
 
 namespace fairlead::server {
 namespace {
@@ -31,7 +31,7 @@ Status check_no_common_name(const std::string& file) {
   X509* certificate = PEM_read_X509(f, nullptr, nullptr, nullptr);
   fclose(f);
   if (!certificate) return invalid_argument("--cert: " + file + " has no certificate");
-  std::string name = net::common_name_of(certificate);
+  std::string name = tls::common_name_of(certificate);
   X509_free(certificate);
   if (name.empty()) return {};
   return invalid_argument("cert has non empty Common Name (" + name + "): " + file);
@@ -46,7 +46,7 @@ Status check(const ProxyOptions& o) {
   if (o.auto_tls && o.self_signed_cert_validity == 0)
     return invalid_argument("selfSignedCertValidity is invalid,it should be greater than 0");
   auto version = [](const char* flag, const std::string& name) -> Status {
-    Result<int> v = net::tls_version(name);
+    Result<int> v = tls::tls_version(name);
     return v.is_ok() ? Status()
                      : invalid_argument(std::string(flag) + " is invalid: " + std::string(v.status().message()));
   };
@@ -83,7 +83,7 @@ class GrpcProxyProgram {
     RETURN_IF_ERROR(check(options_));
     RETURN_IF_ERROR(set_up_clients_tls());
     RETURN_IF_ERROR(check_no_common_name(options_.cert));
-    net::TlsConfig out;
+    tls::Config out;
     out.cert_file = options_.cert;
     out.key_file = options_.key;
     out.trusted_ca_file = options_.cacert;
@@ -91,17 +91,17 @@ class GrpcProxyProgram {
     secure_ = !out.empty() || !out.trusted_ca_file.empty() || options_.insecure_skip_tls_verify;
     if (options_.insecure_skip_tls_verify)
       world_.log->warn("--insecure-skip-tls-verify: the certificates of members are not verified; for tests only");
-    ASSIGN_OR_RETURN(std::shared_ptr<net::TlsContext> context, net::TlsContext::create(world_, std::move(out)));
-    net::TlsDial dial{std::move(context), gate_};
-    tls_net_ = std::make_unique<net::TlsNet>(*world_.loop, *world_.net, [dial] { return dial; });
+    ASSIGN_OR_RETURN(std::shared_ptr<tls::Context> context, tls::Context::create(world_, std::move(out)));
+    tls::DialOptions dial{std::move(context), gate_};
+    tls_net_ = std::make_unique<tls::Net>(*world_.loop, *world_.net, [dial] { return dial; });
     world_.net = tls_net_.get();
     return {};
   }
 
   Status set_up_clients_tls() {
-    gate_ = std::make_shared<net::TlsGate>(world_.workers);
+    gate_ = std::make_shared<tls::Gate>(world_.workers);
     const ProxyOptions& o = options_;
-    net::TlsConfig in;
+    tls::Config in;
     in.cipher_suites = o.listen_cipher_suites;
     in.version_min = o.tls_min_version;
     in.version_max = o.tls_max_version;
@@ -109,7 +109,7 @@ class GrpcProxyProgram {
     in.key_file = o.key_file;
     in.trusted_ca_file = o.trusted_ca_file;
     in.crl_file = o.client_crl_file;
-    RETURN_IF_ERROR(net::check_tls_config(in));
+    RETURN_IF_ERROR(tls::check_tls_config(in));
     bool given = !o.cert_file.empty() || !o.key_file.empty() || !o.trusted_ca_file.empty();
     if (!given && !o.auto_tls) {
       if (!o.client_crl_file.empty() || !o.listen_cipher_suites.empty())
@@ -120,9 +120,9 @@ class GrpcProxyProgram {
       return invalid_argument("KeyFile and CertFile must both be present[key: " + o.key_file +
                               ", cert: " + o.cert_file + "]");
     if (!given)
-      RETURN_IF_ERROR(use_self_cert(world_, o.data_dir + "/fixtures/proxy", {net::host_of_address(o.listen_addr)},
+      RETURN_IF_ERROR(use_self_cert(world_, o.data_dir + "/fixtures/proxy", {tls::host_of_address(o.listen_addr)},
                                     o.self_signed_cert_validity, in));
-    ASSIGN_OR_RETURN(clients_tls_, net::TlsContext::create(world_, std::move(in)));
+    ASSIGN_OR_RETURN(clients_tls_, tls::Context::create(world_, std::move(in)));
     return {};
   }
 
@@ -179,7 +179,7 @@ class GrpcProxyProgram {
   }
 
   Status listen(const std::string& address, net::Router& router, bool tls) {
-    net::TlsListen how;
+    tls::ListenOptions how;
     how.context = clients_tls_;
     how.gate = gate_;
     Result<std::string> taken = tls ? server_->listen(address, router, how) : server_->listen(address, router);
@@ -203,9 +203,9 @@ class GrpcProxyProgram {
   const ProxyOptions& options_;
   io::World world_;
   bool secure_ = false;
-  std::shared_ptr<net::TlsGate> gate_;
-  std::shared_ptr<net::TlsContext> clients_tls_;
-  std::unique_ptr<net::TlsNet> tls_net_;
+  std::shared_ptr<tls::Gate> gate_;
+  std::shared_ptr<tls::Context> clients_tls_;
+  std::unique_ptr<tls::Net> tls_net_;
   std::unique_ptr<proxy::GrpcProxy> proxy_;
   net::Router router_, metrics_router_;
   std::unique_ptr<net::Server> server_;

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/text.h"
-#include "server/node/membership.h"
+#include "server/state/membership.h"
 
 namespace fairlead::server {
 namespace {
@@ -17,7 +17,7 @@ std::vector<std::string> sorted(std::vector<std::string> urls) {
   return urls;
 }
 
-std::string describe(const node::MemberMap& members) {
+std::string describe(const state::MemberMap& members) {
   std::string out;
   for (const auto& [id, member] : members) {
     for (const std::string& url : member.peer_urls) out += (out.empty() ? "" : ", ") + url;
@@ -68,7 +68,7 @@ Result<node::Config::Join> read_members_page(std::string_view body, std::string_
     auto urls = one.is_object() ? one.find("peerURLs") : one.end();
     if (!one.is_object() || id == one.end() || urls == one.end() || !id->is_number_unsigned() || !urls->is_array())
       return invalid_argument("the answer is no list of members");
-    node::Member m;
+    state::Member m;
     m.id = MemberId(id->get<uint64_t>());
     for (const nlohmann::json& url : *urls)
       if (url.is_string()) m.peer_urls.push_back(url.get<std::string>());
@@ -123,13 +123,13 @@ Status find_self(const JoinRequest& request, node::Config::Join& join, discovery
 Result<std::unique_ptr<net::PageClient>> ask_member(const io::World& world, const JoinQuestion::TlsOf& tls_of,
                                                     const std::string& url, io::Nanos timeout,
                                                     net::PageClient::Done done) {
-  std::string address = node::addresses_of({url})[0];
+  std::string address = state::addresses_of({url})[0];
   std::unique_ptr<io::Stream> stream;
-  if (address.starts_with(net::kTlsAddressPrefix)) {
-    ASSIGN_OR_RETURN(net::TlsDial tls, tls_of());
-    address = address.substr(net::kTlsAddressPrefix.size());
-    stream = net::TlsStream::client(*world.loop, world.net->connect(address), tls.context, tls.gate,
-                                    net::host_of_address(address), net::kHttp1);
+  if (address.starts_with(tls::kTlsAddressPrefix)) {
+    ASSIGN_OR_RETURN(tls::DialOptions tls, tls_of());
+    address = address.substr(tls::kTlsAddressPrefix.size());
+    stream = tls::Stream::client(*world.loop, world.net->connect(address), tls.context, tls.gate,
+                                 tls::host_of_address(address), tls::kHttp1);
   } else {
     stream = world.net->connect(address);
   }

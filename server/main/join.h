@@ -14,8 +14,8 @@
 #include "base/status.h"
 #include "server/discovery/srv.h"
 #include "server/net/page_client.h"
-#include "server/net/tls_net.h"
 #include "server/node/config.h"
+#include "server/tls/net.h"
 
 namespace fairlead::server {
 
@@ -34,7 +34,7 @@ struct JoinRequest {
 class JoinQuestion {
  public:
   using Done = std::function<void(Result<node::Config::Join>)>;
-  using TlsOf = std::function<Result<net::TlsDial>()>;  // of members; asked where an URL is one of TLS
+  using TlsOf = std::function<Result<tls::DialOptions>()>;  // of members; asked where an URL is one of TLS
 
   // `done` runs once on the loop, not inside this call.
   JoinQuestion(const io::World& world, TlsOf tls, discovery::Asker names, JoinRequest request, Done done);

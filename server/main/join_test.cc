@@ -8,7 +8,7 @@
 
 #include "server/io/real/world.h"
 #include "server/net/server.h"
-#include "server/net/tls_test_pki.h"
+#include "server/tls/test_pki.h"
 
 namespace fairlead::server {
 namespace {
@@ -87,7 +87,7 @@ class JoinOverNet : public testing::Test {
     CHECK(made.is_ok());
     real = *std::move(made);
     world = real->world();
-    gate = std::make_shared<net::TlsGate>(world.workers);
+    gate = std::make_shared<tls::Gate>(world.workers);
     router.set_http([this](const net::HttpRequest& request, net::HttpReplyPtr reply) {
       asked.push_back(request.path);
       net::HttpResponse page = net::HttpResponse::json(200, members);
@@ -105,19 +105,19 @@ class JoinOverNet : public testing::Test {
     std::ofstream(dir + "/" + name) << text;
     return dir + "/" + name;
   }
-  std::shared_ptr<net::TlsContext> context(const net::TlsConfig& config) {
-    auto made = net::TlsContext::create(world, config);
+  std::shared_ptr<tls::Context> context(const tls::Config& config) {
+    auto made = tls::Context::create(world, config);
     CHECK(made.is_ok());
     return *made;
   }
   // Joins the member at this URL; "" or why not.
-  std::string ask(const std::string& url, const net::TlsConfig& tls = {}) {
+  std::string ask(const std::string& url, const tls::Config& tls = {}) {
     members = R"([{"id":1,"peerURLs":[")" + url + R"("]},{"id":2,"peerURLs":["http://127.0.0.1:2"]}])";
     std::optional<Result<node::Config::Join>> outcome;
     JoinQuestion question(
         world,
-        [&]() -> Result<net::TlsDial> {
-          return net::TlsDial{context(tls), gate};
+        [&]() -> Result<tls::DialOptions> {
+          return tls::DialOptions{context(tls), gate};
         },
         {discovery::system_resolver(), &real->look_ups()}, {{{"m1", {url}}, {"new", {"http://127.0.0.1:2"}}}, "new", 1},
         [&](Result<node::Config::Join> join) { outcome = std::move(join); });
@@ -129,7 +129,7 @@ class JoinOverNet : public testing::Test {
   std::string dir;
   std::unique_ptr<io::RealWorld> real;
   io::World world;
-  std::shared_ptr<net::TlsGate> gate;
+  std::shared_ptr<tls::Gate> gate;
   net::Router router;
   std::optional<net::Server> server;
   std::string members;
@@ -150,17 +150,17 @@ TEST_F(JoinOverNet, AsksByTheTlsOfMembers) {
   Cert root = make_cert({.common_name = "root", .authority = true}, nullptr);
   Cert issuing = make_cert({.common_name = "issuing", .serial = 3, .authority = true}, &root);
   Cert member = make_cert({.common_name = "member", .serial = 4}, &issuing);
-  net::TlsConfig tls;
+  tls::Config tls;
   tls.cert_file = file("member.crt", member.cert_pem + issuing.cert_pem);
   tls.key_file = file("member.key", member.key_pem);
   tls.trusted_ca_file = file("root.crt", root.cert_pem);
   tls.client_cert_auth = true;
-  auto address = server->listen("127.0.0.1:0", router, net::TlsListen{.context = context(tls), .gate = gate});
+  auto address = server->listen("127.0.0.1:0", router, tls::ListenOptions{.context = context(tls), .gate = gate});
   ASSERT_TRUE(address.is_ok());
   std::string url = "https://" + *address;
   EXPECT_EQ(ask(url, tls), "");
 
-  net::TlsConfig other = tls;
+  tls::Config other = tls;
   other.trusted_ca_file = file("issuing.crt", issuing.cert_pem);  // no root at all
   EXPECT_EQ(ask(url, other), "");
   other = tls;
@@ -182,7 +182,7 @@ TEST_F(JoinOverNet, AMajorityThatAnswersIsNotLeftBehind) {
   auto address = server->listen("127.0.0.1:0", router);
   ASSERT_TRUE(address.is_ok());
   auto outcome_of = [&](uint64_t cluster, const std::vector<std::string>& others) {
-    node::MemberMap members;
+    state::MemberMap members;
     members[MemberId(1)].id = MemberId(1);
     for (const std::string& url : others) {
       MemberId id(members.size() + 1);
@@ -192,7 +192,7 @@ TEST_F(JoinOverNet, AMajorityThatAnswersIsNotLeftBehind) {
     }
     std::optional<Status> outcome;
     MajorityQuestion question(
-        world, [] { return Result<net::TlsDial>(unavailable("no certificate")); }, ClusterId(cluster), MemberId(1),
+        world, [] { return Result<tls::DialOptions>(unavailable("no certificate")); }, ClusterId(cluster), MemberId(1),
         members, [&](Status status) { outcome = std::move(status); });
     while (!outcome) real->loop().run_turn(io::kSecond);
     return std::string(outcome->message());

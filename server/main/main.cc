@@ -201,7 +201,7 @@ class Member {
   // The node starts inside this call, or later on the loop where discovery has to look something up first.
   Status start() {
     ASSIGN_OR_RETURN(tls_, TlsSetup::create(w_, world_->look_ups(), options_));
-    tls_net_ = std::make_unique<net::TlsNet>(*w_.loop, *w_.net, [this] { return tls_->dial(); });
+    tls_net_ = std::make_unique<tls::Net>(*w_.loop, *w_.net, [this] { return tls_->dial(); });
     w_.net = tls_net_.get();
     ASSIGN_OR_RETURN(node::Config config, node_config(options_));
     // Nothing is made on the disk before all that can be wrong with flags and addresses was looked at.
@@ -265,7 +265,7 @@ class Member {
 
   Status start_node(node::Config config) {
     ASSIGN_OR_RETURN(std::optional<storage::Identity> known, storage::Store::peek(w_, config.data_dir));
-    const auto quota = config.quota_bytes == 0 ? static_cast<int64_t>(node::kQuotaDefaultBytes) : config.quota_bytes;
+    const auto quota = config.quota_bytes == 0 ? static_cast<int64_t>(state::kQuotaDefaultBytes) : config.quota_bytes;
     log_settings(*w_.log, options_, quota, known.has_value());
     log_deprecated_flags(*w_.log, options_);
     ASSIGN_OR_RETURN(node_, node::Node::open(w_, std::move(config)));
@@ -277,10 +277,10 @@ class Member {
     api::ApiOptions api_settings = api_options(options_);
     add_debug(api_settings.debug);
     api::AuthOptions& auth = api_settings.auth;
-    if (auth.bcrypt_cost < api::kBcryptCostMin || auth.bcrypt_cost > api::kBcryptCostMax) {
+    if (auth.bcrypt_cost < identity::kBcryptCostMin || auth.bcrypt_cost > identity::kBcryptCostMax) {
       w_.log->warn("use default bcrypt cost instead of the invalid given cost",
-                   {{"given-cost", auth.bcrypt_cost}, {"default-cost", api::kBcryptCostDefault}});
-      auth.bcrypt_cost = api::kBcryptCostDefault;
+                   {{"given-cost", auth.bcrypt_cost}, {"default-cost", identity::kBcryptCostDefault}});
+      auth.bcrypt_cost = identity::kBcryptCostDefault;
     }
     api_ = std::make_unique<api::Api>(w_, *node_, std::move(api_settings));
     if (Status s = api_->open_auth(); !s.is_ok()) return invalid_argument("--auth-token: " + std::string(s.message()));
@@ -385,7 +385,7 @@ class Member {
                                 "data"}});
   }
 
-  using TlsOf = net::TlsListen (TlsSetup::*)(const ListenAt&);
+  using TlsOf = tls::ListenOptions (TlsSetup::*)(const ListenAt&);
   Status listen(net::Server& server, std::string_view flag, const std::string& urls, net::Router& router,
                 TlsOf tls_of) {
     if (urls.empty()) return {};
@@ -453,7 +453,7 @@ class Member {
                        w_.log->warn("cannot notify systemd", {{"state", state}, {"error", s.message()}});
                      }};
   std::unique_ptr<TlsSetup> tls_;
-  std::unique_ptr<net::TlsNet> tls_net_;
+  std::unique_ptr<tls::Net> tls_net_;
   std::unique_ptr<Bootstrap> bootstrap_;
   std::unique_ptr<node::Node> node_;
   node::AutoCompaction compaction_;

@@ -7,7 +7,7 @@
 namespace fairlead::server {
 
 MajorityQuestion::MajorityQuestion(const io::World& world, const JoinQuestion::TlsOf& tls, ClusterId cluster,
-                                   MemberId self, const node::MemberMap& members, std::function<void(Status)> done)
+                                   MemberId self, const state::MemberMap& members, std::function<void(Status)> done)
     : cluster_(cluster), done_(std::move(done)) {
   auto voters = static_cast<size_t>(
       std::count_if(members.begin(), members.end(), [](const auto& m) { return !m.second.is_learner; }));

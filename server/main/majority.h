@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "server/main/join.h"
-#include "server/node/membership.h"
+#include "server/state/membership.h"
 
 namespace fairlead::server {
 
@@ -20,7 +20,7 @@ class MajorityQuestion {
  public:
   // `done` runs once on the loop, not inside this call: ok, or who answers where those make a majority with this member.
   MajorityQuestion(const io::World& world, const JoinQuestion::TlsOf& tls, ClusterId cluster, MemberId self,
-                   const node::MemberMap& members, std::function<void(Status)> done);
+                   const state::MemberMap& members, std::function<void(Status)> done);
   ~MajorityQuestion() { *alive_ = false; }
 
  private:

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "server/main/notify.h"
-#include "server/net/tls_context.h"
+#include "server/tls/context.h"
 
 namespace fairlead::server {
 namespace {
@@ -55,11 +55,11 @@ void ProxyProcess::find_endpoints(const std::string& trusted_ca_file, std::funct
   io::Logger& log = world_->logger();
   log.info("discovered cluster from SRV", {{"srv-server", options_.discovery_srv}, {"endpoints", joined(all.urls)}});
   if (options_.insecure_discovery) return done(all.urls.empty() ? std::move(given) : std::move(all));
-  net::TlsConfig config;
+  tls::Config config;
   config.trusted_ca_file = trusted_ca_file;
-  Result<std::shared_ptr<net::TlsContext>> context = net::TlsContext::create(world(), config);
+  Result<std::shared_ptr<tls::Context>> context = tls::Context::create(world(), config);
   if (!context.is_ok()) return done(context.status());
-  net::TlsDial dial{*context, std::make_shared<net::TlsGate>(world().workers)};
+  tls::DialOptions dial{*context, std::make_shared<tls::Gate>(world().workers)};
   discovery::verify_client_endpoints(
       world(), dial, options_.discovery_srv, *found,
       [&log, given = std::move(given), done = std::move(done)](std::vector<discovery::ClientEndpoint> good,

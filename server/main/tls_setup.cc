@@ -4,7 +4,7 @@
 #include <sstream>
 
 #include "server/io/real/address.h"
-#include "server/net/self_cert.h"
+#include "server/tls/self_cert.h"
 
 namespace fairlead::server {
 namespace {
@@ -17,16 +17,16 @@ std::vector<std::string> split_list(const std::string& text) {
   return out;
 }
 
-net::TlsConfig common(const Options& o) {
-  net::TlsConfig c;
+tls::Config common(const Options& o) {
+  tls::Config c;
   c.cipher_suites = split_list(o.cipher_suites);
   c.version_min = o.tls_min_version;
   c.version_max = o.tls_max_version;
   return c;
 }
 
-net::TlsConfig client_config(const Options& o) {
-  net::TlsConfig c = common(o);
+tls::Config client_config(const Options& o) {
+  tls::Config c = common(o);
   c.cert_file = o.cert_file;
   c.key_file = o.key_file;
   c.client_cert_file = o.client_cert_file;
@@ -38,8 +38,8 @@ net::TlsConfig client_config(const Options& o) {
   return c;
 }
 
-net::TlsConfig peer_config(const Options& o) {
-  net::TlsConfig c = common(o);
+tls::Config peer_config(const Options& o) {
+  tls::Config c = common(o);
   c.cert_file = o.peer_cert_file;
   c.key_file = o.peer_key_file;
   c.client_cert_file = o.peer_client_cert_file;
@@ -77,7 +77,7 @@ bool find_host(const std::string& address, const std::vector<std::string>& names
       continue;
     }
     for (const io::SocketAddress& one : *forward)
-      if (net::host_of_address(io::to_string(one)) == address) return true;
+      if (tls::host_of_address(io::to_string(one)) == address) return true;
   }
   return false;
 }
@@ -154,13 +154,13 @@ Status TlsSetup::check_urls(const Options& o) {
 }
 
 Status use_self_cert(const io::World& world, const std::string& dir, const std::vector<std::string>& hosts,
-                     int64_t years, net::TlsConfig& config) {
+                     int64_t years, tls::Config& config) {
   if (years == 0) return invalid_argument("selfSignedCertValidity is invalid,it should be greater than 0");
   config.cert_file = config.client_cert_file = dir + "/cert.pem";
   config.key_file = config.client_key_file = dir + "/key.pem";
   config.self_signed = true;
   if (world.disk->exists(config.cert_file) && world.disk->exists(config.key_file)) return {};
-  ASSIGN_OR_RETURN(net::SelfCert made, net::make_self_cert(hosts, years));
+  ASSIGN_OR_RETURN(tls::SelfCert made, tls::make_self_cert(hosts, years));
   RETURN_IF_ERROR(world.disk->make_dirs(dir));
   RETURN_IF_ERROR(write_new(*world.disk, config.cert_file, made.cert_pem));
   RETURN_IF_ERROR(write_new(*world.disk, config.key_file, made.key_pem));
@@ -170,22 +170,22 @@ Status use_self_cert(const io::World& world, const std::string& dir, const std::
 }
 
 Status TlsSetup::self_cert(const Options& o, const std::string& folder, const std::vector<std::string>& url_lists,
-                           net::TlsConfig& config) {
+                           tls::Config& config) {
   std::vector<std::string> hosts;
   for (const std::string& urls : url_lists) {
     if (urls.empty()) continue;
     ASSIGN_OR_RETURN(std::vector<ListenAt> list, listen_at("auto-tls", urls));
     for (const ListenAt& at : list)
-      if (std::string host = net::host_of_address(at.address); !host.empty()) hosts.push_back(host);
+      if (std::string host = tls::host_of_address(at.address); !host.empty()) hosts.push_back(host);
   }
   return use_self_cert(world_, o.data_dir + "/fixtures/" + folder, hosts, o.self_signed_cert_validity, config);
 }
 
 Result<std::unique_ptr<TlsSetup>> TlsSetup::create(const io::World& world, io::Workers& look_ups, const Options& o) {
   std::unique_ptr<TlsSetup> setup(new TlsSetup(world, look_ups));
-  net::TlsConfig client = client_config(o), peer = peer_config(o);
-  for (const net::TlsConfig* config : {&client, &peer}) RETURN_IF_ERROR(net::check_tls_config(*config));
-  ASSIGN_OR_RETURN(net::TlsCiphers ciphers, net::tls_ciphers(client.cipher_suites));
+  tls::Config client = client_config(o), peer = peer_config(o);
+  for (const tls::Config* config : {&client, &peer}) RETURN_IF_ERROR(tls::check_tls_config(*config));
+  ASSIGN_OR_RETURN(tls::Ciphers ciphers, tls::tls_ciphers(client.cipher_suites));
   for (const std::string& name : ciphers.unavailable)
     world.log->warn("a TLS cipher suite is known but too weak to be offered here", {{"cipher-suite", name}});
   if (o.auto_tls && !client.empty())
@@ -199,7 +199,7 @@ Result<std::unique_ptr<TlsSetup>> TlsSetup::create(const io::World& world, io::W
     RETURN_IF_ERROR(setup->self_cert(o, "peer", {o.listen_peer_urls}, peer = common(o)));
   setup->peer_checks_address_ = !o.peer_skip_client_san_verification;
   if (!client.empty()) {
-    ASSIGN_OR_RETURN(setup->client_, net::TlsContext::create(world, client));
+    ASSIGN_OR_RETURN(setup->client_, tls::Context::create(world, client));
     world.log->info("starting with client TLS", {{"cert-file", client.cert_file},
                                                  {"trusted-ca-file", client.trusted_ca_file},
                                                  {"client-cert-auth", client.client_cert_auth},
@@ -207,7 +207,7 @@ Result<std::unique_ptr<TlsSetup>> TlsSetup::create(const io::World& world, io::W
                                                  {"cipher-suites", o.cipher_suites}});
   }
   if (!peer.empty() || !peer.trusted_ca_file.empty()) {
-    ASSIGN_OR_RETURN(setup->peer_, net::TlsContext::create(world, peer));
+    ASSIGN_OR_RETURN(setup->peer_, tls::Context::create(world, peer));
     world.log->info("starting with peer TLS", {{"cert-file", peer.cert_file},
                                                {"trusted-ca-file", peer.trusted_ca_file},
                                                {"client-cert-auth", peer.client_cert_auth},
@@ -218,14 +218,14 @@ Result<std::unique_ptr<TlsSetup>> TlsSetup::create(const io::World& world, io::W
   return setup;
 }
 
-std::shared_ptr<net::TlsGate> TlsSetup::gate() {
+std::shared_ptr<tls::Gate> TlsSetup::gate() {
   if (!workers_) workers_ = std::make_unique<io::RealWorkers>(world_.loop, 1);
-  if (!gate_) gate_ = std::make_shared<net::TlsGate>(workers_.get());
+  if (!gate_) gate_ = std::make_shared<tls::Gate>(workers_.get());
   return gate_;
 }
 
-net::TlsListen TlsSetup::listen(const std::shared_ptr<net::TlsContext>& context, const ListenAt& at) {
-  net::TlsListen out;
+tls::ListenOptions TlsSetup::listen(const std::shared_ptr<tls::Context>& context, const ListenAt& at) {
+  tls::ListenOptions out;
   out.context = context;
   out.gate = gate();
   out.look_ups = &look_ups_;
@@ -233,28 +233,28 @@ net::TlsListen TlsSetup::listen(const std::shared_ptr<net::TlsContext>& context,
   return out;
 }
 
-net::TlsListen TlsSetup::for_clients(const ListenAt& at) { return listen(client_, at); }
+tls::ListenOptions TlsSetup::for_clients(const ListenAt& at) { return listen(client_, at); }
 
-net::TlsListen TlsSetup::for_metrics(const ListenAt& at) {
-  net::TlsListen out = listen(client_, at);
+tls::ListenOptions TlsSetup::for_metrics(const ListenAt& at) {
+  tls::ListenOptions out = listen(client_, at);
   out.check_address = true;  // as etcd does there
   out.find_host = find_host;
   return out;
 }
 
-net::TlsListen TlsSetup::for_peers(const ListenAt& at) {
-  net::TlsListen out = listen(peer_, at);
+tls::ListenOptions TlsSetup::for_peers(const ListenAt& at) {
+  tls::ListenOptions out = listen(peer_, at);
   out.check_address = peer_checks_address_;
   out.find_host = find_host;
   out.rejected = "rejected connection on peer endpoint";
   return out;
 }
 
-Result<net::TlsDial> TlsSetup::dial() {
+Result<tls::DialOptions> TlsSetup::dial() {
   if (!peer_) {
-    ASSIGN_OR_RETURN(peer_, net::TlsContext::create(world_, net::TlsConfig()));
+    ASSIGN_OR_RETURN(peer_, tls::Context::create(world_, tls::Config()));
   }
-  return net::TlsDial{peer_, gate()};
+  return tls::DialOptions{peer_, gate()};
 }
 
 }  // namespace fairlead::server

@@ -10,8 +10,8 @@
 
 #include "server/io/real/workers.h"
 #include "server/main/options.h"
-#include "server/net/tls_handshakes.h"
-#include "server/net/tls_net.h"
+#include "server/tls/handshakes.h"
+#include "server/tls/net.h"
 
 namespace fairlead::server {
 
@@ -28,7 +28,7 @@ Result<std::vector<ListenAt>> listen_at(std::string_view flag, const std::string
 // A certificate that signs itself, for these hosts, in `dir` (cert.pem, key.pem); what is there already is used again.
 // Sets the files of `config`.
 Status use_self_cert(const io::World& world, const std::string& dir, const std::vector<std::string>& hosts,
-                     int64_t years, net::TlsConfig& config);
+                     int64_t years, tls::Config& config);
 
 class TlsSetup {
  public:
@@ -39,28 +39,28 @@ class TlsSetup {
 
   bool client_given() const { return client_ != nullptr; }
   bool peer_given() const { return peer_ && !peer_->config().empty(); }
-  const net::TlsContext* client() const { return client_.get(); }
-  const net::TlsContext* peer() const { return peer_.get(); }
+  const tls::Context* client() const { return client_.get(); }
+  const tls::Context* peer() const { return peer_.get(); }
 
-  net::TlsListen for_clients(const ListenAt& at);
-  net::TlsListen for_metrics(const ListenAt& at);
-  net::TlsListen for_peers(const ListenAt& at);
+  tls::ListenOptions for_clients(const ListenAt& at);
+  tls::ListenOptions for_metrics(const ListenAt& at);
+  tls::ListenOptions for_peers(const ListenAt& at);
   // For dialing other members: --peer-* files, else none and the system's authorities.
-  Result<net::TlsDial> dial();
+  Result<tls::DialOptions> dial();
 
  private:
   TlsSetup(const io::World& world, io::Workers& look_ups) : world_(world), look_ups_(look_ups) {}
   Status check_urls(const Options& options);
   Status self_cert(const Options& options, const std::string& folder, const std::vector<std::string>& urls,
-                   net::TlsConfig& config);
-  std::shared_ptr<net::TlsGate> gate();
-  net::TlsListen listen(const std::shared_ptr<net::TlsContext>& context, const ListenAt& at);
+                   tls::Config& config);
+  std::shared_ptr<tls::Gate> gate();
+  tls::ListenOptions listen(const std::shared_ptr<tls::Context>& context, const ListenAt& at);
 
   io::World world_;
   io::Workers& look_ups_;
   std::unique_ptr<io::RealWorkers> workers_;  // one thread for handshakes: theirs never wait behind a disk
-  std::shared_ptr<net::TlsGate> gate_;
-  std::shared_ptr<net::TlsContext> client_, peer_;
+  std::shared_ptr<tls::Gate> gate_;
+  std::shared_ptr<tls::Context> client_, peer_;
   bool peer_checks_address_ = true;
 };
 

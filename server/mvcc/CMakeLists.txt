@@ -1,6 +1,6 @@
 fairlead_library(fairlead_mvcc
   SOURCES record.cc command.cc check.cc errors.cc proto_decode.cc proto_encode.cc cold.cc side.cc slots.cc tree.cc chunks.cc
-    apply.cc read.cc upkeep.cc load.cc keyspace.cc hash_rule.cc lease.cc watch.cc auth.cc auth_check.cc auth_codec.cc auth_ranges.cc
+    apply.cc read.cc upkeep.cc load.cc keyspace.cc hash_rule.cc lease.cc watch.cc
   DEPS fairlead_base)
 fairlead_test(mvcc_record_test SOURCES record_test.cc DEPS fairlead_mvcc)
 fairlead_test(mvcc_side_test SOURCES side_test.cc DEPS fairlead_mvcc)
@@ -10,5 +10,4 @@ fairlead_binary(mvcc_bench SOURCES mvcc_bench.cc DEPS fairlead_mvcc)
 fairlead_test(mvcc_watch_test SOURCES watch_test.cc DEPS fairlead_mvcc)
 fairlead_test(mvcc_lease_test SOURCES lease_test.cc DEPS fairlead_mvcc)
 fairlead_test(mvcc_model_test SOURCES model_test.cc DEPS fairlead_mvcc)
-fairlead_test(mvcc_auth_test SOURCES auth_test.cc DEPS fairlead_mvcc)
 fairlead_precompile(fairlead_mvcc server/mvcc/keyspace.h)

@@ -7,12 +7,11 @@ find_package(ZLIB REQUIRED)
 
 fairlead_library(fairlead_net
   SOURCES client.cc connection.cc deadlines.cc grpc_call.cc grpc_wire.cc gzip.cc h2_memory.cc h2_page.cc h2_session.cc http1_session.cc out_queue.cc page_client.cc
-          router.cc self_cert.cc server.cc tls_config.cc tls_context.cc tls_engine.cc tls_gate.cc
-          tls_handshakes.cc tls_net.cc tls_stream.cc ws_frame.cc ws_session.cc
-  DEPS fairlead_base PkgConfig::NGHTTP2 OpenSSL::SSL OpenSSL::Crypto ZLIB::ZLIB)
+          router.cc server.cc ws_frame.cc ws_session.cc
+  DEPS fairlead_base fairlead_tls PkgConfig::NGHTTP2 OpenSSL::SSL OpenSSL::Crypto ZLIB::ZLIB)
 target_include_directories(fairlead_net PRIVATE ${Boost_INCLUDE_DIRS})
 
-fairlead_test(net_test SOURCES server_test.cc bad_input_test.cc client_test.cc parts_test.cc real_test.cc tls_test.cc tls_test_pki.cc websocket_test.cc gzip_test.cc DEPS fairlead_net fairlead_io)
+fairlead_test(net_test SOURCES server_test.cc bad_input_test.cc client_test.cc parts_test.cc real_test.cc tls_test.cc websocket_test.cc gzip_test.cc DEPS tls_test_pki fairlead_net fairlead_io)
 
 # Microbenchmark, by hand: build/bin/net_bench. Left out where Google Benchmark is not installed.
 find_package(benchmark QUIET)

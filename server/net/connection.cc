@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "server/net/tls_stream.h"
+#include "server/tls/stream.h"
 
 namespace fairlead::net {
 
@@ -21,9 +21,9 @@ bool may_become(std::string_view text, std::string_view whole) {
 // What the calls of a connection end with that its client has left: it cancelled them, as grpc-go counts it.
 Status left(std::string why) { return Status(Code::kCancelled, std::move(why)); }
 
-// On an address that is served with and without TLS every stream is a TlsStream.
+// On an address that is served with and without TLS every stream is a tls::Stream.
 bool is_encrypted(const io::Stream& stream) {
-  const auto* tls = dynamic_cast<const TlsStream*>(&stream);
+  const auto* tls = dynamic_cast<const tls::Stream*>(&stream);
   return tls && tls->encrypted();
 }
 
@@ -95,7 +95,7 @@ void Connection::sniff() {
     return;
   }
   if (first_[0] == kTlsHandshakeByte) {
-    if (core_.world.log && core_.tls_on_plain_log.allow(core_.loop.now(), kTlsLogPerSecond, kTlsLogBurst))
+    if (core_.world.log && core_.tls_on_plain_log.allow(core_.loop.now(), tls::kTlsLogPerSecond, tls::kTlsLogBurst))
       core_.world.log->warn("rejected connection: a TLS handshake on an address that is served without TLS",
                             {{"remote-addr", peer_address_}, {"local-addr", stream_->local_address()}});
     ++core_.stats.connections_dropped;

@@ -194,7 +194,7 @@ class H2Session final : public Session {
   std::vector<CallRef> waiting_;  // complete unary calls and pages, while over_queue()
   std::vector<CallRef> drained_;
   io::Nanos last_taken_;  // progress of the client in taking answers
-  RateLimit resets_, control_frames_;
+  io::RateLimit resets_, control_frames_;
   io::Nanos last_ping_ = 0;  // of the client
   int ping_strikes_ = 0;
   bool ping_strikes_reset_ = true;

@@ -48,26 +48,12 @@ void CallPool::orphan() {
   if (outstanding_ == 0) delete this;
 }
 
-bool RateLimit::allow(io::Nanos now, uint32_t per_second, uint32_t burst) {
-  if (per_second == 0) return true;
-  if (tokens_ < 0) {
-    tokens_ = burst;
-  } else {
-    double earned = static_cast<double>(now - since_) / static_cast<double>(io::kSecond) * per_second;
-    tokens_ = std::min<double>(burst, tokens_ + earned);
-  }
-  since_ = now;
-  if (tokens_ < 1) return false;
-  tokens_ -= 1;
-  return true;
-}
-
 Core::Core(io::World& w, ServerOptions o)
     : world(w),
       loop(*w.loop),
       options(std::move(o)),
       pool(new CallPool),
-      packing(w.workers ? std::make_shared<TlsGate>(w.workers) : nullptr),
+      packing(w.workers ? std::make_shared<tls::Gate>(w.workers) : nullptr),
       deadlines(loop,
                 [](DeadlineEntry& entry) {
                   static_cast<GrpcCall&>(entry).cancel(Status(Code::kDeadlineExceeded, "context deadline exceeded"),
@@ -131,8 +117,8 @@ struct Server::Impl {
   void check_drained();
 
   Core core;
-  TlsHandshakes handshakes;
-  std::list<TlsListen> tls_listens;
+  tls::Handshakes handshakes;
+  std::list<tls::ListenOptions> tls_listens;
   std::vector<std::unique_ptr<io::Listener>> listeners;
   std::vector<std::unique_ptr<Connection>> connections;
   std::vector<std::unique_ptr<Connection>> dead;
@@ -236,8 +222,8 @@ Result<std::string> Server::listen(const std::string& address, Router& router) {
   return taken;
 }
 
-Result<std::string> Server::listen(const std::string& address, Router& router, TlsListen tls) {
-  const TlsListen& how = impl_->tls_listens.emplace_back(std::move(tls));
+Result<std::string> Server::listen(const std::string& address, Router& router, tls::ListenOptions tls) {
+  const tls::ListenOptions& how = impl_->tls_listens.emplace_back(std::move(tls));
   auto listener = impl_->core.world.net->listen(
       address, [this, &router, &how](std::unique_ptr<io::Stream> stream) { serve(std::move(stream), router, how); });
   if (!listener.is_ok()) return listener.status();
@@ -246,11 +232,11 @@ Result<std::string> Server::listen(const std::string& address, Router& router, T
   return taken;
 }
 
-void Server::serve(std::unique_ptr<io::Stream> accepted, Router& router, const TlsListen& tls) {
+void Server::serve(std::unique_ptr<io::Stream> accepted, Router& router, const tls::ListenOptions& tls) {
   if (impl_->core.draining) return;
   impl_->handshakes.accept(
       std::move(accepted), tls,
-      [impl = impl_.get(), &router, &tls](std::unique_ptr<io::Stream> stream, const TlsPeer& peer) {
+      [impl = impl_.get(), &router, &tls](std::unique_ptr<io::Stream> stream, const tls::Peer& peer) {
         bool identified = tls.context->config().client_cert_auth && peer.verified;
         impl->accept(std::move(stream), router, identified ? peer.common_name : std::string());
       });
@@ -275,6 +261,6 @@ void Server::stop() { impl_->stop(); }
 
 const ServerOptions& Server::options() const { return impl_->core.options; }
 const ServerStats& Server::stats() const { return impl_->core.stats; }
-const TlsStats& Server::tls_stats() const { return impl_->handshakes.stats(); }
+const tls::Stats& Server::tls_stats() const { return impl_->handshakes.stats(); }
 
 }  // namespace fairlead::net

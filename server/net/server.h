@@ -22,7 +22,7 @@
 #include "base/status.h"
 #include "server/io/io.h"
 #include "server/net/router.h"
-#include "server/net/tls_handshakes.h"
+#include "server/tls/handshakes.h"
 
 namespace fairlead::net {
 
@@ -65,8 +65,8 @@ struct ServerOptions {
   io::Nanos first_bytes_timeout = 60 * io::kSecond;  // for the bytes that tell the protocol
   io::Nanos write_stall_timeout = 60 * io::kSecond;  // a client that takes nothing of what waits for it is dropped
   size_t connections_max = 65536;
-  size_t tls_fresh_max = kTlsFreshMax;  // see tls_handshakes.h
-  size_t tls_begun_max = kTlsBegunMax;
+  size_t tls_fresh_max = tls::kTlsFreshMax;  // see tls/handshakes.h
+  size_t tls_begun_max = tls::kTlsBegunMax;
 };
 
 struct ServerStats {
@@ -97,12 +97,12 @@ class Server {
   // port that was taken.
   Result<std::string> listen(const std::string& address, Router& router);
   // The same behind TLS.
-  Result<std::string> listen(const std::string& address, Router& router, TlsListen tls);
+  Result<std::string> listen(const std::string& address, Router& router, tls::ListenOptions tls);
   // Serves a stream that somebody else accepted (TLS, tests); the name is of a verified client certificate.
   void serve(std::unique_ptr<io::Stream> stream, Router& router, std::string peer_common_name = {});
 
   // Shakes hands first; `tls` must outlive the server.
-  void serve(std::unique_ptr<io::Stream> accepted, Router& router, const TlsListen& tls);
+  void serve(std::unique_ptr<io::Stream> accepted, Router& router, const tls::ListenOptions& tls);
 
   // Stops listening, tells clients to go away (GOAWAY, "Connection: close"), lets open calls
   // finish; `done` runs when the last connection is closed. A caller that cannot wait for ever
@@ -113,7 +113,7 @@ class Server {
 
   const ServerStats& stats() const;
   const ServerOptions& options() const;
-  const TlsStats& tls_stats() const;
+  const tls::Stats& tls_stats() const;
 
  private:
   struct Impl;

@@ -7,10 +7,10 @@
 #include <string_view>
 #include <vector>
 
+#include "server/io/rate_limit.h"
 #include "server/net/call.h"
 #include "server/net/deadlines.h"
 #include "server/net/out_queue.h"
-#include "server/net/rate_limit.h"
 #include "server/net/server.h"
 
 namespace fairlead::net {
@@ -45,7 +45,7 @@ struct Core {
   const ServerOptions options;
   ServerStats stats;
   CallPool* pool;
-  std::shared_ptr<TlsGate> packing;  // of large answers, on workers, one after the other; null without workers
+  std::shared_ptr<tls::Gate> packing;  // of large answers, on workers, one after the other; null without workers
   Deadlines deadlines;
   std::vector<Connection*> dirty;
   // By index of the connection: until then the sweep need not look at it, unless it is flushed before. Of thousands of
@@ -55,7 +55,7 @@ struct Core {
   std::function<void(Connection&)> on_dead;
   bool draining = false;
   io::Nanos last_flush = -1;
-  RateLimit tls_on_plain_log;
+  io::RateLimit tls_on_plain_log;
   bool wake_posted = false;
   std::shared_ptr<Core*> self;  // emptied on destruction: for posted closures
 };

@@ -8,9 +8,9 @@
 #include "server/net/client.h"
 #include "server/net/server.h"
 #include "server/net/test_world.h"
-#include "server/net/tls_config.h"
-#include "server/net/tls_net.h"
-#include "server/net/tls_test_pki.h"
+#include "server/tls/config.h"
+#include "server/tls/net.h"
+#include "server/tls/test_pki.h"
 
 namespace fairlead::net {
 namespace {
@@ -99,8 +99,8 @@ class TestDisk final : public io::Disk {
 
 std::string ok(const Status& status) { return status.to_string(); }
 
-const Cert& authority() {
-  static Cert made = make_cert({.common_name = "authority", .serial = 1, .authority = true}, nullptr);
+const tls::Cert& authority() {
+  static tls::Cert made = tls::make_cert({.common_name = "authority", .serial = 1, .authority = true}, nullptr);
   return made;
 }
 
@@ -110,10 +110,10 @@ struct Tls : testing::Test {
     world.disk = &disk;
     world.workers = listen.look_ups = &workers;
     world.log = &log;
-    gate = std::make_shared<TlsGate>(&workers);
+    gate = std::make_shared<tls::Gate>(&workers);
     disk.files["ca"] = authority().cert_pem;
-    put("server", make_cert({.common_name = "server"}, &authority()));
-    put("client", make_cert({.common_name = "alice", .serial = 7}, &authority()));
+    put("server", tls::make_cert({.common_name = "server"}, &authority()));
+    put("client", tls::make_cert({.common_name = "alice", .serial = 7}, &authority()));
     router.add_unary("/t.S/Echo", [this](CallRef call, Bytes request) {
       name = call->peer_common_name();
       call->reply(request);
@@ -138,13 +138,13 @@ struct Tls : testing::Test {
     loop.settle();
   }
 
-  void put(const std::string& file, const Cert& cert) {
+  void put(const std::string& file, const tls::Cert& cert) {
     disk.files[file + ".crt"] = cert.cert_pem;
     disk.files[file + ".key"] = cert.key_pem;
   }
   void start() {
     if (!server) server.emplace(world, ServerOptions{});
-    auto made = TlsContext::create(world, server_config);
+    auto made = tls::Context::create(world, server_config);
     ASSERT_TRUE(made.is_ok()) << made.status().to_string();
     listen.context = *made;
     listen.gate = gate;
@@ -156,10 +156,10 @@ struct Tls : testing::Test {
     return std::move(near);
   }
   void connect(const std::string& host = "localhost", size_t capacity = 256 * 1024) {
-    auto made = TlsContext::create(world, client_config);
+    auto made = tls::Context::create(world, client_config);
     ASSERT_TRUE(made.is_ok()) << made.status().to_string();
     std::unique_ptr<PipeEnd> near = dial_raw(capacity);
-    auto stream = TlsStream::client(loop, std::make_unique<Connected>(loop, std::move(near)), *made, gate, host);
+    auto stream = tls::Stream::client(loop, std::make_unique<Connected>(loop, std::move(near)), *made, gate, host);
     client.emplace(loop, std::move(stream), ClientOptions{});
   }
   Status call(std::string_view request = "hello", std::string* reply_out = nullptr) {
@@ -179,10 +179,10 @@ struct Tls : testing::Test {
   // Taken from a client that never hears an answer.
   std::string whole_hello() {
     auto [near, far] = make_pipe(loop);
-    auto context = TlsContext::create(world, client_config);
+    auto context = tls::Context::create(world, client_config);
     CHECK(context.is_ok());
     auto caller =
-        TlsStream::client(loop, std::make_unique<Connected>(loop, std::move(near)), *context, gate, "localhost");
+        tls::Stream::client(loop, std::make_unique<Connected>(loop, std::move(near)), *context, gate, "localhost");
     RawPeer listener(std::move(far));
     loop.settle();
     CHECK(listener.received.size() > 100);
@@ -218,10 +218,10 @@ struct Tls : testing::Test {
   TestLog log;
   TestDisk disk;
   io::World world;
-  std::shared_ptr<TlsGate> gate;
+  std::shared_ptr<tls::Gate> gate;
   Router router;
-  TlsConfig server_config, client_config;
-  TlsListen listen;
+  tls::Config server_config, client_config;
+  tls::ListenOptions listen;
   std::optional<Server> server;
   std::optional<Client> client;
   PipeEnd* server_end = nullptr;
@@ -278,22 +278,22 @@ TEST_F(Tls, SlowPipesLoseNothing) {
 
 TEST_F(Tls, RefusesClientsWithoutOrWithAWrongCertificate) {
   start();
-  TlsConfig good = client_config;
+  tls::Config good = client_config;
   client_config.cert_file = client_config.key_file = "";
   EXPECT_EQ(try_once().code(), Code::kUnavailable);
   EXPECT_NE(last_line().find("client didn't provide a certificate"), std::string::npos) << last_line();
   client_config = good;
 
-  Cert other = make_cert({.common_name = "other", .authority = true}, nullptr);
-  put("client", make_cert({.common_name = "alice"}, &other));
+  tls::Cert other = tls::make_cert({.common_name = "other", .authority = true}, nullptr);
+  put("client", tls::make_cert({.common_name = "alice"}, &other));
   EXPECT_EQ(try_once().code(), Code::kUnavailable);
   EXPECT_NE(last_line().find("failed to verify certificate"), std::string::npos) << last_line();
 
-  put("client", make_cert({.common_name = "alice", .to_seconds = -10}, &authority()));
+  put("client", tls::make_cert({.common_name = "alice", .to_seconds = -10}, &authority()));
   EXPECT_EQ(try_once().code(), Code::kUnavailable);
   EXPECT_NE(last_line().find("certificate has expired"), std::string::npos) << last_line();
 
-  put("client", make_cert({.common_name = "alice"}, &authority()));
+  put("client", tls::make_cert({.common_name = "alice"}, &authority()));
   EXPECT_EQ(ok(try_once()), "OK");
   EXPECT_EQ(server->tls_stats().failed, 3u);
 }
@@ -329,15 +329,15 @@ TEST_F(Tls, AllowedNamesAndHostnames) {
 
 // Whoever signed the list: a serial number on it is refused (etcd's GHSA-3wh4 let revoked certificates in).
 TEST_F(Tls, ARevokedCertificateIsRefusedWhateverTheList) {
-  Cert other = make_cert({.common_name = "other", .authority = true}, nullptr);
+  tls::Cert other = tls::make_cert({.common_name = "other", .authority = true}, nullptr);
   server_config.crl_file = "crl";
-  for (const Cert* issuer : {&authority(), static_cast<const Cert*>(&other)}) {
+  for (const tls::Cert* issuer : {&authority(), static_cast<const tls::Cert*>(&other)}) {
     for (bool der : {false, true}) {
-      disk.files["crl"] = make_crl(*issuer, {6, 7}, der);
+      disk.files["crl"] = tls::make_crl(*issuer, {6, 7}, der);
       start();
       EXPECT_EQ(try_once().code(), Code::kUnavailable);
       EXPECT_NE(last_line().find("certificate serial 07 revoked"), std::string::npos) << last_line();
-      disk.files["crl"] = make_crl(*issuer, {6, 8}, der);
+      disk.files["crl"] = tls::make_crl(*issuer, {6, 8}, der);
       start();
       EXPECT_EQ(ok(try_once()), "OK");
     }
@@ -347,7 +347,7 @@ TEST_F(Tls, ARevokedCertificateIsRefusedWhateverTheList) {
   loop.advance(2 * io::kSecond);
   EXPECT_EQ(try_once().code(), Code::kUnavailable);
   EXPECT_NE(last_line().find("crl: no such file"), std::string::npos) << last_line();
-  EXPECT_FALSE(TlsContext::create(world, server_config).is_ok());
+  EXPECT_FALSE(tls::Context::create(world, server_config).is_ok());
   disk.files["crl"] = "no list";
   loop.advance(2 * io::kSecond);
   EXPECT_EQ(try_once().code(), Code::kUnavailable);
@@ -355,19 +355,19 @@ TEST_F(Tls, ARevokedCertificateIsRefusedWhateverTheList) {
 
 // While an authority is renewed there are two of its name, and certificates need not say whose key has signed them.
 TEST_F(Tls, TwoAuthoritiesOfOneNameAreBothTrusted) {
-  Cert renewed = make_cert({.common_name = "authority", .serial = 1, .authority = true}, nullptr);
-  Cert stranger = make_cert({.common_name = "authority", .serial = 1, .authority = true}, nullptr);
+  tls::Cert renewed = tls::make_cert({.common_name = "authority", .serial = 1, .authority = true}, nullptr);
+  tls::Cert stranger = tls::make_cert({.common_name = "authority", .serial = 1, .authority = true}, nullptr);
   for (const std::string& both : {authority().cert_pem + renewed.cert_pem, renewed.cert_pem + authority().cert_pem}) {
     disk.files["ca"] = both;
     loop.advance(2 * io::kSecond);
     start();
-    for (const Cert* issuer : {&authority(), static_cast<const Cert*>(&renewed)}) {
-      put("client", make_cert({.common_name = "alice"}, issuer));
-      put("server", make_cert({.common_name = "server"}, issuer));
+    for (const tls::Cert* issuer : {&authority(), static_cast<const tls::Cert*>(&renewed)}) {
+      put("client", tls::make_cert({.common_name = "alice"}, issuer));
+      put("server", tls::make_cert({.common_name = "server"}, issuer));
       start();
       EXPECT_EQ(ok(try_once()), "OK");
     }
-    put("client", make_cert({.common_name = "alice"}, &stranger));
+    put("client", tls::make_cert({.common_name = "alice"}, &stranger));
     EXPECT_EQ(try_once().code(), Code::kUnavailable);
   }
 }
@@ -376,7 +376,8 @@ TEST_F(Tls, TwoAuthoritiesOfOneNameAreBothTrusted) {
 TEST_F(Tls, ClientsCertificatesNeedNoSigningKey) {
   start();
   auto with = [&](const std::string& usage, const std::string& extended) {
-    put("client", make_cert({.common_name = "alice", .key_usage = usage, .extended_usage = extended}, &authority()));
+    put("client",
+        tls::make_cert({.common_name = "alice", .key_usage = usage, .extended_usage = extended}, &authority()));
     return try_once().code();
   };
   EXPECT_EQ(with("keyEncipherment", "clientAuth"), Code::kOk);
@@ -389,46 +390,46 @@ TEST_F(Tls, ClientsCertificatesNeedNoSigningKey) {
 // The one who was refused reads in his own log why: in the words that etcd prints.
 TEST_F(Tls, TheRefusedSideSaysWhatTheOtherSaid) {
   server_config.crl_file = "crl";
-  disk.files["crl"] = make_crl(authority(), {7}, false);
+  disk.files["crl"] = tls::make_crl(authority(), {7}, false);
   start();
   EXPECT_NE(try_once().message().find("remote error: tls: bad certificate"), std::string::npos);
-  Cert other = make_cert({.common_name = "other", .authority = true}, nullptr);
-  put("client", make_cert({.common_name = "alice"}, &other));
+  tls::Cert other = tls::make_cert({.common_name = "other", .authority = true}, nullptr);
+  put("client", tls::make_cert({.common_name = "alice"}, &other));
   EXPECT_NE(try_once().message().find("remote error: tls: unknown certificate authority"), std::string::npos);
 }
 
 TEST_F(Tls, FilesAreReadAnew) {
   server_config.crl_file = "crl";
-  disk.files["crl"] = make_crl(authority(), {}, true);
+  disk.files["crl"] = tls::make_crl(authority(), {}, true);
   start();
   EXPECT_EQ(ok(try_once()), "OK");
   // Within the interval nothing is looked at.
-  disk.files["crl"] = make_crl(authority(), {7}, true);
+  disk.files["crl"] = tls::make_crl(authority(), {7}, true);
   EXPECT_EQ(ok(try_once()), "OK");
   loop.advance(2 * io::kSecond);
   EXPECT_EQ(try_once().code(), Code::kUnavailable);
-  disk.files["crl"] = make_crl(authority(), {}, true);
+  disk.files["crl"] = tls::make_crl(authority(), {}, true);
 
   // A new authority and new certificates below it: the old ones are strangers then.
-  Cert fresh = make_cert({.common_name = "fresh", .authority = true}, nullptr);
+  tls::Cert fresh = tls::make_cert({.common_name = "fresh", .authority = true}, nullptr);
   std::string old_client = disk.files["client.crt"], old_key = disk.files["client.key"];
   disk.files["ca"] = fresh.cert_pem;
-  put("server", make_cert({.common_name = "server"}, &fresh));
-  put("client", make_cert({.common_name = "bob"}, &fresh));
+  put("server", tls::make_cert({.common_name = "server"}, &fresh));
+  put("client", tls::make_cert({.common_name = "bob"}, &fresh));
   loop.advance(2 * io::kSecond);
   EXPECT_EQ(ok(try_once()), "OK");
   EXPECT_EQ(name, "bob");
   disk.files["client.crt"] = old_client;
   disk.files["client.key"] = old_key;
   EXPECT_EQ(try_once().code(), Code::kUnavailable);
-  put("client", make_cert({.common_name = "bob"}, &fresh));
+  put("client", tls::make_cert({.common_name = "bob"}, &fresh));
 
   // A certificate without its key yet: the ones before stay. A revocation counts even then.
-  disk.files["server.crt"] = make_cert({.common_name = "server"}, &fresh).cert_pem;
+  disk.files["server.crt"] = tls::make_cert({.common_name = "server"}, &fresh).cert_pem;
   loop.advance(2 * io::kSecond);
   EXPECT_EQ(ok(try_once()), "OK");
   EXPECT_EQ(listen.context->reload_failures(), 1u);
-  disk.files["crl"] = make_crl(fresh, {2}, true);
+  disk.files["crl"] = tls::make_crl(fresh, {2}, true);
   loop.advance(2 * io::kSecond);
   EXPECT_EQ(try_once().code(), Code::kUnavailable);
   EXPECT_EQ(listen.context->reloads(), 3u);
@@ -460,7 +461,7 @@ TEST_F(Tls, PlainClientsAreToldOrServed) {
 
 // A client that speaks bytes of its own behind a real handshake.
 struct RawTls final : io::StreamHandler {
-  explicit RawTls(std::unique_ptr<TlsStream> s) : stream(std::move(s)) { stream->set_handler(this); }
+  explicit RawTls(std::unique_ptr<tls::Stream> s) : stream(std::move(s)) { stream->set_handler(this); }
   void on_connected() override { connected = true; }
   void on_readable() override {
     char buffer[65536];
@@ -473,7 +474,7 @@ struct RawTls final : io::StreamHandler {
     if (closed) stream->set_handler(nullptr);
   }
   void send(std::string_view bytes) { (void)stream->writev({&bytes, 1}); }
-  std::unique_ptr<TlsStream> stream;
+  std::unique_ptr<tls::Stream> stream;
   size_t received = 0;
   bool connected = false, closed = false;
 };
@@ -487,9 +488,9 @@ TEST_F(Tls, PagesOverHttp2WaitForTheirClientToTakeThem) {
   options.connection_queue_bytes_max = kQueuePages * kPageBytes;
   server.emplace(world, options);
   start();
-  auto context = TlsContext::create(world, client_config);
+  auto context = tls::Context::create(world, client_config);
   ASSERT_TRUE(context.is_ok());
-  RawTls peer(TlsStream::client(loop, std::make_unique<Connected>(loop, dial_raw()), *context, gate, "localhost"));
+  RawTls peer(tls::Stream::client(loop, std::make_unique<Connected>(loop, dial_raw()), *context, gate, "localhost"));
   loop.settle();
   ASSERT_TRUE(peer.connected);
   peer.send("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0, {"\0\4\0\0\0\0", 6}));  // no room for answers
@@ -533,10 +534,10 @@ TEST_F(Tls, AMembersCertificateMustNameItsAddress) {
   };
   EXPECT_EQ(ok(try_once()), "OK");
   EXPECT_EQ(asked, std::vector<std::string>{"localhost"});
-  put("client", make_cert({.common_name = "a", .names = {"IP:10.1.2.3", "IP:::1"}}, &authority()));
+  put("client", tls::make_cert({.common_name = "a", .names = {"IP:10.1.2.3", "IP:::1"}}, &authority()));
   EXPECT_EQ(try_once().code(), Code::kUnavailable);
   EXPECT_NE(last_line().find("certificate is valid for 10.1.2.3,0:0:0:0:0:0:0:1, not test"), std::string::npos);
-  put("client", make_cert({.common_name = "a", .names = {}}, &authority()));  // without names: from anywhere
+  put("client", tls::make_cert({.common_name = "a", .names = {}}, &authority()));  // without names: from anywhere
   EXPECT_EQ(ok(try_once()), "OK");
 }
 
@@ -574,10 +575,10 @@ TEST_F(Tls, AFloodOfHandshakesStarvesNobody) {
   }
   loop.settle();
   EXPECT_EQ(workers.jobs, jobs);  // half a hello is no work
-  loop.advance(kTlsHandshakeTimeout + io::kSecond);
+  loop.advance(tls::kTlsHandshakeTimeout + io::kSecond);
   EXPECT_EQ(server->tls_stats().open, 0u);
   EXPECT_GE(server->tls_stats().timed_out, kFreshMax);
-  EXPECT_LE(log.lines.size(), kTlsLogBurst + kTlsLogPerSecond * 12);
+  EXPECT_LE(log.lines.size(), tls::kTlsLogBurst + tls::kTlsLogPerSecond * 12);
 }
 
 // One more than the limit pushes out the oldest, and that one alone.
@@ -640,28 +641,28 @@ TEST_F(Tls, LookUpsOfMembersNamesAreBounded) {
   listen.find_host = [](const std::string&, const std::vector<std::string>&, std::string&) { return true; };
   std::vector<std::unique_ptr<RawTls>> members;
   auto add = [&](size_t number) {
-    put("client", make_cert({.common_name = "m", .names = {"DNS:m" + std::to_string(number)}}, &authority()));
-    auto context = TlsContext::create(world, client_config);
+    put("client", tls::make_cert({.common_name = "m", .names = {"DNS:m" + std::to_string(number)}}, &authority()));
+    auto context = tls::Context::create(world, client_config);
     ASSERT_TRUE(context.is_ok());
     members.push_back(std::make_unique<RawTls>(
-        TlsStream::client(loop, std::make_unique<Connected>(loop, dial_raw()), *context, gate, "localhost")));
+        tls::Stream::client(loop, std::make_unique<Connected>(loop, dial_raw()), *context, gate, "localhost")));
     loop.settle();
   };
   resolvers.hold = true;
-  while (members.size() < kTlsHostChecksMax) add(members.size());
-  EXPECT_EQ(server->tls_stats().open, kTlsHostChecksMax);
+  while (members.size() < tls::kTlsHostChecksMax) add(members.size());
+  EXPECT_EQ(server->tls_stats().open, tls::kTlsHostChecksMax);
   EXPECT_EQ(server->tls_stats().failed, 0u);
-  add(kTlsHostChecksMax);
+  add(tls::kTlsHostChecksMax);
   EXPECT_EQ(server->tls_stats().failed, 1u);
   EXPECT_NE(last_line().find("too many names are being looked up"), std::string::npos) << last_line();
   add(0);  // dials again, and waits for the answer that is on its way
   EXPECT_EQ(server->tls_stats().failed, 1u);
-  EXPECT_EQ(resolvers.jobs, kTlsHostChecksMax);
+  EXPECT_EQ(resolvers.jobs, tls::kTlsHostChecksMax);
   resolvers.let_go();
   loop.settle();
-  EXPECT_EQ(server->tls_stats().ok, kTlsHostChecksMax + 1);
-  add(kTlsHostChecksMax);
-  EXPECT_EQ(server->tls_stats().ok, kTlsHostChecksMax + 2);
+  EXPECT_EQ(server->tls_stats().ok, tls::kTlsHostChecksMax + 1);
+  add(tls::kTlsHostChecksMax);
+  EXPECT_EQ(server->tls_stats().ok, tls::kTlsHostChecksMax + 2);
 }
 
 // Work waits at the gate, never on the loop; one after the other.
@@ -676,21 +677,21 @@ TEST_F(Tls, HandshakesTakeTurnsAtTheGate) {
           --running;
         },
         [] {});
-  EXPECT_EQ(workers.jobs, kTlsStepsAtOnceMax);
+  EXPECT_EQ(workers.jobs, tls::kTlsStepsAtOnceMax);
   std::string order;
   gate->run(
       true, [&] { order += "begun"; }, [] {});
   gate->run(
       false, [&] { order += " fresh"; }, [] {});
   loop.settle();
-  EXPECT_EQ(most, kTlsStepsAtOnceMax);
+  EXPECT_EQ(most, tls::kTlsStepsAtOnceMax);
   EXPECT_EQ(order, "begun fresh");
 }
 
 TEST_F(Tls, TooManyWordsInAHandshake) {
   start();
   RawPeer peer(dial_raw());
-  peer.send(std::string("\x16\x03\x01\x40\x00\x01\x7f\xff\xff", 9) + std::string(kTlsHandshakeInputMax * 2, 'x'));
+  peer.send(std::string("\x16\x03\x01\x40\x00\x01\x7f\xff\xff", 9) + std::string(tls::kTlsHandshakeInputMax * 2, 'x'));
   loop.settle();
   EXPECT_EQ(server->tls_stats().failed, 1u);
   loop.advance(2 * io::kSecond);
@@ -717,19 +718,19 @@ TEST(TlsReal, ManyConnectionsAtOnce) {
   io::RealWorld& real = **made;
   io::World world = real.world();
   std::string dir = testing::TempDir() + "tls_real_test.";
-  Cert cert = make_cert({.common_name = "server", .rsa_bits = 2048}, &authority());
+  tls::Cert cert = tls::make_cert({.common_name = "server", .rsa_bits = 2048}, &authority());
   for (auto [file, text] : {std::pair{"ca", &authority().cert_pem}, {"crt", &cert.cert_pem}, {"key", &cert.key_pem}})
     std::ofstream(dir + file) << *text;
-  TlsConfig config{.cert_file = dir + "crt", .key_file = dir + "key", .trusted_ca_file = dir + "ca"};
-  auto context = TlsContext::create(world, config);
+  tls::Config config{.cert_file = dir + "crt", .key_file = dir + "key", .trusted_ca_file = dir + "ca"};
+  auto context = tls::Context::create(world, config);
   ASSERT_TRUE(context.is_ok()) << context.status().to_string();
-  auto gate = std::make_shared<TlsGate>(world.workers);
+  auto gate = std::make_shared<tls::Gate>(world.workers);
   Router router;
   router.add_unary("/t.S/Echo", [](CallRef call, Bytes request) { call->reply(request); });
   Server server(world, ServerOptions{});
-  auto address = server.listen("127.0.0.1:0", router, TlsListen{.context = *context, .gate = gate});
+  auto address = server.listen("127.0.0.1:0", router, tls::ListenOptions{.context = *context, .gate = gate});
   ASSERT_TRUE(address.is_ok());
-  TlsNet net(*world.loop, *world.net, [&]() -> Result<TlsDial> { return TlsDial{*context, gate}; });
+  tls::Net net(*world.loop, *world.net, [&]() -> Result<tls::DialOptions> { return tls::DialOptions{*context, gate}; });
   constexpr size_t kClients = 40, kCalls = 20;
   std::vector<std::unique_ptr<Client>> clients(kClients);
   std::vector<size_t> good(kClients);
@@ -774,24 +775,24 @@ TEST(TlsReal, ManyConnectionsAtOnce) {
 
 TEST(TlsConfigTest, ContradictionsInEtcdsWords) {
   auto text = [](auto change) {
-    TlsConfig config;
+    tls::Config config;
     config.cert_file = "c";
     config.key_file = "k";
     change(config);
-    return std::string(check_tls_config(config).message());
+    return std::string(tls::check_tls_config(config).message());
   };
-  EXPECT_EQ(text([](TlsConfig&) {}), "");
-  EXPECT_EQ(text([](TlsConfig& c) { c.version_min = "TLS1.4"; }),
+  EXPECT_EQ(text([](tls::Config&) {}), "");
+  EXPECT_EQ(text([](tls::Config& c) { c.version_min = "TLS1.4"; }),
             "unexpected TLS version \"TLS1.4\" (must be one of: TLS1.2, TLS1.3)");
-  EXPECT_EQ(text([](TlsConfig& c) { c.version_min = "TLS1.3", c.version_max = "TLS1.2"; }),
+  EXPECT_EQ(text([](tls::Config& c) { c.version_min = "TLS1.3", c.version_max = "TLS1.2"; }),
             "min version (TLS1.3) is greater than max version (TLS1.2)");
-  EXPECT_EQ(text([](TlsConfig& c) { c.version_min = "TLS1.3", c.cipher_suites = {"TLS_AES_128_GCM_SHA256"}; }),
+  EXPECT_EQ(text([](tls::Config& c) { c.version_min = "TLS1.3", c.cipher_suites = {"TLS_AES_128_GCM_SHA256"}; }),
             "cipher suites cannot be configured when only TLS1.3 is enabled");
-  EXPECT_EQ(text([](TlsConfig& c) { c.cipher_suites = {"foo"}; }), "unexpected TLS cipher suite \"foo\"");
-  EXPECT_EQ(text([](TlsConfig& c) { c.key_file = ""; }), "KeyFile and CertFile must both be present[key: , cert: c]");
-  EXPECT_EQ(text([](TlsConfig& c) { c.client_key_file = "x"; }),
+  EXPECT_EQ(text([](tls::Config& c) { c.cipher_suites = {"foo"}; }), "unexpected TLS cipher suite \"foo\"");
+  EXPECT_EQ(text([](tls::Config& c) { c.key_file = ""; }), "KeyFile and CertFile must both be present[key: , cert: c]");
+  EXPECT_EQ(text([](tls::Config& c) { c.client_key_file = "x"; }),
             "ClientKeyFile and ClientCertFile must both be present or both absent: key: x, cert: ]");
-  EXPECT_EQ(text([](TlsConfig& c) {
+  EXPECT_EQ(text([](tls::Config& c) {
               c.allowed_names = {"a", "b"}, c.allowed_hostnames = {"h"};
             }),
             "AllowedCNs and AllowedHostnames are mutually exclusive (cns=[\"a\" \"b\"], hostnames=[\"h\"])");

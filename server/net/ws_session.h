@@ -57,7 +57,7 @@ class WsSession final : public Session {
   std::deque<Frame> out_;  // whole frames, so that a pong may go in front
   size_t out_bytes_ = 0;
   std::optional<std::string> pong_;  // to be sent: of pings that come faster than we write, the latest
-  RateLimit idle_frames_;
+  io::RateLimit idle_frames_;
   io::Nanos ping_sent_ = 0;  // ours, unanswered
   bool closing_ = false;     // after what is queued
   bool paused_ = false, parsing_ = false, eof_ = false;

@@ -1,11 +1,6 @@
 find_package(OpenSSL REQUIRED)
-# Who belongs to the cluster, and how that changes: functions of their arguments, for the operator's tests too.
-fairlead_library(fairlead_membership
-  SOURCES member_change.cc membership.cc requests.cc
-  DEPS fairlead_base fairlead_raft OpenSSL::Crypto)
 fairlead_library(fairlead_node
   SOURCES
-    alarm.cc
     apply.cc
     auth.cc
     autocompact.cc
@@ -32,16 +27,13 @@ fairlead_library(fairlead_node
     stages.cc
     start_guard.cc
     starts.cc
-    term_history.cc
-    tokens.cc
     turn.cc
-    version.cc
     watch.cc
-  DEPS fairlead_base fairlead_raft fairlead_membership fairlead_mvcc fairlead_io fairlead_bolt fairlead_storage fairlead_peer OpenSSL::Crypto)
+  DEPS fairlead_base fairlead_raft fairlead_state fairlead_identity fairlead_mvcc fairlead_io fairlead_bolt fairlead_storage fairlead_peer OpenSSL::Crypto)
 if(FAIRLEAD_TESTS OR FAIRLEAD_FUZZ)
   fairlead_library(node_test_cluster SOURCES cluster_for_test.cc DEPS fairlead_node fairlead_io_sim)
 endif()
-fairlead_test(node_test SOURCES auth_test.cc cluster_test.cc distance_test.cc feature_level_test.cc member_change_test.cc membership_test.cc node_test.cc public_snapshot_test.cc repair_test.cc requests_test.cc space_test.cc stages_test.cc start_guard_test.cc term_history_test.cc tokens_test.cc version_test.cc DEPS node_test_cluster)
+fairlead_test(node_test SOURCES auth_test.cc cluster_test.cc distance_test.cc feature_level_test.cc node_test.cc public_snapshot_test.cc repair_test.cc space_test.cc stages_test.cc start_guard_test.cc DEPS node_test_cluster)
 fairlead_test(autocompact_test SOURCES autocompact_test.cc DEPS fairlead_node fairlead_io_sim)
 fairlead_precompile(fairlead_node server/node/node.h)
 fairlead_precompile(node_test gtest/gtest.h server/node/cluster_for_test.h)

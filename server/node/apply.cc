@@ -5,9 +5,9 @@
 #include "base/failpoint.h"
 #include "base/planted.h"
 #include "base/text.h"
-#include "server/node/entry.h"
 #include "server/node/node.h"
 #include "server/node/snapshot.h"
+#include "server/state/entry.h"
 
 namespace fairlead::node {
 namespace {
@@ -40,10 +40,10 @@ void Node::apply_committed() {
   last_apply_ = world_.loop->now();
   stats_.proposals_applied = applied_.value;
   double seconds = static_cast<double>(world_.loop->now_precise() - began) / 1e9;
-  for (size_t op = 0; op < kOperationCount; ++op)
+  for (size_t op = 0; op < state::kOperationCount; ++op)
     for (bool ok : {false, true})
       if (uint64_t n = std::exchange(batch_operations_[op][ok], 0); n > 0)
-        stats_.apply.observe(static_cast<Operation>(op), ok, seconds / static_cast<double>(count), n);
+        stats_.apply.observe(static_cast<state::Operation>(op), ok, seconds / static_cast<double>(count), n);
   if (seconds * 1e9 > static_cast<double>(config_.slow_apply)) {
     ++stats_.slow_applies;
     world_.log->warn("apply request took too long", {{"took-ms", static_cast<int64_t>(seconds * 1000)},
@@ -62,15 +62,15 @@ bool Node::apply_entry(const raft::Entry& entry) {
   }
   bool is_config = entry.type == raft::EntryType::kConfig;
   is_config ? FAILPOINT(beforeApplyOneConfChange) : FAILPOINT(beforeApplyOneEntryNormal);
-  Result<Envelope> envelope = decode_envelope(is_config ? config.context.view() : entry.data.view());
+  Result<state::Envelope> envelope = state::decode_envelope(is_config ? config.context.view() : entry.data.view());
   CHECK(envelope.is_ok(), "a committed entry is malformed");
-  CHECK(!is_config || envelope->kind == kEntryMembers, "a configuration comes with a change of the members");
+  CHECK(!is_config || envelope->kind == state::kEntryMembers, "a configuration comes with a change of the members");
   // Changes of the members do not go through proposals: the leader checks each before it appends it.
-  if (envelope->kind == kEntryMembers) {
+  if (envelope->kind == state::kEntryMembers) {
     apply_members(*envelope, entry.index, is_config ? &config.config : nullptr);
     return true;
   }
-  operation_ = operation_of(envelope->kind, envelope->payload);
+  operation_ = state::operation_of(envelope->kind, envelope->payload);
   if (!applies_first(*envelope)) {
     drop_repeated(*envelope);
     return true;
@@ -82,52 +82,52 @@ bool Node::apply_entry(const raft::Entry& entry) {
 
 // The log may hold a proposal more than once (requests.h). What a member that is gone has left behind does not count:
 // what of it was applied is forgotten.
-bool Node::applies_first(const Envelope& envelope) const {
+bool Node::applies_first(const state::Envelope& envelope) const {
   if (PLANTED(kRepeatedProposal)) return true;
   if (requests_.knows(envelope.proposer)) return requests_.fresh(envelope.proposer, envelope.request);
   return !std::binary_search(removed_.begin(), removed_.end(), envelope.proposer);
 }
 
 // Who still waits for it learns nothing more: it came too late, or its first copy came with a snapshot.
-void Node::drop_repeated(const Envelope& envelope) {
+void Node::drop_repeated(const state::Envelope& envelope) {
   ++stats_.proposals_repeated;
   if (envelope.proposer == member_id()) fail_pending(envelope.request, err_timeout());
 }
 
-bool Node::apply_envelope(const raft::Entry& entry, const Envelope& envelope) {
+bool Node::apply_envelope(const raft::Entry& entry, const state::Envelope& envelope) {
   bool mine = envelope.proposer == member_id();
   switch (envelope.kind) {
-    case kEntryCommand: {
-      mvcc::Identity nobody;
+    case state::kEntryCommand: {
+      state::Identity nobody;
       return apply_command(entry, &nobody, envelope.payload, envelope.request, mine);
     }
-    case kEntryAs:
+    case state::kEntryAs:
       return apply_as(entry, envelope.payload, envelope.request, mine);
-    case kEntryAuth:
+    case state::kEntryAuth:
       apply_auth(entry, envelope.payload, envelope.request, mine);
       return true;
-    case kEntryAlarm:
+    case state::kEntryAlarm:
       apply_alarm(entry, envelope.payload);
       if (mine) answer(envelope.request, Status(), nullptr);
       return true;
-    case kEntryAttributes:
+    case state::kEntryAttributes:
       apply_attributes(envelope.payload);
       ++batch_operations_[operation_][true];
       if (mine) answer(envelope.request, Status(), nullptr);
       return true;
-    case kEntryVersion:
+    case state::kEntryVersion:
       apply_version(entry, envelope.payload);
       if (mine) answer(envelope.request, Status(), nullptr);
       return true;
-    case kEntryFeatureLevel:
+    case state::kEntryFeatureLevel:
       apply_feature_level(envelope.payload);
       if (mine) answer(envelope.request, Status(), nullptr);
       return true;
-    case kEntryTerm:
+    case state::kEntryTerm:
       apply_term(entry, envelope);
       if (mine) answer(envelope.request, Status(), nullptr);
       return true;
-    case kEntryProbe:
+    case state::kEntryProbe:
       if (mine) answer(envelope.request, Status(), nullptr);
       return true;
     default:
@@ -138,12 +138,12 @@ bool Node::apply_envelope(const raft::Entry& entry, const Envelope& envelope) {
   return true;
 }
 
-bool Node::apply_command(const raft::Entry& entry, const mvcc::Identity* who, std::string_view payload,
+bool Node::apply_command(const raft::Entry& entry, const state::Identity* who, std::string_view payload,
                          uint64_t request, bool mine) {
   Result<mvcc::Command> command = mvcc::decode_command(payload);
   CHECK(command.is_ok(), "a committed command is malformed");
-  operation_ = static_cast<Operation>(command->index());  // also where it stands behind a user's name
-  if (Status refused = alarms_.refuses(*command, corrupt_cluster(alarms_, members_, feature_level_.in_force()));
+  operation_ = static_cast<state::Operation>(command->index());  // also where it stands behind a user's name
+  if (Status refused = alarms_.refuses(*command, state::corrupt_cluster(alarms_, members_, feature_level_.in_force()));
       !refused.is_ok() && !keyspace_->applying()) {
     result_ = {};
     result_.status = refused;
@@ -209,7 +209,7 @@ void Node::fetch_for_apply(std::vector<mvcc::Position> positions) {
 
 // A member says who it is. Replicated, so that every other one can tell it from an impostor with an empty disk.
 void Node::apply_attributes(std::string_view payload) {
-  Result<Member> member = decode_member(payload);
+  Result<state::Member> member = state::decode_member(payload);
   CHECK(member.is_ok(), "a committed member record is malformed");
   auto it = members_.find(member->id);
   if (it == members_.end()) return;  // removed meanwhile

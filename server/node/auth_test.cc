@@ -7,18 +7,18 @@
 namespace fairlead::node {
 namespace {
 
-using Kind = mvcc::AuthChange::Kind;
+using Kind = state::AuthChange::Kind;
 using io::kSecond;
 
-mvcc::AuthChange change_of(Kind kind, std::string name = "", std::string role = "") {
-  mvcc::AuthChange c;
+state::AuthChange change_of(Kind kind, std::string name = "", std::string role = "") {
+  state::AuthChange c;
   c.kind = kind;
   c.name = std::move(name);
   c.role = std::move(role);
   return c;
 }
-mvcc::AuthChange grant_of(std::string role, int32_t type, std::string key, std::string end = "") {
-  mvcc::AuthChange c = change_of(Kind::kRoleGrant, std::move(role));
+state::AuthChange grant_of(std::string role, int32_t type, std::string key, std::string end = "") {
+  state::AuthChange c = change_of(Kind::kRoleGrant, std::move(role));
   c.permission = {type, std::move(key), std::move(end)};
   return c;
 }
@@ -30,10 +30,10 @@ class NodeAuth : public ::testing::Test {
     cluster->form();
     ASSERT_TRUE(cluster->make_leader(0));
   }
-  Caller as(size_t member, std::string user) {
-    Caller c;
+  state::Caller as(size_t member, std::string user) {
+    state::Caller c;
     c.user = std::move(user);
-    c.kind = Caller::Kind::kSimpleToken;
+    c.kind = state::Caller::Kind::kSimpleToken;
     c.auth_revision = cluster->node(member).auth().revision();
     return c;
   }
@@ -44,16 +44,16 @@ class NodeAuth : public ::testing::Test {
     EXPECT_TRUE(cluster->wait([&] { return got.has_value(); }));
     return got.value_or(Status(Code::kUnknown, "no answer"));
   }
-  Status change(const mvcc::AuthChange& c, size_t member = 0, const Caller& by = Caller()) {
+  Status change(const state::AuthChange& c, size_t member = 0, const state::Caller& by = state::Caller()) {
     return answered(member,
                     [&](Node& n, auto done) { n.propose_auth(by, c, [done](const Status& s, Index) { done(s); }); });
   }
-  Status put(const Caller& by, std::string key, size_t member = 0, int64_t lease = 0) {
+  Status put(const state::Caller& by, std::string key, size_t member = 0, int64_t lease = 0) {
     return answered(member, [&](Node& n, auto done) {
       n.propose(by, mvcc::PutRequest{key, "v", lease}, [done](const Status& s, const mvcc::ApplyResult*) { done(s); });
     });
   }
-  Status get(const Caller& by, std::string key, size_t member = 0) {
+  Status get(const state::Caller& by, std::string key, size_t member = 0) {
     return answered(member, [&](Node& n, auto done) {
       mvcc::RangeRequest r;
       Bytes owner = Bytes::copy(key);
@@ -63,7 +63,7 @@ class NodeAuth : public ::testing::Test {
   }
   // root, and ann who may do everything to [a, m).
   void enable() {
-    for (const mvcc::AuthChange& c :
+    for (const state::AuthChange& c :
          {change_of(Kind::kUserAdd, "root"), change_of(Kind::kUserGrant, "root", "root"),
           change_of(Kind::kUserAdd, "ann"), change_of(Kind::kRoleAdd, "r"), grant_of("r", 2, "a", "m"),
           change_of(Kind::kUserGrant, "ann", "r"), change_of(Kind::kEnable)})
@@ -83,11 +83,11 @@ TEST_F(NodeAuth, JudgedOnEveryMember) {
   for (size_t m : {0, 1, 2}) {
     EXPECT_EQ(put(as(m, "ann"), "b", m), Status());
     EXPECT_EQ(put(as(m, "ann"), "z", m), mvcc::err_permission_denied());
-    EXPECT_EQ(put(Caller(), "b", m), mvcc::err_user_empty());
+    EXPECT_EQ(put(state::Caller(), "b", m), mvcc::err_user_empty());
     EXPECT_EQ(put(as(m, "root"), "z", m), Status());
     EXPECT_EQ(get(as(m, "ann"), "b", m), Status());
     EXPECT_EQ(get(as(m, "ann"), "z", m), mvcc::err_permission_denied());
-    EXPECT_EQ(get(Caller(), "b", m), mvcc::err_user_empty());
+    EXPECT_EQ(get(state::Caller(), "b", m), mvcc::err_user_empty());
     EXPECT_EQ(change(change_of(Kind::kRoleAdd, "x"), m, as(m, "ann")), mvcc::err_permission_denied());
     EXPECT_EQ(change(change_of(Kind::kDisable), m), mvcc::err_user_empty());
   }
@@ -101,7 +101,7 @@ TEST_F(NodeAuth, JudgedOnEveryMember) {
 TEST_F(NodeAuth, ACommandBehindAChangeIsRefused) {
   make(1);
   enable();
-  Caller ann = as(0, "ann"), root = as(0, "root");
+  state::Caller ann = as(0, "ann"), root = as(0, "root");
   std::vector<Status> results;
   cluster->in_turn(0, [&](Node& n) {
     n.propose_auth(root, change_of(Kind::kUserRevoke, "ann", "r"),
@@ -121,7 +121,7 @@ TEST_F(NodeAuth, ACommandBehindAChangeIsRefused) {
 TEST_F(NodeAuth, AReadIsJudgedWhenItIsServed) {
   make(1);
   enable();
-  auto read_behind = [&](const Caller& who, const mvcc::AuthChange& before) {
+  auto read_behind = [&](const state::Caller& who, const state::AuthChange& before) {
     std::optional<Status> read;
     Bytes owner = Bytes::copy(std::string("b"));
     cluster->in_turn(0, [&](Node& n) {
@@ -136,8 +136,8 @@ TEST_F(NodeAuth, AReadIsJudgedWhenItIsServed) {
     return read.value_or(Status());
   };
   EXPECT_EQ(read_behind(as(0, "ann"), change_of(Kind::kRoleAdd, "other")), Status());
-  Caller jwt = as(0, "ann");
-  jwt.kind = Caller::Kind::kJwt;
+  state::Caller jwt = as(0, "ann");
+  jwt.kind = state::Caller::Kind::kJwt;
   EXPECT_EQ(get(jwt, "b"), Status());
   EXPECT_EQ(read_behind(jwt, change_of(Kind::kRoleAdd, "another")), mvcc::err_auth_old_revision());
   EXPECT_EQ(read_behind(as(0, "ann"), change_of(Kind::kUserPassword, "ann")), mvcc::err_auth_old_revision());
@@ -211,11 +211,11 @@ TEST_F(NodeAuth, TokensAreKnownEverywhereAndEndEverywhere) {
     return n;
   };
   auto log_in = [&](size_t member) {
-    mvcc::AuthChange c = change_of(Kind::kToken, "ann");
+    state::AuthChange c = change_of(Kind::kToken, "ann");
     c.token = "abcdefghijklmnop";
     std::string token;
     cluster->in_turn(member, [&](Node& n) {
-      n.propose_auth(Caller(), c, [&](const Status& s, Index at) {
+      n.propose_auth(state::Caller(), c, [&](const Status& s, Index at) {
         EXPECT_EQ(s, Status());
         token = c.token + "." + std::to_string(at.value);
       });

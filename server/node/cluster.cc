@@ -10,8 +10,8 @@
 #include "base/codec.h"
 #include "base/planted.h"
 #include "base/text.h"
-#include "server/node/entry.h"
 #include "server/node/node.h"
+#include "server/state/entry.h"
 
 namespace fairlead::node {
 namespace {
@@ -29,17 +29,17 @@ enum Outcome : uint8_t {
   kDone = 3,      // it was done before, under the same request id; the change follows
 };
 
-std::string_view change_name(MemberChange::Kind kind) {
+std::string_view change_name(state::MemberChange::Kind kind) {
   switch (kind) {
-    case MemberChange::Kind::kAdd:
+    case state::MemberChange::Kind::kAdd:
       return "added a member";
-    case MemberChange::Kind::kRemove:
+    case state::MemberChange::Kind::kRemove:
       return "removed a member";
-    case MemberChange::Kind::kUpdate:
+    case state::MemberChange::Kind::kUpdate:
       return "updated a member's peer URLs";
-    case MemberChange::Kind::kPromote:
+    case state::MemberChange::Kind::kPromote:
       return "promoted a member";
-    case MemberChange::Kind::kAlone:
+    case state::MemberChange::Kind::kAlone:
       return "removed all other members";
   }
   return "?";
@@ -54,11 +54,11 @@ std::string refusal(const Status& status) {
   return out;
 }
 
-std::string ask_for(uint64_t request, io::Nanos time_left, const MemberChange& change) {
+std::string ask_for(uint64_t request, io::Nanos time_left, const state::MemberChange& change) {
   std::string payload;
   put_fixed(payload, request);
   put_varint(payload, static_cast<uint64_t>(std::max<io::Nanos>(0, time_left)));
-  put_lengthed(payload, encode_change(change));
+  put_lengthed(payload, state::encode_change(change));
   return payload;
 }
 
@@ -66,15 +66,17 @@ std::string ask_for(uint64_t request, io::Nanos time_left, const MemberChange& c
 
 // ---- the member that was asked
 
-void Node::change_members(MemberChange change, io::Nanos deadline, ChangeDone done) {
+void Node::change_members(state::MemberChange change, io::Nanos deadline, ChangeDone done) {
   Status refused;
-  bool has_urls = change.kind == MemberChange::Kind::kAdd || change.kind == MemberChange::Kind::kUpdate;
+  bool has_urls = change.kind == state::MemberChange::Kind::kAdd || change.kind == state::MemberChange::Kind::kUpdate;
   // Those of an update stay in their order, as in etcd.
-  for (std::string& url : change.peer_urls) url = tidy_peer_urls({url}).front();
-  if (change.kind == MemberChange::Kind::kAdd) change.peer_urls = tidy_peer_urls(std::move(change.peer_urls));
-  if (has_urls) refused = check_peer_urls(change.peer_urls);
-  if (change.request_id.size() > kRequestIdBytesMax)
-    refused = invalid_argument("fairlead: a request id has at most " + std::to_string(kRequestIdBytesMax) + " bytes");
+  for (std::string& url : change.peer_urls) url = state::tidy_peer_urls({url}).front();
+  if (change.kind == state::MemberChange::Kind::kAdd)
+    change.peer_urls = state::tidy_peer_urls(std::move(change.peer_urls));
+  if (has_urls) refused = state::check_peer_urls(change.peer_urls);
+  if (change.request_id.size() > state::kRequestIdBytesMax)
+    refused =
+        invalid_argument("fairlead: a request id has at most " + std::to_string(state::kRequestIdBytesMax) + " bytes");
   if (stopping_) refused = err_stopped();
   if (member_calls_.size() >= kMemberCallsMax) refused = err_too_many_requests();
   if (!refused.is_ok()) {
@@ -115,7 +117,7 @@ void Node::on_change_outcome(uint64_t id, std::string_view reply) {
     case kAgain:
       return ask_again(id);
     case kDone: {
-      Result<MemberChange> change = decode_change(in.lengthed());
+      Result<state::MemberChange> change = state::decode_change(in.lengthed());
       if (!in.ok() || !change.is_ok()) return;
       // The answer speaks of members that this one may not have applied yet.
       return barrier([this, id, change = *change, alive = alive_](const Status& status) {
@@ -130,7 +132,7 @@ void Node::on_change_outcome(uint64_t id, std::string_view reply) {
   }
 }
 
-void Node::finish_change(uint64_t id, const Status& status, const MemberChange* change) {
+void Node::finish_change(uint64_t id, const Status& status, const state::MemberChange* change) {
   auto it = member_calls_.find(id);
   if (it == member_calls_.end()) return;
   ChangeDone done = std::move(it->second.done);
@@ -156,9 +158,9 @@ void Node::on_change_asked(MemberId from, uint64_t call, std::string_view payloa
   Reader in(payload);
   auto request = in.fixed<uint64_t>();
   io::Nanos left = static_cast<io::Nanos>(std::min<uint64_t>(in.varint(), config_.request_timeout()));
-  Result<MemberChange> change = decode_change(in.lengthed());
-  if (!in.ok() || !change.is_ok() || change->kind == MemberChange::Kind::kAlone) return;
-  if (change->kind == MemberChange::Kind::kPromote && change->id == member_id() && !raft_->is_leader()) {
+  Result<state::MemberChange> change = state::decode_change(in.lengthed());
+  if (!in.ok() || !change.is_ok() || change->kind == state::MemberChange::Kind::kAlone) return;
+  if (change->kind == state::MemberChange::Kind::kPromote && change->id == member_id() && !raft_->is_leader()) {
     // Its own promotion, by whom it was proposed: answered when it is applied here. (Release 0aa57c2 answers at once.)
     return barrier([this, from, call, alive = alive_](const Status&) {
       if (*alive) answer_app(from, kAppMemberChange, call, Status(), outcome(kAgain));
@@ -168,7 +170,8 @@ void Node::on_change_asked(MemberId from, uint64_t call, std::string_view payloa
   take_change(from, request, *std::move(change), world_.loop->now() + left, call);
 }
 
-void Node::take_change(MemberId asker, uint64_t request, MemberChange change, io::Nanos deadline, uint64_t call) {
+void Node::take_change(MemberId asker, uint64_t request, state::MemberChange change, io::Nanos deadline,
+                       uint64_t call) {
   auto task = std::make_shared<ChangeTask>(ChangeTask{asker, request, call, std::move(change), deadline, {}, {}});
   if (change_tasks_.size() >= kMemberCallsMax) return answer_change(*task, refusal(err_too_many_requests()));
   change_tasks_.push_back(task);
@@ -213,48 +216,48 @@ void Node::run_change_tasks() {
 // Empty: not now.
 std::string Node::try_change(ChangeTask& task) {
   if (!members_pending_.empty() || raft_->config_index() > applied_) return {};
-  MemberChange& change = task.change;
-  for (const ChangeLog::Done& done : change_log_.done) {
+  state::MemberChange& change = task.change;
+  for (const state::ChangeLog::Done& done : change_log_.done) {
     if (change.request_id.empty() || done.request_id != change.request_id) continue;
-    MemberChange known = change;
+    state::MemberChange known = change;
     known.id = done.member;
     std::string reply = outcome(kDone);
-    put_lengthed(reply, encode_change(known));
+    put_lengthed(reply, state::encode_change(known));
     return done.kind == change.kind
                ? reply
                : refusal(failed_precondition("fairlead: the request id was used for another change"));
   }
   if (Status refused = check_change_now(change); !refused.is_ok()) {
-    if (change.kind == MemberChange::Kind::kPromote) ++stats_.promotions_refused[std::string(refused.message())];
+    if (change.kind == state::MemberChange::Kind::kPromote) ++stats_.promotions_refused[std::string(refused.message())];
     return refusal(refused);
   }
-  if (change.kind == MemberChange::Kind::kAdd) {
+  if (change.kind == state::MemberChange::Kind::kAdd) {
     // A newcomer starts from a checkpoint; without it nothing might be applied any more that one could be made of.
     if (store_->state().applied.value == 0) {
       checkpoint_wanted_ = true;
       return {};
     }
-    change.id = added_member_id(members_, removed_, change.peer_urls, world_.loop->wall_ms() / 1000);
+    change.id = state::added_member_id(members_, removed_, change.peer_urls, world_.loop->wall_ms() / 1000);
   }
   if (!append_change(task)) return {};
-  if (change.kind == MemberChange::Kind::kPromote) ++stats_.promotions;
+  if (change.kind == state::MemberChange::Kind::kPromote) ++stats_.promotions;
   return outcome(kAppended);
 }
 
-Status Node::check_change_now(const MemberChange& change) {
-  RETURN_IF_ERROR(check_guards(members_, change_log_, change));
-  if (change.kind == MemberChange::Kind::kPromote) RETURN_IF_ERROR(check_learner_ready(change.id));
+Status Node::check_change_now(const state::MemberChange& change) {
+  RETURN_IF_ERROR(state::check_guards(members_, change_log_, change));
+  if (change.kind == state::MemberChange::Kind::kPromote) RETURN_IF_ERROR(check_learner_ready(change.id));
   if (config_.strict_reconfig_check) {
-    Connections connections;
+    state::Connections connections;
     connections.self = member_id();
     connections.any = [this](MemberId id) { return transport_->connected(id); };
     connections.healthy = [this](MemberId id) {
       std::optional<io::Nanos> since = transport_->connected_since(id);
       return since && world_.loop->now() - *since >= kHealthInterval;
     };
-    RETURN_IF_ERROR(check_quorum_kept(members_, change, connections));
+    RETURN_IF_ERROR(state::check_quorum_kept(members_, change, connections));
   }
-  return check_change(members_, removed_, change, config_.learners_max);
+  return state::check_change(members_, removed_, change, config_.learners_max);
 }
 
 Status Node::check_learner_ready(MemberId id) {
@@ -266,21 +269,22 @@ Status Node::check_learner_ready(MemberId id) {
     found = true;
     match = p.lost ? Index() : p.match;
   }
-  if (!found) return err_member_not_found();
+  if (!found) return state::err_member_not_found();
   double share = static_cast<double>(match.value) / static_cast<double>(raft_->last_index().value);
-  return share < kLearnerReady ? err_learner_not_ready() : Status();
+  return share < kLearnerReady ? state::err_learner_not_ready() : Status();
 }
 
 bool Node::append_change(const ChangeTask& task) {
   std::string entry;
-  append_envelope(entry, kEntryMembers, task.asker, task.request);
-  entry += encode_change(task.change);
-  if (task.change.kind == MemberChange::Kind::kUpdate) return raft_->propose({Bytes::take(std::move(entry))}).ok();
-  MemberMap next = members_;
+  state::append_envelope(entry, state::kEntryMembers, task.asker, task.request);
+  entry += state::encode_change(task.change);
+  if (task.change.kind == state::MemberChange::Kind::kUpdate)
+    return raft_->propose({Bytes::take(std::move(entry))}).ok();
+  state::MemberMap next = members_;
   std::vector<MemberId> removed = removed_;
-  ChangeLog log;
-  apply_change({next, removed, log}, task.change);
-  Result<raft::Proposed> proposed = raft_->propose_config(configuration_of(next), Bytes::take(std::move(entry)));
+  state::ChangeLog log;
+  state::apply_change({next, removed, log}, task.change);
+  Result<raft::Proposed> proposed = raft_->propose_config(state::configuration_of(next), Bytes::take(std::move(entry)));
   CHECK(proposed.is_ok() || proposed.code() == Code::kFailedPrecondition, "a checked change is one step");
   return proposed.is_ok();
 }
@@ -289,19 +293,19 @@ bool Node::append_change(const ChangeTask& task) {
 
 namespace {
 // The change in an entry, if it is one.
-std::optional<MemberChange> change_in(const raft::Entry& entry) {
+std::optional<state::MemberChange> change_in(const raft::Entry& entry) {
   Bytes envelope_bytes = entry.data;
   if (entry.type == raft::EntryType::kConfig) {
     Result<raft::ConfigEntry> config = raft::ConfigEntry::decode(entry.data);
     if (!config.is_ok()) return std::nullopt;
     envelope_bytes = config->context;
   } else if (entry.type != raft::EntryType::kNormal || entry.data.empty() ||
-             static_cast<uint8_t>(entry.data.data()[0]) != kEntryMembers) {
+             static_cast<uint8_t>(entry.data.data()[0]) != state::kEntryMembers) {
     return std::nullopt;
   }
-  Result<Envelope> envelope = decode_envelope(envelope_bytes.view());
-  if (!envelope.is_ok() || envelope->kind != kEntryMembers) return std::nullopt;
-  Result<MemberChange> change = decode_change(envelope->payload);
+  Result<state::Envelope> envelope = state::decode_envelope(envelope_bytes.view());
+  if (!envelope.is_ok() || envelope->kind != state::kEntryMembers) return std::nullopt;
+  Result<state::MemberChange> change = state::decode_change(envelope->payload);
   if (!change.is_ok()) return std::nullopt;
   return *std::move(change);
 }
@@ -310,7 +314,7 @@ std::optional<MemberChange> change_in(const raft::Entry& entry) {
 // From the moment it is in the log a new member counts for Raft: it must be let in, and be found, before the change is
 // applied. After a start nobody may know that it was committed before it has voted.
 void Node::note_member_change(const raft::Entry& entry) {
-  std::optional<MemberChange> change = change_in(entry);
+  std::optional<state::MemberChange> change = change_in(entry);
   if (!change) return;
   members_pending_[entry.index] = *std::move(change);
   follow_members();
@@ -321,11 +325,11 @@ void Node::drop_member_changes(Index from, Index upto) {
   if (dropped) follow_members();
 }
 
-MemberMap Node::members_to_come() const {
-  MemberMap out = members_;
+state::MemberMap Node::members_to_come() const {
+  state::MemberMap out = members_;
   for (const auto& [index, change] : members_pending_) {
-    if (change.kind != MemberChange::Kind::kAdd || out.contains(change.id)) continue;
-    Member& fresh = out[change.id];
+    if (change.kind != state::MemberChange::Kind::kAdd || out.contains(change.id)) continue;
+    state::Member& fresh = out[change.id];
     fresh.id = change.id;
     fresh.peer_urls = change.peer_urls;
     fresh.is_learner = change.is_learner;
@@ -336,20 +340,21 @@ MemberMap Node::members_to_come() const {
 // Connections to all members, and to nobody else.
 void Node::follow_members() {
   if (!transport_) return;
-  MemberMap all = members_to_come();
+  state::MemberMap all = members_to_come();
   for (const auto& [id, member] : all)
-    if (id != member_id()) transport_->set_peer(id, addresses_of(member.peer_urls));
+    if (id != member_id()) transport_->set_peer(id, state::addresses_of(member.peer_urls));
   for (MemberId id : transport_->peers())
     if (!all.contains(id) && !PLANTED(kRemovedCounts)) transport_->remove_peer(id);
 }
 
-void Node::apply_members(const Envelope& envelope, Index index, const raft::Configuration* config) {
-  Result<MemberChange> change = decode_change(envelope.payload);
+void Node::apply_members(const state::Envelope& envelope, Index index, const raft::Configuration* config) {
+  Result<state::MemberChange> change = state::decode_change(envelope.payload);
   CHECK(change.is_ok(), "a committed member change is malformed");
-  CHECK(check_change(members_, removed_, *change, SIZE_MAX).is_ok(), "a change is checked before it is appended");
-  apply_change({members_, removed_, change_log_}, *change);
+  CHECK(state::check_change(members_, removed_, *change, SIZE_MAX).is_ok(),
+        "a change is checked before it is appended");
+  state::apply_change({members_, removed_, change_log_}, *change);
   for (MemberId id : removed_) requests_.forget(id);
-  CHECK(!config || *config == configuration_of(members_), "Raft's members are the members");
+  CHECK(!config || *config == state::configuration_of(members_), "Raft's members are the members");
   world_.log->info(change_name(change->kind), {{"member-id", hex(change->id.value)},
                                                {"name", name_of(change->id)},
                                                {"members", members_.size()},
@@ -361,7 +366,7 @@ void Node::apply_members(const Envelope& envelope, Index index, const raft::Conf
       if (*alive) finish_change(request, Status(), &done);
     };
     // A client that was told of a promotion may go to the promoted member next, which has to know of it by then.
-    bool elsewhere = change->kind == MemberChange::Kind::kPromote && change->id != member_id();
+    bool elsewhere = change->kind == state::MemberChange::Kind::kPromote && change->id != member_id();
     if (elsewhere && member_calls_.contains(envelope.request))
       call_member(change->id, kAppMemberChange, ask_for(envelope.request, 0, *change), config_.election_timeout, answer);
     else
@@ -371,7 +376,7 @@ void Node::apply_members(const Envelope& envelope, Index index, const raft::Conf
 }
 
 void Node::probe_write(Done done) {
-  propose_entry(kEntryProbe, {}, false,
+  propose_entry(state::kEntryProbe, {}, false,
                 [done = std::move(done)](const Status& status, const mvcc::ApplyResult*) { done(status); });
 }
 

@@ -9,19 +9,19 @@ namespace fairlead::node {
 namespace {
 
 using io::kSecond;
-using Kind = MemberChange::Kind;
+using Kind = state::MemberChange::Kind;
 
 struct Changed {
   Status status;
   MemberId id;
 };
 
-Changed change(TestCluster& cluster, size_t by, MemberChange what, io::Nanos time = 0) {
+Changed change(TestCluster& cluster, size_t by, state::MemberChange what, io::Nanos time = 0) {
   Changed out;
   bool answered = false;
   io::Nanos deadline = time == 0 ? 0 : cluster.io(by).loop->now() + time;
   cluster.in_turn(by, [&](Node& n) {
-    n.change_members(std::move(what), deadline, [&](const Status& status, const MemberChange* done) {
+    n.change_members(std::move(what), deadline, [&](const Status& status, const state::MemberChange* done) {
       answered = true;
       out.status = status;
       if (done) out.id = done->id;
@@ -31,14 +31,14 @@ Changed change(TestCluster& cluster, size_t by, MemberChange what, io::Nanos tim
   return out;
 }
 
-MemberChange add(size_t member, bool learner = false) {
-  MemberChange c;
+state::MemberChange add(size_t member, bool learner = false) {
+  state::MemberChange c;
   c.peer_urls = {"http://" + TestCluster::address(member) + ":2380"};
   c.is_learner = learner;
   return c;
 }
-MemberChange of(Kind kind, MemberId id) {
-  MemberChange c;
+state::MemberChange of(Kind kind, MemberId id) {
+  state::MemberChange c;
   c.kind = kind;
   c.id = id;
   return c;
@@ -115,13 +115,13 @@ TEST(Cluster, OneBecomesThreeAndOneAgain) {
     ASSERT_TRUE(change(g.cluster, 0, of(Kind::kRemove, id)).status.is_ok());
     EXPECT_TRUE(g.cluster.wait([&] { return !g.cluster.running(m); })) << "it does not stop";
     EXPECT_NE(g.cluster.fatal(m), "");
-    EXPECT_EQ(change(g.cluster, 0, of(Kind::kRemove, id)).status, err_member_not_found());
+    EXPECT_EQ(change(g.cluster, 0, of(Kind::kRemove, id)).status, state::err_member_not_found());
   }
   ASSERT_TRUE(g.cluster.put(0, "k", "4").is_ok());
   EXPECT_EQ(g.cluster.node(0).members().size(), 1u);
   EXPECT_EQ(g.cluster.node(0).removed_members().size(), 2u);
   MemberId last = g.cluster.node(0).member_id();
-  EXPECT_EQ(change(g.cluster, 0, of(Kind::kRemove, last)).status, err_not_enough_started());
+  EXPECT_EQ(change(g.cluster, 0, of(Kind::kRemove, last)).status, state::err_not_enough_started());
 }
 
 // All initial members have left. Whoever joins then must not start from a checkpoint that knows only those.
@@ -174,8 +174,8 @@ TEST(Cluster, ALearnerIsPromotedWhenItHasCaughtUp) {
   for (int i = 0; i < 50; ++i) ASSERT_TRUE(g.cluster.put(0, "k" + std::to_string(i), "1").is_ok());
   Changed added = change(g.cluster, 0, add(1, true));
   ASSERT_TRUE(added.status.is_ok());
-  EXPECT_EQ(change(g.cluster, 0, add(5, true)).status, err_too_many_learners());
-  EXPECT_EQ(change(g.cluster, 0, of(Kind::kPromote, added.id)).status, err_learner_not_ready());
+  EXPECT_EQ(change(g.cluster, 0, add(5, true)).status, state::err_too_many_learners());
+  EXPECT_EQ(change(g.cluster, 0, of(Kind::kPromote, added.id)).status, state::err_learner_not_ready());
   EXPECT_TRUE(g.cluster.put(0, "alone", "1").is_ok()) << "a learner counts for nothing";
   g.join(1, added.id, 0);
   ASSERT_TRUE(g.serves(1));
@@ -187,8 +187,8 @@ TEST(Cluster, ALearnerIsPromotedWhenItHasCaughtUp) {
     return promoted.status.is_ok();
   })) << promoted.status.to_string();
   EXPECT_FALSE(g.cluster.node(1).is_learner());
-  EXPECT_EQ(change(g.cluster, 0, of(Kind::kPromote, added.id)).status, err_not_a_learner());
-  EXPECT_EQ(change(g.cluster, 0, of(Kind::kPromote, MemberId(1))).status, err_member_not_found());
+  EXPECT_EQ(change(g.cluster, 0, of(Kind::kPromote, added.id)).status, state::err_not_a_learner());
+  EXPECT_EQ(change(g.cluster, 0, of(Kind::kPromote, MemberId(1))).status, state::err_member_not_found());
   ASSERT_TRUE(g.cluster.make_leader(1));
 }
 
@@ -214,7 +214,7 @@ TEST(Cluster, WithoutAQuorumNothingIsWritten) {
   // The leader does not know yet that it is alone.
   Index last = cluster.node(leader).raft().last_index();
   MemberId other = cluster.node((leader + 1) % 3).member_id();
-  for (MemberChange c : {add(7), add(7, true), of(Kind::kRemove, other), of(Kind::kPromote, other)}) {
+  for (state::MemberChange c : {add(7), add(7, true), of(Kind::kRemove, other), of(Kind::kPromote, other)}) {
     Changed refused = change(cluster, leader, c, 2 * kSecond);
     EXPECT_FALSE(refused.status.is_ok());
     EXPECT_EQ(refused.status, err_timeout()) << refused.status.to_string();
@@ -228,7 +228,7 @@ TEST(Cluster, WithoutAQuorumNothingIsWritten) {
 
 TEST(Cluster, OneRequestIsDoneOnce) {
   Growing g(2, 1);
-  MemberChange once = add(1);
+  state::MemberChange once = add(1);
   once.request_id = "grow-1";
   Changed first = change(g.cluster, 0, once);
   ASSERT_TRUE(first.status.is_ok());
@@ -240,7 +240,7 @@ TEST(Cluster, OneRequestIsDoneOnce) {
     EXPECT_EQ(again.id, first.id);
   }
   EXPECT_EQ(g.cluster.node(0).members().size(), 2u);
-  MemberChange other = of(Kind::kRemove, first.id);
+  state::MemberChange other = of(Kind::kRemove, first.id);
   other.request_id = "grow-1";
   EXPECT_EQ(change(g.cluster, 0, other).status.code(), Code::kFailedPrecondition);
   other.request_id = "";
@@ -251,7 +251,7 @@ TEST(Cluster, OneRequestIsDoneOnce) {
 TEST(Cluster, UrlsAreUpdatedEverywhereAndAfterARestart) {
   TestCluster cluster(3);
   cluster.form();
-  MemberChange update = of(Kind::kUpdate, cluster.node(1).member_id());
+  state::MemberChange update = of(Kind::kUpdate, cluster.node(1).member_id());
   update.peer_urls = {"http://" + TestCluster::address(1) + ":2380", "http://10.9.9.9:1"};
   ASSERT_TRUE(change(cluster, 2, update).status.is_ok());
   auto urls = [&](size_t m) { return cluster.node(m).members().at(update.id).peer_urls; };
@@ -261,9 +261,9 @@ TEST(Cluster, UrlsAreUpdatedEverywhereAndAfterARestart) {
   EXPECT_TRUE(cluster.wait([&] { return cluster.running(0) && cluster.node(0).published(); }));
   EXPECT_EQ(urls(0), update.peer_urls);
   update.id = cluster.node(0).member_id();
-  EXPECT_EQ(change(cluster, 2, update).status, err_peer_urls_exist());
+  EXPECT_EQ(change(cluster, 2, update).status, state::err_peer_urls_exist());
   update.peer_urls = {"nonsense"};
-  EXPECT_EQ(change(cluster, 2, update).status, err_bad_member_urls());
+  EXPECT_EQ(change(cluster, 2, update).status, state::err_bad_member_urls());
 }
 
 // A member that was away when it was removed learns it from whoever it meets, and never counts again.
@@ -351,7 +351,7 @@ class Forced : public ::testing::Test {
     EXPECT_EQ(n.members().size(), 1u);
     EXPECT_TRUE(n.members().contains(n.member_id()));
     EXPECT_EQ(n.removed_members().size(), 2u);
-    EXPECT_EQ(n.raft().config(), configuration_of(n.members()));
+    EXPECT_EQ(n.raft().config(), state::configuration_of(n.members()));
     EXPECT_TRUE(n.is_leader());
   }
   std::array<bool, 3> force{};
@@ -432,9 +432,9 @@ TEST_F(Forced, AnAdditionThatNobodyCouldCommitIsGone) {
   for (size_t m : {1, 2}) cluster.kill(m);
   bool answered = false;
   cluster.in_turn(0, [&](Node& n) {
-    MemberChange c;
+    state::MemberChange c;
     c.peer_urls = {"http://10.0.0.9:2380"};
-    n.change_members(c, 0, [&](const Status&, const MemberChange*) { answered = true; });
+    n.change_members(c, 0, [&](const Status&, const state::MemberChange*) { answered = true; });
   });
   ASSERT_TRUE(cluster.wait([&] { return answered; }));
   cluster.kill(0);
@@ -448,7 +448,7 @@ TEST(Cluster, ADowngradeIsOverWhenAllHaveArrived) {
   for (io::Nanos interval : {io::Nanos{0}, 2 * kSecond}) {
     bool old_program = false;
     TestCluster cluster(3, [&](size_t, Config& c) {
-      c.level = old_program ? ApiLevel{3, 6} : ApiLevel{3, 7};
+      c.level = old_program ? state::ApiLevel{3, 6} : state::ApiLevel{3, 7};
       c.downgrade_check_interval = interval;
     });
     cluster.form();
@@ -459,11 +459,11 @@ TEST(Cluster, ADowngradeIsOverWhenAllHaveArrived) {
         return true;
       });
     };
-    ASSERT_TRUE(all([](const ClusterVersion& v) { return v.version == "3.7.0"; }));
+    ASSERT_TRUE(all([](const state::ClusterVersion& v) { return v.version == "3.7.0"; }));
     cluster.in_turn(0, [](Node& n) {
-      n.change_version({VersionChange::Kind::kEnableDowngrade, "3.6.0"}, [](const Status&) {});
+      n.change_version({state::VersionChange::Kind::kEnableDowngrade, "3.6.0"}, [](const Status&) {});
     });
-    ASSERT_TRUE(all([](const ClusterVersion& v) { return v.version == "3.6.0" && v.downgrade_enabled(); }));
+    ASSERT_TRUE(all([](const state::ClusterVersion& v) { return v.version == "3.6.0" && v.downgrade_enabled(); }));
     old_program = true;
     // The older program must find the version in a checkpoint, as after an orderly stop.
     for (size_t m : {0, 1, 2}) cluster.in_turn(m, [](Node& n) { n.checkpoint_now(); });
@@ -472,12 +472,12 @@ TEST(Cluster, ADowngradeIsOverWhenAllHaveArrived) {
     for (size_t m : {0, 1, 2}) cluster.start(m);
     cluster.wait_for_leader();
     if (interval > 0) {
-      EXPECT_TRUE(all([](const ClusterVersion& v) { return !v.downgrade_enabled(); }));
+      EXPECT_TRUE(all([](const state::ClusterVersion& v) { return !v.downgrade_enabled(); }));
     } else {
       cluster.run_for(30 * kSecond);
-      EXPECT_TRUE(all([](const ClusterVersion& v) { return v.downgrade_enabled(); }));
+      EXPECT_TRUE(all([](const state::ClusterVersion& v) { return v.downgrade_enabled(); }));
     }
-    EXPECT_TRUE(all([](const ClusterVersion& v) { return v.version == "3.6.0"; }));
+    EXPECT_TRUE(all([](const state::ClusterVersion& v) { return v.version == "3.6.0"; }));
   }
 }
 

@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "server/io/io.h"
-#include "server/node/feature_level.h"
-#include "server/node/membership.h"
-#include "server/node/version.h"
 #include "server/raft/types.h"
+#include "server/state/feature_level.h"
+#include "server/state/membership.h"
+#include "server/state/version.h"
 #include "server/storage/clean_plan.h"
 
 namespace fairlead::node {
@@ -40,7 +40,7 @@ struct Config {
   struct Join {
     ClusterId cluster;
     MemberId member;
-    MemberMap members;
+    state::MemberMap members;
   };
   std::optional<Join> join;
 
@@ -53,8 +53,8 @@ struct Config {
   size_t txn_ops_max = 128;
   size_t request_bytes_max = 1536 * 1024;
   io::Nanos downgrade_check_interval = 5 * io::kSecond;  // 0: a downgrade is never found to be over
-  ApiLevel level = kOwnLevel;                            // tests: of another program
-  uint32_t feature_level = kLevelNewest;                 // tests: of an older program
+  state::ApiLevel level = state::kOwnLevel;              // tests: of another program
+  uint32_t feature_level = state::kLevelNewest;          // tests: of an older program
   io::Nanos slow_apply = 100 * io::kMillisecond;
   io::Nanos watch_progress_interval = 600 * io::kSecond;
 

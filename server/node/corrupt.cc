@@ -100,8 +100,9 @@ void Node::judge_hashes(const storage::HashKv& own, const std::vector<PeerHash>&
 }
 
 void Node::raise_corrupt(MemberId member) {
-  Alarm one{member, AlarmType::kCorrupt};
-  if (!alarms_.all().contains(one)) alarm(AlarmAction::kActivate, one, [](const Status&, const std::vector<Alarm>&) {});
+  state::Alarm one{member, state::AlarmType::kCorrupt};
+  if (!alarms_.all().contains(one))
+    alarm(state::AlarmAction::kActivate, one, [](const Status&, const std::vector<state::Alarm>&) {});
 }
 
 // ---- when

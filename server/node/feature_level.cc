@@ -1,5 +1,5 @@
 // The feature level in force, and who raises it. What it is for: feature_level.h.
-#include "server/node/feature_level.h"
+#include "server/state/feature_level.h"
 
 #include "server/node/node.h"
 
@@ -16,7 +16,7 @@ Status Node::load_feature_level(uint32_t level) {
 }
 
 void Node::apply_feature_level(std::string_view payload) {
-  std::optional<uint32_t> level = decode_feature_level(payload);
+  std::optional<uint32_t> level = state::decode_feature_level(payload);
   CHECK(level, "a committed change of the feature level is malformed");
   if (*level <= feature_level_.in_force()) return;
   CHECK(*level <= feature_level_.own(), "a later release raised the feature level while this program was not asked");
@@ -33,7 +33,7 @@ void Node::raise_feature_level() {
       feature_level_.next(members_, member_id(), [this](MemberId id) { return transport_->connected(id); });
   if (!level) return;
   level_proposed_ = true;
-  propose_entry(kEntryFeatureLevel, encode_feature_level(*level), true,
+  propose_entry(state::kEntryFeatureLevel, state::encode_feature_level(*level), true,
                 [this, alive = alive_](const Status&, const mvcc::ApplyResult*) {
                   if (*alive) level_proposed_ = false;  // if it failed, the next look or the next leader sees to it
                 });

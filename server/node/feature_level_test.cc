@@ -1,4 +1,4 @@
-#include "server/node/feature_level.h"
+#include "server/state/feature_level.h"
 
 #include <gtest/gtest.h>
 
@@ -9,10 +9,10 @@
 namespace fairlead::node {
 namespace {
 
-TEST(FeatureLevel, RisesOnlyWhenAllAreThereAndKnowIt) {
-  std::map<MemberId, Member> members;
+TEST(state::FeatureLevel, RisesOnlyWhenAllAreThereAndKnowIt) {
+  std::map<MemberId, state::Member> members;
   for (uint64_t id : {1, 2, 3}) members[MemberId(id)].id = MemberId(id);
-  FeatureLevel level(2);
+  state::FeatureLevel level(2);
   bool third_is_up = false;
   auto connected = [&](MemberId id) { return id != MemberId(3) || third_is_up; };
   level.peer_knows(MemberId(2), 2);
@@ -29,8 +29,8 @@ TEST(FeatureLevel, RisesOnlyWhenAllAreThereAndKnowIt) {
   EXPECT_EQ(level.in_force(), 1u);
   level.peer_knows(MemberId(3), 2);
   EXPECT_EQ(level.next(members, MemberId(1), connected), 2u);
-  EXPECT_EQ(decode_feature_level(encode_feature_level(7)), 7u);
-  EXPECT_FALSE(decode_feature_level("abc"));
+  EXPECT_EQ(state::decode_feature_level(state::encode_feature_level(7)), 7u);
+  EXPECT_FALSE(state::decode_feature_level("abc"));
 }
 
 // Which program each member runs can be changed between its starts.
@@ -67,7 +67,7 @@ struct Releases {
   }
 };
 
-TEST(FeatureLevel, AnUpgradeOneByOneAndBackAndForth) {
+TEST(state::FeatureLevel, AnUpgradeOneByOneAndBackAndForth) {
   Releases r{{0, 0, 0}};
   r.cluster.form();
   ASSERT_TRUE(r.cluster.put(0, "a", "1").is_ok());
@@ -91,14 +91,14 @@ TEST(FeatureLevel, AnUpgradeOneByOneAndBackAndForth) {
   EXPECT_NE(refused.message().find("is at feature level 1"), std::string::npos) << refused.to_string();
 }
 
-TEST(FeatureLevel, ANewClusterBeginsAtTheNewest) {
+TEST(state::FeatureLevel, ANewClusterBeginsAtTheNewest) {
   TestCluster cluster(1);
   cluster.form();
-  EXPECT_TRUE(cluster.wait([&] { return cluster.node(0).feature_level().in_force() == kLevelNewest; }));
+  EXPECT_TRUE(cluster.wait([&] { return cluster.node(0).feature_level().in_force() == state::kLevelNewest; }));
 }
 
 // A member that comes with an older program after the level has risen: its peers tell it, and go on.
-TEST(FeatureLevel, WhoKnowsLessIsRefusedByItsPeers) {
+TEST(state::FeatureLevel, WhoKnowsLessIsRefusedByItsPeers) {
   Releases r{{1, 1, 1}};
   r.cluster.form();
   ASSERT_TRUE(r.all_at(1));

@@ -1,8 +1,8 @@
 // Whose messages count, and whose history. The rules are in start_guard.h and term_history.h.
 #include "base/planted.h"
 #include "base/text.h"
-#include "server/node/entry.h"
 #include "server/node/node.h"
+#include "server/state/entry.h"
 
 namespace fairlead::node {
 namespace {
@@ -96,7 +96,7 @@ void Node::number_requests_anew() {
 }
 
 void Node::tell_starts(MemberId to) {
-  if (feature_level_.of_peer(to) >= kLevelIdentity)
+  if (feature_level_.of_peer(to) >= state::kLevelIdentity)
     transport_->send_app(to, identity_call(kAppStarts, peer::encode(start_guard_->told())));
 }
 
@@ -134,46 +134,46 @@ void Node::refused_as_twin(const std::string& why, MemberId by) {
 // ---- histories
 
 Status Node::load_terms() {
-  const std::string* record = keyspace_->side().find(mvcc::SideKind::kNode, kTermsRecordId);
+  const std::string* record = keyspace_->side().find(mvcc::SideKind::kNode, state::kTermsRecordId);
   return terms_.load(record ? std::string_view(*record) : std::string_view());
 }
 
 // A new leader's first proposal.
 void Node::name_term() {
-  if (feature_level_.in_force() < kLevelIdentity || stopping_) return;
+  if (feature_level_.in_force() < state::kLevelIdentity || stopping_) return;
   std::string payload;
   put_fixed(payload, start_guard_->current().random);
-  propose_entry(kEntryTerm, payload, true, [](const Status&, const mvcc::ApplyResult*) {});
+  propose_entry(state::kEntryTerm, payload, true, [](const Status&, const mvcc::ApplyResult*) {});
   if (new_proposals_.size() > 1)
     std::rotate(new_proposals_.begin(), std::prev(new_proposals_.end()), new_proposals_.end());
 }
 
-void Node::apply_term(const raft::Entry& entry, const Envelope& envelope) {
+void Node::apply_term(const raft::Entry& entry, const state::Envelope& envelope) {
   Reader in(envelope.payload);
   auto start = in.fixed<uint64_t>();
   CHECK(in.ok(), "a committed entry that names a leader is malformed");
   if (!terms_.add({entry.term, entry.index, envelope.proposer, start})) return;
-  keyspace_->side().set(mvcc::SideKind::kNode, kTermsRecordId, terms_.encode(), {entry.index.value, 0});
+  keyspace_->side().set(mvcc::SideKind::kNode, state::kTermsRecordId, terms_.encode(), {entry.index.value, 0});
 }
 
 // With the terms of entries that are not applied yet: after a start that is most of the log.
-peer::History Node::history() const {
-  peer::History history{applied_, terms_.terms()};
+state::History Node::history() const {
+  state::History history{applied_, terms_.terms()};
   const raft::LogView& log = raft_->log();
   for (Index at = std::max(applied_ + 1, log.memory_first()); at <= log.last_index();) {
     const Index end = log.last_with_term_at_most(log.last_index(), *log.term_at(at));
     for (const raft::Entry& entry : log.slice(at, std::min(at + kNamedWithin, end), SIZE_MAX)) {
       if (entry.type != raft::EntryType::kNormal) continue;
-      Result<Envelope> envelope = decode_envelope(entry.data.view());
-      if (!envelope.is_ok() || envelope->kind != kEntryTerm) continue;
+      Result<state::Envelope> envelope = state::decode_envelope(entry.data.view());
+      if (!envelope.is_ok() || envelope->kind != state::kEntryTerm) continue;
       Reader in(envelope->payload);
       history.terms.push_back({entry.term, at, envelope->proposer, in.fixed<uint64_t>()});
       break;
     }
     at = end + 1;
   }
-  if (history.terms.size() > peer::kTermsMax)
-    history.terms.erase(history.terms.begin(), history.terms.end() - peer::kTermsMax);
+  if (history.terms.size() > state::kTermsMax)
+    history.terms.erase(history.terms.begin(), history.terms.end() - state::kTermsMax);
   return history;
 }
 

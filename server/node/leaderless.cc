@@ -18,7 +18,7 @@ std::string Node::name_of(MemberId id) const {
   return it == members_.end() ? std::string() : it->second.name;
 }
 
-std::string Node::unreachable_voters(const MemberMap& members, size_t& connected) const {
+std::string Node::unreachable_voters(const state::MemberMap& members, size_t& connected) const {
   std::map<MemberId, peer::PeerStats> peers = transport_->stats();
   std::string out;
   for (const auto& [id, member] : members) {
@@ -47,7 +47,7 @@ void Node::tell_without_leader(io::Nanos now) {
   if (now - leaderless_since_ < first) return;
   if (leaderless_told_ != leaderless_since_ && now - leaderless_told_ < kLeaderlessPause) return;
   leaderless_told_ = now;
-  MemberMap members = members_to_come();
+  state::MemberMap members = members_to_come();
   auto voters = static_cast<size_t>(
       std::count_if(members.begin(), members.end(), [](const auto& m) { return !m.second.is_learner; }));
   auto self = members.find(member_id());

@@ -38,7 +38,7 @@ void Node::lease_grant(int64_t id, int64_t ttl, ApplyDone done) {
   while (request.id == 0) request.id = static_cast<int64_t>(world_.random->next() & INT64_MAX);
   request.ttl = mvcc::granted_ttl(ttl, mvcc::min_ttl(config_.election_timeout / io::kMillisecond));
   if (over_quota(request)) return refuse_for_space(std::move(done));
-  propose_command(Caller(), request, false, std::move(done));
+  propose_command(state::Caller(), request, false, std::move(done));
 }
 
 void Node::lease_tick() {
@@ -53,7 +53,7 @@ void Node::lease_tick() {
       if (!*alive || !raft_->is_leader() || stopping_) return;
       for (int64_t id : lease_clock_.due(now_ms(), kRevokesPerTick)) {
         ++stats_.leases_expired;
-        propose_command(Caller::cluster(), mvcc::LeaseRevokeRequest{id}, true,
+        propose_command(state::Caller::cluster(), mvcc::LeaseRevokeRequest{id}, true,
                         [this, id](const Status& status, const mvcc::ApplyResult*) {
                           // Of unknown outcome it may be committed yet: the lease stays revoking, and is named again
                           // after a while.
@@ -79,7 +79,7 @@ void Node::checkpoint_leases(const std::vector<std::pair<int64_t, int64_t>>& res
     request.items.push_back({id, left});
     ids.push_back(id);
   }
-  propose_command(Caller::cluster(), request, true,
+  propose_command(state::Caller::cluster(), request, true,
                   [this, ids = std::move(ids), done = std::move(done)](const Status& status, const mvcc::ApplyResult*) {
                     // Of unknown outcome, renewals go on taking it back.
                     if (!status.is_ok() && status != err_timeout())

@@ -7,8 +7,8 @@
 #include "base/failpoint.h"
 #include "base/planted.h"
 #include "base/text.h"
-#include "server/node/entry.h"
 #include "server/node/snapshot.h"
+#include "server/state/entry.h"
 
 namespace fairlead::node {
 namespace {
@@ -54,7 +54,7 @@ Result<bool> Node::first_start(const io::World& world, const std::string& data_d
 
 Status Node::first_start_args(storage::OpenArgs& args) {
   if (!config_.initial_cluster_new) return join_args(args);
-  ASSIGN_OR_RETURN(members_, bootstrap_members(config_.initial_cluster, config_.initial_cluster_token));
+  ASSIGN_OR_RETURN(members_, state::bootstrap_members(config_.initial_cluster, config_.initial_cluster_token));
   auto own = config_.initial_cluster.find(config_.name);
   if (own == config_.initial_cluster.end())
     return invalid_argument(
@@ -62,8 +62,8 @@ Status Node::first_start_args(storage::OpenArgs& args) {
         "\" in the initial cluster configuration: --name must be one of the names in --initial-cluster");
   std::vector<MemberId> ids;
   for (const auto& [id, member] : members_) ids.push_back(id);
-  args.member = bootstrap_member_id(own->second, config_.initial_cluster_token);
-  args.cluster = bootstrap_cluster_id(ids);
+  args.member = state::bootstrap_member_id(own->second, config_.initial_cluster_token);
+  args.cluster = state::bootstrap_cluster_id(ids);
   args.first_config = encode_config();
   return {};
 }
@@ -117,8 +117,8 @@ Status Node::check_identity(const storage::Identity& identity) {
   // nothing.
   bool as_bootstrapped = config_.initial_cluster_new && removed_.empty();
   if (as_bootstrapped && config_.token_given && config_.initial_cluster.contains(config_.name)) {
-    Result<MemberMap> wanted = bootstrap_members(config_.initial_cluster, config_.initial_cluster_token);
-    MemberId own = bootstrap_member_id(config_.initial_cluster[config_.name], config_.initial_cluster_token);
+    Result<state::MemberMap> wanted = state::bootstrap_members(config_.initial_cluster, config_.initial_cluster_token);
+    MemberId own = state::bootstrap_member_id(config_.initial_cluster[config_.name], config_.initial_cluster_token);
     // The same peer URLs under another token give another id: the directory is left over from another cluster.
     bool known = wanted.is_ok() && std::any_of(wanted->begin(), wanted->end(),
                                                [this](const auto& m) { return members_.contains(m.first); });
@@ -214,9 +214,9 @@ Result<Bytes> Node::go_on_alone() {
     return failed_precondition("--force-new-cluster: the data directory " + config_.data_dir +
                                " has joined a cluster and received nothing of its data yet");
   for (const auto& [index, change] : members_pending_)
-    if (change.kind == MemberChange::Kind::kRemove && change.id == store_->identity().member)
+    if (change.kind == state::MemberChange::Kind::kRemove && change.id == store_->identity().member)
       return failed_precondition("--force-new-cluster: the log of " + config_.data_dir + " removes this member");
-  MemberMap all = members_to_come();
+  state::MemberMap all = members_to_come();
   auto self = all.find(store_->identity().member);
   if (self == all.end())
     return failed_precondition("--force-new-cluster: " + config_.data_dir + " does not know its own member");
@@ -225,12 +225,12 @@ Result<Bytes> Node::go_on_alone() {
     if (id != self->first) told_removed_.insert(id);
   forced_alone_ = true;
   world_.log->warn("forced to go on alone: every other member is removed", {{"members-removed", all.size() - 1}});
-  MemberChange change;
-  change.kind = MemberChange::Kind::kAlone;
+  state::MemberChange change;
+  change.kind = state::MemberChange::Kind::kAlone;
   change.id = self->first;
   std::string entry;
-  append_envelope(entry, kEntryMembers, self->first, 0);
-  entry += encode_change(change);
+  state::append_envelope(entry, state::kEntryMembers, self->first, 0);
+  entry += state::encode_change(change);
   return Bytes::take(std::move(entry));
 }
 
@@ -243,12 +243,12 @@ Status Node::load_keyspace(mvcc::Keyspace& keyspace) {
 // The part of the replicated state that is not the keyspace's.
 std::string Node::encode_config() const {
   // As of what is applied: Raft itself may be a change ahead.
-  raft::Configuration config = joining_ ? raft::Configuration() : configuration_of(members_);
-  return encode_cluster_config(config, members_, removed_, change_log_, requests_);
+  raft::Configuration config = joining_ ? raft::Configuration() : state::configuration_of(members_);
+  return state::encode_cluster_config(config, members_, removed_, change_log_, requests_);
 }
 
 Status Node::decode_config(std::string_view bytes, raft::Configuration& config) {
-  ASSIGN_OR_RETURN(ClusterConfig decoded, decode_cluster_config(bytes));
+  ASSIGN_OR_RETURN(state::ClusterConfig decoded, state::decode_cluster_config(bytes));
   config = std::move(decoded.raft);
   members_ = std::move(decoded.members);
   removed_ = std::move(decoded.removed);
@@ -301,13 +301,13 @@ void Node::publish() {
     return;
   }
   FAILPOINT(beforePublishing);
-  Member self = known->second;
+  state::Member self = known->second;
   self.name = config_.name_given || self.name.empty() ? config_.name : self.name;
   self.client_urls = config_.advertise_client_urls;
   self.store = store_->identity().store;
   self.start_counter = start_guard_->counter();
   propose_entry(
-      kEntryAttributes, encode_member(self), false,
+      state::kEntryAttributes, state::encode_member(self), false,
       [this, alive = alive_](const Status& status, const mvcc::ApplyResult*) {
         if (!*alive || stopping_) return;
         if (!status.is_ok()) {
@@ -360,7 +360,7 @@ peer::Hello Node::own_hello(MemberId to, peer::ChannelKind kind) const {
   hello.start_counter = start_guard_->counter();
   hello.features = feature_level_.own();
   hello.removed = removed_by_majority();
-  if (feature_level_.own() >= kLevelIdentity) {
+  if (feature_level_.own() >= state::kLevelIdentity) {
     hello.starts = start_guard_->told();
     hello.history = history();
   }
@@ -385,12 +385,12 @@ peer::Verdict Node::judge(const peer::Hello& theirs) {
     if (members_.contains(id)) told_removed_.insert(id);
   }
   // Release 0aa57c2 would end at the word that it was removed, with others that are well.
-  if (forced_out(theirs.from) && theirs.features < kLevelIdentity)
+  if (forced_out(theirs.from) && theirs.features < state::kLevelIdentity)
     return {Refusal::kCluster, "this member was forced to go on alone: it is a cluster of its own now"};
   if (std::binary_search(removed_.begin(), removed_.end(), theirs.from) || told_removed_.contains(theirs.from))
     return {Refusal::kRemoved,
             "the member has been permanently removed from the cluster: its data directory cannot be used again"};
-  MemberMap all = members_to_come();
+  state::MemberMap all = members_to_come();
   auto it = all.find(theirs.from);
   if (it == all.end()) return {Refusal::kUnknown, "member " + hex(theirs.from.value) + " is not known here (yet)"};
   feature_level_.peer_knows(theirs.from, static_cast<uint32_t>(std::min<uint64_t>(theirs.features, UINT32_MAX)));
@@ -399,7 +399,7 @@ peer::Verdict Node::judge(const peer::Hello& theirs) {
                                   ", and the program of member " + hex(theirs.from.value) + " knows levels up to " +
                                   std::to_string(theirs.features) + ": start it with the release of the other members"};
   if (PLANTED(kAmnesiacVoter)) return {};
-  const Member& known = it->second;
+  const state::Member& known = it->second;
   auto logged = logged_stores_.find(theirs.from);
   if ((known.started() && known.store != theirs.store) ||
       (logged != logged_stores_.end() && logged->second != theirs.store))
@@ -409,12 +409,12 @@ peer::Verdict Node::judge(const peer::Hello& theirs) {
   // The start that is known stays for as long as it answers.
   if (start_guard_->is_twin(theirs.from, theirs.starts) && !PLANTED(kTwinsRun))
     return {Refusal::kOldStart, "another process of member " + hex(theirs.from.value) + " is running and connected"};
-  const peer::History ours = history();
-  std::optional<std::string> difference = TermHistory::contradiction(ours, theirs.history);
+  const state::History ours = history();
+  std::optional<std::string> difference = state::TermHistory::contradiction(ours, theirs.history);
   // This member went on from an older copy, in a majority that knew of no later one: what the peer's log has besides may
   // have been acknowledged. The start that was forgotten is not accepted, so that both sides can tell.
   const bool forgotten = !difference && published_ && start_guard_->has_forgotten(theirs.starts);
-  if (forgotten) difference = TermHistory::overruled(ours, theirs.history);
+  if (forgotten) difference = state::TermHistory::overruled(ours, theirs.history);
   if (!forgotten || !difference)
     start_guard_->heard(theirs.from, theirs.start_counter, theirs.starts, published_);
   if (difference && !PLANTED(kHistoryIgnored))
@@ -437,11 +437,12 @@ peer::Verdict Node::judge(const peer::Hello& theirs) {
 void Node::note_entry(const raft::Entry& entry) {
   if (entry.type != raft::EntryType::kNormal || entry.data.empty()) return;
   auto kind = static_cast<uint8_t>(entry.data.data()[0]);
-  if (kind != kEntryAttributes && kind != kEntryFeatureLevel) return;
-  Result<Envelope> envelope = decode_envelope(entry.data.view());
+  if (kind != state::kEntryAttributes && kind != state::kEntryFeatureLevel) return;
+  Result<state::Envelope> envelope = state::decode_envelope(entry.data.view());
   if (!envelope.is_ok()) return;
-  if (kind == kEntryFeatureLevel) return feature_level_.logged(decode_feature_level(envelope->payload).value_or(0));
-  Result<Member> member = decode_member(envelope->payload);
+  if (kind == state::kEntryFeatureLevel)
+    return feature_level_.logged(state::decode_feature_level(envelope->payload).value_or(0));
+  Result<state::Member> member = state::decode_member(envelope->payload);
   if (member.is_ok()) logged_stores_[member->id] = member->store;
 }
 

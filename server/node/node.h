@@ -30,31 +30,31 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/status.h"
+#include "server/identity/tokens.h"
 #include "server/io/io.h"
-#include "server/mvcc/auth.h"
 #include "server/mvcc/keyspace.h"
 #include "server/mvcc/lease.h"
 #include "server/mvcc/range.h"
 #include "server/mvcc/watch.h"
-#include "server/node/alarm.h"
-#include "server/node/caller.h"
 #include "server/node/config.h"
-#include "server/node/entry.h"
-#include "server/node/feature_level.h"
 #include "server/node/hash.h"
-#include "server/node/member_change.h"
-#include "server/node/membership.h"
 #include "server/node/public_snapshot.h"
-#include "server/node/requests.h"
 #include "server/node/room.h"
 #include "server/node/stages.h"
 #include "server/node/start_guard.h"
 #include "server/node/stats.h"
-#include "server/node/term_history.h"
-#include "server/node/tokens.h"
-#include "server/node/version.h"
 #include "server/peer/transport.h"
 #include "server/raft/raft.h"
+#include "server/state/alarm.h"
+#include "server/state/auth.h"
+#include "server/state/caller.h"
+#include "server/state/entry.h"
+#include "server/state/feature_level.h"
+#include "server/state/member_change.h"
+#include "server/state/membership.h"
+#include "server/state/requests.h"
+#include "server/state/term_history.h"
+#include "server/state/version.h"
 #include "server/storage/cleaner.h"
 #include "server/storage/store.h"
 
@@ -92,9 +92,9 @@ using RangeDone = std::function<void(const Status& status, const mvcc::RangeResu
 using TxnReadDone = std::function<void(const Status& status, const mvcc::TxnResult* result)>;
 using Done = std::function<void(const Status& status)>;
 using AuthDone = std::function<void(const Status& status, Index entry)>;
-using AlarmDone = std::function<void(const Status& status, const std::vector<Alarm>& alarms)>;
+using AlarmDone = std::function<void(const Status& status, const std::vector<state::Alarm>& alarms)>;
 // What was done, with the ID that the leader chose; null with an error.
-using ChangeDone = std::function<void(const Status& status, const MemberChange* change)>;
+using ChangeDone = std::function<void(const Status& status, const state::MemberChange* change)>;
 
 // A client's watch stream. Batches come once a turn. Only its client, or the end of the member, ends a stream.
 class WatchSink {
@@ -164,26 +164,27 @@ class Node {
   // --- keys. Requests are checked by the caller (mvcc::check); views need to live only during the call, except where
   // `owner` keeps them.
   // In the name of a caller (caller.h); without one it is nobody's, who may do nothing once authentication is on.
-  void propose(const Caller& caller, const mvcc::Command& command, ApplyDone done);
-  void propose(const mvcc::Command& command, ApplyDone done) { propose(Caller(), command, std::move(done)); }
+  void propose(const state::Caller& caller, const mvcc::Command& command, ApplyDone done);
+  void propose(const mvcc::Command& command, ApplyDone done) { propose(state::Caller(), command, std::move(done)); }
   // The read of one key that this member may answer by itself and has in memory: the common read by far, at once.
   // Nothing where it takes more: then range_later(), in the same turn, goes on from there.
-  std::optional<Status> range_now(const Caller& caller, const mvcc::RangeRequest& request, mvcc::RangeResult& result);
-  void range_later(const Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeDone done,
+  std::optional<Status> range_now(const state::Caller& caller, const mvcc::RangeRequest& request,
+                                  mvcc::RangeResult& result);
+  void range_later(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeDone done,
                    std::function<bool()> wanted = {});
   // Both.
   // `wanted`, if given, is asked between pages: a reader that has gone away costs no more.
-  void range(const Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeDone done,
+  void range(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeDone done,
              std::function<bool()> wanted = {});
   void range(Bytes owner, const mvcc::RangeRequest& request, RangeDone done, std::function<bool()> wanted = {}) {
-    range(Caller(), std::move(owner), request, std::move(done), std::move(wanted));
+    range(state::Caller(), std::move(owner), request, std::move(done), std::move(wanted));
   }
-  void read_txn(const Caller& caller, Bytes owner, mvcc::TxnRequest request, TxnReadDone done);
+  void read_txn(const state::Caller& caller, Bytes owner, mvcc::TxnRequest request, TxnReadDone done);
   void read_txn(Bytes owner, mvcc::TxnRequest request, TxnReadDone done) {
-    read_txn(Caller(), std::move(owner), std::move(request), std::move(done));
+    read_txn(state::Caller(), std::move(owner), std::move(request), std::move(done));
   }
   // A range in chunks at one revision. The sink must stay until on_end() came or close_range() was called.
-  uint64_t open_range(const Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeSink* sink);
+  uint64_t open_range(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeSink* sink);
   void resume_range(uint64_t id);
   void close_range(uint64_t id);
   // Once all that was acknowledged anywhere before this call is applied here.
@@ -201,27 +202,27 @@ class Node {
   void lease_list(std::function<void(const Status&, const std::vector<int64_t>*)> done);
 
   // In the name of a caller: a lease is judged by its keys (auth.cc).
-  void lease_keep_alive(const Caller& caller, int64_t id, std::function<void(const Status&, int64_t ttl)> done);
-  void lease_time_to_live(const Caller& caller, int64_t id, bool keys,
+  void lease_keep_alive(const state::Caller& caller, int64_t id, std::function<void(const Status&, int64_t ttl)> done);
+  void lease_time_to_live(const state::Caller& caller, int64_t id, bool keys,
                           std::function<void(const Status&, const LeaseTimeToLive*)> done);
-  void lease_list(const Caller& caller, std::function<void(const Status&, const std::vector<int64_t>*)> done);
+  void lease_list(const state::Caller& caller, std::function<void(const Status&, const std::vector<int64_t>*)> done);
 
   // --- users and rights (auth.cc)
-  const mvcc::Auth& auth() const { return auth_; }
-  SimpleTokens& tokens() { return tokens_; }
+  const state::Auth& auth() const { return auth_; }
+  identity::SimpleTokens& tokens() { return tokens_; }
   // Judged when it is applied, in the caller's name. `entry`: where the change is in the log.
-  void propose_auth(const Caller& caller, const mvcc::AuthChange& change, AuthDone done);
+  void propose_auth(const state::Caller& caller, const state::AuthChange& change, AuthDone done);
   // Judged by what is applied here now; OK while authentication is off.
-  Status check_read(const Caller& caller, std::string_view key, std::string_view range_end) const;
-  Status check_txn(const Caller& caller, const mvcc::TxnRequest& request) const;
-  Status check_admin(const Caller& caller) const;
+  Status check_read(const state::Caller& caller, std::string_view key, std::string_view range_end) const;
+  Status check_txn(const state::Caller& caller, const mvcc::TxnRequest& request) const;
+  Status check_admin(const state::Caller& caller) const;
   // Asks `judge` now, and if it refuses once more behind a barrier: this member may be behind the cluster, and a right
   // that was granted must not be refused. `done` may run inside the call.
   void when_permitted(std::function<Status()> judge, Done done);
   // --- alarms and quota
-  void alarm(AlarmAction action, Alarm alarm, AlarmDone done);  // what changed, as etcd reports it
-  void list_alarms(AlarmType type, AlarmDone done);             // after a barrier
-  const Alarms& alarms() const { return alarms_; }              // as applied here
+  void alarm(state::AlarmAction action, state::Alarm alarm, AlarmDone done);  // what changed, as etcd reports it
+  void list_alarms(state::AlarmType type, AlarmDone done);                    // after a barrier
+  const state::Alarms& alarms() const { return alarms_; }                     // as applied here
   uint64_t quota_bytes() const;                                 // 0: none
   void lift_quota() { config_.quota_bytes = -1; }               // for the simulator
 
@@ -234,19 +235,19 @@ class Node {
   void pin_applied(std::function<void(Result<PinnedState>)> done);
 
   // --- cluster
-  const ClusterVersion& cluster_version() const { return cluster_version_; }
-  const std::vector<ApiLevel>& versions_seen() const { return versions_seen_; }  // since this start, rising
-  void change_version(const VersionChange& change, Done done);
-  const FeatureLevel& feature_level() const { return feature_level_; }
+  const state::ClusterVersion& cluster_version() const { return cluster_version_; }
+  const std::vector<state::ApiLevel>& versions_seen() const { return versions_seen_; }  // since this start, rising
+  void change_version(const state::VersionChange& change, Done done);
+  const state::FeatureLevel& feature_level() const { return feature_level_; }
   const StartGuard& start_guard() const { return *start_guard_; }
-  const MemberMap& members() const { return members_; }
+  const state::MemberMap& members() const { return members_; }
   // Also those whose addition is in the log, and not yet known to be committed: what a newcomer must find.
-  MemberMap members_to_come() const;
+  state::MemberMap members_to_come() const;
   const std::vector<MemberId>& removed_members() const { return removed_; }
   uint64_t fence() const { return change_log_.fence; }  // the highest one of a change of the members
   // Answered once the change is applied here, or certainly was not appended; a timeout says that it is not known.
   // deadline (loop time, 0 = none): after it nothing is written.
-  void change_members(MemberChange change, io::Nanos deadline, ChangeDone done);
+  void change_members(state::MemberChange change, io::Nanos deadline, ChangeDone done);
   // Proves that the cluster takes writes: a proposal that changes nothing, answered when it is applied here.
   void probe_write(Done done);
   // etcd's MoveLeader: answered when the other leads.
@@ -296,7 +297,7 @@ class Node {
     ApplyDone done;
     size_t bytes = 0;
     bool leader_only = false;  // dropped, not kept or forwarded, when this member does not lead
-    Operation operation = kOpUnknown;
+    state::Operation operation = state::kOpUnknown;
     io::Nanos since = 0;
   };
   struct NewProposal {
@@ -313,7 +314,7 @@ class Node {
   struct HashJob;
   // A range that waits for its barrier; RangeJob if it takes more than one look.
   struct RangeCall {
-    Caller caller;
+    state::Caller caller;
     Bytes owner;  // keeps the request's views alive
     mvcc::RangeRequest request;
     RangeDone done;
@@ -346,10 +347,10 @@ class Node {
   bool take_identity_call(MemberId from, std::string_view head);
   Status load_terms();
   void name_term();
-  void apply_term(const raft::Entry& entry, const Envelope& envelope);
+  void apply_term(const raft::Entry& entry, const state::Envelope& envelope);
   bool leads_for_certain() const;
   void settle_histories();
-  peer::History history() const;
+  state::History history() const;
   void end_by_history(MemberId by, const std::string& difference);
   void refused_as_twin(const std::string& why, MemberId by);
 
@@ -363,7 +364,7 @@ class Node {
 
   // cluster.cc: changes of the members
   struct MemberCall {  // of a client of this member
-    MemberChange change;
+    state::MemberChange change;
     io::Nanos deadline = 0;
     ChangeDone done;
   };
@@ -371,7 +372,7 @@ class Node {
     MemberId asker;
     uint64_t request = 0;
     uint64_t call = 0;
-    MemberChange change;
+    state::MemberChange change;
     io::Nanos deadline = 0;
     bool confirmed = false;  // a quorum was there
     Status failed;
@@ -379,21 +380,21 @@ class Node {
   void ask_for_change(uint64_t id);
   void ask_again(uint64_t id);
   void on_change_outcome(uint64_t id, std::string_view reply);
-  void finish_change(uint64_t id, const Status& status, const MemberChange* change);
+  void finish_change(uint64_t id, const Status& status, const state::MemberChange* change);
   void expire_changes();
   void fail_changes(const Status& why);
   void on_change_asked(MemberId from, uint64_t call, std::string_view payload);
-  void take_change(MemberId asker, uint64_t request, MemberChange change, io::Nanos deadline, uint64_t call = 0);
+  void take_change(MemberId asker, uint64_t request, state::MemberChange change, io::Nanos deadline, uint64_t call = 0);
   void answer_change(const ChangeTask& task, std::string reply);
   void run_change_tasks();
   std::string try_change(ChangeTask& task);
-  Status check_change_now(const MemberChange& change);
+  Status check_change_now(const state::MemberChange& change);
   Status check_learner_ready(MemberId id);
   bool append_change(const ChangeTask& task);
   void note_member_change(const raft::Entry& entry);
   void drop_member_changes(Index from, Index upto);
   void follow_members();
-  void apply_members(const Envelope& envelope, Index index, const raft::Configuration* config);
+  void apply_members(const state::Envelope& envelope, Index index, const raft::Configuration* config);
   void leave_if_removed();
   void told_of_removal(const std::string& why);
   void weigh_removal(const std::string& why, io::Nanos since);
@@ -417,14 +418,14 @@ class Node {
   // leaderless.cc
   std::string name_of(MemberId id) const;
   void tell_without_leader(io::Nanos now);
-  std::string unreachable_voters(const MemberMap& members, size_t& connected) const;
+  std::string unreachable_voters(const state::MemberMap& members, size_t& connected) const;
   void read_old_entries(const raft::ReadLogRequest& request);
   void housekeeping();
   void go_on_soon();
 
   // propose.cc
   void propose_entry(uint8_t kind, std::string_view payload, bool leader_only, ApplyDone done);
-  void propose_command(const Caller& caller, const mvcc::Command& command, bool leader_only, ApplyDone done);
+  void propose_command(const state::Caller& caller, const mvcc::Command& command, bool leader_only, ApplyDone done);
   void propose_new();
   void fail_pending(uint64_t id, const Status& why);
   void on_forwarded(const raft::ProposeReply& reply);
@@ -433,11 +434,11 @@ class Node {
   // apply.cc
   void apply_committed();
   bool apply_entry(const raft::Entry& entry);  // false: parked
-  bool apply_envelope(const raft::Entry& entry, const Envelope& envelope);
-  bool applies_first(const Envelope& envelope) const;
-  void drop_repeated(const Envelope& envelope);
+  bool apply_envelope(const raft::Entry& entry, const state::Envelope& envelope);
+  bool applies_first(const state::Envelope& envelope) const;
+  void drop_repeated(const state::Envelope& envelope);
   // who: in whose name; null: the cluster's own.
-  bool apply_command(const raft::Entry& entry, const mvcc::Identity* who, std::string_view payload, uint64_t request,
+  bool apply_command(const raft::Entry& entry, const state::Identity* who, std::string_view payload, uint64_t request,
                      bool mine);
   void fetch_for_apply(std::vector<mvcc::Position> positions);
   void apply_attributes(std::string_view payload);
@@ -448,7 +449,8 @@ class Node {
   // read.cc
   void linearizable(Done ready);
   void serve_reads();
-  std::optional<Status> read_point(const Caller& caller, const mvcc::RangeRequest& request, mvcc::RangeResult& result);
+  std::optional<Status> read_point(const state::Caller& caller, const mvcc::RangeRequest& request,
+                                   mvcc::RangeResult& result);
   RangeCall* take_range_call();
   RangeCall give_range_call(RangeCall* call);
   std::shared_ptr<RangeJob> job_of(RangeCall* call);
@@ -475,17 +477,17 @@ class Node {
   void close_range_jobs();
 
   // auth.cc
-  static void append_caller(std::string& out, const Caller& caller);
+  static void append_caller(std::string& out, const state::Caller& caller);
   bool apply_as(const raft::Entry& entry, std::string_view payload, uint64_t request, bool mine);
   void apply_auth(const raft::Entry& entry, std::string_view payload, uint64_t request, bool mine);
-  mvcc::Identity identity(const Caller& caller) const;
-  Status check_fresh(const Caller& caller) const;
+  state::Identity identity(const state::Caller& caller) const;
+  Status check_fresh(const state::Caller& caller) const;
 
   // watch.cc
   void deliver_watches();
   void count_sends(double seconds, const std::array<uint64_t, WatchSendStats::kKinds>& sent, uint64_t events);
   bool compact_some();
-  void observe_request(Operation operation, bool succeeded, io::Nanos since);
+  void observe_request(state::Operation operation, bool succeeded, io::Nanos since);
   void read_history();
   void history_failed(uint64_t read, const Status& why);
 
@@ -577,14 +579,14 @@ class Node {
   std::unique_ptr<raft::Raft> raft_;
   std::unique_ptr<peer::Transport> transport_;
   mvcc::LeaseClock lease_clock_;
-  mvcc::Auth auth_;  // as the side records say
-  SimpleTokens tokens_;
+  state::Auth auth_;  // as the side records say
+  identity::SimpleTokens tokens_;
   Index auth_change_index_;  // of the last change of users and roles, while its proposer is answered
 
-  MemberMap members_;
+  state::MemberMap members_;
   std::vector<MemberId> removed_;  // tombstones, sorted
-  ChangeLog change_log_;
-  std::map<Index, MemberChange> members_pending_;  // in the own log, not applied: by index of their entries
+  state::ChangeLog change_log_;
+  std::map<Index, state::MemberChange> members_pending_;  // in the own log, not applied: by index of their entries
   std::set<MemberId> told_removed_;                // tombstones heard of from others before they are applied here
   bool forced_alone_ = false;
   bool joining_ = false;  // no state yet: it comes with a snapshot
@@ -597,7 +599,7 @@ class Node {
   std::vector<std::pair<MemberId, Done>> leader_moves_;
   std::map<MemberId, uint64_t> live_start_counters_;
   std::unique_ptr<StartGuard> start_guard_;
-  TermHistory terms_;
+  state::TermHistory terms_;
   std::map<MemberId, std::string> contradictions_;       // peers with another history, and where it differs
   std::map<MemberId, io::Nanos> refused_as_twin_since_;  // by these peers
   std::map<MemberId, StoreId>
@@ -607,8 +609,8 @@ class Node {
   io::Nanos leaderless_told_ = 0;
   std::map<MemberId, std::pair<std::string, io::Nanos>> refusals_told_;  // by peer: what, and when
   Stats stats_;
-  Operation operation_ = kOpUnknown;                                         // of the entry that is applied now
-  std::array<std::array<uint64_t, 2>, kOperationCount> batch_operations_{};  // failed, succeeded: of this batch
+  state::Operation operation_ = state::kOpUnknown;                                  // of the entry that is applied now
+  std::array<std::array<uint64_t, 2>, state::kOperationCount> batch_operations_{};  // failed, succeeded: of this batch
   io::Nanos compaction_since_ = 0;
   StageMarks marks_;
   Answering answering_;  // since is 0 outside of a callback
@@ -641,7 +643,7 @@ class Node {
   std::function<void()> on_published_;
 
   // apply
-  AppliedRequests requests_;
+  state::AppliedRequests requests_;
   std::deque<raft::Entries> to_apply_;
   size_t to_apply_offset_ = 0;  // in the front run
   Index applied_;
@@ -699,7 +701,7 @@ class Node {
   io::TimerId compact_hash_timer_ = 0;
 
   // alarms
-  Alarms alarms_;
+  state::Alarms alarms_;
   bool alarm_changed_ = false;                // by the entry whose proposer is being answered
   std::vector<ApplyDone> refused_for_space_;  // answered when the alarm is on
   io::Nanos below_quota_since_ = 0;           // 0: not
@@ -707,12 +709,12 @@ class Node {
   bool space_was_low_ = false;  // since the alarm ended last
   io::TimerId space_timer_ = 0;
 
-  FeatureLevel feature_level_;
+  state::FeatureLevel feature_level_;
   bool level_proposed_ = false;
 
   // the cluster's version
-  ClusterVersion cluster_version_;
-  std::vector<ApiLevel> versions_seen_;
+  state::ClusterVersion cluster_version_;
+  std::vector<state::ApiLevel> versions_seen_;
   bool version_proposed_ = false;
   io::Nanos version_check_at_ = 0;
   io::Nanos downgrade_check_at_ = 0;

@@ -656,7 +656,7 @@ struct ReadCounts {
   explicit ReadCounts(const Node& n)
       : keyspace(n.keyspace().stats().ranges_total),
         looked_up(n.stats().range.count),
-        requests(n.stats().request.of(kOpRange, true).count),
+        requests(n.stats().request.of(state::kOpRange, true).count),
         from_disk(n.stats().cold_reads) {}
   uint64_t keyspace, looked_up, requests, from_disk;
 };
@@ -681,8 +681,8 @@ TEST(NodeRead, AReadIsCountedOnce) {
     cluster.in_turn(0, [&](Node& n) {
       if (!in_two_steps) return n.range(Bytes(), request, done);
       mvcc::RangeResult now;
-      EXPECT_FALSE(n.range_now(Caller(), request, now));
-      n.range_later(Caller(), Bytes(), request, done);
+      EXPECT_FALSE(n.range_now(state::Caller(), request, now));
+      n.range_later(state::Caller(), Bytes(), request, done);
     });
     EXPECT_TRUE(cluster.wait([&] { return got.has_value(); }));
     return got.value_or(0);

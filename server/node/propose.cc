@@ -1,8 +1,8 @@
 // Proposals: from a call to a Raft entry, on this member or through the leader, and back to the call.
 #include <algorithm>
 
-#include "server/node/entry.h"
 #include "server/node/node.h"
+#include "server/state/entry.h"
 
 namespace fairlead::node {
 
@@ -16,12 +16,13 @@ Status err_connection_lost() {
   return {Code::kUnavailable, "etcdserver: request timed out, possibly due to connection lost"};
 }
 
-void Node::propose(const Caller& caller, const mvcc::Command& command, ApplyDone done) {
+void Node::propose(const state::Caller& caller, const mvcc::Command& command, ApplyDone done) {
   if (over_quota(command)) return refuse_for_space(std::move(done));
   propose_command(caller, command, false, std::move(done));
 }
 
-void Node::propose_command(const Caller& caller, const mvcc::Command& command, bool leader_only, ApplyDone done) {
+void Node::propose_command(const state::Caller& caller, const mvcc::Command& command, bool leader_only,
+                           ApplyDone done) {
   thread_local std::string payload;  // keeps its capacity: a put then costs one allocation, for the entry
   payload.clear();
   if (!caller.nobody()) append_caller(payload, caller);
@@ -32,7 +33,7 @@ void Node::propose_command(const Caller& caller, const mvcc::Command& command, b
     });
     return;
   }
-  propose_entry(caller.nobody() ? kEntryCommand : kEntryAs, payload, leader_only, std::move(done));
+  propose_entry(caller.nobody() ? state::kEntryCommand : state::kEntryAs, payload, leader_only, std::move(done));
 }
 
 void Node::propose_entry(uint8_t kind, std::string_view payload, bool leader_only, ApplyDone done) {
@@ -47,16 +48,16 @@ void Node::propose_entry(uint8_t kind, std::string_view payload, bool leader_onl
     return;
   }
   uint64_t id = request_base_ + next_request_++;
-  BytesBuilder builder(kEnvelopeBytes + payload.size());
+  BytesBuilder builder(state::kEnvelopeBytes + payload.size());
   char* p = builder.data();
   *p = static_cast<char>(kind);
   store_fixed(p + 1, member_id().value);
   store_fixed(p + 9, id);
-  if (!payload.empty()) std::memcpy(p + kEnvelopeBytes, payload.data(), payload.size());
-  Bytes entry = std::move(builder).finish(kEnvelopeBytes + payload.size());
+  if (!payload.empty()) std::memcpy(p + state::kEnvelopeBytes, payload.data(), payload.size());
+  Bytes entry = std::move(builder).finish(state::kEnvelopeBytes + payload.size());
   pending_bytes_ += entry.size();
   pending_.emplace(
-      id, Pending{std::move(done), entry.size(), leader_only, operation_of(kind, payload), world_.loop->now()});
+      id, Pending{std::move(done), entry.size(), leader_only, state::operation_of(kind, payload), world_.loop->now()});
   deadlines_.emplace_back(world_.loop->now() + config_.request_timeout(), id);
   new_proposals_.push_back({id, std::move(entry)});
   proposals_fresh_ = true;
@@ -110,7 +111,7 @@ void Node::on_forwarded(const raft::ProposeReply& reply) {
   forwarded_.erase(it);
 }
 
-void Node::observe_request(Operation operation, bool succeeded, io::Nanos since) {
+void Node::observe_request(state::Operation operation, bool succeeded, io::Nanos since) {
   stats_.request.observe(operation, succeeded, static_cast<double>(world_.loop->now() - since) / 1e9);
 }
 

@@ -5,9 +5,9 @@
 
 #include "base/codec.h"
 #include "server/mvcc/proto_encode.h"
-#include "server/node/alarm.h"
-#include "server/node/membership.h"
-#include "server/node/version.h"
+#include "server/state/alarm.h"
+#include "server/state/membership.h"
+#include "server/state/version.h"
 
 namespace fairlead::node {
 namespace {
@@ -48,7 +48,7 @@ void add_lease(const mvcc::SideRecord& record, bolt::EtcdState& out) {
   if (in.ok()) out.leases.push_back(lease);
 }
 
-void add_cluster(const ClusterConfig& config, bolt::EtcdState& out) {
+void add_cluster(const state::ClusterConfig& config, bolt::EtcdState& out) {
   for (MemberId id : config.raft.voters) out.voters.push_back(id.value);
   for (MemberId id : config.raft.learners) out.learners.push_back(id.value);
   for (const auto& [id, m] : config.members)
@@ -75,12 +75,12 @@ void add_side_record(const mvcc::SideRecord& record, bolt::EtcdState& out) {
       out.roles.emplace(record.id, record.payload);
       return;
     case mvcc::SideKind::kAlarm:
-      if (std::optional<Alarm> alarm = parse_alarm_side_id(record.id))
+      if (std::optional<state::Alarm> alarm = state::parse_alarm_side_id(record.id))
         out.alarms.push_back({alarm->member.value, static_cast<uint32_t>(alarm->type)});
       return;
     case mvcc::SideKind::kNode:
-      if (record.id == kVersionRecordId) {
-        if (Result<ClusterVersion> v = decode_cluster_version(record.payload); v.is_ok()) {
+      if (record.id == state::kVersionRecordId) {
+        if (Result<state::ClusterVersion> v = state::decode_cluster_version(record.payload); v.is_ok()) {
           out.cluster_version = v->version;
           out.storage_version = v->version;
           out.downgrade_known = v->downgrade_known;
@@ -105,7 +105,7 @@ Status PublicSnapshot::load_state() {
     add_side_record({value.first, 0, key.first, key.second, value.second}, state_);
   unreadable_ = std::move(loader.unreadable);
   std::sort(unreadable_.begin(), unreadable_.end());
-  ASSIGN_OR_RETURN(ClusterConfig config, decode_cluster_config(manifest.config));
+  ASSIGN_OR_RETURN(state::ClusterConfig config, state::decode_cluster_config(manifest.config));
   add_cluster(config, state_);
   state_.consistent_index = manifest.applied.value;
   state_.term = manifest.applied_term.value;

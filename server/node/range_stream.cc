@@ -16,7 +16,8 @@ size_t bytes_of(const mvcc::KeyValues& kvs) {
 
 }  // namespace
 
-uint64_t Node::open_range(const Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeSink* sink) {
+uint64_t Node::open_range(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request,
+                          RangeSink* sink) {
   auto job = std::make_shared<RangeJob>();
   job->id = next_job_++;
   job->caller = caller;

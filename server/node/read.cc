@@ -12,7 +12,7 @@ constexpr io::Nanos kSlowReadIndex = 500 * io::kMillisecond;  // etcd asks its p
 
 struct Node::TxnJob {
   uint64_t id = 0;
-  Caller caller;
+  state::Caller caller;
   Bytes owner;
   mvcc::TxnRequest request;
   TxnReadDone done;
@@ -76,19 +76,19 @@ void Node::close_range_jobs() {
   range_jobs_.clear();
 }
 
-std::optional<Status> Node::range_now(const Caller& caller, const mvcc::RangeRequest& request,
+std::optional<Status> Node::range_now(const state::Caller& caller, const mvcc::RangeRequest& request,
                                       mvcc::RangeResult& result) {
   point_missing_.clear();
   if (!request.serializable || !request.range_end.empty() || stopping_) return std::nullopt;
   std::optional<Status> status = read_point(caller, request, result);
-  if (status) observe_request(kOpRange, status->is_ok(), world_.loop->now());
+  if (status) observe_request(state::kOpRange, status->is_ok(), world_.loop->now());
   return status;
 }
 
 // One key, from memory. Nothing when its value is elsewhere: point_missing_ says where; or while a snapshot is switched
 // in. The clock is looked at for the first read of a turn and then for each kReadsPerTiming-th: two looks would cost
 // more than some of them. The others count as long as the one before.
-std::optional<Status> Node::read_point(const Caller& caller, const mvcc::RangeRequest& request,
+std::optional<Status> Node::read_point(const state::Caller& caller, const mvcc::RangeRequest& request,
                                        mvcc::RangeResult& result) {
   point_missing_.clear();
   if (installing_) return std::nullopt;
@@ -101,7 +101,7 @@ std::optional<Status> Node::read_point(const Caller& caller, const mvcc::RangeRe
   return status;
 }
 
-void Node::range(const Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeDone done,
+void Node::range(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeDone done,
                  std::function<bool()> wanted) {
   mvcc::RangeResult result;
   if (std::optional<Status> status = range_now(caller, request, result))
@@ -109,7 +109,7 @@ void Node::range(const Caller& caller, Bytes owner, const mvcc::RangeRequest& re
   range_later(caller, std::move(owner), request, std::move(done), std::move(wanted));
 }
 
-void Node::range_later(const Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeDone done,
+void Node::range_later(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeDone done,
                        std::function<bool()> wanted) {
   bool local = request.serializable && !installing_;
   RangeCall* call = take_range_call();
@@ -150,7 +150,7 @@ void Node::serve_range(RangeCall* call, const Status& status) {
   if (status.is_ok()) answer = read_point(call->caller, call->request, result);
   if (!answer) return start_range(job_of(call));
   RangeCall over = give_range_call(call);
-  observe_request(kOpRange, answer->is_ok(), over.since);
+  observe_request(state::kOpRange, answer->is_ok(), over.since);
   over.done(*answer, answer->is_ok() ? &result : nullptr);
   result.clear();
   point_result_ = std::move(result);
@@ -246,7 +246,7 @@ void Node::page_range(std::shared_ptr<RangeJob> job) {
 void Node::finish_range_job(std::shared_ptr<RangeJob> job, const Status& status) {
   if (job->over) return;
   job->over = true;
-  if (!job->sink) observe_request(kOpRange, status.is_ok(), job->since);
+  if (!job->sink) observe_request(state::kOpRange, status.is_ok(), job->since);
   if (job->looked_up && status.code() != Code::kCancelled)
     (status.is_ok() ? stats_.range : stats_.range_failed).observe(static_cast<double>(*job->looked_up) / 1e9);
   if (job->id != 0) range_jobs_.erase(job->id);
@@ -257,7 +257,7 @@ void Node::finish_range_job(std::shared_ptr<RangeJob> job, const Status& status)
   answering_ = outer;
 }
 
-void Node::read_txn(const Caller& caller, Bytes owner, mvcc::TxnRequest request, TxnReadDone done) {
+void Node::read_txn(const state::Caller& caller, Bytes owner, mvcc::TxnRequest request, TxnReadDone done) {
   auto job = std::make_shared<TxnJob>();
   job->caller = caller;
   job->since = world_.loop->now();
@@ -293,7 +293,7 @@ void Node::run_txn(std::shared_ptr<TxnJob> job) {
 void Node::finish_txn(std::shared_ptr<TxnJob> job, const Status& status, const mvcc::TxnResult* result) {
   if (std::exchange(job->over, true)) return;
   txn_jobs_.erase(job->id);
-  observe_request(kOpReadonlyTxn, status.is_ok(), job->since);
+  observe_request(state::kOpReadonlyTxn, status.is_ok(), job->since);
   job->done(status, result);
 }
 

@@ -15,7 +15,7 @@ constexpr int kTimeoutsWithoutQuorum = 2;  // election timeouts
 
 // Itself included.
 bool Node::meets_quorum() const {
-  const std::vector<MemberId> voters = configuration_of(members_).voters;
+  const std::vector<MemberId> voters = state::configuration_of(members_).voters;
   const auto met = std::count_if(voters.begin(), voters.end(),
                                  [this](MemberId id) { return id == member_id() || transport_->connected(id); });
   return static_cast<size_t>(met) > voters.size() / 2;
@@ -67,8 +67,8 @@ void Node::leave_if_removed() {
 // Removed by force, not by a majority.
 bool Node::forced_out(MemberId id) const {
   if (forced_alone_ && told_removed_.contains(id)) return true;
-  return std::any_of(change_log_.done.begin(), change_log_.done.end(), [id](const ChangeLog::Done& done) {
-    return done.kind == ChangeKind::kAlone && done.member == id;
+  return std::any_of(change_log_.done.begin(), change_log_.done.end(), [id](const state::ChangeLog::Done& done) {
+    return done.kind == state::ChangeKind::kAlone && done.member == id;
   });
 }
 
@@ -85,11 +85,11 @@ void Node::take_own_urls() {
   auto self = members_.find(member_id());
   if (!forced_alone_ || config_.peer_urls.empty() || self == members_.end()) return;
   if (self->second.peer_urls == config_.peer_urls) return;
-  MemberChange change;
-  change.kind = MemberChange::Kind::kUpdate;
+  state::MemberChange change;
+  change.kind = state::MemberChange::Kind::kUpdate;
   change.id = member_id();
   change.peer_urls = config_.peer_urls;
-  change_members(std::move(change), 0, [this, alive = alive_](const Status& status, const MemberChange*) {
+  change_members(std::move(change), 0, [this, alive = alive_](const Status& status, const state::MemberChange*) {
     if (!*alive || status.is_ok()) return;
     world_.log->warn("the peer URLs of this member are still those of the cluster before: change them by member update",
                      {{"error", status.message()}});

@@ -20,7 +20,9 @@ Repair::~Repair() {
   world_.loop->cancel_timer(timer_);
 }
 
-bool Repair::doubted(MemberId member) const { return node_.alarms().all().contains({member, AlarmType::kCorrupt}); }
+bool Repair::doubted(MemberId member) const {
+  return node_.alarms().all().contains({member, state::AlarmType::kCorrupt});
+}
 
 std::string Repair::name_of(MemberId member) const {
   auto it = node_.members().find(member);
@@ -70,7 +72,7 @@ MemberId Repair::next_to_ask() const {
   MemberId first;
   for (const auto& [id, member] : node_.members()) {
     if (id == node_.member_id() || member.is_learner || !node_.transport().connected(id) || doubted(id) ||
-        node_.feature_level().of_peer(id) < kLevelIdentity)
+        node_.feature_level().of_peer(id) < state::kLevelIdentity)
       continue;
     if (id > last_asked_) return id;
     if (first.value == 0) first = id;

@@ -22,7 +22,7 @@ class RepairTest : public ::testing::Test {
   void make(size_t size, size_t older = kOlder) {
     cluster = std::make_unique<TestCluster>(size, [older](size_t member, Config& c) {
       c.value_cache_bytes = 1 << 10;  // values come from the disk
-      if (member == older) c.feature_level = kLevelFirst;
+      if (member == older) c.feature_level = state::kLevelFirst;
     });
     cluster->form();
     for (int i = 0; i < kKeys; ++i) ASSERT_TRUE(cluster->put(0, key(i), value(i)).is_ok());
@@ -233,23 +233,23 @@ TEST_F(RepairTest, AnEndWhileASnapshotIsInstalled) {
 bool raise_corrupt(TestCluster& cluster, size_t by, MemberId member) {
   bool done = false;
   cluster.in_turn(by, [&](Node& n) {
-    n.alarm(AlarmAction::kActivate, {member, AlarmType::kCorrupt},
-            [&done](const Status& s, const std::vector<Alarm>&) { done = s.is_ok(); });
+    n.alarm(state::AlarmAction::kActivate, {member, state::AlarmType::kCorrupt},
+            [&done](const Status& s, const std::vector<state::Alarm>&) { done = s.is_ok(); });
   });
   return cluster.wait([&] { return done; });
 }
 bool fenced(TestCluster& cluster, size_t m) {
   const Node& n = cluster.node(m);
-  return is_fenced(n.alarms(), n.members(), n.feature_level().in_force(), n.member_id());
+  return state::is_fenced(n.alarms(), n.members(), n.feature_level().in_force(), n.member_id());
 }
 bool stopped(TestCluster& cluster, size_t m) {
   const Node& n = cluster.node(m);
-  return corrupt_cluster(n.alarms(), n.members(), n.feature_level().in_force());
+  return state::corrupt_cluster(n.alarms(), n.members(), n.feature_level().in_force());
 }
 bool all_know_fences(TestCluster& cluster) {
   return cluster.wait([&] {
     for (size_t m = 0; m < cluster.size(); ++m)
-      if (cluster.node(m).feature_level().in_force() < kLevelIdentity) return false;
+      if (cluster.node(m).feature_level().in_force() < state::kLevelIdentity) return false;
     return true;
   });
 }
@@ -270,20 +270,20 @@ TEST(Fence, TheNamedMemberAloneIsOutAndDoesNotLead) {
   EXPECT_FALSE(cluster.node(m).is_leader());
   // Two of three that are doubted leave nobody to believe.
   ASSERT_TRUE(raise_corrupt(cluster, other, cluster.node(other).member_id()));
-  EXPECT_EQ(cluster.put((m + 2) % 3, "k", "v"), err_corrupt());
+  EXPECT_EQ(cluster.put((m + 2) % 3, "k", "v"), state::err_corrupt());
   for (size_t i = 0; i < 3; ++i) EXPECT_TRUE(cluster.wait([&] { return stopped(cluster, i); }));
 }
 
 // A member of an older release refuses every entry while the alarm is on: then all have to.
 TEST(Fence, BesideAnOlderMemberAllStop) {
   TestCluster cluster(3, [](size_t member, Config& c) {
-    if (member == 2) c.feature_level = kLevelFirst;
+    if (member == 2) c.feature_level = state::kLevelFirst;
   });
   cluster.form();
   cluster.run_for(5 * kSecond);
   ASSERT_TRUE(raise_corrupt(cluster, 0, cluster.node(1).member_id()));
   for (size_t m = 0; m < 3; ++m) {
-    EXPECT_EQ(cluster.put(m, "k", "v"), err_corrupt());
+    EXPECT_EQ(cluster.put(m, "k", "v"), state::err_corrupt());
     EXPECT_FALSE(fenced(cluster, m));
   }
   EXPECT_EQ(cluster.node(0).state_hash(), cluster.node(2).state_hash());

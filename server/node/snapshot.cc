@@ -184,7 +184,7 @@ void SnapshotReceiver::on_asked_for_state(MemberId from, uint8_t kind, uint64_t 
   auto answer = [this, from, kind, call, alive = alive_](const Status& status) {
     if (*alive) node_.answer_app(from, kind, call, status, {});
   };
-  bool doubted = node_.alarms_.all().contains({node_.member_id(), AlarmType::kCorrupt});
+  bool doubted = node_.alarms_.all().contains({node_.member_id(), state::AlarmType::kCorrupt});
   if (doubted || !node_.store_->damages().empty()) return answer(data_loss("the data of this member is damaged too"));
   node_.barrier([this, from, answer, alive = alive_](const Status& here) {
     if (!*alive || !here.is_ok()) return answer(here);

@@ -90,10 +90,10 @@ void Node::judge_space() {
   if (!before)
     world_.log->error("the disk is almost full, or has no inodes left: free some of it",
                       {{"free-bytes", stats_.free_bytes}, {"floor-bytes", room_.floor()}});
-  Alarm own{member_id(), AlarmType::kNoSpace};
+  state::Alarm own{member_id(), state::AlarmType::kNoSpace};
   if (has_leader() && !stopping_ && !alarms_.all().contains(own) && !space_alarm_proposed_) {
     space_alarm_proposed_ = true;
-    alarm(AlarmAction::kActivate, own, [this, alive = alive_](const Status&, const std::vector<Alarm>&) {
+    alarm(state::AlarmAction::kActivate, own, [this, alive = alive_](const Status&, const std::vector<state::Alarm>&) {
       if (*alive) space_alarm_proposed_ = false;
     });
   }

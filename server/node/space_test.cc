@@ -13,13 +13,15 @@ using io::kSecond;
 struct Answer {
   bool there = false;
   Status status;
-  std::vector<Alarm> alarms;
+  std::vector<state::Alarm> alarms;
 };
 
-Answer alarm(TestCluster& cluster, size_t member, AlarmAction action, Alarm what) {
+Answer alarm(TestCluster& cluster, size_t member, state::AlarmAction action, state::Alarm what) {
   Answer out;
   cluster.in_turn(member, [&](Node& n) {
-    n.alarm(action, what, [&out](const Status& s, const std::vector<Alarm>& alarms) { out = {true, s, alarms}; });
+    n.alarm(action, what, [&out](const Status& s, const std::vector<state::Alarm>& alarms) {
+      out = {true, s, alarms};
+    });
   });
   EXPECT_TRUE(cluster.wait([&] { return out.there; }));
   return out;
@@ -67,8 +69,8 @@ TEST(NodeAlarm, ReachingTheQuotaRaisesItEverywhereBeforeTheClientKnows) {
   size_t follower = (cluster.wait_for_leader() + 1) % 3;
   Status status;
   for (int i = 0; i < 50 && status.is_ok(); ++i) status = cluster.put(follower, "k", std::string(1000, 'x'));
-  EXPECT_EQ(status, err_no_space());
-  Alarm raised{cluster.node(follower).member_id(), AlarmType::kNoSpace};
+  EXPECT_EQ(status, state::err_no_space());
+  state::Alarm raised{cluster.node(follower).member_id(), state::AlarmType::kNoSpace};
   EXPECT_TRUE(cluster.node(follower).alarms().all().contains(raised)) << "it is on when the client reads the error";
   ASSERT_TRUE(cluster.wait([&] {
     for (size_t m = 0; m < 3; ++m)
@@ -82,17 +84,17 @@ TEST(NodeAlarm, ReachingTheQuotaRaisesItEverywhereBeforeTheClientKnows) {
   with_put.failure.push_back({put});
   without.success.push_back({delete_of("nothing")});
   without.failure.push_back({delete_of("nothing")});
-  EXPECT_EQ(cluster.put(other, "a", "b"), err_no_space());
-  EXPECT_EQ(ask(cluster, other, with_put), err_no_space()) << "whichever branch is taken";
+  EXPECT_EQ(cluster.put(other, "a", "b"), state::err_no_space());
+  EXPECT_EQ(ask(cluster, other, with_put), state::err_no_space()) << "whichever branch is taken";
   EXPECT_TRUE(ask(cluster, other, without).is_ok());
   EXPECT_TRUE(ask(cluster, other, delete_of("k")).is_ok());
   mvcc::CompactRequest compact;
   compact.revision = cluster.node(other).keyspace().revision();
   EXPECT_TRUE(ask(cluster, other, compact).is_ok());
   ASSERT_TRUE(cluster.wait([&] { return cluster.node(other).keyspace().bytes_logical() < 5000; }));
-  EXPECT_EQ(cluster.put(other, "a", "b"), err_no_space()) << "room alone does not end it";
-  EXPECT_EQ(alarm(cluster, other, AlarmAction::kDeactivate, raised).alarms, std::vector<Alarm>{raised});
-  EXPECT_EQ(alarm(cluster, other, AlarmAction::kDeactivate, raised).alarms, std::vector<Alarm>{});
+  EXPECT_EQ(cluster.put(other, "a", "b"), state::err_no_space()) << "room alone does not end it";
+  EXPECT_EQ(alarm(cluster, other, state::AlarmAction::kDeactivate, raised).alarms, std::vector<state::Alarm>{raised});
+  EXPECT_EQ(alarm(cluster, other, state::AlarmAction::kDeactivate, raised).alarms, std::vector<state::Alarm>{});
   EXPECT_TRUE(cluster.put(other, "a", "b").is_ok());
 }
 
@@ -108,11 +110,14 @@ TEST(NodeAlarm, LivesThroughRestartsAndSnapshots) {
   if (leader == 2) {
     ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).is_leader() || cluster.node(1).is_leader(); }));
   }
-  ASSERT_TRUE(alarm(cluster, 0, AlarmAction::kActivate, {MemberId(7), AlarmType::kNoSpace}).status.is_ok());
-  EXPECT_EQ(cluster.put(0, "a", "b"), err_no_space());
-  ASSERT_TRUE(alarm(cluster, 0, AlarmAction::kDeactivate, {MemberId(7), AlarmType::kNoSpace}).status.is_ok());
+  ASSERT_TRUE(
+      alarm(cluster, 0, state::AlarmAction::kActivate, {MemberId(7), state::AlarmType::kNoSpace}).status.is_ok());
+  EXPECT_EQ(cluster.put(0, "a", "b"), state::err_no_space());
+  ASSERT_TRUE(
+      alarm(cluster, 0, state::AlarmAction::kDeactivate, {MemberId(7), state::AlarmType::kNoSpace}).status.is_ok());
   for (int i = 0; i < 200; ++i) ASSERT_TRUE(cluster.put(0, "k", std::string(2000, 'x')).is_ok());
-  ASSERT_TRUE(alarm(cluster, 0, AlarmAction::kActivate, {MemberId(8), AlarmType::kNoSpace}).status.is_ok());
+  ASSERT_TRUE(
+      alarm(cluster, 0, state::AlarmAction::kActivate, {MemberId(8), state::AlarmType::kNoSpace}).status.is_ok());
   for (int i = 0; i < 2; ++i) {
     uint64_t checkpoints = cluster.node(0).stats().checkpoints;
     cluster.in_turn(0, [](Node& n) { n.checkpoint_now(); });
@@ -121,7 +126,7 @@ TEST(NodeAlarm, LivesThroughRestartsAndSnapshots) {
     ASSERT_TRUE(ask(cluster, 0, delete_of("nothing")).is_ok());
   }
   cluster.isolate(2, false);
-  std::set<Alarm> want = {{MemberId(8), AlarmType::kNoSpace}};
+  std::set<state::Alarm> want = {{MemberId(8), state::AlarmType::kNoSpace}};
   ASSERT_TRUE(cluster.wait([&] { return cluster.node(2).alarms().all() == want; })) << "by the log or a snapshot";
   cluster.kill(0);
   ASSERT_TRUE(cluster.wait([&] { return !cluster.running(0); }));
@@ -138,14 +143,14 @@ TEST(NodeAlarm, EndsByItselfOnlyAfterItsTimeBelowTheMark) {
   Status status;
   for (int i = 0; i < 50 && status.is_ok(); ++i) status = cluster.put(0, "k", std::string(1000, 'x'));
   cluster.run_for(20 * kSecond);
-  EXPECT_TRUE(cluster.node(0).alarms().any(AlarmType::kNoSpace)) << "there is no room yet";
+  EXPECT_TRUE(cluster.node(0).alarms().any(state::AlarmType::kNoSpace)) << "there is no room yet";
   mvcc::CompactRequest compact;
   compact.revision = cluster.node(0).keyspace().revision();
   ASSERT_TRUE(ask(cluster, 0, compact).is_ok());
   cluster.run_for(8 * kSecond);
-  EXPECT_TRUE(cluster.node(0).alarms().any(AlarmType::kNoSpace)) << "not for long enough";
+  EXPECT_TRUE(cluster.node(0).alarms().any(state::AlarmType::kNoSpace)) << "not for long enough";
   cluster.run_for(5 * kSecond);
-  EXPECT_FALSE(cluster.node(0).alarms().any(AlarmType::kNoSpace));
+  EXPECT_FALSE(cluster.node(0).alarms().any(state::AlarmType::kNoSpace));
   EXPECT_TRUE(cluster.put(0, "k", "1").is_ok());
 }
 
@@ -192,10 +197,10 @@ TEST(NodeAlarm, AFullDiskIsAnAlarmBeforeItIsAFailure) {
   ASSERT_TRUE(cluster.wait([&] { return ballast() == 160'000; })) << "it is there in advance";
   uint64_t unlimited = disk.faults.capacity_bytes;
   disk.faults.capacity_bytes = disk.used_bytes() + 10'000;
-  std::set<Alarm> want = {{cluster.node(full).member_id(), AlarmType::kNoSpace}};
+  std::set<state::Alarm> want = {{cluster.node(full).member_id(), state::AlarmType::kNoSpace}};
   for (size_t m = 0; m < 3; ++m) ASSERT_TRUE(cluster.wait([&] { return cluster.node(m).alarms().all() == want; }));
   EXPECT_EQ(ballast(), 160'000u) << "nobody needs it yet";
-  EXPECT_EQ(cluster.put(0, "k", "1"), err_no_space());
+  EXPECT_EQ(cluster.put(0, "k", "1"), state::err_no_space());
   EXPECT_TRUE(ask(cluster, 0, delete_of("k")).is_ok());
   uint64_t checkpoints = cluster.node(full).stats().checkpoints;
   cluster.in_turn(full, [](Node& n) { n.checkpoint_now(); });
@@ -227,7 +232,7 @@ TEST(NodeAlarm, ADiskThatFillsAtOnceEndsNoMember) {
   Status status;
   int puts = 0;
   for (; puts < 1000 && status.is_ok(); ++puts) status = cluster.put(0, "k", std::string(5000, 'x'));
-  EXPECT_EQ(status, err_no_space());
+  EXPECT_EQ(status, state::err_no_space());
   EXPECT_GT(puts, 5);
   EXPECT_LT(puts, 400);
   // All is deleted and compacted: the room comes back, and with it the service.
@@ -244,12 +249,13 @@ TEST(NodeAlarm, CorruptStopsWritesAndNotReads) {
   TestCluster cluster(1);
   cluster.form();
   ASSERT_TRUE(cluster.put(0, "k", "1").is_ok());
-  ASSERT_TRUE(alarm(cluster, 0, AlarmAction::kActivate, {MemberId(), AlarmType::kCorrupt}).status.is_ok());
-  EXPECT_EQ(cluster.put(0, "k", "2"), err_corrupt());
-  EXPECT_EQ(ask(cluster, 0, delete_of("k")), err_corrupt());
-  EXPECT_EQ(ask(cluster, 0, mvcc::CompactRequest{2, false}), err_corrupt());
+  ASSERT_TRUE(
+      alarm(cluster, 0, state::AlarmAction::kActivate, {MemberId(), state::AlarmType::kCorrupt}).status.is_ok());
+  EXPECT_EQ(cluster.put(0, "k", "2"), state::err_corrupt());
+  EXPECT_EQ(ask(cluster, 0, delete_of("k")), state::err_corrupt());
+  EXPECT_EQ(ask(cluster, 0, mvcc::CompactRequest{2, false}), state::err_corrupt());
   EXPECT_EQ(cluster.get_local(0, "k"), "1");
-  EXPECT_EQ(alarm_text({MemberId(), AlarmType::kCorrupt}), "alarm:CORRUPT");
+  EXPECT_EQ(state::alarm_text({MemberId(), state::AlarmType::kCorrupt}), "alarm:CORRUPT");
 }
 
 // ---- hashes
@@ -391,7 +397,7 @@ TEST(NodeCorrupt, TheDifferingMemberIsFoundByThePeriodicCheck) {
   damage(cluster, 1);
   cluster.start(1);
   ASSERT_TRUE(cluster.wait([&] { return cluster.running(1) && cluster.node(1).published(); }));
-  std::set<Alarm> want = {{cluster.node(1).member_id(), AlarmType::kCorrupt}};
+  std::set<state::Alarm> want = {{cluster.node(1).member_id(), state::AlarmType::kCorrupt}};
   ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).alarms().all() == want; }));
   EXPECT_EQ(cluster.put(0, "k", "1"), Status()) << "the other two agree";
 }
@@ -436,7 +442,7 @@ TEST(NodeCorrupt, TheDifferingMemberIsFoundAtACompaction) {
   cluster.run_for(10 * kSecond);
   EXPECT_TRUE(cluster.node(0).alarms().all().empty()) << "only compactions are compared";
   ASSERT_TRUE(ask(cluster, 0, mvcc::CompactRequest{8, false}).is_ok());
-  std::set<Alarm> want = {{cluster.node(2).member_id(), AlarmType::kCorrupt}};
+  std::set<state::Alarm> want = {{cluster.node(2).member_id(), state::AlarmType::kCorrupt}};
   ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).alarms().all() == want; }));
 }
 

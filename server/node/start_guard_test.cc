@@ -61,7 +61,7 @@ class OldCopies : public ::testing::Test {
   OldCopies() {
     for (size_t m = 0; m < 3; ++m) cluster.start(m);
     EXPECT_TRUE(serve({0, 1, 2}));
-    EXPECT_TRUE(cluster.wait([&] { return cluster.node(0).feature_level().in_force() >= kLevelIdentity; }));
+    EXPECT_TRUE(cluster.wait([&] { return cluster.node(0).feature_level().in_force() >= state::kLevelIdentity; }));
     EXPECT_TRUE(cluster.put(0, "first", "1").is_ok());
   }
   void tweak(size_t member, Config& c) const {

@@ -8,35 +8,9 @@
 
 #include "base/histogram.h"
 #include "base/ids.h"
+#include "server/state/operation.h"
 
 namespace fairlead::node {
-
-// What a request does, under the names that etcd's metrics have for it.
-enum Operation : uint8_t {
-  kOpPut,
-  kOpDeleteRange,
-  kOpTxn,
-  kOpCompaction,
-  kOpLeaseGrant,
-  kOpLeaseRevoke,
-  kOpLeaseCheckpoint,
-  kOpMemberAttributes,
-  kOpUnknown,
-  kOpRange,        // reads: never applied
-  kOpReadonlyTxn,  // likewise
-  kOperationCount,
-};
-constexpr std::array<const char*, kOperationCount> kOperationNames = {"Put",
-                                                                      "DeleteRange",
-                                                                      "Txn",
-                                                                      "Compaction",
-                                                                      "LeaseGrant",
-                                                                      "LeaseRevoke",
-                                                                      "LeaseCheckpoint",
-                                                                      "ClusterMemberAttrSet",
-                                                                      "unknown",
-                                                                      "Range",
-                                                                      "ReadonlyTxn"};
 
 // Snapshots to or from one other member.
 struct SnapshotStats {
@@ -54,13 +28,13 @@ class OperationSeconds {
     for (auto& both : histograms_)
       for (auto& h : both) h.first_bound = first_bound;
   }
-  void observe(Operation op, bool succeeded, double seconds, uint64_t times = 1) {
+  void observe(state::Operation op, bool succeeded, double seconds, uint64_t times = 1) {
     histograms_[op][succeeded].observe(seconds, times);
   }
   const Histogram<kBuckets>& of(size_t op, bool succeeded) const { return histograms_[op][succeeded]; }
 
  private:
-  std::array<std::array<Histogram<kBuckets>, 2>, kOperationCount> histograms_{};
+  std::array<std::array<Histogram<kBuckets>, 2>, state::kOperationCount> histograms_{};
 };
 
 // Answers to watches, by what they bring. The loop sends those of a turn together: each counts with the mean.

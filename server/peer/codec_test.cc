@@ -131,7 +131,7 @@ TEST(Hello, ComesBackAsItWas) {
   EXPECT_EQ(back->starts.known, hello.starts.known);
   EXPECT_EQ(back->history.terms, hello.history.terms);
   // Release 0aa57c2 says nothing of starts and history; what is cut anywhere else is refused.
-  size_t old = bytes.size() - 2 - encode(hello.starts).size() - encode(hello.history).size();
+  size_t old = bytes.size() - 2 - encode(hello.starts).size() - encode_history(hello.history).size();
   for (size_t n = 0; n < bytes.size(); ++n) EXPECT_EQ(decode_hello(bytes.substr(0, n)).is_ok(), n == old) << n;
 
   auto verdict = decode_verdict(encode(Verdict{Refusal::kAmnesia, "why"}));

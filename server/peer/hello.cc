@@ -41,36 +41,6 @@ Result<Starts> decode_starts(std::string_view bytes) {
   return s;
 }
 
-std::string encode(const History& h) {
-  std::string out;
-  put_varint(out, h.applied.value);
-  put_varint(out, h.terms.size());
-  for (const TermLeader& t : h.terms) {
-    put_varint(out, t.term.value);
-    put_varint(out, t.index.value);
-    put_fixed(out, t.leader.value);
-    put_fixed(out, t.start);
-  }
-  return out;
-}
-
-Result<History> decode_history(std::string_view bytes) {
-  Reader in(bytes);
-  History h;
-  h.applied = Index(in.varint());
-  uint64_t terms = in.varint();
-  for (uint64_t i = 0; in.ok() && terms <= kTermsMax && i < terms; ++i) {
-    TermLeader t;
-    t.term = Term(in.varint());
-    t.index = Index(in.varint());
-    t.leader = MemberId(in.fixed<uint64_t>());
-    t.start = in.fixed<uint64_t>();
-    h.terms.push_back(t);
-  }
-  if (!in.ok() || terms > kTermsMax) return invalid_argument("a peer's history is malformed");
-  return h;
-}
-
 std::string encode(const Hello& h) {
   std::string out;
   put_fixed(out, h.format_min);
@@ -86,7 +56,7 @@ std::string encode(const Hello& h) {
   put_varint(out, count);
   for (size_t i = h.removed.size() - count; i < h.removed.size(); ++i) put_fixed(out, h.removed[i].value);
   put_lengthed(out, encode(h.starts));
-  put_lengthed(out, encode(h.history));
+  put_lengthed(out, encode_history(h.history));
   return out;
 }
 
@@ -107,7 +77,7 @@ Result<Hello> decode_hello(std::string_view bytes) {
   for (uint64_t i = 0; i < count; ++i) h.removed.push_back(MemberId(in.fixed<uint64_t>()));
   if (in.ok() && !in.at_end()) {
     ASSIGN_OR_RETURN(h.starts, decode_starts(in.lengthed()));
-    ASSIGN_OR_RETURN(h.history, decode_history(in.lengthed()));
+    ASSIGN_OR_RETURN(h.history, state::decode_history(in.lengthed()));
   }
   // Later releases may add fields behind these.
   if (!in.ok() || (h.kind != ChannelKind::kMessages && h.kind != ChannelKind::kSnapshot))

@@ -11,6 +11,7 @@
 
 #include "base/ids.h"
 #include "base/status.h"
+#include "server/state/term_history.h"
 
 namespace fairlead::peer {
 
@@ -20,7 +21,6 @@ constexpr uint16_t kFormatMax = 1;
 constexpr size_t kRemovedInHelloMax = 4096;  // newest tombstones sent
 
 constexpr size_t kStartsMax = 1024;          // newest starts of one member that are kept and sent
-constexpr size_t kTermsMax = 256;            // newest terms of a history that are kept and sent
 constexpr size_t kKnownStartsMax = 1024;
 
 // One start of a member's process on its data directory: the counter rises with each, the random number tells two
@@ -44,21 +44,6 @@ struct Starts {
 std::string encode(const Starts& starts);
 Result<Starts> decode_starts(std::string_view bytes);
 
-// Who led a term, from which entry on.
-struct TermLeader {
-  Term term;
-  Index index;
-  MemberId leader;
-  uint64_t start = 0;  // Start::random of the process that led
-  bool operator==(const TermLeader&) const = default;
-};
-struct History {
-  Index applied;  // up to here the terms are complete
-  std::vector<TermLeader> terms;
-};
-std::string encode(const History& history);
-Result<History> decode_history(std::string_view bytes);
-
 enum class ChannelKind : uint8_t { kMessages = 1, kSnapshot = 2 };
 
 struct Hello {
@@ -74,7 +59,7 @@ struct Hello {
   std::vector<MemberId> removed;  // tombstones the sender knows
   // Not there in a hello of release 0aa57c2, which ignores them.
   Starts starts;
-  History history;
+  state::History history;
 };
 
 std::string encode(const Hello& hello);

@@ -4,7 +4,7 @@
 #include <list>
 #include <utility>
 
-#include "server/net/rate_limit.h"
+#include "server/io/rate_limit.h"
 
 namespace fairlead::proxy {
 namespace {
@@ -64,7 +64,7 @@ struct TcpProxy::Impl {
   std::list<std::unique_ptr<Probe>> probes;
   std::vector<char> buffer;
   io::Nanos retry_delay = 0;
-  net::RateLimit log_rate;
+  io::RateLimit log_rate;
   io::TimerId retry_timer = 0;
   std::shared_ptr<bool> alive = std::make_shared<bool>(true);
 };

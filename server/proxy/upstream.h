@@ -29,7 +29,7 @@ constexpr size_t kUpstreamWaitingMax = 16 * 1024;
 constexpr size_t kUpstreamEndpointsMax = 64;
 constexpr int kUpstreamAttemptsMax = 3;
 
-// "https://HOST:PORT" -> "tls:HOST:PORT" as net::TlsNet dials it; without a scheme, TLS where `secure_by_default`.
+// "https://HOST:PORT" -> "tls:HOST:PORT" as tls::Net dials it; without a scheme, TLS where `secure_by_default`.
 std::string dial_address(const std::string& endpoint, bool secure_by_default);
 
 struct UpstreamOptions {

@@ -20,7 +20,7 @@ Cluster::Cluster(uint64_t seed, ClusterConfig config, Counters* counters)
   for (size_t m = 0; m < kMachines; ++m) {
     members_.emplace_back();
     members_[m].host = world_.add_host(address(m));
-    if (config_.two_releases && m < kMembers) members_[m].program = node::kLevelFirst;
+    if (config_.two_releases && m < kMembers) members_[m].program = state::kLevelFirst;
     world_.disk(members_[m].host).make_durable_dir(kVolume);
     if (m >= kMembers) continue;
     world_.set_clock_drift(members_[m].host, config_.drift_ppm[m]);
@@ -100,11 +100,11 @@ void Cluster::start(size_t member) {
 void Cluster::choose_program(size_t member) {
   if (!config_.two_releases || member >= kMembers || member == oldest_ || !releases_.chance(0.4)) return;
   uint32_t& program = members_[member].program;
-  if (program == node::kLevelFirst) {
-    program = node::kLevelNewest;
+  if (program == state::kLevelFirst) {
+    program = state::kLevelNewest;
     ++counters_->upgrades;
   } else if (oldest_ < kMembers) {
-    program = node::kLevelFirst;
+    program = state::kLevelFirst;
     ++counters_->downgrades;
   }
 }
@@ -113,8 +113,8 @@ bool Cluster::finish_upgrade() {
   config_.two_releases = false;
   bool done = true;
   for (size_t m = 0; m < kMembers; ++m) {
-    if (members_[m].program == node::kLevelNewest) continue;
-    members_[m].program = node::kLevelNewest;
+    if (members_[m].program == state::kLevelNewest) continue;
+    members_[m].program = state::kLevelNewest;
     ++counters_->upgrades;
     if (running(m)) end(m, io::sim::End::kKill);
     done = false;

@@ -188,7 +188,7 @@ class Cluster {
     io::World world;
     std::optional<node::Config::Join> join;
     bool held = false;
-    uint32_t program = node::kLevelNewest;  // the feature level that it knows
+    uint32_t program = state::kLevelNewest;  // the feature level that it knows
   };
   node::Config config_of(size_t member);
   void choose_program(size_t member);

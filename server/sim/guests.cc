@@ -8,7 +8,7 @@ namespace fairlead::sim {
 using io::kMillisecond;
 using io::kSecond;
 using io::sim::End;
-using Kind = node::MemberChange::Kind;
+using Kind = state::MemberChange::Kind;
 
 Guests::Guests(Cluster* cluster, Counters* counters, bool invited)
     : cluster_(cluster), counters_(counters), prng_(cluster->prng().fork(71)), invited_(invited) {
@@ -102,7 +102,7 @@ void Guests::act(size_t machine) {
   look(machine);
   node::Node* host = best_founder();
   if (host == nullptr) return;
-  node::MemberChange c;
+  state::MemberChange c;
   if (guest.id.value == 0) {
     if (calm_) return;
     c.peer_urls = {Cluster::peer_url(machine)};
@@ -131,7 +131,7 @@ void Guests::act(size_t machine) {
   }
 }
 
-void Guests::change(size_t machine, node::MemberChange change) {
+void Guests::change(size_t machine, state::MemberChange change) {
   Guest& guest = guests_[machine - kMembers];
   size_t by = prng_.below(kMembers);
   if (cluster_->node(by) == nullptr) return;
@@ -146,7 +146,7 @@ void Guests::change(size_t machine, node::MemberChange change) {
   };
   cluster_->in_turn(by, [this, machine, change, over](node::Node& node) {
     io::Nanos deadline = cluster_->io_now(node) + 4 * kSecond;
-    node.change_members(change, deadline, [this, machine, over](const Status& status, const node::MemberChange* done) {
+    node.change_members(change, deadline, [this, machine, over](const Status& status, const state::MemberChange* done) {
       over();
       if (!status.is_ok()) {
         ++counters_->changes_refused;

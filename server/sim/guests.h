@@ -42,7 +42,7 @@ class Guests {
   void look(size_t machine);
   void invite(size_t machine, const node::Node& host);
   void clear(size_t machine);
-  void change(size_t machine, node::MemberChange change);
+  void change(size_t machine, state::MemberChange change);
   node::Node* best_founder();
   void say(const std::string& what) const;
 

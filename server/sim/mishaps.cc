@@ -78,7 +78,8 @@ void Mishap::form() {
   const bool formed = wait(kSoon, [this] {
     for (size_t m = 0; m < kMembers; ++m) {
       const node::Node* node = cluster_.node(m);
-      if (node == nullptr || !node->published() || node->feature_level().in_force() != node::kLevelNewest) return false;
+      if (node == nullptr || !node->published() || node->feature_level().in_force() != state::kLevelNewest)
+        return false;
     }
     return cluster_.leader() >= 0;
   });
@@ -132,7 +133,7 @@ bool Mishap::read(size_t member, bool serializable, std::map<std::string, std::s
     request.key = "k";
     request.range_end = "l";
     request.serializable = serializable;
-    node.range(node::Caller::cluster(), Bytes(), request,
+    node.range(state::Caller::cluster(), Bytes(), request,
                [answer](const Status& status, const mvcc::RangeResult* range) {
                  answer->here = true;
                  answer->ok = status.is_ok();

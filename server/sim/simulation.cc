@@ -328,7 +328,7 @@ class Simulation {
       if (!in_service(m)) return;
     bool risen = wait(30 * kSecond, [&] {
       for (size_t m = 0; m < kMembers; ++m)
-        if (cluster_.node(m) == nullptr || cluster_.node(m)->feature_level().in_force() != node::kLevelNewest)
+        if (cluster_.node(m) == nullptr || cluster_.node(m)->feature_level().in_force() != state::kLevelNewest)
           return false;
       return true;
     });
@@ -348,8 +348,8 @@ class Simulation {
     for (size_t m = 0; m < kMembers; ++m) {
       const node::Node* node = cluster_.node(m);
       if (node == nullptr) continue;
-      for (const node::Alarm& alarm : node->alarms().all())
-        if (alarm.type == node::AlarmType::kCorrupt) wrong("the alarm CORRUPT stands at " + Cluster::name(m));
+      for (const state::Alarm& alarm : node->alarms().all())
+        if (alarm.type == state::AlarmType::kCorrupt) wrong("the alarm CORRUPT stands at " + Cluster::name(m));
     }
   }
 
@@ -423,7 +423,7 @@ class Simulation {
         request.key = std::string_view(kZero, 1);
         request.range_end = std::string_view(kZero, 1);
         request.serializable = true;
-        node.range(node::Caller::cluster(), Bytes(), request,
+        node.range(state::Caller::cluster(), Bytes(), request,
                    [this, m](const Status& status, const mvcc::RangeResult* range) {
                      if (!status.is_ok()) return wrong("a last read fails: " + status.to_string());
                      History::Final final{Cluster::name(m), range->revision, {}};

@@ -11,8 +11,8 @@ constexpr io::Nanos kAnswerWait = 8 * io::kSecond;
 constexpr io::Nanos kPause = 1500 * io::kMillisecond;
 
 // It is as the change would have it.
-bool stands(mvcc::AuthChange::Kind kind, const Status& s) {
-  using Kind = mvcc::AuthChange::Kind;
+bool stands(state::AuthChange::Kind kind, const Status& s) {
+  using Kind = state::AuthChange::Kind;
   if (s.is_ok()) return true;
   if (kind == Kind::kUserAdd) return s == mvcc::err_user_exists();
   if (kind == Kind::kRoleDelete) return s == mvcc::err_role_not_found();
@@ -27,8 +27,8 @@ Users::Users(Cluster* cluster, Counters* counters, uint64_t keys)
   area_end_ = "k" + std::to_string(100 + std::max<uint64_t>(1, keys / 2));
 }
 
-mvcc::AuthChange Users::change_of(Kind kind, std::string name, std::string role) {
-  mvcc::AuthChange c;
+state::AuthChange Users::change_of(Kind kind, std::string name, std::string role) {
+  state::AuthChange c;
   c.kind = kind;
   c.name = std::move(name);
   c.role = std::move(role);
@@ -66,8 +66,8 @@ void Users::make_period() {
   permit.change.permission.range_end = area_end_;
   plan_.push_back(permit);
   Change grant{change_of(Kind::kUserGrant, "low", role)};
-  grant.grants_read = permit.change.permission.type != mvcc::Permission::kWrite;
-  grant.grants_write = permit.change.permission.type != mvcc::Permission::kRead;
+  grant.grants_read = permit.change.permission.type != state::Permission::kWrite;
+  grant.grants_write = permit.change.permission.type != state::Permission::kRead;
   plan_.push_back(grant);
   for (uint64_t n = prng_.below(3); n > 0; --n)
     plan_.push_back({change_of(Kind::kUserAdd, "user-" + std::to_string(period_) + "-" + std::to_string(n))});
@@ -84,8 +84,8 @@ void Users::ask(const Change& change) {
   if (change.grants_write) no_write_since_ = -1;
   uint64_t attempt = ++attempt_;
   cluster_->in_turn(member, [this, attempt, change](node::Node& node) {
-    node::Caller root;
-    if (node.auth().enabled()) root = {"root", node.auth().revision(), node::Caller::Kind::kSimpleToken};
+    state::Caller root;
+    if (node.auth().enabled()) root = {"root", node.auth().revision(), state::Caller::Kind::kSimpleToken};
     node.propose_auth(root, change.change,
                       [this, attempt, change](const Status& s, Index) { answered(attempt, change, s); });
   });
@@ -110,9 +110,9 @@ void Users::answered(uint64_t attempt, const Change& change, const Status& statu
   later(prng_.delay(kPause));
 }
 
-node::Caller Users::caller(node::Node& node, const Op& op) const {
+state::Caller Users::caller(node::Node& node, const Op& op) const {
   if (!node.auth().enabled()) return {};
-  return {is_low(op.client) ? "low" : "root", node.auth().revision(), node::Caller::Kind::kSimpleToken};
+  return {is_low(op.client) ? "low" : "root", node.auth().revision(), state::Caller::Kind::kSimpleToken};
 }
 
 std::string Users::check(const Op& op) const {

@@ -26,16 +26,16 @@ class Users {
   void start();
   void stop() { running_ = false; }
   // In whose name this client asks, at this member, now.
-  node::Caller caller(node::Node& node, const Op& op) const;
+  state::Caller caller(node::Node& node, const Op& op) const;
   // Looks at an answer of low's; empty, or what is wrong with it.
   std::string judge(const Op& op);
 
   static bool is_low(uint32_t client) { return client == 2 || client == 5; }
 
  private:
-  using Kind = mvcc::AuthChange::Kind;
+  using Kind = state::AuthChange::Kind;
   struct Change {
-    mvcc::AuthChange change;
+    state::AuthChange change;
     bool grants_read = false, grants_write = false;  // takes effect with this
     bool ends_rights = false;
     bool unsure_is_over = false;  // of unknown outcome: not tried again, a new period begins
@@ -46,7 +46,7 @@ class Users {
   void ask(const Change& change);
   void answered(uint64_t attempt, const Change& change, const Status& status);
   void later(io::Nanos delay);
-  static mvcc::AuthChange change_of(Kind kind, std::string name, std::string role = "");
+  static state::AuthChange change_of(Kind kind, std::string name, std::string role = "");
   std::string check(const Op& op) const;
 
   Cluster* cluster_;

@@ -329,7 +329,7 @@ void Workload::issue(node::Node& node, std::shared_ptr<Op> op, uint64_t) {
     op_in.outcome = Op::Outcome::kFailed;  // a read has no effect to wonder about
     op_in.error = std::string(status.message());
   };
-  node::Caller who = users_ ? users_->caller(node, *op) : node::Caller();
+  state::Caller who = users_ ? users_->caller(node, *op) : state::Caller();
   switch (op->kind) {
     case OpKind::kPut:
       return node.propose(who, to_put(op->success[0]), applied);

@@ -14,10 +14,11 @@ RAFT, MVCC, IO, NET = "server/raft", "server/mvcc", "server/io", "server/net"
 STORAGE, PEER, API, NODE = "server/storage", "server/peer", "server/api", "server/node"
 DISCOVERY, PROXY = "server/discovery", "server/proxy"
 BOLT, IMPORT = "server/bolt", "server/import"
-# Files of server/node with a library of their own: functions of their arguments, which the operator's tests run too.
-MEMBERSHIP = "server/node/membership"
-MEMBERSHIP_FILES = {"member_change", "membership", "requests"}
-SERVER = [RAFT, MVCC, IO, NET, BOLT, STORAGE, PEER, API, NODE]
+STATE, TLS, IDENTITY = "server/state", "server/tls", "server/identity"
+GATEWAY, TELEMETRY = "server/gateway", "server/telemetry"
+# The real side of server/io. What must run in the simulator has the interfaces of server/io alone.
+REAL = "server/io/real"
+SERVER = [RAFT, MVCC, STATE, IO, REAL, TLS, NET, BOLT, STORAGE, PEER, IDENTITY, NODE, GATEWAY, TELEMETRY, API]
 PLAN, CRD, KUBE, MEMBER = "operator/plan", "operator/crd", "operator/kube", "operator/member"
 PKI, CRON, LOCAL = "operator/pki", "operator/cron", "operator/local"
 # The entry point of fairlead-operator is above the library of its folder: it also starts the sub-command `local`.
@@ -30,17 +31,22 @@ LAYERS = {
     "proto": [],
     RAFT: [],
     MVCC: [],
-    IO: [],
-    NET: [IO],
+    STATE: [RAFT, MVCC],
+    IO: [REAL],
+    REAL: [IO],
+    TLS: [IO],
+    IDENTITY: [IO],
+    NET: [TLS, IO],
     BOLT: [IO, MVCC],
     STORAGE: [IO, RAFT, MVCC],
-    PEER: [NET, IO, RAFT, MVCC, "proto"],
-    MEMBERSHIP: [RAFT],
-    NODE: [PEER, STORAGE, BOLT, NET, IO, RAFT, MVCC],
-    IMPORT: [NODE, STORAGE, BOLT, IO, RAFT, MVCC],
-    API: [NODE, NET, IO, RAFT, MVCC, "proto"],
-    DISCOVERY: [NET, IO, "proto"],
-    PROXY: [NET, IO, "proto"],
+    PEER: [IO, STATE, RAFT],
+    NODE: [PEER, STORAGE, BOLT, IDENTITY, IO, STATE, RAFT, MVCC],
+    IMPORT: [NODE, STORAGE, BOLT, IO, STATE, RAFT, MVCC],
+    GATEWAY: [NET, IO, "proto"],
+    TELEMETRY: [NODE, NET, TLS, IO, REAL, STATE, RAFT, MVCC, "proto"],
+    API: [TELEMETRY, GATEWAY, NODE, IDENTITY, NET, TLS, IO, REAL, STATE, RAFT, MVCC, "proto"],
+    DISCOVERY: [NET, TLS, IO, REAL, "proto"],
+    PROXY: [NET, TLS, IO, REAL, "proto"],
     "server/main": SERVER + [DISCOVERY, PROXY, IMPORT] + ["proto"],
     "server/sim": SERVER + ["proto"],
     PLAN: [],
@@ -50,17 +56,17 @@ LAYERS = {
     PKI: [],
     CRON: [],
     "operator/main": [PLAN, CRD, KUBE, MEMBER, PKI, CRON],
-    "operator/sim": [PLAN, CRD, KUBE, MEMBER, PKI, "operator/main", RAFT, MEMBERSHIP],
+    "operator/sim": [PLAN, CRD, KUBE, MEMBER, PKI, "operator/main", RAFT, STATE],
     LOCAL: [KUBE, "operator/sim"],
     OPERATOR_ENTRY: [PLAN, CRD, KUBE, MEMBER, PKI, CRON, "operator/main", LOCAL],
     "operator/kubectl": [KUBE, CRD],
     "fuzz": [],
     BACKUP: [],
-    "ctl": [BACKUP, IMPORT, BOLT, STORAGE, IO, MVCC, "proto"],
-    "bench": [NET, IO, "proto"],
-    "e2e": [NET, IO, "proto"],
+    "ctl": [BACKUP, IMPORT, BOLT, STORAGE, IO, REAL, STATE, MVCC, "proto"],
+    "bench": [NET, TLS, IO, REAL, "proto"],
+    "e2e": [NET, IO, REAL, "proto"],
 }
-PURE = [RAFT, MVCC, PLAN]
+PURE = [RAFT, MVCC, STATE, PLAN]
 
 # Standard headers without clock, thread, lock, file, stream or randomness.
 PURE_HEADERS = set("""
@@ -69,6 +75,7 @@ PURE_HEADERS = set("""
     numeric optional ostream queue ranges set span sstream string string_view tuple type_traits
     typeinfo unordered_map unordered_set utility variant vector
 """.split())
+PURE_EXCEPTIONS = {(STATE, "openssl/evp.h")}  # member IDs are made with SHA-1, as in etcd
 PURE_WORDS = re.compile(
     r"\b(std::(chrono|thread|jthread|mutex|shared_mutex|atomic\w*|random_device|mt19937\w*|this_thread|"
     r"condition_variable|ifstream|ofstream|fstream|cout|cerr|filesystem|rand)|absl::|google::protobuf|"
@@ -79,7 +86,7 @@ OS_HEADERS = re.compile(
     r"^(sys/.*|unistd\.h|fcntl\.h|pthread\.h|time\.h|ctime|netinet/.*|arpa/.*|netdb\.h|signal\.h|poll\.h|"
     r"thread|mutex|shared_mutex|condition_variable|future|random|fstream|filesystem|liburing\.h)$")
 OS_WORDS = re.compile(r"\b(\w+_clock::now|std::random_device|getenv)\b")
-OS_ALLOWED = [IO, "server/main", "server/sim"]
+OS_ALLOWED = [IO, REAL, "server/main", "server/sim"]
 # A pin of segments may be dropped by any thread, so the list of files to remove has a lock. Name servers are asked
 # before anything else starts.
 OS_EXCEPTIONS = {(STORAGE, "mutex")} | {(DISCOVERY, h) for h in ("arpa/nameser.h", "netdb.h", "netinet/in.h")}
@@ -104,13 +111,12 @@ def layer_of(path):
     for folder in LAYERS:
         if path.startswith(folder + "/") and (best is None or len(folder) > len(best)):
             best = folder
-    return MEMBERSHIP if best == NODE and pathlib.PurePath(path).stem in MEMBERSHIP_FILES else best
+    return best
 
 
 def allowed_for(layer):
     """The folders that a layer may use, itself included."""
-    allowed = LAYERS[layer] + [layer, "base"]
-    return allowed + [MEMBERSHIP] if NODE in allowed else allowed
+    return LAYERS[layer] + [layer, "base"]
 
 
 def is_test(path):
@@ -156,12 +162,14 @@ def check_own_include(where, layer, header, test, found):
     allowed = allowed_for(layer)
     if test and layer in (MEMBER, "operator/kubectl"):
         allowed = allowed + ["operator/sim"]
+    if test and IO in allowed:
+        allowed = allowed + [REAL]
     if target not in allowed:
         found.append(f"{where}: {layer} must not use {target}")
 
 
 def check_system_include(where, layer, header, found):
-    if layer in PURE and header not in PURE_HEADERS:
+    if layer in PURE and header not in PURE_HEADERS and (layer, header) not in PURE_EXCEPTIONS:
         found.append(f"{where}: {layer} is pure and must not include <{header}>")
     elif layer.startswith("server/") and layer not in OS_ALLOWED and OS_HEADERS.match(header) and (layer, header) not in OS_EXCEPTIONS:
         found.append(f"{where}: only server/io may include <{header}>")

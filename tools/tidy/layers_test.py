@@ -37,6 +37,7 @@ class LayersTest(unittest.TestCase):
     def test_layer_above(self):
         self.expect("server/mvcc/a.cc", '#include "server/raft/raft.h"\n', "a.cc:1", "must not use server/raft")
         self.expect("server/io/a.h", '#include "server/net/http.h"\n', "must not use server/net")
+        self.expect("server/node/a.h", '#include "server/io/real/loop.h"\n', "must not use server/io/real")
         self.expect("operator/plan/a.h", '#include "operator/crd/types.h"\n', "must not use operator/crd")
         self.expect("server/raft/a_test.cc", '#include "server/io/io.h"\n', "must not use server/io")
 

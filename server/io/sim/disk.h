@@ -127,7 +127,7 @@ class DiskImage {
   DiskStats stats_;
 };
 
-// A process's view of its machine's disk: the calls of io::Disk, for one life. Calls of a dead life have no effect.
+// A process's view of its machine's disk: the calls of Disk, for one life. Calls of a dead life have no effect.
 // `complete` is how completions reach the process's loop.
 std::unique_ptr<Disk> make_sim_disk(DiskImage* image, Life life, std::function<void(std::function<void()>)> complete);
 

@@ -1,7 +1,7 @@
 // SimWorld: hosts, a network between them and a disk in each, in one thread, in virtual time, from one seed.
 //
 // A host is a machine: an address, a disk, a clock offset. On it runs at most one process at a time, started with
-// start_process(), which gives the io::World to build a node from. The owner of the simulation holds that node and must
+// start_process(), which gives the World to build a node from. The owner of the simulation holds that node and must
 // destroy it when on_process_end tells; every event of the dead process is dropped, its sockets are gone, its disk
 // keeps what it kept.
 //

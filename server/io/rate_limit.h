@@ -1,0 +1,34 @@
+// A token bucket: events above the rate are a reason to end a connection, or to leave out a line in the log.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+#include "server/io/io.h"
+
+namespace fairlead::io {
+
+class RateLimit {
+ public:
+  bool allow(Nanos now, uint32_t per_second, uint32_t burst);
+
+ private:
+  Nanos since_ = 0;
+  double tokens_ = -1;
+};
+
+inline bool RateLimit::allow(Nanos now, uint32_t per_second, uint32_t burst) {
+  if (per_second == 0) return true;
+  if (tokens_ < 0) {
+    tokens_ = burst;
+  } else {
+    double earned = static_cast<double>(now - since_) / static_cast<double>(kSecond) * per_second;
+    tokens_ = std::min<double>(burst, tokens_ + earned);
+  }
+  since_ = now;
+  if (tokens_ < 1) return false;
+  tokens_ -= 1;
+  return true;
+}
+
+}  // namespace fairlead::io

@@ -1,0 +1,35 @@
+// The kinds of requests, as metrics name them.
+#pragma once
+
+#include <array>
+#include <cstdint>
+
+namespace fairlead::state {
+
+enum Operation : uint8_t {
+  kOpPut,
+  kOpDeleteRange,
+  kOpTxn,
+  kOpCompaction,
+  kOpLeaseGrant,
+  kOpLeaseRevoke,
+  kOpLeaseCheckpoint,
+  kOpMemberAttributes,
+  kOpUnknown,
+  kOpRange,        // reads: never applied
+  kOpReadonlyTxn,  // likewise
+  kOperationCount,
+};
+constexpr std::array<const char*, kOperationCount> kOperationNames = {"Put",
+                                                                      "DeleteRange",
+                                                                      "Txn",
+                                                                      "Compaction",
+                                                                      "LeaseGrant",
+                                                                      "LeaseRevoke",
+                                                                      "LeaseCheckpoint",
+                                                                      "ClusterMemberAttrSet",
+                                                                      "unknown",
+                                                                      "Range",
+                                                                      "ReadonlyTxn"};
+
+}  // namespace fairlead::state
