@@ -347,7 +347,7 @@ class CountingRandom final : public io::Random {
   uint64_t n_ = 0;
 };
 
-TEST(identity::Passwords, HashesUnderWayAreBounded) {
+TEST(Passwords, HashesUnderWayAreBounded) {
   StuckWorkers workers;
   CountingRandom random;
   io::World world;

@@ -45,7 +45,7 @@ std::shared_ptr<const identity::Jwt> make(std::string_view method, std::string_v
   return jwt.is_ok() ? *jwt : nullptr;
 }
 
-TEST(identity::Jwt, EveryAlgorithmSignsAndVerifies) {
+TEST(Jwt, EveryAlgorithmSignsAndVerifies) {
   KeyPair rsa = new_rsa(), p256 = new_ec("P-256"), p384 = new_ec("P-384"), p521 = new_ec("P-521"), ed = new_ed();
   KeyPair secret{"a shared secret of many bytes", ""};
   const std::pair<const char*, const KeyPair*> methods[] = {
@@ -78,7 +78,7 @@ TEST(identity::Jwt, EveryAlgorithmSignsAndVerifies) {
   }
 }
 
-TEST(identity::Jwt, AnotherAlgorithmOrKeyIsRefused) {
+TEST(Jwt, AnotherAlgorithmOrKeyIsRefused) {
   KeyPair rsa = new_rsa(), other = new_rsa();
   auto rs256 = make("RS256", rsa.public_pem, rsa.private_pem);
   auto rs512 = make("RS512", rsa.public_pem, rsa.private_pem);
@@ -94,7 +94,7 @@ TEST(identity::Jwt, AnotherAlgorithmOrKeyIsRefused) {
 }
 
 // Signed by the right key all the same: these have to be refused for what they say.
-TEST(identity::Jwt, ClaimsThatAreMissingOrWrong) {
+TEST(Jwt, ClaimsThatAreMissingOrWrong) {
   auto jwt = make("HS256", "", "secret");
   auto sign = [&](const std::string& head, const std::string& body) {
     // By hand: Jwt::sign() makes only good ones.
@@ -120,7 +120,7 @@ TEST(identity::Jwt, ClaimsThatAreMissingOrWrong) {
     EXPECT_FALSE(jwt->verify(sign(bad, R"({"username":"ann","revision":3})"), 5)) << bad;
 }
 
-TEST(identity::Jwt, NoiseIsRefused) {
+TEST(Jwt, NoiseIsRefused) {
   auto jwt = make("HS256", "", "secret");
   std::string good = *jwt->sign({"ann", 7, 1000});
   EXPECT_FALSE(jwt->verify("", 0));
@@ -139,7 +139,7 @@ TEST(identity::Jwt, NoiseIsRefused) {
   EXPECT_FALSE(jwt->verify(deep + "." + deep + ".AAAA", 0));
 }
 
-TEST(identity::Jwt, TokensAreBounded) {
+TEST(Jwt, TokensAreBounded) {
   auto jwt = make("HS256", "", "secret");
   std::string token, longer;
   for (size_t name = 1; longer.size() <= identity::kTokenBytesMax; ++name) {
@@ -151,7 +151,7 @@ TEST(identity::Jwt, TokensAreBounded) {
   EXPECT_FALSE(jwt->verify(longer, 0));
 }
 
-TEST(identity::Jwt, KeysAreCheckedAtTheStart) {
+TEST(Jwt, KeysAreCheckedAtTheStart) {
   KeyPair rsa = new_rsa(), other = new_rsa(), p256 = new_ec("P-256"), ed = new_ed();
   auto error = [](std::string_view method, std::string_view pub, std::string_view priv) {
     return std::string(identity::Jwt::create(method, pub, priv).status().message());
@@ -168,7 +168,7 @@ TEST(identity::Jwt, KeysAreCheckedAtTheStart) {
   EXPECT_EQ(error("EdDSA", "", ed.private_pem), "");
 }
 
-TEST(identity::Jwt, AuthTokenOption) {
+TEST(Jwt, AuthTokenOption) {
   auto options = parse_auth_token("simple");
   ASSERT_TRUE(options.is_ok());
   EXPECT_FALSE(options->has_value());
