@@ -4,13 +4,14 @@ fairlead_library(fairlead_api
   SOURCES
     access.cc
     admit.cc
+    api.cc
     audit.cc
     auth.cc
-    claim.cc
     debug_pages.cc
     downgrade.cc
     election.cc
     health.cc
+    health_pages.cc
     http.cc
     identity.cc
     kv.cc
@@ -20,11 +21,13 @@ fairlead_library(fairlead_api
     maintenance.cc
     members.cc
     metrics.cc
+    pages.cc
     peer_pages.cc
     probe.cc
     reflection.cc
     snapshot.cc
     top.cc
+    waiter.cc
     watch.cc
   DEPS fairlead_base fairlead_proto fairlead_net fairlead_node nlohmann_json::nlohmann_json
     fairlead_identity fairlead_gateway fairlead_telemetry OpenSSL::Crypto)
@@ -32,5 +35,5 @@ fairlead_test(api_test SOURCES auth_test.cc identity_test.cc jwt_test.cc kv_code
   DEPS fairlead_api node_test_cluster)
 fairlead_fuzz(requests SOURCES requests_fuzz.cc DEPS fairlead_api)
 fairlead_fuzz(calls SOURCES calls_fuzz.cc DEPS fairlead_api node_test_cluster)
-fairlead_precompile(fairlead_api server/api/api.h server/api/proto_util.h)
+fairlead_precompile(fairlead_api server/api/services.h server/api/proto_util.h)
 fairlead_precompile(api_test gtest/gtest.h server/api/api.h server/node/cluster_for_test.h)

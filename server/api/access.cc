@@ -2,7 +2,6 @@
 
 #include <unordered_map>
 
-#include "server/api/api.h"
 #include "server/mvcc/errors.h"
 
 namespace fairlead::api {
@@ -78,23 +77,29 @@ const Access* access_of(std::string_view path) {
   return it == table().end() ? nullptr : &it->second;
 }
 
-Asker Api::asker(const net::CallRef& call) {
+Status AccessControl::open(std::string_view auth_token) {
+  ASSIGN_OR_RETURN(std::optional<identity::JwtOptions> jwt, parse_auth_token(auth_token));
+  if (!jwt) return {};
+  return identities_.use_jwt(*jwt);
+}
+
+Requester AccessControl::requester(const net::CallRef& call) {
   Result<state::Caller> who = caller(call);
   return {who.is_ok() ? who->user : std::string(), std::string(call->peer_address())};
 }
 
-Result<state::Caller> Api::caller(const net::CallRef& call) {
+Result<state::Caller> AccessControl::caller(const net::CallRef& call) {
   if (!node_.auth().enabled()) return state::Caller();
-  if (admitted_call_ == call.get()) return *admitted_;
+  if (authorized_call_ == call.get()) return *authorized_caller_;
   return identities_.resolve(*call);
 }
 
-Status Api::require_admin(const net::CallRef& call) {
+Status AccessControl::require_admin(const net::CallRef& call) {
   ASSIGN_OR_RETURN(state::Caller who, caller(call));
   return node_.check_admin(who);
 }
 
-void Api::with_caller(const net::CallRef& call, std::function<void(const Result<state::Caller>&)> use) {
+void AccessControl::with_caller(const net::CallRef& call, std::function<void(const Result<state::Caller>&)> use) {
   if (!node_.auth().enabled()) return use(state::Caller());
   Result<state::Caller> who = caller(call);
   if (who.is_ok() && !who->nobody()) return use(who);
@@ -103,22 +108,22 @@ void Api::with_caller(const net::CallRef& call, std::function<void(const Result<
   });
 }
 
-void Api::with_http_admin(const net::HttpRequest& request, std::string common_name,
-                          std::function<void(const Status&)> use) {
+void AccessControl::with_http_admin(const net::HttpRequest& request, std::string common_name,
+                                    std::function<void(const Status&)> use) {
   if (!node_.auth().enabled()) return use(Status());
   std::string token(Identities::without_bearer(request.header("authorization")));
-  auto judge = [this, token, common_name = std::move(common_name)]() -> Status {
+  auto check = [this, token, common_name = std::move(common_name)]() -> Status {
     ASSIGN_OR_RETURN(state::Caller who, identities_.resolve(token, common_name));
     return node_.check_admin(who);
   };
-  if (judge().is_ok()) return use(Status());
+  if (check().is_ok()) return use(Status());
   identities_.learn(token,
-                    [judge, use = std::move(use)](const Status& learned) { use(learned.is_ok() ? judge() : learned); });
+                    [check, use = std::move(use)](const Status& learned) { use(learned.is_ok() ? check() : learned); });
 }
 
 // ---- the gate before every handler
 
-Status Api::admit(Access access, const Result<state::Caller>& who) const {
+Status AccessControl::authorize(Access access, const Result<state::Caller>& who) const {
   RETURN_IF_ERROR(who.status());
   if (!node_.auth().enabled()) return {};
   if (access == Access::kAdmin) return node_.check_admin(*who);
@@ -127,20 +132,21 @@ Status Api::admit(Access access, const Result<state::Caller>& who) const {
 
 // A refusal is said only after this member has caught up: it may not know the token yet, or a right that was granted
 // through another member.
-void Api::run_admitted(Access access, const net::UnaryMethod& inner, net::CallRef call, Bytes request, bool again) {
+void AccessControl::run_authorized(Access access, const net::UnaryMethod& inner, net::CallRef call, Bytes request,
+                                   bool again) {
   Result<state::Caller> who = caller(call);
-  if (Status s = admit(access, who); !s.is_ok()) {
+  if (Status s = authorize(access, who); !s.is_ok()) {
     if (again) return call->finish(s);
     return identities_.learn(call, [this, access, &inner, call, request](const Status& learned) {
       if (!learned.is_ok()) return call->finish(learned);
-      if (!call->done()) run_admitted(access, inner, call, request, true);
+      if (!call->done()) run_authorized(access, inner, call, request, true);
     });
   }
-  admitted_call_ = call.get();
-  admitted_ = &*who;
+  authorized_call_ = call.get();
+  authorized_caller_ = &*who;
   inner(std::move(call), std::move(request));
-  admitted_call_ = nullptr;
-  admitted_ = nullptr;
+  authorized_call_ = nullptr;
+  authorized_caller_ = nullptr;
 }
 
 namespace {
@@ -183,9 +189,9 @@ class Waiting final : public net::CallHandler {
 
 }  // namespace
 
-std::unique_ptr<net::CallHandler> Api::open_admitted(Access access, const net::StreamMethod& inner,
-                                                     net::ServerCall& call) {
-  Status s = admit(access, caller(call.ref()));
+std::unique_ptr<net::CallHandler> AccessControl::open_authorized(Access access, const net::StreamMethod& inner,
+                                                                 net::ServerCall& call) {
+  Status s = authorize(access, caller(call.ref()));
   if (s.is_ok()) return inner(call);
   auto waiting = std::make_unique<Waiting>();
   // The handler lives as long as the call is not done.
@@ -193,13 +199,13 @@ std::unique_ptr<net::CallHandler> Api::open_admitted(Access access, const net::S
                     [this, access, &inner, ref = call.ref(), handler = waiting.get()](const Status& learned) {
                       if (ref->done()) return;
                       if (!learned.is_ok()) return ref->finish(learned);
-                      if (Status again = admit(access, caller(ref)); !again.is_ok()) return ref->finish(again);
+                      if (Status again = authorize(access, caller(ref)); !again.is_ok()) return ref->finish(again);
                       handler->become(*ref, inner(*ref));
                     });
   return waiting;
 }
 
-void Api::guard(net::Router& router) {
+void AccessControl::guard(net::Router& router) {
   for (const auto& route : router.routes()) {
     const Access* known = access_of(route->path);
     Access access = known ? *known : Access::kAdmin;
@@ -208,12 +214,12 @@ void Api::guard(net::Router& router) {
       auto inner = std::make_shared<net::UnaryMethod>(std::move(route->unary));
       route->unary = [this, access, inner](net::CallRef call, Bytes request) {
         if (!node_.auth().enabled()) return (*inner)(std::move(call), std::move(request));
-        run_admitted(access, *inner, std::move(call), std::move(request), false);
+        run_authorized(access, *inner, std::move(call), std::move(request), false);
       };
     } else if (access != Access::kKeys) {  // those ask for themselves, message by message
       auto inner = std::make_shared<net::StreamMethod>(std::move(route->stream));
       route->stream = [this, access, inner](net::ServerCall& call) {
-        return node_.auth().enabled() ? open_admitted(access, *inner, call) : (*inner)(call);
+        return node_.auth().enabled() ? open_authorized(access, *inner, call) : (*inner)(call);
       };
     }
   }

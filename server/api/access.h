@@ -1,20 +1,28 @@
-// Who may call what: every gRPC method has a class, and Api wraps each method of the router with the check of its class
-// before its handler runs. A method without a class is the administrator's alone, and access_test fails until it has
-// one: a new service adds its lines to the table in access.cc.
+// Who may call what: every gRPC method has a class, and AccessControl wraps each method of the router with the check of
+// its class. A method without a class is the administrator's alone, and auth_test.cc fails until it has one:
+// a new service adds its lines to the table in access.cc.
 //
 //   kOpen      no identity is asked for (a token that is not valid is still refused where etcd refuses it)
 //   kAnyUser   any authenticated user; the handler may ask for more
 //   kAdmin     users with the role root
-//   kKeys      judged by the keys it touches, where it takes effect: the handler hands Api::caller() on to the node
+//   kKeys      authorized by the keys it touches, where it takes effect: the handler hands caller() on to the node
 //
-// Handlers get the caller by Api::caller(call): inside the handler's first, synchronous part it costs no look-up.
-// A stream's handler outlives its token: it asks again, with Api::with_caller(), for each message that needs rights.
+// Handlers get the caller by caller(call): inside the handler's first, synchronous part it costs no look-up.
+// A stream's handler outlives its token: it asks again, with with_caller(), for each message that needs rights.
 //
 // While authentication is off all of this is one branch per call.
 // Protocol: etcd's auth rules, Documentation/op-guide/authentication of etcd 3.7.
 #pragma once
 
+#include <functional>
+#include <memory>
+#include <string>
 #include <string_view>
+
+#include "server/api/audit.h"
+#include "server/api/identity.h"
+#include "server/net/router.h"
+#include "server/node/node.h"
 
 namespace fairlead::api {
 
@@ -22,5 +30,44 @@ enum class Access : uint8_t { kOpen, kAnyUser, kAdmin, kKeys };
 
 // Null: the method has no class.
 const Access* access_of(std::string_view path);
+
+class AccessControl {
+ public:
+  AccessControl(const io::World& world, node::Node& node) : node_(node), identities_(world, node) {}
+
+  // Before anything is served: reads the keys of --auth-token, and blocks.
+  Status open(std::string_view auth_token);
+  // Wraps the methods that the router has now.
+  void guard(net::Router& router);
+
+  // The caller's identity; anonymous while authentication is off or where none was shown. Unauthenticated "invalid auth
+  // token" for a token that is not valid.
+  Result<state::Caller> caller(const net::CallRef& call);
+  // For the log; take it while the call is not done.
+  Requester requester(const net::CallRef& call);
+  Status require_admin(const net::CallRef& call);  // etcd's error unless the caller has the role root
+  // The same for streams, and for whoever must not be wrong: a token that this member does not know yet is waited for.
+  // Runs `use` inside the call where nothing has to be waited for; not at all once the call is done.
+  void with_caller(const net::CallRef& call, std::function<void(const Result<state::Caller>&)> use);
+
+  // For pages that only root may use: authorized by the token in the header Authorization, else by the name of a
+  // certificate.
+  void with_http_admin(const net::HttpRequest& request, std::string common_name,
+                       std::function<void(const Status&)> use);
+
+  Identities& identities() { return identities_; }
+
+ private:
+  Status authorize(Access access, const Result<state::Caller>& who) const;
+  void run_authorized(Access access, const net::UnaryMethod& inner, net::CallRef call, Bytes request, bool again);
+  std::unique_ptr<net::CallHandler> open_authorized(Access access, const net::StreamMethod& inner,
+                                                    net::ServerCall& call);
+
+  node::Node& node_;
+  Identities identities_;
+  // While an authorized handler's first part runs: whose call it is.
+  const net::ServerCall* authorized_call_ = nullptr;
+  const state::Caller* authorized_caller_ = nullptr;
+};
 
 }  // namespace fairlead::api

@@ -1,19 +1,36 @@
-// What holds for every call, whatever its method: versions are counted, and who asked for a leader gets an error where
-// there is none (metadata "hasleader", clientv3's WithRequireLeader).
+#include "server/api/admit.h"
+
 #include <algorithm>
 
+#include "base/failpoint.h"
 #include "base/text.h"
-#include "server/api/api.h"
 
 namespace fairlead::api {
 namespace {
 
-constexpr size_t kStreamsLook = 1024;      // this many, and ended ones are dropped between looks
-constexpr int kLooksWithoutLeaderMax = 3;  // election timeouts, as etcd: a stream costs more to open again than a call
+constexpr size_t kStreamsPruneMin = 1024;   // this many, and ended ones are dropped between checks
+constexpr int kChecksWithoutLeaderMax = 3;  // election timeouts, as etcd: a stream costs more to open again than a call
+
+// Its keys, leases and users may not be the cluster's: only what says so, or helps to get rid of it, is answered.
+bool served_when_fenced(std::string_view path) {
+  if (path == "/etcdserverpb.Maintenance/Snapshot") return false;
+  for (std::string_view service : {"/etcdserverpb.KV/", "/etcdserverpb.Watch/", "/etcdserverpb.Lease/",
+                                   "/etcdserverpb.Auth/", "/v3lockpb.Lock/", "/v3electionpb.Election/"})
+    if (path.starts_with(service)) return false;
+  return true;
+}
 
 }  // namespace
 
-Status Api::admit_call(net::ServerCall& call, const Bytes* request) {
+bool is_fenced(const node::Node& node) {
+  return state::is_fenced(node.alarms(), node.members(), node.feature_level().in_force(), node.member_id());
+}
+
+Admission::Admission(const io::World& world, const node::Node& node) : world_(world), node_(node) { schedule_check(); }
+
+Admission::~Admission() { world_.loop->cancel_timer(timer_); }
+
+Status Admission::admit(net::ServerCall& call, const Bytes* request) {
   if (Status s = served_here(call.path()); !s.is_ok()) return s;
   std::string_view version = call.metadata("client-api-version");
   if (!version.empty() && !is_utf8(version)) return {Code::kInvalidArgument, "etcdserver: invalid client api version"};
@@ -21,15 +38,24 @@ Status Api::admit_call(net::ServerCall& call, const Bytes* request) {
   bool needs_leader = call.metadata("hasleader") == "true";
   if (needs_leader && !node_.has_leader()) return node::err_no_leader();
   if (request) return {};
-  if (streams_.size() >= streams_look_at_) {
+  if (streams_.size() >= streams_prune_at_) {
     std::erase_if(streams_, [](const OpenStream& stream) { return stream.call->done(); });
-    streams_look_at_ = std::max(kStreamsLook, 2 * streams_.size());
+    streams_prune_at_ = std::max(kStreamsPruneMin, 2 * streams_.size());
   }
   streams_.push_back({call.ref(), needs_leader});
   return {};
 }
 
-void Api::count_client_version(bool unary, std::string_view version) {
+Status Admission::served_here(std::string_view path) const {
+  FAILPOINT(afterIsMemberExist);
+  if (is_fenced(node_) && !served_when_fenced(path)) return state::err_fenced();
+  if (!node_.is_learner()) return {};
+  bool served = path == "/etcdserverpb.Maintenance/Status" || path == "/etcdserverpb.Maintenance/Snapshot" ||
+                path == "/etcdserverpb.KV/Range";  // which asks itself whether it is serializable
+  return served ? Status() : node::err_not_for_learner();
+}
+
+void Admission::count_client_version(bool unary, std::string_view version) {
   if (version.empty()) version = "unknown";
   if (version.size() > kClientVersionBytesMax) version = "other";
   size_t known = 0;
@@ -45,7 +71,7 @@ void Api::count_client_version(bool unary, std::string_view version) {
   client_versions_.push_back({unary, std::string(version), 1});
 }
 
-void Api::end_streams(const Status& why, const std::function<bool(const OpenStream&)>& which) {
+void Admission::end_streams(const Status& why, const std::function<bool(const OpenStream&)>& which) {
   std::vector<net::CallRef> ended;  // what ends may open others
   std::erase_if(streams_, [&](const OpenStream& stream) {
     if (!which(stream)) return false;
@@ -55,15 +81,15 @@ void Api::end_streams(const Status& why, const std::function<bool(const OpenStre
   for (net::CallRef& call : ended) call->finish(why);
 }
 
-void Api::watch_for_a_leader() {
-  leader_timer_ = world_.loop->add_timer(world_.loop->now() + node_.config().election_timeout, [this] {
+void Admission::schedule_check() {
+  timer_ = world_.loop->add_timer(world_.loop->now() + node_.config().election_timeout, [this] {
     std::erase_if(streams_, [](const OpenStream& stream) { return stream.call->done(); });
-    looks_without_leader_ = node_.has_leader() ? 0 : looks_without_leader_ + 1;
-    if (looks_without_leader_ >= kLooksWithoutLeaderMax)
+    checks_without_leader_ = node_.has_leader() ? 0 : checks_without_leader_ + 1;
+    if (checks_without_leader_ >= kChecksWithoutLeaderMax)
       end_streams(node::err_no_leader(), [](const OpenStream& stream) { return stream.needs_leader; });
-    if (fenced())
+    if (is_fenced(node_))
       end_streams(state::err_fenced(), [this](const OpenStream& s) { return !served_here(s.call->path()).is_ok(); });
-    watch_for_a_leader();
+    schedule_check();
   });
 }
 

@@ -35,9 +35,9 @@ std::string_view change_name(state::ChangeKind kind) {
 
 }  // namespace
 
-void log_auth_change(io::Logger& log, const Asker& asker, const state::AuthChange& c) {
+void log_auth_change(io::Logger& log, const Requester& requester, const state::AuthChange& c) {
   using Kind = state::AuthChange::Kind;
-  io::Field by{"by-user", asker.user}, from{"remote-address", asker.address};
+  io::Field by{"by-user", requester.user}, from{"remote-address", requester.address};
   switch (c.kind) {
     case Kind::kEnable:
       return log.info("enabled authentication", {by, from});
@@ -74,14 +74,14 @@ void log_auth_change(io::Logger& log, const Asker& asker, const state::AuthChang
   }
 }
 
-void log_member_change(io::Logger& log, const Asker& asker, const state::MemberChange& change) {
+void log_member_change(io::Logger& log, const Requester& requester, const state::MemberChange& change) {
   std::string urls;
   for (const std::string& url : change.peer_urls) urls += (urls.empty() ? "" : ",") + url;
   log.info("a client changed the members", {{"change", change_name(change.kind)},
                                             {"member-id", hex(change.id.value)},
                                             {"peer-urls", urls},
-                                            {"by-user", asker.user},
-                                            {"remote-address", asker.address}});
+                                            {"by-user", requester.user},
+                                            {"remote-address", requester.address}});
 }
 
 }  // namespace fairlead::api

@@ -10,12 +10,12 @@
 
 namespace fairlead::api {
 
-struct Asker {
-  std::string user;  // empty: nobody said who they are
+struct Requester {
+  std::string user;  // empty: anonymous
   std::string address;
 };
 
-void log_auth_change(io::Logger& log, const Asker& asker, const state::AuthChange& change);
-void log_member_change(io::Logger& log, const Asker& asker, const state::MemberChange& change);
+void log_auth_change(io::Logger& log, const Requester& requester, const state::AuthChange& change);
+void log_member_change(io::Logger& log, const Requester& requester, const state::MemberChange& change);
 
 }  // namespace fairlead::api

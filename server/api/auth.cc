@@ -1,8 +1,8 @@
-// The Auth service: users, roles, permissions, log-in. Who may call what is in access.cc; the rules are state::Auth's.
+#include "server/api/auth.h"
+
 #include <openssl/crypto.h>
 
 #include "base/text.h"
-#include "server/api/api.h"
 #include "server/api/proto_util.h"
 #include "server/mvcc/errors.h"
 
@@ -48,7 +48,7 @@ void wipe(std::string* secret) {
 
 }  // namespace
 
-struct Api::LogIn {
+struct AuthService::LogIn {
   net::CallRef call;
   std::string name;
   std::string password;
@@ -57,25 +57,20 @@ struct Api::LogIn {
   ~LogIn() { wipe(&password); }
 };
 
-Status Api::open_auth() {
-  ASSIGN_OR_RETURN(std::optional<identity::JwtOptions> jwt, parse_auth_token(options_.auth.token));
-  if (!jwt) return {};
-  return identities_.use_jwt(*jwt);
-}
-
-void Api::change_users(net::CallRef call, const state::AuthChange& change) {
+void AuthService::change_users(net::CallRef call, const state::AuthChange& change) {
   Result<state::Caller> who = caller(call);
   if (!who.is_ok()) return call->finish(who.status());
-  state::AuthChange told = change;
-  told.password.clear();
-  node_.propose_auth(*who, change, [this, call, asker = asker(call), told](const Status& status, Index) {
-    if (!status.is_ok()) return call->finish(status);
-    log_auth_change(*world_.log, asker, told);
-    call->reply(encode_header_only(header()));
-  });
+  state::AuthChange logged = change;
+  logged.password.clear();
+  node_.propose_auth(*who, change,
+                     [this, call, requester = access_.requester(call), logged](const Status& status, Index) {
+                       if (!status.is_ok()) return call->finish(status);
+                       log_auth_change(*world_.log, requester, logged);
+                       call->reply(encode_header_only(header()));
+                     });
 }
 
-void Api::change_users_hashed(net::CallRef call, std::string password, state::AuthChange change) {
+void AuthService::change_users_hashed(net::CallRef call, std::string password, state::AuthChange change) {
   passwords_.hash(std::move(password), [this, call, change = std::move(change)](Result<std::string> hash) mutable {
     if (call->done()) return;
     if (!hash.is_ok()) return call->finish(hash.status());
@@ -84,13 +79,13 @@ void Api::change_users_hashed(net::CallRef call, std::string password, state::Au
   });
 }
 
-void Api::add_auth(net::Router& router) {
+void AuthService::add_routes(net::Router& router) {
   router.add_unary("/etcdserverpb.Auth/AuthEnable",
                    [this](net::CallRef call, Bytes) { change_users(call, change_of(Kind::kEnable)); });
   router.add_unary("/etcdserverpb.Auth/AuthDisable",
                    [this](net::CallRef call, Bytes) { change_users(call, change_of(Kind::kDisable)); });
   router.add_unary("/etcdserverpb.Auth/AuthStatus", [this](net::CallRef call, Bytes) {
-    with_caller(call, [this, call](const Result<state::Caller>& who) {
+    access_.with_caller(call, [this, call](const Result<state::Caller>& who) {
       if (!who.is_ok()) return call->finish(who.status());
       node_.barrier([this, call](const Status& status) {
         if (!status.is_ok()) return call->finish(status);
@@ -122,7 +117,7 @@ void Api::add_auth(net::Router& router) {
 // ---- log-in
 
 // Whether the user exists or the password is wrong: the same time, the same words.
-void Api::log_in(std::shared_ptr<LogIn> attempt) {
+void AuthService::log_in(std::shared_ptr<LogIn> attempt) {
   if (attempt->call->done()) return;
   if (!node_.auth().enabled()) return attempt->call->finish(mvcc::err_auth_not_enabled());
   if (++attempt->tries > kLogInTriesMax) return attempt->call->finish(mvcc::err_auth_old_revision());
@@ -139,7 +134,7 @@ void Api::log_in(std::shared_ptr<LogIn> attempt) {
   });
 }
 
-void Api::give_token(std::shared_ptr<LogIn> attempt) {
+void AuthService::give_token(std::shared_ptr<LogIn> attempt) {
   auto reply_with = [this, attempt](const std::string& token) {
     // The password that was checked may be the user's no more.
     if (node_.auth().revision() != attempt->auth_revision) return log_in(attempt);
@@ -148,8 +143,8 @@ void Api::give_token(std::shared_ptr<LogIn> attempt) {
     reply.set_token(token);
     attempt->call->reply(serialize(reply));
   };
-  if (identities_.jwt()) {
-    identities_.issue(attempt->name, attempt->auth_revision, [attempt, reply_with](Result<std::string> token) {
+  if (access_.identities().jwt()) {
+    access_.identities().issue(attempt->name, attempt->auth_revision, [attempt, reply_with](Result<std::string> token) {
       if (!token.is_ok()) return attempt->call->finish(token.status());
       reply_with(*token);
     });
@@ -166,7 +161,7 @@ void Api::give_token(std::shared_ptr<LogIn> attempt) {
 
 // ---- users
 
-void Api::add_users(net::Router& router) {
+void AuthService::add_users(net::Router& router) {
   router.add_unary("/etcdserverpb.Auth/UserAdd", [this](net::CallRef call, Bytes in) {
     AuthUserAddRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
@@ -225,7 +220,7 @@ void Api::add_users(net::Router& router) {
 }
 
 // A client may bring the hash itself, as base64.
-void Api::change_password(net::CallRef call, const Bytes& in) {
+void AuthService::change_password(net::CallRef call, const Bytes& in) {
   AuthUserChangePasswordRequest request;
   if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
   state::AuthChange change = change_of(Kind::kUserPassword, request.name());
@@ -246,7 +241,7 @@ void Api::change_password(net::CallRef call, const Bytes& in) {
 
 // ---- roles
 
-void Api::add_roles(net::Router& router) {
+void AuthService::add_roles(net::Router& router) {
   router.add_unary("/etcdserverpb.Auth/RoleAdd", [this](net::CallRef call, Bytes in) {
     AuthRoleAddRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);

@@ -1,10 +1,10 @@
-// Pages for finding faults: /debug/requests, /debug/vars, /debug/pprof/, /config/local/log.
+#include "server/api/debug_pages.h"
+
 #include <algorithm>
 #include <charconv>
 #include <nlohmann/json.hpp>
 
 #include "base/text.h"
-#include "server/api/api.h"
 #include "server/api/pages.h"
 #include "server/io/real/cpu_profile.h"
 #include "server/io/real/symbols.h"
@@ -41,9 +41,9 @@ constexpr std::string_view kIndex =
 
 }  // namespace
 
-bool Api::serve_debug(const net::HttpRequest& request, net::HttpReplyPtr& reply, bool client_port) {
+bool DebugPages::serve(const net::HttpRequest& request, net::HttpReplyPtr& reply, bool client_port) {
   const std::string& path = request.path;
-  if (path == "/config/local/log" && options_.debug.log_level)
+  if (path == "/config/local/log" && options_.log_level)
     return log_level_page(request, std::move(reply), client_port), true;
   if (path == "/debug/requests") return slow_requests_page(request, std::move(reply)), true;
   if (!client_port) return false;
@@ -53,13 +53,12 @@ bool Api::serve_debug(const net::HttpRequest& request, net::HttpReplyPtr& reply,
     r.content_type = "application/json; charset=utf-8";
     return reply->send(std::move(r)), true;
   }
-  if (!options_.debug.enabled || !path.starts_with("/debug/pprof")) return false;
+  if (!options_.enabled || !path.starts_with("/debug/pprof")) return false;
   if (path == "/debug/pprof/profile") return profile_page(request, std::move(reply)), true;
   if (path == "/debug/pprof/symbol") return symbol_page(request, std::move(reply)), true;
   if (path == "/debug/pprof/cmdline") {
     std::string line;
-    for (const std::string& word : options_.debug.command_line)
-      line += (line.empty() ? "" : std::string(1, '\0')) + word;
+    for (const std::string& word : options_.command_line) line += (line.empty() ? "" : std::string(1, '\0')) + word;
     return reply->send(plain(200, line)), true;
   }
   if (path != "/debug/pprof/" && path != "/debug/pprof") return false;
@@ -70,33 +69,33 @@ bool Api::serve_debug(const net::HttpRequest& request, net::HttpReplyPtr& reply,
 
 // The level of now, and another one until the next start: {"Level":"debug"}, as etcd's 3.4 took it. Who may change it:
 // on the client port anybody while authentication is off, else root by its token; on a metrics port nobody.
-void Api::log_level_page(const net::HttpRequest& request, net::HttpReplyPtr reply, bool client_port) {
+void DebugPages::log_level_page(const net::HttpRequest& request, net::HttpReplyPtr reply, bool client_port) {
   if (request.method == "GET")
-    return reply->send(
-        net::HttpResponse::json(200, nlohmann::json{{"Level", options_.debug.log_level()}}.dump() + "\n"));
+    return reply->send(net::HttpResponse::json(200, nlohmann::json{{"Level", options_.log_level()}}.dump() + "\n"));
   if (request.method != "PUT" || !client_port) return reply->send(only(client_port ? "GET, PUT" : "GET"));
   std::shared_ptr<net::HttpReply> shared(std::move(reply));
-  with_http_admin(request, request.peer_common_name, [this, shared, body = request.body](const Status& allowed) {
-    if (!allowed.is_ok()) return shared->send(plain(401, std::string(allowed.message()) + "\n"));
-    auto json = nlohmann::json::parse(body, nullptr, false);
-    if (!json.is_object() || !json.contains("Level") || !json["Level"].is_string())
-      return shared->send(plain(400, "the body is to be {\"Level\":\"debug\"}, or another level\n"));
-    std::string level = json["Level"];
-    std::transform(level.begin(), level.end(), level.begin(), [](unsigned char c) { return std::tolower(c); });
-    if (level == "warning") level = "warn";
-    if (Status s = options_.debug.set_log_level(level); !s.is_ok())
-      return shared->send(plain(400, std::string(s.message()) + "\n"));
-    world_.log->log(io::LogLevel::kWarn, "the log level was changed", {{"level", level}});
-    net::HttpResponse done = plain(204, "");
-    shared->send(std::move(done));
-  });
+  access_.with_http_admin(
+      request, request.peer_common_name, [this, shared, body = request.body](const Status& allowed) {
+        if (!allowed.is_ok()) return shared->send(plain(401, std::string(allowed.message()) + "\n"));
+        auto json = nlohmann::json::parse(body, nullptr, false);
+        if (!json.is_object() || !json.contains("Level") || !json["Level"].is_string())
+          return shared->send(plain(400, "the body is to be {\"Level\":\"debug\"}, or another level\n"));
+        std::string level = json["Level"];
+        std::transform(level.begin(), level.end(), level.begin(), [](unsigned char c) { return std::tolower(c); });
+        if (level == "warning") level = "warn";
+        if (Status s = options_.set_log_level(level); !s.is_ok())
+          return shared->send(plain(400, std::string(s.message()) + "\n"));
+        world_.log->log(io::LogLevel::kWarn, "the log level was changed", {{"level", level}});
+        net::HttpResponse done = plain(204, "");
+        shared->send(std::move(done));
+      });
 }
 
 // Keys and addresses are shown where the debug pages are asked for; times always.
-void Api::slow_requests_page(const net::HttpRequest& request, net::HttpReplyPtr reply) {
+void DebugPages::slow_requests_page(const net::HttpRequest& request, net::HttpReplyPtr reply) {
   if (request.method != "GET" && request.method != "HEAD") return reply->send(only("GET"));
-  std::vector<telemetry::SlowRequest> calls = requests_->slowest();
-  if (!options_.debug.enabled && !world_.log->enabled(io::LogLevel::kDebug))
+  std::vector<telemetry::SlowRequest> calls = requests_.slowest();
+  if (!options_.enabled && !world_.log->enabled(io::LogLevel::kDebug))
     for (telemetry::SlowRequest& r : calls) r.content.clear(), r.peer.clear();
   std::vector<std::string> format = request.query_values("format");
   bool json = (!format.empty() && format[0] == "json") ||
@@ -107,10 +106,10 @@ void Api::slow_requests_page(const net::HttpRequest& request, net::HttpReplyPtr 
   reply->send(std::move(page));
 }
 
-std::string Api::vars_body() const {
+std::string DebugPages::vars_body() const {
   node::NodeStatus s = node_.status();
   const char* state = node_.is_leader() ? "StateLeader" : node_.has_leader() ? "StateFollower" : "StateCandidate";
-  nlohmann::ordered_json vars = {{"cmdline", options_.debug.command_line},
+  nlohmann::ordered_json vars = {{"cmdline", options_.command_line},
                                  {"raft.status",
                                   {{"id", hex(s.member.value)},
                                    {"term", s.term.value},
@@ -121,7 +120,7 @@ std::string Api::vars_body() const {
   return vars.dump(1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
 }
 
-void Api::profile_page(const net::HttpRequest& request, net::HttpReplyPtr reply) {
+void DebugPages::profile_page(const net::HttpRequest& request, net::HttpReplyPtr reply) {
   int64_t seconds = kProfileSecondsDefault;
   if (std::vector<std::string> asked = request.query_values("seconds"); !asked.empty()) {
     auto [end, error] = std::from_chars(asked[0].data(), asked[0].data() + asked[0].size(), seconds);
@@ -131,8 +130,7 @@ void Api::profile_page(const net::HttpRequest& request, net::HttpReplyPtr reply)
   if (Status s = io::start_cpu_profile(); !s.is_ok())
     return reply->send(plain(500, "Could not enable CPU profiling: " + std::string(s.message()) + "\n"));
   std::shared_ptr<net::HttpReply> shared(std::move(reply));
-  world_.loop->add_timer(world_.loop->now() + seconds * io::kSecond, [this, shared, alive = alive_] {
-    if (!*alive) return;
+  auto stop = [this, shared] {
     auto profile = std::make_shared<std::string>();
     world_.workers->run([profile] { *profile = io::stop_cpu_profile(); },
                         [shared, profile] {
@@ -142,12 +140,13 @@ void Api::profile_page(const net::HttpRequest& request, net::HttpReplyPtr reply)
                           r.headers.emplace_back("Content-Disposition", "attachment; filename=\"profile\"");
                           shared->send(std::move(r));
                         });
-  });
+  };
+  world_.loop->add_timer(world_.loop->now() + seconds * io::kSecond, lifetime_.guard(std::move(stop)));
 }
 
 // "0x1234+0x5678" in the body or the query -> a line "0x1234 name" for each that is known; without one: how many
 // symbols there are, as pprof's tools ask first.
-void Api::symbol_page(const net::HttpRequest& request, net::HttpReplyPtr reply) {
+void DebugPages::symbol_page(const net::HttpRequest& request, net::HttpReplyPtr reply) {
   std::string asked = request.method == "POST" ? request.body : request.query;
   if (symbol_pages_ >= kSymbolPagesMax) return reply->send(plain(503, "too many requests\n"));
   ++symbol_pages_;
@@ -167,8 +166,8 @@ void Api::symbol_page(const net::HttpRequest& request, net::HttpReplyPtr reply) 
             *answer += std::string(word) + " " + name + "\n";
         }
       },
-      [this, shared, answer, alive = alive_] {
-        if (*alive) --symbol_pages_;
+      [shared, answer, release = lifetime_.guard([this] { --symbol_pages_; })] {
+        release();
         shared->send(plain(200, *answer));
       });
 }

@@ -1,5 +1,5 @@
-// Maintenance.Downgrade, and the versions as pages and Status show them: etcd 3.7's rules and texts.
-#include "server/api/api.h"
+// Maintenance.Downgrade: etcd 3.7's rules and texts.
+#include "server/api/maintenance.h"
 #include "server/api/proto_util.h"
 
 namespace fairlead::api {
@@ -15,21 +15,14 @@ std::string short_version(const node::Node& node) {
 
 }  // namespace
 
-std::string Api::version_body() const {
-  const std::string& version = node_.cluster_version().version;
-  return "{\"etcdserver\":\"" + std::string(kEtcdVersion) + "\",\"etcdcluster\":\"" +
-         (version.empty() ? "not_decided" : version) + "\",\"storage\":\"" + (version.empty() ? "unknown" : version) +
-         "\"}";
-}
-
-void Api::reply_downgrade(const net::CallRef& call) {
+void MaintenanceService::reply_downgrade(const net::CallRef& call) {
   DowngradeResponse reply;
   fill(reply.mutable_header(), header());
   reply.set_version(short_version(node_));
   call->reply(serialize(reply));
 }
 
-void Api::add_downgrade(net::Router& router) {
+void MaintenanceService::add_downgrade(net::Router& router) {
   router.add_unary("/etcdserverpb.Maintenance/Downgrade", [this](net::CallRef call, Bytes in) {
     DowngradeRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
@@ -52,22 +45,6 @@ void Api::add_downgrade(net::Router& router) {
       if (!s.is_ok() || !enable) return answer(s);
       node_.change_version({state::VersionChange::Kind::kEnableDowngrade, state::to_version(target)}, answer);
     });
-  });
-}
-
-// The peer port's page: whether a downgrade is under way, as of now.
-void Api::downgrade_enabled(const net::HttpRequest& request, net::HttpReplyPtr reply) {
-  if (request.method != "GET") {
-    net::HttpResponse r = net::HttpResponse::text(405, "Method Not Allowed\n");
-    r.headers.emplace_back("Allow", "GET");
-    return reply->send(std::move(r));
-  }
-  std::shared_ptr<net::HttpReply> shared(std::move(reply));
-  node_.barrier([this, shared](const Status& status) {
-    if (!status.is_ok())
-      return shared->send(
-          net::HttpResponse::text(500, "failed linearized read: " + std::string(status.message()) + "\n"));
-    shared->send(net::HttpResponse::text(200, node_.cluster_version().downgrade_enabled() ? "true" : "false"));
   });
 }
 

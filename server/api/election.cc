@@ -1,8 +1,10 @@
-// The election service (v3electionpb.Election): elections for clients that have no library for them.
+#include "server/api/election.h"
+
+#include "base/lifetime.h"
 #include "base/text.h"
 #include "proto/election.pb.h"
-#include "server/api/claim.h"
 #include "server/api/proto_util.h"
+#include "server/api/waiter.h"
 
 namespace fairlead::api {
 namespace {
@@ -50,7 +52,7 @@ mvcc::RangeRequest leader_of(const std::string& prefix, const std::string& end) 
 // again.
 class ObserveCall final : public net::CallHandler, public node::WatchSink {
  public:
-  ObserveCall(Api& api, net::ServerCall& call) : api_(api), call_(call.ref()) {}
+  ObserveCall(const Service& service, net::ServerCall& call) : service_(service), call_(call.ref()) {}
   ~ObserveCall() override { stop_watch(); }
 
   void on_message(net::ServerCall& call, Bytes in) override {
@@ -60,7 +62,7 @@ class ObserveCall final : public net::CallHandler, public node::WatchSink {
     if (!status.is_ok()) return call.finish(status);
     prefix_ = request.name() + "/";
     end_ = prefix_end(prefix_);
-    api_.with_caller(call_, [this](const Result<state::Caller>& who) {
+    service_.access().with_caller(call_, [this](const Result<state::Caller>& who) {
       if (!who.is_ok()) return call_->finish(who.status());
       caller_ = *who;
       look();
@@ -84,40 +86,39 @@ class ObserveCall final : public net::CallHandler, public node::WatchSink {
 
  private:
   void look() {
-    api_.node().range(caller_, Bytes(), leader_of(prefix_, end_),
-                      [this, keep = call_, alive = alive_](const Status& status, const mvcc::RangeResult* result) {
-                        if (!*alive || keep->done()) return;
-                        if (!status.is_ok()) return keep->finish(plain(status));
-                        if (result->kvs.items.empty()) {
-                          following_ = false;
-                          return watch(prefix_, end_, result->revision);
-                        }
-                        mvccpb::KeyValue kv;
-                        fill(&kv, result->kvs.items[0]);
-                        send(kv, result->revision);
-                        following_ = true;
-                        watch(kv.key(), "", result->revision + 1);
-                      });
+    auto found = [this, keep = call_](const Status& status, const mvcc::RangeResult* result) {
+      if (keep->done()) return;
+      if (!status.is_ok()) return keep->finish(plain(status));
+      if (result->kvs.items.empty()) {
+        following_ = false;
+        return watch(prefix_, end_, result->revision);
+      }
+      mvccpb::KeyValue kv;
+      fill(&kv, result->kvs.items[0]);
+      send(kv, result->revision);
+      following_ = true;
+      watch(kv.key(), "", result->revision + 1);
+    };
+    service_.node().range(caller_, Bytes(), leader_of(prefix_, end_), lifetime_.guard(std::move(found)));
   }
   void watch(const std::string& key, const std::string& end, int64_t revision) {
     stop_watch();
-    stream_ = api_.node().open_watch(this);
+    stream_ = service_.node().open_watch(this);
     mvcc::WatchCreateRequest create;
     create.key = key;
     create.range_end = end;
     create.start_revision = revision;
     create.no_delete = !following_;
-    api_.node().watches().create(stream_, create);
+    service_.node().watches().create(stream_, create);
   }
   // From inside a delivery: once it is over.
   void later(std::function<void()> step) {
     ignoring_ = stream_;
     stream_ = 0;
-    api_.world().loop->post([this, alive = alive_, step = std::move(step)] {
-      if (!*alive) return;
-      if (ignoring_ != 0) api_.node().close_watch(std::exchange(ignoring_, 0));
+    service_.world().loop->post(lifetime_.guard([this, step = std::move(step)] {
+      if (ignoring_ != 0) service_.node().close_watch(std::exchange(ignoring_, 0));
       if (!call_->done()) step();
-    });
+    }));
   }
   void look_again() {
     later([this] { look(); });
@@ -130,53 +131,47 @@ class ObserveCall final : public net::CallHandler, public node::WatchSink {
   }
   void send(const mvccpb::KeyValue& kv, int64_t revision) {
     LeaderResponse response;
-    api::fill(response.mutable_header(), api_.header(revision));
+    api::fill(response.mutable_header(), service_.header(revision));
     *response.mutable_kv() = kv;
     call_->send_message(serialize(response));
   }
   void stop_watch() {
     for (mvcc::StreamId* stream : {&stream_, &ignoring_})
-      if (*stream != 0) api_.node().close_watch(std::exchange(*stream, 0));
+      if (*stream != 0) service_.node().close_watch(std::exchange(*stream, 0));
   }
 
-  struct Flag {
-    std::shared_ptr<bool> value = std::make_shared<bool>(true);
-    ~Flag() { *value = false; }
-  };
-
-  Api& api_;
+  const Service& service_;
   net::CallRef call_;
   state::Caller caller_;
   std::string prefix_, end_;
   bool following_ = false;  // a leader's key; else the prefix, until one appears
   mvcc::StreamId stream_ = 0;
   mvcc::StreamId ignoring_ = 0;
-  Flag flag_;
-  std::shared_ptr<bool> alive_ = flag_.value;
+  Lifetime lifetime_;
 };
 
 }  // namespace
 
-void Api::campaign(net::CallRef call, const Bytes& in) {
+void ElectionService::campaign(net::CallRef call, const Bytes& in) {
   CampaignRequest request;
   if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
   Result<state::Caller> who = caller(call);
   if (!who.is_ok()) return call->finish(who.status());
-  auto claim =
-      std::make_shared<Claim>(*this, *who, Claim::Kind::kElection, request.name(), request.lease(), request.value());
-  run_claim(call, std::move(claim), [this, name = request.name()](const Claim& c, int64_t revision) {
+  auto waiter =
+      std::make_shared<Waiter>(*this, *who, Waiter::Kind::kElection, request.name(), request.lease(), request.value());
+  run_waiter(call, std::move(waiter), [this, name = request.name()](const Waiter& owner, int64_t revision) {
     CampaignResponse reply;
     api::fill(reply.mutable_header(), header(revision));
     LeaderKey* leader = reply.mutable_leader();
     leader->set_name(name);
-    leader->set_key(c.key());
-    leader->set_rev(c.create_revision());
-    leader->set_lease(c.lease());
+    leader->set_key(owner.key());
+    leader->set_rev(owner.create_revision());
+    leader->set_lease(owner.lease());
     return serialize(reply);
   });
 }
 
-void Api::proclaim(net::CallRef call, const Bytes& in) {
+void ElectionService::proclaim(net::CallRef call, const Bytes& in) {
   ProclaimRequest request;
   if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
   Result<state::Caller> who = caller(call);
@@ -198,7 +193,7 @@ void Api::proclaim(net::CallRef call, const Bytes& in) {
                 });
 }
 
-void Api::resign(net::CallRef call, const Bytes& in) {
+void ElectionService::resign(net::CallRef call, const Bytes& in) {
   ResignRequest request;
   if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
   Result<state::Caller> who = caller(call);
@@ -216,7 +211,7 @@ void Api::resign(net::CallRef call, const Bytes& in) {
                 });
 }
 
-void Api::leader(net::CallRef call, const Bytes& in) {
+void ElectionService::leader(net::CallRef call, const Bytes& in) {
   LeaderRequest request;
   if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
   Result<state::Caller> who = caller(call);
@@ -235,7 +230,7 @@ void Api::leader(net::CallRef call, const Bytes& in) {
               });
 }
 
-void Api::add_election(net::Router& router) {
+void ElectionService::add_routes(net::Router& router) {
   using net::CallRef;
   router.add_unary("/v3electionpb.Election/Campaign",
                    [this](CallRef call, Bytes in) { campaign(std::move(call), in); });

@@ -1,5 +1,5 @@
-// grpc.health.v1.Health, the probe of gRPC's own balancers. As in etcd there is one service, "": the server as a whole.
-// It serves from the moment it listens until it stops.
+#include "server/api/health.h"
+
 #include "proto/health.pb.h"
 #include "server/api/proto_util.h"
 
@@ -25,7 +25,7 @@ class HealthWatch final : public net::CallHandler {
 
 }  // namespace
 
-void Api::add_health(net::Router& router) {
+void add_health_routes(net::Router& router) {
   router.add_unary("/grpc.health.v1.Health/Check", [](net::CallRef call, Bytes in) {
     HealthCheckRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);

@@ -1,6 +1,6 @@
-// The KV service (etcdserverpb.KV). Range, Put, DeleteRange and Txn never touch generated messages.
+#include "server/api/kv.h"
+
 #include "base/codec.h"
-#include "server/api/api.h"
 #include "server/mvcc/range.h"
 #include "server/mvcc/types.h"
 
@@ -34,7 +34,9 @@ std::string_view first_key(const mvcc::TxnRequest& txn) {
 // KV.RangeStream (etcd 3.7): messages with field 1 = a RangeResponse; the last carries header, more and count.
 class RangeStreamCall final : public net::CallHandler, public node::RangeSink {
  public:
-  RangeStreamCall(Api& api, net::ServerCall& call) : api_(api), call_(&call) { call.set_drain_mark(kStreamDrainMark); }
+  RangeStreamCall(KvService& service, net::ServerCall& call) : service_(service), call_(&call) {
+    call.set_drain_mark(kStreamDrainMark);
+  }
   ~RangeStreamCall() override { close(); }
 
   void on_message(net::ServerCall& call, Bytes in) override {
@@ -49,15 +51,15 @@ class RangeStreamCall final : public net::CallHandler, public node::RangeSink {
     chunk_order_.sort_target = request.sort_target;
     chunk_order_.keys_only = request.keys_only;
     if (request.sort_target != mvcc::SortTarget::kValue) request.sort_target = mvcc::SortTarget::kKey;
-    api_.with_caller(call.ref(), [this, in, request](const Result<state::Caller>& who) {
+    service_.access().with_caller(call.ref(), [this, in, request](const Result<state::Caller>& who) {
       if (!who.is_ok()) return call_->finish(who.status());
-      api_.hot_keys().saw_read(request.key);
-      id_ = api_.node().open_range(*who, in, request, this);
+      service_.hot_keys().saw_read(request.key);
+      id_ = service_.node().open_range(*who, in, request, this);
     });
   }
   void on_cancel(net::ServerCall&, const Status&) override { close(); }
   void on_drained(net::ServerCall&) override {
-    if (id_ != 0) api_.node().resume_range(id_);
+    if (id_ != 0) service_.node().resume_range(id_);
   }
 
   bool on_chunk(const mvcc::RangeResult& chunk) override {
@@ -67,7 +69,7 @@ class RangeStreamCall final : public net::CallHandler, public node::RangeSink {
   void on_end(const Status& status, const mvcc::RangeResult* last) override {
     id_ = 0;
     if (!status.is_ok()) return call_->finish(status);
-    send(encode_range_pieces(api_.header(last->revision), in_order(*last)));
+    send(encode_range_pieces(service_.header(last->revision), in_order(*last)));
     call_->finish(Status());
   }
 
@@ -97,10 +99,10 @@ class RangeStreamCall final : public net::CallHandler, public node::RangeSink {
     call_->send_message(response);
   }
   void close() {
-    if (id_ != 0) api_.node().close_range(std::exchange(id_, 0));
+    if (id_ != 0) service_.node().close_range(std::exchange(id_, 0));
   }
 
-  Api& api_;
+  KvService& service_;
   net::ServerCall* call_;
   mvcc::RangeRequest chunk_order_;
   mvcc::RangeResult ordered_;
@@ -110,7 +112,7 @@ class RangeStreamCall final : public net::CallHandler, public node::RangeSink {
 
 }  // namespace
 
-void Api::add_kv(net::Router& router) {
+void KvService::add_routes(net::Router& router) {
   router.add_unary(
       "/etcdserverpb.KV/Range", [this](net::CallRef call, Bytes in) { range(std::move(call), in); }, may_be_a_list);
   router.add_stream("/etcdserverpb.KV/RangeStream", net::MethodKind::kServerStream,
@@ -129,7 +131,7 @@ void Api::add_kv(net::Router& router) {
       net::never_long);
 }
 
-void Api::range(net::CallRef call, const Bytes& in) {
+void KvService::range(net::CallRef call, const Bytes& in) {
   mvcc::RangeRequest request;
   if (Status s = decode(in.view(), request); !s.is_ok()) return call->finish(s);
   if (!request.serializable && node_.is_learner()) return call->finish(node::err_not_for_learner());
@@ -156,7 +158,7 @@ void Api::range(net::CallRef call, const Bytes& in) {
       std::move(wanted));
 }
 
-void Api::put(net::CallRef call, const Bytes& in) {
+void KvService::put(net::CallRef call, const Bytes& in) {
   mvcc::PutRequest request;
   if (Status s = decode(in.view(), request); !s.is_ok()) return call->finish(s);
   if (Status s = mvcc::check(request); !s.is_ok()) return call->finish(s);
@@ -169,7 +171,7 @@ void Api::put(net::CallRef call, const Bytes& in) {
   });
 }
 
-void Api::delete_range(net::CallRef call, const Bytes& in) {
+void KvService::delete_range(net::CallRef call, const Bytes& in) {
   mvcc::DeleteRangeRequest request;
   if (Status s = decode(in.view(), request); !s.is_ok()) return call->finish(s);
   if (Status s = mvcc::check(request); !s.is_ok()) return call->finish(s);
@@ -183,7 +185,7 @@ void Api::delete_range(net::CallRef call, const Bytes& in) {
   });
 }
 
-void Api::txn(net::CallRef call, const Bytes& in) {
+void KvService::txn(net::CallRef call, const Bytes& in) {
   mvcc::TxnRequest request;
   if (Status s = decode(in.view(), request); !s.is_ok()) return call->finish(s);
   if (Status s = mvcc::check(request, {static_cast<int64_t>(node_.config().txn_ops_max)}); !s.is_ok())
@@ -205,16 +207,16 @@ void Api::txn(net::CallRef call, const Bytes& in) {
   });
 }
 
-void Api::compact(net::CallRef call, const Bytes& in) {
+void KvService::compact(net::CallRef call, const Bytes& in) {
   mvcc::CompactRequest request;
   if (Status s = decode(in.view(), request); !s.is_ok()) return call->finish(s);
-  auto done = [this, call, asker = asker(call), physical = request.physical, revision = request.revision](
-                  const Status& status, const mvcc::ApplyResult* result) {
+  auto done = [this, call, requester = access_.requester(call), physical = request.physical,
+               revision = request.revision](const Status& status, const mvcc::ApplyResult* result) {
     if (!status.is_ok()) return call->finish(status);
     world_.log->info("compacted for a client", {{"compact-revision", revision},
                                                 {"physical", physical},
-                                                {"by-user", asker.user},
-                                                {"remote-address", asker.address}});
+                                                {"by-user", requester.user},
+                                                {"remote-address", requester.address}});
     if (physical) return reply_when_compacted(call);
     call->reply(encode_header_only(header(result->revision)));
   };
@@ -222,12 +224,11 @@ void Api::compact(net::CallRef call, const Bytes& in) {
 }
 
 // "physical" promises that the revisions are gone, not only unreadable.
-void Api::reply_when_compacted(net::CallRef call) {
+void KvService::reply_when_compacted(net::CallRef call) {
   if (call->done()) return;
   if (!node_.keyspace().compaction_pending()) return call->reply(encode_header_only(header()));
-  world_.loop->add_timer(world_.loop->now() + kPhysicalPoll, [this, call, alive = alive_] {
-    if (*alive) reply_when_compacted(call);
-  });
+  world_.loop->add_timer(world_.loop->now() + kPhysicalPoll,
+                         lifetime_.guard([this, call] { reply_when_compacted(call); }));
 }
 
 }  // namespace fairlead::api

@@ -1,8 +1,9 @@
-// The Lease service.
+#include "server/api/lease.h"
+
 #include <deque>
 #include <optional>
 
-#include "server/api/api.h"
+#include "base/lifetime.h"
 #include "server/api/proto_util.h"
 
 namespace fairlead::api {
@@ -14,8 +15,7 @@ using namespace etcdserverpb;
 // serves it all.
 class KeepAliveCall final : public net::CallHandler {
  public:
-  explicit KeepAliveCall(Api& api) : api_(api) {}
-  ~KeepAliveCall() override { *alive_ = false; }
+  explicit KeepAliveCall(const Service& service) : service_(service) {}
 
   void on_message(net::ServerCall& call, Bytes in) override {
     LeaseKeepAliveRequest request;
@@ -37,13 +37,15 @@ class KeepAliveCall final : public net::CallHandler {
   };
 
   void ask(net::CallRef call, uint64_t number, int64_t id) {
-    api_.with_caller(call, [this, call, number, id, alive = alive_](const Result<state::Caller>& who) {
-      if (!*alive || call->done()) return;
+    auto renew = [this, call, number, id](const Result<state::Caller>& who) {
+      if (call->done()) return;
       if (!who.is_ok()) return answer(call, number, who.status(), 0);
-      api_.node().lease_keep_alive(*who, id, [this, call, number, alive](const Status& status, int64_t ttl) {
-        if (*alive && !call->done()) answer(call, number, status, ttl);
-      });
-    });
+      auto renewed = [this, call, number](const Status& status, int64_t ttl) {
+        if (!call->done()) answer(call, number, status, ttl);
+      };
+      service_.node().lease_keep_alive(*who, id, lifetime_.guard(std::move(renewed)));
+    };
+    service_.access().with_caller(call, lifetime_.guard(std::move(renew)));
   }
   // Those in front of it may still wait.
   void answer(const net::CallRef& call, uint64_t number, const Status& status, int64_t ttl) {
@@ -54,7 +56,7 @@ class KeepAliveCall final : public net::CallHandler {
       const Request& front = waiting_.front();
       if (!front.status.is_ok()) return call->finish(front.status);
       LeaseKeepAliveResponse reply;
-      fill(reply.mutable_header(), api_.header());
+      fill(reply.mutable_header(), service_.header());
       reply.set_id(front.id);
       reply.set_ttl(*front.ttl);
       call->send_message(serialize(reply));
@@ -63,16 +65,16 @@ class KeepAliveCall final : public net::CallHandler {
     if (waiting_.empty() && closed_ && !call->done()) call->finish(Status());
   }
 
-  Api& api_;
+  const Service& service_;
   std::deque<Request> waiting_;
   uint64_t first_ = 0;  // the number of the one in front
   bool paused_ = false, closed_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace
 
-void Api::add_lease(net::Router& router) {
+void LeaseService::add_routes(net::Router& router) {
   router.add_unary("/etcdserverpb.Lease/LeaseGrant", [this](net::CallRef call, Bytes in) {
     LeaseGrantRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);

@@ -1,21 +1,23 @@
-// The Maintenance service: status, alarms, hashes, cleaning. Methods that are not here are answered UNIMPLEMENTED.
+#include "server/api/maintenance.h"
+
 #include "base/crc32c.h"
-#include "server/api/api.h"
+#include "base/version.h"
 #include "server/api/proto_util.h"
 
 namespace fairlead::api {
 
 using namespace etcdserverpb;
 
-void Api::add_maintenance(net::Router& router) {
-  add_snapshot(router);
+constexpr size_t kReportedHashesMax = 10;  // as etcd
+
+void MaintenanceService::add_routes(net::Router& router) {
   add_downgrade(router);
   router.add_unary("/etcdserverpb.Maintenance/Status",
                    [this](net::CallRef call, Bytes) { call->reply(status_reply()); });
   router.add_unary("/etcdserverpb.Maintenance/Alarm",
                    [this](net::CallRef call, Bytes in) { alarm(std::move(call), in); });
   router.add_unary("/etcdserverpb.Maintenance/Defragment", [this](net::CallRef call, Bytes) {
-    Asker by = asker(call);
+    Requester by = access_.requester(call);
     world_.log->info("starting defragment", {{"by-user", by.user}, {"remote-address", by.address}});
     node_.defragment();  // what is dead is being cleaned from now on; nothing waits for it
     call->reply(serialize(DefragmentResponse()));
@@ -25,7 +27,7 @@ void Api::add_maintenance(net::Router& router) {
   router.add_unary("/etcdserverpb.Maintenance/Hash", [this](net::CallRef call, Bytes) { hash(std::move(call)); });
 }
 
-Bytes Api::status_reply() const {
+Bytes MaintenanceService::status_reply() const {
   node::NodeStatus s = node_.status();
   StatusResponse reply;
   fill(reply.mutable_header(), header());
@@ -48,7 +50,7 @@ Bytes Api::status_reply() const {
   return serialize(reply);
 }
 
-void Api::alarm(net::CallRef call, const Bytes& in) {
+void MaintenanceService::alarm(net::CallRef call, const Bytes& in) {
   AlarmRequest request;
   if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
   auto type = static_cast<state::AlarmType>(request.alarm());
@@ -64,7 +66,7 @@ void Api::alarm(net::CallRef call, const Bytes& in) {
     call->reply(serialize(reply));
   };
   if (request.action() == AlarmRequest::GET) return node_.list_alarms(type, answer);
-  if (Status s = require_admin(call); !s.is_ok()) return call->finish(s);
+  if (Status s = access_.require_admin(call); !s.is_ok()) return call->finish(s);
   if (request.action() != AlarmRequest::ACTIVATE && request.action() != AlarmRequest::DEACTIVATE)
     return call->finish({Code::kInvalidArgument, "fairlead: unknown alarm action"});
   state::AlarmAction action =
@@ -72,7 +74,7 @@ void Api::alarm(net::CallRef call, const Bytes& in) {
   node_.alarm(action, {MemberId(request.memberid()), type}, answer);
 }
 
-void Api::hash_kv(net::CallRef call, const Bytes& in) {
+void MaintenanceService::hash_kv(net::CallRef call, const Bytes& in) {
   HashKVRequest request;
   if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
   auto answer = [this, call](const storage::HashKv& kv, int64_t revision) {
@@ -86,11 +88,11 @@ void Api::hash_kv(net::CallRef call, const Bytes& in) {
   // As etcd: what a client was told of a revision stays what it was when that very revision is compacted, though less
   // is left of it then. The members' own comparison always looks anew.
   int64_t compacted = node_.keyspace().compact_revision();
-  for (const storage::HashKv& told : hashes_told_)
-    if (told.hash_revision == request.revision() && told.hash_revision == compacted)
-      return answer(told, node_.keyspace().revision());
+  for (const storage::HashKv& reported : reported_hashes_)
+    if (reported.hash_revision == request.revision() && reported.hash_revision == compacted)
+      return answer(reported, node_.keyspace().revision());
   auto time_it = [this, began = world_.loop->now()] {
-    durations_.hash_rev.observe(static_cast<double>(world_.loop->now() - began) / 1e9);
+    hash_kv_seconds_.observe(static_cast<double>(world_.loop->now() - began) / 1e9);
   };
   node_.hash_kv(request.revision(), [call, answer, time_it, this](const Status& status, const node::HashReply& hash) {
     time_it();
@@ -100,18 +102,19 @@ void Api::hash_kv(net::CallRef call, const Bytes& in) {
   });
 }
 
-void Api::remember_hash(const storage::HashKv& kv) {
+void MaintenanceService::remember_hash(const storage::HashKv& kv) {
   if (kv.hash_revision <= kv.compact_revision) return;
-  std::erase_if(hashes_told_, [&](const storage::HashKv& told) { return told.hash_revision == kv.hash_revision; });
-  hashes_told_.push_back(kv);
-  if (hashes_told_.size() > kHashesToldMax) hashes_told_.pop_front();
+  std::erase_if(reported_hashes_,
+                [&](const storage::HashKv& reported) { return reported.hash_revision == kv.hash_revision; });
+  reported_hashes_.push_back(kv);
+  if (reported_hashes_.size() > kReportedHashesMax) reported_hashes_.pop_front();
 }
 
 // Of everything that is replicated: all keys at the newest revision, and the state that has none. (etcd hashes its
 // database file here, which differs between its members; this is equal on ours.)
-void Api::hash(net::CallRef call) {
+void MaintenanceService::hash(net::CallRef call) {
   node_.hash_kv(0, [this, call, began = world_.loop->now()](const Status& status, const node::HashReply& hash) {
-    durations_.hash.observe(static_cast<double>(world_.loop->now() - began) / 1e9);
+    hash_seconds_.observe(static_cast<double>(world_.loop->now() - began) / 1e9);
     if (!status.is_ok()) return call->finish(status);
     HashResponse reply;
     fill(reply.mutable_header(), header(hash.revision));

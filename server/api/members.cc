@@ -1,9 +1,8 @@
-// The Cluster service, and MoveLeader.
+#include "server/api/members.h"
+
 #include <charconv>
 
-#include "base/failpoint.h"
 #include "base/text.h"
-#include "server/api/api.h"
 #include "server/api/proto_util.h"
 
 namespace fairlead::api {
@@ -35,54 +34,26 @@ Status read_guards(const net::CallRef& call, MemberChange& change) {
   return {};
 }
 
-// Its keys, leases and users may not be the cluster's: only what says so, or helps to get rid of it, is answered.
-bool served_when_fenced(std::string_view path) {
-  if (path == "/etcdserverpb.Maintenance/Snapshot") return false;
-  for (std::string_view service : {"/etcdserverpb.KV/", "/etcdserverpb.Watch/", "/etcdserverpb.Lease/",
-                                   "/etcdserverpb.Auth/", "/v3lockpb.Lock/", "/v3electionpb.Election/"})
-    if (path.starts_with(service)) return false;
-  return true;
-}
-
 }  // namespace
 
 // Proposes the change; the reply has the members after it, and `shape` adds what else it has.
 template <typename Response, typename Shape>
-void Api::change_members(net::CallRef call, MemberChange change, Shape shape) {
+void ClusterService::change_members(net::CallRef call, MemberChange change, Shape shape) {
   if (Status s = read_guards(call, change); !s.is_ok()) return call->finish(s);
-  node_.change_members(std::move(change), call->deadline(),
-                       [this, call, shape, asker = asker(call)](const Status& status, const MemberChange* done) {
-                         if (!status.is_ok()) return call->finish(status);
-                         log_member_change(*world_.log, asker, *done);
-                         Response reply;
-                         fill(reply.mutable_header(), header(0));  // etcd leaves the revision out here
-                         for (const auto& [id, member] : node_.members()) *reply.add_members() = to_proto(member);
-                         shape(reply, *done);
-                         call->reply(serialize(reply));
-                       });
+  node_.change_members(
+      std::move(change), call->deadline(),
+      [this, call, shape, requester = access_.requester(call)](const Status& status, const MemberChange* done) {
+        if (!status.is_ok()) return call->finish(status);
+        log_member_change(*world_.log, requester, *done);
+        Response reply;
+        fill(reply.mutable_header(), header(0));  // etcd leaves the revision out here
+        for (const auto& [id, member] : node_.members()) *reply.add_members() = to_proto(member);
+        shape(reply, *done);
+        call->reply(serialize(reply));
+      });
 }
 
-Header Api::header(int64_t revision) const {
-  return {node_.cluster_id().value, node_.member_id().value, revision, node_.raft().term().value};
-}
-
-bool Api::corrupt_cluster() const {
-  return state::corrupt_cluster(node_.alarms(), node_.members(), node_.feature_level().in_force());
-}
-bool Api::fenced() const {
-  return state::is_fenced(node_.alarms(), node_.members(), node_.feature_level().in_force(), node_.member_id());
-}
-
-Status Api::served_here(std::string_view path) const {
-  FAILPOINT(afterIsMemberExist);
-  if (fenced() && !served_when_fenced(path)) return state::err_fenced();
-  if (!node_.is_learner()) return {};
-  bool served = path == "/etcdserverpb.Maintenance/Status" || path == "/etcdserverpb.Maintenance/Snapshot" ||
-                path == "/etcdserverpb.KV/Range";  // which asks itself whether it is serializable
-  return served ? Status() : node::err_not_for_learner();
-}
-
-void Api::add_cluster(net::Router& router) {
+void ClusterService::add_routes(net::Router& router) {
   router.add_unary("/etcdserverpb.Cluster/MemberList", [this](net::CallRef call, Bytes in) {
     MemberListRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
@@ -139,11 +110,11 @@ void Api::add_cluster(net::Router& router) {
     MoveLeaderRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
     MemberId to(request.targetid());
-    node_.move_leader(to, [this, call, to, asker = asker(call)](const Status& status) {
+    node_.move_leader(to, [this, call, to, requester = access_.requester(call)](const Status& status) {
       if (!status.is_ok()) return call->finish(status);
-      world_.log->info(
-          "moved the leader for a client",
-          {{"transferee-member-id", hex(to.value)}, {"by-user", asker.user}, {"remote-address", asker.address}});
+      world_.log->info("moved the leader for a client", {{"transferee-member-id", hex(to.value)},
+                                                         {"by-user", requester.user},
+                                                         {"remote-address", requester.address}});
       call->reply(serialize(MoveLeaderResponse()));  // without a header, as etcd
     });
   });

@@ -1,8 +1,8 @@
-// /metrics: etcd's names with etcd's meaning, so that its dashboards and alerts work, and our own under fairlead_.
-// Numbers are plain counters of the loop, collected when the page is asked for. docs/metrics.md has what differs.
+#include "server/api/metrics.h"
+
 #include "base/status.h"
 #include "base/text.h"
-#include "server/api/api.h"
+#include "base/version.h"
 #include "server/telemetry/metrics_page.h"
 
 namespace fairlead::api {
@@ -31,7 +31,7 @@ void add_server(telemetry::Page& page, const node::Node& node) {
   page.gauge("fairlead_feature_level", "The feature level that all members have agreed on.",
              node.feature_level().in_force());
   page.gauge("fairlead_fenced", "Whether the alarm CORRUPT names this member, so that it serves no client.",
-             state::is_fenced(node.alarms(), node.members(), node.feature_level().in_force(), node.member_id()));
+             is_fenced(node));
   page.gauge("etcd_server_proposals_committed_total", "The total number of consensus proposals committed.",
              static_cast<double>(s.proposals_committed));
   page.gauge("etcd_server_proposals_applied_total", "The total number of consensus proposals applied.",
@@ -179,7 +179,8 @@ void add_store(telemetry::Page& page, const node::Node& node) {
 
 void add_watch_sends(telemetry::Page& page, const node::WatchSendStats& s) {
   const std::string name = "etcd_debugging_server_watch_send_loop_";
-  page.histogram(name + "control_stream_duration_seconds", "Time to send a created or canceled response, mean of an iteration.",
+  page.histogram(name + "control_stream_duration_seconds",
+                 "Time to send a created or canceled response, mean of an iteration.",
                  s.seconds[node::WatchSendStats::kControl]);
   page.histogram(name + "watch_stream_duration_seconds", "Time to send a response with events, mean of an iteration.",
                  s.seconds[node::WatchSendStats::kEvents]);
@@ -256,15 +257,11 @@ void add_disk(telemetry::Page& page, const node::Node& node, std::string_view lo
                static_cast<double>(s.snapshots_installed));
 }
 
-}  // namespace
-
-namespace {
-
-void add_tls(telemetry::Page& page, const std::vector<Api::TlsSide>& all) {
-  std::vector<Api::TlsSide> sides;
-  for (const Api::TlsSide& side : all)
+void add_tls(telemetry::Page& page, const std::vector<TlsSide>& all) {
+  std::vector<TlsSide> sides;
+  for (const TlsSide& side : all)
     if (side.context) sides.push_back(side);
-  for (const Api::TlsSide& side : sides) {
+  for (const TlsSide& side : sides) {
     const tls::Stats& s = side.server->tls_stats();
     for (auto [result, count] :
          {std::pair{"ok", s.ok}, std::pair{"failed", s.failed}, std::pair{"timeout", s.timed_out},
@@ -272,22 +269,22 @@ void add_tls(telemetry::Page& page, const std::vector<Api::TlsSide>& all) {
       page.counter("fairlead_tls_handshakes_total", "TLS handshakes of accepted connections, by how they ended.",
                    static_cast<double>(count), {{"side", side.name}, {"result", result}});
   }
-  for (const Api::TlsSide& side : sides)
+  for (const TlsSide& side : sides)
     page.counter("fairlead_tls_resumed_total", "TLS handshakes that resumed a session.",
                  static_cast<double>(side.server->tls_stats().resumed), {{"side", side.name}});
-  for (const Api::TlsSide& side : sides)
+  for (const TlsSide& side : sides)
     page.counter("fairlead_tls_handshake_seconds_total", "Seconds of the TLS handshakes that ended well.",
                  side.server->tls_stats().seconds, {{"side", side.name}});
-  for (const Api::TlsSide& side : sides)
+  for (const TlsSide& side : sides)
     page.gauge("fairlead_tls_handshakes_open", "TLS handshakes that have not ended.",
                static_cast<double>(side.server->tls_stats().open), {{"side", side.name}});
-  for (const Api::TlsSide& side : sides)
+  for (const TlsSide& side : sides)
     page.counter("fairlead_tls_reloads_total", "Times that changed TLS files were taken.",
                  static_cast<double>(side.context->reloads()), {{"side", side.name}});
-  for (const Api::TlsSide& side : sides)
+  for (const TlsSide& side : sides)
     page.counter("fairlead_tls_reload_failures_total", "Times that changed TLS files could not be used.",
                  static_cast<double>(side.context->reload_failures()), {{"side", side.name}});
-  for (const Api::TlsSide& side : sides)
+  for (const TlsSide& side : sides)
     page.gauge("fairlead_tls_certificate_not_after_seconds", "When this member's certificate ends, in Unix time.",
                static_cast<double>(side.context->not_after_seconds()), {{"side", side.name}});
 }
@@ -296,13 +293,13 @@ void add_tls(telemetry::Page& page, const std::vector<Api::TlsSide>& all) {
 
 // Answered at once, without a worker: when the disk is so slow that all of them wait for it, somebody looks at this
 // page.
-void Api::metrics(net::HttpReplyPtr reply) {
-  net::HttpResponse r = net::HttpResponse::text(200, metrics_text());
+void Metrics::serve(net::HttpReplyPtr reply) {
+  net::HttpResponse r = net::HttpResponse::text(200, text());
   r.content_type = "text/plain; version=0.0.4; charset=utf-8";
   reply->send(std::move(r));
 }
 
-std::string Api::metrics_text() {
+std::string Metrics::text() {
   io::Nanos began = world_.loop->now_precise();
   telemetry::Page page;
   add_server(page, node_);
@@ -316,19 +313,20 @@ std::string Api::metrics_text() {
   add_disk(page, node_, world_.disk->log_mode());
   telemetry::add_network_metrics(page, node_, server_);
   add_tls(page, tls_sides_);
-  for (const ClientVersion& v : client_versions_)
+  for (const ClientVersion& v : sources_.admission.client_versions())
     page.counter("etcd_server_client_requests_total", "The total number of client requests per client version.",
                  static_cast<double>(v.calls),
                  {{"type", v.unary ? "unary" : "stream"}, {"client_api_version", v.version}});
   if (client_router_)
     telemetry::add_call_metrics(page, *client_router_, server_ && server_->options().measure_handling);
-  add_health(page);
+  sources_.health.add_metrics(page);
   page.histogram("etcd_mvcc_hash_duration_seconds", "The latency distribution of storage hash operation.",
-                 durations_.hash);
+                 sources_.maintenance.hash_seconds());
   page.histogram("etcd_mvcc_hash_rev_duration_seconds",
-                 "The latency distribution of storage hash by revision operation.", durations_.hash_rev);
+                 "The latency distribution of storage hash by revision operation.",
+                 sources_.maintenance.hash_kv_seconds());
   page.histogram("etcd_disk_backend_snapshot_duration_seconds", "The latency distribution of backend snapshots.",
-                 durations_.snapshot);
+                 sources_.snapshots.seconds);
   for (const Feature& f : features_)
     page.gauge("etcd_server_feature_enabled", "Whether or not a feature is enabled. 1 is enabled, 0 is not.", f.enabled,
                {{"name", f.name}, {"stage", f.stage}});
@@ -341,51 +339,31 @@ std::string Api::metrics_text() {
              static_cast<double>(world_.loop->now() - started_at_) / 1e9);
   add_requests(page);
   telemetry::add_process_metrics(page, io::process_stats());
-  page.gauge("fairlead_metrics_page_seconds", "How long the last page of metrics took the loop.",
-             metrics_page_seconds_);
-  metrics_page_seconds_ = static_cast<double>(world_.loop->now_precise() - began) / 1e9;
+  page.gauge("fairlead_metrics_page_seconds", "How long the last page of metrics took the loop.", page_seconds_);
+  page_seconds_ = static_cast<double>(world_.loop->now_precise() - began) / 1e9;
   return page.text();
 }
 
-void Api::add_requests(telemetry::Page& page) const {
+void Metrics::add_requests(telemetry::Page& page) const {
   page.counter("fairlead_slow_requests_total", "Calls that took longer than --warning-unary-request-duration.",
-               static_cast<double>(requests_->slow_total()));
+               static_cast<double>(sources_.requests.slow_total()));
   if (watchdog_)
     page.counter("fairlead_loop_stalls_total", "Times that the loop stood for so long that probes were told.",
                  static_cast<double>(watchdog_->stalls()));
-  if (!tracer_) return;
-  const telemetry::ExportStats& s = tracer_->exporter().stats();
+  if (!sources_.tracer) return;
+  const telemetry::ExportStats& s = sources_.tracer->exporter().stats();
   page.counter("fairlead_trace_spans_exported_total", "Spans that the trace collector took.",
                static_cast<double>(s.exported));
   const char* help = "Spans that were not sent: the queue was full, the collector failed, or too many calls at a time.";
   page.counter("fairlead_trace_spans_dropped_total", help, static_cast<double>(s.dropped_full), {{"reason", "queue"}});
   page.counter("fairlead_trace_spans_dropped_total", help, static_cast<double>(s.dropped_failed),
                {{"reason", "collector"}});
-  page.counter("fairlead_trace_spans_dropped_total", help, static_cast<double>(tracer_->dropped()),
+  page.counter("fairlead_trace_spans_dropped_total", help, static_cast<double>(sources_.tracer->dropped()),
                {{"reason", "calls"}});
   page.counter("fairlead_trace_export_failures_total", "Calls to the trace collector that failed.",
                static_cast<double>(s.failures));
   page.gauge("fairlead_trace_spans_queued", "Spans that wait to be sent.",
-             static_cast<double>(tracer_->exporter().queued()));
-}
-
-void Api::add_health(telemetry::Page& page) const {
-  page.counter("etcd_server_health_success", "The total number of successful health checks.",
-               static_cast<double>(health_success_));
-  page.counter("etcd_server_health_failures", "The total number of failed health checks.",
-               static_cast<double>(health_failures_));
-  auto labels = [](const auto& check) { return telemetry::Labels{{"type", check.first}, {"name", check.second}}; };
-  for (const auto& [check, count] : health_checks_)
-    page.gauge("etcd_server_healthcheck", "The result of each kind of healthcheck.", count.last, labels(check));
-  for (const auto& [check, count] : health_checks_) {
-    const char* help = "The total number of each kind of healthcheck.";
-    for (bool ok : {true, false}) {
-      uint64_t n = ok ? count.succeeded : count.failed;
-      telemetry::Labels l = labels(check);
-      l.emplace_back("status", ok ? "success" : "error");
-      if (n > 0) page.counter("etcd_server_healthchecks_total", help, static_cast<double>(n), l);
-    }
-  }
+             static_cast<double>(sources_.tracer->exporter().queued()));
 }
 
 }  // namespace fairlead::api

@@ -1,11 +1,9 @@
-// What the peer port serves beside Raft: /version, /members, and the promotion of a learner, which etcd's members ask
-// of their leader there.
-#include <charconv>
+#include "server/api/peer_pages.h"
 
+#include <charconv>
 #include <nlohmann/json.hpp>
 
 #include "base/text.h"
-#include "server/api/api.h"
 #include "server/api/pages.h"
 
 namespace fairlead::api {
@@ -44,12 +42,12 @@ net::HttpResponse promotion_refused(const Status& status) {
 
 }  // namespace
 
-void Api::add_peer_routes(net::Router& router) {
+void PeerPages::add_routes(net::Router& router) {
   router.add_raw(std::string(node::Node::peer_magic()), [this](std::unique_ptr<io::Stream> stream, std::string first) {
     node_.accept_peer(std::move(stream), std::move(first));
   });
   router.set_http([this](net::HttpRequest request, net::HttpReplyPtr reply) {
-    if (request.path == "/version") return reply->send(net::HttpResponse::json(200, version_body()));
+    if (request.path == "/version") return reply->send(net::HttpResponse::json(200, version_body(node_)));
     if (request.path == "/downgrade/enabled") return downgrade_enabled(request, std::move(reply));
     if (request.path == "/members/hashkv") return hash_kv_page(request, std::move(reply));
     if (request.path == "/members") {
@@ -62,12 +60,12 @@ void Api::add_peer_routes(net::Router& router) {
   });
 }
 
-net::HttpResponse Api::with_cluster_id(net::HttpResponse response) {
+net::HttpResponse PeerPages::with_cluster_id(net::HttpResponse response) const {
   response.headers.emplace_back("X-Etcd-Cluster-ID", hex(node_.cluster_id().value));
   return response;
 }
 
-void Api::promote(const net::HttpRequest& request, net::HttpReplyPtr reply) {
+void PeerPages::promote(const net::HttpRequest& request, net::HttpReplyPtr reply) {
   if (request.method != "POST") return reply->send(only("POST"));
   std::string_view text = std::string_view(request.path).substr(kPromote.size());
   state::MemberChange change;
@@ -78,13 +76,66 @@ void Api::promote(const net::HttpRequest& request, net::HttpReplyPtr reply) {
   std::shared_ptr<net::HttpReply> shared(std::move(reply));
   // Our own members ask on their Raft connections; etcd's hand their client's token on. A member's certificate names no
   // user.
-  with_http_admin(request, "", [this, shared, change](const Status& allowed) {
+  access_.with_http_admin(request, "", [this, shared, change](const Status& allowed) {
     if (!allowed.is_ok()) return shared->send(with_cluster_id(plain_error(401, std::string(allowed.message()))));
     node_.change_members(change, 0, [this, shared](const Status& status, const state::MemberChange*) {
       if (!status.is_ok()) return shared->send(with_cluster_id(promotion_refused(status)));
       shared->send(with_cluster_id(net::HttpResponse::json(200, members_body(node_.members()))));
     });
   });
+}
+
+// Whether a downgrade is under way, as of now.
+void PeerPages::downgrade_enabled(const net::HttpRequest& request, net::HttpReplyPtr reply) {
+  if (request.method != "GET") {
+    net::HttpResponse r = net::HttpResponse::text(405, "Method Not Allowed\n");
+    r.headers.emplace_back("Allow", "GET");
+    return reply->send(std::move(r));
+  }
+  std::shared_ptr<net::HttpReply> shared(std::move(reply));
+  node_.barrier([this, shared](const Status& status) {
+    if (!status.is_ok())
+      return shared->send(
+          net::HttpResponse::text(500, "failed linearized read: " + std::string(status.message()) + "\n"));
+    shared->send(net::HttpResponse::text(200, node_.cluster_version().downgrade_enabled() ? "true" : "false"));
+  });
+}
+
+// What etcd's members ask each other; the answer is theirs, so that tools that compare members work.
+void PeerPages::hash_kv_page(const net::HttpRequest& request, net::HttpReplyPtr reply) {
+  auto refuse = [&](int status, const std::string& text) {
+    net::HttpResponse r = net::HttpResponse::text(status, text + "\n");
+    r.headers.emplace_back("X-Content-Type-Options", "nosniff");
+    if (status == 405) r.headers.emplace_back("Allow", "GET");
+    reply->send(std::move(r));
+  };
+  std::string cluster = hex(node_.cluster_id().value);
+  if (request.method != "GET") return refuse(405, "Method Not Allowed");
+  std::string_view theirs = request.header("x-etcd-cluster-id");
+  if (!theirs.empty() && theirs != cluster) return refuse(412, "cluster ID mismatch");
+  auto body = nlohmann::json::parse(request.body, nullptr, false);
+  if (!body.is_object() || (body.contains("revision") && !body["revision"].is_number_integer()))
+    return refuse(400, "error unmarshalling request");
+  std::shared_ptr<net::HttpReply> shared(std::move(reply));
+  node_.hash_kv(body.value("revision", int64_t{0}),
+                [shared, id = cluster](const Status& status, const node::HashReply& hash) {
+                  if (!status.is_ok()) {
+                    std::string_view text = status.message();
+                    if (text.starts_with("etcdserver: mvcc")) text.remove_prefix(12);
+                    net::HttpResponse r = net::HttpResponse::text(400, std::string(text) + "\n");
+                    r.headers.emplace_back("X-Content-Type-Options", "nosniff");
+                    return shared->send(std::move(r));
+                  }
+                  // By hand: etcd's order of fields, and no field that is 0.
+                  std::string out = "{\"header\":{\"revision\":" + std::to_string(hash.revision) + "}";
+                  if (hash.kv.hash != 0) out += ",\"hash\":" + std::to_string(hash.kv.hash);
+                  if (hash.kv.compact_revision != 0)
+                    out += ",\"compact_revision\":" + std::to_string(hash.kv.compact_revision);
+                  if (hash.kv.hash_revision != 0) out += ",\"hash_revision\":" + std::to_string(hash.kv.hash_revision);
+                  net::HttpResponse r = net::HttpResponse::json(200, out + "}");
+                  r.headers.emplace_back("X-Etcd-Cluster-ID", id);
+                  shared->send(std::move(r));
+                });
 }
 
 }  // namespace fairlead::api

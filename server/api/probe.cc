@@ -1,11 +1,11 @@
-// fairleadpb.Probe: whether the cluster takes writes, asked without writing anything that a client could see.
+#include "server/api/probe.h"
+
 #include "proto/fairlead.pb.h"
-#include "server/api/api.h"
 #include "server/api/proto_util.h"
 
 namespace fairlead::api {
 
-void Api::add_probe(net::Router& router) {
+void ProbeService::add_routes(net::Router& router) {
   router.add_unary("/fairleadpb.Probe/Write", [this](net::CallRef call, Bytes in) {
     fairleadpb::WriteProbeRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);

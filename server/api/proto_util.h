@@ -5,7 +5,7 @@
 #include "base/status.h"
 #include "proto/rpc.pb.h"
 #include "proto/serialize.h"
-#include "server/api/api.h"
+#include "server/api/kv_codec.h"
 
 namespace fairlead::api {
 

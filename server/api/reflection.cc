@@ -1,5 +1,5 @@
-// gRPC server reflection, so that tools such as grpcurl need no files of ours. etcd has none; it gives away nothing but
-// the public protocol.
+#include "server/api/reflection.h"
+
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/descriptor.pb.h>
 
@@ -79,7 +79,7 @@ class ReflectionCall final : public net::CallHandler {
 
 }  // namespace
 
-void Api::add_reflection(net::Router& router) {
+void add_reflection_routes(net::Router& router) {
   for (const char* path : {"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
                            "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"})
     router.add_stream(path, net::MethodKind::kBidi, [&router](net::ServerCall&) -> std::unique_ptr<net::CallHandler> {

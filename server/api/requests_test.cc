@@ -297,7 +297,7 @@ TEST_F(RequestsTest, VersionsOfClientsAreBounded) {
     EXPECT_EQ(call("/etcdserverpb.KV/Put", put_request("k", "v"), {{"client-api-version", version}}), Status());
   };
   auto calls_of = [this](const std::string& version) {
-    for (const Api::ClientVersion& v : api_->client_versions())
+    for (const ClientVersion& v : api_->client_versions())
       if (v.version == version) return v.calls;
     return uint64_t{0};
   };

@@ -1,8 +1,7 @@
-// Maintenance.Snapshot: the member's state as etcd's database file, in blobs of 32 KiB, then its SHA-256. Made on
-// workers piece by piece, each asked for when the client has taken most of what it was sent: memory is bounded by the
-// queue.
+#include "server/api/snapshot.h"
+
 #include "base/codec.h"
-#include "server/api/api.h"
+#include "base/lifetime.h"
 #include "server/api/proto_util.h"
 #include "server/node/public_snapshot.h"
 
@@ -35,22 +34,25 @@ void send_blob(net::ServerCall& call, uint64_t remaining, const Bytes& blob, std
 
 class SnapshotCall final : public net::CallHandler {
  public:
-  SnapshotCall(Api& api, net::ServerCall& call) : api_(api), call_(&call) { call.set_drain_mark(kDrainMarkBytes); }
+  SnapshotCall(const Service& service, SnapshotStats& stats, net::ServerCall& call)
+      : service_(service), stats_(stats), call_(&call) {
+    call.set_drain_mark(kDrainMarkBytes);
+  }
   ~SnapshotCall() override { leave(); }
 
   void on_message(net::ServerCall& call, Bytes) override {
     if (started_) return;
     started_ = true;
-    if (api_.snapshots_open() >= kSnapshotsMax) return call.finish(node::err_too_many_requests());
+    if (stats_.open >= kSnapshotsMax) return call.finish(node::err_too_many_requests());
     counted_ = true;
-    api_.snapshot_opened(1);
-    began_ = api_.world().loop->now();
-    api_.node().pin_applied([this, alive = alive_](Result<node::PinnedState> pinned) {
-      if (!*alive || call_->done()) return;
+    ++stats_.open;
+    began_ = service_.world().loop->now();
+    service_.node().pin_applied(lifetime_.guard([this](Result<node::PinnedState> pinned) {
+      if (call_->done()) return;
       if (!pinned.is_ok()) return end(pinned.status());
-      job_ = std::make_shared<Job>(*api_.world().disk, api_.node().store().dir(), std::move(*pinned));
+      job_ = std::make_shared<Job>(*service_.world().disk, service_.node().store().dir(), std::move(*pinned));
       work();
-    });
+    }));
   }
   void on_cancel(net::ServerCall&, const Status&) override { leave(); }
   void on_drained(net::ServerCall&) override { work(); }
@@ -85,20 +87,20 @@ class SnapshotCall final : public net::CallHandler {
     if (!job_ || working_ || ended_ || call_->done() || call_->queued_bytes() > kQueueBytesMax) return;
     working_ = true;
     bool preparing = !job_->prepared;
-    api_.world().workers->run([job = job_] { job->run(); },
-                              [this, alive = alive_, preparing] {
-                                if (!*alive) return;
-                                working_ = false;
-                                if (call_->done() || ended_) return;
-                                if (!job_->status.is_ok()) return end(job_->status);
-                                if (!preparing) send();
-                                if (preparing && job_->prepared) log_begin();
-                                work();
-                              });
+    service_.world().workers->run([job = job_] { job->run(); },
+                                  lifetime_.guard([this, preparing] { on_work_done(preparing); }));
+  }
+  void on_work_done(bool preparing) {
+    working_ = false;
+    if (call_->done() || ended_) return;
+    if (!job_->status.is_ok()) return end(job_->status);
+    if (!preparing) send();
+    if (preparing && job_->prepared) log_begin();
+    work();
   }
 
   void log_begin() {
-    api_.world().log->info(
+    service_.world().log->info(
         "sending database snapshot to client",
         {{"total-bytes", job_->snapshot.size_bytes()}, {"storage-version", job_->snapshot.storage_version()}});
   }
@@ -108,10 +110,10 @@ class SnapshotCall final : public net::CallHandler {
     if (job_->piece.empty()) {
       std::string_view hash(reinterpret_cast<const char*>(job_->hash.data()), job_->hash.size());
       send_blob(*call_, 0, Bytes::copy(hash), version);
-      api_.world().log->info(
+      service_.world().log->info(
           "successfully sent database snapshot to client",
-          {{"total-bytes", sent_}, {"took-ms", (api_.world().loop->now() - began_) / io::kMillisecond}});
-      api_.durations().snapshot.observe(static_cast<double>(api_.world().loop->now() - began_) / 1e9);
+          {{"total-bytes", sent_}, {"took-ms", (service_.world().loop->now() - began_) / io::kMillisecond}});
+      stats_.seconds.observe(static_cast<double>(service_.world().loop->now() - began_) / 1e9);
       return end(Status());
     }
     // Blobs are whole, whatever the pieces are: what is left waits for the next piece.
@@ -134,20 +136,21 @@ class SnapshotCall final : public net::CallHandler {
 
   void end(Status status) {  // a copy: it may be the job's, which goes here
     ended_ = true;
-    if (!status.is_ok()) api_.world().log->warn("a snapshot for a client failed", {{"error", status.message()}});
+    if (!status.is_ok()) service_.world().log->warn("a snapshot for a client failed", {{"error", status.message()}});
     net::ServerCall* call = call_;
     leave();
     call->finish(status);
   }
   void leave() {
-    *alive_ = false;
+    lifetime_.cancel_callbacks();
     job_.reset();
-    if (std::exchange(counted_, false)) api_.snapshot_opened(-1);
+    if (std::exchange(counted_, false)) --stats_.open;
   }
 
-  Api& api_;
+  const Service& service_;
+  SnapshotStats& stats_;
   net::ServerCall* call_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
   std::shared_ptr<Job> job_;
   bool started_ = false;
   bool counted_ = false;
@@ -160,10 +163,10 @@ class SnapshotCall final : public net::CallHandler {
 
 }  // namespace
 
-void Api::add_snapshot(net::Router& router) {
+void SnapshotService::add_routes(net::Router& router) {
   router.add_stream("/etcdserverpb.Maintenance/Snapshot", net::MethodKind::kServerStream,
                     [this](net::ServerCall& call) -> std::unique_ptr<net::CallHandler> {
-                      return std::make_unique<SnapshotCall>(*this, call);
+                      return std::make_unique<SnapshotCall>(*this, stats_, call);
                     });
 }
 

@@ -1,8 +1,8 @@
-// fairleadpb.Top: which keys are asked for most and whose watches are slow, on this member.
+#include "server/api/top.h"
+
 #include <algorithm>
 
 #include "proto/fairlead.pb.h"
-#include "server/api/api.h"
 #include "server/api/proto_util.h"
 
 namespace fairlead::api {
@@ -20,12 +20,10 @@ bool slower(const fairleadpb::SlowWatch& a, const fairleadpb::SlowWatch& b) {
   return a.queued_bytes() > b.queued_bytes();
 }
 
-}  // namespace
-
-std::vector<fairleadpb::SlowWatch> Api::slow_watches() {
+std::vector<fairleadpb::SlowWatch> slow_watches(const node::Node& node, const WatchCalls& calls) {
   std::map<mvcc::StreamId, fairleadpb::SlowWatch> found;
-  int64_t next = node_.keyspace().revision() + 1;
-  for (mvcc::WatchLag& lag : node_.watch_hub().lags(kWatchersLookedAtMax)) {
+  int64_t next = node.keyspace().revision() + 1;
+  for (mvcc::WatchLag& lag : node.watch_hub().lags(kWatchersLookedAtMax)) {
     fairleadpb::SlowWatch& w = found[lag.stream];
     w.set_client("(this member)");  // a lock or an election that waits here
     w.set_watchers(lag.watchers);
@@ -36,7 +34,7 @@ std::vector<fairleadpb::SlowWatch> Api::slow_watches() {
     w.set_revisions_behind(next - lag.next_revision);
     w.set_reads(lag.ready);
   }
-  for (const auto& [stream, call] : watch_calls_) {
+  for (const auto& [stream, call] : calls) {
     auto it = found.find(stream);
     if (it == found.end()) {
       if (call->queued_bytes() < kQueuedShownBytes) continue;
@@ -52,7 +50,9 @@ std::vector<fairleadpb::SlowWatch> Api::slow_watches() {
   return out;
 }
 
-void Api::add_top(net::Router& router) {
+}  // namespace
+
+void TopService::add_routes(net::Router& router) {
   router.add_unary("/fairleadpb.Top/Look", [this](net::CallRef call, Bytes in) {
     fairleadpb::TopRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
@@ -73,7 +73,7 @@ void Api::add_top(net::Router& router) {
     mvcc::WatchStats watches = node_.watch_hub().stats();
     reply.set_watchers(watches.watchers);
     reply.set_watchers_behind(watches.cursors);
-    for (fairleadpb::SlowWatch& w : slow_watches()) {
+    for (fairleadpb::SlowWatch& w : slow_watches(node_, watch_calls_)) {
       if (reply.watches_size() >= static_cast<int>(listed(request.watches_max()))) break;
       *reply.add_watches() = std::move(w);
     }

@@ -1,9 +1,9 @@
-// The Watch service: one handler per stream. Events come encoded from the hub; here each message only gets its header.
+#include "server/api/watch.h"
+
 #include <deque>
 
 #include "base/codec.h"
 #include "base/failpoint.h"
-#include "server/api/api.h"
 #include "server/api/proto_util.h"
 #include "server/mvcc/errors.h"
 
@@ -41,9 +41,10 @@ char* store_watch_head(char* p, const Header& header, const mvcc::WatchMessage& 
 
 class WatchCall final : public net::CallHandler, public node::WatchSink {
  public:
-  WatchCall(Api& api, net::ServerCall& call) : api_(api), call_(&call), stream_(api.node().open_watch(this)) {
+  WatchCall(const Service& service, WatchCalls& calls, net::ServerCall& call)
+      : service_(service), calls_(calls), call_(&call), stream_(service.node().open_watch(this)) {
     call.set_drain_mark(kStreamDrainMarkBytes);
-    api.watch_opened(stream_, call);
+    calls_.emplace(stream_, &call);
   }
   ~WatchCall() override {
     *alive_ = false;
@@ -60,11 +61,11 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
     handle(request);
   }
   void handle(const etcdserverpb::WatchRequest& request) {
-    mvcc::WatchHub& hub = api_.node().watches();
+    mvcc::WatchHub& hub = service_.node().watches();
     switch (request.request_union_case()) {
       case etcdserverpb::WatchRequest::kCreateRequest: {
         const auto& r = request.create_request();
-        if (api_.node().auth().enabled() && r.start_revision() >= 0 && !admitted_) return judge(request);
+        if (service_.node().auth().enabled() && r.start_revision() >= 0 && !admitted_) return judge(request);
         mvcc::WatchCreateRequest create;
         create.key = r.key();
         create.range_end = r.range_end();
@@ -92,19 +93,19 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
   void on_half_close(net::ServerCall&) override {}
   void on_cancel(net::ServerCall&, const Status&) override { leave(); }
   void on_drained(net::ServerCall&) override {
-    if (open_) api_.node().watches().set_ready(stream_, true);
+    if (open_) service_.node().watches().set_ready(stream_, true);
   }
 
   // The heads of a batch share one allocation: with many watchers on a stream it is the dearest part of an event.
   void on_batch(const mvcc::WatchBatch& batch) override {
     FAILPOINT(beforeSendWatchResponse);
     size_t bound = 0;
-    for (const mvcc::WatchMessage& m : batch.messages) bound += watch_head_bound(api_.header(m.revision), m);
+    for (const mvcc::WatchMessage& m : batch.messages) bound += watch_head_bound(service_.header(m.revision), m);
     BytesBuilder builder(bound);
     char* end = builder.data();
     ends_.clear();
     for (const mvcc::WatchMessage& m : batch.messages) {
-      end = store_watch_head(end, api_.header(m.revision), m);
+      end = store_watch_head(end, service_.header(m.revision), m);
       ends_.push_back(static_cast<size_t>(end - builder.data()));
     }
     size_t used = ends_.empty() ? 0 : ends_.back();
@@ -124,7 +125,7 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
       call_->send_message(std::span<const Bytes>(parts_));
     }
     parts_.clear();
-    if (call_->queued_bytes() > kStreamQueueBytesMax) api_.node().watches().set_ready(stream_, false);
+    if (call_->queued_bytes() > kStreamQueueBytesMax) service_.node().watches().set_ready(stream_, false);
   }
 
  private:
@@ -132,16 +133,16 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
   void judge(const etcdserverpb::WatchRequest& request) {
     judging_ = true;
     call_->pause_input(true);
-    api_.with_caller(call_->ref(), [this, request, alive = alive_](const Result<state::Caller>& who) {
+    service_.access().with_caller(call_->ref(), [this, request, alive = alive_](const Result<state::Caller>& who) {
       if (!*alive || !open_) return;
       if (!who.is_ok()) return judged(request, who.status());
       auto may = [this, alive, request, caller = *who]() -> Status {
         if (!*alive) return {};
         const auto& r = request.create_request();
         std::string_view key = r.key().empty() ? kFirstKey : std::string_view(r.key());
-        return api_.node().check_read(caller, key, r.range_end());
+        return service_.node().check_read(caller, key, r.range_end());
       };
-      api_.node().when_permitted(may, [this, alive, request](const Status& status) {
+      service_.node().when_permitted(may, [this, alive, request](const Status& status) {
         if (*alive && open_) judged(request, status);
       });
     });
@@ -152,7 +153,7 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
       handle(request);
       admitted_ = false;
     } else {
-      api_.node().watches().refuse(stream_, refusal(status));
+      service_.node().watches().refuse(stream_, refusal(status));
     }
     judging_ = false;
     while (!judging_ && !waiting_.empty()) {
@@ -174,11 +175,11 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
   // The events of a message that is too large for a client's limit, in several: all but the last say that more follows.
   // False: it is not too large.
   bool send_fragments(const mvcc::WatchBatch& batch, const mvcc::WatchMessage& m) {
-    size_t limit = api_.node().config().request_bytes_max + kGrpcOverheadBytes;
+    size_t limit = service_.node().config().request_bytes_max + kGrpcOverheadBytes;
     size_t total = 0;
     for (size_t i = m.events_begin; i < m.events_end; ++i) total += batch.events[i].size();
     if (total < limit || m.events_end - m.events_begin < 2) return false;
-    Header header = api_.header(m.revision);
+    Header header = service_.header(m.revision);
     for (size_t i = m.events_begin; i < m.events_end;) {
       parts_.assign(1, Bytes());
       size_t size = watch_head_bound(header, m);
@@ -197,11 +198,12 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
 
   void leave() {
     if (!std::exchange(open_, false)) return;
-    api_.watch_closed(stream_);
-    api_.node().close_watch(stream_);
+    calls_.erase(stream_);
+    service_.node().close_watch(stream_);
   }
 
-  Api& api_;
+  const Service& service_;
+  WatchCalls& calls_;
   net::ServerCall* call_;
   mvcc::StreamId stream_;
   bool open_ = true;
@@ -215,10 +217,10 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
 
 }  // namespace
 
-void Api::add_watch(net::Router& router) {
+void WatchService::add_routes(net::Router& router) {
   router.add_stream("/etcdserverpb.Watch/Watch", net::MethodKind::kBidi,
                     [this](net::ServerCall& call) -> std::unique_ptr<net::CallHandler> {
-                      return std::make_unique<WatchCall>(*this, call);
+                      return std::make_unique<WatchCall>(*this, calls_, call);
                     });
 }
 

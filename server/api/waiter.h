@@ -1,8 +1,8 @@
-// One claimant's place in a queue of keys under a prefix: what a lock and an election are made of. The key
+// One waiter's place in a queue of keys under a prefix: what a lock and an election are made of. The key
 // "<prefix><lease in hex>" lives as long as its lease; the one with the lowest creation revision owns. The steps are
 // those of etcd's client library (clientv3/concurrency), so that its locks and ours exclude each other.
 //
-// All steps are made in the name of the caller who asked. Threads: the loop's. A claim keeps itself alive while a step
+// All steps are made in the name of the caller who asked. Threads: the loop's. A waiter keeps itself alive while a step
 // is under way; abandon() ends it.
 #pragma once
 
@@ -10,17 +10,17 @@
 #include <memory>
 #include <string>
 
-#include "server/api/api.h"
+#include "server/api/services.h"
 
 namespace fairlead::api {
 
-class Claim final : public std::enable_shared_from_this<Claim>, public node::WatchSink {
+class Waiter final : public std::enable_shared_from_this<Waiter>, public node::WatchSink {
  public:
   enum class Kind : uint8_t { kLock, kElection };
   using Done = std::function<void(const Status& status, int64_t revision)>;
 
-  Claim(Api& api, state::Caller caller, Kind kind, std::string name, int64_t lease, std::string value);
-  ~Claim() override;
+  Waiter(const Service& service, state::Caller caller, Kind kind, std::string name, int64_t lease, std::string value);
+  ~Waiter() override;
 
   // Answers once the key owns. A lease of 0 is granted first; the caller's own is renewed.
   void acquire(Done done);
@@ -44,7 +44,7 @@ class Claim final : public std::enable_shared_from_this<Claim>, public node::Wat
   void leave();  // deletes the key
   void finish(const Status& status, int64_t revision);
 
-  Api& api_;
+  const Service& service_;
   state::Caller caller_;
   Kind kind_;
   std::string prefix_;
@@ -59,8 +59,12 @@ class Claim final : public std::enable_shared_from_this<Claim>, public node::Wat
   bool over_ = false;
   Done done_;
   mvcc::StreamId stream_ = 0;
-  std::shared_ptr<Claim> self_;  // while a watch is open
+  std::shared_ptr<Waiter> self_;  // while a watch is open
 };
+
+// Answers the call with `reply` once the waiter owns. A call that is cancelled abandons it.
+void run_waiter(net::CallRef call, std::shared_ptr<Waiter> waiter,
+                std::function<Bytes(const Waiter& waiter, int64_t revision)> reply);
 
 // A lease in a key's name.
 std::string lease_text(int64_t lease);

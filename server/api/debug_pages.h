@@ -1,0 +1,51 @@
+// Pages for finding faults: /debug/requests, /debug/vars, /debug/pprof/, /config/local/log.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/lifetime.h"
+#include "server/api/access.h"
+#include "server/net/http.h"
+#include "server/node/node.h"
+#include "server/telemetry/request_log.h"
+
+namespace fairlead::api {
+
+// What the debug pages look at and change outside of the node; empty where a program has none of it.
+struct DebugOptions {
+  bool enabled = false;  // --enable-pprof, or the level debug from the start
+  std::vector<std::string> command_line;
+  std::function<std::string()> log_level;
+  std::function<Status(std::string_view)> set_log_level;
+};
+
+class DebugPages {
+ public:
+  DebugPages(const io::World& world, const node::Node& node, AccessControl& access, telemetry::RequestLog& requests,
+             DebugOptions options)
+      : world_(world), node_(node), access_(access), requests_(requests), options_(std::move(options)) {}
+
+  // False: not one of these pages, or not served on this port. The reply is then left to the caller.
+  bool serve(const net::HttpRequest& request, net::HttpReplyPtr& reply, bool client_port);
+
+ private:
+  void log_level_page(const net::HttpRequest& request, net::HttpReplyPtr reply, bool client_port);
+  void slow_requests_page(const net::HttpRequest& request, net::HttpReplyPtr reply);
+  void profile_page(const net::HttpRequest& request, net::HttpReplyPtr reply);
+  void symbol_page(const net::HttpRequest& request, net::HttpReplyPtr reply);
+  std::string vars_body() const;
+
+  io::World world_;
+  const node::Node& node_;
+  AccessControl& access_;
+  telemetry::RequestLog& requests_;
+  DebugOptions options_;
+  size_t symbol_pages_ = 0;  // being made
+  Lifetime lifetime_;
+};
+
+}  // namespace fairlead::api

@@ -1,0 +1,136 @@
+#include "server/api/health_pages.h"
+
+#include <algorithm>
+
+#include "server/api/admit.h"
+#include "server/api/pages.h"
+
+namespace fairlead::api {
+namespace {
+
+struct Check {
+  std::string_view name;
+  bool ready_only;  // not part of /livez
+};
+constexpr Check kChecks[] = {
+    {"linearizable_read", true}, {"non_learner", true}, {"data_corruption", true}, {"serializable_read", false}};
+
+bool is_cluster_corrupt(const node::Node& node) {
+  return state::corrupt_cluster(node.alarms(), node.members(), node.feature_level().in_force());
+}
+
+}  // namespace
+
+std::string answer_while_stalled(std::string_view path, io::Nanos stalled) {
+  std::string why = "the server's loop has not turned for " + std::to_string(stalled / io::kSecond) + "s";
+  std::string body;
+  for (std::string_view root : {"/livez", "/readyz"})
+    if (path == root || path.starts_with(std::string(root) + "/"))
+      body = "[-]serializable_read failed: " + why + "\n\n";
+  if (path == "/health") body = "{\"health\":\"false\",\"reason\":\"" + why + "\"}\n";
+  if (body.empty()) body = why + "\n";
+  return "HTTP/1.1 503 Service Unavailable\r\nContent-Type: text/plain; charset=utf-8\r\nX-Content-Type-Options: "
+         "nosniff\r\nConnection: close\r\nContent-Length: " +
+         std::to_string(body.size()) + "\r\n\r\n" + body;
+}
+
+void HealthPages::health(const net::HttpRequest& request, net::HttpReplyPtr reply) {
+  std::vector<std::string> serializable = request.query_values("serializable");
+  bool local = !serializable.empty() && serializable[0] == "true";
+  std::shared_ptr<net::HttpReply> shared(std::move(reply));
+  auto answer = [this, shared](const std::string& reason) {
+    bool ok = reason.empty();
+    ++(ok ? health_success_ : health_failures_);
+    net::HttpResponse r =
+        net::HttpResponse::text(ok ? 200 : 503, std::string("{\"health\":\"") + (ok ? "true" : "false") +
+                                                    "\",\"reason\":\"" + reason + "\"}" + (ok ? "" : "\n"));
+    if (!ok) r.headers.emplace_back("X-Content-Type-Options", "nosniff");
+    shared->send(std::move(r));
+  };
+  if (std::string reason = alarm_reason(request.query_values("exclude")); !reason.empty()) return answer(reason);
+  if (!local && !node_.has_leader()) return answer("RAFT NO LEADER");
+  if (local) return answer("");
+  node_.barrier(
+      [answer](const Status& status) { answer(status.is_ok() ? "" : "RANGE ERROR:" + std::string(status.message())); });
+}
+
+// The first active alarm that is not excluded, as etcd's /health words it.
+std::string HealthPages::alarm_reason(const std::vector<std::string>& excluded) const {
+  for (const state::Alarm& alarm : node_.alarms().all()) {
+    std::string name = state::alarm_name(alarm.type);
+    if (std::find(excluded.begin(), excluded.end(), name) != excluded.end()) continue;
+    if (alarm.type == state::AlarmType::kCorrupt && !is_cluster_corrupt(node_) && !is_fenced(node_))
+      continue;  // another's
+    bool known = alarm.type == state::AlarmType::kNoSpace || alarm.type == state::AlarmType::kCorrupt;
+    return "ALARM " + (known ? name : "UNKNOWN");
+  }
+  return "";
+}
+
+// Why clients should ask another member. One whose files are damaged goes on where there is no other.
+std::string HealthPages::corruption_reason() const {
+  if (is_cluster_corrupt(node_) || is_fenced(node_)) return "alarm activated: CORRUPT";
+  const std::vector<storage::Damage>& damages = node_.store().damages();
+  return damages.empty() || node_.members().size() < 2 ? "" : storage::damage_text(damages.front());
+}
+
+// /readyz and /livez, with one check per path, ?exclude and ?verbose.
+void HealthPages::checks(const net::HttpRequest& request, net::HttpReplyPtr reply, bool ready) {
+  std::string_view root = ready ? "/readyz" : "/livez";
+  std::string_view only =
+      request.path.size() > root.size() ? std::string_view(request.path).substr(root.size() + 1) : std::string_view();
+  std::vector<std::string> excluded = request.query_values("exclude");
+  bool verbose = request.query.find("verbose") != std::string::npos;
+  std::vector<std::string_view> names;
+  for (const Check& check : kChecks)
+    if ((ready || !check.ready_only) && (only.empty() || only == check.name) &&
+        std::find(excluded.begin(), excluded.end(), check.name) == excluded.end())
+      names.push_back(check.name);
+  if (names.empty() && !only.empty()) return reply->send(page_not_found());
+  std::shared_ptr<net::HttpReply> shared(std::move(reply));
+  auto answer = [this, shared, names, verbose, root](const Status& linearizable) {
+    std::string lines;
+    bool ok = true;
+    for (std::string_view name : names) {
+      std::string reason;
+      if (name == "linearizable_read" && !linearizable.is_ok()) reason = linearizable.message();
+      if (name == "data_corruption") reason = corruption_reason();
+      if (name == "non_learner" && node_.status().is_learner) reason = "not supported for learner";
+      ok &= reason.empty();
+      CheckCount& count = health_checks_[{std::string(root.substr(1)), std::string(name)}];
+      count.last = reason.empty();
+      ++(count.last ? count.succeeded : count.failed);
+      lines += reason.empty() ? "[+]" + std::string(name) + " ok\n"
+                              : "[-]" + std::string(name) + " failed: " + reason + "\n";
+    }
+    net::HttpResponse r =
+        net::HttpResponse::text(ok ? 200 : 503, ok ? (verbose ? lines + "ok\n" : "ok\n") : lines + "\n");
+    r.headers.emplace_back("X-Content-Type-Options", "nosniff");
+    shared->send(std::move(r));
+  };
+  bool needs_barrier = std::find(names.begin(), names.end(), "linearizable_read") != names.end();
+  if (!needs_barrier) return answer(Status());
+  if (!node_.has_leader()) return answer(node::err_no_leader());
+  node_.barrier(answer);
+}
+
+void HealthPages::add_metrics(telemetry::Page& page) const {
+  page.counter("etcd_server_health_success", "The total number of successful health checks.",
+               static_cast<double>(health_success_));
+  page.counter("etcd_server_health_failures", "The total number of failed health checks.",
+               static_cast<double>(health_failures_));
+  auto labels = [](const auto& check) { return telemetry::Labels{{"type", check.first}, {"name", check.second}}; };
+  for (const auto& [check, count] : health_checks_)
+    page.gauge("etcd_server_healthcheck", "The result of each kind of healthcheck.", count.last, labels(check));
+  for (const auto& [check, count] : health_checks_) {
+    const char* help = "The total number of each kind of healthcheck.";
+    for (bool ok : {true, false}) {
+      uint64_t n = ok ? count.succeeded : count.failed;
+      telemetry::Labels l = labels(check);
+      l.emplace_back("status", ok ? "success" : "error");
+      if (n > 0) page.counter("etcd_server_healthchecks_total", help, static_cast<double>(n), l);
+    }
+  }
+}
+
+}  // namespace fairlead::api

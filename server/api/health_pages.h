@@ -1,0 +1,43 @@
+// /health, /livez and /readyz. Bodies are etcd's, byte for byte, where probes and scripts look at them.
+#pragma once
+
+#include <map>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "server/net/http.h"
+#include "server/node/node.h"
+#include "server/telemetry/metrics_page.h"
+
+namespace fairlead::api {
+
+// The answer to a probe while the event loop has been blocked for so long; a whole HTTP response. Any thread.
+std::string answer_while_stalled(std::string_view path, io::Nanos stalled);
+
+class HealthPages {
+ public:
+  explicit HealthPages(node::Node& node) : node_(node) {}
+
+  void health(const net::HttpRequest& request, net::HttpReplyPtr reply);
+  // `ready`: /readyz, else /livez.
+  void checks(const net::HttpRequest& request, net::HttpReplyPtr reply, bool ready);
+  void add_metrics(telemetry::Page& page) const;
+
+ private:
+  struct CheckCount {
+    bool last = false;
+    uint64_t succeeded = 0, failed = 0;
+  };
+
+  std::string alarm_reason(const std::vector<std::string>& excluded) const;
+  std::string corruption_reason() const;
+
+  node::Node& node_;
+  uint64_t health_success_ = 0;
+  uint64_t health_failures_ = 0;
+  std::map<std::pair<std::string, std::string>, CheckCount> health_checks_;  // {livez or readyz, name}
+};
+
+}  // namespace fairlead::api

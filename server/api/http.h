@@ -1,0 +1,46 @@
+// HTTP on the client and metrics ports: checks Host and Origin, and hands a request to the gateway or to its page.
+#pragma once
+
+#include <set>
+#include <string>
+#include <utility>
+
+#include "server/api/debug_pages.h"
+#include "server/api/health_pages.h"
+#include "server/api/metrics.h"
+#include "server/gateway/gateway.h"
+#include "server/net/router.h"
+
+namespace fairlead::api {
+
+// As in ApiOptions.
+struct HttpOptions {
+  bool gateway_enabled = true;
+  gateway::GatewayOptions gateway;
+  std::set<std::string> cors;
+  std::set<std::string> host_whitelist;
+};
+
+class HttpPages {
+ public:
+  HttpPages(const io::World& world, const node::Node& node, HealthPages& health, Metrics& metrics, DebugPages& debug,
+            HttpOptions options)
+      : world_(world), node_(node), health_(health), metrics_(metrics), debug_(debug), options_(std::move(options)) {}
+
+  // The gateway calls `methods`.
+  void add_client_pages(net::Router& pages, net::Router& methods);
+  void add_metrics_pages(net::Router& router);
+
+ private:
+  void serve_client(net::Router& router, net::HttpRequest request, net::HttpReplyPtr reply);
+  void serve_page(net::HttpRequest request, net::HttpReplyPtr reply, bool client_port);
+
+  io::World world_;
+  const node::Node& node_;
+  HealthPages& health_;
+  Metrics& metrics_;
+  DebugPages& debug_;
+  HttpOptions options_;
+};
+
+}  // namespace fairlead::api

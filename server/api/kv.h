@@ -1,0 +1,31 @@
+// The KV service (etcdserverpb.KV). Range, Put, DeleteRange and Txn never touch generated messages.
+#pragma once
+
+#include "base/lifetime.h"
+#include "server/api/services.h"
+#include "server/telemetry/hot_keys.h"
+
+namespace fairlead::api {
+
+class KvService final : public Service {
+ public:
+  KvService(const io::World& world, node::Node& node, AccessControl& access)
+      : Service(world, node, access), hot_keys_(*world.loop) {}
+
+  void add_routes(net::Router& router);
+  telemetry::HotKeys& hot_keys() { return hot_keys_; }
+
+ private:
+  void range(net::CallRef call, const Bytes& in);
+  void put(net::CallRef call, const Bytes& in);
+  void delete_range(net::CallRef call, const Bytes& in);
+  void txn(net::CallRef call, const Bytes& in);
+  void compact(net::CallRef call, const Bytes& in);
+  void reply_when_compacted(net::CallRef call);
+
+  mvcc::RangeResult point_read_;  // while range() runs
+  telemetry::HotKeys hot_keys_;
+  Lifetime lifetime_;
+};
+
+}  // namespace fairlead::api

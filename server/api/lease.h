@@ -1,0 +1,17 @@
+// The Lease service.
+#pragma once
+
+#include "server/api/services.h"
+
+namespace fairlead::api {
+
+constexpr size_t kKeepAlivesInFlightMax = 1000;  // of one stream; then its input waits
+
+class LeaseService final : public Service {
+ public:
+  using Service::Service;
+
+  void add_routes(net::Router& router);
+};
+
+}  // namespace fairlead::api

@@ -1,0 +1,37 @@
+// The Maintenance service: status, alarms, hashes, cleaning, downgrades. Snapshot is in snapshot.h, MoveLeader in
+// members.h.
+#pragma once
+
+#include <deque>
+
+#include "base/histogram.h"
+#include "server/api/services.h"
+
+namespace fairlead::api {
+
+class MaintenanceService final : public Service {
+ public:
+  using Service::Service;
+
+  void add_routes(net::Router& router);
+  // How long finished calls took.
+  const Histogram<15>& hash_seconds() const { return hash_seconds_; }
+  const Histogram<15>& hash_kv_seconds() const { return hash_kv_seconds_; }
+
+ private:
+  Bytes status_reply() const;
+  void alarm(net::CallRef call, const Bytes& in);
+  void hash_kv(net::CallRef call, const Bytes& in);
+  void remember_hash(const storage::HashKv& kv);
+  void hash(net::CallRef call);
+
+  // downgrade.cc
+  void add_downgrade(net::Router& router);
+  void reply_downgrade(const net::CallRef& call);
+
+  std::deque<storage::HashKv> reported_hashes_;  // to clients, newest last
+  Histogram<15> hash_seconds_{.first_bound = 0.01};
+  Histogram<15> hash_kv_seconds_{.first_bound = 0.01};
+};
+
+}  // namespace fairlead::api

@@ -1,0 +1,19 @@
+// The Cluster service, and MoveLeader.
+#pragma once
+
+#include "server/api/services.h"
+
+namespace fairlead::api {
+
+class ClusterService final : public Service {
+ public:
+  using Service::Service;
+
+  void add_routes(net::Router& router);
+
+ private:
+  template <typename Response, typename Shape>
+  void change_members(net::CallRef call, state::MemberChange change, Shape shape);
+};
+
+}  // namespace fairlead::api

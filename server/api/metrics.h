@@ -1,0 +1,76 @@
+// /metrics: etcd's names with etcd's meaning, so that its dashboards and alerts work, and our own under fairlead_.
+// Numbers are plain counters of the loop, collected when the page is asked for. docs/metrics.md has what differs.
+#pragma once
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "server/api/admit.h"
+#include "server/api/health_pages.h"
+#include "server/api/maintenance.h"
+#include "server/api/snapshot.h"
+#include "server/io/real/watchdog.h"
+#include "server/net/server.h"
+#include "server/telemetry/metrics_page.h"
+#include "server/telemetry/request_log.h"
+#include "server/telemetry/tracer.h"
+
+namespace fairlead::api {
+
+// One of the sides that may speak TLS: "client", "peer".
+struct TlsSide {
+  const char* name = "";
+  const net::Server* server = nullptr;
+  const tls::Context* context = nullptr;  // null: no TLS
+};
+
+// A feature gate as --feature-gates sets it.
+struct Feature {
+  std::string name, stage;
+  bool enabled = false;
+};
+
+class Metrics {
+ public:
+  // What counts beside the node.
+  struct Sources {
+    const Admission& admission;
+    const HealthPages& health;
+    const MaintenanceService& maintenance;
+    const SnapshotStats& snapshots;
+    const telemetry::RequestLog& requests;
+    telemetry::Tracer* tracer = nullptr;  // null: no tracing
+  };
+
+  Metrics(const io::World& world, node::Node& node, const Sources& sources)
+      : world_(world), node_(node), sources_(sources), started_at_(world.loop->now()) {}
+
+  // Sources that the program makes later, or not at all.
+  void set_servers(const net::Server* client, const net::Router* client_router) {
+    server_ = client;
+    client_router_ = client_router;
+  }
+  void set_watchdog(const io::Watchdog* watchdog) { watchdog_ = watchdog; }
+  void set_tls(std::vector<TlsSide> sides) { tls_sides_ = std::move(sides); }
+  void set_features(std::vector<Feature> features) { features_ = std::move(features); }
+
+  void serve(net::HttpReplyPtr reply);
+
+ private:
+  std::string text();
+  void add_requests(telemetry::Page& page) const;
+
+  io::World world_;
+  node::Node& node_;
+  Sources sources_;
+  const net::Server* server_ = nullptr;
+  const net::Router* client_router_ = nullptr;
+  const io::Watchdog* watchdog_ = nullptr;
+  std::vector<TlsSide> tls_sides_;
+  std::vector<Feature> features_;
+  io::Nanos started_at_;
+  double page_seconds_ = 0;  // of the last page
+};
+
+}  // namespace fairlead::api

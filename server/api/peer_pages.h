@@ -1,0 +1,27 @@
+// What the peer port serves: members' connections, /version, /members, /members/hashkv, /downgrade/enabled, and the
+// promotion of a learner, which etcd's members ask of their leader there.
+#pragma once
+
+#include "server/api/access.h"
+#include "server/net/router.h"
+#include "server/node/node.h"
+
+namespace fairlead::api {
+
+class PeerPages {
+ public:
+  PeerPages(node::Node& node, AccessControl& access) : node_(node), access_(access) {}
+
+  void add_routes(net::Router& router);
+
+ private:
+  net::HttpResponse with_cluster_id(net::HttpResponse response) const;
+  void promote(const net::HttpRequest& request, net::HttpReplyPtr reply);
+  void downgrade_enabled(const net::HttpRequest& request, net::HttpReplyPtr reply);
+  void hash_kv_page(const net::HttpRequest& request, net::HttpReplyPtr reply);
+
+  node::Node& node_;
+  AccessControl& access_;
+};
+
+}  // namespace fairlead::api

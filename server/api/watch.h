@@ -1,0 +1,24 @@
+// The Watch service: one handler per stream. Events come encoded from the hub; here each message only gets its header.
+#pragma once
+
+#include <map>
+
+#include "server/api/services.h"
+
+namespace fairlead::api {
+
+// The open streams of clients.
+using WatchCalls = std::map<mvcc::StreamId, const net::ServerCall*>;
+
+class WatchService final : public Service {
+ public:
+  using Service::Service;
+
+  void add_routes(net::Router& router);
+  const WatchCalls& calls() const { return calls_; }
+
+ private:
+  WatchCalls calls_;
+};
+
+}  // namespace fairlead::api
