@@ -32,6 +32,15 @@ enum class PlantedBug : uint8_t {
   kTwinsRun,               // two processes of one member are both let in
   kHistoryIgnored,         // who has another history goes on as a follower
   kForcedEndsOthers,       // the word of a member that was forced to go on alone ends a healthy majority
+  kRequestIdsReused,       // a member that was restarted numbers its proposals from 1 again
+  kPeerRepliesMixedUp,     // a peer's reply goes to the oldest call that waits
+  kFollowerRenews,         // a follower answers a keep-alive without the leader
+  kChangeUnchecked,        // a change of the members is appended without validation
+  kLogReleasedEarly,       // the log is released before its checkpoint is durable
+  kInstallWithoutPause,    // applying and reads go on while a snapshot is installed
+  kHashOfOtherRevision,    // a member hashes its newest revision, not the one asked for
+  kAlarmStays,             // NOSPACE is not disarmed when there is room again
+  kLevelRaisedEarly,       // the feature level rises while a member runs an older release
 
   // The operator's: kPlantedRules.
   kOperatorTwoChanges,           // a change of the members begins while another one is under way
@@ -96,6 +105,15 @@ constexpr PlantedName kPlantedNames[] = {
     {PlantedBug::kTwinsRun, "twins_run"},
     {PlantedBug::kHistoryIgnored, "history_ignored"},
     {PlantedBug::kForcedEndsOthers, "forced_ends_others"},
+    {PlantedBug::kRequestIdsReused, "request_ids_reused"},
+    {PlantedBug::kPeerRepliesMixedUp, "peer_replies_mixed_up"},
+    {PlantedBug::kFollowerRenews, "follower_renews"},
+    {PlantedBug::kChangeUnchecked, "change_unchecked"},
+    {PlantedBug::kLogReleasedEarly, "log_released_early"},
+    {PlantedBug::kInstallWithoutPause, "install_without_pause"},
+    {PlantedBug::kHashOfOtherRevision, "hash_of_other_revision"},
+    {PlantedBug::kAlarmStays, "alarm_stays"},
+    {PlantedBug::kLevelRaisedEarly, "level_raised_early"},
 };
 
 // The safety rules of operator/plan/README.md, for operator_planted_rules.

@@ -72,7 +72,7 @@ def unknown_flags(page: pathlib.Path) -> Iterator[str]:
 
 
 def unknown_metrics(page: pathlib.Path) -> Iterator[str]:
-    names = set(re.findall(r'"((?:fairlead|etcd)_\w+)"', sources("server/api", "server/proxy", "operator")))
+    names = set(re.findall(r'"((?:fairlead|etcd)_\w+)"', sources("server/api", "server/telemetry", "server/proxy", "operator")))
     for name in sorted(set(METRIC.findall(page.read_text()))):
         if not any(name == known or name.startswith(known if known.endswith("_") else known + "_") for known in names):
             yield f"names the metric {name}, which no program has"

@@ -152,7 +152,7 @@ class Promises:
         for port, what in ((2379, "client"), (2380, "peer"), (2381, "metrics")):
             pages = self.names(f"page on the {what} port", ["server/api", "server/net", "server/peer"], "/[a-z][a-z/_]+")
             yield from (f"page on the {what} port {path}" for path in chosen(pages, functools.partial(self.page_is_there, port)))
-        gateway = self.names("gateway", ["server/api"], "/v3/[a-z/]+")
+        gateway = self.names("gateway", ["server/api", "server/gateway"], "/v3/[a-z/]+")
         yield from (f"gateway {path}" for path in chosen(gateway, self.gateway_has))
         calls = self.names("rpc", ["server/api"], r"/[a-zA-Z0-9.]+/[A-Z]\w+")
         yield from (f"rpc {path}" for path in chosen(calls, self.call_is_there))

@@ -1,4 +1,4 @@
-// What the operator asks of the simulated members, answered as server/api and server/node/cluster.cc do. Where those
+// What the operator asks of the simulated members, answered as server/api and server/node do. Where those
 // wait for others, here time passes inside the call.
 #include <algorithm>
 

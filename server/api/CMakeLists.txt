@@ -29,7 +29,7 @@ fairlead_library(fairlead_api
     top.cc
     waiter.cc
     watch.cc
-  DEPS fairlead_base fairlead_proto fairlead_net fairlead_node nlohmann_json::nlohmann_json
+  DEPS fairlead_base fairlead_proto fairlead_net fairlead_node fairlead_import nlohmann_json::nlohmann_json
     fairlead_identity fairlead_gateway fairlead_telemetry OpenSSL::Crypto)
 fairlead_test(api_test SOURCES auth_test.cc identity_test.cc jwt_test.cc kv_codec_test.cc probe_test.cc requests_test.cc stream_test.cc
   DEPS fairlead_api node_test_cluster)

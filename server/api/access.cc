@@ -89,18 +89,18 @@ Requester AccessControl::requester(const net::CallRef& call) {
 }
 
 Result<state::Caller> AccessControl::caller(const net::CallRef& call) {
-  if (!node_.auth().enabled()) return state::Caller();
+  if (!node_.state().auth().enabled()) return state::Caller();
   if (authorized_call_ == call.get()) return *authorized_caller_;
   return identities_.resolve(*call);
 }
 
 Status AccessControl::require_admin(const net::CallRef& call) {
   ASSIGN_OR_RETURN(state::Caller who, caller(call));
-  return node_.check_admin(who);
+  return node_.state().check_admin(who);
 }
 
 void AccessControl::with_caller(const net::CallRef& call, std::function<void(const Result<state::Caller>&)> use) {
-  if (!node_.auth().enabled()) return use(state::Caller());
+  if (!node_.state().auth().enabled()) return use(state::Caller());
   Result<state::Caller> who = caller(call);
   if (who.is_ok() && !who->nobody()) return use(who);
   identities_.learn(call, [this, call, use = std::move(use)](const Status& learned) {
@@ -110,11 +110,11 @@ void AccessControl::with_caller(const net::CallRef& call, std::function<void(con
 
 void AccessControl::with_http_admin(const net::HttpRequest& request, std::string common_name,
                                     std::function<void(const Status&)> use) {
-  if (!node_.auth().enabled()) return use(Status());
+  if (!node_.state().auth().enabled()) return use(Status());
   std::string token(Identities::without_bearer(request.header("authorization")));
   auto check = [this, token, common_name = std::move(common_name)]() -> Status {
     ASSIGN_OR_RETURN(state::Caller who, identities_.resolve(token, common_name));
-    return node_.check_admin(who);
+    return node_.state().check_admin(who);
   };
   if (check().is_ok()) return use(Status());
   identities_.learn(token,
@@ -125,8 +125,8 @@ void AccessControl::with_http_admin(const net::HttpRequest& request, std::string
 
 Status AccessControl::authorize(Access access, const Result<state::Caller>& who) const {
   RETURN_IF_ERROR(who.status());
-  if (!node_.auth().enabled()) return {};
-  if (access == Access::kAdmin) return node_.check_admin(*who);
+  if (!node_.state().auth().enabled()) return {};
+  if (access == Access::kAdmin) return node_.state().check_admin(*who);
   return who->nobody() ? mvcc::err_user_empty() : Status();
 }
 
@@ -213,13 +213,13 @@ void AccessControl::guard(net::Router& router) {
     if (route->unary) {
       auto inner = std::make_shared<net::UnaryMethod>(std::move(route->unary));
       route->unary = [this, access, inner](net::CallRef call, Bytes request) {
-        if (!node_.auth().enabled()) return (*inner)(std::move(call), std::move(request));
+        if (!node_.state().auth().enabled()) return (*inner)(std::move(call), std::move(request));
         run_authorized(access, *inner, std::move(call), std::move(request), false);
       };
     } else if (access != Access::kKeys) {  // those ask for themselves, message by message
       auto inner = std::make_shared<net::StreamMethod>(std::move(route->stream));
       route->stream = [this, access, inner](net::ServerCall& call) {
-        return node_.auth().enabled() ? open_authorized(access, *inner, call) : (*inner)(call);
+        return node_.state().auth().enabled() ? open_authorized(access, *inner, call) : (*inner)(call);
       };
     }
   }

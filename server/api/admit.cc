@@ -23,7 +23,7 @@ bool served_when_fenced(std::string_view path) {
 }  // namespace
 
 bool is_fenced(const node::Node& node) {
-  return state::is_fenced(node.alarms(), node.members(), node.feature_level().in_force(), node.member_id());
+  return state::is_fenced(node.state().alarms(), node.members(), node.state().feature_level(), node.member_id());
 }
 
 Admission::Admission(const io::World& world, const node::Node& node) : world_(world), node_(node) { schedule_check(); }

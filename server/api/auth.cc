@@ -62,12 +62,12 @@ void AuthService::change_users(net::CallRef call, const state::AuthChange& chang
   if (!who.is_ok()) return call->finish(who.status());
   state::AuthChange logged = change;
   logged.password.clear();
-  node_.propose_auth(*who, change,
-                     [this, call, requester = access_.requester(call), logged](const Status& status, Index) {
-                       if (!status.is_ok()) return call->finish(status);
-                       log_auth_change(*world_.log, requester, logged);
-                       call->reply(encode_header_only(header()));
-                     });
+  node_.users().change(*who, change,
+                       [this, call, requester = access_.requester(call), logged](const Status& status, Index) {
+                         if (!status.is_ok()) return call->finish(status);
+                         log_auth_change(*world_.log, requester, logged);
+                         call->reply(encode_header_only(header()));
+                       });
 }
 
 void AuthService::change_users_hashed(net::CallRef call, std::string password, state::AuthChange change) {
@@ -87,12 +87,12 @@ void AuthService::add_routes(net::Router& router) {
   router.add_unary("/etcdserverpb.Auth/AuthStatus", [this](net::CallRef call, Bytes) {
     access_.with_caller(call, [this, call](const Result<state::Caller>& who) {
       if (!who.is_ok()) return call->finish(who.status());
-      node_.barrier([this, call](const Status& status) {
+      node_.barrier().wait([this, call](const Status& status) {
         if (!status.is_ok()) return call->finish(status);
         AuthStatusResponse reply;
         fill(reply.mutable_header(), header());
-        reply.set_enabled(node_.auth().enabled());
-        reply.set_authrevision(node_.auth().revision());
+        reply.set_enabled(node_.state().auth().enabled());
+        reply.set_authrevision(node_.state().auth().revision());
         call->reply(serialize(reply));
       });
     });
@@ -105,7 +105,7 @@ void AuthService::add_routes(net::Router& router) {
     attempt->name = request.name();
     attempt->password = request.password();
     wipe(request.mutable_password());
-    node_.barrier([this, attempt](const Status& status) {
+    node_.barrier().wait([this, attempt](const Status& status) {
       if (!status.is_ok()) return attempt->call->finish(status);
       log_in(attempt);
     });
@@ -119,11 +119,11 @@ void AuthService::add_routes(net::Router& router) {
 // Whether the user exists or the password is wrong: the same time, the same words.
 void AuthService::log_in(std::shared_ptr<LogIn> attempt) {
   if (attempt->call->done()) return;
-  if (!node_.auth().enabled()) return attempt->call->finish(mvcc::err_auth_not_enabled());
+  if (!node_.state().auth().enabled()) return attempt->call->finish(mvcc::err_auth_not_enabled());
   if (++attempt->tries > kLogInTriesMax) return attempt->call->finish(mvcc::err_auth_old_revision());
-  const state::User* user = node_.auth().user(attempt->name);
+  const state::User* user = node_.state().auth().user(attempt->name);
   if (user && user->no_password) return attempt->call->finish(mvcc::err_no_password_user());
-  attempt->auth_revision = node_.auth().revision();
+  attempt->auth_revision = node_.state().auth().revision();
   passwords_.check(user ? user->password : "", attempt->password, [this, attempt](Result<bool> fits) {
     if (!fits.is_ok()) return attempt->call->finish(fits.status());
     if (!*fits) {
@@ -137,7 +137,7 @@ void AuthService::log_in(std::shared_ptr<LogIn> attempt) {
 void AuthService::give_token(std::shared_ptr<LogIn> attempt) {
   auto reply_with = [this, attempt](const std::string& token) {
     // The password that was checked may be the user's no more.
-    if (node_.auth().revision() != attempt->auth_revision) return log_in(attempt);
+    if (node_.state().auth().revision() != attempt->auth_revision) return log_in(attempt);
     AuthenticateResponse reply;
     fill(reply.mutable_header(), header());
     reply.set_token(token);
@@ -152,11 +152,11 @@ void AuthService::give_token(std::shared_ptr<LogIn> attempt) {
   }
   state::AuthChange change = change_of(Kind::kToken, attempt->name);
   change.token = random_letters(*world_.random);
-  node_.propose_auth(state::Caller(), change,
-                     [attempt, reply_with, letters = change.token](const Status& status, Index entry) {
-                       if (!status.is_ok()) return attempt->call->finish(status);
-                       reply_with(letters + "." + std::to_string(entry.value));
-                     });
+  node_.users().change(state::Caller(), change,
+                       [attempt, reply_with, letters = change.token](const Status& status, Index entry) {
+                         if (!status.is_ok()) return attempt->call->finish(status);
+                         reply_with(letters + "." + std::to_string(entry.value));
+                       });
 }
 
 // ---- users
@@ -195,11 +195,11 @@ void AuthService::add_users(net::Router& router) {
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
     Result<state::Caller> who = caller(call);
     if (!who.is_ok()) return call->finish(who.status());
-    node_.barrier([this, call, who = *who, name = request.name()](const Status& barrier) {
+    node_.barrier().wait([this, call, who = *who, name = request.name()](const Status& barrier) {
       Status status = barrier;
       // Everybody may know what they are.
-      if (status.is_ok() && name != who.user) status = node_.check_admin(who);
-      const state::User* user = node_.auth().user(name);
+      if (status.is_ok() && name != who.user) status = node_.state().check_admin(who);
+      const state::User* user = node_.state().auth().user(name);
       if (status.is_ok() && !user) status = mvcc::err_user_not_found();
       if (!status.is_ok()) return call->finish(status);
       AuthUserGetResponse reply;
@@ -209,11 +209,11 @@ void AuthService::add_users(net::Router& router) {
     });
   });
   router.add_unary("/etcdserverpb.Auth/UserList", [this](net::CallRef call, Bytes) {
-    node_.barrier([this, call](const Status& status) {
+    node_.barrier().wait([this, call](const Status& status) {
       if (!status.is_ok()) return call->finish(status);
       AuthUserListResponse reply;
       fill(reply.mutable_header(), header());
-      for (const auto& [name, user] : node_.auth().users()) reply.add_users(name);
+      for (const auto& [name, user] : node_.state().auth().users()) reply.add_users(name);
       call->reply(serialize(reply));
     });
   });
@@ -232,7 +232,7 @@ void AuthService::change_password(net::CallRef call, const Bytes& in) {
   if (std::optional<std::string> hash = decode_base64(request.hashedpassword())) {
     change.password = std::move(*hash);
   } else {
-    const state::User* user = node_.auth().user(request.name());
+    const state::User* user = node_.state().auth().user(request.name());
     if (!user || !user->no_password)
       return call->finish(user ? mvcc::err_no_password_user() : mvcc::err_user_not_found());
   }
@@ -272,10 +272,10 @@ void AuthService::add_roles(net::Router& router) {
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
     Result<state::Caller> who = caller(call);
     if (!who.is_ok()) return call->finish(who.status());
-    node_.barrier([this, call, who = *who, name = request.role()](const Status& barrier) {
-      const state::Auth& auth = node_.auth();
+    node_.barrier().wait([this, call, who = *who, name = request.role()](const Status& barrier) {
+      const state::Auth& auth = node_.state().auth();
       Status status = barrier;
-      if (status.is_ok() && !auth.has_role(who.user, name)) status = node_.check_admin(who);
+      if (status.is_ok() && !auth.has_role(who.user, name)) status = node_.state().check_admin(who);
       auto role = auth.roles().find(name);
       if (status.is_ok() && role == auth.roles().end()) status = mvcc::err_role_not_found();
       if (!status.is_ok()) return call->finish(status);
@@ -290,11 +290,11 @@ void AuthService::add_roles(net::Router& router) {
     });
   });
   router.add_unary("/etcdserverpb.Auth/RoleList", [this](net::CallRef call, Bytes) {
-    node_.barrier([this, call](const Status& status) {
+    node_.barrier().wait([this, call](const Status& status) {
       if (!status.is_ok()) return call->finish(status);
       AuthRoleListResponse reply;
       fill(reply.mutable_header(), header());
-      for (const auto& [name, role] : node_.auth().roles()) reply.add_roles(name);
+      for (const auto& [name, role] : node_.state().auth().roles()) reply.add_roles(name);
       call->reply(serialize(reply));
     });
   });

@@ -254,11 +254,11 @@ TEST_F(AuthTest, UsersMayKnowThemselves) {
 TEST_F(AuthTest, APasswordIsABcryptHash) {
   make(1);
   ASSERT_EQ(add_user("ann", "ann-pw"), Status());
-  const std::string& hash = cluster->node(0).auth().user("ann")->password;
+  const std::string& hash = cluster->node(0).state().auth().user("ann")->password;
   EXPECT_EQ(hash.substr(0, 7), "$2a$04$");
   EXPECT_EQ(hash.size(), 60u);
   ASSERT_EQ(add_user("bob", "ann-pw"), Status());
-  EXPECT_NE(cluster->node(0).auth().user("bob")->password, hash) << "each has a salt of its own";
+  EXPECT_NE(cluster->node(0).state().auth().user("bob")->password, hash) << "each has a salt of its own";
   EXPECT_EQ(add_user("long", std::string(72, 'x')), Status());
   EXPECT_EQ(add_user("longer", std::string(73, 'x')),
             Status(Code::kUnknown, "bcrypt: password length exceeds 72 bytes"));
@@ -606,7 +606,7 @@ TEST_F(AuthTest, StatusIsOpenToAll) {
   enable();
   ASSERT_EQ(call("/etcdserverpb.Auth/AuthStatus", AuthStatusRequest(), "", &reply), Status());
   EXPECT_TRUE(reply.enabled());
-  EXPECT_EQ(reply.authrevision(), cluster->node(0).auth().revision());
+  EXPECT_EQ(reply.authrevision(), cluster->node(0).state().auth().revision());
   EXPECT_EQ(call("/etcdserverpb.Auth/AuthStatus", AuthStatusRequest(), "x.1", &reply), mvcc::err_invalid_auth_token());
 }
 

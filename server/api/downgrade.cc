@@ -9,7 +9,7 @@ using etcdserverpb::DowngradeRequest;
 using etcdserverpb::DowngradeResponse;
 
 std::string short_version(const node::Node& node) {
-  auto level = node.cluster_version().level();
+  auto level = node.state().cluster_version().level();
   return level ? state::to_short(*level) : std::string();
 }
 
@@ -29,9 +29,9 @@ void MaintenanceService::add_downgrade(net::Router& router) {
     auto answer = [this, call](const Status& status) { status.is_ok() ? reply_downgrade(call) : call->finish(status); };
     if (request.action() == DowngradeRequest::CANCEL) {
       // One that is not there is cancelled already: etcd answers so too.
-      return node_.barrier([this, answer](const Status& status) {
-        if (!status.is_ok() || !node_.cluster_version().downgrade_enabled()) return answer(status);
-        node_.change_version({state::VersionChange::Kind::kCancelDowngrade, {}}, answer);
+      return node_.barrier().wait([this, answer](const Status& status) {
+        if (!status.is_ok() || !node_.state().cluster_version().downgrade_enabled()) return answer(status);
+        node_.versions().change_version({state::VersionChange::Kind::kCancelDowngrade, {}}, answer);
       });
     }
     bool enable = request.action() == DowngradeRequest::ENABLE;
@@ -39,11 +39,12 @@ void MaintenanceService::add_downgrade(net::Router& router) {
       return call->finish({Code::kUnknown, "etcdserver: unknown method"});
     std::optional<state::ApiLevel> target = state::parse_level(request.version());
     if (!target) return call->finish(invalid_argument("etcdserver: wrong downgrade target version format"));
-    node_.barrier([this, answer, enable, target = *target](const Status& status) {
+    node_.barrier().wait([this, answer, enable, target = *target](const Status& status) {
       if (!status.is_ok()) return answer(status);
-      Status s = state::check_downgrade(node_.cluster_version(), target);
+      Status s = state::check_downgrade(node_.state().cluster_version(), target);
       if (!s.is_ok() || !enable) return answer(s);
-      node_.change_version({state::VersionChange::Kind::kEnableDowngrade, state::to_version(target)}, answer);
+      node_.versions().change_version({state::VersionChange::Kind::kEnableDowngrade, state::to_version(target)},
+                                      answer);
     });
   });
 }

@@ -99,24 +99,26 @@ class ObserveCall final : public net::CallHandler, public node::WatchSink {
       following_ = true;
       watch(kv.key(), "", result->revision + 1);
     };
-    service_.node().range(caller_, Bytes(), leader_of(prefix_, end_), lifetime_.guard(std::move(found)));
+    service_.node().reads().range(caller_, Bytes(), leader_of(prefix_, end_), lifetime_.guard(std::move(found)));
   }
   void watch(const std::string& key, const std::string& end, int64_t revision) {
     stop_watch();
-    stream_ = service_.node().open_watch(this);
+    stream_ = service_.node().watches().open(this);
     mvcc::WatchCreateRequest create;
     create.key = key;
     create.range_end = end;
     create.start_revision = revision;
     create.no_delete = !following_;
-    service_.node().watches().create(stream_, create);
+    service_.node().watches().create(caller_, stream_, create, [call = call_](const Status& status) {
+      if (!status.is_ok() && !call->done()) call->finish(plain(status));
+    });
   }
   // From inside a delivery: once it is over.
   void later(std::function<void()> step) {
     ignoring_ = stream_;
     stream_ = 0;
     service_.world().loop->post(lifetime_.guard([this, step = std::move(step)] {
-      if (ignoring_ != 0) service_.node().close_watch(std::exchange(ignoring_, 0));
+      if (ignoring_ != 0) service_.node().watches().close(std::exchange(ignoring_, 0));
       if (!call_->done()) step();
     }));
   }
@@ -137,7 +139,7 @@ class ObserveCall final : public net::CallHandler, public node::WatchSink {
   }
   void stop_watch() {
     for (mvcc::StreamId* stream : {&stream_, &ignoring_})
-      if (*stream != 0) service_.node().close_watch(std::exchange(*stream, 0));
+      if (*stream != 0) service_.node().watches().close(std::exchange(*stream, 0));
   }
 
   const Service& service_;
@@ -219,15 +221,15 @@ void ElectionService::leader(net::CallRef call, const Bytes& in) {
   auto prefix = std::make_shared<std::pair<std::string, std::string>>();
   prefix->first = request.name() + "/";
   prefix->second = prefix_end(prefix->first);
-  node_.range(*who, Bytes(), leader_of(prefix->first, prefix->second),
-              [this, call, prefix](const Status& status, const mvcc::RangeResult* result) {
-                if (!status.is_ok()) return call->finish(plain(status));
-                if (result->kvs.items.empty()) return call->finish({Code::kUnknown, "election: no leader"});
-                LeaderResponse reply;
-                api::fill(reply.mutable_header(), header(result->revision));
-                fill(reply.mutable_kv(), result->kvs.items[0]);
-                call->reply(serialize(reply));
-              });
+  node_.reads().range(*who, Bytes(), leader_of(prefix->first, prefix->second),
+                      [this, call, prefix](const Status& status, const mvcc::RangeResult* result) {
+                        if (!status.is_ok()) return call->finish(plain(status));
+                        if (result->kvs.items.empty()) return call->finish({Code::kUnknown, "election: no leader"});
+                        LeaderResponse reply;
+                        api::fill(reply.mutable_header(), header(result->revision));
+                        fill(reply.mutable_kv(), result->kvs.items[0]);
+                        call->reply(serialize(reply));
+                      });
 }
 
 void ElectionService::add_routes(net::Router& router) {

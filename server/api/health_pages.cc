@@ -16,7 +16,7 @@ constexpr Check kChecks[] = {
     {"linearizable_read", true}, {"non_learner", true}, {"data_corruption", true}, {"serializable_read", false}};
 
 bool is_cluster_corrupt(const node::Node& node) {
-  return state::corrupt_cluster(node.alarms(), node.members(), node.feature_level().in_force());
+  return state::corrupt_cluster(node.state().alarms(), node.members(), node.state().feature_level());
 }
 
 }  // namespace
@@ -50,13 +50,13 @@ void HealthPages::health(const net::HttpRequest& request, net::HttpReplyPtr repl
   if (std::string reason = alarm_reason(request.query_values("exclude")); !reason.empty()) return answer(reason);
   if (!local && !node_.has_leader()) return answer("RAFT NO LEADER");
   if (local) return answer("");
-  node_.barrier(
+  node_.barrier().wait(
       [answer](const Status& status) { answer(status.is_ok() ? "" : "RANGE ERROR:" + std::string(status.message())); });
 }
 
 // The first active alarm that is not excluded, as etcd's /health words it.
 std::string HealthPages::alarm_reason(const std::vector<std::string>& excluded) const {
-  for (const state::Alarm& alarm : node_.alarms().all()) {
+  for (const state::Alarm& alarm : node_.state().alarms().all()) {
     std::string name = state::alarm_name(alarm.type);
     if (std::find(excluded.begin(), excluded.end(), name) != excluded.end()) continue;
     if (alarm.type == state::AlarmType::kCorrupt && !is_cluster_corrupt(node_) && !is_fenced(node_))
@@ -111,7 +111,7 @@ void HealthPages::checks(const net::HttpRequest& request, net::HttpReplyPtr repl
   bool needs_barrier = std::find(names.begin(), names.end(), "linearizable_read") != names.end();
   if (!needs_barrier) return answer(Status());
   if (!node_.has_leader()) return answer(node::err_no_leader());
-  node_.barrier(answer);
+  node_.barrier().wait(answer);
 }
 
 void HealthPages::add_metrics(telemetry::Page& page) const {

@@ -76,7 +76,7 @@ void HttpPages::serve_client(net::Router& router, net::HttpRequest request, net:
   }
   bool gateway = options_.gateway_enabled && gateway::is_gateway_path(request.path);
   // A certificate's name would be silently ignored there: nobody should believe otherwise.
-  if (gateway && !request.peer_common_name.empty() && node_.auth().enabled())
+  if (gateway && !request.peer_common_name.empty() && node_.state().auth().enabled())
     return reply->send(plain_error(400,
                                    "CommonName of client sending a request against gateway will be ignored and not "
                                    "used as expected"));

@@ -98,15 +98,15 @@ Result<state::Caller> Identities::resolve(std::string_view token, std::string_vi
     caller.user = common_name;
     if (caller.user.empty()) return caller;
     caller.kind = state::Caller::Kind::kCertificate;
-    caller.auth_revision = node_.auth().revision();
+    caller.auth_revision = node_.state().auth().revision();
     return caller;
   }
   if (!jwt()) {
-    const std::string* user = node_.tokens().use(token, world_.loop->now());
+    const std::string* user = node_.users().tokens().use(token, world_.loop->now());
     if (!user) return mvcc::err_invalid_auth_token();
     caller.user = *user;
     caller.kind = state::Caller::Kind::kSimpleToken;
-    caller.auth_revision = node_.auth().revision();
+    caller.auth_revision = node_.state().auth().revision();
     return caller;
   }
   look_at_keys();
@@ -126,7 +126,7 @@ void Identities::learn(const net::CallRef& call, Learned done) {
 
 void Identities::learn(std::string token, Learned done) {
   if (!jwt() || token.empty() || token.size() > identity::kTokenBytesMax || known_.contains(token))
-    return node_.barrier([done = std::move(done)](const Status&) { done(Status()); });
+    return node_.barrier().wait([done = std::move(done)](const Status&) { done(Status()); });
   if (auto same = verifying_.find(token); same != verifying_.end()) return same->second.push_back(std::move(done));
   if (verifying_.size() >= kVerifyingMax) return done(node::err_too_many_requests());
   verifying_[token].push_back(std::move(done));

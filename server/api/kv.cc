@@ -54,12 +54,12 @@ class RangeStreamCall final : public net::CallHandler, public node::RangeSink {
     service_.access().with_caller(call.ref(), [this, in, request](const Result<state::Caller>& who) {
       if (!who.is_ok()) return call_->finish(who.status());
       service_.hot_keys().saw_read(request.key);
-      id_ = service_.node().open_range(*who, in, request, this);
+      id_ = service_.node().reads().open_range(*who, in, request, this);
     });
   }
   void on_cancel(net::ServerCall&, const Status&) override { close(); }
   void on_drained(net::ServerCall&) override {
-    if (id_ != 0) service_.node().resume_range(id_);
+    if (id_ != 0) service_.node().reads().resume_range(id_);
   }
 
   bool on_chunk(const mvcc::RangeResult& chunk) override {
@@ -99,7 +99,7 @@ class RangeStreamCall final : public net::CallHandler, public node::RangeSink {
     call_->send_message(response);
   }
   void close() {
-    if (id_ != 0) service_.node().close_range(std::exchange(id_, 0));
+    if (id_ != 0) service_.node().reads().close_range(std::exchange(id_, 0));
   }
 
   KvService& service_;
@@ -139,7 +139,7 @@ void KvService::range(net::CallRef call, const Bytes& in) {
   Result<state::Caller> who = caller(call);
   if (!who.is_ok()) return call->finish(who.status());
   hot_keys_.saw_read(request.key);
-  if (std::optional<Status> status = node_.range_now(*who, request, point_read_)) {
+  if (std::optional<Status> status = node_.reads().range_now(*who, request, point_read_)) {
     if (!status->is_ok()) return call->finish(*status);
     Bytes reply = encode_range_response(header(point_read_.revision), point_read_);
     point_read_.clear();  // lets go of the values, keeps its room
@@ -147,7 +147,7 @@ void KvService::range(net::CallRef call, const Bytes& in) {
   }
   std::function<bool()> wanted;
   if (!request.range_end.empty()) wanted = [call] { return !call->done(); };
-  node_.range_later(
+  node_.reads().range_later(
       *who, in, request,
       [this, call](const Status& status, const mvcc::RangeResult* result) {
         if (!status.is_ok()) return call->finish(status);
@@ -194,11 +194,11 @@ void KvService::txn(net::CallRef call, const Bytes& in) {
   if (!who.is_ok()) return call->finish(who.status());
   if (mvcc::is_read_only(request)) {
     hot_keys_.saw_read(first_key(request));
-    return node_.read_txn(*who, in, std::move(request),
-                          [this, call](const Status& status, const mvcc::TxnResult* result) {
-                            if (!status.is_ok()) return call->finish(status);
-                            call->reply(encode_txn_response(header(result->revision), *result));
-                          });
+    return node_.reads().read_txn(*who, in, std::move(request),
+                                  [this, call](const Status& status, const mvcc::TxnResult* result) {
+                                    if (!status.is_ok()) return call->finish(status);
+                                    call->reply(encode_txn_response(header(result->revision), *result));
+                                  });
   }
   hot_keys_.saw_write(first_key(request));
   node_.propose(*who, std::move(request), [this, call](const Status& status, const mvcc::ApplyResult* result) {

@@ -43,7 +43,7 @@ class KeepAliveCall final : public net::CallHandler {
       auto renewed = [this, call, number](const Status& status, int64_t ttl) {
         if (!call->done()) answer(call, number, status, ttl);
       };
-      service_.node().lease_keep_alive(*who, id, lifetime_.guard(std::move(renewed)));
+      service_.node().lessor().keep_alive(*who, id, lifetime_.guard(std::move(renewed)));
     };
     service_.access().with_caller(call, lifetime_.guard(std::move(renew)));
   }
@@ -78,15 +78,16 @@ void LeaseService::add_routes(net::Router& router) {
   router.add_unary("/etcdserverpb.Lease/LeaseGrant", [this](net::CallRef call, Bytes in) {
     LeaseGrantRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
-    node_.lease_grant(request.id(), request.ttl(), [this, call](const Status& status, const mvcc::ApplyResult* result) {
-      if (!status.is_ok()) return call->finish(status);
-      const auto& granted = std::get<mvcc::LeaseGrantResult>(result->reply);
-      LeaseGrantResponse reply;
-      fill(reply.mutable_header(), header(result->revision));
-      reply.set_id(granted.id);
-      reply.set_ttl(granted.ttl);
-      call->reply(serialize(reply));
-    });
+    node_.lessor().grant(request.id(), request.ttl(),
+                         [this, call](const Status& status, const mvcc::ApplyResult* result) {
+                           if (!status.is_ok()) return call->finish(status);
+                           const auto& granted = std::get<mvcc::LeaseGrantResult>(result->reply);
+                           LeaseGrantResponse reply;
+                           fill(reply.mutable_header(), header(result->revision));
+                           reply.set_id(granted.id);
+                           reply.set_ttl(granted.ttl);
+                           call->reply(serialize(reply));
+                         });
   });
   auto revoke = [this](net::CallRef call, Bytes in) {
     LeaseRevokeRequest request;
@@ -108,22 +109,22 @@ void LeaseService::add_routes(net::Router& router) {
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
     Result<state::Caller> who = caller(call);
     if (!who.is_ok()) return call->finish(who.status());
-    node_.lease_time_to_live(*who, request.id(), request.keys(),
-                             [this, call](const Status& status, const node::LeaseTimeToLive* ttl) {
-                               if (!status.is_ok()) return call->finish(status);
-                               LeaseTimeToLiveResponse reply;
-                               fill(reply.mutable_header(), header());
-                               reply.set_id(ttl->id);
-                               reply.set_ttl(ttl->ttl);
-                               reply.set_grantedttl(ttl->granted_ttl);
-                               for (const std::string& key : ttl->keys) reply.add_keys(key);
-                               call->reply(serialize(reply));
-                             });
+    node_.lessor().time_to_live(*who, request.id(), request.keys(),
+                                [this, call](const Status& status, const node::LeaseTimeToLive* ttl) {
+                                  if (!status.is_ok()) return call->finish(status);
+                                  LeaseTimeToLiveResponse reply;
+                                  fill(reply.mutable_header(), header());
+                                  reply.set_id(ttl->id);
+                                  reply.set_ttl(ttl->ttl);
+                                  reply.set_grantedttl(ttl->granted_ttl);
+                                  for (const std::string& key : ttl->keys) reply.add_keys(key);
+                                  call->reply(serialize(reply));
+                                });
   });
   router.add_unary("/etcdserverpb.Lease/LeaseLeases", [this](net::CallRef call, Bytes) {
     Result<state::Caller> who = caller(call);
     if (!who.is_ok()) return call->finish(who.status());
-    node_.lease_list(*who, [this, call](const Status& status, const std::vector<int64_t>* ids) {
+    node_.lessor().list(*who, [this, call](const Status& status, const std::vector<int64_t>* ids) {
       if (!status.is_ok()) return call->finish(status);
       LeaseLeasesResponse reply;
       fill(reply.mutable_header(), header());

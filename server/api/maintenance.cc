@@ -19,7 +19,7 @@ void MaintenanceService::add_routes(net::Router& router) {
   router.add_unary("/etcdserverpb.Maintenance/Defragment", [this](net::CallRef call, Bytes) {
     Requester by = access_.requester(call);
     world_.log->info("starting defragment", {{"by-user", by.user}, {"remote-address", by.address}});
-    node_.defragment();  // what is dead is being cleaned from now on; nothing waits for it
+    node_.checkpointer().defragment();  // what is dead is being cleaned from now on; nothing waits for it
     call->reply(serialize(DefragmentResponse()));
   });
   router.add_unary("/etcdserverpb.Maintenance/HashKV",
@@ -40,12 +40,12 @@ Bytes MaintenanceService::status_reply() const {
   reply.set_raftterm(s.term.value);
   reply.set_raftappliedindex(s.applied.value);
   reply.set_islearner(s.is_learner);
-  reply.set_storageversion(node_.cluster_version().version);
+  reply.set_storageversion(node_.state().cluster_version().version);
   // An empty message says that none is under way.
-  reply.mutable_downgradeinfo()->set_enabled(node_.cluster_version().downgrade_enabled());
-  reply.mutable_downgradeinfo()->set_targetversion(node_.cluster_version().downgrade_target);
+  reply.mutable_downgradeinfo()->set_enabled(node_.state().cluster_version().downgrade_enabled());
+  reply.mutable_downgradeinfo()->set_targetversion(node_.state().cluster_version().downgrade_target);
   if (s.leader.value == 0) reply.add_errors("etcdserver: no leader");
-  for (const state::Alarm& alarm : node_.alarms().all()) reply.add_errors(state::alarm_text(alarm));
+  for (const state::Alarm& alarm : node_.state().alarms().all()) reply.add_errors(state::alarm_text(alarm));
   for (const storage::Damage& damage : node_.store().damages()) reply.add_errors(storage::damage_text(damage));
   return serialize(reply);
 }
@@ -65,13 +65,13 @@ void MaintenanceService::alarm(net::CallRef call, const Bytes& in) {
     }
     call->reply(serialize(reply));
   };
-  if (request.action() == AlarmRequest::GET) return node_.list_alarms(type, answer);
+  if (request.action() == AlarmRequest::GET) return node_.alarm_changes().list(type, answer);
   if (Status s = access_.require_admin(call); !s.is_ok()) return call->finish(s);
   if (request.action() != AlarmRequest::ACTIVATE && request.action() != AlarmRequest::DEACTIVATE)
     return call->finish({Code::kInvalidArgument, "fairlead: unknown alarm action"});
   state::AlarmAction action =
       request.action() == AlarmRequest::ACTIVATE ? state::AlarmAction::kActivate : state::AlarmAction::kDeactivate;
-  node_.alarm(action, {MemberId(request.memberid()), type}, answer);
+  node_.alarm_changes().change(action, {MemberId(request.memberid()), type}, answer);
 }
 
 void MaintenanceService::hash_kv(net::CallRef call, const Bytes& in) {
@@ -94,12 +94,13 @@ void MaintenanceService::hash_kv(net::CallRef call, const Bytes& in) {
   auto time_it = [this, began = world_.loop->now()] {
     hash_kv_seconds_.observe(static_cast<double>(world_.loop->now() - began) / 1e9);
   };
-  node_.hash_kv(request.revision(), [call, answer, time_it, this](const Status& status, const node::HashReply& hash) {
-    time_it();
-    if (!status.is_ok()) return call->finish(status);
-    remember_hash(hash.kv);
-    answer(hash.kv, hash.revision);
-  });
+  node_.hasher().hash_kv(request.revision(),
+                         [call, answer, time_it, this](const Status& status, const node::HashReply& hash) {
+                           time_it();
+                           if (!status.is_ok()) return call->finish(status);
+                           remember_hash(hash.kv);
+                           answer(hash.kv, hash.revision);
+                         });
 }
 
 void MaintenanceService::remember_hash(const storage::HashKv& kv) {
@@ -113,15 +114,16 @@ void MaintenanceService::remember_hash(const storage::HashKv& kv) {
 // Of everything that is replicated: all keys at the newest revision, and the state that has none. (etcd hashes its
 // database file here, which differs between its members; this is equal on ours.)
 void MaintenanceService::hash(net::CallRef call) {
-  node_.hash_kv(0, [this, call, began = world_.loop->now()](const Status& status, const node::HashReply& hash) {
-    hash_seconds_.observe(static_cast<double>(world_.loop->now() - began) / 1e9);
-    if (!status.is_ok()) return call->finish(status);
-    HashResponse reply;
-    fill(reply.mutable_header(), header(hash.revision));
-    uint32_t side = node_.side_hash();
-    reply.set_hash(crc32c_extend(hash.kv.hash, {reinterpret_cast<const char*>(&side), sizeof side}));
-    call->reply(serialize(reply));
-  });
+  node_.hasher().hash_kv(
+      0, [this, call, began = world_.loop->now()](const Status& status, const node::HashReply& hash) {
+        hash_seconds_.observe(static_cast<double>(world_.loop->now() - began) / 1e9);
+        if (!status.is_ok()) return call->finish(status);
+        HashResponse reply;
+        fill(reply.mutable_header(), header(hash.revision));
+        uint32_t side = node_.hasher().metadata_hash();
+        reply.set_hash(crc32c_extend(hash.kv.hash, {reinterpret_cast<const char*>(&side), sizeof side}));
+        call->reply(serialize(reply));
+      });
 }
 
 }  // namespace fairlead::api

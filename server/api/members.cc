@@ -40,7 +40,7 @@ Status read_guards(const net::CallRef& call, MemberChange& change) {
 template <typename Response, typename Shape>
 void ClusterService::change_members(net::CallRef call, MemberChange change, Shape shape) {
   if (Status s = read_guards(call, change); !s.is_ok()) return call->finish(s);
-  node_.change_members(
+  node_.membership().change(
       std::move(change), call->deadline(),
       [this, call, shape, requester = access_.requester(call)](const Status& status, const MemberChange* done) {
         if (!status.is_ok()) return call->finish(status);
@@ -64,7 +64,7 @@ void ClusterService::add_routes(net::Router& router) {
       for (const auto& [id, member] : node_.members()) *reply.add_members() = to_proto(member);
       call->reply(serialize(reply));
     };
-    if (request.linearizable()) return node_.barrier(answer);
+    if (request.linearizable()) return node_.barrier().wait(answer);
     answer(Status());
   });
   router.add_unary("/etcdserverpb.Cluster/MemberAdd", [this](net::CallRef call, Bytes in) {
@@ -110,7 +110,7 @@ void ClusterService::add_routes(net::Router& router) {
     MoveLeaderRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
     MemberId to(request.targetid());
-    node_.move_leader(to, [this, call, to, requester = access_.requester(call)](const Status& status) {
+    node_.leadership().move_leader(to, [this, call, to, requester = access_.requester(call)](const Status& status) {
       if (!status.is_ok()) return call->finish(status);
       world_.log->info("moved the leader for a client", {{"transferee-member-id", hex(to.value)},
                                                          {"by-user", requester.user},

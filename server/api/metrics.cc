@@ -12,7 +12,7 @@ void add_server(telemetry::Page& page, const node::Node& node) {
   const raft::Raft& raft = node.raft();
   const node::Stats& s = node.stats();
   page.gauge("etcd_debugging_auth_revision", "The current revision of auth store.",
-             static_cast<double>(node.auth().revision()));
+             static_cast<double>(node.state().auth().revision()));
   page.gauge("etcd_server_has_leader", "Whether or not a leader exists. 1 is existence, 0 is not.", node.has_leader());
   page.gauge("etcd_server_is_leader", "Whether or not this member is a leader. 1 if is, 0 otherwise.",
              raft.is_leader());
@@ -24,12 +24,12 @@ void add_server(telemetry::Page& page, const node::Node& node) {
              {{"server_id", hex(node.member_id().value)}});
   page.gauge("etcd_server_version", "Which version is running. 1 for 'server_version' label with current version.", 1,
              {{"server_version", std::string(kEtcdVersion)}});
-  for (state::ApiLevel level : node.versions_seen())
+  for (state::ApiLevel level : node.versions().versions_seen())
     page.gauge("etcd_cluster_version",
                "Which version is running. 1 for 'cluster_version' label with current cluster version",
-               node.cluster_version().level() == level, {{"cluster_version", state::to_short(level)}});
+               node.state().cluster_version().level() == level, {{"cluster_version", state::to_short(level)}});
   page.gauge("fairlead_feature_level", "The feature level that all members have agreed on.",
-             node.feature_level().in_force());
+             node.state().feature_level());
   page.gauge("fairlead_fenced", "Whether the alarm CORRUPT names this member, so that it serves no client.",
              is_fenced(node));
   page.gauge("etcd_server_proposals_committed_total", "The total number of consensus proposals committed.",
@@ -37,7 +37,7 @@ void add_server(telemetry::Page& page, const node::Node& node) {
   page.gauge("etcd_server_proposals_applied_total", "The total number of consensus proposals applied.",
              static_cast<double>(s.proposals_applied));
   page.gauge("etcd_server_proposals_pending", "The current number of pending proposals to commit.",
-             static_cast<double>(node.proposals_pending()));
+             static_cast<double>(node.proposals().pending()));
   page.counter("etcd_server_proposals_failed_total", "The total number of failed proposals seen.",
                static_cast<double>(s.proposals_failed));
   page.counter("etcd_server_read_indexes_failed_total", "The total number of failed read indexes seen.",
@@ -126,7 +126,7 @@ void add_alarms(telemetry::Page& page, const node::Node& node) {
              static_cast<double>(s.free_bytes));
   page.gauge("etcd_server_quota_backend_bytes", "Current backend storage quota size in bytes.",
              static_cast<double>(node.status().db_quota_bytes));
-  for (const state::Alarm& alarm : node.alarms().all())
+  for (const state::Alarm& alarm : node.state().alarms().all())
     page.gauge("etcd_debugging_server_alarms",
                "Alarms for every member in cluster. 1 for 'server_id' label with current ID. 2 for 'alarm_type' label "
                "with type of this alarm",
@@ -135,7 +135,7 @@ void add_alarms(telemetry::Page& page, const node::Node& node) {
 
 void add_store(telemetry::Page& page, const node::Node& node) {
   mvcc::KeyspaceStats k = node.keyspace().stats();
-  mvcc::WatchStats w = node.watch_hub().stats();
+  mvcc::WatchStats w = node.watches().hub().stats();
   node::NodeStatus status = node.status();
   page.gauge("etcd_debugging_mvcc_keys_total", "Total number of keys.", static_cast<double>(k.keys));
   page.gauge("etcd_debugging_mvcc_current_revision", "The current revision of store.",
@@ -222,7 +222,7 @@ void add_disk(telemetry::Page& page, const node::Node& node, std::string_view lo
   page.gauge("fairlead_segments", "Record segments in use.", static_cast<double>(store.segments));
   page.gauge("fairlead_segments_dead_bytes", "Bytes of dead records in segments, estimated.",
              static_cast<double>(store.dead_bytes));
-  const storage::CleanerStats& clean = node.cleaner();
+  const storage::CleanerStats& clean = node.checkpointer().cleaner_stats();
   page.gauge("etcd_disk_defrag_inflight", "Whether or not a round of the cleaner that Defragment began is under way.",
              clean.round_running);
   page.histogram("etcd_disk_backend_defrag_duration_seconds",
@@ -248,7 +248,7 @@ void add_disk(telemetry::Page& page, const node::Node& node, std::string_view lo
   page.counter("fairlead_checkpoints_total", "Checkpoints written.", static_cast<double>(s.checkpoints));
   page.counter("fairlead_cold_reads_total", "Values read from segments.", static_cast<double>(s.cold_reads));
   page.gauge("fairlead_cold_reads_waiting", "Reads that wait for a worker to fetch their values.",
-             static_cast<double>(node.fetches_waiting()));
+             static_cast<double>(node.reads().fetches_waiting()));
   page.counter("fairlead_apply_parks_total", "Entries that waited for a value from a segment.",
                static_cast<double>(s.apply_parks));
   page.counter("fairlead_snapshots_sent_total", "Snapshots sent to other members.",

@@ -14,7 +14,7 @@ net::HttpResponse plain_error(int status, std::string_view text) {
 }
 
 std::string version_body(const node::Node& node) {
-  const std::string& version = node.cluster_version().version;
+  const std::string& version = node.state().cluster_version().version;
   return "{\"etcdserver\":\"" + std::string(kEtcdVersion) + "\",\"etcdcluster\":\"" +
          (version.empty() ? "not_decided" : version) + "\",\"storage\":\"" + (version.empty() ? "unknown" : version) +
          "\"}";

@@ -53,7 +53,7 @@ void PeerPages::add_routes(net::Router& router) {
     if (request.path == "/members") {
       if (request.method != "GET") return reply->send(only("GET"));
       // With those whose addition is not known to be committed yet: they may be needed to commit it.
-      return reply->send(with_cluster_id(net::HttpResponse::json(200, members_body(node_.members_to_come()))));
+      return reply->send(with_cluster_id(net::HttpResponse::json(200, members_body(node_.roster().members_to_come()))));
     }
     if (request.path.starts_with(kPromote)) return promote(request, std::move(reply));
     reply->send(page_not_found());
@@ -78,7 +78,7 @@ void PeerPages::promote(const net::HttpRequest& request, net::HttpReplyPtr reply
   // user.
   access_.with_http_admin(request, "", [this, shared, change](const Status& allowed) {
     if (!allowed.is_ok()) return shared->send(with_cluster_id(plain_error(401, std::string(allowed.message()))));
-    node_.change_members(change, 0, [this, shared](const Status& status, const state::MemberChange*) {
+    node_.membership().change(change, 0, [this, shared](const Status& status, const state::MemberChange*) {
       if (!status.is_ok()) return shared->send(with_cluster_id(promotion_refused(status)));
       shared->send(with_cluster_id(net::HttpResponse::json(200, members_body(node_.members()))));
     });
@@ -93,11 +93,11 @@ void PeerPages::downgrade_enabled(const net::HttpRequest& request, net::HttpRepl
     return reply->send(std::move(r));
   }
   std::shared_ptr<net::HttpReply> shared(std::move(reply));
-  node_.barrier([this, shared](const Status& status) {
+  node_.barrier().wait([this, shared](const Status& status) {
     if (!status.is_ok())
       return shared->send(
           net::HttpResponse::text(500, "failed linearized read: " + std::string(status.message()) + "\n"));
-    shared->send(net::HttpResponse::text(200, node_.cluster_version().downgrade_enabled() ? "true" : "false"));
+    shared->send(net::HttpResponse::text(200, node_.state().cluster_version().downgrade_enabled() ? "true" : "false"));
   });
 }
 
@@ -117,25 +117,26 @@ void PeerPages::hash_kv_page(const net::HttpRequest& request, net::HttpReplyPtr 
   if (!body.is_object() || (body.contains("revision") && !body["revision"].is_number_integer()))
     return refuse(400, "error unmarshalling request");
   std::shared_ptr<net::HttpReply> shared(std::move(reply));
-  node_.hash_kv(body.value("revision", int64_t{0}),
-                [shared, id = cluster](const Status& status, const node::HashReply& hash) {
-                  if (!status.is_ok()) {
-                    std::string_view text = status.message();
-                    if (text.starts_with("etcdserver: mvcc")) text.remove_prefix(12);
-                    net::HttpResponse r = net::HttpResponse::text(400, std::string(text) + "\n");
-                    r.headers.emplace_back("X-Content-Type-Options", "nosniff");
-                    return shared->send(std::move(r));
-                  }
-                  // By hand: etcd's order of fields, and no field that is 0.
-                  std::string out = "{\"header\":{\"revision\":" + std::to_string(hash.revision) + "}";
-                  if (hash.kv.hash != 0) out += ",\"hash\":" + std::to_string(hash.kv.hash);
-                  if (hash.kv.compact_revision != 0)
-                    out += ",\"compact_revision\":" + std::to_string(hash.kv.compact_revision);
-                  if (hash.kv.hash_revision != 0) out += ",\"hash_revision\":" + std::to_string(hash.kv.hash_revision);
-                  net::HttpResponse r = net::HttpResponse::json(200, out + "}");
-                  r.headers.emplace_back("X-Etcd-Cluster-ID", id);
-                  shared->send(std::move(r));
-                });
+  node_.hasher().hash_kv(body.value("revision", int64_t{0}),
+                         [shared, id = cluster](const Status& status, const node::HashReply& hash) {
+                           if (!status.is_ok()) {
+                             std::string_view text = status.message();
+                             if (text.starts_with("etcdserver: mvcc")) text.remove_prefix(12);
+                             net::HttpResponse r = net::HttpResponse::text(400, std::string(text) + "\n");
+                             r.headers.emplace_back("X-Content-Type-Options", "nosniff");
+                             return shared->send(std::move(r));
+                           }
+                           // By hand: etcd's order of fields, and no field that is 0.
+                           std::string out = "{\"header\":{\"revision\":" + std::to_string(hash.revision) + "}";
+                           if (hash.kv.hash != 0) out += ",\"hash\":" + std::to_string(hash.kv.hash);
+                           if (hash.kv.compact_revision != 0)
+                             out += ",\"compact_revision\":" + std::to_string(hash.kv.compact_revision);
+                           if (hash.kv.hash_revision != 0)
+                             out += ",\"hash_revision\":" + std::to_string(hash.kv.hash_revision);
+                           net::HttpResponse r = net::HttpResponse::json(200, out + "}");
+                           r.headers.emplace_back("X-Etcd-Cluster-ID", id);
+                           shared->send(std::move(r));
+                         });
 }
 
 }  // namespace fairlead::api

@@ -37,7 +37,7 @@ class Service {
 
   // AccessControl::caller(). The test is repeated here so that a put without authentication follows no further pointer.
   Result<state::Caller> caller(const net::CallRef& call) const {
-    if (!node_.auth().enabled()) return state::Caller();
+    if (!node_.state().auth().enabled()) return state::Caller();
     return access_.caller(call);
   }
 

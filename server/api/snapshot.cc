@@ -3,7 +3,7 @@
 #include "base/codec.h"
 #include "base/lifetime.h"
 #include "server/api/proto_util.h"
-#include "server/node/public_snapshot.h"
+#include "server/import/public_snapshot.h"
 
 namespace fairlead::api {
 namespace {
@@ -47,7 +47,7 @@ class SnapshotCall final : public net::CallHandler {
     counted_ = true;
     ++stats_.open;
     began_ = service_.world().loop->now();
-    service_.node().pin_applied(lifetime_.guard([this](Result<node::PinnedState> pinned) {
+    service_.node().checkpointer().pin_applied(lifetime_.guard([this](Result<storage::PinnedState> pinned) {
       if (call_->done()) return;
       if (!pinned.is_ok()) return end(pinned.status());
       job_ = std::make_shared<Job>(*service_.world().disk, service_.node().store().dir(), std::move(*pinned));
@@ -60,8 +60,9 @@ class SnapshotCall final : public net::CallHandler {
  private:
   // Shared with the worker that has it; goes with the last of both, and the pin with it.
   struct Job {
-    Job(io::Disk& disk, std::string dir, node::PinnedState state) : snapshot(disk, std::move(dir), std::move(state)) {}
-    node::PublicSnapshot snapshot;
+    Job(io::Disk& disk, std::string dir, storage::PinnedState state)
+        : snapshot(disk, std::move(dir), std::move(state)) {}
+    import::PublicSnapshot snapshot;
     bool prepared = false;
     Status status;
     Bytes piece;

@@ -5,9 +5,9 @@
 
 #include "proto/rpc.pb.h"
 #include "server/api/api.h"
+#include "server/import/public_snapshot.h"
 #include "server/net/client.h"
 #include "server/node/cluster_for_test.h"
-#include "server/node/public_snapshot.h"
 
 namespace fairlead::api {
 namespace {
@@ -110,7 +110,7 @@ class FencedTest : public StreamTest {
 // Nothing that its clients read there may be believed: new calls are refused, open streams end, so that clients go on
 // elsewhere; what it says of itself is still to be had.
 TEST_F(FencedTest, ServesNoClient) {
-  ASSERT_TRUE(cluster_.wait([&] { return cluster_.node(0).feature_level().in_force() >= state::kLevelIdentity; }));
+  ASSERT_TRUE(cluster_.wait([&] { return cluster_.node(0).state().feature_level() >= state::kLevelIdentity; }));
   WatchClient watch;
   cluster_.world().post(client_host_, [&] {
     net::ClientCall* call = &client_->open("/etcdserverpb.Watch/Watch", &watch);
@@ -121,8 +121,8 @@ TEST_F(FencedTest, ServesNoClient) {
   ASSERT_TRUE(cluster_.wait([&] { return watch.responses.size() == 1; }));
   EXPECT_EQ(range(), Status());
   cluster_.in_turn(1, [&](node::Node& n) {
-    n.alarm(state::AlarmAction::kActivate, {cluster_.node(0).member_id(), state::AlarmType::kCorrupt},
-            [](const Status& s, const std::vector<state::Alarm>&) { EXPECT_TRUE(s.is_ok()); });
+    n.alarm_changes().change(state::AlarmAction::kActivate, {cluster_.node(0).member_id(), state::AlarmType::kCorrupt},
+                             [](const Status& s, const std::vector<state::Alarm>&) { EXPECT_TRUE(s.is_ok()); });
   });
   ASSERT_TRUE(cluster_.wait([&] { return watch.ended.has_value(); }));
   EXPECT_EQ(*watch.ended, state::err_fenced());
@@ -165,7 +165,7 @@ TEST_F(StreamTest, KeepAlivesAreAnsweredInTheirOrder) {
   int granted = 0;
   cluster_.in_turn(0, [&](node::Node& n) {
     for (int64_t id : {1, 2, 3})
-      n.lease_grant(id, kTtl, [&](const Status& s, const mvcc::ApplyResult*) { granted += s.is_ok(); });
+      n.lessor().grant(id, kTtl, [&](const Status& s, const mvcc::ApplyResult*) { granted += s.is_ok(); });
   });
   ASSERT_TRUE(cluster_.wait([&] { return granted == 3; }));
   KeepAliveClient client;
@@ -305,7 +305,7 @@ TEST_F(SnapshotTest, ACancelledOneHoldsNothing) {
 // A block that has rotted ends the call with the file's name and the place; the member serves on.
 TEST_F(SnapshotTest, DamageEndsTheCallAndNothingElse) {
   uint64_t checkpoints = cluster_.node(0).stats().checkpoints;
-  cluster_.in_turn(0, [](node::Node& n) { n.checkpoint_now(); });
+  cluster_.in_turn(0, [](node::Node& n) { n.checkpointer().request(); });
   ASSERT_TRUE(cluster_.wait([&] { return cluster_.node(0).stats().checkpoints > checkpoints; }));
   io::sim::DiskImage& disk = cluster_.world().disk(cluster_.host(0));
   std::string largest;

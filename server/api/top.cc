@@ -23,7 +23,7 @@ bool slower(const fairleadpb::SlowWatch& a, const fairleadpb::SlowWatch& b) {
 std::vector<fairleadpb::SlowWatch> slow_watches(const node::Node& node, const WatchCalls& calls) {
   std::map<mvcc::StreamId, fairleadpb::SlowWatch> found;
   int64_t next = node.keyspace().revision() + 1;
-  for (mvcc::WatchLag& lag : node.watch_hub().lags(kWatchersLookedAtMax)) {
+  for (mvcc::WatchLag& lag : node.watches().hub().lags(kWatchersLookedAtMax)) {
     fairleadpb::SlowWatch& w = found[lag.stream];
     w.set_client("(this member)");  // a lock or an election that waits here
     w.set_watchers(lag.watchers);
@@ -70,7 +70,7 @@ void TopService::add_routes(net::Router& router) {
       p->set_reads(h.reads);
       p->set_writes(h.writes);
     }
-    mvcc::WatchStats watches = node_.watch_hub().stats();
+    mvcc::WatchStats watches = node_.watches().hub().stats();
     reply.set_watchers(watches.watchers);
     reply.set_watchers_behind(watches.cursors);
     for (fairleadpb::SlowWatch& w : slow_watches(node_, watch_calls_)) {

@@ -45,17 +45,17 @@ Waiter::Waiter(const Service& service, state::Caller caller, Kind kind, std::str
       lease_(lease) {}
 
 Waiter::~Waiter() {
-  if (stream_ != 0) service_.node().close_watch(stream_);
+  if (stream_ != 0) service_.node().watches().close(stream_);
 }
 
 void Waiter::acquire(Done done) {
   done_ = std::move(done);
   auto self = shared_from_this();
   if (lease_ != 0) {
-    service_.node().lease_keep_alive(lease_, [](const Status&, int64_t) {});
+    service_.node().lessor().keep_alive(lease_, [](const Status&, int64_t) {});
     return enter();
   }
-  service_.node().lease_grant(0, kSessionTtlSeconds, [self](const Status& status, const mvcc::ApplyResult* result) {
+  service_.node().lessor().grant(0, kSessionTtlSeconds, [self](const Status& status, const mvcc::ApplyResult* result) {
     if (self->over_) return;
     if (!status.is_ok()) return self->finish(status, 0);
     self->lease_ = std::get<mvcc::LeaseGrantResult>(result->reply).id;
@@ -133,29 +133,31 @@ void Waiter::wait_for_earlier() {
   earlier.sort_target = mvcc::SortTarget::kCreate;
   earlier.limit = 1;
   earlier.max_create_revision = create_revision_ - 1;
-  service_.node().range(caller_, Bytes(), earlier,
-                        [self = shared_from_this()](const Status& status, const mvcc::RangeResult* result) {
-                          if (self->over_) return;
-                          if (!status.is_ok()) {
-                            if (self->kind_ == Kind::kLock) self->leave();
-                            return self->finish(status, 0);
-                          }
-                          if (!result->kvs.items.empty())
-                            return self->watch(std::string(result->kvs.items[0].key), result->revision);
-                          if (self->kind_ == Kind::kLock) return self->check_still_there();
-                          self->finish(Status(), self->entered_revision_);
-                        });
+  service_.node().reads().range(caller_, Bytes(), earlier,
+                                [self = shared_from_this()](const Status& status, const mvcc::RangeResult* result) {
+                                  if (self->over_) return;
+                                  if (!status.is_ok()) {
+                                    if (self->kind_ == Kind::kLock) self->leave();
+                                    return self->finish(status, 0);
+                                  }
+                                  if (!result->kvs.items.empty())
+                                    return self->watch(std::string(result->kvs.items[0].key), result->revision);
+                                  if (self->kind_ == Kind::kLock) return self->check_still_there();
+                                  self->finish(Status(), self->entered_revision_);
+                                });
 }
 
 void Waiter::watch(std::string key, int64_t revision) {
   watched_ = std::move(key);
   self_ = shared_from_this();
-  stream_ = service_.node().open_watch(this);
+  stream_ = service_.node().watches().open(this);
   mvcc::WatchCreateRequest create;
   create.key = watched_;
   create.start_revision = revision;
   create.no_put = true;
-  service_.node().watches().create(stream_, create);
+  service_.node().watches().create(caller_, stream_, create, [this](const Status& status) {
+    if (!status.is_ok()) watch_over();  // the next read reports the refusal
+  });
 }
 
 void Waiter::on_batch(const mvcc::WatchBatch& batch) {
@@ -169,7 +171,7 @@ void Waiter::watch_over() {
   if (stream_ == 0) return;
   mvcc::StreamId stream = std::exchange(stream_, 0);
   service_.world().loop->post([self = std::exchange(self_, nullptr), stream] {
-    self->service_.node().close_watch(stream);
+    self->service_.node().watches().close(stream);
     if (!self->over_) self->wait_for_earlier();
   });
 }
@@ -178,17 +180,17 @@ void Waiter::watch_over() {
 void Waiter::check_still_there() {
   mvcc::RangeRequest mine;
   mine.key = key_;
-  service_.node().range(caller_, Bytes(), mine,
-                        [self = shared_from_this()](const Status& status, const mvcc::RangeResult* result) {
-                          if (self->over_) return;
-                          if (!status.is_ok()) {
-                            self->leave();
-                            return self->finish(status, 0);
-                          }
-                          if (result->kvs.items.empty())
-                            return self->finish({Code::kUnknown, "mutex: session is expired"}, 0);
-                          self->finish(Status(), result->revision);
-                        });
+  service_.node().reads().range(caller_, Bytes(), mine,
+                                [self = shared_from_this()](const Status& status, const mvcc::RangeResult* result) {
+                                  if (self->over_) return;
+                                  if (!status.is_ok()) {
+                                    self->leave();
+                                    return self->finish(status, 0);
+                                  }
+                                  if (result->kvs.items.empty())
+                                    return self->finish({Code::kUnknown, "mutex: session is expired"}, 0);
+                                  self->finish(Status(), result->revision);
+                                });
 }
 
 void Waiter::leave() {
@@ -203,7 +205,7 @@ void Waiter::leave() {
 
 void Waiter::abandon() {
   if (std::exchange(over_, true)) return;
-  if (stream_ != 0) service_.node().close_watch(std::exchange(stream_, 0));
+  if (stream_ != 0) service_.node().watches().close(std::exchange(stream_, 0));
   leave();
   done_ = nullptr;
   std::shared_ptr<Waiter> last = std::move(self_);

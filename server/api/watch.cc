@@ -4,6 +4,7 @@
 
 #include "base/codec.h"
 #include "base/failpoint.h"
+#include "base/lifetime.h"
 #include "server/api/proto_util.h"
 #include "server/mvcc/errors.h"
 
@@ -11,7 +12,6 @@ namespace fairlead::api {
 namespace {
 
 constexpr size_t kStreamQueueBytesMax = 4 << 20;   // above it the stream's watchers become cursors
-constexpr std::string_view kFirstKey("\0", 1);     // what an empty key means
 constexpr size_t kStreamDrainMarkBytes = 1 << 20;  // below it they go on
 
 char* store_field(char* p, int number, uint64_t value) {
@@ -39,17 +39,31 @@ char* store_watch_head(char* p, const Header& header, const mvcc::WatchMessage& 
   return store_field(p, 7, more_follows);
 }
 
+// A view of `r`.
+mvcc::WatchCreateRequest create_request_of(const etcdserverpb::WatchCreateRequest& r) {
+  mvcc::WatchCreateRequest create;
+  create.key = r.key();
+  create.range_end = r.range_end();
+  create.start_revision = r.start_revision();
+  create.watch_id = r.watch_id();
+  create.prev_kv = r.prev_kv();
+  create.progress_notify = r.progress_notify();
+  create.fragment = r.fragment();
+  for (int filter : r.filters()) {
+    create.no_put |= filter == etcdserverpb::WatchCreateRequest::NOPUT;
+    create.no_delete |= filter == etcdserverpb::WatchCreateRequest::NODELETE;
+  }
+  return create;
+}
+
 class WatchCall final : public net::CallHandler, public node::WatchSink {
  public:
   WatchCall(const Service& service, WatchCalls& calls, net::ServerCall& call)
-      : service_(service), calls_(calls), call_(&call), stream_(service.node().open_watch(this)) {
+      : service_(service), calls_(calls), call_(&call), stream_(service.node().watches().open(this)) {
     call.set_drain_mark(kStreamDrainMarkBytes);
     calls_.emplace(stream_, &call);
   }
-  ~WatchCall() override {
-    *alive_ = false;
-    leave();
-  }
+  ~WatchCall() override { leave(); }
 
   void on_message(net::ServerCall& call, Bytes in) override {
     etcdserverpb::WatchRequest request;
@@ -57,36 +71,8 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
       leave();
       return call.finish(s);
     }
-    if (judging_) return waiting_.push_back(std::move(request));
-    handle(request);
-  }
-  void handle(const etcdserverpb::WatchRequest& request) {
-    mvcc::WatchHub& hub = service_.node().watches();
-    switch (request.request_union_case()) {
-      case etcdserverpb::WatchRequest::kCreateRequest: {
-        const auto& r = request.create_request();
-        if (service_.node().auth().enabled() && r.start_revision() >= 0 && !admitted_) return judge(request);
-        mvcc::WatchCreateRequest create;
-        create.key = r.key();
-        create.range_end = r.range_end();
-        create.start_revision = r.start_revision();
-        create.watch_id = r.watch_id();
-        create.prev_kv = r.prev_kv();
-        create.progress_notify = r.progress_notify();
-        create.fragment = r.fragment();
-        for (int filter : r.filters()) {
-          create.no_put |= filter == etcdserverpb::WatchCreateRequest::NOPUT;
-          create.no_delete |= filter == etcdserverpb::WatchCreateRequest::NODELETE;
-        }
-        return hub.create(stream_, create);
-      }
-      case etcdserverpb::WatchRequest::kCancelRequest:
-        return hub.cancel(stream_, request.cancel_request().watch_id());
-      case etcdserverpb::WatchRequest::kProgressRequest:
-        return hub.request_progress(stream_);
-      default:
-        return;  // a request without content, as etcd: ignored
-    }
+    waiting_.push_back(std::move(request));
+    handle_waiting();
   }
 
   // A client that will ask for nothing more still gets its events, as from etcd.
@@ -129,39 +115,37 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
   }
 
  private:
-  // Asks whether the caller may watch this; what comes meanwhile waits, so that answers keep their order.
-  void judge(const etcdserverpb::WatchRequest& request) {
-    judging_ = true;
-    call_->pause_input(true);
-    service_.access().with_caller(call_->ref(), [this, request, alive = alive_](const Result<state::Caller>& who) {
-      if (!*alive || !open_) return;
-      if (!who.is_ok()) return judged(request, who.status());
-      auto may = [this, alive, request, caller = *who]() -> Status {
-        if (!*alive) return {};
-        const auto& r = request.create_request();
-        std::string_view key = r.key().empty() ? kFirstKey : std::string_view(r.key());
-        return service_.node().check_read(caller, key, r.range_end());
-      };
-      service_.node().when_permitted(may, [this, alive, request](const Status& status) {
-        if (*alive && open_) judged(request, status);
-      });
-    });
-  }
-  void judged(const etcdserverpb::WatchRequest& request, const Status& status) {
-    if (status.is_ok()) {
-      admitted_ = true;
-      handle(request);
-      admitted_ = false;
-    } else {
-      service_.node().watches().refuse(stream_, refusal(status));
-    }
-    judging_ = false;
-    while (!judging_ && !waiting_.empty()) {
-      etcdserverpb::WatchRequest next = std::move(waiting_.front());
+  // A create may wait for its token or its permission. What comes meanwhile waits too, so that answers keep their order.
+  void handle_waiting() {
+    while (!creating_ && !waiting_.empty()) {
+      etcdserverpb::WatchRequest request = std::move(waiting_.front());
       waiting_.pop_front();
-      handle(next);
+      node::Watches& watches = service_.node().watches();
+      // A request without content is ignored, as in etcd.
+      if (request.has_cancel_request()) watches.cancel(stream_, request.cancel_request().watch_id());
+      if (request.has_progress_request()) watches.request_progress(stream_);
+      if (request.has_create_request()) create(std::move(*request.mutable_create_request()));
     }
-    if (!judging_) call_->pause_input(false);  // what it held back may come at once
+    if (creating_ && !std::exchange(paused_, true)) call_->pause_input(true);
+  }
+  void create(etcdserverpb::WatchCreateRequest request) {
+    creating_ = true;
+    const bool invalid = request.start_revision() < 0;  // etcd says so to anybody
+    auto as = [this, request = std::move(request)](const Result<state::Caller>& who) {
+      if (!open_) return;
+      if (!who.is_ok()) return created(who.status());
+      service_.node().watches().create(*who, stream_, create_request_of(request),
+                                       [this](const Status& status) { created(status); });
+    };
+    if (invalid) return as(state::Caller());
+    service_.access().with_caller(call_->ref(), lifetime_.guard(std::move(as)));
+  }
+  void created(const Status& status) {
+    if (!status.is_ok()) service_.node().watches().refuse(stream_, refusal(status));
+    creating_ = false;
+    if (!std::exchange(paused_, false)) return;  // inside handle_waiting()
+    handle_waiting();
+    if (!paused_) call_->pause_input(false);  // what it held back may come at once
   }
   // etcd's words here are those of a gRPC error printed whole.
   static std::string_view refusal(const Status& why) {
@@ -199,7 +183,7 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
   void leave() {
     if (!std::exchange(open_, false)) return;
     calls_.erase(stream_);
-    service_.node().close_watch(stream_);
+    service_.node().watches().close(stream_);
   }
 
   const Service& service_;
@@ -207,10 +191,10 @@ class WatchCall final : public net::CallHandler, public node::WatchSink {
   net::ServerCall* call_;
   mvcc::StreamId stream_;
   bool open_ = true;
-  bool judging_ = false;   // a create waits for its judgement
-  bool admitted_ = false;  // it has it
+  bool creating_ = false;
+  bool paused_ = false;  // the input, while a create waits
   std::deque<etcdserverpb::WatchRequest> waiting_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
   std::vector<Bytes> parts_;
   std::vector<size_t> ends_;
 };

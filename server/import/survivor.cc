@@ -4,10 +4,20 @@
 #include <utility>
 
 #include "server/import/import.h"
+#include "server/import/public_snapshot.h"
+#include "server/peer/starts.h"
 #include "server/storage/hash_kv.h"
 #include "server/storage/offline.h"
 
 namespace fairlead::import {
+namespace {
+
+Status check_supported(const state::State& state, const std::string& dir) {
+  RETURN_IF_ERROR(state.check_version(state::kOwnLevel));
+  return state.check_feature_level(state::kLevelNewest, dir);
+}
+
+}  // namespace
 
 // What a member has to say at its start is not said: this is no start of it.
 class Survivor::Silence final : public io::Logger {
@@ -46,38 +56,94 @@ Result<std::unique_ptr<Survivor>> Survivor::open(const io::World& world, const s
   if (wal_dir.empty() && !world.disk->exists(dir + "/log"))
     return failed_precondition("the log of " + dir + " is not in it: name its directory with --wal-dir");
   std::unique_ptr<Survivor> out(new Survivor(world));
-  node::Config config;
-  config.data_dir = dir;
-  config.log_dir = wal_dir;
-  config.only_replay = true;
-  ASSIGN_OR_RETURN(out->node_, node::Node::open(out->world_, std::move(config)));
+  RETURN_IF_ERROR(out->load(dir, wal_dir));
   return out;
+}
+
+Status Survivor::load(const std::string& dir, const std::string& wal_dir) {
+  storage::OpenArgs args;
+  args.dir = dir;
+  args.log_dir = wal_dir;
+  args.may_create = false;
+  ASSIGN_OR_RETURN(storage::Store::Opened opened, storage::Store::open(world_, args));
+  store_ = std::move(opened.store);
+  log_ = std::move(opened.log.log);
+  log_->set_callbacks([](raft::WriteSeq) {}, [](const Status&) {});  // nothing is appended
+  const storage::StoreState& stored = store_->state();
+  ASSIGN_OR_RETURN(auto keyspace, storage::PinReader(overlay_, dir, store_->pin()).load_keyspace({}));
+  const state::Metadata metadata{stored.applied, stored.applied_term, stored.config, stored.feature_level};
+  ASSIGN_OR_RETURN(state_, state::State::load(std::move(keyspace), metadata));
+  RETURN_IF_ERROR(check_supported(state_, dir));
+  for (raft::Entry& entry : opened.log.entries)
+    if (entry.index > stored.applied) entries_.push_back(std::move(entry));
+
+  if (const std::string path = dir + std::string(peer::kStartsFile); overlay_.exists(path)) {
+    ASSIGN_OR_RETURN(const std::string bytes, peer::read_starts_file(overlay_, path));
+    const Result<peer::StartRecords> starts = peer::decode_start_records(bytes);
+    older_copy_ = starts.is_ok() && !starts->doubts.empty();
+  }
+  return {};
 }
 
 void Survivor::replay(std::function<void(Status)> done) {
   done_ = std::move(done);
-  auto end = [this](const Status& status) {
-    if (auto told = std::exchange(done_, nullptr)) told(status);
-  };
-  node_->set_on_fatal(end);
-  node_->replay([this, end](Result<node::PinnedState> pinned) {
-    if (pinned.is_ok()) pinned_ = *pinned;
-    end(pinned.status());
+  if (state_.joining() || (state_.applied().value == 0 && entries_.empty()))
+    return done_(failed_precondition(store_->dir() + " holds nothing yet of its cluster's data"));
+  apply_entries();
+}
+
+void Survivor::apply_entries() {
+  constexpr size_t kKeysPerStep = 1 << 16;
+  while (!entries_.empty()) {
+    const state::State::Progress progress = state_.apply(entries_.front(), cold_, kKeysPerStep, effects_);
+    if (progress == state::State::Progress::kNeedsRecords) return fetch_missing();
+    if (progress == state::State::Progress::kUnfinished) continue;
+    // What follows an entry of a later release may be of an unknown kind.
+    if (!effects_.is_command()) {
+      if (Status s = check_supported(state_, store_->dir()); !s.is_ok()) return done_(s);
+    }
+    cold_.clear();
+    entries_.pop_front();
+  }
+  pin();
+}
+
+void Survivor::fetch_missing() {
+  store_->read(store_->pin(), effects_.missing, [this](Result<storage::Store::Records> records) {
+    if (!records.is_ok()) return done_(records.status());
+    for (size_t i = 0; i < records->size(); ++i)
+      if (Status s = cold_.add(effects_.missing[i], std::move((*records)[i])); !s.is_ok()) return done_(s);
+    apply_entries();
   });
+}
+
+// The checkpoint goes to the overlay.
+void Survivor::pin() {
+  auto finish = [this](const Status& status) {
+    if (status.is_ok()) pinned_ = storage::PinnedState{store_->pin()};
+    done_(status);
+  };
+  if (state_.applied() == store_->state().applied) return finish(Status());
+  constexpr size_t kKeysPerSlice = 1 << 16;
+  for (bool more = state_.keyspace().compaction_pending(); more;) more = state_.keyspace().compact_slice(kKeysPerSlice);
+  const state::Metadata metadata = state_.metadata();
+  store_->checkpoint({metadata.applied, metadata.applied_term, metadata.cluster, metadata.feature_level,
+                      log_->durable_position(), std::make_shared<mvcc::FrozenTail>(state_.keyspace().freeze())},
+                     finish);
 }
 
 Result<Survivor::Content> Survivor::content() {
   CHECK(pinned_, "the log is applied first");
   constexpr size_t kStepBytes = 4 << 20;
-  const mvcc::Keyspace& keys = node_->keyspace();
-  storage::HashKvJob job(overlay_, node_->store().dir(), pinned_->pin, keys.compact_revision(), keys.revision());
+  const mvcc::Keyspace& keys = state_.keyspace();
+  storage::HashKvJob job(overlay_, store_->dir(), pinned_->pin, keys.compact_revision(), keys.revision());
   while (!job.done()) RETURN_IF_ERROR(job.step(kStepBytes));
-  return Content{keys.stats().keys, job.result().hash, keys.bytes_logical(), node_->auth().enabled()};
+  return Content{keys.stats().keys, job.result().hash, keys.bytes_logical(), state_.auth().enabled()};
 }
 
 Status Survivor::write(io::File& file, const OnWrite& on_write) {
   CHECK(pinned_, "the log is applied first");
-  node::PublicSnapshot snapshot(overlay_, node_->store().dir(), *pinned_);
+  PublicSnapshot snapshot(overlay_, store_->dir(), *pinned_);
   for (bool ready = false; !ready;) {
     ASSIGN_OR_RETURN(ready, snapshot.prepare());
   }

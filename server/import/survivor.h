@@ -7,6 +7,7 @@
 // of which nothing can be saved, with what to do.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -14,9 +15,9 @@
 
 #include "base/status.h"
 #include "server/io/io.h"
-#include "server/node/node.h"
-#include "server/node/public_snapshot.h"
+#include "server/state/state.h"
 #include "server/storage/overlay.h"
+#include "server/storage/pin_reader.h"
 
 namespace fairlead::import {
 
@@ -30,7 +31,7 @@ class Survivor {
                                                 const std::string& wal_dir = {});
   ~Survivor();
 
-  // Once, and first: applies the log. The caller runs the loop until `done`.
+  // Once, and first: applies the log. The caller runs the loop until `done`, which may also run inside the call.
   void replay(std::function<void(Status)> done);
   // Blocking. The snapshot with its checksum behind it; durable when it returns.
   using OnWrite = std::function<void(uint64_t done, uint64_t total)>;
@@ -45,25 +46,35 @@ class Survivor {
   };
   Result<Content> content();
 
-  int64_t revision() const { return node_->keyspace().revision(); }
+  int64_t revision() const { return state_.keyspace().revision(); }
   // Of several survivors, the one whose log ends with the highest term, then index, has all that the others know to be
-  // acknowledged.
-  Index last_index() const { return node_->raft().last_index(); }
-  Term last_term() const { return node_->raft().log().last_term(); }
+  // acknowledged. After replay().
+  Index last_index() const { return state_.applied(); }
+  Term last_term() const { return state_.applied_term(); }
   const std::string& storage_version() const { return storage_version_; }  // once it is written
   // Others once knew a later state of this directory: it is an older copy of it.
-  bool is_older_copy() const { return node_->start_guard().in_doubt(); }
+  bool is_older_copy() const { return older_copy_; }
 
  private:
   explicit Survivor(const io::World& world);
   class Silence;
+  Status load(const std::string& dir, const std::string& wal_dir);
+  void apply_entries();
+  void fetch_missing();
+  void pin();
 
   std::unique_ptr<Silence> silence_;
   storage::Overlay overlay_;
   io::World world_;
-  std::unique_ptr<node::Node> node_;
+  std::unique_ptr<storage::Store> store_;
+  std::unique_ptr<storage::Log> log_;
+  state::State state_;
+  std::deque<raft::Entry> entries_;  // not applied yet
+  mvcc::ColdRecords cold_;
+  state::Effects effects_;
+  bool older_copy_ = false;
   std::function<void(Status)> done_;
-  std::optional<node::PinnedState> pinned_;
+  std::optional<storage::PinnedState> pinned_;
   std::string storage_version_;
 };
 

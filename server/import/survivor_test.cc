@@ -111,7 +111,7 @@ TEST_F(SurvivorTest, HasWhatWasAcknowledgedAndIsNotKnownToBeCommitted) {
   cluster.form();
   ASSERT_TRUE(cluster.make_leader(1));
   ASSERT_TRUE(cluster.put(1, "old", "1").is_ok());
-  cluster.in_turn(0, [](node::Node& n) { n.checkpoint_now(); });
+  cluster.in_turn(0, [](node::Node& n) { n.checkpointer().request(); });
   cluster.run_for(10 * io::kSecond);
   const Index checkpoint = cluster.node(0).store().state().applied;
   ASSERT_GT(checkpoint.value, 0u);
@@ -152,7 +152,7 @@ TEST_F(SurvivorTest, LeasesDoNotRunOut) {
   cluster.form();
   bool granted = false;
   cluster.in_turn(0, [&](node::Node& n) {
-    n.lease_grant(7, 2, [&](const Status& status, const mvcc::ApplyResult*) {
+    n.lessor().grant(7, 2, [&](const Status& status, const mvcc::ApplyResult*) {
       mvcc::PutRequest put;
       put.key = "leased";
       put.value = "v";
@@ -179,7 +179,8 @@ TEST_F(SurvivorTest, AMemberThatWasRemovedIsOfUseToo) {
   change.id = cluster.node(2).member_id();
   cluster.run_for(10 * io::kSecond);
   cluster.in_turn(0, [&](node::Node& n) {
-    n.change_members(change, 0, [&](const Status& status, const state::MemberChange*) { removed = status.is_ok(); });
+    n.membership().change(change, 0,
+                          [&](const Status& status, const state::MemberChange*) { removed = status.is_ok(); });
   });
   ASSERT_TRUE(cluster.wait([&] { return removed && !cluster.running(2); }));
   end_all();
@@ -189,7 +190,7 @@ TEST_F(SurvivorTest, AMemberThatWasRemovedIsOfUseToo) {
 TEST_F(SurvivorTest, DamageIsNamedAndNothingElseIsSaid) {
   cluster.form();
   ASSERT_TRUE(cluster.put(0, "k", std::string(100'000, 'x')).is_ok());
-  cluster.in_turn(0, [](node::Node& n) { n.checkpoint_now(); });
+  cluster.in_turn(0, [](node::Node& n) { n.checkpointer().request(); });
   cluster.run_for(10 * io::kSecond);
   end_all();
   const auto before = files(0);

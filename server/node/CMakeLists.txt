@@ -1,39 +1,45 @@
-find_package(OpenSSL REQUIRED)
 fairlead_library(fairlead_node
   SOURCES
-    apply.cc
-    auth.cc
+    alarm_changes.cc
+    applier.cc
     autocompact.cc
-    checkpoint.cc
-    cluster.cc
-    corrupt.cc
-    feature_level.cc
-    hash.cc
-    identity.cc
-    leaderless.cc
-    lease.cc
+    checkpoint_policy.cc
+    checkpointer.cc
+    corruption_checker.cc
+    fetcher.cc
+    hasher.cc
+    history_guard.cc
+    leadership.cc
+    lessor.cc
+    log_writer.cc
+    membership_changes.cc
     node.cc
-    pin.cc
-    propose.cc
-    public_snapshot.cc
-    quota.cc
+    peer_calls.cc
+    peer_gate.cc
+    proposals.cc
+    publisher.cc
     range_stream.cc
-    read.cc
+    read_barrier.cc
+    reads.cc
+    recovery.cc
     removal.cc
     repair.cc
-    replay.cc
-    snapshot.cc
-    space.cc
+    replica.cc
+    roster.cc
+    snapshot_install.cc
+    snapshot_receiver.cc
+    snapshot_senders.cc
+    space_monitor.cc
     stages.cc
     start_guard.cc
-    starts.cc
-    turn.cc
-    watch.cc
-  DEPS fairlead_base fairlead_raft fairlead_state fairlead_identity fairlead_mvcc fairlead_io fairlead_bolt fairlead_storage fairlead_peer OpenSSL::Crypto)
+    users.cc
+    version_monitor.cc
+    watches.cc
+  DEPS fairlead_base fairlead_raft fairlead_state fairlead_identity fairlead_mvcc fairlead_io fairlead_storage fairlead_peer)
 if(FAIRLEAD_TESTS OR FAIRLEAD_FUZZ)
   fairlead_library(node_test_cluster SOURCES cluster_for_test.cc DEPS fairlead_node fairlead_io_sim)
 endif()
-fairlead_test(node_test SOURCES auth_test.cc cluster_test.cc distance_test.cc feature_level_test.cc node_test.cc public_snapshot_test.cc repair_test.cc space_test.cc stages_test.cc start_guard_test.cc DEPS node_test_cluster)
+fairlead_test(node_test SOURCES auth_test.cc checkpoint_policy_test.cc cluster_test.cc collaborators_test.cc distance_test.cc feature_level_test.cc node_test.cc repair_test.cc space_test.cc stages_test.cc start_guard_test.cc DEPS node_test_cluster)
 fairlead_test(autocompact_test SOURCES autocompact_test.cc DEPS fairlead_node fairlead_io_sim)
-fairlead_precompile(fairlead_node server/node/node.h)
+fairlead_precompile(fairlead_node server/node/replica.h)
 fairlead_precompile(node_test gtest/gtest.h server/node/cluster_for_test.h)

@@ -34,7 +34,7 @@ class NodeAuth : public ::testing::Test {
     state::Caller c;
     c.user = std::move(user);
     c.kind = state::Caller::Kind::kSimpleToken;
-    c.auth_revision = cluster->node(member).auth().revision();
+    c.auth_revision = cluster->node(member).state().auth().revision();
     return c;
   }
   // Waits for what `ask` answers.
@@ -46,7 +46,7 @@ class NodeAuth : public ::testing::Test {
   }
   Status change(const state::AuthChange& c, size_t member = 0, const state::Caller& by = state::Caller()) {
     return answered(member,
-                    [&](Node& n, auto done) { n.propose_auth(by, c, [done](const Status& s, Index) { done(s); }); });
+                    [&](Node& n, auto done) { n.users().change(by, c, [done](const Status& s, Index) { done(s); }); });
   }
   Status put(const state::Caller& by, std::string key, size_t member = 0, int64_t lease = 0) {
     return answered(member, [&](Node& n, auto done) {
@@ -58,7 +58,7 @@ class NodeAuth : public ::testing::Test {
       mvcc::RangeRequest r;
       Bytes owner = Bytes::copy(key);
       r.key = owner.view();
-      n.range(by, owner, r, [done](const Status& s, const mvcc::RangeResult*) { done(s); });
+      n.reads().range(by, owner, r, [done](const Status& s, const mvcc::RangeResult*) { done(s); });
     });
   }
   // root, and ann who may do everything to [a, m).
@@ -70,7 +70,7 @@ class NodeAuth : public ::testing::Test {
       ASSERT_EQ(change(c), Status());
     ASSERT_TRUE(cluster->wait([&] {
       for (size_t m = 0; m < cluster->size(); ++m)
-        if (cluster->running(m) && !cluster->node(m).auth().enabled()) return false;
+        if (cluster->running(m) && !cluster->node(m).state().auth().enabled()) return false;
       return true;
     }));
   }
@@ -93,8 +93,8 @@ TEST_F(NodeAuth, JudgedOnEveryMember) {
   }
   ASSERT_TRUE(cluster->wait([&] { return cluster->node(2).applied() == cluster->node(0).applied(); }));
   ASSERT_TRUE(cluster->wait([&] { return cluster->node(1).applied() == cluster->node(0).applied(); }));
-  EXPECT_EQ(cluster->node(0).state_hash(), cluster->node(1).state_hash());
-  EXPECT_EQ(cluster->node(0).state_hash(), cluster->node(2).state_hash());
+  EXPECT_EQ(cluster->node(0).state().hash(), cluster->node(1).state().hash());
+  EXPECT_EQ(cluster->node(0).state().hash(), cluster->node(2).state().hash());
 }
 
 // A command that was sent with rights which end before it is applied is refused there.
@@ -104,8 +104,8 @@ TEST_F(NodeAuth, ACommandBehindAChangeIsRefused) {
   state::Caller ann = as(0, "ann"), root = as(0, "root");
   std::vector<Status> results;
   cluster->in_turn(0, [&](Node& n) {
-    n.propose_auth(root, change_of(Kind::kUserRevoke, "ann", "r"),
-                   [&](const Status& s, Index) { results.push_back(s); });
+    n.users().change(root, change_of(Kind::kUserRevoke, "ann", "r"),
+                     [&](const Status& s, Index) { results.push_back(s); });
     n.propose(ann, mvcc::PutRequest{"b", "v"},
               [&](const Status& s, const mvcc::ApplyResult*) { results.push_back(s); });
   });
@@ -114,6 +114,26 @@ TEST_F(NodeAuth, ACommandBehindAChangeIsRefused) {
   EXPECT_EQ(results[1], mvcc::err_auth_old_revision());
   EXPECT_EQ(put(as(0, "ann"), "b"), mvcc::err_permission_denied());
   EXPECT_EQ(cluster->get_local(0, "b"), "");
+}
+
+TEST_F(NodeAuth, AWatchNeedsThePermissionToRead) {
+  make(3);
+  enable();
+  struct : WatchSink {
+    void on_batch(const mvcc::WatchBatch& batch) override { events += batch.events.size(); }
+    size_t events = 0;
+  } sink;
+  auto watch = [&](const state::Caller& by, const char* key) {
+    return answered(1, [&](Node& n, auto done) {
+      const std::string gone_after_the_call = key;
+      n.watches().create(by, n.watches().open(&sink), {.key = gone_after_the_call}, done);
+    });
+  };
+  EXPECT_EQ(watch(state::Caller(), "b"), mvcc::err_user_empty());
+  EXPECT_EQ(watch(as(1, "ann"), "x"), mvcc::err_permission_denied());
+  EXPECT_EQ(watch(as(1, "ann"), "b"), Status());
+  for (const char* key : {"b", "x"}) ASSERT_EQ(put(as(1, "root"), key, 1), Status());
+  EXPECT_EQ(sink.events, 1u);
 }
 
 // A read is judged when it is served. A change that leaves its user alone does not disturb it; a JWT speaks of one
@@ -125,11 +145,11 @@ TEST_F(NodeAuth, AReadIsJudgedWhenItIsServed) {
     std::optional<Status> read;
     Bytes owner = Bytes::copy(std::string("b"));
     cluster->in_turn(0, [&](Node& n) {
-      n.propose_auth(as(0, "root"), before, [&](const Status& s, Index) {
+      n.users().change(as(0, "root"), before, [&](const Status& s, Index) {
         EXPECT_EQ(s, Status());
         mvcc::RangeRequest r;
         r.key = owner.view();
-        n.range(who, owner, r, [&](const Status& s2, const mvcc::RangeResult*) { read = s2; });
+        n.reads().range(who, owner, r, [&](const Status& s2, const mvcc::RangeResult*) { read = s2; });
       });
     });
     EXPECT_TRUE(cluster->wait([&] { return read.has_value(); }));
@@ -150,7 +170,7 @@ TEST_F(NodeAuth, LeasesEndAlsoWhileAuthenticationIsOn) {
   enable();
   std::optional<int64_t> id;
   cluster->in_turn(0, [&](Node& n) {
-    n.lease_grant(
+    n.lessor().grant(
         0, 2, [&](const Status&, const mvcc::ApplyResult* r) { id = std::get<mvcc::LeaseGrantResult>(r->reply).id; });
   });
   ASSERT_TRUE(cluster->wait([&] { return id.has_value(); }));
@@ -163,18 +183,18 @@ TEST_F(NodeAuth, LeasesEndAlsoWhileAuthenticationIsOn) {
             mvcc::err_permission_denied());
   EXPECT_EQ(answered(1,
                      [&](Node& n, auto done) {
-                       n.lease_keep_alive(as(1, "ann"), *id, [done](const Status& s, int64_t) { done(s); });
+                       n.lessor().keep_alive(as(1, "ann"), *id, [done](const Status& s, int64_t) { done(s); });
                      }),
             mvcc::err_permission_denied());
   EXPECT_EQ(answered(1,
                      [&](Node& n, auto done) {
-                       n.lease_time_to_live(as(1, "ann"), *id, true,
-                                            [done](const Status& s, const LeaseTimeToLive*) { done(s); });
+                       n.lessor().time_to_live(as(1, "ann"), *id, true,
+                                               [done](const Status& s, const LeaseTimeToLive*) { done(s); });
                      }),
             mvcc::err_permission_denied());
   EXPECT_EQ(answered(0,
                      [&](Node& n, auto done) {
-                       n.lease_list(as(0, "ann"), [done](const Status& s, const std::vector<int64_t>*) { done(s); });
+                       n.lessor().list(as(0, "ann"), [done](const Status& s, const std::vector<int64_t>*) { done(s); });
                      }),
             mvcc::err_permission_denied());
   EXPECT_TRUE(cluster->wait([&] { return !cluster->node(0).keyspace().lease(*id); })) << "the lease did not end";
@@ -184,17 +204,17 @@ TEST_F(NodeAuth, LeasesEndAlsoWhileAuthenticationIsOn) {
 TEST_F(NodeAuth, UsersOutliveARestartWithAndWithoutACheckpoint) {
   make(1);
   enable();
-  uint64_t revision = cluster->node(0).auth().revision();
+  uint64_t revision = cluster->node(0).state().auth().revision();
   for (bool checkpoint : {false, true}) {
     if (checkpoint) {
       uint64_t before = cluster->node(0).stats().checkpoints;
-      cluster->in_turn(0, [](Node& n) { n.checkpoint_now(); });
+      cluster->in_turn(0, [](Node& n) { n.checkpointer().request(); });
       ASSERT_TRUE(cluster->wait([&] { return cluster->node(0).stats().checkpoints > before; }));
     }
     cluster->kill(0);
     cluster->start(0);
-    ASSERT_TRUE(cluster->wait([&] { return cluster->running(0) && cluster->node(0).auth().enabled(); }));
-    EXPECT_EQ(cluster->node(0).auth().revision(), revision);
+    ASSERT_TRUE(cluster->wait([&] { return cluster->running(0) && cluster->node(0).state().auth().enabled(); }));
+    EXPECT_EQ(cluster->node(0).state().auth().revision(), revision);
     ASSERT_EQ(cluster->wait_for_leader(), 0u);
     EXPECT_EQ(put(as(0, "ann"), "b"), Status());
     EXPECT_EQ(put(as(0, "ann"), "z"), mvcc::err_permission_denied());
@@ -207,7 +227,7 @@ TEST_F(NodeAuth, TokensAreKnownEverywhereAndEndEverywhere) {
   enable();
   auto known = [&](const std::string& token) {
     size_t n = 0;
-    for (size_t m : {0, 1, 2}) n += cluster->node(m).tokens().use(token, cluster->io(m).loop->now()) != nullptr;
+    for (size_t m : {0, 1, 2}) n += cluster->node(m).users().tokens().use(token, cluster->io(m).loop->now()) != nullptr;
     return n;
   };
   auto log_in = [&](size_t member) {
@@ -215,7 +235,7 @@ TEST_F(NodeAuth, TokensAreKnownEverywhereAndEndEverywhere) {
     c.token = "abcdefghijklmnop";
     std::string token;
     cluster->in_turn(member, [&](Node& n) {
-      n.propose_auth(state::Caller(), c, [&](const Status& s, Index at) {
+      n.users().change(state::Caller(), c, [&](const Status& s, Index at) {
         EXPECT_EQ(s, Status());
         token = c.token + "." + std::to_string(at.value);
       });
@@ -246,7 +266,8 @@ TEST_F(NodeAuth, AnInstalledSnapshotBringsUsersAndEndsTokens) {
     c.recent_entries_bytes = 1 << 20;
   });
   enable();
-  cluster->in_turn(2, [&](Node& n) { n.tokens().assign("abcdefghijklmnop.1", "ann", cluster->io(2).loop->now()); });
+  cluster->in_turn(
+      2, [&](Node& n) { n.users().tokens().assign("abcdefghijklmnop.1", "ann", cluster->io(2).loop->now()); });
   cluster->isolate(2, true);
   for (size_t m : {0, 1}) cluster->world().reset_connections(cluster->host(m), cluster->host(2));
   ASSERT_EQ(change(change_of(Kind::kUserDelete, "ann"), 0, as(0, "root")), Status());
@@ -254,16 +275,16 @@ TEST_F(NodeAuth, AnInstalledSnapshotBringsUsersAndEndsTokens) {
     for (int k = 0; k < 100; ++k)
       ASSERT_EQ(put(as(0, "root"), "key" + std::to_string(k) + std::string(900, 'x')), Status());
     uint64_t before = cluster->node(0).stats().checkpoints;
-    cluster->in_turn(0, [](Node& n) { n.checkpoint_now(); });
+    cluster->in_turn(0, [](Node& n) { n.checkpointer().request(); });
     ASSERT_TRUE(cluster->wait([&] { return cluster->node(0).stats().checkpoints > before; }));
   }
   cluster->isolate(2, false);
   ASSERT_TRUE(cluster->wait([&] { return cluster->node(2).stats().snapshots_installed == 1; }));
   ASSERT_TRUE(cluster->wait([&] { return cluster->node(2).applied() == cluster->node(0).applied(); }));
-  EXPECT_EQ(cluster->node(2).auth().user("ann"), nullptr);
-  EXPECT_TRUE(cluster->node(2).auth().enabled());
-  EXPECT_EQ(cluster->node(2).tokens().size(), 0u);
-  EXPECT_EQ(cluster->node(2).state_hash(), cluster->node(0).state_hash());
+  EXPECT_EQ(cluster->node(2).state().auth().user("ann"), nullptr);
+  EXPECT_TRUE(cluster->node(2).state().auth().enabled());
+  EXPECT_EQ(cluster->node(2).users().tokens().size(), 0u);
+  EXPECT_EQ(cluster->node(2).state().hash(), cluster->node(0).state().hash());
 }
 
 }  // namespace

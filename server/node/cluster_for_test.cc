@@ -162,7 +162,7 @@ std::string TestCluster::get_local(size_t member, const std::string& key) {
     mvcc::RangeRequest request;
     request.key = key;
     request.serializable = true;
-    n.range(Bytes(), request, [&](const Status& s, const mvcc::RangeResult* result) {
+    n.reads().range(Bytes(), request, [&](const Status& s, const mvcc::RangeResult* result) {
       answered = true;
       if (s.is_ok() && !result->kvs.items.empty()) value = std::string(result->kvs.items[0].value);
     });

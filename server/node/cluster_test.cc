@@ -21,7 +21,7 @@ Changed change(TestCluster& cluster, size_t by, state::MemberChange what, io::Na
   bool answered = false;
   io::Nanos deadline = time == 0 ? 0 : cluster.io(by).loop->now() + time;
   cluster.in_turn(by, [&](Node& n) {
-    n.change_members(std::move(what), deadline, [&](const Status& status, const state::MemberChange* done) {
+    n.membership().change(std::move(what), deadline, [&](const Status& status, const state::MemberChange* done) {
       answered = true;
       out.status = status;
       if (done) out.id = done->id;
@@ -62,7 +62,7 @@ class Growing {
     Config::Join join;
     join.cluster = cluster.node(asked).cluster_id();
     join.member = id;
-    join.members = cluster.node(asked).members_to_come();
+    join.members = cluster.node(asked).roster().members_to_come();
     for (auto& [other, m] : join.members) m.store = StoreId();  // the page does not tell
     joins[member] = join;
     cluster.start(member);
@@ -106,7 +106,7 @@ TEST(Cluster, OneBecomesThreeAndOneAgain) {
   ASSERT_TRUE(g.cluster.put(2, "k", "3").is_ok());
   EXPECT_TRUE(g.cluster.wait([&] { return g.cluster.get_local(1, "k") == "3"; }));
   EXPECT_EQ(g.cluster.node(2).members().size(), 3u);
-  EXPECT_TRUE(g.cluster.wait([&] { return g.cluster.node(0).state_hash() == g.cluster.node(2).state_hash(); }));
+  EXPECT_TRUE(g.cluster.wait([&] { return g.cluster.node(0).state().hash() == g.cluster.node(2).state().hash(); }));
 
   ASSERT_TRUE(g.cluster.make_leader(0));
   g.cluster.run_for(6 * kSecond);
@@ -119,7 +119,7 @@ TEST(Cluster, OneBecomesThreeAndOneAgain) {
   }
   ASSERT_TRUE(g.cluster.put(0, "k", "4").is_ok());
   EXPECT_EQ(g.cluster.node(0).members().size(), 1u);
-  EXPECT_EQ(g.cluster.node(0).removed_members().size(), 2u);
+  EXPECT_EQ(g.cluster.node(0).state().removed().size(), 2u);
   MemberId last = g.cluster.node(0).member_id();
   EXPECT_EQ(change(g.cluster, 0, of(Kind::kRemove, last)).status, state::err_not_enough_started());
 }
@@ -149,7 +149,7 @@ TEST(Cluster, ASingleMemberThatDiesBeforeTheSecondStarts) {
   g.cluster.kill(0);
   g.cluster.start(0);
   ASSERT_TRUE(g.cluster.wait([&] { return g.cluster.running(0); }));
-  EXPECT_TRUE(g.cluster.node(0).members_to_come().contains(added.id));
+  EXPECT_TRUE(g.cluster.node(0).roster().members_to_come().contains(added.id));
   g.join(1, added.id, 0);
   EXPECT_TRUE(g.serves(1));
   EXPECT_TRUE(g.cluster.put(0, "k", "1").is_ok());
@@ -292,7 +292,7 @@ TEST(Cluster, AProbeProvesWritesAndChangesNothing) {
     Status out;
     bool answered = false;
     cluster.in_turn(by, [&](Node& n) {
-      n.probe_write([&](const Status& s) {
+      n.proposals().probe_write([&](const Status& s) {
         answered = true;
         out = s;
       });
@@ -320,7 +320,7 @@ TEST(Cluster, LeadershipIsMovedOrRefused) {
     Status out;
     bool answered = false;
     cluster.in_turn(by, [&](Node& n) {
-      n.move_leader(to, [&](const Status& s) {
+      n.leadership().move_leader(to, [&](const Status& s) {
         answered = true;
         out = s;
       });
@@ -350,7 +350,7 @@ class Forced : public ::testing::Test {
     const Node& n = cluster.node(member);
     EXPECT_EQ(n.members().size(), 1u);
     EXPECT_TRUE(n.members().contains(n.member_id()));
-    EXPECT_EQ(n.removed_members().size(), 2u);
+    EXPECT_EQ(n.state().removed().size(), 2u);
     EXPECT_EQ(n.raft().config(), state::configuration_of(n.members()));
     EXPECT_TRUE(n.is_leader());
   }
@@ -434,7 +434,7 @@ TEST_F(Forced, AnAdditionThatNobodyCouldCommitIsGone) {
   cluster.in_turn(0, [&](Node& n) {
     state::MemberChange c;
     c.peer_urls = {"http://10.0.0.9:2380"};
-    n.change_members(c, 0, [&](const Status&, const state::MemberChange*) { answered = true; });
+    n.membership().change(c, 0, [&](const Status&, const state::MemberChange*) { answered = true; });
   });
   ASSERT_TRUE(cluster.wait([&] { return answered; }));
   cluster.kill(0);
@@ -455,18 +455,18 @@ TEST(Cluster, ADowngradeIsOverWhenAllHaveArrived) {
     auto all = [&](auto condition) {
       return cluster.wait([&] {
         for (size_t m : {0, 1, 2})
-          if (!cluster.running(m) || !condition(cluster.node(m).cluster_version())) return false;
+          if (!cluster.running(m) || !condition(cluster.node(m).state().cluster_version())) return false;
         return true;
       });
     };
     ASSERT_TRUE(all([](const state::ClusterVersion& v) { return v.version == "3.7.0"; }));
     cluster.in_turn(0, [](Node& n) {
-      n.change_version({state::VersionChange::Kind::kEnableDowngrade, "3.6.0"}, [](const Status&) {});
+      n.versions().change_version({state::VersionChange::Kind::kEnableDowngrade, "3.6.0"}, [](const Status&) {});
     });
     ASSERT_TRUE(all([](const state::ClusterVersion& v) { return v.version == "3.6.0" && v.downgrade_enabled(); }));
     old_program = true;
     // The older program must find the version in a checkpoint, as after an orderly stop.
-    for (size_t m : {0, 1, 2}) cluster.in_turn(m, [](Node& n) { n.checkpoint_now(); });
+    for (size_t m : {0, 1, 2}) cluster.in_turn(m, [](Node& n) { n.checkpointer().request(); });
     cluster.run_for(kSecond);
     for (size_t m : {0, 1, 2}) cluster.kill(m);
     for (size_t m : {0, 1, 2}) cluster.start(m);

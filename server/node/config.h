@@ -34,7 +34,6 @@ struct Config {
   // cluster already.
   bool force_alone = false;
   std::vector<std::string> peer_urls;  // that it has from then on; empty: as before
-  bool only_replay = false;  // replay() is called, not start(): a member that was removed will do
   bool accept_old_data = false;  // --fairlead-accept-old-data, good for one start: start_guard.h
   // What a running cluster said when it was asked; for the first start of a member that was added to it.
   struct Join {

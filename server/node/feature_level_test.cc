@@ -9,30 +9,6 @@
 namespace fairlead::node {
 namespace {
 
-TEST(state::FeatureLevel, RisesOnlyWhenAllAreThereAndKnowIt) {
-  std::map<MemberId, state::Member> members;
-  for (uint64_t id : {1, 2, 3}) members[MemberId(id)].id = MemberId(id);
-  state::FeatureLevel level(2);
-  bool third_is_up = false;
-  auto connected = [&](MemberId id) { return id != MemberId(3) || third_is_up; };
-  level.peer_knows(MemberId(2), 2);
-  level.peer_knows(MemberId(3), 1);
-  EXPECT_FALSE(level.next(members, MemberId(1), connected)) << "a member that is away may run anything";
-  third_is_up = true;
-  EXPECT_EQ(level.next(members, MemberId(1), connected), 1u) << "as far as the oldest program goes";
-  level.logged(1);
-  EXPECT_EQ(level.required(), 1u);
-  EXPECT_EQ(level.in_force(), 0u) << "not before it is applied";
-  EXPECT_EQ(level.next(members, MemberId(1), connected), 1u) << "the entry may be lost with its leader";
-  level.apply(1);
-  level.apply(0);
-  EXPECT_EQ(level.in_force(), 1u);
-  level.peer_knows(MemberId(3), 2);
-  EXPECT_EQ(level.next(members, MemberId(1), connected), 2u);
-  EXPECT_EQ(state::decode_feature_level(state::encode_feature_level(7)), 7u);
-  EXPECT_FALSE(state::decode_feature_level("abc"));
-}
-
 // Which program each member runs can be changed between its starts.
 struct Releases {
   std::array<uint32_t, 3> known;
@@ -41,7 +17,7 @@ struct Releases {
   bool all_at(uint32_t level) {
     return cluster.wait([&] {
       for (size_t m = 0; m < 3; ++m)
-        if (!cluster.running(m) || cluster.node(m).feature_level().in_force() != level) return false;
+        if (!cluster.running(m) || cluster.node(m).state().feature_level() != level) return false;
       return true;
     });
   }
@@ -67,7 +43,7 @@ struct Releases {
   }
 };
 
-TEST(state::FeatureLevel, AnUpgradeOneByOneAndBackAndForth) {
+TEST(FeatureLevel, AnUpgradeOneByOneAndBackAndForth) {
   Releases r{{0, 0, 0}};
   r.cluster.form();
   ASSERT_TRUE(r.cluster.put(0, "a", "1").is_ok());
@@ -91,14 +67,14 @@ TEST(state::FeatureLevel, AnUpgradeOneByOneAndBackAndForth) {
   EXPECT_NE(refused.message().find("is at feature level 1"), std::string::npos) << refused.to_string();
 }
 
-TEST(state::FeatureLevel, ANewClusterBeginsAtTheNewest) {
+TEST(FeatureLevel, ANewClusterBeginsAtTheNewest) {
   TestCluster cluster(1);
   cluster.form();
-  EXPECT_TRUE(cluster.wait([&] { return cluster.node(0).feature_level().in_force() == state::kLevelNewest; }));
+  EXPECT_TRUE(cluster.wait([&] { return cluster.node(0).state().feature_level() == state::kLevelNewest; }));
 }
 
 // A member that comes with an older program after the level has risen: its peers tell it, and go on.
-TEST(state::FeatureLevel, WhoKnowsLessIsRefusedByItsPeers) {
+TEST(FeatureLevel, WhoKnowsLessIsRefusedByItsPeers) {
   Releases r{{1, 1, 1}};
   r.cluster.form();
   ASSERT_TRUE(r.all_at(1));

@@ -39,7 +39,7 @@ TEST(NodeSnapshot, ARefusedInstallLetsGoOfEverything) {
   for (int i = 0; i < 200; ++i) ASSERT_TRUE(cluster.put(0, "k" + std::to_string(i), value).is_ok());
   for (int i = 0; i < 2; ++i) {
     uint64_t checkpoints = cluster.node(0).stats().checkpoints;
-    cluster.in_turn(0, [](Node& n) { n.checkpoint_now(); });
+    cluster.in_turn(0, [](Node& n) { n.checkpointer().request(); });
     ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).stats().checkpoints > checkpoints; }));
     ASSERT_TRUE(cluster.put(0, "more", "1").is_ok());
   }
@@ -47,7 +47,7 @@ TEST(NodeSnapshot, ARefusedInstallLetsGoOfEverything) {
 
   // The receiver is busy with a checkpoint of its own when the files are there.
   cluster.workers(2).hold_next();
-  cluster.in_turn(2, [](Node& n) { n.checkpoint_now(); });
+  cluster.in_turn(2, [](Node& n) { n.checkpointer().request(); });
   ASSERT_TRUE(cluster.wait([&] { return cluster.workers(2).holding(); }));
   cluster.isolate(2, false);
   ASSERT_TRUE(cluster.wait([&] { return cluster.node(2).installing(); }));
@@ -63,7 +63,7 @@ TEST(NodeSnapshot, ARefusedInstallLetsGoOfEverything) {
   EXPECT_FALSE(cluster.node(2).installing());
   EXPECT_EQ(cluster.node(2).stats().snapshots_installed, 0u);
   uint64_t checkpoints = cluster.node(2).stats().checkpoints;
-  cluster.in_turn(2, [](Node& n) { n.checkpoint_now(); });
+  cluster.in_turn(2, [](Node& n) { n.checkpointer().request(); });
   EXPECT_TRUE(cluster.wait([&] { return cluster.node(2).stats().checkpoints > checkpoints; }));
   EXPECT_EQ(cluster.fatal(2), "");
 }
@@ -93,7 +93,8 @@ TEST(NodeSnapshot, WatchesGoOnBehindWhatTheyHaveSeen) {
     request.key = "a";
     request.range_end = "z";
     request.prev_kv = true;
-    n.watches().create(n.open_watch(&events), request);
+    n.watches().create(state::Caller(), n.watches().open(&events), request,
+                       [](const Status& s) { EXPECT_TRUE(s.is_ok()); });
   });
   size_t puts = 0;
   std::string value(2000, 'x');
@@ -108,7 +109,7 @@ TEST(NodeSnapshot, WatchesGoOnBehindWhatTheyHaveSeen) {
   for (int i = 0; i < 200; ++i) put();
   for (int i = 0; i < 2; ++i) {
     uint64_t checkpoints = cluster.node(0).stats().checkpoints;
-    cluster.in_turn(0, [](Node& n) { n.checkpoint_now(); });
+    cluster.in_turn(0, [](Node& n) { n.checkpointer().request(); });
     ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).stats().checkpoints > checkpoints; }));
     put();
   }
@@ -140,7 +141,7 @@ TEST(NodeSnapshot, ADamagedOneIsNotAskedForWithoutEnd) {
   for (int i = 0; i < 200; ++i) ASSERT_TRUE(cluster.put(0, "k" + std::to_string(i), value).is_ok());
   for (size_t m : {0, 1, 0, 1}) {
     uint64_t checkpoints = cluster.node(m).stats().checkpoints;
-    cluster.in_turn(m, [](Node& n) { n.checkpoint_now(); });
+    cluster.in_turn(m, [](Node& n) { n.checkpointer().request(); });
     ASSERT_TRUE(cluster.wait([&] { return cluster.node(m).stats().checkpoints > checkpoints; }));
     ASSERT_TRUE(cluster.put(0, "more", "1").is_ok());
   }
@@ -181,7 +182,7 @@ TEST(NodeSnapshot, WhoDiedBehindAnInstallNeedsNoOtherSnapshot) {
   for (int i = 0; i < 200; ++i) ASSERT_TRUE(cluster.put(0, "k" + std::to_string(i), value).is_ok());
   for (int i = 0; i < 2; ++i) {
     uint64_t checkpoints = cluster.node(0).stats().checkpoints;
-    cluster.in_turn(0, [](Node& n) { n.checkpoint_now(); });
+    cluster.in_turn(0, [](Node& n) { n.checkpointer().request(); });
     ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).stats().checkpoints > checkpoints; }));
     ASSERT_TRUE(cluster.put(0, "more", "1").is_ok());
   }
@@ -215,7 +216,7 @@ TEST(NodeSnapshot, WhoDiedBehindAnInstallNeedsNoOtherSnapshot) {
 int64_t grant(TestCluster& cluster, size_t member, int64_t ttl) {
   int64_t id = 0;
   cluster.in_turn(member, [&](Node& n) {
-    n.lease_grant(0, ttl, [&id](const Status& s, const mvcc::ApplyResult* r) {
+    n.lessor().grant(0, ttl, [&id](const Status& s, const mvcc::ApplyResult* r) {
       ASSERT_TRUE(s.is_ok());
       id = std::get<mvcc::LeaseGrantResult>(r->reply).id;
     });
@@ -233,7 +234,7 @@ struct KeepAlive {
 
 void keep_alive(TestCluster& cluster, size_t member, int64_t id, KeepAlive& answer) {
   cluster.in_turn(member, [&cluster, id, &answer](Node& n) {
-    n.lease_keep_alive(id, [&cluster, &answer](const Status& s, int64_t ttl) {
+    n.lessor().keep_alive(id, [&cluster, &answer](const Status& s, int64_t ttl) {
       answer = {true, s, ttl, cluster.world().now()};
     });
   });
@@ -262,7 +263,7 @@ TEST(NodeLease, AFollowerListsAllKeysOfALease) {
     std::optional<LeaseTimeToLive> got;
     Status status;
     cluster.in_turn(member, [&](Node& n) {
-      n.lease_time_to_live(id, true, [&](const Status& s, const LeaseTimeToLive* t) {
+      n.lessor().time_to_live(id, true, [&](const Status& s, const LeaseTimeToLive* t) {
         status = s;
         got = t ? *t : LeaseTimeToLive();
       });
@@ -347,7 +348,7 @@ TEST(NodeLease, ALeaderThatWakesFromAPauseRevokesNothing) {
     for (size_t m : {0, 1, 2}) cluster.world().pause(cluster.host(m), 4 * kSecond);
     KeepAlive answer;
     cluster.world().post(cluster.host(0), [&] {
-      cluster.node(0).lease_keep_alive(id, [&](const Status& s, int64_t ttl) { answer = {true, s, ttl, 0}; });
+      cluster.node(0).lessor().keep_alive(id, [&](const Status& s, int64_t ttl) { answer = {true, s, ttl, 0}; });
     });
     cluster.run_for(4 * kSecond);
     ASSERT_TRUE(cluster.wait([&] { return answer.answered; }));
@@ -422,7 +423,7 @@ TEST(NodeLease, ALeadersHeldDiskRenewsNone) {
       faults.write_latency = 4 * kSecond;
       Status put = size == 1 ? Status() : cluster.put(0, "k", "v");
       EXPECT_TRUE(put.is_ok()) << put.to_string();
-      cluster.in_turn(0, [](Node& n) { n.probe_write([](const Status&) {}); });
+      cluster.in_turn(0, [](Node& n) { n.proposals().probe_write([](const Status&) {}); });
       faults.write_latency = 100 * io::kMicrosecond;
     });
   }
@@ -431,8 +432,8 @@ TEST(NodeLease, ALeadersHeldDiskRenewsNone) {
 int64_t time_to_live(TestCluster& cluster, size_t member, int64_t id) {
   int64_t ttl = -2;
   cluster.in_turn(member, [&](Node& n) {
-    n.lease_time_to_live(id, false,
-                         [&ttl](const Status& s, const LeaseTimeToLive* lease) { ttl = s.is_ok() ? lease->ttl : -3; });
+    n.lessor().time_to_live(
+        id, false, [&ttl](const Status& s, const LeaseTimeToLive* lease) { ttl = s.is_ok() ? lease->ttl : -3; });
   });
   EXPECT_TRUE(cluster.wait([&ttl] { return ttl != -2; }));
   return ttl;
@@ -450,7 +451,7 @@ int64_t left_after_a_change(bool checkpoints, int seconds, bool restart) {
   cluster.run_for(seconds * kSecond);
   EXPECT_TRUE(cluster.node(0).is_leader());
   if (restart) {
-    for (size_t m : {0, 1, 2}) cluster.in_turn(m, [](Node& n) { n.checkpoint_now(); });
+    for (size_t m : {0, 1, 2}) cluster.in_turn(m, [](Node& n) { n.checkpointer().request(); });
     cluster.run_for(kSecond);
     for (size_t m : {0, 1, 2}) cluster.kill(m);
     for (size_t m : {0, 1, 2}) cluster.start(m);
@@ -563,7 +564,7 @@ TEST(NodeRead, AReadThatWaitsForEntriesTimesOut) {
   cluster.in_turn(2, [&](Node& n) {
     mvcc::RangeRequest request;
     request.key = "k";
-    n.range(Bytes(), request, [&](const Status& s, const mvcc::RangeResult*) {
+    n.reads().range(Bytes(), request, [&](const Status& s, const mvcc::RangeResult*) {
       answered = true;
       status = s;
     });
@@ -607,7 +608,7 @@ TEST(NodeRead, LargeRangesUnderWayAreBounded) {
   auto ask = [&](size_t count) {
     cluster.in_turn(0, [&](Node& n) {
       for (size_t i = 0; i < count; ++i) {
-        n.range(Bytes(), everything(), [&answers](const Status& s, const mvcc::RangeResult* r) {
+        n.reads().range(Bytes(), everything(), [&answers](const Status& s, const mvcc::RangeResult* r) {
           answers.push_back(s);
           if (s.is_ok()) {
             EXPECT_EQ(r->kvs.items.size(), 6000u);
@@ -634,7 +635,7 @@ TEST(NodeRead, ALargeRangeEndsWhenItsReaderHasGone) {
   int asked = 0;
   std::vector<Status> answers;
   cluster.in_turn(0, [&](Node& n) {
-    n.range(
+    n.reads().range(
         Bytes(), everything(), [&](const Status& s, const mvcc::RangeResult*) { answers.push_back(s); },
         [&asked] { return ++asked < 2; });
   });
@@ -646,7 +647,7 @@ TEST(NodeRead, ALargeRangeEndsWhenItsReaderHasGone) {
   answers.clear();
   cluster.in_turn(0, [&](Node& n) {
     for (size_t i = 0; i < kPagedRangesMax; ++i)
-      n.range(Bytes(), everything(), [&](const Status& s, const mvcc::RangeResult*) { answers.push_back(s); });
+      n.reads().range(Bytes(), everything(), [&](const Status& s, const mvcc::RangeResult*) { answers.push_back(s); });
   });
   ASSERT_TRUE(cluster.wait([&] { return answers.size() == kPagedRangesMax; }));
   EXPECT_EQ(std::count(answers.begin(), answers.end(), Status()), static_cast<ptrdiff_t>(kPagedRangesMax));
@@ -669,7 +670,9 @@ TEST(NodeRead, AReadIsCountedOnce) {
   const std::vector<std::string> keys = {"a serializable", "a linearizable", "a both"};
   for (const std::string& key : keys) ASSERT_EQ(cluster.put(0, key, "v"), Status());
   bool on_disk = false;
-  cluster.in_turn(0, [&](Node& n) { n.pin_applied([&](Result<PinnedState> pin) { on_disk = pin.is_ok(); }); });
+  cluster.in_turn(0, [&](Node& n) {
+    n.checkpointer().pin_applied([&](Result<storage::PinnedState> pin) { on_disk = pin.is_ok(); });
+  });
   ASSERT_TRUE(cluster.wait([&] { return on_disk; }));
   cluster.kill(0);  // a start reads no values: all are on disk only
   cluster.start(0);
@@ -679,10 +682,10 @@ TEST(NodeRead, AReadIsCountedOnce) {
     std::optional<size_t> got;
     RangeDone done = [&](const Status& s, const mvcc::RangeResult* r) { got = s.is_ok() ? r->kvs.items.size() : 0; };
     cluster.in_turn(0, [&](Node& n) {
-      if (!in_two_steps) return n.range(Bytes(), request, done);
+      if (!in_two_steps) return n.reads().range(Bytes(), request, done);
       mvcc::RangeResult now;
-      EXPECT_FALSE(n.range_now(state::Caller(), request, now));
-      n.range_later(state::Caller(), Bytes(), request, done);
+      EXPECT_FALSE(n.reads().range_now(state::Caller(), request, now));
+      n.reads().range_later(state::Caller(), Bytes(), request, done);
     });
     EXPECT_TRUE(cluster.wait([&] { return got.has_value(); }));
     return got.value_or(0);
@@ -718,7 +721,9 @@ TEST(NodeRead, ReadsThatWaitForTheDiskAreBounded) {
   cluster.form();
   ASSERT_EQ(cluster.put(0, "k", "v"), Status());
   bool on_disk = false;
-  cluster.in_turn(0, [&](Node& n) { n.pin_applied([&](Result<PinnedState> pin) { on_disk = pin.is_ok(); }); });
+  cluster.in_turn(0, [&](Node& n) {
+    n.checkpointer().pin_applied([&](Result<storage::PinnedState> pin) { on_disk = pin.is_ok(); });
+  });
   ASSERT_TRUE(cluster.wait([&] { return on_disk; }));
   cluster.kill(0);
   cluster.start(0);
@@ -732,7 +737,7 @@ TEST(NodeRead, ReadsThatWaitForTheDiskAreBounded) {
         mvcc::RangeRequest request;
         request.key = "k";
         request.serializable = serializable;
-        n.range(Bytes(), request, [&](const Status& s, const mvcc::RangeResult* r) {
+        n.reads().range(Bytes(), request, [&](const Status& s, const mvcc::RangeResult* r) {
           EXPECT_TRUE(s == err_too_many_requests() || (s.is_ok() && r->kvs.items.at(0).value == "v"));
           ++(s.is_ok() ? good : refused);
         });
@@ -740,7 +745,7 @@ TEST(NodeRead, ReadsThatWaitForTheDiskAreBounded) {
     });
     ASSERT_TRUE(cluster.wait([&] { return good + refused == kReads; }));
     EXPECT_EQ(refused, serializable ? 3u : 0u) << "by then it is in the cache";
-    EXPECT_EQ(cluster.node(0).fetches_waiting(), 0u);
+    EXPECT_EQ(cluster.node(0).reads().fetches_waiting(), 0u);
   }
 }
 
@@ -802,7 +807,7 @@ TEST(NodePropose, ARepeatedProposalIsKnownAfterARestartAndASnapshot) {
   std::string value(2000, 'x');
   for (int i = 0; i < 200; ++i) ASSERT_TRUE(cluster.put(0, "other", value).is_ok());
   for (int i = 0; i < 2; ++i) {
-    for (size_t m : {0, 1}) cluster.in_turn(m, [](Node& n) { n.checkpoint_now(); });
+    for (size_t m : {0, 1}) cluster.in_turn(m, [](Node& n) { n.checkpointer().request(); });
     cluster.run_for(kSecond);
     ASSERT_TRUE(cluster.put(0, "other", value).is_ok());
   }
@@ -823,7 +828,7 @@ TEST(NodePropose, ARepeatedProposalIsKnownAfterARestartAndASnapshot) {
     EXPECT_GT(cluster.node(m).stats().proposals_repeated, 0u);
     EXPECT_EQ(cluster.node(m).keyspace().revision(), before);
     EXPECT_EQ(cluster.get_local(m, "k"), "second");
-    EXPECT_EQ(cluster.node(m).state_hash(), cluster.node(0).state_hash());
+    EXPECT_EQ(cluster.node(m).state().hash(), cluster.node(0).state().hash());
   }
 }
 

@@ -5,11 +5,11 @@
 #include <optional>
 
 #include "server/mvcc/range.h"
-#include "server/node/node.h"
+#include "server/node/reads.h"
 
 namespace fairlead::node {
 
-struct Node::RangeJob : RangeCall {
+struct Reads::RangeJob : RangeCall {
   uint64_t id = 0;
   mvcc::ColdRecords cold;
   mvcc::RangeResult result;

@@ -1,7 +1,12 @@
 // Ranges as streams (RangeStream): a reader of any size costs two chunks of memory, whatever its range.
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
 #include "base/failpoint.h"
-#include "server/node/node.h"
 #include "server/node/range_job.h"
+#include "server/node/reads.h"
 
 namespace fairlead::node {
 namespace {
@@ -16,8 +21,8 @@ size_t bytes_of(const mvcc::KeyValues& kvs) {
 
 }  // namespace
 
-uint64_t Node::open_range(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request,
-                          RangeSink* sink) {
+uint64_t Reads::open_range(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request,
+                           RangeSink* sink) {
   auto job = std::make_shared<RangeJob>();
   job->id = next_job_++;
   job->caller = caller;
@@ -30,28 +35,26 @@ uint64_t Node::open_range(const state::Caller& caller, Bytes owner, const mvcc::
   auto start = [this, job](const Status& status) {
     if (job->over) return;
     if (!status.is_ok()) return finish_range_job(job, status);
-    if (Status s = check_read(job->caller, job->request.key, job->request.range_end); !s.is_ok())
+    if (Status s = replica_.state().check_read(job->caller, job->request.key, job->request.range_end); !s.is_ok())
       return finish_range_job(job, s);
     if (job->request.count_only || job->request.range_end.empty()) return run_range(job);
     page_range(job);
   };
-  if (request.serializable && !installing_ && !stopping_) {
-    world_.loop->post([start, alive = alive_] {
-      if (*alive) start(Status());
-    });
+  if (request.serializable && !replica_.install.switching && !replica_.stopping) {
+    replica_.post([start] { start(Status()); });
   } else {
-    linearizable(start);
+    barrier_.wait(start);
   }
   return job->id;
 }
 
-void Node::resume_range(uint64_t id) {
+void Reads::resume_range(uint64_t id) {
   auto it = range_jobs_.find(id);
   if (it == range_jobs_.end() || !std::exchange(it->second->waits_for_sink, false)) return;
   page_range(it->second);
 }
 
-void Node::close_range(uint64_t id) {
+void Reads::close_range(uint64_t id) {
   auto it = range_jobs_.find(id);
   if (it == range_jobs_.end()) return;
   std::shared_ptr<RangeJob> job = it->second;
@@ -61,9 +64,9 @@ void Node::close_range(uint64_t id) {
 }
 
 // A chunk goes out when the next one is there, so that the last one can carry header, count and more.
-void Node::stream_page(std::shared_ptr<RangeJob> job, mvcc::RangePage page) {
+void Reads::stream_page(std::shared_ptr<RangeJob> job, mvcc::RangePage page) {
   // Rights may have changed since the last chunk.
-  if (Status s = check_read(job->caller, job->request.key, job->request.range_end); !s.is_ok())
+  if (Status s = replica_.state().check_read(job->caller, job->request.key, job->request.range_end); !s.is_ok())
     return finish_range_job(std::move(job), s);
   FAILPOINT(beforeRangeStreamChunk);
   bool goes_on = true;
@@ -87,9 +90,7 @@ void Node::stream_page(std::shared_ptr<RangeJob> job, mvcc::RangePage page) {
   }
   job->waits_for_sink = !goes_on;
   if (!goes_on) return;
-  world_.loop->post([this, job, alive = alive_] {
-    if (*alive) page_range(job);
-  });
+  replica_.post([this, job] { page_range(job); });
 }
 
 }  // namespace fairlead::node

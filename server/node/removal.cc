@@ -1,98 +1,127 @@
-// Members that are none any more: what one does that was removed, and what one says to the others that was forced to go
-// on alone (--force-new-cluster). To the forced one they are removed; among themselves they may be a healthy majority,
-// and a word from outside must not end them.
+#include "server/node/removal.h"
+
 #include <algorithm>
+#include <utility>
 
 #include "base/planted.h"
-#include "server/node/node.h"
 
 namespace fairlead::node {
 namespace {
-
 constexpr int kTimeoutsWithoutQuorum = 2;  // election timeouts
-
-}  // namespace
+}
 
 // Itself included.
-bool Node::meets_quorum() const {
-  const std::vector<MemberId> voters = state::configuration_of(members_).voters;
-  const auto met = std::count_if(voters.begin(), voters.end(),
-                                 [this](MemberId id) { return id == member_id() || transport_->connected(id); });
+bool Removal::meets_quorum() const {
+  const std::vector<MemberId> voters = state::configuration_of(replica_.state().members()).voters;
+  const auto met = std::count_if(voters.begin(), voters.end(), [this](MemberId id) {
+    return id == replica_.id() || replica_.transport->connected(id);
+  });
   return static_cast<size_t>(met) > voters.size() / 2;
 }
 
 // By a peer: a member that was removed while it was away never gets the entry that says so. Those that are left do not
 // let it in, so that it is without a quorum for good.
-void Node::told_of_removal(const std::string& why) {
-  if (leaving_ || weighs_removal_) return;
-  weighs_removal_ = true;
-  weigh_removal(why, world_.loop->now());
+void Removal::on_own_removal_reported(const std::string& why) {
+  if (replica_.leaving || verifying_) return;
+  verifying_ = true;
+  verify_removal(why, replica_.now());
 }
 
 // A member in service stops as if it had applied its removal; one that starts on such data refuses to.
-void Node::weigh_removal(const std::string& why, io::Nanos since) {
+void Removal::verify_removal(const std::string& why, io::Nanos since) {
   if (meets_quorum() && !PLANTED(kForcedEndsOthers)) {
-    weighs_removal_ = false;
-    if (std::exchange(removal_denied_, true)) return;
-    return world_.log->warn("a peer says that this member was removed; it goes on, as a quorum is connected to it",
-                            {{"reason", why}});
+    verifying_ = false;
+    if (std::exchange(denial_logged_, true)) return;
+    return replica_.logger().warn(
+        "a peer says that this member was removed; it goes on, as a quorum is connected to it", {{"reason", why}});
   }
-  if (world_.loop->now() - since < kTimeoutsWithoutQuorum * config_.election_timeout && !PLANTED(kForcedEndsOthers)) {
-    world_.loop->add_timer(world_.loop->now() + config_.heartbeat_interval, [this, why, since, alive = alive_] {
-      if (*alive && !stopped_ && !leaving_) weigh_removal(why, since);
+  if (replica_.now() - since < kTimeoutsWithoutQuorum * replica_.config.election_timeout &&
+      !PLANTED(kForcedEndsOthers)) {
+    replica_.after(replica_.config.heartbeat_interval, [this, why, since] {
+      if (!replica_.stopped && !replica_.leaving) verify_removal(why, since);
     });
     return;
   }
-  if (!published_ || !on_removed_) return fatal(failed_precondition(why));
-  leaving_ = true;
-  world_.log->warn("this member was removed from the cluster: it stops", {{"reason", why}});
-  world_.loop->post([this, alive = alive_] {
-    if (*alive && !stopped_) on_removed_();
+  if (!publisher_.published() || !on_removed_) return replica_.fatal(failed_precondition(why));
+  replica_.leaving = true;
+  replica_.logger().warn("this member was removed from the cluster: it stops", {{"reason", why}});
+  replica_.post([this] {
+    if (!replica_.stopped) on_removed_();
   });
 }
 
 // What this member still has to say goes out first: as leader, that its removal is committed and who leads next.
-void Node::leave_if_removed() {
-  if (leaving_ || !started_ || PLANTED(kRemovedCounts)) return;
-  if (!std::binary_search(removed_.begin(), removed_.end(), member_id())) return;
-  leaving_ = true;
-  world_.log->warn("this member was removed from the cluster: it stops, and its data cannot be used again");
-  world_.loop->add_timer(world_.loop->now() + config_.election_timeout, [this, alive = alive_] {
-    if (!*alive || stopped_) return;
+void Removal::leave_if_removed() {
+  if (replica_.leaving || PLANTED(kRemovedCounts)) return;
+  if (!replica_.state().is_removed(replica_.id())) return;
+  replica_.leaving = true;
+  replica_.logger().warn("this member was removed from the cluster: it stops, and its data cannot be used again");
+  replica_.after(replica_.config.election_timeout, [this] {
+    if (replica_.stopped) return;
     if (on_removed_) return on_removed_();
-    fatal(failed_precondition("this member was removed from the cluster"));
+    replica_.fatal(failed_precondition("this member was removed from the cluster"));
   });
 }
 
 // Removed by force, not by a majority.
-bool Node::forced_out(MemberId id) const {
-  if (forced_alone_ && told_removed_.contains(id)) return true;
-  return std::any_of(change_log_.done.begin(), change_log_.done.end(), [id](const state::ChangeLog::Done& done) {
-    return done.kind == state::ChangeKind::kAlone && done.member == id;
-  });
+bool Removal::forced_out(MemberId id) const {
+  if (forced_ && reported_.contains(id)) return true;
+  return std::any_of(
+      replica_.state().change_log().done.begin(), replica_.state().change_log().done.end(),
+      [id](const state::ChangeLog::Done& done) { return done.kind == state::ChangeKind::kAlone && done.member == id; });
 }
 
 // For a hello. Release 0aa57c2 ends at once when it finds itself here.
-std::vector<MemberId> Node::removed_by_majority() const {
+std::vector<MemberId> Removal::removed_by_majority() const {
   std::vector<MemberId> out;
-  std::copy_if(removed_.begin(), removed_.end(), std::back_inserter(out),
+  std::copy_if(replica_.state().removed().begin(), replica_.state().removed().end(), std::back_inserter(out),
                [this](MemberId id) { return !forced_out(id); });
   return out;
 }
 
+// The change that makes this member its cluster; empty if it is already. All that is in its log counts, also what may
+// not have been committed: what was acknowledged may be among it. (etcd drops what it does not know to be committed.)
+Result<Bytes> Removal::force_new_cluster() {
+  if (replica_.state().joining())
+    return failed_precondition("--force-new-cluster: the data directory " + replica_.config.data_dir +
+                               " has joined a cluster and received nothing of its data yet");
+  for (const auto& [index, change] : roster_.pending())
+    if (change.kind == state::MemberChange::Kind::kRemove && change.id == replica_.id())
+      return failed_precondition("--force-new-cluster: the log of " + replica_.config.data_dir +
+                                 " removes this member");
+  state::MemberMap all = roster_.members_to_come();
+  auto self = all.find(replica_.id());
+  if (self == all.end())
+    return failed_precondition("--force-new-cluster: " + replica_.config.data_dir + " does not know its own member");
+  if (all.size() == 1 && !self->second.is_learner) return Bytes();
+  for (const auto& [id, member] : all)
+    if (id != self->first) reported_.insert(id);
+  forced_ = true;
+  publisher_.on_published([this] { update_own_urls(); });
+  replica_.logger().warn("forced to go on alone: every other member is removed", {{"members-removed", all.size() - 1}});
+  state::MemberChange change;
+  change.kind = state::MemberChange::Kind::kAlone;
+  change.id = self->first;
+  std::string entry;
+  state::append_envelope(entry, state::kEntryMembers, self->first, 0);
+  entry += state::encode_change(change);
+  return Bytes::take(std::move(entry));
+}
+
 // Others join a forced member at the address of its flags: that of the cluster before may belong to another by now.
-void Node::take_own_urls() {
-  auto self = members_.find(member_id());
-  if (!forced_alone_ || config_.peer_urls.empty() || self == members_.end()) return;
-  if (self->second.peer_urls == config_.peer_urls) return;
+void Removal::update_own_urls() {
+  auto self = replica_.state().members().find(replica_.id());
+  if (replica_.config.peer_urls.empty() || self == replica_.state().members().end()) return;
+  if (self->second.peer_urls == replica_.config.peer_urls) return;
   state::MemberChange change;
   change.kind = state::MemberChange::Kind::kUpdate;
-  change.id = member_id();
-  change.peer_urls = config_.peer_urls;
-  change_members(std::move(change), 0, [this, alive = alive_](const Status& status, const state::MemberChange*) {
-    if (!*alive || status.is_ok()) return;
-    world_.log->warn("the peer URLs of this member are still those of the cluster before: change them by member update",
-                     {{"error", status.message()}});
+  change.id = replica_.id();
+  change.peer_urls = replica_.config.peer_urls;
+  changes_.change(std::move(change), 0, [this](const Status& status, const state::MemberChange*) {
+    if (status.is_ok()) return;
+    replica_.logger().warn(
+        "the peer URLs of this member are still those of the cluster before: change them by member update",
+        {{"error", status.message()}});
   });
 }
 

@@ -1,7 +1,7 @@
 // What a member does about damage on its disk, and about its own name under the alarm CORRUPT: it does not lead, and it
 // takes the state of another member in the place of files that cannot be read.
 //
-// The state travels as a snapshot does (snapshot.h, whose receiver owns this), and only segments are replaced: log,
+// The state travels as a snapshot does (snapshot_protocol.h), and only segments are replaced: log,
 // term and vote stay, so nothing that was acknowledged is given up. What is taken stands at or above the own applied
 // index. While it is on its way this member goes on applying; if it was overtaken, applying pauses and the difference
 // alone is sent once more.
@@ -14,20 +14,19 @@
 #pragma once
 
 #include <functional>
-#include <memory>
+#include <string_view>
 #include <vector>
 
-#include "base/ids.h"
-#include "base/status.h"
-#include "server/io/io.h"
+#include "server/node/checkpointer.h"
+#include "server/node/peer_calls.h"
+#include "server/node/read_barrier.h"
+#include "server/node/replica.h"
+#include "server/node/snapshot_install.h"
+#include "server/node/snapshot_senders.h"
+#include "server/node/version_monitor.h"
 #include "server/storage/damage.h"
 
 namespace fairlead::node {
-
-class Node;
-
-// Behind the revision of a call for a hash (kAppHashKv): not the hash is asked for, but the state.
-constexpr std::string_view kWantsState = "\x01";
 
 constexpr io::Nanos kRepairLook = 1 * io::kSecond;
 constexpr io::Nanos kRepairPauseMin = 2 * io::kSecond;
@@ -38,13 +37,25 @@ constexpr io::Nanos kRepairAnswerMax = 90 * io::kSecond;  // the other one may h
 class Repair {
  public:
   struct Hooks {
-    std::function<void(MemberId, std::function<void(const Status&)>)> ask;  // for its state; answered when it sends it
-    std::function<void(bool)> hold;                                         // true: nothing is applied meanwhile
-    std::function<bool()> receiving;
-    std::function<bool()> stopping;
+    std::function<bool()> receiving;  // a snapshot, its install included
+    std::function<bool()> installing;
   };
-  Repair(const io::World& world, Node& node, Hooks hooks);
-  ~Repair();
+  Repair(Replica& replica, ReadBarrier& barrier, PeerCalls& peer_calls, const VersionMonitor& versions,
+         Checkpointer& checkpointer, SnapshotSenders& senders, SnapshotInstall& install, Hooks hooks)
+      : replica_(replica),
+        barrier_(barrier),
+        peer_calls_(peer_calls),
+        versions_(versions),
+        checkpointer_(checkpointer),
+        senders_(senders),
+        install_(install),
+        hooks_(std::move(hooks)) {}
+
+  void start();
+  void stop() { replica_.world.loop->cancel_timer(timer_); }
+  // Whether a call of kCallHashKv asks for this member's state, in the place of damaged files.
+  static bool asks_for_state(std::string_view payload);
+  void on_asked_for_state(const PeerCall& call);
 
   // An entry needs what cannot be read. True: it waits for another member's state; false: there is none to wait for.
   bool apply_waits(const Status& why);
@@ -63,12 +74,15 @@ class Repair {
   void ask_later();
   void tell_alone();
   bool doubted(MemberId member) const;
-  std::string name_of(MemberId member) const;
 
-  const io::World world_;
-  Node& node_;
+  Replica& replica_;
+  ReadBarrier& barrier_;
+  PeerCalls& peer_calls_;
+  const VersionMonitor& versions_;
+  Checkpointer& checkpointer_;
+  SnapshotSenders& senders_;
+  SnapshotInstall& install_;
   const Hooks hooks_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   io::TimerId timer_ = 0;
   std::vector<storage::Damage> damages_;  // as of the last look
 

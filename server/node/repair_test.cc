@@ -31,7 +31,7 @@ class RepairTest : public ::testing::Test {
   void checkpoint(size_t m) {
     Index upto = cluster->node(m).raft().commit();
     ASSERT_TRUE(cluster->wait([&] { return cluster->node(m).applied() >= upto; }));
-    cluster->in_turn(m, [](Node& n) { n.checkpoint_now(); });
+    cluster->in_turn(m, [](Node& n) { n.checkpointer().request(); });
     ASSERT_TRUE(cluster->wait([&] { return cluster->node(m).store().state().applied >= upto; }));
     cluster->run_for(kSecond);
   }
@@ -56,7 +56,7 @@ class RepairTest : public ::testing::Test {
         Bytes owner = Bytes::copy(name);
         request.key = owner.view();
         request.serializable = true;
-        n.range(owner, request, [&, i](const Status& s, const mvcc::RangeResult* result) {
+        n.reads().range(owner, request, [&, i](const Status& s, const mvcc::RangeResult* result) {
           answered = true;
           failed += !s.is_ok() || result->kvs.items.size() != 1 || result->kvs.items[0].value != value(i);
         });
@@ -136,7 +136,7 @@ TEST_F(RepairTest, UnderLoad) {
   ASSERT_TRUE(cluster->wait([&] { return waiting == 0; }));
   EXPECT_EQ(unreadable(m), 0);
   ASSERT_TRUE(cluster->wait([&] { return cluster->node(m).applied() == cluster->node(other).applied(); }));
-  EXPECT_EQ(cluster->node(m).state_hash(), cluster->node(other).state_hash());
+  EXPECT_EQ(cluster->node(m).state().hash(), cluster->node(other).state().hash());
 }
 
 // An entry that needs the damaged value waits for another member's, and then has the same outcome as everywhere.
@@ -161,7 +161,7 @@ TEST_F(RepairTest, ApplyWaitsForWhatItNeeds) {
   }
   ASSERT_TRUE(whole(m)) << cluster->fatal(m);
   ASSERT_TRUE(cluster->wait([&] { return cluster->node(m).applied() == cluster->node(other).applied(); }));
-  EXPECT_EQ(cluster->node(m).state_hash(), cluster->node(other).state_hash());
+  EXPECT_EQ(cluster->node(m).state().hash(), cluster->node(other).state().hash());
   EXPECT_EQ(cluster->get_local(m, key(3)), "new");
 }
 
@@ -233,23 +233,23 @@ TEST_F(RepairTest, AnEndWhileASnapshotIsInstalled) {
 bool raise_corrupt(TestCluster& cluster, size_t by, MemberId member) {
   bool done = false;
   cluster.in_turn(by, [&](Node& n) {
-    n.alarm(state::AlarmAction::kActivate, {member, state::AlarmType::kCorrupt},
-            [&done](const Status& s, const std::vector<state::Alarm>&) { done = s.is_ok(); });
+    n.alarm_changes().change(state::AlarmAction::kActivate, {member, state::AlarmType::kCorrupt},
+                             [&done](const Status& s, const std::vector<state::Alarm>&) { done = s.is_ok(); });
   });
   return cluster.wait([&] { return done; });
 }
 bool fenced(TestCluster& cluster, size_t m) {
   const Node& n = cluster.node(m);
-  return state::is_fenced(n.alarms(), n.members(), n.feature_level().in_force(), n.member_id());
+  return state::is_fenced(n.state().alarms(), n.members(), n.state().feature_level(), n.member_id());
 }
 bool stopped(TestCluster& cluster, size_t m) {
   const Node& n = cluster.node(m);
-  return state::corrupt_cluster(n.alarms(), n.members(), n.feature_level().in_force());
+  return state::corrupt_cluster(n.state().alarms(), n.members(), n.state().feature_level());
 }
 bool all_know_fences(TestCluster& cluster) {
   return cluster.wait([&] {
     for (size_t m = 0; m < cluster.size(); ++m)
-      if (cluster.node(m).feature_level().in_force() < state::kLevelIdentity) return false;
+      if (cluster.node(m).state().feature_level() < state::kLevelIdentity) return false;
     return true;
   });
 }
@@ -286,7 +286,7 @@ TEST(Fence, BesideAnOlderMemberAllStop) {
     EXPECT_EQ(cluster.put(m, "k", "v"), state::err_corrupt());
     EXPECT_FALSE(fenced(cluster, m));
   }
-  EXPECT_EQ(cluster.node(0).state_hash(), cluster.node(2).state_hash());
+  EXPECT_EQ(cluster.node(0).state().hash(), cluster.node(2).state().hash());
 }
 
 }  // namespace

@@ -19,7 +19,7 @@ struct Answer {
 Answer alarm(TestCluster& cluster, size_t member, state::AlarmAction action, state::Alarm what) {
   Answer out;
   cluster.in_turn(member, [&](Node& n) {
-    n.alarm(action, what, [&out](const Status& s, const std::vector<state::Alarm>& alarms) {
+    n.alarm_changes().change(action, what, [&out](const Status& s, const std::vector<state::Alarm>& alarms) {
       out = {true, s, alarms};
     });
   });
@@ -52,7 +52,7 @@ struct Hashed {
 Hashed hash(TestCluster& cluster, size_t member, int64_t revision) {
   Hashed out;
   cluster.in_turn(member, [&](Node& n) {
-    n.hash_kv(revision, [&out](const Status& s, const HashReply& r) { out = {true, s, r}; });
+    n.hasher().hash_kv(revision, [&out](const Status& s, const HashReply& r) { out = {true, s, r}; });
   });
   EXPECT_TRUE(cluster.wait([&] { return out.there; }));
   return out;
@@ -71,10 +71,11 @@ TEST(NodeAlarm, ReachingTheQuotaRaisesItEverywhereBeforeTheClientKnows) {
   for (int i = 0; i < 50 && status.is_ok(); ++i) status = cluster.put(follower, "k", std::string(1000, 'x'));
   EXPECT_EQ(status, state::err_no_space());
   state::Alarm raised{cluster.node(follower).member_id(), state::AlarmType::kNoSpace};
-  EXPECT_TRUE(cluster.node(follower).alarms().all().contains(raised)) << "it is on when the client reads the error";
+  EXPECT_TRUE(cluster.node(follower).state().alarms().all().contains(raised))
+      << "it is on when the client reads the error";
   ASSERT_TRUE(cluster.wait([&] {
     for (size_t m = 0; m < 3; ++m)
-      if (!cluster.node(m).alarms().all().contains(raised)) return false;
+      if (!cluster.node(m).state().alarms().all().contains(raised)) return false;
     return true;
   }));
   size_t other = (follower + 1) % 3;
@@ -120,18 +121,19 @@ TEST(NodeAlarm, LivesThroughRestartsAndSnapshots) {
       alarm(cluster, 0, state::AlarmAction::kActivate, {MemberId(8), state::AlarmType::kNoSpace}).status.is_ok());
   for (int i = 0; i < 2; ++i) {
     uint64_t checkpoints = cluster.node(0).stats().checkpoints;
-    cluster.in_turn(0, [](Node& n) { n.checkpoint_now(); });
-    cluster.in_turn(1, [](Node& n) { n.checkpoint_now(); });
+    cluster.in_turn(0, [](Node& n) { n.checkpointer().request(); });
+    cluster.in_turn(1, [](Node& n) { n.checkpointer().request(); });
     ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).stats().checkpoints > checkpoints; }));
     ASSERT_TRUE(ask(cluster, 0, delete_of("nothing")).is_ok());
   }
   cluster.isolate(2, false);
   std::set<state::Alarm> want = {{MemberId(8), state::AlarmType::kNoSpace}};
-  ASSERT_TRUE(cluster.wait([&] { return cluster.node(2).alarms().all() == want; })) << "by the log or a snapshot";
+  ASSERT_TRUE(cluster.wait([&] { return cluster.node(2).state().alarms().all() == want; }))
+      << "by the log or a snapshot";
   cluster.kill(0);
   ASSERT_TRUE(cluster.wait([&] { return !cluster.running(0); }));
   cluster.start(0);
-  ASSERT_TRUE(cluster.wait([&] { return cluster.running(0) && cluster.node(0).alarms().all() == want; }));
+  ASSERT_TRUE(cluster.wait([&] { return cluster.running(0) && cluster.node(0).state().alarms().all() == want; }));
 }
 
 TEST(NodeAlarm, EndsByItselfOnlyAfterItsTimeBelowTheMark) {
@@ -143,14 +145,14 @@ TEST(NodeAlarm, EndsByItselfOnlyAfterItsTimeBelowTheMark) {
   Status status;
   for (int i = 0; i < 50 && status.is_ok(); ++i) status = cluster.put(0, "k", std::string(1000, 'x'));
   cluster.run_for(20 * kSecond);
-  EXPECT_TRUE(cluster.node(0).alarms().any(state::AlarmType::kNoSpace)) << "there is no room yet";
+  EXPECT_TRUE(cluster.node(0).state().alarms().any(state::AlarmType::kNoSpace)) << "there is no room yet";
   mvcc::CompactRequest compact;
   compact.revision = cluster.node(0).keyspace().revision();
   ASSERT_TRUE(ask(cluster, 0, compact).is_ok());
   cluster.run_for(8 * kSecond);
-  EXPECT_TRUE(cluster.node(0).alarms().any(state::AlarmType::kNoSpace)) << "not for long enough";
+  EXPECT_TRUE(cluster.node(0).state().alarms().any(state::AlarmType::kNoSpace)) << "not for long enough";
   cluster.run_for(5 * kSecond);
-  EXPECT_FALSE(cluster.node(0).alarms().any(state::AlarmType::kNoSpace));
+  EXPECT_FALSE(cluster.node(0).state().alarms().any(state::AlarmType::kNoSpace));
   EXPECT_TRUE(cluster.put(0, "k", "1").is_ok());
 }
 
@@ -198,19 +200,20 @@ TEST(NodeAlarm, AFullDiskIsAnAlarmBeforeItIsAFailure) {
   uint64_t unlimited = disk.faults.capacity_bytes;
   disk.faults.capacity_bytes = disk.used_bytes() + 10'000;
   std::set<state::Alarm> want = {{cluster.node(full).member_id(), state::AlarmType::kNoSpace}};
-  for (size_t m = 0; m < 3; ++m) ASSERT_TRUE(cluster.wait([&] { return cluster.node(m).alarms().all() == want; }));
+  for (size_t m = 0; m < 3; ++m)
+    ASSERT_TRUE(cluster.wait([&] { return cluster.node(m).state().alarms().all() == want; }));
   EXPECT_EQ(ballast(), 160'000u) << "nobody needs it yet";
   EXPECT_EQ(cluster.put(0, "k", "1"), state::err_no_space());
   EXPECT_TRUE(ask(cluster, 0, delete_of("k")).is_ok());
   uint64_t checkpoints = cluster.node(full).stats().checkpoints;
-  cluster.in_turn(full, [](Node& n) { n.checkpoint_now(); });
+  cluster.in_turn(full, [](Node& n) { n.checkpointer().request(); });
   ASSERT_TRUE(cluster.wait([&] { return cluster.node(full).stats().checkpoints > checkpoints; }));
   EXPECT_LT(ballast(), 160'000u) << "a checkpoint has taken its room from it";
   EXPECT_GT(ballast(), 0u);
   cluster.run_for(20 * kSecond);
-  EXPECT_EQ(cluster.node(0).alarms().all(), want) << "nobody else can tell that there is room";
+  EXPECT_EQ(cluster.node(0).state().alarms().all(), want) << "nobody else can tell that there is room";
   disk.faults.capacity_bytes = unlimited;
-  ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).alarms().all().empty(); }));
+  ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).state().alarms().all().empty(); }));
   EXPECT_TRUE(cluster.put(0, "k", "1").is_ok());
   ASSERT_TRUE(cluster.wait([&] { return ballast() == 160'000; })) << "and there again";
   EXPECT_EQ(cluster.fatal(full), "");
@@ -240,7 +243,7 @@ TEST(NodeAlarm, ADiskThatFillsAtOnceEndsNoMember) {
   ASSERT_TRUE(ask(cluster, 0, mvcc::CompactRequest{cluster.node(0).keyspace().revision(), false}).is_ok());
   ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).store().stats().bytes < 10'000; }));
   disk.faults.capacity_bytes = unlimited;
-  ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).alarms().all().empty(); }));
+  ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).state().alarms().all().empty(); }));
   EXPECT_TRUE(cluster.put(0, "k", "1").is_ok());
   EXPECT_EQ(cluster.fatal(0), "");
 }
@@ -331,7 +334,7 @@ void prepare(TestCluster& cluster) {
   for (int i = 0; i < 10; ++i) ASSERT_TRUE(cluster.put(0, "k" + std::to_string(i), "value").is_ok());
   for (size_t m = 0; m < 3; ++m) {
     uint64_t before = cluster.node(m).stats().checkpoints;
-    cluster.in_turn(m, [](Node& n) { n.checkpoint_now(); });
+    cluster.in_turn(m, [](Node& n) { n.checkpointer().request(); });
     ASSERT_TRUE(cluster.wait([&] { return cluster.node(m).stats().checkpoints > before; }));
   }
 }
@@ -352,7 +355,7 @@ TEST(NodeHash, AStateThatIsBeingSwitchedInIsNotHashed) {
   put(10);
   int64_t seen = cluster.node(0).keyspace().revision();
   cluster.workers(2).hold_next();
-  cluster.in_turn(2, [](Node& n) { n.checkpoint_now(); });
+  cluster.in_turn(2, [](Node& n) { n.checkpointer().request(); });
   ASSERT_TRUE(cluster.wait([&] { return cluster.workers(2).holding(); }));
   put(10);
   ASSERT_TRUE(cluster.wait([&] { return cluster.node(2).keyspace().revision() == seen + 10; }));
@@ -360,13 +363,13 @@ TEST(NodeHash, AStateThatIsBeingSwitchedInIsNotHashed) {
   for (size_t m : {0, 1}) cluster.world().reset_connections(cluster.host(m), cluster.host(2));
   Hashed late;
   cluster.in_turn(2, [&](Node& n) {
-    n.hash_kv(seen + 10, [&late](const Status& s, const HashReply& r) { late = {true, s, r}; });
+    n.hasher().hash_kv(seen + 10, [&late](const Status& s, const HashReply& r) { late = {true, s, r}; });
   });
   put(100);
   ASSERT_TRUE(ask(cluster, 0, mvcc::CompactRequest{cluster.node(0).keyspace().revision(), false}).is_ok());
   for (int i = 0; i < 2; ++i) {
     uint64_t checkpoints = cluster.node(0).stats().checkpoints;
-    cluster.in_turn(0, [](Node& n) { n.checkpoint_now(); });
+    cluster.in_turn(0, [](Node& n) { n.checkpointer().request(); });
     ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).stats().checkpoints > checkpoints; }));
     put(1);
   }
@@ -393,12 +396,13 @@ TEST(NodeCorrupt, TheDifferingMemberIsFoundByThePeriodicCheck) {
   TestCluster cluster(3, [](size_t, Config& c) { c.corrupt_check_interval = 2 * kSecond; });
   prepare(cluster);
   cluster.run_for(10 * kSecond);
-  for (size_t m = 0; m < 3; ++m) EXPECT_TRUE(cluster.node(m).alarms().all().empty()) << "equal data is not corrupt";
+  for (size_t m = 0; m < 3; ++m)
+    EXPECT_TRUE(cluster.node(m).state().alarms().all().empty()) << "equal data is not corrupt";
   damage(cluster, 1);
   cluster.start(1);
   ASSERT_TRUE(cluster.wait([&] { return cluster.running(1) && cluster.node(1).published(); }));
   std::set<state::Alarm> want = {{cluster.node(1).member_id(), state::AlarmType::kCorrupt}};
-  ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).alarms().all() == want; }));
+  ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).state().alarms().all() == want; }));
   EXPECT_EQ(cluster.put(0, "k", "1"), Status()) << "the other two agree";
 }
 
@@ -427,7 +431,7 @@ TEST(NodeCorrupt, ALeaderThatHasNotAppliedYetAccusesNobody) {
   cluster.disturb(1, {});
   ASSERT_TRUE(cluster.wait([&] { return cluster.node(1).keyspace().compact_revision() == 8; }));
   cluster.run_for(5 * kSecond);
-  for (size_t m = 0; m < 3; ++m) EXPECT_TRUE(cluster.node(m).alarms().all().empty()) << "member " << m;
+  for (size_t m = 0; m < 3; ++m) EXPECT_TRUE(cluster.node(m).state().alarms().all().empty()) << "member " << m;
 }
 
 TEST(NodeCorrupt, TheDifferingMemberIsFoundAtACompaction) {
@@ -440,10 +444,10 @@ TEST(NodeCorrupt, TheDifferingMemberIsFoundAtACompaction) {
   cluster.start(2);
   ASSERT_TRUE(cluster.wait([&] { return cluster.running(2) && cluster.node(2).published(); }));
   cluster.run_for(10 * kSecond);
-  EXPECT_TRUE(cluster.node(0).alarms().all().empty()) << "only compactions are compared";
+  EXPECT_TRUE(cluster.node(0).state().alarms().all().empty()) << "only compactions are compared";
   ASSERT_TRUE(ask(cluster, 0, mvcc::CompactRequest{8, false}).is_ok());
   std::set<state::Alarm> want = {{cluster.node(2).member_id(), state::AlarmType::kCorrupt}};
-  ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).alarms().all() == want; }));
+  ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).state().alarms().all() == want; }));
 }
 
 TEST(NodeCorrupt, AStartThatFindsADifferenceIsRefused) {
@@ -465,12 +469,12 @@ TEST(NodeDefragment, WritesDownWhatIsDeadThenCleansIt) {
   TestCluster cluster(1);
   cluster.form();
   for (int i = 0; i < 50; ++i) ASSERT_TRUE(cluster.put(0, "k", std::string(1000, 'x')).is_ok());
-  cluster.in_turn(0, [](Node& n) { n.checkpoint_now(); });
+  cluster.in_turn(0, [](Node& n) { n.checkpointer().request(); });
   ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).store().stats().bytes > 50'000; }));
   ASSERT_TRUE(ask(cluster, 0, mvcc::CompactRequest{cluster.node(0).keyspace().revision(), false}).is_ok());
   cluster.run_for(5 * kSecond);
-  cluster.in_turn(0, [](Node& n) { n.defragment(); });
-  ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).cleaner().rounds == 1; }));
+  cluster.in_turn(0, [](Node& n) { n.checkpointer().defragment(); });
+  ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).checkpointer().cleaner_stats().rounds == 1; }));
   EXPECT_LT(cluster.node(0).store().stats().bytes, 5'000u);
   EXPECT_EQ(cluster.node(0).store().stats().dead_records, 0u);
   EXPECT_EQ(cluster.node(0).stats().defragment.count, 1u);

@@ -8,7 +8,6 @@
 namespace fairlead::node {
 namespace {
 
-constexpr std::string_view kFile = "/starts";
 constexpr io::Nanos kWriteRetry = 1 * io::kSecond;
 
 // Messages that make their sender count for a majority.
@@ -33,7 +32,7 @@ std::string name(const peer::Start& start) { return std::to_string(start.counter
 }  // namespace
 
 Status StartGuard::write_file(io::Disk& disk, const std::string& dir, const std::string& bytes) {
-  const std::string path = dir + std::string(kFile);
+  const std::string path = dir + std::string(peer::kStartsFile);
   const std::string temporary = path + ".tmp";
   if (disk.exists(temporary)) RETURN_IF_ERROR(disk.remove(temporary));
   {
@@ -58,13 +57,10 @@ StartGuard::~StartGuard() {
 }
 
 Status StartGuard::begin(uint64_t start_counter, bool accept_old_data) {
-  const std::string path = dir_ + std::string(kFile);
+  const std::string path = dir_ + std::string(peer::kStartsFile);
   if (world_.disk->exists(path)) {
-    ASSIGN_OR_RETURN(auto file, world_.disk->open(path, io::OpenMode::kRead));
-    ASSIGN_OR_RETURN(uint64_t size, file->size());
-    std::string bytes(size, '\0');
-    RETURN_IF_ERROR(file->read_at(0, {bytes.data(), bytes.size()}).status());
-    Result<StartRecords> records = decode_start_records(bytes);
+    ASSIGN_OR_RETURN(const std::string bytes, peer::read_starts_file(*world_.disk, path));
+    Result<peer::StartRecords> records = peer::decode_start_records(bytes);
     // Without it the peers put this member in doubt, and it is cleared in the ordinary way.
     if (records.is_ok())
       records_ = *std::move(records);
@@ -78,12 +74,12 @@ Status StartGuard::begin(uint64_t start_counter, bool accept_old_data) {
     world_.log->warn("--fairlead-accept-old-data was given to the last start too and is good for one: it is ignored",
                      {{"hint", "take it away, start once without it, and then give it again if it is still needed"}});
   if (accept_old_data_ && in_doubt()) {
-    for (const peer::Start& doubt : std::exchange(records_.doubts, {})) add_start(records_.own, doubt);
+    for (const peer::Start& doubt : std::exchange(records_.doubts, {})) peer::add_start(records_.own, doubt);
     world_.log->warn("the data of this member is older than what it once said: it is accepted as it is, as asked");
   }
   records_.accepted_old_data = accept_old_data;
   process_ = world_.random->next() | 1;
-  add_start(records_.own, {std::max(start_counter, last + 1), process_});
+  peer::add_start(records_.own, {std::max(start_counter, last + 1), process_});
   if (in_doubt())
     world_.log->warn("this member is in doubt: its data was older than what it once said, and no leader has brought it up "
                      "to date yet",
@@ -105,7 +101,7 @@ bool StartGuard::in_doubt(MemberId id) const {
 
 bool StartGuard::has_forgotten(const peer::Starts& theirs) const {
   return std::any_of(theirs.known.begin(), theirs.known.end(), [this](const peer::KnownStart& known) {
-    return known.member == self_ && !follows(records_.own, known.start);
+    return known.member == self_ && !peer::follows(records_.own, known.start);
   });
 }
 
@@ -126,7 +122,7 @@ peer::Starts StartGuard::told() const {
     if (!peer.in_doubt) continue;
     for (const auto& [other, source] : peers_)
       for (const peer::KnownStart& known : source.known)
-        if (known.member == id && !follows(peer.starts, known.start)) out.known.push_back(known);
+        if (known.member == id && !peer::follows(peer.starts, known.start)) out.known.push_back(known);
   }
   if (out.known.size() > peer::kKnownStartsMax) out.known.resize(peer::kKnownStartsMax);
   return out;
@@ -139,7 +135,7 @@ bool StartGuard::is_twin(MemberId id, const peer::Starts& theirs) const {
     return false;
   // A copy that came first, and is in doubt, gives way to the original.
   auto recorded = records_.peers.find(id);
-  bool original = recorded != records_.peers.end() && follows(theirs.own, recorded->second);
+  bool original = recorded != records_.peers.end() && peer::follows(theirs.own, recorded->second);
   return !it->second.in_doubt || !original;
 }
 
@@ -158,7 +154,7 @@ void StartGuard::heard(MemberId id, uint64_t counter, peer::Starts theirs, bool 
 void StartGuard::hear_of_self(const std::vector<peer::KnownStart>& known, bool took_part) {
   bool changed = false;
   for (const peer::KnownStart& k : known) {
-    if (k.member != self_ || PLANTED(kOldCopyCounts) || follows(records_.own, k.start)) continue;
+    if (k.member != self_ || PLANTED(kOldCopyCounts) || peer::follows(records_.own, k.start)) continue;
     if (std::find(records_.doubts.begin(), records_.doubts.end(), k.start) != records_.doubts.end()) continue;
     bool accept = took_part || accept_old_data_;
     world_.log->warn(
@@ -169,10 +165,10 @@ void StartGuard::hear_of_self(const std::vector<peer::KnownStart>& known, bool t
     // Above all that the later start may have used: its requests must not be taken for repeated ones.
     uint64_t above = std::max(k.start.counter, counter()) + 1;
     if (accept)
-      add_start(records_.own, k.start);
+      peer::add_start(records_.own, k.start);
     else
       records_.doubts.push_back(k.start);
-    add_start(records_.own, {above, world_.random->next() | 1});
+    peer::add_start(records_.own, {above, world_.random->next() | 1});
     changed = true;
   }
   if (!changed) return;
@@ -184,10 +180,11 @@ void StartGuard::hear_of_self(const std::vector<peer::KnownStart>& known, bool t
 // If anybody who is known to us knows a start that it does not go on from.
 bool StartGuard::is_doubted(MemberId id, const Peer& peer) const {
   if (PLANTED(kOldCopyCounts)) return false;
-  if (auto it = records_.peers.find(id); it != records_.peers.end() && !follows(peer.starts, it->second)) return true;
+  if (auto it = records_.peers.find(id); it != records_.peers.end() && !peer::follows(peer.starts, it->second))
+    return true;
   for (const auto& [other, source] : peers_)
     for (const peer::KnownStart& known : source.known)
-      if (known.member == id && other != id && !follows(peer.starts, known.start)) return true;
+      if (known.member == id && other != id && !peer::follows(peer.starts, known.start)) return true;
   return false;
 }
 
@@ -221,7 +218,7 @@ void StartGuard::forget(MemberId id) {
 
 void StartGuard::caught_up() {
   if (!in_doubt()) return;
-  for (const peer::Start& doubt : std::exchange(records_.doubts, {})) add_start(records_.own, doubt);
+  for (const peer::Start& doubt : std::exchange(records_.doubts, {})) peer::add_start(records_.own, doubt);
   world_.log->info("a leader has brought this member up to date: it counts again",
                    {{"local-member-id", hex(self_.value)}});
   change();

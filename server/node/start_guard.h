@@ -27,7 +27,7 @@
 #include <vector>
 
 #include "server/io/io.h"
-#include "server/node/starts.h"
+#include "server/peer/starts.h"
 #include "server/raft/types.h"
 
 namespace fairlead::node {
@@ -99,7 +99,7 @@ class StartGuard {
   MemberId self_;
   Hooks hooks_;
   uint64_t process_ = 0;
-  StartRecords records_;
+  peer::StartRecords records_;
   bool accept_old_data_ = false;  // for this start
   std::map<MemberId, Peer> peers_;
   bool all_count_ = true;  // every peer's start is durable and none is in doubt: the usual case costs nothing

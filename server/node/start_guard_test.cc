@@ -16,32 +16,32 @@ using peer::Start;
 
 TEST(Starts, FollowWhoKnowsTheLastOne) {
   std::vector<Start> own = {{1, 11}, {4, 44}, {5, 55}};
-  EXPECT_TRUE(follows(own, {4, 44})) << "crash loops raise counters that nobody saw";
-  EXPECT_FALSE(follows(own, {4, 45})) << "another process at the same count";
-  EXPECT_FALSE(follows(own, {6, 66})) << "the directory is older";
-  EXPECT_TRUE(follows(own, {5, 0})) << "noted of a program that drew no random number";
-  EXPECT_FALSE(follows(own, {6, 0}));
-  EXPECT_TRUE(follows({{6, 0}}, {5, 55})) << "such a program runs now";
-  EXPECT_FALSE(follows({{4, 0}}, {5, 55}));
-  EXPECT_FALSE(follows({}, {1, 1}));
+  EXPECT_TRUE(peer::follows(own, {4, 44})) << "crash loops raise counters that nobody saw";
+  EXPECT_FALSE(peer::follows(own, {4, 45})) << "another process at the same count";
+  EXPECT_FALSE(peer::follows(own, {6, 66})) << "the directory is older";
+  EXPECT_TRUE(peer::follows(own, {5, 0})) << "noted of a program that drew no random number";
+  EXPECT_FALSE(peer::follows(own, {6, 0}));
+  EXPECT_TRUE(peer::follows({{6, 0}}, {5, 55})) << "such a program runs now";
+  EXPECT_FALSE(peer::follows({{4, 0}}, {5, 55}));
+  EXPECT_FALSE(peer::follows({}, {1, 1}));
 }
 
 TEST(Starts, TheOldestAreForgotten) {
   std::vector<Start> own;
-  for (uint64_t i = 1; i <= peer::kStartsMax + 10; ++i) add_start(own, {i, i});
+  for (uint64_t i = 1; i <= peer::kStartsMax + 10; ++i) peer::add_start(own, {i, i});
   EXPECT_EQ(own.size(), peer::kStartsMax);
-  EXPECT_TRUE(follows(own, {3, 3})) << "too long ago to tell";
-  EXPECT_FALSE(follows(own, {20, 21}));
+  EXPECT_TRUE(peer::follows(own, {3, 3})) << "too long ago to tell";
+  EXPECT_FALSE(peer::follows(own, {20, 21}));
 }
 
 TEST(Starts, TheFileRoundTripsAndIsChecked) {
-  StartRecords records;
+  peer::StartRecords records;
   records.own = {{1, 2}, {3, 4}};
   records.doubts = {{5, 6}};
   records.peers[MemberId(7)] = {8, 9};
   records.accepted_old_data = true;
   std::string file = encode(records);
-  Result<StartRecords> back = decode_start_records(file);
+  Result<peer::StartRecords> back = peer::decode_start_records(file);
   ASSERT_TRUE(back.is_ok());
   EXPECT_EQ(back->own, records.own);
   EXPECT_EQ(back->doubts, records.doubts);
@@ -50,8 +50,8 @@ TEST(Starts, TheFileRoundTripsAndIsChecked) {
   for (size_t at = 0; at < file.size(); ++at) {
     std::string bad = file;
     bad[at] ^= 1;
-    EXPECT_FALSE(decode_start_records(bad).is_ok()) << at;
-    EXPECT_FALSE(decode_start_records(std::string_view(file).substr(0, at)).is_ok()) << at;
+    EXPECT_FALSE(peer::decode_start_records(bad).is_ok()) << at;
+    EXPECT_FALSE(peer::decode_start_records(std::string_view(file).substr(0, at)).is_ok()) << at;
   }
 }
 
@@ -61,7 +61,7 @@ class OldCopies : public ::testing::Test {
   OldCopies() {
     for (size_t m = 0; m < 3; ++m) cluster.start(m);
     EXPECT_TRUE(serve({0, 1, 2}));
-    EXPECT_TRUE(cluster.wait([&] { return cluster.node(0).feature_level().in_force() >= state::kLevelIdentity; }));
+    EXPECT_TRUE(cluster.wait([&] { return cluster.node(0).state().feature_level() >= state::kLevelIdentity; }));
     EXPECT_TRUE(cluster.put(0, "first", "1").is_ok());
   }
   void tweak(size_t member, Config& c) const {
@@ -220,7 +220,7 @@ TEST_F(OldCopies, MadeTogetherGoOnAndWhoKnowsMoreEnds) {
   ASSERT_TRUE(serve({0, 1, 2}));
   put(0, "lost", 5);
   // After a start a member knows what was committed up to its last checkpoint.
-  cluster.in_turn(0, [](Node& node) { node.checkpoint_now(); });
+  cluster.in_turn(0, [](Node& node) { node.checkpointer().request(); });
   ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).store().state().applied == cluster.node(0).applied(); }));
   cluster.kill(0);
   put_back(1, old[0]);

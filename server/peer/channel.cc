@@ -8,7 +8,6 @@
 
 namespace fairlead::peer {
 namespace {
-constexpr size_t kPrefixBytes = 20;
 constexpr size_t kReadChunkBytes = 32 << 10;
 constexpr size_t kWritePartsMax = 256;
 constexpr size_t kInputKeptBytes = 4 << 20;
@@ -56,9 +55,7 @@ void Channel::on_connected() {
 
 void Channel::send_hello() { send(kFrameHello, encode(handler_->own_hello(*this))); }
 
-bool Channel::send(uint8_t type, std::string_view head, Bytes body, uint32_t body_crc) {
-  if (closed_ || queued_bytes_ > kQueueBytesMax) return false;
-  if (head.size() > kHeadBytesMax || body.size() > kBodyBytesMax) return false;
+Bytes frame_head(uint8_t type, std::string_view head, const Bytes& body, uint32_t body_crc) {
   BytesBuilder builder(kPrefixBytes + head.size());
   char* p = builder.data();
   store_fixed(p, static_cast<uint32_t>(head.size()));
@@ -67,8 +64,14 @@ bool Channel::send(uint8_t type, std::string_view head, Bytes body, uint32_t bod
   store_fixed(p + 12, static_cast<uint32_t>(type));
   if (!head.empty()) std::memcpy(p + kPrefixBytes, head.data(), head.size());
   store_fixed(p + 16, crc32c_extend(crc32c({p, 16}), head));
+  return std::move(builder).finish(kPrefixBytes + head.size());
+}
+
+bool Channel::send(uint8_t type, std::string_view head, Bytes body, uint32_t body_crc) {
+  if (closed_ || queued_bytes_ > kQueueBytesMax) return false;
+  if (head.size() > kHeadBytesMax || body.size() > kBodyBytesMax) return false;
   queued_bytes_ += kPrefixBytes + head.size() + body.size();
-  out_.push_back(std::move(builder).finish(kPrefixBytes + head.size()));
+  out_.push_back(frame_head(type, head, body, body_crc));
   if (!body.empty()) out_.push_back(std::move(body));
   return true;
 }

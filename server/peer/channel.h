@@ -21,6 +21,7 @@
 
 namespace fairlead::peer {
 
+constexpr size_t kPrefixBytes = 20;  // of a frame, before its head
 constexpr size_t kHeadBytesMax = 256 << 10;
 constexpr size_t kBodyBytesMax = 128 << 20;
 constexpr size_t kQueueBytesMax = 64 << 20;
@@ -34,8 +35,11 @@ enum FrameType : uint8_t {
   kFramePing = 4,     // head: anything; answered by a pong with the same head
   kFramePong = 5,
   kFrameApp = 6,         // node's own calls between members; head: theirs
-  kFrameFirstFree = 16,  // snapshot.h's
+  kFrameFirstFree = 16,  // node/snapshot_protocol.h's
 };
+
+// A frame up to its body. body_crc 0: it is computed here.
+Bytes frame_head(uint8_t type, std::string_view head, const Bytes& body, uint32_t body_crc);
 
 class Channel;
 

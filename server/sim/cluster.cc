@@ -222,7 +222,7 @@ void Cluster::collect(const Member& member) {
   counters_->snapshots_installed += stats.snapshots_installed;
   counters_->checkpoints += stats.checkpoints;
   counters_->cold_reads += stats.cold_reads;
-  counters_->cleanings += member.node->cleaner().runs;
+  counters_->cleanings += member.node->checkpointer().cleaner_stats().runs;
   counters_->hash_checks += stats.hash_checks;
   counters_->space_alarms += stats.space_alarms;
   counters_->leases_expired += stats.leases_expired;

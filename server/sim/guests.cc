@@ -13,7 +13,7 @@ using Kind = state::MemberChange::Kind;
 Guests::Guests(Cluster* cluster, Counters* counters, bool invited)
     : cluster_(cluster), counters_(counters), prng_(cluster->prng().fork(71)), invited_(invited) {
   cluster_->on_received = [this](const node::Node& by, const raft::Message& message) {
-    const std::vector<MemberId>& removed = by.removed_members();
+    const std::vector<MemberId>& removed = by.state().removed();
     if (std::binary_search(removed.begin(), removed.end(), message.from))
       on_wrong("a removed member still speaks: " + raft::to_string(message));
   };
@@ -50,7 +50,7 @@ node::Node* Guests::best_founder() {
 
 bool Guests::all_gone() {
   for (size_t m = 0; m < kMembers; ++m)
-    if (cluster_->node(m) == nullptr || cluster_->node(m)->members_to_come().size() != kMembers) return false;
+    if (cluster_->node(m) == nullptr || cluster_->node(m)->roster().members_to_come().size() != kMembers) return false;
   return std::none_of(guests_.begin(), guests_.end(), [](const Guest& g) { return g.asking; });
 }
 
@@ -64,7 +64,7 @@ void Guests::look(size_t machine) {
     // A founder that is behind still has members that are gone for good.
     if (member.peer_urls == std::vector<std::string>{Cluster::peer_url(machine)} && !gone_.contains(id)) found = id;
   bool removed = guest.id.value != 0 &&
-                 std::binary_search(host->removed_members().begin(), host->removed_members().end(), guest.id);
+                 std::binary_search(host->state().removed().begin(), host->state().removed().end(), guest.id);
   if (removed && found != guest.id) clear(machine);
   if (found.value != 0) guest.id = found;
 }
@@ -87,7 +87,7 @@ void Guests::invite(size_t machine, const node::Node& host) {
   node::Config::Join join;
   join.cluster = host.cluster_id();
   join.member = guest.id;
-  join.members = host.members_to_come();
+  join.members = host.roster().members_to_come();
   if (!join.members.contains(guest.id)) return;  // this one does not know it yet
   // The page does not tell what tells members apart.
   for (auto& [id, member] : join.members) member.store = StoreId();
@@ -146,16 +146,17 @@ void Guests::change(size_t machine, state::MemberChange change) {
   };
   cluster_->in_turn(by, [this, machine, change, over](node::Node& node) {
     io::Nanos deadline = cluster_->io_now(node) + 4 * kSecond;
-    node.change_members(change, deadline, [this, machine, over](const Status& status, const state::MemberChange* done) {
-      over();
-      if (!status.is_ok()) {
-        ++counters_->changes_refused;
-        return say("refused: " + std::string(status.message()));
-      }
-      Guest& g = guests_[machine - kMembers];
-      if (done->kind == Kind::kAdd) ++counters_->guests_added, g.id = done->id;
-      if (done->kind == Kind::kPromote) ++counters_->guests_promoted;
-    });
+    node.membership().change(change, deadline,
+                             [this, machine, over](const Status& status, const state::MemberChange* done) {
+                               over();
+                               if (!status.is_ok()) {
+                                 ++counters_->changes_refused;
+                                 return say("refused: " + std::string(status.message()));
+                               }
+                               Guest& g = guests_[machine - kMembers];
+                               if (done->kind == Kind::kAdd) ++counters_->guests_added, g.id = done->id;
+                               if (done->kind == Kind::kPromote) ++counters_->guests_promoted;
+                             });
   });
   // The member that was asked may end before it answers.
   cluster_->world().scheduler().after(5 * kSecond, nullptr, "guests.over", over);

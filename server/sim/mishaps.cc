@@ -78,8 +78,7 @@ void Mishap::form() {
   const bool formed = wait(kSoon, [this] {
     for (size_t m = 0; m < kMembers; ++m) {
       const node::Node* node = cluster_.node(m);
-      if (node == nullptr || !node->published() || node->feature_level().in_force() != state::kLevelNewest)
-        return false;
+      if (node == nullptr || !node->published() || node->state().feature_level() != state::kLevelNewest) return false;
     }
     return cluster_.leader() >= 0;
   });
@@ -133,13 +132,14 @@ bool Mishap::read(size_t member, bool serializable, std::map<std::string, std::s
     request.key = "k";
     request.range_end = "l";
     request.serializable = serializable;
-    node.range(state::Caller::cluster(), Bytes(), request,
-               [answer](const Status& status, const mvcc::RangeResult* range) {
-                 answer->here = true;
-                 answer->ok = status.is_ok();
-                 if (!answer->ok) return;
-                 for (const auto& kv : range->kvs.items) answer->kvs[std::string(kv.key)] = std::string(kv.value);
-               });
+    node.reads().range(state::Caller::cluster(), Bytes(), request,
+                       [answer](const Status& status, const mvcc::RangeResult* range) {
+                         answer->here = true;
+                         answer->ok = status.is_ok();
+                         if (!answer->ok) return;
+                         for (const auto& kv : range->kvs.items)
+                           answer->kvs[std::string(kv.key)] = std::string(kv.value);
+                       });
   });
   if (!wait(10 * kSecond, [&] { return answer->here; }) || !answer->ok) return false;
   found = std::move(answer->kvs);
@@ -248,7 +248,7 @@ void Mishap::rotten_leader() {
   if (!wait(kSoon, [this] { return cluster_.leader() >= 0; })) return wrong("nobody leads");
   const auto leader = static_cast<size_t>(cluster_.leader());
   const uint64_t before = cluster_.node(leader)->stats().checkpoints;
-  cluster_.in_turn(leader, [](node::Node& node) { node.checkpoint_now(); });
+  cluster_.in_turn(leader, [](node::Node& node) { node.checkpointer().request(); });
   if (!wait(kSoon, [&] { return cluster_.node(leader)->stats().checkpoints > before; })) return wrong("no checkpoint");
   ++counters_->rotten_leaders;
   io::sim::DiskImage& disk = cluster_.world().disk(cluster_.host(leader));

@@ -250,7 +250,7 @@ void Nemesis::isolate_long() {
     if (m == member) continue;
     for (int i = 1; i <= 3; ++i) {
       cluster_->world().scheduler().after(i * 2 * kSecond, nullptr, "nemesis.checkpoint", [this, m] {
-        cluster_->in_turn(m, [](node::Node& node) { node.checkpoint_now(); });
+        cluster_->in_turn(m, [](node::Node& node) { node.checkpointer().request(); });
       });
     }
   }

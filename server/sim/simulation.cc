@@ -189,7 +189,7 @@ class Simulation {
       for (size_t b = a + 1; b < kMembers; ++b) {
         node::Node *x = cluster_.node(a), *y = cluster_.node(b);
         if (x == nullptr || y == nullptr || x->applied() != y->applied()) continue;
-        if (x->state_hash() != y->state_hash()) {
+        if (x->state().hash() != y->state().hash()) {
           return wrong(Cluster::name(a) + " and " + Cluster::name(b) + " differ at applied index " +
                        std::to_string(x->applied().value));
         }
@@ -328,7 +328,7 @@ class Simulation {
       if (!in_service(m)) return;
     bool risen = wait(30 * kSecond, [&] {
       for (size_t m = 0; m < kMembers; ++m)
-        if (cluster_.node(m) == nullptr || cluster_.node(m)->feature_level().in_force() != state::kLevelNewest)
+        if (cluster_.node(m) == nullptr || cluster_.node(m)->state().feature_level() != state::kLevelNewest)
           return false;
       return true;
     });
@@ -348,7 +348,7 @@ class Simulation {
     for (size_t m = 0; m < kMembers; ++m) {
       const node::Node* node = cluster_.node(m);
       if (node == nullptr) continue;
-      for (const state::Alarm& alarm : node->alarms().all())
+      for (const state::Alarm& alarm : node->state().alarms().all())
         if (alarm.type == state::AlarmType::kCorrupt) wrong("the alarm CORRUPT stands at " + Cluster::name(m));
     }
   }
@@ -389,7 +389,7 @@ class Simulation {
       if (!in_service(m)) continue;
       ++wanted;
       cluster_.in_turn(m, [this, m, &hashes, &answers](node::Node& node) {
-        node.hash_kv(0, [this, m, &hashes, &answers](const Status& status, const node::HashReply& reply) {
+        node.hasher().hash_kv(0, [this, m, &hashes, &answers](const Status& status, const node::HashReply& reply) {
           ++answers;
           if (!status.is_ok()) return wrong("a hash fails: " + status.to_string());
           hashes[reply.kv.hash] += Cluster::name(m) + " ";
@@ -423,7 +423,8 @@ class Simulation {
         request.key = std::string_view(kZero, 1);
         request.range_end = std::string_view(kZero, 1);
         request.serializable = true;
-        node.range(state::Caller::cluster(), Bytes(), request,
+        node.reads()
+            .range(state::Caller::cluster(), Bytes(), request,
                    [this, m](const Status& status, const mvcc::RangeResult* range) {
                      if (!status.is_ok()) return wrong("a last read fails: " + status.to_string());
                      History::Final final{Cluster::name(m), range->revision, {}};

@@ -95,7 +95,7 @@ void Trials::standstill() {
   auto granted = std::make_shared<Granted>();
   io::Nanos asked = cluster_->now();
   cluster_->in_turn(leader_, [this, granted](node::Node& node) {
-    node.lease_grant(0, prng_.between(3, 8), [granted](const Status& status, const mvcc::ApplyResult* result) {
+    node.lessor().grant(0, prng_.between(3, 8), [granted](const Status& status, const mvcc::ApplyResult* result) {
       if (!status.is_ok() || result == nullptr) return;
       const auto& lease = std::get<mvcc::LeaseGrantResult>(result->reply);
       *granted = {lease.id, lease.ttl * kSecond};

@@ -85,9 +85,10 @@ void Users::ask(const Change& change) {
   uint64_t attempt = ++attempt_;
   cluster_->in_turn(member, [this, attempt, change](node::Node& node) {
     state::Caller root;
-    if (node.auth().enabled()) root = {"root", node.auth().revision(), state::Caller::Kind::kSimpleToken};
-    node.propose_auth(root, change.change,
-                      [this, attempt, change](const Status& s, Index) { answered(attempt, change, s); });
+    if (node.state().auth().enabled())
+      root = {"root", node.state().auth().revision(), state::Caller::Kind::kSimpleToken};
+    node.users().change(root, change.change,
+                        [this, attempt, change](const Status& s, Index) { answered(attempt, change, s); });
   });
   cluster_->world().scheduler().after(kAnswerWait, nullptr, "users.timeout",
                                       [this, attempt, change] { answered(attempt, change, node::err_timeout()); });
@@ -111,8 +112,8 @@ void Users::answered(uint64_t attempt, const Change& change, const Status& statu
 }
 
 state::Caller Users::caller(node::Node& node, const Op& op) const {
-  if (!node.auth().enabled()) return {};
-  return {is_low(op.client) ? "low" : "root", node.auth().revision(), state::Caller::Kind::kSimpleToken};
+  if (!node.state().auth().enabled()) return {};
+  return {is_low(op.client) ? "low" : "root", node.state().auth().revision(), state::Caller::Kind::kSimpleToken};
 }
 
 std::string Users::check(const Op& op) const {

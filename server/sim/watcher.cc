@@ -155,7 +155,7 @@ void Watcher::attach(size_t member) {
 
 void Watcher::open(node::Node& node, uint64_t connection) {
   sink_ = std::make_unique<Sink>(this, connection);
-  sink_->stream = node.open_watch(sink_.get());
+  sink_->stream = node.watches().open(sink_.get());
   mvcc::WatchCreateRequest request;
   request.key = log_->key;
   request.range_end = log_->range_end;
@@ -164,7 +164,7 @@ void Watcher::open(node::Node& node, uint64_t connection) {
   request.no_put = log_->no_put;
   request.no_delete = log_->no_delete;
   request.progress_notify = log_->id % 2 == 0;
-  node.watches().create(sink_->stream, request);
+  node.watches().create(state::Caller::cluster(), sink_->stream, request, [](const Status&) {});
 }
 
 void Watcher::detach() {
@@ -175,7 +175,7 @@ void Watcher::detach() {
   if (!sink_) return;
   // The server learns of it in a turn of its own; until then the sink must stay.
   auto sink = std::make_shared<std::unique_ptr<Sink>>(std::move(sink_));
-  cluster_->in_turn(member, [sink](node::Node& node) { node.close_watch((*sink)->stream); });
+  cluster_->in_turn(member, [sink](node::Node& node) { node.watches().close((*sink)->stream); });
 }
 
 void Watcher::member_ended(size_t member) {

@@ -342,9 +342,9 @@ void Workload::issue(node::Node& node, std::shared_ptr<Op> op, uint64_t) {
     case OpKind::kLeaseRevoke:
       return node.propose(who, mvcc::LeaseRevokeRequest{op->lease}, applied);
     case OpKind::kLeaseGrant:
-      return node.lease_grant(op->lease, op->number, applied);
+      return node.lessor().grant(op->lease, op->number, applied);
     case OpKind::kLeaseKeepAlive:
-      return node.lease_keep_alive(op->lease, [this, op, read_failed](const Status& status, int64_t ttl) {
+      return node.lessor().keep_alive(op->lease, [this, op, read_failed](const Status& status, int64_t ttl) {
         auto answered = std::make_shared<Op>(*op);
         answered->outcome = Op::Outcome::kOk;
         answered->ttl = ttl;
@@ -353,16 +353,16 @@ void Workload::issue(node::Node& node, std::shared_ptr<Op> op, uint64_t) {
       });
     case OpKind::kReadTxn: {
       Bytes owner = Bytes::literal("");
-      return node.read_txn(who, owner, to_txn(*op),
-                           [this, op, read_failed](const Status& status, const mvcc::TxnResult* txn) {
-                             auto answered = std::make_shared<Op>(*op);
-                             answered->outcome = Op::Outcome::kOk;
-                             if (status.is_ok())
-                               take_txn(*answered, *txn);
-                             else
-                               read_failed(*answered, status);
-                             answer(answered);
-                           });
+      return node.reads().read_txn(who, owner, to_txn(*op),
+                                   [this, op, read_failed](const Status& status, const mvcc::TxnResult* txn) {
+                                     auto answered = std::make_shared<Op>(*op);
+                                     answered->outcome = Op::Outcome::kOk;
+                                     if (status.is_ok())
+                                       take_txn(*answered, *txn);
+                                     else
+                                       read_failed(*answered, status);
+                                     answer(answered);
+                                   });
     }
     case OpKind::kRange: {
       const SubOp& sub = op->success[0];
@@ -370,18 +370,18 @@ void Workload::issue(node::Node& node, std::shared_ptr<Op> op, uint64_t) {
       mvcc::RangeRequest request = to_range(sub, op->serializable);
       request.key = owner.view().substr(0, sub.key.size());
       request.range_end = owner.view().substr(sub.key.size());
-      return node.range(who, owner, request,
-                        [this, op, read_failed](const Status& status, const mvcc::RangeResult* range) {
-                          auto answered = std::make_shared<Op>(*op);
-                          answered->outcome = Op::Outcome::kOk;
-                          if (status.is_ok()) {
-                            answered->revision = range->revision;
-                            answered->results.push_back(to_result(*range));
-                          } else {
-                            read_failed(*answered, status);
-                          }
-                          answer(answered);
-                        });
+      return node.reads().range(who, owner, request,
+                                [this, op, read_failed](const Status& status, const mvcc::RangeResult* range) {
+                                  auto answered = std::make_shared<Op>(*op);
+                                  answered->outcome = Op::Outcome::kOk;
+                                  if (status.is_ok()) {
+                                    answered->revision = range->revision;
+                                    answered->results.push_back(to_result(*range));
+                                  } else {
+                                    read_failed(*answered, status);
+                                  }
+                                  answer(answered);
+                                });
     }
   }
 }

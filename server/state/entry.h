@@ -3,6 +3,7 @@
 // a program that does not know it ends.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -10,6 +11,7 @@
 #include "base/codec.h"
 #include "base/ids.h"
 #include "base/status.h"
+#include "server/raft/types.h"
 #include "server/state/operation.h"
 
 namespace fairlead::state {
@@ -53,6 +55,17 @@ inline Result<Envelope> decode_envelope(std::string_view in) {
   e.request = load_fixed<uint64_t>(in.data() + 9);
   e.payload = in.substr(kEnvelopeBytes);
   return e;
+}
+
+inline bool is_of_kind(EntryKind kind, const raft::Entry& entry) {
+  return entry.type == raft::EntryType::kNormal && !entry.data.empty() &&
+         static_cast<uint8_t>(entry.data.data()[0]) == kind;
+}
+
+inline std::optional<Envelope> envelope_if(EntryKind kind, const raft::Entry& entry) {
+  if (!is_of_kind(kind, entry)) return std::nullopt;
+  Result<Envelope> envelope = decode_envelope(entry.data.view());
+  return envelope.is_ok() ? std::optional(*envelope) : std::nullopt;
 }
 
 // Its name in metrics. Command kinds are mvcc's first byte, in the order of Operation from 1 on.

@@ -20,7 +20,7 @@ class CleanJob {
   Status copy(size_t bytes);
   bool copied() const { return at_ == inputs_.size() && !writer_; }
   // Makes the output part of `manifest`, which must be the durable one, and that durable. kAborted: the run is not in
-  // it any more. kInternal with "fatal:": the manifest could not be written. Any other error: nothing has changed.
+  // it any more. kFatal: the manifest could not be written. Any other error: nothing has changed.
   Status swap(Manifest manifest, const Pin& list);
   // Removes what was written. Blocking.
   void abandon();

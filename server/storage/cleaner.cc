@@ -188,7 +188,7 @@ void Cleaner::end_job(const Status& status) {
     return look_later(round_below_ != 0 ? 0 : options_.look_interval);
   }
   ++stats_.runs_failed;
-  if (status.message().starts_with("fatal:")) return hooks_.on_fatal(status);
+  if (status.code() == kFatal) return hooks_.on_fatal(status);
   world_.workers->run([job] { job->abandon(); }, [job] {});
   if (stopped_) return;
   if (job->damaged() != 0) damaged_.insert(job->damaged());

@@ -53,4 +53,12 @@ Status PinReader::load(mvcc::IndexLoader& loader, bool keys) const {
   return load_list(disk_, dir_, *pin_, loader, keys);
 }
 
+Result<std::unique_ptr<mvcc::Keyspace>> PinReader::load_keyspace(const mvcc::KeyspaceOptions& options) {
+  auto keyspace = std::make_unique<mvcc::Keyspace>(options);
+  std::unique_ptr<mvcc::BulkLoader> loader = keyspace->load(manifest().revision, manifest().compact_revision);
+  RETURN_IF_ERROR(load(*loader, true));
+  RETURN_IF_ERROR(loader->finish());
+  return keyspace;
+}
+
 }  // namespace fairlead::storage

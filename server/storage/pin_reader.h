@@ -9,11 +9,17 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "server/io/io.h"
-#include "server/mvcc/checkpoint.h"
+#include "server/mvcc/keyspace.h"
 #include "server/storage/dead_list.h"
 #include "server/storage/store.h"
 
 namespace fairlead::storage {
+
+// A state on disk that stays as it is while somebody holds this.
+struct PinnedState {
+  Pin pin;
+  bool compacted = false;  // every revision that the compact revision has made unreadable is on a dead list
+};
 
 class PinReader {
  public:
@@ -27,6 +33,7 @@ class PinReader {
   Result<const mvcc::KeyRecord*> next();
   void rewind();  // next() begins again
 
+  Result<std::unique_ptr<mvcc::Keyspace>> load_keyspace(const mvcc::KeyspaceOptions& options);
   // As Store::load(), of this pin. `keys` false: side records only.
   Status load(mvcc::IndexLoader& loader, bool keys) const;
 

@@ -20,7 +20,7 @@
 // Threads: the loop owns the Store; blocking parts run as Workers closures, whose callbacks come back on the loop and
 // never inside the call. open() and load() block: for the start only. load() is also safe on a worker while nothing
 // else uses the Store (an install). Errors: damage is kDataLoss and names file and offset. A failed write of manifest
-// or directory is kInternal with "fatal:" in front: the caller ends the process. A failed write of a segment abandons
+// or directory is kFatal: the caller ends the process. A failed write of a segment abandons
 // its file; a retry uses a new one.
 #pragma once
 
@@ -43,6 +43,9 @@
 #include "server/storage/manifest.h"
 
 namespace fairlead::storage {
+
+// It is not known which manifest is on disk, so the store cannot be used any more. No other error here has this code.
+constexpr Code kFatal = Code::kUnavailable;
 
 struct StoreOptions {
   LogOptions log;

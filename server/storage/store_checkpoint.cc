@@ -31,7 +31,7 @@ class CheckpointJob {
       manifest_.local.next_file = core_->next_file_.load();
       if (status_.is_ok()) status_ = fatal(core_->write(manifest_));
       if (status_.is_ok()) *args_.tail = {};
-      if (status_.is_ok() || status_.message().starts_with("fatal:")) return;
+      if (status_.is_ok() || status_.code() == kFatal) return;
     }
     for (const std::string& path : written_)  // abandoned; a retry uses new numbers
       if (Status s = core_->world_.disk->remove(path); !s.is_ok())

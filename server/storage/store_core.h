@@ -186,8 +186,7 @@ void drop_unused_dead_files(SharedManifest& manifest);
 
 // For a manifest: without room for a new one the old one still counts.
 inline Status fatal(const Status& status) {
-  return status.is_ok() || status.code() == Code::kResourceExhausted ? status
-                                                                     : internal_error("fatal: " + status.to_string());
+  return status.is_ok() || status.code() == Code::kResourceExhausted ? status : Status(kFatal, status.to_string());
 }
 
 }  // namespace fairlead::storage

@@ -40,11 +40,11 @@ LAYERS = {
     BOLT: [IO, MVCC],
     STORAGE: [IO, RAFT, MVCC],
     PEER: [IO, STATE, RAFT],
-    NODE: [PEER, STORAGE, BOLT, IDENTITY, IO, STATE, RAFT, MVCC],
-    IMPORT: [NODE, STORAGE, BOLT, IO, STATE, RAFT, MVCC],
+    NODE: [PEER, STORAGE, IDENTITY, IO, STATE, RAFT, MVCC],
+    IMPORT: [PEER, STORAGE, BOLT, IO, STATE, RAFT, MVCC],
     GATEWAY: [NET, IO, "proto"],
     TELEMETRY: [NODE, NET, TLS, IO, REAL, STATE, RAFT, MVCC, "proto"],
-    API: [TELEMETRY, GATEWAY, NODE, IDENTITY, NET, TLS, IO, REAL, STATE, RAFT, MVCC, "proto"],
+    API: [IMPORT, TELEMETRY, GATEWAY, NODE, IDENTITY, NET, TLS, IO, REAL, STATE, RAFT, MVCC, "proto"],
     DISCOVERY: [NET, TLS, IO, REAL, "proto"],
     PROXY: [NET, TLS, IO, REAL, "proto"],
     "server/main": SERVER + [DISCOVERY, PROXY, IMPORT] + ["proto"],
@@ -162,6 +162,8 @@ def check_own_include(where, layer, header, test, found):
     allowed = allowed_for(layer)
     if test and layer in (MEMBER, "operator/kubectl"):
         allowed = allowed + ["operator/sim"]
+    if test and layer == IMPORT:  # its data directories are made by real members
+        allowed = allowed + [NODE]
     if test and IO in allowed:
         allowed = allowed + [REAL]
     if target not in allowed:

@@ -1,0 +1,51 @@
+#include "server/node/checkpoint_policy.h"
+
+#include <algorithm>
+
+namespace fairlead::node {
+namespace {
+
+constexpr uint64_t kLogWorthLeast = 8 << 20;
+constexpr uint64_t kLogHeavyGrowth = 4 << 20;
+constexpr io::Nanos kLogHeavyAfter = 30 * io::kSecond;  // since the last checkpoint
+constexpr io::Nanos kLogWaitsPause = io::kSecond;       // between two that give a log without room some of its own back
+
+}  // namespace
+
+bool checkpoint_due(const Config& config, const Backlog& backlog) {
+  // The first one comes early: a member that joins starts from one.
+  if (!backlog.has_checkpoint && backlog.since_start >= kFirstCheckpoint) return true;
+  if (backlog.tail_bytes >= kIdleCheckpointTailBytes && backlog.since_apply >= kIdleCheckpoint) return true;
+  if (backlog.log_short_of_room && backlog.since_checkpoint >= kLogWaitsPause) return true;
+  return backlog.tail_bytes >= config.checkpoint_tail_bytes || backlog.since_checkpoint >= config.checkpoint_interval;
+}
+
+uint64_t log_bytes_worth(const LogUsage& log) {
+  return std::min(log.bytes_max, std::max(kLogWorthLeast, 2 * log.store_bytes));
+}
+
+bool log_has_grown(const Config& config, uint64_t grown) {
+  return grown >= std::min<uint64_t>(config.checkpoint_log_bytes / 4, kLogHeavyGrowth);
+}
+
+bool log_needs_checkpoint(const Config& config, const LogUsage& log, uint64_t grown, io::Nanos since_checkpoint) {
+  if (log.bytes >= log.bytes_max && grown >= std::min<uint64_t>(config.checkpoint_log_bytes, log.bytes_max) / 4)
+    return true;
+  return since_checkpoint >= kLogHeavyAfter && grown >= kLogHeavyGrowth && log.bytes > log_bytes_worth(log);
+}
+
+// The log keeps what came after the previous checkpoint, unless that is too much. So a member that was away for a
+// moment gets entries, not a snapshot.
+Index first_index_to_keep(const Config& config, const LogUsage& log, bool short_of_room, const LogReaders& readers) {
+  const Index needed = readers.checkpoint + 1, slowest = readers.slowest_follower + 1;
+  Index first = short_of_room || log.bytes > log.bytes_max ? needed : readers.previous_checkpoint + 1;
+  if (log.bytes <= 2 * log.bytes_max) first = std::min(first, slowest);
+  const bool room = !short_of_room && log.bytes <= kSnapshotLogFactorMax * log.bytes_max;
+  if (room) first = std::min(first, needed - std::min(config.catchup_entries, readers.checkpoint.value));
+  first = std::max(first, std::min({readers.first_worth_keeping, slowest, needed}));
+  // Without the entries behind its snapshot a member would need another.
+  if (room && readers.oldest_snapshot) first = std::min(first, *readers.oldest_snapshot + 1);
+  return first;
+}
+
+}  // namespace fairlead::node

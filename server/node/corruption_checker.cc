@@ -1,0 +1,200 @@
+#include "server/node/corruption_checker.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "base/codec.h"
+#include "base/planted.h"
+#include "base/text.h"
+
+namespace fairlead::node {
+namespace {
+
+constexpr int64_t kPausePerHash = 200;  // between two checks, times what the last one took: half a percent of one core
+constexpr io::Nanos kHashTimeout = 600 * io::kSecond;  // a large store is hashed for a while
+
+std::string encode_hash(const HashReply& reply) {
+  std::string out;
+  put_fixed(out, reply.kv.hash);
+  put_fixed(out, reply.kv.compact_revision);
+  put_fixed(out, reply.kv.hash_revision);
+  put_fixed(out, reply.revision);
+  return out;
+}
+
+bool decode_hash(std::string_view in, HashReply& out) {
+  Reader r(in);
+  out.kv.hash = r.fixed<uint32_t>();
+  out.kv.compact_revision = r.fixed<int64_t>();
+  out.kv.hash_revision = r.fixed<int64_t>();
+  out.revision = r.fixed<int64_t>();
+  return r.ok() && r.at_end();
+}
+
+}  // namespace
+
+void CorruptionChecker::start() {
+  schedule(replica_.config.corrupt_check_interval, &CorruptionChecker::periodic_check);
+  if (replica_.config.compact_hash_check)
+    schedule(replica_.config.compact_hash_check_interval, &CorruptionChecker::compact_check);
+}
+
+// One check of each kind at a time. The pause grows with the data, so that the checks cost no more than their share.
+void CorruptionChecker::schedule(io::Nanos interval, Check check) {
+  if (interval <= 0 || replica_.stopping) return;
+  const io::Nanos took = std::exchange(replica_.stats.hash_check_time, 0);
+  replica_.after(std::max(interval, kPausePerHash * took), [this, interval, check] {
+    replica_.stats.hash_check_time = 0;
+    (this->*check)([this, interval, check] { schedule(interval, check); });
+  });
+}
+
+void CorruptionChecker::on_peer_call(const PeerCall& call, std::string_view payload) {
+  Reader in(payload);
+  auto revision = in.fixed<int64_t>();
+  if (!in.ok()) return;
+  hasher_.hash_kv(PLANTED(kHashOfOtherRevision) ? 0 : revision,
+                  [this, call](const Status& status, const HashReply& reply) {
+                    peer_calls_.reply(call, status, status.is_ok() ? encode_hash(reply) : std::string());
+                  });
+}
+
+// At the leader's newest revision: a follower that has not got there yet waits for a later check.
+void CorruptionChecker::periodic_check(std::function<void()> over) {
+  if (!replica_.raft->is_leader()) return over();
+  hasher_.hash_kv(0, [this, over](const Status& status, const HashReply& own) {
+    if (!status.is_ok()) return over();
+    ask_hashes(own.kv.hash_revision, [this, over, own](const std::vector<PeerHash>& peers) {
+      ++replica_.stats.hash_checks;
+      compare_hashes(own.kv, peers);
+      compare_compactions(peers, over);
+    });
+  });
+}
+
+// At the compact revision: every member has it, and at it nothing depends on how far anybody is.
+void CorruptionChecker::compact_check(std::function<void()> over) {
+  int64_t revision = replica_.keyspace().compact_revision();
+  if (!replica_.raft->is_leader() || revision <= 0 || revision == compact_hash_checked_) return over();
+  hasher_.hash_kv(revision, [this, over, revision](const Status& status, const HashReply& own) {
+    if (!status.is_ok()) return over();
+    ask_hashes(revision, [this, over, revision, own](const std::vector<PeerHash>& peers) {
+      ++replica_.stats.hash_checks;
+      bool all = std::all_of(peers.begin(), peers.end(), [&](const PeerHash& p) {
+        return p.status.is_ok() && p.reply.kv.compact_revision == own.kv.compact_revision;
+      });
+      if (all) compact_hash_checked_ = revision;
+      compare_hashes(own.kv, peers);
+      over();
+    });
+  });
+}
+
+void CorruptionChecker::initial_check(io::Nanos deadline, std::function<void()> passed) {
+  size_t connected = 0, peers = 0;
+  for (const auto& [id, peer] : replica_.transport->stats()) {
+    ++peers;
+    connected += peer.connected;
+  }
+  if (connected < peers && replica_.now() < deadline) {
+    replica_.after(replica_.config.heartbeat_interval, [this, deadline, passed] {
+      if (!replica_.stopping) initial_check(deadline, passed);
+    });
+    return;
+  }
+  hasher_.hash_kv(0, [this, passed](const Status& status, const HashReply& own) {
+    if (replica_.stopping) return;
+    if (!status.is_ok()) return replica_.fatal(status);
+    ask_hashes(own.kv.hash_revision, [this, own, passed](const std::vector<PeerHash>& all) {
+      if (replica_.stopping) return;
+      size_t compared = 0;
+      for (const PeerHash& p : all) {
+        if (!p.status.is_ok() || p.reply.kv.compact_revision != own.kv.compact_revision) continue;
+        ++compared;
+        if (p.reply.kv.hash == own.kv.hash) continue;
+        return replica_.fatal(data_loss("found data inconsistency with peers: at revision " +
+                                        std::to_string(own.kv.hash_revision) +
+                                        " the data of this member differs from that of "
+                                        "member " +
+                                        std::to_string(p.id.value) + ": remove the damaged one and add it again"));
+      }
+      replica_.logger().info("initial corruption checking passed", {{"peers-compared", compared}});
+      passed();
+    });
+  });
+}
+
+void CorruptionChecker::ask_hashes(int64_t revision, PeerHashesDone done) {
+  auto all = std::make_shared<std::vector<PeerHash>>();
+  auto left = std::make_shared<size_t>(1);  // one for this call itself
+  auto finish = [all, left, done = std::move(done)] {
+    if (--*left == 0) done(*all);
+  };
+  std::string payload;
+  put_fixed(payload, revision);
+  for (const auto& [id, member] : replica_.state().members()) {
+    if (id == replica_.id() || member.is_learner) continue;
+    ++*left;
+    size_t at = all->size();
+    all->push_back({id, unavailable("no answer"), {}});
+    peer_calls_.call(id, kCallHashKv, payload, kHashTimeout,
+                     [all, at, finish](const Status& status, std::string_view reply) {
+                       PeerHash& p = (*all)[at];
+                       p.status = status;
+                       if (status.is_ok() && !decode_hash(reply, p.reply))
+                         p.status = internal_error("a malformed answer");
+                       finish();
+                     });
+  }
+  replica_.post(finish);
+}
+
+void CorruptionChecker::compare_hashes(const storage::HashKv& own, const std::vector<PeerHash>& peers) {
+  std::map<uint32_t, std::vector<MemberId>> groups;
+  groups[own.hash].push_back(replica_.id());
+  size_t members = 1;
+  for (const PeerHash& p : peers) {
+    ++members;
+    if (p.status.is_ok() && p.reply.kv.compact_revision == own.compact_revision)
+      groups[p.reply.kv.hash].push_back(p.id);
+  }
+  if (groups.size() == 1) return;
+  ++replica_.stats.hash_mismatches;
+  auto quorum =
+      std::find_if(groups.begin(), groups.end(), [&](const auto& g) { return g.second.size() >= members / 2 + 1; });
+  for (const auto& [hash, ids] : groups)
+    for (MemberId id : ids)
+      replica_.logger().error("members hold different data", {{"member-id", hex(id.value)},
+                                                              {"name", replica_.name_of(id)},
+                                                              {"hash", hash},
+                                                              {"revision", own.hash_revision},
+                                                              {"compact-revision", own.compact_revision}});
+  if (quorum == groups.end()) return raise_corrupt(MemberId());
+  for (const auto& [hash, ids] : groups)
+    if (hash != quorum->first)
+      for (MemberId id : ids) raise_corrupt(id);
+}
+
+// What a leader has not got, nobody may have. A leader may have in its log what it has not applied yet, and others have
+// applied (it was just elected, or its iteration is a long one): it compares behind a barrier, once it has applied all
+// that anybody had when they answered.
+void CorruptionChecker::compare_compactions(std::vector<PeerHash> peers, std::function<void()> over) {
+  barrier_.wait([this, peers = std::move(peers), over = std::move(over)](const Status& status) {
+    for (const PeerHash& p : peers)
+      if (status.is_ok() && p.status.is_ok() && replica_.raft->is_leader() &&
+          p.reply.kv.compact_revision > replica_.keyspace().compact_revision())
+        raise_corrupt(p.id);
+    over();
+  });
+}
+
+void CorruptionChecker::raise_corrupt(MemberId member) {
+  state::Alarm one{member, state::AlarmType::kCorrupt};
+  if (!replica_.state().alarms().all().contains(one))
+    alarms_.change(state::AlarmAction::kActivate, one, [](const Status&, const std::vector<state::Alarm>&) {});
+}
+
+}  // namespace fairlead::node

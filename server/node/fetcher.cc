@@ -1,0 +1,51 @@
+#include "server/node/fetcher.h"
+
+namespace fairlead::node {
+
+void Fetcher::cancel_all() {
+  ++generation_;
+  queue_.clear();
+}
+
+void Fetcher::fetch(const storage::Pin& pin, std::vector<mvcc::Position> missing,
+                    std::shared_ptr<mvcc::ColdRecords> into, Done done) {
+  if (queue_.size() >= kFetchesWaitingMax) {
+    replica_.post([done = std::move(done)] { done(err_too_many_requests()); });
+    return;
+  }
+  queue_.push_back({pin, std::move(missing), std::move(into), std::move(done)});
+  start_fetches();
+}
+
+void Fetcher::start_fetches() {
+  while (running_ < kFetchesAtOnceMax && !queue_.empty()) {
+    Fetch next = std::move(queue_.front());
+    queue_.pop_front();
+    ++running_;
+    replica_.stats.cold_reads += next.missing.size();
+    storage::Pin pin = std::move(next.pin);
+    std::vector<mvcc::Position> positions = next.missing;
+    replica_.store->read(
+        std::move(pin), std::move(positions),
+        [this, next = std::move(next), generation = generation_](Result<storage::Store::Records> records) {
+          --running_;
+          if (generation == generation_) fetched(next, std::move(records));
+          start_fetches();
+        });
+  }
+}
+
+void Fetcher::fetched(const Fetch& fetch, Result<storage::Store::Records> records) {
+  if (!records.is_ok()) {
+    replica_.logger().error("cannot read a value from disk", {{"error", records.status().message()}});
+    return fetch.done(records.status());
+  }
+  for (size_t i = 0; i < fetch.missing.size(); ++i)
+    if (Status s = fetch.into->add(fetch.missing[i], std::move((*records)[i])); !s.is_ok()) return fetch.done(s);
+  for (mvcc::Position position : fetch.missing)
+    if (fetch.missing.size() < kScanRecords || replica_.keyspace().cache_has_room())
+      replica_.keyspace().cache(position, *fetch.into->find(position));
+  fetch.done(Status());
+}
+
+}  // namespace fairlead::node

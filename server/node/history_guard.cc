@@ -1,0 +1,102 @@
+#include "server/node/history_guard.h"
+
+#include <algorithm>
+#include <string_view>
+
+#include "base/codec.h"
+#include "base/planted.h"
+#include "base/text.h"
+
+namespace fairlead::node {
+namespace {
+constexpr uint64_t kNamedWithin = 16;  // a leader's name is among so many first entries of its term
+}
+
+void HistoryGuard::start() {
+  peer_calls_.set_handler(kCallOtherHistory, [this](const PeerCall& call, std::string_view difference) {
+    if ((contradicts(call.from) || replica_.start_guard->in_doubt(call.from)) && !leads_for_certain())
+      end_by_history(call.from, std::string(difference));
+  });
+}
+
+void HistoryGuard::set_difference(MemberId peer, const std::optional<std::string>& difference) {
+  if (difference && !PLANTED(kHistoryIgnored))
+    contradictions_[peer] = *difference;
+  else
+    contradictions_.erase(peer);
+}
+
+// Raft skips what both sides know to be committed. Where that differs, a majority has forgotten something.
+bool HistoryGuard::contradicts(const raft::Message& message) {
+  const auto* append = std::get_if<raft::Append>(&message.body);
+  if (!append || append->prev_index >= replica_.raft->commit() || message.term < replica_.raft->term()) return false;
+  if (PLANTED(kHistoryIgnored)) return false;
+  auto differs = [this](Index index, Term term) {
+    std::optional<Term> own = index <= replica_.raft->commit() ? replica_.raft->term_at(index) : std::nullopt;
+    return own && *own != term;
+  };
+  Index at;
+  if (differs(append->prev_index, append->prev_term)) at = append->prev_index;
+  for (const raft::Entry& entry : append->entries)
+    if (!at && differs(entry.index, entry.term)) at = entry.index;
+  if (!at) return false;
+  if (append->commit >= at)
+    end_by_history(message.from, "entry " + std::to_string(at.value) + " is of another term there");
+  return true;
+}
+
+// A new leader's first proposal.
+void HistoryGuard::name_term() {
+  if (replica_.state().feature_level() < state::kLevelIdentity || replica_.stopping) return;
+  std::string payload;
+  put_fixed(payload, replica_.start_guard->current().random);
+  proposals_.propose_first(state::kEntryTerm, payload);
+}
+
+// With the terms of entries that are not applied yet: after a start that is most of the log.
+state::History HistoryGuard::history() const {
+  state::History history{replica_.state().applied(), replica_.state().terms().terms()};
+  const raft::LogView& log = replica_.raft->log();
+  for (Index at = std::max(replica_.state().applied() + 1, log.memory_first()); at <= log.last_index();) {
+    const Index end = log.last_with_term_at_most(log.last_index(), *log.term_at(at));
+    for (const raft::Entry& entry : log.slice(at, std::min(at + kNamedWithin, end), SIZE_MAX)) {
+      std::optional<state::Envelope> envelope = state::envelope_if(state::kEntryTerm, entry);
+      if (!envelope) continue;
+      Reader in(envelope->payload);
+      history.terms.push_back({entry.term, at, envelope->proposer, in.fixed<uint64_t>()});
+      break;
+    }
+    at = end + 1;
+  }
+  if (history.terms.size() > state::kTermsMax)
+    history.terms.erase(history.terms.begin(), history.terms.end() - state::kTermsMax);
+  return history;
+}
+
+// It has committed in its own term: a majority follows it.
+bool HistoryGuard::leads_for_certain() const {
+  return replica_.raft->is_leader() && replica_.state().applied_term() == replica_.raft->term();
+}
+
+// The word of one follower ends no leader; a leader that a majority follows ends who contradicts it.
+void HistoryGuard::tick() {
+  if (contradictions_.empty() || !leads_for_certain()) return;
+  for (const auto& [id, difference] : contradictions_) {
+    if (!replica_.transport->connected(id)) continue;
+    replica_.logger().error("a member's history contradicts this cluster's: it is told to end",
+                            {{"remote-peer-id", hex(id.value)}, {"difference", difference}});
+    peer_calls_.notify(id, kCallOtherHistory, difference);
+  }
+}
+
+void HistoryGuard::end_by_history(MemberId by, const std::string& difference) {
+  replica_.fatal(failed_precondition(
+      "the data of member " + hex(replica_.id().value) + " contradicts that of the cluster, which follows leader " +
+      hex(by.value) + " (" + difference + "): an older copy of a data directory took part in a majority while this " +
+      "member was away. " + replica_.config.data_dir +
+      " stays as it is, with what only this member has. To read that, start a " +
+      "copy of it with --force-new-cluster away from the cluster; then remove this member and add it anew with an " +
+      "empty directory"));
+}
+
+}  // namespace fairlead::node

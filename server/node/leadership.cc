@@ -1,0 +1,121 @@
+#include "server/node/leadership.h"
+
+#include <algorithm>
+#include <map>
+
+#include "base/text.h"
+
+namespace fairlead::node {
+namespace {
+
+constexpr io::Nanos kLeaderlessFirst = 3 * io::kSecond;  // an ordinary election is over by then
+constexpr io::Nanos kLeaderlessPause = 5 * io::kSecond;
+
+}  // namespace
+
+void Leadership::on_soft_state(const raft::SoftState& state) {
+  if (state.leader != soft_.leader && state.leader.value != 0) {
+    ++replica_.stats.leader_changes_seen;
+    replica_.logger().info("the cluster has a leader", {{"leader-id", hex(state.leader.value)},
+                                                        {"leader-name", replica_.name_of(state.leader)},
+                                                        {"term", state.term.value}});
+  } else if (state.leader.value == 0 && soft_.leader.value != 0) {
+    replica_.logger().warn("lost the leader", {{"leader-id", hex(soft_.leader.value)},
+                                               {"leader-name", replica_.name_of(soft_.leader)},
+                                               {"term", state.term.value}});
+  }
+  soft_ = state;
+}
+
+void Leadership::move_leader(MemberId to, Done done) {
+  Status refused;
+  auto it = replica_.state().members().find(to);
+  if (!replica_.raft->is_leader())
+    refused = {Code::kFailedPrecondition, "etcdserver: not leader"};
+  else if (it == replica_.state().members().end() || it->second.is_learner)
+    refused = {Code::kFailedPrecondition, "etcdserver: bad leader transferee"};
+  else if (to != replica_.id())
+    refused = replica_.raft->transfer_leader(to);  // another one is under way
+  bool wait = refused.is_ok() && to != replica_.id();
+  if (wait) {
+    moves_.emplace_back(to, std::move(done));
+    return replica_.schedule_iteration();
+  }
+  replica_.post([done = std::move(done), refused] { done(refused); });
+}
+
+// A leader is known again, or the transfer was given up (0).
+void Leadership::finish_moves(MemberId leader) {
+  std::vector<std::pair<MemberId, Done>> over = std::move(moves_);
+  moves_.clear();
+  for (auto& [to, done] : over)
+    done(to == leader ? Status()
+                      : Status(Code::kUnknown, "etcdserver: request timed out, leader transfer took too long"));
+}
+
+bool Leadership::hand_over() {
+  const MemberId to = replica_.raft->is_leader() ? replica_.raft->transfer_candidate() : MemberId();
+  if (to.value == 0 || !replica_.raft->transfer_leader(to).is_ok()) return false;
+  replica_.logger().info("handing leadership over before stopping",
+                         {{"to", hex(to.value)}, {"to-name", replica_.name_of(to)}});
+  return true;
+}
+
+std::string Leadership::unreachable_voters(const state::MemberMap& members, size_t& connected) const {
+  std::map<MemberId, peer::PeerStats> peers = replica_.transport->stats();
+  std::string out;
+  for (const auto& [id, member] : members) {
+    if (member.is_learner || id == replica_.id()) continue;
+    auto peer = peers.find(id);
+    if (peer != peers.end() && peer->second.connected) {
+      ++connected;
+      continue;
+    }
+    std::string error = peer == peers.end() ? std::string() : peer->second.last_error;
+    out += (out.empty() ? "" : "; ") + (member.name.empty() ? std::string("unnamed") : member.name) + " (" +
+           hex(id.value) + ")";
+    for (const std::string& url : member.peer_urls) out += " " + url;
+    out += ": " + (error.empty() ? "it has not connected" : error);
+  }
+  return out;
+}
+
+void Leadership::log_no_leader(io::Nanos now) {
+  if (replica_.raft->leader().value != 0 || replica_.leaving || replica_.stopping) {
+    leaderless_since_ = 0;
+    return;
+  }
+  if (leaderless_since_ == 0) leaderless_since_ = logged_at_ = now;
+  io::Nanos first = std::max(kLeaderlessFirst, 2 * replica_.config.election_timeout);
+  if (now - leaderless_since_ < first) return;
+  if (logged_at_ != leaderless_since_ && now - logged_at_ < kLeaderlessPause) return;
+  logged_at_ = now;
+  state::MemberMap members = roster_.members_to_come();
+  auto voters = static_cast<size_t>(
+      std::count_if(members.begin(), members.end(), [](const auto& m) { return !m.second.is_learner; }));
+  auto self = members.find(replica_.id());
+  size_t connected = self != members.end() && !self->second.is_learner ? 1 : 0;
+  std::string unreachable = unreachable_voters(members, connected);
+  size_t needed = voters / 2 + 1;
+  std::string in_doubt =
+      replica_.start_guard->in_doubt() ? replica_.name_of(replica_.id()) + " (" + hex(replica_.id().value) + ")" : "";
+  for (MemberId id : replica_.start_guard->peers_in_doubt())
+    in_doubt += (in_doubt.empty() ? "" : "; ") + replica_.name_of(id) + " (" + hex(id.value) + ")";
+  replica_.logger().warn(
+      connected < needed ? "there is no leader: too few members answer, so nothing can be written"
+                         : "there is no leader: enough members are connected, but none has won an election",
+      {{"local-member-id", hex(replica_.id().value)},
+       {"seconds-without-leader", (now - leaderless_since_) / io::kSecond},
+       {"voters", voters},
+       {"needed", needed},
+       {"connected", connected},
+       {"unreachable", unreachable},
+       {"in-doubt", in_doubt},
+       {"hint", in_doubt.empty()
+                    ? ""
+                    : "members in doubt run on an older copy of their data and count again when a leader has "
+                      "brought them up to date; if no majority can be had without them, start them once "
+                      "with --fairlead-accept-old-data: what only the missing members have is lost then"}});
+}
+
+}  // namespace fairlead::node

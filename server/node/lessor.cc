@@ -1,0 +1,299 @@
+#include "server/node/lessor.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+
+#include "base/codec.h"
+#include "base/failpoint.h"
+#include "base/planted.h"
+#include "server/mvcc/errors.h"
+
+namespace fairlead::node {
+namespace {
+
+constexpr io::Nanos kLeaseTick = 500 * io::kMillisecond;  // etcd's scan
+constexpr size_t kRevokesPerTick = mvcc::kRevokesDueMax / 2;
+constexpr io::Nanos kRevokingRetry = 50 * io::kMillisecond;
+constexpr io::Nanos kLeaderRetry = 50 * io::kMillisecond;
+constexpr size_t kCheckpointsPerEntryMax = 1000;  // etcd's; one entry a tick
+constexpr size_t kCheckpointBytesMax = 32;        // of one, encoded
+constexpr std::string_view kFirstKey("\0", 1);
+constexpr std::string_view kToTheEnd("\0", 1);
+
+std::string encode_ttl(const LeaseTimeToLive& t) {
+  std::string out;
+  put_varint(out, zigzag(t.ttl));
+  put_varint(out, zigzag(t.granted_ttl));
+  put_varint(out, t.keys.size());
+  for (const std::string& key : t.keys) put_lengthed(out, key);
+  return out;
+}
+
+}  // namespace
+
+void Lessor::start() {
+  for (CallKind kind : {kCallKeepAlive, kCallTimeToLive})
+    peer_calls_.set_handler(kind, std::bind_front(&Lessor::on_peer_call, this));
+  tick();
+}
+
+void Lessor::grant(int64_t id, int64_t ttl, ApplyDone done) {
+  mvcc::LeaseGrantRequest request{id, ttl};
+  if (Status s = mvcc::check(request); !s.is_ok()) {
+    replica_.post([done = std::move(done), s] { done(s, nullptr); });
+    return;
+  }
+  while (request.id == 0) request.id = static_cast<int64_t>(replica_.world.random->next() & INT64_MAX);
+  request.ttl = mvcc::granted_ttl(ttl, mvcc::min_ttl(replica_.config.election_timeout / io::kMillisecond));
+  space_.admit(state::Caller(), request, std::move(done));
+}
+
+// The leader's clock beside the replicated leases.
+void Lessor::on_applied(const mvcc::Command& command, const mvcc::ApplyResult& result) {
+  if (!result.status.is_ok()) {
+    // A revoke of a lease that is gone already: nothing to keep time for.
+    if (const auto* revoke = std::get_if<mvcc::LeaseRevokeRequest>(&command)) clock_.revoked(revoke->id);
+    return;
+  }
+  if (const auto* grant = std::get_if<mvcc::LeaseGrantRequest>(&command)) {
+    clock_.granted(grant->id, grant->ttl, now_ms());
+    ++replica_.stats.leases_granted;
+    replica_.stats.lease_ttl.observe(static_cast<double>(grant->ttl));
+  } else if (const auto* revoke = std::get_if<mvcc::LeaseRevokeRequest>(&command)) {
+    clock_.revoked(revoke->id);
+    ++replica_.stats.leases_revoked;
+  } else if (const auto* checkpoint = std::get_if<mvcc::LeaseCheckpointRequest>(&command)) {
+    for (const auto& item : checkpoint->items) clock_.checkpointed(item.id, item.remaining_ttl, now_ms());
+  }
+}
+
+void Lessor::on_state_loaded() {
+  clock_.clear();
+  clock_.set_checkpoint_interval(
+      replica_.config.lease_checkpoint ? replica_.config.lease_checkpoint_interval / io::kMillisecond : 0);
+  for (const mvcc::Keyspace::LeaseInfo& lease : replica_.keyspace().leases()) {
+    clock_.granted(lease.id, lease.ttl, now_ms());
+    clock_.checkpointed(lease.id, lease.remaining_ttl, now_ms());
+  }
+}
+
+// A new leader's clock begins when an entry of its own term is applied: only then has it seen every promise of those
+// before it, a checkpoint that a renewal took back above all. Until then nothing expires and renewals wait.
+void Lessor::maybe_promote(const raft::SoftState& soft) {
+  if (clock_.in_force() || soft.role != raft::Role::kLeader || replica_.state().applied_term() != soft.term) return;
+  clock_.promote(now_ms(), replica_.config.election_timeout / io::kMillisecond);
+}
+
+void Lessor::tick() {
+  if (replica_.stopped) return;
+  replica_.after(kLeaseTick, [this] { tick(); });
+  if (!replica_.raft->is_leader() || !clock_.in_force() || replica_.stopping) return;
+  if (int64_t next = clock_.next_due_ms(); next >= 0 && next <= now_ms()) {
+    // A pause may have been what let them run out: renewals that waited at the door meanwhile are served with the same
+    // round, and who leads no more ends nothing. The clock itself goes on over a pause: else the dead would hold their
+    // locks for longer.
+    auto end_leases = [this] {
+      if (!replica_.raft->is_leader() || replica_.stopping) return;
+      for (int64_t id : clock_.due(now_ms(), kRevokesPerTick)) {
+        ++replica_.stats.leases_expired;
+        proposals_.propose_command(state::Caller::cluster(), mvcc::LeaseRevokeRequest{id}, OnFollower::kFail,
+                                   [this, id](const Status& status, const mvcc::ApplyResult*) {
+                                     // Of unknown outcome it may be committed yet: the lease stays revoking, and is
+                                     // named again after a while.
+                                     if (!status.is_ok() && status != err_timeout()) clock_.revoke_failed(id, now_ms());
+                                   });
+      }
+    };
+    barrier_.wait([this, end_leases](const Status& status) {
+      if (status.is_ok()) replica_.post(end_leases);
+    });
+  }
+  checkpoint(clock_.to_checkpoint(now_ms(), std::clamp(replica_.config.request_bytes_max / kCheckpointBytesMax,
+                                                       size_t{1}, kCheckpointsPerEntryMax)),
+             {});
+}
+
+// Remaining TTLs of leases, through the log; 0 takes one back.
+void Lessor::checkpoint(const std::vector<std::pair<int64_t, int64_t>>& remaining, Done done) {
+  if (remaining.empty()) return;
+  mvcc::LeaseCheckpointRequest request;
+  std::vector<int64_t> ids;
+  for (const auto& [id, left] : remaining) {
+    request.items.push_back({id, left});
+    ids.push_back(id);
+  }
+  proposals_.propose_command(
+      state::Caller::cluster(), request, OnFollower::kFail,
+      [this, ids = std::move(ids), done = std::move(done)](const Status& status, const mvcc::ApplyResult*) {
+        // Of unknown outcome, renewals go on taking it back.
+        if (!status.is_ok() && status != err_timeout())
+          for (int64_t id : ids) clock_.checkpoint_failed(id);
+        if (done) done(status);
+      });
+}
+
+void Lessor::keep_alive(const state::Caller& caller, int64_t id, KeepAliveDone done) {
+  if (!replica_.state().auth().enabled() || caller.kind == state::Caller::Kind::kCluster)
+    return keep_alive(id, std::move(done));
+  auto check = [this, caller, id]() -> Status {
+    if (!replica_.state().auth().enabled()) return {};
+    if (caller.nobody()) return mvcc::err_user_empty();
+    return replica_.state().auth().check_lease_write(replica_.state().identity(caller), id, replica_.keyspace());
+  };
+  barrier_.authorize(check, [this, id, done = std::move(done)](const Status& status) {
+    if (!status.is_ok()) return done(status, 0);
+    keep_alive(id, done);
+  });
+}
+
+void Lessor::keep_alive(int64_t id, KeepAliveDone done) {
+  keep_alive_until(id, replica_.now() + replica_.config.request_timeout(), std::move(done));
+}
+
+// A renewal may be asked for twice, so a leader that goes away is waited out: its successor is asked as soon as it is
+// known, and a lease outlives a failover.
+void Lessor::keep_alive_until(int64_t id, io::Nanos deadline, KeepAliveDone answer) {
+  auto done = [this, id, deadline, answer = std::move(answer)](const Status& status, int64_t ttl) {
+    bool gone = status == err_no_leader() || status == err_leader_changed() || status == err_connection_lost();
+    if (!gone || replica_.stopping || replica_.now() >= deadline) return answer(status, ttl);
+    replica_.after(kLeaderRetry, [this, id, deadline, answer] { keep_alive_until(id, deadline, answer); });
+  };
+  if (replica_.raft->is_leader()) return keep_alive_here(id, std::move(done));
+  if (PLANTED(kFollowerRenews) && replica_.keyspace().lease(id))
+    return replica_.post([done, ttl = replica_.keyspace().lease(id)->ttl] { done(Status(), ttl); });
+  std::string payload;
+  put_varint(payload, zigzag(id));
+  peer_calls_.call_leader(kCallKeepAlive, payload,
+                          [done = std::move(done)](const Status& status, std::string_view reply) {
+                            if (!status.is_ok()) return done(status, 0);
+                            Reader in(reply);
+                            done(Status(), unzigzag(in.varint()));
+                          });
+}
+
+// A renewal counts only while this member certainly leads: one barrier serves all keepalives of an iteration. A quorum
+// that answered it after `asked` elects nobody for an election timeout. An answer that is read later than that (behind
+// a pause, over a clogged network) proves nothing about now: whoever asked asks again.
+void Lessor::keep_alive_here(int64_t id, KeepAliveDone done) {
+  barrier_.wait([this, id, asked = replica_.now(), done = std::move(done)](const Status& status) {
+    if (!status.is_ok()) return done(status, 0);
+    if (replica_.now() - asked > replica_.config.election_timeout) return done(err_leader_changed(), 0);
+    FAILPOINT(beforeCheckpointInLeaseRenew);
+    mvcc::LeaseClock::Renewal renewal = clock_.renew(id, now_ms());
+    switch (renewal.state) {
+      case mvcc::LeaseClock::Renewal::State::kRenewed:
+        ++replica_.stats.leases_renewed;
+        return done(Status(), renewal.ttl);
+      case mvcc::LeaseClock::Renewal::State::kNotFound:
+        return done(Status(), 0);
+      case mvcc::LeaseClock::Renewal::State::kNotLeader:
+        return done(err_leader_changed(), 0);
+      case mvcc::LeaseClock::Renewal::State::kCheckpointed:
+        return checkpoint({{id, 0}}, [this, id, done](const Status& taken_back) {
+          if (!taken_back.is_ok()) return done(taken_back, 0);
+          keep_alive_here(id, done);
+        });
+      case mvcc::LeaseClock::Renewal::State::kRevoking:
+        break;
+    }
+    // Its end has been proposed: the answer waits for the outcome, which comes or is given up within seconds.
+    replica_.after(kRevokingRetry, [this, id, done] { keep_alive_here(id, done); });
+  });
+}
+
+// Whoever asks for a lease's keys must be allowed to read all of them. The answer itself is checked: it may hold keys
+// that this member has not applied yet.
+void Lessor::time_to_live(const state::Caller& caller, int64_t id, bool keys, TimeToLiveDone done) {
+  if (!keys) return time_to_live(id, keys, std::move(done));
+  time_to_live(id, keys, [this, caller, done = std::move(done)](const Status& status, const LeaseTimeToLive* t) {
+    if (!status.is_ok() || !replica_.state().auth().enabled()) return done(status, t);
+    auto answer = std::make_shared<LeaseTimeToLive>(*t);
+    auto check = [this, caller, answer]() -> Status {
+      if (replica_.state().check_admin(caller).is_ok() && !caller.nobody()) return {};
+      for (const std::string& key : answer->keys) RETURN_IF_ERROR(replica_.state().check_read(caller, key, {}));
+      return {};
+    };
+    barrier_.authorize(check, [answer, done](const Status& s) { done(s, s.is_ok() ? answer.get() : nullptr); });
+  });
+}
+
+// The time is the leader's to tell. The keys are replicated, and may be more than a call between members carries: they
+// are this member's own, as of after the leader's answer.
+void Lessor::time_to_live(int64_t id, bool keys, TimeToLiveDone done) {
+  if (replica_.raft->is_leader()) return time_to_live_here(id, keys, std::move(done));
+  std::string payload;
+  put_varint(payload, zigzag(id));
+  put_varint(payload, false);  // without keys
+  peer_calls_.call_leader(kCallTimeToLive, payload,
+                          [this, id, keys, done = std::move(done)](const Status& status, std::string_view reply) {
+                            if (!status.is_ok()) return done(status, nullptr);
+                            Reader in(reply);
+                            LeaseTimeToLive out;
+                            out.id = id;
+                            out.ttl = unzigzag(in.varint());
+                            out.granted_ttl = unzigzag(in.varint());
+                            if (!in.ok()) return done(internal_error("a reply from the leader is malformed"), nullptr);
+                            if (!keys || out.ttl < 0) return done(Status(), &out);
+                            barrier_.wait([this, out, done](const Status& here) mutable {
+                              if (here.is_ok()) out.keys = replica_.keyspace().lease_keys(out.id);
+                              done(here, here.is_ok() ? &out : nullptr);
+                            });
+                          });
+}
+
+void Lessor::time_to_live_here(int64_t id, bool keys, TimeToLiveDone done) {
+  barrier_.wait([this, id, keys, done = std::move(done)](const Status& status) {
+    if (!status.is_ok()) return done(status, nullptr);
+    if (!replica_.raft->is_leader()) return done(err_leader_changed(), nullptr);
+    FAILPOINT(beforeLookupWhenLeaseTimeToLive);
+    LeaseTimeToLive out;
+    out.id = id;
+    if (std::optional<mvcc::Keyspace::LeaseInfo> lease = replica_.keyspace().lease(id)) {
+      out.ttl = clock_.remaining_ttl(id, now_ms());
+      out.granted_ttl = lease->ttl;
+      if (keys) out.keys = replica_.keyspace().lease_keys(id);
+    }
+    done(Status(), &out);
+  });
+}
+
+void Lessor::list(const state::Caller& caller, ListDone done) {
+  barrier_.wait([this, caller, done = std::move(done)](const Status& status) {
+    if (!status.is_ok()) return done(status, nullptr);
+    const std::vector<int64_t> ids = clock_.by_expiry();
+    const Status permitted = check_list(caller, ids);
+    done(permitted, permitted.is_ok() ? &ids : nullptr);
+  });
+}
+
+Status Lessor::check_list(const state::Caller& caller, const std::vector<int64_t>& ids) const {
+  const state::State& now = replica_.state();
+  if (!now.auth().enabled()) return {};
+  if (caller.nobody()) return mvcc::err_user_empty();
+  if (now.check_admin(caller).is_ok() || now.check_read(caller, kFirstKey, kToTheEnd).is_ok()) return {};
+  for (int64_t id : ids) RETURN_IF_ERROR(now.auth().check_lease_read(now.identity(caller), id, now.keyspace()));
+  return {};
+}
+
+void Lessor::on_peer_call(const PeerCall& call, std::string_view payload) {
+  Reader in(payload);
+  const int64_t id = unzigzag(in.varint());
+  const bool keys = call.kind == kCallTimeToLive && in.varint() != 0;
+  if (!in.ok()) return;
+  if (!replica_.raft->is_leader()) return peer_calls_.reply(call, err_leader_changed(), {});
+  if (call.kind == kCallKeepAlive) {
+    FAILPOINT(beforeServeHTTPLeaseRenew);
+    return keep_alive_here(id, [this, call](const Status& status, int64_t ttl) {
+      std::string reply;
+      put_varint(reply, zigzag(ttl));
+      peer_calls_.reply(call, status, reply);
+    });
+  }
+  FAILPOINT(beforeLookupWhenForwardLeaseTimeToLive);
+  time_to_live_here(id, keys, [this, call](const Status& status, const LeaseTimeToLive* ttl) {
+    peer_calls_.reply(call, status, ttl ? encode_ttl(*ttl) : std::string());
+  });
+}
+
+}  // namespace fairlead::node

@@ -1,0 +1,68 @@
+// Leases are granted and revoked through the log. Their time is kept by the leader (mvcc/lease.h), which other members
+// ask. The permission for a lease is that for its keys.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "server/mvcc/lease.h"
+#include "server/node/peer_calls.h"
+#include "server/node/proposals.h"
+#include "server/node/read_barrier.h"
+#include "server/node/replica.h"
+#include "server/node/space_monitor.h"
+
+namespace fairlead::node {
+
+struct LeaseTimeToLive {
+  int64_t id = 0;
+  int64_t ttl = -1;  // seconds left; -1: no such lease
+  int64_t granted_ttl = 0;
+  std::vector<std::string> keys;
+};
+
+class Lessor {
+ public:
+  using KeepAliveDone = std::function<void(const Status&, int64_t ttl)>;  // ttl 0: no such lease
+  using TimeToLiveDone = std::function<void(const Status&, const LeaseTimeToLive*)>;
+  using ListDone = std::function<void(const Status&, const std::vector<int64_t>*)>;
+
+  Lessor(Replica& replica, Proposals& proposals, ReadBarrier& barrier, PeerCalls& peer_calls, SpaceMonitor& space)
+      : replica_(replica), proposals_(proposals), barrier_(barrier), peer_calls_(peer_calls), space_(space) {}
+
+  void grant(int64_t id, int64_t ttl, ApplyDone done);
+  void keep_alive(const state::Caller& caller, int64_t id, KeepAliveDone done);
+  void time_to_live(const state::Caller& caller, int64_t id, bool keys, TimeToLiveDone done);
+  void list(const state::Caller& caller, ListDone done);
+  // Without a check of permissions.
+  void keep_alive(int64_t id, KeepAliveDone done);
+  void time_to_live(int64_t id, bool keys, TimeToLiveDone done);
+
+  void start();
+  void on_applied(const mvcc::Command& command, const mvcc::ApplyResult& result);
+  void on_state_loaded();
+  void maybe_promote(const raft::SoftState& soft);
+  void demote() { clock_.demote(); }
+
+ private:
+  void tick();
+  void checkpoint(const std::vector<std::pair<int64_t, int64_t>>& remaining, Done done);
+  void keep_alive_until(int64_t id, io::Nanos deadline, KeepAliveDone answer);
+  void keep_alive_here(int64_t id, KeepAliveDone done);
+  void time_to_live_here(int64_t id, bool keys, TimeToLiveDone done);
+  Status check_list(const state::Caller& caller, const std::vector<int64_t>& ids) const;
+  void on_peer_call(const PeerCall& call, std::string_view payload);
+  int64_t now_ms() const { return replica_.now() / io::kMillisecond; }
+
+  Replica& replica_;
+  Proposals& proposals_;
+  ReadBarrier& barrier_;
+  PeerCalls& peer_calls_;
+  SpaceMonitor& space_;
+  mvcc::LeaseClock clock_;
+};
+
+}  // namespace fairlead::node

@@ -1,0 +1,25 @@
+// Between Raft and the log on disk: submits writes, reports them durable, and reads entries for followers that lag.
+#pragma once
+
+#include <deque>
+#include <utility>
+
+#include "server/node/replica.h"
+
+namespace fairlead::node {
+
+class LogWriter {
+ public:
+  explicit LogWriter(Replica& replica) : replica_(replica) {}
+
+  void submit(const raft::Ready& ready);
+  void on_durable(raft::WriteSeq upto);
+  void read_old_entries(const raft::ReadLogRequest& request);
+  void tick();
+
+ private:
+  Replica& replica_;
+  std::deque<std::pair<raft::WriteSeq, io::Nanos>> in_flight_;  // with the time of submission
+};
+
+}  // namespace fairlead::node

@@ -1,0 +1,68 @@
+// Requests between members, beside Raft's messages: kind u8 | call id u64 | payload. A reply's kind is one more than
+// its call's: code u8, message | payload.
+//
+// Bounds: kPeerCallsMax wait for a reply, each until its timeout.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string_view>
+
+#include "server/node/replica.h"
+
+namespace fairlead::node {
+
+constexpr size_t kPeerCallsMax = 100'000;
+
+// The numbers are format.
+enum CallKind : uint8_t {
+  kCallKeepAlive = 1,
+  kCallTimeToLive = 3,
+  kCallHashKv = 5,
+  kCallMemberChange = 7,
+  // Notifications have no reply. Release 0aa57c2 takes them for replies to calls that it never made.
+  kCallStarts = 32,        // payload: peer::Starts
+  kCallOtherHistory = 34,  // a leader ends who contradicts it; payload: where the histories differ
+};
+
+// A call that has arrived.
+struct PeerCall {
+  MemberId from;
+  uint8_t kind = 0;
+  uint64_t id = 0;
+};
+
+class PeerCalls {
+ public:
+  using Handler = std::function<void(const PeerCall& call, std::string_view payload)>;
+  using ReplyDone = std::function<void(const Status& status, std::string_view payload)>;
+
+  explicit PeerCalls(Replica& replica) : replica_(replica) {}
+
+  void set_handler(CallKind kind, Handler handler) { handlers_[kind] = std::move(handler); }
+  void reply(const PeerCall& call, const Status& status, std::string_view payload);
+
+  void call(MemberId to, CallKind kind, std::string_view payload, io::Nanos timeout, ReplyDone done);
+  void call_leader(CallKind kind, std::string_view payload, ReplyDone done);
+  void notify(MemberId to, CallKind kind, std::string_view payload);
+
+  void on_frame(MemberId from, std::string_view frame);
+  void on_disconnected(MemberId peer);
+  void on_leader_changed(MemberId leader);
+  void tick();
+
+ private:
+  struct Waiting {
+    MemberId to;
+    ReplyDone done;
+    io::Nanos deadline = 0;
+  };
+  void fail_if(const std::function<bool(const Waiting&)>& which, const Status& why);
+
+  Replica& replica_;
+  std::map<uint8_t, Handler> handlers_;
+  std::map<uint64_t, Waiting> waiting_;  // by call id
+  uint64_t next_id_ = replica_.request_id_base() + 1;
+};
+
+}  // namespace fairlead::node

@@ -1,0 +1,228 @@
+#include "server/node/peer_gate.h"
+
+#include <algorithm>
+#include <optional>
+#include <string_view>
+
+#include "base/planted.h"
+#include "base/text.h"
+
+namespace fairlead::node {
+namespace {
+
+constexpr io::Nanos kRefusalPause = 10 * io::kSecond;  // between two warnings of the same refusal
+constexpr io::Nanos kTwinTimeout = 6 * io::kSecond;    // a dead connection is given up before that
+
+}  // namespace
+
+void PeerGate::start(std::function<void(std::unique_ptr<peer::Channel>)> on_snapshot_channel,
+                     std::function<void()> on_new_incarnation) {
+  StartGuard::Hooks hooks;
+  hooks.deliver = [this](raft::Message message) {
+    if (replica_.stopped || histories_.contradicts(message.from)) return;
+    replica_.raft->step(std::move(message));
+    replica_.schedule_iteration();
+  };
+  hooks.changed = [this] {
+    for (MemberId id : replica_.transport->peers()) send_starts(id);
+  };
+  hooks.renewed = std::move(on_new_incarnation);
+  replica_.start_guard->set_hooks(std::move(hooks));
+
+  peer_calls_.set_handler(kCallStarts, [this](const PeerCall& call, std::string_view payload) {
+    Result<peer::Starts> starts = peer::decode_starts(payload);
+    if (starts.is_ok() && !starts->own.empty() && !histories_.contradicts(call.from))
+      replica_.start_guard->heard(call.from, 0, *std::move(starts), publisher_.published());
+  });
+
+  peer::TransportCallbacks callbacks;
+  callbacks.hello = [this](MemberId to, peer::ChannelKind kind) { return own_hello(to, kind); };
+  callbacks.name = [this](MemberId id) { return replica_.name_of(id); };
+  callbacks.judge = [this](const peer::Hello& theirs) { return validate(theirs); };
+  callbacks.on_message = [this](raft::Message message) { on_message(std::move(message)); };
+  if (replica_.config.disturb_messages) {
+    callbacks.on_message = [this](raft::Message message) {
+      replica_.config.disturb_messages(std::move(message), [this](raft::Message late) {
+        if (replica_.stopped) return;
+        on_message(std::move(late));
+        replica_.schedule_iteration();
+      });
+    };
+  }
+  callbacks.on_app = [this](MemberId from, std::string_view frame) { peer_calls_.on_frame(from, frame); };
+  callbacks.on_connected = [this](MemberId id, bool up) { on_connected(id, up); };
+  callbacks.on_refused = [this](MemberId by, const peer::Verdict& verdict) { on_refused(by, verdict); };
+  callbacks.on_snapshot_channel = std::move(on_snapshot_channel);
+  replica_.transport = std::make_unique<peer::Transport>(replica_.world, replica_.id(), std::move(callbacks));
+}
+
+bool PeerGate::send(raft::Message& message) {
+  return !replica_.start_guard->send(message) ||
+         (!histories_.contradicts(message.to) && replica_.transport->send(message));
+}
+
+void PeerGate::on_message(raft::Message message) {
+  if (!replica_.start_guard->receive(message) || histories_.contradicts(message.from) ||
+      histories_.contradicts(message))
+    return;
+  replica_.raft->step(std::move(message));
+}
+
+void PeerGate::on_connected(MemberId id, bool up) {
+  replica_.raft->connected(id, up);
+  replica_.start_guard->connected(id, up);
+  if (!up) return peer_calls_.on_disconnected(id);
+  refused_as_twin_since_.erase(id);
+  // The hello of whoever dialed left before it heard what may put one of them in doubt.
+  if (replica_.start_guard->in_doubt() || !replica_.start_guard->peers_in_doubt().empty()) send_starts(id);
+}
+
+void PeerGate::send_starts(MemberId to) {
+  if (versions_.level_of(to) >= state::kLevelIdentity)
+    peer_calls_.notify(to, kCallStarts, peer::encode(replica_.start_guard->told()));
+}
+
+// After a start, what was committed long ago may not be applied yet. A member that lost its data must find nobody who
+// has forgotten it.
+void PeerGate::on_appended(const raft::Entry& entry) {
+  std::optional<state::Envelope> envelope = state::envelope_if(state::kEntryAttributes, entry);
+  if (!envelope) return;
+  Result<state::Member> member = state::decode_member(envelope->payload);
+  if (member.is_ok()) logged_stores_[member->id] = member->store;
+}
+
+peer::Hello PeerGate::own_hello(MemberId to, peer::ChannelKind kind) const {
+  peer::Hello hello;
+  hello.kind = kind;
+  hello.cluster = replica_.cluster_id();
+  hello.from = replica_.id();
+  hello.to = to;
+  hello.store = replica_.store->identity().store;
+  hello.start_counter = replica_.start_guard->counter();
+  hello.features = replica_.config.feature_level;
+  hello.removed = removal_.removed_by_majority();
+  if (replica_.config.feature_level >= state::kLevelIdentity) {
+    hello.starts = replica_.start_guard->told();
+    hello.history = histories_.history();
+  }
+  return hello;
+}
+
+// Who may count here. The texts are for the refused member's log.
+peer::Verdict PeerGate::validate(const peer::Hello& theirs) {
+  using peer::Refusal;
+  if (theirs.cluster != replica_.cluster_id())
+    return {Refusal::kCluster, "this is cluster " + hex(replica_.cluster_id().value) + ", not " +
+                                   hex(theirs.cluster.value) +
+                                   ": check --initial-cluster, its token and the peer URLs"};
+  if (PLANTED(kRemovedCounts) && replica_.state().is_removed(theirs.from)) return {};
+  for (MemberId id : theirs.removed) {
+    if (PLANTED(kRemovedCounts)) break;
+    if (id == replica_.id()) {
+      removal_.on_own_removal_reported(
+          "peer " + hex(theirs.from.value) +
+          " says that the member has been permanently removed from the cluster: its data directory cannot "
+          "be used again");
+      return {Refusal::kRemoved, "this member was removed"};
+    }
+    if (replica_.state().members().contains(id)) removal_.on_removal_reported(id);
+  }
+  // Release 0aa57c2 would end at the word that it was removed, with others that are well.
+  if (removal_.forced_out(theirs.from) && theirs.features < state::kLevelIdentity)
+    return {Refusal::kCluster, "this member was forced to go on alone: it is a cluster of its own now"};
+  if (removal_.is_removed(theirs.from))
+    return {Refusal::kRemoved,
+            "the member has been permanently removed from the cluster: its data directory cannot be used again"};
+  state::MemberMap all = roster_.members_to_come();
+  auto it = all.find(theirs.from);
+  if (it == all.end()) return {Refusal::kUnknown, "member " + hex(theirs.from.value) + " is not known here (yet)"};
+  versions_.on_hello(theirs.from, static_cast<uint32_t>(std::min<uint64_t>(theirs.features, UINT32_MAX)));
+  if (theirs.features < versions_.required_level())
+    return {Refusal::kFormat, "the cluster is at feature level " + std::to_string(versions_.required_level()) +
+                                  ", and the program of member " + hex(theirs.from.value) + " knows levels up to " +
+                                  std::to_string(theirs.features) + ": start it with the release of the other members"};
+  if (PLANTED(kAmnesiacVoter)) return {};
+  return validate_incarnation(theirs, it->second);
+}
+
+peer::Verdict PeerGate::validate_incarnation(const peer::Hello& theirs, const state::Member& known) {
+  using peer::Refusal;
+  auto logged = logged_stores_.find(theirs.from);
+  if ((known.started() && known.store != theirs.store) ||
+      (logged != logged_stores_.end() && logged->second != theirs.store))
+    return {Refusal::kAmnesia, "member " + hex(theirs.from.value) +
+                                   " has already been bootstrapped: it was known with another data directory, so it "
+                                   "lost what it acknowledged; remove it and add it again as a new member"};
+  // The start that is known stays for as long as it answers.
+  if (replica_.start_guard->is_twin(theirs.from, theirs.starts) && !PLANTED(kTwinsRun))
+    return {Refusal::kOldStart, "another process of member " + hex(theirs.from.value) + " is running and connected"};
+  const state::History ours = histories_.history();
+  std::optional<std::string> difference = state::TermHistory::contradiction(ours, theirs.history);
+  // This member went on from an older copy, in a majority that knew of no later one: what the peer's log has besides
+  // may have been acknowledged. The start that was forgotten is not accepted, so that both sides can tell.
+  const bool forgotten = !difference && publisher_.published() && replica_.start_guard->has_forgotten(theirs.starts);
+  if (forgotten) difference = state::TermHistory::overruled(ours, theirs.history);
+  if (!forgotten || !difference)
+    replica_.start_guard->heard(theirs.from, theirs.start_counter, theirs.starts, publisher_.published());
+  histories_.set_difference(theirs.from, difference);
+  if (!theirs.starts.own.empty()) return {};
+  uint64_t& newest = incarnations_[theirs.from];
+  newest = std::max(newest, known.store == theirs.store ? known.start_counter : 0);
+  if (theirs.start_counter < newest)
+    return {Refusal::kOldStart,
+            "the same data directory was started again elsewhere: two processes must not share it, nor may a copy of "
+            "it come back beside the original"};
+  newest = std::max(newest, theirs.start_counter);
+  return {};
+}
+
+void PeerGate::on_refused(MemberId by, const peer::Verdict& verdict) {
+  using peer::Refusal;
+  std::string text = "refused by peer " + hex(by.value) + ": " + verdict.text;
+  switch (verdict.refusal) {
+    case Refusal::kRemoved:
+      return removal_.on_own_removal_reported(text);
+    case Refusal::kAmnesia:
+      return replica_.fatal(failed_precondition(text));
+    case Refusal::kOldStart:
+      return refused_as_twin(text, by);
+    default:
+      break;
+  }
+  // Both dial again twice a second: the same is said once in a while.
+  auto& [logged, when] = refusals_logged_[by];
+  io::Nanos now = replica_.now();
+  if (logged == verdict.text && now - when < kRefusalPause) return;
+  logged = verdict.text;
+  when = now;
+  bool alone = replica_.raft->leader().value == 0 && verdict.refusal == Refusal::kCluster;
+  replica_.logger().warn("a peer refused this member",
+                         {{"peer", hex(by.value)},
+                          {"peer-name", replica_.name_of(by)},
+                          {"reason", refusal_name(verdict.refusal)},
+                          {"error", verdict.text},
+                          {"hint", alone ? "the data directory " + replica_.config.data_dir + " belongs to cluster " +
+                                               hex(replica_.cluster_id().value) +
+                                               ": if this member is to join the peer's cluster, stop it, remove the "
+                                               "directory (a first start with --initial-cluster-state new made it) and "
+                                               "start again with --initial-cluster-state existing"
+                                         : std::string()}});
+}
+
+// Two processes of one member: the peers keep the one that they know. The other one may only be early, behind a
+// connection that is dead and not yet given up.
+void PeerGate::refused_as_twin(const std::string& why, MemberId by) {
+  io::Nanos now = replica_.now();
+  auto [since, first] = refused_as_twin_since_.emplace(by, now);
+  if (first)
+    replica_.logger().warn("a peer knows another process of this member that is running", {{"peer", hex(by.value)}});
+  if (now - since->second < std::max(kTwinTimeout, 2 * replica_.config.election_timeout)) return;
+  std::string own;
+  for (const std::string& address : replica_.config.peer_listen_addresses) own += (own.empty() ? "" : ", ") + address;
+  replica_.fatal(
+      failed_precondition(why + "; this one listens for peers at " + own +
+                          ". Two processes must not run as one member, nor may a copy of a data directory come "
+                          "beside its original: stop one of them"));
+}
+
+}  // namespace fairlead::node

@@ -1,0 +1,63 @@
+// Which peers are let in at the handshake, and which of their messages reach Raft. Refused are members of another
+// cluster, removed ones, older releases, members that lost their data, and second processes of one member.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "server/node/history_guard.h"
+#include "server/node/peer_calls.h"
+#include "server/node/publisher.h"
+#include "server/node/removal.h"
+#include "server/node/replica.h"
+#include "server/node/roster.h"
+#include "server/node/version_monitor.h"
+
+namespace fairlead::node {
+
+class PeerGate {
+ public:
+  PeerGate(Replica& replica, PeerCalls& peer_calls, const Roster& roster, VersionMonitor& versions,
+           const Publisher& publisher, Removal& removal, HistoryGuard& histories)
+      : replica_(replica),
+        peer_calls_(peer_calls),
+        roster_(roster),
+        versions_(versions),
+        publisher_(publisher),
+        removal_(removal),
+        histories_(histories) {}
+
+  // Makes the transport. `on_new_incarnation`: StartGuard::Hooks::renewed.
+  void start(std::function<void(std::unique_ptr<peer::Channel>)> on_snapshot_channel,
+             std::function<void()> on_new_incarnation);
+  // False: it was meant to go out, and certainly did not.
+  bool send(raft::Message& message);
+  void on_appended(const raft::Entry& entry);
+
+ private:
+  peer::Hello own_hello(MemberId to, peer::ChannelKind kind) const;
+  peer::Verdict validate(const peer::Hello& theirs);
+  peer::Verdict validate_incarnation(const peer::Hello& theirs, const state::Member& known);
+  void on_connected(MemberId id, bool up);
+  void on_message(raft::Message message);
+  void on_refused(MemberId by, const peer::Verdict& verdict);
+  void refused_as_twin(const std::string& why, MemberId by);
+  void send_starts(MemberId to);
+
+  Replica& replica_;
+  PeerCalls& peer_calls_;
+  const Roster& roster_;
+  VersionMonitor& versions_;
+  const Publisher& publisher_;
+  Removal& removal_;
+  HistoryGuard& histories_;
+  std::map<MemberId, StoreId> logged_stores_;            // from attributes in the own log, applied or not
+  std::map<MemberId, uint64_t> incarnations_;            // the newest of each peer of release 0aa57c2
+  std::map<MemberId, io::Nanos> refused_as_twin_since_;  // by these peers
+  std::map<MemberId, std::pair<std::string, io::Nanos>> refusals_logged_;  // by peer: what, and when
+};
+
+}  // namespace fairlead::node

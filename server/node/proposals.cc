@@ -1,0 +1,164 @@
+#include "server/node/proposals.h"
+
+#include <algorithm>
+#include <cstring>
+
+#include "base/codec.h"
+#include "base/planted.h"
+
+namespace fairlead::node {
+
+uint64_t Proposals::next_request_id() { return (PLANTED(kRequestIdsReused) ? 0 : request_base_) + next_request_++; }
+
+void Proposals::propose_command(const state::Caller& caller, const mvcc::Command& command, OnFollower on_follower,
+                                ApplyDone done) {
+  payload_.clear();
+  const state::EntryKind kind = state::append_command_payload(payload_, caller, command);
+  if (payload_.size() > replica_.config.request_bytes_max)
+    return replica_.post([done = std::move(done)] { done(err_request_too_large(), nullptr); });
+  propose_entry(kind, payload_, on_follower, std::move(done));
+}
+
+void Proposals::propose_entry(state::EntryKind kind, std::string_view payload, OnFollower on_follower, ApplyDone done) {
+  Status refused;
+  if (replica_.stopping)
+    refused = err_stopped();
+  else if (pending_.size() >= kProposalsMax || pending_bytes_ + payload.size() > kProposalBytesMax)
+    refused = err_too_many_requests();
+  if (!refused.is_ok()) {
+    ++replica_.stats.proposals_failed;
+    replica_.post([done = std::move(done), refused] { done(refused, nullptr); });
+    return;
+  }
+  uint64_t id = next_request_id();
+  BytesBuilder builder(state::kEnvelopeBytes + payload.size());
+  char* p = builder.data();
+  *p = static_cast<char>(kind);
+  store_fixed(p + 1, replica_.id().value);
+  store_fixed(p + 9, id);
+  if (!payload.empty()) std::memcpy(p + state::kEnvelopeBytes, payload.data(), payload.size());
+  Bytes entry = std::move(builder).finish(state::kEnvelopeBytes + payload.size());
+  pending_bytes_ += entry.size();
+  pending_.emplace(id, Pending{std::move(done), entry.size(), on_follower == OnFollower::kFail,
+                               state::operation_of(kind, payload), replica_.now()});
+  deadlines_.emplace_back(replica_.now() + replica_.config.request_timeout(), id);
+  queue_.push_back({id, std::move(entry)});
+  has_new_ = true;
+}
+
+void Proposals::propose_first(state::EntryKind kind, std::string_view payload) {
+  const size_t before = queue_.size();
+  propose_entry(kind, payload, OnFollower::kFail, [](const Status&, const mvcc::ApplyResult*) {});
+  if (queue_.size() > before) std::rotate(queue_.begin(), std::prev(queue_.end()), queue_.end());
+}
+
+void Proposals::probe_write(Done done) {
+  propose_entry(state::kEntryProbe, {}, OnFollower::kForward,
+                [done = std::move(done)](const Status& status, const mvcc::ApplyResult*) { done(status); });
+}
+
+// What finds no leader, or a leader that cannot take more, waits for a later iteration or for its deadline.
+void Proposals::submit() {
+  has_new_ = false;
+  if (queue_.empty()) return;
+  if (!replica_.raft->is_leader()) {
+    std::vector<uint64_t> dropped;
+    std::erase_if(queue_, [&](const Queued& p) {
+      auto it = pending_.find(p.id);
+      if (it == pending_.end()) return true;  // timed out meanwhile
+      if (it->second.leader_only) dropped.push_back(p.id);
+      return it->second.leader_only;
+    });
+    for (uint64_t id : dropped) fail(id, err_leader_changed());
+    if (queue_.empty() || replica_.raft->leader().value == 0) return;
+  }
+  std::vector<Bytes> data;
+  size_t bytes = 0;
+  for (const Queued& p : queue_) {
+    bytes += p.entry.size();
+    if (!data.empty() && bytes > kProposeBatchBytesMax) break;
+    data.push_back(p.entry);
+  }
+  auto end = queue_.begin() + static_cast<ptrdiff_t>(data.size());
+  uint64_t last = std::prev(end)->id;
+  if (replica_.raft->is_leader()) {
+    if (!replica_.raft->propose(std::move(data)).ok()) return;
+  } else {
+    Result<raft::ForwardId> id = replica_.raft->forward(std::move(data));
+    if (!id.is_ok()) return;
+    forwarded_[*id] = {std::make_move_iterator(queue_.begin()), std::make_move_iterator(end)};
+  }
+  replica_.marks.proposed(last, replica_.now());
+  queue_.erase(queue_.begin(), end);
+  if (!queue_.empty()) replica_.schedule_iteration();
+}
+
+// A refusal promises that nothing was appended: then, and only then, the batch may be proposed again.
+void Proposals::on_forwarded(const raft::ProposeReply& reply) {
+  auto it = forwarded_.find(reply.id);
+  if (it == forwarded_.end()) return;
+  if (reply.error != raft::ProposeError::kNone) {
+    for (auto p = it->second.rbegin(); p != it->second.rend(); ++p)
+      if (pending_.contains(p->id)) queue_.push_front(std::move(*p));
+  }
+  forwarded_.erase(it);
+}
+
+void Proposals::on_applied(const state::Effects& effects, io::Nanos batch_began) {
+  if (effects.envelope.proposer != replica_.id()) return;
+  const uint64_t id = effects.envelope.request;
+  // Its outcome is not known: it came too late, or its first copy came with a snapshot.
+  if (effects.repeated) return fail(id, err_timeout());
+  auto it = pending_.find(id);
+  if (it == pending_.end()) return;  // timed out, or of an earlier incarnation
+  ApplyDone done = std::move(it->second.done);
+  replica_.observe_request(effects.operation, effects.result.status.is_ok(), it->second.since);
+  replica_.answering = {it->second.since, id, replica_.state().applied(), 0, 0, batch_began};
+  pending_bytes_ -= it->second.bytes;
+  pending_.erase(it);
+  done(effects.result.status, effects.is_command() ? &effects.result : nullptr);
+  replica_.answering = {};
+}
+
+void Proposals::fail(uint64_t id, const Status& why) {
+  auto it = pending_.find(id);
+  if (it == pending_.end()) return;
+  ApplyDone done = std::move(it->second.done);
+  replica_.observe_request(it->second.operation, false, it->second.since);
+  replica_.answering = {it->second.since, id, Index(), 0, 0, 0};
+  pending_bytes_ -= it->second.bytes;
+  pending_.erase(it);
+  ++replica_.stats.proposals_failed;
+  done(why, nullptr);
+  replica_.answering = {};
+}
+
+// Oldest first. What the callbacks propose stays.
+void Proposals::fail_all(const Status& why) {
+  for (const auto& [deadline, id] : std::exchange(deadlines_, {})) fail(id, why);
+}
+
+// What waits has the numbers of an incarnation that was forgotten. The log may hold other requests under these numbers.
+void Proposals::on_new_incarnation() {
+  request_base_ = replica_.request_id_base();
+  queue_.clear();
+  fail_all(err_timeout());
+}
+
+// Proposals whose outcome did not come in time: unknown to the client, never retried here.
+void Proposals::tick() {
+  io::Nanos now = replica_.now();
+  while (!deadlines_.empty() && deadlines_.front().first <= now) {
+    uint64_t id = deadlines_.front().second;
+    deadlines_.pop_front();
+    fail(id, err_timeout());
+  }
+  // Answered ones in front cost nothing to drop.
+  while (!deadlines_.empty() && !pending_.contains(deadlines_.front().second)) deadlines_.pop_front();
+  std::erase_if(queue_, [this](const Queued& p) { return !pending_.contains(p.id); });
+  std::erase_if(forwarded_, [this](const auto& f) {
+    return std::none_of(f.second.begin(), f.second.end(), [this](const Queued& p) { return pending_.contains(p.id); });
+  });
+}
+
+}  // namespace fairlead::node

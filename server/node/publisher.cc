@@ -1,0 +1,59 @@
+#include "server/node/publisher.h"
+
+#include <utility>
+
+#include "base/failpoint.h"
+#include "base/text.h"
+
+namespace fairlead::node {
+namespace {
+constexpr io::Nanos kPublishRetry = 100 * io::kMillisecond;
+}
+
+void Publisher::publish() {
+  if (replica_.stopping || published_ || replica_.leaving) return;
+  auto known = replica_.state().members().find(replica_.id());
+  if (known == replica_.state().members().end()) {  // a newcomer that has not applied its own addition
+    replica_.after(kPublishRetry, [this] { publish(); });
+    return;
+  }
+  FAILPOINT(beforePublishing);
+  state::Member self = known->second;
+  self.name = replica_.config.name_given || self.name.empty() ? replica_.config.name : self.name;
+  self.client_urls = replica_.config.advertise_client_urls;
+  self.store = replica_.store->identity().store;
+  self.start_counter = replica_.start_guard->counter();
+  proposals_.propose_entry(state::kEntryAttributes, state::encode_member(self), OnFollower::kForward,
+                           [this](const Status& status, const mvcc::ApplyResult*) {
+                             if (replica_.stopping) return;
+                             if (!status.is_ok()) {
+                               replica_.logger().warn("could not publish this member to the cluster; trying again",
+                                                      {{"error", status.message()}});
+                               replica_.after(kPublishRetry, [this] { publish(); });
+                               return;
+                             }
+                             check_published();
+                             if (!published_) publish();  // under the number of another start: see StartGuard
+                           });
+}
+
+void Publisher::on_applied(const state::Member& member) {
+  replica_.logger().info(
+      "published a member's attributes",
+      {{"member-id", hex(member.id.value)}, {"name", member.name}, {"start-counter", member.start_counter}});
+  if (member.id == replica_.id()) check_published();
+}
+
+// Once it is in the applied state, whether this start's proposal came back or a snapshot brought it.
+void Publisher::check_published() {
+  auto self = replica_.state().members().find(replica_.id());
+  if (published_ || replica_.stopping || self == replica_.state().members().end() ||
+      self->second.store != replica_.store->identity().store ||
+      self->second.start_counter != replica_.start_guard->counter())
+    return;
+  published_ = true;
+  replica_.start_guard->caught_up();
+  for (const auto& callback : std::exchange(callbacks_, {})) callback();
+}
+
+}  // namespace fairlead::node

@@ -1,0 +1,34 @@
+// Publishes this member's attributes through the log: name, client URLs, data directory and incarnation. Clients are
+// let in once that is applied.
+#pragma once
+
+#include <functional>
+#include <vector>
+
+#include "server/node/proposals.h"
+#include "server/node/replica.h"
+
+namespace fairlead::node {
+
+class Publisher {
+ public:
+  Publisher(Replica& replica, Proposals& proposals) : replica_(replica), proposals_(proposals) {}
+
+  void publish();  // tries until it is done
+  bool published() const { return published_; }
+  // Callbacks run in the order in which they were added.
+  void on_published(std::function<void()> callback) { callbacks_.push_back(std::move(callback)); }
+
+  void on_applied(const state::Member& member);
+  void on_state_replaced() { check_published(); }
+
+ private:
+  void check_published();
+
+  Replica& replica_;
+  Proposals& proposals_;
+  bool published_ = false;
+  std::vector<std::function<void()>> callbacks_;
+};
+
+}  // namespace fairlead::node

@@ -1,0 +1,93 @@
+#include "server/node/read_barrier.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/planted.h"
+
+namespace fairlead::node {
+namespace {
+constexpr io::Nanos kSlowReadIndex = 500 * io::kMillisecond;  // etcd asks its peers again then
+}
+
+void ReadBarrier::wait(Done ready) {
+  Status refused;
+  if (replica_.stopping)
+    refused = err_stopped();
+  else if (waiting_ >= kReadsMax)
+    refused = err_too_many_requests();
+  if (!refused.is_ok()) {
+    replica_.post([ready = std::move(ready), refused] { ready(refused); });
+    return;
+  }
+  if (PLANTED(kStaleRead)) {
+    replica_.post([ready = std::move(ready)] { ready(Status()); });
+    return;
+  }
+  ++waiting_;
+  new_reads_.push_back(std::move(ready));
+}
+
+void ReadBarrier::authorize(std::function<Status()> check, Done done) {
+  if (Status s = check(); s.is_ok()) return done(s);
+  wait([check = std::move(check), done = std::move(done)](const Status& barrier) {
+    Status s = check();
+    done(barrier.is_ok() || s.is_ok() ? s : barrier);
+  });
+}
+
+void ReadBarrier::submit() {
+  if (new_reads_.empty()) return;
+  Batch& batch = batches_.emplace_back();
+  batch.id = replica_.raft->read();
+  batch.deadline = replica_.now() + replica_.config.request_timeout();
+  batch.waiting = std::exchange(new_reads_, {});
+}
+
+void ReadBarrier::on_read_index(const raft::ReadReady& ready) {
+  for (Batch& batch : batches_) {
+    if (batch.id > ready.read_id || batch.index) continue;
+    batch.index = ready.index;
+    batch.through = replica_.now();
+  }
+}
+
+void ReadBarrier::release() {
+  if (replica_.install.switching) return;  // the index and the segments on disk do not belong together now
+  while (!batches_.empty() && batches_.front().index && replica_.state().applied() >= *batches_.front().index) {
+    io::Nanos asked = batches_.front().deadline - replica_.config.request_timeout();
+    if (replica_.now() - asked > kSlowReadIndex) ++replica_.stats.slow_read_indexes;
+    std::vector<Done> waiting = std::move(batches_.front().waiting);
+    io::Nanos through = std::max<io::Nanos>(batches_.front().through, 1);
+    batches_.pop_front();
+    waiting_ -= waiting.size();
+    replica_.answering = {asked, 0, Index(), asked, through, replica_.now()};
+    for (Done& done : waiting) done(Status());
+    replica_.answering = {};
+  }
+}
+
+// Also those time out that know their index and wait for it to be applied.
+void ReadBarrier::tick() {
+  std::vector<Done> late;
+  while (!batches_.empty() && batches_.front().deadline <= replica_.now()) {
+    for (Done& done : batches_.front().waiting) late.push_back(std::move(done));
+    batches_.pop_front();
+    ++replica_.stats.read_indexes_failed;
+    ++replica_.stats.slow_read_indexes;
+  }
+  waiting_ -= late.size();
+  for (Done& done : late) done(err_timeout());
+}
+
+void ReadBarrier::fail_all(const Status& why) {
+  std::vector<Done> all = std::move(new_reads_);
+  new_reads_.clear();
+  for (Batch& batch : batches_)
+    for (Done& done : batch.waiting) all.push_back(std::move(done));
+  batches_.clear();
+  waiting_ = 0;
+  for (Done& done : all) done(why);
+}
+
+}  // namespace fairlead::node

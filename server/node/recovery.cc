@@ -1,0 +1,160 @@
+// The start of a Replica: whose data directory this is, and what it holds.
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "base/text.h"
+#include "server/node/replica.h"
+#include "server/storage/pin_reader.h"
+
+namespace fairlead::node {
+namespace {
+
+// Into a cluster that runs: with an identity, the addresses of the others, and no state but what they send.
+Status join_args(const Config& config, storage::OpenArgs& args) {
+  if (!config.join)
+    return failed_precondition("the data directory " + config.data_dir +
+                               " is empty and --initial-cluster-state is existing, but the cluster was not asked");
+  const Config::Join& join = *config.join;
+  auto own = join.members.find(join.member);
+  CHECK(own != join.members.end(), "who joins is one of the members");
+  if (!own->second.name.empty() || !own->second.client_urls.empty())
+    return failed_precondition(
+        "the data directory " + config.data_dir +
+        " is empty and --initial-cluster-state is existing: a member that lost its data must not come back under its "
+        "old identity; remove it and add a new one, or restore the directory");
+  args.member = join.member;
+  args.cluster = join.cluster;
+  args.first_config = state::encode_cluster_config({}, join.members, {});
+  return {};
+}
+
+Status first_start_args(const Config& config, storage::OpenArgs& args) {
+  if (!config.initial_cluster_new) return join_args(config, args);
+  ASSIGN_OR_RETURN(const state::MemberMap members,
+                   state::bootstrap_members(config.initial_cluster, config.initial_cluster_token));
+  auto own = config.initial_cluster.find(config.name);
+  if (own == config.initial_cluster.end())
+    return invalid_argument(
+        "couldn't find local name \"" + config.name +
+        "\" in the initial cluster configuration: --name must be one of the names in --initial-cluster");
+  std::vector<MemberId> ids;
+  for (const auto& [id, member] : members) ids.push_back(id);
+  args.member = state::bootstrap_member_id(own->second, config.initial_cluster_token);
+  args.cluster = state::bootstrap_cluster_id(ids);
+  args.first_config = state::encode_cluster_config(state::configuration_of(members), members, {});
+  return {};
+}
+
+// A directory of another member or cluster is refused by name.
+Status check_identity(const Config& config, const state::ClusterConfig& cluster, const storage::Identity& identity,
+                      io::Logger& logger) {
+  const state::MemberMap& members = cluster.members;
+  if (std::binary_search(cluster.removed.begin(), cluster.removed.end(), identity.member))
+    return failed_precondition("the data directory " + config.data_dir + " belongs to member " +
+                               hex(identity.member.value) +
+                               ", which is not part of its own cluster any more: it was removed; start with an empty "
+                               "directory as a new member");
+  auto it = members.find(identity.member);
+  if (it == members.end()) return {};  // it joined, and has not yet applied that
+  // Another name is published, as with etcd; the name of another member means that directories were mixed up.
+  if (config.name_given && it->second.name != config.name) {
+    auto owner = std::find_if(members.begin(), members.end(), [&](const auto& m) {
+      return m.first != identity.member && m.second.name == config.name;
+    });
+    if (owner != members.end() && !it->second.name.empty())
+      return failed_precondition("the data directory " + config.data_dir + " belongs to member \"" + it->second.name +
+                                 "\" (" + hex(identity.member.value) + ") of cluster " + hex(identity.cluster.value) +
+                                 ", but this process was started as \"" + config.name + "\", which is member " +
+                                 hex(owner->first.value) + ": point --data-dir at this member's own directory");
+    if (!it->second.name.empty())
+      logger.info(
+          "this member takes another name",
+          {{"local-member-id", hex(identity.member.value)}, {"old-name", it->second.name}, {"name", config.name}});
+  }
+  // IDs are made from the token at bootstrap only: a member that joined later, or a cluster that changed, tells
+  // nothing.
+  bool as_bootstrapped = config.initial_cluster_new && cluster.removed.empty();
+  if (as_bootstrapped && config.token_given && config.initial_cluster.contains(config.name)) {
+    Result<state::MemberMap> wanted = state::bootstrap_members(config.initial_cluster, config.initial_cluster_token);
+    MemberId own = state::bootstrap_member_id(config.initial_cluster.at(config.name), config.initial_cluster_token);
+    // The same peer URLs under another token give another id: the directory is left over from another cluster.
+    bool known = wanted.is_ok() &&
+                 std::any_of(wanted->begin(), wanted->end(), [&](const auto& m) { return members.contains(m.first); });
+    if (wanted.is_ok() && !known && it->second.peer_urls == wanted->at(own).peer_urls)
+      return failed_precondition(
+          "the data directory " + config.data_dir + " belongs to cluster " + hex(identity.cluster.value) +
+          " which was made with another --initial-cluster-token; use an empty directory for the new cluster");
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<storage::RecoveredLog> Replica::recover() {
+  storage::OpenArgs args;
+  args.dir = config.data_dir;
+  args.log_dir = config.log_dir;
+  args.options.log.first_segment_bytes = config.log_first_segment_bytes;
+  args.options.log.segment_bytes = config.log_segment_bytes;
+  args.options.log.cache_bytes_max = config.recent_entries_bytes;
+  ASSIGN_OR_RETURN(std::optional<storage::Identity> known, storage::Store::peek(world, config.data_dir));
+  first_start_ = args.may_create = !known;
+  if (first_start_) RETURN_IF_ERROR(first_start_args(config, args));
+  ASSIGN_OR_RETURN(storage::Store::Opened opened, storage::Store::open(world, args));
+  store = std::move(opened.store);
+  log = std::move(opened.log.log);
+  // Before the index is loaded, which may take long.
+  ASSIGN_OR_RETURN(state::ClusterConfig cluster, state::decode_cluster_config(store->state().config));
+  RETURN_IF_ERROR(check_identity(config, cluster, store->identity(), logger()));
+
+  storage::PinReader reader(*world.disk, store->dir(), store->pin());
+  ASSIGN_OR_RETURN(auto keys, reader.load_keyspace({config.value_cache_bytes}));
+  ASSIGN_OR_RETURN(state_, load_state(std::move(keys)));
+  ASSIGN_OR_RETURN(start_guard, StartGuard::open(world, config.data_dir, id(), store->identity().start_counter,
+                                                 config.accept_old_data));
+  return std::move(opened.log);
+}
+
+Result<state::State> Replica::load_state(std::unique_ptr<mvcc::Keyspace> loaded) const {
+  const storage::StoreState& stored = store->state();
+  const state::Metadata metadata{stored.applied, stored.applied_term, stored.config, stored.feature_level};
+  ASSIGN_OR_RETURN(state::State next, state::State::load(std::move(loaded), metadata));
+  RETURN_IF_ERROR(next.check_version(config.level));
+  RETURN_IF_ERROR(next.check_feature_level(config.feature_level, config.data_dir));
+  return next;
+}
+
+void Replica::restore_raft(storage::RecoveredLog recovered, Bytes forced_change) {
+  raft::Options options;
+  options.id = id();
+  options.start_counter = start_guard->counter();
+  options.seed = world.random->next();
+  options.heartbeat_ticks = 1;
+  options.election_ticks =
+      static_cast<uint32_t>(std::max<io::Nanos>(3, config.election_timeout / config.heartbeat_interval));
+  options.memory_bytes_max = config.recent_entries_bytes;
+  raft::Restored restored;
+  restored.hard_state = recovered.hard_state;
+  restored.applied = state_.applied();
+  restored.config = state_.configuration();
+  restored.log_start = recovered.start - 1;
+  restored.log_start_term = recovered.term_before_start;
+  restored.needs_snapshot = state_.joining();
+  restored.entries = std::move(recovered.entries);
+  restored.take_over = std::move(forced_change);
+  raft = std::make_unique<raft::Raft>(options, std::move(restored));
+  logger().info(first_start_ ? "started with a new data directory" : "recovered the data directory",
+                {{"data-dir", config.data_dir},
+                 {"cluster-id", hex(cluster_id().value)},
+                 {"member-id", hex(id().value)},
+                 {"applied-index", state_.applied().value},
+                 {"last-index", raft->last_index().value},
+                 {"revision", keyspace().revision()},
+                 {"start-counter", start_guard->counter()},
+                 {"log-io", world.disk->log_mode()}});
+}
+
+}  // namespace fairlead::node

@@ -1,0 +1,36 @@
+#include "server/node/replica.h"
+
+#include <utility>
+
+namespace fairlead::node {
+
+// Empty where it is not known.
+std::string Replica::name_of(MemberId id) const {
+  auto it = state().members().find(id);
+  return it == state().members().end() ? std::string() : it->second.name;
+}
+
+void Replica::post(std::function<void()> closure) { world.loop->post(lifetime_.guard(std::move(closure))); }
+
+io::TimerId Replica::after(io::Nanos delay, std::function<void()> closure) {
+  return world.loop->add_timer(now() + delay, lifetime_.guard(std::move(closure)));
+}
+
+void Replica::run_on_worker(std::function<void()> work, std::function<void()> done) {
+  world.workers->run(std::move(work), lifetime_.guard(std::move(done)));
+}
+
+void Replica::schedule_iteration() {
+  if (!std::exchange(iteration_scheduled_, true)) world.loop->post([] {});
+}
+
+void Replica::fatal(const Status& why) {
+  if (failed_) return;
+  failed_ = true;
+  logger().log(io::LogLevel::kFatal, "this member cannot go on", {{"error", why.message()}});
+  stopping = true;
+  stopped = true;
+  if (on_fatal_) on_fatal_(why);
+}
+
+}  // namespace fairlead::node

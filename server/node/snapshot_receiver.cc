@@ -1,0 +1,187 @@
+#include "server/node/snapshot_receiver.h"
+
+#include <algorithm>
+
+#include "base/codec.h"
+
+namespace fairlead::node {
+
+void SnapshotReceiver::close() {
+  transfer_.cancel_callbacks();
+  close_later(*replica_.world.loop, std::move(channel_));
+  files_.reset();
+}
+
+peer::Hello SnapshotReceiver::own_hello(peer::Channel& c) {
+  return replica_.transport->hello(c.theirs().from, peer::ChannelKind::kSnapshot);
+}
+
+void SnapshotReceiver::take(std::unique_ptr<peer::Channel> channel) {
+  close_later(*replica_.world.loop, std::move(channel_));
+  channel_ = std::move(channel);
+  channel_->set_handler(this);
+}
+
+void SnapshotReceiver::on_closed(peer::Channel& c, const Status&) {
+  if (&c != channel_.get()) return;
+  close_later(*replica_.world.loop, std::move(channel_));
+  wanted_.clear();
+  arrived_.clear();
+}
+
+void SnapshotReceiver::refuse(const std::string& why, Index there) {
+  replica_.logger().warn("refused or gave up a snapshot", {{"reason", why}});
+  if (std::exchange(began_, -1) >= 0) end_of_receiving(false);
+  if (!channel_) return;
+  std::string head;
+  put_lengthed(head, why);
+  put_fixed(head, there.value);
+  channel_->send(kNo, head);
+  channel_->flush();
+}
+
+void SnapshotReceiver::on_frame(peer::Channel& c, uint8_t type, std::string_view head, const Bytes& body) {
+  if (&c != channel_.get()) return;
+  if (type == kOffer) on_offer(head, body);
+  if (type == kPiece) on_piece(head, body);
+}
+
+void SnapshotReceiver::on_offer(std::string_view head, const Bytes& manifest) {
+  Reader in(head);
+  Index applied(in.fixed<uint64_t>());
+  if (!in.ok()) return refuse("malformed offer");
+  if (installing_ || writing_ || replica_.stopping) return refuse("busy with another snapshot");
+  if (!replica_.raft->wants_snapshot(applied) && !repair_.wants_state()) {
+    return refuse("not needed: this member has that state already", replica_.raft->commit());
+  }
+  if (!files_ || manifest_ != manifest.view()) {
+    Result<std::unique_ptr<storage::Receiver>> files = replica_.store->receive(manifest.view(), std::move(files_));
+    if (!files.is_ok()) return refuse(files.status().to_string());
+    files_ = std::move(*files);
+    manifest_ = manifest.to_string();
+  }
+  uint64_t needed = 0;
+  for (size_t i = 0; i < files_->file_count(); ++i) needed += files_->file_size(i) - files_->received(i);
+  if (Status room = space_.room_for(needed); !room.is_ok()) return refuse(room.to_string());
+  applied_ = applied;
+  damaged_files_ = 0;
+  if (began_ < 0) {
+    began_ = replica_.now();
+    sender_ = channel_->theirs().from;
+    replica_.stats.snapshots_from[sender_].in_flight = 1;
+  }
+  want_from_start();
+}
+
+void SnapshotReceiver::end_of_receiving(bool succeeded) {
+  SnapshotStats& stats = replica_.stats.snapshots_from[sender_];
+  stats.in_flight = 0;
+  ++(succeeded ? stats.succeeded : stats.failed);
+}
+
+void SnapshotReceiver::want_from_start() {
+  wanted_.clear();
+  arrived_.clear();
+  next_want_ = {0, files_->file_count() == 0 ? 0 : files_->received(0)};
+  if (files_->complete()) return install();
+  want_more();
+}
+
+void SnapshotReceiver::want_more() {
+  if (!channel_) return;
+  while (wanted_.size() + arrived_.size() + writing_ < kPiecesInFlight && next_want_.file < files_->file_count()) {
+    uint64_t left = files_->file_size(next_want_.file) - next_want_.offset;
+    if (left == 0) {
+      ++next_want_.file;
+      next_want_.offset = next_want_.file < files_->file_count() ? files_->received(next_want_.file) : 0;
+      continue;
+    }
+    wanted_.push_back(next_want_);
+    channel_->send(kWant, snapshot_head(next_want_.file, next_want_.offset));
+    next_want_.offset += std::min<uint64_t>(left, kPieceBytes);
+  }
+  channel_->flush();
+}
+
+// What was asked for before a file turned out to be damaged may still come: only the next in order counts.
+void SnapshotReceiver::on_piece(std::string_view head, const Bytes& piece) {
+  Reader in(head);
+  auto file = in.fixed<uint64_t>();
+  auto offset = in.fixed<uint64_t>();
+  if (!in.ok() || !files_ || wanted_.empty() || file != wanted_.front().file || offset != wanted_.front().offset)
+    return;
+  if (piece.size() != std::min<uint64_t>(files_->file_size(file) - offset, kPieceBytes))
+    return refuse("a piece of another length");
+  wanted_.pop_front();
+  arrived_.emplace_back(file, piece);
+  write_next();
+}
+
+void SnapshotReceiver::write_next() {
+  if (writing_ || arrived_.empty()) return;
+  auto [file, piece] = std::move(arrived_.front());
+  arrived_.pop_front();
+  writing_ = true;
+  files_->write(file, std::move(piece), transfer_.guard([this](Status status) {
+    writing_ = false;
+    if (status.code() == Code::kDataLoss) {
+      if (++damaged_files_ >= kDamagedFilesMax)
+        return refuse("what arrives is damaged, again and again; is the sender's disk? " + status.to_string());
+      return want_from_start();  // the damaged file once more, from its beginning
+    }
+    if (!status.is_ok()) {
+      files_.reset();
+      return refuse(status.to_string());
+    }
+    if (files_->complete()) return install();
+    want_more();
+    write_next();
+  }));
+}
+
+// Behind the log of a member that lags; or, the log staying as it is, in the place of damaged segments.
+bool SnapshotReceiver::of_use(Index applied) const {
+  return !replica_.stopping && (replica_.raft->wants_snapshot(applied) || repair_.takes(applied));
+}
+
+void SnapshotReceiver::install() {
+  if (!of_use(applied_)) {
+    if (repair_.wants_state() && !installing_) {
+      refuse("this member has gone on meanwhile", replica_.raft->commit());
+      return repair_.overtaken();  // the next offer's files are mostly these
+    }
+    files_.reset();
+    if (std::exchange(installing_, false)) {  // it waited for a checkpoint; nothing was switched yet
+      install_.set_paused(false);
+      replica_.schedule_iteration();
+    }
+    return refuse("not needed any more", replica_.stopping ? Index() : replica_.raft->commit());
+  }
+  installing_ = true;
+  install_.set_paused(true);
+  if (install_.store_busy()) {
+    replica_.after(10 * io::kMillisecond, transfer_.guard([this] { install(); }));
+    return;
+  }
+  install_.run(std::move(files_), [this](const Status& status) {
+    if (!status.is_ok()) {
+      installing_ = false;
+      return refuse(status.to_string());
+    }
+    repair_.installed();
+    manifest_.clear();
+  });
+}
+
+void SnapshotReceiver::installed() {
+  installing_ = false;
+  if (io::Nanos began = std::exchange(began_, -1); began >= 0) {
+    end_of_receiving(true);
+    replica_.stats.snapshots_from[sender_].seconds.observe(static_cast<double>(replica_.now() - began) / 1e9);
+  }
+  if (!channel_) return;
+  channel_->send(kDone, snapshot_head(applied_.value, 0));
+  channel_->flush();
+}
+
+}  // namespace fairlead::node

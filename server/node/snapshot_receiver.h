@@ -1,0 +1,73 @@
+// Fetches the files of a snapshot (snapshot_protocol.h), and has them installed.
+#pragma once
+
+#include <deque>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "base/lifetime.h"
+#include "server/node/repair.h"
+#include "server/node/replica.h"
+#include "server/node/snapshot_install.h"
+#include "server/node/snapshot_protocol.h"
+#include "server/node/space_monitor.h"
+
+namespace fairlead::node {
+
+class SnapshotReceiver final : public peer::ChannelHandler {
+ public:
+  SnapshotReceiver(Replica& replica, SnapshotInstall& install, const SpaceMonitor& space, Repair& repair)
+      : replica_(replica), install_(install), space_(space), repair_(repair) {}
+  ~SnapshotReceiver() override { close(); }
+
+  // A new connection takes the place of the one before.
+  void take(std::unique_ptr<peer::Channel> channel);
+  // The installed state and the log behind it are durable: the sender is told.
+  void installed();
+  bool installing() const { return installing_; }
+  bool receiving() const { return installing_ || (channel_ && files_); }
+  void close();
+
+ private:
+  peer::Hello own_hello(peer::Channel&) override;
+  peer::Verdict judge(peer::Channel&, const peer::Hello&) override { return {}; }
+  void on_established(peer::Channel&) override {}
+  void on_frame(peer::Channel&, uint8_t type, std::string_view head, const Bytes& body) override;
+  void on_refused(peer::Channel&, const peer::Verdict&) override {}
+  void on_closed(peer::Channel&, const Status& why) override;
+  void on_offer(std::string_view head, const Bytes& manifest);
+  void on_piece(std::string_view head, const Bytes& piece);
+  void want_from_start();  // of what is not there yet
+  void want_more();
+  void write_next();
+  bool of_use(Index applied) const;
+  void install();
+  void refuse(const std::string& why, Index there = {});
+  void end_of_receiving(bool succeeded);
+
+  Replica& replica_;
+  SnapshotInstall& install_;
+  const SpaceMonitor& space_;
+  Repair& repair_;
+  std::unique_ptr<peer::Channel> channel_;
+  std::unique_ptr<storage::Receiver> files_;
+  std::string manifest_;  // of files_: the same offer goes on where it was
+  Index applied_;
+  int damaged_files_ = 0;  // since the offer
+  io::Nanos began_ = -1;   // of what is received now, interruptions included; -1: nothing is
+  MemberId sender_;
+  bool writing_ = false;
+  bool installing_ = false;
+  struct Want {
+    size_t file = 0;
+    uint64_t offset = 0;
+  };
+  Want next_want_;                                // what is asked for next
+  std::deque<Want> wanted_;                       // asked for, in order
+  std::deque<std::pair<size_t, Bytes>> arrived_;  // file, piece: to be written, in order
+  Lifetime transfer_;                             // cancelled by close()
+};
+
+}  // namespace fairlead::node

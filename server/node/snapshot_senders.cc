@@ -1,0 +1,190 @@
+#include "server/node/snapshot_senders.h"
+
+#include <deque>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "base/codec.h"
+#include "base/lifetime.h"
+#include "base/text.h"
+#include "server/node/snapshot_protocol.h"
+
+namespace fairlead::node {
+
+class SnapshotSenders::Sender final : public peer::ChannelHandler {
+ public:
+  Sender(Replica& replica, MemberId to) : replica_(replica), to_(to) {}
+  ~Sender() override;
+  void start();
+  bool over() const { return over_; }
+  Index applied() const { return info_.applied; }  // what it brings the receiver to
+
+ private:
+  peer::Hello own_hello(peer::Channel&) override;
+  peer::Verdict judge(peer::Channel&, const peer::Hello& theirs) override;
+  void on_established(peer::Channel&) override;
+  void on_frame(peer::Channel&, uint8_t type, std::string_view head, const Bytes& body) override;
+  void on_refused(peer::Channel&, const peer::Verdict&) override {}
+  void on_closed(peer::Channel&, const Status& why) override;
+  void send_pieces();
+  void finish(bool sent, const std::string& why, Index there = {});
+  void watch_idle();
+
+  Replica& replica_;
+  const MemberId to_;
+  storage::SnapshotInfo info_;
+  std::deque<std::pair<size_t, uint64_t>> wanted_;  // file, offset; the first is being read if reading_
+  bool reading_ = false;
+  std::unique_ptr<peer::Channel> channel_;
+  Lifetime lifetime_;
+  io::TimerId idle_timer_ = 0;
+  io::Nanos began_ = 0;
+  bool over_ = false;
+};
+
+// One that is over may outlive the node: it holds nothing of it any more.
+SnapshotSenders::Sender::~Sender() {
+  if (over_) return;
+  replica_.world.loop->cancel_timer(idle_timer_);
+  close_later(*replica_.world.loop, std::move(channel_));
+}
+
+void SnapshotSenders::Sender::start() {
+  info_ = replica_.store->snapshot();
+  began_ = replica_.now();
+  ++replica_.stats.snapshots_to[to_].in_flight;
+  channel_ = replica_.transport->dial_snapshot(to_, this);
+  // Never an outcome inside the iteration that asked for the snapshot.
+  if (!channel_) {
+    replica_.post(lifetime_.guard([this] { finish(false, "no address is known"); }));
+    return;
+  }
+  replica_.logger().info("sending a snapshot", {{"to", hex(to_.value)},
+                                                {"to-name", replica_.name_of(to_)},
+                                                {"applied-index", info_.applied.value},
+                                                {"bytes", info_.bytes},
+                                                {"files", info_.files.size()}});
+  channel_->start();
+  watch_idle();
+}
+
+void SnapshotSenders::Sender::watch_idle() {
+  replica_.world.loop->cancel_timer(idle_timer_);
+  idle_timer_ = replica_.after(kSnapshotIdleTimeout, [this] {
+    idle_timer_ = 0;
+    finish(false, "no progress for 30 seconds");
+  });
+}
+
+peer::Hello SnapshotSenders::Sender::own_hello(peer::Channel&) {
+  return replica_.transport->hello(to_, peer::ChannelKind::kSnapshot);
+}
+
+peer::Verdict SnapshotSenders::Sender::judge(peer::Channel&, const peer::Hello& theirs) {
+  if (theirs.from != to_) return {peer::Refusal::kNotMe, "another member answers at this address: check the peer URLs"};
+  return replica_.transport->judge(theirs);
+}
+
+void SnapshotSenders::Sender::on_established(peer::Channel&) {
+  std::string head = snapshot_head(info_.applied.value, info_.applied_term.value);
+  put_fixed(head, replica_.raft->term().value);
+  channel_->send(kOffer, head, Bytes::copy(info_.manifest));
+  channel_->flush();
+}
+
+void SnapshotSenders::Sender::on_frame(peer::Channel&, uint8_t type, std::string_view head, const Bytes&) {
+  if (over_) return;
+  watch_idle();
+  Reader in(head);
+  if (type == kWant) {
+    auto file = in.fixed<uint64_t>();
+    auto offset = in.fixed<uint64_t>();
+    if (!in.ok() || file >= info_.files.size() || offset >= info_.files[file].size_bytes)
+      return finish(false, "the receiver asked for what is not there");
+    if (wanted_.size() >= 4 * kPiecesInFlight) return finish(false, "the receiver asks for too much at once");
+    wanted_.emplace_back(file, offset);
+    send_pieces();
+  } else if (type == kDone) {
+    finish(true, "");
+  } else if (type == kNo) {
+    std::string why(in.lengthed());
+    Index there(in.fixed<uint64_t>());
+    finish(false, why, in.ok() ? there : Index());
+  }
+}
+
+// One read at a time, so that answers leave in the order of the questions.
+void SnapshotSenders::Sender::send_pieces() {
+  if (reading_ || wanted_.empty()) return;
+  reading_ = true;
+  auto [file, offset] = wanted_.front();
+  replica_.store->read_file(info_, file, offset, kPieceBytes,
+                            lifetime_.guard([this, file = file, offset = offset](Result<Bytes> piece) {
+                              if (over_) return;
+                              if (!piece.is_ok()) return finish(false, piece.status().to_string());
+                              reading_ = false;
+                              wanted_.pop_front();
+                              channel_->send(kPiece, snapshot_head(file, offset), std::move(*piece));
+                              channel_->flush();
+                              send_pieces();
+                            }));
+}
+
+void SnapshotSenders::Sender::on_closed(peer::Channel&, const Status& why) { finish(false, why.to_string()); }
+
+// One that the receiver has no need of says where to go on, as if it had been installed: the leader may have forgotten,
+// or never heard, how far a member is that died behind an install.
+void SnapshotSenders::Sender::finish(bool sent, const std::string& why, Index there) {
+  if (over_) return;
+  over_ = true;
+  replica_.world.loop->cancel_timer(idle_timer_);
+  idle_timer_ = 0;
+  close_later(*replica_.world.loop, std::move(channel_));
+  SnapshotStats& stats = replica_.stats.snapshots_to[to_];
+  --stats.in_flight;
+  ++(sent ? stats.succeeded : stats.failed);
+  if (sent) stats.seconds.observe(static_cast<double>(replica_.now() - began_) / 1e9);
+  if (sent) {
+    ++replica_.stats.snapshots_sent;
+    replica_.logger().info(
+        "a snapshot was installed by a peer",
+        {{"peer", hex(to_.value)}, {"peer-name", replica_.name_of(to_)}, {"applied-index", info_.applied.value}});
+    replica_.raft->snapshot_sent(to_, info_.applied);
+  } else {
+    replica_.logger().warn("a snapshot could not be sent",
+                           {{"to", hex(to_.value)}, {"to-name", replica_.name_of(to_)}, {"error", why}});
+    if (there >= info_.applied && there)
+      replica_.raft->snapshot_sent(to_, there);
+    else
+      replica_.raft->snapshot_failed(to_);
+  }
+  info_ = {};  // the pin
+}
+
+void SnapshotSenders::send(MemberId to) {
+  // A checkpoint from before the last change of the members would not do: who starts from it would look for members
+  // that have left, and take nothing from those that are there. It asks again, and there is a newer one then.
+  const Index applied = replica_.store->state().applied;
+  const bool outdated =
+      applied < replica_.raft->config_index() && replica_.raft->config_index() <= replica_.state().applied();
+  if (applied.value == 0 || outdated) {
+    checkpointer_.request();
+    replica_.post([this, to] { replica_.raft->snapshot_failed(to); });
+    return;
+  }
+  std::shared_ptr<Sender>& sender = senders_[to];
+  if (sender && !sender->over()) return;
+  if (sender) replica_.post([old = sender] {});  // it may be inside one of its callbacks
+  sender = std::make_shared<Sender>(replica_, to);
+  sender->start();
+}
+
+std::optional<Index> SnapshotSenders::oldest_in_flight() const {
+  std::optional<Index> oldest;
+  for (const auto& [to, sender] : senders_)
+    if (!sender->over() && (!oldest || sender->applied() < *oldest)) oldest = sender->applied();
+  return oldest;
+}
+
+}  // namespace fairlead::node

@@ -1,0 +1,191 @@
+#include "server/node/space_monitor.h"
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "base/planted.h"
+#include "server/storage/ballast.h"
+
+namespace fairlead::node {
+namespace {
+
+constexpr io::Nanos kAlarmTick = 1 * io::kSecond;
+constexpr io::Nanos kDiskDisarmDelay = 10 * io::kSecond;  // after a disk was full: its room is measured, not guessed
+constexpr uint64_t kDisarmNumerator = 9, kDisarmDenominator = 10;  // of the quota
+constexpr io::Nanos kMeasureSoon = io::kSecond;
+constexpr io::Nanos kDefragmentInterval = 5 * io::kSecond;
+constexpr uint64_t kCheckShare = 16;      // of the floor, written since the last check
+constexpr uint64_t kCheckStep = 1 << 20;  // before the first measurement
+
+struct Measurement {
+  Room::Free free;
+  Status status;
+};
+
+// On a worker.
+void measure_free_space(io::Disk& disk, const std::string& dir, const std::string& log_dir, uint64_t ballast_bytes,
+                        uint64_t ballast_from, Measurement& out) {
+  Result<uint64_t> data = disk.free_bytes(dir);
+  Result<uint64_t> log = log_dir.empty() ? data : disk.free_bytes(log_dir);
+  out.status = data.is_ok() ? log.status() : data.status();
+  if (!out.status.is_ok()) return;
+  out.free = {*data, *log, !log_dir.empty()};
+  if (ballast_bytes > 0 && *data >= ballast_from) storage::make_ballast(disk, dir, ballast_bytes);
+}
+
+}  // namespace
+
+void SpaceMonitor::start() {
+  alarm_tick();
+  measure();
+}
+
+void SpaceMonitor::admit(const state::Caller& caller, const mvcc::Command& command, ApplyDone done) {
+  if (over_quota(command)) return refuse(std::move(done));
+  proposals_.propose_command(caller, command, OnFollower::kForward, std::move(done));
+}
+
+uint64_t SpaceMonitor::quota_bytes() const {
+  if (replica_.config.quota_bytes < 0) return 0;
+  return replica_.config.quota_bytes == 0 ? state::kQuotaDefaultBytes
+                                          : static_cast<uint64_t>(replica_.config.quota_bytes);
+}
+
+bool SpaceMonitor::over_quota(const mvcc::Command& command) const {
+  if (replica_.config.quota_bytes < 0 && !room_.low()) return false;
+  uint64_t cost = state::quota_cost(command);
+  if (cost == 0) return false;
+  return room_.low() ||
+         (replica_.config.quota_bytes >= 0 && replica_.keyspace().bytes_logical() + cost >= quota_bytes());
+}
+
+// As etcd: the alarm is on by the time the client reads the error.
+void SpaceMonitor::refuse(ApplyDone done) {
+  ++replica_.stats.proposals_failed;
+  state::Alarm own{replica_.id(), state::AlarmType::kNoSpace};
+  if (replica_.state().alarms().all().contains(own) || refused_.size() >= kProposalsMax) {
+    replica_.post([done = std::move(done)] { done(state::err_no_space(), nullptr); });
+    return;
+  }
+  refused_.push_back(std::move(done));
+  if (refused_.size() > 1) return;  // it is on its way
+  replica_.logger().warn(
+      room_.low() ? "the disk is almost full: raising alarm NOSPACE" : "the quota is reached: raising alarm NOSPACE",
+      {{"logical-bytes", replica_.keyspace().bytes_logical()}, {"quota-bytes", quota_bytes()}});
+  alarms_.change(state::AlarmAction::kActivate, own, [this](const Status&, const std::vector<state::Alarm>&) {
+    for (ApplyDone& refused : std::exchange(refused_, {})) refused(state::err_no_space(), nullptr);
+  });
+}
+
+Room::Taken SpaceMonitor::taken_space() const {
+  return {replica_.store->stats().bytes, replica_.log->bytes_on_disk(), replica_.keyspace().stats().bytes_tail};
+}
+
+Status SpaceMonitor::room_for(uint64_t bytes) const {
+  if (!room_.known()) return {};
+  const uint64_t free = room_.for_data(taken_space());
+  return free >= bytes ? Status() : storage::no_room(replica_.config.data_dir, bytes, free);
+}
+
+// Above this a checkpoint gives the log's space back.
+uint64_t SpaceMonitor::log_bytes_max() const {
+  return room_.log_share(taken_space(), replica_.config.checkpoint_log_bytes + replica_.config.log_keep_bytes);
+}
+
+void SpaceMonitor::measure() {
+  if (replica_.config.free_space_floor_bytes == 0 || replica_.stopped || measuring_) return;
+  measuring_ = true;
+  replica_.world.loop->cancel_timer(std::exchange(measure_timer_, 0));
+  const Room::Taken then = taken_space();
+  const uint64_t ballast_from = 2 * (room_.known() ? room_.floor() : 0) + 2 * replica_.config.ballast_bytes;
+  auto measured = std::make_shared<Measurement>();
+  replica_.run_on_worker([measured, disk = replica_.world.disk, dir = replica_.config.data_dir,
+                          log_dir = replica_.config.log_dir, ballast = replica_.config.ballast_bytes,
+                          ballast_from] { measure_free_space(*disk, dir, log_dir, ballast, ballast_from, *measured); },
+                         [this, measured, then] {
+                           if (replica_.stopped) return;
+                           measuring_ = false;
+                           if (measured->status.is_ok()) {
+                             room_.looked(measured->free, then);
+                             replica_.stats.free_bytes = std::min(measured->free.data, measured->free.log);
+                           }
+                           check_space();
+                           const bool soon = room_.low() || room_.tight(taken_space());
+                           const io::Nanos after = soon ? std::min(kMeasureSoon, replica_.config.space_look_interval)
+                                                        : replica_.config.space_look_interval;
+                           measure_timer_ = replica_.after(after, [this] {
+                             measure_timer_ = 0;
+                             measure();
+                           });
+                         });
+}
+
+// Every iteration: cheap while little was written.
+void SpaceMonitor::count_own_writes() {
+  const uint64_t written = replica_.log->stats().bytes;
+  const uint64_t step = room_.known() ? room_.floor() / kCheckShare : kCheckStep;
+  if (written - log_bytes_checked_ < step && replica_.log->short_of_room() == log_was_short_) return;
+  log_bytes_checked_ = written;
+  const bool before = room_.low();
+  check_space();
+  if (room_.low() && !before) measure();
+}
+
+void SpaceMonitor::check_space() {
+  const bool before = room_.low();
+  log_was_short_ = replica_.log->short_of_room();
+  if (!room_.judge(taken_space(), log_was_short_)) return;
+  was_low_ = true;
+  if (!before)
+    replica_.logger().error("the disk is almost full, or has no inodes left: free some of it",
+                            {{"free-bytes", replica_.stats.free_bytes}, {"floor-bytes", room_.floor()}});
+  state::Alarm own{replica_.id(), state::AlarmType::kNoSpace};
+  if (replica_.has_leader() && !replica_.stopping && !replica_.state().alarms().all().contains(own) &&
+      !alarm_proposed_) {
+    alarm_proposed_ = true;
+    alarms_.change(state::AlarmAction::kActivate, own,
+                   [this](const Status&, const std::vector<state::Alarm>&) { alarm_proposed_ = false; });
+  }
+  // What is dead goes without waiting for the share at which it usually does.
+  const io::Nanos now = replica_.now();
+  const bool dead = replica_.keyspace().stats().deaths_unwritten > 0 || replica_.store->stats().dead_records > 0;
+  if (!dead || checkpointer_.defragmenting() || now - defragmented_at_ < kDefragmentInterval) return;
+  defragmented_at_ = now;
+  checkpointer_.defragment();
+}
+
+// Its own, which only the member itself can judge; and the leader those of members that cannot speak for themselves.
+bool SpaceMonitor::ends_alarm_of(MemberId member) const {
+  if (member == replica_.id()) return true;
+  if (!replica_.raft->is_leader()) return false;
+  auto peers = replica_.transport->stats();
+  auto it = peers.find(member);
+  return it == peers.end() || !it->second.connected;
+}
+
+// NOSPACE ends by itself once there has been room for a while.
+void SpaceMonitor::alarm_tick() {
+  if (replica_.stopped) return;
+  replica_.after(kAlarmTick, [this] { alarm_tick(); });
+  io::Nanos now = replica_.now();
+  bool room =
+      !room_.low() && (replica_.config.quota_bytes < 0 ||
+                       replica_.keyspace().bytes_logical() < quota_bytes() / kDisarmDenominator * kDisarmNumerator);
+  if (!room || replica_.config.auto_disarm_delay <= 0 || !replica_.state().alarms().any(state::AlarmType::kNoSpace)) {
+    below_quota_since_ = 0;
+    return;
+  }
+  if (below_quota_since_ == 0) below_quota_since_ = now;
+  const io::Nanos delay =
+      was_low_ ? std::min(replica_.config.auto_disarm_delay, kDiskDisarmDelay) : replica_.config.auto_disarm_delay;
+  if (now - below_quota_since_ < delay) return;
+  below_quota_since_ = 0;
+  was_low_ = false;
+  for (const state::Alarm& one : replica_.state().alarms().of(state::AlarmType::kNoSpace))
+    if (ends_alarm_of(one.member) && !PLANTED(kAlarmStays))
+      alarms_.change(state::AlarmAction::kDeactivate, one, [](const Status&, const std::vector<state::Alarm>&) {});
+}
+
+}  // namespace fairlead::node

@@ -1,0 +1,25 @@
+#include "server/node/users.h"
+
+#include <string>
+
+namespace fairlead::node {
+
+void Users::change(const state::Caller& caller, const state::AuthChange& change, AuthDone done) {
+  const std::string payload = state::auth_payload(caller, change);
+  if (payload.size() > replica_.config.request_bytes_max)
+    return replica_.post([done = std::move(done)] { done(err_request_too_large(), Index()); });
+  proposals_.propose_entry(state::kEntryAuth, payload, OnFollower::kForward,
+                           [this, done = std::move(done)](const Status& status, const mvcc::ApplyResult*) {
+                             done(status, status.is_ok() ? replica_.state().applied() : Index());
+                           });
+}
+
+void Users::on_applied(const state::AuthChange& change) {
+  using Kind = state::AuthChange::Kind;
+  if (change.kind == Kind::kToken)
+    tokens_.assign(change.token + "." + std::to_string(replica_.state().applied().value), change.name, replica_.now());
+  if (change.kind == Kind::kUserDelete || change.kind == Kind::kUserPassword) tokens_.drop_user(change.name);
+  if (change.kind == Kind::kDisable) tokens_.clear();
+}
+
+}  // namespace fairlead::node

@@ -1,0 +1,57 @@
+// The leader's duty to set the cluster's version (state/version.h) and to raise its feature level
+// (state/feature_level.h).
+#pragma once
+
+#include <algorithm>
+#include <map>
+#include <vector>
+
+#include "server/node/checkpointer.h"
+#include "server/node/proposals.h"
+#include "server/node/replica.h"
+#include "server/node/roster.h"
+
+namespace fairlead::node {
+
+constexpr io::Nanos kVersionInterval = 4 * io::kSecond;  // as etcd's
+constexpr size_t kVersionsSeenMax = 8;
+
+class VersionMonitor {
+ public:
+  VersionMonitor(Replica& replica, Proposals& proposals, const Roster& roster, Checkpointer& checkpointer)
+      : replica_(replica), proposals_(proposals), roster_(roster), checkpointer_(checkpointer) {}
+
+  void change_version(const state::VersionChange& change, Done done);
+  const std::vector<state::ApiLevel>& versions_seen() const { return versions_seen_; }  // since this start, rising
+
+  // The feature level that a peer's program knows. 0 also for a peer that was never heard.
+  uint32_t level_of(MemberId peer) const;
+  void on_hello(MemberId peer, uint32_t level) { peer_levels_[peer] = level; }
+  // A level counts for admission from the moment its entry is in the own log.
+  uint32_t required_level() const { return std::max(replica_.state().feature_level(), appended_level_); }
+
+  // Each once an iteration.
+  void decide_version();
+  void raise_feature_level();
+  void on_appended(const raft::Entry& entry);
+  void on_version_changed(const state::VersionChanged& change);
+  void on_feature_level_raised();
+  void on_state_loaded() { note_version(); }
+
+ private:
+  void note_version();
+
+  Replica& replica_;
+  Proposals& proposals_;
+  const Roster& roster_;
+  Checkpointer& checkpointer_;
+  std::vector<state::ApiLevel> versions_seen_;
+  bool version_proposed_ = false;
+  io::Nanos version_check_at_ = 0;
+  io::Nanos downgrade_check_at_ = 0;
+  std::map<MemberId, uint32_t> peer_levels_;
+  uint32_t appended_level_ = 0;
+  bool level_proposed_ = false;
+};
+
+}  // namespace fairlead::node

@@ -1,0 +1,144 @@
+#include "server/node/watches.h"
+
+#include <memory>
+#include <numeric>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace fairlead::node {
+namespace {
+
+constexpr io::Nanos kHistoryRetry = 2 * io::kSecond;
+constexpr std::string_view kFirstKey("\0", 1);  // what an empty key means
+
+WatchSendStats::Kind kind_of(const mvcc::WatchMessage& m) {
+  if (m.events_end > m.events_begin) return WatchSendStats::kEvents;
+  return m.created || m.canceled ? WatchSendStats::kControl : WatchSendStats::kProgress;
+}
+
+}  // namespace
+
+mvcc::StreamId Watches::open(WatchSink* sink) {
+  mvcc::StreamId id = hub_.open_stream();
+  sinks_.emplace(id, sink);
+  return id;
+}
+
+void Watches::close(mvcc::StreamId stream) {
+  if (sinks_.erase(stream) != 0) hub_.close_stream(stream);
+}
+
+Status Watches::check(const state::Caller& caller, const mvcc::WatchCreateRequest& request) const {
+  if (request.start_revision < 0) return {};  // the hub refuses it; etcd names that fault first
+  return replica_.state().check_read(caller, request.key.empty() ? kFirstKey : request.key, request.range_end);
+}
+
+void Watches::create(const state::Caller& caller, mvcc::StreamId stream, const mvcc::WatchCreateRequest& request,
+                     Done done) {
+  if (check(caller, request).is_ok()) {
+    hub_.create(stream, request);
+    return done(Status());
+  }
+  auto range = std::make_shared<std::pair<std::string, std::string>>(request.key, request.range_end);
+  mvcc::WatchCreateRequest kept = request;
+  kept.key = range->first;
+  kept.range_end = range->second;
+  barrier_.authorize([this, caller, kept, range] { return check(caller, kept); },
+                     [this, stream, kept, range, done = std::move(done)](const Status& status) {
+                       if (!sinks_.contains(stream)) return;
+                       if (status.is_ok()) hub_.create(stream, kept);
+                       done(status);
+                     });
+}
+
+void Watches::schedule_progress() {
+  if (replica_.config.watch_progress_interval <= 0) return;
+  replica_.after(replica_.config.watch_progress_interval, [this] {
+    hub_.progress_tick();
+    schedule_progress();
+  });
+}
+
+void Watches::before_state_replaced(const state::State& next) {
+  history_reads_.cancel_callbacks();
+  replica_.stats.watchers_continued += hub_.stats().watchers;
+  hub_.continue_on(&next.keyspace());
+}
+
+void Watches::deliver() {
+  if (!hub_.has_output()) return;
+  const io::Nanos began = replica_.now_precise();
+  std::array<uint64_t, WatchSendStats::kKinds> sent{};
+  uint64_t events = 0;
+  for (const mvcc::WatchBatch& batch : hub_.take()) {
+    auto it = sinks_.find(batch.stream);
+    if (it == sinks_.end()) continue;
+    it->second->on_batch(batch);
+    events += batch.events.size();
+    for (const mvcc::WatchMessage& m : batch.messages) ++sent[kind_of(m)];
+  }
+  count_sends(static_cast<double>(replica_.now_precise() - began) / io::kSecond, sent, events);
+}
+
+void Watches::count_sends(double seconds, const std::array<uint64_t, WatchSendStats::kKinds>& sent, uint64_t events) {
+  const uint64_t all = std::accumulate(sent.begin(), sent.end(), uint64_t{0});
+  if (all == 0) return;
+  const double mean = seconds / static_cast<double>(all);
+  for (size_t kind = 0; kind < sent.size(); ++kind)
+    if (sent[kind] > 0) replica_.stats.watch_sends.seconds[kind].observe(mean, sent[kind]);
+  const uint64_t with_events = sent[WatchSendStats::kEvents];
+  if (events > 0 && with_events > 0)
+    replica_.stats.watch_sends.per_event.observe(mean * static_cast<double>(with_events) / static_cast<double>(events),
+                                                 with_events);
+}
+
+void Watches::read_history() {
+  if (replica_.install.switching || !hub_.catching_up()) return;
+  for (const mvcc::HistoryRead& read : hub_.catch_up(kHistoryRecordsPerIteration))
+    read.scan ? scan_records(read) : read_records(read);
+}
+
+void Watches::read_records(const mvcc::HistoryRead& read) {
+  auto feed = [this, id = read.id, positions = read.positions](Result<storage::Store::Records> records) {
+    mvcc::ColdRecords cold;
+    Status status = records.status();
+    for (size_t i = 0; status.is_ok() && i < positions.size(); ++i)
+      status = cold.add(positions[i], std::move((*records)[i]));
+    status.is_ok() ? hub_.feed_records(id, cold) : history_failed(id, status);
+  };
+  replica_.store->read(replica_.store->pin(), read.positions, history_reads_.guard(std::move(feed)));
+}
+
+void Watches::scan_records(const mvcc::HistoryRead& read) {
+  auto feed = [this, id = read.id, to = read.to](Result<storage::ScanResult> scan) {
+    if (!scan.is_ok()) return history_failed(id, scan.status());
+    std::vector<mvcc::ColdRecords::Entry> records;
+    for (Bytes& bytes : scan->records) {
+      std::string_view in = bytes.view();
+      Result<mvcc::KeyRecord> record = mvcc::decode_key_record(in);
+      if (!record.is_ok()) return history_failed(id, record.status());
+      records.push_back({std::move(bytes), *record});
+    }
+    hub_.feed_scan(id, records, scan->done ? to : scan->next);
+  };
+  // The hub's end is exclusive, the store's inclusive.
+  const mvcc::Position last =
+      read.to.sub > 0 ? mvcc::Position{read.to.main, read.to.sub - 1} : mvcc::Position{read.to.main - 1, INT64_MAX};
+  replica_.store->scan(replica_.store->pin(), read.from, last, read.bytes_max, history_reads_.guard(feed));
+}
+
+// What is damaged stays so: whoever needs it is told, and watches on another member. Anything else is tried again after
+// a pause, so that it does not keep the loop busy.
+void Watches::history_failed(uint64_t read, const Status& why) {
+  if (why.code() == Code::kDataLoss) {
+    replica_.logger().error("history is damaged; its watchers are cancelled", {{"error", why.message()}});
+    hub_.feed_damaged(read);
+    replica_.schedule_iteration();
+    return;
+  }
+  replica_.logger().error("cannot read history for a watcher; it waits", {{"error", why.message()}});
+  replica_.after(kHistoryRetry, history_reads_.guard([this, read] { hub_.feed_failed(read); }));
+}
+
+}  // namespace fairlead::node

@@ -1,0 +1,229 @@
+// What each kind of entry does to the State. A malformed entry was checked before it was committed, so it is a bug.
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/codec.h"
+#include "base/failpoint.h"
+#include "base/planted.h"
+#include "server/state/state.h"
+
+namespace fairlead::state {
+namespace {
+
+enum Who : uint8_t { kUser = 1, kCluster = 2 };
+
+void put_caller(std::string& out, const Caller& caller) {
+  put_lengthed(out, caller.user);
+  put_varint(out, caller.auth_revision);
+}
+
+Identity read_caller(Reader& in) {
+  Identity identity;
+  identity.user = in.lengthed();
+  identity.auth_revision = in.varint();
+  return identity;
+}
+
+Envelope envelope_of(std::string_view data) {
+  Result<Envelope> envelope = decode_envelope(data);
+  CHECK(envelope.is_ok(), "a committed entry is malformed");
+  return *envelope;
+}
+
+}  // namespace
+
+EntryKind append_command_payload(std::string& out, const Caller& caller, const mvcc::Command& command) {
+  if (!caller.nobody()) {
+    put_fixed<uint8_t>(out, caller.kind == Caller::Kind::kCluster ? kCluster : kUser);
+    put_caller(out, caller);
+  }
+  mvcc::append_command(out, command);
+  return caller.nobody() ? kEntryCommand : kEntryAs;
+}
+
+std::string auth_payload(const Caller& caller, const AuthChange& change) {
+  std::string payload;
+  put_caller(payload, caller);
+  return payload + encode_auth_change(change);
+}
+
+State::Progress State::apply(const raft::Entry& entry, const mvcc::ColdRecords& cold, size_t keys_max, Effects& out) {
+  CHECK(entry.index == applied_ + 1, "entries are applied in order, each once");
+  out.operation = kOpUnknown;
+  out.repeated = false;
+  out.change = std::monostate();
+  out.result.status = Status();
+  if (entry.type == raft::EntryType::kEmpty) {
+    out.envelope = {};
+  } else if (entry.type == raft::EntryType::kConfig) {
+    FAILPOINT(beforeApplyOneConfChange);
+    apply_configuration(entry, out);
+  } else {
+    FAILPOINT(beforeApplyOneEntryNormal);
+    out.envelope = envelope_of(entry.data.view());
+    // Changes of the members do not go through proposals: the leader checks each before it appends it.
+    if (out.envelope.kind == kEntryMembers)
+      apply_members(out);
+    else if (Progress progress = apply_proposal(entry, cold, keys_max, out); progress != Progress::kApplied)
+      return progress;
+  }
+  applied_ = entry.index;
+  applied_term_ = entry.term;
+  return Progress::kApplied;
+}
+
+// The log may hold a proposal more than once (requests.h). Those of a removed member all count as repeated, since it is
+// forgotten which of them were applied.
+bool State::is_repeated(const Envelope& envelope) const {
+  if (PLANTED(kRepeatedProposal)) return false;
+  if (cluster_.requests.knows(envelope.proposer)) return !cluster_.requests.fresh(envelope.proposer, envelope.request);
+  return is_removed(envelope.proposer);
+}
+
+State::Progress State::apply_proposal(const raft::Entry& entry, const mvcc::ColdRecords& cold, size_t keys_max,
+                                      Effects& out) {
+  out.operation = operation_of(out.envelope.kind, out.envelope.payload);
+  out.repeated = is_repeated(out.envelope);
+  if (out.repeated) return Progress::kApplied;
+  switch (out.envelope.kind) {
+    case kEntryCommand:
+    case kEntryAs:
+      if (Progress progress = apply_command(entry.index, cold, keys_max, out); progress != Progress::kApplied)
+        return progress;
+      break;
+    case kEntryAuth:
+      apply_auth(entry.index, out);
+      break;
+    case kEntryAlarm:
+      apply_alarm(entry.index, out);
+      break;
+    case kEntryAttributes:
+      apply_attributes(out);
+      break;
+    case kEntryVersion:
+      apply_version(entry.index, out);
+      break;
+    case kEntryFeatureLevel:
+      apply_feature_level(out);
+      break;
+    case kEntryTerm:
+      apply_term(entry, out.envelope);
+      break;
+    case kEntryProbe:
+      break;
+    default:
+      CHECK(
+          false,
+          "a committed entry is of a kind that this version does not know: a later version was running; go back to it");
+  }
+  cluster_.requests.note(out.envelope.proposer, out.envelope.request);
+  return Progress::kApplied;
+}
+
+State::Progress State::apply_command(Index index, const mvcc::ColdRecords& cold, size_t keys_max, Effects& out) {
+  Reader in(out.envelope.payload);
+  uint8_t who = kUser;
+  Identity user;
+  if (out.envelope.kind == kEntryAs) {
+    who = in.fixed<uint8_t>();
+    user = read_caller(in);
+    CHECK(in.ok() && (who == kUser || who == kCluster), "a committed command in a user's name is malformed");
+  }
+  Result<mvcc::Command> command = mvcc::decode_command(in.rest());
+  CHECK(command.is_ok(), "a committed command is malformed");
+  out.operation = static_cast<Operation>(command->index());
+  if (!keyspace_->applying()) {
+    Status refused = alarms_.refuses(*command, corrupt_cluster(alarms_, members(), feature_level_));
+    if (refused.is_ok() && who == kUser && auth_.enabled() && !PLANTED(kRightsIgnored))
+      refused = auth_.check(user, *command, *keyspace_);
+    if (!refused.is_ok()) {
+      out.result = {};
+      out.result.status = std::move(refused);
+      out.result.revision = keyspace_->revision();
+      return Progress::kApplied;
+    }
+    out.missing = keyspace_->needs(*command, cold);
+    if (!out.missing.empty()) return Progress::kNeedsRecords;
+  }
+  if (out.operation == kOpCompaction) FAILPOINT(compactBeforeCommitScheduledCompact);
+  if (!keyspace_->apply_some(*command, index, cold, keys_max, out.result)) return Progress::kUnfinished;
+  if (out.operation == kOpCompaction) FAILPOINT(compactAfterCommitScheduledCompact);
+  out.change.emplace<mvcc::Command>(*std::move(command));
+  return Progress::kApplied;
+}
+
+void State::apply_configuration(const raft::Entry& entry, Effects& out) {
+  Result<raft::ConfigEntry> config = raft::ConfigEntry::decode(entry.data);
+  CHECK(config.is_ok(), "a committed configuration is malformed");
+  out.envelope = envelope_of(config->context.view());
+  CHECK(out.envelope.kind == kEntryMembers, "a configuration comes with a change of the members");
+  apply_members(out);
+  out.envelope.payload = {};  // a view of `config`
+  CHECK(config->config == configuration_of(members()), "Raft's members are the members");
+}
+
+void State::apply_members(Effects& out) {
+  Result<MemberChange> change = decode_change(out.envelope.payload);
+  CHECK(change.is_ok(), "a committed member change is malformed");
+  CHECK(check_change(members(), removed(), *change, SIZE_MAX).is_ok(), "a change is checked before it is appended");
+  apply_change({cluster_.members, cluster_.removed, cluster_.changes}, *change);
+  cluster_.raft = configuration_of(members());
+  for (MemberId id : removed()) cluster_.requests.forget(id);
+  out.change = *std::move(change);
+}
+
+// A member says who it is. Replicated, so that every other one can tell it from an impostor with an empty disk.
+void State::apply_attributes(Effects& out) {
+  Result<Member> member = decode_member(out.envelope.payload);
+  CHECK(member.is_ok(), "a committed member record is malformed");
+  auto it = cluster_.members.find(member->id);
+  if (it == cluster_.members.end()) return;  // removed meanwhile
+  it->second.name = member->name;
+  it->second.client_urls = member->client_urls;
+  it->second.store = member->store;
+  it->second.start_counter = member->start_counter;
+  out.change = it->second;
+}
+
+void State::apply_auth(Index index, Effects& out) {
+  Reader in(out.envelope.payload);
+  const Identity user = read_caller(in);
+  Result<AuthChange> change = decode_auth_change(in.rest());
+  CHECK(in.ok() && change.is_ok(), "a committed change of users and roles is malformed");
+  out.result.status = auth_.apply(user, *change, index, keyspace_->side());
+  if (out.result.status.is_ok()) out.change = *std::move(change);
+}
+
+void State::apply_alarm(Index index, Effects& out) {
+  Result<AlarmCommand> command = decode_alarm(out.envelope.payload);
+  CHECK(command.is_ok(), "a committed alarm is malformed");
+  if (alarms_.apply(*command, keyspace_->side(), {index.value, 0})) out.change = *command;
+}
+
+void State::apply_version(Index index, Effects& out) {
+  Result<VersionChange> change = decode_version_change(out.envelope.payload);
+  CHECK(change.is_ok(), "a committed change of the cluster's version is malformed");
+  out.change = VersionChanged{change->kind, version_.version};
+  apply_version_change(*change, version_);
+  keyspace_->side().set(mvcc::SideKind::kNode, kVersionRecordId, encode_cluster_version(version_), {index.value, 0});
+}
+
+void State::apply_feature_level(Effects& out) {
+  std::optional<uint32_t> level = decode_feature_level(out.envelope.payload);
+  CHECK(level, "a committed change of the feature level is malformed");
+  if (*level <= feature_level_) return;
+  feature_level_ = *level;
+  out.change = FeatureLevelRaised();
+}
+
+void State::apply_term(const raft::Entry& entry, const Envelope& envelope) {
+  Reader in(envelope.payload);
+  auto start = in.fixed<uint64_t>();
+  CHECK(in.ok(), "a committed entry that names a leader is malformed");
+  if (!terms_.add({entry.term, entry.index, envelope.proposer, start})) return;
+  keyspace_->side().set(mvcc::SideKind::kNode, kTermsRecordId, terms_.encode(), {entry.index.value, 0});
+}
+
+}  // namespace fairlead::state

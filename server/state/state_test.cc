@@ -1,0 +1,164 @@
+// apply() without a cluster.
+#include "server/state/state.h"
+
+#include <gtest/gtest.h>
+
+#include <map>
+#include <random>
+
+#include "server/mvcc/test_util.h"
+
+namespace fairlead::state {
+namespace {
+
+using mvcc::test::put;
+constexpr MemberId kOne{1}, kTwo{2}, kThree{3};
+
+// A State whose checkpoints go to memory.
+class Copy {
+ public:
+  explicit Copy(size_t keys_max = SIZE_MAX, size_t cache_bytes = 1 << 20) : keys_max_(keys_max), disk_({cache_bytes}) {
+    MemberMap members;
+    for (MemberId id : {kOne, kTwo, kThree}) members[id].id = id;
+    load({.cluster = encode_cluster_config(configuration_of(members), members, {})});
+  }
+
+  const Effects& apply(const std::string& data) {
+    entry_ = {Term(1), state.applied() + 1, raft::EntryType::kNormal, Bytes::copy(data)};
+    mvcc::ColdRecords cold;
+    for (;;) {
+      const State::Progress progress = state.apply(entry_, cold, keys_max_, effects_);
+      ++steps[progress];
+      if (progress == State::Progress::kApplied) return effects_;
+      EXPECT_LT(state.applied(), entry_.index);
+      if (progress == State::Progress::kNeedsRecords) disk_.fetch(effects_.missing, cold);
+    }
+  }
+
+  void restart() {
+    disk_.keyspace = std::move(state.keyspace());
+    disk_.checkpoint();
+    load(state.metadata());
+  }
+
+  State state;
+  std::map<State::Progress, int> steps;
+
+ private:
+  void load(const Metadata& metadata) {
+    state = *State::load(std::make_unique<mvcc::Keyspace>(disk_.reload()), metadata);
+  }
+
+  size_t keys_max_;
+  mvcc::test::Store disk_;
+  raft::Entry entry_;
+  Effects effects_;
+};
+
+std::string entry(uint64_t request, EntryKind kind, const std::string& payload, MemberId proposer = kOne) {
+  std::string out;
+  append_envelope(out, kind, proposer, request);
+  return out + payload;
+}
+
+std::string command(uint64_t request, const mvcc::Command& what, const Caller& caller = {}, MemberId proposer = kOne) {
+  std::string payload;
+  const EntryKind kind = append_command_payload(payload, caller, what);
+  return entry(request, kind, payload, proposer);
+}
+
+std::string random_entry(std::mt19937& random, uint64_t request, const Caller& root) {
+  using Kind = AuthChange::Kind;
+  auto below = [&](int64_t n) { return static_cast<int64_t>(random() % n); };
+  const std::string key = "k" + std::to_string(below(20));
+  const Caller caller = below(4) == 0 ? Caller() : Caller::cluster();
+  switch (below(16)) {
+    case 0:
+      return command(request, mvcc::test::del(key, "l"), caller);
+    case 1:
+      return command(request, mvcc::LeaseGrantRequest{1 + below(3), 60}, caller);
+    case 2:
+      return command(request, mvcc::LeaseRevokeRequest{1 + below(3)}, caller);
+    case 3:
+      return entry(request, kEntryAlarm,
+                   encode_alarm({below(5) == 0 ? AlarmAction::kActivate : AlarmAction::kDeactivate,
+                                 {kTwo, AlarmType::kNoSpace}}));
+    case 4: {
+      constexpr Kind kKinds[] = {Kind::kUserAdd, Kind::kUserGrant, Kind::kEnable, Kind::kDisable};
+      return entry(request, kEntryAuth, auth_payload(root, {.kind = kKinds[below(4)], .name = "root", .role = "root"}));
+    }
+    case 5:
+      return entry(request, kEntryAttributes, encode_member({.id = kOne, .name = key}));
+    case 6:
+      return entry(request, kEntryVersion, encode_version_change({.version = below(2) == 0 ? "3.6.0" : "3.7.0"}));
+    case 7:
+      return entry(request, kEntryFeatureLevel, encode_feature_level(below(2)));
+    default: {
+      mvcc::PutRequest write = put(key, "value", below(3) == 0 ? below(4) : 0);
+      write.prev_kv = true;
+      return command(request, write, caller);
+    }
+  }
+}
+
+TEST(State, DependsOnTheEntriesAlone) {
+  for (unsigned seed = 1; seed <= 20; ++seed) {
+    SCOPED_TRACE(seed);
+    std::mt19937 random(seed);
+    Copy plain, restless(1, 0);
+    int repeated = 0;
+    for (uint64_t n = 1; n <= 500; ++n) {
+      const Caller root{"root", plain.state.auth().revision(), Caller::Kind::kSimpleToken};
+      const std::string data = random_entry(random, random() % 10 == 0 ? 1 + random() % n : n, root);
+      const Effects &a = plain.apply(data), &b = restless.apply(data);
+      ASSERT_EQ(a.result.status, b.result.status);
+      ASSERT_EQ(a.repeated, b.repeated);
+      ASSERT_EQ(a.change.index(), b.change.index());
+      repeated += a.repeated;
+      if (random() % 20 == 0) restless.restart();
+      ASSERT_EQ(plain.state.hash(), restless.state.hash());
+      ASSERT_EQ(plain.state.feature_level(), restless.state.feature_level());
+      ASSERT_EQ(plain.state.cluster_version().version, restless.state.cluster_version().version);
+    }
+    EXPECT_GT(repeated, 0);
+    EXPECT_GT(restless.steps[State::Progress::kNeedsRecords], 0);
+    EXPECT_GT(restless.steps[State::Progress::kUnfinished], 0);
+  }
+}
+
+TEST(State, ARefusedCommandHasNoEffectAndIsNotAppliedLater) {
+  Copy copy;
+  const Alarm alarm{kTwo, AlarmType::kNoSpace};
+  EXPECT_EQ(copy.apply(command(1, put("a", "1"))).result.events.size(), 1u);
+  copy.apply(entry(2, kEntryAlarm, encode_alarm({AlarmAction::kActivate, alarm})));
+  const Effects& refused = copy.apply(command(3, put("a", "2")));
+  EXPECT_EQ(refused.result.status, err_no_space());
+  EXPECT_TRUE(refused.result.events.empty());
+  EXPECT_TRUE(std::holds_alternative<std::monostate>(refused.change));
+  EXPECT_TRUE(copy.apply(entry(4, kEntryAlarm, encode_alarm({AlarmAction::kDeactivate, alarm}))).result.status.is_ok());
+  EXPECT_TRUE(copy.apply(command(3, put("a", "2"))).repeated);
+  EXPECT_EQ(copy.state.keyspace().revision(), 2);
+  EXPECT_EQ(copy.state.applied(), Index(5));
+}
+
+TEST(State, ProposalsOfARemovedMemberAreLeftOut) {
+  Copy copy;
+  EXPECT_FALSE(copy.apply(command(1, put("a", "1"), {}, kThree)).repeated);
+  copy.apply(entry(1, kEntryMembers, encode_change({.kind = ChangeKind::kRemove, .id = kThree})));
+  EXPECT_EQ(copy.state.configuration().voters, (std::vector{kOne, kTwo}));
+  EXPECT_TRUE(copy.apply(command(2, put("a", "2"), {}, kThree)).repeated);
+}
+
+TEST(State, TheFeatureLevelOnlyRisesAndKeepsOlderProgramsOut) {
+  Copy copy;
+  copy.apply(entry(1, kEntryFeatureLevel, encode_feature_level(2)));
+  copy.apply(entry(2, kEntryFeatureLevel, encode_feature_level(1)));
+  EXPECT_EQ(copy.state.feature_level(), 2u);
+  EXPECT_TRUE(copy.state.check_feature_level(2, "data").is_ok());
+  EXPECT_EQ(copy.state.check_feature_level(1, "data").code(), Code::kFailedPrecondition);
+  EXPECT_FALSE(decode_feature_level("abc"));
+}
+
+}  // namespace
+
+}  // namespace fairlead::state
