@@ -19,6 +19,7 @@ namespace fs = std::filesystem;
 
 constexpr std::string_view kPartSuffix = ".part";
 constexpr size_t kReadBytes = 1 << 20;
+constexpr off_t kWriteBackBytes = 1 << 20;
 
 std::string path_of(const std::string& name) { return "/" + name; }
 
@@ -56,6 +57,32 @@ Status sync_folder(const fs::path& folder) {
   return code == 0 ? Status() : file_error("sync " + folder.string(), code);
 }
 
+// Sends a growing file to the disk in steps. One fsync of all its pages would delay the log of a member on that disk.
+class WriteBack {
+ public:
+  // An empty file has nothing to lose: an error here means that the file system or a sandbox lacks the call.
+  explicit WriteBack(int empty_fd) : fd_(empty_fd), supported_(sync_file_range(fd_, 0, 0, kFlags) == 0) {}
+
+  void appended(off_t bytes) {
+    const bool step_is_full = size_ % kWriteBackBytes + bytes >= kWriteBackBytes;
+    size_ += bytes;
+    if (!supported_ || !step_is_full) return;
+    // Whole steps only: the last page is still being filled.
+    if (sync_file_range(fd_, 0, size_ - size_ % kWriteBackBytes, kFlags) != 0) error_ = errno;
+  }
+  // The kernel reports a failed write once: a later fsync succeeds.
+  int error() const { return error_; }
+
+ private:
+  // Waits for the previous step and starts this one.
+  static constexpr unsigned kFlags = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE;
+
+  int fd_;
+  bool supported_;
+  off_t size_ = 0;
+  int error_ = 0;
+};
+
 // Into a file of another name, which takes its own name when it is whole and durable.
 class FileSink : public Sink {
  public:
@@ -71,10 +98,12 @@ class FileSink : public Sink {
       if (some < 0 && errno == EINTR) continue;
       if (some < 0) return file_error("write " + part_, errno);
       bytes.remove_prefix(static_cast<size_t>(some));
+      write_back_.appended(some);
     }
-    return {};
+    return write_back_status();
   }
   Status finish() override {
+    RETURN_IF_ERROR(write_back_status());
     if (fsync(fd_) != 0) return file_error("sync " + part_, errno);
     // A link does not replace. Where a file system has none, another look has to do.
     if (link(part_.c_str(), path_.c_str()) == 0) {
@@ -88,8 +117,13 @@ class FileSink : public Sink {
   }
 
  private:
+  Status write_back_status() const {
+    return write_back_.error() == 0 ? Status() : file_error("sync " + part_, write_back_.error());
+  }
+
   std::string path_, part_;
   int fd_;
+  WriteBack write_back_{fd_};
 };
 
 // Each regular file below a folder. A folder that is not there has none.
