@@ -63,6 +63,12 @@ Status write_small(Store& store, const std::string& name, const std::string& tex
   return to->finish();
 }
 
+Status check_absent(Store& store, const std::string& name) {
+  ASSIGN_OR_RETURN(const std::optional<Object> there, store.find(name));
+  return there ? failure(Reason::kAlreadyExists, "another save wrote " + store.url(name) + " meanwhile. Try again")
+               : Status();
+}
+
 // Decrypts and decompresses the object, and compares it with the manifest.
 Status read_object(Store& store, const Backup& backup, const std::optional<Key>& key, Sink& snapshot) {
   const Manifest& m = backup.manifest;
@@ -125,6 +131,8 @@ Result<Backup> save_backup(Store& store, const std::string& folder, Manifest m, 
     const std::unique_ptr<Sink> compressed = compress_zstd(encrypted ? *encrypted : stored);
     MeasureSnapshot snapshot(*compressed);
     RETURN_IF_ERROR(produce(snapshot));
+    // A store without conditional writes would replace a backup that was finished during this upload.
+    RETURN_IF_ERROR(check_absent(store, object));
     RETURN_IF_ERROR(snapshot.finish());
     m.snapshot_bytes = snapshot.bytes();
     m.snapshot_sha256 = snapshot.sha256();
@@ -135,8 +143,8 @@ Result<Backup> save_backup(Store& store, const std::string& folder, Manifest m, 
   NullSink nowhere;
   // The snapshot's SHA-256 was checked on its way in, and zstd's own checksum shows that the same comes out.
   if (Status read = read_object(store, out, key, nowhere); !read.is_ok()) {
-    if (read.code() == Code::kDataLoss) [[maybe_unused]]
-      Status gone = store.remove(object);
+    // The object may be another save's by now, so it stays. Without a manifest it is pruned as a left-over.
+    if (read.code() == Code::kDataLoss) RETURN_IF_ERROR(check_absent(store, manifest_of(object)));
     return read;
   }
   RETURN_IF_ERROR(write_small(store, manifest_of(object), to_json(out.manifest)));

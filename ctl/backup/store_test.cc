@@ -103,6 +103,62 @@ TEST_F(Archive, AFailedSaveLeavesNothing) {
   EXPECT_EQ(files(), 0U);
 }
 
+// As a bucket without conditional writes: an upload that ends replaces what has its name.
+class OverwritingStore : public FolderStore {
+ public:
+  Result<std::unique_ptr<Sink>> put(const std::string& name) override {
+    ASSIGN_OR_RETURN(std::unique_ptr<Sink> file, FolderStore::put(name));
+    return std::unique_ptr<Sink>(std::make_unique<Upload>(url(name), std::move(file)));
+  }
+  Status get(const std::string& name, Sink& to) override {
+    if (before_next_get) std::exchange(before_next_get, nullptr)(name);
+    return FolderStore::get(name, to);
+  }
+  std::function<void(const std::string&)> before_next_get;
+
+ private:
+  class Upload : public Sink {
+   public:
+    Upload(std::string path, std::unique_ptr<Sink> file) : path_(std::move(path)), file_(std::move(file)) {}
+    Status write(std::string_view bytes) override { return file_->write(bytes); }
+    Status finish() override {
+      std::filesystem::remove(path_);
+      return file_->finish();
+    }
+
+   private:
+    std::string path_;
+    std::unique_ptr<Sink> file_;
+  };
+};
+
+TEST_F(Archive, ASlowerSaveOfTheSameNameDoesNotReplaceTheFaster) {
+  OverwritingStore bucket;
+  const Manifest facts{.name = "prod", .revision = 7, .created = kNow};
+  Backup faster;
+  const Result<Backup> slower = save_backup(bucket, place_.folder(), facts, {}, [&](Sink& to) {
+    faster = *save(kNow, "faster");
+    return to.write(snapshot_of("slower"));
+  });
+  EXPECT_EQ(slower.code(), Code::kAlreadyExists);
+  NullSink nowhere;
+  EXPECT_TRUE(read_backup(bucket, faster, {}, nowhere).is_ok());
+}
+
+TEST_F(Archive, ASaveThatWasReplacedDoesNotRemoveTheOther) {
+  OverwritingStore bucket;
+  const Manifest facts{.name = "prod", .revision = 7, .created = kNow};
+  Backup other;
+  bucket.before_next_get = [&](const std::string& name) {
+    ASSERT_TRUE(bucket.remove(name).is_ok());
+    other = *save(kNow, "other");
+  };
+  const Produce produce = [](Sink& to) { return to.write(snapshot_of("replaced")); };
+  EXPECT_EQ(save_backup(bucket, place_.folder(), facts, {}, produce).code(), Code::kAlreadyExists);
+  NullSink nowhere;
+  EXPECT_TRUE(read_backup(bucket, other, {}, nowhere).is_ok());
+}
+
 TEST_F(Archive, DamageIsFound) {
   for (const std::optional<Key>& key : {std::optional<Key>(), std::optional(key_)}) {
     Result<Backup> b = save(kNow + (key ? 1 : 0), "content", key);

@@ -2,6 +2,8 @@
 // a Job.
 #include "operator/plan/backups.h"
 
+#include <algorithm>
+
 #include "operator/plan/round.h"
 
 namespace fairlead::plan {
@@ -78,9 +80,21 @@ Step drill(const BackupsObserved& o, const Backup& b) {
   return write(b, status, saved(found));
 }
 
+// In a store without conditional writes, two saves of the same second and revision can end as one object.
+bool is_snapshot_needed(const BackupsObserved& o, const Backup& b) {
+  return std::any_of(o.backups.begin(), o.backups.end(), [&](const Backup& other) {
+    return !other.status.expired && other.status.snapshot && other.place == b.place &&
+           other.status.snapshot->location == b.status.snapshot->location;
+  });
+}
+
 Step remove_snapshot(const BackupsObserved& o, const Backup& b) {
   const Job* job = job_of(o, b, Task::kDelete);
-  if (job == nullptr) return o.restoring ? Step() : CreateBackupJob{b.name, Task::kDelete};
+  if (job == nullptr) {
+    if (o.restoring) return std::nullopt;
+    if (is_snapshot_needed(o, b)) return DeleteBackup{ref(b)};
+    return CreateBackupJob{b.name, Task::kDelete};
+  }
   if (job->verdict.progress == Progress::kDone) return DeleteBackup{ref(b)};
   if (job->verdict.progress == Progress::kWaiting) return std::nullopt;
   if (o.now_ms - job->finished_ms >= kExpiryRetryMs) return DeleteJob{ref(*job)};

@@ -138,6 +138,22 @@ TEST_F(Schedules, LeaveAnEarlierStoreAloneAndTryNewCredentials) {
   EXPECT_EQ(planned(), "Expired:5 Expired:6 RemovalFailed");
 }
 
+TEST_F(Schedules, LeaveASharedSnapshotToItsLastBackup) {
+  add(Progress::kDone).status.expired = true;
+  Backup& twin = add(Progress::kDone);
+  twin.schedule.clear();
+  twin.status.snapshot = o.backups[0].status.snapshot;
+  const auto first_step = [&] {
+    return std::visit([](const auto& c) { return std::string(c.kName) + " " + c.name; }, plan_backups(o).at(0));
+  };
+  EXPECT_EQ(first_step(), "DeleteBackup 1");
+  twin.place = "another volume";
+  EXPECT_EQ(first_step(), "CreateBackupJob 1");
+  twin.place.clear();
+  twin.status.expired = true;
+  EXPECT_EQ(first_step(), "CreateBackupJob 1");
+}
+
 TEST_F(Schedules, ForgetObjectsBeyondTheLimit) {
   for (int i = 0; i <= kBackupObjectsMax; ++i) add(Progress::kDone);
   EXPECT_EQ(planned(), "forget:1 Scheduled");
