@@ -180,10 +180,13 @@ Status read_backup(Store& store, const Backup& backup, const std::optional<Key>&
 Result<Pruned> prune_backups(Store& store, const std::string& folder, const std::string& name, const Retention& rules,
                              int64_t now, bool dry) {
   const std::string own = folder + name + "/";
+  // Folders below hold the backups of other names.
+  const NameFilter ours = [&](const std::string& object) { return folder_of(object) == own; };
   Pruned out;
   ASSIGN_OR_RETURN(const std::vector<Backup> all, list_backups(store, own));
   std::vector<int64_t> times;
   for (const Backup& b : all) {
+    if (!ours(b.object)) continue;
     if (!b.problem.empty()) {
       out.damaged.push_back(b);
       continue;
@@ -199,7 +202,7 @@ Result<Pruned> prune_backups(Store& store, const std::string& folder, const std:
     if (!kept[i].empty() || dry) continue;
     RETURN_IF_ERROR(remove_backup(store, out.backups[i].backup.object));
   }
-  ASSIGN_OR_RETURN(out.left_over, remove_left_over(store, own, now, dry, [](const std::string&) { return true; }));
+  ASSIGN_OR_RETURN(out.left_over, remove_left_over(store, own, now, dry, ours));
   return out;
 }
 

@@ -230,6 +230,19 @@ TEST_F(Archive, PrunesOneNameAndWhatSavesLeft) {
   EXPECT_EQ(list_backups(store(), place_.folder())->size(), 2U);  // the newest, and that of another name
 }
 
+TEST_F(Archive, PruningLeavesFoldersBelowAlone) {
+  const Result<Backup> own = save(kNow - kDay);
+  const std::string folder = place_.folder();
+  place_.name += "/prod";
+  ASSERT_TRUE(save(kNow, "x", {}, "one").is_ok());
+  ASSERT_TRUE(save(kNow + 1, "x", {}, "two").is_ok());
+  std::ofstream(root_ + "/all/prod/one/20200101T000000Z-r1.db.zst") << "copied without its manifest";
+  const size_t before = files();
+  ASSERT_TRUE(prune_backups(store(), folder, "prod", {.last = 1}, time(nullptr) + 2 * kDay, false).is_ok());
+  EXPECT_TRUE(std::filesystem::exists(path(*own)));
+  EXPECT_EQ(files(), before);
+}
+
 TEST(Manifest, IsReadAsWritten) {
   Manifest m;
   m.name = "prod";
