@@ -301,6 +301,8 @@ TEST(Redactor, Text) {
   EXPECT_EQ(redactor.text("--token=a AWS_SECRET_ACCESS_KEY: b\nBearer c"),
             "--token=REDACTED AWS_SECRET_ACCESS_KEY: REDACTED\nBearer REDACTED");
   EXPECT_EQ(redactor.text("http://a:b@c@host/d@e"), "http://REDACTED@host/d@e");
+  EXPECT_EQ(redactor.text("proxy 'http://u:a/b@host:3128' of a@b"), "proxy 'http://REDACTED@host:3128' of a@b");
+  EXPECT_EQ(redactor.text("http://host/a@b http://host:1/a"), "http://host/a@b http://host:1/a");
   EXPECT_EQ(redactor.text("token=\"a\\"), "token=\"REDACTED");
   for (const char* text : {"use another token", "token=", "http://", "http://host a@b"})
     EXPECT_EQ(redactor.text(text), text);
