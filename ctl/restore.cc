@@ -94,6 +94,16 @@ Status check_free(const std::string& dir) {
   return backup::failure(Reason::kAlreadyExists, "data-dir \"" + dir + "\" not empty or could not be read");
 }
 
+Status check_source_outside(std::string_view source, const std::string& doomed) {
+  constexpr std::string_view kFile = "file://";
+  if (source.starts_with(kFile)) source.remove_prefix(kFile.size());
+  std::error_code error;
+  for (fs::path at = fs::canonical(source, error); at.has_relative_path(); at = at.parent_path())
+    if (fs::equivalent(at, doomed, error))
+      return invalid_argument("the restore needs the name " + doomed + " for itself: rename that first");
+  return {};
+}
+
 // Also under the names that earlier versions gave it.
 void remove_scratch(const std::string& dir) {
   std::error_code error;
@@ -139,6 +149,7 @@ Result<Report> restore(RestoreArgs args, const Way& way) {
   if (way.scratch || way.staged || wants_result()) RETURN_IF_ERROR(check_free(dir));
   if (way.staged) {
     args.data_dir += ".part";
+    RETURN_IF_ERROR(check_source_outside(args.snapshot_path, args.data_dir));
     fs::remove_all(args.data_dir, error);
   }
   if (way.scratch) {

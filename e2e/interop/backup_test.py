@@ -532,6 +532,16 @@ def test_pruning_keeps_what_the_rules_say_and_the_newest():
         good(tool("snapshot", "verify", "s3://backups/prod", env=b.env))
 
 
+def test_a_restore_does_not_remove_its_source() -> None:
+    for scheme, name in (("", "data.part"), ("file://", "data.part/etcd.db")):
+        with tempfile.TemporaryDirectory() as work:
+            file = pathlib.Path(work, name)
+            file.parent.mkdir(exist_ok=True)
+            file.write_text("the only copy")
+            done = tool("snapshot", "restore", f"{scheme}{file}", "--data-dir", f"{work}/data", "--skip-existing")
+            assert file.exists() and done.returncode != 0 and "for itself" in done.stderr, done
+
+
 def main(module: dict[str, object]) -> None:
     if IN_OWN_SPACE not in os.environ:  # the small disk is nobody else's business
         os.environ[IN_OWN_SPACE] = "1"
