@@ -20,4 +20,6 @@ fairlead_library(fairlead_backup
     unpack.cc
     xml.cc
   DEPS fairlead_base OpenSSL::Crypto ZLIB::ZLIB zstd nlohmann_json::nlohmann_json ${CMAKE_DL_LIBS})
-fairlead_test(backup_test SOURCES codec_test.cc retention_test.cc store_test.cc write_back_test.cc DEPS fairlead_backup)
+fairlead_test(backup_test
+  SOURCES codec_test.cc retention_test.cc s3_store_test.cc store_test.cc write_back_test.cc
+  DEPS fairlead_backup)

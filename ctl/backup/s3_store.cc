@@ -4,6 +4,7 @@
 #include <chrono>
 #include <ctime>
 #include <random>
+#include <set>
 #include <thread>
 #include <utility>
 
@@ -39,6 +40,11 @@ void wait_before_try(int number) {
 bool success(const HttpReply& r) {
   // Some calls begin to answer before they know how they will end.
   return r.status >= 200 && r.status < 300 && xml_elements(r.body.substr(0, 4096), "Error").empty();
+}
+
+// Not kDamaged: a restore would pass over a good backup for an older one.
+Status protocol_error(const std::string& what) {
+  return failure(Reason::kUnsupported, "the store " + what + ". Check the store and any proxy in front of it");
 }
 
 }  // namespace
@@ -150,16 +156,22 @@ Result<std::vector<Object>> S3Store::list_page(const std::string& prefix, int ke
   for (std::string_view item : xml_elements(answer.reply.body, "Contents"))
     out.push_back({xml_text(item, "Key"), strtoull(xml_text(item, "Size").c_str(), nullptr, 10),
                    unix_time(xml_text(item, "LastModified"))});
-  token =
-      xml_text(answer.reply.body, "IsTruncated") == "true" ? xml_text(answer.reply.body, "NextContinuationToken") : "";
+  const bool truncated = xml_text(answer.reply.body, "IsTruncated") == "true";
+  token = truncated ? xml_text(answer.reply.body, "NextContinuationToken") : "";
+  // find() asks for one key and needs no next page.
+  if (truncated && token.empty() && keys_max > 1)
+    return protocol_error("truncates the list of " + url(prefix) + " without a continuation token");
   return out;
 }
 
 Result<std::vector<Object>> S3Store::list(const std::string& folder) {
   std::vector<Object> out;
   std::string token;
+  std::set<std::string> tokens_seen;
   do {
     ASSIGN_OR_RETURN(std::vector<Object> page, list_page(folder, kKeysMax, token));
+    if (!tokens_seen.insert(token).second)
+      return protocol_error("repeats a continuation token in the list of " + url(folder));
     std::move(page.begin(), page.end(), std::back_inserter(out));
   } while (!token.empty());
   std::sort(out.begin(), out.end(), [](const Object& a, const Object& b) { return a.name < b.name; });
@@ -184,10 +196,12 @@ Status S3Store::get(const std::string& name, Sink& to) {
     constexpr int kPartial = 206, kNoSuchRange = 416;
     if (reply.status == kNoSuchRange && at == 0) return {};  // empty
     if (reply.status < 200 || reply.status >= 300) return error_of(reply);
-    if (at > 0 && (reply.header("etag") != etag || reply.status != kPartial || reply.body.empty()))
+    if (at > 0 && (reply.header("etag") != etag || reply.status != kPartial))
       return failure(Reason::kDamaged, url(name) + " changed while it was read");
     etag = reply.header("etag");
     const std::string whole = reply.header("content-range");  // "bytes 0-99/1234"
+    if (reply.status == kPartial && reply.body.empty() && !whole.ends_with("/0"))
+      return protocol_error("sends no bytes for a range of " + url(name));
     total =
         reply.status == kPartial ? strtoull(whole.substr(whole.find('/') + 1).c_str(), nullptr, 10) : reply.body.size();
     at += reply.body.size();
