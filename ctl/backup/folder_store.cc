@@ -57,6 +57,25 @@ Status sync_folder(const fs::path& folder) {
   return code == 0 ? Status() : file_error("sync " + folder.string(), code);
 }
 
+// A new folder survives a power loss only once its parent is synced.
+Status make_folders(const fs::path& folder) {
+  std::error_code error;
+  std::vector<fs::path> parents;
+  for (fs::path at = folder; at.has_relative_path() && !fs::exists(at, error); at = at.parent_path())
+    parents.push_back(at.parent_path());
+  // Only its owner may look into folders that are made here.
+  const mode_t mask = umask(077);
+  fs::create_directories(folder, error);
+  umask(mask);
+  if (error) return file_error("make " + folder.string(), error.value());
+  for (const fs::path& parent : parents) {
+    // A drop box, which we may write but not read, cannot be opened for a sync.
+    if (access(parent.c_str(), R_OK) != 0 && errno == EACCES) continue;
+    RETURN_IF_ERROR(sync_folder(parent));
+  }
+  return {};
+}
+
 // Sends a growing file to the disk in steps. One fsync of all its pages would delay the log of a member on that disk.
 class WriteBack {
  public:
@@ -176,13 +195,7 @@ Status FolderStore::get(const std::string& name, Sink& to) {
 
 Result<std::unique_ptr<Sink>> FolderStore::put(const std::string& name) {
   const std::string path = path_of(name);
-  const fs::path folder = fs::path(path).parent_path();
-  std::error_code error;
-  // Only its owner may look into folders that are made here.
-  const mode_t mask = umask(077);
-  fs::create_directories(folder, error);
-  umask(mask);
-  if (error) return file_error("make " + folder.string(), error.value());
+  RETURN_IF_ERROR(make_folders(fs::path(path).parent_path()));
   if (access(path.c_str(), F_OK) == 0) return file_error("write " + path, EEXIST);
   // Not by the process ID: containers that share a volume all have the same one.
   const std::string part = path + "." + std::to_string(std::random_device()()) + std::string(kPartSuffix);

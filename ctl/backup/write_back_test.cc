@@ -1,10 +1,12 @@
-// A file of a FolderStore goes to the disk while it is written.
+// A file of a FolderStore goes to the disk while it is written, and so do the folders made for it.
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cerrno>
+#include <filesystem>
+#include <set>
 
 #include "ctl/backup/folder_store.h"
 #include "ctl/backup/reason.h"
@@ -14,16 +16,25 @@ namespace {
 struct Kernel {
   int error = 0;
   off64_t written_back = 0;
+  int fsync_error = 0;
+  std::set<std::string> synced;
 } kernel;
 
 }  // namespace
 
-// Takes the place of the C library's in this program.
+// These take the place of the C library's in this program.
 extern "C" int sync_file_range(int fd, off64_t offset, off64_t count, unsigned int flags) {
   errno = kernel.error;
   if (kernel.error != 0) return -1;
   if (flags == (SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE)) kernel.written_back = offset + count;
   return static_cast<int>(syscall(SYS_sync_file_range, fd, offset, count, flags));
+}
+
+extern "C" int fsync(int fd) {
+  errno = kernel.fsync_error;
+  if (kernel.fsync_error != 0) return -1;
+  kernel.synced.insert(std::filesystem::read_symlink("/proc/self/fd/" + std::to_string(fd)).string());
+  return static_cast<int>(syscall(SYS_fsync, fd));
 }
 
 namespace fairlead::backup {
@@ -36,7 +47,7 @@ class WriteBack : public testing::Test {
   void SetUp() override { kernel = {}; }
   void TearDown() override {
     kernel = {};
-    EXPECT_TRUE(store_.remove(name_).is_ok());
+    std::filesystem::remove_all("/" + name_);
   }
 
   FolderStore store_;
@@ -71,6 +82,18 @@ TEST_F(WriteBack, IsLeftOutWhereTheCallIsMissing) {
   EXPECT_TRUE(file->write(std::string(2 * kMiB, 'x')).is_ok());
   EXPECT_TRUE(file->finish().is_ok());
   EXPECT_TRUE(store_.find(name_)->has_value());
+}
+
+TEST_F(WriteBack, SyncsTheParentOfEachNewFolder) {
+  std::filesystem::create_directory("/" + name_);
+  const std::string root = std::filesystem::canonical("/" + name_).string();
+  ASSERT_TRUE(store_.put(name_ + "/a/b/c/file").is_ok());
+  EXPECT_EQ(kernel.synced, (std::set<std::string>{root, root + "/a", root + "/a/b"}));
+}
+
+TEST_F(WriteBack, AFailedSyncOfAParentFailsTheFile) {
+  kernel.fsync_error = EIO;
+  EXPECT_EQ(reason_of(store_.put(name_ + "/file").status()), Reason::kUnreachable);
 }
 
 }  // namespace
