@@ -42,9 +42,9 @@ std::string redact_at(const std::string& text, const std::string& marker,
 Span user_info(std::string_view text, size_t begin) {
   const std::string_view url = text.substr(begin, first_of(text, "\" \n", begin) - begin);
   const std::string_view authority = url.substr(0, url.find('/'));
-  size_t size = authority.rfind('@');
-  // What looks like a port may be the start of a password with an unescaped slash.
-  if (size == std::string::npos && authority.find(':') != std::string::npos) size = url.rfind('@');
+  if (authority.find_first_of(":@") == std::string::npos) return {};
+  // What looks like a port, a host or a path may be part of a password with an unescaped '/' or '@'.
+  const size_t size = url.rfind('@');
   return size == std::string::npos ? Span{} : Span{begin, begin + size};
 }
 
