@@ -9,8 +9,10 @@
 #include <random>
 
 #include "server/mvcc/keyspace.h"
+#include "server/mvcc/lease.h"
 #include "server/mvcc/proto_encode.h"
 #include "server/mvcc/range.h"
+#include "server/mvcc/watch.h"
 
 namespace {
 
@@ -41,6 +43,89 @@ std::string key_of(size_t i) {
   char key[40];
   std::snprintf(key, sizeof(key), "/registry/pods/ns-%03zu/pod-%08zu", i % 200, i * 2654435761u % 100'000'000);
   return key;
+}
+
+// Calls `step` until it returns false. A step is what one iteration of the event loop does.
+template <typename F>
+void report_longest(const char* what, F&& step) {
+  malloc_trim(0);  // else a step pays for what earlier cases freed
+  double longest = 0, total = 0;
+  size_t steps = 0;
+  for (bool more = true; more; ++steps) {
+    double start = now_ns();
+    more = step();
+    double us = (now_ns() - start) / 1000;
+    longest = std::max(longest, us);
+    total += us;
+  }
+  std::printf("%-58s %9.0f us (%zu steps, %.0f us in all)\n", what, longest, steps, total);
+}
+
+void change_leader() {
+  constexpr int64_t kLeases = 300'000;
+  auto id_of = [](int64_t i) { return i * 2654435761 % 1'000'000'007; };
+  LeaseClock clock;
+  clock.set_checkpoint_interval(300'000);
+  for (int64_t i = 1; i <= kLeases; ++i) clock.granted(id_of(i), 600 + i % 60, 0);
+  report_longest("300,000 leases: promote", [&] {
+    clock.promote(0);
+    return false;
+  });
+  report("  renewal, each", kLeases, [&] {
+    for (int64_t i = 1; i <= kLeases; ++i) clock.renew(id_of(i), i / 100);
+  });
+  report_longest("  longest step of checkpoints", [&] { return !clock.to_checkpoint(400'000, 1000).empty(); });
+  report_longest("  longest step of expiry", [&] { return !clock.due(700'000, 500).empty(); });
+  report_longest("  demote", [&] {
+    clock.demote();
+    return false;
+  });
+}
+
+void compact_one_key(const char* what, bool flushed) {
+  Keyspace keyspace;
+  ApplyResult result;
+  uint64_t applied = 0;
+  PutRequest put;
+  put.key = put.value = "k";
+  while (applied < 175'000) keyspace.apply(put, Index{++applied}, {}, result);
+  if (flushed) {
+    keyspace.freeze();
+    keyspace.flushed();
+  }
+  keyspace.apply(CompactRequest{keyspace.revision(), false}, Index{++applied}, {}, result);
+  report_longest(what, [&] { return keyspace.compact_slice(1000); });
+  report_longest("  freeze after it", [&] {
+    keyspace.freeze();
+    return false;
+  });
+}
+
+// One put in each of the first `puts` steps.
+void fan_out(const char* what, size_t per_stream, uint64_t puts) {
+  constexpr size_t kWatchers = 100'000;
+  Keyspace keyspace;
+  WatchHub hub(&keyspace, {.watchers_per_stream_max = kWatchers});
+  WatchCreateRequest watch;
+  PutRequest put;
+  watch.key = put.key = put.value = "k";
+  StreamId stream = 0;
+  for (size_t i = 0; i < kWatchers; ++i) {
+    if (i % per_stream == 0) stream = hub.open_stream();
+    hub.create(stream, watch);
+  }
+  hub.take();
+  ApplyResult result;
+  uint64_t applied = 0;
+  report_longest(what, [&] {
+    if (applied < puts) {
+      keyspace.apply(put, Index{++applied}, {}, result);
+      hub.applied(result);
+    }
+    hub.catch_up(1000);
+    hub.take();
+    return hub.stats().events_total < puts * kWatchers;
+  });
 }
 
 }  // namespace
@@ -184,5 +269,13 @@ int main(int argc, char** argv) {
   });
   std::printf("%-58s %9.1f B\n", "index after a load, a key",
               static_cast<double>(loaded.stats().bytes_index) / static_cast<double>(n));
+
+  change_leader();
+  compact_one_key("175,000 revisions of a key, flushed: longest slice", true);
+  compact_one_key("175,000 revisions of a key, in the tail: longest slice", false);
+  fan_out("100,000 watchers of a key, one stream: longest step", 100'000, 1);
+  fan_out("  20 puts", 100'000, 20);
+  fan_out("100,000 watchers of a key, a stream each: longest step", 1, 1);
+  fan_out("  20 puts", 1, 20);
   return 0;
 }
