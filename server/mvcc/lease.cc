@@ -12,17 +12,26 @@ int64_t min_ttl(int64_t election_timeout_ms) { return (3 * election_timeout_ms /
 int64_t granted_ttl(int64_t requested_ttl, int64_t min) { return std::max(requested_ttl, min); }
 
 void LeaseClock::schedule(int64_t id, Lease& lease, int64_t expiry_ms) {
-  queue_.erase({lease.expiry_ms, id});
-  lease.expiry_ms = expiry_ms;
-  if (in_force_) queue_.insert({expiry_ms, id});
+  expiries_.set(lease.expiry, id, expiry_ms, lease.full_ttl() * 1000);
 }
 
 // As etcd: a lease that has no more than the interval left is not worth one.
+int64_t LeaseClock::checkpoint_after_ms(const Lease& lease) const {
+  bool worth = checkpoint_interval_ms_ != 0 && lease.full_ttl() * 1000 > checkpoint_interval_ms_;
+  return worth ? checkpoint_interval_ms_ : Deadlines::kNever;
+}
+
 void LeaseClock::plan_checkpoint(int64_t id, Lease& lease, int64_t now_ms) {
-  if (lease.checkpoint_at_ms != 0) checkpoints_.erase({std::exchange(lease.checkpoint_at_ms, 0), id});
-  if (!in_force_ || checkpoint_interval_ms_ == 0 || lease.full_ttl() * 1000 <= checkpoint_interval_ms_) return;
-  lease.checkpoint_at_ms = now_ms + checkpoint_interval_ms_;
-  checkpoints_.insert({lease.checkpoint_at_ms, id});
+  int64_t after_ms = checkpoint_after_ms(lease);
+  if (after_ms == Deadlines::kNever) return checkpoints_.erase(lease.checkpoint);
+  checkpoints_.set(lease.checkpoint, id, now_ms + after_ms, after_ms);
+}
+
+void LeaseClock::set_checkpoint_interval(int64_t interval_ms) {
+  checkpoint_interval_ms_ = interval_ms;
+  for (auto& [id, lease] : leases_) {
+    checkpoints_.set(lease.checkpoint, id, checkpoints_.deadline_ms(lease.checkpoint), checkpoint_after_ms(lease));
+  }
 }
 
 void LeaseClock::granted(int64_t id, int64_t ttl, int64_t now_ms) {
@@ -35,8 +44,8 @@ void LeaseClock::granted(int64_t id, int64_t ttl, int64_t now_ms) {
 void LeaseClock::revoked(int64_t id) {
   auto it = leases_.find(id);
   if (it == leases_.end()) return;
-  queue_.erase({it->second.expiry_ms, id});
-  checkpoints_.erase({it->second.checkpoint_at_ms, id});
+  expiries_.erase(it->second.expiry);
+  checkpoints_.erase(it->second.checkpoint);
   leases_.erase(it);
 }
 
@@ -44,39 +53,32 @@ void LeaseClock::checkpointed(int64_t id, int64_t remaining_ttl, int64_t now_ms)
   auto it = leases_.find(id);
   if (it == leases_.end()) return;
   it->second.checkpointed_ttl = remaining_ttl;
-  it->second.checkpointing = false;
+  it->second.checkpointing_in = 0;
+  schedule(id, it->second, expiries_.deadline_ms(it->second.expiry));  // for the next promote()
   plan_checkpoint(id, it->second, now_ms);
 }
 
 void LeaseClock::checkpoint_failed(int64_t id) {
-  if (auto it = leases_.find(id); it != leases_.end()) it->second.checkpointing = false;
+  if (auto it = leases_.find(id); it != leases_.end()) it->second.checkpointing_in = 0;
 }
 
 void LeaseClock::clear() {
   leases_.clear();
-  queue_.clear();
-  checkpoints_.clear();
+  expiries_ = {};
+  checkpoints_ = {};
   in_force_ = false;
 }
 
 void LeaseClock::promote(int64_t now_ms, int64_t extend_ms) {
   demote();
   in_force_ = true;
-  for (auto& [id, lease] : leases_) {
-    lease.expiry_ms = now_ms + lease.full_ttl() * 1000 + extend_ms;
-    queue_.insert({lease.expiry_ms, id});
-    plan_checkpoint(id, lease, now_ms);
-  }
+  expiries_.restart(now_ms + extend_ms);
+  checkpoints_.restart(now_ms);
 }
 
 void LeaseClock::demote() {
   in_force_ = false;
-  queue_.clear();
-  checkpoints_.clear();
-  for (auto& [id, lease] : leases_) {
-    lease.revoking = lease.checkpointing = false;
-    lease.checkpoint_at_ms = 0;
-  }
+  ++epoch_;
 }
 
 LeaseClock::Renewal LeaseClock::renew(int64_t id, int64_t now_ms) {
@@ -84,8 +86,8 @@ LeaseClock::Renewal LeaseClock::renew(int64_t id, int64_t now_ms) {
   auto it = leases_.find(id);
   if (it == leases_.end()) return {Renewal::State::kNotFound, 0};
   Lease& lease = it->second;
-  if (lease.revoking) return {Renewal::State::kRevoking, 0};
-  if ((lease.checkpointed_ttl > 0 || lease.checkpointing) && !PLANTED(kLeaseRestKept))
+  if (revoking(lease)) return {Renewal::State::kRevoking, 0};
+  if ((lease.checkpointed_ttl > 0 || lease.checkpointing_in == epoch_) && !PLANTED(kLeaseRestKept))
     return {Renewal::State::kCheckpointed, 0};
   schedule(id, lease, now_ms + lease.ttl * 1000);
   plan_checkpoint(id, lease, now_ms);
@@ -94,12 +96,10 @@ LeaseClock::Renewal LeaseClock::renew(int64_t id, int64_t now_ms) {
 
 std::vector<int64_t> LeaseClock::due(int64_t now_ms, size_t max) {
   std::vector<int64_t> ids;
-  for (auto it = queue_.begin(); it != queue_.end() && it->first <= now_ms && ids.size() < max; ++it) {
-    ids.push_back(it->second);
-  }
-  for (int64_t id : ids) {
-    Lease& lease = leases_[id];
-    lease.revoking = true;
+  while (in_force_ && ids.size() < max && expiries_.first().ms <= now_ms) {
+    int64_t id = ids.emplace_back(expiries_.first().id);
+    Lease& lease = leases_.at(id);
+    lease.revoking_in = epoch_;
     schedule(id, lease, now_ms + kRevokeRetryMs);
   }
   return ids;
@@ -107,25 +107,25 @@ std::vector<int64_t> LeaseClock::due(int64_t now_ms, size_t max) {
 
 void LeaseClock::revoke_failed(int64_t id, int64_t now_ms) {
   auto it = leases_.find(id);
-  if (it == leases_.end() || !it->second.revoking) return;
-  it->second.revoking = false;
+  if (it == leases_.end() || !revoking(it->second)) return;
+  it->second.revoking_in = 0;
   schedule(id, it->second, now_ms);
 }
 
-int64_t LeaseClock::next_due_ms() const { return queue_.empty() ? -1 : queue_.begin()->first; }
+int64_t LeaseClock::next_due_ms() const { return in_force_ && !leases_.empty() ? expiries_.first().ms : -1; }
 
 int64_t LeaseClock::remaining_ttl(int64_t id, int64_t now_ms) const {
   auto it = leases_.find(id);
   if (it == leases_.end()) return -1;
   if (!in_force_) return it->second.ttl;
-  if (it->second.revoking) return 0;
-  return std::max<int64_t>(0, it->second.expiry_ms - now_ms) / 1000;
+  if (revoking(it->second)) return 0;
+  return std::max<int64_t>(0, expiries_.deadline_ms(it->second.expiry) - now_ms) / 1000;
 }
 
 std::vector<int64_t> LeaseClock::by_expiry() const {
   std::vector<std::pair<int64_t, int64_t>> order;
   order.reserve(leases_.size());
-  for (const auto& [id, lease] : leases_) order.emplace_back(lease.expiry_ms, id);
+  for (const auto& [id, lease] : leases_) order.emplace_back(expiries_.deadline_ms(lease.expiry), id);
   std::sort(order.begin(), order.end());
   std::vector<int64_t> ids;
   ids.reserve(order.size());
@@ -135,16 +135,23 @@ std::vector<int64_t> LeaseClock::by_expiry() const {
 
 std::vector<std::pair<int64_t, int64_t>> LeaseClock::to_checkpoint(int64_t now_ms, size_t max) {
   std::vector<std::pair<int64_t, int64_t>> out;
-  while (out.size() < max && !checkpoints_.empty() && checkpoints_.begin()->first <= now_ms) {
-    int64_t id = checkpoints_.begin()->second;
-    checkpoints_.erase(checkpoints_.begin());
+  // After a change of leader all leases are due at once, also those that need no checkpoint.
+  size_t skipped = 0;
+  while (in_force_ && out.size() < max && skipped < kCheckpointsSkippedMax && checkpoints_.first().ms <= now_ms) {
+    int64_t id = checkpoints_.first().id;
     Lease& lease = leases_.at(id);
-    lease.checkpoint_at_ms = 0;
-    int64_t left = (lease.expiry_ms - now_ms + 999) / 1000;
-    if (lease.revoking || left <= 0) continue;
-    plan_checkpoint(id, lease, now_ms);  // should this one fail
-    if (left >= lease.ttl) continue;
-    lease.checkpointing = true;
+    int64_t left = (expiries_.deadline_ms(lease.expiry) - now_ms + 999) / 1000;
+    bool expired = revoking(lease) || left <= 0;
+    if (expired) {
+      checkpoints_.set(lease.checkpoint, id, Deadlines::kNever, checkpoint_after_ms(lease));
+    } else {
+      plan_checkpoint(id, lease, now_ms);  // should this one fail
+    }
+    if (expired || left >= lease.ttl) {
+      ++skipped;
+      continue;
+    }
+    lease.checkpointing_in = epoch_;
     out.emplace_back(id, left);
   }
   return out;

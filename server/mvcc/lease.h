@@ -14,17 +14,18 @@
 
 #include <cstdint>
 #include <map>
-#include <set>
 #include <utility>
 #include <vector>
 
 #include "base/status.h"
+#include "server/mvcc/deadlines.h"
 
 namespace fairlead::mvcc {
 
 constexpr int64_t kLeaseTtlMax = 9'000'000'000;  // seconds, etcd's
 constexpr size_t kRevokesDueMax = 1000;          // a second, etcd's
 constexpr int64_t kRevokeRetryMs = 3000;
+constexpr size_t kCheckpointsSkippedMax = 1000;  // in one call of to_checkpoint()
 
 // etcd: the smallest TTL granted is ceil(3 * election ticks / 2) in seconds.
 int64_t min_ttl(int64_t election_timeout_ms);
@@ -41,10 +42,10 @@ class LeaseClock {
   void clear();
 
   // For how long a lease runs before its rest is worth a checkpoint; 0: for ever.
-  void set_checkpoint_interval(int64_t interval_ms) { checkpoint_interval_ms_ = interval_ms; }
+  void set_checkpoint_interval(int64_t interval_ms);
 
   // Becoming leader: every lease runs anew, and `extend_ms` longer, for the time without a leader. Losing it: nothing
-  // expires any more, nothing is revoking.
+  // expires any more, nothing is revoking. Both take constant time.
   void promote(int64_t now_ms, int64_t extend_ms = 0);
   void demote();
   bool in_force() const { return in_force_; }
@@ -72,25 +73,31 @@ class LeaseClock {
   std::vector<std::pair<int64_t, int64_t>> to_checkpoint(int64_t now_ms, size_t max);
   void checkpoint_failed(int64_t id);
   size_t size() const { return leases_.size(); }
+  // The work done so far, in updates of the queues' nodes.
+  uint64_t updates_total() const { return expiries_.updates_total() + checkpoints_.updates_total(); }
 
  private:
   struct Lease {
     int64_t ttl = 0;
     int64_t checkpointed_ttl = 0;  // 0: none
-    int64_t expiry_ms = 0;         // while revoking: when to try again
-    int64_t checkpoint_at_ms = 0;  // the next one; 0: none
-    bool checkpointing = false;    // one is on its way
-    bool revoking = false;
+    Deadlines::Handle expiry = 0;  // while revoking: when to try again
+    Deadlines::Handle checkpoint = 0;  // the next one
+    uint64_t checkpointing_in = 0;     // the epoch in which one is on its way
+    uint64_t revoking_in = 0;
     int64_t full_ttl() const { return checkpointed_ttl > 0 && checkpointed_ttl < ttl ? checkpointed_ttl : ttl; }
   };
   void schedule(int64_t id, Lease& lease, int64_t expiry_ms);
   void plan_checkpoint(int64_t id, Lease& lease, int64_t now_ms);
+  int64_t checkpoint_after_ms(const Lease& lease) const;
+  bool revoking(const Lease& lease) const { return lease.revoking_in == epoch_; }
 
   bool in_force_ = false;
+  uint64_t epoch_ = 1;  // ends with each demote()
   int64_t checkpoint_interval_ms_ = 0;
   std::map<int64_t, Lease> leases_;
-  std::set<std::pair<int64_t, int64_t>> queue_;        // (expiry, id)
-  std::set<std::pair<int64_t, int64_t>> checkpoints_;  // (checkpoint_at_ms, id)
+  // Followers keep these too, so that a new leader has nothing to build.
+  Deadlines expiries_;
+  Deadlines checkpoints_;
 };
 
 }  // namespace fairlead::mvcc

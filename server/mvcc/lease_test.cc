@@ -2,6 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <random>
+
 namespace fairlead::mvcc {
 namespace {
 
@@ -149,6 +152,65 @@ TEST(LeaseClock, ANewLeaderAddsTheTimeWithoutOne) {
   c.promote(5'000, 1'000);
   EXPECT_TRUE(c.due(15'999).empty());
   EXPECT_EQ(c.due(16'000), Ids{1});
+}
+
+TEST(LeaseClock, AChangeOfLeaderVisitsNoLease) {
+  constexpr int64_t kLeases = 30'000;
+  constexpr uint64_t kDepth = 15;
+  LeaseClock c;
+  c.set_checkpoint_interval(5'000);
+  for (int64_t id = 1; id <= kLeases; ++id) c.granted(id, 10 + kLeases - id, 0);
+  const uint64_t before = c.updates_total();
+  c.promote(1'000);
+  c.demote();
+  c.promote(2'000);
+  EXPECT_EQ(c.updates_total(), before);
+  EXPECT_EQ(c.due(12'000), Ids{kLeases});
+  EXPECT_EQ(c.renew(7, 12'000).state, State::kRenewed);
+  EXPECT_LE(c.updates_total() - before, 3 * kDepth) << "the work is not left to later calls";
+}
+
+TEST(LeaseClock, LeasesThatNeedNoCheckpointAreSkippedInBoundedSteps) {
+  constexpr int64_t kLast = kCheckpointsSkippedMax + 1;
+  LeaseClock c;
+  c.set_checkpoint_interval(5'000);
+  for (int64_t id = 1; id <= kLast; ++id) c.granted(id, id == kLast ? 60 : 6, 0);
+  c.promote(0);
+  EXPECT_TRUE(c.to_checkpoint(10'000, 10).empty());
+  EXPECT_EQ(c.to_checkpoint(10'000, 10), (Rests{{kLast, 50}}));
+}
+
+TEST(Deadlines, AgreeWithAListThatRestartsEveryEntry) {
+  struct Plain {
+    Deadlines::Handle handle = 0;
+    int64_t deadline = Deadlines::kNever, duration = Deadlines::kNever;
+  };
+  for (size_t size : {1u, 2u, 7u, 100u}) {
+    std::mt19937_64 rng(size);
+    auto some_time = [&] { return rng() % 3 ? static_cast<int64_t>(rng() % 50) : Deadlines::kNever; };
+    std::vector<Plain> list(size);
+    Deadlines queue;
+    for (int step = 0; step < 20'000; ++step) {
+      if (rng() % 30 == 0) {
+        const auto now = static_cast<int64_t>(rng() % 10);
+        queue.restart(now);
+        for (Plain& p : list) p.deadline = p.duration == Deadlines::kNever ? p.duration : now + p.duration;
+      } else {
+        const int64_t id = rng() % 2 ? queue.first().id : static_cast<int64_t>(rng() % size);
+        Plain& p = list[static_cast<size_t>(id)];
+        p = {p.handle, some_time(), some_time()};
+        queue.set(p.handle, id, p.deadline, p.duration);
+        ASSERT_LE(p.handle, size) << "handles are reused";
+      }
+      Deadlines::Entry first;
+      for (size_t id = 0; id < size; ++id) {
+        ASSERT_EQ(queue.deadline_ms(list[id].handle), list[id].deadline);
+        first = std::min(first, {list[id].deadline, static_cast<int64_t>(id)});
+      }
+      ASSERT_EQ(queue.first().ms, first.ms);
+      ASSERT_TRUE(first.ms == Deadlines::kNever || queue.first().id == first.id);
+    }
+  }
 }
 
 }  // namespace
