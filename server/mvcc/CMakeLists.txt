@@ -1,6 +1,6 @@
 fairlead_library(fairlead_mvcc
   SOURCES record.cc command.cc check.cc errors.cc proto_decode.cc proto_encode.cc cold.cc side.cc slots.cc tree.cc chunks.cc
-    apply.cc read.cc upkeep.cc load.cc keyspace.cc hash_rule.cc deadlines.cc lease.cc watch.cc
+    apply.cc read.cc upkeep.cc compaction_walk.cc load.cc keyspace.cc hash_rule.cc deadlines.cc lease.cc watch.cc
   DEPS fairlead_base)
 fairlead_test(mvcc_record_test SOURCES record_test.cc DEPS fairlead_mvcc)
 fairlead_test(mvcc_side_test SOURCES side_test.cc DEPS fairlead_mvcc)

@@ -1,9 +1,9 @@
 // The inside of Keyspace. One class, its functions in files by subject: apply.cc, read.cc, upkeep.cc (compaction,
-// cache, checkpoint), load.cc.
+// cache, checkpoint).
 //
 // Invariants
 //   - a slot is in the tree exactly as long as it is allocated; its newest record's position is in the slot, older ones
-//     in the history pool, ascending
+//     in the history pool, ascending; the first compaction_.dropped(slot) of those have no record any more
 //   - slot.place != 0 exactly if the newest record is in a chunk; the chunk's header names the slot
 //   - tail_ holds every record of memory_from_ and later in position order; those after frozen_revision_ are in no
 //     checkpoint; a place of 0 there marks a record that a compaction killed before any checkpoint took it
@@ -16,6 +16,7 @@
 #include <set>
 
 #include "server/mvcc/chunks.h"
+#include "server/mvcc/compaction_walk.h"
 #include "server/mvcc/keyspace.h"
 #include "server/mvcc/tree.h"
 
@@ -82,7 +83,7 @@ class KeyspaceImpl {
 
   // upkeep.cc
   bool compact_slice(size_t keys);
-  bool compaction_pending() const { return walking_ || compact_target() > compacted_to_; }
+  bool compaction_pending() const { return compaction_.pending(compact_target()); }
   bool trim_cache(size_t chunks);
   void cache(Position position, const ColdRecords::Entry& entry);
   bool cache_has_room() const { return chunks_.cache_bytes() + Chunks::kChunkSize <= options_.cache_bytes_max; }
@@ -170,7 +171,8 @@ class KeyspaceImpl {
 
   // upkeep.cc
   int64_t compact_target() const;
-  void compact_key(SlotId id, int64_t target);
+  size_t compact_key(SlotId id, size_t revisions_max);
+  void erase_key(SlotId id);
   void died(Position position);
   void bury(Position position);
   void drop_place(Slot& slot);
@@ -195,12 +197,7 @@ class KeyspaceImpl {
   uint64_t chain_stored_ = 0;  // as the side record has it
 
   // compaction
-  int64_t compacted_to_ = -1;  // every key has been brought to this
-  bool walking_ = false;
-  int64_t walk_target_ = -1;
-  std::string walk_next_;
-  std::vector<SlotId> walk_scratch_;
-  std::vector<OlderRevision> history_scratch_;
+  CompactionWalk compaction_;
   std::multiset<int64_t> pinned_;
   std::map<Keyspace::Pin, int64_t> pins_;
   Keyspace::Pin next_pin_ = 1;

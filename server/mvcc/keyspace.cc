@@ -73,7 +73,8 @@ void Keyspace::thaw(FrozenTail tail) { impl_->thaw(std::move(tail)); }
 std::unique_ptr<BulkLoader> Keyspace::load(int64_t revision, int64_t compact_revision) {
   CHECK(impl_->revision_ == 1 && impl_->tree_.size() == 0, "only a new keyspace can be loaded");
   impl_->revision_ = impl_->frozen_revision_ = impl_->flushed_revision_ = revision;
-  impl_->compact_revision_ = impl_->compacted_to_ = compact_revision;
+  impl_->compact_revision_ = compact_revision;
+  impl_->compaction_ = CompactionWalk(compact_revision);
   impl_->memory_from_ = {revision + 1, 0};
   return std::unique_ptr<BulkLoader>(new BulkLoader(impl_.get()));
 }
@@ -155,6 +156,7 @@ std::vector<Position> Keyspace::revisions_of(std::string_view key, Position from
   const Slot& slot = impl_->slots_[id];
   const OlderRevision* older = slot.history_count ? impl_->history_.at(slot.history) : nullptr;
   const OlderRevision* end = older + slot.history_count;
+  older += impl_->compaction_.dropped(id);
   const OlderRevision* it =
       std::partition_point(older, end, [&](const OlderRevision& r) { return r.position() < from; });
   for (; it != end && out.size() < max; ++it) out.push_back(it->position());

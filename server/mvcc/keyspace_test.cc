@@ -225,6 +225,44 @@ TEST(Compact, SlicesStopAtTheLowestPinAndGoOnWhenItIsReleased) {
   EXPECT_EQ(s.keyspace.stats().revisions, 1u);
 }
 
+TEST(Compact, ASliceDropsABoundedNumberOfRevisionsOfOneKey) {
+  Store s;
+  for (int i = 2; i <= 10'000; ++i) {
+    s.apply(put("a", std::to_string(i)));
+    if (i == 2'000) s.checkpoint();
+  }
+  s.apply(CompactRequest{5'000});
+  for (bool more = true; more;) {
+    const uint64_t before = s.keyspace.stats().revisions;
+    more = s.keyspace.compact_slice(100);
+    const uint64_t after = s.keyspace.stats().revisions;
+    ASSERT_LE(before - after, 100u);
+    ASSERT_EQ(s.keyspace.revisions_of("a", {}, SIZE_MAX).size(), after) << "dropped revisions are not named";
+    ASSERT_EQ(text(s.range(get("a", "", 5'000)).kvs), "a=5000");
+    for (int i = 0; i < 100; ++i) s.apply(put("a", "the history grows and moves"));
+  }
+  EXPECT_EQ(s.keyspace.stats().compact_keys_dropped_total, 4'998u);
+  s.checkpoint();
+  EXPECT_EQ(s.disk.size(), s.keyspace.stats().revisions);
+}
+
+TEST(Compact, ACheckpointBetweenTwoSlicesOfAKeyRevivesNothing) {
+  Store s;
+  for (int i = 0; i < 5; ++i) {
+    s.apply(put("a", "1"));
+    s.apply(del("a"));
+  }
+  s.apply(put("b", "1"));
+  s.apply(CompactRequest{s.keyspace.revision()});
+  const uint64_t hash = s.keyspace.state_hash();
+  while (s.keyspace.compact_slice(1)) {
+    s.checkpoint();
+    EXPECT_EQ(s.keyspace.state_hash(), hash);
+    EXPECT_EQ(s.reload().state_hash(), hash);
+  }
+  EXPECT_EQ(s.keyspace.stats().revisions, 1u);
+}
+
 TEST(Put, IgnoreValueAndIgnoreLeaseKeepWhatIsThere) {
   Store s;
   s.apply(LeaseGrantRequest{7, 10});

@@ -130,11 +130,10 @@ void HistoryPool::push(uint32_t& place, uint32_t& count, OlderRevision revision)
 
 void HistoryPool::shrink(uint32_t& place, uint32_t& count, uint32_t new_count, const OlderRevision* kept) {
   uint32_t old_units = capacity(count), new_units = capacity(new_count);
-  if (old_units != new_units) {
-    release(place, old_units);
-    place = new_units ? allocate(new_units) : 0;
-  }
-  if (new_count > 0) std::copy_n(kept, new_count, at(place));
+  uint32_t old_place = place;
+  if (old_units != new_units) place = new_units ? allocate(new_units) : 0;
+  if (new_count > 0) std::memmove(at(place), kept, new_count * sizeof(OlderRevision));
+  if (old_units != new_units) release(old_place, old_units);
   count = new_count;
 }
 

@@ -110,7 +110,7 @@ class HistoryPool {
   const OlderRevision* at(uint32_t place) const { return blocks_[place >> kOffsetBits].get() + (place & kOffsetMask); }
   // Appends to the array (place, count); place may change.
   void push(uint32_t& place, uint32_t& count, OlderRevision revision);
-  // Keeps only the revisions for which keep[i]; returns nothing, place and count change.
+  // Keeps only the `new_count` revisions at `kept`, which may lie in the array itself; place and count change.
   void shrink(uint32_t& place, uint32_t& count, uint32_t new_count, const OlderRevision* kept);
   void free(uint32_t place, uint32_t count);
   size_t bytes() const { return units_ * sizeof(OlderRevision); }

@@ -11,6 +11,7 @@ constexpr std::string_view kChainId = "chain";
 constexpr uint64_t kChainN = 0xffffffff;  // behind all side records of its entry
 // What survives an eviction is copied as long as live records fill less than this share of the budget.
 constexpr size_t kLiveShareNumerator = 3, kLiveShareDenominator = 4;
+constexpr size_t kMovesPerDrop = 32;  // moving this many revisions in a history counts as dropping one
 }  // namespace
 
 void KeyspaceImpl::drop_place(Slot& slot) {
@@ -50,25 +51,39 @@ void KeyspaceImpl::bury(Position position) {
   it->place = 0;
 }
 
-void KeyspaceImpl::compact_key(SlotId id, int64_t target) {
+// Oldest first: a checkpoint between two slices must not lose a tombstone and keep what it hides.
+// Returns the work done, in revisions.
+size_t KeyspaceImpl::compact_key(SlotId id, size_t revisions_max) {
   Slot& slot = slots_[id];
-  std::vector<OlderRevision>& kept = history_scratch_;
-  kept.clear();
+  const int64_t target = compaction_.target();
   const OlderRevision* older = slot.history_count ? history_.at(slot.history) : nullptr;
-  for (uint32_t i = 0; i < slot.history_count; ++i) {
+  uint32_t i = compaction_.dropped(id);
+  size_t work = 0;
+  for (; i < slot.history_count; ++i, ++work) {
     int64_t next = i + 1 < slot.history_count ? older[i + 1].main() : slot.main();
-    if (dies(older[i].main(), older[i].tombstone(), next, target)) {
-      bytes_logical_ -= size_of_class(older[i].size_class());
-      died(older[i].position());
-    } else {
-      kept.push_back(older[i]);
+    if (!dies(older[i].main(), older[i].tombstone(), next, target)) break;
+    if (work == revisions_max) {
+      compaction_.set_dropped(i);
+      return work;
     }
+    bytes_logical_ -= size_of_class(older[i].size_class());
+    --history_revisions_;
+    died(older[i].position());
   }
-  if (kept.size() != slot.history_count) {
-    history_revisions_ -= slot.history_count - kept.size();
-    history_.shrink(slot.history, slot.history_count, static_cast<uint32_t>(kept.size()), kept.data());
+  if (i > 0) {
+    history_.shrink(slot.history, slot.history_count, slot.history_count - i, older + i);
+    work += slot.history_count / kMovesPerDrop;
   }
-  if (!dies(slot.main(), slot.tombstone(), kNewest, target)) return;
+  if (dies(slot.main(), slot.tombstone(), kNewest, target)) {
+    erase_key(id);
+    ++work;
+  }
+  compaction_.finish_key();
+  return std::max<size_t>(1, work);
+}
+
+void KeyspaceImpl::erase_key(SlotId id) {
+  Slot& slot = slots_[id];
   CHECK(slot.history_count == 0, "what is older than a dead tombstone is dead");
   died(slot.position());
   bytes_logical_ -= logical_size(slot);
@@ -79,38 +94,13 @@ void KeyspaceImpl::compact_key(SlotId id, int64_t target) {
   slots_.free(id);
 }
 
+// `keys` also limits the revisions dropped: one key may have any number of them.
 bool KeyspaceImpl::compact_slice(size_t keys) {
-  if (running_) return false;
-  if (!walking_) {
-    if (!compaction_pending()) return false;
-    walking_ = true;
-    walk_target_ = compact_target();
-    walk_next_.clear();
-  }
-  std::vector<SlotId>& ids = walk_scratch_;
-  ids.clear();
-  size_t visited = 0;
-  bool whole = tree_.walk(
-      walk_next_, nullptr,
-      // A key whose newest revision is older than what was compacted before has nothing to lose.
-      [&](uint32_t, int64_t newest) { return newest < compacted_to_; },
-      [&](const KeyTree::Leaf& leaf, uint32_t begin, uint32_t end, int64_t newest) {
-        if (newest >= compacted_to_) {
-          for (uint32_t i = begin; i < end; ++i) {
-            const Slot& slot = slots_[leaf.id(i)];
-            if (slot.history_count > 0 || slot.tombstone()) ids.push_back(leaf.id(i));
-          }
-          visited += end - begin;
-        }
-        if (visited < keys) return true;
-        walk_next_ = slots_.key(leaf.id(end - 1));
-        walk_next_.push_back('\0');
-        return false;
-      });
-  for (SlotId id : ids) compact_key(id, walk_target_);
-  if (whole) {
-    walking_ = false;
-    compacted_to_ = walk_target_;
+  if (running_ || !compaction_pending()) return false;
+  const size_t budget = std::max<size_t>(1, keys);
+  compaction_.find_keys(tree_, slots_, compact_target(), budget);
+  for (size_t work = 0; work < budget && compaction_.current() != kNoSlot;) {
+    work += compact_key(compaction_.current(), budget - work);
   }
   return compaction_pending();
 }

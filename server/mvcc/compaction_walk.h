@@ -1,0 +1,40 @@
+// How far a compaction has got: which keys are next, and how many revisions of the current key are dropped.
+//
+// Only compaction frees slots, so the ids in the queue stay valid between slices.
+#pragma once
+
+#include <deque>
+#include <string>
+
+#include "server/mvcc/tree.h"
+
+namespace fairlead::mvcc {
+
+class CompactionWalk {
+ public:
+  explicit CompactionWalk(int64_t compacted_to = -1) : compacted_to_(compacted_to), target_(compacted_to) {}
+
+  bool pending(int64_t target) const { return walking() || target > compacted_to_; }
+  // Looks at about `keys` more keys, unless as many are queued. A walk that has begun keeps its own target.
+  void find_keys(const KeyTree& tree, const SlotTable& slots, int64_t target, size_t keys);
+  int64_t target() const { return target_; }
+
+  SlotId current() const { return queue_.empty() ? kNoSlot : queue_.front(); }
+  void finish_key();
+  // The oldest revisions of the current key that are dropped. They stay in its history until the key is finished.
+  uint32_t dropped(SlotId id) const { return id == current() ? dropped_ : 0; }
+  void set_dropped(uint32_t revisions) { dropped_ = revisions; }
+
+ private:
+  bool walking() const { return target_ > compacted_to_; }
+  void end_if_done();
+
+  int64_t compacted_to_;  // every key has been brought to this
+  int64_t target_;
+  std::string next_key_;
+  bool found_all_ = false;
+  std::deque<SlotId> queue_;
+  uint32_t dropped_ = 0;
+};
+
+}  // namespace fairlead::mvcc
