@@ -9,9 +9,14 @@
 #include "base/planted.h"
 #include "server/mvcc/proto_encode.h"
 #include "server/mvcc/watch_match.h"
+#include "server/mvcc/watch_stream.h"
 
 namespace fairlead::mvcc {
 namespace {
+using watch_internal::State;
+using watch_internal::Stream;
+using watch_internal::Watcher;
+
 constexpr std::string_view kHistoryDamaged = "fairlead: history is damaged on this member; watch on another one";
 
 constexpr int64_t kNearbyRevisions = 10'000;  // cursors this close share a scan of storage
@@ -19,49 +24,10 @@ constexpr size_t kRecordsAtOnce = 8;              // between two looks at their 
 constexpr size_t kRecordsAgain = 1000;        // looked at again when previous values have arrived
 constexpr size_t kValuesKeptMax = 1024;       // previous values a job carries along
 constexpr int64_t kInvalidId = -1;
-
-enum class State : uint8_t {
-  kLive,
-  kRunnable,  // a cursor that could go on
-  kParked,    // a cursor whose stream is not ready
-  kReading,   // a cursor that waits for storage
-};
-
-struct Stream;
-struct Watcher {
-  Stream* stream = nullptr;
-  int64_t id = 0;
-  uint64_t sequence = 0;
-  std::string key, end;
-  bool one_key = false, open = false;
-  bool prev_kv = false, no_put = false, no_delete = false, progress_notify = false, fragment = false;
-  int64_t start = 0;        // no event before it
-  int64_t asked_start = 0;  // as the client gave it
-  State state = State::kLive;
-  size_t at = 0;      // in its group of a matcher
-  Position cursor;    // not live: the next position it needs
-  uint64_t read = 0;  // kReading: the job
-  bool sent_since_tick = false;
-  // of the entry or step at work
-  bool listed = false, blocked = false;
-  int64_t partial_main = 0;
-  std::vector<Bytes> partial;  // events of a revision that is not yet whole
-  std::vector<Bytes> whole;    // events ready to be sent, in one message
-  size_t partial_bytes = 0, whole_bytes = 0;
-
-  bool holds(std::string_view k) const { return one_key ? k == key : k >= key && (open || k < end); }
-};
-
-struct Stream {
-  StreamId id = 0;
-  bool ready = true;
-  bool dirty = false;
-  bool progress_wanted = false;
-  int64_t next_id = 0;
-  std::map<int64_t, std::unique_ptr<Watcher>> watchers;
-  size_t not_live = 0;
-  WatchBatch out;
-};
+// The work of a fan-out is counted in events. It includes what sending them will cost.
+constexpr size_t kWorkPerWatcher = 2;
+constexpr size_t kWorkPerStream = 12;  // a system call, if it has a connection of its own
+constexpr size_t kBytesPerWork = 512;
 
 struct Job {
   std::vector<Watcher*> watchers;
@@ -94,6 +60,7 @@ struct WatchHub::Impl {
   uint64_t next_sequence = 1;
   uint64_t next_read = 1;
   WatchMatcher<Watcher> live;
+  WatchFanOut<Watcher> fan_out;           // has the live watchers that `live` has not
   std::map<uint64_t, Watcher*> runnable;  // by sequence
   std::map<uint64_t, Job> jobs;
   std::vector<HistoryRead> reads;  // to be returned by the next catch_up
@@ -137,17 +104,19 @@ struct WatchHub::Impl {
   bool can_take(const Stream& s) const { return s.ready && s.out.bytes < limits.stream_bytes_max; }
 
   // ---- States ----
+  void add_live(Watcher& w);
+  void remove_live(Watcher& w) { w.group ? fan_out.remove(w) : live.remove(&w); }
   void set_state(Watcher& w, State state) {
     if (w.state == state) return;
     if (w.state == State::kLive) {
-      live.remove(&w);
+      remove_live(w);
       ++not_live;
       ++w.stream->not_live;
     }
     if (w.state == State::kRunnable) runnable.erase(w.sequence);
     w.state = state;
     if (state == State::kLive) {
-      live.add(&w);
+      add_live(w);
       --not_live;
       --w.stream->not_live;
     }
@@ -170,7 +139,7 @@ struct WatchHub::Impl {
   }
   void forget(Watcher& w) {  // before it is destroyed
     if (w.state == State::kLive) {
-      live.remove(&w);
+      remove_live(w);
     } else {
       --not_live;
       --w.stream->not_live;
@@ -184,7 +153,7 @@ struct WatchHub::Impl {
   }
 
   bool wants(const Watcher& w, const KeyRecord& r) const {
-    return r.position.main >= w.start && !(r.tombstone() ? w.no_delete : w.no_put);
+    return r.position.main >= w.start && !w.filters(r.tombstone());
   }
 
   void deliver(Watcher& w, const KeyRecord& r, const Bytes& event) {
@@ -207,9 +176,22 @@ struct WatchHub::Impl {
   void applied(const ApplyResult& result);
   void demote_all(int64_t revision);
   void cancel_compacted();
+  void cancel_if_compacted(Watcher& w);
   bool synced(const Stream& s) const;
   void answer_progress();
+  bool send_progress(Stream& s);
   void tick(Stream& s);
+
+  // ---- Fan-out ----
+  bool backlog_full() const {
+    return fan_out.pending() &&
+           (fan_out.revisions() >= limits.backlog_revisions_max || fan_out.bytes() >= limits.backlog_bytes_max);
+  }
+  void step_fan_out(size_t budget) {
+    fan_out.step(budget, [this](Watcher& w) { return send_backlog(w); });
+  }
+  size_t send_backlog(Watcher& w);
+  bool admit(Stream& s, int64_t revision, size_t previous_bytes) const;
 
   // ---- Catching up ----
   enum class Prev : uint8_t { kNone, kHere, kMissing };
@@ -263,6 +245,7 @@ void WatchHub::set_ready(StreamId id, bool ready) {
   Stream& s = *impl_->streams.at(id);
   if (s.ready == ready) return;
   s.ready = ready;
+  s.ready_until = impl_->keyspace->revision();
   if (s.not_live == 0) return;
   for (auto& [watch_id, w] : s.watchers) {
     if (ready && w->state == State::kParked) impl_->set_state(*w, State::kRunnable);
@@ -316,7 +299,7 @@ void WatchHub::create(StreamId stream, const WatchCreateRequest& r) {
   ++impl_->watchers;
   Watcher& watcher = *w;
   s.watchers.emplace(w->id, std::move(w));
-  impl_->live.add(&watcher);  // new watchers count as live until shown to be behind
+  impl_->add_live(watcher);  // new watchers count as live until shown to be behind
   if (watcher.start <= now) {
     impl_->make_cursor(watcher, {watcher.start, 0});
     if (watcher.start < impl_->keyspace->compact_revision()) impl_->cancel_compacted();
@@ -325,12 +308,77 @@ void WatchHub::create(StreamId stream, const WatchCreateRequest& r) {
 
 void WatchHub::cancel(StreamId stream, int64_t watch_id) {
   Stream& s = *impl_->streams.at(stream);
+  if (s.watchers.contains(watch_id)) impl_->send_backlog(*s.watchers.at(watch_id));
   auto it = s.watchers.find(watch_id);
   if (it == s.watchers.end()) return;
   impl_->forget(*it->second);
   s.watchers.erase(it);
   impl_->message(s, watch_id, impl_->keyspace->revision()).canceled = true;
 }
+
+// ---- Fan-out ----
+
+// The watcher has seen every revision so far.
+void WatchHub::Impl::add_live(Watcher& w) {
+  auto join = [this](Watcher& joining) {
+    joining.cursor = {std::max(joining.start, keyspace->revision() + 1), 0};
+    fan_out.add(joining);
+  };
+  if (fan_out.has_group(w)) return join(w);
+  const std::vector<Watcher*>& same_range = live.add(&w);
+  if (same_range.size() <= limits.direct_watchers_max) return;
+  for (Watcher* other : std::vector<Watcher*>(same_range)) {
+    live.remove(other);
+    join(*other);
+  }
+}
+
+// Whether the stream takes a revision from a backlog. `previous_bytes`: of the watcher's last one in this visit.
+// The fan-out itself may fill the stream. Its other watchers must not become cursors by that, which a compaction would
+// cancel. So it gets what applied() would have queued at once: stream_bytes_max, and one revision for each watcher.
+bool WatchHub::Impl::admit(Stream& s, int64_t revision, size_t previous_bytes) const {
+  if (can_take(s)) {
+    s.excess_bytes = 0;
+    return true;
+  }
+  if (!s.ready && revision > s.ready_until) return false;
+  s.excess_bytes += previous_bytes;
+  return previous_bytes == 0 || s.excess_bytes < limits.stream_bytes_max;
+}
+
+// Sends what the watcher lacks of its backlog, or makes it a cursor, which may destroy it. Returns the work done.
+size_t WatchHub::Impl::send_backlog(Watcher& w) {
+  if (!w.group) return 0;
+  size_t work = kWorkPerWatcher + (w.stream->dirty ? 0 : kWorkPerStream);
+  size_t previous_bytes = 0;
+  for (auto it = w.group->backlog_from(w.cursor.main); it != w.group->backlog.end(); ++it) {
+    size_t bytes = 0;
+    bool cold_prev = false;
+    for (const BacklogEvent& event : it->events) {
+      if (w.filters(event.tombstone)) continue;
+      bytes += (w.prev_kv ? event.with_prev : event.plain).size();
+      cold_prev = cold_prev || (w.prev_kv && event.with_prev.empty());
+    }
+    work += it->events.size() + bytes / kBytesPerWork;
+    if (cold_prev || (bytes > 0 && !admit(*w.stream, it->revision, std::exchange(previous_bytes, bytes)))) {
+      send_whole(w);
+      make_cursor(w, {it->revision, 0});
+      cancel_if_compacted(w);
+      return work;
+    }
+    if (w.whole_bytes + bytes > limits.message_bytes) send_whole(w);
+    for (const BacklogEvent& event : it->events) {
+      if (!w.filters(event.tombstone)) w.whole.push_back(w.prev_kv ? event.with_prev : event.plain);
+    }
+    w.whole_bytes += bytes;
+    w.cursor = {it->revision + 1, 0};
+  }
+  send_whole(w);
+  w.whole = std::vector<Bytes>();  // else every watcher keeps room for the longest backlog
+  return work;
+}
+
+bool WatchHub::backlog_full() const { return impl_->backlog_full(); }
 
 // ---- Live ----
 
@@ -372,6 +420,11 @@ void WatchHub::Impl::applied(const ApplyResult& result) {
       send_whole(*w);
     }
   }
+  const size_t full_at = backlog_full() ? fan_out.revisions() : SIZE_MAX;
+  for (const Event& event : result.events) fan_out.append(*keyspace, event);
+  if (fan_out.revisions() > full_at) {
+    while (backlog_full()) step_fan_out(limits.fan_out_step);
+  }
   if (keyspace->compact_revision() != compact_revision) {
     compact_revision = keyspace->compact_revision();
     if (not_live > 0) cancel_compacted();
@@ -380,6 +433,7 @@ void WatchHub::Impl::applied(const ApplyResult& result) {
 
 // An entry with too many events to go through in one turn: everybody reads them from history, in steps.
 void WatchHub::Impl::demote_all(int64_t revision) {
+  step_fan_out(SIZE_MAX);
   for (auto& [id, s] : streams) {
     for (auto& [watch_id, w] : s->watchers) {
       if (w->state == State::kLive) make_cursor(*w, {revision, 0});
@@ -389,28 +443,27 @@ void WatchHub::Impl::demote_all(int64_t revision) {
 
 // Cursors whose next revision is gone.
 void WatchHub::Impl::cancel_compacted() {
-  int64_t compacted = keyspace->compact_revision();
   for (auto& [id, s] : streams) {
     if (s->not_live == 0) continue;
-    for (auto it = s->watchers.begin(); it != s->watchers.end();) {
-      Watcher& w = *it->second;
-      if (w.state == State::kLive || std::max(w.cursor.main, w.start) >= compacted) {
-        ++it;
-        continue;
-      }
-      forget(w);
-      WatchMessage& m = message(*s, w.id, 0);
-      m.canceled = true;
-      m.compact_revision = compacted;
-      it = s->watchers.erase(it);
-    }
+    for (auto it = s->watchers.begin(); it != s->watchers.end();) cancel_if_compacted(*(it++)->second);
   }
+}
+
+void WatchHub::Impl::cancel_if_compacted(Watcher& w) {
+  int64_t compacted = keyspace->compact_revision();
+  if (w.state == State::kLive || std::max(w.cursor.main, w.start) >= compacted) return;
+  forget(w);
+  WatchMessage& m = message(*w.stream, w.id, 0);
+  m.canceled = true;
+  m.compact_revision = compacted;
+  w.stream->watchers.erase(m.watch_id);
 }
 
 void WatchHub::applied(const ApplyResult& result) { impl_->applied(result); }
 
 void WatchHub::continue_on(const Keyspace* later) {
   CHECK(later->revision() >= impl_->keyspace->revision(), "history goes on, it does not begin anew");
+  impl_->step_fan_out(SIZE_MAX);
   int64_t seen = impl_->keyspace->revision();  // by every live watcher
   if (PLANTED(kWatchJump)) seen = later->revision();
   impl_->keyspace = later;
@@ -434,14 +487,22 @@ bool WatchHub::Impl::synced(const Stream& s) const {
                      [&](const auto& entry) { return entry.second->asked_start <= keyspace->revision(); });
 }
 
+// False if it has to wait. It does not wait for the fan-out, which may never be idle under steady writes.
+bool WatchHub::Impl::send_progress(Stream& s) {
+  if (!synced(s)) return false;
+  if (fan_out.pending()) {
+    for (auto it = s.watchers.begin(); it != s.watchers.end();) send_backlog(*(it++)->second);
+    if (s.not_live > 0) return false;
+  }
+  if (!s.watchers.empty()) message(s, kInvalidId, keyspace->revision());
+  return true;
+}
+
 void WatchHub::request_progress(StreamId stream) {
   Stream& s = *impl_->streams.at(stream);
   if (s.watchers.empty()) return;  // as etcd: nobody to answer for
   // In its place among the stream's other answers where that can be.
-  if (impl_->synced(s)) {
-    impl_->message(s, kInvalidId, impl_->keyspace->revision());
-    return;
-  }
+  if (impl_->send_progress(s)) return;
   s.progress_wanted = true;
   impl_->progress_waiting.insert(stream);
 }
@@ -449,17 +510,20 @@ void WatchHub::request_progress(StreamId stream) {
 void WatchHub::Impl::answer_progress() {
   for (auto it = progress_waiting.begin(); it != progress_waiting.end();) {
     Stream& s = *streams.at(*it);
-    if (!s.watchers.empty() && !synced(s)) {
+    if (!send_progress(s)) {
       ++it;
       continue;
     }
-    if (!s.watchers.empty()) message(s, kInvalidId, keyspace->revision());
     s.progress_wanted = false;
     it = progress_waiting.erase(it);
   }
 }
 
 void WatchHub::Impl::tick(Stream& s) {
+  for (auto it = s.watchers.begin(); fan_out.pending() && it != s.watchers.end();) {
+    Watcher& w = *(it++)->second;
+    if (w.progress_notify && !w.sent_since_tick) send_backlog(w);
+  }
   for (auto& [id, w] : s.watchers) {
     if (!w->progress_notify) continue;
     if (w->state == State::kLive && !w->sent_since_tick && w->asked_start <= keyspace->revision()) {
@@ -668,6 +732,7 @@ void WatchHub::Impl::start_scans(std::vector<Watcher*>& behind) {
 }
 
 std::vector<HistoryRead> WatchHub::Impl::catch_up(size_t records) {
+  step_fan_out(limits.fan_out_step);
   Position memory_from = keyspace->history_in_memory_from();
   std::vector<Watcher*> keys, ranges, behind;
   for (const auto& [sequence, w] : runnable) {
@@ -699,7 +764,7 @@ std::vector<HistoryRead> WatchHub::Impl::catch_up(size_t records) {
 std::vector<HistoryRead> WatchHub::catch_up(size_t records) { return impl_->catch_up(records); }
 
 bool WatchHub::catching_up() const {
-  if (!impl_->reads.empty()) return true;
+  if (!impl_->reads.empty() || impl_->fan_out.pending()) return true;
   return impl_->jobs.size() < impl_->limits.reads_in_flight_max && !impl_->runnable.empty();
 }
 

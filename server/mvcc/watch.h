@@ -13,6 +13,9 @@
 // reads, the caller answers each with feed_*. Range watchers at nearby cursors share one scan; a watcher of one key
 // jumps by the index.
 //
+// Very many live watchers of one range get their events from catch_up(), out of a shared backlog (watch_fanout.h). A
+// watcher is served first when it is cancelled or gets a progress notification.
+//
 // Bounds: watchers per stream and in all (WatchLimits), bytes queued for a stream between two take() calls, reads in
 // flight, records per catch-up step.
 //
@@ -40,6 +43,10 @@ struct WatchLimits {
   size_t reads_in_flight_max = 16;
   size_t records_per_read_max = 128;  // positions in one read of single records, about
   size_t riders_per_step_max = 4096;  // watchers that share one step
+  size_t direct_watchers_max = 1024;  // of one range that applied() serves itself; more share a backlog
+  size_t fan_out_step = 4096;         // work in one step, counted in events; at least 1
+  size_t backlog_revisions_max = 64;  // of all backlogs together
+  size_t backlog_bytes_max = 4 << 20;
 };
 
 struct WatchCreateRequest {
@@ -127,6 +134,9 @@ class WatchHub {
 
   // Right after every apply(), with its result. Compactions too: cursors that lost their history are cancelled.
   void applied(const ApplyResult& result);
+  // While it is full, an applied() that adds to the backlog serves watchers until there is room, however long it takes.
+  // To avoid that, apply nothing until catch_up() has made room. That waits for no stream and no read.
+  bool backlog_full() const;
 
   // The state was replaced by a later one of the same history (a snapshot was installed): every watcher goes on as a
   // cursor right behind what it has seen, or is cancelled where that was compacted. Reads that are not answered yet are
@@ -138,8 +148,9 @@ class WatchHub {
   bool has_output() const;
 
   // One bounded step for cursors: `records` records looked at in memory. Returns reads for storage to answer.
+  // Also one step of the fan-out.
   std::vector<HistoryRead> catch_up(size_t records);
-  bool catching_up() const;  // some cursor could go on now without waiting for storage or for its stream
+  bool catching_up() const;  // some watcher could go on now without waiting for storage or for its stream
   void feed_records(uint64_t read, const ColdRecords& records);
   // Decoded records of a scan in position order, `next` = where the scan stopped (== the read's `to` when it is whole).
   void feed_scan(uint64_t read, const std::vector<ColdRecords::Entry>& records, Position next);

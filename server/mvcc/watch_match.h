@@ -19,10 +19,12 @@ namespace fairlead::mvcc {
 template <typename T>
 class WatchMatcher {
  public:
-  void add(T* w) {
+  // Returns the watchers of its range, valid until the next change.
+  const std::vector<T*>& add(T* w) {
     std::vector<T*>& group = w->one_key ? exact_[w->key] : insert(w);
     w->at = group.size();
     group.push_back(w);
+    return group;
   }
 
   void remove(T* w) {

@@ -5,7 +5,7 @@
 
 #include "base/codec.h"
 #include "server/mvcc/proto_encode.h"
-#include "server/mvcc/test_util.h"
+#include "server/mvcc/watch_test_util.h"
 
 namespace fairlead::mvcc {
 namespace {
@@ -15,109 +15,6 @@ using namespace test;
 std::string event_bytes(const KeyRecord& record, const KeyRecord* prev = nullptr) {
   return encode_watch_event(record, prev).to_string();
 }
-
-// A hub on a Store; storage answers reads when told to.
-struct Watched {
-  explicit Watched(KeyspaceOptions options = {}, WatchLimits limits = {})
-      : owned(std::make_unique<Store>(options)), hub(&owned->keyspace, limits) {
-    stream = hub.open_stream();
-  }
-  Store& store() { return *owned; }
-  ApplyResult apply(const Command& command) {
-    ApplyResult r = store().apply(command);
-    hub.applied(r);
-    return r;
-  }
-  void answer(const HistoryRead& read) {
-    if (!read.scan) {
-      ColdRecords values;
-      for (Position p : read.positions) {
-        if (!store().disk.contains(p)) return hub.feed_failed(read.id);
-        EXPECT_TRUE(values.add(p, Bytes::copy(store().disk[p])).is_ok());
-      }
-      return hub.feed_records(read.id, values);
-    }
-    std::vector<ColdRecords::Entry> records;
-    Position next = read.to;
-    size_t bytes = 0;
-    for (auto it = store().disk.lower_bound(read.from); it != store().disk.end() && it->first < read.to; ++it) {
-      if (bytes > 0 && bytes + it->second.size() > read.bytes_max) {
-        next = it->first;
-        break;
-      }
-      bytes += it->second.size();
-      ColdRecords one;
-      EXPECT_TRUE(one.add(it->first, Bytes::copy(it->second)).is_ok());
-      records.push_back(one.begin()->second);
-    }
-    hub.feed_scan(read.id, records, next);
-  }
-  void catch_up() {
-    for (int i = 0; i < 10'000; ++i) {
-      auto reads = hub.catch_up(100);
-      for (const auto& read : reads) answer(read);
-      if (reads.empty() && !hub.catching_up()) return;
-    }
-    FAIL() << "catching up does not end";
-  }
-  // All messages since the last call, in words.
-  std::string said() {
-    std::string out;
-    for (WatchBatch& batch : hub.take()) {
-      for (const WatchMessage& m : batch.messages) {
-        if (!out.empty()) out += "; ";
-        out += std::to_string(m.watch_id) + "@" + std::to_string(m.revision);
-        if (m.created) out += " created";
-        if (m.canceled) out += " canceled";
-        if (m.compact_revision) out += " compacted " + std::to_string(m.compact_revision);
-        if (!m.cancel_reason.empty()) out += " (" + std::string(m.cancel_reason) + ")";
-        for (size_t i = m.events_begin; i < m.events_end; ++i) out += " " + words(batch.events[i].view());
-      }
-    }
-    return out;
-  }
-  // key=value or key! for a delete, [previous]
-  static std::string words(std::string_view field) {
-    EXPECT_EQ(field[0], 0x5a);
-    Reader r(field.substr(1));
-    std::string_view event = r.lengthed();
-    EXPECT_TRUE(r.at_end());
-    bool del = event[0] == 8;
-    if (del) event.remove_prefix(2);
-    auto kv = [&] {
-      Reader outer(event.substr(1));
-      std::string_view body = outer.lengthed();
-      event = outer.rest();
-      std::string key, value;
-      for (Reader f(body); !f.at_end();) {
-        uint64_t tag = f.varint();
-        if ((tag & 7) == 2) {
-          (tag >> 3 == 1 ? key : value) = std::string(f.lengthed());
-        } else {
-          f.varint();
-        }
-      }
-      return std::pair{key, value};
-    };
-    auto [key, value] = kv();
-    std::string out = del ? key + "!" : key + "=" + value;
-    if (!event.empty()) out += "[" + kv().second + "]";
-    return out;
-  }
-  void watch(std::string_view key, std::string_view end = {}, int64_t start = 0, bool prev = false, int64_t id = 0) {
-    WatchCreateRequest r;
-    r.key = key;
-    r.range_end = end;
-    r.start_revision = start;
-    r.prev_kv = prev;
-    r.watch_id = id;
-    hub.create(stream, r);
-  }
-
-  std::unique_ptr<Store> owned;
-  WatchHub hub;
-  StreamId stream;
-};
 
 TEST(Encode, KeyValueAndEventAreCanonicalProtobuf) {
   KeyRecord r;
@@ -503,6 +400,7 @@ struct Follower {
   bool prev_kv = false, no_put = false, no_delete = false;
   int64_t start = 0;
   std::vector<std::string> got;
+  std::vector<size_t> message_ends;  // in got
   bool canceled = false;
   int64_t compacted = 0;
 
@@ -594,12 +492,19 @@ class WatchRandom : public testing::TestWithParam<int> {};
 
 TEST_P(WatchRandom, EveryWatcherSeesItsHistoryOnceAndInOrder) {
   std::mt19937_64 rng(static_cast<uint64_t>(GetParam()));
-  Watched w({.cache_bytes_max = GetParam() % 3 ? 0 : size_t{2} << 20}, {.stream_bytes_max = 2000,
-                                                                        .message_bytes = 300,
-                                                                        .scan_bytes = 800,
-                                                                        .reads_in_flight_max = 3,
-                                                                        .records_per_read_max = 4,
-                                                                        .riders_per_step_max = 5});
+  WatchLimits limits{.stream_bytes_max = 2000,
+                     .message_bytes = 300,
+                     .scan_bytes = 800,
+                     .reads_in_flight_max = 3,
+                     .records_per_read_max = 4,
+                     .riders_per_step_max = 5};
+  const bool fan_out = GetParam() > 16;
+  if (fan_out) {
+    limits.direct_watchers_max = rng() % 3;
+    limits.fan_out_step = 1 + rng() % 60;
+    limits.backlog_revisions_max = size_t{2} << rng() % 8;
+  }
+  Watched w({.cache_bytes_max = GetParam() % 3 ? 0 : size_t{2} << 20}, limits);
   Reference ref;
   std::vector<StreamId> streams{w.stream};
   for (int i = 0; i < 4; ++i) streams.push_back(w.hub.open_stream());
@@ -651,9 +556,9 @@ TEST_P(WatchRandom, EveryWatcherSeesItsHistoryOnceAndInOrder) {
           ASSERT_TRUE(followers.emplace(std::pair{batch.stream, m.watch_id}, f).second);
           continue;
         }
-        if (m.watch_id == -1) {  // progress: all of the stream's watchers have everything up to here
+        if (!m.canceled && m.events_begin == m.events_end) {  // progress: the watchers have everything up to here
           for (auto& [at, f] : followers) {
-            if (at.first != batch.stream) continue;
+            if (at.first != batch.stream || (m.watch_id != -1 && m.watch_id != f.id)) continue;
             size_t want = 0;
             for (auto& c : ref.changes) {
               want += c.position.main >= f.start && c.position.main <= m.revision && f.holds(c.key) &&
@@ -666,6 +571,7 @@ TEST_P(WatchRandom, EveryWatcherSeesItsHistoryOnceAndInOrder) {
         auto it = followers.find({batch.stream, m.watch_id});
         ASSERT_TRUE(it != followers.end()) << "a message for a watcher that is gone or was not created";
         for (size_t i = m.events_begin; i < m.events_end; ++i) it->second.got.push_back(batch.events[i].to_string());
+        it->second.message_ends.push_back(it->second.got.size());
         if (m.canceled) {
           it->second.canceled = true;
           it->second.compacted = m.compact_revision;
@@ -698,9 +604,9 @@ TEST_P(WatchRandom, EveryWatcherSeesItsHistoryOnceAndInOrder) {
           f.prev_kv && f.got[i] == list[i]->without && list[i]->position.main <= w.store().keyspace.compact_revision();
       ASSERT_TRUE(same || left_out) << "event " << i << " at " << list[i]->position.main << " of watcher " << f.id;
     }
-    if (!f.got.empty() && f.got.size() < list.size()) {
-      EXPECT_NE(list[f.got.size() - 1]->position.main, list[f.got.size()]->position.main)
-          << "a revision was torn apart";
+    for (size_t end : f.message_ends) {
+      if (end == 0 || end == list.size()) continue;
+      ASSERT_NE(list[end - 1]->position.main, list[end]->position.main) << "a revision was torn apart";
     }
   };
 
@@ -752,12 +658,18 @@ TEST_P(WatchRandom, EveryWatcherSeesItsHistoryOnceAndInOrder) {
         f.key = key();
         if (rng() % 3) f.end = rng() % 4 ? key() : kFromKey;
         if (!f.end.empty() && f.end != kFromKey && f.end <= f.key) f.end = "z";
+        if (fan_out && rng() % 4) {
+          f.key = "b1";
+          f.end = rng() % 3 ? "e" : "";
+        }
+        r.progress_notify = fan_out && rng() % 4 == 0;
         f.prev_kv = rng() % 2;
         f.no_put = rng() % 8 == 0;
         f.no_delete = rng() % 8 == 0;
         int64_t now = w.store().keyspace.revision(),
                 low = std::max<int64_t>(1, w.store().keyspace.compact_revision() - 1);
-        if (rng() % 3) f.start = low + static_cast<int64_t>(rng() % static_cast<uint64_t>(now + 4 - low));
+        if (fan_out ? rng() % 3 == 0 : rng() % 3 != 0)
+          f.start = low + static_cast<int64_t>(rng() % static_cast<uint64_t>(now + 4 - low));
         r.key = f.key;
         r.range_end = f.end;
         r.start_revision = f.start;
@@ -796,6 +708,7 @@ TEST_P(WatchRandom, EveryWatcherSeesItsHistoryOnceAndInOrder) {
         if (rng() % 3 == 0) w.store().checkpoint();
         break;
       case 19:
+        if (fan_out && rng() % 4 == 0) w.hub.progress_tick();
         w.hub.request_progress(s);
         if (rng() % 8 == 0) {
           reads.clear();
@@ -854,7 +767,7 @@ TEST_P(WatchRandom, EveryWatcherSeesItsHistoryOnceAndInOrder) {
   EXPECT_GT(installs, 5u);
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, WatchRandom, testing::Range(1, 17));
+INSTANTIATE_TEST_SUITE_P(Seeds, WatchRandom, testing::Range(1, 33));
 
 TEST(WatchHub, DamagedHistoryEndsItsWatchersAndNoOthers) {
   KeyspaceOptions options;

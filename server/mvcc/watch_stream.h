@@ -1,0 +1,62 @@
+// The state of a watch stream and its watchers. Only WatchHub uses it.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "server/mvcc/watch.h"
+#include "server/mvcc/watch_fanout.h"
+
+namespace fairlead::mvcc::watch_internal {
+
+enum class State : uint8_t {
+  kLive,
+  kRunnable,  // a cursor that could go on
+  kParked,    // a cursor whose stream is not ready
+  kReading,   // a cursor that waits for storage
+};
+
+struct Stream;
+struct Watcher {
+  Stream* stream = nullptr;
+  int64_t id = 0;
+  uint64_t sequence = 0;
+  std::string key, end;
+  bool one_key = false, open = false;
+  bool prev_kv = false, no_put = false, no_delete = false, progress_notify = false, fragment = false;
+  int64_t start = 0;        // no event before it
+  int64_t asked_start = 0;  // as the client gave it
+  State state = State::kLive;
+  size_t at = 0;      // in its group of a matcher
+  Position cursor;    // not live, or in the fan-out: the next position it needs
+  uint64_t read = 0;  // kReading: the job
+  // Set for a live watcher that is served from a backlog.
+  WatchFanOut<Watcher>::Group* group = nullptr;
+  bool sent_since_tick = false;
+  // of the entry or step at work
+  bool listed = false, blocked = false;
+  int64_t partial_main = 0;
+  std::vector<Bytes> partial;  // events of a revision that is not yet whole
+  std::vector<Bytes> whole;    // events ready to be sent, in one message
+  size_t partial_bytes = 0, whole_bytes = 0;
+
+  bool holds(std::string_view k) const { return one_key ? k == key : k >= key && (open || k < end); }
+  bool filters(bool tombstone) const { return tombstone ? no_delete : no_put; }
+};
+
+struct Stream {
+  StreamId id = 0;
+  bool ready = true;
+  bool dirty = false;
+  bool progress_wanted = false;
+  int64_t next_id = 0;
+  std::map<int64_t, std::unique_ptr<Watcher>> watchers;
+  size_t not_live = 0;
+  int64_t ready_until = 0;  // not ready: the revision at which it last was
+  size_t excess_bytes = 0;  // taken from backlogs since it is full, without each watcher's last revision
+  WatchBatch out;
+};
+
+}  // namespace fairlead::mvcc::watch_internal
