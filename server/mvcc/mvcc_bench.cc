@@ -113,8 +113,8 @@ void fan_out(const char* what, size_t per_stream, uint64_t puts) {
   for (size_t i = 0; i < kWatchers; ++i) {
     if (i % per_stream == 0) stream = hub.open_stream();
     hub.create(stream, watch);
+    hub.take();
   }
-  hub.take();
   ApplyResult result;
   uint64_t applied = 0;
   report_longest(what, [&] {
