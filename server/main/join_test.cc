@@ -13,8 +13,8 @@
 namespace fairlead::server {
 namespace {
 
-using net::test::Cert;
-using net::test::make_cert;
+using tls::test::Cert;
+using tls::test::make_cert;
 
 constexpr const char* kPage =
     R"([{"id":4785989427610656417,"peerURLs":["http://127.0.0.1:1"],"name":"m1","clientURLs":["http://127.0.0.1:9"]},)"
@@ -164,7 +164,7 @@ TEST_F(JoinOverNet, AsksByTheTlsOfMembers) {
   other.trusted_ca_file = file("issuing.crt", issuing.cert_pem);  // no root at all
   EXPECT_EQ(ask(url, other), "");
   other = tls;
-  other.crl_file = file("crl", net::test::make_crl(issuing, {4}, false));
+  other.crl_file = file("crl", tls::test::make_crl(issuing, {4}, false));
   EXPECT_NE(ask(url, other).find("certificate serial 04 revoked"), std::string::npos);
   other = tls;
   other.allowed_names = {"somebody"};

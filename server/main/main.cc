@@ -1,4 +1,4 @@
-// The server: flags, then one loop with everything on it, until a signal.
+// The server: flags become settings, then a member runs on the real operating system until a signal.
 #include <fcntl.h>
 #include <malloc.h>
 #include <signal.h>
@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
+#include <tuple>
 
 #include "server/api/api.h"
 #include "server/import/takeover.h"
@@ -28,6 +29,7 @@
 #include "server/main/settings_log.h"
 #include "server/main/sub_command.h"
 #include "server/main/tls_setup.h"
+#include "server/member/member.h"
 #include "server/mvcc/lease.h"
 #include "server/net/server.h"
 #include "server/node/autocompact.h"
@@ -41,8 +43,6 @@ constexpr size_t kValueCacheDefaultMax = 64 << 20;
 constexpr int64_t kRequestBytesMax = 100 << 20;
 static_assert(kRequestBytesMax < peer::kBodyBytesMax, "what is accepted from clients can be sent to members");
 constexpr io::Nanos kTrimInterval = 10 * io::kSecond;
-constexpr io::Nanos kDrainMax = 200 * io::kMillisecond;
-constexpr io::Nanos kTraceFlushMax = 2 * io::kSecond;
 constexpr uint64_t kFloorShare = 8;  // of a small disk, one in so many: the free space below which NOSPACE is raised
 constexpr int kExitBadUsage = 2;     // as etcd
 
@@ -190,26 +190,48 @@ net::ServerOptions client_options(const Options& o) {
   return s;
 }
 
-// Everything of a running member. Destroyed in reverse: servers, pages, node, world.
-class Member {
+std::vector<api::Api::Feature> features(const Options& o) {
+  std::vector<api::Api::Feature> all;
+  for (const Gate& gate : all_gates()) all.push_back({gate.name, gate.stage, gate_enabled(o.feature_gates, gate.name)});
+  return all;
+}
+
+Result<server_member::Listeners> listeners(const Options& o, TlsSetup& tls) {
+  server_member::Listeners all;
+  for (auto [listener, urls, tls_of] :
+       {std::tuple{&all.peer, &o.listen_peer_urls, &TlsSetup::for_peers},
+        std::tuple{&all.client, &o.listen_client_urls, &TlsSetup::for_clients},
+        std::tuple{&all.client_http, &o.listen_client_http_urls, &TlsSetup::for_clients},
+        std::tuple{&all.metrics, &o.listen_metrics_urls, &TlsSetup::for_metrics}}) {
+    if (urls->empty()) continue;
+    ASSIGN_OR_RETURN(std::vector<ListenAt> list, listen_at(listener->flag, *urls));
+    for (const ListenAt& at : list)
+      listener->endpoints.push_back({at.address, at.tls ? std::optional((tls.*tls_of)(at)) : std::nullopt});
+  }
+  return all;
+}
+
+// The process around a member: certificates, import and discovery before it; signals, systemd and the watchdog beside it.
+class Process {
  public:
-  Member(std::unique_ptr<io::RealWorld> world, const Options& options, std::vector<std::string> command_line)
+  Process(std::unique_ptr<io::RealWorld> world, const Options& options, std::vector<std::string> command_line)
       : world_(std::move(world)), w_(world_->world()), options_(options), command_line_(std::move(command_line)) {
     world_->logger().install_check_handler();
   }
 
-  // The node starts inside this call, or later on the loop where discovery has to look something up first.
+  // The member starts inside this call, or later on the loop where discovery has to look something up first.
   Status start() {
     ASSIGN_OR_RETURN(tls_, TlsSetup::create(w_, world_->look_ups(), options_));
     tls_net_ = std::make_unique<tls::Net>(*w_.loop, *w_.net, [this] { return tls_->dial(); });
     w_.net = tls_net_.get();
     ASSIGN_OR_RETURN(node::Config config, node_config(options_));
     // Nothing is made on the disk before all that can be wrong with flags and addresses was looked at.
-    ASSIGN_OR_RETURN(compaction_,
+    ASSIGN_OR_RETURN(settings_.auto_compaction,
                      node::parse_auto_compaction(options_.auto_compaction_mode, options_.auto_compaction_retention));
     if (Status s = api::check_auth_token(*w_.disk, options_.auth_token); !s.is_ok())
       return Status(s.code(), "--auth-token: " + std::string(s.message()));
-    RETURN_IF_ERROR(try_addresses());
+    ASSIGN_OR_RETURN(settings_.listeners, listeners(options_, *tls_));
+    RETURN_IF_ERROR(server_member::check_addresses(world_->net(), settings_.listeners));
     check_permission(config.data_dir);
     if (config.quota_bytes < 0) w_.log->info("disabled backend quota", {{"quota-size-bytes", config.quota_bytes}});
     RETURN_IF_ERROR(import_data(config));
@@ -218,7 +240,7 @@ class Member {
     Status outcome;
     inside_start_ = true;
     bootstrap_->run(std::move(config), [this, &outcome](Result<node::Config> found) {
-      Status s = found.is_ok() ? start_node(std::move(*found)) : found.status();
+      Status s = found.is_ok() ? start_member(std::move(*found)) : found.status();
       if (!inside_start_) return fail_late(s);
       outcome = std::move(s);
     });
@@ -263,53 +285,39 @@ class Member {
     return {};
   }
 
-  Status start_node(node::Config config) {
+  Status start_member(node::Config config) {
     ASSIGN_OR_RETURN(std::optional<storage::Identity> known, storage::Store::peek(w_, config.data_dir));
     const auto quota = config.quota_bytes == 0 ? static_cast<int64_t>(state::kQuotaDefaultBytes) : config.quota_bytes;
     log_settings(*w_.log, options_, quota, known.has_value());
     log_deprecated_flags(*w_.log, options_);
-    ASSIGN_OR_RETURN(node_, node::Node::open(w_, std::move(config)));
-    node_->set_on_fatal([this](const Status&) {  // which it has logged
-      exit_code_ = 1;
-      world_->loop().stop();
-    });
-    node_->set_on_removed([this] { stop("removed from the cluster"); });
-    api::ApiOptions api_settings = api_options(options_);
-    add_debug(api_settings.debug);
-    api::AuthOptions& auth = api_settings.auth;
-    if (auth.bcrypt_cost < identity::kBcryptCostMin || auth.bcrypt_cost > identity::kBcryptCostMax) {
-      w_.log->warn("use default bcrypt cost instead of the invalid given cost",
-                   {{"given-cost", auth.bcrypt_cost}, {"default-cost", identity::kBcryptCostDefault}});
-      auth.bcrypt_cost = identity::kBcryptCostDefault;
-    }
-    api_ = std::make_unique<api::Api>(w_, *node_, std::move(api_settings));
-    if (Status s = api_->open_auth(); !s.is_ok()) return invalid_argument("--auth-token: " + std::string(s.message()));
-    api_->add_client_routes(client_router_);
-    if (!options_.listen_client_http_urls.empty()) {  // gRPC and pages apart
-      client_router_.set_http(nullptr);
-      api_->add_client_pages(client_http_router_, client_router_);
-    }
-    api_->add_metrics_routes(metrics_router_);
-    api_->add_peer_routes(peer_router_);
-    node_->start();  // its turn hook comes before the servers'
-    clients_ = std::make_unique<net::Server>(w_, client_options(options_));
-    peers_ = std::make_unique<net::Server>(w_, net::ServerOptions());
-    std::vector<api::Api::Feature> features;
-    for (const Gate& gate : all_gates())
-      features.push_back({gate.name, gate.stage, gate_enabled(options_.feature_gates, gate.name)});
-    api_->set_features(std::move(features));
-    api_->set_servers(clients_.get(), &client_router_);
-    api_->set_tls({{"client", clients_.get(), tls_->client()}, {"peer", peers_.get(), tls_->peer()}});
-    RETURN_IF_ERROR(listen(*peers_, "listen-peer-urls", options_.listen_peer_urls, peer_router_, &TlsSetup::for_peers));
-    RETURN_IF_ERROR(
-        listen(*peers_, "listen-metrics-urls", options_.listen_metrics_urls, metrics_router_, &TlsSetup::for_metrics));
-    start_compactor();
+    settings_.node = std::move(config);
+    settings_.api = api_options(options_);
+    add_debug(settings_.api.debug);
+    settings_.features = features(options_);
+    settings_.client_server = client_options(options_);
+    member_ = std::make_unique<server_member::Member>(w_, std::move(settings_));
+    RETURN_IF_ERROR(member_->start(callbacks()));
+    member_->api().set_tls(
+        {{"client", &member_->client_server(), tls_->client()}, {"peer", &member_->peer_server(), tls_->peer()}});
     RETURN_IF_ERROR(start_watchdog());
-    // Clients are let in when this member is part of its cluster, as with etcd: a connection then means service.
-    node_->on_published([this] { serve_clients(); });
     malloc_trim(0);  // what the start has used
     trim_later();
     return {};
+  }
+
+  server_member::Callbacks callbacks() {
+    server_member::Callbacks c;
+    c.on_ready = [this](const Status& status) {
+      if (!status.is_ok()) return fail_late(status);
+      notifier_.say("READY=1");
+    };
+    c.on_fatal = [this](const Status&) {
+      exit_code_ = 1;
+      world_->loop().stop();
+    };
+    c.on_stopping = [this](std::string_view reason) { report_stopping(reason); };
+    c.on_stopped = [this] { world_->loop().stop(); };
+    return c;
   }
 
   void add_debug(api::DebugOptions& debug) {
@@ -325,51 +333,18 @@ class Member {
   // Where probes ask, somebody answers also when the loop stands: on the plain listeners of --listen-metrics-urls.
   Status start_watchdog() {
     watchdog_ = std::make_unique<io::Watchdog>(*w_.loop, world_->logger(), api::answer_while_stalled);
-    api_->set_watchdog(watchdog_.get());
-    for (const std::string& address : metrics_addresses_) {
+    member_->api().set_watchdog(watchdog_.get());
+    for (const std::string& address : member_->plain_metrics_addresses()) {
       ASSIGN_OR_RETURN(int fd, world_->net().share_listener(address));
       watchdog_->share(fd);
     }
     return {};
   }
 
-  void start_compactor() {
-    node::AutoCompactor::Store store;
-    store.revision = [this] { return node_->keyspace().revision(); };
-    store.is_leader = [this] { return node_->is_leader(); };
-    store.compact = [this](int64_t revision, std::function<void(const Status&)> done) {
-      node_->propose(mvcc::CompactRequest{revision},
-                     [done](const Status& status, const mvcc::ApplyResult*) { done(status); });
-    };
-    compactor_ = std::make_unique<node::AutoCompactor>(w_, compaction_, std::move(store));
-  }
-
   void fail_late(const Status& why) {
     if (why.is_ok()) return;
     exit_code_ = fail(why);
     world_->loop().stop();
-  }
-
-  // Each address is taken and given back: clients must find nobody there before there is service.
-  Status try_addresses() {
-    std::vector<std::unique_ptr<io::Listener>> taken;
-    for (auto [flag, urls] : {std::pair{"listen-peer-urls", &options_.listen_peer_urls},
-                              std::pair{"listen-client-urls", &options_.listen_client_urls},
-                              std::pair{"listen-client-http-urls", &options_.listen_client_http_urls},
-                              std::pair{"listen-metrics-urls", &options_.listen_metrics_urls}}) {
-      if (urls->empty()) continue;
-      ASSIGN_OR_RETURN(std::vector<ListenAt> list, listen_at(flag, *urls));
-      for (const ListenAt& at : list) {
-        Result<std::unique_ptr<io::Listener>> one = world_->world().net->listen(at.address, [](auto) {});
-        if (!one.is_ok()) return cannot_listen(flag, at, one.status());
-        taken.push_back(std::move(*one));
-      }
-    }
-    return {};
-  }
-  static Status cannot_listen(std::string_view flag, const ListenAt& at, const Status& why) {
-    return Status(why.code(),
-                  "--" + std::string(flag) + ": cannot listen on " + at.address + ": " + std::string(why.message()));
   }
 
   // As etcd warns.
@@ -385,63 +360,25 @@ class Member {
                                 "data"}});
   }
 
-  using TlsOf = tls::ListenOptions (TlsSetup::*)(const ListenAt&);
-  Status listen(net::Server& server, std::string_view flag, const std::string& urls, net::Router& router,
-                TlsOf tls_of) {
-    if (urls.empty()) return {};
-    ASSIGN_OR_RETURN(std::vector<ListenAt> list, listen_at(flag, urls));
-    for (const ListenAt& at : list) {
-      Result<std::string> taken =
-          at.tls ? server.listen(at.address, router, (tls_.get()->*tls_of)(at)) : server.listen(at.address, router);
-      if (!taken.is_ok()) return cannot_listen(flag, at, taken.status());
-      w_.log->info("listening", {{"flag", flag}, {"address", *taken}, {"tls", at.tls}, {"plain", at.plain}});
-      if (&router == &metrics_router_ && !at.tls) metrics_addresses_.push_back(*taken);
-    }
-    return {};
-  }
-
   // What a checkpoint has freed goes back to the system.
   void trim_later() {
     world_->loop().add_timer(world_->loop().now() + kTrimInterval, [this] {
-      if (std::exchange(checkpoints_seen_, node_->stats().checkpoints) != node_->stats().checkpoints) malloc_trim(0);
+      const uint64_t checkpoints = member_->node().stats().checkpoints;
+      if (std::exchange(checkpoints_seen_, checkpoints) != checkpoints) malloc_trim(0);
       trim_later();
     });
   }
 
-  void serve_clients() {
-    Status s =
-        listen(*clients_, "listen-client-urls", options_.listen_client_urls, client_router_, &TlsSetup::for_clients);
-    if (s.is_ok())
-      s = listen(*clients_, "listen-client-http-urls", options_.listen_client_http_urls, client_http_router_,
-                 &TlsSetup::for_clients);
-    if (!s.is_ok()) {
-      exit_code_ = fail(s);
-      return world_->loop().stop();
-    }
-    w_.log->info("ready to serve client requests");
-    notifier_.say("READY=1");
+  void stop(std::string_view reason) {
+    if (member_) return member_->stop(reason);
+    report_stopping(reason);  // discovery was still looking
+    world_->loop().stop();
   }
 
-  void stop(std::string_view why) {
-    if (std::exchange(stopping_, true)) return world_->loop().stop();  // a second signal: at once
-    w_.log->info("shutting down", {{"reason", why}});
+  void report_stopping(std::string_view reason) {
+    if (std::exchange(stopping_, true)) return;
+    w_.log->info("shutting down", {{"reason", reason}});
     notifier_.say("STOPPING=1");
-    if (!node_) return world_->loop().stop();  // discovery was still looking
-    node_->stop([this] {
-      // Answers are on their way; streams that stay open, as watches do, are ended after a moment.
-      clients_->drain([this] { finish_stop(); });
-      world_->loop().add_timer(world_->loop().now() + kDrainMax, [this] {
-        clients_->stop();
-        finish_stop();
-      });
-    });
-  }
-
-  // The last spans leave too, if their collector is quick.
-  void finish_stop() {
-    if (std::exchange(finishing_, true)) return;
-    api_->flush_traces([this] { world_->loop().stop(); });
-    world_->loop().add_timer(world_->loop().now() + kTraceFlushMax, [this] { world_->loop().stop(); });
   }
 
   std::unique_ptr<io::RealWorld> world_;
@@ -455,18 +392,12 @@ class Member {
   std::unique_ptr<TlsSetup> tls_;
   std::unique_ptr<tls::Net> tls_net_;
   std::unique_ptr<Bootstrap> bootstrap_;
-  std::unique_ptr<node::Node> node_;
-  node::AutoCompaction compaction_;
-  std::unique_ptr<node::AutoCompactor> compactor_;
-  std::unique_ptr<api::Api> api_;
-  net::Router client_router_, client_http_router_, metrics_router_, peer_router_;
-  std::unique_ptr<net::Server> clients_, peers_;
-  std::vector<std::string> metrics_addresses_;  // plain ones, with their ports
+  server_member::Settings settings_;  // until the member takes them
+  std::unique_ptr<server_member::Member> member_;
   std::unique_ptr<io::Watchdog> watchdog_;      // goes before the listeners that it shares
   uint64_t checkpoints_seen_ = 0;
   bool inside_start_ = false;
   bool stopping_ = false;
-  bool finishing_ = false;
   int exit_code_ = 0;
 };
 
@@ -541,9 +472,9 @@ int main_checked(const std::string& program, const std::vector<std::string>& giv
                                                 {"data-dir", options->data_dir}});
   std::vector<std::string> command_line = {program};
   command_line.insert(command_line.end(), args.begin(), args.end());
-  Member member(std::move(*world), *options, std::move(command_line));
-  if (Status s = member.start(); !s.is_ok()) return member.fail(s);
-  return member.run();
+  Process process(std::move(*world), *options, std::move(command_line));
+  if (Status s = process.start(); !s.is_ok()) return process.fail(s);
+  return process.run();
 }
 
 }  // namespace

@@ -16,9 +16,10 @@ DISCOVERY, PROXY = "server/discovery", "server/proxy"
 BOLT, IMPORT = "server/bolt", "server/import"
 STATE, TLS, IDENTITY = "server/state", "server/tls", "server/identity"
 GATEWAY, TELEMETRY = "server/gateway", "server/telemetry"
+SERVER_MEMBER = "server/member"
 # The real side of server/io. What must run in the simulator has the interfaces of server/io alone.
 REAL = "server/io/real"
-SERVER = [RAFT, MVCC, STATE, IO, REAL, TLS, NET, BOLT, STORAGE, PEER, IDENTITY, NODE, GATEWAY, TELEMETRY, API]
+SERVER = [RAFT, MVCC, STATE, IO, REAL, TLS, NET, BOLT, STORAGE, PEER, IDENTITY, NODE, GATEWAY, TELEMETRY, API, SERVER_MEMBER]
 PLAN, CRD, KUBE, MEMBER = "operator/plan", "operator/crd", "operator/kube", "operator/member"
 PKI, CRON, LOCAL = "operator/pki", "operator/cron", "operator/local"
 # The entry point of fairlead-operator is above the library of its folder: it also starts the sub-command `local`.
@@ -45,6 +46,7 @@ LAYERS = {
     GATEWAY: [NET, IO, "proto"],
     TELEMETRY: [NODE, NET, TLS, IO, REAL, STATE, RAFT, MVCC, "proto"],
     API: [IMPORT, TELEMETRY, GATEWAY, NODE, IDENTITY, NET, TLS, IO, REAL, STATE, RAFT, MVCC, "proto"],
+    SERVER_MEMBER: [API, NODE, IDENTITY, NET, TLS, IO, STATE, MVCC],
     DISCOVERY: [NET, TLS, IO, REAL, "proto"],
     PROXY: [NET, TLS, IO, REAL, "proto"],
     "server/main": SERVER + [DISCOVERY, PROXY, IMPORT] + ["proto"],
@@ -184,7 +186,8 @@ def check_links(path, text, found):
         return
     text = re.sub(r"#.*", "", text)
     names = {f"fairlead_{pathlib.PurePath(folder).name}": folder for folder in LAYERS
-             if folder not in ("server/main", "operator/main", "server/sim", "operator/sim")}
+             if folder not in ("server/main", "operator/main", "server/sim", "operator/sim", SERVER_MEMBER)}
+    names["fairlead_server_member"] = SERVER_MEMBER  # fairlead_member is the operator's
     for call in re.finditer(r"fairlead_(library|binary)\s*\(([^)]*)\)|target_link_libraries\s*\(([^)]*)\)", text):
         body = call.group(2) or call.group(3) or ""
         for word in re.findall(r"\bfairlead_\w+", body):

@@ -43,6 +43,7 @@ class LayersTest(unittest.TestCase):
 
     def test_link_list(self):
         self.expect("server/mvcc/CMakeLists.txt", "fairlead_library(fairlead_mvcc SOURCES a.cc DEPS fairlead_io)\n", "must not link")
+        self.expect("server/api/CMakeLists.txt", "fairlead_library(fairlead_api DEPS fairlead_server_member)\n", "must not link")
         self.expect("server/api/CMakeLists.txt", "fairlead_library(fairlead_api SOURCES a.cc DEPS fairlead_proto_grpc)\n", "gRPC C++")
 
     def test_pure_folders(self):

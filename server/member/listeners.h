@@ -1,0 +1,41 @@
+// The addresses that a member listens on. Errors and log lines name the flag that an address came from.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/status.h"
+#include "server/io/io.h"
+#include "server/net/server.h"
+#include "server/tls/handshakes.h"
+
+namespace fairlead::server_member {
+
+struct Endpoint {
+  std::string address;  // as io::Net takes it
+  std::optional<tls::ListenOptions> tls = std::nullopt;
+};
+
+// Endpoints that serve the same routes.
+struct Listener {
+  std::string_view flag;
+  std::vector<Endpoint> endpoints = {};
+};
+
+struct Listeners {
+  Listener peer{"listen-peer-urls"};
+  Listener client{"listen-client-urls"};
+  Listener client_http{"listen-client-http-urls"};  // if it has endpoints, `client` serves only gRPC
+  Listener metrics{"listen-metrics-urls"};
+};
+
+// Binds all addresses and releases them: clients must find nobody there before there is service.
+Status check_addresses(io::Net& net, const Listeners& listeners);
+
+// Returns the addresses without TLS, with the ports that were bound.
+Result<std::vector<std::string>> listen(net::Server& server, const Listener& listener, net::Router& router,
+                                        io::Logger& log);
+
+}  // namespace fairlead::server_member

@@ -1,0 +1,116 @@
+#include "server/member/member.h"
+
+#include <utility>
+
+#include "base/check.h"
+#include "server/identity/passwords.h"
+
+namespace fairlead::server_member {
+
+Member::Member(const io::World& world, Settings settings) : world_(world), settings_(std::move(settings)) {}
+
+Member::~Member() = default;
+
+// ---- start
+
+Status Member::start(Callbacks callbacks) {
+  CHECK(phase_ == Phase::kNew && !node_, "a member starts once");
+  callbacks_ = std::move(callbacks);
+  RETURN_IF_ERROR(open_node());
+  RETURN_IF_ERROR(open_api());
+  node_->start();  // its hook runs before the servers', so that an iteration's responses leave in it
+  RETURN_IF_ERROR(start_servers());
+  start_compactor();
+  node_->on_published([this] { callbacks_.on_ready(serve_clients()); });
+  phase_ = Phase::kRunning;
+  return {};
+}
+
+Status Member::open_node() {
+  ASSIGN_OR_RETURN(node_, node::Node::open(world_, settings_.node));
+  node_->set_on_fatal(callbacks_.on_fatal);
+  node_->set_on_removed([this] { stop(kReasonRemoved); });
+  return {};
+}
+
+Status Member::open_api() {
+  int& cost = settings_.api.auth.bcrypt_cost;
+  if (cost < identity::kBcryptCostMin || cost > identity::kBcryptCostMax) {
+    world_.log->warn("use default bcrypt cost instead of the invalid given cost",
+                     {{"given-cost", cost}, {"default-cost", identity::kBcryptCostDefault}});
+    cost = identity::kBcryptCostDefault;
+  }
+  api_ = std::make_unique<api::Api>(world_, *node_, settings_.api);
+  if (Status s = api_->open_auth(); !s.is_ok()) return invalid_argument("--auth-token: " + std::string(s.message()));
+  api_->set_features(settings_.features);
+  api_->add_client_routes(client_router_);
+  if (!settings_.listeners.client_http.endpoints.empty()) {
+    client_router_.set_http(nullptr);
+    api_->add_client_pages(client_http_router_, client_router_);
+  }
+  api_->add_metrics_routes(metrics_router_);
+  api_->add_peer_routes(peer_router_);
+  return {};
+}
+
+Status Member::start_servers() {
+  client_server_ = std::make_unique<net::Server>(world_, settings_.client_server);
+  peer_server_ = std::make_unique<net::Server>(world_, net::ServerOptions());
+  api_->set_servers(client_server_.get(), &client_router_);
+  const Listeners& listeners = settings_.listeners;
+  RETURN_IF_ERROR(listen(*peer_server_, listeners.peer, peer_router_, *world_.log).status());
+  ASSIGN_OR_RETURN(plain_metrics_addresses_, listen(*peer_server_, listeners.metrics, metrics_router_, *world_.log));
+  return {};
+}
+
+void Member::start_compactor() {
+  node::AutoCompactor::Store store;
+  store.revision = [this] { return node_->keyspace().revision(); };
+  store.is_leader = [this] { return node_->is_leader(); };
+  store.compact = [this](int64_t revision, std::function<void(const Status&)> done) {
+    node_->propose(mvcc::CompactRequest{revision},
+                   [done](const Status& status, const mvcc::ApplyResult*) { done(status); });
+  };
+  compactor_ = std::make_unique<node::AutoCompactor>(world_, settings_.auto_compaction, std::move(store));
+}
+
+Status Member::serve_clients() {
+  const Listeners& listeners = settings_.listeners;
+  RETURN_IF_ERROR(listen(*client_server_, listeners.client, client_router_, *world_.log).status());
+  RETURN_IF_ERROR(listen(*client_server_, listeners.client_http, client_http_router_, *world_.log).status());
+  world_.log->info("ready to serve client requests");
+  return {};
+}
+
+// ---- stop
+
+void Member::stop(std::string_view reason) {
+  if (phase_ != Phase::kRunning) return finish_stop();
+  phase_ = Phase::kStopping;
+  callbacks_.on_stopping(reason);
+  node_->stop(lifetime_.guard([this] { drain(); }));
+}
+
+// The node has answered all requests. The responses still have to reach their clients.
+void Member::drain() {
+  client_server_->drain(lifetime_.guard([this] { flush_traces(); }));
+  world_.loop->add_timer(world_.loop->now() + kDrainMax, lifetime_.guard([this] {
+    client_server_->stop();
+    flush_traces();
+  }));
+}
+
+// The last spans leave too, if their collector is quick.
+void Member::flush_traces() {
+  if (phase_ != Phase::kStopping) return;
+  phase_ = Phase::kFlushing;
+  auto finish = lifetime_.guard([this] { finish_stop(); });
+  api_->flush_traces(finish);
+  world_.loop->add_timer(world_.loop->now() + kTraceFlushMax, finish);
+}
+
+void Member::finish_stop() {
+  if (std::exchange(phase_, Phase::kStopped) != Phase::kStopped) callbacks_.on_stopped();
+}
+
+}  // namespace fairlead::server_member
