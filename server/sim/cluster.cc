@@ -2,8 +2,7 @@
 
 #include <cstdio>
 
-#include "base/check.h"
-#include "server/sim/front_door.h"
+#include "server/member/member.h"
 
 namespace fairlead::sim {
 namespace {
@@ -31,9 +30,8 @@ Cluster::Cluster(uint64_t seed, ClusterConfig config, Counters* counters)
       if (members_[m].host != host) continue;
       collect(members_[m]);
       if (members_[m].node && on_ending) on_ending(m, *members_[m].node);
-      members_[m].door.reset();
-      members_[m].listener.reset();
-      members_[m].node.reset();
+      members_[m].node = nullptr;
+      members_[m].member.reset();
       if (on_ended) on_ended(m, how);
     }
   };
@@ -126,8 +124,8 @@ bool Cluster::finish_upgrade() {
 std::string Cluster::peer_url(size_t member) { return "http://" + address(member) + ":2380"; }
 
 io::Nanos Cluster::io_now(const node::Node& node) const {
-  for (const Member& m : members_)
-    if (m.node.get() == &node) return m.world.loop->now();
+  for (const Machine& m : members_)
+    if (m.node == &node) return m.world.loop->now();
   return 0;
 }
 
@@ -137,45 +135,39 @@ void Cluster::start_guest(size_t machine, node::Config::Join join) {
 }
 
 void Cluster::open(size_t member, const io::World& world) {
-  Member& m = members_[member];
+  Machine& m = members_[member];
   m.world = world;
-  node::Config config = config_of(member);
-  auto opened = node::Node::open(world, config);
-  if (!opened.is_ok()) {
-    if (on_gave_up) on_gave_up({member, opened.status()});
-    end(member, io::sim::End::kKill);
-    return;
-  }
-  m.node = *std::move(opened);
-  m.node->set_on_fatal([this, member](const Status& why) {
-    if (trace)
-      std::fprintf(stderr, "%.6f m%zu fatal: %s\n", static_cast<double>(now()) / 1e9, member + 1,
-                   why.to_string().c_str());
-    if (on_gave_up) on_gave_up({member, why});
-    end(member, io::sim::End::kKill);
-  });
-  auto listener = world.net->listen(address(member) + ":2380", [this, member](std::unique_ptr<io::Stream> stream) {
-    if (members_[member].node) members_[member].node->accept_peer(std::move(stream), "");
-  });
-  CHECK(listener.is_ok(), "a new process finds its port free");
-  m.listener = *std::move(listener);
-  m.node->start();
-  // As in server/main: clients are let in when the member is part of its cluster.
-  if (config_.front_door) {
-    m.node->on_published(
-        [&m, world, member] { m.door = std::make_unique<FrontDoor>(world, *m.node, client_address(member)); });
-  }
+  server_member::Settings settings;
+  settings.node = config_of(member);
+  settings.listeners.peer.endpoints.push_back({address(member) + ":2380"});
+  settings.listeners.client.endpoints.push_back({client_address(member)});
+  server_member::Callbacks callbacks;
+  callbacks.on_ready = [this, member](const Status& status) {
+    if (!status.is_ok()) fail(member, status);
+  };
+  callbacks.on_fatal = [this, member](const Status& why) { fail(member, why); };
+  callbacks.on_stopping = [this, member](std::string_view reason) {
+    // A member that wrongly takes itself for removed must not pass for one that was asked to stop.
+    if (reason == server_member::kReasonRemoved && on_gave_up)
+      on_gave_up({member, failed_precondition(std::string(reason))});
+  };
+  callbacks.on_stopped = [this, member] { end(member, io::sim::End::kKill); };
+  m.member = std::make_unique<server_member::Member>(world, std::move(settings));
+  if (Status s = m.member->start(std::move(callbacks)); !s.is_ok()) return fail(member, s);
+  m.node = &m.member->node();
   if (on_opened) on_opened(member, *m.node);
 }
 
-void Cluster::lift_quota() {
-  config_.quota_bytes = -1;
-  for (size_t m = 0; m < kMachines; ++m) in_turn(m, [](node::Node& node) { node.lift_quota(); });
+void Cluster::fail(size_t member, const Status& why) {
+  if (trace)
+    std::fprintf(stderr, "%.6f m%zu fatal: %s\n", static_cast<double>(now()) / 1e9, member + 1,
+                 why.to_string().c_str());
+  if (on_gave_up) on_gave_up({member, why});
+  end(member, io::sim::End::kKill);
 }
 
 void Cluster::stop_orderly(size_t member) {
-  in_turn(member,
-          [this, member](node::Node& node) { node.stop([this, member] { end(member, io::sim::End::kKill); }); });
+  in_turn(member, [this, member](node::Node&) { members_[member].member->stop("asked to stop"); });
 }
 
 void Cluster::in_turn(size_t member, std::function<void(node::Node&)> closure) {
@@ -215,7 +207,7 @@ void Cluster::disturb(size_t member, raft::Message message, node::Config::Delive
     deliver(std::move(message));
 }
 
-void Cluster::collect(const Member& member) {
+void Cluster::collect(const Machine& member) {
   if (!member.node) return;
   const node::Stats& stats = member.node->stats();
   counters_->elections += stats.elections_won;

@@ -13,6 +13,10 @@
 #include "server/node/node.h"
 #include "server/raft/types.h"
 
+namespace fairlead::server_member {
+class Member;
+}
+
 namespace fairlead::sim {
 
 constexpr size_t kMembers = 3;  // founders
@@ -32,7 +36,6 @@ struct ClusterConfig {
   uint64_t catchup_entries = 0;
   size_t value_cache_bytes = 64 << 10;
   io::Nanos watch_progress_interval = 5 * io::kSecond;
-  bool front_door = false;                    // members listen for clients that speak HTTP/2
   std::array<int64_t, kMembers> drift_ppm{};  // of their clocks
   storage::CleanerOptions cleaner;
   int64_t quota_bytes = -1;
@@ -129,8 +132,6 @@ void for_each_counter(Counters& c, F&& f) {
   f("changes of users", c.auth_changes), f("operations denied", c.denied);
 }
 
-class FrontDoor;
-
 class Cluster {
  public:
   Cluster(uint64_t seed, ClusterConfig config, Counters* counters);
@@ -140,7 +141,7 @@ class Cluster {
   io::sim::Prng& prng() { return world_.prng(); }
   io::Nanos now() const { return world_.now(); }
   io::sim::HostId host(size_t member) const { return members_[member].host; }
-  static std::string client_address(size_t member);  // of its front door
+  static std::string client_address(size_t member);
   static std::string name(size_t member) { return "m" + std::to_string(member + 1); }
 
   static std::string peer_url(size_t member);
@@ -148,15 +149,15 @@ class Cluster {
 
   void start(size_t member);
   void start_guest(size_t machine, node::Config::Join join);
-  void stop_orderly(size_t member);  // the process ends when the node says that it has stopped
+  void stop_orderly(size_t member);  // as SIGTERM: the process ends when its member has stopped
   void hold(size_t member, bool down) { members_[member].held = down; }  // its machine is being worked on
   void end(size_t member, io::sim::End how) { world_.end_process(host(member), how); }
-  void lift_quota();  // of members that run, and of those that start later
+  void disable_quota() { config_.quota_bytes = -1; }  // for members that start from now on
   // Founders start with the newest program from now on. True when all that run have it.
   bool finish_upgrade();
   bool running(size_t member) const { return world_.running(members_[member].host); }
   // Null unless the node is open. Only to be used from within the member's turns (in_turn), or for looking.
-  node::Node* node(size_t member) { return members_[member].node.get(); }
+  node::Node* node(size_t member) { return members_[member].node; }
   // Runs the closure in a turn of the member's process; dropped if that ends before or the node is not open.
   void in_turn(size_t member, std::function<void(node::Node&)> closure);
   int leader();  // -1: none that the members agree on
@@ -180,11 +181,10 @@ class Cluster {
   double message_delay = 0;
 
  private:
-  struct Member {
+  struct Machine {
     io::sim::HostId host = 0;
-    std::unique_ptr<io::Listener> listener;
-    std::unique_ptr<node::Node> node;
-    std::unique_ptr<FrontDoor> door;
+    std::unique_ptr<server_member::Member> member;
+    node::Node* node = nullptr;  // the member's, once that has started
     io::World world;
     std::optional<node::Config::Join> join;
     bool held = false;
@@ -193,10 +193,11 @@ class Cluster {
   node::Config config_of(size_t member);
   void choose_program(size_t member);
   void open(size_t member, const io::World& world);
-  void collect(const Member& member);
+  void fail(size_t member, const Status& why);
+  void collect(const Machine& member);
   void disturb(size_t member, raft::Message message, node::Config::Deliver deliver);
 
-  std::vector<Member> members_;
+  std::vector<Machine> members_;
   Counters* counters_;
   ClusterConfig config_;
   io::sim::Prng releases_;

@@ -111,7 +111,6 @@ class Simulation {
     if (extra.chance(0.5)) {
       for (int64_t& drift : c.drift_ppm) drift = extra.between(-kDriftPpmMax, kDriftPpmMax);
     }
-    c.front_door = through_bytes(seed);
     c.cleaner.dead_bytes_min = uint64_t{128} << prng.below(8);
     c.cleaner.dead_percent_min = static_cast<uint64_t>(prng.between(1, 30));
     c.cleaner.join_segments_min = static_cast<size_t>(prng.between(2, 10));
@@ -283,7 +282,7 @@ class Simulation {
       if (disks_.is_damaged(m)) nemesis_.replace(m);  // as an operator would: it has lost what others still have
     }
     finish_upgrade();
-    cluster_.lift_quota();  // compaction may be too slow for a quota this small; the alarm has to end by itself now
+    disable_quota();  // compaction may be too slow for a quota this small; the alarm has to end by itself now
     workload_.stop_losses();
     bool everybody_in_service = true;
     for (size_t m = 0; m < kMembers; ++m) everybody_in_service &= in_service(m);
@@ -312,13 +311,28 @@ class Simulation {
     if (!wait(30 * kSecond, [&] { return workload_.idle(); })) wrong("operations never end");
   }
 
+  // Between two steps of a rolling restart.
+  void wait_until_published() {
+    wait(20 * kSecond, [&] {
+      for (size_t m = 0; m < kMembers; ++m)
+        if (in_service(m) && (cluster_.node(m) == nullptr || !cluster_.node(m)->published())) return false;
+      return true;
+    });
+  }
+
   void finish_upgrade() {
-    while (!cluster_.finish_upgrade()) {
-      wait(20 * kSecond, [&] {
-        for (size_t m = 0; m < kMembers; ++m)
-          if (in_service(m) && (cluster_.node(m) == nullptr || !cluster_.node(m)->published())) return false;
-        return true;
-      });
+    while (!cluster_.finish_upgrade()) wait_until_published();
+  }
+
+  // A rolling restart, as an operator would do it. A stopped member is started again like one that was killed.
+  void disable_quota() {
+    cluster_.disable_quota();
+    for (size_t m = 0; m < kMachines; ++m) {
+      auto without_quota = [&] { return cluster_.node(m) == nullptr || cluster_.node(m)->config().quota_bytes < 0; };
+      if (without_quota()) continue;
+      cluster_.stop_orderly(m);
+      if (!wait(60 * kSecond, without_quota)) return wrong(Cluster::name(m) + " does not stop");
+      wait_until_published();
     }
   }
 
