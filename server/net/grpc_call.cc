@@ -1,4 +1,5 @@
-// The gRPC half of h2_session.h: one call from its headers to its trailers.
+#include "server/net/grpc_call.h"
+
 #include <algorithm>
 
 #include "base/check.h"
@@ -12,12 +13,6 @@ namespace {
 constexpr size_t kHeaderOverheadBytes = 32;  // RFC 9113, 6.5.2
 constexpr size_t kHeadersKept = 16;          // capacity a pooled call keeps
 constexpr size_t kPackOnLoopMax = 64 * 1024;  // a millisecond
-constexpr size_t kFrameBytes = 16 * 1024;    // a DATA frame, unless the client takes larger ones (RFC 9113, 4.2)
-
-std::string_view view(nghttp2_rcbuf* buffer) {
-  nghttp2_vec v = nghttp2_rcbuf_get_buf(buffer);
-  return {reinterpret_cast<const char*>(v.base), v.len};
-}
 
 // Field of a constant name and value that outlive the session.
 nghttp2_nv constant(std::string_view name, std::string_view value) {
@@ -55,7 +50,6 @@ void GrpcCall::attach(H2Session& session, int32_t stream_id) {
 }
 
 void GrpcCall::detach() {
-  lose_page();
   if (!done_) cancel(Status(Code::kCancelled, "context canceled"), false);
   session_->queued(-static_cast<ptrdiff_t>(out.bytes() + std::exchange(packing_bytes_, 0)), unary());
   out.clear();
@@ -83,8 +77,7 @@ void GrpcCall::release() {
   done_ = finished_ = head_sent_ = deferred_ = paused_ = delivering_ = half_closed_ = false;
   half_close_told_ = have_request_ = is_post_ = is_grpc_ = bad_timeout_ = reset_after_end_ = in_drained_ = false;
   gzip_ = unknown_encoding_ = false;
-  page_rest_bytes_ = 0;
-  observed_ = ranked_large_ = is_page_ = is_page_open_ = page_without_body_ = false;
+  observed_ = ranked_large_ = false;
   note() = {};
   mine->give(this);
 }
@@ -98,13 +91,7 @@ void GrpcCall::end(const Status& status) {
   }
   if (route_ && session_->core().options.measure_handling) count_handling();
   session_->core().deadlines.remove(*this);
-  for (const Header& header : headers_) {
-    nghttp2_rcbuf_decref(header.name_buffer);
-    nghttp2_rcbuf_decref(header.value_buffer);
-  }
-  headers_.clear();
-  if (path_) nghttp2_rcbuf_decref(path_);
-  path_ = nullptr;
+  release_headers();
   // It may be running right now: it goes at the end of the turn.
   if (handler_) session_->core().graveyard.push_back(std::move(handler_));
 }
@@ -128,7 +115,7 @@ void GrpcCall::cancel(const Status& reason, bool tell_client) {
 // --- request
 // -----------------------------------------------------------------------------------------------------
 
-std::string_view GrpcCall::path() const { return path_ ? view(path_) : std::string_view(); }
+std::string_view GrpcCall::path() const { return path_ ? text_of(path_) : std::string_view(); }
 
 std::string_view GrpcCall::metadata(std::string_view name) const {
   for (const Header& header : headers_) {
@@ -154,7 +141,7 @@ void GrpcCall::set_handler(std::unique_ptr<CallHandler> handler) {
 }
 
 void GrpcCall::on_header(nghttp2_rcbuf* name_buffer, nghttp2_rcbuf* value_buffer) {
-  std::string_view name = view(name_buffer), value = view(value_buffer);
+  std::string_view name = text_of(name_buffer), value = text_of(value_buffer);
   size_t limit = session_->core().options.header_bytes_max;
   header_bytes_ += static_cast<uint32_t>(name.size() + value.size() + kHeaderOverheadBytes);
   if (header_bytes_ > limit) {
@@ -182,12 +169,7 @@ void GrpcCall::on_header(nghttp2_rcbuf* name_buffer, nghttp2_rcbuf* value_buffer
   }
 }
 
-void GrpcCall::keep_header(nghttp2_rcbuf* name_buffer, nghttp2_rcbuf* value_buffer, std::string_view name,
-                           std::string_view value) {
-  nghttp2_rcbuf_incref(name_buffer);
-  nghttp2_rcbuf_incref(value_buffer);
-  headers_.push_back({name_buffer, value_buffer, name, value});
-}
+bool GrpcCall::may_be_page() const { return session_->connection().secure() && session_->connection().router().http(); }
 
 // Refuses what is no call of ours; the order and the words are grpc-go's.
 bool GrpcCall::check_request() {
@@ -195,10 +177,6 @@ bool GrpcCall::check_request() {
   if (header_bytes_ > core.options.header_bytes_max) {
     finish(Status(Code::kResourceExhausted, "request headers are larger than the limit of " +
                                                 std::to_string(core.options.header_bytes_max) + " bytes"));
-    return false;
-  }
-  if (!is_grpc_ && may_be_page()) {
-    is_page_ = true;
     return false;
   }
   if (!is_grpc_) {
@@ -242,7 +220,6 @@ void GrpcCall::count_handling() {
 
 void GrpcCall::start() {
   Core& core = session_->core();
-  ++core.stats.calls_total;
   if (!check_request()) return;
   ++route_->stats.started;
   if (core.options.measure_handling) began_ = core.loop.now_precise();
@@ -269,10 +246,7 @@ void GrpcCall::account_held(size_t before) {
   session_->held(static_cast<ptrdiff_t>(held_bytes()) - static_cast<ptrdiff_t>(before));
 }
 
-void GrpcCall::consume(size_t bytes) { nghttp2_session_consume_stream(session_->h2(), stream_id_, bytes); }
-
 void GrpcCall::on_data(std::string_view bytes, bool last_frame) {
-  if (is_page_) return done_ ? page_rest(bytes.size()) : page_data(bytes);
   if (done_) return;  // the stream is about to be reset; what still comes is not read
   size_t before = held_bytes();
   CallRef keep(this);
@@ -355,7 +329,6 @@ void GrpcCall::pause_input(bool paused) {
 
 void GrpcCall::on_end_of_input() {
   half_closed_ = true;
-  if (is_page_ && !done_) return session_->over_queue(*this) ? session_->wait_for_room(*this) : dispatch();
   if (done_ || half_close_told_ || !held_.empty()) return;
   half_close_told_ = true;
   if (!reader_.between_messages()) {
@@ -375,7 +348,6 @@ void GrpcCall::on_end_of_input() {
 }
 
 void GrpcCall::dispatch() {
-  if (is_page_) return serve_page();
   size_t before = held_bytes();
   Bytes request = std::exchange(request_, Bytes());
   account_held(before);
@@ -388,16 +360,6 @@ void GrpcCall::dispatch() {
 
 // --- answer
 // ------------------------------------------------------------------------------------------------------
-
-// What fits into one frame goes first: events and small answers do not wait for lists. What is larger takes turns,
-// frame by frame. A stream whose events pile up is large itself, so it does not keep the others waiting for long.
-void GrpcCall::rank() {
-  bool large = out.bytes() > kFrameBytes;
-  if (large == ranked_large_) return;
-  ranked_large_ = large;
-  nghttp2_extpri priority{NGHTTP2_EXTPRI_DEFAULT_URGENCY + (large ? 1u : 0u), large};
-  (void)nghttp2_session_change_extpri_stream_priority(session_->h2(), stream_id_, &priority, 1);
-}
 
 void GrpcCall::push(std::span<const Bytes> parts) {
   size_t before = out.bytes();
@@ -489,16 +451,8 @@ void GrpcCall::finish(const Status& status) {
 void GrpcCall::submit_head() {
   static const nghttp2_nv kHead[] = {constant(":status", "200"), constant("content-type", "application/grpc"),
                                      constant("grpc-encoding", kGzip)};
-  head_sent_ = true;
   session_->on_data_sent();
-  nghttp2_data_provider provider;
-  provider.source.ptr = this;
-  provider.read_callback = [](nghttp2_session*, int32_t, uint8_t*, size_t length, uint32_t* flags,
-                              nghttp2_data_source* source, void*) -> ssize_t {
-    return static_cast<GrpcCall*>(source->ptr)->read_data(length, flags);
-  };
-  // Fails only when the stream is closing already; its end is told by detach().
-  (void)nghttp2_submit_response(session_->h2(), stream_id_, kHead, gzip_ ? 3 : 2, &provider);
+  submit_response<GrpcCall>(kHead, gzip_ ? 3 : 2);
 }
 
 void GrpcCall::submit_trailers_only(const Status& status, const char* http_status) {
@@ -521,12 +475,6 @@ void GrpcCall::refuse_http(const char* http_status, const Status& status) {
   session_->mark_dirty();
 }
 
-void GrpcCall::resume() {
-  if (!deferred_) return;
-  deferred_ = false;
-  (void)nghttp2_session_resume_data(session_->h2(), stream_id_);
-}
-
 void GrpcCall::submit_trailers() {
   static const nghttp2_nv kOk[] = {constant("grpc-status", "0")};
   if (status_.is_ok()) {
@@ -538,22 +486,14 @@ void GrpcCall::submit_trailers() {
   (void)nghttp2_submit_trailer(session_->h2(), stream_id_, fields, std::size(fields));
 }
 
-// nghttp2 asks how much of the queue fits into the next DATA frame; the bytes are moved when it is
-// sent.
+// The trailers end the stream, not the last DATA frame.
 ssize_t GrpcCall::read_data(size_t length, uint32_t* flags) {
-  if (out.empty() && !finished_) {
-    deferred_ = true;
-    return NGHTTP2_ERR_DEFERRED;
-  }
-  size_t n = std::min(length, out.bytes());
-  *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
-  if (finished_ && n == out.bytes()) {
-    *flags |= NGHTTP2_DATA_FLAG_EOF;
-    if (is_page_) return static_cast<ssize_t>(n);
+  ssize_t n = H2Stream::read_data(length, flags);
+  if (*flags & NGHTTP2_DATA_FLAG_EOF) {
     *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
     submit_trailers();
   }
-  return static_cast<ssize_t>(n);
+  return n;
 }
 
 void GrpcCall::on_sent(size_t bytes) {

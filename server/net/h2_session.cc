@@ -4,7 +4,9 @@
 #include <cstring>
 
 #include "base/check.h"
+#include "server/net/grpc_call.h"
 #include "server/net/h2_memory.h"
+#include "server/net/h2_page.h"
 
 namespace fairlead::net {
 
@@ -20,6 +22,14 @@ constexpr uint8_t kOurPing[8] = {'f', 'a', 'i', 'r', 'l', 'e', 'a', 'd'};
 constexpr uint8_t kDrainPing[8] = {'d', 'r', 'a', 'i', 'n', 'i', 'n', 'g'};
 
 Status bad_http2(int error) { return Status(Code::kInternal, std::string("HTTP/2: ") + nghttp2_strerror(error)); }
+
+// Runs the action on the stream as what it is.
+template <typename Action>
+void visit(H2Stream& stream, Action action) {
+  if (stream.is_page()) [[unlikely]]
+    return action(static_cast<H2Page&>(stream));
+  action(static_cast<GrpcCall&>(stream));
+}
 
 }  // namespace
 
@@ -40,22 +50,22 @@ struct H2Callbacks {
     H2Session& s = self(user);
     s.headers_call_ = nullptr;
     if (frame->hd.type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
-      s.calls_open_ < s.core_.options.concurrent_streams_max ? s.open_call(frame->hd.stream_id)
-                                                             : s.refuse_stream(frame->hd.stream_id);
+      s.streams_open_ < s.core_.options.concurrent_streams_max ? s.open_call(frame->hd.stream_id)
+                                                               : s.refuse_stream(frame->hd.stream_id);
     }
     return 0;
   }
 
-  static std::string_view text_of(nghttp2_rcbuf* buffer) {
-    nghttp2_vec v = nghttp2_rcbuf_get_buf(buffer);
-    return {reinterpret_cast<const char*>(v.base), v.len};
-  }
   static int header(nghttp2_session*, const nghttp2_frame*, nghttp2_rcbuf* name, nghttp2_rcbuf* value, uint8_t,
                     void* user) {
     GrpcCall* call = self(user).headers_call_;
     if (auto& trace = self(user).core_.options.trace_header; trace) trace(text_of(name), text_of(value));
     if (call) call->on_header(name, value);
     return 0;
+  }
+
+  static void end_of_input(H2Stream* stream) {
+    if (stream) visit(*stream, [](auto& it) { it.on_end_of_input(); });
   }
 
   static int frame_recv(nghttp2_session*, const nghttp2_frame* frame, void* user) {
@@ -65,18 +75,12 @@ struct H2Callbacks {
       case NGHTTP2_HEADERS: {
         GrpcCall* call = s.headers_call_;
         s.headers_call_ = nullptr;
-        if (call) {
-          call->start();
-        } else {
-          call = s.call_of(frame->hd.stream_id);
-        }
-        if (call && (frame->hd.flags & NGHTTP2_FLAG_END_STREAM)) call->on_end_of_input();
+        H2Stream* stream = call ? &s.start_request(*call) : s.stream_of(frame->hd.stream_id);
+        if (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) end_of_input(stream);
         break;
       }
       case NGHTTP2_DATA:
-        if (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) {
-          if (GrpcCall* call = s.call_of(frame->hd.stream_id)) call->on_end_of_input();
-        }
+        if (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) end_of_input(s.stream_of(frame->hd.stream_id));
         break;
       case NGHTTP2_PING:
         s.on_ping(*frame);
@@ -91,14 +95,15 @@ struct H2Callbacks {
                         void* user) {
     H2Session& s = self(user);
     nghttp2_session_consume_connection(h2, size);
-    GrpcCall* call = s.closing_ ? nullptr : s.call_of(stream_id);
-    if (call) call->on_data({reinterpret_cast<const char*>(data), size}, flags & NGHTTP2_FLAG_END_STREAM);
+    H2Stream* stream = s.closing_ ? nullptr : s.stream_of(stream_id);
+    std::string_view bytes(reinterpret_cast<const char*>(data), size);
+    if (stream) visit(*stream, [&](auto& it) { it.on_data(bytes, flags & NGHTTP2_FLAG_END_STREAM); });
     return 0;
   }
 
   static int stream_close(nghttp2_session*, int32_t stream_id, uint32_t, void* user) {
     H2Session& s = self(user);
-    if (GrpcCall* call = s.call_of(stream_id)) s.close_call(*call);
+    if (H2Stream* stream = s.stream_of(stream_id)) s.close_stream(*stream);
     return 0;
   }
 
@@ -109,17 +114,12 @@ struct H2Callbacks {
     } else if ((frame->hd.flags & NGHTTP2_FLAG_END_STREAM) &&
                (frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA)) {
       // Answered before the client was through: tell it to stop (RFC 9113, 8.1).
-      GrpcCall* call = s.call_of(frame->hd.stream_id);
-      if (call && call->reset_after_end()) {
+      H2Stream* stream = s.stream_of(frame->hd.stream_id);
+      if (stream && stream->reset_after_end()) {
         nghttp2_submit_rst_stream(h2, NGHTTP2_FLAG_NONE, frame->hd.stream_id, NGHTTP2_NO_ERROR);
       }
     }
     return 0;
-  }
-
-  static ssize_t read_data(nghttp2_session*, int32_t, uint8_t*, size_t length, uint32_t* flags,
-                           nghttp2_data_source* source, void*) {
-    return static_cast<GrpcCall*>(source->ptr)->read_data(length, flags);
   }
 
   static int send_data(nghttp2_session*, nghttp2_frame*, const uint8_t* head, size_t length,
@@ -131,10 +131,10 @@ struct H2Callbacks {
       s.fill_stopped_ = true;
       return NGHTTP2_ERR_WOULDBLOCK;
     }
-    auto& call = *static_cast<GrpcCall*>(source->ptr);
+    auto& stream = *static_cast<H2Stream*>(source->ptr);
     s.filling_->append(std::string_view(reinterpret_cast<const char*>(head), kFrameHeadBytes));
-    call.out.move_to(*s.filling_, length);
-    call.on_sent(length);
+    stream.out.move_to(*s.filling_, length);
+    visit(stream, [length](auto& it) { it.on_sent(length); });
     s.last_taken_ = s.core_.loop.now();
     return 0;
   }
@@ -252,15 +252,14 @@ void H2Session::after_flush() {
 }
 
 void H2Session::run_waiting() {
-  std::vector<CallRef> waiting = std::exchange(waiting_, {});
-  for (CallRef& ref : waiting) {
-    auto& call = static_cast<GrpcCall&>(*ref);
-    if (call.done()) continue;
-    if (over_queue(call)) {
-      waiting_.push_back(std::move(ref));
-    } else {
-      call.dispatch();
-    }
+  std::vector<Waiting> waiting = std::exchange(waiting_, {});
+  for (Waiting& one : waiting) {
+    auto run = [&](auto& stream) {
+      if (stream.done()) return;
+      if (over_queue(stream)) return waiting_.push_back(std::move(one));
+      stream.dispatch();
+    };
+    one.page ? run(*one.page) : run(static_cast<GrpcCall&>(*one.call));
   }
 }
 
@@ -317,10 +316,13 @@ void H2Session::drain() {
 void H2Session::lost(const Status& reason) {
   closing_ = goaway_sent_ = true;
   waiting_.clear();
-  while (calls_) {
-    GrpcCall& call = *calls_;
-    if (!call.done()) call.cancel(reason, false);
-    close_call(call);
+  while (streams_) {
+    H2Stream& stream = *streams_;
+    if (!stream.is_page()) {  // a page's handler is given no reason
+      auto& call = static_cast<GrpcCall&>(stream);
+      if (!call.done()) call.cancel(reason, false);
+    }
+    close_stream(stream);
   }
   drained_.clear();
 }
@@ -372,40 +374,57 @@ void H2Session::on_ping(const nghttp2_frame& frame) {
     ping_strikes_ = 0;
     return;
   }
-  io::Nanos wanted = calls_open_ == 0 ? kPingIntervalWithoutCalls : core_.options.ping_min_interval;
+  io::Nanos wanted = streams_open_ == 0 ? kPingIntervalWithoutCalls : core_.options.ping_min_interval;
   if (!first && since < wanted && ++ping_strikes_ > kPingStrikesMax) {
     ++core_.stats.goaways_too_many_pings;
     go_away(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_pings");
   }
 }
 
-GrpcCall* H2Session::call_of(int32_t stream_id) {
-  return static_cast<GrpcCall*>(nghttp2_session_get_stream_user_data(h2_, stream_id));
+H2Stream* H2Session::stream_of(int32_t stream_id) {
+  return static_cast<H2Stream*>(nghttp2_session_get_stream_user_data(h2_, stream_id));
 }
 
 void H2Session::open_call(int32_t stream_id) {
   if (closing_) return;
   GrpcCall* call = core_.pool->take();
-  nghttp2_session_set_stream_user_data(h2_, stream_id, call);
   call->attach(*this, stream_id);
-  call->next = calls_;
-  if (calls_) calls_->previous = call;
-  calls_ = call;
-  ++calls_open_;
-  ++core_.stats.calls_open;
+  add_stream(*call);
   headers_call_ = call;
 }
 
-void H2Session::close_call(GrpcCall& call) {
-  if (headers_call_ == &call) headers_call_ = nullptr;
-  if (call.previous) call.previous->next = call.next;
-  if (call.next) call.next->previous = call.previous;
-  if (calls_ == &call) calls_ = call.next;
-  call.previous = call.next = nullptr;
-  --calls_open_;
+// The headers are complete. Returns what serves the stream from now on.
+H2Stream& H2Session::start_request(GrpcCall& call) {
+  ++core_.stats.calls_total;
+  if (!call.asks_for_page()) {
+    call.start();
+    return call;
+  }
+  H2Page& page = H2Page::attach(call);
+  close_stream(call);
+  add_stream(page);
+  return page;
+}
+
+void H2Session::add_stream(H2Stream& stream) {
+  nghttp2_session_set_stream_user_data(h2_, stream.stream_id(), &stream);
+  stream.next = streams_;
+  if (streams_) streams_->previous = &stream;
+  streams_ = &stream;
+  ++streams_open_;
+  ++core_.stats.calls_open;
+}
+
+void H2Session::close_stream(H2Stream& stream) {
+  if (headers_call_ == &stream) headers_call_ = nullptr;
+  if (stream.previous) stream.previous->next = stream.next;
+  if (stream.next) stream.next->previous = stream.previous;
+  if (streams_ == &stream) streams_ = stream.next;
+  stream.previous = stream.next = nullptr;
+  --streams_open_;
   --core_.stats.calls_open;
-  nghttp2_session_set_stream_user_data(h2_, call.stream_id(), nullptr);
-  call.detach();
+  nghttp2_session_set_stream_user_data(h2_, stream.stream_id(), nullptr);
+  visit(stream, [](auto& it) { it.detach(); });
 }
 
 void H2Session::queued(ptrdiff_t delta, bool unary) {

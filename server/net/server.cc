@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "server/net/connection.h"
-#include "server/net/h2_session.h"
+#include "server/net/grpc_call.h"
 #include "server/net/server_core.h"
 
 namespace fairlead::net {

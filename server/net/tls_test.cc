@@ -15,15 +15,15 @@
 namespace fairlead::net {
 namespace {
 
-using test::Cert;
-using test::CertOptions;
 using test::frame;
-using test::make_cert;
-using test::make_crl;
 using test::make_pipe;
 using test::PipeEnd;
 using test::RawPeer;
 using test::TestLoop;
+using tls::test::Cert;
+using tls::test::CertOptions;
+using tls::test::make_cert;
+using tls::test::make_crl;
 
 class TestWorkers final : public io::Workers {
  public:
@@ -99,8 +99,8 @@ class TestDisk final : public io::Disk {
 
 std::string ok(const Status& status) { return status.to_string(); }
 
-const tls::Cert& authority() {
-  static tls::Cert made = tls::make_cert({.common_name = "authority", .serial = 1, .authority = true}, nullptr);
+const Cert& authority() {
+  static Cert made = make_cert({.common_name = "authority", .serial = 1, .authority = true}, nullptr);
   return made;
 }
 
@@ -112,8 +112,8 @@ struct Tls : testing::Test {
     world.log = &log;
     gate = std::make_shared<tls::Gate>(&workers);
     disk.files["ca"] = authority().cert_pem;
-    put("server", tls::make_cert({.common_name = "server"}, &authority()));
-    put("client", tls::make_cert({.common_name = "alice", .serial = 7}, &authority()));
+    put("server", make_cert({.common_name = "server"}, &authority()));
+    put("client", make_cert({.common_name = "alice", .serial = 7}, &authority()));
     router.add_unary("/t.S/Echo", [this](CallRef call, Bytes request) {
       name = call->peer_common_name();
       call->reply(request);
@@ -138,7 +138,7 @@ struct Tls : testing::Test {
     loop.settle();
   }
 
-  void put(const std::string& file, const tls::Cert& cert) {
+  void put(const std::string& file, const Cert& cert) {
     disk.files[file + ".crt"] = cert.cert_pem;
     disk.files[file + ".key"] = cert.key_pem;
   }
@@ -284,16 +284,16 @@ TEST_F(Tls, RefusesClientsWithoutOrWithAWrongCertificate) {
   EXPECT_NE(last_line().find("client didn't provide a certificate"), std::string::npos) << last_line();
   client_config = good;
 
-  tls::Cert other = tls::make_cert({.common_name = "other", .authority = true}, nullptr);
-  put("client", tls::make_cert({.common_name = "alice"}, &other));
+  Cert other = make_cert({.common_name = "other", .authority = true}, nullptr);
+  put("client", make_cert({.common_name = "alice"}, &other));
   EXPECT_EQ(try_once().code(), Code::kUnavailable);
   EXPECT_NE(last_line().find("failed to verify certificate"), std::string::npos) << last_line();
 
-  put("client", tls::make_cert({.common_name = "alice", .to_seconds = -10}, &authority()));
+  put("client", make_cert({.common_name = "alice", .to_seconds = -10}, &authority()));
   EXPECT_EQ(try_once().code(), Code::kUnavailable);
   EXPECT_NE(last_line().find("certificate has expired"), std::string::npos) << last_line();
 
-  put("client", tls::make_cert({.common_name = "alice"}, &authority()));
+  put("client", make_cert({.common_name = "alice"}, &authority()));
   EXPECT_EQ(ok(try_once()), "OK");
   EXPECT_EQ(server->tls_stats().failed, 3u);
 }
@@ -329,15 +329,15 @@ TEST_F(Tls, AllowedNamesAndHostnames) {
 
 // Whoever signed the list: a serial number on it is refused (etcd's GHSA-3wh4 let revoked certificates in).
 TEST_F(Tls, ARevokedCertificateIsRefusedWhateverTheList) {
-  tls::Cert other = tls::make_cert({.common_name = "other", .authority = true}, nullptr);
+  Cert other = make_cert({.common_name = "other", .authority = true}, nullptr);
   server_config.crl_file = "crl";
-  for (const tls::Cert* issuer : {&authority(), static_cast<const tls::Cert*>(&other)}) {
+  for (const Cert* issuer : {&authority(), static_cast<const Cert*>(&other)}) {
     for (bool der : {false, true}) {
-      disk.files["crl"] = tls::make_crl(*issuer, {6, 7}, der);
+      disk.files["crl"] = make_crl(*issuer, {6, 7}, der);
       start();
       EXPECT_EQ(try_once().code(), Code::kUnavailable);
       EXPECT_NE(last_line().find("certificate serial 07 revoked"), std::string::npos) << last_line();
-      disk.files["crl"] = tls::make_crl(*issuer, {6, 8}, der);
+      disk.files["crl"] = make_crl(*issuer, {6, 8}, der);
       start();
       EXPECT_EQ(ok(try_once()), "OK");
     }
@@ -355,19 +355,19 @@ TEST_F(Tls, ARevokedCertificateIsRefusedWhateverTheList) {
 
 // While an authority is renewed there are two of its name, and certificates need not say whose key has signed them.
 TEST_F(Tls, TwoAuthoritiesOfOneNameAreBothTrusted) {
-  tls::Cert renewed = tls::make_cert({.common_name = "authority", .serial = 1, .authority = true}, nullptr);
-  tls::Cert stranger = tls::make_cert({.common_name = "authority", .serial = 1, .authority = true}, nullptr);
+  Cert renewed = make_cert({.common_name = "authority", .serial = 1, .authority = true}, nullptr);
+  Cert stranger = make_cert({.common_name = "authority", .serial = 1, .authority = true}, nullptr);
   for (const std::string& both : {authority().cert_pem + renewed.cert_pem, renewed.cert_pem + authority().cert_pem}) {
     disk.files["ca"] = both;
     loop.advance(2 * io::kSecond);
     start();
-    for (const tls::Cert* issuer : {&authority(), static_cast<const tls::Cert*>(&renewed)}) {
-      put("client", tls::make_cert({.common_name = "alice"}, issuer));
-      put("server", tls::make_cert({.common_name = "server"}, issuer));
+    for (const Cert* issuer : {&authority(), static_cast<const Cert*>(&renewed)}) {
+      put("client", make_cert({.common_name = "alice"}, issuer));
+      put("server", make_cert({.common_name = "server"}, issuer));
       start();
       EXPECT_EQ(ok(try_once()), "OK");
     }
-    put("client", tls::make_cert({.common_name = "alice"}, &stranger));
+    put("client", make_cert({.common_name = "alice"}, &stranger));
     EXPECT_EQ(try_once().code(), Code::kUnavailable);
   }
 }
@@ -376,8 +376,7 @@ TEST_F(Tls, TwoAuthoritiesOfOneNameAreBothTrusted) {
 TEST_F(Tls, ClientsCertificatesNeedNoSigningKey) {
   start();
   auto with = [&](const std::string& usage, const std::string& extended) {
-    put("client",
-        tls::make_cert({.common_name = "alice", .key_usage = usage, .extended_usage = extended}, &authority()));
+    put("client", make_cert({.common_name = "alice", .key_usage = usage, .extended_usage = extended}, &authority()));
     return try_once().code();
   };
   EXPECT_EQ(with("keyEncipherment", "clientAuth"), Code::kOk);
@@ -390,46 +389,46 @@ TEST_F(Tls, ClientsCertificatesNeedNoSigningKey) {
 // The one who was refused reads in his own log why: in the words that etcd prints.
 TEST_F(Tls, TheRefusedSideSaysWhatTheOtherSaid) {
   server_config.crl_file = "crl";
-  disk.files["crl"] = tls::make_crl(authority(), {7}, false);
+  disk.files["crl"] = make_crl(authority(), {7}, false);
   start();
   EXPECT_NE(try_once().message().find("remote error: tls: bad certificate"), std::string::npos);
-  tls::Cert other = tls::make_cert({.common_name = "other", .authority = true}, nullptr);
-  put("client", tls::make_cert({.common_name = "alice"}, &other));
+  Cert other = make_cert({.common_name = "other", .authority = true}, nullptr);
+  put("client", make_cert({.common_name = "alice"}, &other));
   EXPECT_NE(try_once().message().find("remote error: tls: unknown certificate authority"), std::string::npos);
 }
 
 TEST_F(Tls, FilesAreReadAnew) {
   server_config.crl_file = "crl";
-  disk.files["crl"] = tls::make_crl(authority(), {}, true);
+  disk.files["crl"] = make_crl(authority(), {}, true);
   start();
   EXPECT_EQ(ok(try_once()), "OK");
   // Within the interval nothing is looked at.
-  disk.files["crl"] = tls::make_crl(authority(), {7}, true);
+  disk.files["crl"] = make_crl(authority(), {7}, true);
   EXPECT_EQ(ok(try_once()), "OK");
   loop.advance(2 * io::kSecond);
   EXPECT_EQ(try_once().code(), Code::kUnavailable);
-  disk.files["crl"] = tls::make_crl(authority(), {}, true);
+  disk.files["crl"] = make_crl(authority(), {}, true);
 
   // A new authority and new certificates below it: the old ones are strangers then.
-  tls::Cert fresh = tls::make_cert({.common_name = "fresh", .authority = true}, nullptr);
+  Cert fresh = make_cert({.common_name = "fresh", .authority = true}, nullptr);
   std::string old_client = disk.files["client.crt"], old_key = disk.files["client.key"];
   disk.files["ca"] = fresh.cert_pem;
-  put("server", tls::make_cert({.common_name = "server"}, &fresh));
-  put("client", tls::make_cert({.common_name = "bob"}, &fresh));
+  put("server", make_cert({.common_name = "server"}, &fresh));
+  put("client", make_cert({.common_name = "bob"}, &fresh));
   loop.advance(2 * io::kSecond);
   EXPECT_EQ(ok(try_once()), "OK");
   EXPECT_EQ(name, "bob");
   disk.files["client.crt"] = old_client;
   disk.files["client.key"] = old_key;
   EXPECT_EQ(try_once().code(), Code::kUnavailable);
-  put("client", tls::make_cert({.common_name = "bob"}, &fresh));
+  put("client", make_cert({.common_name = "bob"}, &fresh));
 
   // A certificate without its key yet: the ones before stay. A revocation counts even then.
-  disk.files["server.crt"] = tls::make_cert({.common_name = "server"}, &fresh).cert_pem;
+  disk.files["server.crt"] = make_cert({.common_name = "server"}, &fresh).cert_pem;
   loop.advance(2 * io::kSecond);
   EXPECT_EQ(ok(try_once()), "OK");
   EXPECT_EQ(listen.context->reload_failures(), 1u);
-  disk.files["crl"] = tls::make_crl(fresh, {2}, true);
+  disk.files["crl"] = make_crl(fresh, {2}, true);
   loop.advance(2 * io::kSecond);
   EXPECT_EQ(try_once().code(), Code::kUnavailable);
   EXPECT_EQ(listen.context->reloads(), 3u);
@@ -512,6 +511,40 @@ TEST_F(Tls, PagesOverHttp2WaitForTheirClientToTakeThem) {
   EXPECT_EQ(server->stats().connections_open, 0u);
 }
 
+TEST_F(Tls, APageOverHttp2EndsBeforeItsReplyOrItsRequest) {
+  server.emplace(world, ServerOptions{.http_body_bytes_max = 8});
+  start();
+  std::vector<std::string> bodies;
+  HttpReplyPtr late;
+  router.set_http([&](HttpRequest request, HttpReplyPtr reply) {
+    bodies.push_back(request.body);
+    late = std::move(reply);
+  });
+  auto context = tls::Context::create(world, client_config);
+  ASSERT_TRUE(context.is_ok());
+  RawTls peer(tls::Stream::client(loop, std::make_unique<Connected>(loop, dial_raw()), *context, gate, "localhost"));
+  loop.settle();
+  const std::string post = "\x83\x84\x87\x01\x01x";  // POST https://x/
+  peer.send("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0, "") + frame(1, 4, 1, post) + frame(0, 1, 1, "body"));
+  loop.settle();
+  ASSERT_TRUE(late);
+  bool gone = false;
+  late->on_gone([&] { gone = true; });
+  peer.send(frame(3, 0, 1, {"\0\0\0\x08", 4}));  // cancelled
+  loop.settle();
+  EXPECT_TRUE(gone);
+  late->send(HttpResponse::text(200, "too late"));
+  // A body that is too large is refused, and its stream is reset a moment later.
+  peer.send(frame(1, 4, 3, post) + frame(0, 0, 3, "more than eight") + frame(0, 0, 3, "and more"));
+  loop.settle();
+  EXPECT_EQ(server->stats().calls_open, 1u);
+  loop.advance(2 * io::kSecond);
+  EXPECT_EQ(server->stats().calls_open, 0u);
+  EXPECT_EQ(server->stats().queued_bytes, 0u);
+  EXPECT_EQ(bodies, std::vector<std::string>{"body"});
+  EXPECT_FALSE(peer.closed);
+}
+
 TEST_F(Tls, ATlsClientOfAPlainPortIsClosed) {
   start();
   auto [near, far] = make_pipe(loop);
@@ -534,10 +567,10 @@ TEST_F(Tls, AMembersCertificateMustNameItsAddress) {
   };
   EXPECT_EQ(ok(try_once()), "OK");
   EXPECT_EQ(asked, std::vector<std::string>{"localhost"});
-  put("client", tls::make_cert({.common_name = "a", .names = {"IP:10.1.2.3", "IP:::1"}}, &authority()));
+  put("client", make_cert({.common_name = "a", .names = {"IP:10.1.2.3", "IP:::1"}}, &authority()));
   EXPECT_EQ(try_once().code(), Code::kUnavailable);
   EXPECT_NE(last_line().find("certificate is valid for 10.1.2.3,0:0:0:0:0:0:0:1, not test"), std::string::npos);
-  put("client", tls::make_cert({.common_name = "a", .names = {}}, &authority()));  // without names: from anywhere
+  put("client", make_cert({.common_name = "a", .names = {}}, &authority()));  // without names: from anywhere
   EXPECT_EQ(ok(try_once()), "OK");
 }
 
@@ -641,7 +674,7 @@ TEST_F(Tls, LookUpsOfMembersNamesAreBounded) {
   listen.find_host = [](const std::string&, const std::vector<std::string>&, std::string&) { return true; };
   std::vector<std::unique_ptr<RawTls>> members;
   auto add = [&](size_t number) {
-    put("client", tls::make_cert({.common_name = "m", .names = {"DNS:m" + std::to_string(number)}}, &authority()));
+    put("client", make_cert({.common_name = "m", .names = {"DNS:m" + std::to_string(number)}}, &authority()));
     auto context = tls::Context::create(world, client_config);
     ASSERT_TRUE(context.is_ok());
     members.push_back(std::make_unique<RawTls>(
@@ -718,7 +751,7 @@ TEST(TlsReal, ManyConnectionsAtOnce) {
   io::RealWorld& real = **made;
   io::World world = real.world();
   std::string dir = testing::TempDir() + "tls_real_test.";
-  tls::Cert cert = tls::make_cert({.common_name = "server", .rsa_bits = 2048}, &authority());
+  Cert cert = make_cert({.common_name = "server", .rsa_bits = 2048}, &authority());
   for (auto [file, text] : {std::pair{"ca", &authority().cert_pem}, {"crt", &cert.cert_pem}, {"key", &cert.key_pem}})
     std::ofstream(dir + file) << *text;
   tls::Config config{.cert_file = dir + "crt", .key_file = dir + "key", .trusted_ca_file = dir + "ca"};

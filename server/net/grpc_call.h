@@ -1,0 +1,102 @@
+// One gRPC call on an HTTP/2 stream, from its headers to its trailers. Inside of net.
+#pragma once
+
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/net/call.h"
+#include "server/net/deadlines.h"
+#include "server/net/grpc_wire.h"
+#include "server/net/h2_stream.h"
+
+namespace fairlead::net {
+
+// States: open -> done (finished or cancelled) -> detached (stream closed). The session holds one
+// reference until then.
+class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream {
+ public:
+  GrpcCall() : H2Stream(Kind::kCall) {}
+
+  // --- ServerCall
+  std::string_view path() const override;
+  std::string_view metadata(std::string_view name) const override;
+  std::string_view peer_address() const override;
+  std::string_view peer_common_name() const override;
+  std::string local_address() const override;
+  io::Nanos deadline() const override { return DeadlineEntry::deadline; }
+  void send_message(std::span<const Bytes> parts) override;
+  void finish(const Status& status) override;
+  void reply(std::span<const Bytes> parts) override;
+  size_t queued_bytes() const override { return out.bytes(); }
+  void set_drain_mark(size_t bytes) override { drain_mark_ = bytes; }
+  void pause_input(bool paused) override;
+  void set_handler(std::unique_ptr<CallHandler> handler) override;
+  CallHandler* handler() const override { return handler_.get(); }
+  bool done() const override { return done_ || packing_bytes_ > 0; }
+
+  // --- for the session
+  void attach(H2Session& session, int32_t stream_id);
+  void detach();  // the stream is closed
+  void on_header(nghttp2_rcbuf* name, nghttp2_rcbuf* value);
+  // Once the headers are complete: an H2Page takes the stream over, or the call starts.
+  bool asks_for_page() const {
+    return !is_grpc_ && header_bytes_ <= session_->core().options.header_bytes_max && may_be_page();
+  }
+  void start();
+  void on_data(std::string_view bytes, bool last_frame);
+  void on_end_of_input();
+  void dispatch();  // the unary call, once its request is complete
+  void cancel(const Status& reason, bool tell_client);
+  ssize_t read_data(size_t length, uint32_t* flags);
+  void on_sent(size_t bytes);
+  void drained();
+  size_t held_bytes() const { return reader_.held_bytes() + held_.size() + request_.size(); }
+  // Answered once, and as a whole: what such answers make wait is bounded by the session (over_queue()). A stream's
+  // handler looks after itself.
+  bool unary() const { return route_ && route_->kind == MethodKind::kUnary; }
+  bool may_be_long() const { return !route_->may_be_long || route_->may_be_long(request_); }
+
+  CallPool* pool = nullptr;
+
+ private:
+  void release() override;
+  void push(std::span<const Bytes> parts);
+  void pack_reply(std::span<const Bytes> parts, size_t size);
+  void packed(const std::vector<Bytes>& parts, const Bytes& as_gzip);
+  void submit_head();
+  void submit_trailers_only(const Status& status, const char* http_status);
+  void submit_trailers();
+  void refuse_http(const char* http_status, const Status& status);
+  void deliver(std::string_view bytes);
+  void take_message(Bytes message);
+  void account_held(size_t before);
+  void count_handling();
+  bool check_request();
+  bool may_be_page() const;
+  void end(const Status& status);  // counts, frees what an open call holds
+  CallObserver* observer() const;
+
+  CallRef self_;  // the session's reference
+  Router::Route* route_ = nullptr;
+  std::unique_ptr<CallHandler> handler_;
+  MessageReader reader_;
+  std::string held_;  // input that came while paused
+  Bytes request_;     // unary: until the client half-closes
+  Status status_;
+  std::span<const Bytes> reply_;  // while it is given to the observer
+  size_t drain_mark_ = kDrainMarkDefaultBytes;
+  uint32_t header_bytes_ = 0;
+  io::Nanos began_ = -1;  // where handling is measured
+  bool done_ = false;
+  bool paused_ = false, delivering_ = false, half_close_told_ = false, have_request_ = false;
+  bool is_post_ = false, is_grpc_ = false, bad_timeout_ = false, in_drained_ = false;
+  bool observed_ = false;
+  bool gzip_ = false;              // the request's encoding, and so the answer's
+  bool unknown_encoding_ = false;  // then the client is told which ones there are
+  size_t packing_bytes_ = 0;       // of an answer that a worker packs
+};
+
+}  // namespace fairlead::net

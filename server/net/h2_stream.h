@@ -1,0 +1,132 @@
+// What a gRPC call and a page share: an HTTP/2 stream with its request headers, send queue and flow control. Inside of net.
+//
+// A stream begins as a pooled GrpcCall. An H2Page takes it over if the headers ask for a page.
+// Nothing is virtual and all is inline, so that calls pay nothing for pages.
+#pragma once
+
+#include <nghttp2/nghttp2.h>
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "server/net/grpc_wire.h"
+#include "server/net/h2_session.h"
+
+namespace fairlead::net {
+
+inline std::string_view text_of(nghttp2_rcbuf* buffer) {
+  nghttp2_vec v = nghttp2_rcbuf_get_buf(buffer);
+  return {reinterpret_cast<const char*>(v.base), v.len};
+}
+
+class H2Stream {
+ public:
+  H2Stream(const H2Stream&) = delete;
+  H2Stream& operator=(const H2Stream&) = delete;
+
+  bool is_page() const { return kind_ == Kind::kPage; }
+  int32_t stream_id() const { return stream_id_; }
+  bool reset_after_end() const { return reset_after_end_; }
+
+  MessageQueue out;
+  H2Stream* previous = nullptr;  // the session's open streams
+  H2Stream* next = nullptr;
+
+ protected:
+  enum class Kind : uint8_t { kCall, kPage };
+  struct Header {
+    nghttp2_rcbuf *name_buffer = nullptr, *value_buffer = nullptr;
+    std::string_view name, value;
+  };
+
+  explicit H2Stream(Kind kind) : kind_(kind) {}
+  ~H2Stream() = default;
+
+  // --- request
+  void keep_header(nghttp2_rcbuf* name_buffer, nghttp2_rcbuf* value_buffer, std::string_view name,
+                   std::string_view value) {
+    nghttp2_rcbuf_incref(name_buffer);
+    nghttp2_rcbuf_incref(value_buffer);
+    headers_.push_back({name_buffer, value_buffer, name, value});
+  }
+
+  void release_headers() {
+    for (const Header& header : headers_) {
+      nghttp2_rcbuf_decref(header.name_buffer);
+      nghttp2_rcbuf_decref(header.value_buffer);
+    }
+    headers_.clear();
+    if (path_) nghttp2_rcbuf_decref(path_);
+    path_ = nullptr;
+  }
+
+  // `from` has received nothing but headers.
+  void take_request(H2Stream& from) {
+    session_ = from.session_;
+    stream_id_ = from.stream_id_;
+    headers_.swap(from.headers_);
+    std::swap(path_, from.path_);
+  }
+
+  void consume(size_t bytes) { nghttp2_session_consume_stream(session_->h2(), stream_id_, bytes); }
+
+  // --- response
+  // The head of a response whose body comes from Derived::read_data().
+  template <typename Derived>
+  void submit_response(const nghttp2_nv* fields, size_t count) {
+    head_sent_ = true;
+    nghttp2_data_provider provider{};
+    provider.source.ptr = this;
+    provider.read_callback = [](nghttp2_session*, int32_t, uint8_t*, size_t length, uint32_t* flags,
+                                nghttp2_data_source* source, void*) -> ssize_t {
+      return static_cast<Derived*>(static_cast<H2Stream*>(source->ptr))->read_data(length, flags);
+    };
+    // Fails only when the stream is closing already; detach() follows.
+    (void)nghttp2_submit_response(session_->h2(), stream_id_, fields, count, &provider);
+  }
+
+  // nghttp2 asks how much of the queue fits into the next DATA frame; the bytes are moved when it is sent.
+  ssize_t read_data(size_t length, uint32_t* flags) {
+    if (out.empty() && !finished_) {
+      deferred_ = true;
+      return NGHTTP2_ERR_DEFERRED;
+    }
+    size_t n = std::min(length, out.bytes());
+    *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
+    if (finished_ && n == out.bytes()) *flags |= NGHTTP2_DATA_FLAG_EOF;
+    return static_cast<ssize_t>(n);
+  }
+
+  void resume() {
+    if (!deferred_) return;
+    deferred_ = false;
+    (void)nghttp2_session_resume_data(session_->h2(), stream_id_);
+  }
+
+  // What fits into one frame goes first: events and small answers do not wait for lists. What is larger takes turns,
+  // frame by frame. A stream whose events pile up is large itself, so it does not keep the others waiting for long.
+  void rank() {
+    constexpr size_t kFrameBytes = 16 * 1024;  // a DATA frame, unless the client takes larger ones (RFC 9113, 4.2)
+    bool large = out.bytes() > kFrameBytes;
+    if (large == ranked_large_) return;
+    ranked_large_ = large;
+    nghttp2_extpri priority{NGHTTP2_EXTPRI_DEFAULT_URGENCY + (large ? 1u : 0u), large};
+    (void)nghttp2_session_change_extpri_stream_priority(session_->h2(), stream_id_, &priority, 1);
+  }
+
+  H2Session* session_ = nullptr;  // null when detached
+  std::vector<Header> headers_;
+  nghttp2_rcbuf* path_ = nullptr;
+  int32_t stream_id_ = 0;
+  const Kind kind_;
+  bool half_closed_ = false;  // by the client
+  bool head_sent_ = false;
+  bool finished_ = false;      // the whole response is queued
+  bool deferred_ = false;      // nghttp2 waits for resume()
+  bool ranked_large_ = false;  // as nghttp2 knows it
+  bool reset_after_end_ = false;
+};
+
+}  // namespace fairlead::net
