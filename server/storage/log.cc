@@ -65,11 +65,11 @@ Index Log::first_index() const { return core_->start_; }
 Index Log::last_index() const { return core_->last_; }
 Index Log::durable_index() const { return core_->durable_index_; }
 std::optional<Term> Log::term_at(Index index) const { return core_->term_at(index); }
-uint64_t Log::durable_position() const { return core_->durable_batch_; }
+uint64_t Log::durable_position() const { return core_->batches_.durable; }
 uint64_t Log::bytes_total() const { return core_->bytes_total(); }
 uint64_t Log::bytes_on_disk() const { return core_->bytes_on_disk(); }
 Index Log::start_within(uint64_t bytes, size_t segments) const { return core_->start_within(bytes, segments); }
-bool Log::short_of_room() const { return core_->short_of_room_; }
+bool Log::short_of_room() const { return core_->sizing_.short_of_room; }
 bool Log::idle() const { return core_->idle(); }
 const LogStats& Log::stats() const { return core_->stats_; }
 const std::string& Log::dir() const { return core_->dir_; }
@@ -204,8 +204,8 @@ Status Log::Core::adopt(LogScan scan) {
   }
   refs_ = std::move(scan.batches);
   segments_.assign(scan.chain.begin(), scan.chain.end());
-  sequence_ = durable_batch_ = declared_durable_ = last_data_batch_ = scan.sequence;
-  crc_ = scan.crc;
+  batches_.newest = batches_.durable = batches_.declared_durable = batches_.last_data = scan.sequence;
+  batches_.newest_crc = scan.crc;
   next_number_ = scan.number_max + 1;
   stats_.torn_tails_cut = scan.batches_cut > 0;
   stats_.torn_bytes_cut = scan.bytes_cut;
@@ -338,7 +338,7 @@ void Log::Core::kick() {
   bool mark = false;
   if (!anything_to_write()) {
     if (!stopping_) return;
-    mark = declared_durable_ < last_data_batch_;
+    mark = batches_.declared_durable < batches_.last_data;
     if (!mark) {
       if (stopped_) world_.loop->post(std::exchange(stopped_, nullptr));
       return;
@@ -401,16 +401,16 @@ void Log::Core::write_batch(uint16_t flags, uint32_t entries, uint64_t body_byte
     h.flags |= kLogFirst;
     if (!after_link_) h.flags |= kLogFresh;
     after_link_ = false;
-    s.first_sequence = sequence_ + 1;
+    s.first_sequence = batches_.newest + 1;
   }
   if (restart_pending_) h.flags |= kLogRestart;
   h.log_id = log_id_;
   h.segment = s.number;
   h.offset = s.written_bytes;
-  h.sequence = sequence_ + 1;
-  h.durable = durable_batch_;
+  h.sequence = batches_.newest + 1;
+  h.durable = batches_.durable;
   h.body_length = static_cast<uint32_t>(body_bytes);
-  h.previous_crc = crc_;
+  h.previous_crc = batches_.newest_crc;
   h.entries = entries;
   h.first_index = entries > 0 ? unwritten_ : Index{0};
   h.term = hard_state_.term;
@@ -439,10 +439,10 @@ void Log::Core::write_batch(uint16_t flags, uint32_t entries, uint64_t body_byte
   f.last = entries > 0 ? unwritten_ + (entries - 1) : Index{0};
   if (entries > 0) unwritten_ = f.last + 1;
   f.seq = take_finished();
-  if (entries > 0 || header_dirty_ || restart_pending_ || f.seq.value != 0) last_data_batch_ = h.sequence;
+  if (entries > 0 || header_dirty_ || restart_pending_ || f.seq.value != 0) batches_.last_data = h.sequence;
   header_dirty_ = restart_pending_ = false;
-  sequence_ = h.sequence;
-  crc_ = h.crc;
+  batches_.newest = h.sequence;
+  batches_.newest_crc = h.crc;
   s.written_bytes = h.end();
   f.submitted = world_.loop->now_precise();
   in_flight_ = f;
@@ -479,8 +479,8 @@ void Log::Core::written(Status status) {
   if (!status.is_ok()) return fail(std::move(status));
   FAILPOINT(walAfterSync);
   last_activity_ = world_.loop->now();
-  durable_batch_ = sequence_;
-  declared_durable_ = f.declared;
+  batches_.durable = batches_.newest;
+  batches_.declared_durable = f.declared;
   if (f.last.value != 0) durable_index_ = std::max(durable_index_, f.last);
   const io::Nanos latency = world_.loop->now_precise() - f.submitted;
   const double seconds = static_cast<double>(latency) / io::kSecond;
@@ -533,7 +533,7 @@ void Log::Core::trim_recent() {
 // --- the durable mark ---------------------------------------------------------------------------------------------
 
 void Log::Core::arm_mark() {
-  if (mark_armed_ || failed_ || stopping_ || declared_durable_ >= last_data_batch_) return;
+  if (mark_armed_ || failed_ || stopping_ || batches_.declared_durable >= batches_.last_data) return;
   mark_armed_ = true;
   world_.loop->add_timer(last_activity_ + options_.idle_mark_after, [weak = weak_from_this()] {
     if (auto self = weak.lock()) self->idle_check();
@@ -543,7 +543,7 @@ void Log::Core::arm_mark() {
 void Log::Core::idle_check() {
   mark_armed_ = false;
   if (failed_ || stopping_ || in_flight_ || anything_to_write()) return;  // written() arms it again
-  if (declared_durable_ >= last_data_batch_) return;
+  if (batches_.declared_durable >= batches_.last_data) return;
   if (world_.loop->now() < last_activity_ + options_.idle_mark_after) return arm_mark();
   if (take_segment_for(io::kDiskBlockBytes)) write_batch(kLogMark, 0, 0);
 }
@@ -581,7 +581,7 @@ Status Log::Core::adopt_files(const LogScan& scan) {
   }
   for (uint64_t number : spares) RETURN_IF_ERROR(world_.disk->remove(dir_ + "/" + log_spare_name(number)));
   RETURN_IF_ERROR(world_.disk->sync_dir(dir_));
-  wanted_bytes_ = size_at_rest();
+  sizing_.wanted_bytes = size_at_rest();
   const uint64_t bytes = options_.first_segment_bytes;
   const Order order{dir_, log_id_, next_number_++, bytes, bytes, std::min(bytes, kLeastBytes), spare};
   ASSIGN_OR_RETURN(next_, make_segment(*world_.disk, order));
@@ -591,9 +591,9 @@ Status Log::Core::adopt_files(const LogScan& scan) {
 
 void Log::Core::size_next() {
   const io::Nanos now = world_.loop->now();
-  if (segment_since_ && now - *segment_since_ < kFullSoon)
-    wanted_bytes_ = std::min(options_.segment_bytes, kGrowth * wanted_bytes_);
-  segment_since_ = now;
+  if (sizing_.segment_since && now - *sizing_.segment_since < kFullSoon)
+    sizing_.wanted_bytes = std::min(options_.segment_bytes, kGrowth * sizing_.wanted_bytes);
+  sizing_.segment_since = now;
   arm_shrink();
 }
 
@@ -608,7 +608,7 @@ void Log::Core::prepare(uint64_t bytes_min) {
   auto job = std::make_shared<Job>();
   job->segment = std::exchange(next_, nullptr);
   const bool fresh = !job->segment;  // else it is there and too small for the next batch
-  const uint64_t bytes = whole_blocks(std::max(bytes_min, wanted_bytes_));
+  const uint64_t bytes = whole_blocks(std::max(bytes_min, sizing_.wanted_bytes));
   const uint64_t least = whole_blocks(std::max(bytes_min, std::min(bytes, kLeastBytes)));
   const uint64_t usual = std::min(bytes, options_.first_segment_bytes);
   std::optional<uint64_t> spare;
@@ -629,8 +629,9 @@ void Log::Core::prepare(uint64_t bytes_min) {
     if (job->status.is_ok()) {
       self->next_number_ += fresh;
       if (spare) self->spares_.pop_front();
-      self->short_of_room_ = self->next_->size_bytes < std::min(bytes, self->options_.first_segment_bytes);
-      if (!self->short_of_room_) self->wanted_bytes_ = std::min(self->wanted_bytes_, self->next_->size_bytes);
+      self->sizing_.short_of_room = self->next_->size_bytes < std::min(bytes, self->options_.first_segment_bytes);
+      if (!self->sizing_.short_of_room)
+        self->sizing_.wanted_bytes = std::min(self->sizing_.wanted_bytes, self->next_->size_bytes);
     }
     self->prepared(job->status);
   });
@@ -639,7 +640,7 @@ void Log::Core::prepare(uint64_t bytes_min) {
 void Log::Core::prepared(const Status& status) {
   stats_.segments = segments_.size() + (next_ ? 1 : 0);
   if (status.is_ok() || failed_) {
-    if (short_of_room_) prepare_later();  // it is smaller than it should be
+    if (sizing_.short_of_room) prepare_later();  // it is smaller than it should be
     return kick();
   }
   const bool full = status.code() == Code::kResourceExhausted;
@@ -648,9 +649,9 @@ void Log::Core::prepared(const Status& status) {
     failed_ = true;
     return world_.loop->post(std::exchange(stopped_, nullptr));
   }
-  if (!full || !short_of_room_)
+  if (!full || !sizing_.short_of_room)
     world_.log->warn("cannot prepare the next segment of the log yet", {{"dir", dir_}, {"error", status.message()}});
-  short_of_room_ |= full;
+  sizing_.short_of_room |= full;
   prepare_later();
 }
 
@@ -659,7 +660,7 @@ void Log::Core::prepare_later() {
     auto self = weak.lock();
     if (!self || self->failed_) return;
     if (self->waiting_for_segment_) return self->kick();
-    if (!self->stopping_ && (!self->next_ || self->short_of_room_)) self->prepare(0);
+    if (!self->stopping_ && (!self->next_ || self->sizing_.short_of_room)) self->prepare(0);
   });
 }
 
@@ -694,9 +695,9 @@ Index Log::Core::start_within(uint64_t bytes, size_t segments) const {
 bool Log::Core::front_may_go() const {
   if (segments_.size() < 2) return false;
   const LogSegment& front = *segments_.front();
-  if (front.live_batches > 0 || front.free_after > durable_batch_ || front.reads_in_flight > 0) return false;
+  if (front.live_batches > 0 || front.free_after > batches_.durable || front.reads_in_flight > 0) return false;
   auto heir = std::find_if(segments_.begin() + 1, segments_.end(), [](auto& s) { return s->first_sequence != 0; });
-  return heir != segments_.end() && (*heir)->first_sequence <= durable_batch_;
+  return heir != segments_.end() && (*heir)->first_sequence <= batches_.durable;
 }
 
 // One file at a time, oldest first, the directory synced before the next. Kept are those that the next segment can be
@@ -706,7 +707,8 @@ void Log::Core::release_files() {
   releasing_ = true;
   std::shared_ptr<LogSegment> segment = std::move(segments_.front());
   segments_.pop_front();
-  const bool fits = segment->size_bytes >= wanted_bytes_ || (short_of_room_ && segment->size_bytes >= kLeastBytes);
+  const bool fits =
+      segment->size_bytes >= sizing_.wanted_bytes || (sizing_.short_of_room && segment->size_bytes >= kLeastBytes);
   const bool keep = fits && spares_.size() < options_.spares_max;
   struct Job {
     bool kept = false;
@@ -735,23 +737,23 @@ void Log::Core::release_files() {
 // Behind its last batch, of a segment larger than those that are made now: it could not be used again as it is.
 bool Log::Core::has_slack(const std::shared_ptr<LogSegment>& s) const {
   const bool open = current_open_ && s == segments_.back();
-  return !open && s->size_bytes > wanted_bytes_ && s->size_bytes > s->written_bytes;
+  return !open && s->size_bytes > sizing_.wanted_bytes && s->size_bytes > s->written_bytes;
 }
 
 bool Log::Core::too_large(const LogSegment& s) const {
-  return s.size_bytes > std::max(wanted_bytes_, options_.first_segment_bytes);
+  return s.size_bytes > std::max(sizing_.wanted_bytes, options_.first_segment_bytes);
 }
 
 bool Log::Core::may_shrink() const {
-  if (wanted_bytes_ > size_at_rest() || !spares_.empty()) return true;
+  if (sizing_.wanted_bytes > size_at_rest() || !spares_.empty()) return true;
   if ((next_ && too_large(*next_)) || (current_open_ && too_large(*segments_.back()))) return true;
   return std::any_of(segments_.begin(), segments_.end(), [this](const auto& s) { return has_slack(s); });
 }
 
 void Log::Core::arm_shrink() {
-  if (shrink_armed_ || failed_ || stopping_ || !may_shrink()) return;
-  shrink_armed_ = true;
-  shrink_bytes_ = stats_.bytes;
+  if (sizing_.shrink_armed || failed_ || stopping_ || !may_shrink()) return;
+  sizing_.shrink_armed = true;
+  sizing_.shrink_bytes = stats_.bytes;
   world_.loop->add_timer(world_.loop->now() + kShrinkInterval, [weak = weak_from_this()] {
     if (auto self = weak.lock()) self->shrink_check();
   });
@@ -759,12 +761,12 @@ void Log::Core::arm_shrink() {
 
 // A segment is to last longer than such an interval.
 void Log::Core::shrink_check() {
-  shrink_armed_ = false;
+  sizing_.shrink_armed = false;
   if (failed_ || stopping_) return;
   uint64_t enough = size_at_rest();
-  while (enough < stats_.bytes - shrink_bytes_ && enough < options_.segment_bytes)
+  while (enough < stats_.bytes - sizing_.shrink_bytes && enough < options_.segment_bytes)
     enough = std::min(options_.segment_bytes, kGrowth * enough);
-  wanted_bytes_ = std::min(wanted_bytes_, enough);
+  sizing_.wanted_bytes = std::min(sizing_.wanted_bytes, enough);
   shrink_files();
   arm_shrink();
 }
@@ -785,13 +787,14 @@ void Log::Core::shrink_files() {
   auto job = std::make_shared<Job>();
   for (const auto& s : segments_)
     if (has_slack(s)) job->cut.push_back(s);
-  const bool at_rest = wanted_bytes_ <= size_at_rest();  // then none is kept
-  for (; !short_of_room_ && !spares_.empty() && (at_rest || spares_.back().bytes > wanted_bytes_); spares_.pop_back())
+  const bool at_rest = sizing_.wanted_bytes <= size_at_rest();  // then none is kept
+  for (; !sizing_.short_of_room && !spares_.empty() && (at_rest || spares_.back().bytes > sizing_.wanted_bytes);
+       spares_.pop_back())
     job->gone.push_back(spares_.back());
   if (job->cut.empty() && job->gone.empty() && !too_large(*next_)) return;
   preparing_ = releasing_ = true;
   job->next = std::exchange(next_, nullptr);
-  auto work = [job, bytes = wanted_bytes_, disk = world_.disk, dir = dir_] {
+  auto work = [job, bytes = sizing_.wanted_bytes, disk = world_.disk, dir = dir_] {
     Status& status = job->status;
     if (job->next->size_bytes > bytes) status = size_segment(*job->next, bytes, bytes);
     for (const auto& s : job->cut) {

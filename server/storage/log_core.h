@@ -73,6 +73,13 @@ class Log::Core : public std::enable_shared_from_this<Log::Core> {
     WriteSeq seq;
     Index last;  // 0 = no entries
   };
+  struct Batches {  // sequence numbers in the chain of batches
+    uint64_t newest = 0;
+    uint32_t newest_crc = 0;
+    uint64_t durable = 0;
+    uint64_t declared_durable = 0;  // in the newest durable batch
+    uint64_t last_data = 0;         // newest batch that is no mark
+  };
 
   void read_files(Index from, Index to, size_t bytes_max, std::function<void(Result<Entries>)> done);
   void cut_suffix(Index first);
@@ -94,6 +101,13 @@ class Log::Core : public std::enable_shared_from_this<Log::Core> {
   struct Spare {
     uint64_t number = 0;
     uint64_t bytes = 0;
+  };
+  struct Sizing {                            // segments grow and shrink with the load
+    uint64_t wanted_bytes = 0;               // size of the next segment to be made
+    std::optional<io::Nanos> segment_since;  // when the segment that is written to was begun
+    bool shrink_armed = false;
+    uint64_t shrink_bytes = 0;  // written at the last look
+    bool short_of_room = false;
   };
   Status adopt_files(const LogScan& scan);
   uint64_t size_at_rest() const;
@@ -131,18 +145,10 @@ class Log::Core : public std::enable_shared_from_this<Log::Core> {
   uint64_t next_number_ = 1;
   std::deque<Spare> spares_;
   bool releasing_ = false;                  // a worker is at files that are not written to
-  uint64_t wanted_bytes_ = 0;               // size of the next segment to be made
-  std::optional<io::Nanos> segment_since_;  // when the segment that is written to was begun
-  bool shrink_armed_ = false;
-  uint64_t shrink_bytes_ = 0;  // written at the last look
-  bool short_of_room_ = false;
+  Sizing sizing_;
 
   std::optional<InFlight> in_flight_;
-  uint64_t sequence_ = 0;  // of the newest batch
-  uint32_t crc_ = 0;
-  uint64_t durable_batch_ = 0;
-  uint64_t declared_durable_ = 0;  // in the newest durable batch
-  uint64_t last_data_batch_ = 0;   // newest batch that is no mark
+  Batches batches_;
   io::Nanos last_activity_ = 0;
   bool mark_armed_ = false;
   bool failed_ = false;
