@@ -1,4 +1,4 @@
-# ./dev tidy: the layer rule, the purity of raft, mvcc and plan, file sizes, linters for new files; formatting as a warning.
+# ./dev tidy: the layer rule, the purity of raft, mvcc and plan, sizes of files and classes, linters for new files; formatting as a warning.
 
 # shellcheck source=build.sh
 . "$root/tools/dev/build.sh"
@@ -35,6 +35,18 @@ check_layers() {
   else
     sed 's/^/   | /' "$log_dir/layers.log"
     case_failed "layer rule, file sizes"
+  fi
+}
+
+check_classes() {
+  local code=0
+  (cd "$root/tools/tidy" && python3 -B classes_test.py) >"$log_dir/classes-test.log" 2>&1 || code=$?
+  case_result $code "the check of classes finds what it should"
+  if python3 -B "$root/tools/tidy/classes.py" >"$log_dir/classes.log" 2>&1; then
+    case_passed "class sizes, READMEs ($(tail -n 1 "$log_dir/classes.log"))"
+  else
+    sed 's/^/   | /' "$log_dir/classes.log"
+    case_failed "class sizes, READMEs"
   fi
 }
 
@@ -112,6 +124,7 @@ verb_tidy() {
   say "Tidy"
   configure release
   check_layers
+  check_classes
   check_flags
   check_rules
   check_purity "raft, mvcc" server/raft server/mvcc base
