@@ -300,7 +300,9 @@ TEST(Redactor, Text) {
             R"({"discovery-token":"REDACTED","token":"","x":1})");
   EXPECT_EQ(redactor.text("--token=a AWS_SECRET_ACCESS_KEY: b\nBearer c"),
             "--token=REDACTED AWS_SECRET_ACCESS_KEY: REDACTED\nBearer REDACTED");
-  EXPECT_EQ(redactor.text("http://a:b@c@host/d@e"), "http://REDACTED@host/d@e");
+  EXPECT_EQ(redactor.text("http://a:b@c@host/d@e"), "http://REDACTED@e");
+  EXPECT_EQ(redactor.text("http://u:a@b/c@host:3128/d"), "http://REDACTED@host:3128/d");
+  EXPECT_EQ(redactor.text("http://a:b@c@host/d"), "http://REDACTED@host/d");
   EXPECT_EQ(redactor.text("proxy 'http://u:a/b@host:3128' of a@b"), "proxy 'http://REDACTED@host:3128' of a@b");
   EXPECT_EQ(redactor.text("http://host/a@b http://host:1/a"), "http://host/a@b http://host:1/a");
   EXPECT_EQ(redactor.text("token=\"a\\"), "token=\"REDACTED");
