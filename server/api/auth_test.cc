@@ -382,7 +382,7 @@ TEST_F(AuthTest, ATokenIsGoodAtAMemberThatIsBehind) {
   ASSERT_TRUE(cluster->wait([&] { return cluster->node(2).applied() == cluster->node(0).applied(); }));
   bool held = true;
   std::vector<std::function<void()>> late;
-  cluster->disturb(2, [&](raft::Message m, node::Config::Deliver deliver) {
+  cluster->disturb(2, [&](raft::Message m, peer::MessageTap::Deliver deliver) {
     if (!held) return deliver(std::move(m));
     late.push_back([m = std::move(m), deliver]() mutable { deliver(std::move(m)); });
   });

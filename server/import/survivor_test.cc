@@ -118,7 +118,7 @@ TEST_F(SurvivorTest, HasWhatWasAcknowledgedAndIsNotKnownToBeCommitted) {
   cluster.kill(2);
   // From now on member 0 takes entries and is never told that they are committed.
   const Index known = cluster.node(0).applied();
-  cluster.disturb(0, [known](raft::Message message, const node::Config::Deliver& deliver) {
+  cluster.disturb(0, [known](raft::Message message, const peer::MessageTap::Deliver& deliver) {
     if (auto* append = std::get_if<raft::Append>(&message.body)) append->commit = std::min(append->commit, known);
     if (auto* heartbeat = std::get_if<raft::Heartbeat>(&message.body))
       heartbeat->commit = std::min(heartbeat->commit, known);

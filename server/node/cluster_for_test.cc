@@ -30,6 +30,7 @@ TestCluster::TestCluster(size_t size, Tweak tweak, uint64_t seed) : tweak_(std::
       if (on_end) on_end(m);
       member.listener.reset();
       member.node.reset();
+      member.tap.reset();
       member.workers.reset();
     }
   };
@@ -50,10 +51,6 @@ Config TestCluster::config_of(size_t member) {
   c.log_first_segment_bytes = 64 << 10;
   c.log_segment_bytes = 256 << 10;
   c.catchup_entries = 0;
-  c.disturb_messages = [this, member](raft::Message message, const Config::Deliver& deliver) {
-    if (members_[member].disturb) return members_[member].disturb(std::move(message), deliver);
-    deliver(std::move(message));
-  };
   if (tweak_) tweak_(member, c);
   return c;
 }
@@ -65,6 +62,12 @@ void TestCluster::start(size_t member) {
     m.world = world;
     m.workers = std::make_unique<HeldWorkers>(world.workers);
     m.world.workers = m.workers.get();
+    auto filter = [this, member](raft::Message message, const peer::MessageTap::Deliver& deliver) {
+      if (members_[member].disturb) return members_[member].disturb(std::move(message), deliver);
+      deliver(std::move(message));
+    };
+    m.tap = std::make_unique<peer::MessageTap>(world, 2380, filter);
+    m.world.net = m.tap.get();
     auto opened = Node::open(m.world, config_of(member));
     CHECK(opened.is_ok(), "a member of a test starts");
     m.node = *std::move(opened);

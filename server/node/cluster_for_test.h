@@ -10,6 +10,7 @@
 
 #include "server/io/sim/world.h"
 #include "server/node/node.h"
+#include "server/peer/testing/message_tap.h"
 
 namespace fairlead::node {
 
@@ -37,7 +38,7 @@ class HeldWorkers final : public io::Workers {
 
 class TestCluster {
  public:
-  using Disturb = std::function<void(raft::Message, Config::Deliver)>;
+  using Disturb = std::function<void(raft::Message, peer::MessageTap::Deliver)>;
   using Tweak = std::function<void(size_t member, Config&)>;
 
   explicit TestCluster(size_t size, Tweak tweak = {}, uint64_t seed = 1);
@@ -82,6 +83,7 @@ class TestCluster {
     io::sim::HostId host = 0;
     io::World world;
     std::unique_ptr<HeldWorkers> workers;
+    std::unique_ptr<peer::MessageTap> tap;
     std::unique_ptr<io::Listener> listener;
     std::unique_ptr<Node> node;
     Disturb disturb;

@@ -2,14 +2,12 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "server/io/io.h"
-#include "server/raft/types.h"
 #include "server/state/feature_level.h"
 #include "server/state/membership.h"
 #include "server/state/version.h"
@@ -82,10 +80,6 @@ struct Config {
   // --snapshot-catchup-entries: so many entries before a checkpoint stay in the log, as long as it does not grow too
   // large for that.
   uint64_t catchup_entries = 5000;
-
-  // The simulator's only: sees each message of a peer before Raft does, and may hand it in late, twice, or not at all.
-  using Deliver = std::function<void(raft::Message)>;
-  std::function<void(raft::Message, Deliver)> disturb_messages;
 
   // A request that finds no leader, or whose outcome does not come, ends after this (etcd: 5 s + 2 elections).
   io::Nanos request_timeout() const { return 5 * io::kSecond + 2 * election_timeout; }

@@ -89,7 +89,6 @@ class Node {
   }
   void propose(const mvcc::Command& command, ApplyDone done) { propose(state::Caller(), command, std::move(done)); }
   Status transfer_leader(MemberId to) { return replica_->raft->transfer_leader(to); }
-  void lift_quota() { replica_->config.quota_bytes = -1; }  // for the simulator
 
   // Other requests go to their collaborator.
   Proposals& proposals() { return proposals_; }

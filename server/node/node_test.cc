@@ -367,7 +367,8 @@ TEST(NodeLease, ALeaderThatWakesRenewsNothingByOldAnswers) {
   ASSERT_TRUE(cluster.make_leader(0));
   int64_t id = grant(cluster, 0, 10);
   std::vector<std::function<void()>> unread;
-  cluster.disturb(0, [&](raft::Message m, const Config::Deliver& deliver) { unread.push_back([=] { deliver(m); }); });
+  cluster.disturb(
+      0, [&](raft::Message m, const peer::MessageTap::Deliver& deliver) { unread.push_back([=] { deliver(m); }); });
   KeepAlive answer;
   keep_alive(cluster, 0, id, answer);
   cluster.run_for(50 * kMillisecond);
@@ -510,7 +511,7 @@ TEST(NodeLease, ARenewalCountsForASuccessorThatHasNotAppliedItYet) {
   cluster.run_for(22 * kSecond);
   Index known = cluster.node(0).applied();
   for (size_t follower : {1, 2}) {
-    cluster.disturb(follower, [known](raft::Message m, const Config::Deliver& deliver) {
+    cluster.disturb(follower, [known](raft::Message m, const peer::MessageTap::Deliver& deliver) {
       if (auto* append = std::get_if<raft::Append>(&m.body)) append->commit = std::min(append->commit, known);
       if (auto* beat = std::get_if<raft::Heartbeat>(&m.body)) beat->commit = std::min(beat->commit, known);
       deliver(std::move(m));
@@ -553,7 +554,7 @@ TEST(NodeRead, AReadThatWaitsForEntriesTimesOut) {
   TestCluster cluster(3);
   cluster.form();
   ASSERT_TRUE(cluster.make_leader(0));
-  cluster.disturb(2, [](raft::Message m, const Config::Deliver& deliver) {
+  cluster.disturb(2, [](raft::Message m, const peer::MessageTap::Deliver& deliver) {
     if (const auto* append = std::get_if<raft::Append>(&m.body); append && !append->entries.empty()) return;
     deliver(std::move(m));
   });
@@ -775,7 +776,7 @@ TEST(NodePropose, WhatReachesTheLeaderTwiceIsAppliedOnce) {
   TestCluster cluster(3);
   cluster.form();
   ASSERT_TRUE(cluster.make_leader(0));
-  cluster.disturb(0, [](raft::Message m, const Config::Deliver& deliver) {
+  cluster.disturb(0, [](raft::Message m, const peer::MessageTap::Deliver& deliver) {
     if (is<raft::Propose>(m)) deliver(m);
     deliver(std::move(m));
   });
@@ -796,7 +797,7 @@ TEST(NodePropose, ARepeatedProposalIsKnownAfterARestartAndASnapshot) {
   cluster.form();
   ASSERT_TRUE(cluster.make_leader(0));
   std::vector<std::function<void()>> copies;
-  cluster.disturb(0, [&copies](raft::Message m, const Config::Deliver& deliver) {
+  cluster.disturb(0, [&copies](raft::Message m, const peer::MessageTap::Deliver& deliver) {
     if (is<raft::Propose>(m)) copies.push_back([m, deliver] { deliver(m); });
     deliver(std::move(m));
   });
@@ -837,7 +838,7 @@ TEST(NodePropose, BatchesAreBounded) {
   cluster.form();
   ASSERT_TRUE(cluster.make_leader(0));
   size_t batches = 0, bytes_max = 0;
-  cluster.disturb(0, [&](raft::Message m, const Config::Deliver& deliver) {
+  cluster.disturb(0, [&](raft::Message m, const peer::MessageTap::Deliver& deliver) {
     if (const auto* propose = std::get_if<raft::Propose>(&m.body)) {
       size_t bytes = 0;
       for (const Bytes& b : propose->data) bytes += b.size();

@@ -40,15 +40,6 @@ void PeerGate::start(std::function<void(std::unique_ptr<peer::Channel>)> on_snap
   callbacks.name = [this](MemberId id) { return replica_.name_of(id); };
   callbacks.judge = [this](const peer::Hello& theirs) { return validate(theirs); };
   callbacks.on_message = [this](raft::Message message) { on_message(std::move(message)); };
-  if (replica_.config.disturb_messages) {
-    callbacks.on_message = [this](raft::Message message) {
-      replica_.config.disturb_messages(std::move(message), [this](raft::Message late) {
-        if (replica_.stopped) return;
-        on_message(std::move(late));
-        replica_.schedule_iteration();
-      });
-    };
-  }
   callbacks.on_app = [this](MemberId from, std::string_view frame) { peer_calls_.on_frame(from, frame); };
   callbacks.on_connected = [this](MemberId id, bool up) { on_connected(id, up); };
   callbacks.on_refused = [this](MemberId by, const peer::Verdict& verdict) { on_refused(by, verdict); };

@@ -74,7 +74,7 @@ class Replica {
   void set_on_fatal(Done on_fatal) { on_fatal_ = std::move(on_fatal); }
 
   io::World world;
-  Config config;
+  const Config config;
   std::unique_ptr<storage::Store> store;
   std::unique_ptr<storage::Log> log;
   std::unique_ptr<raft::Raft> raft;

@@ -412,7 +412,7 @@ TEST(NodeCorrupt, ALeaderThatHasNotAppliedYetAccusesNobody) {
   TestCluster cluster(3, [](size_t, Config& c) { c.corrupt_check_interval = 2 * kSecond; });
   prepare(cluster);
   ASSERT_TRUE(cluster.make_leader(0));
-  cluster.disturb(1, [](raft::Message m, const Config::Deliver& deliver) {
+  cluster.disturb(1, [](raft::Message m, const peer::MessageTap::Deliver& deliver) {
     if (auto* append = std::get_if<raft::Append>(&m.body)) append->commit = Index();
     if (auto* beat = std::get_if<raft::Heartbeat>(&m.body)) beat->commit = Index();
     deliver(std::move(m));
@@ -420,7 +420,7 @@ TEST(NodeCorrupt, ALeaderThatHasNotAppliedYetAccusesNobody) {
   ASSERT_TRUE(ask(cluster, 0, mvcc::CompactRequest{8, false}).is_ok());
   cluster.run_for(kSecond);
   ASSERT_LT(cluster.node(1).keyspace().compact_revision(), 8);
-  cluster.disturb(1, [](raft::Message m, const Config::Deliver& deliver) {
+  cluster.disturb(1, [](raft::Message m, const peer::MessageTap::Deliver& deliver) {
     if (!m.is<raft::AppendReply>()) deliver(std::move(m));
   });
   ASSERT_TRUE(cluster.make_leader(1));

@@ -2,7 +2,7 @@ fairlead_library(fairlead_sim_judge SOURCES model.cc checker.cc DEPS fairlead_ba
 fairlead_library(fairlead_sim
   SOURCES byte_clients.cc cluster.cc disk_trouble.cc guests.cc mishaps.cc nemesis.cc old_copies.cc outside.cc pool.cc raft_watch.cc
           simulation.cc trials.cc users.cc watcher.cc workload.cc
-  DEPS fairlead_sim_judge fairlead_io_sim fairlead_server_member fairlead_node fairlead_net fairlead_proto)
+  DEPS fairlead_sim_judge fairlead_io_sim peer_message_tap fairlead_server_member fairlead_node fairlead_net fairlead_proto)
 # Their definitions of the clock's functions must be found by shared libraries too.
 target_link_options(fairlead_sim PUBLIC -rdynamic)
 fairlead_binary(fairlead-sim SOURCES main.cc DEPS fairlead_sim)

@@ -32,6 +32,7 @@ Cluster::Cluster(uint64_t seed, ClusterConfig config, Counters* counters)
       if (members_[m].node && on_ending) on_ending(m, *members_[m].node);
       members_[m].node = nullptr;
       members_[m].member.reset();
+      members_[m].tap.reset();
       if (on_ended) on_ended(m, how);
     }
   };
@@ -79,9 +80,6 @@ node::Config Cluster::config_of(size_t member) {
   c.space_look_interval = 1 * io::kSecond;
   c.auto_disarm_delay = config_.auto_disarm_delay;
   c.corrupt_check_interval = config_.corrupt_check_interval;
-  c.disturb_messages = [this, member](raft::Message message, node::Config::Deliver deliver) {
-    disturb(member, std::move(message), std::move(deliver));
-  };
   if (adjust) adjust(member, c);
   return c;
 }
@@ -137,6 +135,8 @@ void Cluster::start_guest(size_t machine, node::Config::Join join) {
 void Cluster::open(size_t member, const io::World& world) {
   Machine& m = members_[member];
   m.world = world;
+  m.tap = std::make_unique<peer::MessageTap>(world, 2380, std::bind_front(&Cluster::disturb, this, member));
+  m.world.net = m.tap.get();
   server_member::Settings settings;
   settings.node = config_of(member);
   settings.listeners.peer.endpoints.push_back({address(member) + ":2380"});
@@ -152,7 +152,7 @@ void Cluster::open(size_t member, const io::World& world) {
       on_gave_up({member, failed_precondition(std::string(reason))});
   };
   callbacks.on_stopped = [this, member] { end(member, io::sim::End::kKill); };
-  m.member = std::make_unique<server_member::Member>(world, std::move(settings));
+  m.member = std::make_unique<server_member::Member>(m.world, std::move(settings));
   if (Status s = m.member->start(std::move(callbacks)); !s.is_ok()) return fail(member, s);
   m.node = &m.member->node();
   if (on_opened) on_opened(member, *m.node);
@@ -184,7 +184,7 @@ int Cluster::leader() {
 }
 
 // The node gets its message now, or late (and so behind later ones), or once more, or never.
-void Cluster::disturb(size_t member, raft::Message message, node::Config::Deliver deliver) {
+void Cluster::disturb(size_t member, raft::Message message, peer::MessageTap::Deliver deliver) {
   if (on_message) on_message(message);
   if (on_received && members_[member].node) on_received(*members_[member].node, message);
   io::sim::Life life = world_.life(members_[member].host);

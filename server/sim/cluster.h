@@ -11,6 +11,7 @@
 
 #include "server/io/sim/world.h"
 #include "server/node/node.h"
+#include "server/peer/testing/message_tap.h"
 #include "server/raft/types.h"
 
 namespace fairlead::server_member {
@@ -183,6 +184,7 @@ class Cluster {
  private:
   struct Machine {
     io::sim::HostId host = 0;
+    std::unique_ptr<peer::MessageTap> tap;
     std::unique_ptr<server_member::Member> member;
     node::Node* node = nullptr;  // the member's, once that has started
     io::World world;
@@ -195,7 +197,7 @@ class Cluster {
   void open(size_t member, const io::World& world);
   void fail(size_t member, const Status& why);
   void collect(const Machine& member);
-  void disturb(size_t member, raft::Message message, node::Config::Deliver deliver);
+  void disturb(size_t member, raft::Message message, peer::MessageTap::Deliver deliver);
 
   std::vector<Machine> members_;
   Counters* counters_;

@@ -1,0 +1,42 @@
+// A member's network that shows each Raft message to a test before the member reads it. The test may deliver it at once,
+// late, twice, changed or never. Other frames pass unchanged.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "base/lifetime.h"
+#include "server/io/io.h"
+#include "server/raft/types.h"
+
+namespace fairlead::peer {
+
+class MessageTap final : public io::Net {
+ public:
+  // Delivers on the newest connection from the message's sender. Without one the message is lost.
+  using Deliver = std::function<void(raft::Message)>;
+  using Filter = std::function<void(raft::Message, const Deliver&)>;
+
+  // Taps the connections of `peer_port`.
+  MessageTap(const io::World& world, int peer_port, Filter filter)
+      : world_(world), suffix_(":" + std::to_string(peer_port)), filter_(std::move(filter)) {}
+
+  Result<std::unique_ptr<io::Listener>> listen(const std::string& address,
+                                               std::function<void(std::unique_ptr<io::Stream>)> on_accept) override;
+  std::unique_ptr<io::Stream> connect(const std::string& address) override;
+
+ private:
+  class Tapped;
+  void deliver(const raft::Message& message);
+
+  io::World world_;
+  std::string suffix_;
+  Filter filter_;
+  std::map<MemberId, Tapped*> newest_;  // on which each sender's last message came
+  Lifetime lifetime_;
+  const Deliver deliver_ = lifetime_.guard([this](const raft::Message& message) { deliver(message); });
+};
+
+}  // namespace fairlead::peer
