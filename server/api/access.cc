@@ -102,7 +102,7 @@ Status AccessControl::require_admin(const net::CallRef& call) {
 void AccessControl::with_caller(const net::CallRef& call, std::function<void(const Result<state::Caller>&)> use) {
   if (!node_.state().auth().enabled()) return use(state::Caller());
   Result<state::Caller> who = caller(call);
-  if (who.is_ok() && !who->nobody()) return use(who);
+  if (who.is_ok() && !who->anonymous()) return use(who);
   identities_.learn(call, [this, call, use = std::move(use)](const Status& learned) {
     if (!call->done()) use(learned.is_ok() ? caller(call) : learned);
   });
@@ -127,7 +127,7 @@ Status AccessControl::authorize(Access access, const Result<state::Caller>& who)
   RETURN_IF_ERROR(who.status());
   if (!node_.state().auth().enabled()) return {};
   if (access == Access::kAdmin) return node_.state().check_admin(*who);
-  return who->nobody() ? mvcc::err_user_empty() : Status();
+  return who->anonymous() ? mvcc::err_user_empty() : Status();
 }
 
 // A refusal is said only after this member has caught up: it may not know the token yet, or a right that was granted

@@ -28,7 +28,7 @@ void Bootstrap::run(node::Config config, Done done) {
     if (!options_.discovery_endpoints.empty() || !options_.discovery_srv.empty())
       world_.log->warn("discovery is ignored since cluster already initialized; valid logs are found",
                        {{"data-dir", config_.data_dir}});
-    return config_.force_alone ? ask_majority() : finish({});
+    return config_.force_new_cluster ? ask_majority() : finish({});
   }
   if (!options_.discovery_endpoints.empty()) return find_by_token();
   if (!options_.discovery_srv.empty()) return find_by_names();

@@ -87,7 +87,7 @@ Result<bool> form_anew(const io::World& world, const Options& options, const nod
   const std::string mark = config.data_dir + std::string(kMark);
   if (!w.disk->exists(mark)) {
     // A directory of etcd's would be taken over again.
-    if (config.force_alone || w.disk->exists(config.data_dir + "/member")) return false;
+    if (config.force_new_cluster || w.disk->exists(config.data_dir + "/member")) return false;
     ASSIGN_OR_RETURN(std::optional<storage::Identity> own, storage::Store::peek(w, config.data_dir));
     if (!own) return false;
     ASSIGN_OR_RETURN(bool another, names_another_cluster(options, config, *own));

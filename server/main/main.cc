@@ -99,7 +99,7 @@ Result<node::Config> node_config(const Options& o) {
   c.name_given = o.given.contains("name");
   c.data_dir = o.data_dir;
   c.log_dir = o.wal_dir;
-  c.force_alone = o.force_new_cluster;
+  c.force_new_cluster = o.force_new_cluster;
   c.accept_old_data = o.fairlead_accept_old_data;
   c.catchup_entries = static_cast<uint64_t>(o.snapshot_catchup_entries);
   c.downgrade_check_interval = o.downgrade_check_time_ms * io::kMillisecond;

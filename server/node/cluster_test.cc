@@ -357,7 +357,7 @@ class Forced : public ::testing::Test {
   std::array<bool, 3> force{};
   std::vector<std::string> urls;
   TestCluster cluster{3, [this](size_t m, Config& c) {
-                        c.force_alone = force[m];
+                        c.force_new_cluster = force[m];
                         c.peer_urls = urls;
                       }};
 };

@@ -138,7 +138,7 @@ void Lessor::keep_alive(const state::Caller& caller, int64_t id, KeepAliveDone d
     return keep_alive(id, std::move(done));
   auto check = [this, caller, id]() -> Status {
     if (!replica_.state().auth().enabled()) return {};
-    if (caller.nobody()) return mvcc::err_user_empty();
+    if (caller.anonymous()) return mvcc::err_user_empty();
     return replica_.state().auth().check_lease_write(replica_.state().identity(caller), id, replica_.keyspace());
   };
   barrier_.authorize(check, [this, id, done = std::move(done)](const Status& status) {
@@ -210,7 +210,7 @@ void Lessor::time_to_live(const state::Caller& caller, int64_t id, bool keys, Ti
     if (!status.is_ok() || !replica_.state().auth().enabled()) return done(status, t);
     auto answer = std::make_shared<LeaseTimeToLive>(*t);
     auto check = [this, caller, answer]() -> Status {
-      if (replica_.state().check_admin(caller).is_ok() && !caller.nobody()) return {};
+      if (replica_.state().check_admin(caller).is_ok() && !caller.anonymous()) return {};
       for (const std::string& key : answer->keys) RETURN_IF_ERROR(replica_.state().check_read(caller, key, {}));
       return {};
     };
@@ -270,7 +270,7 @@ void Lessor::list(const state::Caller& caller, ListDone done) {
 Status Lessor::check_list(const state::Caller& caller, const std::vector<int64_t>& ids) const {
   const state::State& now = replica_.state();
   if (!now.auth().enabled()) return {};
-  if (caller.nobody()) return mvcc::err_user_empty();
+  if (caller.anonymous()) return mvcc::err_user_empty();
   if (now.check_admin(caller).is_ok() || now.check_read(caller, kFirstKey, kToTheEnd).is_ok()) return {};
   for (int64_t id : ids) RETURN_IF_ERROR(now.auth().check_lease_read(now.identity(caller), id, now.keyspace()));
   return {};

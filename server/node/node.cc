@@ -249,7 +249,7 @@ Status Node::restore(storage::RecoveredLog recovered) {
   checkpointer_.on_log_recovered(recovered.start);
   for (const raft::Entry& entry : recovered.entries) on_appended(entry);
   Bytes forced_change;
-  if (config().force_alone && !replica_->is_first_start()) {
+  if (config().force_new_cluster && !replica_->is_first_start()) {
     ASSIGN_OR_RETURN(forced_change, removal_.force_new_cluster());
   }
   replica_->restore_raft(std::move(recovered), std::move(forced_change));

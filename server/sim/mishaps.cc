@@ -226,7 +226,7 @@ void Mishap::forced_alone() {
   const std::map<std::string, std::string> then = kept_;
   write(prng_.below(10));
   say("force " + Cluster::name(member) + " to go on alone");
-  cluster_.adjust = [member](size_t m, node::Config& config) { config.force_alone = m == member; };
+  cluster_.adjust = [member](size_t m, node::Config& config) { config.force_new_cluster = m == member; };
   cluster_.start(member);
   auto alone = [&] {
     const node::Node* node = cluster_.node(member);

@@ -35,12 +35,12 @@ Envelope envelope_of(std::string_view data) {
 }  // namespace
 
 EntryKind append_command_payload(std::string& out, const Caller& caller, const mvcc::Command& command) {
-  if (!caller.nobody()) {
+  if (!caller.anonymous()) {
     put_fixed<uint8_t>(out, caller.kind == Caller::Kind::kCluster ? kCluster : kUser);
     put_caller(out, caller);
   }
   mvcc::append_command(out, command);
-  return caller.nobody() ? kEntryCommand : kEntryAs;
+  return caller.anonymous() ? kEntryCommand : kEntryAs;
 }
 
 std::string auth_payload(const Caller& caller, const AuthChange& change) {
