@@ -16,7 +16,7 @@ fairlead_test(kube_http_test SOURCES http_test.cc DEPS fairlead_apisim fairlead_
 if(FAIRLEAD_TESTS)
   fairlead_library(fairlead_operator_testing
     SOURCES api_judge.cc backup_judge.cc backup_scenarios.cc crash_scenarios.cc fault_forks_for_test.cc
-      raft_members.cc raft_members_client.cc raft_members_discovery.cc raft_members_process.cc raft_members_snapshots.cc raft_members_start.cc raft_members_tls.cc
+      raft_members.cc raft_members_client.cc raft_members_discovery.cc raft_members_process.cc raft_members_start.cc raft_members_tls.cc
       snapshot_jobs.cc world_for_test.cc
     DEPS fairlead_operator_main fairlead_apisim fairlead_raft fairlead_state GTest::gtest)
   fairlead_test(raft_members_test SOURCES raft_members_test.cc DEPS fairlead_operator_testing)

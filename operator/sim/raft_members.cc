@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "operator/pki/pki.h"
 #include "operator/sim/raft_members_container.h"
+#include "operator/sim/raft_members_tls.h"
 
 namespace fairlead::apisim {
 namespace {
@@ -33,7 +35,7 @@ Json unready(Json conditions) {
 
 }  // namespace
 
-RaftMembers::RaftMembers(Server& server) : server_(server) {}
+RaftMembers::RaftMembers(Server& server) : server_(server), tls_(std::make_unique<Tls>(server)) {}
 RaftMembers::~RaftMembers() = default;
 
 void RaftMembers::tick() {
@@ -87,7 +89,7 @@ void RaftMembers::follow_pod(const Json& pod) {
   const auto it = containers_.find(key);
   if (it != containers_.end()) {
     Container& container = *it->second;
-    fetch_certificates(pod, container);
+    tls_->fetch_certificates(pod, container);
     const int64_t restarts = restarts_of(pod);
     if (restarts > container.restarts) {  // somebody else ended it
       end_process(container);
@@ -120,7 +122,7 @@ void RaftMembers::start(Container& container, const Json& pod) {
   Result<MemberSettings> settings = read_settings(pod);
   if (!settings.is_ok()) return fail(container, settings.status().to_string());
   container.settings = *std::move(settings);
-  container.waits = !fetch_certificates(pod, container);
+  container.waits = !tls_->fetch_certificates(pod, container);
   if (container.waits) return;
   Result<std::shared_ptr<MemberData>> data = open_volume(container);
   container.waits = container.settings.discovers() && data.code() == Code::kUnavailable;
@@ -176,8 +178,9 @@ Result<MemberData> RaftMembers::first_start(const Container& container) {
       const auto self = peer->process->state().members.find(peer->process->id());
       if (self == peer->process->state().members.end()) continue;
       const std::vector<std::string>& own = self->second.peer_urls;
-      const bool cut = peer->trouble.isolated || container.trouble.isolated ||
-                       !handshake(container.certificates.get(), peer->settings.peers, *peer, url.starts_with("https:"));
+      const bool cut =
+          peer->trouble.isolated || container.trouble.isolated ||
+          !tls_->handshake(container.certificates.get(), peer->settings.peers, *peer, url.starts_with("https:"));
       if (!cut && std::find(own.begin(), own.end(), url) != own.end()) {
         return join_cluster(container.settings, peer->process->data());
       }
@@ -274,7 +277,7 @@ void RaftMembers::connect() {
       if (a.process == nullptr || b.process == nullptr) continue;
       const bool cut = a.trouble.isolated || b.trouble.isolated || a.trouble.paused || b.trouble.paused;
       // Each speaks first to the other; who is refused for good has ended by the time of the next word.
-      const bool accepted = !cut && finds(a, b) && finds(b, a) && !refused(a, b) && !refused(b, a);
+      const bool accepted = !cut && tls_->finds(a, b) && tls_->finds(b, a) && !refused(a, b) && !refused(b, a);
       (accepted ? met : apart).emplace_back(&a, &b);
     }
   }
@@ -412,7 +415,7 @@ MemberProcess* RaftMembers::find_process(const member::Target& target, Status* w
     const bool at_its_url = std::find(urls.begin(), urls.end(), target.key) != urls.end();  // of somebody else's pod
     if (container->pod_uid != target.key && !at_its_url) continue;
     const member::Credentials* credentials = target.credentials.get();
-    if (!handshake(credentials, container->settings.clients, *container, credentials != nullptr)) {
+    if (!tls_->handshake(credentials, container->settings.clients, *container, credentials != nullptr)) {
       *why_not = unavailable("the TLS handshake failed");
       return nullptr;
     }
@@ -433,6 +436,54 @@ MemberProcess* RaftMembers::find_process(const member::Target& target, Status* w
 bool RaftMembers::is_leader(const ObjectKey& pod) const {
   const auto it = containers_.find(pod);
   return it != containers_.end() && it->second->process != nullptr && it->second->process->raft().is_leader();
+}
+
+// Who has no certificate with that name is nobody, once passwords are asked for.
+bool RaftMembers::knows_caller(const MemberProcess& asked, const member::Credentials* credentials) {
+  if (clients_[asked.data().token].root_password.empty()) return true;
+  return credentials != nullptr && pki::read_certificates(credentials->certificate)->front().common_name == "root";
+}
+
+std::optional<RaftMembers::Contents> RaftMembers::read_volume(const std::string& claim_uid) const {
+  const auto volume = volumes_.find(claim_uid);
+  if (volume == volumes_.end()) return std::nullopt;
+  const auto known = clients_.find(volume->second->token);
+  const Clients clients = known == clients_.end() ? Clients() : known->second;
+  const uint64_t writes = volume->second->state_with_log().writes;
+  return Contents{writes, clients.revision_base + static_cast<int64_t>(writes), clients.root_password, clients.origin};
+}
+
+std::optional<RaftMembers::Contents> RaftMembers::take_snapshot(const ObjectKey& pod, bool by_tls) const {
+  const auto it = containers_.find(pod);
+  if (it == containers_.end() || it->second->process == nullptr || it->second->trouble.paused) return std::nullopt;
+  const Speaks& speaks = it->second->settings.clients;
+  return (by_tls ? speaks.https : speaks.http) ? read_volume(it->second->claim_uid) : std::nullopt;
+}
+
+Status RaftMembers::fill_volume(const std::string& claim_uid, const Json& arguments, const Contents& contents,
+                                bool bumped) {
+  if (volumes_.contains(claim_uid)) return {};  // --skip-existing
+  Json pod;
+  pod["spec"]["containers"][0]["args"] = arguments;
+  ASSIGN_OR_RETURN(const MemberSettings settings, read_settings(pod));
+  ASSIGN_OR_RETURN(MemberData data, form_cluster(settings));
+  data.state.writes = contents.writes;
+  data.store = StoreId(++stores_);
+  if (!had_data_.insert(data.id).second) ++amnesiacs_;
+  volumes_[claim_uid] = std::make_shared<MemberData>(std::move(data));
+  Clients& clients = clients_[settings.token];
+  clients.acknowledged = contents.writes;
+  clients.root_password = contents.root_password;
+  clients.revision_base = contents.revision - static_cast<int64_t>(contents.writes);
+  clients.origin = contents.origin;
+  clients.bumped = bumped;
+  return {};
+}
+
+void RaftMembers::acknowledge(Clients& clients) {
+  const int64_t revision = clients.revision_base + static_cast<int64_t>(++clients.acknowledged);
+  revision_fell_ |= clients.bumped && revision <= revision_max_;
+  revision_max_ = std::max(revision_max_, revision);
 }
 
 }  // namespace fairlead::apisim

@@ -128,19 +128,13 @@ class RaftMembers : public member::Client {
   void write();
   void acknowledge(Clients& clients);
   void count_lost_writes();
+  bool knows_caller(const MemberProcess& asked, const member::Credentials* credentials);
 
   // raft_members_discovery.cc: how initial members find each other. kUnavailable: not all are there yet
   Result<MemberSettings> meet(const Container& container);
   Result<MemberSettings> meet_by_names(const Container& container) const;
   Result<MemberSettings> meet_by_token(const Container& container);
   bool registry_serves(const std::vector<std::string>& endpoints) const;
-
-  // raft_members_tls.cc: who can talk to whom
-  bool fetch_certificates(const Json& pod, Container& container) const;  // false: its Secret is not there yet
-  bool believes(const member::Credentials& who, const member::Credentials& whom);
-  bool handshake(const member::Credentials* from, const Speaks& speaks, const Container& to, bool https);
-  bool finds(const Container& from, const Container& to);
-  bool knows_caller(const MemberProcess& asked, const member::Credentials* credentials);
 
   // raft_members_client.cc: what the operator asks
   Result<member::Changed> disturbed(const std::function<Result<member::Changed>()>& execute);
@@ -152,11 +146,12 @@ class RaftMembers : public member::Client {
   bool wait_until(const std::function<bool()>& done);
 
   Server& server_;
+  class Tls;
+  std::unique_ptr<Tls> tls_;
   member::SilenceLog silences_;
   std::map<ObjectKey, std::unique_ptr<Container>> containers_;  // by pod
   std::map<std::string, std::shared_ptr<MemberData>> volumes_;  // by the claim's UID
   std::map<std::string, Registry> registries_;  // by token
-  std::map<std::pair<std::string, std::string>, bool> believed_;  // authorities and a certificate
   std::set<MemberId> had_data_;
   std::map<ObjectKey, Trouble> troubles_;
   std::map<std::string, Clients> clients_;  // by the token that a cluster was formed with

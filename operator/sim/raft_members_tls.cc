@@ -1,6 +1,5 @@
-// How simulated members speak with each other and with the operator: http, https or both, by their listen URLs, and
-// with the certificates of the Secret that their pod mounts. A node fetches a changed Secret when the pod changes, and
-// else after a minute, as a kubelet does.
+#include "operator/sim/raft_members_tls.h"
+
 #include "operator/main/objects.h"
 #include "operator/pki/pki.h"
 #include "operator/sim/raft_members_container.h"
@@ -20,7 +19,7 @@ std::string text_at(const Json& secret, const char* key) {
 
 }  // namespace
 
-bool RaftMembers::fetch_certificates(const Json& pod, Container& container) const {
+bool RaftMembers::Tls::fetch_certificates(const Json& pod, Container& container) const {
   for (const Json& volume : kube::at(pod, {"spec", "volumes"})) {
     const std::string name = string_at(volume, {"secret", "secretName"});
     if (name.empty()) continue;
@@ -39,7 +38,7 @@ bool RaftMembers::fetch_certificates(const Json& pod, Container& container) cons
   return true;
 }
 
-bool RaftMembers::believes(const member::Credentials& who, const member::Credentials& whom) {
+bool RaftMembers::Tls::believes(const member::Credentials& who, const member::Credentials& whom) {
   constexpr int64_t kHourMs = 3'600'000;  // remembered for so long: certificates expire
   const std::string hour = std::to_string(server_.time_ms() / kHourMs);
   const auto [known, fresh] = believed_.try_emplace({hour + who.authorities, whom.certificate}, false);
@@ -47,20 +46,15 @@ bool RaftMembers::believes(const member::Credentials& who, const member::Credent
   return known->second;
 }
 
-bool RaftMembers::handshake(const member::Credentials* from, const Speaks& speaks, const Container& to, bool https) {
+bool RaftMembers::Tls::handshake(const member::Credentials* from, const Speaks& speaks, const Container& to,
+                                 bool https) {
   if (!https) return speaks.http;
   return speaks.https && from != nullptr && to.certificates != nullptr && believes(*from, *to.certificates) &&
          believes(*to.certificates, *from);
 }
 
-// Who has no certificate with that name is nobody, once passwords are asked for.
-bool RaftMembers::knows_caller(const MemberProcess& asked, const member::Credentials* credentials) {
-  if (clients_[asked.data().token].root_password.empty()) return true;
-  return credentials != nullptr && pki::read_certificates(credentials->certificate)->front().common_name == "root";
-}
-
 // By the URL under which `from` knows it.
-bool RaftMembers::finds(const Container& from, const Container& to) {
+bool RaftMembers::Tls::finds(const Container& from, const Container& to) {
   const state::MemberMap& known = from.process->state().members;
   const auto it = known.find(to.process->id());
   const std::vector<std::string>& urls = it == known.end() ? to.settings.peer_urls : it->second.peer_urls;
