@@ -20,7 +20,7 @@ void Applier::apply_committed() {
   if (!has_work()) return;
   const io::Nanos began = replica_.now_precise();
   size_t count = 0;
-  while (has_work() && apply_entry(queue_.front()[offset_])) {
+  while (has_work() && !hooks_.backlog_full() && apply_entry(queue_.front()[offset_])) {
     hooks_.on_applied(effects_, began);
     if (++offset_ == queue_.front().size()) {
       queue_.pop_front();

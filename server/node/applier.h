@@ -21,6 +21,8 @@ class Applier {
     std::function<void(const state::Effects& effects, io::Nanos batch_began)> on_applied;
     // An entry needs a damaged record. True: another member's state will replace it.
     std::function<bool(const Status& why)> awaits_repair;
+    // Watchers have to be served before more events come.
+    std::function<bool()> backlog_full;
   };
   Applier(Replica& replica, Hooks hooks) : replica_(replica), hooks_(std::move(hooks)) {}
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "server/io/io.h"
+#include "server/mvcc/watch.h"
 #include "server/state/feature_level.h"
 #include "server/state/membership.h"
 #include "server/state/version.h"
@@ -54,6 +55,7 @@ struct Config {
   uint32_t feature_level = state::kLevelNewest;          // tests: of an older program
   io::Nanos slow_apply = 100 * io::kMillisecond;
   io::Nanos watch_progress_interval = 600 * io::kSecond;
+  mvcc::WatchLimits watch_limits;
 
   io::Nanos auth_token_ttl = 300 * io::kSecond;  // of simple tokens, after their last use
 

@@ -54,7 +54,7 @@ class Watches {
 
   Replica& replica_;
   ReadBarrier& barrier_;
-  mvcc::WatchHub hub_{&replica_.keyspace()};
+  mvcc::WatchHub hub_{&replica_.keyspace(), replica_.config.watch_limits};
   std::map<mvcc::StreamId, WatchSink*> sinks_;
   Lifetime history_reads_;  // cancelled with their keyspace
 };

@@ -38,6 +38,7 @@ struct ClusterConfig {
   size_t value_cache_bytes = 64 << 10;
   io::Nanos watch_progress_interval = 5 * io::kSecond;
   std::array<int64_t, kMembers> drift_ppm{};  // of their clocks
+  mvcc::WatchLimits watch_limits;
   storage::CleanerOptions cleaner;
   int64_t quota_bytes = -1;
   uint64_t free_space_floor_bytes = 0;

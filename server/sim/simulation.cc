@@ -111,6 +111,11 @@ class Simulation {
     if (extra.chance(0.5)) {
       for (int64_t& drift : c.drift_ppm) drift = extra.between(-kDriftPpmMax, kDriftPpmMax);
     }
+    if (extra.chance(0.3)) {  // the few watchers here are served as very many would be
+      c.watch_limits.direct_watchers_max = extra.below(2);
+      c.watch_limits.fan_out_step = 1 + extra.below(30);
+      c.watch_limits.backlog_revisions_max = 1 + extra.below(8);
+    }
     c.cleaner.dead_bytes_min = uint64_t{128} << prng.below(8);
     c.cleaner.dead_percent_min = static_cast<uint64_t>(prng.between(1, 30));
     c.cleaner.join_segments_min = static_cast<size_t>(prng.between(2, 10));
