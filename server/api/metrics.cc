@@ -219,6 +219,9 @@ void add_disk(telemetry::Page& page, const node::Node& node, std::string_view lo
                static_cast<double>(log.torn_tails_cut));
   page.gauge("fairlead_damaged_files", "Segments and dead lists in use that are known to be damaged.",
              static_cast<double>(store.damage_found));
+  page.counter("fairlead_snapshot_throttled_seconds_total",
+               "Time that snapshots to other members waited for --fairlead-snapshot-rate.",
+               static_cast<double>(s.snapshot_throttled_ns) / 1e9);
   page.gauge("fairlead_segments", "Record segments in use.", static_cast<double>(store.segments));
   page.gauge("fairlead_segments_dead_bytes", "Bytes of dead records in segments, estimated.",
              static_cast<double>(store.dead_bytes));

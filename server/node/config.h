@@ -82,6 +82,7 @@ struct Config {
   // --snapshot-catchup-entries: so many entries before a checkpoint stay in the log, as long as it does not grow too
   // large for that.
   uint64_t catchup_entries = 5000;
+  uint64_t snapshot_bytes_per_second = 256 << 20;  // to all members together
 
   // A request that finds no leader, or whose outcome does not come, ends after this (etcd: 5 s + 2 elections).
   io::Nanos request_timeout() const { return 5 * io::kSecond + 2 * election_timeout; }

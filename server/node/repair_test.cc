@@ -20,7 +20,8 @@ class RepairTest : public ::testing::Test {
   static constexpr size_t kOlder = 99;
 
   void make(size_t size, size_t older = kOlder) {
-    cluster = std::make_unique<TestCluster>(size, [older](size_t member, Config& c) {
+    cluster = std::make_unique<TestCluster>(size, [this, older](size_t member, Config& c) {
+      if (adjust) adjust(c);
       c.value_cache_bytes = 1 << 10;  // values come from the disk
       if (member == older) c.feature_level = state::kLevelFirst;
     });
@@ -72,6 +73,7 @@ class RepairTest : public ::testing::Test {
     return cluster->wait([&] { return replaced(m); }, 60 * kSecond);
   }
 
+  std::function<void(Config&)> adjust;
   std::unique_ptr<TestCluster> cluster;
 };
 
@@ -94,6 +96,19 @@ TEST_F(RepairTest, AFollowersDamagedFilesAreReplacedAndItsLogStays) {
   ASSERT_TRUE(cluster->wait([&] { return cluster->running(m) && cluster->node(m).published(); }));
   EXPECT_EQ(unreadable(m), 0);
   EXPECT_EQ(cluster->get_local(m, "after"), "v");
+}
+
+TEST_F(RepairTest, ASnapshotKeepsItsRate) {
+  adjust = [](Config& c) { c.snapshot_bytes_per_second = 100'000; };
+  make(3);
+  size_t m = (cluster->wait_for_leader() + 1) % 3;
+  rot(m);
+  EXPECT_GT(unreadable(m), 0);
+  ASSERT_TRUE(whole(m));
+  cluster->run_for(kSecond);
+  const SnapshotStats& received = cluster->node(m).stats().snapshots_from.begin()->second;
+  EXPECT_EQ(received.succeeded, 1u);
+  EXPECT_NEAR(received.seconds.sum, 8.5, 0.6) << "800 KB, in simulated time";
 }
 
 TEST_F(RepairTest, ADamagedLeaderHandsLeadershipOver) {

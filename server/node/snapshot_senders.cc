@@ -1,5 +1,6 @@
 #include "server/node/snapshot_senders.h"
 
+#include <algorithm>
 #include <deque>
 #include <string>
 #include <string_view>
@@ -14,7 +15,7 @@ namespace fairlead::node {
 
 class SnapshotSenders::Sender final : public peer::ChannelHandler {
  public:
-  Sender(Replica& replica, MemberId to) : replica_(replica), to_(to) {}
+  Sender(SnapshotSenders& owner, MemberId to) : owner_(owner), replica_(owner.replica_), to_(to) {}
   ~Sender() override;
   void start();
   bool over() const { return over_; }
@@ -28,9 +29,11 @@ class SnapshotSenders::Sender final : public peer::ChannelHandler {
   void on_refused(peer::Channel&, const peer::Verdict&) override {}
   void on_closed(peer::Channel&, const Status& why) override;
   void send_pieces();
+  void read_piece();
   void finish(bool sent, const std::string& why, Index there = {});
   void watch_idle();
 
+  SnapshotSenders& owner_;
   Replica& replica_;
   const MemberId to_;
   storage::SnapshotInfo info_;
@@ -119,6 +122,14 @@ void SnapshotSenders::Sender::send_pieces() {
   if (reading_ || wanted_.empty()) return;
   reading_ = true;
   auto [file, offset] = wanted_.front();
+  const io::Nanos wait = owner_.throttle(std::min<uint64_t>(kPieceBytes, info_.files[file].size_bytes - offset));
+  if (wait == 0) return read_piece();
+  replica_.after(wait, lifetime_.guard([this] { read_piece(); }));
+}
+
+void SnapshotSenders::Sender::read_piece() {
+  if (over_) return;
+  auto [file, offset] = wanted_.front();
   replica_.store->read_file(info_, file, offset, kPieceBytes,
                             lifetime_.guard([this, file = file, offset = offset](Result<Bytes> piece) {
                               if (over_) return;
@@ -176,8 +187,18 @@ void SnapshotSenders::send(MemberId to) {
   std::shared_ptr<Sender>& sender = senders_[to];
   if (sender && !sender->over()) return;
   if (sender) replica_.post([old = sender] {});  // it may be inside one of its callbacks
-  sender = std::make_shared<Sender>(replica_, to);
+  sender = std::make_shared<Sender>(*this, to);
   sender->start();
+}
+
+io::Nanos SnapshotSenders::throttle(uint64_t bytes) {
+  constexpr io::Nanos kBurst = 10 * io::kMillisecond;  // makes up for timers that fire late
+  const io::Nanos now = replica_.now();
+  rate_used_until_ = std::max(rate_used_until_, now - kBurst) +
+                     static_cast<io::Nanos>(bytes * io::kSecond / replica_.config.snapshot_bytes_per_second);
+  const io::Nanos wait = std::max<io::Nanos>(0, rate_used_until_ - now);
+  replica_.stats.snapshot_throttled_ns += wait;
+  return wait;
 }
 
 std::optional<Index> SnapshotSenders::oldest_in_flight() const {

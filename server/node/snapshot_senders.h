@@ -21,10 +21,13 @@ class SnapshotSenders {
 
  private:
   class Sender;
+  // Takes the bytes from the rate that all senders share. Returns how long they have to wait.
+  io::Nanos throttle(uint64_t bytes);
 
   Replica& replica_;
   Checkpointer& checkpointer_;
   std::map<MemberId, std::shared_ptr<Sender>> senders_;
+  io::Nanos rate_used_until_ = 0;
 };
 
 }  // namespace fairlead::node

@@ -58,6 +58,7 @@ struct Stats {
   uint64_t apply_parks = 0;  // entries that waited for a cold value
   uint64_t checkpoints = 0;
   uint64_t snapshots_sent = 0;
+  int64_t snapshot_throttled_ns = 0;
   uint64_t snapshots_installed = 0;
   uint64_t leases_expired = 0;
   uint64_t free_bytes = 0;      // on the disk, at the last look; 0: none yet

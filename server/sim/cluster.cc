@@ -74,6 +74,7 @@ node::Config Cluster::config_of(size_t member) {
   c.value_cache_bytes = config_.value_cache_bytes;
   c.watch_progress_interval = config_.watch_progress_interval;
   c.watch_limits = config_.watch_limits;
+  c.snapshot_bytes_per_second = config_.snapshot_bytes_per_second;
   c.cleaner = config_.cleaner;
   c.quota_bytes = config_.quota_bytes;
   c.free_space_floor_bytes = config_.free_space_floor_bytes;

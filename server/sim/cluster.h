@@ -39,6 +39,7 @@ struct ClusterConfig {
   io::Nanos watch_progress_interval = 5 * io::kSecond;
   std::array<int64_t, kMembers> drift_ppm{};  // of their clocks
   mvcc::WatchLimits watch_limits;
+  uint64_t snapshot_bytes_per_second = 256 << 20;
   storage::CleanerOptions cleaner;
   int64_t quota_bytes = -1;
   uint64_t free_space_floor_bytes = 0;

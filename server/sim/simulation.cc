@@ -116,6 +116,7 @@ class Simulation {
       c.watch_limits.fan_out_step = 1 + extra.below(30);
       c.watch_limits.backlog_revisions_max = 1 + extra.below(8);
     }
+    if (extra.chance(0.3)) c.snapshot_bytes_per_second = 1 << 20;
     c.cleaner.dead_bytes_min = uint64_t{128} << prng.below(8);
     c.cleaner.dead_percent_min = static_cast<uint64_t>(prng.between(1, 30));
     c.cleaner.join_segments_min = static_cast<size_t>(prng.between(2, 10));
