@@ -200,6 +200,19 @@ put_megabytes() {
 }
 checkpoint_soon() { put_megabytes 3 && wait_for 60 "a checkpoint" checkpoints_made; }
 checkpoints_made() { [ "$(metric fairlead_checkpoints_total | cut -d' ' -f2)" -gt 0 ]; }
+scrubbed() { # nobody reads the keys
+  local file
+  put_megabytes 3 && wait_for 60 "a pass over a segment" metric 'fairlead_scrub_read_bytes_total ([0-9]{7}|.*e)' || return 1
+  metric 'fairlead_damaged_files 0' || return 1
+  file=$(find "$work/m.data" -name 'seg-*' -size +500k | sort | head -n 1)
+  printf '~~~~' | dd of="$file" bs=1 seek=300000 conv=notrunc && wait_for 60 "the damage" metric 'fairlead_damaged_files 1'
+}
+rates_too_low() {
+  local flag
+  for flag in --fairlead-scrub-rate --fairlead-snapshot-rate; do
+    says "$flag must be at least 1MiB" timeout 20 "$FAIRLEAD_BIN/fairlead" --data-dir "$work/rates" "$flag=0" || return 1
+  done
+}
 small_segments() { # each log segment but the first, which is small at once, has the size asked for
   put_megabytes 4
   [ "$(find "$work/m.data/log" -type f -size +2M | wc -l)" = 0 ]
@@ -494,6 +507,8 @@ check "refusals" refusals
 check "initial-cluster-state" existing_needs_peers
 check "fairlead-log-io" ours log_mode --fairlead-log-io=pwrite
 check "fairlead-checkpoint-tail" ours checkpoint_soon --fairlead-checkpoint-tail=1MiB
+check "fairlead-scrub-interval" ours scrubbed --fairlead-scrub-interval=200ms --fairlead-checkpoint-tail=1MiB
+check "rates that are too low" rates_too_low
 check "fairlead-log-segment" ours small_segments --fairlead-log-segment=1MiB
 check "fairlead-value-cache" ours small_cache --fairlead-value-cache=1MiB --fairlead-checkpoint-tail=1MiB
 check "fairlead-memory-limit" ours small_cache --fairlead-memory-limit=4MiB --fairlead-checkpoint-tail=1MiB

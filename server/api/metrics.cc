@@ -222,6 +222,12 @@ void add_disk(telemetry::Page& page, const node::Node& node, std::string_view lo
   page.counter("fairlead_snapshot_throttled_seconds_total",
                "Time that snapshots to other members waited for --fairlead-snapshot-rate.",
                static_cast<double>(s.snapshot_throttled_ns) / 1e9);
+  page.counter("fairlead_scrub_passes_total", "Passes of the scrubber that were completed.",
+               static_cast<double>(node.scrubber().stats().passes));
+  page.counter("fairlead_scrub_read_bytes_total", "Bytes that the scrubber has read.",
+               static_cast<double>(node.scrubber().stats().bytes_read));
+  page.gauge("fairlead_scrub_remaining_bytes", "Bytes left of the scrubber's pass; 0 between passes.",
+             static_cast<double>(node.scrubber().stats().bytes_remaining));
   page.gauge("fairlead_segments", "Record segments in use.", static_cast<double>(store.segments));
   page.gauge("fairlead_segments_dead_bytes", "Bytes of dead records in segments, estimated.",
              static_cast<double>(store.dead_bytes));

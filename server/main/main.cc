@@ -137,6 +137,8 @@ Result<node::Config> node_config(const Options& o) {
   c.value_cache_bytes = o.fairlead_value_cache_bytes > 0 ? static_cast<size_t>(o.fairlead_value_cache_bytes)
                                                          : std::min<size_t>(memory / 4, kValueCacheDefaultMax);
   c.snapshot_bytes_per_second = static_cast<uint64_t>(o.fairlead_snapshot_rate_bytes);
+  c.scrubber.interval = o.fairlead_scrub_interval_ms * io::kMillisecond;
+  c.scrubber.bytes_per_second = static_cast<uint64_t>(o.fairlead_scrub_rate_bytes);
   c.checkpoint_tail_bytes = static_cast<size_t>(std::max<int64_t>(o.fairlead_checkpoint_tail_bytes, 1 << 20));
   c.log_segment_bytes = static_cast<size_t>(o.fairlead_log_segment_bytes) / io::kDiskBlockBytes * io::kDiskBlockBytes;
   if (c.log_segment_bytes < (1 << 20)) return invalid_argument("--fairlead-log-segment must be at least 1MiB");

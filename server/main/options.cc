@@ -288,6 +288,11 @@ Status complete_options(Options& o) {
     return failed_precondition("unrecognized log level: \"" + o.log_level + "\" (--log-level)");
   RETURN_IF_ERROR(check_log_flags(o));
   if (o.logger != "zap") return failed_precondition("unknown logger option \"" + o.logger + "\" (--logger: zap)");
+  if (o.fairlead_snapshot_rate_bytes < (1 << 20))
+    return invalid_argument("--fairlead-snapshot-rate must be at least 1MiB: it is in bytes a second");
+  if (o.fairlead_scrub_rate_bytes < (1 << 20))
+    return invalid_argument(
+        "--fairlead-scrub-rate must be at least 1MiB: --fairlead-scrub-interval=0 turns the scrubber off");
   if (o.fairlead_log_io != "auto" && o.fairlead_log_io != "uring" && o.fairlead_log_io != "pwrite")
     return invalid_argument("invalid value \"" + o.fairlead_log_io +
                             "\" for flag -fairlead-log-io: expected auto, uring or pwrite");

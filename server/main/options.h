@@ -112,6 +112,8 @@ struct Options {
   int64_t fairlead_memory_limit_bytes = 0;  // 0: half of the cgroup's limit, or of the machine
   int64_t fairlead_value_cache_bytes = 0;   // 0: a quarter of the memory limit, at most 64 MiB
   int64_t fairlead_checkpoint_tail_bytes = 32 << 20;
+  int64_t fairlead_scrub_rate_bytes = 8 << 20;
+  int64_t fairlead_scrub_interval_ms = 24 * 3'600'000;
   int64_t fairlead_snapshot_rate_bytes = 256 << 20;
   int64_t fairlead_log_segment_bytes = 64 << 20;
   bool fairlead_gateway_legacy_errors = false;

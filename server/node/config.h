@@ -13,6 +13,7 @@
 #include "server/state/membership.h"
 #include "server/state/version.h"
 #include "server/storage/clean_plan.h"
+#include "server/storage/scrubber.h"
 
 namespace fairlead::node {
 
@@ -65,6 +66,7 @@ struct Config {
   size_t checkpoint_log_bytes = 64 << 20;
   io::Nanos checkpoint_interval = 300 * io::kSecond;
   storage::CleanerOptions cleaner;
+  storage::ScrubberOptions scrubber;
   int64_t quota_bytes = 0;              // of logical bytes; 0: kQuotaDefaultBytes, negative: none
   uint64_t free_space_floor_bytes = 0;  // of the disk: below it NOSPACE is raised; 0: not looked at
   uint64_t ballast_bytes = 16 << 20;

@@ -243,7 +243,8 @@ Node::Node(std::unique_ptr<Replica> replica)
       repair_(*replica_, barrier_, peer_calls_, versions_, checkpointer_, senders_, install_,
               {.receiving = [this] { return receiver_.receiving(); },
                .installing = [this] { return receiver_.installing(); }}),
-      receiver_(*replica_, install_, space_, repair_) {}
+      receiver_(*replica_, install_, space_, repair_),
+      scrubber_(replica_->world, store(), config().scrubber) {}
 
 Status Node::restore(storage::RecoveredLog recovered) {
   on_state_loaded();
@@ -284,6 +285,7 @@ void Node::start() {
   checkpointer_.start(last_tick_);
   watches_.schedule_progress();
   repair_.start();
+  scrubber_.start();
   corruption_.start();
   if (config().initial_corrupt_check && !removal_.forced() && members().size() > 1 && applied().value > 0)
     corruption_.initial_check(replica_->now() + config().request_timeout(), [this] { publisher_.publish(); });

@@ -110,6 +110,7 @@ class Node {
   const Watches& watches() const { return watches_; }
   const VersionMonitor& versions() const { return versions_; }
   const Checkpointer& checkpointer() const { return checkpointer_; }
+  const storage::Scrubber& scrubber() const { return scrubber_; }
   const Roster& roster() const { return roster_; }
   const state::State& state() const { return replica_->state(); }
   const mvcc::Keyspace& keyspace() const { return state().keyspace(); }
@@ -182,6 +183,7 @@ class Node {
   SnapshotInstall install_;
   Repair repair_;
   SnapshotReceiver receiver_;
+  storage::Scrubber scrubber_;
 
   uint64_t iteration_hook_ = 0;  // 0: not started
   io::Nanos last_tick_ = 0;

@@ -98,6 +98,72 @@ TEST_F(RepairTest, AFollowersDamagedFilesAreReplacedAndItsLogStays) {
   EXPECT_EQ(cluster->get_local(m, "after"), "v");
 }
 
+TEST_F(RepairTest, TheScrubberFindsWhatNobodyReads) {
+  adjust = [](Config& c) { c.scrubber.interval = 5 * kSecond; };
+  make(3);
+  size_t m = cluster->wait_for_leader();
+  rot(m);
+  ASSERT_TRUE(whole(m));
+  EXPECT_EQ(unreadable(m), 0);
+}
+
+TEST_F(RepairTest, TheScrubberReadsEveryByteAtItsRate) {
+  adjust = [](Config& c) { c.scrubber = {20 * kSecond, 100'000, 10'000}; };
+  make(1);
+  const storage::ScrubberStats& stats = cluster->node(0).scrubber().stats();
+  const uint64_t all = cluster->node(0).store().stats().bytes;
+  ASSERT_TRUE(cluster->wait([&] { return stats.bytes_remaining > 0; }));
+  cluster->run_for(4 * kSecond);
+  EXPECT_NEAR(stats.bytes_read, 400'000, 50'000);
+  EXPECT_EQ(stats.bytes_read + stats.bytes_remaining, all);
+  ASSERT_TRUE(cluster->wait([&] { return stats.passes == 1; }));
+  EXPECT_EQ(stats.bytes_read, all);
+  EXPECT_EQ(stats.bytes_remaining, 0u);
+  EXPECT_TRUE(cluster->node(0).store().damages().empty());
+}
+
+TEST_F(RepairTest, TheScrubberSkipsFilesThatWereCleanedAway) {
+  adjust = [](Config& c) { c.scrubber = {20 * kSecond, 10'000, 10'000}; };
+  make(1);
+  const storage::ScrubberStats& stats = cluster->node(0).scrubber().stats();
+  ASSERT_TRUE(cluster->wait([&] { return stats.bytes_remaining > 0; }));
+  for (int i = 0; i < kKeys; ++i) ASSERT_TRUE(cluster->put(0, key(i), "small").is_ok());
+  cluster->in_turn(0, [](Node& n) {
+    n.propose(mvcc::CompactRequest{n.keyspace().revision()},
+              [&n](const Status&, const mvcc::ApplyResult*) { n.checkpointer().defragment(); });
+  });
+  ASSERT_TRUE(cluster->wait([&] { return stats.passes == 1; }));
+  EXPECT_LT(stats.bytes_read, 400'000u);
+  EXPECT_EQ(stats.bytes_remaining, 0u);
+  EXPECT_TRUE(cluster->node(0).store().damages().empty());
+}
+
+// Header, blocks, table, directory and footer of segments, and dead lists.
+TEST_F(RepairTest, TheScrubberFindsAFlippedBitInAnyByte) {
+  std::set<char> kinds;
+  for (uint64_t offset = 0, flipped = 1; flipped > 0; ++offset) {
+    cluster = std::make_unique<TestCluster>(1, [](size_t, Config& c) { c.scrubber.interval = kSecond; });
+    cluster->form();
+    for (const char* name : {"a", "a", "b"}) ASSERT_TRUE(cluster->put(0, name, "v").is_ok());
+    checkpoint(0);
+    cluster->in_turn(
+        0, [](Node& n) { n.propose(mvcc::CompactRequest{4}, [](const Status&, const mvcc::ApplyResult*) {}); });
+    cluster->run_for(kSecond);
+    checkpoint(0);
+    io::sim::DiskImage& disk = cluster->world().disk(cluster->host(0));
+    flipped = 0;
+    for (const auto& [path, bytes] : disk.files()) {
+      const std::string name = path.substr(cluster->data_dir(0).size() + 1);
+      if (offset >= bytes || !(name.starts_with("seg-") || name.starts_with("dead-"))) continue;
+      ASSERT_TRUE(disk.flip_bit(path, offset, 3).is_ok());
+      kinds.insert(name[0]);
+      ++flipped;
+    }
+    ASSERT_TRUE(cluster->wait([&] { return cluster->node(0).store().damages().size() == flipped; })) << offset;
+  }
+  EXPECT_EQ(kinds.size(), 2u);
+}
+
 TEST_F(RepairTest, ASnapshotKeepsItsRate) {
   adjust = [](Config& c) { c.snapshot_bytes_per_second = 100'000; };
   make(3);

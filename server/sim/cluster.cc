@@ -76,6 +76,7 @@ node::Config Cluster::config_of(size_t member) {
   c.watch_limits = config_.watch_limits;
   c.snapshot_bytes_per_second = config_.snapshot_bytes_per_second;
   c.cleaner = config_.cleaner;
+  c.scrubber = config_.scrubber;
   c.quota_bytes = config_.quota_bytes;
   c.free_space_floor_bytes = config_.free_space_floor_bytes;
   c.ballast_bytes = config_.free_space_floor_bytes / 4;

@@ -41,6 +41,7 @@ struct ClusterConfig {
   mvcc::WatchLimits watch_limits;
   uint64_t snapshot_bytes_per_second = 256 << 20;
   storage::CleanerOptions cleaner;
+  storage::ScrubberOptions scrubber;
   int64_t quota_bytes = -1;
   uint64_t free_space_floor_bytes = 0;
   io::Nanos auto_disarm_delay = 2 * io::kSecond;

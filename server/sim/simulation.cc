@@ -117,6 +117,7 @@ class Simulation {
       c.watch_limits.backlog_revisions_max = 1 + extra.below(8);
     }
     if (extra.chance(0.3)) c.snapshot_bytes_per_second = 1 << 20;
+    if (extra.chance(0.5)) c.scrubber = {extra.between(1, 10) * kSecond, uint64_t{64 << 10} << extra.below(5), 4 << 10};
     c.cleaner.dead_bytes_min = uint64_t{128} << prng.below(8);
     c.cleaner.dead_percent_min = static_cast<uint64_t>(prng.between(1, 30));
     c.cleaner.join_segments_min = static_cast<size_t>(prng.between(2, 10));

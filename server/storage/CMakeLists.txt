@@ -1,7 +1,7 @@
 find_package(OpenSSL REQUIRED)
 fairlead_library(fairlead_storage
   SOURCES ballast.cc clean_job.cc clean_plan.cc cleaner.cc damage.cc dead_list.cc hash_kv.cc log.cc log_format.cc log_move.cc log_recovery.cc manifest.cc offline.cc overlay.cc pin_reader.cc
-          segment_format.cc segment_reader.cc
+          scrubber.cc segment_format.cc segment_reader.cc
           segment_writer.cc store.cc store_checkpoint.cc store_load.cc store_snapshot.cc
   DEPS fairlead_io fairlead_raft fairlead_mvcc fairlead_base OpenSSL::Crypto)
 fairlead_test(storage_log_test SOURCES log_test.cc DEPS fairlead_storage)

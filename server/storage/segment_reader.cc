@@ -55,6 +55,7 @@ struct SegmentReader::State {
   Status parse_table();
   // The raw block, checked.
   Result<Bytes> raw_block(const Block& b) const;
+  Result<uint64_t> verify_part(Verification& progress, uint64_t bytes_max) const;
 };
 
 Result<std::shared_ptr<const SegmentReader>> SegmentReader::open(io::Disk& disk, const std::string& dir,
@@ -254,22 +255,48 @@ std::unique_ptr<SegmentReader::DirectoryCursor> SegmentReader::directory() const
 // --- everything
 // ---------------------------------------------------------------------------------------------------------
 
+void SegmentReader::drop_cache() const { state_->file->drop_cache(); }
+
+// Checks the part of the file that begins at the offset, and returns its length. What open() has read is read again.
+Result<uint64_t> SegmentReader::State::verify_part(Verification& progress, uint64_t bytes_max) const {
+  const uint64_t at = progress.offset, footer_at = info.size_bytes - kSegmentFooterBytes;
+  if (at == 0 || at == footer.table) {
+    const std::string& known = at == 0 ? raw_header : raw_table;
+    ASSIGN_OR_RETURN(const std::string raw, read(at, known.size()));
+    if (raw != known) return damage(at, at == 0 ? "damaged header" : "damaged block table");
+    progress.hash.add(raw);
+    return raw.size();
+  }
+  if (at < footer.table) {
+    auto block = std::partition_point(blocks.begin(), blocks.end(), [at](const Block& b) { return b.offset < at; });
+    ASSIGN_OR_RETURN(const Bytes raw, raw_block(*block));
+    progress.hash.add(raw.view().substr(raw.size() - kCrcBytes));
+    return raw.size();
+  }
+  if (at < footer_at) {
+    ASSIGN_OR_RETURN(const std::string raw, read(at, std::min(bytes_max, footer_at - at)));
+    progress.hash.add(raw);
+    return raw.size();
+  }
+  ASSIGN_OR_RETURN(const std::string raw, read(at, kSegmentFooterBytes));
+  const auto decoded = decode_segment_footer(raw);
+  if (!decoded || decoded->hash != info.hash) return damage(at, "damaged footer");
+  if (progress.hash.finish() != info.hash) return damage(0, "the hash over the segment differs, which starts");
+  return raw.size();
+}
+
+Status SegmentReader::verify_piece(Verification& progress, uint64_t bytes) const {
+  const uint64_t end = std::min(progress.offset + bytes, state_->info.size_bytes);
+  while (progress.offset < end) {
+    ASSIGN_OR_RETURN(const uint64_t length, state_->verify_part(progress, end - progress.offset));
+    progress.offset += length;
+  }
+  return {};
+}
+
 Status SegmentReader::verify() const {
-  const State& s = *state_;
-  Sha256Hasher hash;
-  hash.add(s.raw_header);
-  for (const State::Block& b : s.blocks) {
-    ASSIGN_OR_RETURN(Bytes raw, s.raw_block(b));
-    hash.add(raw.view().substr(raw.size() - kCrcBytes));
-  }
-  hash.add(s.raw_table);
-  const uint64_t footer_at = s.info.size_bytes - kSegmentFooterBytes;
-  for (uint64_t at = s.footer.directory; at < footer_at;) {
-    ASSIGN_OR_RETURN(std::string piece, s.read(at, std::min<uint64_t>(1 << 20, footer_at - at)));
-    hash.add(piece);
-    at += piece.size();
-  }
-  if (hash.finish() != s.info.hash) return s.damage(0, "the hash over the segment differs, which starts");
+  for (Verification progress; progress.offset < state_->info.size_bytes;)
+    RETURN_IF_ERROR(verify_piece(progress, 1 << 20));
   auto cursor = directory();  // names the place, should it be there
   for (;;) {
     ASSIGN_OR_RETURN(bool more, cursor->next());

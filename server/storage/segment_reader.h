@@ -19,6 +19,7 @@
 #include "server/mvcc/record.h"
 #include "server/storage/damage.h"
 #include "server/storage/manifest.h"
+#include "server/storage/segment_format.h"
 
 namespace fairlead::storage {
 
@@ -52,6 +53,13 @@ class SegmentReader {
 
   // Every byte: block CRCs, table, directory, hash.
   Status verify() const;
+  // The checksums of the whole file in pieces of about `bytes`. Done when `offset` is the file's size.
+  struct Verification {
+    uint64_t offset = 0;
+    Sha256Hasher hash;
+  };
+  Status verify_piece(Verification& progress, uint64_t bytes) const;
+  void drop_cache() const;
 
  private:
   struct State;

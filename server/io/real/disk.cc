@@ -98,6 +98,8 @@ class RealFile final : public File {
     return ftruncate(fd_.get(), static_cast<off_t>(size)) == 0 ? Status::ok() : io_error("truncate " + path_, errno);
   }
 
+  void drop_cache() const override { posix_fadvise(fd_.get(), 0, 0, POSIX_FADV_DONTNEED); }
+
   Result<uint64_t> size() const override {
     struct stat info;
     if (fstat(fd_.get(), &info) != 0) return io_error("stat " + path_, errno);

@@ -1,0 +1,56 @@
+// Reads every byte of the segments and dead lists in use from time to time, so that damage is found while other members
+// still have the data. What it finds is noted in Store::damages(), as by any other reader.
+//
+// A pass takes the files that are there when it begins. It pins nothing between two pieces, so it keeps no space from
+// being freed: a file that is gone meanwhile is skipped.
+//
+// Threads: the loop; one piece at a time is read by a worker.
+#pragma once
+
+#include <deque>
+#include <memory>
+
+#include "base/lifetime.h"
+#include "server/io/io.h"
+#include "server/storage/store.h"
+
+namespace fairlead::storage {
+
+constexpr io::Nanos kFirstScrub = 600 * io::kSecond;  // after a start, unless the interval is shorter
+
+struct ScrubberOptions {
+  io::Nanos interval = 0;  // from the end of a pass to the next; 0: no passes
+  uint64_t bytes_per_second = 8 << 20;
+  uint64_t piece_bytes = 256 << 10;  // about: a block is read whole
+};
+
+struct ScrubberStats {
+  uint64_t passes = 0;  // completed
+  uint64_t bytes_read = 0;
+  uint64_t bytes_remaining = 0;  // of the pass that runs
+};
+
+class Scrubber {
+ public:
+  Scrubber(const io::World& world, const Store& store, const ScrubberOptions& options)
+      : world_(world), store_(store), options_(options) {}
+
+  void start();
+  const ScrubberStats& stats() const { return stats_; }
+
+ private:
+  struct File;
+  void begin_pass();
+  void read_piece();
+  void on_piece(uint64_t from);
+  void after(io::Nanos delay, void (Scrubber::*step)());
+
+  const io::World world_;
+  const Store& store_;
+  const ScrubberOptions options_;
+  std::deque<std::shared_ptr<File>> files_;  // of this pass; the first is being read
+  ScrubberStats stats_;
+  Lifetime lifetime_;
+};
+
+}  // namespace fairlead::storage
