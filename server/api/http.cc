@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "server/api/pages.h"
 #include "server/gateway/gateway_socket.h"
+#include "server/gateway/watch_lines.h"
 #include "server/net/websocket.h"
 
 namespace fairlead::api {
@@ -56,6 +57,7 @@ std::string unknown_host_text(std::string_view host) {
 }  // namespace
 
 void HttpPages::add_client_pages(net::Router& pages, net::Router& methods) {
+  if (!options_.gateway.watch_lines) options_.gateway.watch_lines = std::make_shared<gateway::WatchLines>(*world_.loop);
   pages.set_http([this, &methods](net::HttpRequest request, net::HttpReplyPtr reply) {
     serve_client(methods, std::move(request), std::move(reply));
   });

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "server/gateway/gateway_socket.h"
 #include "server/gateway/proto_json.h"
+#include "server/gateway/watch_lines.h"
 #include "server/net/grpc_wire.h"
 
 namespace fairlead::gateway {
@@ -172,7 +173,7 @@ class GatewayCall final : public net::ServerCall {
     if (done_) return;
     ++route_.stats.messages_sent;
     head();
-    reply_->send_chunk(Bytes::take("{\"result\":" + json(parts) + "}\n"));
+    reply_->send_chunk(line(parts));
     if (queued_bytes() > drain_mark_) poll_drain();
   }
   void reply(std::span<const Bytes> parts) override {
@@ -292,6 +293,12 @@ class GatewayCall final : public net::ServerCall {
       return Status(Code::kResourceExhausted, "grpc: received message larger than max (" + std::to_string(out.size()) +
                                                   " vs. " + std::to_string(options_.message_bytes_max) + ")");
     return std::optional<Bytes>(std::move(out));
+  }
+  bool answers_with(std::string_view type) const { return method_.output_type()->full_name() == type; }
+  Bytes line(std::span<const Bytes> parts) const {
+    if (options_.watch_lines && parts.size() > 1 && answers_with("etcdserverpb.WatchResponse"))
+      return options_.watch_lines->line(parts.front(), parts.subspan(1));
+    return Bytes::take("{\"result\":" + json(parts) + "}\n");
   }
   std::string json(std::span<const Bytes> parts) const {
     std::string bytes;

@@ -17,10 +17,14 @@
 
 namespace fairlead::gateway {
 
+class WatchLines;
+
 struct GatewayOptions {
   bool legacy_errors = false;           // error bodies with the additional field "error", as etcd up to 3.5
   size_t message_bytes_max = SIZE_MAX;  // of an encoded request; the Api sets what holds for gRPC
   size_t input_bytes_max = SIZE_MAX;    // of JSON that is not complete yet, over the messages of a WebSocket
+  // One for all calls of a member. Null: each watcher prints its events itself.
+  std::shared_ptr<WatchLines> watch_lines = nullptr;
 };
 
 class LineReply;

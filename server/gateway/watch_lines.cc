@@ -1,0 +1,85 @@
+#include "server/gateway/watch_lines.h"
+
+#include "base/codec.h"
+#include "proto/rpc.pb.h"
+#include "server/gateway/proto_json.h"
+
+namespace fairlead::gateway {
+namespace {
+
+constexpr size_t kEntryOverheadBytes = 128;  // a node of the map, and its allocations
+
+etcdserverpb::WatchResponse parse(const Bytes& part, int events) {
+  etcdserverpb::WatchResponse response;
+  CHECK(response.ParseFromArray(part.data(), static_cast<int>(part.size())) && response.events_size() == events,
+        "a watch response is a head, and a part for each event");
+  return response;
+}
+
+std::string key_of(std::span<const Bytes> events) {
+  std::string key;
+  put_varint(key, events.size());
+  for (const Bytes& event : events) put_fixed(key, reinterpret_cast<uintptr_t>(event.data()));
+  return key;
+}
+
+}  // namespace
+
+Bytes WatchLines::line(const Bytes& head, std::span<const Bytes> events) {
+  std::string key = key_of(events);
+  key += head.view();
+  if (auto it = lines_.texts.find(key); it != lines_.texts.end()) return it->second;
+  Bytes text = print_line(head, events);
+  if (!events.empty()) keep(lines_, key, events, text);
+  return text;
+}
+
+Bytes WatchLines::print_line(const Bytes& head, std::span<const Bytes> events) {
+  std::string out = "{\"result\":" + to_json(parse(head, 0));
+  if (events.empty()) return Bytes::take(out + "}\n");
+  out.pop_back();  // the events are the last field, so they go before this brace
+  if (out.back() != '{') out += ',';
+  out += "\"events\":[";
+  constexpr std::string_view kEnd = "]}}\n";
+  std::vector<Bytes> texts;
+  size_t size = out.size() + kEnd.size();
+  for (const Bytes& event : events) size += texts.emplace_back(event_text(event)).size() + 1;
+  out.reserve(size);
+  for (const Bytes& text : texts) out.append(text.view()).push_back(',');
+  out.pop_back();
+  out += kEnd;
+  return Bytes::take(std::move(out));
+}
+
+Bytes WatchLines::event_text(const Bytes& event) {
+  std::string key = key_of({&event, 1});
+  if (auto it = events_.texts.find(key); it != events_.texts.end()) return it->second;
+  ++events_printed_;
+  Bytes text = Bytes::copy(to_json(parse(event, 1).events(0)));  // the string may have twice the room it needs
+  keep(events_, key, {&event, 1}, text);
+  return text;
+}
+
+void WatchLines::keep(Table& table, const std::string& key, std::span<const Bytes> sources, const Bytes& text) {
+  size_t bytes = kEntryOverheadBytes + key.size() + text.block_size();
+  for (const Bytes& source : sources) bytes += sizeof(Bytes) + source.block_size();
+  if (bytes > kWatchTableBytesMax) return;
+  if (table.bytes + bytes > kWatchTableBytesMax) {
+    // Watchers go through a batch one after the other. If its end displaced its beginning, none would find anything.
+    if (table.begun == loop_.now()) return;
+    table = Table();
+  }
+  if (table.bytes == 0) table.begun = loop_.now();
+  table.texts.emplace(key, text);
+  table.sources.insert(table.sources.end(), sources.begin(), sources.end());
+  table.bytes += bytes;
+  if (std::exchange(release_due_, true)) return;
+  auto release = [this] {
+    release_due_ = false;
+    events_ = Table();
+    lines_ = Table();
+  };
+  loop_.add_timer(loop_.now() + kWatchLinesKept, lifetime_.guard(release));
+}
+
+}  // namespace fairlead::gateway
