@@ -13,16 +13,21 @@ constexpr size_t kClockEveryEntries = 64;  // reading the clock for each would c
 void Applier::on_committed(raft::Entries entries) {
   if (entries.empty()) return;
   replica_.marks.committed(entries[entries.size() - 1].index, replica_.now());
-  queue_.push_back(std::move(entries));
+  queue_.push_back({std::move(entries), replica_.now()});
+}
+
+// For a heartbeat interval at most. Raft goes on committing meanwhile, and reads and lease renewals wait for each entry.
+bool Applier::yields_to_watchers() const {
+  return hooks_.backlog_full() && replica_.now() - queue_.front().at < replica_.config.heartbeat_interval;
 }
 
 void Applier::apply_committed() {
   if (!has_work()) return;
   const io::Nanos began = replica_.now_precise();
   size_t count = 0;
-  while (has_work() && !hooks_.backlog_full() && apply_entry(queue_.front()[offset_])) {
+  while (has_work() && !yields_to_watchers() && apply_entry(queue_.front().entries[offset_])) {
     hooks_.on_applied(effects_, began);
-    if (++offset_ == queue_.front().size()) {
+    if (++offset_ == queue_.front().entries.size()) {
       queue_.pop_front();
       offset_ = 0;
     }

@@ -38,13 +38,18 @@ class Applier {
   void replace_state(state::State next);
 
  private:
+  struct Committed {
+    raft::Entries entries;
+    io::Nanos at = 0;
+  };
+  bool yields_to_watchers() const;
   bool apply_entry(const raft::Entry& entry);  // false: not yet
   void fetch_missing();
   void count_batch(size_t entries, io::Nanos took);
 
   Replica& replica_;
   const Hooks hooks_;
-  std::deque<raft::Entries> queue_;
+  std::deque<Committed> queue_;
   size_t offset_ = 0;  // in the front run
   bool paused_ = false;
   mvcc::ColdRecords cold_;

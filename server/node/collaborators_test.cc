@@ -170,6 +170,27 @@ TEST_F(Alone, AnInstallPausesApplyingAndBoundsTheWaitsForPins) {
   EXPECT_EQ(answers.back(), Status());
 }
 
+TEST_F(Alone, AnEntryWaitsForWatchersForAHeartbeatIntervalAtMost) {
+  Applier behind(*replica,
+                 {.on_applied = [](const state::Effects&, io::Nanos) {}, .backlog_full = [] { return true; }});
+  raft::Append append;
+  append.entries = raft::Entries(std::vector{entry_of(1, state::kEntryProbe, {})});
+  append.commit = Index(1);
+  const std::vector<MemberId>& voters = replica->state().configuration().voters;
+  replica->raft->step({voters[voters[0] == replica->id()], replica->id(), Term(1), append});
+  after(0, [&] {
+    while (replica->raft->has_ready()) {
+      raft::Ready ready = replica->raft->ready();
+      if (ready.write_seq) replica->raft->log_durable(ready.write_seq);
+      for (raft::Entries& run : ready.committed) behind.on_committed(std::move(run));
+    }
+  });
+  after(replica->config.heartbeat_interval / 2, [&] { behind.apply_committed(); });
+  EXPECT_EQ(replica->state().applied(), Index(0));
+  after(replica->config.heartbeat_interval / 2, [&] { behind.apply_committed(); });
+  EXPECT_EQ(replica->state().applied(), Index(1));
+}
+
 TEST(Lifetime, SilencesWhatWasGuardedBeforeItsEndOrACancel) {
   int sum = 0;
   auto add = [&](int n) { sum += n; };

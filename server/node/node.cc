@@ -124,7 +124,7 @@ void Node::housekeeping() {
   bool more = applier_.compact_some();
   more |= replica_->keyspace().trim_cache(kCacheChunksPerIteration);
   watches_.read_history();
-  more |= watches_.hub().catching_up();
+  more |= watches_.hub().catching_up() && !installing();
   versions_.decide_version();
   versions_.raise_feature_level();
   checkpointer_.serve_pins();
