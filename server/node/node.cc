@@ -324,6 +324,7 @@ void Node::finish_stop() {
   checkpointer_.serve_pins();
   hasher_.fail_waiting(err_stopped());
   checkpointer_.stop_cleaner();
+  scrubber_.stop();
   if (checkpointer_.running() || installing() || store().busy()) {
     stop_timer_ = replica_->after(10 * io::kMillisecond, [this] { finish_stop(); });
     return;

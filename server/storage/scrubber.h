@@ -36,6 +36,7 @@ class Scrubber {
       : world_(world), store_(store), options_(options) {}
 
   void start();
+  void stop() { lifetime_.cancel_callbacks(); }
   const ScrubberStats& stats() const { return stats_; }
 
  private:
