@@ -119,11 +119,12 @@ void Survivor::fetch_missing() {
 
 // The checkpoint goes to the overlay.
 void Survivor::pin() {
-  auto finish = [this](const Status& status) {
-    if (status.is_ok()) pinned_ = storage::PinnedState{store_->pin()};
+  const bool changed = state_.applied() != store_->state().applied;
+  auto finish = [this, changed](const Status& status) {
+    if (status.is_ok()) pinned_ = storage::PinnedState{.pin = store_->pin(), .compacted = changed};
     done_(status);
   };
-  if (state_.applied() == store_->state().applied) return finish(Status());
+  if (!changed) return finish(Status());
   constexpr size_t kKeysPerSlice = 1 << 16;
   for (bool more = state_.keyspace().compaction_pending(); more;) more = state_.keyspace().compact_slice(kKeysPerSlice);
   const state::Metadata metadata = state_.metadata();
