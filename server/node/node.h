@@ -83,7 +83,7 @@ class Node {
   }
 
   // A write, checked by the caller (mvcc::check). Its views need to live only during the call. Without a caller it is
-  // anonymous, and refused once authentication is on.
+  // anonymous. It goes to the proposals if there is space for it.
   void propose(const state::Caller& caller, const mvcc::Command& command, ApplyDone done) {
     space_.admit(caller, command, std::move(done));
   }

@@ -8,8 +8,8 @@
 //   receiver -> done    head: applied index     (installed and durable)
 //   receiver -> no      head: reason; the index up to which it has all that is committed, if that is why, or 0
 //
-// Threads: the loop. Bounds: kPiecesInFlight pieces asked for or waiting to be written, kIdleTimeout without progress,
-// one snapshot received at a time.
+// Threads: the loop. Bounds: kPiecesInFlight pieces asked for or waiting to be written, kSnapshotIdleTimeout without
+// progress, one snapshot received at a time.
 #pragma once
 
 #include <memory>

@@ -37,7 +37,7 @@ class OperationSeconds {
   std::array<std::array<Histogram<kBuckets>, 2>, state::kOperationCount> histograms_{};
 };
 
-// Answers to watches, by what they bring. The loop sends those of a turn together: each counts with the mean.
+// Answers to watches, by what they bring. The loop sends those of an iteration together: each counts with the mean.
 struct WatchSendStats {
   enum Kind : uint8_t { kControl, kEvents, kProgress, kKinds };
   using Seconds = Histogram<14>;
@@ -86,7 +86,7 @@ struct Stats {
   WatchSendStats watch_sends;
   Histogram<24> lease_ttl{.first_bound = 1};              // seconds asked for
   Histogram<14> compaction_ms{.first_bound = 100};        // a whole compaction
-  Histogram<14> compaction_slice_ms{.first_bound = 0.5};  // the piece of one turn
+  Histogram<14> compaction_slice_ms{.first_bound = 0.5};  // the piece of one iteration
   std::map<MemberId, SnapshotStats> snapshots_to, snapshots_from;
 };
 

@@ -18,10 +18,9 @@
 // only deaths caused by entries up to its own applied index.
 //
 // Threads: the loop owns the Store; blocking parts run as Workers closures, whose callbacks come back on the loop and
-// never inside the call. open() and load() block: for the start only. load() is also safe on a worker while nothing
-// else uses the Store (an install). Errors: damage is kDataLoss and names file and offset. A failed write of manifest
-// or directory is kFatal: the caller ends the process. A failed write of a segment abandons
-// its file; a retry uses a new one.
+// never inside the call. open() and load() block: for the start only. Errors: damage is kDataLoss and names file and
+// offset. A failed write of manifest or directory is kFatal: the caller ends the process. A failed write of a segment
+// abandons its file; a retry uses a new one.
 #pragma once
 
 #include <cstdint>
