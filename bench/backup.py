@@ -2,10 +2,15 @@
 """What a backup costs: `snapshot save --to` a folder from a follower of three members, against a plain copy of the snapshot with SHA-256
 and the same compression; the leader's p99 of puts during it, against quiet; `snapshot restore`, and the start of a member from it.
 
+The p99 is measured with shared processors, then with the follower and the backup on a processor of their own, as on another node.
+A busy loop in the place of the backup shows what any process costs there: on the processor that takes the disk's interrupts it delays
+every sync.
+
 Needs FAIRLEAD_BIN (folder with fairlead and fairleadctl), the program zstd, and eight times --mib of disk."""
 import argparse
 import base64
 import concurrent.futures
+import contextlib
 import hashlib
 import http.client
 import json
@@ -19,7 +24,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from cluster import BenchError, Cluster, file_system_of
+from cluster import BenchError, Cluster, Member, file_system_of
 
 ROOT = Path(__file__).resolve().parents[1]
 BIN = Path(os.environ.get("FAIRLEAD_BIN", ROOT / "build/bin")).resolve()
@@ -85,15 +90,47 @@ def plain_copy(source: Path, target: Path) -> None:
         os.fsync(out.fileno())
 
 
+def busy_loop() -> None:
+    subprocess.run(["timeout", "3", "sh", "-c", "while :; do :; done"], check=False)
+
+
+def set_affinity(member: Member, processors: set[int]) -> None:
+    assert member.process
+    for thread in os.listdir(f"/proc/{member.process.pid}/task"):
+        with contextlib.suppress(ProcessLookupError):
+            os.sched_setaffinity(int(thread), processors)
+
+
+def measure_p99(cluster: Cluster, follower: Member, save: Callable[[], None], apart: int | None) -> None:
+    """apart: the processor that the follower and the backup have to themselves."""
+    leader, every = cluster.leader_endpoint(), os.sched_getaffinity(0)
+    theirs, ours = (every, every) if apart is None else ({apart}, every - {apart})
+    for member in cluster.members:
+        set_affinity(member, theirs if member is follower else ours)
+
+    def p99_ms(work: Callable[[], None]) -> float:
+        def placed() -> None:
+            os.sched_setaffinity(0, theirs)  # of this thread and its children
+            work()
+        return p99_ms_during(leader, placed)
+
+    os.sched_setaffinity(0, ours)
+    quiet, control, busy = p99_ms(lambda: time.sleep(3)), p99_ms(busy_loop), p99_ms(save)
+    os.sched_setaffinity(0, every)
+    where = "shared processors" if apart is None else f"backup on processor {apart}"
+    print(f"{where}: leader's p99 {busy:.2f} ms, quiet {quiet:.2f} ms: {busy / quiet:.2f} times (goal: 2);"
+          f" beside a busy loop {control / quiet:.2f} times", flush=True)
+
+
 def measure_backup(work: Path, mib: int, rounds: int) -> None:
     with Cluster(CONTENDER, 3, work, CTL) as cluster:
         leader = cluster.leader_endpoint()
-        follower = next(m.endpoint for m in cluster.members if m.endpoint != leader)
+        follower = next(m for m in cluster.members if m.endpoint != leader)
         fill(leader, mib)
-        run("save", work / "plain.db", "--endpoints", follower)
+        run("save", work / "plain.db", "--endpoints", follower.endpoint)
 
         def save() -> None:
-            run("save", "--to", work / "store", "--endpoints", follower)
+            run("save", "--to", work / "store", "--endpoints", follower.endpoint)
 
         copies, backups = [], []
         for _ in range(rounds):
@@ -103,8 +140,9 @@ def measure_backup(work: Path, mib: int, rounds: int) -> None:
             shutil.rmtree(work / "store")
         copy, backup = statistics.median(copies), statistics.median(backups)
         print(f"backup {backup:.2f} s, plain copy {copy:.2f} s: {backup / copy:.2f} times (goal: 1.5)", flush=True)
-        quiet, busy = p99_ms_during(leader, lambda: time.sleep(5)), p99_ms_during(leader, save)
-        print(f"leader's p99 {busy:.2f} ms, quiet {quiet:.2f} ms: {busy / quiet:.2f} times (goal: 2)", flush=True)
+        processors = sorted(os.sched_getaffinity(0))
+        for apart in [None, processors[0], processors[-1]] if len(processors) > 1 else [None]:
+            measure_p99(cluster, follower, save, apart)
 
 
 def measure_restore(work: Path) -> None:
