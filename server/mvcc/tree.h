@@ -141,14 +141,14 @@ bool KeyTree::walk(std::string_view from, const std::string_view* to, Skip&& ski
       uint32_t at = ++path.at[level];
       const std::string* bound = upper(path, level);
       if (to && *to <= inner->separator[at]) return true;
-      if ((!to || (bound && *bound <= *to)) && skip(inner->sum[at].count, inner->sum[at].newest)) continue;
+      if ((!to || (bound && bound->compare(*to) <= 0)) && skip(inner->sum[at].count, inner->sum[at].newest)) continue;
       // enter this child; at its first child the same question is asked
       bool skipped = false;
       while (++level < height_) {
         path.inner[level] = static_cast<Inner*>(path.inner[level - 1]->child[path.at[level - 1]]);
         path.at[level] = 0;
         bound = upper(path, level);
-        if ((!to || (bound && *bound <= *to)) &&
+        if ((!to || (bound && bound->compare(*to) <= 0)) &&
             skip(path.inner[level]->sum[0].count, path.inner[level]->sum[0].newest)) {
           skipped = true;
           break;
