@@ -41,6 +41,7 @@ enum class PlantedBug : uint8_t {
   kHashOfOtherRevision,    // a member hashes its newest revision, not the one asked for
   kAlarmStays,             // NOSPACE is not disarmed when there is room again
   kLevelRaisedEarly,       // the feature level rises while a member runs an older release
+  kReplacementForgotten,   // a leader that was restarted does not finish a replacement
 
   // The operator's: kPlantedRules.
   kOperatorTwoChanges,           // a change of the members begins while another one is under way
@@ -114,6 +115,7 @@ constexpr PlantedName kPlantedNames[] = {
     {PlantedBug::kHashOfOtherRevision, "hash_of_other_revision"},
     {PlantedBug::kAlarmStays, "alarm_stays"},
     {PlantedBug::kLevelRaisedEarly, "level_raised_early"},
+    {PlantedBug::kReplacementForgotten, "replacement_forgotten"},
 };
 
 // The safety rules of operator/plan/README.md, for operator_planted_rules.

@@ -1,9 +1,13 @@
-// member add, remove, update, list, promote.
+// member add, remove, update, list, promote, replace.
+#include <algorithm>
+#include <cinttypes>
 #include <cstdio>
+#include <thread>
 
 #include "ctl/address.h"
 #include "ctl/go_format.h"
 #include "ctl/verbs.h"
+#include "proto/fairlead.grpc.pb.h"
 
 namespace fairlead::ctl {
 namespace {
@@ -14,8 +18,8 @@ std::vector<std::string> checked(std::vector<std::string> urls) {
   return urls;
 }
 
-uint64_t member_id(Context& c) {
-  if (c.args().size() != 1) fail(kExitBadArgs, "member ID is not provided");
+uint64_t member_id(Context& c, size_t arguments = 1) {
+  if (c.args().size() != arguments) fail(kExitBadArgs, "member ID is not provided");
   uint64_t id = 0;
   if (std::string e = go_parse_uint(c.args()[0], 16, id); !e.empty())
     fail(kExitBadArgs, "bad member ID arg (" + e + "), expecting ID in Hex");
@@ -101,6 +105,90 @@ void promote(Context& c) {
   printer.member_promote(request.id(), response);
 }
 
+template <typename Response>
+const pb::Member* find_member(const Response& r, uint64_t id) {
+  for (const pb::Member& m : r.members())
+    if (m.id() == id) return &m;
+  return nullptr;
+}
+
+template <typename Response>
+bool is_replaced(const Response& r, uint64_t replaced, uint64_t successor) {
+  const pb::Member* m = find_member(r, successor);
+  if (m == nullptr) fail(kExitError, "the replacement was canceled: the new member was removed");
+  return !m->islearner() && find_member(r, replaced) == nullptr;
+}
+
+// Asks every member that it learns of, since the only one of --endpoints may be the one that leaves.
+void wait_for_replacement(ClientOptions options, uint64_t replaced, uint64_t successor) {
+  constexpr auto kPoll = std::chrono::milliseconds(200);
+  constexpr auto kOutageMax = std::chrono::minutes(1);
+  auto client = std::make_unique<Client>(options);
+  pb::MemberListRequest request;
+  request.set_linearizable(true);
+  for (auto answered = std::chrono::steady_clock::now();; std::this_thread::sleep_for(kPoll)) {
+    pb::MemberListResponse list;
+    const grpc::Status status = client->call<pb::Cluster>(&pb::Cluster::Stub::MemberList, request, &list, true);
+    if (!status.ok() && std::chrono::steady_clock::now() - answered > kOutageMax)
+      fail(kExitError, error_text(status) + "; the replacement goes on when the cluster is back");
+    if (!status.ok()) continue;
+    answered = std::chrono::steady_clock::now();
+    if (is_replaced(list, replaced, successor)) return;
+    for (const pb::Member& m : list.members())
+      for (const std::string& url : m.clienturls())
+        if (!m.islearner() && std::count(options.endpoints.begin(), options.endpoints.end(), url) == 0)
+          options.endpoints.push_back(url);
+    if (options.endpoints != client->endpoints()) client = std::make_unique<Client>(options);
+  }
+}
+
+// --initial-cluster would take two members of one name for one member with the URLs of both.
+void check_name_is_free(Client& client, const std::string& name, const fairleadpb::ReplaceMemberRequest& request) {
+  pb::MemberListResponse list;
+  must(client.call<pb::Cluster>(&pb::Cluster::Stub::MemberList, pb::MemberListRequest(), &list, true));
+  const std::vector<std::string> urls = peer_urls({request.peer_urls().begin(), request.peer_urls().end()});
+  for (const pb::Member& m : list.members())
+    if (m.name() == name &&
+        std::find_first_of(urls.begin(), urls.end(), m.peerurls().begin(), m.peerurls().end()) == urls.end())
+      fail(kExitBadArgs,
+           "a member at another peer URL is called " + go_quote(name) + ": give the new one another name");
+}
+
+void replace(Context& c) {
+  if (c.args().size() != 2) fail(kExitBadArgs, "give the ID of the old member and the name of the new one");
+  const std::string& name = c.args()[1];
+  const std::string urls = c.text("peer-urls");
+  if (urls.empty()) fail(kExitBadArgs, "member peer urls not provided");
+  fairleadpb::ReplaceMemberRequest request;
+  request.set_id(member_id(c, 2));
+  for (const std::string& url : checked(split(urls, ','))) request.add_peer_urls(url);
+  Client client = make_client(c);
+  Printer printer(c);
+  if (printer.format() == Format::kTable || printer.format() == Format::kFields)
+    fail(kExitBadFeature, "member replace writes simple, json or protobuf");
+  check_name_is_free(client, name, request);
+  pb::MemberAddResponse response;
+  const grpc::Status status =
+      client.call<fairleadpb::Cluster>(&fairleadpb::Cluster::Stub::ReplaceMember, request, &response, true);
+  if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED)
+    fail(kExitError,
+         "this cluster cannot replace a member in one step: it is etcd, or has not been upgraded in full; "
+         "use member remove and member add");
+  must(status);
+  const uint64_t replaced = request.id(), successor = response.member().id();
+  if (!printer.simple()) printer.member_add(response);
+  if (!is_replaced(response, replaced, successor)) {
+    if (printer.simple()) {
+      printf("Member %" PRIx64 " will replace member %" PRIx64 " once it is in sync\n", successor, replaced);
+      if (response.member().name().empty()) print_start_settings(response, name, urls);
+    }
+    if (!c.on("wait")) return;
+    flush_output();
+    wait_for_replacement(client.options(), replaced, successor);
+  }
+  if (printer.simple()) printf("Member %" PRIx64 " has replaced member %" PRIx64 "\n", successor, replaced);
+}
+
 }  // namespace
 
 void add_member_verbs(Command& root) {
@@ -110,12 +198,20 @@ void add_member_verbs(Command& root) {
   member.add("add <memberName> [options]", "Adds a member into the cluster", add)
       .flag(Kind::kString, "peer-urls", "", "comma separated peer URLs for the new member.")
       .flag(Kind::kBool, "learner", "false", "indicates if the new member is raft learner");
-  member.add("remove <memberID>", "Removes a member from the cluster", remove);
+  // Prefixes that etcdctl accepts, and that replace would make ambiguous.
+  member.add("remove <memberID>", "Removes a member from the cluster", remove).alias("r").alias("re");
   member.add("update <memberID> [options]", "Updates a member in the cluster", update)
       .flag(Kind::kString, "peer-urls", "", "comma separated peer URLs for the updated member.");
   member.add("list", "Lists all members in the cluster", list)
       .flag(Kind::kString, "consistency", "l", "Linearizable(l) or Serializable(s)");
   member.add("promote <memberID>", "Promotes a non-voting member in the cluster", promote);
+  member.add("replace <memberID> <newMemberName> [options]", "Replaces a voting member with a new one", replace)
+      .describe(
+          "Adds the new member as a learner. Once it is started and in sync, the cluster promotes it and removes the "
+          "old "
+          "member. The command may be repeated. To cancel, remove the new member.")
+      .flag(Kind::kString, "peer-urls", "", "comma separated peer URLs for the new member.")
+      .flag(Kind::kBool, "wait", "false", "wait until the old member has left and the new one votes");
 }
 
 }  // namespace fairlead::ctl

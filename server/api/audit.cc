@@ -77,7 +77,7 @@ void log_auth_change(io::Logger& log, const Requester& requester, const state::A
 void log_member_change(io::Logger& log, const Requester& requester, const state::MemberChange& change) {
   std::string urls;
   for (const std::string& url : change.peer_urls) urls += (urls.empty() ? "" : ",") + url;
-  log.info("a client changed the members", {{"change", change_name(change.kind)},
+  log.info("a client changed the members", {{"change", change.replaces ? "replace" : change_name(change.kind)},
                                             {"member-id", hex(change.id.value)},
                                             {"peer-urls", urls},
                                             {"by-user", requester.user},

@@ -3,6 +3,7 @@
 #include <charconv>
 
 #include "base/text.h"
+#include "proto/fairlead.pb.h"
 #include "server/api/proto_util.h"
 
 namespace fairlead::api {
@@ -53,7 +54,29 @@ void ClusterService::change_members(net::CallRef call, MemberChange change, Shap
       });
 }
 
+void ClusterService::replace_member(const net::CallRef& call, const Bytes& in) {
+  fairleadpb::ReplaceMemberRequest request;
+  if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
+  if (request.id() == 0) return call->finish(state::err_member_not_found());
+  const bool adds = !request.peer_urls().empty();
+  if (adds == (request.learner_id() != 0))
+    return call->finish(invalid_argument("fairlead: name the new member by either peer_urls or learner_id"));
+  MemberChange change;
+  change.kind = adds ? MemberChange::Kind::kAdd : MemberChange::Kind::kPromote;
+  change.id = MemberId(request.learner_id());
+  change.peer_urls.assign(request.peer_urls().begin(), request.peer_urls().end());
+  change.is_learner = adds;
+  change.replaces = MemberId(request.id());
+  change_members<MemberAddResponse>(call, std::move(change), [](MemberAddResponse& reply, const MemberChange& done) {
+    reply.mutable_member()->set_id(done.id.value);
+    for (const Member& member : reply.members())
+      if (member.id() == done.id.value) *reply.mutable_member() = member;
+  });
+}
+
 void ClusterService::add_routes(net::Router& router) {
+  router.add_unary("/fairleadpb.Cluster/ReplaceMember",
+                   [this](net::CallRef call, Bytes in) { replace_member(call, in); });
   router.add_unary("/etcdserverpb.Cluster/MemberList", [this](net::CallRef call, Bytes in) {
     MemberListRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);

@@ -1,4 +1,4 @@
-// The Cluster service, and MoveLeader.
+// The Cluster service, ReplaceMember and MoveLeader.
 #pragma once
 
 #include "server/api/services.h"
@@ -12,6 +12,7 @@ class ClusterService final : public Service {
   void add_routes(net::Router& router);
 
  private:
+  void replace_member(const net::CallRef& call, const Bytes& in);
   template <typename Response, typename Shape>
   void change_members(net::CallRef call, state::MemberChange change, Shape shape);
 };

@@ -12,6 +12,7 @@ fairlead_library(fairlead_node
     leadership.cc
     lessor.cc
     log_writer.cc
+    member_replacer.cc
     membership_changes.cc
     node.cc
     peer_calls.cc

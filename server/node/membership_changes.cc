@@ -7,6 +7,7 @@
 #include "base/codec.h"
 #include "base/planted.h"
 #include "base/text.h"
+#include "server/state/replacement.h"
 
 namespace fairlead::node {
 namespace {
@@ -48,6 +49,13 @@ std::string refusal(const Status& status) {
   return out;
 }
 
+std::string done_before(state::MemberChange change, MemberId member) {
+  change.id = member;
+  std::string out = outcome(kDone);
+  put_lengthed(out, state::encode_change(change));
+  return out;
+}
+
 std::string ask_for(uint64_t request, io::Nanos time_left, const state::MemberChange& change) {
   std::string payload;
   put_fixed(payload, request);
@@ -75,6 +83,9 @@ void MembershipChanges::change(state::MemberChange change, io::Nanos deadline, C
   if (change.request_id.size() > state::kRequestIdBytesMax)
     refused =
         invalid_argument("fairlead: a request id has at most " + std::to_string(state::kRequestIdBytesMax) + " bytes");
+  if (change.replaces && replica_.state().feature_level() < state::kLevelReplace)
+    refused = {Code::kUnimplemented,
+               "fairlead: not all members have run a release with ReplaceMember yet: use member remove and member add"};
   if (replica_.stopping) refused = err_stopped();
   if (calls_.size() >= kMemberCallsMax) refused = err_too_many_requests();
   if (!refused.is_ok()) {
@@ -132,6 +143,9 @@ void MembershipChanges::on_applied(const state::Envelope& envelope, const state:
                                                     {"name", replica_.name_of(change.id)},
                                                     {"members", replica_.state().members().size()},
                                                     {"index", replica_.state().applied().value}});
+  if (change.replaces)
+    replica_.logger().info("began to replace a member",
+                           {{"member-id", hex(change.replaces.value)}, {"new-member-id", hex(change.id.value)}});
   const uint64_t id = envelope.request;
   if (envelope.proposer != replica_.id() || !calls_.contains(id)) return;
   if (change.kind != state::MemberChange::Kind::kPromote || change.id == replica_.id())
@@ -224,14 +238,13 @@ std::string MembershipChanges::try_task(Task& task) {
   state::MemberChange& change = task.change;
   for (const state::ChangeLog::Done& done : replica_.state().change_log().done) {
     if (change.request_id.empty() || done.request_id != change.request_id) continue;
-    state::MemberChange known = change;
-    known.id = done.member;
-    std::string reply = outcome(kDone);
-    put_lengthed(reply, state::encode_change(known));
     return done.kind == change.kind
-               ? reply
+               ? done_before(change, done.member)
                : refusal(failed_precondition("fairlead: the request id was used for another change"));
   }
+  const state::State& now = replica_.state();
+  if (const MemberId successor = state::find_successor(now.members(), now.removed(), now.change_log(), change))
+    return done_before(change, successor);
   if (Status refused = validate(change); !refused.is_ok()) {
     if (change.kind == state::MemberChange::Kind::kPromote)
       ++replica_.stats.promotions_refused[std::string(refused.message())];
@@ -255,16 +268,18 @@ Status MembershipChanges::validate(const state::MemberChange& change) {
   if (PLANTED(kChangeUnchecked)) return {};
   RETURN_IF_ERROR(state::check_guards(replica_.state().members(), replica_.state().change_log(), change));
   if (change.kind == state::MemberChange::Kind::kPromote) RETURN_IF_ERROR(check_learner_ready(change.id));
-  if (replica_.config.strict_reconfig_check) {
-    state::Connections connections;
-    connections.self = replica_.id();
-    connections.any = [this](MemberId id) { return replica_.transport->connected(id); };
-    connections.healthy = [this](MemberId id) {
-      std::optional<io::Nanos> since = replica_.transport->connected_since(id);
-      return since && replica_.now() - *since >= kHealthInterval;
-    };
+  state::Connections connections;
+  connections.self = replica_.id();
+  connections.any = [this](MemberId id) { return replica_.transport->connected(id); };
+  connections.healthy = [this](MemberId id) {
+    std::optional<io::Nanos> since = replica_.transport->connected_since(id);
+    return since && replica_.now() - *since >= kHealthInterval;
+  };
+  if (change.replaces)
+    RETURN_IF_ERROR(
+        state::check_replacement(replica_.state().members(), replica_.state().change_log(), change, connections));
+  if (replica_.config.strict_reconfig_check)
     RETURN_IF_ERROR(state::check_quorum_kept(replica_.state().members(), change, connections));
-  }
   return state::check_change(replica_.state().members(), replica_.state().removed(), change,
                              replica_.config.learners_max);
 }

@@ -160,6 +160,7 @@ void Node::tick() {
   barrier_.tick();
   peer_calls_.tick();
   membership_.tick();
+  replacer_.tick();
   histories_.tick();
   users_.tick();
   leadership_.log_no_leader(now);
@@ -230,6 +231,7 @@ Node::Node(std::unique_ptr<Replica> replica)
       hasher_(*replica_, checkpointer_),
       corruption_(*replica_, barrier_, peer_calls_, hasher_, alarms_),
       membership_(*replica_, proposals_, barrier_, peer_calls_, roster_, checkpointer_),
+      replacer_(*replica_, membership_),
       leadership_(*replica_, roster_),
       versions_(*replica_, proposals_, roster_, checkpointer_),
       publisher_(*replica_, proposals_),

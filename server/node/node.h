@@ -25,6 +25,7 @@
 #include "server/node/leadership.h"
 #include "server/node/lessor.h"
 #include "server/node/log_writer.h"
+#include "server/node/member_replacer.h"
 #include "server/node/membership_changes.h"
 #include "server/node/peer_calls.h"
 #include "server/node/peer_gate.h"
@@ -173,6 +174,7 @@ class Node {
   Hasher hasher_;
   CorruptionChecker corruption_;
   MembershipChanges membership_;
+  MemberReplacer replacer_;
   Leadership leadership_;
   VersionMonitor versions_;
   Publisher publisher_;

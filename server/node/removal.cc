@@ -86,7 +86,7 @@ Result<Bytes> Removal::force_new_cluster() {
     return failed_precondition("--force-new-cluster: the data directory " + replica_.config.data_dir +
                                " has joined a cluster and received nothing of its data yet");
   for (const auto& [index, change] : roster_.pending())
-    if (change.kind == state::MemberChange::Kind::kRemove && change.id == replica_.id())
+    if (state::removed_by(replica_.state().members(), change) == replica_.id())
       return failed_precondition("--force-new-cluster: the log of " + replica_.config.data_dir +
                                  " removes this member");
   state::MemberMap all = roster_.members_to_come();

@@ -40,10 +40,15 @@ Status check_one_step(const Configuration& from, const Configuration& to) {
   std::sort(all.begin(), all.end());
   all.erase(std::unique(all.begin(), all.end()), all.end());
   int steps = 0;
+  bool voter_leaves = false, learner_joins = false;
   for (MemberId id : all) {
     if (to.is_voter(id) && to.is_learner(id)) return invalid_argument("raft: a member is voter or learner, not both");
     steps += standing(from, id) != standing(to, id);
+    voter_leaves |= from.is_voter(id) && standing(to, id) == 0;
+    learner_joins |= to.is_learner(id) && standing(from, id) == 0;
   }
+  // A learner may take a voter's place in one entry: it is part of no quorum.
+  if (voter_leaves && learner_joins) --steps;
   if (steps != 1) return invalid_argument("raft: a configuration changes by one member at a time");
   return Status::ok();
 }

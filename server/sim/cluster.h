@@ -91,6 +91,7 @@ struct Counters {
   uint64_t guests_added = 0;
   uint64_t guests_promoted = 0;
   uint64_t guests_removed = 0;
+  uint64_t replacements = 0;
   uint64_t changes_refused = 0;  // of members, or of unknown outcome
   uint64_t wipes = 0;
   uint64_t messages_repeated = 0;
@@ -129,6 +130,7 @@ void for_each_counter(Counters& c, F&& f) {
       f("watches continued", c.watches_continued);
   f("members added", c.guests_added), f("members promoted", c.guests_promoted);
   f("members removed", c.guests_removed), f("changes refused", c.changes_refused);
+  f("replacements begun", c.replacements);
   f("operations through bytes", c.ops_bytes);
   f("proposals repeated", c.proposals_repeated);
   f("messages lost", c.messages_lost), f("operations ok", c.ops_ok), f("operations failed", c.ops_failed);

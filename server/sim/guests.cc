@@ -102,15 +102,23 @@ void Guests::act(size_t machine) {
   look(machine);
   node::Node* host = best_founder();
   if (host == nullptr) return;
+  const MemberId other = guests_[(machine - kMembers + 1) % kGuests].id;
+  const MemberId other_voter = host->state().configuration().is_voter(other) ? other : MemberId();
+  const bool replacing = host->state().change_log().replacement.has_value();
   state::MemberChange c;
   if (guest.id.value == 0) {
     if (calm_) return;
     c.peer_urls = {Cluster::peer_url(machine)};
     c.is_learner = prng_.chance(0.6);
+    if (c.is_learner && prng_.chance(0.7)) c.replaces = other_voter;
     return change(machine, c);
   }
-  if (!guest.joined && !calm_) return invite(machine, *host);
-  if (guest.joined && !cluster_->running(machine)) cluster_->start(machine);
+  if (!guest.joined && (!calm_ || replacing)) return invite(machine, *host);
+  if (guest.joined && !cluster_->running(machine)) {
+    if (!calm_ && prng_.chance(0.4)) return replace_at_same_url(machine);
+    cluster_->start(machine);
+  }
+  if (calm_ && replacing) return;
   c.id = guest.id;
   auto member = host->members().find(guest.id);
   bool learner = member != host->members().end() && member->second.is_learner;
@@ -122,6 +130,7 @@ void Guests::act(size_t machine) {
   }
   if (learner && prng_.chance(0.5)) {
     c.kind = Kind::kPromote;
+    if (prng_.chance(0.5)) c.replaces = other_voter;
     return change(machine, c);
   }
   if (prng_.chance(0.2) && cluster_->running(machine)) {
@@ -131,13 +140,22 @@ void Guests::act(size_t machine) {
   }
 }
 
+// look() wipes its disk once the removal shows.
+void Guests::replace_at_same_url(size_t machine) {
+  state::MemberChange c;
+  c.peer_urls = {Cluster::peer_url(machine)};
+  c.is_learner = true;
+  c.replaces = guests_[machine - kMembers].id;
+  change(machine, c);
+}
+
 void Guests::change(size_t machine, state::MemberChange change) {
   Guest& guest = guests_[machine - kMembers];
   size_t by = prng_.below(kMembers);
   if (cluster_->node(by) == nullptr) return;
   constexpr std::array<const char*, 5> kNames = {"?", "add", "remove", "update", "promote"};
   say(std::string(kNames[static_cast<size_t>(change.kind)]) + " " + Cluster::name(machine) + " by " +
-      Cluster::name(by));
+      Cluster::name(by) + (change.replaces ? ", as a successor" : ""));
   guest.asking = true;
   uint64_t generation = ++guest.generation;
   auto over = [this, machine, generation] {
@@ -154,7 +172,9 @@ void Guests::change(size_t machine, state::MemberChange change) {
                                  return say("refused: " + std::string(status.message()));
                                }
                                Guest& g = guests_[machine - kMembers];
-                               if (done->kind == Kind::kAdd) ++counters_->guests_added, g.id = done->id;
+                               if (done->kind == Kind::kAdd) ++counters_->guests_added;
+                               if (done->kind == Kind::kAdd && !g.id) g.id = done->id;
+                               if (done->replaces) ++counters_->replacements;
                                if (done->kind == Kind::kPromote) ++counters_->guests_promoted;
                              });
   });

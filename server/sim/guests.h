@@ -3,7 +3,10 @@
 // removed; then its disk is wiped and it comes again as somebody else. All of it while the nemesis is at work, so that
 // many a change has an unknown outcome: what is true is read from the members.
 //
-// Invariant: nothing that a removed member says reaches a member that has applied its removal.
+// A guest may come to replace the other one, or itself after its disk is lost.
+//
+// Invariants: nothing that a removed member says reaches a member that has applied its removal. A replacement ends
+// without help once faults stop.
 #pragma once
 
 #include <array>
@@ -39,6 +42,7 @@ class Guests {
 
   void plan_next();
   void act(size_t machine);
+  void replace_at_same_url(size_t machine);
   void look(size_t machine);
   void invite(size_t machine, const node::Node& host);
   void clear(size_t machine);

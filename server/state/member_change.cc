@@ -11,6 +11,7 @@ namespace fairlead::state {
 namespace {
 
 constexpr uint8_t kChangeFormat = 1;
+constexpr uint8_t kChangeFormatReplacing = 2;  // with `replaces`
 constexpr size_t kPeerUrlsMax = 64;
 using Kind = MemberChange::Kind;
 
@@ -45,6 +46,7 @@ Voters count_voters(const MemberMap& members, MemberId but, const Connections& c
 size_t quorum(size_t voters) { return voters / 2 + 1; }
 
 Status check_add(const MemberMap& members, const MemberChange& change, const Connections& connections) {
+  if (change.replaces) return {};  // often because a member is down; the steps that change the quorum are checked
   Voters now = count_voters(members, MemberId(), connections);
   // A single member may always be joined: that is how a cluster is grown, or restored.
   bool enough_started = (now.started == 1 && now.all == 1) || now.started >= quorum(now.all + 1);
@@ -80,6 +82,20 @@ bool urls_taken(const MemberMap& members, MemberId but, const std::vector<std::s
   return false;
 }
 
+void remove_member(Membership m, MemberId id) {
+  CHECK(m.members.erase(id) == 1, "a removed member was one");
+  m.removed.insert(std::upper_bound(m.removed.begin(), m.removed.end(), id), id);
+}
+
+void update_replacement(Membership m, const MemberChange& change) {
+  if (change.replaces) m.log.replacement = {change.replaces, change.id};
+  if (!m.log.replacement) return;
+  const auto successor = m.members.find(m.log.replacement->successor);
+  const bool canceled = successor == m.members.end();
+  if (canceled || (!successor->second.is_learner && !m.members.contains(m.log.replacement->replaced)))
+    m.log.replacement.reset();
+}
+
 }  // namespace
 
 Status err_member_not_found() { return {Code::kNotFound, "etcdserver: member not found"}; }
@@ -100,7 +116,7 @@ Status err_unhealthy() { return {Code::kUnavailable, "etcdserver: unhealthy clus
 
 std::string encode_change(const MemberChange& c) {
   std::string out;
-  put_fixed<uint8_t>(out, kChangeFormat);
+  put_fixed<uint8_t>(out, c.replaces ? kChangeFormatReplacing : kChangeFormat);
   put_fixed<uint8_t>(out, static_cast<uint8_t>(c.kind));
   put_fixed(out, c.id.value);
   put_varint(out, c.peer_urls.size());
@@ -109,13 +125,16 @@ std::string encode_change(const MemberChange& c) {
   put_lengthed(out, c.request_id);
   put_lengthed(out, c.expected_members);
   put_varint(out, c.fence);
+  if (c.replaces) put_fixed(out, c.replaces.value);
   return out;
 }
 
 Result<MemberChange> decode_change(std::string_view bytes) {
   Reader in(bytes);
   MemberChange c;
-  if (in.fixed<uint8_t>() != kChangeFormat) return data_loss("a member change has an unknown format");
+  const auto format = in.fixed<uint8_t>();
+  if (format != kChangeFormat && format != kChangeFormatReplacing)
+    return data_loss("a member change has an unknown format");
   auto kind = in.fixed<uint8_t>();
   c.kind = static_cast<Kind>(kind);
   c.id = MemberId(in.fixed<uint64_t>());
@@ -126,6 +145,7 @@ Result<MemberChange> decode_change(std::string_view bytes) {
   c.request_id = in.lengthed();
   c.expected_members = in.lengthed();
   c.fence = in.varint();
+  if (format == kChangeFormatReplacing) c.replaces = MemberId(in.fixed<uint64_t>());
   if (!in.ok() || !in.at_end()) return data_loss("a member change is damaged");
   return c;
 }
@@ -151,13 +171,20 @@ MemberId added_member_id(const MemberMap& members, const std::vector<MemberId>& 
   }
 }
 
+MemberId removed_by(const MemberMap& members, const MemberChange& change) {
+  if (change.kind == Kind::kRemove) return change.id;
+  const auto replaced = members.find(change.replaces);
+  if (change.kind != Kind::kAdd || replaced == members.end()) return {};
+  return urls_taken({*replaced}, MemberId(), change.peer_urls) ? change.replaces : MemberId();
+}
+
 Status check_change(const MemberMap& members, const std::vector<MemberId>& removed, const MemberChange& change,
                     size_t learners_max) {
   if (contains(removed, change.id)) return err_member_not_found();
   auto it = members.find(change.id);
   if (change.kind == Kind::kAdd) {
     if (it != members.end()) return {Code::kFailedPrecondition, "etcdserver: member ID already exist"};
-    if (urls_taken(members, MemberId(), change.peer_urls)) return err_peer_urls_exist();
+    if (urls_taken(members, change.replaces, change.peer_urls)) return err_peer_urls_exist();
     auto learners = static_cast<size_t>(
         std::count_if(members.begin(), members.end(), [](const auto& m) { return m.second.is_learner; }));
     return change.is_learner && learners + 1 > learners_max ? err_too_many_learners() : Status();
@@ -199,6 +226,7 @@ Status check_quorum_kept(const MemberMap& members, const MemberChange& change, c
 void apply_change(Membership m, const MemberChange& change) {
   switch (change.kind) {
     case Kind::kAdd: {
+      if (const MemberId replaced = removed_by(m.members, change)) remove_member(m, replaced);
       Member fresh;
       fresh.id = change.id;
       fresh.peer_urls = change.peer_urls;
@@ -207,8 +235,7 @@ void apply_change(Membership m, const MemberChange& change) {
       break;
     }
     case Kind::kRemove:
-      CHECK(m.members.erase(change.id) == 1, "a removed member was one");
-      m.removed.insert(std::upper_bound(m.removed.begin(), m.removed.end(), change.id), change.id);
+      remove_member(m, change.id);
       break;
     case Kind::kUpdate:
       m.members.at(change.id).peer_urls = change.peer_urls;
@@ -230,6 +257,7 @@ void apply_change(Membership m, const MemberChange& change) {
       break;
     }
   }
+  update_replacement(m, change);
   m.log.fence = std::max(m.log.fence, change.fence);
   if (!change.request_id.empty()) m.log.done.push_back({change.request_id, change.kind, change.id});
   while (m.log.done.size() > kDoneChangesMax) m.log.done.erase(m.log.done.begin());

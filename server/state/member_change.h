@@ -24,6 +24,7 @@ struct MemberChange {
   MemberId id;                         // of kAdd: chosen by the leader
   std::vector<std::string> peer_urls;  // kAdd (sorted), kUpdate
   bool is_learner = false;             // kAdd
+  MemberId replaces;                   // kAdd of a learner, kPromote: begins a replacement of this voter
 
   // An operator's guards (docs/decisions/0005): empty or 0 = not used.
   std::string request_id;        // a change repeated under the same one is done once
@@ -52,6 +53,9 @@ std::vector<std::string> tidy_peer_urls(std::vector<std::string> urls);  // spac
 // The first second from `unix_seconds` on that gives an ID which is neither a member's nor a tombstone.
 MemberId added_member_id(const MemberMap& members, const std::vector<MemberId>& removed,
                          const std::vector<std::string>& peer_urls, int64_t unix_seconds);
+
+// The member that leaves by this very change, or 0. A successor at a peer URL of the replaced member removes it at once.
+MemberId removed_by(const MemberMap& members, const MemberChange& change);
 
 // As etcd validates a change against the members there are.
 Status check_change(const MemberMap& members, const std::vector<MemberId>& removed, const MemberChange& change,

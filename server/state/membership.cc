@@ -12,6 +12,7 @@ namespace {
 
 constexpr uint8_t kMemberFormat = 1;
 constexpr uint8_t kConfigFormat = 3;  // 1: without a log of changes; 2: without applied requests
+constexpr uint8_t kConfigFormatReplacing = 4;  // only while a replacement is in progress
 constexpr size_t kUrlsMax = 64;
 
 void put_list(std::string& out, const std::vector<std::string>& list) {
@@ -68,7 +69,7 @@ std::string encode_cluster_config(const raft::Configuration& raft, const MemberM
                                   const std::vector<MemberId>& removed, const ChangeLog& changes,
                                   const AppliedRequests& requests) {
   std::string out;
-  put_fixed<uint8_t>(out, kConfigFormat);
+  put_fixed<uint8_t>(out, changes.replacement ? kConfigFormatReplacing : kConfigFormat);
   std::string raft_config;
   raft.encode(raft_config);
   put_lengthed(out, raft_config);
@@ -84,13 +85,18 @@ std::string encode_cluster_config(const raft::Configuration& raft, const MemberM
     put_fixed(out, done.member.value);
   }
   requests.encode(out);
+  if (changes.replacement) {
+    put_fixed(out, changes.replacement->replaced.value);
+    put_fixed(out, changes.replacement->successor.value);
+  }
   return out;
 }
 
 Result<ClusterConfig> decode_cluster_config(std::string_view bytes) {
   Reader in(bytes);
   auto format = in.fixed<uint8_t>();
-  if (format < 1 || format > kConfigFormat) return data_loss("the manifest's configuration has an unknown format");
+  if (format < 1 || format > kConfigFormatReplacing)
+    return data_loss("the manifest's configuration has an unknown format");
   ClusterConfig out;
   ASSIGN_OR_RETURN(out.raft, raft::Configuration::decode(in.lengthed()));
   for (uint64_t n = in.varint(); in.ok() && n > 0; --n) {
@@ -110,6 +116,11 @@ Result<ClusterConfig> decode_cluster_config(std::string_view bytes) {
   }
   if (in.ok() && format >= 3) {
     ASSIGN_OR_RETURN(out.requests, AppliedRequests::decode(in));
+  }
+  if (format == kConfigFormatReplacing) {
+    out.changes.replacement = {MemberId(in.fixed<uint64_t>()), MemberId(in.fixed<uint64_t>())};
+    if (!out.members.contains(out.changes.replacement->successor))
+      return data_loss("the manifest's configuration names a successor that is no member");
   }
   if (!in.ok()) return data_loss("the manifest's configuration is malformed");
   return out;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -46,6 +47,13 @@ uint64_t sha1_prefix(std::string_view bytes);
 
 using MemberMap = std::map<MemberId, Member>;
 
+// Until `replaced` has left and `successor` votes, or `successor` is removed (replacement.h).
+struct Replacement {
+  MemberId replaced;
+  MemberId successor;
+  bool operator==(const Replacement&) const = default;
+};
+
 // What changes of the members leave behind beside the members (member_change.h). Replicated.
 // kAlone: one member stays, as a voter, and all others are removed. By --force-new-cluster only: nobody can ask for it.
 enum class ChangeKind : uint8_t { kAdd = 1, kRemove = 2, kUpdate = 3, kPromote = 4, kAlone = 5 };
@@ -58,6 +66,7 @@ struct ChangeLog {
   };
   uint64_t fence = 0;      // highest one seen
   std::vector<Done> done;  // under a request id, or kAlone and who was removed by it; oldest first
+  std::optional<Replacement> replacement;
   bool operator==(const ChangeLog&) const = default;
 };
 
