@@ -528,6 +528,7 @@ spec:
                       reason: {type: string, maxLength: 128, description: Why.}
                       deadline: {type: string, format: date-time, description: A member that does not answer by then is removed again.}
                       survivor: {type: string, maxLength: 63, description: The member whose data a recovery begins with.}
+                      replaces: {type: string, maxLength: 63, description: Who leaves once the new member votes.}
                   target:
                     description: What the members are made from. The fields of spec as the operator has taken them over.
                     type: object

@@ -144,6 +144,7 @@ void read_journal(const Reader& journal, Journal* out) {
   operation.read("reason", &out->operation.reason);
   operation.read("deadline", &out->operation.deadline);
   operation.read("survivor", &out->operation.survivor);
+  operation.read("replaces", &out->operation.replaces);
   const std::string& kind = out->operation.kind;
   if (!kind.empty() && kind != "AddMember" && kind != "RemoveMember" && kind != "RecoverQuorum" && kind != "Restore") {
     operation.note(operation.child("kind") + ": \"" + kind + "\" is of a newer operator: update this one");
@@ -243,6 +244,7 @@ json journal_json(const Journal& journal) {
     object["operation"] = {{"kind", op.kind}, {"member", op.member}, {"reason", op.reason}};
     put(object["operation"], "deadline", op.deadline);
     put(object["operation"], "survivor", op.survivor);
+    put(object["operation"], "replaces", op.replaces);
   }
   return object;
 }

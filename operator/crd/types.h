@@ -171,6 +171,7 @@ struct Operation {
   std::string reason;
   std::string deadline;  // RFC 3339, or empty
   std::string survivor;  // RecoverQuorum: the member whose data it starts with
+  std::string replaces;  // AddMember: who leaves once the new member votes
 };
 struct Journal {
   bool recorded = false;

@@ -250,8 +250,8 @@ plan::Journal to_plan(const crd::Journal& journal, const std::string& cluster_id
   read_restores(journal, &out);
   if (const crd::Operation& op = journal.operation; !op.kind.empty()) {
     const Result<int64_t> deadline = crd::parse_rfc3339(op.deadline);
-    out.operation =
-        plan::Operation{kind_of(op.kind), op.member, op.reason, deadline.is_ok() ? *deadline : 0, op.survivor};
+    out.operation = plan::Operation{kind_of(op.kind), op.member,  op.reason, deadline.is_ok() ? *deadline : 0,
+                                    op.survivor,      op.replaces};
   }
   return out;
 }
@@ -289,8 +289,8 @@ crd::Journal to_crd(const plan::Journal& journal) {
   write_restores(journal, &out);
   if (journal.operation) {
     const plan::Operation& op = *journal.operation;
-    out.operation = {kind_name(op.kind), op.member, op.reason, op.deadline_ms == 0 ? "" : crd::rfc3339(op.deadline_ms),
-                     op.survivor};
+    out.operation = {kind_name(op.kind), op.member,  op.reason, op.deadline_ms == 0 ? "" : crd::rfc3339(op.deadline_ms),
+                     op.survivor,        op.replaces};
   }
   return out;
 }

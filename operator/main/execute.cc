@@ -139,7 +139,7 @@ class Executor {
                           guards("add/" + a.name)});
   }
   Result<Json> run(const plan::PromoteLearner& a) {
-    return change(a.via, {member::ChangeKind::kPromote, a.id, {}, guards("promote/" + a.name)});
+    return change(a.via, {member::ChangeKind::kPromote, a.id, {}, guards("promote/" + a.name), a.replaces});
   }
   Result<Json> run(const plan::RemoveMember& a) {
     return change(a.via, {member::ChangeKind::kRemove, a.id, {}, guards("remove/" + crd::to_hex(a.id.value))});

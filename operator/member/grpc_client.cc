@@ -181,6 +181,17 @@ class GrpcClient : public Client {
       RETURN_IF_ERROR(to_status(stub->MemberAdd(&context, request, &reply)));
       return Changed{MemberId(reply.member().id()), listed(reply.members())};
     }
+    if (change.replaces) {
+      fairleadpb::ReplaceMemberRequest request;
+      request.set_id(change.replaces.value);
+      request.set_learner_id(change.id.value);
+      etcdserverpb::MemberAddResponse reply;
+      const grpc::Status status = fairleadpb::Cluster::NewStub(channel)->ReplaceMember(&context, request, &reply);
+      if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED)
+        return this->change(voter, {ChangeKind::kPromote, change.id, {}, change.guards});
+      RETURN_IF_ERROR(to_status(status));
+      return Changed{change.id, listed(reply.members())};
+    }
     if (change.kind == ChangeKind::kPromote) {
       etcdserverpb::MemberPromoteRequest request;
       request.set_id(change.id.value);

@@ -97,6 +97,7 @@ struct Change {
   MemberId id;                         // kPromote, kRemove, kUpdate: whom; kMoveLeader: who shall lead
   std::vector<std::string> peer_urls;  // kAddLearner, kUpdate
   Guards guards;                       // not for kMoveLeader, which changes no membership
+  MemberId replaces{};  // kPromote: the cluster then removes this member, unless it is too old for ReplaceMember
 };
 
 struct Changed {

@@ -16,6 +16,7 @@ namespace {
 
 class FakeMember final : public etcdserverpb::Maintenance::Service,
                          public etcdserverpb::Cluster::Service,
+                         public fairleadpb::Cluster::Service,
                          public fairleadpb::Probe::Service {
  public:
   FakeMember() {
@@ -24,6 +25,7 @@ class FakeMember final : public etcdserverpb::Maintenance::Service,
     builder.RegisterService(static_cast<etcdserverpb::Maintenance::Service*>(this));
     builder.RegisterService(static_cast<etcdserverpb::Cluster::Service*>(this));
     builder.RegisterService(static_cast<fairleadpb::Probe::Service*>(this));
+    builder.RegisterService(static_cast<fairleadpb::Cluster::Service*>(this));
     server_ = builder.BuildAndStart();
   }
   ~FakeMember() override {
@@ -39,6 +41,7 @@ class FakeMember final : public etcdserverpb::Maintenance::Service,
 
   bool silent = false, learner = false, list_fails = false, write_fails = false;
   bool linearizable_asked = false;
+  bool first_release = false;
   uint64_t fence = 0;
 
   // Of the last change: the call with what it asked for, and its guards as they came.
@@ -113,6 +116,13 @@ class FakeMember final : public etcdserverpb::Maintenance::Service,
                              etcdserverpb::MemberPromoteResponse* reply) override {
     list_members(reply);
     return note_change(*context, "promote " + std::to_string(request->id()));
+  }
+  grpc::Status ReplaceMember(grpc::ServerContext* context, const fairleadpb::ReplaceMemberRequest* request,
+                             etcdserverpb::MemberAddResponse* reply) override {
+    if (first_release) return {grpc::StatusCode::UNIMPLEMENTED, "unknown service"};
+    list_members(reply);
+    return note_change(*context,
+                       "replace " + std::to_string(request->id()) + " with " + std::to_string(request->learner_id()));
   }
   grpc::Status MemberRemove(grpc::ServerContext* context, const etcdserverpb::MemberRemoveRequest* request,
                             etcdserverpb::MemberRemoveResponse* reply) override {
@@ -233,6 +243,7 @@ TEST(GrpcClient, EachChangeIsItsCallWithItsGuards) {
   for (const Case& c :
        {Case{{ChangeKind::kAddLearner, {}, {"http://b:2380"}, guards}, "add learner http://b:2380", MemberId(12)},
         Case{{ChangeKind::kPromote, MemberId(12), {}, guards}, "promote 12", MemberId(12)},
+        Case{{ChangeKind::kPromote, MemberId(12), {}, guards, MemberId(13)}, "replace 13 with 12", MemberId(12)},
         Case{{ChangeKind::kRemove, MemberId(13), {}, guards}, "remove 13", MemberId(13)}}) {
     const Result<Changed> changed = client->change(target, c.change);
     ASSERT_TRUE(changed.is_ok()) << changed.status().to_string();
@@ -251,6 +262,15 @@ TEST(GrpcClient, EachChangeIsItsCallWithItsGuards) {
   EXPECT_EQ(a.changed, "move to 14");
   EXPECT_EQ(moved->id, MemberId(14));
   EXPECT_TRUE(moved->members.empty());
+}
+
+TEST(GrpcClient, WithoutReplaceMemberTheLearnerIsOnlyPromoted) {
+  FakeMember a;
+  a.first_release = true;
+  const Change replace{ChangeKind::kPromote, MemberId(12), {}, {"r-1"}, MemberId(13)};
+  ASSERT_TRUE(make_grpc_client()->change({"a", a.endpoint(), "P1"}, replace).is_ok());
+  EXPECT_EQ(a.changed, "promote 12");
+  EXPECT_EQ(a.guards["fairlead-request-id"], "r-1");
 }
 
 TEST(GrpcClient, ARefusedChangeSaysWhy) {

@@ -123,6 +123,7 @@ struct PromoteLearner {
   static constexpr std::string_view kName = "PromoteLearner";
   std::string name, via;
   MemberId id;
+  MemberId replaces;  // the cluster then removes this member by itself; 0: nobody
 };
 struct RemoveMember {
   static constexpr std::string_view kName = "RemoveMember";

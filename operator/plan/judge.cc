@@ -264,14 +264,23 @@ class Judge {
 
   void operation(const Journal& after) {
     if (after.operations == j_.operations) {
-      demand(!after.operation || (j_.operation && *after.operation == *j_.operation), 21,
-             "an operation without a number");
+      std::optional<Operation> expected = j_.operation;
+      if (expected && after.operation && expected->replaces.empty() && !after.operation->replaces.empty()) {
+        expected->replaces = after.operation->replaces;
+        demand(static_cast<int>(j_.members.size()) > j_.target.replicas && expected->replaces != expected->member, 3,
+               "replaces a member without a successor");
+      }
+      demand(!after.operation || after.operation == expected, 21, "an operation without a number");
       return;
     }
     if (after.target.peers != j_.target.peers || after.target.clients != j_.target.clients) return;  // of its own
     demand(after.operation.has_value(), 21, "a number without an operation");
     if (after.operation && after.operation->kind == OperationKind::kRemoveMember) may_leave(after.operation->member);
     if (!j_.operation || !after.operation) return;
+    if (after.operation->kind == OperationKind::kRemoveMember && after.operation->member == j_.operation->replaces) {
+      const ListedMember* successor = listed_url(j_.operation->member);
+      return demand(successor != nullptr && !successor->learner, 1, "removes a member before its successor votes");
+    }
     // An addition may be taken back, and a removal give way to a more urgent one.
     const bool removes = j_.operation->kind == OperationKind::kRemoveMember;
     demand(after.operation->kind == OperationKind::kRemoveMember &&
@@ -281,6 +290,7 @@ class Judge {
 
   // A member is one too many, its addition is taken back, or it cannot go on for a reason that lasts.
   void may_leave(const std::string& name) {
+    if (j_.operation && j_.operation->replaces == name) return;  // judged when it was recorded
     if (under_way(OperationKind::kAddMember, name) || static_cast<int>(j_.members.size()) > j_.target.replicas) return;
     const auto it = journal_.find(name);
     demand(it != journal_.end(), 10, "removes a member that is not there");
@@ -613,7 +623,13 @@ class Judge {
     its_own(a.name, a.id);
     const bool successor = std::any_of(j_.members.begin(), j_.members.end(),
                                        [&](const JournalMember& m) { return to_be_replaced(m) || misfits(m); });
-    demand(static_cast<int>(j_.members.size()) <= j_.target.replicas + (successor ? 1 : 0), 23,
+    const bool decided = j_.operation && !j_.operation->replaces.empty();
+    if (a.replaces) {
+      const auto replaced = decided ? journal_.find(j_.operation->replaces) : journal_.end();
+      demand(replaced != journal_.end() && replaced->second->id == a.replaces, 19,
+             "replaces a member without a record");
+    }
+    demand(decided || static_cast<int>(j_.members.size()) <= j_.target.replicas + (successor ? 1 : 0), 23,
            "promotes a member that is not wanted any more");
     demand(endpoints_.count(a.name) == 1, 2, "promotes a learner that does not answer");
     demand(o_.budget && o_.budget->min_available >= (voters_now() + 1) / 2 + 1, 28, "the budget was not raised before");

@@ -154,7 +154,8 @@ void journal_line(Words& w, Observed* o) {
        {OperationKind::kAddMember, OperationKind::kRemoveMember, OperationKind::kRecoverQuorum}) {
     const std::string member = w.value(kind_name(kind), "");
     if (member.empty()) continue;
-    journal.operation = Operation{kind, member, w.value("reason", "ScaledUp"), 0, w.value("survivor", "")};
+    journal.operation =
+        Operation{kind, member, w.value("reason", "ScaledUp"), 0, w.value("survivor", ""), w.value("replaces", "")};
     if (kind == OperationKind::kAddMember) {
       journal.operation->deadline_ms = o->now_ms + w.number("deadline", 600) * 1000;
     }
@@ -413,6 +414,7 @@ std::string journal_text(const Journal& journal) {
     const Operation& op = *journal.operation;
     text += std::string(" ") + kind_name(op.kind) + "=" + op.member + " reason=" + op.reason;
     if (!op.survivor.empty()) text += " survivor=" + op.survivor;
+    if (!op.replaces.empty()) text += " replaces=" + op.replaces;
   }
   return text;
 }
@@ -443,6 +445,9 @@ std::string action_text(const Action& a) {
         if constexpr (requires { c.min_available; }) text += " min=" + std::to_string(c.min_available);
         if constexpr (requires { c.via; }) text += " via=" + c.via;
         if constexpr (requires { c.id; }) text += " id=" + std::to_string(c.id.value);
+        if constexpr (requires { c.replaces; }) {
+          if (c.replaces) text += " replaces=" + std::to_string(c.replaces.value);
+        }
       },
       a.change);
   text += "\n  " + a.reason + ": " + a.text + "\n  " + rules_text(a.rules) + "\n";

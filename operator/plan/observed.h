@@ -97,6 +97,7 @@ struct Operation {
   std::string reason;      // CamelCase: "ScaledUp", "VolumeLost", ...
   TimeMs deadline_ms = 0;  // kAddMember: a member that does not answer by then is removed again; 0: none
   std::string survivor;    // kRecoverQuorum
+  std::string replaces{};  // kAddMember: who leaves once `member` votes; recorded just before its promotion
 
   bool operator==(const Operation&) const = default;
 };

@@ -61,8 +61,17 @@ void promote(Round& r, const JournalMember& m, const ListedMember& listed) {
                        std::to_string(newest.value),
                    {2}, false);
   }
-  ask(r, PromoteLearner{m.name, any_voter(r), listed.id}, "MemberPromoted", "it is in sync with the leader",
-      {1, 2, 12});
+  const JournalMember* replaced = find_journal_member(r.journal, r.journal.operation->replaces);
+  if (const std::string name = next_to_replace(r); !name.empty() && r.journal.operation->replaces.empty()) {
+    Journal next = r.journal;
+    next.operation->replaces = name;
+    const Failure failure = failure_of(r.o, member_of(next, name));
+    return r.write(std::move(next), failure.reason, "replace " + name + " with " + m.name + ": " + failure.text,
+                   {1, 19});
+  }
+  const bool replaces = replaced != nullptr && find_listed(r.o, replaced->name, replaced->id) != nullptr;
+  ask(r, PromoteLearner{m.name, any_voter(r), listed.id, replaces ? replaced->id : MemberId()}, "MemberPromoted",
+      "it is in sync with the leader", {1, 2, 12});
 }
 
 // Also while somebody whose place it takes does not answer for a moment.
@@ -84,9 +93,16 @@ void add_member(Round& r) {
     member_of(next, m.name).id = listed->id;
     member_of(next, m.name).started = true;
     next.operation.reset();
+    // The cluster may be removing that one already, so no other member may be chosen.
+    if (const JournalMember* replaced = find_journal_member(r.journal, op.replaces)) {
+      const std::string reason = failure_of(r.o, *replaced).reason;
+      ++next.operations;
+      next.operation =
+          Operation{OperationKind::kRemoveMember, op.replaces, reason.empty() ? "Replacing" : reason, 0, ""};
+    }
     return r.write(std::move(next), "MemberAdded", m.name + " is a voter", {1, 12, 19});
   }
-  if (!is_wanted(r.o, m) && !PLANTED(kOperatorNoWayBack)) {
+  if (op.replaces.empty() && !is_wanted(r.o, m) && !PLANTED(kOperatorNoWayBack)) {
     return give_up(
         r, "ScaledDown",
         "spec.replicas is " + std::to_string(r.journal.target.replicas) + " again: the new member is not needed");
@@ -210,7 +226,8 @@ bool members_unexpected(Round& r) {
     return true;
   }
   for (const JournalMember& m : r.journal.members) {
-    const bool under_way = r.journal.operation && r.journal.operation->member == m.name;
+    const bool under_way =
+        r.journal.operation && (r.journal.operation->member == m.name || r.journal.operation->replaces == m.name);
     if (under_way || find_listed(r.o, m.name, m.id) != nullptr) continue;
     forget_member(r, m.name, "MemberRemoved", "somebody else removed " + m.name + " from the cluster", {10, 12, 13});
     return true;

@@ -21,6 +21,15 @@ std::vector<JournalMember> by_urgency(const Round& r) {
 
 }  // namespace
 
+std::string next_to_replace(const Round& r) {
+  if (static_cast<int>(r.journal.members.size()) <= r.journal.target.replicas) return "";
+  for (const JournalMember& m : by_urgency(r)) {
+    const Failure failure = failure_of(r.o, m);
+    if (!failure.reason.empty()) return m.id && serves(r.o, m) && failure.keeps_data ? m.name : "";
+  }
+  return "";
+}
+
 void repair(Round& r) {
   for (const JournalMember& m : by_urgency(r)) {
     const Failure failure = failure_of(r.o, m);

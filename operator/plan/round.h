@@ -103,6 +103,9 @@ std::string any_voter(const Round& r, const std::string& except = "");
 void begin_operation(Round& r, OperationKind kind, const std::string& member, const std::string& reason,
                      const std::string& text, std::vector<int> rules);
 
+// repair.cc: who leaves next, if that member waits for a successor; else empty
+std::string next_to_replace(const Round& r);
+
 void repair(Round& r);  // repair.cc
 void scale(Round& r);   // scale.cc
 void roll(Round& r);    // roll.cc

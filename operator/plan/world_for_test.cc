@@ -563,6 +563,12 @@ void World::write(const AddLearner& w, bool same) {
 void World::write(const PromoteLearner& w, bool same) {
   if (!same || !quorum_runs()) return;
   if (Listed* l = find(list_, w.name); l != nullptr && l->id == w.id) l->learner = false;
+  // In every other world the cluster is faster than the operator.
+  if (w.replaces && seed_ % 2 == 0) {
+    const std::vector<Listed> before = list_;
+    std::erase_if(list_, [&](const Listed& l) { return l.id == w.replaces && l.name != leader_; });
+    if (!quorum_runs()) list_ = before;
+  }
   fence_ = o_.cluster.journal.operations;
 }
 void World::write(const RemoveMember& w, bool same) {

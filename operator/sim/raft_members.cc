@@ -43,6 +43,7 @@ void RaftMembers::tick() {
   connect();
   exchange();
   for (Container* c : running()) c->process->publish();
+  for (Container* c : running()) continue_replacement(*c->process);
   for (int i = 0; i < kHeartbeatsPerTick; ++i) pass_time();
   for (Container* c : running()) c->process->send_snapshots();
   exchange();

@@ -143,6 +143,7 @@ class RaftMembers : public member::Client {
   Result<member::Changed> execute(const member::Target& voter, const member::Change& change);
   Result<member::Changed> move_leader(MemberProcess& asked, MemberId to);
   Result<MemberId> change_members(MemberProcess& asked, state::MemberChange change);
+  void continue_replacement(MemberProcess& leader);
   bool wait_until(const std::function<bool()>& done);
 
   Server& server_;

@@ -4,6 +4,7 @@
 
 #include "operator/sim/raft_members.h"
 #include "operator/sim/raft_members_process.h"
+#include "server/state/replacement.h"
 
 namespace fairlead::apisim {
 namespace {
@@ -54,6 +55,7 @@ Result<MemberChange> request_of(const member::Change& change) {
              : change.kind == member::ChangeKind::kUpdate   ? MemberChange::Kind::kUpdate
                                                             : MemberChange::Kind::kRemove;
   out.id = change.id;
+  out.replaces = change.replaces;
   out.request_id = change.guards.request_id;
   out.expected_members = change.guards.expected_members;
   out.fence = change.guards.fence;
@@ -100,6 +102,7 @@ Status check(const MemberProcess& leader, const MemberChange& change, int64_t no
     const std::optional<int64_t> since = leader.linked_since_ms(id);
     return since && now_ms - *since >= kHealthyAfterMs;
   };
+  if (change.replaces) RETURN_IF_ERROR(state::check_replacement(state.members, state.changes, change, connections));
   RETURN_IF_ERROR(state::check_quorum_kept(state.members, change, connections));
   return state::check_change(state.members, state.removed, change, kLearnersMax);
 }
@@ -226,6 +229,18 @@ Result<MemberId> RaftMembers::change_members(MemberProcess& asked, MemberChange 
   if (!place) return answer;
   if (!wait_until([&] { return asked.has_applied(*place); })) return no_answer();
   return change.id;
+}
+
+// As server/node/member_replacer.cc. A step that fails is tried again at the next tick.
+void RaftMembers::continue_replacement(MemberProcess& leader) {
+  const ClusterState& state = leader.state();
+  if (!state.changes.replacement || !leader.leads_for_certain() || !leader.has_quorum()) return;
+  const auto linked = [&](MemberId id) { return leader.linked(id); };
+  const auto in_sync = [&](MemberId id) { return linked(id) && check_learner_ready(leader, id).is_ok(); };
+  const auto step = state::next_step(state.members, *state.changes.replacement, {leader.id(), linked, in_sync});
+  if (step.kind == state::ReplacementStep::Kind::kTransferLeader) leader.hand_over();
+  if (step.kind == state::ReplacementStep::Kind::kChange && check(leader, step.change, server_.time_ms()).is_ok())
+    (void)leader.propose_change(step.change);
 }
 
 Result<member::AuthState> RaftMembers::auth_state(const member::Target& voter, const std::string& password) {
