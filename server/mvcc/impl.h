@@ -60,6 +60,12 @@ struct Reading {
 class KeyspaceImpl {
  public:
   explicit KeyspaceImpl(const KeyspaceOptions& options) : options_(options) {}
+  void begin_at(int64_t revision, int64_t compact_revision) {
+    revision_ = frozen_revision_ = flushed_revision_ = revision;
+    compact_revision_ = compact_revision;
+    compaction_ = CompactionWalk(compact_revision);
+    memory_from_ = {revision + 1, 0};
+  }
 
   // apply.cc
   std::vector<Position> needs(const Command& command, const ColdRecords& values) const;

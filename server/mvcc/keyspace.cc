@@ -33,10 +33,12 @@ std::optional<KeyRecord> Keyspace::event_prev(const Event& event) const {
 
 Status Keyspace::range(const RangeRequest& request, const ColdRecords& values, RangeResult& out,
                        std::vector<Position>& missing) const {
+  CHECK(!unloaded());
   return impl_->range(request, values, out, missing);
 }
 Status Keyspace::read_txn(const TxnRequest& request, const ColdRecords& values, TxnResult& out,
                           std::vector<Position>& missing) const {
+  CHECK(!unloaded());
   return impl_->read_txn(request, values, out, missing);
 }
 uint64_t Keyspace::count(std::string_view key, std::string_view range_end) const {
@@ -46,6 +48,7 @@ Status Keyspace::check_revision(int64_t revision) const { return impl_->check_re
 
 Keyspace::Pin Keyspace::pin(int64_t revision) {
   CHECK(revision >= impl_->compact_revision_, "what is compacted cannot be pinned");
+  CHECK(!unloaded());
   impl_->pinned_.insert(revision);
   impl_->pins_[impl_->next_pin_] = revision;
   return impl_->next_pin_++;
@@ -72,16 +75,25 @@ void Keyspace::thaw(FrozenTail tail) { impl_->thaw(std::move(tail)); }
 
 std::unique_ptr<BulkLoader> Keyspace::load(int64_t revision, int64_t compact_revision) {
   CHECK(impl_->revision_ == 1 && impl_->tree_.size() == 0, "only a new keyspace can be loaded");
-  impl_->revision_ = impl_->frozen_revision_ = impl_->flushed_revision_ = revision;
-  impl_->compact_revision_ = compact_revision;
-  impl_->compaction_ = CompactionWalk(compact_revision);
-  impl_->memory_from_ = {revision + 1, 0};
+  impl_->begin_at(revision, compact_revision);
   return std::unique_ptr<BulkLoader>(new BulkLoader(impl_.get()));
+}
+
+Keyspace Keyspace::unload() {
+  CHECK(impl_->pins_.empty(), "readers end before the index goes");
+  unloaded_stats_ = stats();
+  Keyspace old(impl_->options_);
+  std::swap(impl_, old.impl_);
+  impl_->begin_at(old.revision(), old.compact_revision());
+  std::swap(impl_->side_, old.impl_->side_);
+  std::swap(impl_->leases_, old.impl_->leases_);
+  impl_->bytes_logical_ = old.bytes_logical();
+  return old;
 }
 
 uint64_t Keyspace::state_hash() const { return impl_->state_hash(); }
 uint64_t Keyspace::bytes_logical() const { return impl_->bytes_logical(); }
-KeyspaceStats Keyspace::stats() const { return impl_->stats(); }
+KeyspaceStats Keyspace::stats() const { return unloaded_stats_ ? *unloaded_stats_ : impl_->stats(); }
 
 std::optional<Keyspace::LeaseInfo> Keyspace::lease(int64_t id) const {
   auto it = impl_->leases_.find(id);
@@ -95,6 +107,7 @@ std::vector<Keyspace::LeaseInfo> Keyspace::leases() const {
   return out;
 }
 std::vector<std::string> Keyspace::lease_keys(int64_t id) const {
+  CHECK(!unloaded());
   std::vector<std::string> keys;
   auto it = impl_->leases_.find(id);
   if (it == impl_->leases_.end()) return keys;
@@ -106,6 +119,7 @@ std::vector<std::string> Keyspace::lease_keys(int64_t id) const {
 }
 
 void Keyspace::for_each_lease_key(int64_t id, const std::function<bool(std::string_view key)>& visit) const {
+  CHECK(!unloaded());
   auto it = impl_->leases_.find(id);
   if (it == impl_->leases_.end()) return;
   for (SlotId slot = it->second.first; slot != kNoSlot; slot = impl_->slots_[slot].lease_next) {
@@ -150,6 +164,7 @@ std::optional<KeyRecord> Keyspace::memory_record(std::string_view key, Position 
 }
 
 std::vector<Position> Keyspace::revisions_of(std::string_view key, Position from, size_t max) const {
+  CHECK(!unloaded());
   std::vector<Position> out;
   SlotId id = impl_->find(key);
   if (id == kNoSlot) return out;

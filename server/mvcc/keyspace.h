@@ -132,6 +132,10 @@ class Keyspace {
   void thaw(FrozenTail tail);
   // The keyspace must be new. The loader borrows it until finish().
   std::unique_ptr<BulkLoader> load(int64_t revision, int64_t compact_revision);
+  // Makes room for a snapshot's index: moves keys and values into the result, which any thread may destroy. Revisions,
+  // leases, side state and stats() stay as they were. Nothing may be pinned, and no key may be read afterwards.
+  Keyspace unload();
+  bool unloaded() const { return unloaded_stats_.has_value(); }
 
   // Hash of all that is readable at or after the compact revision: keys, positions, lifetimes, leases, side state, and
   // the chained checksum of every record applied. Equal on members that applied the same entries.
@@ -186,6 +190,7 @@ class Keyspace {
   std::optional<KeyRecord> memory_record_at_or_after(Position from) const;
   Position next_memory_position(Position from) const;
   std::unique_ptr<KeyspaceImpl> impl_;
+  std::optional<KeyspaceStats> unloaded_stats_;
 };
 
 // A start or an install: keys in ascending order, each with its revisions in ascending order, minus dead lists; side

@@ -139,6 +139,7 @@ void Lessor::keep_alive(const state::Caller& caller, int64_t id, KeepAliveDone d
   auto check = [this, caller, id]() -> Status {
     if (!replica_.state().auth().enabled()) return {};
     if (caller.anonymous()) return mvcc::err_user_empty();
+    if (replica_.keyspace().unloaded()) return err_leader_changed();  // checked again behind the barrier
     return replica_.state().auth().check_lease_write(replica_.state().identity(caller), id, replica_.keyspace());
   };
   barrier_.authorize(check, [this, id, done = std::move(done)](const Status& status) {

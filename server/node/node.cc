@@ -175,9 +175,14 @@ void Node::on_state_loaded() {
   lessor_.on_state_loaded();
 }
 
-void Node::replace_state(state::State next) {
+// The index is about to go. Reads that come from now on wait for the next state.
+void Node::end_reads() {
   reads_.before_state_replaced();
   hasher_.fail_waiting(err_leader_changed());
+  watches_.end_history_reads();
+}
+
+void Node::replace_state(state::State next) {
   watches_.before_state_replaced(next);
   applier_.replace_state(std::move(next));
   on_state_loaded();
@@ -240,7 +245,8 @@ Node::Node(std::unique_ptr<Replica> replica)
       gate_(*replica_, peer_calls_, roster_, versions_, publisher_, removal_, histories_),
       senders_(*replica_, checkpointer_),
       install_(*replica_, applier_,
-               {.replace_state = [this](state::State next) { replace_state(std::move(next)); },
+               {.end_reads = [this] { end_reads(); },
+                .replace_state = [this](state::State next) { replace_state(std::move(next)); },
                 .on_durable = [this] { receiver_.installed(); }}),
       repair_(*replica_, barrier_, peer_calls_, versions_, checkpointer_, senders_, install_,
               {.receiving = [this] { return receiver_.receiving(); },

@@ -152,6 +152,7 @@ class Node {
   void on_appended(const raft::Entry& entry);
   void on_applied(const state::Effects& effects, io::Nanos batch_began);
   void on_state_loaded();
+  void end_reads();
   void replace_state(state::State next);
   void finish_stop();
   void finish_stop_soon();

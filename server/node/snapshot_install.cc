@@ -1,8 +1,8 @@
 #include "server/node/snapshot_install.h"
 
-#include "base/codec.h"
 #include "base/failpoint.h"
 #include "base/planted.h"
+#include "server/io/memory.h"
 #include "server/storage/pin_reader.h"
 
 namespace fairlead::node {
@@ -13,9 +13,11 @@ constexpr io::Nanos kConfirmRetry = io::kSecond;  // while the disk has no room 
 // Has a pin of its own and nothing of the node, which a second signal or a fatal error may destroy meanwhile.
 struct LoadJob {
   storage::PinReader reader;
-  std::unique_ptr<mvcc::Keyspace> keyspace;
+  std::unique_ptr<mvcc::Keyspace> keyspace;  // the old one, then the new one
   Status status;
   Status run(const mvcc::KeyspaceOptions& options) {
+    keyspace.reset();
+    io::trim_heap();
     ASSIGN_OR_RETURN(keyspace, reader.load_keyspace(options));
     return {};
   }
@@ -45,8 +47,10 @@ void SnapshotInstall::run(std::unique_ptr<storage::Receiver> files, Done done) {
 }
 
 void SnapshotInstall::load(Done done) {
-  auto job = std::make_shared<LoadJob>(
-      LoadJob{{*replica_.world.disk, replica_.store->dir(), replica_.store->pin()}, nullptr, {}});
+  hooks_.end_reads();
+  auto job = std::make_shared<LoadJob>(LoadJob{{*replica_.world.disk, replica_.store->dir(), replica_.store->pin()},
+                                               std::make_unique<mvcc::Keyspace>(replica_.keyspace().unload()),
+                                               {}});
   auto replace = [this, job, done = std::move(done)] {
     // The manifest is switched already: without its state this member cannot go on.
     if (!job->status.is_ok()) return replica_.fatal(job->status);

@@ -1,7 +1,7 @@
 // The only way to replace the state of a running member. In this order:
 //   1. Applying, reads and checkpoints pause.
 //   2. The manifest names the received files.
-//   3. A worker builds their index, and the new State takes the place of the old one.
+//   3. A worker frees the old index, then builds theirs. The new State takes the place of the old one.
 //   4. Raft restarts the log behind it, unless the log already holds its last entry.
 //   5. The manifest confirms that log. Only then is the snapshot acknowledged.
 #pragma once
@@ -17,6 +17,7 @@ namespace fairlead::node {
 class SnapshotInstall {
  public:
   struct Hooks {
+    std::function<void()> end_reads;
     std::function<void(state::State next)> replace_state;
     std::function<void()> on_durable;
   };

@@ -385,10 +385,9 @@ TEST(NodeHash, AStateThatIsBeingSwitchedInIsNotHashed) {
   ASSERT_EQ(cluster.node(2).stats().snapshots_installed, 0u);
   ASSERT_GT(cluster.node(2).store().state().revision, seen + 10);
   cluster.run_for(kSecond);
-  EXPECT_FALSE(late.there);
+  EXPECT_TRUE(late.there) << "it ends with the old index";
   cluster.workers(2).let_go();
   ASSERT_TRUE(cluster.wait([&] { return cluster.node(2).stats().snapshots_installed == 1; }));
-  ASSERT_TRUE(cluster.wait([&] { return late.there; }));
   EXPECT_EQ(late.status, err_leader_changed());
 }
 

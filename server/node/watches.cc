@@ -61,7 +61,6 @@ void Watches::schedule_progress() {
 }
 
 void Watches::before_state_replaced(const state::State& next) {
-  history_reads_.cancel_callbacks();
   replica_.stats.watchers_continued += hub_.stats().watchers;
   hub_.continue_on(&next.keyspace());
 }

@@ -43,6 +43,7 @@ class Watches {
   void read_history();  // once an iteration
   void deliver();       // likewise
   // Watchers read what they have not seen from the history of `next`.
+  void end_history_reads() { history_reads_.cancel_callbacks(); }
   void before_state_replaced(const state::State& next);
 
  private:

@@ -195,6 +195,7 @@ class Simulation {
       for (size_t b = a + 1; b < kMembers; ++b) {
         node::Node *x = cluster_.node(a), *y = cluster_.node(b);
         if (x == nullptr || y == nullptr || x->applied() != y->applied()) continue;
+        if (x->keyspace().unloaded() || y->keyspace().unloaded()) continue;
         if (x->state().hash() != y->state().hash()) {
           return wrong(Cluster::name(a) + " and " + Cluster::name(b) + " differ at applied index " +
                        std::to_string(x->applied().value));
