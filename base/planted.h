@@ -42,6 +42,17 @@ enum class PlantedBug : uint8_t {
   kAlarmStays,             // NOSPACE is not disarmed when there is room again
   kLevelRaisedEarly,       // the feature level rises while a member runs an older release
   kReplacementForgotten,   // a leader that was restarted does not finish a replacement
+  kDurableTooFar,          // a sync counts for log writes that were submitted after it
+  kTxnWithoutBarrier,      // a read-only txn is served without a barrier
+  kHistoryEndsShort,       // the last record of a scan for watchers is lost
+  kAuthAnsweredEarly,      // a change of permissions is answered before it is applied
+  kDisarmNotForwarded,     // a follower cannot disarm an alarm
+  kHashBeforeCheckpoint,   // a revision is hashed before it is in the segments
+  kMoveAnsweredEarly,      // MoveLeader is answered before the other member leads
+  kPublishedOnce,          // a member that could not publish its attributes does not retry
+  kRepairGoesBack,         // damaged files are replaced by a state older than the applied one
+  kSendFailureUntold,      // Raft is not told that a snapshot could not be sent
+  kReceiverStaysBusy,      // a member refuses every snapshot after its first
 
   // The operator's: kPlantedRules.
   kOperatorTwoChanges,           // a change of the members begins while another one is under way
@@ -116,6 +127,17 @@ constexpr PlantedName kPlantedNames[] = {
     {PlantedBug::kAlarmStays, "alarm_stays"},
     {PlantedBug::kLevelRaisedEarly, "level_raised_early"},
     {PlantedBug::kReplacementForgotten, "replacement_forgotten"},
+    {PlantedBug::kDurableTooFar, "durable_too_far"},
+    {PlantedBug::kTxnWithoutBarrier, "txn_without_barrier"},
+    {PlantedBug::kHistoryEndsShort, "history_ends_short"},
+    {PlantedBug::kAuthAnsweredEarly, "auth_answered_early"},
+    {PlantedBug::kDisarmNotForwarded, "disarm_not_forwarded"},
+    {PlantedBug::kHashBeforeCheckpoint, "hash_before_checkpoint"},
+    {PlantedBug::kMoveAnsweredEarly, "move_answered_early"},
+    {PlantedBug::kPublishedOnce, "published_once"},
+    {PlantedBug::kRepairGoesBack, "repair_goes_back"},
+    {PlantedBug::kSendFailureUntold, "send_failure_untold"},
+    {PlantedBug::kReceiverStaysBusy, "receiver_stays_busy"},
 };
 
 // The safety rules of operator/plan/README.md, for operator_planted_rules.

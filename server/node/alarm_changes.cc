@@ -1,5 +1,6 @@
 #include "server/node/alarm_changes.h"
 
+#include "base/planted.h"
 #include "base/text.h"
 
 namespace fairlead::node {
@@ -9,8 +10,9 @@ void AlarmChanges::change(state::AlarmAction action, state::Alarm alarm, AlarmDo
     replica_.post([done = std::move(done)] { done(Status(), {}); });
     return;
   }
+  const bool stays_here = PLANTED(kDisarmNotForwarded) && action != state::AlarmAction::kActivate;
   proposals_.propose_entry(
-      state::kEntryAlarm, state::encode_alarm({action, alarm}), OnFollower::kForward,
+      state::kEntryAlarm, state::encode_alarm({action, alarm}), stays_here ? OnFollower::kFail : OnFollower::kForward,
       [this, action, alarm, done = std::move(done)](const Status& status, const mvcc::ApplyResult*) {
         std::vector<state::Alarm> out;
         if (status.is_ok() && (action == state::AlarmAction::kActivate || last_change_ == replica_.state().applied()))

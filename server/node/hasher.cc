@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/planted.h"
 #include "server/mvcc/errors.h"
 
 namespace fairlead::node {
@@ -34,7 +35,8 @@ void Hasher::hash_kv(int64_t revision, HashDone done) {
   job->reply.kv.hash_revision = revision <= 0 ? job->reply.revision : revision;
   job->deadline = replica_.now() + replica_.config.request_timeout();
   job->done = std::move(done);
-  if (job->reply.kv.hash_revision <= replica_.store->state().revision) return run(std::move(job));
+  if (job->reply.kv.hash_revision <= replica_.store->state().revision || PLANTED(kHashBeforeCheckpoint))
+    return run(std::move(job));
   job->pin = replica_.keyspace().pin(std::max<int64_t>(job->compact, 1));
   waiting_.push_back(std::move(job));
   checkpointer_.request();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "base/planted.h"
 #include "base/text.h"
 
 namespace fairlead::node {
@@ -37,7 +38,7 @@ void Leadership::move_leader(MemberId to, Done done) {
   else if (to != replica_.id())
     refused = replica_.raft->transfer_leader(to);  // another one is under way
   bool wait = refused.is_ok() && to != replica_.id();
-  if (wait) {
+  if (wait && !PLANTED(kMoveAnsweredEarly)) {
     moves_.emplace_back(to, std::move(done));
     return replica_.schedule_iteration();
   }

@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "base/failpoint.h"
+#include "base/planted.h"
 
 namespace fairlead::node {
 
@@ -34,7 +35,7 @@ void LogWriter::on_durable(raft::WriteSeq upto) {
   while (!in_flight_.empty() && in_flight_.front().first <= upto) in_flight_.pop_front();
   FAILPOINT(raftAfterSave);
   replica_.marks.durable(upto, replica_.now());
-  replica_.raft->log_durable(upto);
+  replica_.raft->log_durable(PLANTED(kDurableTooFar) && !in_flight_.empty() ? in_flight_.back().first : upto);
 }
 
 void LogWriter::read_old_entries(const raft::ReadLogRequest& request) {

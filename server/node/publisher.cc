@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/failpoint.h"
+#include "base/planted.h"
 #include "base/text.h"
 
 namespace fairlead::node {
@@ -25,7 +26,7 @@ void Publisher::publish() {
   self.start_counter = replica_.start_guard->counter();
   proposals_.propose_entry(state::kEntryAttributes, state::encode_member(self), OnFollower::kForward,
                            [this](const Status& status, const mvcc::ApplyResult*) {
-                             if (replica_.stopping) return;
+                             if (replica_.stopping || PLANTED(kPublishedOnce)) return;
                              if (!status.is_ok()) {
                                replica_.logger().warn("could not publish this member to the cluster; trying again",
                                                       {{"error", status.message()}});

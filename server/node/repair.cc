@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/codec.h"
+#include "base/planted.h"
 #include "base/text.h"
 
 namespace fairlead::node {
@@ -139,7 +140,8 @@ void Repair::tell_alone() {
 }
 
 bool Repair::takes(Index applied) const {
-  return asked_.value != 0 && applied >= replica_.state().applied() && !replica_.raft->is_leader();
+  return asked_.value != 0 && (applied >= replica_.state().applied() || PLANTED(kRepairGoesBack)) &&
+         !replica_.raft->is_leader();
 }
 
 // The next offer is of the state as of after the question: nothing is applied here until it has come.

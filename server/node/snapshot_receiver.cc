@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/codec.h"
+#include "base/planted.h"
 
 namespace fairlead::node {
 
@@ -174,7 +175,7 @@ void SnapshotReceiver::install() {
 }
 
 void SnapshotReceiver::installed() {
-  installing_ = false;
+  if (!PLANTED(kReceiverStaysBusy)) installing_ = false;
   if (io::Nanos began = std::exchange(began_, -1); began >= 0) {
     end_of_receiving(true);
     replica_.stats.snapshots_from[sender_].seconds.observe(static_cast<double>(replica_.now() - began) / 1e9);

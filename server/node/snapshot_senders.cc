@@ -8,6 +8,7 @@
 
 #include "base/codec.h"
 #include "base/lifetime.h"
+#include "base/planted.h"
 #include "base/text.h"
 #include "server/node/snapshot_protocol.h"
 
@@ -167,7 +168,7 @@ void SnapshotSenders::Sender::finish(bool sent, const std::string& why, Index th
                            {{"to", hex(to_.value)}, {"to-name", replica_.name_of(to_)}, {"error", why}});
     if (there >= info_.applied && there)
       replica_.raft->snapshot_sent(to_, there);
-    else
+    else if (!PLANTED(kSendFailureUntold))
       replica_.raft->snapshot_failed(to_);
   }
   info_ = {};  // the pin

@@ -2,12 +2,15 @@
 
 #include <string>
 
+#include "base/planted.h"
+
 namespace fairlead::node {
 
 void Users::change(const state::Caller& caller, const state::AuthChange& change, AuthDone done) {
   const std::string payload = state::auth_payload(caller, change);
   if (payload.size() > replica_.config.request_bytes_max)
     return replica_.post([done = std::move(done)] { done(err_request_too_large(), Index()); });
+  if (PLANTED(kAuthAnsweredEarly)) replica_.post([done] { done(Status(), Index()); });
   proposals_.propose_entry(state::kEntryAuth, payload, OnFollower::kForward,
                            [this, done = std::move(done)](const Status& status, const mvcc::ApplyResult*) {
                              done(status, status.is_ok() ? replica_.state().applied() : Index());

@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/planted.h"
+
 namespace fairlead::node {
 namespace {
 
@@ -119,6 +121,7 @@ void Watches::scan_records(const mvcc::HistoryRead& read) {
       if (!record.is_ok()) return history_failed(id, record.status());
       records.push_back({std::move(bytes), *record});
     }
+    if (PLANTED(kHistoryEndsShort) && !records.empty()) records.pop_back();
     hub_.feed_scan(id, records, scan->done ? to : scan->next);
   };
   // The hub's end is exclusive, the store's inclusive.

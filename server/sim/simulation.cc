@@ -77,7 +77,7 @@ class Simulation {
 
  private:
   static bool with_disk_trouble(uint64_t seed) {
-    return io::sim::Prng(seed ^ 0xD15C).chance(0.3) || PLANTED(kServeDamaged);
+    return io::sim::Prng(seed ^ 0xD15C).chance(0.3) || PLANTED(kServeDamaged) || PLANTED(kRepairGoesBack);
   }
   static bool with_guests(uint64_t seed) { return io::sim::Prng(seed ^ 0x6E57).chance(0.5); }
   static bool with_lease_checkpoints(uint64_t seed) {
@@ -315,13 +315,14 @@ class Simulation {
       wait(20 * kSecond, [&] { return !asked; });  // the callback refers to this frame
       if (!served) wrong(Cluster::name(m) + " serves no writes, long after faults have stopped");
     }
+    if (!wait_until_published()) wrong("a member does not publish its attributes, long after faults have stopped");
     workload_.stop();
     if (!wait(30 * kSecond, [&] { return workload_.idle(); })) wrong("operations never end");
   }
 
   // Between two steps of a rolling restart.
-  void wait_until_published() {
-    wait(20 * kSecond, [&] {
+  bool wait_until_published() {
+    return wait(20 * kSecond, [&] {
       for (size_t m = 0; m < kMembers; ++m)
         if (in_service(m) && (cluster_.node(m) == nullptr || !cluster_.node(m)->published())) return false;
       return true;
@@ -363,6 +364,8 @@ class Simulation {
                    [this](std::string what) { wrong(std::move(what)); }});
     trials.trace = trace_;
     trials.standstill();
+    trials.replies_out_of_order();
+    trials.move_leader();
   }
 
   // No fault here changes data unseen: damage is refused by its checksum. Whoever is said to differ does not.

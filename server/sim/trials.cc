@@ -132,4 +132,36 @@ void Trials::standstill() {
     world_.wrong("after " + what + " a lease of " + ms(granted->ttl) + " ended after " + ms(end - asked));
 }
 
+// The leader answers the second call first: it validates changes later in an iteration.
+void Trials::replies_out_of_order() {
+  if (!settled()) return;
+  auto fits = std::make_shared<std::optional<bool>>();
+  cluster_->in_turn(members_[prng_.below(members_.size())], [fits](node::Node& node) {
+    state::MemberChange unknown;
+    unknown.kind = state::ChangeKind::kRemove;
+    unknown.id = MemberId(1);
+    node.membership().change(unknown, 0, [](const Status&, const state::MemberChange*) {});
+    node.lessor().time_to_live(state::Caller::cluster(), INT64_MAX, false,
+                               [fits](const Status& status, const node::LeaseTimeToLive* lease) {
+                                 *fits = !status.is_ok() || (lease->ttl == -1 && lease->granted_ttl == 0);
+                               });
+  });
+  if (world_.wait(20 * kSecond, [&] { return fits->has_value(); }) && !**fits)
+    world_.wrong("a lease that was never granted has a TTL");
+}
+
+void Trials::move_leader() {
+  if (!settled()) return;
+  const std::vector<uint64_t> before = starts();
+  const MemberId to = cluster_->node(members_[prng_.below(members_.size())])->member_id();
+  auto truthful = std::make_shared<std::optional<bool>>();
+  cluster_->in_turn(leader_, [to, truthful](node::Node& node) {
+    node.leadership().move_leader(
+        to, [to, truthful, &node](const Status& status) { *truthful = !status.is_ok() || node.raft().leader() == to; });
+  });
+  if (!world_.wait(20 * kSecond, [&] { return truthful->has_value() || starts() != before; }))
+    return world_.wrong("MoveLeader is not answered");
+  if (!truthful->value_or(true)) world_.wrong("MoveLeader succeeds, but another member leads");
+}
+
 }  // namespace fairlead::sim

@@ -22,6 +22,8 @@ class Trials {
   Trials(Cluster* cluster, Counters* counters, World world);
 
   void standstill();
+  void move_leader();  // is answered, and with success only when the other member leads
+  void replies_out_of_order();  // each call to the leader gets its own
   bool trace = false;
 
  private:
