@@ -16,7 +16,7 @@ void Applier::on_committed(raft::Entries entries) {
   queue_.push_back({std::move(entries), replica_.now()});
 }
 
-// For a heartbeat interval at most. Raft goes on committing meanwhile, and reads and lease renewals wait for each entry.
+// For a heartbeat interval at most: Raft goes on committing, and reads and lease renewals wait for each entry.
 bool Applier::yields_to_watchers() const {
   return hooks_.backlog_full() && replica_.now() - queue_.front().at < replica_.config.heartbeat_interval;
 }

@@ -1,6 +1,6 @@
 // A snapshot from the leader to a member that lags behind its log: files of a pinned manifest over a connection of
 // their own, asked for piece by piece by the receiver, which makes the transfer flow-controlled and resumable: after a
-// broken connection the receiver goes on where it was as long as the sender offers the same manifest.
+// broken connection the receiver goes on where it was. Of another manifest it keeps the files with equal hashes.
 //
 //   sender   -> offer   head: applied, applied term, sender's term; body: shared manifest
 //   receiver -> want    head: file, offset; several at once, answered in order

@@ -1,5 +1,5 @@
-// A member's network that shows each Raft message to a test before the member reads it. The test may deliver it at once,
-// late, twice, changed or never. Other frames pass unchanged.
+// A member's network that shows each Raft message to a test before the member reads it. The test may deliver it at
+// once, late, twice, changed or never. Other frames pass unchanged.
 #pragma once
 
 #include <functional>
