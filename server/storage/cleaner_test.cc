@@ -224,7 +224,7 @@ TEST(Cleaner, AFailedWriteIsAbandonedAndTriedAgain) {
   disk.fail_syncs = 1000;
   member.may_swap = true;
   member.process.advance(5 * io::kSecond);
-  EXPECT_NE(member.status.message().find("fatal"), std::string::npos) << member.status.to_string();
+  EXPECT_EQ(member.status.code(), kFatal) << member.status.to_string();
 }
 
 TEST(Cleaner, KeepsItsPaceAndOneManifestASecond) {

@@ -227,7 +227,7 @@ TEST(Store, FailedSegmentWriteIsAbandonedAndRetried) {
   disk.fail_writes = 1;
   Status s = member.checkpoint(m, tail);
   EXPECT_FALSE(s.is_ok());
-  EXPECT_EQ(s.message().find("fatal"), std::string::npos);
+  EXPECT_EQ(s.code(), Code::kResourceExhausted) << s.to_string();
   EXPECT_TRUE(disk.files("seg-").empty());
   ASSERT_TRUE(member.checkpoint(m, tail).is_ok());
   expect_holds(member, m);
@@ -235,7 +235,7 @@ TEST(Store, FailedSegmentWriteIsAbandonedAndRetried) {
   auto empty = std::make_shared<mvcc::FrozenTail>();
   empty->revision = m.revision;
   s = member.checkpoint(m, empty);
-  EXPECT_NE(s.message().find("fatal"), std::string::npos) << s.to_string();
+  EXPECT_EQ(s.code(), kFatal) << s.to_string();
 }
 
 TEST(Store, LostOrOlderLogIsRefused) {
