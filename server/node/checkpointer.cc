@@ -10,6 +10,7 @@
 namespace fairlead::node {
 namespace {
 constexpr size_t kLogSegmentsMax = 64;  // each is a file, and an open descriptor
+static_assert(storage::kLevelDeadParts == state::kLevelReplace, "storage cannot include the list of levels");
 }
 
 void Checkpointer::start(io::Nanos now) {

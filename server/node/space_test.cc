@@ -316,6 +316,7 @@ void damage(TestCluster& cluster, size_t member) {
     checkpoint.applied = store->state().applied;
     checkpoint.applied_term = store->state().applied_term;
     checkpoint.config = store->state().config;
+    checkpoint.feature_level = store->state().feature_level;
     checkpoint.log_position = log.log->durable_position();
     checkpoint.tail = tail;
     store->checkpoint(checkpoint, [&](Status s) {

@@ -18,7 +18,7 @@ namespace fairlead::state {
 
 constexpr uint32_t kLevelFirst = 0;     // release 0aa57c2
 constexpr uint32_t kLevelIdentity = 1;  // terms name their leader; peers tell their starts, and ask for state
-constexpr uint32_t kLevelReplace = 2;   // ReplaceMember
+constexpr uint32_t kLevelReplace = 2;   // ReplaceMember; dead lists in parts
 constexpr uint32_t kLevelNewest = kLevelReplace;
 
 // Payload of kEntryFeatureLevel.

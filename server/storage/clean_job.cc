@@ -148,8 +148,8 @@ Result<std::vector<SegmentInfo>> CleanJob::with_new_deaths(const std::vector<Seg
   std::vector<SegmentInfo> outputs = outputs_;
   DeadList fresh;
   for (size_t i = 0; i < inputs_now.size(); ++i) {
-    const DeadRef &then = inputs_[i].info.dead, &now = inputs_now[i].dead;
-    if (now.file == then.file && now.offset == then.offset) continue;
+    const DeadRefs &then = inputs_[i].info.dead, &now = inputs_now[i].dead;
+    if (now.count() == then.count()) continue;  // a list only grows
     ASSIGN_OR_RETURN(DeadList dead, read_dead_list(*core_->world_.disk, core_->dir_, now));
     std::set_difference(dead.begin(), dead.end(), inputs_[i].dead.begin(), inputs_[i].dead.end(),
                         std::back_inserter(fresh));
@@ -162,8 +162,8 @@ Result<std::vector<SegmentInfo>> CleanJob::with_new_deaths(const std::vector<Seg
     auto from = std::lower_bound(fresh.begin(), fresh.end(), s.first);
     auto to = std::upper_bound(from, fresh.end(), s.last);
     if (from == to) continue;
-    s.dead = file.add(DeadList(from, to));
-    s.dead_bytes = s.size_bytes / s.records * s.dead.count;
+    s.dead.parts = {file.add(DeadList(from, to))};
+    s.dead_bytes = s.size_bytes / s.records * s.dead.count();
   }
   ASSIGN_OR_RETURN(DeadFileInfo info, file.finish(*core_->world_.disk, core_->dir_));
   manifest_.shared.dead_files.push_back(info);

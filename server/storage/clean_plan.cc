@@ -29,13 +29,13 @@ std::optional<CleanPlan> deadest(const Segments& all, uint64_t output_bytes_max,
                                  const auto& eligible) {
   size_t best = all.size();
   for (size_t i = 0; i < all.size(); ++i)
-    if (eligible(all[i]) && all[i].dead.count > 0 && (best == all.size() || deader(all[i], all[best]))) best = i;
+    if (eligible(all[i]) && all[i].dead.count() > 0 && (best == all.size() || deader(all[i], all[best]))) best = i;
   if (best == all.size()) return std::nullopt;
   size_t from = best, to = best + 1;
   uint64_t live = live_bytes(all[best]);
   auto joins = [&](size_t i) {
     const SegmentInfo& s = all[i];
-    return s.kind == all[best].kind && eligible(s) && s.dead.count > 0 &&
+    return s.kind == all[best].kind && eligible(s) && s.dead.count() > 0 &&
            s.dead_bytes * 100 >= percent * s.size_bytes && live + live_bytes(s) <= output_bytes_max;
   };
   for (bool more = true; more;) {

@@ -43,7 +43,7 @@ SegmentInfo segment(uint64_t number, uint64_t size, uint64_t dead, SegmentKind k
   s.size_bytes = size;
   s.records = 100;
   s.dead_bytes = dead;
-  s.dead.count = dead == 0 ? 0 : 10;
+  if (dead != 0) s.dead.parts = {{.count = 10}};
   return s;
 }
 
@@ -151,6 +151,29 @@ TEST(Cleaner, WhatDiesDuringTheCopyIsCarriedOver) {
   EXPECT_EQ(member.store->stats().dead_records, 0u);
 }
 
+TEST(Cleaner, DeadListsMayGrowAndBeMergedDuringTheCopy) {
+  for (size_t deaths : {1u, 2u, 60u}) {
+    FakeDisk disk;
+    Model m;
+    CleanedMember member(&disk);
+    for (int round = 0; round < 6; ++round) ASSERT_TRUE(member.checkpoint(m, step(m, 40, round)).is_ok());
+    split_dead_lists(member, m);
+    member.may_swap = false;
+    member.cleaner.round([] {});
+    member.process.advance(20 * io::kSecond);
+    ASSERT_TRUE(member.cleaner.stats().running);
+    ASSERT_TRUE(member.checkpoint(m, thin_out(m, deaths)).is_ok());
+    member.may_swap = true;
+    member.process.advance(1 * io::kSecond);
+    expect_holds(member, m);
+    member.settle();
+    member.cleaner.round([] {});
+    member.settle();
+    expect_holds(member, m);
+    EXPECT_TRUE(disk.files("/dead-").empty());
+  }
+}
+
 TEST(Cleaner, PinsKeepOldFilesReadable) {
   FakeDisk disk;
   Model m;
@@ -196,7 +219,7 @@ TEST(Cleaner, DamageIsNotCopiedOn) {
   for (int round = 0; round < 6; ++round) ASSERT_TRUE(member.checkpoint(m, step(m, 30, round)).is_ok());
   std::string victim;
   for (const auto& s : member.store->pin_manifest().segments)
-    if (victim.empty() && s.dead.count > 0) victim = kDir + "/" + segment_file_name(s.number);
+    if (victim.empty() && s.dead.count() > 0) victim = kDir + "/" + segment_file_name(s.number);
   disk.damage(victim, 64 + 30, 0x10);
   member.settle();
   EXPECT_TRUE(disk.files(victim).size() == 1) << "it stays as it is, for whoever looks at it";

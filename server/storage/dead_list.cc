@@ -1,6 +1,8 @@
 #include "server/storage/dead_list.h"
 
 #include <algorithm>
+#include <map>
+#include <utility>
 
 #include "base/codec.h"
 #include "base/crc32c.h"
@@ -23,9 +25,8 @@ DeadList merge(const DeadList& a, const DeadList& b) {
   return out;
 }
 
-Result<DeadList> read_dead_list(io::Disk& disk, const std::string& dir, const DeadRef& ref, Damages* damages) {
+Result<DeadList> read_dead_part(io::Disk& disk, const std::string& dir, const DeadRef& ref, Damages* damages) {
   DeadList out;
-  if (ref.file == 0) return out;
   const std::string path = dir + "/" + dead_file_name(ref.file);
   auto damage = [&](const std::string& what) {
     if (damages) damages->note(path, ref.offset, "dead list " + what);
@@ -52,6 +53,34 @@ Result<DeadList> read_dead_list(io::Disk& disk, const std::string& dir, const De
   }
   if (!in.ok() || !in.at_end()) return damage("does not parse");
   return out;
+}
+
+Result<DeadList> read_dead_list(io::Disk& disk, const std::string& dir, const DeadRefs& refs, Damages* damages) {
+  DeadList out;
+  // Newer parts tend to be shorter: the long ones are copied least.
+  for (auto ref = refs.parts.rbegin(); ref != refs.parts.rend(); ++ref) {
+    ASSIGN_OR_RETURN(DeadList part, read_dead_part(disk, dir, *ref, damages));
+    out = out.empty() ? std::move(part) : merge(out, part);
+  }
+  return out;
+}
+
+std::set<uint64_t> dead_files_to_merge(const std::vector<SegmentInfo>& segments, uint64_t fresh) {
+  std::map<uint64_t, uint64_t> weights;
+  uint64_t total = fresh;
+  for (const SegmentInfo& s : segments)
+    for (const DeadRef& part : s.dead.parts) {
+      weights[part.file] += part.count;
+      total += part.count;
+    }
+  std::multimap<uint64_t, uint64_t, std::greater<>> heaviest_first;
+  for (const auto& [file, weight] : weights) heaviest_first.emplace(weight, file);
+  std::set<uint64_t> files;
+  for (const auto& [weight, file] : heaviest_first) {
+    total -= weight;
+    if (!files.empty() || weight <= total) files.insert(file);
+  }
+  return files;
 }
 
 DeadFileWriter::DeadFileWriter(uint64_t number) : number_(number) {

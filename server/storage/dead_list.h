@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -20,7 +21,15 @@ bool contains(const DeadList& list, Place place);
 // Sorted union.
 DeadList merge(const DeadList& a, const DeadList& b);
 
-Result<DeadList> read_dead_list(io::Disk& disk, const std::string& dir, const DeadRef& ref, Damages* damages = nullptr);
+// kDataLoss is the only error.
+Result<DeadList> read_dead_part(io::Disk& disk, const std::string& dir, const DeadRef& ref, Damages* damages = nullptr);
+Result<DeadList> read_dead_list(io::Disk& disk, const std::string& dir, const DeadRefs& refs,
+                                Damages* damages = nullptr);
+
+// The dead files whose parts move into the next one, which has `fresh` new places. A file weighs as many places as
+// `segments` use of it. Each file that stays outweighs all lighter ones together, so n places lie in at most
+// log2(n) + 1 files. A place moves only into a file of at least twice the weight, which bounds how often it is written.
+std::set<uint64_t> dead_files_to_merge(const std::vector<SegmentInfo>& segments, uint64_t fresh);
 
 // Collects the lists of one dead-N file, then writes and syncs it.
 class DeadFileWriter {

@@ -5,6 +5,7 @@
 #include <cstring>
 #include <set>
 
+#include "base/check.h"
 #include "base/codec.h"
 #include "base/crc32c.h"
 
@@ -32,25 +33,60 @@ Sha256 take_hash(Reader& in) {
   return hash;
 }
 
-void put_segment(std::string& out, const SegmentInfo& s) {
+uint16_t format_at(uint32_t feature_level) {
+  if (feature_level >= kLevelDeadParts) return kManifestFormatDeadParts;
+  return feature_level == 0 ? kManifestFormat : kManifestFormatLevels;
+}
+
+void put_dead(std::string& out, const DeadRefs& dead, uint16_t format) {
+  if (format < kManifestFormatDeadParts) {
+    CHECK(dead.parts.size() <= 1, "the feature level of a store does not fall");
+    const DeadRef ref = dead.parts.empty() ? DeadRef() : dead.parts.front();
+    for (uint64_t v : {ref.file, ref.offset, ref.length, ref.count}) put_fixed<uint64_t>(out, v);
+    put_fixed<uint32_t>(out, ref.crc);
+    return;
+  }
+  put_varint(out, dead.parts.size());
+  for (const DeadRef& ref : dead.parts) {
+    for (uint64_t v : {ref.file, ref.offset, ref.length, ref.count}) put_varint(out, v);
+    put_fixed<uint32_t>(out, ref.crc);
+  }
+}
+
+DeadRefs take_dead(Reader& in, uint16_t format) {
+  DeadRefs dead;
+  DeadRef ref;
+  if (format < kManifestFormatDeadParts) {
+    for (uint64_t* v : {&ref.file, &ref.offset, &ref.length, &ref.count}) *v = in.fixed<uint64_t>();
+    ref.crc = in.fixed<uint32_t>();
+    if (ref.file != 0) dead.parts.push_back(ref);
+    return dead;
+  }
+  for (uint64_t left = in.varint(); left > 0 && in.ok(); --left) {
+    for (uint64_t* v : {&ref.file, &ref.offset, &ref.length, &ref.count}) *v = in.varint();
+    ref.crc = in.fixed<uint32_t>();
+    dead.parts.push_back(ref);
+  }
+  return dead;
+}
+
+void put_segment(std::string& out, const SegmentInfo& s, uint16_t format) {
   put_fixed<uint8_t>(out, static_cast<uint8_t>(s.kind));
   for (uint64_t v : {s.number, s.random_id, s.size_bytes, s.first.major, s.first.minor, s.last.major, s.last.minor,
                      s.records, s.dead_bytes})
     put_fixed<uint64_t>(out, v);
   put_hash(out, s.hash);
-  for (uint64_t v : {s.dead.file, s.dead.offset, s.dead.length, s.dead.count}) put_fixed<uint64_t>(out, v);
-  put_fixed<uint32_t>(out, s.dead.crc);
+  put_dead(out, s.dead, format);
 }
 
-SegmentInfo take_segment(Reader& in) {
+SegmentInfo take_segment(Reader& in, uint16_t format) {
   SegmentInfo s;
   s.kind = static_cast<SegmentKind>(in.fixed<uint8_t>());
   for (uint64_t* v : {&s.number, &s.random_id, &s.size_bytes, &s.first.major, &s.first.minor, &s.last.major,
                       &s.last.minor, &s.records, &s.dead_bytes})
     *v = in.fixed<uint64_t>();
   s.hash = take_hash(in);
-  for (uint64_t* v : {&s.dead.file, &s.dead.offset, &s.dead.length, &s.dead.count}) *v = in.fixed<uint64_t>();
-  s.dead.crc = in.fixed<uint32_t>();
+  s.dead = take_dead(in, format);
   return s;
 }
 
@@ -67,8 +103,12 @@ Status check_rules(const SharedManifest& m) {
     if (s.last < s.first || s.records == 0) return impossible("segment without records");
     if (last != nullptr && (s.kind < last->kind || (s.kind == last->kind && s.first <= last->last)))
       return impossible("segments that overlap or are out of order");
-    if (s.dead.count > s.records) return impossible("more dead records than records");
-    if (s.dead.file != 0 && !dead_files.count(s.dead.file)) return impossible("dead list in a file that is not listed");
+    uint64_t alive = s.records;
+    for (const DeadRef& part : s.dead.parts) {
+      if (part.count > alive) return impossible("more dead records than records");
+      if (!dead_files.count(part.file)) return impossible("dead list in a file that is not listed");
+      alive -= part.count;
+    }
     last = &s;
   }
   return {};
@@ -79,9 +119,16 @@ Status check_rules(const SharedManifest& m) {
 std::string segment_file_name(uint64_t number) { return file_name("seg", number); }
 std::string dead_file_name(uint64_t number) { return file_name("dead", number); }
 
+uint64_t DeadRefs::count() const {
+  uint64_t sum = 0;
+  for (const DeadRef& part : parts) sum += part.count;
+  return sum;
+}
+
 std::string SharedManifest::encode() const {
   std::string out;
-  put_fixed<uint16_t>(out, feature_level == 0 ? kManifestFormat : kManifestFormatLevels);
+  const uint16_t format = format_at(feature_level);
+  put_fixed<uint16_t>(out, format);
   put_fixed<uint32_t>(out, feature_level);
   put_fixed<uint64_t>(out, applied.value);
   put_fixed<uint64_t>(out, applied_term.value);
@@ -90,7 +137,7 @@ std::string SharedManifest::encode() const {
   put_fixed<int64_t>(out, compact_revision);
   put_fixed<int64_t>(out, base_revision);
   put_varint(out, segments.size());
-  for (const auto& s : segments) put_segment(out, s);
+  for (const auto& s : segments) put_segment(out, s, format);
   put_varint(out, dead_files.size());
   for (const auto& f : dead_files) {
     put_fixed<uint64_t>(out, f.number);
@@ -104,7 +151,7 @@ Result<SharedManifest> SharedManifest::decode(std::string_view raw) {
   Reader in(raw);
   SharedManifest m;
   auto format = in.fixed<uint16_t>();
-  if (in.ok() && format != kManifestFormat && format != kManifestFormatLevels)
+  if (in.ok() && (format < kManifestFormat || format > kManifestFormatDeadParts))
     return failed_precondition("manifest: format " + std::to_string(format) +
                                " is unknown to this version: start a newer one");
   m.feature_level = in.fixed<uint32_t>();
@@ -116,7 +163,7 @@ Result<SharedManifest> SharedManifest::decode(std::string_view raw) {
   m.base_revision = in.fixed<int64_t>();
   uint64_t n = in.varint();
   if (n > kSegmentsMax) return impossible("too many segments");
-  for (uint64_t i = 0; i < n && in.ok(); ++i) m.segments.push_back(take_segment(in));
+  for (uint64_t i = 0; i < n && in.ok(); ++i) m.segments.push_back(take_segment(in, format));
   n = in.varint();
   if (n > kSegmentsMax) return impossible("too many dead files");
   for (uint64_t i = 0; i < n && in.ok(); ++i) {
@@ -127,6 +174,7 @@ Result<SharedManifest> SharedManifest::decode(std::string_view raw) {
     m.dead_files.push_back(f);
   }
   if (!in.ok() || !in.at_end()) return impossible("does not parse");
+  if (format > format_at(m.feature_level)) return impossible("format that its feature level does not allow");
   RETURN_IF_ERROR(check_rules(m));
   return m;
 }

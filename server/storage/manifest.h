@@ -24,6 +24,9 @@ using Sha256 = std::array<unsigned char, 32>;
 // same.
 constexpr uint16_t kManifestFormat = 1;
 constexpr uint16_t kManifestFormatLevels = 2;
+// From this feature level on (state/feature_level.h) a dead list may have several parts, which takes a third format.
+constexpr uint32_t kLevelDeadParts = 2;
+constexpr uint16_t kManifestFormatDeadParts = 3;
 
 // A place on the line that a segment covers: (main, sub) for keys, (applied index, n) for side state.
 struct Place {
@@ -36,13 +39,19 @@ inline Place place_of(mvcc::SidePosition p) { return {p.applied, p.n}; }
 
 enum class SegmentKind : uint8_t { kKeys = 1, kSide = 2 };
 
-// Where the list of a segment's dead records lies. file 0 = no dead records.
+// Where one part of a dead list lies.
 struct DeadRef {
   uint64_t file = 0;
   uint64_t offset = 0;
   uint64_t length = 0;
   uint64_t count = 0;
   uint32_t crc = 0;
+};
+
+// The dead list of a segment. No place is in two parts.
+struct DeadRefs {
+  std::vector<DeadRef> parts;  // oldest first; at most one below kLevelDeadParts
+  uint64_t count() const;      // of dead records
 };
 
 struct SegmentInfo {
@@ -54,7 +63,7 @@ struct SegmentInfo {
   uint64_t records = 0;
   uint64_t dead_bytes = 0;  // estimate: dead records x mean record size
   Sha256 hash{};
-  DeadRef dead;
+  DeadRefs dead;
 };
 
 struct DeadFileInfo {

@@ -94,10 +94,11 @@ StoreStats Store::stats() const {
     ++out.segments;
     out.bytes += s.size_bytes;
     out.records += s.records;
-    out.dead_records += s.dead.count;
+    out.dead_records += s.dead.count();
     out.dead_bytes += s.dead_bytes;
   }
   for (const DeadFileInfo& f : core_->manifest_.shared.dead_files) out.bytes += f.size_bytes;
+  out.dead_files = core_->manifest_.shared.dead_files.size();
   out.checkpoints = core_->checkpoints_;
   out.checkpoint_seconds_sum = core_->checkpoint_seconds_;
   out.block_reads = core_->block_reads_.load();

@@ -125,6 +125,7 @@ struct StoreStats {
   uint64_t records = 0;
   uint64_t dead_records = 0;
   uint64_t dead_bytes = 0;  // estimate
+  uint64_t dead_files = 0;
   uint64_t checkpoints = 0;
   uint64_t block_reads = 0;
   double checkpoint_seconds_sum = 0;

@@ -1,5 +1,6 @@
 // Writing a checkpoint: docs/formats/segments.md, "Life of a checkpoint".
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <optional>
 #include <set>
@@ -43,7 +44,9 @@ class CheckpointJob {
   std::shared_ptr<SegmentList> take_list() { return std::move(list_); }
 
  private:
-  // With directories, dead lists and both manifests.
+  bool lists_in_parts() const { return args_.feature_level >= kLevelDeadParts; }
+
+  // With directories, dead lists (should all be merged) and both manifests.
   uint64_t bytes_needed() const {
     const mvcc::FrozenTail& tail = *args_.tail;
     uint64_t bytes = kRoomBesides + tail.bytes + tail.bytes / 8 + 4 * (tail.dead_keys.size() + tail.dead_side.size());
@@ -63,13 +66,11 @@ class CheckpointJob {
     RETURN_IF_ERROR(merge_dead(side, dead_side));
     RETURN_IF_ERROR(write_keys(keys));
     RETURN_IF_ERROR(write_side(side));
-    RETURN_IF_ERROR(write_dead_file());
 
     SharedManifest& m = manifest_.shared;
     m.segments = std::move(keys);
     m.segments.insert(m.segments.end(), side.begin(), side.end());
-    for (SegmentInfo& s : m.segments)
-      if (auto it = new_dead_.find(s.number); it != new_dead_.end()) s.dead = it->second;
+    RETURN_IF_ERROR(write_dead_file(m));
     drop_unused_dead_files(m);
     m.applied = args_.applied;
     m.applied_term = args_.applied_term;
@@ -133,7 +134,7 @@ class CheckpointJob {
     return {};
   }
 
-  // New lists for the segments that lost records. A segment without live records goes.
+  // New parts for the segments that lost records. A segment without live records goes.
   Status merge_dead(std::vector<SegmentInfo>& segments, std::vector<Place> dead) {
     std::sort(dead.begin(), dead.end());
     std::vector<SegmentInfo> kept;
@@ -153,7 +154,14 @@ class CheckpointJob {
           return internal_error(segment_file_name(s.number) + " has " + std::to_string(s.records) + " records, and " +
                                 std::to_string(merged.size()) + " of them are said to be dead");
         s.dead_bytes = s.size_bytes / s.records * merged.size();
-        lists_.push_back({s.number, std::move(merged)});
+        if (lists_in_parts()) {
+          DeadList fresh;
+          std::set_difference(from, to, old.begin(), old.end(), std::back_inserter(fresh));
+          if (!fresh.empty()) new_parts_[s.number] = std::move(fresh);
+        } else {
+          s.dead = {};
+          new_parts_[s.number] = std::move(merged);
+        }
       }
       kept.push_back(s);
     }
@@ -188,15 +196,34 @@ class CheckpointJob {
     return true;
   }
 
-  Status write_dead_file() {
-    if (lists_.empty()) return {};
+  Status write_dead_file(SharedManifest& m) {
+    if (new_parts_.empty()) return {};
+    uint64_t fresh = 0;
+    for (const auto& [segment, part] : new_parts_) fresh += part.size();
+    const std::set<uint64_t> merged = lists_in_parts() ? dead_files_to_merge(m.segments, fresh) : std::set<uint64_t>();
     const uint64_t number = core_->take_number();
     written_.push_back(core_->dir_ + "/" + dead_file_name(number));
     DeadFileWriter writer(number);
-    for (const auto& [segment, list] : lists_) new_dead_[segment] = writer.add(list);
+    for (SegmentInfo& s : m.segments) {
+      const DeadList part = merge(take_parts(s.dead, merged), new_parts_[s.number]);
+      if (!part.empty()) s.dead.parts.push_back(writer.add(part));
+    }
     ASSIGN_OR_RETURN(DeadFileInfo info, writer.finish(*core_->world_.disk, core_->dir_));
-    manifest_.shared.dead_files.push_back(info);
+    m.dead_files.push_back(info);
     return {};
+  }
+
+  // Removes the parts that lie in `files` and returns their places. A damaged part is noted and stays where it is: the
+  // checkpoint does not need it.
+  DeadList take_parts(DeadRefs& dead, const std::set<uint64_t>& files) const {
+    DeadList places;
+    std::erase_if(dead.parts, [&](const DeadRef& ref) {
+      if (!files.contains(ref.file)) return false;
+      const Result<DeadList> part = read_dead_part(*core_->world_.disk, core_->dir_, ref, core_->damages_.get());
+      if (part.is_ok()) places = merge(places, *part);
+      return part.is_ok();
+    });
+    return places;
   }
 
   std::shared_ptr<Store::Core> core_;
@@ -205,8 +232,7 @@ class CheckpointJob {
   Manifest manifest_;
   uint64_t id_seed_;
   std::vector<std::string> written_;
-  std::vector<std::pair<uint64_t, DeadList>> lists_;  // segment, its new list
-  std::map<uint64_t, DeadRef> new_dead_;
+  std::map<uint64_t, DeadList> new_parts_;  // by segment
   std::shared_ptr<SegmentList> list_;
   Status status_;
 };
@@ -215,7 +241,8 @@ class CheckpointJob {
 
 void drop_unused_dead_files(SharedManifest& m) {
   std::set<uint64_t> used;
-  for (const SegmentInfo& s : m.segments) used.insert(s.dead.file);
+  for (const SegmentInfo& s : m.segments)
+    for (const DeadRef& part : s.dead.parts) used.insert(part.file);
   std::erase_if(m.dead_files, [&](const DeadFileInfo& f) { return !used.count(f.number); });
 }
 

@@ -207,7 +207,7 @@ SharedManifest Receiver::Core::renumbered() const {
     }
   }
   for (SegmentInfo& s : m.segments)
-    if (s.dead.file != 0) s.dead.file = dead.at(s.dead.file);
+    for (DeadRef& part : s.dead.parts) part.file = dead.at(part.file);
   return m;
 }
 

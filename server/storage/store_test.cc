@@ -63,13 +63,13 @@ TEST(DeadList, RoundTripMergeAndDamage) {
   EXPECT_EQ(merge(a, b), (DeadList{{1, 0}, {1, 5}, {2, 0}, {7, 3}}));
   DeadRef ra = writer.add(a), rb = writer.add(b);
   ASSERT_TRUE(writer.finish(disk, "d").is_ok());
-  EXPECT_EQ(*read_dead_list(disk, "d", ra), a);
-  EXPECT_EQ(*read_dead_list(disk, "d", rb), b);
+  EXPECT_EQ(*read_dead_part(disk, "d", ra), a);
+  EXPECT_EQ(*read_dead_part(disk, "d", rb), b);
   EXPECT_TRUE(contains(a, {1, 5}));
   EXPECT_FALSE(contains(a, {1, 4}));
   disk.damage("d/" + dead_file_name(9), rb.offset + 1, 4);
-  EXPECT_TRUE(read_dead_list(disk, "d", ra).is_ok());
-  EXPECT_EQ(read_dead_list(disk, "d", rb).code(), Code::kDataLoss);
+  EXPECT_TRUE(read_dead_part(disk, "d", ra).is_ok());
+  EXPECT_EQ(read_dead_part(disk, "d", rb).code(), Code::kDataLoss);
 }
 
 // --- start
@@ -510,6 +510,10 @@ TEST(StoreDamage, OneCopyOfTheManifestIsEnough) {
 // --- snapshots
 // -----------------------------------------------------------------------------------------------------------
 
+// With dead lists that are whole, and in parts.
+using StoreFormats = ::testing::TestWithParam<bool>;
+INSTANTIATE_TEST_SUITE_P(SplitDeadLists, StoreFormats, ::testing::Bool());
+
 Status ship(Member& from, Member& to, const SnapshotInfo& snapshot, size_t piece_bytes, size_t spoil_piece,
             std::unique_ptr<Receiver>& receiver) {
   ASSIGN_OR_RETURN(receiver, to.store->receive(snapshot.manifest));
@@ -538,11 +542,12 @@ Status ship(Member& from, Member& to, const SnapshotInfo& snapshot, size_t piece
   return {};
 }
 
-TEST(StoreSnapshot, TravelsAndIsInstalled) {
+TEST_P(StoreFormats, ASnapshotTravelsAndIsInstalled) {
   FakeDisk here, there;
   Model m, old;
   Member from(&here);
   for (int i = 0; i < 3; ++i) ASSERT_TRUE(from.checkpoint(m, step(m, 40, i)).is_ok());
+  if (GetParam()) split_dead_lists(from, m);
   SnapshotInfo snapshot = from.store->snapshot();
   Model at_snapshot = m;
   ASSERT_TRUE(from.checkpoint(m, step(m, 40, 9)).is_ok());  // goes on meanwhile
@@ -585,11 +590,12 @@ TEST(StoreSnapshot, TravelsAndIsInstalled) {
 }
 
 // A newer offer costs the difference: closed files never change.
-TEST(StoreSnapshot, WholeFilesOfAnEarlierOneAreNotSentAgain) {
+TEST_P(StoreFormats, WholeFilesOfAnEarlierSnapshotAreNotSentAgain) {
   FakeDisk here, there;
   Model m;
   Member from(&here);
   for (int i = 0; i < 3; ++i) ASSERT_TRUE(from.checkpoint(m, step(m, 40, i)).is_ok());
+  if (GetParam()) split_dead_lists(from, m);
   OpenArgs args = tiny();
   args.member = MemberId{0xb2};
   Member to(&there, args);
@@ -654,6 +660,10 @@ void expect_one_of(FakeDisk& disk, const OpenArgs& args, std::vector<Model*> mod
   FAIL() << "applied " << member.store->state().applied.value << " is no state that ever was";
 }
 
+// What the checkpoint that is cut does to the dead lists.
+enum class Lists { kRewritten, kSplitFirst, kMerged };
+
+template <Lists kLists>
 bool cut_checkpoint(uint64_t n, End end, uint64_t seed) {
   FakeDisk disk;
   disk.seed = seed;
@@ -662,10 +672,12 @@ bool cut_checkpoint(uint64_t n, End end, uint64_t seed) {
     Member member(&disk);
     EXPECT_TRUE(member.checkpoint(before, step(before, 30, 0)).is_ok());
     EXPECT_TRUE(member.checkpoint(before, step(before, 30, 1)).is_ok());
+    if (kLists == Lists::kMerged) split_dead_lists(member, before);
   }
   disk.power_cut(Keep::kNone);
   Model after = before;
-  auto tail = step(after, 30, 2);
+  if (kLists == Lists::kSplitFirst) after.feature_level = kLevelDeadParts;
+  auto tail = kLists == Lists::kRewritten ? step(after, 30, 2) : thin_out(after, 3);
   bool cut = false, acked = false;
   uint64_t log_acked = before.applied;
   disk.cut_at = disk.mutations + n;
@@ -674,6 +686,7 @@ bool cut_checkpoint(uint64_t n, End end, uint64_t seed) {
     member = std::make_unique<Member>(&disk);
     EXPECT_TRUE(member->status.is_ok()) << member->status.to_string();
     acked = member->checkpoint(after, tail).is_ok();
+    EXPECT_EQ(most_parts(*member), kLists == Lists::kRewritten ? 1u : 2u);
   } catch (const Cut&) {
     cut = true;
   }
@@ -786,6 +799,7 @@ bool cut_install(uint64_t n, End end, uint64_t seed, Member& from, const Snapsho
 }
 
 // A forced round of the cleaner, with a checkpoint in the middle of it: the state is never another than one of the two.
+template <bool kSplitLists>
 bool cut_cleaning(uint64_t n, End end, uint64_t seed) {
   FakeDisk disk;
   disk.seed = seed;
@@ -795,6 +809,7 @@ bool cut_cleaning(uint64_t n, End end, uint64_t seed) {
   {
     Member member(&disk, args);
     for (int round = 0; round < 3; ++round) EXPECT_TRUE(member.checkpoint(before, step(before, 20, round)).is_ok());
+    if (kSplitLists) split_dead_lists(member, before);
   }
   disk.power_cut(Keep::kNone);
   Model after = before;
@@ -860,14 +875,20 @@ size_t enumerate(Scenario scenario) {
   return runs;
 }
 
-TEST(StoreCrash, EveryPointOfACheckpoint) { EXPECT_GT(enumerate(cut_checkpoint), 150u); }
-TEST(StoreCrash, EveryPointOfACleaning) { EXPECT_GT(enumerate(cut_cleaning), 200u); }
+TEST(StoreCrash, EveryPointOfACheckpoint) { EXPECT_GT(enumerate(cut_checkpoint<Lists::kRewritten>), 150u); }
+TEST(StoreCrash, EveryPointOfTheFirstSplitOfDeadLists) {
+  EXPECT_GT(enumerate(cut_checkpoint<Lists::kSplitFirst>), 100u);
+}
+TEST(StoreCrash, EveryPointOfAMergeOfDeadFiles) { EXPECT_GT(enumerate(cut_checkpoint<Lists::kMerged>), 100u); }
+TEST(StoreCrash, EveryPointOfACleaning) { EXPECT_GT(enumerate(cut_cleaning<false>), 200u); }
+TEST(StoreCrash, EveryPointOfACleaningWithSplitDeadLists) { EXPECT_GT(enumerate(cut_cleaning<true>), 200u); }
 TEST(StoreCrash, EveryPointOfAFirstStart) { EXPECT_GT(enumerate(cut_first_start), 40u); }
-TEST(StoreCrash, EveryPointOfAnInstall) {
+TEST_P(StoreFormats, EveryCrashPointOfAnInstall) {
   FakeDisk here;
   Model m;
   Member from(&here);
   for (int i = 0; i < 2; ++i) ASSERT_TRUE(from.checkpoint(m, step(m, 40, i)).is_ok());
+  if (GetParam()) split_dead_lists(from, m);
   SnapshotInfo snapshot = from.store->snapshot();
   EXPECT_GT(enumerate([&](uint64_t n, End end, uint64_t seed) { return cut_install(n, end, seed, from, snapshot, m); }),
             150u);

@@ -86,6 +86,7 @@ struct Loaded : mvcc::IndexLoader {
 struct Model {
   uint64_t applied = 0;
   int64_t revision = 1;
+  uint32_t feature_level = 0;
   std::map<Position, std::string> key_at;     // live flushed records
   std::map<Position, std::string> record_at;  // encoded
   std::map<std::string, Position> newest;
@@ -128,6 +129,22 @@ inline std::shared_ptr<mvcc::FrozenTail> step(Model& m, int puts, int round) {
   return tail;
 }
 
+// A checkpoint in which nothing happens but that so many records die, spread evenly over all segments.
+inline std::shared_ptr<mvcc::FrozenTail> thin_out(Model& m, size_t deaths) {
+  auto tail = std::make_shared<mvcc::FrozenTail>();
+  const size_t stride = m.key_at.size() / deaths;
+  for (auto it = m.key_at.begin(); tail->dead_keys.size() < deaths; std::advance(it, stride - 1)) {
+    tail->dead_keys.push_back(it->first);
+    if (auto newest = m.newest.find(it->second); newest != m.newest.end() && newest->second == it->first)
+      m.newest.erase(newest);
+    m.record_at.erase(it->first);
+    it = m.key_at.erase(it);
+  }
+  tail->revision = m.revision;
+  ++m.applied;
+  return tail;
+}
+
 struct Member {
   explicit Member(FakeDisk* disk, OpenArgs args = tiny()) : process(disk) {
     auto r = Store::open(process.world, args);
@@ -156,6 +173,7 @@ struct Member {
     args.applied = Index{m.applied};
     args.applied_term = Term{1};
     args.config = "config at " + std::to_string(m.applied);
+    args.feature_level = m.feature_level;
     args.log_position = log->durable_position();
     args.tail = std::move(tail);
     store->checkpoint(std::move(args), [&](Status s) { out = s; });
@@ -186,6 +204,19 @@ struct Member {
   std::unique_ptr<Store> store;
   uint64_t seq = 0;
 };
+
+inline size_t most_parts(const Member& member) {
+  size_t most = 0;
+  for (const SegmentInfo& s : member.store->pin_manifest().segments) most = std::max(most, s.dead.parts.size());
+  return most;
+}
+
+// Raises the feature level, and leaves dead lists of several parts.
+inline void split_dead_lists(Member& member, Model& m) {
+  m.feature_level = kLevelDeadParts;
+  for (size_t deaths : {12u, 4u, 2u}) EXPECT_TRUE(member.checkpoint(m, thin_out(m, deaths)).is_ok());
+  EXPECT_GE(most_parts(member), 2u);
+}
 
 inline void expect_holds(Member& member, const Model& m) {
   ASSERT_TRUE(member.status.is_ok()) << member.status.to_string();
