@@ -17,6 +17,20 @@ bool may_be_a_list(const Bytes& in) {
   return decode(in.view(), request).is_ok() && !request.range_end.empty() && !request.count_only;
 }
 
+// Pieces are freed as the client reads them. One buffer would stay whole while less and less of it counts as unread.
+bool goes_in_pieces(const mvcc::RangeResult& result) {
+  if (result.kvs.items.size() >= kPiecesFromKeys) return true;
+  size_t bytes = 0;
+  for (const mvcc::KeyValue& kv : result.kvs.items) bytes += kv.value.size();
+  return bytes > kPieceBytes;
+}
+
+bool goes_in_pieces(const mvcc::TxnResult& read_only) {
+  for (const mvcc::OpResult& op : read_only.results)
+    if (goes_in_pieces(std::get<mvcc::RangeResult>(op.result))) return true;
+  return false;
+}
+
 // What a transaction is about, for the hot keys.
 std::string_view first_key(const mvcc::TxnRequest& txn) {
   if (!txn.compares.empty()) return txn.compares[0].key;
@@ -151,8 +165,7 @@ void KvService::range(net::CallRef call, const Bytes& in) {
       *who, in, request,
       [this, call](const Status& status, const mvcc::RangeResult* result) {
         if (!status.is_ok()) return call->finish(status);
-        if (result->kvs.items.size() < kPiecesFromKeys)
-          return call->reply(encode_range_response(header(result->revision), *result));
+        if (!goes_in_pieces(*result)) return call->reply(encode_range_response(header(result->revision), *result));
         call->reply(std::span<const Bytes>(encode_range_pieces(header(result->revision), *result)));
       },
       std::move(wanted));
@@ -194,11 +207,13 @@ void KvService::txn(net::CallRef call, const Bytes& in) {
   if (!who.is_ok()) return call->finish(who.status());
   if (mvcc::is_read_only(request)) {
     hot_keys_.saw_read(first_key(request));
-    return node_.reads().read_txn(*who, in, std::move(request),
-                                  [this, call](const Status& status, const mvcc::TxnResult* result) {
-                                    if (!status.is_ok()) return call->finish(status);
-                                    call->reply(encode_txn_response(header(result->revision), *result));
-                                  });
+    auto done = [this, call](const Status& status, const mvcc::TxnResult* result) {
+      if (!status.is_ok()) return call->finish(status);
+      if (!goes_in_pieces(*result)) return call->reply(encode_txn_response(header(result->revision), *result));
+      call->reply(std::span<const Bytes>(encode_txn_pieces(header(result->revision), *result)));
+    };
+    auto wanted = [held_by_done = call.get()] { return !held_by_done->done(); };
+    return node_.reads().read_txn(*who, in, std::move(request), std::move(done), wanted);
   }
   hot_keys_.saw_write(first_key(request));
   node_.propose(*who, std::move(request), [this, call](const Status& status, const mvcc::ApplyResult* result) {

@@ -154,6 +154,21 @@ Pieces encode_range_pieces(const Header& h, const mvcc::RangeResult& r) {
   return out;
 }
 
+Pieces encode_txn_pieces(const Header& h, const mvcc::TxnResult& r) {
+  mvcc::TxnResult head;
+  head.succeeded = r.succeeded;
+  Pieces out = {encode(h, head)};
+  for (const mvcc::OpResult& op : r.results) {
+    size_t size = op_body_size(op);
+    char lengths[2 * (1 + kVarintMax)];
+    char* end = store_length(store_length(lengths, 3, lengthed_size(size)), op_field(op), size);
+    out.push_back(Bytes::copy({lengths, static_cast<size_t>(end - lengths)}));
+    const auto& range = std::get<mvcc::RangeResult>(op.result);
+    for (Bytes& piece : encode_range_pieces(inner_header_of(range), range)) out.push_back(std::move(piece));
+  }
+  return out;
+}
+
 Bytes encode_put_response(const Header& h, const mvcc::PutResult& r) { return encode(h, r); }
 Bytes encode_delete_range_response(const Header& h, const mvcc::DeleteRangeResult& r) { return encode(h, r); }
 Bytes encode_txn_response(const Header& h, const mvcc::TxnResult& r) { return encode(h, r); }

@@ -231,6 +231,8 @@ void add_disk(telemetry::Page& page, const node::Node& node, std::string_view lo
   page.gauge("fairlead_segments", "Record segments in use.", static_cast<double>(store.segments));
   page.gauge("fairlead_segments_dead_bytes", "Bytes of dead records in segments, estimated.",
              static_cast<double>(store.dead_bytes));
+  page.gauge("fairlead_segments_dead_files", "Files that list the dead records of segments.",
+             static_cast<double>(store.dead_files));
   const storage::CleanerStats& clean = node.checkpointer().cleaner_stats();
   page.gauge("etcd_disk_defrag_inflight", "Whether or not a round of the cleaner that Defragment began is under way.",
              clean.round_running);
@@ -264,6 +266,23 @@ void add_disk(telemetry::Page& page, const node::Node& node, std::string_view lo
                static_cast<double>(s.snapshots_sent));
   page.counter("fairlead_snapshots_installed_total", "Snapshots installed from the leader.",
                static_cast<double>(s.snapshots_installed));
+}
+
+void add_response_budget(telemetry::Page& page, const node::ReadBudget::Stats& s) {
+  page.gauge("fairlead_response_budget_bytes", "Memory for responses at which large reads wait.",
+             static_cast<double>(s.bytes_max));
+  page.gauge("fairlead_response_bytes", "Memory of responses that are being built or are unread.",
+             static_cast<double>(s.bytes));
+  page.gauge("fairlead_large_reads_waiting", "Reads that wait for the response budget.",
+             static_cast<double>(s.waiting));
+  page.counter("fairlead_large_read_waits_total", "Times that a read had to wait for the response budget.",
+               static_cast<double>(s.waits));
+  page.counter("fairlead_large_reads_refused_total",
+               "Reads that waited too long for the response budget, or found its queue full.",
+               static_cast<double>(s.refused));
+  page.counter("fairlead_slow_readers_dropped_total",
+               "Connections closed because other reads waited for the memory of their responses.",
+               static_cast<double>(s.readers_dropped));
 }
 
 void add_tls(telemetry::Page& page, const std::vector<TlsSide>& all) {
@@ -314,6 +333,9 @@ std::string Metrics::text() {
   add_server(page, node_);
   add_operations(page, node_.stats());
   add_promotions(page, node_.stats());
+  page.gauge("fairlead_member_replacement_in_progress",
+             "1 from ReplaceMember until the old member has left and the new one votes.",
+             node_.state().change_log().replacement.has_value());
   add_store(page, node_);
   add_alarms(page, node_);
   add_compaction(page, node_.stats());
@@ -321,6 +343,7 @@ std::string Metrics::text() {
   add_watch_sends(page, node_.stats().watch_sends);
   add_disk(page, node_, world_.disk->log_mode());
   telemetry::add_network_metrics(page, node_, server_);
+  if (const node::ReadBudget* budget = node_.reads().budget()) add_response_budget(page, budget->stats());
   add_tls(page, tls_sides_);
   for (const ClientVersion& v : sources_.admission.client_versions())
     page.counter("etcd_server_client_requests_total", "The total number of client requests per client version.",

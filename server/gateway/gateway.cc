@@ -9,6 +9,7 @@
 
 #include "base/text.h"
 #include "server/gateway/gateway_socket.h"
+#include "server/gateway/json_body.h"
 #include "server/gateway/proto_json.h"
 #include "server/gateway/watch_lines.h"
 #include "server/net/grpc_wire.h"
@@ -179,7 +180,9 @@ class GatewayCall final : public net::ServerCall {
   void reply(std::span<const Bytes> parts) override {
     if (done_) return;
     ++route_.stats.messages_sent;
-    net::HttpResponse response = net::HttpResponse::json(200, json(parts));
+    net::HttpResponse response = net::HttpResponse::json(200, "");
+    response.source = json_body(*method_.output_type(), parts);
+    if (!response.source) response.body = Bytes::take(json(parts));
     response.headers.emplace_back("Grpc-Metadata-Content-Type", "application/grpc");
     reply_->send(std::move(response));
     over(Status(), parts);

@@ -56,6 +56,19 @@ net::HttpRequest inner_request(const net::HttpRequest& outer) {
   return inner;
 }
 
+Bytes read_all(net::BodySource& source) {
+  std::vector<Bytes> pieces;
+  size_t size = 0;
+  while (!pieces.emplace_back(source.next()).empty()) size += pieces.back().size();
+  BytesBuilder all(size);
+  char* end = all.data();
+  for (Bytes& piece : pieces) {
+    end = std::copy_n(piece.data(), piece.size(), end);
+    piece = Bytes();
+  }
+  return std::move(all).finish(size);
+}
+
 }  // namespace
 
 LineReply::LineReply(std::unique_ptr<net::WebSocket> socket) : socket_(std::move(socket)) {
@@ -72,7 +85,7 @@ LineReply::LineReply(std::unique_ptr<net::WebSocket> socket) : socket_(std::move
 }
 
 void LineReply::send(net::HttpResponse response) {
-  line(response.body);
+  line(response.source ? read_all(*response.source) : response.body);
   socket_->close();
 }
 

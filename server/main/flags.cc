@@ -310,7 +310,7 @@ const Flag kFlags[] = {
     {"Fairlead", "fairlead-log-io", Kind::kString, field<&Options::fairlead_log_io>,
      "How the log is written: auto, uring or pwrite.", "e2e/interop/flags_test.sh: fairlead-log-io"},
     {"Fairlead", "fairlead-memory-limit", Kind::kBytes, field<&Options::fairlead_memory_limit_bytes>,
-     "Memory that the value cache is sized from, e.g. 2GiB (0: half of the memory of the control group or machine).",
+     "Memory that the value cache and the response budget are sized from, e.g. 2GiB (0: half of the memory of the control group or machine).",
      "e2e/interop/flags_test.sh: fairlead-memory-limit"},
     {"Fairlead", "fairlead-value-cache", Kind::kBytes, field<&Options::fairlead_value_cache_bytes>,
      "Memory for newest values (0: a quarter of the memory limit, at most 64MiB); older ones are read from disk.", "e2e/interop/flags_test.sh: fairlead-value-cache"},

@@ -93,6 +93,11 @@ Result<std::shared_ptr<io::LogSink>> open_log_sink(const Options& o) {
   return std::make_shared<io::LogSink>(std::move(sink));
 }
 
+uint64_t memory_limit_bytes(const Options& o) {
+  return o.fairlead_memory_limit_bytes > 0 ? static_cast<uint64_t>(o.fairlead_memory_limit_bytes)
+                                           : io::memory_max_bytes() / 2;
+}
+
 Result<node::Config> node_config(const Options& o) {
   node::Config c;
   c.name = o.name;
@@ -132,8 +137,7 @@ Result<node::Config> node_config(const Options& o) {
   c.request_bytes_max = static_cast<size_t>(o.max_request_bytes);
   c.slow_apply = o.warning_apply_duration_ms * io::kMillisecond;
   c.watch_progress_interval = o.watch_progress_notify_interval_ms * io::kMillisecond;
-  auto memory = o.fairlead_memory_limit_bytes > 0 ? static_cast<uint64_t>(o.fairlead_memory_limit_bytes)
-                                                  : io::memory_max_bytes() / 2;
+  uint64_t memory = memory_limit_bytes(o);
   c.value_cache_bytes = o.fairlead_value_cache_bytes > 0 ? static_cast<size_t>(o.fairlead_value_cache_bytes)
                                                          : std::min<size_t>(memory / 4, kValueCacheDefaultMax);
   c.snapshot_bytes_per_second = static_cast<uint64_t>(o.fairlead_snapshot_rate_bytes);
@@ -298,6 +302,8 @@ class Process {
     add_debug(settings_.api.debug);
     settings_.features = features(options_);
     settings_.client_server = client_options(options_);
+    settings_.responses.bytes_max =
+        std::max<size_t>(memory_limit_bytes(options_) / 4, server_member::kResponseBudgetMin);
     member_ = std::make_unique<server_member::Member>(w_, std::move(settings_));
     RETURN_IF_ERROR(member_->start(callbacks()));
     member_->api().set_tls(

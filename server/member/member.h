@@ -18,6 +18,7 @@
 #include "server/api/api.h"
 #include "server/io/io.h"
 #include "server/member/listeners.h"
+#include "server/member/response_budget.h"
 #include "server/net/router.h"
 #include "server/net/server.h"
 #include "server/node/autocompact.h"
@@ -35,6 +36,7 @@ struct Settings {
   api::ApiOptions api;
   std::vector<api::Api::Feature> features;
   net::ServerOptions client_server;
+  ResponseLimits responses;
   Listeners listeners;
 };
 
@@ -89,6 +91,7 @@ class Member {
   std::unique_ptr<api::Api> api_;
   net::Router client_router_, client_http_router_, metrics_router_, peer_router_;
   std::unique_ptr<net::Server> client_server_, peer_server_;
+  std::unique_ptr<ResponseBudget> response_budget_;
   std::vector<std::string> plain_metrics_addresses_;
   Lifetime lifetime_;  // last: a server completes its drain when it is destroyed
 };

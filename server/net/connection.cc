@@ -137,6 +137,7 @@ void Connection::flush() {
     io::IoResult result = out_.flush(*stream_);
     core_.stats.sent_bytes += result.bytes;
     written += result.bytes;
+    pace_.sent_bytes += result.bytes;
     if (result.bytes > 0) last_write_ = core_.loop.now();
     if (!result.error.is_ok()) {
       abort(left("connection lost: " + std::string(result.error.message())));
@@ -159,6 +160,7 @@ void Connection::flush() {
 
 void Connection::replace_session(std::unique_ptr<Session> next) {
   replaced_ = std::exchange(session_, std::move(next));
+  set_unread_bytes(0);
   mark_dirty();
 }
 
@@ -178,6 +180,7 @@ void Connection::close_after_flush(bool dropped) {
 // half-close, and wait a little for the client to do the same.
 void Connection::linger() {
   if (session_) session_->lost(unavailable("connection closed"));
+  set_unread_bytes(0);
   state_ = State::kLingering;
   linger_until_ = core_.loop.now() + kLingerTimeout;
   stream_->shutdown_write();
@@ -191,6 +194,7 @@ void Connection::abort(const Status& reason) {
   stream_->set_handler(nullptr);
   if (had_session) session_->lost(reason);
   out_.clear();
+  set_unread_bytes(0);
   core_.on_dead(*this);
 }
 
@@ -223,11 +227,17 @@ void Connection::sweep(io::Nanos now) {
     abort(unavailable("the client does not read"));
     return;
   }
+  measure_pace(now);
   Status status = session_->sweep(now);
   if (!status.is_ok()) {
     ++core_.stats.connections_dropped;
     abort(status);
   }
+}
+
+void Connection::measure_pace(io::Nanos now) {
+  if (pace_.unread_bytes > 0 && now - pace_.since < kSlowReaderWindow) return;
+  pace_ = {.since = now, .unread_bytes = unread_bytes_, .was_slow = pace_.slow()};
 }
 
 io::Nanos Connection::quiet_until() const {

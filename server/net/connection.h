@@ -41,11 +41,29 @@ class Connection final : public io::StreamHandler {
   void pause_reading(bool paused) { stream_->pause_reading(paused); }
   io::Nanos last_read() const { return last_read_; }
 
+  // Its part of ServerStats::unread_bytes, which the session keeps up to date.
+  void set_unread_bytes(size_t bytes) {
+    core_.stats.unread_bytes += bytes - unread_bytes_;
+    unread_bytes_ = bytes;
+    if (bytes == 0) pace_ = {};
+  }
+  size_t unread_bytes() const { return unread_bytes_; }
+  size_t unsent_bytes() const { return out_.size(); }  // taken from the session, not yet by the socket
+  bool reads_slowly() const { return pace_.was_slow && pace_.slow(); }
+
   bool dirty = false;       // in core's list
   size_t index = SIZE_MAX;  // in the server's list
 
  private:
   enum class State : uint8_t { kSniffing, kSession, kLingering, kDead };
+  struct Pace {  // of the client's reading, in one kSlowReaderWindow
+    io::Nanos since = 0;
+    size_t unread_bytes = 0;  // at its start; 0: not begun
+    size_t sent_bytes = 0;
+    bool was_slow = false;  // in the window before
+    bool slow() const { return sent_bytes * size_t{kSlowReaderTime / kSlowReaderWindow} < unread_bytes; }
+  };
+  void measure_pace(io::Nanos now);
   void sniff();
   void feed(std::string_view bytes);
   void end_of_input();
@@ -62,6 +80,8 @@ class Connection final : public io::StreamHandler {
   bool secure_;
   std::string peer_common_name_;
   OutQueue out_;
+  size_t unread_bytes_ = 0;
+  Pace pace_;
   State state_ = State::kSniffing;
   bool blocked_ = false;  // the socket is full
   bool closing_ = false;  // linger once out_ is empty

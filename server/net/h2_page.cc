@@ -18,8 +18,13 @@ class H2Page::Reply final : public HttpReply {
   }
   void send(HttpResponse response) override {
     if (!page_) return;
-    page_->send_head(response, response.body.size());
-    page_->send_body(response.body);
+    if (response.source) {
+      page_->send_head(response, std::nullopt);
+      page_->send_body(std::move(response.source));
+    } else {
+      page_->send_head(response, response.body.size());
+      page_->send_body(response.body);
+    }
     end();
   }
   void send_head(HttpResponse head) override {
@@ -85,7 +90,8 @@ H2Page& H2Page::attach(H2Stream& from) {
 void H2Page::detach() {
   if (Reply* reply = std::exchange(reply_, nullptr)) reply->lost();
   release_headers();
-  session_->queued(-static_cast<ptrdiff_t>(out.bytes()), true);
+  session_->queued(-static_cast<ptrdiff_t>(unread_bytes()), true);
+  source_.reset();
   out.clear();
   take_body();
   session_ = nullptr;
@@ -178,6 +184,27 @@ void H2Page::send_body(const Bytes& bytes) {
   session_->queued(static_cast<ptrdiff_t>(bytes.size()), true);
   resume();
   session_->mark_dirty();
+}
+
+void H2Page::send_body(std::shared_ptr<BodySource> source) {
+  if (done() || head_only_) return;
+  source_ = std::move(source);
+  session_->queued(static_cast<ptrdiff_t>(source_->held_bytes()), true);
+  pull_body();
+  rank();
+}
+
+void H2Page::pull_body() {
+  size_t before = unread_bytes();
+  Bytes piece = source_->next();
+  piece.empty() ? source_.reset() : out.push_raw(piece);
+  session_->queued(static_cast<ptrdiff_t>(unread_bytes()) - static_cast<ptrdiff_t>(before), true);
+}
+
+// More than a frame is kept ready, because the frame that empties `out` ends the stream.
+ssize_t H2Page::read_data(size_t length, uint32_t* flags) {
+  while (source_ && out.bytes() <= length) pull_body();
+  return H2Stream::read_data(length, flags);
 }
 
 void H2Page::finish() {

@@ -26,6 +26,7 @@ class H2Page final : public H2Stream {
   void on_data(std::string_view bytes, bool last_frame);
   void on_end_of_input();
   void dispatch();  // once the request is complete
+  ssize_t read_data(size_t length, uint32_t* flags);
   void on_sent(size_t bytes);
   bool done() const { return finished_ || !session_; }
   bool may_be_long() const { return true; }
@@ -38,12 +39,16 @@ class H2Page final : public H2Stream {
   void stop_discarding();
   void send_head(const HttpResponse& response, std::optional<size_t> size);
   void send_body(const Bytes& bytes);
+  void send_body(std::shared_ptr<BodySource> source);
+  void pull_body();
+  size_t unread_bytes() const { return out.bytes() + (source_ ? source_->held_bytes() : 0); }
   void finish();
 
   std::shared_ptr<H2Page> self_;  // the session's reference
   Reply* reply_ = nullptr;        // while the handler answers
   std::string body_;              // of the request
   size_t discarded_bytes_ = 0;
+  std::shared_ptr<BodySource> source_;  // the rest of the response, behind `out`
   bool head_only_ = false;
 };
 

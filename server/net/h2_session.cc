@@ -433,6 +433,7 @@ void H2Session::queued(ptrdiff_t delta, bool unary) {
   if (!unary) return;
   if (queued_unary_ == 0) last_taken_ = core_.loop.now();
   queued_unary_ += static_cast<size_t>(delta);
+  connection_.set_unread_bytes(queued_unary_);
 }
 
 std::unique_ptr<Session> make_h2_session(Core& core, Connection& connection) {

@@ -36,11 +36,20 @@ struct HttpRequest {
   std::vector<std::string> query_values(std::string_view name) const;
 };
 
+// A body that is produced as the client reads it.
+class BodySource {
+ public:
+  virtual ~BodySource() = default;
+  virtual Bytes next() = 0;               // empty: the end
+  virtual size_t held_bytes() const = 0;  // memory that the rest takes; 0 at the end
+};
+
 struct HttpResponse {
   int status = 200;
   std::string content_type = "text/plain; charset=utf-8";
   HttpHeaders headers;
   Bytes body;
+  std::shared_ptr<BodySource> source = nullptr;  // for send(), in place of `body`
 
   static HttpResponse text(int status, std::string_view body);
   static HttpResponse json(int status, std::string_view body);

@@ -128,7 +128,7 @@ class Http1Session final : public Session {
   bool on_eof() override;
   bool fill(OutQueue& out) override;
   void after_flush() override;
-  bool finished() const override { return close_ && !reply_ && out_.empty(); }
+  bool finished() const override { return close_ && !reply_ && all_sent(); }
   bool stalled(io::Nanos) const override { return false; }  // a full socket is the connection's to see
   Status sweep(io::Nanos now) override;
   io::Nanos quiet_until() const override;
@@ -138,6 +138,7 @@ class Http1Session final : public Session {
   void begin(const HttpResponse& response, bool chunked);
   void body(const Bytes& bytes, bool chunked);
   void complete(bool chunked);
+  void complete_with(std::shared_ptr<BodySource> source);
   void dropped();  // the reply object died unanswered
   std::unique_ptr<WebSocket> upgrade(const HttpRequest& request, const HttpHeaders& headers);
   size_t queued_bytes() const;
@@ -152,7 +153,11 @@ class Http1Session final : public Session {
   void continue_100();
   HttpRequest take_request();
   // The client has to take answers before the next request is looked at.
-  bool answers_wait() const { return out_bytes_ >= kAnswersAheadBytesMax; }
+  bool answers_wait() const { return source_ || out_bytes_ >= kAnswersAheadBytesMax; }
+  bool all_sent() const { return out_.empty() && !source_; }
+  void last_chunk();
+  void pull_body();
+  void count_unread();
   void pace_reading();
 
   Core& core_;
@@ -160,6 +165,7 @@ class Http1Session final : public Session {
   std::optional<Parser> parser_;
   std::string input_;
   std::vector<Bytes> out_;
+  std::shared_ptr<BodySource> source_;  // the rest of the last response, behind out_
   size_t out_bytes_ = 0;
   Http1Reply* reply_ = nullptr;  // of the request that is being answered
   io::Nanos request_since_ = 0;  // first byte of an unfinished request; 0 = none
@@ -178,7 +184,8 @@ Http1Reply::~Http1Reply() {
 
 void Http1Reply::send(HttpResponse response) {
   if (!session_) return;
-  session_->begin(response, false);
+  session_->begin(response, response.source != nullptr);
+  if (response.source) return session_->complete_with(std::move(response.source));
   session_->body(response.body, false);
   session_->complete(false);
 }
@@ -390,15 +397,37 @@ void Http1Session::body(const Bytes& bytes, bool chunked) {
   connection_.mark_dirty();
 }
 
+void Http1Session::last_chunk() {
+  if (http10_ || head_only_) return;
+  out_.push_back(Bytes::literal("0\r\n\r\n"));
+  out_bytes_ += out_.back().size();
+}
+
+void Http1Session::complete_with(std::shared_ptr<BodySource> source) {
+  if (!head_only_) source_ = std::move(source);
+  complete(false);
+}
+
+void Http1Session::pull_body() {
+  if (Bytes piece = source_->next(); !piece.empty()) return body(piece, true);
+  source_.reset();
+  last_chunk();
+  idle_since_ = core_.loop.now();
+}
+
+// An open stream does not count: its handler bounds what it queues.
+void Http1Session::count_unread() {
+  size_t bytes = connection_.unsent_bytes() + out_bytes_ + (source_ ? source_->held_bytes() : 0);
+  connection_.set_unread_bytes(reply_ && head_written_ ? 0 : bytes);
+}
+
 void Http1Session::complete(bool chunked) {
-  if (chunked && !http10_ && !head_only_) {
-    out_.push_back(Bytes::literal("0\r\n\r\n"));
-    out_bytes_ += out_.back().size();
-  }
+  if (chunked) last_chunk();
   reply_->session_ = nullptr;
   reply_ = nullptr;
   idle_since_ = core_.loop.now();
   if (!keep_alive_) close_ = true;
+  count_unread();
   connection_.mark_dirty();
   pace_reading();
   if (!close_ && !input_.empty()) request_since_ = core_.loop.now();
@@ -407,6 +436,7 @@ void Http1Session::complete(bool chunked) {
 // What waited behind an answer is looked at here, not in complete(): the handler must not be called
 // from inside an answer.
 void Http1Session::after_flush() {
+  count_unread();
   if (!reply_ && !close_ && !input_.empty()) parse();
   pace_reading();
   if (!eof_ || reply_ || close_ || answers_wait()) return;
@@ -463,10 +493,11 @@ bool Http1Session::on_eof() {
   if (reply_) return reply_->gone_ != nullptr;
   if (answers_wait() && !input_.empty()) return false;  // requests that wait for their turn
   close_ = true;
-  return out_.empty();
+  return all_sent();
 }
 
 bool Http1Session::fill(OutQueue& out) {
+  if (source_ && out_.empty()) pull_body();
   size_t taken = 0;
   for (; taken < out_.size() && out.size() < kFillBytes; ++taken) {
     out_bytes_ -= out_[taken].size();
@@ -474,7 +505,7 @@ bool Http1Session::fill(OutQueue& out) {
   }
   out_.erase(out_.begin(), out_.begin() + static_cast<ptrdiff_t>(taken));
   if (out_.empty() && out_.capacity() > 64) out_.shrink_to_fit();
-  return !out_.empty();
+  return !all_sent();
 }
 
 Status Http1Session::sweep(io::Nanos now) {

@@ -260,6 +260,27 @@ void Server::drain(std::function<void()> done) {
 void Server::stop() { impl_->stop(); }
 
 const ServerOptions& Server::options() const { return impl_->core.options; }
+size_t Server::drop_slow_readers(size_t bytes) {
+  Core& core = impl_->core;
+  if (core.stats.unread_bytes < bytes) return 0;
+  std::vector<Connection*> slow;
+  size_t slow_bytes = 0;
+  for (const auto& connection : impl_->connections)
+    if (connection->reads_slowly()) slow_bytes += slow.emplace_back(connection.get())->unread_bytes();
+  std::stable_sort(slow.begin(), slow.end(), [](auto* a, auto* b) { return a->unread_bytes() > b->unread_bytes(); });
+  size_t dropped = 0;
+  for (; dropped < slow.size() && core.stats.unread_bytes >= bytes && slow_bytes >= bytes / 2; ++dropped) {
+    Connection& connection = *slow[dropped];
+    slow_bytes -= connection.unread_bytes();
+    if (core.world.log)
+      core.world.log->warn("closed the connection of a slow reader: other reads wait for the memory of its responses",
+                           {{"remote-addr", connection.peer_address()}, {"unread-bytes", connection.unread_bytes()}});
+    connection.abort(unavailable("the client reads too slowly"));
+  }
+  core.stats.connections_dropped += dropped;
+  return dropped;
+}
+
 const ServerStats& Server::stats() const { return impl_->core.stats; }
 const tls::Stats& Server::tls_stats() const { return impl_->handshakes.stats(); }
 

@@ -26,6 +26,10 @@
 
 namespace fairlead::net {
 
+// A slow reader, at its pace in the last window, needs longer than kSlowReaderTime for its unread responses.
+constexpr io::Nanos kSlowReaderWindow = 5 * io::kSecond;
+constexpr io::Nanos kSlowReaderTime = 60 * io::kSecond;
+
 struct ServerOptions {
   // --- gRPC
   size_t message_bytes_max = 2 * 1024 * 1024;   // one request message; etcd: max-request-bytes + 512 KiB
@@ -82,6 +86,7 @@ struct ServerStats {
   uint64_t received_bytes = 0;
   uint64_t sent_bytes = 0;
   uint64_t queued_bytes = 0;  // answers not yet handed to a socket
+  uint64_t unread_bytes = 0;  // held for complete responses of any protocol, and for all HTTP/2 pages
   uint64_t goaways_too_many_pings = 0;
   uint64_t goaways_calm = 0;  // resets or control frames too fast
 };
@@ -110,6 +115,10 @@ class Server {
   void drain(std::function<void()> done);
   // Ends every call with kUnavailable and closes everything now.
   void stop();
+
+  // Closes connections of slow readers, the largest first, while ServerStats::unread_bytes is at least `bytes` and
+  // slow readers hold at least half as much. Returns how many.
+  size_t drop_slow_readers(size_t bytes);
 
   const ServerStats& stats() const;
   const ServerOptions& options() const;

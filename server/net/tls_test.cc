@@ -511,6 +511,44 @@ TEST_F(Tls, PagesOverHttp2WaitForTheirClientToTakeThem) {
   EXPECT_EQ(server->stats().connections_open, 0u);
 }
 
+TEST_F(Tls, TheSourceOfAPageOverHttp2CountsAsUnread) {
+  static constexpr size_t kPageBytes = 1 << 20, kPieceBytes = 16 << 10;
+  struct Source final : BodySource {
+    Bytes next() override {
+      if (left == 0) return {};
+      left -= kPieceBytes;
+      return Bytes::take(std::string(kPieceBytes, 'p'));
+    }
+    size_t held_bytes() const override { return left; }
+    size_t left = kPageBytes;
+  };
+  server.emplace(world, ServerOptions{.connection_queue_bytes_max = 2 * kPageBytes});
+  start();
+  router.set_http([&](HttpRequest, HttpReplyPtr reply) {
+    ++pages;
+    HttpResponse response;
+    response.source = std::make_shared<Source>();
+    reply->send(std::move(response));
+  });
+  auto context = tls::Context::create(world, client_config);
+  ASSERT_TRUE(context.is_ok());
+  RawTls peer(tls::Stream::client(loop, std::make_unique<Connected>(loop, dial_raw()), *context, gate, "localhost"));
+  loop.settle();
+  peer.send("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0, {"\0\4\0\0\0\0", 6}));  // no room for answers
+  for (uint32_t stream : {1u, 3u, 5u}) peer.send(frame(1, 4 | 1, stream, "\x82\x84\x87\x01\x01x"));
+  loop.settle();
+  EXPECT_EQ(pages, 2u);
+  EXPECT_EQ(server->stats().unread_bytes, 2 * kPageBytes);
+  peer.send(frame(3, 0, 1, {"\0\0\0\x08", 4}));  // cancelled
+  loop.settle();
+  EXPECT_EQ(pages, 3u);
+  peer.send(frame(8, 0, 0, {"\x3f\0\0\0", 4}) + frame(4, 0, 0, {"\0\4\0\x40\0\0", 6}));
+  loop.settle();
+  EXPECT_GT(peer.received, 2 * kPageBytes);
+  EXPECT_EQ(server->stats().unread_bytes, 0u);
+  EXPECT_EQ(server->stats().calls_open, 0u);
+}
+
 TEST_F(Tls, APageOverHttp2EndsBeforeItsReplyOrItsRequest) {
   server.emplace(world, ServerOptions{.http_body_bytes_max = 8});
   start();

@@ -189,6 +189,7 @@ void WsSession::send(Bytes message) {
 }
 
 void WsSession::close() {
+  connection_.set_unread_bytes(out_bytes_);  // a message is one block, held until its last byte is sent
   if (socket_) socket_->session_ = nullptr;
   socket_ = nullptr;
   closing_ = true;

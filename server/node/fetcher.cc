@@ -8,12 +8,12 @@ void Fetcher::cancel_all() {
 }
 
 void Fetcher::fetch(const storage::Pin& pin, std::vector<mvcc::Position> missing,
-                    std::shared_ptr<mvcc::ColdRecords> into, Done done) {
+                    std::shared_ptr<mvcc::ColdRecords> into, bool scan, Done done) {
   if (queue_.size() >= kFetchesWaitingMax) {
     replica_.post([done = std::move(done)] { done(err_too_many_requests()); });
     return;
   }
-  queue_.push_back({pin, std::move(missing), std::move(into), std::move(done)});
+  queue_.push_back({pin, std::move(missing), std::move(into), scan, std::move(done)});
   start_fetches();
 }
 
@@ -43,7 +43,7 @@ void Fetcher::fetched(const Fetch& fetch, Result<storage::Store::Records> record
   for (size_t i = 0; i < fetch.missing.size(); ++i)
     if (Status s = fetch.into->add(fetch.missing[i], std::move((*records)[i])); !s.is_ok()) return fetch.done(s);
   for (mvcc::Position position : fetch.missing)
-    if (fetch.missing.size() < kScanRecords || replica_.keyspace().cache_has_room())
+    if (!fetch.scan || replica_.keyspace().cache_has_room())
       replica_.keyspace().cache(position, *fetch.into->find(position));
   fetch.done(Status());
 }

@@ -17,8 +17,9 @@ class Fetcher {
  public:
   explicit Fetcher(Replica& replica) : replica_(replica) {}
 
+  // `scan`: the records are, or are a part of, at least kScanRecords.
   void fetch(const storage::Pin& pin, std::vector<mvcc::Position> missing, std::shared_ptr<mvcc::ColdRecords> into,
-             Done done);
+             bool scan, Done done);
   // No fetch so far is answered: its keyspace is replaced.
   void cancel_all();
   size_t waiting() const { return queue_.size(); }
@@ -28,6 +29,7 @@ class Fetcher {
     storage::Pin pin;
     std::vector<mvcc::Position> missing;
     std::shared_ptr<mvcc::ColdRecords> into;
+    bool scan = false;
     Done done;
   };
   void start_fetches();

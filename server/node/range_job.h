@@ -9,13 +9,31 @@
 
 namespace fairlead::node {
 
-struct Reads::RangeJob : RangeCall {
+// What a range and a transaction share: the values that they fetch, and their place in the budget.
+struct Reads::Job {
   uint64_t id = 0;
+  bool over = false;
   mvcc::ColdRecords cold;
+  std::vector<mvcc::Position> unfetched;
+  size_t record_bytes = 0;  // the mean in `cold` after the last fetch; 0: none yet
+
+  bool budgeted = false;
+  ReadBudget::Reservation reservation;
+  size_t cold_bytes = 0;
+  size_t paged_bytes = 0;    // of the pages collected so far
+  size_t refused_bytes = 0;  // not 0: the job has to wait for so much
+
+  void drop_cold() {
+    cold.clear();
+    cold_bytes = 0;
+  }
+};
+
+struct Reads::RangeJob : RangeCall, Job {
   mvcc::RangeResult result;
   std::optional<mvcc::RangeCursor> cursor;
   storage::Pin pin;  // with the cursor: its revision stays on disk
-  bool over = false;
+  size_t keys_expected = 0;            // of all pages
   Answering answering;                 // of its first lookup
   std::optional<io::Nanos> looked_up;  // how long all lookups took; none: there was none
 

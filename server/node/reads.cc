@@ -1,22 +1,52 @@
 #include "server/node/reads.h"
 
+#include <algorithm>
 #include <utility>
 
+#include "base/planted.h"
 #include "server/node/range_job.h"
 
 namespace fairlead::node {
 namespace {
 constexpr uint32_t kReadsPerTiming = 16;
+constexpr size_t kSampleRecords = 8;
+constexpr size_t kFetchBatchBytes = 4 << 20;
+
+size_t memory_of(const mvcc::KeyValues& kvs) {
+  size_t bytes = 0;
+  for (const mvcc::KeyValue& kv : kvs.items) bytes += sizeof(kv) + kv.key.size() + kv.value.size();
+  return bytes;
 }
 
-struct Reads::TxnJob {
-  uint64_t id = 0;
+// What a result needs of the budget. One key needs nothing, whatever its size.
+size_t cost_of(const mvcc::RangeResult& result) { return result.kvs.items.size() > 1 ? memory_of(result.kvs) : 0; }
+
+size_t cost_of(const mvcc::TxnResult& result) {
+  size_t keys = 0, bytes = 0;
+  for (const mvcc::OpResult& op : result.results) {
+    const mvcc::KeyValues& kvs = std::get<mvcc::RangeResult>(op.result).kvs;
+    keys += kvs.items.size();
+    bytes += memory_of(kvs);
+  }
+  return keys > 1 ? bytes : 0;
+}
+
+// Moves kSampleRecords evenly spaced positions to the end.
+void move_sample_last(std::vector<mvcc::Position>& positions) {
+  size_t n = positions.size();
+  if (n <= kSampleRecords) return;
+  for (size_t i = 1; i < kSampleRecords; ++i)
+    std::swap(positions[n - 1 - i], positions[n - 1 - i * n / kSampleRecords]);
+}
+
+}  // namespace
+
+struct Reads::TxnJob : Job {
   state::Caller caller;
   Bytes owner;
   mvcc::TxnRequest request;
   TxnReadDone done;
-  mvcc::ColdRecords cold;
-  bool over = false;
+  std::function<bool()> wanted;
   io::Nanos since = 0;  // the call
 };
 
@@ -102,6 +132,7 @@ std::shared_ptr<Reads::RangeJob> Reads::job_of(RangeCall* call) {
   auto job = std::make_shared<RangeJob>();
   static_cast<RangeCall&>(*job) = give_range_call(call);
   job->answering = replica_.answering;
+  job->budgeted = job->wanted != nullptr;
   return job;
 }
 
@@ -140,19 +171,20 @@ void Reads::run_range(std::shared_ptr<RangeJob> job) {
   io::Nanos began = replica_.now_precise();
   Status status = replica_.keyspace().range(r, job->cold, job->result, missing);
   job->looked_up = job->looked_up.value_or(0) + replica_.now_precise() - began;
-  if (missing.empty() || !status.is_ok()) return finish_range_job(std::move(job), status);
-  fetch_range(std::move(job), std::move(missing));
+  if (!status.is_ok()) return finish_range_job(std::move(job), status);
+  if (!missing.empty()) return fetch_range(std::move(job), std::move(missing));
+  if (size_t bytes = cost_of(job->result); !admit(*job, bytes, bytes)) return defer_range(std::move(job));
+  finish_range_job(std::move(job), status);
 }
 
-// Asked again for the state as it is then: still one instant after the request came.
+// Without a cursor it is asked again for the state as it is then: still one instant after the request came.
 void Reads::fetch_range(std::shared_ptr<RangeJob> job, std::vector<mvcc::Position> missing) {
   if (job->id == 0) range_jobs_.emplace(job->id = next_job_++, job);
-  fetcher_.fetch(replica_.store->pin(), std::move(missing), std::shared_ptr<mvcc::ColdRecords>(job, &job->cold),
-                 [this, job](const Status& s) {
-                   if (job->over) return;
-                   if (!s.is_ok()) return finish_range_job(job, s);
-                   run_range(job);
-                 });
+  fetch(job, std::move(missing), [this, job](const Status& s) {
+    if (!s.is_ok()) return finish_range_job(job, s);
+    if (job->refused_bytes > 0) return defer_range(job);
+    job->cursor ? page_range(job) : run_range(job);
+  });
 }
 
 void Reads::page_range(std::shared_ptr<RangeJob> job) {
@@ -165,7 +197,12 @@ void Reads::page_range(std::shared_ptr<RangeJob> job) {
     Result<mvcc::RangeCursor> cursor = mvcc::RangeCursor::open(replica_.keyspace(), job->request);
     if (!cursor.is_ok()) return finish_range_job(std::move(job), cursor.status());
     job->cursor.emplace(std::move(*cursor));
+    job->result = {};  // of a direct lookup, if the range has grown since
     ++paged_ranges_;
+    const mvcc::RangeRequest& r = job->request;
+    job->keys_expected = replica_.keyspace().count(r.key, r.range_end);
+    if (r.limit > 0 && !mvcc::needs_whole(r))
+      job->keys_expected = std::min(job->keys_expected, static_cast<size_t>(r.limit));
     job->pin = replica_.store->pin();
     if (job->id == 0) range_jobs_.emplace(job->id = next_job_++, job);
   }
@@ -175,18 +212,19 @@ void Reads::page_range(std::shared_ptr<RangeJob> job) {
   if (!page.missing.empty()) {
     // What is not flushed yet is in memory, so what is missing lies in the segments of now.
     job->pin = replica_.store->pin();
-    return fetcher_.fetch(job->pin, std::move(page.missing), std::shared_ptr<mvcc::ColdRecords>(job, &job->cold),
-                          [this, job](const Status& s) {
-                            if (job->over) return;
-                            if (!s.is_ok()) return finish_range_job(job, s);
-                            page_range(job);
-                          });
+    return fetch_range(std::move(job), std::move(page.missing));
   }
-  job->cold.clear();
+  job->drop_cold();
   if (job->sink) return stream_page(std::move(job), std::move(page));
+  job->paged_bytes += memory_of(page.kvs);
   mvcc::KeyValues& all = job->result.kvs;
   std::move(page.kvs.items.begin(), page.kvs.items.end(), std::back_inserter(all.items));
   std::move(page.kvs.holds.begin(), page.kvs.holds.end(), std::back_inserter(all.holds));
+  if (size_t keys = all.items.size(); keys > 1) {
+    size_t keys_left = job->keys_expected - std::min(keys, job->keys_expected);
+    if (!admit(*job, job->paged_bytes, job->paged_bytes + job->paged_bytes / keys * keys_left))
+      return defer_range(std::move(job));
+  }
   if (!job->cursor->done()) {
     replica_.post([this, job] { page_range(job); });
     return;
@@ -213,20 +251,24 @@ void Reads::finish_range_job(std::shared_ptr<RangeJob> job, const Status& status
   if (job->id != 0) range_jobs_.erase(job->id);
   if (job->cursor) --paged_ranges_;
   job->cursor.reset();
+  release(*job);
   Answering outer = std::exchange(replica_.answering, job->answering);
   job->done(status, status.is_ok() ? &job->result : nullptr);
   replica_.answering = outer;
 }
 
-void Reads::read_txn(const state::Caller& caller, Bytes owner, mvcc::TxnRequest request, TxnReadDone done) {
+void Reads::read_txn(const state::Caller& caller, Bytes owner, mvcc::TxnRequest request, TxnReadDone done,
+                     std::function<bool()> wanted) {
   auto job = std::make_shared<TxnJob>();
   job->caller = caller;
   job->since = replica_.now();
   job->owner = std::move(owner);
   job->request = std::move(request);
   job->done = std::move(done);
+  job->wanted = std::move(wanted);
+  job->budgeted = job->wanted != nullptr;
   // etcd answers an empty transaction without asking the others, too.
-  bool local = mvcc::is_serializable(job->request) && !replica_.install.switching;
+  bool local = (mvcc::is_serializable(job->request) || PLANTED(kTxnWithoutBarrier)) && !replica_.install.switching;
   if (local) {
     return replica_.stopping ? finish_txn(std::move(job), err_stopped(), nullptr) : run_txn(std::move(job));
   }
@@ -242,20 +284,109 @@ void Reads::run_txn(std::shared_ptr<TxnJob> job) {
   std::vector<mvcc::Position> missing;
   Status status = replica_.state().check_txn(job->caller, job->request);
   if (status.is_ok()) status = replica_.keyspace().read_txn(job->request, job->cold, result, missing);
-  if (missing.empty() || !status.is_ok()) return finish_txn(std::move(job), status, status.is_ok() ? &result : nullptr);
+  if (!status.is_ok()) return finish_txn(std::move(job), status, nullptr);
+  if (missing.empty()) {
+    if (size_t bytes = cost_of(result); !admit(*job, bytes, bytes)) return defer_txn(std::move(job));
+    return finish_txn(std::move(job), status, &result);
+  }
   if (job->id == 0) txn_jobs_.emplace(job->id = next_job_++, job);
-  fetcher_.fetch(replica_.store->pin(), std::move(missing), std::shared_ptr<mvcc::ColdRecords>(job, &job->cold),
-                 [this, job](const Status& s) {
-                   if (job->over) return;
-                   s.is_ok() ? run_txn(job) : finish_txn(job, s, nullptr);
-                 });
+  fetch(job, std::move(missing), [this, job](const Status& s) {
+    if (!s.is_ok()) return finish_txn(job, s, nullptr);
+    job->refused_bytes > 0 ? defer_txn(job) : run_txn(job);
+  });
 }
 
 void Reads::finish_txn(std::shared_ptr<TxnJob> job, const Status& status, const mvcc::TxnResult* result) {
   if (std::exchange(job->over, true)) return;
   txn_jobs_.erase(job->id);
+  release(*job);
   replica_.observe_request(state::kOpReadonlyTxn, status.is_ok(), job->since);
   job->done(status, result);
+}
+
+// ---- the budget
+
+// `done` does not run for a job that is over. It runs early if the budget refuses the job (refused_bytes).
+void Reads::fetch(std::shared_ptr<Job> job, std::vector<mvcc::Position> missing, Done done) {
+  bool scan = missing.size() >= kScanRecords;
+  job->unfetched = std::move(missing);
+  fetch_batch(std::move(job), replica_.store->pin(), scan, std::move(done));
+}
+
+// A position does not tell its record's size. So a sample is fetched first, and the rest in batches that are reserved
+// by the mean so far.
+void Reads::fetch_batch(std::shared_ptr<Job> job, storage::Pin pin, bool scan, Done done) {
+  std::vector<mvcc::Position>& rest = job->unfetched;
+  size_t count = rest.size();
+  if (job->budgeted && budget_) {
+    count = kSampleRecords;
+    if (job->record_bytes == 0) {
+      move_sample_last(rest);
+    } else {
+      size_t held = job->paged_bytes + job->cold_bytes, expected = held + rest.size() * job->record_bytes;
+      if (!admit(*job, held, expected)) return done(Status());
+      size_t bytes = job->reservation.bytes >= expected ? kFetchBatchBytes : budget_->small_bytes();
+      // Each batch costs a pass over `cold`, so batches grow with it.
+      count = std::max({count, bytes / job->record_bytes, job->cold.size()});
+      // Neighbours on disk go together, so that their block is read once.
+      if (count < rest.size()) std::nth_element(rest.begin(), rest.end() - static_cast<ptrdiff_t>(count), rest.end());
+    }
+  }
+  std::vector<mvcc::Position> batch;
+  if (count >= rest.size()) {
+    batch.swap(rest);
+  } else {
+    batch.assign(rest.end() - static_cast<ptrdiff_t>(count), rest.end());
+    rest.resize(rest.size() - count);
+  }
+  auto fetched = [this, job, pin, scan, done = std::move(done)](const Status& status) {
+    if (job->over) return;
+    if (!status.is_ok()) return done(status);
+    job->cold_bytes = 0;
+    for (const auto& [position, entry] : job->cold) job->cold_bytes += entry.bytes.size();
+    job->record_bytes = job->cold_bytes / job->cold.size();
+    job->unfetched.empty() ? done(status) : fetch_batch(job, pin, scan, done);
+  };
+  fetcher_.fetch(pin, std::move(batch), std::shared_ptr<mvcc::ColdRecords>(job, &job->cold), scan, std::move(fetched));
+}
+
+// Whether the job may go on. An estimate alone stops none, so that a small read never waits.
+bool Reads::admit(Job& job, size_t held_bytes, size_t expected_bytes) {
+  if (!job.budgeted || !budget_) return true;
+  size_t small = budget_->small_bytes();
+  if (expected_bytes <= small || budget_->reserve(job.reservation, expected_bytes) || held_bytes <= small) return true;
+  job.refused_bytes = expected_bytes;
+  return false;
+}
+
+void Reads::release(Job& job) {
+  if (job.reservation.bytes > 0 && budget_) budget_->release(job.reservation);
+}
+
+// `resume` keeps the job alive, and with it `wanted`.
+void Reads::wait_for_budget(Job& job, const std::function<bool()>& wanted, Done resume) {
+  release(job);
+  job.cold = {};
+  job.unfetched = std::vector<mvcc::Position>();
+  job.cold_bytes = job.paged_bytes = 0;
+  budget_->wait({&job.reservation, std::exchange(job.refused_bytes, 0),
+                 [&job, &wanted] { return !job.over && wanted(); }, std::move(resume)});
+}
+
+void Reads::defer_range(std::shared_ptr<RangeJob> job) {
+  if (job->id == 0) range_jobs_.emplace(job->id = next_job_++, job);
+  if (job->cursor) --paged_ranges_;
+  job->cursor.reset();
+  job->pin = {};
+  job->result = {};
+  wait_for_budget(*job, job->wanted,
+                  [this, job](const Status& s) { s.is_ok() ? run_range(job) : finish_range_job(job, s); });
+}
+
+void Reads::defer_txn(std::shared_ptr<TxnJob> job) {
+  if (job->id == 0) txn_jobs_.emplace(job->id = next_job_++, job);
+  wait_for_budget(*job, job->wanted,
+                  [this, job](const Status& s) { s.is_ok() ? run_txn(job) : finish_txn(job, s, nullptr); });
 }
 
 }  // namespace fairlead::node

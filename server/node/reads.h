@@ -3,6 +3,9 @@
 //
 // The caller has checked a request (mvcc::check). `owner` keeps its views alive. A serializable request may be answered
 // inside the call.
+//
+// A read with `wanted` is a client's, and needs room in the ReadBudget once it proves large. Without room it drops what
+// it has read, waits, and starts over. So a waiting read holds no values and no pin, and cannot block another one.
 #pragma once
 
 #include <deque>
@@ -38,6 +41,34 @@ class RangeSink {
   virtual void on_end(const Status& status, const mvcc::RangeResult* last) = 0;
 };
 
+// The memory that large reads may take.
+class ReadBudget {
+ public:
+  struct Reservation {
+    size_t bytes = 0;
+    size_t admitted_bytes = 0;  // when the budget last had room for it
+    std::optional<io::Nanos> waiting_since;
+  };
+  struct Waiter {
+    Reservation* reservation = nullptr;  // empty; `resume` keeps it alive
+    size_t bytes = 0;
+    std::function<bool()> wanted;
+    Done resume;  // OK: the bytes are reserved. A refusal may come inside wait().
+  };
+  struct Stats {
+    uint64_t bytes_max = 0, bytes = 0;
+    uint64_t waiting = 0, waits = 0, refused = 0, readers_dropped = 0;
+  };
+
+  virtual ~ReadBudget() = default;
+  virtual size_t small_bytes() const = 0;  // a read up to this size needs no reservation
+  // Raises the reservation to `bytes`, if there is room.
+  virtual bool reserve(Reservation& reservation, size_t bytes) = 0;
+  virtual void release(Reservation& reservation) = 0;
+  virtual void wait(Waiter waiter) = 0;
+  virtual Stats stats() const = 0;
+};
+
 class Reads {
  public:
   Reads(Replica& replica, ReadBarrier& barrier) : replica_(replica), barrier_(barrier) {}
@@ -56,11 +87,15 @@ class Reads {
   void range(Bytes owner, const mvcc::RangeRequest& request, RangeDone done, std::function<bool()> wanted = {}) {
     range(state::Caller(), std::move(owner), request, std::move(done), std::move(wanted));
   }
-  void read_txn(const state::Caller& caller, Bytes owner, mvcc::TxnRequest request, TxnReadDone done);
+  void read_txn(const state::Caller& caller, Bytes owner, mvcc::TxnRequest request, TxnReadDone done,
+                std::function<bool()> wanted = {});
   // A range in chunks at one revision. The sink must stay until on_end() came or close_range() was called.
   uint64_t open_range(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeSink* sink);
   void resume_range(uint64_t id);
   void close_range(uint64_t id);
+
+  void set_budget(ReadBudget* budget) { budget_ = budget; }  // null: no read waits
+  const ReadBudget* budget() const { return budget_; }
 
   void begin_iteration() { reads_of_iteration_ = 0; }
   void fail_all(const Status& why);
@@ -77,6 +112,7 @@ class Reads {
     std::function<bool()> wanted;
     io::Nanos since = 0;  // the call; of no meaning for a stream, whose time is its client's
   };
+  struct Job;
   struct RangeJob;
   struct TxnJob;
 
@@ -94,9 +130,17 @@ class Reads {
   void finish_range_job(std::shared_ptr<RangeJob> job, const Status& status);
   void run_txn(std::shared_ptr<TxnJob> job);
   void finish_txn(std::shared_ptr<TxnJob> job, const Status& status, const mvcc::TxnResult* result);
+  void fetch(std::shared_ptr<Job> job, std::vector<mvcc::Position> missing, Done done);
+  void fetch_batch(std::shared_ptr<Job> job, storage::Pin pin, bool scan, Done done);
+  bool admit(Job& job, size_t held_bytes, size_t expected_bytes);
+  void release(Job& job);
+  void wait_for_budget(Job& job, const std::function<bool()>& wanted, Done resume);
+  void defer_range(std::shared_ptr<RangeJob> job);
+  void defer_txn(std::shared_ptr<TxnJob> job);
 
   Replica& replica_;
   ReadBarrier& barrier_;
+  ReadBudget* budget_ = nullptr;
   Fetcher fetcher_{replica_};
   size_t paged_ranges_ = 0;
   std::map<uint64_t, std::shared_ptr<RangeJob>> range_jobs_;

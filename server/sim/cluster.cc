@@ -15,6 +15,7 @@ std::string address(size_t member) { return "10.0.0." + std::to_string(member + 
 
 Cluster::Cluster(uint64_t seed, ClusterConfig config, Counters* counters)
     : counters_(counters), config_(config), releases_(seed ^ 0x2E1EA5E), world_(seed) {
+  if (config_.response_budget_bytes == 0) config_.response_budget_bytes = seed % 3 == 0 ? 1 + seed % 200 : SIZE_MAX;
   if (releases_.chance(0.5)) oldest_ = releases_.below(kMembers);
   for (size_t m = 0; m < kMachines; ++m) {
     members_.emplace_back();
@@ -142,6 +143,7 @@ void Cluster::open(size_t member, const io::World& world) {
   m.world.net = m.tap.get();
   server_member::Settings settings;
   settings.node = config_of(member);
+  settings.responses = {.bytes_max = config_.response_budget_bytes, .small_bytes = 64, .waiting_max = 2};
   settings.listeners.peer.endpoints.push_back({address(member) + ":2380"});
   settings.listeners.client.endpoints.push_back({client_address(member)});
   server_member::Callbacks callbacks;

@@ -48,6 +48,7 @@ struct ClusterConfig {
   io::Nanos corrupt_check_interval = 0;
   bool strict_reconfig_check = true;
   io::Nanos lease_checkpoint_interval = 0;  // 0: without checkpoints
+  size_t response_budget_bytes = 0;         // 0: chosen by the seed
   bool two_releases = false;                // founders begin with an older program, and change it when they start
 };
 
