@@ -76,7 +76,18 @@ class Member:
         value = lambda field: int(re.search(rf"^{field}:\s+(\d+) kB", text, re.M).group(1)) * 1024
         return {"rss_bytes": value("Rss"), "anonymous_bytes": value("Anonymous")}
 
-    def metrics(self):
+    @property
+    def pid(self) -> int:
+        return self.process.pid
+
+    def metric(self, name: str) -> float:
+        found = self.metrics([name])
+        if name not in found:
+            self.check_alive()
+            raise BenchError(f"{self.program} ({self.name}) does not tell {name}")
+        return found[name]
+
+    def metrics(self, names=FSYNC_METRICS):
         """Counters of interest from /metrics; absent ones are left out."""
         try:
             with urllib.request.urlopen(f"http://{self.endpoint}/metrics", timeout=10) as reply:
@@ -84,8 +95,8 @@ class Member:
         except OSError:
             return {}
         found = {}
-        for name in FSYNC_METRICS:
-            match = re.search(rf"^{name} ([0-9.e+]+)$", text, re.M)
+        for name in names:
+            match = re.search(rf"^{name} ([0-9.e+-]+)$", text, re.M)
             if match:
                 found[name] = float(match.group(1))
         return found

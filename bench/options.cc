@@ -42,6 +42,7 @@ std::string help_text() {
          "  list          everything under --prefix, again and again: in pages of --page keys, or as a stream\n"
          "  leases        grants --leases, keeps them alive on --streams, and waits: what each costs\n"
          "  watch         watchers of one key; the next put goes when all of them have the event\n"
+         "  watch-bursts  the same with --in-flight puts at a time\n"
          "  watch-lists   events and point reads on a connection that lists --page keys, --in-flight lists at a time\n"
          "  first-read    tries until a linearizable read is answered; tells when (CLOCK_MONOTONIC)\n"
          "flags: --connections N --in-flight N --seconds S --warmup S --keys N --key-bytes N --value-bytes N\n"

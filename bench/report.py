@@ -4,7 +4,7 @@ import statistics
 
 import svg
 
-US, THEM = "Fairlead", "etcd"
+US, THEM, BASELINE = "Fairlead", "etcd", "baseline"
 MIB = 1024 * 1024
 
 # (text, scenario, column, the most that ours may be as a share of etcd's)
@@ -157,7 +157,7 @@ def plots(table, scenarios):
     return out
 
 
-def write(out_dir, rows, facts, scenarios):
+def write(out_dir, rows, facts, scenarios, sections):
     table = medians(rows)
     found = verdicts(table)
     out_dir.mkdir(parents=True, exist_ok=True)
@@ -176,7 +176,7 @@ def write(out_dir, rows, facts, scenarios):
         rate = table.get(scenario, {}).get(US, {}).get("rate")
         if rate:
             lines.append(f"{US}, three members: {rate:,.0f} {text} (yardstick: {yardstick:,}).  ")
-    lines += ["", "## Loads", "",
+    lines += ["", *sections, "## Loads", "",
               "Clients and servers share the machine's cores, so throughput is bounded by their sum. Syncs are what the "
               "server's own metrics count (log syncs and, for etcd, commits of its database), per operation; `-` where "
               "a server does not tell. Disk bytes include what a server writes besides: new log segments are filled in "

@@ -1,5 +1,5 @@
 // Watch fan-out: many watchers of one key on some streams. The next put goes when every watcher has
-// its event, so the rate of rounds says how soon the slowest one has it.
+// its event, so the rate of rounds says how soon the slowest one has it. In the mode watch-bursts a round has several puts.
 #include "base/codec.h"
 #include "bench/messages.h"
 #include "bench/modes.h"
@@ -63,6 +63,7 @@ struct Watching final : net::ClientCallHandler {
 Result<std::string> run_watch(io::RealWorld& real, const Options& given) {
   Options options = given;
   io::World world = real.world();
+  const int burst = given.mode == "watch-bursts" ? given.in_flight : 1;
   options.in_flight = options.connections = std::min(10, options.streams);
   auto clients = connect_all(world, options);
   Options one = options;
@@ -83,23 +84,24 @@ Result<std::string> run_watch(io::RealWorld& real, const Options& given) {
   int64_t rounds = 0;
   auto put = [&] {
     watching.put_sent = monotonic_nanos();
-    writer->unary(kPut, put_request(kKey, value), [&](const Status& status, Bytes) {
-      if (!status.is_ok() && !stop) watching.failure = "put: " + status.to_string();
-    });
+    watching.events_wanted += int64_t{options.watchers} * burst;
+    for (int i = 0; i < burst; ++i) {
+      writer->unary(kPut, put_request(kKey, value), [&](const Status& status, Bytes) {
+        if (!status.is_ok() && !stop) watching.failure = "put: " + status.to_string();
+      });
+    }
   };
   watching.on_round = [&] {
     ++rounds;
     watching.slowest.add(monotonic_nanos() - watching.put_sent);
     if (stop) return;
-    watching.events_wanted += options.watchers;
     put();
   };
   auto run = [&](double seconds) {
     int64_t end = monotonic_nanos() + static_cast<int64_t>(seconds * 1e9);
     while (monotonic_nanos() < end && watching.failure.empty()) real.loop().run_turn(end - monotonic_nanos());
   };
-  watching.events_wanted = options.watchers;
-  put();
+  world.loop->post(put);  // outside of an iteration it would be sent only when something else wakes the loop
   run(options.warmup_seconds);
   watching.delays.clear();
   watching.slowest.clear();

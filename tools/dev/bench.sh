@@ -4,6 +4,27 @@
 . "$root/tools/dev/build.sh"
 # shellcheck source=go.sh
 . "$root/tools/dev/go.sh"
+# shellcheck source=release.sh
+. "$root/tools/dev/release.sh"
+
+# bench_baseline ARGUMENT...: builds the server that --baseline names, if any, and exports where it is.
+bench_baseline() {
+  local name='' commit
+  while [ $# -gt 0 ]; do
+    case $1 in
+      --baseline) name=${2:-} ;;
+      --baseline=*) name=${1#*=} ;;
+    esac
+    shift
+  done
+  [ -n "$name" ] || return 0
+  # By hash: the cache must not answer for a branch that has moved.
+  commit=$(git -C "$root" rev-parse --quiet --verify --short=7 "$name^{commit}") ||
+    fail "--baseline: $name is no commit of this clone" "check the name, or git fetch --unshallow"
+  release_programs "$commit" fairlead
+  BASELINE_BIN=$(release_bin_dir "$commit")
+  export BASELINE_BIN
+}
 
 verb_bench() {
   [ -x "$root/bench/run" ] || fail "there is no bench/run in this checkout"
@@ -15,6 +36,7 @@ verb_bench() {
     FAIRLEAD_BIN=$bin_dir exec python3 -B "$root/bench/backup.py" "${@:2}"
   fi
   need_go
+  bench_baseline "$@"
   build_programs
   go_programs etcd
   if [ "${1:-}" = start ]; then

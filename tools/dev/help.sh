@@ -49,6 +49,7 @@ verb_help() {
       down              ends the demo, leaves nothing behind                         5 s
   bench [--only PART] [--quick]
                         Fairlead beside etcd 3.7.1, report with plots                20 min
+      --baseline COMMIT also beside the server of that commit: at most 3 % worse     25 min; once 10 min more
       start [--rounds N] [--starts N]
                         from a start to the first write; 1,000 starts and stops      2 min
       backup            a backup of 1 GiB beside a plain copy, and its restore       2 min

@@ -6,7 +6,8 @@
 # The last release: its programs may run beside today's, and its data may be brought along.
 released_commit=0aa57c2
 
-release_bin_dir() { echo "$cache_dir/release-$1"; }
+# Not release-COMMIT: a cache may have a server built at -O1 there, which is no baseline for ./dev bench.
+release_bin_dir() { echo "$cache_dir/releases/$1"; }
 
 # release_programs COMMIT PROGRAM...: into release_bin_dir.
 release_programs() {
@@ -27,9 +28,11 @@ release_programs() {
   rm -rf "$tree"
 }
 release_compile() {
-  local tree=$1 operator=OFF
+  local tree=$1 operator=OFF flags=()
   shift
   [[ " $* " != *" bin/fairlead-operator "* ]] || operator=ON
-  (cd "$tree" && cmake --preset release -DFAIRLEAD_TESTS=OFF -DFAIRLEAD_OPERATOR=$operator "-DCMAKE_CXX_FLAGS_RELWITHDEBINFO=-O1" \
+  # The server is measured, so it gets the preset's flags. The other programs only have to be there soon.
+  [[ " $* " == *" bin/fairlead "* ]] || flags=(-DCMAKE_CXX_FLAGS_RELWITHDEBINFO=-O1)
+  (cd "$tree" && cmake --preset release -DFAIRLEAD_TESTS=OFF -DFAIRLEAD_OPERATOR=$operator "${flags[@]}" \
     "-DCMAKE_PROJECT_fairlead_INCLUDE=$root/tools/dev/release.cmake") && ninja -C "$tree/build" -j "$jobs" "$@"
 }

@@ -127,7 +127,7 @@ docs_jobs() {
   done
   job docs-pages "$root/e2e/docs/pages.py"
   job docs-load "$root/e2e/docs/load_test.sh"
-  job docs-check counted module_tests "$root/e2e/docs/blocks_test.py" "$root/bench/headline.py"
+  job docs-check counted module_tests "$root/e2e/docs/blocks_test.py" "$root/bench/headline.py" "$root/bench/verdicts_test.py"
 }
 # module_tests FILE...: Python's unit tests; a case for each file.
 module_tests() {

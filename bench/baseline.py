@@ -1,0 +1,66 @@
+"""Today's server against that of an earlier commit, round by round. Less is better in every figure that is compared."""
+import dataclasses
+import statistics
+from typing import Any
+
+from report import BASELINE, TARGETS, US, markdown_table, show
+
+RATIO_MAX = 1.03
+CPU = "cpu_us_per_op"
+
+
+@dataclasses.dataclass
+class Comparison:
+    text: str
+    column: str
+    today: list[float]  # of each round
+    before: list[float]
+
+    @property
+    def ratios(self) -> list[float]:
+        """The two runs of a round are neighbours in time, so that a drift of the machine's speed cancels out."""
+        return [today / before for today, before in zip(self.today, self.before, strict=True)]
+
+    @property
+    def ratio(self) -> float:
+        return statistics.median(self.ratios)
+
+    @property
+    def spread(self) -> str:
+        return f"{min(self.ratios):.2f} to {max(self.ratios):.2f}" if len(self.ratios) > 1 else "one round"
+
+    @property
+    def verdict(self) -> str:
+        if self.ratio <= RATIO_MAX:
+            return "pass"
+        return "worse" if len(self.ratios) > 1 and min(self.ratios) > RATIO_MAX else "unclear"
+
+
+def compare(rows: list[dict[str, Any]], scenarios: list[tuple[str, str]]) -> list[Comparison]:
+    """The figure of each target, and the CPU of each scenario that has no target."""
+    figures = [(text, name, column) for text, name, column, _ in TARGETS]
+    with_target = {name for _, name, _ in figures}
+    figures += [(f"{label}: CPU", name, CPU) for name, label in scenarios if name not in with_target]
+    found = []
+    for text, name, column in figures:
+        today, before = ([row[column] for row in rows if (row["scenario"], row["contender"]) == (name, c)] for c in (US, BASELINE))
+        if before:
+            found.append(Comparison(text, column, today, before))
+    return found
+
+
+def verdicts(comparisons: list[Comparison]) -> list[tuple[bool, str]]:
+    return [(c.verdict == "pass", f"{c.text}: {c.ratio:.3f} of the baseline ({c.spread})") for c in comparisons]
+
+
+def section(comparisons: list[Comparison], commit: str) -> list[str]:
+    if not comparisons:
+        return []
+    rows = [[c.text, show(statistics.median(c.today), c.column), show(statistics.median(c.before), c.column), f"{c.ratio:.3f}", c.spread,
+             c.verdict if c.verdict == "pass" else f"**{c.verdict}**"] for c in comparisons]
+    mean = statistics.geometric_mean(c.ratio for c in comparisons)
+    return [f"## Against the baseline, {commit}", "",
+            f"Each round gives a ratio, today's figure divided by the baseline's. Their median may be at most {RATIO_MAX}. Above that, "
+            "a figure is *worse* if each of several rounds is above it, and else *unclear*. CPU is in microseconds, latency in "
+            f"milliseconds. The geometric mean of all ratios is {mean:.3f}.", "",
+            markdown_table(["figure", US, BASELINE, "ratio", "rounds", ""], rows)]
