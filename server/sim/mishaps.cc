@@ -221,6 +221,11 @@ void Mishap::other_history(size_t member) {
 void Mishap::forced_alone() {
   const size_t member = any();
   ++counters_->forced_alone;
+  // It keeps what its own disk has. The last writes may have been acknowledged by the two others.
+  Index committed;
+  for (size_t m = 0; m < kMembers; ++m) committed = std::max(committed, cluster_.node(m)->raft().commit());
+  if (!wait(kSoon, [&] { return cluster_.node(member)->raft().durable_index() >= committed; }))
+    return wrong(Cluster::name(member) + " does not catch up");
   cluster_.end(member, io::sim::End::kKill);
   cut_off(member);
   const std::map<std::string, std::string> then = kept_;
