@@ -58,6 +58,7 @@ std::string unknown_host_text(std::string_view host) {
 
 void HttpPages::add_client_pages(net::Router& pages, net::Router& methods) {
   if (!options_.gateway.watch_lines) options_.gateway.watch_lines = std::make_shared<gateway::WatchLines>(*world_.loop);
+  metrics_.set_watch_lines(options_.gateway.watch_lines.get());
   pages.set_http([this, &methods](net::HttpRequest request, net::HttpReplyPtr reply) {
     serve_client(methods, std::move(request), std::move(reply));
   });

@@ -362,7 +362,13 @@ std::string Metrics::text() {
   for (const Feature& f : features_)
     page.gauge("etcd_server_feature_enabled", "Whether or not a feature is enabled. 1 is enabled, 0 is not.", f.enabled,
                {{"name", f.name}, {"stage", f.stage}});
-  page.gauge("fairlead_turn_longest_seconds", "The longest turn of the loop since the last scrape.",
+  page.gauge("fairlead_gateway_watch_cache_bytes",
+             "JSON of watch events that the gateway keeps for its other watchers.",
+             watch_lines_ ? static_cast<double>(watch_lines_->held_bytes()) : 0);
+  page.gauge("fairlead_watch_backlog_full", "1 while writes wait for events to reach very many watchers.",
+             node_.watches().hub().backlog_full());
+  page.gauge("fairlead_turn_longest_seconds",
+             "The longest time since the last scrape that one iteration spent on Raft, apply and watches.",
              static_cast<double>(node_.take_turn_longest_ns()) / 1e9);
   page.gauge("fairlead_unix_time_seconds", "This member's clock, in Unix time, when the page was made.",
              static_cast<double>(world_.loop->wall_ms()) / 1e3);

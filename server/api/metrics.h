@@ -10,6 +10,7 @@
 #include "server/api/health_pages.h"
 #include "server/api/maintenance.h"
 #include "server/api/snapshot.h"
+#include "server/gateway/watch_lines.h"
 #include "server/io/real/watchdog.h"
 #include "server/net/server.h"
 #include "server/telemetry/metrics_page.h"
@@ -52,6 +53,7 @@ class Metrics {
     client_router_ = client_router;
   }
   void set_watchdog(const io::Watchdog* watchdog) { watchdog_ = watchdog; }
+  void set_watch_lines(const gateway::WatchLines* lines) { watch_lines_ = lines; }
   void set_tls(std::vector<TlsSide> sides) { tls_sides_ = std::move(sides); }
   void set_features(std::vector<Feature> features) { features_ = std::move(features); }
 
@@ -67,6 +69,7 @@ class Metrics {
   const net::Server* server_ = nullptr;
   const net::Router* client_router_ = nullptr;
   const io::Watchdog* watchdog_ = nullptr;
+  const gateway::WatchLines* watch_lines_ = nullptr;
   std::vector<TlsSide> tls_sides_;
   std::vector<Feature> features_;
   io::Nanos started_at_;
