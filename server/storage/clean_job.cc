@@ -34,7 +34,7 @@ Status CleanJob::copy(size_t bytes) {
   while (at_ < inputs_.size()) {
     Input& in = inputs_[at_];
     if (!in.opened) {
-      ASSIGN_OR_RETURN(in.dead, read_dead_list(*core_->world_.disk, core_->dir_, in.info.dead));
+      ASSIGN_OR_RETURN(in.dead, read_dead_list(*core_->world_.disk, core_->dir_, in.info.dead, core_->damages_.get()));
       in.opened = true;
     }
     if (in.block == in.reader->block_count()) {
@@ -150,7 +150,7 @@ Result<std::vector<SegmentInfo>> CleanJob::with_new_deaths(const std::vector<Seg
   for (size_t i = 0; i < inputs_now.size(); ++i) {
     const DeadRefs &then = inputs_[i].info.dead, &now = inputs_now[i].dead;
     if (now.count() == then.count()) continue;  // a list only grows
-    ASSIGN_OR_RETURN(DeadList dead, read_dead_list(*core_->world_.disk, core_->dir_, now));
+    ASSIGN_OR_RETURN(DeadList dead, read_dead_list(*core_->world_.disk, core_->dir_, now, core_->damages_.get()));
     std::set_difference(dead.begin(), dead.end(), inputs_[i].dead.begin(), inputs_[i].dead.end(),
                         std::back_inserter(fresh));
   }

@@ -229,6 +229,20 @@ TEST(Cleaner, DamageIsNotCopiedOn) {
   EXPECT_EQ(disk.files("/seg-").size(), member.store->stats().segments) << "abandoned output is removed";
 }
 
+TEST(Cleaner, ADamagedDeadListIsReportedForRepair) {
+  FakeDisk disk;
+  Model m;
+  CleanedMember member(&disk);
+  for (int round = 0; round < 6; ++round) ASSERT_TRUE(member.checkpoint(m, step(m, 30, round)).is_ok());
+  DeadRef victim;
+  for (const auto& s : member.store->pin_manifest().segments)
+    if (victim.file == 0 && s.dead.count() > 0) victim = s.dead.parts[0];
+  disk.damage(kDir + "/" + dead_file_name(victim.file), victim.offset, 1);
+  member.process.advance(30 * io::kSecond);
+  ASSERT_EQ(member.store->damages().size(), 1u);
+  EXPECT_EQ(member.store->damages()[0].file, dead_file_name(victim.file));
+}
+
 TEST(Cleaner, AFailedWriteIsAbandonedAndTriedAgain) {
   FakeDisk disk;
   Model m;
