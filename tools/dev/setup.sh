@@ -9,7 +9,7 @@ packages_build=(
   libhowardhinnant-date-dev libgtest-dev libgmock-dev libbenchmark-dev librapidcheck-dev
 )
 packages_clang=(clang-16 libclang-rt-16-dev llvm-16)
-packages_check=(clang-format-14 clang-tidy-14 shellcheck)
+packages_check=(clang-format-14 clang-tidy-22 shellcheck)
 packages_package=(dpkg-dev patchelf binutils)
 packages_run=(
   containerd runc containernetworking-plugins iproute2 iptables nftables openssl procps jq

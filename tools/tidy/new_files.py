@@ -80,7 +80,7 @@ def read_with_others(files: list[str], root: pathlib.Path) -> set[str]:
 
 
 def clang_tidy(files: list[str], build: pathlib.Path, cache: pathlib.Path, jobs: int) -> Iterator[str]:
-    program = "clang-tidy-14"
+    program = "clang-tidy-22"
     headers = read_with_others(files, ROOT)
     header_filter = "^(.*/)?(" + "|".join(map(re.escape, sorted(headers))) + ")$" if headers else "^$"
     version = subprocess.run([program, "--version"], check=True, capture_output=True).stdout
