@@ -172,8 +172,8 @@ void replace(Context& c) {
       client.call<fairleadpb::Cluster>(&fairleadpb::Cluster::Stub::ReplaceMember, request, &response, true);
   if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED)
     fail(kExitError,
-         "this cluster cannot replace a member in one step: it is etcd, or has not been upgraded in full; "
-         "use member remove and member add");
+         "this endpoint cannot replace a member in one step: it is etcd, a gRPC proxy, or its cluster is not fully "
+         "upgraded; use member remove and member add");
   must(status);
   const uint64_t replaced = request.id(), successor = response.member().id();
   if (!printer.simple()) printer.member_add(response);
