@@ -32,8 +32,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void connect(const std::vector<tcp::endpoint>& endpoints) {
     asio::async_connect(pod_, endpoints, [this, self = shared_from_this()](Error error, const tcp::endpoint&) {
       if (error) return;
-      client_.set_option(tcp::no_delay(true), error);
-      pod_.set_option(tcp::no_delay(true), error);
+      (void)client_.set_option(tcp::no_delay(true), error);
+      (void)pod_.set_option(tcp::no_delay(true), error);
       read(requests_);
       read(responses_);
     });
@@ -49,7 +49,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
     way.from.async_read_some(asio::buffer(way.buffer), [&way, self = shared_from_this()](Error error, size_t size) {
       if (!error) return self->write(way, size);
       if (error != asio::error::eof) return self->close();
-      way.to.shutdown(tcp::socket::shutdown_send, error);  // the other direction may go on
+      (void)way.to.shutdown(tcp::socket::shutdown_send, error);  // the other direction may go on
     });
   }
 
@@ -62,8 +62,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
 
   void close() {
     Error ignored;
-    client_.close(ignored);
-    pod_.close(ignored);
+    (void)client_.close(ignored);
+    (void)pod_.close(ignored);
   }
 
   tcp::socket client_, pod_;
@@ -82,12 +82,12 @@ struct Listener {
 Status listen_at(const Address& address, tcp::acceptor& acceptor) {
   Error error, ignored;
   const tcp::endpoint endpoint = endpoint_of(address, error);
-  if (!error) acceptor.open(tcp::v4(), error);
-  if (!error) acceptor.set_option(tcp::acceptor::reuse_address(true), error);
-  if (!error) acceptor.bind(endpoint, error);
-  if (!error) acceptor.listen(tcp::acceptor::max_listen_connections, error);
+  if (!error) (void)acceptor.open(tcp::v4(), error);
+  if (!error) (void)acceptor.set_option(tcp::acceptor::reuse_address(true), error);
+  if (!error) (void)acceptor.bind(endpoint, error);
+  if (!error) (void)acceptor.listen(tcp::acceptor::max_listen_connections, error);
   if (!error) return {};
-  acceptor.close(ignored);
+  (void)acceptor.close(ignored);
   return unavailable("cannot listen on " + address.ip + ":" + std::to_string(address.port) + ": " + error.message());
 }
 
@@ -129,7 +129,7 @@ struct ServiceProxy::Impl {
 
   Status set_routes(const Routes& routes) {
     for (const auto& [address, listener] : listeners) {
-      if (Error ignored; !routes.contains(address)) listener->acceptor.close(ignored);
+      if (Error ignored; !routes.contains(address)) (void)listener->acceptor.close(ignored);
     }
     std::erase_if(listeners, [&](const auto& entry) { return !routes.contains(entry.first); });
     Status result;

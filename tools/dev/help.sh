@@ -67,7 +67,7 @@ verb_help() {
       --dockerfile      the real Dockerfile by buildah, compared with the former     15 min
   package               the Debian package, the release archive, images, an SBOM     1 min after a build
       test              installs and removes them in a Debian, and on a Kubernetes    3 min
-  tidy                  layer rule, purity, file sizes, formatting; linters for new files  1 min, 10 s
+  tidy                  layer rule, purity, file sizes, formatting; linters for new files  20 min, 1 min
   fmt                   clang-format over our sources                                5 s
 
 Programs of others that are built once are kept in ${FAIRLEAD_CACHE:-~/.cache/fairlead}, what compilers keep where
