@@ -351,7 +351,7 @@ size_t WatchHub::Impl::send_backlog(Watcher& w) {
   if (!w.group) return 0;
   size_t work = kWorkPerWatcher + (w.stream->dirty ? 0 : kWorkPerStream);
   size_t previous_bytes = 0;
-  for (auto it = w.group->backlog_from(w.cursor.main); it != w.group->backlog.end(); ++it) {
+  for (auto it = w.group->backlog_from(std::max(w.cursor.main, w.start)); it != w.group->backlog.end(); ++it) {
     size_t bytes = 0;
     bool cold_prev = false;
     for (const BacklogEvent& event : it->events) {

@@ -45,6 +45,18 @@ struct ThreeWatchers : Watched {
   }
 };
 
+TEST(FanOut, AFutureStartHoldsAfterASnapshotOfTheSameRevision) {
+  ThreeWatchers w;
+  w.watch("a", "", 3);
+  w.hub.continue_on(&w.store().keyspace);
+  w.apply(put("a", "1"));
+  w.finish();
+  EXPECT_EQ(w.hub.stats().events_total, 3u);
+  w.apply(put("a", "2"));
+  w.finish();
+  EXPECT_EQ(w.hub.stats().events_total, 7u);
+}
+
 TEST(FanOut, AVisitServesAllThatTheWatcherLacksAndOtherRangesDoNotWait) {
   ThreeWatchers w;
   w.apply(put("a", "1"));
