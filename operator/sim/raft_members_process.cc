@@ -48,7 +48,7 @@ void set_attributes(state::MemberMap& members, const state::Member& published) {
   it->second.name = published.name;
   it->second.client_urls = published.client_urls;
   it->second.store = published.store;
-  it->second.start_counter = published.start_counter;
+  it->second.incarnation = published.incarnation;
 }
 
 // A client writes the next number when the one before was acknowledged, and the same again when it was not.
@@ -285,12 +285,12 @@ bool MemberProcess::has_applied(const Place& place) const {
 void MemberProcess::publish() {
   const auto known = state().members.find(id());
   if (known == state().members.end()) return;  // a newcomer that has not applied its own addition
-  if (known->second.store == data_->store && known->second.start_counter == data_->starts) return;
+  if (known->second.store == data_->store && known->second.incarnation == data_->starts) return;
   state::Member self = known->second;
   self.name = name_;
   self.client_urls = client_urls_;
   self.store = data_->store;
-  self.start_counter = data_->starts;
+  self.incarnation = data_->starts;
   if (MemberProcess* to = leader()) to->propose(entry_of(kAttributes, state::encode_member(self)));
 }
 

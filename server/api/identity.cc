@@ -132,9 +132,9 @@ void Identities::learn(std::string token, Learned done) {
   verifying_[token].push_back(std::move(done));
   auto claims = std::make_shared<std::optional<identity::JwtClaims>>();
   world_.workers->run([claims, token, signer = signer_, now = now_seconds()] { *claims = signer->verify(token, now); },
-                      [this, claims, token, signer = signer_, alive = alive_] {
-                        if (*alive) verified(token, signer.get(), std::move(*claims));
-                      });
+                      lifetime_.guard([this, claims, token, signer = signer_] {
+                        verified(token, signer.get(), std::move(*claims));
+                      }));
 }
 
 void Identities::verified(const std::string& token, const identity::Jwt* signer,
@@ -157,11 +157,10 @@ void Identities::issue(const std::string& user, uint64_t auth_revision, std::fun
   identity::JwtClaims claims{user, auth_revision, now_seconds() + jwt_options_->ttl_seconds};
   auto token = std::make_shared<Result<std::string>>(std::string());
   world_.workers->run([token, claims, signer = signer_] { *token = signer->sign(claims); },
-                      [this, token, claims, signer = signer_, done = std::move(done), alive = alive_] {
-                        if (!*alive) return;
+                      lifetime_.guard([this, token, claims, signer = signer_, done = std::move(done)] {
                         if (token->is_ok() && signer == signer_) remember(**token, claims);
                         done(std::move(*token));
-                      });
+                      }));
 }
 
 void Identities::look_at_keys() {
@@ -175,8 +174,7 @@ void Identities::look_at_keys() {
         if (read->is_ok() && **read != old)
           *fresh = identity::Jwt::create(options.method, (*read)->public_key, (*read)->private_key);
       },
-      [this, read, fresh, alive = alive_] {
-        if (!*alive) return;
+      lifetime_.guard([this, read, fresh] {
         looking_ = false;
         keys_seen_ = world_.loop->now();
         Status status = read->is_ok() ? fresh->status() : read->status();
@@ -188,7 +186,7 @@ void Identities::look_at_keys() {
         known_.clear();
         order_.clear();
         world_.log->info("new token keys are in use");
-      });
+      }));
 }
 
 }  // namespace fairlead::api

@@ -22,6 +22,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "server/identity/jwt.h"
 #include "server/net/call.h"
 #include "server/node/node.h"
@@ -41,7 +42,6 @@ Status check_auth_token(io::Disk& disk, std::string_view text);
 class Identities {
  public:
   Identities(const io::World& world, node::Node& node) : world_(world), node_(node) {}
-  ~Identities() { *alive_ = false; }
 
   // Reads the key files: blocks, for the start.
   static Status check_keys(io::Disk& disk, const identity::JwtOptions& options);
@@ -89,7 +89,7 @@ class Identities {
   std::unordered_map<std::string, std::vector<Learned>> verifying_;  // token -> who waits for it
   io::Nanos keys_seen_ = 0;
   bool looking_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace fairlead::api

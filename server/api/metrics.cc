@@ -369,7 +369,7 @@ std::string Metrics::text() {
              node_.watches().hub().backlog_full());
   page.gauge("fairlead_turn_longest_seconds",
              "The longest time since the last scrape that one iteration spent on Raft, apply and watches.",
-             static_cast<double>(node_.take_turn_longest_ns()) / 1e9);
+             static_cast<double>(node_.take_iteration_longest_ns()) / 1e9);
   page.gauge("fairlead_unix_time_seconds", "This member's clock, in Unix time, when the page was made.",
              static_cast<double>(world_.loop->wall_ms()) / 1e3);
   page.gauge("fairlead_build_info", "Which Fairlead is running.", 1, {{"version", std::string(kFairleadVersion)}});

@@ -4,6 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "base/url.h"
+
 namespace fairlead::discovery {
 namespace {
 
@@ -17,8 +19,8 @@ std::string joined(const std::vector<std::string>& list, std::string_view betwee
 Result<std::map<std::string, std::string>> own_addresses(Resolver& resolver, const std::vector<std::string>& urls) {
   std::map<std::string, std::string> out;
   for (const std::string& url : urls) {
-    ASSIGN_OR_RETURN(UrlParts parts, split_url(url));
-    if (parts.scheme == "unix" || parts.scheme == "unixs") continue;
+    ASSIGN_OR_RETURN(Url parts, parse_member_url(url));
+    if (parts.is_socket()) continue;
     ASSIGN_OR_RETURN(std::vector<std::string> addresses, resolver.addresses(parts.host, parts.port));
     for (const std::string& address : addresses) out.emplace(address, url);
   }
@@ -95,20 +97,6 @@ Status check_count(const SrvRequest& request, const PeerMap& peers) {
 }
 
 }  // namespace
-
-Result<UrlParts> split_url(const std::string& url) {
-  size_t scheme = url.find("://");
-  if (scheme == std::string::npos) return invalid_argument("URL \"" + url + "\" has no scheme");
-  UrlParts out{url.substr(0, scheme), url.substr(scheme + 3), ""};
-  if (out.scheme == "unix" || out.scheme == "unixs") return out;
-  out.host = out.host.substr(0, out.host.find('/'));
-  size_t colon = out.host.rfind(':');
-  if (colon == std::string::npos) return invalid_argument("URL \"" + url + "\" has no port");
-  out.port = out.host.substr(colon + 1);
-  out.host = out.host.substr(0, colon);
-  if (out.host.starts_with("[") && out.host.ends_with("]")) out.host = out.host.substr(1, out.host.size() - 2);
-  return out;
-}
 
 SrvPass srv_pass(Resolver& resolver, const SrvRequest& request) {
   SrvPass failed;
@@ -198,7 +186,7 @@ Status verify_addresses(Resolver& resolver, const VerifyRequest& request) {
     if (!own.is_ok()) return false;
     return std::any_of(own->begin(), own->end(), [&](const auto& entry) {
       auto other = addresses.find(entry.first);
-      return other != addresses.end() && split_url(other->second)->scheme == split_url(url)->scheme;
+      return other != addresses.end() && parse_url(other->second)->scheme == parse_url(url)->scheme;
     });
   };
   std::string because = why.is_ok() ? "" : " (" + std::string(why.message()) + ")";

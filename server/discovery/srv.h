@@ -67,10 +67,4 @@ SrvPass srv_pass(Resolver& resolver, const SrvRequest& request);
 Status verify_texts(const VerifyRequest& request);  // all that needs no name server; kNotFound: texts differ
 Status verify_addresses(Resolver& resolver, const VerifyRequest& request);
 
-// "http://host:1" -> {"host", "1"}; kInvalidArgument where there is no port.
-struct UrlParts {
-  std::string scheme, host, port;
-};
-Result<UrlParts> split_url(const std::string& url);
-
 }  // namespace fairlead::discovery

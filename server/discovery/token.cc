@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "base/url.h"
 #include "proto/rpc.pb.h"
+#include "proto/serialize.h"
 #include "server/net/client.h"
 
 namespace fairlead::discovery {
@@ -17,18 +18,6 @@ constexpr const char* kRegistry = "/_etcd/registry/";
 constexpr unsigned kBackoffDoublingsMax = 8;
 constexpr io::Nanos kPingIntervalMin = 10 * io::kSecond;  // servers end connections that ping more often
 constexpr size_t kReplyBytesMax = 4 << 20;
-
-template <typename Message>
-Bytes serialize(const Message& message) {
-  BytesBuilder builder(message.ByteSizeLong());
-  message.SerializeWithCachedSizesToArray(reinterpret_cast<uint8_t*>(builder.data()));
-  return std::move(builder).finish(message.ByteSizeLong());
-}
-
-template <typename Message>
-bool parse(const Bytes& in, Message& out) {
-  return out.ParseFromArray(in.data(), static_cast<int>(in.size()));
-}
 
 struct Peer {
   std::string key, value;
@@ -100,7 +89,7 @@ struct TokenJoin::Impl : std::enable_shared_from_this<Impl>, net::ClientCallHand
       if (!self) return;
       Reply reply;
       Status outcome = status;
-      if (outcome.is_ok() && !parse(bytes, reply)) outcome = internal_error("the reply is malformed");
+      if (outcome.is_ok() && !proto::parse(bytes, reply).is_ok()) outcome = internal_error("the reply is malformed");
       self->world.loop->post([weak, then, outcome, reply = std::move(reply)] {
         if (auto again = weak.lock(); again && !again->finished) then(outcome, reply);
       });
@@ -112,7 +101,7 @@ struct TokenJoin::Impl : std::enable_shared_from_this<Impl>, net::ClientCallHand
     etcdserverpb::AuthenticateRequest message;
     message.set_name(request.user);
     message.set_password(request.password);
-    call<etcdserverpb::AuthenticateResponse>("/etcdserverpb.Auth/Authenticate", serialize(message),
+    call<etcdserverpb::AuthenticateResponse>("/etcdserverpb.Auth/Authenticate", proto::serialize(message),
                                              [this](const Status& status, const auto& reply) {
                                                if (status.code() == Code::kInvalidArgument) return fail(status);
                                                if (!status.is_ok()) return retry("authentication", status);
@@ -127,7 +116,7 @@ struct TokenJoin::Impl : std::enable_shared_from_this<Impl>, net::ClientCallHand
     etcdserverpb::RangeRequest message;
     message.set_key(kRegistry + request.token + "/_config/size");
     call<etcdserverpb::RangeResponse>(
-        "/etcdserverpb.KV/Range", serialize(message), [this](const Status& status, const auto& reply) {
+        "/etcdserverpb.KV/Range", proto::serialize(message), [this](const Status& status, const auto& reply) {
           if (!status.is_ok()) return retry("cluster status check", status);
           if (reply.kvs_size() == 0) return fail(failed_precondition("discovery: size key not found"));
           const std::string& text = reply.kvs(0).value();
@@ -142,7 +131,7 @@ struct TokenJoin::Impl : std::enable_shared_from_this<Impl>, net::ClientCallHand
     etcdserverpb::RangeRequest message;
     message.set_key(prefix());
     message.set_range_end(prefix_end(prefix()));
-    call<etcdserverpb::RangeResponse>("/etcdserverpb.KV/Range", serialize(message),
+    call<etcdserverpb::RangeResponse>("/etcdserverpb.KV/Range", proto::serialize(message),
                                       [this](const Status& status, const auto& reply) {
                                         if (!status.is_ok()) return retry("cluster status check", status);
                                         retries = 0;
@@ -171,7 +160,7 @@ struct TokenJoin::Impl : std::enable_shared_from_this<Impl>, net::ClientCallHand
     etcdserverpb::PutRequest message;
     message.set_key(own_key());
     message.set_value(request.contents);
-    call<etcdserverpb::PutResponse>("/etcdserverpb.KV/Put", serialize(message),
+    call<etcdserverpb::PutResponse>("/etcdserverpb.KV/Put", proto::serialize(message),
                                     [this](const Status& status, const auto&) {
                                       if (!status.is_ok()) return retry("register member itself", status);
                                       retries = 0;
@@ -194,12 +183,12 @@ struct TokenJoin::Impl : std::enable_shared_from_this<Impl>, net::ClientCallHand
     net::CallOptions options;
     options.metadata = &metadata;
     watch = &client->open("/etcdserverpb.Watch/Watch", this, options);
-    watch->send_message(serialize(message));
+    watch->send_message(proto::serialize(message));
   }
 
   void on_message(net::ClientCall& stream, Bytes bytes) override {
     etcdserverpb::WatchResponse reply;
-    bool good = parse(bytes, reply) && !reply.canceled();
+    bool good = proto::parse(bytes, reply).is_ok() && !reply.canceled();
     for (const auto& event : reply.events())
       if (event.type() == mvccpb::Event::PUT)
         add_peer(event.kv().key(), event.kv().value(), event.kv().create_revision());

@@ -341,7 +341,7 @@ class GatewayCall final : public net::ServerCall {
         input_over_ = true;
     }
     feeding_ = false;
-    if (input_over_ && !std::exchange(half_close_told_, true)) half_close();
+    if (input_over_ && !std::exchange(half_close_reported_, true)) half_close();
   }
 
   void poll_drain() {
@@ -393,7 +393,7 @@ class GatewayCall final : public net::ServerCall {
   io::TimerId drain_timer_ = 0;
   size_t drain_mark_ = net::kDrainMarkDefaultBytes;
   bool started_ = false, head_sent_ = false, done_ = false, paused_ = false, feeding_ = false;
-  bool input_over_ = false, half_close_told_ = false;
+  bool input_over_ = false, half_close_reported_ = false;
   bool in_stream_ = true;  // an error is one of a stream, where the method is one
   net::CallObserver* observer_ = nullptr;
   bool observed_ = false;

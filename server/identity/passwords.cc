@@ -52,8 +52,7 @@ bool Passwords::submit(Job job) {
 
 void Passwords::run(Job job) {
   ++running_;
-  world_.workers->run(std::move(job.work), [this, done = std::move(job.done), alive = alive_] {
-    if (!*alive) return;
+  world_.workers->run(std::move(job.work), lifetime_.guard([this, done = std::move(job.done)] {
     --running_;
     if (!waiting_.empty()) {
       Job next = std::move(waiting_.front());
@@ -61,7 +60,7 @@ void Passwords::run(Job job) {
       run(std::move(next));
     }
     done();
-  });
+  }));
 }
 
 void Passwords::hash(std::string password, std::function<void(Result<std::string>)> done) {

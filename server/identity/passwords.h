@@ -12,6 +12,7 @@
 #include <memory>
 #include <string>
 
+#include "base/lifetime.h"
 #include "base/status.h"
 #include "server/io/io.h"
 
@@ -25,7 +26,6 @@ constexpr int kBcryptCostMin = 4, kBcryptCostMax = 31, kBcryptCostDefault = 10;
 class Passwords {
  public:
   Passwords(const io::World& world, int cost) : world_(world), cost_(cost) {}
-  ~Passwords() { *alive_ = false; }
 
   void hash(std::string password, std::function<void(Result<std::string>)> done);
   // An empty hash fits no password, and takes as long to say so: who is not a user must not be told faster.
@@ -44,7 +44,7 @@ class Passwords {
   int cost_;
   size_t running_ = 0;
   std::deque<Job> waiting_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace fairlead::identity

@@ -174,7 +174,7 @@ Status DirectoryWriter::write_side(const bolt::EtcdState& state, Index applied) 
   }
   for (const bolt::EtcdAlarm& alarm : state.alarms) {
     if (alarm.type == 0) continue;
-    std::string id = state::alarm_side_id({MemberId{alarm.member}, static_cast<state::AlarmType>(alarm.type)});
+    std::string id = state::alarm_record_id({MemberId{alarm.member}, static_cast<state::AlarmType>(alarm.type)});
     RETURN_IF_ERROR(add(mvcc::SideKind::kAlarm, id, ""));
   }
   return close_segment();

@@ -169,7 +169,7 @@ TEST_F(Restore, EverythingIsThere) {
   EXPECT_EQ(k.lease_keys(7), std::vector<std::string>{"b"});
   EXPECT_EQ(k.lease(9)->remaining_ttl, 50);
   EXPECT_EQ(*k.side().find(mvcc::SideKind::kUser, "u"), "x");
-  EXPECT_NE(k.side().find(mvcc::SideKind::kAlarm, state::alarm_side_id({MemberId{0xA}, state::AlarmType::kNoSpace})),
+  EXPECT_NE(k.side().find(mvcc::SideKind::kAlarm, state::alarm_record_id({MemberId{0xA}, state::AlarmType::kNoSpace})),
             nullptr);
   EXPECT_EQ((*loaded)->state.applied, Index{1});
   EXPECT_EQ((*loaded)->state.applied_term, Term{1});

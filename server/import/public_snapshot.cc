@@ -75,7 +75,7 @@ void add_side_record(const mvcc::SideRecord& record, bolt::EtcdState& out) {
       out.roles.emplace(record.id, record.payload);
       return;
     case mvcc::SideKind::kAlarm:
-      if (std::optional<state::Alarm> alarm = state::parse_alarm_side_id(record.id))
+      if (std::optional<state::Alarm> alarm = state::parse_alarm_record_id(record.id))
         out.alarms.push_back({alarm->member.value, static_cast<uint32_t>(alarm->type)});
       return;
     case mvcc::SideKind::kNode:

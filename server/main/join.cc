@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "base/url.h"
 #include "server/state/membership.h"
 
 namespace fairlead::server {
@@ -32,7 +33,7 @@ bool same_urls(const std::vector<std::string>& listed, const std::vector<std::st
   if (!resolver || listed.size() != known.size()) return false;
   auto addresses = [&](const std::string& url) {
     std::set<std::string> out;
-    Result<discovery::UrlParts> parts = discovery::split_url(url);
+    Result<Url> parts = parse_url(url);
     if (!parts.is_ok() || parts->port.empty()) return out;
     Result<std::vector<std::string>> found = resolver->addresses(parts->host, parts->port);
     if (!found.is_ok()) unresolved = found.status().message();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <sstream>
 
+#include "base/url.h"
 #include "server/io/real/address.h"
 #include "server/tls/self_cert.h"
 
@@ -88,12 +89,11 @@ Result<std::vector<ListenAt>> listen_at(std::string_view flag, const std::string
   std::vector<ListenAt> out;
   ASSIGN_OR_RETURN(std::vector<std::string> list, split_urls(flag, urls));
   for (const std::string& url : list) {
-    std::string scheme = url.substr(0, url.find("://"));
-    std::string address = url.substr(scheme.size() + 3);
-    if (scheme.starts_with("unix")) address = "unix:" + address;
+    ASSIGN_OR_RETURN(const Url parts, parse_url(url));
+    const std::string address = parts.address();
     auto same = std::find_if(out.begin(), out.end(), [&](const ListenAt& at) { return at.address == address; });
     if (same == out.end()) same = out.insert(out.end(), {url, address});
-    (scheme.ends_with("s") ? same->tls : same->plain) = true;
+    (parts.secure() ? same->tls : same->plain) = true;
   }
   return out;
 }

@@ -66,23 +66,23 @@ void LeaseClock::clear() {
   leases_.clear();
   expiries_ = {};
   checkpoints_ = {};
-  in_force_ = false;
+  is_primary_ = false;
 }
 
 void LeaseClock::promote(int64_t now_ms, int64_t extend_ms) {
   demote();
-  in_force_ = true;
+  is_primary_ = true;
   expiries_.restart(now_ms + extend_ms);
   checkpoints_.restart(now_ms);
 }
 
 void LeaseClock::demote() {
-  in_force_ = false;
+  is_primary_ = false;
   ++epoch_;
 }
 
 LeaseClock::Renewal LeaseClock::renew(int64_t id, int64_t now_ms) {
-  if (!in_force_) return {Renewal::State::kNotLeader, 0};
+  if (!is_primary_) return {Renewal::State::kNotLeader, 0};
   auto it = leases_.find(id);
   if (it == leases_.end()) return {Renewal::State::kNotFound, 0};
   Lease& lease = it->second;
@@ -96,7 +96,7 @@ LeaseClock::Renewal LeaseClock::renew(int64_t id, int64_t now_ms) {
 
 std::vector<int64_t> LeaseClock::due(int64_t now_ms, size_t max) {
   std::vector<int64_t> ids;
-  while (in_force_ && ids.size() < max && expiries_.first().ms <= now_ms) {
+  while (is_primary_ && ids.size() < max && expiries_.first().ms <= now_ms) {
     int64_t id = ids.emplace_back(expiries_.first().id);
     Lease& lease = leases_.at(id);
     lease.revoking_in = epoch_;
@@ -112,12 +112,12 @@ void LeaseClock::revoke_failed(int64_t id, int64_t now_ms) {
   schedule(id, it->second, now_ms);
 }
 
-int64_t LeaseClock::next_due_ms() const { return in_force_ && !leases_.empty() ? expiries_.first().ms : -1; }
+int64_t LeaseClock::next_due_ms() const { return is_primary_ && !leases_.empty() ? expiries_.first().ms : -1; }
 
 int64_t LeaseClock::remaining_ttl(int64_t id, int64_t now_ms) const {
   auto it = leases_.find(id);
   if (it == leases_.end()) return -1;
-  if (!in_force_) return it->second.ttl;
+  if (!is_primary_) return it->second.ttl;
   if (revoking(it->second)) return 0;
   return std::max<int64_t>(0, expiries_.deadline_ms(it->second.expiry) - now_ms) / 1000;
 }
@@ -137,7 +137,7 @@ std::vector<std::pair<int64_t, int64_t>> LeaseClock::to_checkpoint(int64_t now_m
   std::vector<std::pair<int64_t, int64_t>> out;
   // After a change of leader all leases are due at once, also those that need no checkpoint.
   size_t skipped = 0;
-  while (in_force_ && out.size() < max && skipped < kCheckpointsSkippedMax && checkpoints_.first().ms <= now_ms) {
+  while (is_primary_ && out.size() < max && skipped < kCheckpointsSkippedMax && checkpoints_.first().ms <= now_ms) {
     int64_t id = checkpoints_.first().id;
     Lease& lease = leases_.at(id);
     int64_t left = (expiries_.deadline_ms(lease.expiry) - now_ms + 999) / 1000;

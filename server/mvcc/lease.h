@@ -1,5 +1,5 @@
 // Leases, the leader's part: when they end. The replicated part (which leases exist, their TTL, their keys) is the
-// keyspace's; this is the clock beside it, kept by every member and in force only on the leader.
+// keyspace's; this is the clock beside it, kept by every member and primary only on the leader.
 //
 // Time is passed in: milliseconds of any monotonic clock, never going back. A new leader starts every lease from its
 // full TTL (or the checkpointed rest), so a change of leader can lengthen a lease, never shorten it.
@@ -48,7 +48,7 @@ class LeaseClock {
   // expires any more, nothing is revoking. Both take constant time.
   void promote(int64_t now_ms, int64_t extend_ms = 0);
   void demote();
-  bool in_force() const { return in_force_; }
+  bool is_primary() const { return is_primary_; }
 
   struct Renewal {
     // kCheckpointed: nothing changed; a checkpoint with a rest of 0 has to be applied first.
@@ -64,7 +64,7 @@ class LeaseClock {
   // When due() may have something, for a timer; -1: never.
   int64_t next_due_ms() const;
 
-  // Whole seconds left, never below 0; -1: no such lease. The full TTL on a member that is not in force.
+  // Whole seconds left, never below 0; -1: no such lease. The full TTL on a member that is not the primary.
   int64_t remaining_ttl(int64_t id, int64_t now_ms) const;
   std::vector<int64_t> by_expiry() const;  // ids, soonest first (ties: by id)
   // Leases with what is left of them, in whole seconds, rounded up: those that have run for the interval since their
@@ -91,7 +91,7 @@ class LeaseClock {
   int64_t checkpoint_after_ms(const Lease& lease) const;
   bool revoking(const Lease& lease) const { return lease.revoking_in == epoch_; }
 
-  bool in_force_ = false;
+  bool is_primary_ = false;
   uint64_t epoch_ = 1;  // ends with each demote()
   int64_t checkpoint_interval_ms_ = 0;
   std::map<int64_t, Lease> leases_;

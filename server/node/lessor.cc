@@ -81,14 +81,14 @@ void Lessor::on_state_loaded() {
 // A new leader's clock begins when an entry of its own term is applied: only then has it seen every promise of those
 // before it, a checkpoint that a renewal took back above all. Until then nothing expires and renewals wait.
 void Lessor::maybe_promote(const raft::SoftState& soft) {
-  if (clock_.in_force() || soft.role != raft::Role::kLeader || replica_.state().applied_term() != soft.term) return;
+  if (clock_.is_primary() || soft.role != raft::Role::kLeader || replica_.state().applied_term() != soft.term) return;
   clock_.promote(now_ms(), replica_.config.election_timeout / io::kMillisecond);
 }
 
 void Lessor::tick() {
   if (replica_.stopped) return;
   replica_.after(kLeaseTick, [this] { tick(); });
-  if (!replica_.raft->is_leader() || !clock_.in_force() || replica_.stopping) return;
+  if (!replica_.raft->is_leader() || !clock_.is_primary() || replica_.stopping) return;
   if (int64_t next = clock_.next_due_ms(); next >= 0 && next <= now_ms()) {
     // A pause may have been what let them run out: renewals that waited at the door meanwhile are served with the same
     // round, and who leads no more ends nothing. The clock itself goes on over a pause: else the dead would hold their

@@ -33,7 +33,7 @@ void Node::iterate() {
   watches_.deliver();
   replica_->transport->flush();
   const auto took = static_cast<uint64_t>(replica_->now_precise() - began);
-  replica_->stats.turn_longest_ns = std::max(replica_->stats.turn_longest_ns, took);
+  replica_->stats.iteration_longest_ns = std::max(replica_->stats.iteration_longest_ns, took);
 }
 
 void Node::drain_ready() {

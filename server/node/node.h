@@ -136,7 +136,7 @@ class Node {
   // Where the time of the request went whose callback runs right now; nothing outside of one.
   std::optional<Stages> stages() const;
   // The longest iteration since the last call.
-  uint64_t take_turn_longest_ns() { return std::exchange(replica_->stats.turn_longest_ns, 0); }
+  uint64_t take_iteration_longest_ns() { return std::exchange(replica_->stats.iteration_longest_ns, 0); }
 
  private:
   explicit Node(std::unique_ptr<Replica> replica);

@@ -158,7 +158,7 @@ peer::Verdict PeerGate::validate_incarnation(const peer::Hello& theirs, const st
   histories_.set_difference(theirs.from, difference);
   if (!theirs.starts.own.empty()) return {};
   uint64_t& newest = incarnations_[theirs.from];
-  newest = std::max(newest, known.store == theirs.store ? known.start_counter : 0);
+  newest = std::max(newest, known.store == theirs.store ? known.incarnation : 0);
   if (theirs.start_counter < newest)
     return {Refusal::kOldStart,
             "the same data directory was started again elsewhere: two processes must not share it, nor may a copy of "

@@ -23,7 +23,7 @@ void Publisher::publish() {
   self.name = replica_.config.name_given || self.name.empty() ? replica_.config.name : self.name;
   self.client_urls = replica_.config.advertise_client_urls;
   self.store = replica_.store->identity().store;
-  self.start_counter = replica_.start_guard->counter();
+  self.incarnation = replica_.start_guard->counter();
   proposals_.propose_entry(state::kEntryAttributes, state::encode_member(self), OnFollower::kForward,
                            [this](const Status& status, const mvcc::ApplyResult*) {
                              if (replica_.stopping || PLANTED(kPublishedOnce)) return;
@@ -41,7 +41,7 @@ void Publisher::publish() {
 void Publisher::on_applied(const state::Member& member) {
   replica_.logger().info(
       "published a member's attributes",
-      {{"member-id", hex(member.id.value)}, {"name", member.name}, {"start-counter", member.start_counter}});
+      {{"member-id", hex(member.id.value)}, {"name", member.name}, {"start-counter", member.incarnation}});
   if (member.id == replica_.id()) check_published();
 }
 
@@ -50,7 +50,7 @@ void Publisher::check_published() {
   auto self = replica_.state().members().find(replica_.id());
   if (published_ || replica_.stopping || self == replica_.state().members().end() ||
       self->second.store != replica_.store->identity().store ||
-      self->second.start_counter != replica_.start_guard->counter())
+      self->second.incarnation != replica_.start_guard->counter())
     return;
   published_ = true;
   replica_.start_guard->caught_up();

@@ -12,7 +12,7 @@
 namespace fairlead::node {
 namespace {
 
-constexpr io::Nanos kTellDamageAgain = 600 * io::kSecond;
+constexpr io::Nanos kDamageLogInterval = 600 * io::kSecond;
 // Behind the revision of a call for a hash: not the hash is asked for, but the state.
 constexpr std::string_view kWantsState = "\x01";
 
@@ -125,8 +125,8 @@ void Repair::ask_later() {
 
 void Repair::tell_alone() {
   io::Nanos now = replica_.now();
-  if (told_alone_at_ != 0 && now - told_alone_at_ < kTellDamageAgain) return;
-  told_alone_at_ = now;
+  if (logged_alone_at_ != 0 && now - logged_alone_at_ < kDamageLogInterval) return;
+  logged_alone_at_ = now;
   bool alone = replica_.state().members().size() <= 1;
   replica_.logger().error(
       "damaged data cannot be replaced",

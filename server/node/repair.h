@@ -94,7 +94,7 @@ class Repair {
   io::Nanos hold_until_ = 0;  // 0: applying does not wait
   io::Nanos hand_over_at_ = 0;
   io::Nanos hand_over_pause_ = kRepairPauseMin;
-  io::Nanos told_alone_at_ = 0;  // 0: never
+  io::Nanos logged_alone_at_ = 0;  // 0: never
 };
 
 }  // namespace fairlead::node

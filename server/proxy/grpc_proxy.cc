@@ -2,9 +2,9 @@
 
 #include <utility>
 
+#include "proto/serialize.h"
 #include "server/net/router.h"
 #include "server/proxy/forward.h"
-#include "server/proxy/wire.h"
 
 namespace fairlead::proxy {
 
@@ -65,12 +65,12 @@ void GrpcProxy::recover_order(std::function<void()> done) {
   etcdserverpb::RangeRequest request;
   request.set_key("_");
   request.set_keys_only(true);
-  UpstreamCall call{"/etcdserverpb.KV/Range", serialize(request)};
+  UpstreamCall call{"/etcdserverpb.KV/Range", proto::serialize(request)};
   call.repeatable = true;
   upstream_.unary(std::move(call), [this, alive = alive_, done = std::move(done)](const Status& status, Bytes bytes) {
     if (!*alive) return;
     etcdserverpb::RangeResponse reply;
-    if (status.is_ok() && parse(bytes, reply).is_ok()) {
+    if (status.is_ok() && proto::parse(bytes, reply).is_ok()) {
       kv_.seen_revision(reply.header().revision());
       return done();
     }
@@ -86,13 +86,13 @@ void GrpcProxy::sync_endpoints() {
   world_.loop->add_timer(world_.loop->now() + options_.endpoints_sync_interval, [this, alive = alive_] {
     if (!*alive) return;
     etcdserverpb::MemberListRequest request;
-    UpstreamCall call{"/etcdserverpb.Cluster/MemberList", serialize(request)};
+    UpstreamCall call{"/etcdserverpb.Cluster/MemberList", proto::serialize(request)};
     call.repeatable = true;
     upstream_.unary(std::move(call), [this, alive](const Status& status, Bytes bytes) {
       if (!*alive) return;
       etcdserverpb::MemberListResponse reply;
       std::vector<std::string> urls;
-      if (status.is_ok() && parse(bytes, reply).is_ok())
+      if (status.is_ok() && proto::parse(bytes, reply).is_ok())
         for (const auto& member : reply.members())
           if (!member.islearner() && !member.name().empty())
             for (const std::string& url : member.clienturls()) urls.push_back(url);
@@ -134,9 +134,9 @@ void GrpcProxy::add_lease(net::Router& router) {
             [this](net::ServerCall& c, Status status, Bytes reply) {
               etcdserverpb::LeaseTimeToLiveResponse message;
               if (status.is_ok() && !name_space_.empty()) {
-                status = parse(reply, message);
+                status = proto::parse(reply, message);
                 name_space_.response(message);
-                reply = serialize(message);
+                reply = proto::serialize(message);
               }
               answer_as_is(c, status, std::move(reply));
             });

@@ -4,7 +4,8 @@
 #include <memory>
 #include <utility>
 
-#include "server/proxy/wire.h"
+#include "proto/serialize.h"
+
 
 namespace fairlead::proxy {
 
@@ -33,7 +34,7 @@ std::string who_asks(const net::ServerCall& call) {
 
 template <typename Message>
 bool parsed(net::ServerCall& call, const Bytes& bytes, Message& out) {
-  Status s = parse(bytes, out);
+  Status s = proto::parse(bytes, out);
   if (!s.is_ok()) call.finish(s);
   return s.is_ok();
 }
@@ -60,7 +61,7 @@ bool KvProxy::move_in(net::ServerCall& call, Request& request, const Bytes& orig
   *out = original;
   if (name_space_.empty()) return true;
   if (Status s = name_space_.request(request); !s.is_ok()) return call.finish(s), false;
-  *out = serialize(request);
+  *out = proto::serialize(request);
   return true;
 }
 
@@ -69,11 +70,11 @@ template <typename Response>
 Status KvProxy::move_out(Bytes* reply, int64_t* revision) {
   if (name_space_.empty() && !ordering_) return {};
   Response message;
-  RETURN_IF_ERROR(parse(*reply, message));
+  RETURN_IF_ERROR(proto::parse(*reply, message));
   *revision = message.header().revision();
   if (name_space_.empty()) return {};
   name_space_.response(message);
-  *reply = serialize(message);
+  *reply = proto::serialize(message);
   return {};
 }
 

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "base/text.h"
+#include "proto/serialize.h"
 #include "server/proxy/forward.h"
-#include "server/proxy/wire.h"
 
 namespace fairlead::proxy {
 
@@ -53,7 +53,7 @@ struct MemberList::Keeper final : net::ClientCallHandler {
   void ask() {
     etcdserverpb::LeaseKeepAliveRequest request;
     request.set_id(lease);
-    call->send_message(serialize(request));
+    call->send_message(proto::serialize(request));
     io::Nanos third = list.options_.resolver_ttl_seconds * io::kSecond / 3;
     timer = list.world_.loop->add_timer(list.world_.loop->now() + third, [this] {
       if (!std::exchange(answered, false)) return ended("no answer");
@@ -62,7 +62,7 @@ struct MemberList::Keeper final : net::ClientCallHandler {
   }
   void on_message(net::ClientCall&, Bytes bytes) override {
     etcdserverpb::LeaseKeepAliveResponse reply;
-    answered = parse(bytes, reply).is_ok() && reply.ttl() > 0;
+    answered = proto::parse(bytes, reply).is_ok() && reply.ttl() > 0;
     if (!answered) ended("the lease has expired");
   }
   void on_end(net::ClientCall&, const Status& status) override {
@@ -124,7 +124,7 @@ void MemberList::answer(net::CallRef call, const Bytes& request) {
   };
   for (const auto& [key, one] : registered_) add(one.second, one.first);
   if (reply.members_size() == 0) add(options_.host_name, options_.advertise_client_url);
-  call->reply(serialize(reply));
+  call->reply(proto::serialize(reply));
 }
 
 // ---- registration
@@ -133,12 +133,12 @@ void MemberList::begin_register() {
   keeper_.reset();
   etcdserverpb::LeaseGrantRequest request;
   request.set_ttl(options_.resolver_ttl_seconds);
-  UpstreamCall call{"/etcdserverpb.Lease/LeaseGrant", serialize(request)};
+  UpstreamCall call{"/etcdserverpb.Lease/LeaseGrant", proto::serialize(request)};
   call.deadline = world_.loop->now() + kCallTimeout;
   upstream_.unary(std::move(call), [this, alive = alive_](const Status& status, Bytes bytes) {
     if (!*alive) return;
     etcdserverpb::LeaseGrantResponse reply;
-    if (!status.is_ok() || !parse(bytes, reply).is_ok()) return register_again(std::string(status.message()));
+    if (!status.is_ok() || !proto::parse(bytes, reply).is_ok()) return register_again(std::string(status.message()));
     put_registration(reply.id());
   });
 }
@@ -149,7 +149,7 @@ void MemberList::put_registration(int64_t lease) {
   request.set_value(registration(options_.advertise_client_url, options_.host_name));
   request.set_lease(lease);
   if (!name_space_.empty() && !name_space_.request(request).is_ok()) return;
-  UpstreamCall call{"/etcdserverpb.KV/Put", serialize(request)};
+  UpstreamCall call{"/etcdserverpb.KV/Put", proto::serialize(request)};
   call.deadline = world_.loop->now() + kCallTimeout;
   upstream_.unary(std::move(call), [this, lease, alive = alive_](const Status& status, Bytes) {
     if (!*alive) return;
@@ -174,13 +174,13 @@ void MemberList::read_all() {
   request.set_range_end(prefix_end(request.key()));
   request.set_limit(kRegisteredMax);
   if (!name_space_.empty() && !name_space_.request(request).is_ok()) return;
-  UpstreamCall call{"/etcdserverpb.KV/Range", serialize(request)};
+  UpstreamCall call{"/etcdserverpb.KV/Range", proto::serialize(request)};
   call.repeatable = true;
   call.deadline = world_.loop->now() + kCallTimeout;
   upstream_.unary(std::move(call), [this, alive = alive_](const Status& status, Bytes bytes) {
     if (!*alive) return;
     etcdserverpb::RangeResponse reply;
-    if (!status.is_ok() || !parse(bytes, reply).is_ok()) return later(kRegisterPause, &MemberList::read_all);
+    if (!status.is_ok() || !proto::parse(bytes, reply).is_ok()) return later(kRegisterPause, &MemberList::read_all);
     if (!name_space_.empty()) name_space_.response(reply);
     registered_.clear();
     for (const auto& kv : reply.kvs()) put(kv.key(), kv.value());

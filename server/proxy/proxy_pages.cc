@@ -3,11 +3,11 @@
 #include <utility>
 
 #include "base/text.h"
+#include "proto/serialize.h"
 #include "server/io/real/process_stats.h"
 #include "server/net/http.h"
 #include "server/proxy/fetch_page.h"
 #include "server/proxy/grpc_proxy.h"
-#include "server/proxy/wire.h"
 
 namespace fairlead::proxy {
 namespace {
@@ -105,7 +105,7 @@ void GrpcProxy::health(bool of_proxy, net::HttpReplyPtr reply) {
   etcdserverpb::RangeRequest request;
   request.set_key("a");
   if (!name_space_.empty()) (void)name_space_.request(request);  // it has a key
-  UpstreamCall call{"/etcdserverpb.KV/Range", serialize(request)};
+  UpstreamCall call{"/etcdserverpb.KV/Range", proto::serialize(request)};
   call.deadline = world_.loop->now() + kHealthReadTimeout;
   call.repeatable = true;
   auto kept = std::make_shared<net::HttpReplyPtr>(std::move(reply));

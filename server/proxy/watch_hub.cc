@@ -2,7 +2,8 @@
 
 #include <algorithm>
 
-#include "server/proxy/wire.h"
+#include "proto/serialize.h"
+
 
 namespace fairlead::proxy {
 
@@ -76,7 +77,7 @@ class WatchHub::Batch {
     WatchResponse one;
     *one.add_events() = at(i);
     if (!whole) one.mutable_events(0)->clear_prev_kv();
-    return out = serialize(one);
+    return out = proto::serialize(one);
   }
 
  private:
@@ -401,7 +402,7 @@ void WatchHub::deliver(Watcher& w, Batch& batch) {
   size_t bytes = 0;
   auto flush = [&](bool more_follows) {
     head.set_fragment(more_follows);
-    parts[0] = serialize(head);
+    parts[0] = proto::serialize(head);
     output_.send(w.stream->id, parts);
     parts.resize(1);
     bytes = 0;
@@ -483,7 +484,7 @@ void WatchHub::up_ended(UpId id, const Status& status) {
 }
 
 void WatchHub::send(Stream& stream, const WatchResponse& message) {
-  Bytes bytes = serialize(message);
+  Bytes bytes = proto::serialize(message);
   output_.send(stream.id, {&bytes, 1});
 }
 

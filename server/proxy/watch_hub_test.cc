@@ -4,7 +4,8 @@
 
 #include <optional>
 
-#include "server/proxy/wire.h"
+#include "proto/serialize.h"
+
 
 namespace fairlead::proxy {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <utility>
 
+#include "proto/serialize.h"
 #include "server/proxy/forward.h"
-#include "server/proxy/wire.h"
 
 namespace fairlead::proxy {
 
@@ -25,7 +25,7 @@ class WatchProxy::Client final : public net::CallHandler {
   ~Client() override { leave(); }
   void on_message(net::ServerCall& c, Bytes bytes) override {
     WatchRequest request;
-    if (Status s = parse(bytes, request); !s.is_ok()) {
+    if (Status s = proto::parse(bytes, request); !s.is_ok()) {
       leave();
       return c.finish(s);
     }
@@ -66,7 +66,7 @@ class WatchProxy::Up final : public net::ClientCallHandler {
     });
   }
   void send(const WatchRequest& request) {
-    if (call_) call_->send_message(serialize(request));
+    if (call_) call_->send_message(proto::serialize(request));
   }
   void close() {
     if (waiting_) proxy_.upstream_.cancel(std::exchange(waiting_, 0));
@@ -74,7 +74,7 @@ class WatchProxy::Up final : public net::ClientCallHandler {
   }
   void on_message(net::ClientCall&, Bytes bytes) override {
     WatchResponse message;
-    if (parse(bytes, message).is_ok()) proxy_.hub_->up_message(id_, message);
+    if (proto::parse(bytes, message).is_ok()) proxy_.hub_->up_message(id_, message);
   }
   void on_end(net::ClientCall&, const Status& status) override {
     call_ = nullptr;
@@ -150,7 +150,7 @@ void WatchProxy::end(WatchHub::StreamId stream, const Status& status) {
     WatchResponse over;
     over.set_canceled(true);
     over.set_cancel_reason(std::string(status.message()));
-    Bytes bytes = serialize(over);
+    Bytes bytes = proto::serialize(over);
     return send(stream, {&bytes, 1});
   }
   net::ServerCall* call = at->second->call;

@@ -77,14 +77,14 @@ uint64_t quota_cost(const mvcc::Command& command) {
 
 // ---- the active ones
 
-std::string alarm_side_id(const Alarm& alarm) {
+std::string alarm_record_id(const Alarm& alarm) {
   std::string id;
   put_fixed(id, __builtin_bswap64(alarm.member.value));
   put_fixed(id, static_cast<uint32_t>(alarm.type));
   return id;
 }
 
-std::optional<Alarm> parse_alarm_side_id(std::string_view id) {
+std::optional<Alarm> parse_alarm_record_id(std::string_view id) {
   Reader in(id);
   Alarm alarm;
   alarm.member = MemberId(__builtin_bswap64(in.fixed<uint64_t>()));
@@ -100,7 +100,7 @@ void Alarms::count(const Alarm& alarm, int by) {
 void Alarms::load(const mvcc::SideTable& side) {
   *this = {};
   side.for_each(mvcc::SideKind::kAlarm, [this](std::string_view id, std::string_view) {
-    std::optional<Alarm> alarm = parse_alarm_side_id(id);
+    std::optional<Alarm> alarm = parse_alarm_record_id(id);
     if (alarm && active_.insert(*alarm).second) count(*alarm, 1);
   });
 }
@@ -111,12 +111,12 @@ bool Alarms::apply(const AlarmCommand& command, mvcc::SideTable& side, mvcc::Sid
   if (command.action == AlarmAction::kActivate) {
     if (!active_.insert(alarm).second) return false;
     count(alarm, 1);
-    side.set(mvcc::SideKind::kAlarm, alarm_side_id(alarm), "", position);
+    side.set(mvcc::SideKind::kAlarm, alarm_record_id(alarm), "", position);
     return true;
   }
   if (active_.erase(alarm) == 0) return false;
   count(alarm, -1);
-  side.erase(mvcc::SideKind::kAlarm, alarm_side_id(alarm));
+  side.erase(mvcc::SideKind::kAlarm, alarm_record_id(alarm));
   return true;
 }
 

@@ -2,7 +2,7 @@
 // particular (member 0). Replicated: raised and cleared by log entries, kept as side records; so every member refuses
 // the same entries while one is active. Protocol: etcd's, to the letter of its errors.
 //
-// The quota itself is not replicated and never judged by apply: a member compares its own count of logical bytes when a
+// The quota itself is not replicated and never checked by apply: a member compares its own count of logical bytes when a
 // request comes in, and raises the alarm for itself.
 #pragma once
 
@@ -39,8 +39,8 @@ struct AlarmCommand {
   Alarm alarm;
 };
 // The id of its side record, which has no payload.
-std::string alarm_side_id(const Alarm& alarm);
-std::optional<Alarm> parse_alarm_side_id(std::string_view id);
+std::string alarm_record_id(const Alarm& alarm);
+std::optional<Alarm> parse_alarm_record_id(std::string_view id);
 
 std::string encode_alarm(const AlarmCommand& command);
 Result<AlarmCommand> decode_alarm(std::string_view bytes);

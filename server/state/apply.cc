@@ -183,7 +183,7 @@ void State::apply_attributes(Effects& out) {
   it->second.name = member->name;
   it->second.client_urls = member->client_urls;
   it->second.store = member->store;
-  it->second.start_counter = member->start_counter;
+  it->second.incarnation = member->incarnation;
   out.change = it->second;
 }
 

@@ -2,7 +2,7 @@
 //
 // Rules (etcd's): a role is a list of permissions READ, WRITE or READWRITE on [key, range_end); a user has roles; the
 // role root may do everything. Every change raises the auth revision (but switching authentication on, which changes no
-// right). A command or read is judged where it takes effect, in the name of an identity that carries the auth revision
+// right). A command or read is authorized where it takes effect, in the name of an identity that carries the auth revision
 // at which it was established: an older one is refused ("revision of auth store is old"), so that nothing is done with
 // rights that are no longer there.
 //
@@ -108,12 +108,12 @@ class Auth {
   const User* user(std::string_view name) const;
   bool has_role(std::string_view user, std::string_view role) const;
 
-  // Judges and makes one change; `applied` is the index of its entry. An error is the client's; nothing changed then.
+  // Authorizes and makes one change; `applied` is the index of its entry. An error is the client's; nothing changed then.
   Status apply(const Identity& by, const AuthChange& change, Index applied, mvcc::SideTable& side);
   // What a log-in needs: authentication is on, the user is there and has a password.
   Status check_log_in(std::string_view user) const;
 
-  // ---- Judging. OK while authentication is off. ----
+  // ---- Authorization. OK while authentication is off. ----
   Status check_admin(const Identity& who) const;
   Status check_read(const Identity& who, std::string_view key, std::string_view range_end) const;
   Status check_write(const Identity& who, std::string_view key, std::string_view range_end) const;
@@ -152,7 +152,7 @@ class Auth {
   std::map<std::string, User, std::less<>> users_;
   std::map<std::string, Role, std::less<>> roles_;
   // Derived, of this process only.
-  mutable std::map<std::string, Rights, std::less<>> rights_;  // of users that were judged since the last change
+  mutable std::map<std::string, Rights, std::less<>> rights_;  // of users that were checked since the last change
   std::map<std::string, uint64_t, std::less<>> credentials_since_;
   uint64_t all_credentials_since_ = 0;
 };

@@ -1,4 +1,4 @@
-// Judging: may this identity do that, now?
+// Authorization: may this identity do that, now?
 #include "server/mvcc/errors.h"
 #include "server/mvcc/keyspace.h"
 #include "server/state/auth.h"

@@ -1,5 +1,5 @@
-// Who asks: the identity in whose name a call is judged. Made at the API edge from a token or a client certificate,
-// once per call; judged where the call takes effect (apply, or the serving point of a read), never before.
+// Who asks: the identity in whose name a call is authorized. Made at the API edge from a token or a client certificate,
+// once per call; checked where the call takes effect (apply, or the serving point of a read), never before.
 //
 // While authentication is off every caller is anonymous, and may do everything. While it is on, an anonymous caller may
 // do only what is open to all: a path that forgets its caller fails closed.

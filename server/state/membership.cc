@@ -47,7 +47,7 @@ std::string encode_member(const Member& m) {
   put_list(out, m.client_urls);
   put_fixed<uint8_t>(out, m.is_learner);
   put_fixed(out, m.store.value);
-  put_varint(out, m.start_counter);
+  put_varint(out, m.incarnation);
   return out;
 }
 
@@ -60,7 +60,7 @@ Result<Member> decode_member(std::string_view bytes) {
   if (!read_list(in, m.peer_urls) || !read_list(in, m.client_urls)) return data_loss("a member record is damaged");
   m.is_learner = in.fixed<uint8_t>() != 0;
   m.store = StoreId(in.fixed<uint64_t>());
-  m.start_counter = in.varint();
+  m.incarnation = in.varint();
   if (!in.ok() || !in.at_end()) return data_loss("a member record is damaged");
   return m;
 }

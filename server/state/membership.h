@@ -25,7 +25,7 @@ struct Member {
   // Amnesia guard: the random identity of the member's data directory and how often it was started, as the member
   // itself published them. A process with another store than the recorded one has lost what it acknowledged.
   StoreId store;
-  uint64_t start_counter = 0;
+  uint64_t incarnation = 0;
 
   bool started() const { return store.value != 0; }
   bool operator==(const Member&) const = default;

@@ -25,7 +25,7 @@ TEST(Membership, RecordsSurviveEncodingAndDamageIsRefused) {
   m.peer_urls = {"http://a:1", "http://b:1"};
   m.client_urls = {"http://a:2"};
   m.store = StoreId(99);
-  m.start_counter = 300;
+  m.incarnation = 300;
   std::string bytes = encode_member(m);
   auto back = decode_member(bytes);
   ASSERT_TRUE(back.is_ok());

@@ -6,6 +6,7 @@
 #include <ranges>
 
 #include "proto/rpc.pb.h"
+#include "proto/serialize.h"
 
 namespace fairlead::telemetry {
 namespace {
@@ -122,11 +123,6 @@ void describe(std::string& out, const TxnRequest& r) {
   for (const RequestOp& op : r.failure()) text_message(out, "failure", [&] { describe(out, op); });
 }
 
-template <typename Message>
-bool read(const Bytes& in, Message& out) {
-  return out.ParseFromArray(in.data(), static_cast<int>(in.size()));
-}
-
 // A number among the fields of a reply, 0 where it is none of them. A reply may be as large as the store, and this is
 // the loop: it is not decoded. Keys are skipped, and a large one comes in pieces of whole fields, of which the last has
 // what stands behind its keys.
@@ -153,7 +149,7 @@ int64_t ops_size(const google::protobuf::RepeatedPtrField<RequestOp>& ops) {
 
 void shape_range(const Bytes& in, std::span<const Bytes> reply, RequestShape& s) {
   RangeRequest request;
-  if (!read(in, request)) return;
+  if (!proto::parse(in, request).is_ok()) return;
   s.request_count = 0;
   describe(s.content, request);
   s.response_count = number_of(reply, RangeResponse::kCountFieldNumber);
@@ -161,7 +157,7 @@ void shape_range(const Bytes& in, std::span<const Bytes> reply, RequestShape& s)
 
 void shape_put(const Bytes& in, RequestShape& s) {
   PutRequest request;
-  if (!read(in, request)) return;
+  if (!proto::parse(in, request).is_ok()) return;
   s.request_count = 1;
   describe(s.content, request);
   s.response_count = 0;
@@ -169,7 +165,7 @@ void shape_put(const Bytes& in, RequestShape& s) {
 
 void shape_delete(const Bytes& in, std::span<const Bytes> reply, RequestShape& s) {
   DeleteRangeRequest request;
-  if (!read(in, request)) return;
+  if (!proto::parse(in, request).is_ok()) return;
   s.request_count = 0;
   describe(s.content, request);
   s.response_count = number_of(reply, DeleteRangeResponse::kDeletedFieldNumber);
@@ -177,7 +173,7 @@ void shape_delete(const Bytes& in, std::span<const Bytes> reply, RequestShape& s
 
 void shape_txn(const Bytes& in, std::span<const Bytes> reply, RequestShape& s) {
   TxnRequest request;
-  if (!read(in, request)) return;
+  if (!proto::parse(in, request).is_ok()) return;
   s.request_count = s.response_count = 0;
   describe(s.content, request);
   if (reply.empty()) return;

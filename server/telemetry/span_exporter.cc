@@ -97,7 +97,7 @@ SpanExporter::SpanExporter(const io::World& world, ExportOptions options)
     : world_(world), options_(std::move(options)) {}
 
 SpanExporter::~SpanExporter() {
-  *alive_ = false;
+  lifetime_.cancel_callbacks();  // before the client, whose end fails its calls
   world_.loop->cancel_timer(timer_);
 }
 
@@ -140,9 +140,7 @@ void SpanExporter::start() {
   auto request = std::make_shared<std::string>();
   auto spans = std::make_shared<std::vector<Span>>(batch_);
   world_.workers->run([options = options_, request, spans] { *request = encode(options, *spans); },
-                      [this, alive = alive_, request] {
-                        if (*alive) send(std::move(*request));
-                      });
+                      lifetime_.guard([this, request] { send(std::move(*request)); }));
 }
 
 void SpanExporter::send(std::string request) {
@@ -157,12 +155,10 @@ void SpanExporter::send(std::string request) {
   call.timeout = kExportTimeout;
   client_->unary(
       kExportPath, Bytes::take(std::move(request)),
-      [this, alive = alive_](const Status& status, Bytes reply) {
+      lifetime_.guard([this](const Status& status, Bytes reply) {
         // Out of the client's own work first: it may be replaced.
-        world_.loop->post([this, alive, status, reply = std::move(reply)] {
-          if (*alive) ended(status, reply);
-        });
-      },
+        world_.loop->post(lifetime_.guard([this, status, reply = std::move(reply)] { ended(status, reply); }));
+      }),
       call);
 }
 
@@ -176,7 +172,7 @@ void SpanExporter::ended(const Status& status, const Bytes& reply) {
           batch_.size(), static_cast<uint64_t>(std::max<int64_t>(0, response.partial_success().rejected_spans())));
     stats_.exported += batch_.size() - rejected;
     stats_.dropped_failed += rejected;
-    if (std::exchange(told_, false)) world_.log->info("the trace collector takes spans again");
+    if (std::exchange(failure_logged_, false)) world_.log->info("the trace collector takes spans again");
     batch_.clear();
     backoff_ = 0;
     if (queue_.size() >= kSpansPerExport || flushed_) return start();
@@ -184,7 +180,7 @@ void SpanExporter::ended(const Status& status, const Bytes& reply) {
     return;
   }
   ++stats_.failures;
-  if (!std::exchange(told_, true))
+  if (!std::exchange(failure_logged_, true))
     world_.log->warn("cannot hand traces to the collector",
                      {{"address", options_.address}, {"error", status.message()}});
   if (!may_be_tried_again(status.code()) || world_.loop->now() - batch_since_ > kExportGiveUp) drop_batch();
@@ -200,9 +196,7 @@ void SpanExporter::drop_batch() {
 
 void SpanExporter::flush(std::function<void()> done) {
   flushed_ = std::move(done);
-  world_.loop->post([this, alive = alive_] {
-    if (*alive) start();
-  });
+  world_.loop->post(lifetime_.guard([this] { start(); }));
 }
 
 void SpanExporter::finish_flush() {

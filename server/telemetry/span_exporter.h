@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "server/io/io.h"
 #include "server/net/client.h"
 #include "server/telemetry/span.h"
@@ -66,14 +67,14 @@ class SpanExporter {
 
   io::World world_;
   const ExportOptions options_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
   std::deque<Span> queue_;
   std::vector<Span> batch_;  // under way, or to be tried again
   io::Nanos batch_since_ = 0;
   io::Nanos backoff_ = 0;
   bool running_ = false;
   io::TimerId timer_ = 0;
-  bool told_ = false;  // that the collector cannot be reached
+  bool failure_logged_ = false;  // that the collector cannot be reached
   std::function<void()> flushed_;
   std::unique_ptr<net::Client> client_;
   ExportStats stats_;

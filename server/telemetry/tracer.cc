@@ -5,6 +5,7 @@
 
 #include "base/url.h"
 #include "proto/rpc.pb.h"
+#include "proto/serialize.h"
 
 namespace fairlead::telemetry {
 namespace {
@@ -66,14 +67,9 @@ std::pair<std::string, int64_t> split_address(const std::string& address) {
 
 // ---- the steps' attributes, etcd's
 
-template <typename Message>
-bool read(const Bytes& in, Message& out) {
-  return out.ParseFromArray(in.data(), static_cast<int>(in.size()));
-}
-
 void describe_range(const Bytes& in, Span& s, bool streaming) {
   RangeRequest r;
-  if (!read(in, r)) return;
+  if (!proto::parse(in, r).is_ok()) return;
   s.name = streaming ? "range_streaming" : "range";
   s.attributes = {{"range_begin", r.key()},
                   {"range_end", r.range_end()},
@@ -85,14 +81,14 @@ void describe_range(const Bytes& in, Span& s, bool streaming) {
 
 void describe_put(const Bytes& in, Span& s) {
   PutRequest r;
-  if (!read(in, r)) return;
+  if (!proto::parse(in, r).is_ok()) return;
   s.name = "put";
   s.attributes = {{"key", r.key()}};
 }
 
 void describe_delete(const Bytes& in, Span& s) {
   DeleteRangeRequest r;
-  if (!read(in, r)) return;
+  if (!proto::parse(in, r).is_ok()) return;
   s.name = "delete_range";
   s.attributes = {{"range_begin", r.key()}, {"range_end", r.range_end()}};
 }
@@ -134,7 +130,7 @@ bool is_read_only(const TxnRequest& r) {
 
 void describe_txn(const Bytes& in, Span& s) {
   TxnRequest r;
-  if (!read(in, r)) return;
+  if (!proto::parse(in, r).is_ok()) return;
   std::string compare_key;
   for (const Compare& c : r.compare())
     if (compare_key.empty()) compare_key = c.key();
@@ -151,7 +147,7 @@ void describe_txn(const Bytes& in, Span& s) {
 
 void describe_compact(const Bytes& in, Span& s) {
   CompactionRequest r;
-  if (!read(in, r)) return;
+  if (!proto::parse(in, r).is_ok()) return;
   s.name = "compact";
   s.attributes = {{"is_physical", r.physical()}, {"rev", r.revision()}};
 }
@@ -159,17 +155,17 @@ void describe_compact(const Bytes& in, Span& s) {
 void describe_lease(std::string_view method, const Bytes& in, Span& s) {
   if (method == "LeaseGrant") {
     LeaseGrantRequest r;
-    if (!read(in, r)) return;
+    if (!proto::parse(in, r).is_ok()) return;
     s.name = "lease_grant";
     s.attributes = {{"id", r.id()}, {"ttl", r.ttl()}};
   } else if (method == "LeaseRevoke") {
     LeaseRevokeRequest r;
-    if (!read(in, r)) return;
+    if (!proto::parse(in, r).is_ok()) return;
     s.name = "lease_revoke";
     s.attributes = {{"id", r.id()}};
   } else if (method == "LeaseKeepAlive") {
     LeaseKeepAliveRequest r;
-    if (!read(in, r)) return;
+    if (!proto::parse(in, r).is_ok()) return;
     s.name = "lease_renew";
     s.attributes = {{"id", r.id()}};
   }
@@ -177,7 +173,7 @@ void describe_lease(std::string_view method, const Bytes& in, Span& s) {
 
 void describe_watch(const Bytes& in, Span& s) {
   WatchRequest r;
-  if (!read(in, r) || !r.has_create_request()) return;
+  if (!proto::parse(in, r).is_ok() || !r.has_create_request()) return;
   const WatchCreateRequest& c = r.create_request();
   // One byte 0 means "from the key on", which etcd says by an empty end.
   std::string end = c.range_end() == std::string(1, '\0') ? "" : c.range_end();
@@ -217,7 +213,7 @@ bool refused_before(const Status& status) {
 void take_lease_id(const net::Router::Route& route, std::span<const Bytes> reply, Span& step) {
   if (route.method != "LeaseGrant" || reply.empty() || step.attributes.empty()) return;
   LeaseGrantResponse granted;
-  if (read(reply.front(), granted)) step.attributes[0].second = granted.id();
+  if (proto::parse(reply.front(), granted).is_ok()) step.attributes[0].second = granted.id();
 }
 
 }  // namespace

@@ -92,7 +92,7 @@ bool may_be_used(X509* certificate, bool leaf, bool by_server) {
 }
 
 // Called for each certificate of a chain that is good so far, from the root to the leaf, and for what is wrong.
-int judge_certificate(int good, X509_STORE_CTX* store) {
+int verify_certificate(int good, X509_STORE_CTX* store) {
   auto* ssl = static_cast<SSL*>(X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
   int depth = X509_STORE_CTX_get_error_depth(store);
   if (!good) {
@@ -296,7 +296,7 @@ Result<std::shared_ptr<const Material>> Context::build(const Files& files) const
     RETURN_IF_ERROR(use_certificate(server.get(), config_.cert_file, files.cert, config_.key_file, files.key));
     if (config_.wants_client_certificate()) {
       RETURN_IF_ERROR(load_authorities(server.get(), config_, files.ca, true));
-      SSL_CTX_set_verify(server.get(), SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, judge_certificate);
+      SSL_CTX_set_verify(server.get(), SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, verify_certificate);
     }
     SSL_CTX_set_alpn_select_cb(server.get(), choose_alpn, nullptr);
     SSL_CTX_set_session_cache_mode(server.get(), SSL_SESS_CACHE_OFF);  // tickets alone
@@ -315,7 +315,7 @@ Result<std::shared_ptr<const Material>> Context::build(const Files& files) const
   else if (!config_.empty())
     RETURN_IF_ERROR(use_certificate(client.get(), config_.cert_file, files.cert, config_.key_file, files.key));
   RETURN_IF_ERROR(load_authorities(client.get(), config_, files.ca, false));
-  if (!config_.self_signed) SSL_CTX_set_verify(client.get(), SSL_VERIFY_PEER, judge_certificate);
+  if (!config_.self_signed) SSL_CTX_set_verify(client.get(), SSL_VERIFY_PEER, verify_certificate);
   m->client_ = client.release();
   if (!config_.crl_file.empty()) {
     if (!files.crl_error.is_ok()) {

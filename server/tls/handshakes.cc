@@ -26,7 +26,6 @@ Handshakes::Handshakes(const io::World& world, size_t fresh_max, size_t begun_ma
     : world_(world), fresh_max_(fresh_max), begun_max_(begun_max) {}
 
 Handshakes::~Handshakes() {
-  *alive_ = false;
   if (timer_) world_.loop->cancel_timer(timer_);
 }
 
@@ -124,9 +123,9 @@ void Handshakes::check_address(Place place) {
       [answer, address, names = peer.dns_names, find = place->listen->find_host] {
         answer->good = find(address, names, answer->error);
       },
-      [this, alive = alive_, answer, mismatch, question] {
-        if (*alive) host_checked(question, answer->good ? Status() : mismatch(answer->error));
-      });
+      lifetime_.guard([this, answer, mismatch, question] {
+        host_checked(question, answer->good ? Status() : mismatch(answer->error));
+      }));
 }
 
 void Handshakes::host_checked(const std::string& question, const Status& outcome) {

@@ -21,6 +21,7 @@
 #include <string>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "server/io/rate_limit.h"
 #include "server/tls/stream.h"
 
@@ -105,7 +106,7 @@ class Handshakes {
   uint64_t last_number_ = 0;
   std::map<std::string, std::vector<uint64_t>> host_checks_;  // running ones: numbers of those who wait for it
   io::TimerId timer_ = 0;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace fairlead::tls

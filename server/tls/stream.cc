@@ -97,7 +97,6 @@ std::unique_ptr<Stream> Stream::server(io::Loop& loop, std::unique_ptr<io::Strea
 }
 
 Stream::~Stream() {
-  *alive_ = false;
   job_->cancelled = true;
   if (timer_) loop_.cancel_timer(timer_);
 }
@@ -138,9 +137,7 @@ void Stream::submit_step() {
   job_->in = std::exchange(input_, std::string());
   gate_->run(
       steps_++ > 0, [job = job_] { job->run(); },
-      [this, alive = alive_] {
-        if (*alive) step_done();
-      });
+      lifetime_.guard([this] { step_done(); }));
 }
 
 void Stream::step_done() {
@@ -162,12 +159,13 @@ void Stream::opened() {
   update_reading();
   if (holds_input()) wake();
   if (done_) return std::exchange(done_, nullptr)(HandshakeResult::kOk);
-  std::shared_ptr<bool> alive = alive_;
-  if (handler_) handler_->on_connected();
-  if (*alive && want_write_ && out_.empty() && handler_) {
+  const auto report_writable = lifetime_.guard([this] {
+    if (!want_write_ || !out_.empty() || !handler_) return;
     want_write_ = false;
     handler_->on_writable();
-  }
+  });
+  if (handler_) handler_->on_connected();  // may destroy this stream
+  report_writable();
 }
 
 void Stream::fail(Status why) {
@@ -327,11 +325,10 @@ void Stream::update_reading() {
 // The inner stream has nothing to tell, and yet there is something to be read.
 void Stream::wake() {
   if (std::exchange(wake_posted_, true)) return;
-  loop_.post([this, alive = alive_] {
-    if (!*alive) return;
+  loop_.post(lifetime_.guard([this] {
     wake_posted_ = false;
     if (handler_ && !paused_) handler_->on_readable();
-  });
+  }));
 }
 
 void Stream::on_readable() {

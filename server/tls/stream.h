@@ -16,6 +16,7 @@
 #include <memory>
 #include <string>
 
+#include "base/lifetime.h"
 #include "server/io/io.h"
 #include "server/tls/context.h"
 #include "server/tls/engine.h"
@@ -109,7 +110,7 @@ class Stream final : public io::Stream, private io::StreamHandler {
   bool shutdown_sent_ = false;
   bool wake_posted_ = false;
   bool names_own_address_ = true;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 // "1.2.3.4:5" -> "1.2.3.4", "[::1]:5" -> "::1", "unix:..." -> "".
