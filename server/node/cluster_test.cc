@@ -84,6 +84,7 @@ class Growing {
 
   std::map<size_t, Config::Join> joins;
   bool strict = true;
+  bool force_new_cluster = false;
   TestCluster cluster;
 
  private:
@@ -91,6 +92,7 @@ class Growing {
     for (auto it = c.initial_cluster.begin(); it != c.initial_cluster.end();)
       it = std::stoul(it->first.substr(1)) > first ? c.initial_cluster.erase(it) : std::next(it);
     c.strict_reconfig_check = strict;
+    c.force_new_cluster = force_new_cluster;
     if (!joins.contains(member)) return;
     c.initial_cluster_new = false;
     c.join = joins.at(member);
@@ -282,6 +284,66 @@ TEST(Cluster, WhoWasAwayWhenItWasRemovedIsTold) {
     EXPECT_NE(cluster.fatal(away).find("permanently removed"), std::string::npos) << cluster.fatal(away);
     ASSERT_TRUE(cluster.put(0, "k", "1").is_ok());
     if (away == 1) break;  // of two, one that is away costs the quorum
+  }
+}
+
+// Member 1 is down while member 3 takes the place of member 0.
+class Away : public ::testing::Test {
+ protected:
+  void SetUp() override {
+    cluster.run_for(6 * kSecond);
+    ASSERT_TRUE(cluster.make_leader(0));
+    cluster.kill(1);
+    replace(0, 3);
+  }
+  void replace(size_t old, size_t successor) {
+    state::MemberChange request = add(successor, true);
+    request.replaces = cluster.node(old).member_id();
+    const Changed added = change(cluster, old, request);
+    ASSERT_EQ(added.status, Status());
+    g.join(successor, added.id, old);
+    ASSERT_TRUE(cluster.wait([&] { return !cluster.running(old); }, 60 * kSecond));
+  }
+  void expect_to_rejoin() {
+    cluster.start(1);
+    ASSERT_TRUE(g.serves(1)) << cluster.fatal(1);
+    EXPECT_EQ(cluster.put(1, "k", "v"), Status());
+    EXPECT_EQ(cluster.node(1).members(), cluster.node(3).members());
+  }
+  Growing g{5, 3};
+  TestCluster& cluster = g.cluster;
+};
+
+TEST_F(Away, AMemberFollowsALeaderThatItDoesNotKnow) {
+  ASSERT_TRUE(cluster.make_leader(3));
+  expect_to_rejoin();
+}
+
+TEST_F(Away, AMemberVotesForACandidateThatItDoesNotKnow) {
+  cluster.kill(2);
+  cluster.run_for(5 * kSecond);
+  expect_to_rejoin();
+}
+
+TEST_F(Away, AMemberReturnsWhenAllThatItKnewAreReplaced) {
+  replace(2, 4);
+  expect_to_rejoin();
+}
+
+// Member 3 still has member 1 in its list, and goes on dialing it.
+TEST_F(Away, AMemberThatWasForcedAloneStaysApart) {
+  ASSERT_TRUE(cluster.make_leader(3));
+  for (bool force : {true, false}) {
+    g.force_new_cluster = force;
+    cluster.start(1);
+    ASSERT_TRUE(g.serves(1));
+    cluster.run_for(10 * kSecond);
+    ASSERT_TRUE(cluster.running(1)) << cluster.fatal(1);
+    EXPECT_EQ(cluster.node(1).members().size(), 1u);
+    EXPECT_TRUE(cluster.node(1).transport().peers().empty());
+    EXPECT_EQ(cluster.put(1, "alone", "v"), Status());
+    cluster.kill(1);
+    for (int i = 0; i < 20; ++i) ASSERT_EQ(cluster.put(3, "k", "v"), Status());
   }
 }
 

@@ -126,14 +126,24 @@ peer::Verdict PeerGate::validate(const peer::Hello& theirs) {
             "the member has been permanently removed from the cluster: its data directory cannot be used again"};
   state::MemberMap all = roster_.members_to_come();
   auto it = all.find(theirs.from);
-  if (it == all.end()) return {Refusal::kUnknown, "member " + hex(theirs.from.value) + " is not known here (yet)"};
+  if (it == all.end() && !needs_unknown_peer(theirs, all))
+    return {Refusal::kUnknown, "member " + hex(theirs.from.value) + " is not known here (yet)"};
   versions_.on_hello(theirs.from, static_cast<uint32_t>(std::min<uint64_t>(theirs.features, UINT32_MAX)));
   if (theirs.features < versions_.required_level())
     return {Refusal::kFormat, "the cluster is at feature level " + std::to_string(versions_.required_level()) +
                                   ", and the program of member " + hex(theirs.from.value) + " knows levels up to " +
                                   std::to_string(theirs.features) + ": start it with the release of the other members"};
   if (PLANTED(kAmnesiacVoter)) return {};
-  return validate_incarnation(theirs, it->second);
+  return validate_incarnation(theirs, it == all.end() ? state::Member() : it->second);
+}
+
+// A member that was added while this one was away may be its only leader, or need its vote (Raft thesis, 4.1). The
+// histories tell it from a member of the cluster that a --force-new-cluster has left behind.
+bool PeerGate::needs_unknown_peer(const peer::Hello& theirs, const state::MemberMap& known) const {
+  if (known.contains(replica_.raft->leader()) || removal_.forced()) return false;
+  const state::History ours = histories_.history();
+  return !theirs.history.terms.empty() && theirs.history.applied > ours.applied &&
+         !state::TermHistory::contradiction(ours, theirs.history);
 }
 
 peer::Verdict PeerGate::validate_incarnation(const peer::Hello& theirs, const state::Member& known) {

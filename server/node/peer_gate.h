@@ -40,6 +40,7 @@ class PeerGate {
  private:
   peer::Hello own_hello(MemberId to, peer::ChannelKind kind) const;
   peer::Verdict validate(const peer::Hello& theirs);
+  bool needs_unknown_peer(const peer::Hello& theirs, const state::MemberMap& known) const;
   peer::Verdict validate_incarnation(const peer::Hello& theirs, const state::Member& known);
   void on_connected(MemberId id, bool up);
   void on_message(raft::Message message);

@@ -14,6 +14,7 @@ struct Transport::Peer final : ChannelHandler {
 
   Transport& transport;
   MemberId id;
+  bool remote = false;
   std::vector<std::string> addresses;
   size_t next_address = 0;
   size_t next_snapshot_address = 0;  // retries take turns
@@ -81,7 +82,7 @@ struct Transport::Peer final : ChannelHandler {
     transport.bury(std::move(channel));
     alone_since = transport.world_.loop->now();
     if (was_connected) transport.callbacks_.on_connected(id, false);
-    transport.redial_later(*this);
+    remote ? transport.remove_peer(id) : transport.redial_later(*this);
   }
 };
 
@@ -90,22 +91,21 @@ struct Transport::Pending final : ChannelHandler {
   explicit Pending(Transport& t) : transport(t) {}
   Transport& transport;
   std::unique_ptr<Channel> channel;
+  bool remote = false;  // when its hello was checked
 
   Hello own_hello(Channel& c) override { return transport.callbacks_.hello(c.theirs().from, c.theirs().kind); }
   Verdict judge(Channel&, const Hello& theirs) override {
     if (theirs.to != transport.self_)
       return {Refusal::kNotMe, "this address belongs to another member: check the peer URLs"};
-    Verdict verdict = transport.callbacks_.judge(theirs);
-    if (verdict.refusal == Refusal::kNone && theirs.kind == ChannelKind::kMessages &&
-        !transport.peers_.contains(theirs.from))
-      return {Refusal::kUnknown, "this member is not known here (yet)"};
-    return verdict;
+    auto known = transport.peers_.find(theirs.from);
+    remote = known == transport.peers_.end() || known->second->remote;
+    return transport.callbacks_.judge(theirs);
   }
   void on_established(Channel& c) override {
     MemberId from = c.theirs().from;
     std::unique_ptr<Channel> mine = std::move(channel);
     if (c.theirs().kind == ChannelKind::kMessages)
-      transport.adopt(std::move(mine), from);
+      transport.adopt(std::move(mine), from, remote);
     else
       transport.callbacks_.on_snapshot_channel(std::move(mine));
     transport.bury_pending(this);
@@ -134,6 +134,7 @@ Transport::~Transport() {
 
 void Transport::set_peer(MemberId id, std::vector<std::string> addresses) {
   CHECK(id != self_);
+  if (auto it = peers_.find(id); it != peers_.end() && it->second->remote) remove_peer(id);
   std::unique_ptr<Peer>& peer = peers_[id];
   if (peer && peer->addresses == addresses) return;
   bool fresh = !peer;
@@ -187,9 +188,15 @@ void Transport::redial_later(Peer& peer) {
   peer.redial_pause = std::min(peer.redial_pause * 2, kRedialMax);
 }
 
-void Transport::adopt(std::unique_ptr<Channel> channel, MemberId from) {
+void Transport::adopt(std::unique_ptr<Channel> channel, MemberId from, bool remote) {
   auto it = peers_.find(from);
-  if (it == peers_.end()) return bury(std::move(channel));
+  if (it == peers_.end() && remote && from != self_ &&
+      std::ranges::count_if(peers_, [](const auto& p) { return p.second->remote; }) < ptrdiff_t{kRemotesMax}) {
+    it = peers_.emplace(from, std::make_unique<Peer>(*this, from)).first;
+    it->second->remote = true;
+  }
+  // It may have been added or removed since its hello was checked.
+  if (it == peers_.end() || it->second->remote != remote) return bury(std::move(channel));
   Peer& peer = *it->second;
   if (peer.channel) {
     bool was_connected = peer.channel->established();

@@ -5,6 +5,9 @@
 // is dialed no more, and learns it only so. A new accepted connection takes the place of an old one (which is then half
 // dead). Messages to a member without a connection are dropped, as Raft allows; nothing is queued for the absent.
 //
+// A remote, as etcd calls it, is a peer that was let in although set_peer() has not named it. It has no address, and is
+// forgotten with its connection.
+//
 // Threads: the loop. Messages leave in flush(), which node calls once at the end of its turn.
 // Bounds: channel.h; reconnect pause between kRedialMin and kRedialMax.
 #pragma once
@@ -29,6 +32,7 @@ constexpr io::Nanos kRedialMax = 500 * io::kMillisecond;
 constexpr io::Nanos kAcceptPatience = 3 * io::kSecond;
 constexpr io::Nanos kPingInterval = 1 * io::kSecond;
 constexpr io::Nanos kSilenceMax = 4 * io::kSecond;  // then a connection counts as dead, pings and all
+constexpr size_t kRemotesMax = 16;
 
 struct PeerStats {
   bool connected = false;
@@ -61,7 +65,8 @@ class Transport {
   Transport(const Transport&) = delete;
   Transport& operator=(const Transport&) = delete;
 
-  // Addresses as io::Net takes them, tried in turn. Replaces what was known.
+  // Addresses as io::Net takes them, tried in turn. Replaces what was known. A remote connects anew, so that its hello
+  // is checked against what is known of it now.
   void set_peer(MemberId id, std::vector<std::string> addresses);
   void remove_peer(MemberId id);
   // A stream that was accepted on the peer port and begins with kMagic.
@@ -89,7 +94,7 @@ class Transport {
   std::string name_of(MemberId id) const { return callbacks_.name ? callbacks_.name(id) : std::string(); }
   void dial(Peer& peer);
   void redial_later(Peer& peer);
-  void adopt(std::unique_ptr<Channel> channel, MemberId from);
+  void adopt(std::unique_ptr<Channel> channel, MemberId from, bool remote);
   void ping();
   void bury(std::unique_ptr<Channel> channel);
   void bury_pending(Pending* pending);

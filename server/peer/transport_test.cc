@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 #include "base/codec.h"
 #include "base/crc32c.h"
 #include "server/io/sim/world.h"
@@ -37,7 +39,10 @@ struct Member {
   std::unique_ptr<Transport> transport;
   std::unique_ptr<io::Listener> listener;
   std::vector<std::unique_ptr<FirstBytes>> arriving;
-  std::function<Verdict(const Hello&)> judge = [](const Hello&) { return Verdict{}; };
+  std::function<Verdict(const Hello&)> judge = [this](const Hello& theirs) {
+    const bool known = theirs.kind == ChannelKind::kSnapshot || std::ranges::count(transport->peers(), theirs.from) > 0;
+    return known ? Verdict{} : Verdict{Refusal::kUnknown, "who?"};
+  };
   std::vector<raft::Message> messages;
   std::vector<std::string> events;  // "up 2", "down 2", "refused 2 unknown-member: text"
   std::vector<std::unique_ptr<Channel>> snapshots;
@@ -230,6 +235,45 @@ TEST_F(TransportTest, AStrangerIsRefusedUntilItIsKnown) {
   know(2, 1);
   sim_.run_for(2 * kSecond);
   EXPECT_TRUE(connected(1, 2));
+}
+
+Verdict admit_any(const Hello&) { return {}; }
+
+TEST_F(TransportTest, ARemoteIsAnsweredAndForgottenWithItsConnection) {
+  m(2).judge = admit_any;
+  know(1, 2);
+  sim_.run_for(kSecond);
+  send(2, 1, 7);
+  sim_.run_for(kSecond);
+  EXPECT_EQ(m(1).messages.size(), 1u);
+  in(1, [&] { m(1).transport->remove_peer(MemberId(2)); });
+  sim_.run_for(kSecond);
+  EXPECT_TRUE(m(2).transport->peers().empty());
+}
+
+TEST_F(TransportTest, ARemoteIsCheckedAgainOnceItIsKnown) {
+  m(2).judge = admit_any;
+  know(1, 2);
+  sim_.run_for(kSecond);
+  m(2).judge = [](const Hello&) { return Verdict{Refusal::kAmnesia, "another directory"}; };
+  know(2, 1);
+  sim_.run_for(kSecond);
+  EXPECT_EQ(m(2).events, (std::vector<std::string>{"up 1", "down 1"}));
+  EXPECT_TRUE(m(1).has("refused 2 data-lost"));
+}
+
+TEST_F(TransportTest, RemotesAreBounded) {
+  constexpr uint64_t kHighest = 99;  // the lower ID dials
+  sim_.add_host("10.0.0." + std::to_string(kHighest));
+  members_.push_back(std::make_unique<Member>(sim_.start_process(3), kHighest));
+  members_[3]->judge = admit_any;
+  for (uint64_t id = 4; id <= 4 + kRemotesMax; ++id) {
+    const io::sim::HostId host = sim_.add_host("10.0.0." + std::to_string(id));
+    Member* member = members_.emplace_back(std::make_unique<Member>(sim_.start_process(host), id)).get();
+    sim_.post(host, [=] { member->transport->set_peer(MemberId(kHighest), {address_of(kHighest)}); });
+  }
+  sim_.run_for(2 * kSecond);
+  EXPECT_EQ(members_[3]->transport->peers().size(), kRemotesMax);
 }
 
 TEST_F(TransportTest, ReconnectsAfterAKillWithinABoundedTime) {
