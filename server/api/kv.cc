@@ -17,18 +17,25 @@ bool may_be_a_list(const Bytes& in) {
   return decode(in.view(), request).is_ok() && !request.range_end.empty() && !request.count_only;
 }
 
-// Pieces are freed as the client reads them. One buffer would stay whole while less and less of it counts as unread.
-bool goes_in_pieces(const mvcc::RangeResult& result) {
-  if (result.kvs.items.size() >= kPiecesFromKeys) return true;
+size_t value_bytes(const mvcc::RangeResult& result) {
   size_t bytes = 0;
   for (const mvcc::KeyValue& kv : result.kvs.items) bytes += kv.value.size();
-  return bytes > kPieceBytes;
+  return bytes;
+}
+
+// Pieces are freed as the client reads them. One buffer would stay whole while less and less of it counts as unread.
+bool goes_in_pieces(const mvcc::RangeResult& result) {
+  return result.kvs.items.size() >= kPiecesFromKeys || value_bytes(result) > kPieceBytes;
 }
 
 bool goes_in_pieces(const mvcc::TxnResult& read_only) {
-  for (const mvcc::OpResult& op : read_only.results)
-    if (goes_in_pieces(std::get<mvcc::RangeResult>(op.result))) return true;
-  return false;
+  size_t keys = 0, bytes = 0;
+  for (const mvcc::OpResult& op : read_only.results) {
+    const mvcc::RangeResult& range = std::get<mvcc::RangeResult>(op.result);
+    if (keys += range.kvs.items.size(); keys >= kPiecesFromKeys) return true;
+    bytes += value_bytes(range);
+  }
+  return bytes > kPieceBytes;
 }
 
 // What a transaction is about, for the hot keys.

@@ -1,5 +1,6 @@
 #include "server/member/response_budget.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -11,6 +12,7 @@ namespace {
 // The account is polled while reads wait, so that sending a response has nobody to notify.
 constexpr io::Nanos kPollInterval = 2 * io::kMillisecond;
 constexpr io::Nanos kSweepInterval = 250 * io::kMillisecond;
+constexpr size_t kPollBytesMax = 4 << 20;  // a read may be served inside the poll, which blocks the event loop
 
 }  // namespace
 
@@ -23,7 +25,7 @@ ResponseBudget::~ResponseBudget() { reads_.set_budget(nullptr); }
 
 bool ResponseBudget::reserve(Reservation& reservation, size_t bytes) {
   if (bytes <= reservation.bytes) return true;
-  // Sizes are estimates, and a refused read starts over. So it is judged again only when it has doubled.
+  // Sizes are estimates, and a refused read starts over. So it is checked again only when it has doubled.
   if (bytes > 2 * reservation.admitted_bytes) {
     bool overtakes = reservation.bytes == 0 && !waiting_.empty();
     if (overtakes || used_bytes() - reservation.bytes >= limits_.bytes_max) return false;
@@ -65,12 +67,16 @@ void ResponseBudget::schedule_poll() {
 
 void ResponseBudget::poll() {
   poll_scheduled_ = false;
-  while (!waiting_.empty() && used_bytes() < limits_.bytes_max) {
-    Waiter waiter = std::move(waiting_.extract(waiting_.begin()).mapped());
+  for (size_t admitted = 0; admitted < kPollBytesMax && used_bytes() < limits_.bytes_max;) {
+    auto next =
+        std::ranges::find_if(waiting_, [&](const auto& w) { return !w.second.paged || reads_.has_free_cursor(); });
+    if (next == waiting_.end()) break;
+    Waiter waiter = std::move(waiting_.extract(next).mapped());
     if (!waiter.wanted()) {
       turn_away(waiter);
       continue;
     }
+    admitted += waiter.bytes;
     waiter.reservation->admitted_bytes = waiter.bytes;
     resize(*waiter.reservation, waiter.bytes);
     waiter.resume(Status());

@@ -74,7 +74,7 @@ class ResponseBudgetTest : public testing::TestWithParam<Shape> {
     s.node.checkpoint_tail_bytes = 64 << 10;
     s.node.value_cache_bytes = GetParam().cache_bytes;
     s.listeners.client.endpoints = {{kAddress}};
-    s.responses = {.bytes_max = 1 << 20, .waiting_max = 5, .wait_max = 15 * io::kSecond};
+    s.responses = limits_;
     member_ = std::make_unique<Member>(world_, s);
     run([&] { ASSERT_TRUE(member_->start({}).is_ok()); }, 3 * io::kSecond);
     run(
@@ -148,6 +148,7 @@ class ResponseBudgetTest : public testing::TestWithParam<Shape> {
     EXPECT_EQ(member_->node().stats().cold_reads > 0, GetParam().cache_bytes < kDataBytes);
   }
 
+  ResponseLimits limits_{.bytes_max = 1 << 20, .waiting_max = 5, .wait_max = 15 * io::kSecond};
   io::sim::SimWorld sim_{1};
   io::sim::HostId host_ = sim_.add_host("10.0.0.1");
   io::World world_;
@@ -241,6 +242,39 @@ TEST_P(ResponseBudgetTest, StopAnswersWaitingReads) {
   run([&] { member_->stop("test"); }, 3 * io::kSecond);
   EXPECT_EQ(waiting.status.message(), "etcdserver: server stopped");
   EXPECT_EQ(stats().bytes, 0U);
+}
+
+class LargeBudgetTest : public ResponseBudgetTest {
+ protected:
+  static constexpr size_t kResponses = node::kPagedRangesMax + 6;
+  LargeBudgetTest() { limits_ = {.bytes_max = 2 * kResponses * kDataBytes}; }
+};
+INSTANTIATE_TEST_SUITE_P(Paged, LargeBudgetTest, testing::Values(Shape{1500, 64 << 20}));
+
+TEST_P(LargeBudgetTest, ARangeWaitsForACursor) {
+  // More than a stream queues, so that it keeps its cursor.
+  for (int i = 0; i < 6; ++i) ask("Put", field(1, "kz" + std::to_string(i)) + field(2, std::string(1'000'000, 'v')));
+  run([&] {
+    for (size_t i = 0; i < node::kPagedRangesMax; ++i) open("RangeStream", all_keys()).call->pause_input(true);
+  });
+  Call& waiting = ask("Range", all_keys());
+  EXPECT_EQ(stats().waiting, 1U);
+  EXPECT_TRUE(ask("Range", all_keys(1000)).status.is_ok()) << "it needs no cursor";
+  run([&] { calls_[6].call->cancel(); }, 3 * io::kSecond);
+  EXPECT_EQ(waiting.status, Status());
+}
+
+TEST_P(LargeBudgetTest, ReadsThatWaitedAreServedInStepsAndNoneIsRefused) {
+  ResponseBudget::Reservation all;
+  auto& budget = const_cast<node::ReadBudget&>(*member_->node().reads().budget());
+  ASSERT_TRUE(budget.reserve(all, limits_.bytes_max));
+  for (size_t i = 0; i < kResponses; ++i) ask("Range", all_keys());
+  ASSERT_EQ(stats().waiting, kResponses);
+  budget.release(all);
+  for (int i = 0; i < 100 && stats().waiting == kResponses; ++i) sim_.run_for(io::kMillisecond / 10);
+  EXPECT_GE(stats().waiting, kResponses - 2);
+  sim_.run_for(10 * io::kSecond);
+  for (const Call& c : calls_) EXPECT_EQ(c.status, Status());
 }
 
 }  // namespace

@@ -33,6 +33,7 @@ struct Reads::RangeJob : RangeCall, Job {
   mvcc::RangeResult result;
   std::optional<mvcc::RangeCursor> cursor;
   storage::Pin pin;  // with the cursor: its revision stays on disk
+  bool paged = false;                  // it has needed a cursor
   size_t keys_expected = 0;            // of all pages
   Answering answering;                 // of its first lookup
   std::optional<io::Nanos> looked_up;  // how long all lookups took; none: there was none

@@ -193,7 +193,8 @@ void Reads::page_range(std::shared_ptr<RangeJob> job) {
   if (job->wanted && !job->wanted())
     return finish_range_job(std::move(job), Status(Code::kCancelled, "etcdserver: request canceled"));
   if (!job->cursor) {
-    if (paged_ranges_ >= kPagedRangesMax) return finish_range_job(std::move(job), err_too_many_requests());
+    job->paged = true;
+    if (!has_free_cursor()) return wait_for_cursor(std::move(job));
     Result<mvcc::RangeCursor> cursor = mvcc::RangeCursor::open(replica_.keyspace(), job->request);
     if (!cursor.is_ok()) return finish_range_job(std::move(job), cursor.status());
     job->cursor.emplace(std::move(*cursor));
@@ -364,12 +365,12 @@ void Reads::release(Job& job) {
 }
 
 // `resume` keeps the job alive, and with it `wanted`.
-void Reads::wait_for_budget(Job& job, const std::function<bool()>& wanted, Done resume) {
+void Reads::wait_for_budget(Job& job, bool paged, const std::function<bool()>& wanted, Done resume) {
   release(job);
   job.cold = {};
   job.unfetched = std::vector<mvcc::Position>();
   job.cold_bytes = job.paged_bytes = 0;
-  budget_->wait({&job.reservation, std::exchange(job.refused_bytes, 0),
+  budget_->wait({&job.reservation, std::exchange(job.refused_bytes, 0), paged,
                  [&job, &wanted] { return !job.over && wanted(); }, std::move(resume)});
 }
 
@@ -379,13 +380,20 @@ void Reads::defer_range(std::shared_ptr<RangeJob> job) {
   job->cursor.reset();
   job->pin = {};
   job->result = {};
-  wait_for_budget(*job, job->wanted,
+  wait_for_budget(*job, job->paged, job->wanted,
                   [this, job](const Status& s) { s.is_ok() ? run_range(job) : finish_range_job(job, s); });
+}
+
+// A client's range waits in the budget's queue. Its size is not known yet.
+void Reads::wait_for_cursor(std::shared_ptr<RangeJob> job) {
+  if (!job->budgeted || !budget_) return finish_range_job(std::move(job), err_too_many_requests());
+  job->refused_bytes = budget_->small_bytes();
+  defer_range(std::move(job));
 }
 
 void Reads::defer_txn(std::shared_ptr<TxnJob> job) {
   if (job->id == 0) txn_jobs_.emplace(job->id = next_job_++, job);
-  wait_for_budget(*job, job->wanted,
+  wait_for_budget(*job, false, job->wanted,
                   [this, job](const Status& s) { s.is_ok() ? run_txn(job) : finish_txn(job, s, nullptr); });
 }
 

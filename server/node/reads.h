@@ -52,6 +52,7 @@ class ReadBudget {
   struct Waiter {
     Reservation* reservation = nullptr;  // empty; `resume` keeps it alive
     size_t bytes = 0;
+    bool paged = false;  // it needs a cursor too
     std::function<bool()> wanted;
     Done resume;  // OK: the bytes are reserved. A refusal may come inside wait().
   };
@@ -96,6 +97,7 @@ class Reads {
 
   void set_budget(ReadBudget* budget) { budget_ = budget; }  // null: no read waits
   const ReadBudget* budget() const { return budget_; }
+  bool has_free_cursor() const { return paged_ranges_ < kPagedRangesMax; }
 
   void begin_iteration() { reads_of_iteration_ = 0; }
   void fail_all(const Status& why);
@@ -134,8 +136,9 @@ class Reads {
   void fetch_batch(std::shared_ptr<Job> job, storage::Pin pin, bool scan, Done done);
   bool admit(Job& job, size_t held_bytes, size_t expected_bytes);
   void release(Job& job);
-  void wait_for_budget(Job& job, const std::function<bool()>& wanted, Done resume);
+  void wait_for_budget(Job& job, bool paged, const std::function<bool()>& wanted, Done resume);
   void defer_range(std::shared_ptr<RangeJob> job);
+  void wait_for_cursor(std::shared_ptr<RangeJob> job);
   void defer_txn(std::shared_ptr<TxnJob> job);
 
   Replica& replica_;
