@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "server/node/cluster_for_test.h"
+#include "server/storage/segment_format.h"
 
 namespace fairlead::node {
 namespace {
@@ -105,6 +106,17 @@ TEST_F(RepairTest, TheScrubberFindsWhatNobodyReads) {
   rot(m);
   ASSERT_TRUE(whole(m));
   EXPECT_EQ(unreadable(m), 0);
+}
+
+TEST_F(RepairTest, TheScrubberFindsASegmentThatWasDeleted) {
+  adjust = [](Config& c) { c.scrubber.interval = 5 * kSecond; };
+  make(3);
+  size_t m = cluster->wait_for_leader();
+  cluster->in_turn(m, [&](Node& n) {
+    const std::string name = storage::segment_file_name(n.store().pin_manifest().segments.at(0).number);
+    ASSERT_EQ(cluster->io(m).disk->remove(cluster->data_dir(m) + "/" + name), Status());
+  });
+  EXPECT_TRUE(whole(m));
 }
 
 TEST_F(RepairTest, TheScrubberReadsEveryByteAtItsRate) {

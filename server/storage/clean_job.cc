@@ -34,7 +34,9 @@ Status CleanJob::copy(size_t bytes) {
   while (at_ < inputs_.size()) {
     Input& in = inputs_[at_];
     if (!in.opened) {
-      ASSIGN_OR_RETURN(in.dead, read_dead_list(*core_->world_.disk, core_->dir_, in.info.dead, core_->damages_.get()));
+      Result<DeadList> dead = read_dead_list(*core_->world_.disk, core_->dir_, in.info.dead, core_->damages_.get());
+      if (dead.code() == Code::kDataLoss) damaged_ = in.info.number;
+      ASSIGN_OR_RETURN(in.dead, std::move(dead));
       in.opened = true;
     }
     if (in.block == in.reader->block_count()) {

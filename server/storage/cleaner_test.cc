@@ -241,6 +241,9 @@ TEST(Cleaner, ADamagedDeadListIsReportedForRepair) {
   member.process.advance(30 * io::kSecond);
   ASSERT_EQ(member.store->damages().size(), 1u);
   EXPECT_EQ(member.store->damages()[0].file, dead_file_name(victim.file));
+  member.process.advance(600 * io::kSecond);
+  EXPECT_EQ(member.cleaner.stats().runs_failed, 1u) << "its segment is not planned again";
+  EXPECT_GT(member.cleaner.stats().runs, 0u);
 }
 
 TEST(Cleaner, AFailedWriteIsAbandonedAndTriedAgain) {

@@ -34,6 +34,7 @@ Result<DeadList> read_dead_part(io::Disk& disk, const std::string& dir, const De
                      "; this member's data is damaged: replace the member");
   };
   auto file = disk.open(path, io::OpenMode::kRead);
+  if (!file.is_ok() && disk.exists(path)) return file.status();  // a lack of descriptors is no damage
   if (!file.is_ok()) return damage("cannot be opened (" + std::string(file.status().message()) + ")");
   if (ref.length > kDeadListBytesMax) return damage("is impossibly long");
   std::string raw(ref.length, '\0');

@@ -21,7 +21,7 @@ bool contains(const DeadList& list, Place place);
 // Sorted union.
 DeadList merge(const DeadList& a, const DeadList& b);
 
-// kDataLoss is the only error.
+// kDataLoss: the file is missing or damaged, which `damages` notes. Other errors may pass.
 Result<DeadList> read_dead_part(io::Disk& disk, const std::string& dir, const DeadRef& ref, Damages* damages = nullptr);
 Result<DeadList> read_dead_list(io::Disk& disk, const std::string& dir, const DeadRefs& refs,
                                 Damages* damages = nullptr);

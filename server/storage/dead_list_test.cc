@@ -6,6 +6,7 @@
 #include <bit>
 
 #include "base/codec.h"
+#include "server/storage/store_core.h"
 #include "server/storage/testing/store_model.h"
 
 namespace fairlead::storage {
@@ -152,6 +153,18 @@ TEST_F(DeadParts, AMergeLeavesADamagedPartAndReportsIt) {
   EXPECT_EQ(member_.store->load(loaded).code(), Code::kDataLoss) << "its records do not come back";
   disk_.damage(kDir + "/" + name, part.offset, 1);  // readable again
   expect_holds(member_, model_);
+}
+
+TEST_F(DeadParts, ALackOfDescriptorsIsNoDamage) {
+  fill(1, 100);
+  const DeadRef part = manifest().segments[0].dead.parts[0];
+  Damages* damages = member_.store->pin()->segments[0].reader->damages();
+  disk_.fail_opens = 1;
+  const Result<DeadList> failed = read_dead_part(disk_, kDir, part, damages);
+  EXPECT_FALSE(failed.is_ok());
+  EXPECT_TRUE(member_.store->damages().empty());
+  ASSERT_TRUE(disk_.remove(kDir + "/" + dead_file_name(part.file)).is_ok());
+  EXPECT_EQ(read_dead_part(disk_, kDir, part, damages).code(), Code::kDataLoss);
 }
 
 TEST_F(DeadParts, ImpossibleManifestsAreRefused) {

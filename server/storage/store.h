@@ -187,8 +187,8 @@ class Store {
                  std::function<void(Result<Bytes>)> done);
 
   // --- snapshot from another member
-  // Checks the manifest; files then go through the Receiver, in any order, one at a time. Whole files that `earlier`,
-  // if given, has of a snapshot before are taken from it.
+  // Checks the manifest; files then go through the Receiver, in any order, one at a time. What `earlier`, if given,
+  // has received of the same files is taken from it.
   Result<std::unique_ptr<Receiver>> receive(std::string_view shared_manifest,
                                             std::unique_ptr<Receiver> earlier = nullptr);
   // All files verified: makes them this member's state. Writes a manifest marked "install". When done(ok): the caller

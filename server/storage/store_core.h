@@ -162,7 +162,7 @@ class Receiver::Core {
   bool writing = false;
 
   void start_over(File& file);  // loop: under a fresh number
-  void take_whole_files(Core& earlier);
+  void take_received_files(Core& earlier);
   SnapshotInfo::FileInfo describe(size_t index) const;
   SharedManifest renumbered() const;
 };

@@ -100,7 +100,7 @@ Result<std::unique_ptr<Receiver>> Store::receive(std::string_view shared_manifes
     core->files.push_back(std::move(f));
   }
   for (auto& f : core->files) core->start_over(f);
-  if (earlier && !earlier->core_->writing) core->take_whole_files(*earlier->core_);
+  if (earlier && !earlier->core_->writing) core->take_received_files(*earlier->core_);
   return std::unique_ptr<Receiver>(new Receiver(std::move(core)));
 }
 
@@ -121,15 +121,15 @@ SnapshotInfo::FileInfo Receiver::Core::describe(size_t index) const {
 }
 
 // Files never change once they are closed: the same hash is the same file.
-void Receiver::Core::take_whole_files(Core& earlier) {
-  std::map<std::pair<bool, Sha256>, size_t> whole;
+void Receiver::Core::take_received_files(Core& earlier) {
+  std::map<std::pair<bool, Sha256>, size_t> begun;
   for (size_t i = 0; i < earlier.files.size(); ++i)
-    if (earlier.files[i].done) whole.emplace(std::pair(earlier.files[i].segment, earlier.describe(i).hash), i);
+    if (earlier.files[i].received > 0) begun.emplace(std::pair(earlier.files[i].segment, earlier.describe(i).hash), i);
   for (size_t i = 0; i < files.size(); ++i) {
-    auto it = whole.find({files[i].segment, describe(i).hash});
-    if (it == whole.end() || earlier.files[it->second].size_bytes != files[i].size_bytes) continue;
+    auto it = begun.find({files[i].segment, describe(i).hash});
+    if (it == begun.end() || earlier.files[it->second].size_bytes != files[i].size_bytes) continue;
     files[i] = std::exchange(earlier.files[it->second], {});
-    whole.erase(it);
+    begun.erase(it);
   }
 }
 

@@ -60,6 +60,7 @@ class FakeDisk : public io::Disk {
   uint64_t cut_at = 0;  // throws Cut before mutation number cut_at; 0 = never
   int fail_writes = 0;  // the next n writes to files fail with ENOSPC
   int fail_syncs = 0;
+  int fail_opens = 0;  // with EMFILE
   bool fail_log_writes = false;
   uint64_t seed = 1;
   std::vector<std::string> removed;
@@ -321,6 +322,7 @@ class FakeFile : public io::File {
 };
 
 inline Result<std::unique_ptr<io::File>> FakeDisk::open(const std::string& path, io::OpenMode mode) {
+  if (fail_opens > 0 && --fail_opens >= 0) return io_error(path, 24);
   auto it = seen_names_.find(path);
   if (it != seen_names_.end()) {
     if (mode == io::OpenMode::kCreate) return io_error(path, 17);
