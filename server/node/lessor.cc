@@ -139,8 +139,11 @@ void Lessor::keep_alive(const state::Caller& caller, int64_t id, KeepAliveDone d
   auto check = [this, caller, id]() -> Status {
     if (!replica_.state().auth().enabled()) return {};
     if (caller.anonymous()) return mvcc::err_user_empty();
-    if (replica_.keyspace().unloaded()) return err_leader_changed();  // checked again behind the barrier
-    return replica_.state().auth().check_lease_write(replica_.state().identity(caller), id, replica_.keyspace());
+    const state::Identity who = replica_.state().identity(caller);
+    // Only an admin's permission does not depend on the lease's keys. Others are checked again behind the barrier.
+    if (replica_.keyspace().unloaded() && !replica_.state().auth().check_admin(who).is_ok())
+      return err_leader_changed();
+    return replica_.state().auth().check_lease_write(who, id, replica_.keyspace());
   };
   barrier_.authorize(check, [this, id, done = std::move(done)](const Status& status) {
     if (!status.is_ok()) return done(status, 0);
