@@ -124,19 +124,30 @@ void wait_for_replacement(ClientOptions options, uint64_t replaced, uint64_t suc
   constexpr auto kPoll = std::chrono::milliseconds(200);
   constexpr auto kOutageMax = std::chrono::minutes(1);
   auto client = std::make_unique<Client>(options);
-  pb::MemberListRequest request;
-  request.set_linearizable(true);
+  pb::MemberListResponse list;  // the last one that came
+  auto read_list = [&](bool linearizable) {
+    pb::MemberListRequest request;
+    request.set_linearizable(linearizable);
+    pb::MemberListResponse response;
+    grpc::Status status = client->call<pb::Cluster>(&pb::Cluster::Stub::MemberList, request, &response, true);
+    if (status.ok()) list = std::move(response);
+    return status;
+  };
   for (auto answered = std::chrono::steady_clock::now();; std::this_thread::sleep_for(kPoll)) {
-    pb::MemberListResponse list;
-    const grpc::Status status = client->call<pb::Cluster>(&pb::Cluster::Stub::MemberList, request, &list, true);
-    if (!status.ok() && std::chrono::steady_clock::now() - answered > kOutageMax)
+    // A removed member answers only this kind of read, until it stops. It may be too old to know the successor.
+    if (read_list(false).ok() && find_member(list, successor) && is_replaced(list, replaced, successor)) return;
+    const grpc::Status status = read_list(true);
+    if (status.ok()) {
+      answered = std::chrono::steady_clock::now();
+      if (is_replaced(list, replaced, successor)) return;
+    } else if (std::chrono::steady_clock::now() - answered > kOutageMax) {
       fail(kExitError, error_text(status) + "; the replacement goes on when the cluster is back");
-    if (!status.ok()) continue;
-    answered = std::chrono::steady_clock::now();
-    if (is_replaced(list, replaced, successor)) return;
+    }
+    // After a failed read the successor may be the only voter, although the list still calls it a learner.
     for (const pb::Member& m : list.members())
       for (const std::string& url : m.clienturls())
-        if (!m.islearner() && std::count(options.endpoints.begin(), options.endpoints.end(), url) == 0)
+        if ((!m.islearner() || (!status.ok() && m.id() == successor)) &&
+            std::count(options.endpoints.begin(), options.endpoints.end(), url) == 0)
           options.endpoints.push_back(url);
     if (options.endpoints != client->endpoints()) client = std::make_unique<Client>(options);
   }
@@ -176,6 +187,9 @@ void replace(Context& c) {
          "upgraded; use member remove and member add");
   must(status);
   const uint64_t replaced = request.id(), successor = response.member().id();
+  // The cluster takes a removed ID with the URL of a voter for a repeated request.
+  if (const std::string& known = response.member().name(); !known.empty() && known != name)
+    fail(kExitError, "the member at that peer URL is called " + go_quote(known) + ": check the name and --peer-urls");
   if (!printer.simple()) printer.member_add(response);
   if (!is_replaced(response, replaced, successor)) {
     if (printer.simple()) {

@@ -66,7 +66,8 @@ all_killed() {
   for n in 0 1 2; do crash $n; done
   for n in 0 1 2; do restart $n; done
   wait_for 60 "the cluster" on 0 endpoint health || return 1
-  replace 0 "$old" 3 | cmp - "$work/said" && join 3 && ends_as 3 "m0 m1 m3" && replace 0 "$old" 3 | grep 'has replaced'
+  replace 0 "$old" 3 | cmp - "$work/said" && join 3 && ends_as 3 "m0 m1 m3" && replace 0 "$old" 3 | grep 'has replaced' &&
+    refused 'is called "m1"' on 0 member replace "$old" m9 --peer-urls="$(url 1)"
 }
 member_down() {
   local old
@@ -87,6 +88,18 @@ only_member() {
   local waiting=$!
   join 6 && wait "$waiting" && grep 'has replaced' "$work/said" && ends_as 6 m6 && wait "${member[5]}"
 }
+waiter_misses_the_promotion() {
+  crash 6
+  ETCD_ELECTION_TIMEOUT=20000 restart 6 # so long a removed member still answers
+  wait_for 90 "member 6" on 6 put key value && : >"$work/said" || return 1
+  "$FAIRLEAD_BIN/fairleadctl" --endpoints="127.0.0.1:${port[6]}" member replace "$(id_of 6 6)" m7 --peer-urls="$(url 7)" --wait >"$work/said" &
+  local waiting=$! code=0
+  wait_for 60 "the settings" grep -q ETCD_INITIAL_CLUSTER= "$work/said" || return 1
+  kill -STOP "$waiting"
+  join 7 && ends_as 7 m7 || code=$?
+  kill -CONT "$waiting"
+  wait "$waiting" && [ $code = 0 ] && grep 'has replaced' "$work/said"
+}
 
 try() {
   local code=0
@@ -100,4 +113,5 @@ try all_killed "it ends unaided after all members were killed, and may be repeat
 try member_down "a member of three that is down"
 try disk_lost "a lost disk, at the same name and URL"
 try only_member "the leader and only member, with --wait through it"
+try waiter_misses_the_promotion "--wait ends although it saw nothing between the request and the removal"
 print_score
