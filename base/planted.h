@@ -53,6 +53,8 @@ enum class PlantedBug : uint8_t {
   kRepairGoesBack,         // damaged files are replaced by a state older than the applied one
   kSendFailureUntold,      // Raft is not told that a snapshot could not be sent
   kReceiverStaysBusy,      // a member refuses every snapshot after its first
+  kPendingChangeStays,     // the roster takes an applied addition for one still to come
+  kFetchSlotLeaks,         // a read of values from disk counts as running for ever
 
   // The operator's: kPlantedRules.
   kOperatorTwoChanges,           // a change of the members begins while another one is under way
@@ -138,6 +140,8 @@ constexpr PlantedName kPlantedNames[] = {
     {PlantedBug::kRepairGoesBack, "repair_goes_back"},
     {PlantedBug::kSendFailureUntold, "send_failure_untold"},
     {PlantedBug::kReceiverStaysBusy, "receiver_stays_busy"},
+    {PlantedBug::kPendingChangeStays, "pending_change_stays"},
+    {PlantedBug::kFetchSlotLeaks, "fetch_slot_leaks"},
 };
 
 // The safety rules of operator/plan/README.md, for operator_planted_rules.

@@ -1,5 +1,7 @@
 #include "server/node/fetcher.h"
 
+#include "base/planted.h"
+
 namespace fairlead::node {
 
 void Fetcher::cancel_all() {
@@ -28,7 +30,7 @@ void Fetcher::start_fetches() {
     replica_.store->read(
         std::move(pin), std::move(positions),
         [this, next = std::move(next), generation = generation_](Result<storage::Store::Records> records) {
-          --running_;
+          if (!PLANTED(kFetchSlotLeaks)) --running_;
           if (generation == generation_) fetched(next, std::move(records));
           start_fetches();
         });

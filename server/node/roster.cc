@@ -37,7 +37,7 @@ void Roster::on_appended(const raft::Entry& entry) {
 }
 
 void Roster::on_change_applied() {
-  pending_.erase(replica_.state().applied());
+  if (!PLANTED(kPendingChangeStays)) pending_.erase(replica_.state().applied());
   connect();
 }
 
@@ -63,7 +63,7 @@ state::MemberMap Roster::members_to_come() const {
   return out;
 }
 
-// Connections to all members, and to nobody else.
+// Connections to all members, and to no other peer. A remote that is still needed connects again.
 void Roster::connect() {
   if (!replica_.transport) return;
   state::MemberMap all = members_to_come();
