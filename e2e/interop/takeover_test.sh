@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # takeover_test.sh: our server on the data directories of real etcds of 3.5, 3.6 and 3.7 that were killed: their log is ahead of
-# their database. Keys of the v2 API are not lost without a word.
+# their database. Keys of the v2 API are not lost without a word. Snapshots of these and of 3.4 are restored.
 # Needs FAIRLEAD_BIN (folder with fairlead and fairleadctl) and ETCD_BIN (folder with etcd and etcdctl); builds the older etcds.
 # One line a case; the last line is "N passed, N failed".
 set -euo pipefail
@@ -13,7 +13,14 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 server=$FAIRLEAD_BIN/fairlead
 etcdctl=$ETCD_BIN/etcdctl
 go_programs etcd35 etcd36
-declare -A etcds=([3.5]=$(module_dir etcd35)/etcd [3.6]=$(module_dir etcd36)/etcd [3.7]=$ETCD_BIN/etcd)
+# Unpacked, not installed: the package would add a service on port 2379.
+debian_etcd=$cache_dir/debian-etcd-server
+if [ ! -x "$debian_etcd/usr/bin/etcd" ]; then
+  mkdir -p "$debian_etcd"
+  (cd "$debian_etcd" && quietly "Debian's etcd 3.4 (once)" "$log_dir/debian-etcd.log" apt-get download etcd-server &&
+    dpkg-deb -x etcd-server_*.deb .) || fail "Debian's etcd-server cannot be had" "apt-get update"
+fi
+declare -A etcds=([3.4]=$debian_etcd/usr/bin/etcd [3.5]=$(module_dir etcd35)/etcd [3.6]=$(module_dir etcd36)/etcd [3.7]=$ETCD_BIN/etcd)
 work=$(mktemp -d "${TMPDIR:-/tmp}/fairlead-takeover.XXXXXX")
 trap 'stop_all; [ -n "${FAIRLEAD_KEEP:-}" ] || rm -rf "$work"' EXIT
 client_port=$(free_port) peer_port=$(free_port)
@@ -74,6 +81,22 @@ killed_is_taken_over() { # VERSION
   kill_one
   start_one "$label" "$server"
   [ "$($ctl get after --print-value-only)" = takeover ]
+  stop_server "$last_pid" TERM
+}
+
+snapshot_is_restored() { # VERSION
+  local label=saved-$1
+  start_one "$label" "${etcds[$1]}"
+  fill
+  { look || [ "$1" = 3.4 ]; } | sed '/^Auth/d' >"$work/look.$label" # 3.4 has no AuthStatus
+  $ctl snapshot save "$work/$label.db"
+  $ctl endpoint hashkv | cut -d, -f2 >"$work/hash.$label"
+  kill_one
+  "$FAIRLEAD_BIN/fairleadctl" snapshot restore "$work/$label.db" --data-dir "$work/$label-restored.data" --name one \
+    --initial-cluster "one=$peer" --initial-advertise-peer-urls "$peer" --initial-cluster-token interop
+  start_one "$label-restored" "$server"
+  look | sed '/^Auth/d' | diff "$work/look.$label" -
+  $ctl endpoint hashkv | cut -d, -f2 | diff "$work/hash.$label" -
   stop_server "$last_pid" TERM
 }
 
@@ -164,5 +187,6 @@ for version in 3.5 3.6 3.7; do
   check "etcd $version, killed" killed_is_taken_over "$version"
   check "three members of etcd $version, killed under load" three_killed_under_load "$version"
 done
+for version in 3.4 3.5 3.6 3.7; do check "a snapshot of etcd $version" snapshot_is_restored "$version"; done
 check "keys of the v2 API" v2_keys_are_not_lost_in_silence
 print_score
