@@ -178,6 +178,29 @@ def node() -> None:
         traffic.finish()
 
 
+def lostnode() -> None:
+    """A node does not come back. Its member is replaced, although its volume is local and its pod cannot end."""
+    with under_load("lostnode") as (cluster, traffic):
+        away = _leaders_node(cluster)
+        lost = [name for name, pod in cluster.pods().items() if node_of(pod) == away]
+        begin = time.monotonic()
+        power(away, "off")
+        try:
+            cluster.namespace("delete", "pod", *lost, "--wait=false")  # as Kubernetes does five minutes later
+
+            def replaced() -> bool:
+                status = cluster.body()["status"]
+                return status.get("readyReplicas") == 3 and not set(lost) & {member["name"] for member in status["members"]}
+
+            cluster.wait_until("another member in its place", replaced)
+            tell(f"three ready members {time.monotonic() - begin:.0f} s after {away} was lost; writes paused {traffic.gap()}")
+            traffic.goes_on()
+        finally:
+            power(away, "on")
+        cluster.healthy(3)
+        traffic.finish()
+
+
 def _leaders_node(cluster: Cluster) -> str:
     """Where a member leads, and the operator, whose own return takes Kubernetes five minutes, is not."""
     operator = node_of(operator_pod())

@@ -114,6 +114,8 @@ TEST(Objects, MembersSpreadAndJobsMayRunBesideThem) {
     return pod_object(live_cluster(), member_object(live_cluster(), "demo-a"), journal, {})["spec"];
   };
   EXPECT_NE(pod()["affinity"]["podAntiAffinity"].dump().find("kubernetes.io/hostname"), std::string::npos);
+  EXPECT_EQ(pod()["affinity"]["podAntiAffinity"].size(), 1u);
+  EXPECT_TRUE(pod()["affinity"]["podAntiAffinity"].contains("preferredDuringSchedulingIgnoredDuringExecution"));
   EXPECT_EQ(pod()["topologySpreadConstraints"][0]["topologyKey"], "topology.kubernetes.io/zone");
   Json& wanted = journal.target.scheduling = Json::parse(R"({"tolerations": [{"key": "disk"}],
       "affinity": {"nodeAffinity": {"a": 1}, "podAntiAffinity": {"b": 2}}, "nodeSelector": {"disk": "fast"}})");

@@ -99,6 +99,20 @@ TEST(Reconciler, ARefusedActionIsSaidAndRetried) {
   EXPECT_EQ(op.reconciler.reconcile(kKey).again_in_ms, ops::kSettledPeriodMs);
 }
 
+TEST(Reconciler, ConditionsHaveTheFieldsOfKubernetes) {
+  World world(1);
+  Client client(world.server, "operator");
+  Operation op(world, client, "x");
+  world.run(op.reconciler, 30);
+  ASSERT_EQ(world.said("Ready"), "True/AllMembersHealthy");
+  const Json ready = world.condition("Ready");
+  EXPECT_EQ(ready["observedGeneration"], 1);
+  EXPECT_TRUE(string_at(ready, {"lastTransitionTime"}).ends_with("Z"));
+  world.server.advance_ms(60'000);
+  world.run(op.reconciler, 5);
+  EXPECT_EQ(world.condition("Ready"), ready) << "the time is that of the last change";
+}
+
 // A refusal blocks its own step alone. Somebody has given the budget the one field that excludes ours, and another
 // policy refuses every write to it.
 TEST(Reconciler, ABudgetThatCannotBeWrittenHoldsUpNoRepair) {
