@@ -3,8 +3,8 @@
 and the same compression; the leader's p99 of puts during it, against quiet; `snapshot restore`, and the start of a member from it.
 
 The p99 is measured with shared processors, then with the follower and the backup on a processor of their own, as on another node.
-A busy loop in the place of the backup shows what any process costs there: on the processor that takes the disk's interrupts it delays
-every sync.
+Busy loops of the lowest priority in the place of the backup show what any use of those processors costs. On a virtual machine that can be
+most of the delay, because the host serves the disk with the same processors.
 
 Needs FAIRLEAD_BIN (folder with fairlead and fairleadctl), the program zstd, and eight times --mib of disk."""
 import argparse
@@ -90,8 +90,12 @@ def plain_copy(source: Path, target: Path) -> None:
         os.fsync(out.fileno())
 
 
-def busy_loop() -> None:
-    subprocess.run(["timeout", "3", "sh", "-c", "while :; do :; done"], check=False)
+def busy_loops() -> None:
+    """One on each processor that the backup may use: the member that sends it and fairleadctl keep two busy."""
+    loops = [subprocess.Popen(["chrt", "--idle", "0", "timeout", "3", "sh", "-c", "while :; do :; done"])
+             for _ in range(min(2, len(os.sched_getaffinity(0))))]
+    for loop in loops:
+        loop.wait()
 
 
 def set_affinity(member: Member, processors: set[int]) -> None:
@@ -115,11 +119,11 @@ def measure_p99(cluster: Cluster, follower: Member, save: Callable[[], None], ap
         return p99_ms_during(leader, placed)
 
     os.sched_setaffinity(0, ours)
-    quiet, control, busy = p99_ms(lambda: time.sleep(3)), p99_ms(busy_loop), p99_ms(save)
+    quiet, control, busy = p99_ms(lambda: time.sleep(3)), p99_ms(busy_loops), p99_ms(save)
     os.sched_setaffinity(0, every)
     where = "shared processors" if apart is None else f"backup on processor {apart}"
     print(f"{where}: leader's p99 {busy:.2f} ms, quiet {quiet:.2f} ms: {busy / quiet:.2f} times (goal: 2);"
-          f" beside a busy loop {control / quiet:.2f} times", flush=True)
+          f" beside busy loops {control / quiet:.2f} times", flush=True)
 
 
 def measure_backup(work: Path, mib: int, rounds: int) -> None:

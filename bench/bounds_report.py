@@ -45,7 +45,7 @@ def section(table: Medians) -> list[str]:
     lines = []
     if iterations:
         head = ["longest iteration, ms", *(f"{c}, {kind}" for kind in ("CPU", "metric") for c in contenders), f"at most {ITERATION_MS_MAX}"]
-        lines += ["CPU is the event loop thread's time from one `epoll_wait` to the next, recorded by perf. The metric, "
+        lines += ["CPU is the event loop thread's time from one `epoll_wait` to the next, sampled by perf every 0.2 ms. The metric, "
                   f"`fairlead_turn_longest_seconds`, is wall-clock time of only a part of an iteration. {US} is judged by CPU, "
                   "or by the metric where perf cannot trace.", "", markdown_table(head, iterations)]
     if others:

@@ -1,8 +1,11 @@
 """The longest iteration of members' event loops, in CPU time and by their own metric.
 
 fairlead_turn_longest_seconds is wall-clock time, so it includes waiting for a core, and it leaves out the writes to clients.
-perf reads the loop thread's CPU clock at each epoll_wait instead. That covers a whole iteration, with a program of any commit.
+perf samples the loop's thread at a fixed period instead, and an iteration is the samples from one epoll_wait to the next. That covers a
+whole iteration, with a program of any commit. Reading a clock would not do on a virtual machine: it runs on while the host has the
+processor, whereas such a pause gives one sample.
 """
+import collections
 import contextlib
 import functools
 import pathlib
@@ -13,13 +16,15 @@ from collections.abc import Iterator
 from cluster import BenchError, Member
 
 METRIC = "fairlead_turn_longest_seconds"
-EVENTS = "{syscalls:sys_enter_epoll_wait,task-clock}:S"
+PERIOD_NS = 200_000
+TRACEPOINT = "syscalls:sys_enter_epoll_wait"
+EVENTS = f"{TRACEPOINT},task-clock/period={PERIOD_NS}/"
 
 
 @functools.cache
 def can_trace() -> bool:
     """Tracepoints usually need root."""
-    return bool(shutil.which("perf")) and subprocess.run(["perf", "stat", "-e", EVENTS, "true"], capture_output=True).returncode == 0
+    return bool(shutil.which("perf")) and subprocess.run(["perf", "stat", "-e", TRACEPOINT, "true"], capture_output=True).returncode == 0
 
 
 @contextlib.contextmanager
@@ -36,11 +41,17 @@ def recording(members: list[Member], trace: pathlib.Path) -> Iterator[None]:
 
 
 def cpu_times_ms(trace: pathlib.Path) -> list[float]:
-    done = subprocess.run(["perf", "script", "-i", trace, "-F", "period,event", "--show-lost-events"], capture_output=True, text=True)
-    times = [int(line.split()[0]) / 1e6 for line in done.stdout.splitlines() if "task-clock" in line]
+    done = subprocess.run(["perf", "script", "-i", trace, "-F", "tid,event", "--show-lost-events"], capture_output=True, text=True)
+    samples, times = collections.Counter[str](), list[float]()
+    for line in done.stdout.splitlines():
+        thread, event = line.split(maxsplit=1)
+        if event.startswith("task-clock"):
+            samples[thread] += 1
+        else:
+            times.append(samples.pop(thread, 0) * PERIOD_NS / 1e6)
     if not times or "PERF_RECORD_LOST" in done.stdout:
         raise BenchError(f"perf missed iterations; is the machine busy? {done.stderr.strip()}")
-    return times
+    return times + [count * PERIOD_NS / 1e6 for count in samples.values()]
 
 
 @contextlib.contextmanager
