@@ -90,7 +90,7 @@ class Replica {
   bool stopped = false;   // no more iterations
 
  private:
-  friend class Applier;  // alone changes the state
+  friend class Applier;  // alone applies entries and replaces the state
 
   state::State state_;
   Done on_fatal_;
