@@ -131,10 +131,9 @@ void Identities::learn(std::string token, Learned done) {
   if (verifying_.size() >= kVerifyingMax) return done(node::err_too_many_requests());
   verifying_[token].push_back(std::move(done));
   auto claims = std::make_shared<std::optional<identity::JwtClaims>>();
-  world_.workers->run([claims, token, signer = signer_, now = now_seconds()] { *claims = signer->verify(token, now); },
-                      lifetime_.guard([this, claims, token, signer = signer_] {
-                        verified(token, signer.get(), std::move(*claims));
-                      }));
+  world_.workers->run(
+      [claims, token, signer = signer_, now = now_seconds()] { *claims = signer->verify(token, now); },
+      lifetime_.guard([this, claims, token, signer = signer_] { verified(token, signer.get(), std::move(*claims)); }));
 }
 
 void Identities::verified(const std::string& token, const identity::Jwt* signer,

@@ -68,7 +68,7 @@ struct Stats {
   uint64_t space_alarms = 0;        // NOSPACE raised, for any member
   uint64_t watchers_continued = 0;  // carried over to an installed snapshot
   uint64_t stalls = 0;              // the process, or its log writes, stood still for longer than an election timeout
-  uint64_t iteration_longest_ns = 0;     // since the last scrape
+  uint64_t iteration_longest_ns = 0;  // since the last scrape
   uint64_t promotions = 0;          // of learners, by this member as the leader
   std::map<std::string, uint64_t> promotions_refused;  // by the error; a fixed few
   uint64_t slow_read_indexes = 0;                      // rounds that took longer than kSlowReadIndex or never came

@@ -4,7 +4,6 @@
 
 #include "proto/serialize.h"
 
-
 namespace fairlead::proxy {
 
 using etcdserverpb::ResponseHeader;

@@ -6,7 +6,6 @@
 
 #include "proto/serialize.h"
 
-
 namespace fairlead::proxy {
 namespace {
 

@@ -154,8 +154,7 @@ void SpanExporter::send(std::string request) {
   net::CallOptions call;
   call.timeout = kExportTimeout;
   client_->unary(
-      kExportPath, Bytes::take(std::move(request)),
-      lifetime_.guard([this](const Status& status, Bytes reply) {
+      kExportPath, Bytes::take(std::move(request)), lifetime_.guard([this](const Status& status, Bytes reply) {
         // Out of the client's own work first: it may be replaced.
         world_.loop->post(lifetime_.guard([this, status, reply = std::move(reply)] { ended(status, reply); }));
       }),

@@ -136,8 +136,7 @@ void Stream::submit_step() {
   job_->now = loop_.now();
   job_->in = std::exchange(input_, std::string());
   gate_->run(
-      steps_++ > 0, [job = job_] { job->run(); },
-      lifetime_.guard([this] { step_done(); }));
+      steps_++ > 0, [job = job_] { job->run(); }, lifetime_.guard([this] { step_done(); }));
 }
 
 void Stream::step_done() {
