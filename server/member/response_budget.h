@@ -1,7 +1,8 @@
 // A member's account of the memory in responses: what large reads have reserved, and what clients have not read yet.
 //
 // A read is admitted while the account is below its limit, whatever its own size. Otherwise reads wait in the order of
-// their arrival, and slow readers lose their connections.
+// their arrival, and slow readers lose their connections. A paged range that finds no cursor waits here too, and may be
+// overtaken until one is free.
 //
 // Threads: the loop.
 #pragma once

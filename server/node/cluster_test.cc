@@ -287,15 +287,10 @@ TEST(Cluster, WhoWasAwayWhenItWasRemovedIsTold) {
   }
 }
 
-// Member 1 is down while member 3 takes the place of member 0.
-class Away : public ::testing::Test {
+// A cluster of three whose members are replaced by members 3 and 4.
+class Replacing : public ::testing::Test {
  protected:
-  void SetUp() override {
-    cluster.run_for(6 * kSecond);
-    ASSERT_TRUE(cluster.make_leader(0));
-    cluster.kill(1);
-    replace(0, 3);
-  }
+  void SetUp() override { cluster.run_for(6 * kSecond); }
   void replace(size_t old, size_t successor) {
     state::MemberChange request = add(successor, true);
     request.replaces = cluster.node(old).member_id();
@@ -304,14 +299,57 @@ class Away : public ::testing::Test {
     g.join(successor, added.id, old);
     ASSERT_TRUE(cluster.wait([&] { return !cluster.running(old); }, 60 * kSecond));
   }
-  void expect_to_rejoin() {
-    cluster.start(1);
-    ASSERT_TRUE(g.serves(1)) << cluster.fatal(1);
-    EXPECT_EQ(cluster.put(1, "k", "v"), Status());
-    EXPECT_EQ(cluster.node(1).members(), cluster.node(3).members());
+  void expect_to_rejoin(size_t member = 1) {
+    cluster.start(member);
+    ASSERT_TRUE(g.serves(member)) << cluster.fatal(member);
+    EXPECT_EQ(cluster.put(member, "k", "v"), Status());
+    EXPECT_EQ(cluster.node(member).members(), cluster.node(3).members());
   }
   Growing g{5, 3};
   TestCluster& cluster = g.cluster;
+};
+
+// The first term has no name in the history.
+TEST_F(Replacing, AMemberVotesForAnUnknownCandidateAfterTheFirstTerm) {
+  const size_t leader = cluster.wait_for_leader(), away = (leader + 1) % 3;
+  cluster.kill(away);
+  replace((leader + 2) % 3, 3);
+  cluster.kill(leader);
+  expect_to_rejoin(away);
+}
+
+// The same flags give the same IDs. Member 3 has met the former member 0, but not member 1.
+TEST_F(Replacing, ALeftOverMemberDoesNotHarmANewClusterWithTheSameIds) {
+  ASSERT_TRUE(cluster.make_leader(0));
+  cluster.kill(1);
+  replace(2, 3);
+  for (int i = 0; i < 50; ++i) ASSERT_EQ(cluster.put(0, "k", "old"), Status());
+  cluster.kill(0);
+  cluster.run_for(kSecond);
+  for (size_t m : {0, 1, 2}) cluster.world().disk(cluster.host(m)).wipe();
+  for (size_t m : {0, 1}) {
+    cluster.world().disk(cluster.host(m)).make_durable_dir("/vol");
+    cluster.isolate(m, true);
+    cluster.world().set_link(cluster.host(m), cluster.host(3), true);
+    cluster.world().set_link(cluster.host(3), cluster.host(m), true);
+    cluster.start(m);
+  }
+  cluster.run_for(10 * kSecond);
+  for (size_t m : {0, 1}) ASSERT_TRUE(cluster.running(m)) << cluster.fatal(m);
+  for (size_t m : {0, 1}) cluster.isolate(m, false);
+  ASSERT_TRUE(g.serves(0) && g.serves(1));
+  EXPECT_EQ(cluster.put(1, "k", "new"), Status());
+}
+
+// Member 1 is down while member 3 takes the place of member 0.
+class Away : public Replacing {
+ protected:
+  void SetUp() override {
+    Replacing::SetUp();
+    ASSERT_TRUE(cluster.make_leader(0));
+    cluster.kill(1);
+    replace(0, 3);
+  }
 };
 
 TEST_F(Away, AMemberFollowsALeaderThatItDoesNotKnow) {

@@ -134,7 +134,11 @@ peer::Verdict PeerGate::validate(const peer::Hello& theirs) {
                                   ", and the program of member " + hex(theirs.from.value) + " knows levels up to " +
                                   std::to_string(theirs.features) + ": start it with the release of the other members"};
   if (PLANTED(kAmnesiacVoter)) return {};
-  return validate_incarnation(theirs, it == all.end() ? state::Member() : it->second);
+  if (it != all.end()) return validate_incarnation(theirs, it->second);
+  // It may be left over from a former cluster with the same IDs, so its word puts no member in doubt.
+  peer::Hello unknown = theirs;
+  unknown.starts.known.clear();
+  return validate_incarnation(unknown, state::Member());
 }
 
 // A member that was added while this one was away may be its only leader, or need its vote (Raft thesis, 4.1). The
@@ -142,8 +146,8 @@ peer::Verdict PeerGate::validate(const peer::Hello& theirs) {
 bool PeerGate::needs_unknown_peer(const peer::Hello& theirs, const state::MemberMap& known) const {
   if (known.contains(replica_.raft->leader()) || removal_.forced()) return false;
   const state::History ours = histories_.history();
-  return !theirs.history.terms.empty() && theirs.history.applied > ours.applied &&
-         !state::TermHistory::contradiction(ours, theirs.history);
+  return theirs.history.applied > ours.applied && !state::TermHistory::contradiction(ours, theirs.history) &&
+         !replica_.start_guard->has_forgotten(theirs.starts);
 }
 
 peer::Verdict PeerGate::validate_incarnation(const peer::Hello& theirs, const state::Member& known) {
@@ -180,7 +184,8 @@ peer::Verdict PeerGate::validate_incarnation(const peer::Hello& theirs, const st
 void PeerGate::on_refused(MemberId by, const peer::Verdict& verdict) {
   using peer::Refusal;
   std::string text = "refused by peer " + hex(by.value) + ": " + verdict.text;
-  switch (verdict.refusal) {
+  // An unknown peer may be left over from a former cluster with the same IDs.
+  switch (roster_.members_to_come().contains(by) || removal_.is_removed(by) ? verdict.refusal : Refusal::kUnknown) {
     case Refusal::kRemoved:
       return removal_.on_own_removal_reported(text);
     case Refusal::kAmnesia:
