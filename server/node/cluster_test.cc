@@ -385,6 +385,23 @@ TEST_F(Away, AMemberThatWasForcedAloneStaysApart) {
   }
 }
 
+// Else a member could hold writes of a term without knowing whose term it was.
+TEST(Cluster, ANewLeaderNamesItsTermBeforeWritesThatWaited) {
+  TestCluster cluster(3);
+  cluster.form();
+  cluster.run_for(2 * kSecond);
+  for (size_t m : {0, 1, 2}) cluster.kill(m);
+  for (size_t m : {0, 1, 2}) cluster.start(m);
+  for (size_t m : {0, 1, 2}) {
+    ASSERT_TRUE(cluster.wait([&] { return cluster.running(m); }));
+    cluster.in_turn(m, [](Node& n) { n.propose(mvcc::PutRequest{"k", "v"}, [](auto&&...) {}); });
+  }
+  const raft::Raft& raft = cluster.node(cluster.wait_for_leader()).raft();
+  const Index second = raft.log().last_with_term_at_most(raft.last_index(), raft.term() - 1) + 2;
+  ASSERT_TRUE(cluster.wait([&] { return raft.last_index() >= second; }));
+  EXPECT_TRUE(state::is_of_kind(state::kEntryTerm, raft.log().slice(second, second, SIZE_MAX)[0]));
+}
+
 TEST(Cluster, AProbeProvesWritesAndChangesNothing) {
   TestCluster cluster(3);
   cluster.form();

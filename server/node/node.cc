@@ -21,6 +21,8 @@ void Node::iterate() {
   const io::Nanos began = replica_->now_precise();
   replica_->begin_iteration();
   reads_.begin_iteration();
+  // A new leader names its term before it appends what has waited for a leader.
+  if (is_leader() && leadership_.soft_state().role != raft::Role::kLeader) drain_ready();
   proposals_.submit();
   barrier_.submit();
   drain_ready();

@@ -89,6 +89,15 @@ void Mishap::stop_all() {
   for (size_t m = 0; m < kMembers; ++m) cluster_.end(m, io::sim::End::kKill);
 }
 
+// The last writes may have been acknowledged by the two others.
+void Mishap::catch_up(size_t member) {
+  Index committed;
+  for (size_t m = 0; m < kMembers; ++m)
+    if (const node::Node* node = cluster_.node(m)) committed = std::max(committed, node->raft().commit());
+  if (!wait(kSoon, [&] { return cluster_.node(member) && cluster_.node(member)->raft().durable_index() >= committed; }))
+    wrong(Cluster::name(member) + " does not catch up");
+}
+
 void Mishap::cut_off(size_t member) {
   for (size_t other = 0; other < kMachines; ++other) {
     if (other == member) continue;
@@ -194,8 +203,9 @@ void Mishap::copies_put_back_together() {
   const std::map<std::string, std::string> then = kept_;
   for (size_t m = 0; m < kMembers; ++m) cluster_.start(m);
   write(1 + prng_.below(20));
-  stop_all();
   const size_t kept_newer = prng_.below(2) == 0 ? any() : kMembers;  // was away when the others were put back
+  if (kept_newer < kMembers) catch_up(kept_newer);
+  stop_all();
   say("put copies back, but not that of " + (kept_newer < kMembers ? Cluster::name(kept_newer) : "nobody"));
   kept_ = then;
   for (size_t m = 0; m < kMembers; ++m) {
@@ -221,11 +231,7 @@ void Mishap::other_history(size_t member) {
 void Mishap::forced_alone() {
   const size_t member = any();
   ++counters_->forced_alone;
-  // It keeps what its own disk has. The last writes may have been acknowledged by the two others.
-  Index committed;
-  for (size_t m = 0; m < kMembers; ++m) committed = std::max(committed, cluster_.node(m)->raft().commit());
-  if (!wait(kSoon, [&] { return cluster_.node(member)->raft().durable_index() >= committed; }))
-    return wrong(Cluster::name(member) + " does not catch up");
+  catch_up(member);  // it keeps what its own disk has
   cluster_.end(member, io::sim::End::kKill);
   cut_off(member);
   const std::map<std::string, std::string> then = kept_;

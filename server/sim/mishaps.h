@@ -39,6 +39,7 @@ class Mishap {
   bool read(size_t member, bool serializable, std::map<std::string, std::string>& found);
   void must_serve(size_t member, const char* when);  // writes, and reads all that was acknowledged
   void stop_all();
+  void catch_up(size_t member);
   void cut_off(size_t member);
   bool wait(io::Nanos limit, const std::function<bool()>& condition);
   void wrong(const std::string& what);
