@@ -8,6 +8,7 @@ import re
 import shutil
 import sys
 import tempfile
+import time
 import urllib.request
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -137,6 +138,7 @@ def away_for_long(cluster, load):
         cluster.lead(leader)
         member = cluster.members[away]
         member.end()
+        time.sleep(5)  # for up to two election timeouts the leader keeps its log for this member
         bulk = b64("x" * 15000)
         for i in range(400):
             call(cluster.members[leader].url, "kv/put", {"key": b64(f"/bulk/{i % 10}"), "value": bulk}, timeout=60)
