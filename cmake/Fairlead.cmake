@@ -22,7 +22,12 @@ if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
   add_compile_options(-march=x86-64-v2)
 endif()
 if(FAIRLEAD_SANITIZE)
-  add_compile_options(-fsanitize=${FAIRLEAD_SANITIZE})
+  add_compile_options(-fsanitize=${FAIRLEAD_SANITIZE} -fno-sanitize-recover=all)
+  # A third of the time to compile instrumented code goes into clang's optimizing back end.
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+    add_compile_options("SHELL:-mllvm -fast-isel" "SHELL:-mllvm -optimize-regalloc=false" "SHELL:-mllvm -regalloc=fast"
+      "SHELL:-Xclang -fno-pch-timestamp")  # ccache restores a precompiled header for files of another age
+  endif()
   add_link_options(-fsanitize=${FAIRLEAD_SANITIZE})
 endif()
 if(FAIRLEAD_PLANTED)
