@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <utility>
 
 namespace fairlead::io {
 namespace {
@@ -33,7 +34,12 @@ std::string_view path_of(std::string_view request) {
 }  // namespace
 
 Watchdog::Watchdog(Loop& loop, Logger& log, Answer answer, Options options)
-    : loop_(loop), log_(log), answer_(std::move(answer)), options_(options), thread_([this] { run(); }) {}
+    : loop_(loop),
+      log_(log),
+      answer_(std::move(answer)),
+      options_(options),
+      hook_(loop.add_turn_hook([this] { iterated_.store(true, std::memory_order_relaxed); })),
+      thread_([this] { run(); }) {}
 
 Watchdog::~Watchdog() {
   {
@@ -42,6 +48,7 @@ Watchdog::~Watchdog() {
   }
   wake_.notify_all();
   thread_.join();
+  loop_.remove_turn_hook(hook_);
   for (int fd : listeners_) close(fd);
 }
 
@@ -53,15 +60,15 @@ void Watchdog::share(int listening_fd) {
 void Watchdog::run() {
   Nanos last = clock_now();
   Nanos stood = 0;
-  bool stalled = false;
+  bool stalled = false, woken = false;
   std::unique_lock lock(mutex_);
   while (!stop_) {
-    if (beat_->came.load()) {
+    if (iterated_.exchange(false)) {
       if (stalled) log_.warn("the loop turns again", {{"stood-ms", stood / kMillisecond}});
-      stalled = false;
+      stalled = woken = false;
       stood = 0;
-      beat_->came = false;
-      loop_.post([beat = beat_] { beat->came = true; });
+    } else if (!std::exchange(woken, true)) {
+      loop_.post([] {});  // only now: each wakeup shows in the CPU of an idle member
     }
     if (stalled) {
       lock.unlock();
@@ -73,7 +80,7 @@ void Watchdog::run() {
     Nanos now = clock_now();
     stood += std::min(now - last, 2 * options_.look);
     last = now;
-    if (beat_->came.load() || stalled || stood < options_.stall) continue;
+    if (iterated_.load() || stalled || stood < options_.stall) continue;
     stalled = true;
     stalls_.fetch_add(1, std::memory_order_relaxed);
     log_.error("the loop does not turn: nothing is served; probes are told so", {{"stood-ms", stood / kMillisecond}});

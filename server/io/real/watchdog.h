@@ -1,10 +1,11 @@
 // Sees whether the loop still turns, from a thread of its own, and answers probes while it does not: a loop that stands
 // accepts no connection, so the question "are you alive?" would hang instead of being answered with no.
 //
-// Once in kWatchdogLook it posts a closure to the loop. If that has not run for kWatchdogStall, of which only time
-// counts in which this thread ran too (a process that was stopped, or a machine that slept, is no stalled loop), the
-// thread says so in the log, takes connections from the listeners that were shared with it, reads one HTTP request of
-// each and sends what `answer` gives, one after the other, until the loop turns again.
+// Once in kWatchdogLook it checks whether an iteration has ended, and wakes a loop that may only sleep. If none has
+// ended for kWatchdogStall, of which only time counts in which this thread ran too (a process that was stopped, or a
+// machine that slept, is no stalled loop), the thread says so in the log, takes connections from the listeners that
+// were shared with it, reads one HTTP request of each and sends what `answer` gives, one after the other, until the
+// loop turns again.
 //
 // Bounds: kWatchdogRequestBytesMax and kWatchdogRequestTime for a request.
 // Threads: made, used and destroyed by the loop's; `answer` runs on the watchdog's.
@@ -13,7 +14,6 @@
 #include <atomic>
 #include <condition_variable>
 #include <functional>
-#include <memory>
 #include <mutex>
 #include <string>
 #include <string_view>
@@ -49,9 +49,6 @@ class Watchdog {
   uint64_t stalls() const { return stalls_.load(std::memory_order_relaxed); }
 
  private:
-  struct Beat {
-    std::atomic<bool> came{true};
-  };
   void run();
   void serve_some(Nanos stalled);
   void serve_one(int fd, Nanos stalled);
@@ -60,7 +57,8 @@ class Watchdog {
   Logger& log_;
   const Answer answer_;
   const Options options_;
-  std::shared_ptr<Beat> beat_ = std::make_shared<Beat>();
+  std::atomic<bool> iterated_{true};  // since the last check
+  const uint64_t hook_;
   std::atomic<uint64_t> stalls_{0};
   std::mutex mutex_;
   std::condition_variable wake_;
