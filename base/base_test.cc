@@ -14,8 +14,8 @@ TEST(Crc32c, KnownVectorsAndBothImplementationsAgree) {
   EXPECT_EQ(crc32c("123456789"), 0xE3069283u);
   EXPECT_EQ(crc32c(std::string(32, '\0')), 0x8A9136AAu);
   std::string s;
-  for (int i = 0; i < 300; ++i) {
-    s.push_back(static_cast<char>(i * 7));
+  for (int i = 0; i < 2500; ++i) {  // beyond three rounds of three lanes
+    s.push_back(static_cast<char>(i * 7 + i / 251));
     EXPECT_EQ(crc32c(s), crc32c_internal::extend_portable(0, s));
     EXPECT_EQ(crc32c_extend(crc32c(s.substr(0, s.size() / 2)), s.substr(s.size() / 2)), crc32c(s));
   }
