@@ -3,12 +3,41 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "base/codec.h"
 #include "server/mvcc/mix.h"
 
 namespace fairlead::mvcc {
 namespace {
+
 constexpr size_t kRetiredMin = 64;  // fewer are not worth a pass over the list
+// Records share a block of about this size. One allocation for each would leave the heap with a hole for each after
+// the checkpoint, and malloc blocks the event loop for milliseconds while it sorts those.
+constexpr size_t kBlockBytes = 2048;
+
+struct Found {
+  size_t offset = 0;
+  size_t size = 0;  // 0: all records of the block lie before
+  SidePosition position;
+};
+
+// The block's first record at or behind `position`.
+Found find_in_block(std::string_view block, SidePosition position) {
+  for (Reader in(block); !in.at_end();) {
+    const size_t offset = block.size() - in.remaining();
+    in.fixed<uint32_t>();  // CRC
+    Reader body(in.lengthed());
+    body.bytes(2);  // type, flags
+    const SidePosition at{body.varint(), body.varint()};
+    if (!(at < position)) return {offset, block.size() - in.remaining() - offset, at};
+  }
+  return {block.size(), 0, {}};
 }
+
+auto block_of(std::deque<FrozenTail::Side>& blocks, SidePosition position) {
+  return std::partition_point(blocks.begin(), blocks.end(), [&](const auto& b) { return b.position < position; });
+}
+
+}  // namespace
 
 void SideTable::set(SideKind kind, std::string_view id, std::string_view payload, SidePosition position) {
   CHECK(!frozen_to_ || *frozen_to_ < position, "a side record lies behind the last checkpoint");
@@ -16,12 +45,19 @@ void SideTable::set(SideKind kind, std::string_view id, std::string_view payload
   if (!fresh) retire(it->second.position);
   it->second.payload.assign(payload);
   it->second.position = position;
-  FrozenTail::Side change{position, {}};
-  append_side_record(change.record, {position, 0, kind, id, payload});
-  changed_bytes_ += change.record.size();
-  auto place = changed_.end();  // nearly always
-  while (place != changed_.begin() && position < std::prev(place)->position) --place;
-  changed_.insert(place, std::move(change));
+  std::string record;
+  append_side_record(record, {position, 0, kind, id, payload});
+  changed_bytes_ += record.size();
+  const bool last = changed_.empty() || changed_.back().position < position;  // nearly always
+  if (last && (changed_.empty() || changed_.back().record.size() + record.size() > kBlockBytes)) {
+    if (!changed_.empty()) changed_.back().record.shrink_to_fit();
+    changed_.push_back({position, std::move(record)});
+    return;
+  }
+  FrozenTail::Side& block = last ? changed_.back() : *block_of(changed_, position);
+  retired_ -= block.record.empty();
+  block.record.insert(last ? block.record.size() : find_in_block(block.record, position).offset, record);
+  block.position = std::max(block.position, position);
 }
 
 bool SideTable::erase(SideKind kind, std::string_view id) {
@@ -37,11 +73,13 @@ void SideTable::retire(SidePosition position) {
     dead_.push_back(position);
     return;
   }
-  auto it = std::lower_bound(changed_.begin(), changed_.end(), position,
-                             [](const FrozenTail::Side& s, SidePosition p) { return s.position < p; });
-  CHECK(it != changed_.end() && it->position == position, "a side record is frozen or among the changes");
-  changed_bytes_ -= it->record.size();
-  std::string().swap(it->record);
+  auto block = block_of(changed_, position);
+  const Found found = block == changed_.end() ? Found() : find_in_block(block->record, position);
+  CHECK(found.size > 0 && found.position == position, "a side record is frozen or among the changes");
+  changed_bytes_ -= found.size;
+  block->record.erase(found.offset, found.size);
+  if (block->record.size() < block->record.capacity() / 4) block->record.shrink_to_fit();
+  if (!block->record.empty()) return;
   ++retired_;
   if (retired_ < kRetiredMin || retired_ * 2 < changed_.size()) return;
   std::erase_if(changed_, [](const FrozenTail::Side& s) { return s.record.empty(); });

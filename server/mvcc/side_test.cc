@@ -14,12 +14,18 @@ class Disk {
   void take(FrozenTail tail) {
     SidePosition last{};
     size_t bytes = 0;
-    for (const auto& [position, bytes_of_record] : tail.side) {
-      EXPECT_LT(last, position);
-      last = position;
-      if (bytes_of_record.empty()) continue;
-      bytes += bytes_of_record.size();
-      EXPECT_TRUE(records_.emplace(position, bytes_of_record).second);
+    for (const FrozenTail::Side& block : tail.side) {
+      bytes += block.record.size();
+      for (std::string_view rest = block.record; !rest.empty();) {
+        const std::string_view from = rest;
+        auto record = decode_side_record(rest);
+        ASSERT_TRUE(record.is_ok());
+        EXPECT_LT(last, record->position);
+        EXPECT_LE(record->position, block.position);
+        last = record->position;
+        EXPECT_TRUE(records_.emplace(last, from.substr(0, from.size() - rest.size())).second);
+      }
+      last = block.position;
     }
     EXPECT_EQ(bytes, tail.bytes);
     for (SidePosition p : tail.dead_side) EXPECT_EQ(records_.erase(p), 1u) << "dead but not there: " << p.applied;
@@ -98,6 +104,23 @@ TEST(SideTable, WhatIsOverwrittenAgainAndAgainDoesNotGrow) {
     ASSERT_LE(table.changed_bytes(), once + 4);
   }
   EXPECT_LE(freeze(table).side.size(), 200u);
+}
+
+TEST(SideTable, ChangesShareBlocksAndSurvivorsKeepNoWholeOne) {
+  SideTable table;
+  for (uint64_t i = 1; i <= 10'000; ++i) table.set(SideKind::kLease, std::to_string(i), "ttl", {i, 0});
+  table.set(SideKind::kKeyspace, "chain", "1", {5000, 9});
+  for (uint64_t i = 1; i <= 10'000; ++i)
+    if (i % 50 != 0) table.erase(SideKind::kLease, std::to_string(i));
+  FrozenTail tail = freeze(table);
+  EXPECT_LT(tail.side.size(), 150u);
+  size_t capacity = 0;
+  for (const FrozenTail::Side& block : tail.side) capacity += block.record.capacity();
+  EXPECT_LE(capacity, 5 * tail.bytes);
+  Disk disk;
+  disk.take(std::move(tail));
+  EXPECT_EQ(disk.size(), 201u);
+  EXPECT_EQ(disk.loaded().hash(), table.hash());
 }
 
 }  // namespace

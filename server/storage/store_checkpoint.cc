@@ -117,7 +117,11 @@ class CheckpointJob {
       if (!writer) {
         ASSIGN_OR_RETURN(writer, new_segment(SegmentKind::kSide));
       }
-      RETURN_IF_ERROR(writer->add(side.record));
+      for (std::string_view rest = side.record; !rest.empty();) {
+        ASSIGN_OR_RETURN(RecordFrame frame, record_frame(rest));
+        RETURN_IF_ERROR(writer->add(rest.substr(0, frame.size)));
+        rest.remove_prefix(frame.size);
+      }
     }
     if (!writer) return {};
     const Place before = out.empty() ? Place() : out.back().last;
