@@ -19,13 +19,16 @@ void put_varint(std::string& out, uint64_t value) {
 }
 
 uint64_t Reader::varint() {
+  if (p_ != end_ && static_cast<unsigned char>(*p_) < 0x80) return static_cast<unsigned char>(*p_++);
   uint64_t value = 0;
-  for (unsigned shift = 0; shift < 70; shift += 7) {
-    if (p_ == end_) break;
-    auto byte = static_cast<unsigned char>(*p_++);
+  const char* p = p_;  // a char may alias p_, which would be stored for every byte
+  for (unsigned shift = 0; shift < 70 && p != end_; shift += 7) {
+    auto byte = static_cast<unsigned char>(*p++);
     if (shift == 63 && byte > 1) break;  // more than 64 bits
     value |= static_cast<uint64_t>(byte & 0x7f) << shift;
-    if (byte < 0x80) return value;
+    if (byte >= 0x80) continue;
+    p_ = p;
+    return value;
   }
   fail();
   return 0;

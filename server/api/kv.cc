@@ -8,8 +8,8 @@ namespace fairlead::api {
 namespace {
 
 constexpr io::Nanos kPhysicalPoll = 2 * io::kMillisecond;
-constexpr size_t kStreamQueueMax = 4 << 20;  // unread bytes of a range stream before it waits
-constexpr size_t kStreamDrainMark = 1 << 20;
+constexpr size_t kStreamQueueMax = 1 << 20;  // unread bytes of a range stream before it waits
+constexpr size_t kStreamDrainMark = 512 << 10;
 constexpr size_t kPiecesFromKeys = 16;
 
 bool may_be_a_list(const Bytes& in) {

@@ -133,8 +133,11 @@ Pieces encode_range_chunk(const mvcc::RangeResult& r) {
   const auto& items = r.kvs.items;
   for (size_t from = 0, to = 0; from < items.size(); from = to) {
     size_t size = 0;
-    while (to < items.size() && (to == from || size + mvcc::key_value_field_size(items[to]) <= kPieceBytes))
-      size += mvcc::key_value_field_size(items[to++]);
+    for (; to < items.size(); ++to) {
+      const size_t next = mvcc::key_value_field_size(items[to]);
+      if (to > from && size + next > kPieceBytes) break;
+      size += next;
+    }
     BytesBuilder builder(size);
     char* end = store_key_values(builder.data(), 2, std::span(items).subspan(from, to - from));
     CHECK(end == builder.data() + size);

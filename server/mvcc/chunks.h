@@ -39,6 +39,7 @@ class Chunks {
   KeyRecord record(Place place) const { return trusted_key_record(bytes(place)); }
   const Bytes& chunk(Place place) const { return chunks_[place >> kOffsetBits].bytes; }  // what keeps the record
   void use(Place place) const;  // marks it for the next eviction; the mark is beside the record, not in it
+  void prefetch(Place place) const { __builtin_prefetch(entry(place)); }
   SlotId slot(Place place) const;
 
   // Closes the open tail chunk. Returns a mark for flushed().

@@ -55,6 +55,8 @@ struct Reading {
   char* key_block = nullptr;
   size_t key_block_left = 0;
   size_t bytes = 0;  // of keys and values taken
+  // Of the missing records that are their key's newest. The index knows the size of no other.
+  size_t missing_newest = 0, missing_newest_bytes = 0;
 };
 
 class KeyspaceImpl {

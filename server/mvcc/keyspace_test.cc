@@ -678,6 +678,21 @@ TEST(Cursor, PagesAreOneRevisionHoweverTheStoreChanges) {
   EXPECT_GT(steps, 10);
 }
 
+TEST(Cursor, TheIndexKnowsTheSizeOfNewestRecordsOnly) {
+  Store s({.cache_bytes_max = 0});
+  s.apply(put("a", std::string(99, 'x')));
+  s.apply(put("b", std::string(299, 'x')));
+  EXPECT_EQ(RangeCursor::missing_record_bytes(s.keyspace, get("a", "c"), {}), 0u) << "none is missing";
+  s.apply(put("c", "old"));
+  const int64_t before = s.keyspace.revision();
+  s.apply(put("c", "new"));
+  s.drop_cache();
+  RangeRequest request = get("a", "d", before);
+  EXPECT_EQ(RangeCursor::missing_record_bytes(s.keyspace, request, {}), 0u);
+  request.limit = 2;
+  EXPECT_EQ(RangeCursor::missing_record_bytes(s.keyspace, request, {}), 201u);
+}
+
 TEST(Cursor, ColdPagesAreRepeatedWithTheirValues) {
   Store s({.cache_bytes_max = 0});
   for (int i = 0; i < 100; ++i) s.apply(put("k" + std::to_string(100 + i), std::to_string(i)));

@@ -29,6 +29,9 @@ struct RangePage {
 class RangeCursor {
  public:
   static Result<RangeCursor> open(Keyspace& keyspace, const RangeRequest& request);
+  // For a range that is small enough to need no cursor: the mean size of key and value of the records that
+  // Keyspace::range() finds missing. 0 if the index does not know it.
+  static size_t missing_record_bytes(const Keyspace& keyspace, const RangeRequest& request, const ColdRecords& values);
   RangeCursor(RangeCursor&& o) noexcept;
   RangeCursor& operator=(RangeCursor&& o) noexcept;
   ~RangeCursor();  // unpins; the keyspace must still exist

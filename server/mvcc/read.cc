@@ -91,6 +91,8 @@ void KeyspaceImpl::read_newest(SlotId id, Reading& reading) const {
     if (!newest_record(slot, reading.values, record, &bytes)) {
       reading.missing.push_back(slot.position());
       reading.bytes += slot.key_view().size() + slot.value_size;
+      ++reading.missing_newest;
+      reading.missing_newest_bytes += slot.key_view().size() + slot.value_size;
     } else {
       if (slot.place) chunks_.use(slot.place);
       take(reading, record, *bytes);
@@ -173,8 +175,12 @@ Collected KeyspaceImpl::collect(const Interval& interval, int64_t revision, size
   size_t visited = 0;
   tree_.walk(interval.from, interval.bound(), never,
              [&](const KeyTree::Leaf& leaf, uint32_t begin, uint32_t end, int64_t) {
+               // Slots and records lie anywhere in memory: the cache misses of a leaf overlap this way.
+               const auto ahead = static_cast<uint32_t>(begin + std::min<size_t>(end - begin, keys_max - result.keys));
+               for (uint32_t i = begin; i < ahead; ++i) __builtin_prefetch(&slots_[leaf.id(i)]);
+               for (uint32_t i = begin; i < ahead && reading.values_wanted; ++i)
+                 if (Place place = slots_[leaf.id(i)].place) chunks_.prefetch(place);
                for (uint32_t i = begin; i < end; ++i) {
-                 if (i + 4 < end) __builtin_prefetch(&slots_[leaf.id(i + 4)]);
                  ++visited;
                  if (newest && !leaf.live(i)) continue;
                  result.keys += read_key(leaf.id(i), revision, reading);
@@ -353,6 +359,19 @@ Result<RangeCursor> RangeCursor::open(Keyspace& keyspace, const RangeRequest& re
   cursor.pin_ = keyspace.pin(cursor.read_revision_);
   ++keyspace.impl_->counters_.ranges_total;
   return cursor;
+}
+
+size_t RangeCursor::missing_record_bytes(const Keyspace& keyspace, const RangeRequest& request,
+                                         const ColdRecords& values) {
+  std::vector<Position> missing;
+  Reading reading{values, missing};
+  reading.values_wanted = !request.keys_only || request.sort_target == SortTarget::kValue;
+  const size_t keys_max = request.limit > 0 && !needs_whole(request) ? static_cast<size_t>(request.limit) : kNoLimit;
+  keyspace.impl_->collect(Interval(request.key, request.range_end),
+                          request.revision > 0 ? request.revision : keyspace.revision(), keys_max, kNoLimit, kNoLimit,
+                          reading);
+  if (missing.empty() || reading.missing_newest < missing.size()) return 0;
+  return reading.missing_newest_bytes / missing.size() + 1;
 }
 
 RangeCursor::RangeCursor(RangeCursor&& o) noexcept { *this = std::move(o); }

@@ -15,7 +15,7 @@ struct Reads::Job {
   bool over = false;
   mvcc::ColdRecords cold;
   std::vector<mvcc::Position> unfetched;
-  size_t record_bytes = 0;  // the mean in `cold` after the last fetch; 0: none yet
+  size_t record_bytes = 0;  // the mean in `cold` after the last fetch, or by the index; 0: not known yet
 
   bool budgeted = false;
   ReadBudget::Reservation reservation;

@@ -172,6 +172,8 @@ void Reads::run_range(std::shared_ptr<RangeJob> job) {
   Status status = replica_.keyspace().range(r, job->cold, job->result, missing);
   job->looked_up = job->looked_up.value_or(0) + replica_.now_precise() - began;
   if (!status.is_ok()) return finish_range_job(std::move(job), status);
+  if (missing.size() >= kScanRecords && job->record_bytes == 0)  // saves the sample
+    job->record_bytes = mvcc::RangeCursor::missing_record_bytes(replica_.keyspace(), r, job->cold);
   if (!missing.empty()) return fetch_range(std::move(job), std::move(missing));
   if (size_t bytes = cost_of(job->result); !admit(*job, bytes, bytes)) return defer_range(std::move(job));
   finish_range_job(std::move(job), status);
@@ -314,8 +316,8 @@ void Reads::fetch(std::shared_ptr<Job> job, std::vector<mvcc::Position> missing,
   fetch_batch(std::move(job), replica_.store->pin(), scan, std::move(done));
 }
 
-// A position does not tell its record's size. So a sample is fetched first, and the rest in batches that are reserved
-// by the mean so far.
+// A position does not tell its record's size. So unless the job knows their mean, a sample is fetched first, and the
+// rest in batches that are reserved by the mean so far.
 void Reads::fetch_batch(std::shared_ptr<Job> job, storage::Pin pin, bool scan, Done done) {
   std::vector<mvcc::Position>& rest = job->unfetched;
   size_t count = rest.size();

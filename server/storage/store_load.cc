@@ -75,9 +75,11 @@ Result<Store::Records> read_records(const SegmentList& list, const std::vector<m
   std::string_view rest;  // of block; positions rise, so one pass over each block is enough
   for (size_t i : order) {
     const Place place = place_of(positions[i]);
-    const std::string what = "revision " + std::to_string(positions[i].main) + "/" + std::to_string(positions[i].sub);
+    auto absent = [&](const std::string& how) {
+      return not_found("revision " + std::to_string(positions[i].main) + "/" + std::to_string(positions[i].sub) + how);
+    };
     const size_t s = list.find(place);
-    if (s == list.key_segments || place < list.segments[s].info.first) return not_found(what + " lies in no segment");
+    if (s == list.key_segments || place < list.segments[s].info.first) return absent(" lies in no segment");
     const SegmentReader& reader = *list.segments[s].reader;
     const size_t b = reader.block_of(place);
     if (s != segment || b != block_number) {
@@ -85,16 +87,16 @@ Result<Store::Records> read_records(const SegmentList& list, const std::vector<m
       ++block_reads;
       segment = s;
       block_number = b;
+      rest = block.view();
     }
-    rest = block.view();
     for (;;) {
-      if (rest.empty()) return not_found(what + " is not in " + segment_file_name(list.segments[s].info.number));
+      if (rest.empty()) return absent(" is not in " + segment_file_name(list.segments[s].info.number));
       ASSIGN_OR_RETURN(RecordFrame frame, record_frame(rest));
       if (frame.place == place) {
         out[i] = block.slice_of(rest.substr(0, frame.size));
         break;
       }
-      if (frame.place > place) return not_found(what + " is not in " + segment_file_name(list.segments[s].info.number));
+      if (frame.place > place) return absent(" is not in " + segment_file_name(list.segments[s].info.number));
       rest.remove_prefix(frame.size);
     }
   }
