@@ -43,7 +43,7 @@ def placement() -> None:
         elsewhere = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "NotIn", "values": [node]}]}
         affinity = {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [elsewhere]}}}
         _spec(cluster, {"scheduling": {"affinity": affinity}})
-        cluster.wait_until("a new member", lambda: len(cluster.voters()) > 3)
+        cluster.wait_until("the node's members to go", lambda: not there & cluster.pods().keys())  # four voters last too briefly to be seen
         tell(f"{node} is not to be used: healthy after {cluster.healthy(3):.0f} s; writes paused {traffic.gap()}")
         assert node not in {node_of(pod) for pod in cluster.pods().values()}, "a member is where none may be"
         assert not there & cluster.pods().keys(), "its volume cannot have moved with it"
