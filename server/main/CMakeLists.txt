@@ -16,7 +16,12 @@ if(FAIRLEAD_FAILPOINTS)
   target_include_directories(fairlead_failpoints PRIVATE ${Boost_INCLUDE_DIRS})
   set(failpoints fairlead_failpoints)
 endif()
-fairlead_binary(fairlead SOURCES main.cc bootstrap.cc form_anew.cc gateway_command.cc grpc_proxy_command.cc proxy_process.cc settings_log.cc tls_setup.cc DEPS ${failpoints} fairlead_options fairlead_import fairlead_discovery fairlead_proxy fairlead_join fairlead_notify fairlead_server_member fairlead_api fairlead_net fairlead_node fairlead_io)
+if(FAIRLEAD_SANITIZE)  # they have an operator new of their own
+  set_source_files_properties(allocator.cc PROPERTIES COMPILE_DEFINITIONS FAIRLEAD_SANITIZED)
+else()
+  fairlead_test(allocator_test SOURCES allocator_test.cc allocator.cc)
+endif()
+fairlead_binary(fairlead SOURCES main.cc allocator.cc bootstrap.cc form_anew.cc gateway_command.cc grpc_proxy_command.cc proxy_process.cc settings_log.cc tls_setup.cc DEPS ${failpoints} fairlead_options fairlead_import fairlead_discovery fairlead_proxy fairlead_join fairlead_notify fairlead_server_member fairlead_api fairlead_net fairlead_node fairlead_io)
 # The same program answers to etcd's name.
 add_custom_command(TARGET fairlead POST_BUILD COMMAND ${CMAKE_COMMAND} -E create_symlink fairlead ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/etcd)
 fairlead_fuzz(config SOURCES config_fuzz.cc DEPS fairlead_options)

@@ -1,6 +1,5 @@
 // The server: flags become settings, then a member runs on the real operating system until a signal.
 #include <fcntl.h>
-#include <malloc.h>
 #include <signal.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
@@ -17,6 +16,7 @@
 #include "server/io/real/process_stats.h"
 #include "server/io/real/watchdog.h"
 #include "server/io/real/world.h"
+#include "server/main/allocator.h"
 #include "server/main/bootstrap.h"
 #include "server/main/failpoints.h"
 #include "server/main/form_anew.h"
@@ -55,14 +55,6 @@ std::vector<std::string> environment_lines() {
   std::vector<std::string> lines;
   for (char** line = environ; *line; ++line) lines.emplace_back(*line);
   return lines;
-}
-
-// Chunks of records come and go in hundreds of KiB: mapped one by one they go back to the system when they are freed,
-// instead of staying behind as holes in the heap. Setting the threshold also stops glibc from raising it by itself.
-void tune_allocator() {
-  mallopt(M_MMAP_THRESHOLD, 128 * 1024);
-  mallopt(M_TRIM_THRESHOLD, 4 * 1024 * 1024);  // more than a page of a list takes and gives back
-  mallopt(M_ARENA_MAX, 2);
 }
 
 void raise_file_limit() {
@@ -309,7 +301,7 @@ class Process {
     member_->api().set_tls(
         {{"client", &member_->client_server(), tls_->client()}, {"peer", &member_->peer_server(), tls_->peer()}});
     RETURN_IF_ERROR(start_watchdog());
-    malloc_trim(0);  // what the start has used
+    trim_allocator();  // what the start has used
     trim_later();
     return {};
   }
@@ -373,7 +365,7 @@ class Process {
   void trim_later() {
     world_->loop().add_timer(world_->loop().now() + kTrimInterval, [this] {
       const uint64_t checkpoints = member_->node().stats().checkpoints;
-      if (std::exchange(checkpoints_seen_, checkpoints) != checkpoints) malloc_trim(0);
+      if (std::exchange(checkpoints_seen_, checkpoints) != checkpoints) trim_allocator();
       trim_later();
     });
   }
