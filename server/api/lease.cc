@@ -3,13 +3,29 @@
 #include <deque>
 #include <optional>
 
+#include "base/codec.h"
 #include "base/lifetime.h"
+#include "server/api/kv_codec.h"
 #include "server/api/proto_util.h"
 
 namespace fairlead::api {
 namespace {
 
 using namespace etcdserverpb;
+
+// A LeaseKeepAliveResponse without a message object: there are many, and its allocations cost as much as the renewal.
+Bytes encode_keep_alive_response(const Header& header, int64_t id, int64_t ttl) {
+  BytesBuilder builder(header_field_size(header) + 2 * (1 + kVarintMax));
+  char* out = store_header_field(builder.data(), header);
+  for (auto [field, value] : {std::pair{LeaseKeepAliveResponse::kIDFieldNumber, id},
+                              std::pair{LeaseKeepAliveResponse::kTTLFieldNumber, ttl}}) {
+    if (value == 0) continue;
+    *out++ = static_cast<char>(field << 3);
+    out = store_varint(out, static_cast<uint64_t>(value));
+  }
+  const auto size = static_cast<size_t>(out - builder.data());
+  return std::move(builder).finish(size);
+}
 
 // Answers come in the order of the requests, as etcd's do. What a client has sent at once is asked at once: one barrier
 // serves it all.
@@ -45,6 +61,7 @@ class KeepAliveCall final : public net::CallHandler {
       };
       service_.node().lessor().keep_alive(*who, id, lifetime_.guard(std::move(renewed)));
     };
+    if (!service_.node().state().auth().enabled()) return renew(state::Caller());  // without an allocation
     service_.access().with_caller(call, lifetime_.guard(std::move(renew)));
   }
   // Those in front of it may still wait.
@@ -55,11 +72,7 @@ class KeepAliveCall final : public net::CallHandler {
     for (; !waiting_.empty() && waiting_.front().ttl; waiting_.pop_front(), ++first_) {
       const Request& front = waiting_.front();
       if (!front.status.is_ok()) return call->finish(front.status);
-      LeaseKeepAliveResponse reply;
-      fill(reply.mutable_header(), service_.header());
-      reply.set_id(front.id);
-      reply.set_ttl(*front.ttl);
-      call->send_message(serialize(reply));
+      call->send_message(encode_keep_alive_response(service_.header(), front.id, *front.ttl));
     }
     if (paused_ && waiting_.size() < kKeepAlivesInFlightMax) call->pause_input(paused_ = false);
     if (waiting_.empty() && closed_ && !call->done()) call->finish(Status());

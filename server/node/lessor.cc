@@ -87,7 +87,7 @@ void Lessor::maybe_promote(const raft::SoftState& soft) {
 
 void Lessor::tick() {
   if (replica_.stopped) return;
-  replica_.after(kLeaseTick, [this] { tick(); });
+  replica_.after_about(kLeaseTick, [this] { tick(); });
   if (!replica_.raft->is_leader() || !clock_.is_primary() || replica_.stopping) return;
   if (int64_t next = clock_.next_due_ms(); next >= 0 && next <= now_ms()) {
     // A pause may have been what let them run out: renewals that waited at the door meanwhile are served with the same

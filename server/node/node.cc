@@ -140,13 +140,13 @@ void Node::housekeeping() {
 }
 
 void Node::schedule_tick() {
-  replica_->after(last_tick_ + config().heartbeat_interval - replica_->now(), [this] { tick(); });
+  replica_->after(replica_->last_tick + config().heartbeat_interval - replica_->now(), [this] { tick(); });
 }
 
 void Node::tick() {
   if (replica_->stopped) return;
   io::Nanos now = replica_->now();
-  io::Nanos late = now - last_tick_ - replica_->config.heartbeat_interval;
+  io::Nanos late = now - replica_->last_tick - replica_->config.heartbeat_interval;
   if (late > replica_->config.election_timeout) {
     ++replica_->stats.stalls;
     replica_->logger().warn("the process did not run for longer than an election timeout",
@@ -156,7 +156,8 @@ void Node::tick() {
   if (replica_->raft->is_leader() && late > replica_->config.heartbeat_interval) ++replica_->stats.heartbeats_late;
   // Missed ticks are not made up for: what the others said meanwhile may not be read yet, and who stood still with this
   // member, as on a suspended machine, said nothing. Neither is a reason to elect, or to give up leading.
-  last_tick_ = late < replica_->config.heartbeat_interval ? last_tick_ + replica_->config.heartbeat_interval : now;
+  replica_->last_tick =
+      late < replica_->config.heartbeat_interval ? replica_->last_tick + replica_->config.heartbeat_interval : now;
   replica_->raft->tick();
   proposals_.tick();
   barrier_.tick();
@@ -275,7 +276,7 @@ Status Node::restore(storage::RecoveredLog recovered) {
 
 void Node::start() {
   CHECK(iteration_hook_ == 0, "a node is started once");
-  last_tick_ = last_iteration_ = replica_->now_precise();  // recovery may have taken long
+  replica_->last_tick = last_iteration_ = replica_->now_precise();  // recovery may have taken long
   peer_calls_.set_handler(kCallHashKv, [this](const PeerCall& call, std::string_view payload) {
     Repair::asks_for_state(payload) ? repair_.on_asked_for_state(call) : corruption_.on_peer_call(call, payload);
   });
@@ -292,7 +293,7 @@ void Node::start() {
   membership_.start();
   lessor_.start();
   space_.start();
-  checkpointer_.start(last_tick_);
+  checkpointer_.start(replica_->last_tick);
   watches_.schedule_progress();
   repair_.start();
   scrubber_.start();

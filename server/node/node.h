@@ -189,7 +189,6 @@ class Node {
   storage::Scrubber scrubber_;
 
   uint64_t iteration_hook_ = 0;  // 0: not started
-  io::Nanos last_tick_ = 0;
   io::Nanos last_iteration_ = 0;
   std::function<void()> stop_done_;
   io::TimerId stop_timer_ = 0;

@@ -8,7 +8,8 @@
 namespace fairlead::node {
 namespace {
 constexpr io::Nanos kSlowReadIndex = 500 * io::kMillisecond;  // etcd asks its peers again then
-}
+constexpr size_t kCapacityKept = 1024;
+}  // namespace
 
 void ReadBarrier::wait(Done ready) {
   Status refused;
@@ -64,6 +65,9 @@ void ReadBarrier::release() {
     replica_.answering = {asked, 0, Index(), asked, through, replica_.now()};
     for (Done& done : waiting) done(Status());
     replica_.answering = {};
+    // Its room serves the next batch: growing a vector makes malloc merge the small blocks that it keeps at hand.
+    waiting.clear();
+    if (new_reads_.empty() && waiting.capacity() <= kCapacityKept) new_reads_.swap(waiting);
   }
 }
 

@@ -45,7 +45,7 @@ bool Repair::doubted(MemberId member) const {
 
 void Repair::look() {
   io::Nanos now = replica_.now();
-  timer_ = replica_.after(hold_until_ != 0 ? kRepairLook / 10 : kRepairLook, [this] { look(); });
+  timer_ = replica_.after_about(hold_until_ != 0 ? kRepairLook / 10 : kRepairLook, [this] { look(); });
   if (replica_.stopping) return hold(false);
   damages_ = replica_.store->damages();
   if (damages_.empty()) {

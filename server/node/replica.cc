@@ -12,6 +12,11 @@ std::string Replica::name_of(MemberId id) const {
 
 void Replica::post(std::function<void()> closure) { world.loop->post(lifetime_.guard(std::move(closure))); }
 
+io::TimerId Replica::after_about(io::Nanos delay, std::function<void()> closure) {
+  const io::Nanos past_tick = (now() + delay - last_tick) % config.heartbeat_interval;
+  return after(past_tick <= delay / 5 ? delay - past_tick : delay, std::move(closure));
+}
+
 io::TimerId Replica::after(io::Nanos delay, std::function<void()> closure) {
   return world.loop->add_timer(now() + delay, lifetime_.guard(std::move(closure)));
 }

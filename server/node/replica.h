@@ -59,6 +59,8 @@ class Replica {
   std::function<void()> guard(std::function<void()> closure) const { return lifetime_.guard(std::move(closure)); }
   void post(std::function<void()> closure);
   io::TimerId after(io::Nanos delay, std::function<void()> closure);
+  // For periodic work: up to a fifth earlier, if it then shares the wakeup of a tick. Wakeups are an idle member's CPU.
+  io::TimerId after_about(io::Nanos delay, std::function<void()> closure);
   void run_on_worker(std::function<void()> work, std::function<void()> done);
   // Work is left over: the loop does not sleep before the next iteration.
   void schedule_iteration();
@@ -86,6 +88,7 @@ class Replica {
   Answering answering;  // since is 0 outside of a request's callback
   InstallProgress install;
   bool leaving = false;   // removed from the cluster
+  io::Nanos last_tick = 0;  // when it was due
   bool stopping = false;  // new requests are refused
   bool stopped = false;   // no more iterations
 

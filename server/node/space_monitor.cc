@@ -168,7 +168,7 @@ bool SpaceMonitor::ends_alarm_of(MemberId member) const {
 // NOSPACE ends by itself once there has been room for a while.
 void SpaceMonitor::alarm_tick() {
   if (replica_.stopped) return;
-  replica_.after(kAlarmTick, [this] { alarm_tick(); });
+  replica_.after_about(kAlarmTick, [this] { alarm_tick(); });
   io::Nanos now = replica_.now();
   bool room =
       !room_.low() && (replica_.config.quota_bytes < 0 ||
