@@ -18,7 +18,7 @@ class Comparison:
 
     @property
     def ratios(self) -> list[float]:
-        """The two runs of a round are neighbours in time, so that a drift of the machine's speed cancels out."""
+        """The two runs of a round share their time (duet.py), so that a change of the machine's speed cancels out."""
         return [today / before for today, before in zip(self.today, self.before, strict=True)]
 
     @property
@@ -60,6 +60,8 @@ def section(comparisons: list[Comparison], commit: str) -> list[str]:
              c.verdict if c.verdict == "pass" else f"**{c.verdict}**"] for c in comparisons]
     mean = statistics.geometric_mean(c.ratio for c in comparisons)
     return [f"## Against the baseline, {commit}", "",
+            "Except in the memory test both servers run at the same time on one CPU, and both load generators on another. So the "
+            "figures here differ from those above. "
             f"Each round gives a ratio, today's figure divided by the baseline's. Their median may be at most {RATIO_MAX}. Above that, "
             "a figure is *worse* if each of several rounds is above it, and else *unclear*. CPU is in microseconds, latency in "
             f"milliseconds. The geometric mean of all ratios is {mean:.3f}.", "",

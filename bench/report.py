@@ -157,7 +157,7 @@ def plots(table, scenarios):
     return out
 
 
-def write(out_dir, rows, facts, scenarios, sections):
+def write(out_dir, rows, facts, scenarios, sections, duet_rows):
     table = medians(rows)
     found = verdicts(table)
     out_dir.mkdir(parents=True, exist_ok=True)
@@ -165,7 +165,8 @@ def write(out_dir, rows, facts, scenarios, sections):
     for name, text in pictures.items():
         (out_dir / name).write_text(text)
     (out_dir / "report.json").write_text(
-        json.dumps({"facts": facts, "targets": found, "medians": table, "rows": rows}, indent=1, sort_keys=True) + "\n")
+        json.dumps({"facts": facts, "targets": found, "medians": table, "rows": rows, "duets": duet_rows},
+                   indent=1, sort_keys=True) + "\n")
     lines = ["# Fairlead beside etcd", "",
              "Written by `./dev bench`; raw figures in `report.json`. Both servers ran on the same machine and disk in one "
              "run, taking turns; a figure is the median of the rounds. CPU is user and system time of the server "

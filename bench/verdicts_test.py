@@ -1,9 +1,12 @@
-"""How the report judges the baseline and the bounds."""
+"""How the baseline is run, and how the report judges it and the bounds."""
+import os
+import time
 import unittest
 
 import baseline
 import bounds
 import bounds_report
+import duet
 from report import BASELINE, THEM, US
 
 
@@ -34,6 +37,34 @@ class Verdicts(unittest.TestCase):
 
     def test_every_bound_is_reported(self) -> None:
         self.assertEqual(list(bounds.SCENARIOS), [*bounds_report.ITERATIONS, *bounds_report.OTHERS])
+
+
+class Duet(unittest.TestCase):
+    def test_neither_side_gets_ahead_and_loads_have_a_cpu_of_their_own(self) -> None:
+        steps, cpus, allowed = [], set(), sorted(os.sched_getaffinity(0))
+
+        def part(pause: float) -> None:
+            for step in range(3):
+                time.sleep(pause)
+                server = min(os.sched_getaffinity(0))
+                with duet.in_step():
+                    steps.append(step)
+                    cpus.add((server, *os.sched_getaffinity(0)))
+
+        duet.play(part, [0, 0.02])
+        self.assertEqual(steps, [0, 0, 1, 1, 2, 2])
+        self.assertEqual(cpus, {(allowed[0], allowed[-1])})
+        self.assertEqual(sorted(os.sched_getaffinity(0)), allowed)
+
+    def test_a_failure_ends_both_sides(self) -> None:
+        def part(fails: bool) -> None:
+            if fails:
+                raise OSError("no server")
+            with duet.in_step():
+                self.fail("a load ran alone")
+
+        with self.assertRaisesRegex(OSError, "no server"):
+            duet.play(part, [False, True])
 
 
 if __name__ == "__main__":
