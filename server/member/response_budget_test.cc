@@ -186,6 +186,16 @@ TEST_P(ResponseBudgetTest, OnlyLargeReadsWait) {
   EXPECT_NE(page.find("\nfairlead_large_reads_waiting 1\n"), std::string::npos);
 }
 
+TEST_P(ResponseBudgetTest, SmallNewRecordsDoNotHideLargeOldOnes) {
+  for (int i = 0; i < 20; ++i) ask("Put", field(1, "kz" + std::to_string(i)) + field(2, "v"));
+  ask("Put", field(1, "z") + field(2, std::string(100'000, 'v')));  // causes a checkpoint
+  http(post_range());
+  uint64_t fetched = member_->node().stats().cold_reads;
+  ask("Range", all_keys());
+  EXPECT_EQ(stats().waiting, 1U);
+  EXPECT_LT(member_->node().stats().cold_reads - fetched, static_cast<uint64_t>(GetParam().keys / 2));
+}
+
 TEST_P(ResponseBudgetTest, QueueIsBoundedAndForgetsEndedCalls) {
   http(post_range());
   run([&] {
