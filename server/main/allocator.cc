@@ -34,8 +34,7 @@ void* allocate(size_t bytes) {
     }
     bytes = class_bytes(class_for(bytes));
   }
-  if (void* memory = std::malloc(bytes)) return memory;
-  throw std::bad_alloc();
+  return std::malloc(bytes);
 }
 
 void release(void* memory, size_t size_class) {
@@ -76,9 +75,15 @@ size_t cached_blocks() {
 
 }  // namespace fairlead::server
 
-// The standard library's other forms call these.
+// The forms for arrays and alignments stay. A preloaded allocator has its own, so each form of new whose blocks come to
+// these forms of delete is here.
 #ifndef FAIRLEAD_SANITIZED
-void* operator new(size_t bytes) { return fairlead::server::allocate(bytes); }
+void* operator new(size_t bytes) {
+  if (void* memory = fairlead::server::allocate(bytes)) return memory;
+  throw std::bad_alloc();
+}
+
+void* operator new(size_t bytes, const std::nothrow_t&) noexcept { return fairlead::server::allocate(bytes); }
 
 void operator delete(void* memory, size_t bytes) noexcept {
   fairlead::server::release(memory, fairlead::server::class_for(bytes));
