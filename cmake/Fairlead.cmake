@@ -69,7 +69,7 @@ function(fairlead_test name)
   set_tests_properties(${name} PROPERTIES TIMEOUT 300)
 endfunction()
 
-# Each file still names what it needs: some builds are without this.
+# Each file still names what it needs: the build for failpoints, which has only the server, is without this.
 # CMakePresets.json gives ccache what it needs for this. Its depend mode hashes headers with their comments, as
 # "#pragma once" does: a precompiled header from before an edited comment would declare everything twice.
 function(fairlead_precompile name)

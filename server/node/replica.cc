@@ -14,7 +14,9 @@ void Replica::post(std::function<void()> closure) { world.loop->post(lifetime_.g
 
 io::TimerId Replica::after_about(io::Nanos delay, std::function<void()> closure) {
   const io::Nanos past_tick = (now() + delay - last_tick) % config.heartbeat_interval;
-  return after(past_tick <= delay / 5 ? delay - past_tick : delay, std::move(closure));
+  // Only a multiple of the tick keeps its period.
+  const bool shares = delay % config.heartbeat_interval == 0 && past_tick <= delay / 5;
+  return after(shares ? delay - past_tick : delay, std::move(closure));
 }
 
 io::TimerId Replica::after(io::Nanos delay, std::function<void()> closure) {

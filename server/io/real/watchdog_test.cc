@@ -57,7 +57,6 @@ std::string get(uint16_t port, const std::string& path, int seconds) {
 TEST(Watchdog, AnswersWhileTheLoopStandsAndOnlyThen) {
   RealLogger log({.fd = open("/dev/null", O_WRONLY)});
   RealLoop loop;
-  std::thread thread([&] { loop.run(); });
   uint16_t port = 0;
   {
     Watchdog watchdog(loop, log,
@@ -66,6 +65,7 @@ TEST(Watchdog, AnswersWhileTheLoopStandsAndOnlyThen) {
                                (stalled >= 200 * kMillisecond ? " late" : " early");
                       },
                       {.look = 20 * kMillisecond, .stall = 200 * kMillisecond});
+    std::thread thread([&] { loop.run(); });  // only while nobody adds or removes a hook
     watchdog.share(listening_socket(port));
     EXPECT_EQ(get(port, "/livez", 1), "") << "the loop turns, the connection is its own to take";
     EXPECT_EQ(watchdog.stalls(), 0u);
@@ -84,9 +84,9 @@ TEST(Watchdog, AnswersWhileTheLoopStandsAndOnlyThen) {
     }
     EXPECT_EQ(get(port, "/livez", 1), "");
     EXPECT_EQ(watchdog.stalls(), 1u);
+    loop.stop();
+    thread.join();
   }
-  loop.stop();
-  thread.join();
 }
 
 __attribute__((noinline)) uint64_t burn_cpu_for_the_profile(int milliseconds) {
