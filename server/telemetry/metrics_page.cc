@@ -17,9 +17,8 @@ void append_number(std::string& out, double value) {
     return;
   }
   char buffer[32];
-  auto whole = static_cast<int64_t>(value);
-  bool is_whole = std::abs(value) < 1e15 && static_cast<double>(whole) == value;
-  auto end = is_whole ? std::to_chars(buffer, buffer + sizeof buffer, whole)
+  bool is_whole = std::abs(value) < 1e15 && std::trunc(value) == value;
+  auto end = is_whole ? std::to_chars(buffer, buffer + sizeof buffer, static_cast<int64_t>(value))
                       : std::to_chars(buffer, buffer + sizeof buffer, value);
   out.append(buffer, end.ptr);
 }
