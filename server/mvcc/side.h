@@ -54,8 +54,8 @@ class SideTable {
   // The record at this place counts no more.
   void retire(SidePosition position);
 
-  std::deque<FrozenTail::Side> changed_;  // by position; retired ones are empty, and fewer than the others
-  size_t retired_ = 0;                    // in changed_
+  std::deque<FrozenTail::Side> changed_;  // blocks, by position; empty ones are fewer than the others
+  size_t retired_ = 0;                    // empty blocks in changed_
   size_t changed_bytes_ = 0;
   std::optional<SidePosition> frozen_to_;  // what lies here or before is in a checkpoint
   std::vector<SidePosition> dead_;
