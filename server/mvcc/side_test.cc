@@ -15,6 +15,7 @@ class Disk {
     SidePosition last{};
     size_t bytes = 0;
     for (const FrozenTail::Side& block : tail.side) {
+      EXPECT_LT(last, block.position);
       bytes += block.record.size();
       for (std::string_view rest = block.record; !rest.empty();) {
         const std::string_view from = rest;

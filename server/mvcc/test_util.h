@@ -127,14 +127,17 @@ class Store {
     for (Position p : tail.dead_keys) EXPECT_EQ(disk.erase(p), 1u) << "dead but never written: " << p.main;
     SidePosition last_side{};
     for (const FrozenTail::Side& block : tail.side) {
+      EXPECT_LT(last_side, block.position);
       for (std::string_view rest = block.record; !rest.empty();) {
         const std::string_view from = rest;
         auto side = decode_side_record(rest);
         ASSERT_TRUE(side.is_ok());
         EXPECT_LT(last_side, side->position);
+        EXPECT_LE(side->position, block.position);
         last_side = side->position;
         EXPECT_TRUE(side_disk.emplace(last_side, from.substr(0, from.size() - rest.size())).second);
       }
+      last_side = block.position;
     }
     for (SidePosition p : tail.dead_side) EXPECT_EQ(side_disk.erase(p), 1u);
     revision_on_disk = tail.revision;
