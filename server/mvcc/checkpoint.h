@@ -23,7 +23,7 @@ struct FrozenTail {
   std::vector<Ref> records;  // in position order, without those already dead
   struct Side {
     SidePosition position;  // no record of the block lies behind it
-    std::string record;     // a block of encoded records; empty: all were replaced or erased since
+    std::string records;    // a block of them, encoded; empty: all were replaced or erased since
   };
   std::deque<Side> side;  // in position order: the last record of each id that changed since the last checkpoint
   std::deque<Position> dead_keys;  // flushed key records that died since the last checkpoint; in any order, and many

@@ -49,14 +49,14 @@ void SideTable::set(SideKind kind, std::string_view id, std::string_view payload
   append_side_record(record, {position, 0, kind, id, payload});
   changed_bytes_ += record.size();
   const bool last = changed_.empty() || changed_.back().position < position;  // nearly always
-  if (last && (changed_.empty() || changed_.back().record.size() + record.size() > kBlockBytes)) {
-    if (!changed_.empty()) changed_.back().record.shrink_to_fit();
+  if (last && (changed_.empty() || changed_.back().records.size() + record.size() > kBlockBytes)) {
+    if (!changed_.empty()) changed_.back().records.shrink_to_fit();
     changed_.push_back({position, std::move(record)});
     return;
   }
   FrozenTail::Side& block = last ? changed_.back() : *block_of(changed_, position);
-  retired_ -= block.record.empty();
-  block.record.insert(last ? block.record.size() : find_in_block(block.record, position).offset, record);
+  retired_ -= block.records.empty();
+  block.records.insert(last ? block.records.size() : find_in_block(block.records, position).offset, record);
   block.position = std::max(block.position, position);
 }
 
@@ -74,15 +74,15 @@ void SideTable::retire(SidePosition position) {
     return;
   }
   auto block = block_of(changed_, position);
-  const Found found = block == changed_.end() ? Found() : find_in_block(block->record, position);
+  const Found found = block == changed_.end() ? Found() : find_in_block(block->records, position);
   CHECK(found.size > 0 && found.position == position, "a side record is frozen or among the changes");
   changed_bytes_ -= found.size;
-  block->record.erase(found.offset, found.size);
-  if (block->record.size() < block->record.capacity() / 4) block->record.shrink_to_fit();
-  if (!block->record.empty()) return;
+  block->records.erase(found.offset, found.size);
+  if (block->records.size() < block->records.capacity() / 4) block->records.shrink_to_fit();
+  if (!block->records.empty()) return;
   ++retired_;
   if (retired_ < kRetiredMin || retired_ * 2 < changed_.size()) return;
-  std::erase_if(changed_, [](const FrozenTail::Side& s) { return s.record.empty(); });
+  std::erase_if(changed_, [](const FrozenTail::Side& s) { return s.records.empty(); });
   retired_ = 0;
 }
 
@@ -122,8 +122,8 @@ void SideTable::thaw(FrozenTail& tail) {
   frozen_to_ = flushed_to_;
   std::vector<SidePosition> died = std::exchange(dead_, std::exchange(tail.dead_side, {}));
   for (const FrozenTail::Side& side : tail.side) {
-    changed_bytes_ += side.record.size();
-    retired_ += side.record.empty();
+    changed_bytes_ += side.records.size();
+    retired_ += side.records.empty();
   }
   changed_.insert(changed_.begin(), std::make_move_iterator(tail.side.begin()),
                   std::make_move_iterator(tail.side.end()));

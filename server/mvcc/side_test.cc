@@ -16,8 +16,8 @@ class Disk {
     size_t bytes = 0;
     for (const FrozenTail::Side& block : tail.side) {
       EXPECT_LT(last, block.position);
-      bytes += block.record.size();
-      for (std::string_view rest = block.record; !rest.empty();) {
+      bytes += block.records.size();
+      for (std::string_view rest = block.records; !rest.empty();) {
         const std::string_view from = rest;
         auto record = decode_side_record(rest);
         ASSERT_TRUE(record.is_ok());
@@ -116,7 +116,7 @@ TEST(SideTable, ChangesShareBlocksAndSurvivorsKeepNoWholeOne) {
   FrozenTail tail = freeze(table);
   EXPECT_LT(tail.side.size(), 150u);
   size_t capacity = 0;
-  for (const FrozenTail::Side& block : tail.side) capacity += block.record.capacity();
+  for (const FrozenTail::Side& block : tail.side) capacity += block.records.capacity();
   EXPECT_LE(capacity, 5 * tail.bytes);
   Disk disk;
   disk.take(std::move(tail));

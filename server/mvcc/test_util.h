@@ -128,7 +128,7 @@ class Store {
     SidePosition last_side{};
     for (const FrozenTail::Side& block : tail.side) {
       EXPECT_LT(last_side, block.position);
-      for (std::string_view rest = block.record; !rest.empty();) {
+      for (std::string_view rest = block.records; !rest.empty();) {
         const std::string_view from = rest;
         auto side = decode_side_record(rest);
         ASSERT_TRUE(side.is_ok());

@@ -87,8 +87,9 @@ class Replica {
   StageMarks marks;
   Answering answering;  // since is 0 outside of a request's callback
   InstallProgress install;
-  bool leaving = false;   // removed from the cluster
   io::Nanos last_tick = 0;  // when it was due
+
+  bool leaving = false;   // removed from the cluster
   bool stopping = false;  // new requests are refused
   bool stopped = false;   // no more iterations
 

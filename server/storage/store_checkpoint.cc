@@ -113,11 +113,11 @@ class CheckpointJob {
   Status write_side(std::vector<SegmentInfo>& out) {
     std::unique_ptr<SegmentWriter> writer;
     for (const auto& side : args_.tail->side) {
-      if (side.record.empty()) continue;
+      if (side.records.empty()) continue;
       if (!writer) {
         ASSIGN_OR_RETURN(writer, new_segment(SegmentKind::kSide));
       }
-      for (std::string_view rest = side.record; !rest.empty();) {
+      for (std::string_view rest = side.records; !rest.empty();) {
         ASSIGN_OR_RETURN(RecordFrame frame, record_frame(rest));
         RETURN_IF_ERROR(writer->add(rest.substr(0, frame.size)));
         rest.remove_prefix(frame.size);
