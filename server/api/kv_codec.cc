@@ -175,6 +175,12 @@ Pieces encode_txn_pieces(const Header& h, const mvcc::TxnResult& r) {
 Bytes encode_put_response(const Header& h, const mvcc::PutResult& r) { return encode(h, r); }
 Bytes encode_delete_range_response(const Header& h, const mvcc::DeleteRangeResult& r) { return encode(h, r); }
 Bytes encode_txn_response(const Header& h, const mvcc::TxnResult& r) { return encode(h, r); }
+Bytes encode_keep_alive_response(const Header& h, int64_t id, int64_t ttl) {
+  BytesBuilder builder(header_field_size(h) + 2 * (1 + kVarintMax));
+  char* out = store_varint_field(store_header_field(builder.data(), h), 2, static_cast<uint64_t>(id));
+  const auto size = static_cast<size_t>(store_varint_field(out, 3, static_cast<uint64_t>(ttl)) - builder.data());
+  return std::move(builder).finish(size);
+}
 Bytes encode_header_only(const Header& h) {
   size_t size = header_field_size(h);
   BytesBuilder builder(size);

@@ -45,6 +45,7 @@ Bytes encode_put_response(const Header& header, const mvcc::PutResult& result);
 Bytes encode_delete_range_response(const Header& header, const mvcc::DeleteRangeResult& result);
 Bytes encode_txn_response(const Header& header, const mvcc::TxnResult& result);
 Pieces encode_txn_pieces(const Header& header, const mvcc::TxnResult& result);  // the same, of ranges only
+Bytes encode_keep_alive_response(const Header& header, int64_t id, int64_t ttl);  // as frequent as these
 Bytes encode_header_only(const Header& header);  // field 1 = header: Compact, LeaseRevoke, ...
 
 size_t header_field_size(const Header& header);

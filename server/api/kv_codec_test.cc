@@ -319,5 +319,17 @@ TEST(KvCodec, PiecesAreTheWholeReply) {
   }
 }
 
+TEST(KeepAliveResponse, IsTheGeneratedEncoding) {
+  Rng rng(1);
+  for (int i = 0; i < 1000; ++i) {
+    const Header h{rng(), rng(), some_number(rng), rng() % 3};
+    pb::LeaseKeepAliveResponse m;
+    m.mutable_header()->set_cluster_id(h.cluster_id), m.mutable_header()->set_member_id(h.member_id);
+    m.mutable_header()->set_revision(h.revision), m.mutable_header()->set_raft_term(h.raft_term);
+    m.set_id(some_number(rng)), m.set_ttl(some_number(rng));
+    ASSERT_EQ(encode_keep_alive_response(h, m.id(), m.ttl()).view(), m.SerializeAsString());
+  }
+}
+
 }  // namespace
 }  // namespace fairlead::api

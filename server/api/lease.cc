@@ -3,7 +3,6 @@
 #include <deque>
 #include <optional>
 
-#include "base/codec.h"
 #include "base/lifetime.h"
 #include "server/api/kv_codec.h"
 #include "server/api/proto_util.h"
@@ -12,20 +11,6 @@ namespace fairlead::api {
 namespace {
 
 using namespace etcdserverpb;
-
-// A LeaseKeepAliveResponse without a message object: there are many, and its allocations cost as much as the renewal.
-Bytes encode_keep_alive_response(const Header& header, int64_t id, int64_t ttl) {
-  BytesBuilder builder(header_field_size(header) + 2 * (1 + kVarintMax));
-  char* out = store_header_field(builder.data(), header);
-  for (auto [field, value] : {std::pair{LeaseKeepAliveResponse::kIDFieldNumber, id},
-                              std::pair{LeaseKeepAliveResponse::kTTLFieldNumber, ttl}}) {
-    if (value == 0) continue;
-    *out++ = static_cast<char>(field << 3);
-    out = store_varint(out, static_cast<uint64_t>(value));
-  }
-  const auto size = static_cast<size_t>(out - builder.data());
-  return std::move(builder).finish(size);
-}
 
 // Answers come in the order of the requests, as etcd's do. What a client has sent at once is asked at once: one barrier
 // serves it all.
