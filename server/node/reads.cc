@@ -172,7 +172,7 @@ void Reads::run_range(std::shared_ptr<RangeJob> job) {
   Status status = replica_.keyspace().range(r, job->cold, job->result, missing);
   job->looked_up = job->looked_up.value_or(0) + replica_.now_precise() - began;
   if (!status.is_ok()) return finish_range_job(std::move(job), status);
-  if (missing.size() >= kScanRecords && job->record_bytes == 0) {
+  if (job->budgeted && missing.size() >= kScanRecords && job->record_bytes == 0) {
     // No sample is needed where the index knows the sizes. They are no estimate, so the budget decides on them at once.
     job->record_bytes = mvcc::RangeCursor::missing_record_bytes(replica_.keyspace(), r, job->cold);
     const size_t bytes = job->record_bytes * missing.size();
