@@ -201,6 +201,8 @@ def watch_and_put(tool, s, work, args, puts, fmt="simple"):
     last = puts[-1].split()[-1].encode()
     if fmt == "json":
         last = base64.b64encode(last)
+    if "--" in args:
+        last = b'"%s"\n' % last  # the command prints it after the event
     with tempfile.TemporaryFile() as out:
         watch = subprocess.Popen([tool, "--endpoints", f"127.0.0.1:{s.client_port}", "-w", fmt, "watch", *args],
                                  stdout=out, stderr=subprocess.DEVNULL, stdin=subprocess.PIPE,
