@@ -141,8 +141,12 @@ bool StartGuard::is_twin(MemberId id, const peer::Starts& theirs) const {
 
 void StartGuard::heard(MemberId id, uint64_t counter, peer::Starts theirs, bool took_part) {
   Peer& peer = peers_[id];
+  // A process only adds to its starts. The hello of another connection may have been overtaken by what it said since.
+  const bool nothing_new =
+      theirs.process != 0 && theirs.process == peer.process &&
+      std::ranges::all_of(theirs.own, [&](const peer::Start& start) { return peer::follows(peer.starts, start); });
   peer.process = theirs.process;
-  peer.starts = theirs.own.empty() ? std::vector<peer::Start>{{counter, 0}} : std::move(theirs.own);
+  if (!nothing_new) peer.starts = theirs.own.empty() ? std::vector<peer::Start>{{counter, 0}} : std::move(theirs.own);
   peer.known = std::move(theirs.known);
   hear_of_self(peer.known, took_part);
   // What it knows may concern the others too.

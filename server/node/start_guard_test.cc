@@ -55,6 +55,37 @@ TEST(Starts, TheFileRoundTripsAndIsChecked) {
   }
 }
 
+// A hello and a call travel on different connections, so the older of them may come last.
+TEST(Starts, AnOvertakenHelloDoesNotRenewADoubt) {
+  io::sim::SimWorld sim(1);
+  const io::sim::HostId host = sim.add_host("10.0.0.1");
+  sim.disk(host).make_durable_dir("/vol");
+  const io::World world = sim.start_process(host);
+  const MemberId other(2);
+  std::unique_ptr<StartGuard> guard;
+  std::vector<bool> in_doubt;
+  auto hear = [&](uint64_t process, std::vector<Start> own) {
+    peer::Starts starts;
+    starts.process = process;
+    starts.own = std::move(own);
+    guard->heard(other, 0, std::move(starts), true);
+    in_doubt.push_back(guard->in_doubt(other));
+  };
+  sim.post(host, [&] {
+    guard = *StartGuard::open(world, "/vol", MemberId(1), 1, false);
+    peer::Starts third;  // it knows the start that the copy lacks
+    third.known = {{other, {2, 22}}};
+    guard->heard(MemberId(3), 1, third, true);
+    hear(22, {{1, 11}, {2, 22}});
+    hear(33, {{1, 11}, {3, 33}});           // an older copy
+    hear(33, {{1, 11}, {2, 22}, {3, 33}});  // brought up to date
+    hear(33, {{1, 11}, {3, 33}});           // overtaken
+    hear(44, {{1, 11}, {4, 44}});           // the older copy once more
+  });
+  sim.run_for(kSecond);
+  EXPECT_EQ(in_doubt, (std::vector{false, true, false, false, true}));
+}
+
 class OldCopies : public ::testing::Test {
  protected:
   static constexpr size_t kMachines = 4;  // three members, and one for a clone
