@@ -125,6 +125,7 @@ struct Server::Impl {
   std::function<void()> on_drained;
   uint64_t hook = 0;
   io::TimerId sweep_timer = 0;
+  io::Nanos sweep_due = 0;  // while the timer is set
 };
 
 Server::Impl::Impl(io::World& world, ServerOptions options)
@@ -165,6 +166,7 @@ void Server::Impl::accept(std::unique_ptr<io::Stream> stream, Router& router, st
 }
 
 void Server::Impl::turn() {
+  if (sweep_timer && core.loop.now() >= sweep_due) sweep();
   if (!core.dirty.empty() || !core.graveyard.empty()) core.flush_turn();
   if (!dead.empty()) bury();
 }
@@ -184,13 +186,16 @@ void Server::Impl::check_drained() {
   std::exchange(on_drained, nullptr)();
 }
 
+// The first iteration after the interval sweeps. So the sweep shares the wakeup of a Raft tick, where there is one.
 void Server::Impl::arm_sweep() {
+  constexpr io::Nanos kSlack = kSweepInterval / 8;
   if (sweep_timer || connections.empty()) return;
-  sweep_timer = core.loop.add_timer(core.loop.now() + kSweepInterval, [this] { sweep(); });
+  sweep_due = core.loop.now() + kSweepInterval;
+  sweep_timer = core.loop.add_timer(sweep_due + kSlack, [this] { sweep(); });
 }
 
 void Server::Impl::sweep() {
-  sweep_timer = 0;
+  core.loop.cancel_timer(std::exchange(sweep_timer, 0));
   io::Nanos now = core.loop.now();
   for (size_t i = connections.size(); i > 0; --i) {
     if (i > connections.size() || core.quiet_until[i - 1] > now) continue;
