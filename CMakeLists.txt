@@ -24,7 +24,7 @@ set(folders
   server/io server/bolt server/storage
   server/tls server/net server/peer server/identity
   proto
-  server/gateway server/telemetry server/api server/discovery server/proxy
+  server/gateway server/telemetry server/api server/api_v2 server/discovery server/proxy
   server/node server/import server/member
   server/sim server/main
   ctl/backup ctl

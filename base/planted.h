@@ -55,6 +55,12 @@ enum class PlantedBug : uint8_t {
   kReceiverStaysBusy,      // a member refuses every snapshot after its first
   kPendingChangeStays,     // the roster takes an applied addition for one still to come
   kFetchSlotLeaks,         // a read of values from disk counts as running for ever
+  kV2IndexNotCompared,     // v2: prevIndex always matches
+  kV2StaleRead,            // v2: a read with quorum=true is served without a barrier
+  kV2HistoryGap,           // v2: the event at a waitIndex itself is skipped
+  kV2WatchJump,            // v2: watchers miss what an installed snapshot brought
+  kV2ExpiresEarly,         // v2: the leader expires nodes two seconds early
+  kV2ExpirationsLost,      // v2: nodes that were loaded from a checkpoint never expire
 
   // The operator's: kPlantedRules.
   kOperatorTwoChanges,           // a change of the members begins while another one is under way
@@ -142,6 +148,12 @@ constexpr PlantedName kPlantedNames[] = {
     {PlantedBug::kReceiverStaysBusy, "receiver_stays_busy"},
     {PlantedBug::kPendingChangeStays, "pending_change_stays"},
     {PlantedBug::kFetchSlotLeaks, "fetch_slot_leaks"},
+    {PlantedBug::kV2IndexNotCompared, "v2_index_not_compared"},
+    {PlantedBug::kV2StaleRead, "v2_stale_read"},
+    {PlantedBug::kV2HistoryGap, "v2_history_gap"},
+    {PlantedBug::kV2WatchJump, "v2_watch_jump"},
+    {PlantedBug::kV2ExpiresEarly, "v2_expires_early"},
+    {PlantedBug::kV2ExpirationsLost, "v2_expirations_lost"},
 };
 
 // The safety rules of operator/plan/README.md, for operator_planted_rules.

@@ -465,9 +465,7 @@ force_new_idle() { # of a directory without a cluster it says nothing
 }
 
 v2_names() {
-  refused fairlead "--enable-v2 is refused: the v2 HTTP API is not here yet" 2 --enable-v2 &&
-    refused fairlead "--enable-v2 is refused: the v2 HTTP API is not here yet" 2 --enable-v2=true &&
-    refused fairlead "--proxy is refused: the v2 proxy is gone" 2 --proxy=on &&
+  refused fairlead "--proxy is refused: the v2 proxy is gone" 2 --proxy=on &&
     refused fairlead "--proxy is refused: the v2 proxy is gone" 2 --proxy readonly &&
     refused fairlead "--discovery is refused: the discovery service of the v2 API" 2 --discovery=http://127.0.0.1:1/token &&
     refused fairlead "--discovery-proxy is refused" 2 --discovery-proxy=http://127.0.0.1:1 &&

@@ -15,7 +15,8 @@ HttpOptions http_options(const ApiOptions& options, const node::Node& node) {
   HttpOptions http{.gateway_enabled = options.gateway_enabled,
                    .gateway = options.gateway,
                    .cors = options.cors,
-                   .host_whitelist = options.host_whitelist};
+                   .host_whitelist = options.host_whitelist,
+                   .serve_v2 = options.serve_v2};
   http.gateway.message_bytes_max = node.config().request_bytes_max + kGrpcOverheadBytes;
   http.gateway.input_bytes_max = 2 * http.gateway.message_bytes_max;
   return http;

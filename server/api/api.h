@@ -58,6 +58,7 @@ struct ApiOptions {
   gateway::GatewayOptions gateway;
   std::set<std::string> cors = {"*"};            // origins; "*" or none: all
   std::set<std::string> host_whitelist = {"*"};  // hosts of plain HTTP requests; "*" or none: all
+  PageServer serve_v2;                           // may be empty
 };
 
 class Api {

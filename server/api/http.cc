@@ -94,6 +94,7 @@ void HttpPages::serve_client(net::Router& router, net::HttpRequest request, net:
   if (gateway && net::wants_websocket(request))
     return gateway::serve_gateway_socket(world_, router, options_.gateway, request, std::move(reply));
   if (gateway) return gateway::serve_gateway(world_, router, options_.gateway, std::move(request), std::move(reply));
+  if (options_.serve_v2 && options_.serve_v2(request, reply)) return;
   serve_page(std::move(request), std::move(reply), true);
 }
 

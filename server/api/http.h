@@ -1,6 +1,7 @@
-// HTTP on the client and metrics ports: checks Host and Origin, and hands a request to the gateway or to its page.
+// HTTP on the client and metrics ports: checks Host and Origin, and hands a request to the gateway, the v2 API or its page.
 #pragma once
 
+#include <functional>
 #include <set>
 #include <string>
 #include <utility>
@@ -13,12 +14,16 @@
 
 namespace fairlead::api {
 
+// Takes the reply, and returns true, if the request is for it.
+using PageServer = std::function<bool(const net::HttpRequest& request, net::HttpReplyPtr& reply)>;
+
 // As in ApiOptions.
 struct HttpOptions {
   bool gateway_enabled = true;
   gateway::GatewayOptions gateway;
   std::set<std::string> cors;
   std::set<std::string> host_whitelist;
+  PageServer serve_v2;
 };
 
 class HttpPages {

@@ -66,6 +66,7 @@ void add_operations(telemetry::Page& page, const node::Stats& s) {
         const auto& histogram = seconds.of(op, ok);
         if (histogram.count == 0) continue;
         telemetry::Labels labels = first;
+        if (op == state::kOpV2 && !labels.empty()) labels.front().second = "v2";
         labels.emplace_back(first.empty() ? "type" : "op", state::kOperationNames[op]);
         labels.emplace_back("success", ok ? "true" : "false");
         page.histogram(name, help, histogram, labels);
@@ -175,6 +176,43 @@ void add_store(telemetry::Page& page, const node::Node& node) {
   page.gauge("fairlead_keyspace_revisions", "Revisions in the index, tombstones included.",
              static_cast<double>(k.revisions));
   page.gauge("fairlead_leases", "Leases that exist.", static_cast<double>(k.leases));
+}
+
+void add_v2(telemetry::Page& page, const node::Node& node) {
+  namespace v2 = state::v2;
+  const node::V2Stats& s = node.v2().stats();
+  const v2::Tree& tree = node.state().v2();
+  auto of = [&s](v2::Action action) { return s.actions.at(static_cast<size_t>(action)); };
+  // As in etcd, an action is listed once it has happened.
+  auto count = [&page](const char* name, const char* help, std::string_view action, uint64_t n) {
+    if (n > 0) page.counter(name, help, n, {{"action", std::string(action)}});
+  };
+  const auto [gets_failed, gets] = of(v2::Action::kGet);
+  const auto [recursive_failed, recursive] = s.recursive_gets;
+  const char* help = "Total number of reads action by (get/getRecursive), local to this member.";
+  count("etcd_debugging_store_reads_total", help, "get", gets + gets_failed - recursive - recursive_failed);
+  count("etcd_debugging_store_reads_total", help, "getRecursive", recursive + recursive_failed);
+  help = "Failed read actions by (get/getRecursive), local to this member.";
+  count("etcd_debugging_store_reads_failed_total", help, "get", gets_failed - recursive_failed);
+  count("etcd_debugging_store_reads_failed_total", help, "getRecursive", recursive_failed);
+  constexpr std::array kWrites = {v2::Action::kSet,    v2::Action::kCreate,         v2::Action::kUpdate,
+                                  v2::Action::kDelete, v2::Action::kCompareAndSwap, v2::Action::kCompareAndDelete};
+  help = "Total number of writes (e.g. set/compareAndDelete) seen by this member.";
+  for (v2::Action a : kWrites) count("etcd_debugging_store_writes_total", help, action_name(a), of(a)[0] + of(a)[1]);
+  help = "Failed write actions (e.g. set/compareAndDelete), seen by this member.";
+  for (v2::Action a : kWrites) count("etcd_debugging_store_writes_failed_total", help, action_name(a), of(a)[0]);
+  page.counter("etcd_debugging_store_expires_total", "Total number of expired keys.", of(v2::Action::kExpire)[1]);
+  page.counter("etcd_debugging_store_watch_requests_total",
+               "Total number of incoming watch requests (new or reestablished).", s.watch_requests);
+  page.gauge("etcd_debugging_store_watchers", "Count of currently active watchers.", s.watchers);
+  page.gauge("fairlead_v2_bytes", "Size of the v2 tree, as its quota counts it.", tree.bytes());
+  page.gauge("fairlead_v2_history_bytes", "Size of the v2 events that are kept for waitIndex.", tree.history().bytes());
+  page.gauge("fairlead_v2_nodes", "Files and directories in the v2 tree.", tree.nodes());
+  page.gauge("fairlead_v2_quota_bytes", "The quota of the v2 tree.", node.config().v2_quota_bytes);
+  page.counter("fairlead_v2_watchers_dropped_total", "v2 watchers that fell behind the history, and were ended.",
+               s.watchers_dropped);
+  page.counter("fairlead_v2_writes_refused_total", "v2 writes refused for their size, quota, NOSPACE or feature level.",
+               s.writes_refused);
 }
 
 void add_watch_sends(telemetry::Page& page, const node::WatchSendStats& s) {
@@ -337,6 +375,7 @@ std::string Metrics::text() {
              "1 from ReplaceMember until the old member has left and the new one votes.",
              node_.state().change_log().replacement.has_value());
   add_store(page, node_);
+  add_v2(page, node_);
   add_alarms(page, node_);
   add_compaction(page, node_.stats());
   add_leases(page, node_.stats());

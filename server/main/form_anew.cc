@@ -61,7 +61,7 @@ Result<bool> was_never_written_to(io::World& world, const node::Config& config) 
   RETURN_IF_ERROR(loader->finish());
   bool any = false;
   for (mvcc::SideKind kind : {mvcc::SideKind::kLease, mvcc::SideKind::kAlarm, mvcc::SideKind::kAuth,
-                              mvcc::SideKind::kUser, mvcc::SideKind::kRole})
+                              mvcc::SideKind::kUser, mvcc::SideKind::kRole, mvcc::SideKind::kV2Event})
     keyspace.side().for_each(kind, [&any](auto, auto) { any = true; });
   return !any;
 }

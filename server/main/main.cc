@@ -122,6 +122,7 @@ Result<node::Config> node_config(const Options& o) {
                                        io::disk_total_bytes(c.data_dir) / kFloorShare,
                                        io::disk_total_bytes(c.log_dir.empty() ? c.data_dir : c.log_dir) / kFloorShare});
   c.quota_bytes = o.quota_backend_bytes;
+  c.v2_quota_bytes = static_cast<uint64_t>(o.fairlead_v2_quota_bytes);
   c.auto_disarm_delay = o.fairlead_auto_disarm_delay_ms * io::kMillisecond;
   c.txn_ops_max = static_cast<size_t>(o.max_txn_ops);
   if (o.max_request_bytes < 0 || o.max_request_bytes > kRequestBytesMax)
@@ -292,6 +293,7 @@ class Process {
     settings_.node = std::move(config);
     settings_.api = api_options(options_);
     add_debug(settings_.api.debug);
+    if (options_.given.contains("enable-v2")) settings_.api_v2.enabled = options_.enable_v2;
     settings_.features = features(options_);
     settings_.client_server = client_options(options_);
     settings_.responses.bytes_max =

@@ -53,6 +53,7 @@ struct Options {
   std::string distributed_tracing_instance_id;
   int64_t distributed_tracing_sampling_rate = 0;  // of a million traces
   bool enable_grpc_gateway = true;
+  bool enable_v2 = true;
   std::string cors = "*";
   std::string host_whitelist = "*";
   // clustering
@@ -108,6 +109,7 @@ struct Options {
   int64_t fairlead_discovery_srv_size = 0;  // 0: as many members as the records name
   int64_t fairlead_lease_checkpoint_interval_ms = 300'000;
   int64_t fairlead_free_space_floor_bytes = 64 << 20;
+  int64_t fairlead_v2_quota_bytes = 256 << 20;
   std::string fairlead_log_io = "auto";
   int64_t fairlead_memory_limit_bytes = 0;  // 0: half of the cgroup's limit, or of the machine
   int64_t fairlead_value_cache_bytes = 0;   // 0: a quarter of the memory limit, at most 64 MiB

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "server/api_v2/api.h"
 #include "server/identity/passwords.h"
 
 namespace fairlead::server_member {
@@ -40,6 +41,8 @@ Status Member::open_api() {
                      {{"given-cost", cost}, {"default-cost", identity::kBcryptCostDefault}});
     cost = identity::kBcryptCostDefault;
   }
+  api_v2_ = std::make_unique<api_v2::Api>(world_, *node_, settings_.api_v2, cost);
+  settings_.api.serve_v2 = std::bind_front(&api_v2::Api::serve, api_v2_.get());
   api_ = std::make_unique<api::Api>(world_, *node_, settings_.api);
   if (Status s = api_->open_auth(); !s.is_ok()) return invalid_argument("--auth-token: " + std::string(s.message()));
   api_->set_features(settings_.features);

@@ -16,6 +16,7 @@
 #include "base/lifetime.h"
 #include "base/status.h"
 #include "server/api/api.h"
+#include "server/api_v2/options.h"
 #include "server/io/io.h"
 #include "server/member/listeners.h"
 #include "server/member/response_budget.h"
@@ -23,6 +24,10 @@
 #include "server/net/server.h"
 #include "server/node/autocompact.h"
 #include "server/node/node.h"
+
+namespace fairlead::api_v2 {
+class Api;
+}
 
 namespace fairlead::server_member {
 
@@ -34,6 +39,7 @@ struct Settings {
   node::Config node;
   node::AutoCompaction auto_compaction;
   api::ApiOptions api;
+  api_v2::Options api_v2;
   std::vector<api::Api::Feature> features;
   net::ServerOptions client_server;
   ResponseLimits responses;
@@ -88,6 +94,7 @@ class Member {
   // Each uses those above it, and so is destroyed before them.
   std::unique_ptr<node::Node> node_;
   std::unique_ptr<node::AutoCompactor> compactor_;
+  std::unique_ptr<api_v2::Api> api_v2_;
   std::unique_ptr<api::Api> api_;
   net::Router client_router_, client_http_router_, metrics_router_, peer_router_;
   std::unique_ptr<net::Server> client_server_, peer_server_;

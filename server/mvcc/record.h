@@ -58,6 +58,8 @@ enum class SideKind : uint8_t {
   kAuth = 7,      // the auth setting and its revision
   kUser = 8,      // id: name
   kRole = 9,      // id: name
+  kV2Node = 10,   // id: path
+  kV2Event = 11,  // id: index
 };
 
 struct SideRecord {

@@ -99,6 +99,12 @@ void SideTable::for_each(SideKind kind,
   }
 }
 
+void SideTable::scan(SideKind kind, std::string_view from,
+                     const std::function<bool(std::string_view id, std::string_view payload)>& f) const {
+  auto it = entries_.lower_bound(std::pair{kind, from});
+  while (it != entries_.end() && it->first.first == kind && f(it->first.second, it->second.payload)) ++it;
+}
+
 void SideTable::load(const SideRecord& record) {
   auto [it, fresh] = entries_.try_emplace({record.kind, std::string(record.id)});
   Entry& entry = it->second;
@@ -134,6 +140,7 @@ void SideTable::thaw(FrozenTail& tail) {
 uint64_t SideTable::hash() const {
   uint64_t h = 0;
   for (const auto& [key, entry] : entries_) {
+    if (key.first >= SideKind::kV2Node) break;
     if (key.first == SideKind::kKeyspace) continue;
     h = mix(h, static_cast<uint64_t>(key.first));
     h = mix_bytes(mix_bytes(h, key.second), entry.payload);

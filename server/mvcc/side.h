@@ -1,5 +1,5 @@
 // Side state: replicated state without revisions, one record per (kind, id): leases (written by the keyspace), members,
-// alarms and settings (written by node). Kept small: the whole table is in memory.
+// alarms, settings and the v2 tree (written by state). The whole table is in memory.
 //
 // Bookkeeping for checkpoints: what changes is encoded at once, into a list that the next checkpoint takes as it is, so
 // that freezing costs the loop the same for ten leases and for a million. An entry that was frozen into a checkpoint
@@ -26,6 +26,9 @@ class SideTable {
   const std::string* find(SideKind kind, std::string_view id) const;
   // In id order.
   void for_each(SideKind kind, const std::function<void(std::string_view id, std::string_view payload)>& f) const;
+  // The same from the id `from` on, until `f` returns false.
+  void scan(SideKind kind, std::string_view from,
+            const std::function<bool(std::string_view id, std::string_view payload)>& f) const;
   size_t size() const { return entries_.size(); }
 
   void load(const SideRecord& record);
@@ -34,7 +37,8 @@ class SideTable {
   // Nothing of that was written: it changed and died since the freeze before.
   void thaw(FrozenTail& tail);
   size_t changed_bytes() const { return changed_bytes_; }  // what the next freeze will write
-  uint64_t hash() const;  // of kinds, ids and payloads; not of kKeyspace, which is written by checkpoints
+  // Of kinds, ids and payloads. Not of kKeyspace, which checkpoints write, nor of the v2 tree, which has its own.
+  uint64_t hash() const;
 
  private:
   struct Entry {

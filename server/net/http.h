@@ -1,5 +1,5 @@
-// HTTP/1.1 requests and replies on the shared port: health, version, metrics, the JSON gateway, later the v2 API. A
-// reply may come at any later time from the loop: a long poll holds no thread, only this object and its connection.
+// HTTP/1.1 requests and replies on the shared port: health, version, metrics, the JSON gateway, the v2 API.
+// A reply may come at any later time from the loop: a long poll holds no thread, only this object and its connection.
 //
 // Threads: the loop of the server.
 #pragma once

@@ -59,7 +59,7 @@ struct ServerOptions {
   io::Nanos ping_timeout = 20 * io::kSecond;
 
   // --- HTTP/1.1
-  size_t http_header_bytes_max = 16 * 1024;
+  size_t http_header_bytes_max = 64 * 1024;           // a v2 key is part of the request line
   size_t http_body_bytes_max = 4 * 1024 * 1024;       // also of a message of a WebSocket
   size_t http_pipeline_bytes_max = 64 * 1024;         // waiting behind the request that is being answered
   io::Nanos http_request_timeout = 30 * io::kSecond;  // from the first byte to the last of a request

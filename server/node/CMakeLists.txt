@@ -34,6 +34,7 @@ fairlead_library(fairlead_node
     stages.cc
     start_guard.cc
     users.cc
+    v2_store.cc
     version_monitor.cc
     watches.cc
   DEPS fairlead_base fairlead_raft fairlead_state fairlead_identity fairlead_mvcc fairlead_io fairlead_storage fairlead_peer)

@@ -11,6 +11,7 @@
 #include "server/mvcc/watch.h"
 #include "server/state/feature_level.h"
 #include "server/state/membership.h"
+#include "server/state/v2_command.h"
 #include "server/state/version.h"
 #include "server/storage/clean_plan.h"
 #include "server/storage/scrubber.h"
@@ -68,6 +69,7 @@ struct Config {
   storage::CleanerOptions cleaner;
   storage::ScrubberOptions scrubber;
   int64_t quota_bytes = 0;              // of logical bytes; 0: kQuotaDefaultBytes, negative: none
+  uint64_t v2_quota_bytes = state::v2::kQuotaDefaultBytes;
   uint64_t free_space_floor_bytes = 0;  // of the disk: below it NOSPACE is raised; 0: not looked at
   uint64_t ballast_bytes = 16 << 20;
   io::Nanos space_look_interval = 10 * io::kSecond;

@@ -37,6 +37,7 @@ bool decode_hash(std::string_view in, HashReply& out) {
 }  // namespace
 
 void CorruptionChecker::start() {
+  peer_calls_.set_handler(kCallV2Hash, std::bind_front(&CorruptionChecker::on_asked_for_v2_hash, this));
   schedule(replica_.config.corrupt_check_interval, &CorruptionChecker::periodic_check);
   if (replica_.config.compact_hash_check)
     schedule(replica_.config.compact_hash_check_interval, &CorruptionChecker::compact_check);
@@ -70,7 +71,7 @@ void CorruptionChecker::periodic_check(std::function<void()> over) {
     ask_hashes(own.kv.hash_revision, [this, over, own](const std::vector<PeerHash>& peers) {
       ++replica_.stats.hash_checks;
       compare_hashes(own.kv, peers);
-      compare_compactions(peers, over);
+      compare_compactions(peers, [this, over] { v2_check(over); });
     });
   });
 }
@@ -153,7 +154,7 @@ void CorruptionChecker::ask_hashes(int64_t revision, PeerHashesDone done) {
 }
 
 void CorruptionChecker::compare_hashes(const storage::HashKv& own, const std::vector<PeerHash>& peers) {
-  std::map<uint32_t, std::vector<MemberId>> groups;
+  Groups groups;
   groups[own.hash].push_back(replica_.id());
   size_t members = 1;
   for (const PeerHash& p : peers) {
@@ -162,9 +163,6 @@ void CorruptionChecker::compare_hashes(const storage::HashKv& own, const std::ve
       groups[p.reply.kv.hash].push_back(p.id);
   }
   if (groups.size() == 1) return;
-  ++replica_.stats.hash_mismatches;
-  auto quorum =
-      std::find_if(groups.begin(), groups.end(), [&](const auto& g) { return g.second.size() >= members / 2 + 1; });
   for (const auto& [hash, ids] : groups)
     for (MemberId id : ids)
       replica_.logger().error("members hold different data", {{"member-id", hex(id.value)},
@@ -172,6 +170,56 @@ void CorruptionChecker::compare_hashes(const storage::HashKv& own, const std::ve
                                                               {"hash", hash},
                                                               {"revision", own.hash_revision},
                                                               {"compact-revision", own.compact_revision}});
+  raise_for_minority(groups, members);
+}
+
+void CorruptionChecker::v2_check(std::function<void()> over) {
+  v2_.propose_hash([this, over = std::move(over)](std::optional<V2Store::Hash> own) {
+    if (!own) return over();
+    const std::vector<MemberId> voters = replica_.state().configuration().voters;
+    auto groups = std::make_shared<Groups>(Groups{{own->hash, {replica_.id()}}});
+    auto left = std::make_shared<size_t>(1);  // one for this call itself
+    auto finish = [this, groups, left, members = voters.size(), over] {
+      if (--*left > 0) return;
+      if (groups->size() == 1) return over();
+      for (const auto& [hash, ids] : *groups)
+        for (MemberId id : ids)
+          replica_.logger().error("members hold different v2 trees",
+                                  {{"member-id", hex(id.value)}, {"name", replica_.name_of(id)}, {"hash", hex(hash)}});
+      raise_for_minority(*groups, members);
+      over();
+    };
+    std::string payload;
+    put_fixed(payload, own->entry.value);
+    for (MemberId id : voters) {
+      if (id == replica_.id()) continue;
+      ++*left;
+      peer_calls_.call(id, kCallV2Hash, payload, replica_.config.request_timeout(),
+                       [groups, id, finish](const Status& status, std::string_view reply) {
+                         if (status.is_ok() && reply.size() == sizeof(uint64_t))
+                           (*groups)[load_fixed<uint64_t>(reply.data())].push_back(id);
+                         finish();
+                       });
+    }
+    replica_.post(finish);
+  });
+}
+
+// Behind the barrier the hash command has been applied, unless a snapshot took its place.
+void CorruptionChecker::on_asked_for_v2_hash(const PeerCall& call, std::string_view payload) {
+  if (payload.size() != sizeof(uint64_t)) return;
+  barrier_.wait([this, call, entry = Index(load_fixed<uint64_t>(payload.data()))](const Status&) {
+    const std::optional<uint64_t> hash = v2_.hash_at(entry);
+    std::string reply;
+    if (hash) put_fixed(reply, *hash);
+    peer_calls_.reply(call, hash ? Status() : unavailable("no v2 hash at that index"), reply);
+  });
+}
+
+void CorruptionChecker::raise_for_minority(const Groups& groups, size_t members) {
+  ++replica_.stats.hash_mismatches;
+  auto quorum =
+      std::find_if(groups.begin(), groups.end(), [&](const auto& g) { return g.second.size() >= members / 2 + 1; });
   if (quorum == groups.end()) return raise_corrupt(MemberId());
   for (const auto& [hash, ids] : groups)
     if (hash != quorum->first)

@@ -83,6 +83,8 @@ void Node::on_applied(const state::Effects& effects, io::Nanos batch_began) {
   if (const auto* command = std::get_if<mvcc::Command>(&effects.change)) {
     watches_.on_applied(effects.result);
     lessor_.on_applied(*command, effects.result);
+  } else if (std::holds_alternative<state::V2Applied>(effects.change)) {
+    v2_.on_applied(effects.v2);
   } else if (const auto* auth = std::get_if<state::AuthChange>(&effects.change)) {
     users_.on_applied(*auth);
   } else if (const auto* alarm = std::get_if<state::AlarmCommand>(&effects.change)) {
@@ -98,6 +100,7 @@ void Node::on_applied(const state::Effects& effects, io::Nanos batch_began) {
     versions_.on_version_changed(*version);
   } else if (std::holds_alternative<state::FeatureLevelRaised>(effects.change)) {
     versions_.on_feature_level_raised();
+    v2_.on_feature_level_raised();
   }
   if (effects.envelope.kind != state::kEntryMembers) proposals_.on_applied(effects, batch_began);
   lessor_.maybe_promote(leadership_.soft_state());
@@ -166,6 +169,7 @@ void Node::tick() {
   replacer_.tick();
   histories_.tick();
   users_.tick();
+  v2_.tick();
   leadership_.log_no_leader(now);
   schedule_tick();
 }
@@ -187,6 +191,7 @@ void Node::end_reads() {
 
 void Node::replace_state(state::State next) {
   watches_.before_state_replaced(next);
+  const uint64_t v2_index = state().v2().index();
   applier_.replace_state(std::move(next));
   on_state_loaded();
   lessor_.maybe_promote(leadership_.soft_state());
@@ -196,6 +201,7 @@ void Node::replace_state(state::State next) {
   checkpointer_.on_state_replaced();
   roster_.on_state_replaced();
   publisher_.on_state_replaced();
+  v2_.on_state_replaced(v2_index);
   removal_.leave_if_removed();
 }
 
@@ -228,6 +234,7 @@ Node::Node(std::unique_ptr<Replica> replica)
       roster_(*replica_),
       watches_(*replica_, barrier_),
       reads_(*replica_, barrier_),
+      v2_(*replica_, proposals_),
       users_(*replica_, proposals_),
       alarms_(*replica_, proposals_, barrier_),
       checkpointer_(*replica_, applier_,
@@ -237,7 +244,7 @@ Node::Node(std::unique_ptr<Replica> replica)
       space_(*replica_, proposals_, alarms_, checkpointer_),
       lessor_(*replica_, proposals_, barrier_, peer_calls_, space_),
       hasher_(*replica_, checkpointer_),
-      corruption_(*replica_, barrier_, peer_calls_, hasher_, alarms_),
+      corruption_(*replica_, barrier_, peer_calls_, hasher_, v2_, alarms_),
       membership_(*replica_, proposals_, barrier_, peer_calls_, roster_, checkpointer_),
       replacer_(*replica_, membership_),
       leadership_(*replica_, roster_),
@@ -330,6 +337,7 @@ void Node::finish_stop() {
   if (replica_->stopped || !stop_done_) return;
   replica_->world.loop->cancel_timer(std::exchange(stop_timer_, 0));
   proposals_.fail_all(err_stopped());
+  v2_.fail_held(err_stopped());
   reads_.fail_all(err_stopped());
   membership_.fail_all(err_stopped());
   checkpointer_.serve_pins();

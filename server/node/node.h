@@ -42,6 +42,7 @@
 #include "server/node/snapshot_senders.h"
 #include "server/node/space_monitor.h"
 #include "server/node/users.h"
+#include "server/node/v2_store.h"
 #include "server/node/version_monitor.h"
 #include "server/node/watches.h"
 
@@ -97,6 +98,7 @@ class Node {
   Reads& reads() { return reads_; }
   Watches& watches() { return watches_; }
   Lessor& lessor() { return lessor_; }
+  V2Store& v2() { return v2_; }
   Users& users() { return users_; }
   AlarmChanges& alarm_changes() { return alarms_; }
   MembershipChanges& membership() { return membership_; }
@@ -109,6 +111,7 @@ class Node {
   const Proposals& proposals() const { return proposals_; }
   const Reads& reads() const { return reads_; }
   const Watches& watches() const { return watches_; }
+  const V2Store& v2() const { return v2_; }
   const VersionMonitor& versions() const { return versions_; }
   const Checkpointer& checkpointer() const { return checkpointer_; }
   const storage::Scrubber& scrubber() const { return scrubber_; }
@@ -167,6 +170,7 @@ class Node {
   Roster roster_;
   Watches watches_;
   Reads reads_;
+  V2Store v2_;
   Users users_;
   AlarmChanges alarms_;
   Checkpointer checkpointer_;

@@ -20,6 +20,7 @@ enum CallKind : uint8_t {
   kCallTimeToLive = 3,
   kCallHashKv = 5,
   kCallMemberChange = 7,
+  kCallV2Hash = 9,  // payload: u64 index of a v2 hash command; reply: u64 hash. Level 3
   // Notifications have no reply. Release 0aa57c2 takes them for replies to calls that it never made.
   kCallStarts = 32,        // payload: peer::Starts
   kCallOtherHistory = 34,  // a leader ends who contradicts it; payload: where the histories differ

@@ -6,6 +6,7 @@
 
 #include "base/planted.h"
 #include "base/text.h"
+#include "server/node/v2_store.h"
 
 namespace fairlead::node {
 namespace {
@@ -20,7 +21,7 @@ void PeerGate::start(std::function<void(std::unique_ptr<peer::Channel>)> on_snap
   StartGuard::Hooks hooks;
   hooks.deliver = [this](raft::Message message) {
     if (replica_.stopped || histories_.contradicts(message.from)) return;
-    replica_.raft->step(std::move(message));
+    step(std::move(message));
     replica_.schedule_iteration();
   };
   hooks.changed = [this] {
@@ -56,6 +57,12 @@ void PeerGate::on_message(raft::Message message) {
   if (!replica_.start_guard->receive(message) || histories_.contradicts(message.from) ||
       histories_.contradicts(message))
     return;
+  step(std::move(message));
+}
+
+void PeerGate::step(raft::Message&& message) {
+  if (auto* forwarded = std::get_if<raft::Propose>(&message.body))
+    stamp_v2_commands(*forwarded, v2_time(*replica_.world.loop));
   replica_.raft->step(std::move(message));
 }
 

@@ -44,6 +44,7 @@ class PeerGate {
   peer::Verdict validate_incarnation(const peer::Hello& theirs, const state::Member& known);
   void on_connected(MemberId id, bool up);
   void on_message(raft::Message message);
+  void step(raft::Message&& message);
   void on_refused(MemberId by, const peer::Verdict& verdict);
   void refused_as_twin(const std::string& why, MemberId by);
   void send_starts(MemberId to);

@@ -96,7 +96,7 @@ class Reads {
   void close_range(uint64_t id);
 
   void set_budget(ReadBudget* budget) { budget_ = budget; }  // null: no read waits
-  const ReadBudget* budget() const { return budget_; }
+  ReadBudget* budget() const { return budget_; }
   bool has_free_cursor() const { return paged_ranges_ < kPagedRangesMax; }
 
   void begin_iteration() { reads_of_iteration_ = 0; }

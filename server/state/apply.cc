@@ -111,6 +111,9 @@ State::Progress State::apply_proposal(const raft::Entry& entry, const mvcc::Cold
     case kEntryTerm:
       apply_term(entry, out.envelope);
       break;
+    case kEntryV2:
+      apply_v2(entry.index, out);
+      break;
     case kEntryProbe:
       break;
     default:
@@ -216,6 +219,22 @@ void State::apply_feature_level(Effects& out) {
   if (*level <= feature_level_) return;
   feature_level_ = *level;
   out.change = FeatureLevelRaised();
+}
+
+// Under NOSPACE a TTL can still be refreshed, as a lease can be kept alive.
+void State::apply_v2(Index index, Effects& out) {
+  const std::optional<v2::Command> command = v2::decode_command(out.envelope.payload);
+  CHECK(command, "a committed v2 command is malformed");
+  const bool adds = command->method == v2::Method::kPost ||
+                    (command->method == v2::Method::kPut && (!command->refresh || command->prev_exist == false));
+  if (corrupt_cluster(alarms_, members(), feature_level_)) {
+    out.result.status = err_corrupt();
+  } else if (adds && alarms_.any(AlarmType::kNoSpace)) {
+    out.result.status = err_no_space();
+  } else {
+    v2_.apply(*command, index, out.v2);
+    out.change = V2Applied();
+  }
 }
 
 void State::apply_term(const raft::Entry& entry, const Envelope& envelope) {

@@ -30,6 +30,7 @@ enum EntryKind : uint8_t {
   kEntryMembers = 9,
   kEntryFeatureLevel = 10,  // raises the feature level; payload: encode_feature_level
   kEntryTerm = 11,          // names the leader of its term; payload: u64 random number of the leader's start. Level 1
+  kEntryV2 = 12,            // payload: v2::encode_command. Level 3
 };
 
 struct Envelope {
@@ -71,6 +72,7 @@ inline std::optional<Envelope> envelope_if(EntryKind kind, const raft::Entry& en
 // Its name in metrics. Command kinds are mvcc's first byte, in the order of Operation from 1 on.
 inline Operation operation_of(uint8_t kind, std::string_view payload) {
   if (kind == kEntryAttributes) return kOpMemberAttributes;
+  if (kind == kEntryV2) return kOpV2;
   if (kind != kEntryCommand || payload.empty()) return kOpUnknown;
   auto command = static_cast<uint8_t>(payload[0]);
   return command >= 1 && command <= kOpLeaseCheckpoint + 1 ? static_cast<Operation>(command - 1) : kOpUnknown;

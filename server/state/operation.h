@@ -18,6 +18,7 @@ enum Operation : uint8_t {
   kOpUnknown,
   kOpRange,        // reads: never applied
   kOpReadonlyTxn,  // likewise
+  kOpV2,
   kOperationCount,
 };
 constexpr std::array<const char*, kOperationCount> kOperationNames = {"Put",
@@ -30,6 +31,7 @@ constexpr std::array<const char*, kOperationCount> kOperationNames = {"Put",
                                                                       "ClusterMemberAttrSet",
                                                                       "unknown",
                                                                       "Range",
-                                                                      "ReadonlyTxn"};
+                                                                      "ReadonlyTxn",
+                                                                      "V2"};
 
 }  // namespace fairlead::state

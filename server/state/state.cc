@@ -22,6 +22,7 @@ Result<State> State::load(std::unique_ptr<mvcc::Keyspace> keyspace, const Metada
   }
   if (const std::string* record = records.find(mvcc::SideKind::kNode, kTermsRecordId))
     RETURN_IF_ERROR(state.terms_.load(*record));
+  RETURN_IF_ERROR(state.v2_.load(*keyspace));
   state.keyspace_ = std::move(keyspace);
   return state;
 }
@@ -32,7 +33,9 @@ Metadata State::metadata() const {
           feature_level_};
 }
 
-uint64_t State::hash() const { return keyspace_->state_hash() * 0x9E3779B97F4A7C15ull ^ crc32c(metadata().cluster); }
+uint64_t State::hash() const {
+  return keyspace_->state_hash() * 0x9E3779B97F4A7C15ull ^ crc32c(metadata().cluster) ^ v2_.hash();
+}
 
 bool State::is_removed(MemberId id) const { return std::binary_search(removed().begin(), removed().end(), id); }
 

@@ -1,5 +1,5 @@
-// All that is replicated: the keyspace, users and roles, alarms, the members, the cluster's version and feature level,
-// the leaders of terms, and which proposals were applied. It is a function of the committed entries alone.
+// All that is replicated: the keyspace, the v2 tree, users and roles, alarms, the members, the cluster's version and
+// feature level, the leaders of terms, and which proposals were applied. It is a function of the committed entries alone.
 //
 // apply() is the only change. A start and an installed snapshot make a new State with load().
 // Pure: no clock, no I/O. Threads: one.
@@ -20,6 +20,7 @@
 #include "server/state/feature_level.h"
 #include "server/state/member_change.h"
 #include "server/state/term_history.h"
+#include "server/state/v2_tree.h"
 #include "server/state/version.h"
 
 namespace fairlead::state {
@@ -37,6 +38,7 @@ struct VersionChanged {
   std::string before;
 };
 struct FeatureLevelRaised {};
+struct V2Applied {};  // Effects::v2 tells more
 
 // What an entry did. One object serves all entries and keeps its buffers. Its views live as long as the entry.
 struct Effects {
@@ -46,8 +48,9 @@ struct Effects {
   mvcc::ApplyResult result;  // of an entry that is no command, only the status counts
   // A command that the keyspace has executed, with or without an error; or what else has changed.
   std::variant<std::monostate, mvcc::Command, AuthChange, AlarmCommand, Member, MemberChange, VersionChanged,
-               FeatureLevelRaised>
+               FeatureLevelRaised, V2Applied>
       change;
+  v2::Outcome v2;
   std::vector<mvcc::Position> missing;  // of Progress::kNeedsRecords
 
   bool is_command() const { return envelope.kind == kEntryCommand || envelope.kind == kEntryAs; }
@@ -75,6 +78,7 @@ class State {
   const mvcc::Keyspace& keyspace() const { return *keyspace_; }
   // For what no reader can tell: cache, pins, slices of a compaction, checkpoints.
   mvcc::Keyspace& keyspace() { return *keyspace_; }
+  const v2::Tree& v2() const { return v2_; }
   const Auth& auth() const { return auth_; }
   const Alarms& alarms() const { return alarms_; }
   const ClusterVersion& cluster_version() const { return version_; }
@@ -110,6 +114,7 @@ class State {
   void apply_alarm(Index index, Effects& out);
   void apply_version(Index index, Effects& out);
   void apply_feature_level(Effects& out);
+  void apply_v2(Index index, Effects& out);
   void apply_term(const raft::Entry& entry, const Envelope& envelope);
   Status check_fresh(const Caller& caller) const;
 
@@ -123,6 +128,7 @@ class State {
   Alarms alarms_;
   ClusterVersion version_;
   TermHistory terms_;
+  v2::Tree v2_;
 };
 
 // The payloads of entries that apply() reads:

@@ -16,10 +16,11 @@ DISCOVERY, PROXY = "server/discovery", "server/proxy"
 BOLT, IMPORT = "server/bolt", "server/import"
 STATE, TLS, IDENTITY = "server/state", "server/tls", "server/identity"
 GATEWAY, TELEMETRY = "server/gateway", "server/telemetry"
-SERVER_MEMBER = "server/member"
+API_V2, SERVER_MEMBER = "server/api_v2", "server/member"
 # The real side of server/io. What must run in the simulator has the interfaces of server/io alone.
 REAL = "server/io/real"
-SERVER = [RAFT, MVCC, STATE, IO, REAL, TLS, NET, BOLT, STORAGE, PEER, IDENTITY, NODE, GATEWAY, TELEMETRY, API, SERVER_MEMBER]
+SERVER = [RAFT, MVCC, STATE, IO, REAL, TLS, NET, BOLT, STORAGE, PEER, IDENTITY, NODE, GATEWAY, TELEMETRY, API, API_V2,
+          SERVER_MEMBER]
 PLAN, CRD, KUBE, MEMBER = "operator/plan", "operator/crd", "operator/kube", "operator/member"
 PKI, CRON, LOCAL = "operator/pki", "operator/cron", "operator/local"
 # The entry point of fairlead-operator is above the library of its folder: it also starts the sub-command `local`.
@@ -46,7 +47,8 @@ LAYERS = {
     GATEWAY: [NET, IO, "proto"],
     TELEMETRY: [NODE, NET, TLS, IO, REAL, STATE, RAFT, MVCC, "proto"],
     API: [IMPORT, TELEMETRY, GATEWAY, NODE, IDENTITY, NET, TLS, IO, REAL, STATE, RAFT, MVCC, "proto"],
-    SERVER_MEMBER: [API, NODE, IDENTITY, NET, TLS, IO, STATE, MVCC],
+    API_V2: [NODE, IDENTITY, NET, IO, STATE, RAFT, MVCC],
+    SERVER_MEMBER: [API, API_V2, NODE, IDENTITY, NET, TLS, IO, STATE, MVCC],
     DISCOVERY: [NET, TLS, IO, REAL, "proto"],
     PROXY: [NET, TLS, IO, REAL, "proto"],
     "server/main": SERVER + [DISCOVERY, PROXY, IMPORT] + ["proto"],

@@ -1,0 +1,13 @@
+find_package(nlohmann_json REQUIRED)
+fairlead_library(fairlead_api_v2
+  SOURCES
+    api.cc
+    form.cc
+    json.cc
+    key_request.cc
+    keys.cc
+    path.cc
+    response.cc
+    watchers.cc
+  DEPS fairlead_base fairlead_net fairlead_node fairlead_identity nlohmann_json::nlohmann_json)
+fairlead_precompile(fairlead_api_v2 server/node/node.h server/api_v2/response.h)

@@ -1,0 +1,67 @@
+#include "server/api_v2/api.h"
+
+#include <utility>
+
+#include "server/api_v2/form.h"
+#include "server/api_v2/path.h"
+
+namespace fairlead::api_v2 {
+namespace {
+
+constexpr std::string_view kPrefix = "/v2/";
+
+// "keys" of /v2/keys/a. An encoded slash does not end a name here.
+std::string section_of(std::string_view raw) {
+  const size_t second = raw.find('/', 1);
+  if (second == std::string_view::npos) return {};
+  const Result<std::string> head = unescape(raw.substr(0, raw.find('/', second + 1)), false);
+  return head.is_ok() && head->starts_with(kPrefix) ? head->substr(kPrefix.size()) : std::string();
+}
+
+}  // namespace
+
+Api::Api(const io::World& world, node::Node& node, const Options& options, int bcrypt_cost)
+    : node_(node),
+      options_(options),
+      auth_(world, node, bcrypt_cost),
+      keys_(world, node, auth_),
+      members_(world, node, auth_),
+      stats_(world, node) {}
+
+bool Api::serve(const net::HttpRequest& request, net::HttpReplyPtr& reply) {
+  if (options_.enabled == false) return false;
+  if (!request.path.starts_with(kPrefix) && !clean_path(request.path).starts_with(kPrefix)) return false;
+  const Reply taken = std::move(reply);
+  const std::string_view raw = raw_path(request);
+  if (raw.find('%') != std::string_view::npos && !unescape(raw, false).is_ok())
+    taken->send(net::HttpResponse::text(400, "400 Bad Request"));
+  else if (std::optional<net::HttpResponse> redirect = redirect_if_unclean(request))
+    taken->send(*std::move(redirect));
+  else
+    route(request, section_of(raw), taken);
+  return true;
+}
+
+void Api::route(const net::HttpRequest& request, std::string_view section, Reply reply) {
+  if (const v2::Error error = why_closed(section))
+    return reply->send(with_cluster_id(key_error(error, 0), node_.cluster_id()));
+  if (section == "keys") return keys_.serve(request, std::move(reply));
+  if (section == "members" || section == "machines") return members_.serve(request, std::move(reply));
+  if (section == "stats") return stats_.serve(request, std::move(reply));
+  if (section == "auth") return auth_.serve(request, std::move(reply));
+  reply->send(plain_error(404, "404 page not found"));
+}
+
+v2::Error Api::why_closed(std::string_view section) const {
+  const state::State& state = node_.state();
+  // Nobody who has secured v3 expects a second, open door.
+  if (state.auth().enabled() && !options_.enabled && !auth_.enabled())
+    return {v2::ErrorCode::kUnauthorized,
+            "v3 authentication is on and v2 authentication is off: --enable-v2=true opens the v2 API"};
+  if ((section == "keys" || section == "auth") &&
+      state::is_fenced(state.alarms(), state.members(), state.feature_level(), node_.member_id()))
+    return {v2::ErrorCode::kRaftInternal, std::string(state::err_fenced().message())};
+  return {};
+}
+
+}  // namespace fairlead::api_v2

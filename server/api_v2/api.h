@@ -1,0 +1,37 @@
+// etcd's v2 HTTP API, at the level of etcd 3.5: it routes a request to keys, members, stats or auth.
+//
+// Threads: the loop. It must outlive the net::Server and die before the Node.
+#pragma once
+
+#include <string_view>
+
+#include "server/api_v2/auth.h"
+#include "server/api_v2/keys.h"
+#include "server/api_v2/members.h"
+#include "server/api_v2/options.h"
+#include "server/api_v2/stats.h"
+#include "server/net/http.h"
+#include "server/node/node.h"
+
+namespace fairlead::api_v2 {
+
+class Api {
+ public:
+  Api(const io::World& world, node::Node& node, const Options& options, int bcrypt_cost);
+
+  // Takes the reply if the request is one of the v2 API.
+  bool serve(const net::HttpRequest& request, net::HttpReplyPtr& reply);
+
+ private:
+  void route(const net::HttpRequest& request, std::string_view section, Reply reply);
+  v2::Error why_closed(std::string_view section) const;
+
+  node::Node& node_;
+  Options options_;
+  Auth auth_;
+  Keys keys_;
+  Members members_;
+  Stats stats_;
+};
+
+}  // namespace fairlead::api_v2

@@ -1,0 +1,39 @@
+// A request to /v2/keys, parsed and checked. Of several faults the same one is reported as in etcd.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "server/net/http.h"
+#include "server/state/v2_command.h"
+
+namespace fairlead::api_v2 {
+
+constexpr std::string_view kKeysPrefix = "/v2/keys";
+
+struct KeyRequest {
+  std::optional<state::v2::Method> method;  // none: GET or HEAD
+  std::string path;                         // in the tree
+  std::string value;
+  std::string prev_value;
+  uint64_t prev_index = 0;
+  uint64_t wait_index = 0;
+  std::optional<bool> prev_exist;
+  std::optional<uint64_t> ttl;  // seconds
+  bool dir = false;
+  bool recursive = false;
+  bool refresh = false;
+  bool wait = false;
+  bool stream = false;
+  bool quorum = false;
+  bool no_value_on_success = false;
+
+  // The request's path begins with kKeysPrefix.
+  state::v2::Error parse(const net::HttpRequest& request);
+  // Of a write. It holds views of this.
+  state::v2::Command command() const;
+};
+
+}  // namespace fairlead::api_v2

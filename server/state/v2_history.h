@@ -1,0 +1,47 @@
+// The last events of the v2 tree, one metadata record each, for waitIndex. Every change of the tree is one event with
+// the next index, so the history also tells the tree's index.
+//
+// Bounds: kHistoryEventsMax and kHistoryBytesMax. The newest event always stays.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <string_view>
+
+#include "base/status.h"
+#include "server/mvcc/side.h"
+#include "server/state/v2_record.h"
+
+namespace fairlead::state::v2 {
+
+constexpr size_t kHistoryEventsMax = 1000;  // as in etcd
+constexpr size_t kHistoryBytesMax = 32 << 20;
+// Of an empty tree. Clients take an index of 0 for "from now on", and would miss a first event.
+constexpr uint64_t kFirstIndex = 1;
+
+class History {
+ public:
+  Status load(const mvcc::SideTable& records);
+  // `record` is the event with the next index.
+  void add(mvcc::SideTable& records, std::string_view record, mvcc::SidePosition position);
+
+  uint64_t index() const { return index_; }
+  // A waitIndex below this has been cleared.
+  uint64_t start_index() const;
+  size_t size() const { return sizes_.size(); }
+  size_t bytes() const { return bytes_; }
+
+  // The first event at or after `from` that a watcher of `path` gets from history.
+  static std::optional<Event> find(const mvcc::SideTable& records, std::string_view path, bool recursive,
+                                   uint64_t from);
+
+ private:
+  uint64_t oldest() const { return index_ + 1 - sizes_.size(); }
+
+  uint64_t index_ = kFirstIndex;
+  std::deque<size_t> sizes_;  // of the records, oldest first
+  size_t bytes_ = 0;
+};
+
+}  // namespace fairlead::state::v2

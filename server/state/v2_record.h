@@ -1,0 +1,74 @@
+// Nodes and events of the v2 API, and their metadata records (docs/formats/v2.md).
+//
+// A path is absolute and clean, and begins with its namespace, as in etcd's store. Times are Unix nanoseconds.
+// The structs hold views of the bytes that they were decoded from.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace fairlead::state::v2 {
+
+// The namespaces: directories that always exist and have no record.
+constexpr std::string_view kKeysRoot = "/1";  // what clients see below /v2/keys
+constexpr std::string_view kAuthRoot = "/2";  // users and roles
+
+constexpr bool is_root(std::string_view path) { return path == kKeysRoot || path == kAuthRoot; }
+constexpr std::string_view parent_of(std::string_view path) { return path.substr(0, path.rfind('/')); }
+constexpr bool is_below(std::string_view path, std::string_view directory) {
+  return path.size() > directory.size() && path.starts_with(directory) && path[directory.size()] == '/';
+}
+// A root or below one, without an empty name, "." or "..".
+bool is_valid_path(std::string_view path);
+
+struct Node {
+  std::string_view path;
+  std::string_view value;  // of a file
+  bool dir = false;
+  int64_t expiration = 0;  // 0: never
+  uint64_t created_index = 0;
+  uint64_t modified_index = 0;
+};
+
+// The numbers are format.
+enum class Action : uint8_t {
+  kGet = 0,  // in no record
+  kSet = 1,
+  kCreate = 2,
+  kUpdate = 3,
+  kCompareAndSwap = 4,
+  kDelete = 5,
+  kCompareAndDelete = 6,
+  kExpire = 7,
+};
+constexpr size_t kActionCount = 8;
+std::string_view action_name(Action action);  // as in JSON
+constexpr bool removes(Action action) {
+  return action == Action::kDelete || action == Action::kCompareAndDelete || action == Action::kExpire;
+}
+
+struct Event {
+  Action action = Action::kGet;
+  bool refresh = false;  // no watcher sees it
+  int64_t time = 0;      // of its command
+  Node node;             // of a removal: without value and expiration
+  std::optional<Node> previous;
+
+  uint64_t index() const { return node.modified_index; }
+};
+
+// Records of kind kV2Node: the id is the path.
+std::string encode_node(const Node& node);
+std::optional<Node> decode_node(std::string_view path, std::string_view payload);
+
+// Records of kind kV2Event.
+std::string event_record_id(uint64_t index);
+std::string encode_event(const Event& event);
+std::optional<Event> decode_event(std::string_view payload);
+
+// A record of kind kV2Event that only an import writes: the tree's index while it has no events. Payload: a varint.
+constexpr std::string_view kIndexRecordId;
+
+}  // namespace fairlead::state::v2

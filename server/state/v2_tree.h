@@ -1,0 +1,77 @@
+// The tree of the v2 API: files and directories, their expirations, and the history of their changes.
+//
+// Each node is one metadata record of the keyspace, by its path. So checkpoints, snapshots and repair carry the tree
+// without knowing it, and its bytes are in memory once. Revisions, v3 watches and HashKV do not see it.
+//
+// A Node or Event that it returns is valid until the next apply(). Pure. Threads: one.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "base/ids.h"
+#include "base/status.h"
+#include "server/mvcc/keyspace.h"
+#include "server/state/v2_command.h"
+#include "server/state/v2_history.h"
+#include "server/state/v2_record.h"
+
+namespace fairlead::state::v2 {
+
+constexpr uint64_t kNodeOverheadBytes = 192;  // what the quota counts for a node beside its path and value
+constexpr size_t kExpiriesPerCommandMax = 100;
+
+class Tree {
+ public:
+  // Checks every record: they may come from a snapshot file. The keyspace must outlive the tree.
+  Status load(mvcc::Keyspace& keyspace);
+  // `entry` is the command's place in the log. A command that fails changes nothing.
+  void apply(const Command& command, Index entry, Outcome& out);
+
+  std::optional<Node> find(std::string_view path) const;
+  Error why_missing(std::string_view path) const;  // of a path that find() does not know
+  // The first child of `directory` whose path sorts after `after`, hidden or not. Empty `after`: the first of all.
+  std::optional<Node> next_child(std::string_view directory, std::string_view after) const;
+  std::optional<Event> find_event(std::string_view path, bool recursive, uint64_t from) const {
+    return History::find(keyspace_->side(), path, recursive, from);
+  }
+
+  uint64_t index() const { return history_.index(); }
+  const History& history() const { return history_; }
+  std::optional<int64_t> next_expiration() const;
+  uint64_t nodes() const { return nodes_; }
+  uint64_t bytes() const { return bytes_; }  // as the quota counts them
+  uint64_t hash() const;                     // of the nodes and the index
+
+ private:
+  Error put(const Command& command, Outcome& out);
+  Error set(const Command& command, Outcome& out);
+  Error create(const Command& command, std::string_view path, const std::optional<Node>& old, Outcome& out);
+  Error update(const Command& command, Outcome& out);
+  Error remove(const Command& command, Outcome& out);
+  void expire(const Command& command, Outcome& out);
+
+  Node deepest_ancestor(std::string_view path) const;
+  Error check_quota(const Command& command, uint64_t added, uint64_t freed) const;
+  void publish(const Event& event, Outcome& out);
+  void remove_subtree(const Command& command, const Node& top, Outcome& out);
+  void write_node(const Node& node);
+  void erase_node(std::string_view path);
+  void count(const Node& node, std::string_view payload);
+  void discount(std::string_view path);
+  mvcc::SidePosition next_position() { return {position_.applied, position_.n++}; }
+
+  mvcc::Keyspace* keyspace_ = nullptr;
+  History history_;
+  std::set<std::pair<int64_t, std::string>> expirations_;  // time and path
+  uint64_t nodes_ = 0;
+  uint64_t bytes_ = 0;
+  uint64_t node_hashes_ = 0;  // their sum, so that a change updates it
+  mvcc::SidePosition position_;
+};
+
+}  // namespace fairlead::state::v2
