@@ -41,7 +41,7 @@ fairlead_library(fairlead_node
 if(FAIRLEAD_TESTS OR FAIRLEAD_FUZZ)
   fairlead_library(node_test_cluster SOURCES cluster_for_test.cc DEPS peer_message_tap fairlead_node fairlead_io_sim)
 endif()
-fairlead_test(node_test SOURCES auth_test.cc checkpoint_policy_test.cc cluster_test.cc collaborators_test.cc distance_test.cc feature_level_test.cc node_test.cc repair_test.cc snapshot_install_test.cc space_test.cc stages_test.cc start_guard_test.cc DEPS node_test_cluster)
+fairlead_test(node_test SOURCES auth_test.cc checkpoint_policy_test.cc cluster_test.cc collaborators_test.cc distance_test.cc feature_level_test.cc node_test.cc repair_test.cc snapshot_install_test.cc space_test.cc stages_test.cc start_guard_test.cc v2_store_test.cc DEPS node_test_cluster)
 fairlead_test(autocompact_test SOURCES autocompact_test.cc DEPS fairlead_node fairlead_io_sim)
 fairlead_precompile(fairlead_node server/node/replica.h)
 fairlead_precompile(node_test gtest/gtest.h server/node/cluster_for_test.h)

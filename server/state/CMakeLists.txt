@@ -5,5 +5,5 @@ fairlead_library(fairlead_state
   DEPS fairlead_base fairlead_raft fairlead_mvcc OpenSSL::Crypto)
 fairlead_test(state_test
   SOURCES auth_test.cc member_change_test.cc membership_test.cc replacement_test.cc requests_test.cc state_test.cc
-    term_history_test.cc version_test.cc
+    term_history_test.cc v2_tree_test.cc version_test.cc
   DEPS fairlead_state)
