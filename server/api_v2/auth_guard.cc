@@ -1,0 +1,73 @@
+#include "server/api_v2/auth_guard.h"
+
+#include <utility>
+
+#include "base/text.h"
+
+namespace fairlead::api_v2 {
+
+Credentials Credentials::of(const net::HttpRequest& request) {
+  constexpr std::string_view kScheme = "basic ";
+  const std::string_view header = request.header("authorization");
+  if (header.empty())
+    return {request.peer_common_name.empty() ? Kind::kNone : Kind::kCertificate, request.peer_common_name, {}};
+  if (!equal_ignoring_case(header.substr(0, kScheme.size()), kScheme)) return {Kind::kMalformed, {}, {}};
+  const std::string pair = decode_base64(header.substr(kScheme.size())).value_or("");
+  const size_t colon = pair.find(':');
+  if (colon == std::string::npos) return {Kind::kMalformed, {}, {}};
+  return {Kind::kPassword, pair.substr(0, colon), pair.substr(colon + 1)};
+}
+
+void AuthGuard::check(Credentials credentials, Rule rule, Done done) {
+  decide(std::make_shared<Check>(
+      Check{std::move(credentials), std::move(rule), std::move(done), std::nullopt, false, false}));
+}
+
+// Runs again after each wait, so the decision is by the records as they are at its end.
+void AuthGuard::decide(const CheckRef& check) {
+  const v2::Tree& tree = node_.state().v2();
+  if (!auth_enabled(tree)) return check->done(std::string());
+  switch (check->credentials.kind) {
+    case Credentials::Kind::kNone:
+      return conclude(check, nullptr);
+    case Credentials::Kind::kPassword:
+      return decide_by_password(check);
+    case Credentials::Kind::kCertificate: {
+      const Result<User> user = find_user(tree, check->credentials.user);
+      if (user.is_ok()) return conclude(check, &*user);
+      return user.code() == Code::kNotFound ? conclude(check, nullptr) : refuse(check);
+    }
+    case Credentials::Kind::kMalformed:
+      return refuse(check);
+  }
+}
+
+void AuthGuard::decide_by_password(const CheckRef& check) {
+  const Credentials& given = check->credentials;
+  const Result<User> user = find_user(node_.state().v2(), given.user);
+  const std::string hash = user.is_ok() ? user->password : std::string();
+  const bool tried = check->tried_hash == hash;
+  const bool fits = tried ? check->fits : passwords_.remembers(given.user, hash, given.password);
+  if (fits && user.is_ok()) return conclude(check, &*user);
+  if (tried) return refuse(check);
+  passwords_.verify(given.user, hash, given.password, lifetime_.guard([this, check, hash](const Result<bool>& result) {
+    if (!result.is_ok()) return check->done(result.status());
+    check->tried_hash = hash;
+    check->fits = *result;
+    decide(check);
+  }));
+}
+
+void AuthGuard::conclude(const CheckRef& check, const User* user) {
+  if (!check->rule(user)) return refuse(check);
+  check->done(user == nullptr ? std::string() : user->name);
+}
+
+// Without a quorum the barrier fails, and this member's records decide.
+void AuthGuard::refuse(const CheckRef& check) {
+  if (std::exchange(check->caught_up, true))
+    return check->done(Status(Code::kUnauthenticated, "Insufficient credentials"));
+  node_.barrier().wait(lifetime_.guard([this, check](const Status&) { decide(check); }));
+}
+
+}  // namespace fairlead::api_v2

@@ -1,0 +1,20 @@
+// The bodies of GET /v2/auth/users and /v2/auth/roles. They hold no password. Functions of their arguments only.
+//
+// Errors: those of auth_rules.h, and kOutOfRange above kAuthListingBytesMax.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "server/api_v2/auth_rules.h"
+
+namespace fairlead::api_v2 {
+
+constexpr size_t kAuthListingBytesMax = 64 << 20;  // a role is repeated for each of its users
+
+Result<std::string> user_page(const v2::Tree& tree, std::string_view name);
+Result<std::string> users_page(const v2::Tree& tree);
+Result<std::string> role_page(const v2::Tree& tree, std::string_view name);
+Result<std::string> roles_page(const v2::Tree& tree);
+
+}  // namespace fairlead::api_v2

@@ -1,0 +1,46 @@
+// Reads users, roles and the switch from the tree, and says who may do what. Functions of their arguments only.
+//
+// A malformed record permits nothing. Errors: kNotFound in etcd's words, and kDataLoss for a malformed record.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/status.h"
+#include "server/api_v2/auth_records.h"
+#include "server/state/v2_tree.h"
+
+namespace fairlead::api_v2 {
+
+namespace v2 = state::v2;
+
+constexpr std::string_view kEnabledPath = "/2/enabled";
+constexpr std::string_view kUsersPath = "/2/users";
+constexpr std::string_view kRolesPath = "/2/roles";
+static_assert(v2::parent_of(kEnabledPath) == v2::kAuthRoot);
+
+constexpr std::string_view kRootName = "root";  // of a user and of a role
+constexpr std::string_view kGuestRole = "guest";
+
+// Nothing for a name that would address another node.
+std::optional<std::string> record_path(std::string_view directory, std::string_view name);
+
+// A malformed switch counts as on.
+bool auth_enabled(const v2::Tree& tree);
+Result<User> find_user(const v2::Tree& tree, std::string_view name);
+Result<Role> find_role(const v2::Tree& tree, std::string_view name);
+Role role_for_all_keys(std::string_view name);
+void attach_root_role(User& user);  // if the user is root
+
+struct KeyAccess {
+  std::string key;  // as the client names it
+  bool write = false;
+  bool recursive = false;
+};
+
+// A null user is a guest.
+bool may_access(const v2::Tree& tree, const User* user, const KeyAccess& access);
+bool has_root_role(const User* user);
+
+}  // namespace fairlead::api_v2

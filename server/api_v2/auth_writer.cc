@@ -1,0 +1,58 @@
+#include "server/api_v2/auth_writer.h"
+
+#include <utility>
+
+#include "server/node/errors.h"
+
+namespace fairlead::api_v2 {
+namespace {
+
+bool overtaken(const v2::Error& error) {
+  using enum v2::ErrorCode;
+  return error.code == kCompareFailed || error.code == kNodeExists || error.code == kKeyNotFound;
+}
+
+}  // namespace
+
+void AuthWriter::change(Planner planner, Done done) {
+  if (changes_.size() >= kAuthChangesMax) return done(node::err_too_many_requests());
+  changes_.push_back({std::move(planner), std::move(done), loop_.now() + node_.config().request_timeout()});
+  if (changes_.size() == 1) plan_next();
+}
+
+// Answers changes until one has something to write.
+void AuthWriter::plan_next() {
+  while (!changes_.empty()) {
+    const Change& change = changes_.front();
+    Result<AuthPlan> plan =
+        loop_.now() < change.deadline ? change.planner(node_.state().v2()) : Result<AuthPlan>(node::err_timeout());
+    if (plan.is_ok()) {
+      plan_ = *std::move(plan);
+      return write(0);
+    }
+    finish(plan);
+  }
+}
+
+void AuthWriter::write(size_t step) {
+  node_.v2().write(plan_.writes.at(step).command(),
+                   lifetime_.guard([this, step](const v2::Outcome& outcome) { on_written(step, outcome.error); }));
+}
+
+// What overtook a write was applied here before it, so the next plan sees it.
+void AuthWriter::on_written(size_t step, const v2::Error& error) {
+  if (!error && step + 1 < plan_.writes.size()) return write(step + 1);
+  if (!error)
+    finish(std::move(plan_));
+  else if (!overtaken(error))
+    finish(Status(Code::kAborted, error.cause));
+  plan_next();
+}
+
+// The change leaves the queue last: one that arrives meanwhile must not start a second round.
+void AuthWriter::finish(const Result<AuthPlan>& result) {
+  changes_.front().done(result);
+  changes_.pop_front();
+}
+
+}  // namespace fairlead::api_v2

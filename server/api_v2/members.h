@@ -1,0 +1,36 @@
+// /v2/members and /v2/machines (docs/v2-members.md). Changes follow the same rules as those of the v3 API.
+//
+// Threads: the loop. No callback runs after it is destroyed.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "base/lifetime.h"
+#include "server/api_v2/auth.h"
+#include "server/api_v2/response.h"
+#include "server/node/node.h"
+
+namespace fairlead::api_v2 {
+
+class Members {
+ public:
+  Members(const io::World& world, node::Node& node, Auth& auth) : log_(*world.log), node_(node), auth_(auth) {}
+
+  void serve(const net::HttpRequest& request, Reply reply);
+
+ private:
+  void serve_machines(const net::HttpRequest& request, net::HttpReply& reply) const;
+  net::HttpResponse get(std::string_view name) const;
+  void change(const net::HttpRequest& request, const std::string& user, const Reply& reply);
+  void audit(const state::MemberChange& change, const std::string& user, const std::string& address) const;
+  net::HttpResponse failure(const state::MemberChange& change, const Status& status) const;
+  void send(net::HttpReply& reply, net::HttpResponse response) const;
+
+  io::Logger& log_;
+  node::Node& node_;
+  Auth& auth_;
+  Lifetime lifetime_;
+};
+
+}  // namespace fairlead::api_v2

@@ -1,0 +1,72 @@
+// /v2/stats/self, /v2/stats/leader and /v2/stats/store. docs/v2-members.md says what each figure measures.
+//
+// It has no timer: it looks at Raft and the transport in turns of the loop that happen anyway.
+// Threads: the loop.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "server/api_v2/response.h"
+#include "server/node/node.h"
+
+namespace fairlead::api_v2 {
+
+// As Go's Duration.String(), for a duration that is not negative.
+std::string format_duration(io::Nanos duration);
+
+class Stats {
+ public:
+  Stats(const io::World& world, node::Node& node);
+  ~Stats();
+  Stats(const Stats&) = delete;
+  Stats& operator=(const Stats&) = delete;
+
+  void serve(const net::HttpRequest& request, Reply reply);
+
+ private:
+  struct Flow {
+    uint64_t entries = 0;
+    uint64_t bytes = 0;
+  };
+  struct Traffic {
+    io::Nanos at = 0;
+    Flow received;
+    Flow sent;
+  };
+  // Of the pings to one peer, in milliseconds.
+  struct Latency {
+    uint64_t count = 0;
+    double sum = 0;
+    double sum_of_squares = 0;
+    double current = 0;
+    double minimum = 0;
+    double maximum = 0;
+
+    void advance(const peer::PeerStats& peer);
+    std::string json() const;
+  };
+
+  void observe();
+  void measure();
+  std::string self_json() const;
+  std::string flow_json(std::string_view direction, const Flow& now, const Flow& before) const;
+  std::string leader_json() const;
+  std::string store_json() const;
+
+  io::Loop& loop_;
+  node::Node& node_;
+  int64_t start_time_;  // Unix nanoseconds
+  MemberId leader_;
+  int64_t leader_start_time_;
+  io::Nanos leader_since_;  // loop time
+  Index last_index_;
+  Traffic total_;  // its bytes as of the last measure()
+  Traffic newer_;  // rates are those since older_
+  Traffic older_;
+  std::map<MemberId, Latency> latencies_;
+  uint64_t hook_;
+};
+
+}  // namespace fairlead::api_v2
