@@ -37,7 +37,11 @@ module() {
       module_names=(etcd etcdctl etcdutl)
       module_packages=(go.etcd.io/etcd/server/v3 go.etcd.io/etcd/etcdctl/v3 go.etcd.io/etcd/etcdutl/v3)
       ;;
-    etcd35 | etcd36)
+    etcd35)
+      module_names=(etcd etcdctl)
+      module_packages=(go.etcd.io/etcd/server/v3 go.etcd.io/etcd/etcdctl/v3)
+      ;;
+    etcd36)
       module_names=(etcd)
       module_packages=(go.etcd.io/etcd/server/v3)
       ;;

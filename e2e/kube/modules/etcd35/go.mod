@@ -1,9 +1,21 @@
-// The etcd of release 3.5, whose data directories are taken over; see ../README.md.
+// etcd and etcdctl of release 3.5: its data directories are taken over, and it is the reference of the v2 API; see ../README.md.
 module fairlead.io/e2e/etcd35
 
 go 1.26.0
 
 require go.etcd.io/etcd/server/v3 v3.5.33
+
+require (
+	github.com/bgentry/speakeasy v0.1.0 // indirect
+	github.com/cpuguy83/go-md2man/v2 v2.0.0 // indirect
+	github.com/mattn/go-runewidth v0.0.9 // indirect
+	github.com/olekukonko/tablewriter v0.0.5 // indirect
+	github.com/russross/blackfriday/v2 v2.0.1 // indirect
+	github.com/shurcooL/sanitized_anchor_name v1.0.0 // indirect
+	github.com/urfave/cli v1.22.4 // indirect
+	go.etcd.io/etcd/etcdutl/v3 v3.5.33 // indirect
+	gopkg.in/cheggaaa/pb.v1 v1.0.28 // indirect
+)
 
 require (
 	github.com/beorn7/perks v1.0.1 // indirect
@@ -46,6 +58,7 @@ require (
 	go.etcd.io/etcd/client/pkg/v3 v3.5.33 // indirect
 	go.etcd.io/etcd/client/v2 v2.305.33 // indirect
 	go.etcd.io/etcd/client/v3 v3.5.33 // indirect
+	go.etcd.io/etcd/etcdctl/v3 v3.5.33
 	go.etcd.io/etcd/pkg/v3 v3.5.33 // indirect
 	go.etcd.io/etcd/raft/v3 v3.5.33 // indirect
 	go.opentelemetry.io/auto/sdk v1.2.1 // indirect
