@@ -1,0 +1,157 @@
+#include "server/api_v2/auth.h"
+
+#include <gtest/gtest.h>
+
+#include "base/text.h"
+#include "server/net/websocket.h"
+#include "server/node/cluster_for_test.h"
+
+namespace fairlead::api_v2 {
+namespace {
+
+class Answer final : public net::HttpReply {
+ public:
+  void send(net::HttpResponse response) override { status = response.status; }
+  void send_head(net::HttpResponse) override { ADD_FAILURE(); }
+  void send_chunk(Bytes) override { ADD_FAILURE(); }
+  void end() override { ADD_FAILURE(); }
+  size_t queued_bytes() const override { return 0; }
+  bool alive() const override { return status == 0; }
+  void on_gone(std::function<void()>) override {}
+  std::unique_ptr<net::WebSocket> upgrade(const net::HttpRequest&, const net::HttpHeaders&) override { return nullptr; }
+
+  int status = 0;
+};
+
+class CountedWorkers final : public io::Workers {
+ public:
+  void run(std::function<void()> work, std::function<void()> done) override {
+    ++jobs;
+    inner->run(std::move(work), std::move(done));
+  }
+
+  io::Workers* inner = nullptr;
+  size_t jobs = 0;
+};
+
+class V2Auth : public ::testing::Test {
+ protected:
+  void SetUp() override {
+    cluster_.form();
+    world_ = cluster_.io(0);
+    workers_.inner = std::exchange(world_.workers, &workers_);
+    password_ = hex(world_.random->next());
+    auth_.emplace(world_, cluster_.node(0), identity::kBcryptCostMin);
+  }
+
+  net::HttpRequest request(const std::string& method, const std::string& path, const std::string& body = {}) const {
+    net::HttpRequest out;
+    out.method = method;
+    out.path = path;
+    out.body = body;
+    out.headers.emplace_back("authorization", "Basic " + base64("root:" + password_));
+    return out;
+  }
+  std::shared_ptr<Answer> send(const net::HttpRequest& sent) {
+    auto answer = std::make_shared<Answer>();
+    auth_->serve(sent, answer);
+    return answer;
+  }
+  int call(const net::HttpRequest& sent) {
+    std::shared_ptr<Answer> answer;
+    cluster_.in_turn(0, [&](node::Node&) { answer = send(sent); });
+    EXPECT_TRUE(cluster_.wait([&] { return answer->status != 0; }));
+    return answer->status;
+  }
+  net::HttpRequest put_root(const std::string& password) const {
+    return request("PUT", "/v2/auth/users/root", user_json({"root", password, {}, {}, {}}));
+  }
+  void enable() {
+    ASSERT_EQ(call(put_root(password_)), 201);
+    ASSERT_EQ(call(request("PUT", "/v2/auth/enable")), 200);
+  }
+  // How many of them were permitted.
+  size_t check_at_once(size_t count) {
+    size_t answered = 0, permitted = 0;
+    cluster_.in_turn(0, [&](node::Node&) {
+      for (size_t i = 0; i < count; ++i)
+        auth_->check_key(request("GET", "/v2/keys/k"), "/k", false, [&](bool yes) { ++answered, permitted += yes; });
+    });
+    EXPECT_TRUE(cluster_.wait([&] { return answered == count; }));
+    return permitted;
+  }
+
+  node::TestCluster cluster_{3};
+  CountedWorkers workers_;
+  io::World world_;
+  std::string password_;
+  std::optional<Auth> auth_;
+};
+
+TEST_F(V2Auth, BcryptRunsOnceForAPasswordUntilItChanges) {
+  enable();
+  workers_.jobs = 0;
+  EXPECT_EQ(check_at_once(1000), 1000U);
+  EXPECT_EQ(check_at_once(10), 10U);
+  EXPECT_EQ(workers_.jobs, 1U);
+  ASSERT_EQ(call(put_root(password_ + "2")), 200);
+  workers_.jobs = 0;
+  EXPECT_EQ(check_at_once(1), 0U);
+  EXPECT_EQ(workers_.jobs, 1U) << "not again behind the barrier";
+}
+
+TEST_F(V2Auth, TheOldestVerifiedPasswordIsForgotten) {
+  VerifiedPasswords passwords(world_, identity::kBcryptCostMin, 2);
+  std::vector<std::string> hashes;
+  for (size_t i = 0; i < 3; ++i) {
+    bool verified = false;
+    cluster_.in_turn(0, [&](node::Node&) {
+      passwords.bcrypt().hash(password_, [&](const Result<std::string>& hash) {
+        hashes.push_back(*hash);
+        passwords.verify("u", *hash, password_, [&](const Result<bool>& fits) { verified = *fits; });
+      });
+    });
+    ASSERT_TRUE(cluster_.wait([&] { return verified; }));
+    EXPECT_EQ(passwords.remembers("u", hashes.front(), password_), i < 2);
+  }
+  EXPECT_TRUE(passwords.remembers("u", hashes[1], password_));
+  EXPECT_FALSE(passwords.remembers("u", hashes[1], password_ + "x"));
+}
+
+TEST_F(V2Auth, WaitingChangesAreBounded) {
+  std::vector<std::shared_ptr<Answer>> answers;
+  cluster_.in_turn(0, [&](node::Node&) {
+    for (size_t i = 0; i <= kAuthChangesMax; ++i) {
+      const std::string name = std::to_string(i);
+      answers.push_back(send(request("PUT", "/v2/auth/roles/" + name, role_json(role_for_all_keys(name)))));
+    }
+  });
+  ASSERT_TRUE(cluster_.wait([&] { return answers[kAuthChangesMax - 1]->status != 0; }));
+  for (size_t i = 0; i <= kAuthChangesMax; ++i) EXPECT_EQ(answers[i]->status, i < kAuthChangesMax ? 201 : 429) << i;
+}
+
+TEST_F(V2Auth, WithoutAQuorumKeysAreCheckedAndNothingChanges) {
+  enable();
+  cluster_.isolate(0, true);
+  EXPECT_EQ(check_at_once(1), 1U);
+  EXPECT_EQ(call(request("DELETE", "/v2/auth/enable")), 500);
+  password_ += "x";
+  EXPECT_EQ(check_at_once(1), 0U);
+}
+
+TEST_F(V2Auth, NoCallbackRunsAfterItsEnd) {
+  enable();
+  std::shared_ptr<Answer> at_barrier, at_bcrypt;
+  cluster_.in_turn(0, [&](node::Node&) {
+    at_barrier = send(request("DELETE", "/v2/auth/enable"));
+    password_ += "x";
+    at_bcrypt = send(request("GET", "/v2/auth/users"));
+    auth_.reset();
+  });
+  cluster_.run_for(10 * io::kSecond);
+  EXPECT_EQ(at_barrier->status, 0);
+  EXPECT_EQ(at_bcrypt->status, 0);
+}
+
+}  // namespace
+}  // namespace fairlead::api_v2
