@@ -240,6 +240,9 @@ Status restore_any(Context& c, const RestoreArgs& args) {
           args.snapshot_path.c_str(), args.data_dir.c_str(), static_cast<long long>(report.revision),
           static_cast<unsigned long long>(report.records), static_cast<unsigned long long>(report.leases),
           static_cast<unsigned long long>(report.users), static_cast<unsigned long long>(report.roles));
+  if (report.v2_index > 0)
+    fprintf(stderr, "v2 tree: index %llu, %llu nodes\n", static_cast<unsigned long long>(report.v2_index),
+            static_cast<unsigned long long>(report.v2_nodes));
   return {};
 }
 

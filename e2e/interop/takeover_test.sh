@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# takeover_test.sh: our server on the data directories of real etcds of 3.5, 3.6 and 3.7 that were killed: their log is ahead of
-# their database. Keys of the v2 API are not lost without a word. Snapshots of these and of 3.4 are restored.
+# takeover_test.sh: our server on the data directories of real etcds of 3.4 to 3.7 that were killed: their log is ahead of
+# their database. Their snapshots are restored. v2_data_test.sh has the v2 store.
 # Needs FAIRLEAD_BIN (folder with fairlead and fairleadctl) and ETCD_BIN (folder with etcd and etcdctl); builds the older etcds.
 # One line a case; the last line is "N passed, N failed".
 set -euo pipefail
@@ -9,18 +9,10 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 . "$root/tools/dev/go.sh"
 . "$root/e2e/interop/servers.sh"
 . "$root/e2e/interop/history.sh"
+. "$root/e2e/interop/older_etcds.sh"
 
 server=$FAIRLEAD_BIN/fairlead
 etcdctl=$ETCD_BIN/etcdctl
-go_programs etcd35 etcd36
-# Unpacked, not installed: the package would add a service on port 2379.
-debian_etcd=$cache_dir/debian-etcd-server
-if [ ! -x "$debian_etcd/usr/bin/etcd" ]; then
-  mkdir -p "$debian_etcd"
-  (cd "$debian_etcd" && quietly "Debian's etcd 3.4 (once)" "$log_dir/debian-etcd.log" apt-get download etcd-server &&
-    dpkg-deb -x etcd-server_*.deb .) || fail "Debian's etcd-server cannot be had" "apt-get update"
-fi
-declare -A etcds=([3.4]=$debian_etcd/usr/bin/etcd [3.5]=$(module_dir etcd35)/etcd [3.6]=$(module_dir etcd36)/etcd [3.7]=$ETCD_BIN/etcd)
 work=$(mktemp -d "${TMPDIR:-/tmp}/fairlead-takeover.XXXXXX")
 trap 'stop_all; [ -n "${FAIRLEAD_KEEP:-}" ] || rm -rf "$work"' EXIT
 client_port=$(free_port) peer_port=$(free_port)
@@ -54,6 +46,10 @@ kill_one() {
   wait "$last_pid" 2>/dev/null || true
 }
 
+look_at() { # VERSION: 3.4 has no AuthStatus
+  if [ "$1" = 3.4 ]; then { look || true; } | sed '/^Auth/d'; else look; fi
+}
+
 killed_is_taken_over() { # VERSION
   local label=killed-$1
   start_one "$label" "${etcds[$1]}"
@@ -66,14 +62,14 @@ killed_is_taken_over() { # VERSION
   $ctl auth enable
   $ctl --user root:secret put in-the-name-of root
   $ctl --user root:secret auth disable
-  look >"$work/look.$label"
+  look_at "$1" >"$work/look.$label"
   $ctl member list >"$work/members.$label"
   $ctl endpoint hashkv | cut -d, -f2 >"$work/hash.$label"
   kill_one
   start_one "$label" "$server"
   in_log "$work/$label.log" '"msg":"imported'
   grep -o '"msg":"imported[^}]*' "$work/$label.log"
-  look | diff "$work/look.$label" -
+  look_at "$1" | diff "$work/look.$label" -
   $ctl member list | diff "$work/members.$label" -
   $ctl endpoint hashkv | cut -d, -f2 | diff "$work/hash.$label" -
   [ "$($ctl get before --print-value-only)" = stop ]
@@ -130,35 +126,12 @@ three_killed_under_load() { # VERSION: all at once; every put that was answered 
   for i in 1 2 3; do "$etcdctl" --endpoints "http://127.0.0.1:${clients[i]}" endpoint hashkv | cut -d, -f2; done | sort -u | wc -l | has_line -x 1
 }
 
-v2() { curl -sf "$url/v2/keys/$1" "${@:2}"; }
 refused() { # TEXT [FLAG...]: the server does not start on the directory, and says so
   local text=$1
-  if timeout 20 "$server" --name one --data-dir "$work/v2.data" --listen-client-urls "$url" --advertise-client-urls "$url" \
+  if timeout 20 "$server" --name one --data-dir "$work/twice.data" --listen-client-urls "$url" --advertise-client-urls "$url" \
     --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" --initial-cluster "one=$peer" "${@:2}" >"$work/refused.log" 2>&1; then return 1; fi
   cat "$work/refused.log"
   grep -qF -- "$text" "$work/refused.log"
-}
-v2_keys_are_not_lost_in_silence() {
-  start_one v2 "${etcds[3.5]}" --enable-v2 --snapshot-count=20
-  $ctl put greeting hello
-  v2 shop/colour -X PUT -d value=green
-  v2 shop/size -X PUT -d value=7
-  for i in $(seq 60); do v2 other -X PUT -d value="$i"; done >/dev/null # into the snapshot file, and beyond it
-  wait_for 60 "a snapshot file" sh -c "ls '$work'/v2.data/member/snap/*.snap"
-  v2 other -X DELETE
-  v2 late -X PUT -d value=1
-  stop_server "$last_pid" TERM || true
-  refused "3 keys of the v2 API, the first of them /late"
-  [ ! -e "$work/v2.data/manifest" ]
-  # The way out that the message names: with the older etcd they are still there.
-  start_one v2 "${etcds[3.5]}" --enable-v2
-  v2 shop/colour | grep green
-  v2 "shop?recursive=true" -X DELETE
-  stop_server "$last_pid" TERM || true
-  refused "1 key of the v2 API: /late"
-  start_one v2 "$server" --fairlead-drop-v2-keys
-  in_log "$work/v2.log" '"level":"warn".*keys of the v2 API'
-  [ "$($ctl get greeting --print-value-only)" = hello ]
 }
 
 # There and back, and there again: what etcd was told in between is nowhere else.
@@ -173,20 +146,18 @@ etcd_that_ran_again_is_noticed() {
   [ "$($ctl get greeting --print-value-only)" = first ]
   $ctl put greeting third
   stop_server "$last_pid" TERM || true
-  ln -s twice.data "$work/v2.data"
   refused "etcd has run on"
   find "$work/twice.data" -mindepth 1 -maxdepth 1 ! -name member -exec rm -r {} +
   start_one twice "$server"
   [ "$($ctl get greeting --print-value-only)" = third ]
   stop_server "$last_pid" TERM
-  rm "$work/v2.data"
 }
 
 check "an etcd that ran again" etcd_that_ran_again_is_noticed
+check "etcd 3.4, killed" killed_is_taken_over 3.4
 for version in 3.5 3.6 3.7; do
   check "etcd $version, killed" killed_is_taken_over "$version"
   check "three members of etcd $version, killed under load" three_killed_under_load "$version"
 done
 for version in 3.4 3.5 3.6 3.7; do check "a snapshot of etcd $version" snapshot_is_restored "$version"; done
-check "keys of the v2 API" v2_keys_are_not_lost_in_silence
 print_score

@@ -21,6 +21,7 @@ namespace fairlead::bolt {
 
 constexpr std::string_view kKeyBucket = "key";
 constexpr std::string_view kFairleadBucket = "fairlead";
+constexpr std::string_view kV2Bucket = "fairlead_v2";  // lies between `fairlead` and `key`
 
 // ---- the bucket `key`
 
@@ -87,11 +88,12 @@ struct EtcdState {
   bool operator==(const EtcdState&) const = default;
 };
 
-// The buckets in front of `key`, and those behind it. Between the two calls the caller writes the bucket `key`.
+// The buckets in front of `key`, and those behind it. Between the two calls the caller writes the bucket `key`,
+// and before it kV2Bucket if there is one.
 void write_buckets_before_key(Writer& writer, const EtcdState& state);
 void write_buckets_after_key(Writer& writer, const EtcdState& state);
 
-// All but the bucket `key`. Unknown buckets and unknown keys of `meta` and `cluster` are left aside, as etcd does.
+// All but `key` and kV2Bucket. Unknown buckets and unknown keys of `meta` and `cluster` are left aside, as etcd does.
 Result<EtcdState> read_state(const Reader& reader);
 // The bucket `meta` alone.
 Result<EtcdState> read_meta_bucket(const Reader& reader);

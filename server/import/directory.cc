@@ -4,7 +4,9 @@
 
 #include "base/codec.h"
 #include "base/crc32c.h"
+#include "server/import/v2_bucket.h"
 #include "server/state/alarm.h"
+#include "server/state/feature_level.h"
 #include "server/state/version.h"
 #include "server/storage/log_format.h"
 
@@ -15,7 +17,6 @@ constexpr uint64_t kSegmentBytesMax = 64 << 20;
 constexpr size_t kDanglingMax = 1'000'000;
 constexpr uint64_t kLogSegment = 1;  // number of the log's first segment
 constexpr uint64_t kLogBatch = 1;
-constexpr std::string_view kFormat = "1";  // of the bucket `fairlead`
 
 std::string id_bytes(int64_t id) {
   std::string out(8, '\0');
@@ -31,6 +32,22 @@ Status bad_key(std::string_view key, std::string_view what) {
 
 }  // namespace
 
+Identity lone_identity(io::Random& random) {
+  Identity out;
+  out.cluster = ClusterId{random.next() | 1};
+  out.member = MemberId{random.next() | 1};
+  state::Member& member = out.members[out.member];
+  member.id = out.member;
+  member.name = "default";
+  member.peer_urls = {"http://localhost:2380"};
+  out.config.voters = {out.member};
+  // A start compares the IDs with its --initial-cluster-token unless the members have changed since the bootstrap.
+  out.removed = {MemberId{out.member.value ^ 2}};
+  out.applied = Index{1};
+  out.applied_term = out.term = Term{1};
+  return out;
+}
+
 Status check_versions(const bolt::EtcdState& state) {
   for (const std::string* version : {&state.cluster_version, &state.storage_version}) {
     if (version->empty()) continue;
@@ -41,16 +58,18 @@ Status check_versions(const bolt::EtcdState& state) {
                                  state::to_short(state::kOwnLevel));
   }
   auto format = state.fairlead.find("format");
-  if (format != state.fairlead.end() && format->second != kFormat)
+  if (format != state.fairlead.end() && format->second != kFormatPlain && format->second != kFormatWithV2)
     return failed_precondition("the database was made by a later version of Fairlead: format " + format->second);
   return {};
 }
 
-DirectoryWriter::DirectoryWriter(const io::World& world, std::string dir, const bolt::Reader& from, std::string log_dir)
+DirectoryWriter::DirectoryWriter(const io::World& world, std::string dir, const bolt::Reader* from,
+                                 const std::optional<V2Records>& v2, std::string log_dir)
     : world_(world),
       dir_(std::move(dir)),
       log_dir_(log_dir.empty() ? dir_ + "/log" : std::move(log_dir)),
-      from_(from) {}
+      from_(from),
+      v2_(v2 && !v2->empty() ? &*v2 : nullptr) {}
 
 Result<Report> DirectoryWriter::write(const Identity& identity, const bolt::EtcdState& state, uint64_t bump,
                                       int64_t min_revision) {
@@ -72,6 +91,7 @@ Result<Report> DirectoryWriter::write(const Identity& identity, const bolt::Etcd
   }
 
   storage::Manifest m;
+  m.shared.feature_level = v2_ != nullptr ? state::kLevelV2 : state::kLevelFirst;
   m.shared.applied = identity.applied;
   m.shared.applied_term = identity.applied_term;
   m.shared.config = state::encode_cluster_config(identity.config, identity.members, identity.removed);
@@ -96,7 +116,8 @@ Status DirectoryWriter::write_keys() {
   report_.records = 0;
   last_ = {};
   dangling_.clear();
-  RETURN_IF_ERROR(from_.for_each(bolt::kKeyBucket, [this](auto key, auto value) { return write_key(key, value); }));
+  if (from_ == nullptr) return {};
+  RETURN_IF_ERROR(from_->for_each(bolt::kKeyBucket, [this](auto key, auto value) { return write_key(key, value); }));
   return close_segment();
 }
 
@@ -176,6 +197,11 @@ Status DirectoryWriter::write_side(const bolt::EtcdState& state, Index applied) 
     if (alarm.type == 0) continue;
     std::string id = state::alarm_record_id({MemberId{alarm.member}, static_cast<state::AlarmType>(alarm.type)});
     RETURN_IF_ERROR(add(mvcc::SideKind::kAlarm, id, ""));
+  }
+  if (v2_ != nullptr) {
+    RETURN_IF_ERROR(for_each_v2_record(v2_->table(), add));
+    report_.v2_nodes = v2_->tree().nodes();
+    report_.v2_index = v2_->tree().index();
   }
   return close_segment();
 }

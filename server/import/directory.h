@@ -4,12 +4,14 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 
 #include "base/ids.h"
 #include "server/bolt/etcd.h"
 #include "server/import/import.h"
+#include "server/import/v2_records.h"
 #include "server/state/membership.h"
 #include "server/storage/manifest.h"
 #include "server/storage/segment_writer.h"
@@ -30,13 +32,17 @@ struct Identity {
   std::vector<raft::Entry> rest;  // of the log, behind `applied`
 };
 
+// The only member of a new cluster, as a backup has it. Its peer URL is the default one.
+Identity lone_identity(io::Random& random);
+
 // What a later version made is not for this one to read.
 Status check_versions(const bolt::EtcdState& state);
 
 class DirectoryWriter {
  public:
-  // log_dir: empty: dir/log.
-  DirectoryWriter(const io::World& world, std::string dir, const bolt::Reader& from, std::string log_dir = {});
+  // `from`: null: no keys. With a v2 tree the directory begins at the feature level kLevelV2. log_dir: empty: dir/log.
+  DirectoryWriter(const io::World& world, std::string dir, const bolt::Reader* from, const std::optional<V2Records>& v2,
+                  std::string log_dir = {});
 
   // `bump`: so much is added to the revision, and everything below is compacted; 0: nothing of that.
   // A bump ends at `min_revision` at least.
@@ -55,7 +61,8 @@ class DirectoryWriter {
   io::World world_;
   std::string dir_;
   std::string log_dir_;
-  const bolt::Reader& from_;
+  const bolt::Reader* from_;
+  const V2Records* v2_;  // null: none
   Report report_;
   std::set<int64_t> leases_;
   std::map<std::string, mvcc::Position, std::less<>> dangling_;  // newest record of a key: its lease is not there

@@ -3,12 +3,10 @@
 #include <algorithm>
 #include <charconv>
 #include <functional>
-#include <map>
-
-#include <nlohmann/json.hpp>
 
 #include "base/text.h"
 #include "server/bolt/proto_wire.h"
+#include "server/import/fields.h"
 #include "server/mvcc/lease.h"
 #include "server/mvcc/proto_decode.h"
 #include "server/state/alarm.h"
@@ -25,36 +23,6 @@ using ChangeKind = state::ChangeKind;
 
 constexpr MemberId kNobody;   // no member proposed it in our numbers of requests
 constexpr uint8_t kUser = 1;  // of kEntryAs: in a user's name
-
-// A message by the numbers of its fields; the last one counts.
-struct Message {
-  explicit Message(std::string_view in) {
-    bolt::ProtoReader reader(in);
-    for (bolt::ProtoField f; reader.next(f);) fields[f.number] = f;
-    whole = reader.ok();
-  }
-  uint64_t number(uint32_t field) const {
-    auto it = fields.find(field);
-    return it == fields.end() || it->second.lengthed ? 0 : it->second.varint;
-  }
-  int64_t integer(uint32_t field) const { return static_cast<int64_t>(number(field)); }
-  std::string_view bytes(uint32_t field) const {
-    auto it = fields.find(field);
-    return it == fields.end() || !it->second.lengthed ? std::string_view() : it->second.bytes;
-  }
-  std::string text(uint32_t field) const { return std::string(bytes(field)); }
-
-  std::map<uint32_t, bolt::ProtoField> fields;
-  bool whole = false;
-};
-
-std::vector<std::string> strings_of(const nlohmann::json& object, const char* key) {
-  std::vector<std::string> out;
-  if (auto it = object.find(key); it != object.end() && it->is_array())
-    for (const nlohmann::json& one : *it)
-      if (one.is_string()) out.push_back(one.get<std::string>());
-  return out;
-}
 
 // Who asked, and at which revision of the users.
 struct Asker {
@@ -167,6 +135,24 @@ std::string version_of(std::string version) {
 
 }  // namespace
 
+bool only_reads(const WalEntry& entry) {
+  if (entry.type != 0) return false;
+  const bool lists_alarms =
+      entry.request == kAlarmRequest && Message(Message(entry.data).bytes(kAlarmRequest)).number(1) == 0;
+  return lists_alarms || leaves_nothing(entry.request);
+}
+
+raft::Entry v2_command_entry(const WalEntry& entry, std::string_view command) {
+  raft::Entry out;
+  out.term = Term(entry.term);
+  out.index = Index(entry.index);
+  std::string data;
+  state::append_envelope(data, state::kEntryV2, kNobody, entry.index);
+  data.append(command);
+  out.data = Bytes::take(std::move(data));
+  return out;
+}
+
 EntryConverter::EntryConverter(state::MemberMap members, std::vector<MemberId> removed, int64_t lease_ttl_min)
     : members_(std::move(members)), removed_(std::move(removed)), lease_ttl_min_(lease_ttl_min) {}
 
@@ -182,7 +168,8 @@ Result<raft::Entry> EntryConverter::convert(const WalEntry& entry) {
     return failed_precondition("entry " + std::to_string(entry.index) + " (" + wal_entry_name(entry) +
                                ") of the log is not in the database yet, and cannot be taken over" +
                                (why.message().empty() ? "" : " (" + std::string(why.message()) + ")") +
-                               ": start etcd on this directory once more and stop it in order, then try again");
+                               ": start etcd on this directory once more (3.4: with --snapshot-count=1) and stop "
+                               "it in order, then try again");
   };
   if (entry.type != 0) {
     Result<raft::Entry> change = convert_members(entry);
@@ -199,7 +186,7 @@ Result<raft::Entry> EntryConverter::convert(const WalEntry& entry) {
 Result<EntryConverter::Payload> EntryConverter::convert_request(const WalEntry& entry) {
   Message request(entry.data), header(request.bytes(100));
   if (!request.whole || entry.request == 0) return data_loss("it cannot be read");
-  if (leaves_nothing(entry.request)) return Payload{state::kEntryProbe, ""};
+  if (only_reads(entry)) return Payload{state::kEntryProbe, ""};
   const Asker asker{header.text(2), header.number(3)};
   const std::string_view bytes = request.bytes(entry.request);
   const Message m(bytes);
@@ -227,9 +214,8 @@ Result<EntryConverter::Payload> EntryConverter::convert_request(const WalEntry& 
     case 11:
       command = lease_checkpoint_of(bytes);
       break;
-    case 10: {
-      const auto action = m.number(1);  // 0: only asks for them
-      if (action == 0) return Payload{state::kEntryProbe, ""};
+    case kAlarmRequest: {
+      const auto action = m.number(1);
       state::Alarm alarm{MemberId(m.number(2)), static_cast<state::AlarmType>(m.number(3))};
       return Payload{state::kEntryAlarm, state::encode_alarm({static_cast<state::AlarmAction>(action), alarm})};
     }
@@ -257,7 +243,7 @@ Result<EntryConverter::Payload> EntryConverter::convert_request(const WalEntry& 
   return Payload{state::kEntryAs, std::string(1, static_cast<char>(kUser)) + asker.prefix() + *command};
 }
 
-// Up to 3.5 members say so who they are, and the leader which version the cluster has. Users' keys are not ours.
+// Up to 3.5 members say so who they are, and the leader which version the cluster has. The rest is the replay's.
 EntryConverter::Payload EntryConverter::convert_v2(const WalEntry& entry) {
   constexpr std::string_view kMembers = "/0/members/", kAttributes = "/attributes";
   V2Request request = parse_v2_request(entry.data);

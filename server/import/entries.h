@@ -15,6 +15,12 @@
 
 namespace fairlead::import {
 
+// A request of the v3 API that only reads, or logs in.
+bool only_reads(const WalEntry& entry);
+
+// What a v2 request does depends on etcd's store: V2Replay makes the command, and the converter an entry without effect.
+raft::Entry v2_command_entry(const WalEntry& entry, std::string_view command);
+
 class EntryConverter {
  public:
   // The members as the database has them; `lease_ttl_min`: as the member grants them (mvcc::min_ttl).

@@ -1,6 +1,7 @@
 #include "server/import/etcd_wal.h"
 
 #include <algorithm>
+#include <deque>
 #include <map>
 
 #include "base/codec.h"
@@ -15,14 +16,15 @@ constexpr size_t kEntriesMax = 1'000'000;
 constexpr size_t kEntryBytesMax = size_t{512} << 20;  // of all of them
 constexpr size_t kSectorBytes = 512;
 constexpr uint32_t kVersionTest = 9900;  // DowngradeVersionTest, since 3.6
+constexpr uint32_t kClusterRequests = 1300;  // the first of them
 constexpr size_t kFileBytesMax = size_t{4} << 30;
 
 enum RecordType : uint64_t { kMetadata = 1, kEntry = 2, kState = 3, kCrc = 4, kSnapshot = 5 };
 
 class WalReader {
  public:
-  WalReader(io::Disk& disk, std::string dir, uint64_t behind, V2Keys* v2_keys)
-      : disk_(disk), dir_(std::move(dir)), behind_(behind), v2_keys_(v2_keys) {}
+  WalReader(io::Disk& disk, std::string dir, uint64_t behind, OnWalEntry on_earlier)
+      : disk_(disk), dir_(std::move(dir)), behind_(behind), on_earlier_(std::move(on_earlier)) {}
 
   Result<EtcdWal> read() {
     ASSIGN_OR_RETURN(std::vector<std::string> names, disk_.list(dir_));
@@ -31,6 +33,8 @@ class WalReader {
     std::sort(names.begin(), names.end());
     for (size_t i = 0; i < names.size(); ++i) RETURN_IF_ERROR(read_file(dir_ + "/" + names[i], i + 1 == names.size()));
     if (out_.cluster == 0 || out_.member == 0) return data_loss(dir_ + ": the log does not say whose it is");
+    hand_over(behind_);
+    out_.entries.assign(std::make_move_iterator(held_.begin()), std::make_move_iterator(held_.end()));
     return std::move(out_);
   }
 
@@ -104,8 +108,33 @@ class WalReader {
     if (type == kMetadata) return take_metadata(data);
     if (type == kState) return take_state(data);
     if (type == kEntry) return take_entry(data);
-    if (type != kSnapshot) return data_loss("a record of unknown type " + std::to_string(type));
-    return true;
+    if (type == kSnapshot) return take_snapshot(data);
+    return data_loss("a record of unknown type " + std::to_string(type));
+  }
+
+  // A follower that installs a snapshot leaves its own entries in the file, though the leader had others.
+  bool take_snapshot(std::string_view data) {
+    uint64_t index = 0, term = 0;
+    bolt::ProtoReader in(data);
+    for (bolt::ProtoField f; in.next(f);) {
+      if (f.number == 1) index = f.varint;
+      if (f.number == 2) term = f.varint;
+    }
+    if (index > behind_ || held_.empty() || held_.front().index > index) return in.ok();
+    if (std::ranges::none_of(held_, [&](const WalEntry& e) { return e.index == index && e.term == term; }))
+      drop_from(0);
+    return in.ok();
+  }
+
+  void drop_from(uint64_t index) {
+    for (; !held_.empty() && held_.back().index >= index; held_.pop_back()) bytes_ -= held_.back().data.size();
+  }
+  // Of entries that nothing can replace any more.
+  void hand_over(uint64_t last) {
+    for (; !held_.empty() && held_.front().index <= last; held_.pop_front()) {
+      if (on_earlier_) on_earlier_(held_.front());
+      bytes_ -= held_.front().data.size();
+    }
   }
 
   bool take_metadata(std::string_view data) {
@@ -124,6 +153,7 @@ class WalReader {
       if (f.number == 2) out_.vote = f.varint;
       if (f.number == 3) out_.commit = f.varint;
     }
+    hand_over(std::min(out_.commit, behind_));
     return in.ok();
   }
   Result<bool> take_entry(std::string_view data) {
@@ -139,39 +169,36 @@ class WalReader {
     if (!in.ok()) return false;
     entry.empty = request.empty();
     entry.v2 = entry.type == 0 && is_v2_request(request);
-    if (entry.v2 && v2_keys_) v2_keys_->apply(entry.index, request);
     bolt::ProtoReader content(entry.v2 ? std::string_view() : request);
     for (bolt::ProtoField f; content.next(f);)
       if (f.lengthed && f.number > 1 && f.number != 100) entry.request = f.number;  // 1: id of old, 100: header
     out_.version_test |= entry.request == kVersionTest;
-    // An entry replaces what lies at its index and behind it.
-    while (!out_.entries.empty() && out_.entries.back().index >= entry.index) {
-      bytes_ -= out_.entries.back().data.size();
-      out_.entries.pop_back();
-    }
-    if (entry.index <= behind_) return true;
-    entry.data = request;
-    bytes_ += request.size();
-    if (out_.entries.size() == kEntriesMax || bytes_ > kEntryBytesMax)
+    out_.last_index = entry.index;
+    drop_from(entry.index);  // an entry replaces what lies at its index and behind it
+    if (entry.index <= behind_ && !on_earlier_) return true;
+    if (entry.index > behind_ || entry.v2 || entry.type != 0 || entry.request >= kClusterRequests) entry.data = request;
+    bytes_ += entry.data.size();
+    if (held_.size() == kEntriesMax || bytes_ > kEntryBytesMax)
       return failed_precondition("too many entries that the database does not hold");
-    out_.entries.push_back(std::move(entry));
+    held_.push_back(std::move(entry));
     return true;
   }
 
   io::Disk& disk_;
   std::string dir_;
   uint64_t behind_;
-  V2Keys* v2_keys_;
+  OnWalEntry on_earlier_;
   EtcdWal out_;
-  size_t bytes_ = 0;  // of the entries' data
+  std::deque<WalEntry> held_;
+  size_t bytes_ = 0;  // of their data
   uint32_t crc_ = 0;
   bool any_crc_ = false;
 };
 
 }  // namespace
 
-Result<EtcdWal> read_wal(io::Disk& disk, const std::string& dir, uint64_t behind, V2Keys* v2_keys) {
-  return WalReader(disk, dir, behind, v2_keys).read();
+Result<EtcdWal> read_wal(io::Disk& disk, const std::string& dir, uint64_t behind, const OnWalEntry& on_earlier) {
+  return WalReader(disk, dir, behind, on_earlier).read();
 }
 
 std::string wal_entry_name(const WalEntry& entry) {

@@ -6,14 +6,17 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
 #include "base/status.h"
-#include "server/import/v2_keys.h"
+#include "server/import/v2_request.h"
 #include "server/io/io.h"
 
 namespace fairlead::import {
+
+constexpr uint32_t kAlarmRequest = 10;
 
 struct WalEntry {
   uint64_t index = 0;
@@ -31,12 +34,15 @@ struct EtcdWal {
   uint64_t term = 0;
   uint64_t vote = 0;
   uint64_t commit = 0;
+  uint64_t last_index = 0;
   bool version_test = false;      // some entry, wherever, holds the one request that etcd 3.5 does not know
   std::vector<WalEntry> entries;  // behind the index that was asked for
 };
 
-// `v2_keys` sees every entry of the v2 API, also those up to `behind`.
-Result<EtcdWal> read_wal(io::Disk& disk, const std::string& dir, uint64_t behind, V2Keys* v2_keys = nullptr);
+// `on_earlier` gets the entries up to `behind` in order, without those that later ones have replaced. Requests
+// for keys, leases and users of the v3 API come without their data.
+using OnWalEntry = std::function<void(const WalEntry&)>;
+Result<EtcdWal> read_wal(io::Disk& disk, const std::string& dir, uint64_t behind, const OnWalEntry& on_earlier = {});
 // The name of an entry's content: "Put", "ConfChange", ...
 std::string wal_entry_name(const WalEntry& entry);
 

@@ -3,8 +3,8 @@
 //
 // What is read is never changed. What is written counts with its manifest, which comes last: a directory that was cut
 // short is refused at its start, never taken for whole. Values are streamed; memory follows the keys of one segment,
-// the leases, and the keys attached to leases that are not there (etcd keeps such keys, and so do we: without the
-// lease).
+// the leases, the v2 tree, and the keys attached to leases that are not there (etcd keeps such keys, and so do we:
+// without the lease).
 //
 // Blocking: for tools, and for a member's start. Errors: kInvalidArgument and kFailedPrecondition for the caller's
 // part, kDataLoss for files that do not fit.
@@ -31,11 +31,13 @@ struct Report {
   uint64_t users = 0;
   uint64_t roles = 0;
   uint64_t keys_detached = 0;  // from leases that are not there
+  uint64_t v2_nodes = 0;
+  uint64_t v2_index = 0;  // 0: no v2 tree
 };
 
 // etcdutl snapshot restore: the same arguments, the same checks, the same errors.
 struct RestoreArgs {
-  std::string snapshot_path;
+  std::string snapshot_path;  // or a .snap file of etcd: the v2 store alone
   std::string data_dir;  // must be absent or empty
   std::string wal_dir;   // likewise; where the log goes. Empty: into data_dir
   std::string name = "default";
@@ -43,10 +45,10 @@ struct RestoreArgs {
   std::string initial_cluster_token = "etcd-cluster";
   std::vector<std::string> initial_advertise_peer_urls;
   bool skip_hash_check = false;
-  uint64_t bump_revision = 0;  // with mark_compacted, or not at all
+  uint64_t bump_revision = 0;  // with mark_compacted, or not at all; the v2 index rises as much
   bool mark_compacted = false;
   int64_t min_revision = 0;  // raises a bump that would end below it
-  bool reset_auth = false;   // no users, no roles, authentication off
+  bool reset_auth = false;   // no users, no roles, authentication off; in both APIs
   bool disarm = false;       // no alarms
   bolt::OnRead on_read;      // for progress: the file is read twice at least
 };
@@ -54,11 +56,5 @@ Result<Report> restore_snapshot(const io::World& world, const RestoreArgs& args)
 
 // Whether `dir` holds an etcd member's data and none of ours.
 bool is_etcd_directory(io::Disk& disk, const std::string& dir);
-
-// etcd's directory `dir`, its log in `wal_dir` (empty: dir/member/wal; then ours comes to dir/log, else to wal_dir too)
-// (dir/member stays as it is): our files come beside it, for the same member of the same
-// cluster. Refused while an etcd uses it, and when its log holds entries that its database does not: their first one is
-// named.
-Result<Report> import_directory(const io::World& world, const std::string& dir, const std::string& wal_dir = {});
 
 }  // namespace fairlead::import

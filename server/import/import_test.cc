@@ -6,13 +6,17 @@
 
 #include "base/codec.h"
 #include "base/crc32c.h"
+#include "base/text.h"
 #include "server/bolt/etcd.h"
 #include "server/bolt/proto_wire.h"
 #include "server/import/etcd_wal.h"
 #include "server/import/takeover.h"
+#include "server/import/v2_bucket.h"
 #include "server/mvcc/keyspace.h"
 #include "server/mvcc/proto_encode.h"
 #include "server/state/alarm.h"
+#include "server/state/entry.h"
+#include "server/state/feature_level.h"
 #include "server/state/membership.h"
 #include "server/storage/segment_format.h"
 #include "server/storage/store.h"
@@ -40,6 +44,7 @@ struct Revision {
 struct Database {
   bolt::EtcdState state;
   std::vector<Revision> revisions;
+  std::map<uint64_t, std::string> v2_items;
 
   std::string bytes() const {
     bolt::Writer counting;
@@ -59,6 +64,9 @@ struct Database {
  private:
   bolt::Layout give(bolt::Writer& writer) const {
     bolt::write_buckets_before_key(writer, state);
+    if (!v2_items.empty()) writer.begin_bucket(bolt::kV2Bucket);
+    for (const auto& [number, item] : v2_items) writer.add(state::v2::event_record_id(number), item);
+    if (!v2_items.empty()) writer.end_bucket();
     writer.begin_bucket(bolt::kKeyBucket);
     for (const Revision& r : revisions) {
       char key[bolt::kRevisionKeyBytesMax];
@@ -232,7 +240,7 @@ TEST_F(Restore, WhatContradictsItselfIsRefused) {
   EXPECT_NE(refused([](Database& db) { db.revisions.insert(db.revisions.begin(), {0, 0, "k", "v", 1, 1}); }), "");
   EXPECT_NE(refused([](Database& db) { db.state.cluster_version = "3.8.0"; }), "");
   EXPECT_NE(refused([](Database& db) { db.state.storage_version = "4.0.0"; }), "");
-  EXPECT_NE(refused([](Database& db) { db.state.fairlead["format"] = "2"; }), "");
+  EXPECT_NE(refused([](Database& db) { db.state.fairlead["format"] = "3"; }), "");
   EXPECT_NE(refused([](Database& db) { db.state.leases[0].ttl = 0; }), "");
 }
 
@@ -249,6 +257,60 @@ TEST_F(Restore, HashesAndDirectoriesAsEtcdutl) {
   a.name = "two";
   EXPECT_EQ(restore(sample(), a).status().message(),
             "couldn't find local name \"two\" in the initial cluster configuration");
+}
+
+std::string v2_item(mvcc::SideKind kind, std::string_view id, std::string_view payload) {
+  std::string item(1, static_cast<char>(kind));
+  put_lengthed(item, id);
+  return item.append(payload);
+}
+
+std::string v2_file(std::string_view path) {
+  return v2_item(mvcc::SideKind::kV2Node, path, state::v2::encode_node({path, "v", false, 0, 5, 7}));
+}
+
+Database sample_with_tree() {
+  Database db = sample();
+  db.state.fairlead["format"] = kFormatWithV2;
+  db.v2_items = {{0, v2_file("/1/k")}, {1, v2_item(mvcc::SideKind::kV2Event, "", "\x09")}};
+  return db;
+}
+
+TEST_F(Restore, OnlyATreeRaisesTheFeatureLevel) {
+  ASSERT_TRUE(restore(sample()).is_ok());
+  EXPECT_EQ((*load(disk, "/data"))->state.feature_level, state::kLevelFirst);
+  write_file(disk, "/tree.db", sample_with_tree().snapshot());
+  RestoreArgs a = args();
+  a.snapshot_path = "/tree.db";
+  a.data_dir = "/tree";
+  const Result<Report> report = restore_snapshot(process.world, a);
+  ASSERT_TRUE(report.is_ok()) << report.status().to_string();
+  EXPECT_EQ(report->v2_index, 9u);
+  EXPECT_EQ(report->v2_nodes, 1u);
+  EXPECT_EQ((*load(disk, "/tree"))->state.feature_level, state::kLevelV2);
+}
+
+TEST_F(Restore, WhatIsNoTreeIsRefused) {
+  auto refused = [](const std::function<void(std::map<uint64_t, std::string>&)>& spoil, std::string_view text) {
+    FakeDisk fresh;
+    FakeProcess other(&fresh);
+    Database db = sample_with_tree();
+    spoil(db.v2_items);
+    write_file(fresh, "/snap.db", db.snapshot());
+    const Status status = restore_snapshot(other.world, args()).status();
+    EXPECT_EQ(status.code(), Code::kDataLoss);
+    EXPECT_NE(status.message().find(text), std::string_view::npos) << status.to_string();
+    EXPECT_FALSE(fresh.exists("/data"));
+  };
+  std::string huge;
+  put_varint(huge, UINT64_MAX);
+  refused([](auto& items) { items.clear(); }, "is missing");
+  refused([](auto& items) { items.erase(0); }, "lacks item 0");
+  refused([](auto& items) { items[0] = v2_item(mvcc::SideKind::kUser, "root", ""); }, "malformed item 0");
+  refused([](auto& items) { items[0].pop_back(); }, "/1/k is malformed");
+  refused([](auto& items) { items[2] = v2_file("/1/k/below"); }, "/1/k/below");
+  refused([](auto& items) { items[2] = v2_file("/0/version"); }, "/0/version");
+  refused([&](auto& items) { items[1] = v2_item(mvcc::SideKind::kV2Event, "", huge); }, "out of range");
 }
 
 // ---- etcd's directory
@@ -417,16 +479,14 @@ TEST(ImportDirectory, WhatTheDatabaseLacksGoesIntoOurLog) {
 }
 
 TEST(ImportDirectory, WhatCannotBeTakenOverIsNamedWithTheWayOut) {
-  auto why = [](const std::function<void(Database&, WalFile&)>& spoil, bool drop_v2_keys = false) {
+  auto why = [](const std::function<void(Database&, WalFile&)>& spoil) {
     FakeDisk disk;
     Database db = sample();
     WalFile w = wal();
     spoil(db, w);
     make_etcd(disk, w, db);
     FakeProcess process(&disk);
-    TakeOverArgs args = etcd_args();
-    args.drop_v2_keys = drop_v2_keys;
-    return std::string(take_over(process.world, args).status().message());
+    return std::string(take_over(process.world, etcd_args()).status().message());
   };
   std::string put = message({}, message({}, "k", 1), 4);
   EXPECT_NE(why([&](Database&, WalFile& w) { w.entry(42, 3, put); }).find("entry 41 is neither in the database nor in"),
@@ -434,13 +494,6 @@ TEST(ImportDirectory, WhatCannotBeTakenOverIsNamedWithTheWayOut) {
   EXPECT_NE(why([&](Database&, WalFile& w) { w.entry(41, 3, message({}, "x", 77)); }).find("entry 41 (request 77)"),
             std::string::npos);
   EXPECT_NE(why([&](Database& db, WalFile&) { db.state.term = 0; }).find("etcdctl snapshot save"), std::string::npos);
-  auto colour = [&](Database&, WalFile& w) {
-    std::string request = message({{1, 7}}, "PUT", 2) + message({}, "/1/shop/colour", 3) + message({}, "green", 4);
-    w.entry(41, 3, request);
-  };
-  EXPECT_NE(why(colour).find("1 key of the v2 API: /shop/colour"), std::string::npos);
-  EXPECT_NE(why(colour).find("--fairlead-drop-v2-keys"), std::string::npos);
-  EXPECT_EQ(why(colour, true), "");
 }
 
 TEST(ImportDirectory, TornTailsEndTheLogAndDamageIsRefused) {
@@ -520,6 +573,192 @@ TEST(ImportDirectory, AMembersDataWithoutItsManifestIsNotRemoved) {
   FakeProcess other(&disk);
   EXPECT_EQ(take_over(other.world, etcd_args()).code(), Code::kDataLoss);
   EXPECT_EQ(disk.files(), files);
+}
+
+// ---- etcd's v2 store. Real ones are e2e/interop/test_v2_data.py's
+
+std::string v2_request(const std::string& method, const std::string& path, const std::string& more = "") {
+  return message({{1, 7}}, method, 2) + message({}, path, 3) + more;
+}
+std::string v2_put(const std::string& path, const std::string& more = "") { return v2_request("PUT", path, more); }
+
+const char* const kStore = R"({"CurrentIndex":10,"Root":{"Path":"/","Children":{"0":{"Path":"/0","Children":{"members":{
+  "Path":"/0/members","Children":{"a":{"Path":"/0/members/a","Children":{"raftAttributes":{
+  "Path":"/0/members/a/raftAttributes","Value":"{}","Children":null}}}}}}},"1":{"Path":"/1","Children":{"lock":{
+  "Path":"/1/lock","CreatedIndex":8,"ModifiedIndex":9,"Value":"m1","ExpireTime":"2026-12-18T15:00:00.5+01:00",
+  "Children":null}}}}}})";
+
+// A directory whose database stands at entry 40 of term 3. Its log holds no entries yet.
+class ImportV2 : public ::testing::Test {
+ protected:
+  void SetUp() override { log.add(1, message({{1, 0xA}, {2, 0xC}})); }
+
+  void snap(uint64_t index, const std::string& store = kStore) {
+    ASSERT_TRUE(disk.make_dirs("/etcd/member/snap").is_ok());
+    const std::string snapshot = message({}, store, 1) + message({}, message({{2, index}, {3, 3}}), 2);
+    write_file(disk, snap_path(index), message({{1, crc32c(snapshot)}}, snapshot, 2));
+  }
+  static std::string snap_path(uint64_t index) { return "/etcd/member/snap/3-" + hex(index) + ".snap"; }
+  void commit(uint64_t index) { log.add(3, message({{1, 4}, {3, index}})); }
+  void add_second_member() { db.state.members.push_back({0xB, "two", {"http://h:3"}, {}, false}); }
+
+  Status take(bool drop = false) {
+    if (!disk.exists(kWalPath)) make_etcd(disk, log, db);
+    TakeOverArgs args = etcd_args();
+    args.drop_v2_keys = drop;
+    RETURN_IF_ERROR(take_over(process.world, args).status());
+    ASSIGN_OR_RETURN(loaded, load(disk, "/etcd"));
+    return tree.load(loaded->keyspace);
+  }
+  void expect_refusal(std::string_view text) {
+    const Status status = take();
+    EXPECT_NE(status.message().find(text), std::string_view::npos) << status.to_string();
+    EXPECT_NE(status.message().find("--fairlead-drop-v2-keys"), std::string_view::npos);
+    ASSERT_EQ(take(/*drop=*/true), Status());
+    EXPECT_EQ(tree.nodes(), 0u);
+  }
+  uint64_t modified(std::string_view path) const { return tree.find(path).value_or(state::v2::Node()).modified_index; }
+
+  FakeDisk disk;
+  FakeProcess process{&disk};
+  Database db = [] {
+    Database out = sample();
+    out.state.alarms.clear();
+    return out;
+  }();
+  WalFile log;
+  std::unique_ptr<Loaded> loaded;
+  state::v2::Tree tree;
+};
+
+TEST_F(ImportV2, EntriesThatWereReplacedDoNotCount) {
+  snap(37);
+  snap(45, "{}");  // ahead of the database
+  log.entry(37, 3, v2_put("/1/covered"));
+  log.entry(38, 2, v2_put("/1/replaced"));
+  log.entry(39, 2, v2_put("/1/replaced2"));
+  commit(37);
+  log.entry(38, 3, v2_put("/0/members/a/attributes"));
+  log.entry(39, 3, v2_put("/1/kept"));
+  log.entry(40, 3, "");
+  log.entry(41, 3, v2_put("/1/last"));  // not known to be committed, but the member is alone
+  ASSERT_EQ(take(), Status());
+  EXPECT_EQ(tree.nodes(), 3u);
+  EXPECT_EQ(modified("/1/kept"), 12u);
+  EXPECT_EQ(modified("/1/last"), 13u);
+  EXPECT_EQ(tree.next_expiration(), 1'797'602'400'500'000'000);
+  EXPECT_EQ(tree.history().start_index(), 11u);
+  EXPECT_EQ(loaded->state.feature_level, state::kLevelV2);
+}
+
+TEST_F(ImportV2, WhatMayNotBeCommittedStaysInTheLog) {
+  add_second_member();
+  snap(40);
+  log.entry(41, 3, v2_put("/1/committed"));
+  log.entry(42, 3, v2_put("/1/open", message({{9, 1'800'000'000'000'000'001}})));
+  log.entry(43, 3, v2_put("/1/lock", message({{7, 1}})));  // fails
+  commit(41);
+  ASSERT_EQ(take(), Status());
+  EXPECT_EQ(loaded->state.applied, Index{41});
+  EXPECT_EQ(tree.index(), 11u);
+  storage::OpenArgs open;
+  open.dir = "/etcd";
+  auto opened = storage::Store::open(process.world, open);
+  ASSERT_TRUE(opened.is_ok()) << opened.status().to_string();
+  const std::vector<raft::Entry>& entries = opened->log.entries;
+  ASSERT_EQ(entries.size(), 2u);
+  EXPECT_TRUE(state::is_of_kind(state::kEntryProbe, entries[1]));
+  ASSERT_TRUE(state::is_of_kind(state::kEntryV2, entries[0]));
+  state::v2::Outcome outcome;
+  tree.apply(*state::v2::decode_command(entries[0].data.view().substr(state::kEnvelopeBytes)), Index{42}, outcome);
+  EXPECT_EQ(modified("/1/open"), 12u);
+  EXPECT_EQ(tree.find("/1/open")->expiration, 1'800'000'000'000'000'001);
+}
+
+TEST_F(ImportV2, AnIndexThatOurLogCannotTakeIsRefused) {
+  add_second_member();
+  snap(40);
+  log.entry(41, 3, v2_put("/0/version", message({}, "3.5.0", 4)));
+  expect_refusal("entry 41 (v2 PUT)");
+}
+
+TEST_F(ImportV2, AFirstWriteThatOthersMayLackIsRefused) {
+  add_second_member();
+  snap(40, "{}");
+  log.entry(41, 3, v2_put("/1/first"));
+  expect_refusal("entry 41 (v2 PUT)");
+}
+
+class ImportV2Expiries : public ImportV2 {
+ protected:
+  void SetUp() override {
+    ImportV2::SetUp();
+    add_second_member();
+    snap(40);
+    for (uint64_t i = 41; i < kSync; ++i)
+      log.entry(i, 3, v2_put("/1/" + std::to_string(i), message({{9, 1'700'000'000'000'000'000 + i}})));
+    log.entry(kSync, 3, v2_request("SYNC", "", message({{15, 1'750'000'000'000'000'000}})));
+  }
+  static constexpr uint64_t kSync = 41 + 250;
+};
+
+TEST_F(ImportV2Expiries, AllOfOneEntryAreReplayed) {
+  commit(kSync);
+  ASSERT_EQ(take(), Status());
+  EXPECT_EQ(tree.nodes(), 1u);
+  EXPECT_EQ(tree.index(), 10u + 2 * 250);
+}
+
+TEST_F(ImportV2Expiries, TooManyForOneCommandAreRefused) {
+  commit(kSync - 1);
+  expect_refusal("(v2 SYNC)");
+}
+
+TEST_F(ImportV2, ADamagedSnapFileIsSkippedIfTheLogCoversIt) {
+  snap(39);
+  snap(40);
+  disk.damage(snap_path(40), 20, 1);
+  log.entry(40, 3, v2_put("/1/k"));
+  ASSERT_EQ(take(), Status());
+  EXPECT_EQ(modified("/1/k"), 11u);
+}
+
+// The follower installed a snapshot at 39, which is damaged now. Its own entry 39 was never the cluster's.
+TEST_F(ImportV2, EntriesThatASnapshotReplacedDoNotStandInForIt) {
+  snap(38);
+  snap(39);
+  disk.damage(snap_path(39), 20, 1);
+  log.entry(39, 2, v2_put("/1/replaced"));
+  log.add(5, message({{1, 39}, {2, 3}}));
+  log.entry(40, 3, "");
+  expect_refusal("checksum is wrong");
+}
+
+TEST_F(ImportV2, AGapIsRefused) {
+  snap(38);
+  log.entry(40, 3, "");
+  expect_refusal("entry 39 is neither in a .snap file nor in the log");
+}
+
+TEST_F(ImportV2, AWriteOutsideTheKeysIsRefused) {
+  snap(39);
+  log.entry(40, 3, v2_put("/elsewhere"));
+  expect_refusal("entry 40 writes outside the keys");
+}
+
+TEST_F(ImportV2, EtcdsOwnStoreComesBeforeATreeInItsDatabase) {
+  db = sample_with_tree();
+  snap(40);
+  ASSERT_EQ(take(), Status());
+  EXPECT_EQ(modified("/1/lock"), 9u);
+  EXPECT_EQ(tree.nodes(), 1u);
+}
+
+TEST_F(ImportV2, ASnapFileWithoutKeysIsNotRestored) {
+  snap(40, "{}");
+  RestoreArgs a = args();
+  a.snapshot_path = snap_path(40);
+  EXPECT_NE(restore_snapshot(process.world, a).status().message().find("has no keys"), std::string_view::npos);
 }
 
 }  // namespace

@@ -12,8 +12,6 @@
 namespace fairlead::import {
 namespace {
 
-constexpr std::string_view kFormat = "1";  // of the bucket `fairlead`
-
 // Side state, and what a compaction has not reached: both from the segments.
 class Loader final : public mvcc::IndexLoader {
  public:
@@ -28,9 +26,13 @@ class Loader final : public mvcc::IndexLoader {
   }
   // The record with the later position counts; they come in order of position.
   void add_side(const mvcc::SideRecord& r) override {
-    side[{r.kind, std::string(r.id)}] = {r.position, std::string(r.payload)};
+    if (is_v2_record(r.kind))
+      ++v2_records;
+    else
+      side[{r.kind, std::string(r.id)}] = {r.position, std::string(r.payload)};
   }
 
+  uint64_t v2_records = 0;
   std::vector<mvcc::Position> unreadable;
   std::map<std::pair<mvcc::SideKind, std::string>, std::pair<mvcc::SidePosition, std::string>> side;
 
@@ -110,7 +112,8 @@ Status PublicSnapshot::load_state() {
   state_.consistent_index = manifest.applied.value;
   state_.term = manifest.applied_term.value;
   state_.compact_revision = manifest.compact_revision;
-  state_.fairlead["format"] = kFormat;
+  v2_ = V2BucketWriter(loader.v2_records);
+  state_.fairlead["format"] = loader.v2_records > 0 ? kFormatWithV2 : kFormatPlain;
   state_.fairlead["feature_level"] = std::to_string(manifest.feature_level);
   return {};
 }
@@ -128,6 +131,11 @@ Status PublicSnapshot::write_some(bolt::Writer& writer, size_t bytes) {
     reader_.rewind();
     unreadable_at_ = 0;
     bolt::write_buckets_before_key(writer, state_);
+    step_ = Step::kV2;
+  }
+  if (step_ == Step::kV2) {
+    ASSIGN_OR_RETURN(const bool complete, v2_.write_some(reader_, writer, bytes));
+    if (!complete) return {};
     writer.begin_bucket(bolt::kKeyBucket);
     step_ = Step::kKeys;
   }

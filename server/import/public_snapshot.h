@@ -2,8 +2,8 @@
 // pinned segments and their manifest alone, so that it costs the loop nothing. Blocking, for workers; one thread at a
 // time. The work comes in pieces, so that a reader that has gone away costs no more than one.
 //
-// Memory: one piece, one block of records, side state (leases, users, members), and, where a compaction was under way
-// when the pin was taken, the positions of revisions that it has not reached yet.
+// Memory: one piece, one block of records, side state (leases, users, members), kV2WindowBytes of the v2 tree, and,
+// where a compaction was under way when the pin was taken, the positions of revisions that it has not reached yet.
 #pragma once
 
 #include <memory>
@@ -14,6 +14,7 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "server/bolt/etcd.h"
+#include "server/import/v2_bucket.h"
 #include "server/storage/pin_reader.h"
 #include "server/storage/segment_format.h"
 
@@ -36,7 +37,7 @@ class PublicSnapshot {
   storage::Sha256 hash() { return hash_.finish(); }
 
  private:
-  enum class Step : uint8_t { kState, kBegin, kKeys, kDone };
+  enum class Step : uint8_t { kState, kBegin, kV2, kKeys, kDone };
   Status load_state();
   // Gives the writer records until about `bytes` of them have gone by; sets step_ when there are no more.
   Status write_some(bolt::Writer& writer, size_t bytes);
@@ -45,6 +46,7 @@ class PublicSnapshot {
   storage::PinReader reader_;
   const bool compacted_;
   bolt::EtcdState state_;
+  V2BucketWriter v2_{0};
   std::vector<mvcc::Position> unreadable_;  // sorted; those that compaction has not reached
   size_t unreadable_at_ = 0;
   Step step_ = Step::kState;

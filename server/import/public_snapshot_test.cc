@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <map>
 #include <optional>
 
@@ -15,6 +16,8 @@ namespace {
 struct File {
   bolt::EtcdState state;
   std::map<std::string, std::string> keys;
+  std::vector<std::string> buckets;
+  uint64_t v2_hash = 0;
 };
 
 File file_of(const io::World& world, node::Node& node, storage::PinnedState pinned) {
@@ -40,6 +43,10 @@ File file_of(const io::World& world, node::Node& node, storage::PinnedState pinn
   Result<bolt::EtcdState> state = bolt::read_state(**reader);
   EXPECT_TRUE(state.is_ok()) << state.status().to_string();
   if (state.is_ok()) out.state = *state;
+  out.buckets = (*reader)->buckets();
+  const Result<std::optional<V2Records>> v2 = read_v2_bucket(**reader, out.state);
+  EXPECT_TRUE(v2.is_ok()) << v2.status().to_string();
+  if (v2.is_ok() && *v2) out.v2_hash = (*v2)->tree().hash();
   EXPECT_TRUE((*reader)
                   ->for_each(bolt::kKeyBucket,
                              [&](std::string_view key, std::string_view value) -> Status {
@@ -74,6 +81,16 @@ class PublicSnapshotTest : public ::testing::Test {
       });
       ASSERT_TRUE(cluster.wait([&] { return done; }));
     }
+  }
+  void write_v2(state::v2::Method method, const std::string& path) {
+    bool done = false;
+    state::v2::Command command;
+    command.method = method;
+    command.path = path;
+    cluster.in_turn(0, [&](node::Node& n) {
+      n.v2().write(command, [&](const state::v2::Outcome& outcome) { done = !outcome.error; });
+    });
+    ASSERT_TRUE(cluster.wait([&] { return done; }));
   }
   storage::PinnedState pin() {
     std::optional<storage::PinnedState> out;
@@ -134,6 +151,37 @@ TEST_F(PublicSnapshotTest, HoldsAllThatWasAcknowledged) {
     EXPECT_EQ(file.state.members[0].id, cluster.node(0).member_id().value);
     EXPECT_EQ(file.state.voters, std::vector<uint64_t>{file.state.members[0].id});
   }
+}
+
+TEST_F(PublicSnapshotTest, HasTheV2BucketOnlyWithATree) {
+  const File plain = file_of(cluster.io(0), cluster.node(0), pin());
+  EXPECT_EQ(std::ranges::count(plain.buckets, bolt::kV2Bucket), 0);
+  EXPECT_EQ(plain.state.fairlead.at("format"), kFormatPlain);
+  for (int i = 0; i < 10; ++i) write_v2(state::v2::Method::kPut, "/1/" + std::to_string(i) + std::string(65'000, 'k'));
+  write_v2(state::v2::Method::kPut, "/1/gone");
+  pin();
+  write_v2(state::v2::Method::kDelete, "/1/gone");  // its record is in a segment by now
+  const File file = file_of(cluster.io(0), cluster.node(0), pin());
+  EXPECT_EQ(file.state.fairlead.at("format"), kFormatWithV2);
+  EXPECT_EQ(file.v2_hash, cluster.node(0).state().v2().hash());
+}
+
+TEST_F(PublicSnapshotTest, TheV2BucketDoesNotDependOnItsWindow) {
+  constexpr uint64_t kNodes = 20;
+  for (uint64_t i = 0; i < kNodes; ++i) write_v2(state::v2::Method::kPost, "/1");
+  const storage::PinReader reader(*cluster.io(0).disk, cluster.node(0).store().dir(), pin().pin);
+  auto bytes_with = [&](size_t window_bytes) {
+    V2BucketWriter bucket(2 * kNodes, window_bytes);  // and as many events
+    auto pass = [&](bolt::Writer writer) {
+      while (!*bucket.write_some(reader, writer, 100)) continue;
+      return writer.finish();
+    };
+    std::string bytes;
+    pass(bolt::Writer(pass(bolt::Writer()), &bytes));
+    return bytes;
+  };
+  EXPECT_EQ(bytes_with(1), bytes_with(kV2WindowBytes));
+  EXPECT_EQ(bytes_with(500), bytes_with(kV2WindowBytes));
 }
 
 TEST_F(PublicSnapshotTest, AsksForNoMoreThanItsLimit) {

@@ -47,6 +47,7 @@ class Survivor {
   Result<Content> content();
 
   int64_t revision() const { return state_.keyspace().revision(); }
+  const mvcc::SideTable& metadata_records() const { return state_.keyspace().side(); }
   // Of several survivors, the one whose log ends with the highest term, then index, has all that the others know to be
   // acknowledged. After replay().
   Index last_index() const { return state_.applied(); }

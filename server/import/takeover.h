@@ -1,8 +1,8 @@
-// The data directory of an etcd member of 3.5 to 3.7 becomes one of ours, for the same member of the same cluster.
+// The data directory of an etcd member of 3.4 to 3.7 becomes one of ours, for the same member of the same cluster.
 // etcd's own files (dir/member) stay as they are, and ours come beside them.
 //
-// Also of a member that was killed: what of its log the database lacks goes into our log (entries.h). Refused while an
-// etcd uses it, where it holds keys of the v2 API (v2_keys.h), and for what is not understood.
+// Also of a member that was killed: what of its log the database lacks goes into our log (etcd_member.h). The v2 store
+// comes along. Refused while an etcd uses it, and for what is not understood.
 // Blocking, at a member's start. What is written counts with its manifest, which comes last: a directory that was cut
 // short is taken over anew.
 #pragma once
@@ -16,7 +16,7 @@ namespace fairlead::import {
 struct TakeOverArgs {
   std::string dir;
   std::string wal_dir;        // where etcd has its log, and ours will be; empty: dir/member/wal, and dir/log
-  bool drop_v2_keys = false;  // goes on without them
+  bool drop_v2_keys = false;  // leaves the v2 store behind
   int64_t lease_ttl_min = 2;  // seconds: mvcc::min_ttl
 };
 struct TakenOver : Report {

@@ -1,0 +1,250 @@
+#include "server/import/etcd_member.h"
+
+#include <algorithm>
+#include <limits>
+#include <map>
+
+#include "server/import/entries.h"
+#include "server/import/etcd_wal.h"
+#include "server/import/rewrite.h"
+#include "server/import/v2_bucket.h"
+#include "server/import/v2_replay.h"
+#include "server/state/version.h"
+
+namespace fairlead::import {
+namespace {
+
+constexpr uint64_t kAllEntries = std::numeric_limits<uint64_t>::max();
+constexpr state::ApiLevel kOldest{3, 4};
+constexpr std::string_view kBackupMember = "etcdctl-v2-backup";  // the only member in what etcd 3.5's tools back up
+constexpr std::string_view kWayBySnapshot =
+    "Start that etcd on its directory once more, take `etcdctl snapshot save FILE`, and restore the file into an empty "
+    "directory: `fairleadctl snapshot restore FILE`";
+
+using Commands = std::map<uint64_t, std::string>;  // for the v2 tree, by index of the log
+
+std::string snap_dir(const TakeOverArgs& args) { return args.dir + "/member/snap"; }
+std::string wal_dir(const TakeOverArgs& args) { return args.wal_dir.empty() ? args.dir + "/member/wal" : args.wal_dir; }
+
+// Before 3.5 the database names no term, and its index moves with keys and users of the v3 API only.
+bool is_before_3_5(const bolt::EtcdState& state) { return state.term == 0; }
+
+uint64_t progress_of(const bolt::EtcdState& state, const EtcdWal& wal) {
+  return is_before_3_5(state) ? wal.last_index : state.consistent_index;
+}
+
+Status open_database(io::Disk& disk, const TakeOverArgs& args, EtcdMemberData& out) {
+  ASSIGN_OR_RETURN(out.lock, disk.lock(database_path(args.dir)));
+  ASSIGN_OR_RETURN(auto source, bolt::open_source(disk, database_path(args.dir)));
+  ASSIGN_OR_RETURN(out.reader, bolt::Reader::open(source));
+  ASSIGN_OR_RETURN(out.state, bolt::read_state(*out.reader));
+  return {};
+}
+
+// A database does not count the entries that leave it alone, so after a kill it may be far behind. The state moves on
+// over those that are committed. Before 3.5 term and members come from the log too.
+Status catch_up(EtcdWal& wal, V2Replay& replay, bolt::EtcdState& state) {
+  const bool old = is_before_3_5(state);
+  auto entry = wal.entries.begin();
+  for (; entry != wal.entries.end() && replay.is_complete(); ++entry) {
+    const bool passes = V2Cluster::is_changed_by(*entry) ? old : entry->empty || entry->v2 || only_reads(*entry);
+    if (!passes || entry->index > wal.commit || entry->index != state.consistent_index + 1) break;
+    replay.apply(*entry);
+    state.consistent_index = entry->index;
+    state.term = entry->term;
+  }
+  wal.entries.erase(wal.entries.begin(), entry);
+  if (!old) return {};
+  if (!replay.is_complete() || state.consistent_index == 0)
+    return failed_precondition("neither database nor log says where the database stands in the log. " +
+                               std::string(kWayBySnapshot));
+  state.term = replay.store().entry_term;
+  replay.store().cluster.export_to(state);
+  if (state::parse_level(state.cluster_version).value_or(kOldest) < kOldest)
+    return failed_precondition("the directory is of etcd before 3.4. " + std::string(kWayBySnapshot));
+  return {};
+}
+
+// The bucket `members` is the truth, as for etcd's own start. The configuration in `meta` is not asked: etcdutl's
+// restore leaves the one of the cluster that the snapshot was taken of.
+Result<Identity> same_identity(const bolt::EtcdState& state, const EtcdWal& wal) {
+  Identity out;
+  out.cluster = ClusterId{wal.cluster};
+  out.member = MemberId{wal.member};
+  out.applied = Index{state.consistent_index};
+  out.applied_term = Term{state.term};
+  out.term = Term{std::max(wal.term, state.term)};
+  out.vote = out.term.value == wal.term ? MemberId{wal.vote} : MemberId();
+  for (const bolt::EtcdMember& m : state.members) {
+    state::Member member;
+    member.id = MemberId{m.id};
+    member.name = m.name;
+    member.peer_urls = m.peer_urls;
+    std::sort(member.peer_urls.begin(), member.peer_urls.end());
+    member.client_urls = m.client_urls;
+    member.is_learner = m.learner;
+    out.members.emplace(member.id, member);
+    (m.learner ? out.config.learners : out.config.voters).push_back(member.id);
+  }
+  for (uint64_t id : state.removed) out.removed.push_back(MemberId{id});
+  std::sort(out.config.voters.begin(), out.config.voters.end());
+  std::sort(out.config.learners.begin(), out.config.learners.end());
+  std::sort(out.removed.begin(), out.removed.end());
+  if (out.applied.value == 0)
+    return failed_precondition("the database does not say where it stands in the log. " + std::string(kWayBySnapshot));
+  if (!out.members.contains(out.member))
+    return failed_precondition("the database does not know the member that its log belongs to: it was removed. " +
+                               std::string(kWayBySnapshot));
+  if (out.config.voters.empty()) return data_loss("the database knows no voting member");
+  return out;
+}
+
+bool is_backup(const bolt::EtcdState& state, const EtcdWal& wal) {
+  return state.members.size() == 1 && state.members[0].name == kBackupMember && state.members[0].id != wal.member;
+}
+
+// Nobody else knows this log, so its terms may all be the first. The members of before change nothing any more.
+Identity backup_identity(const io::World& world, const bolt::EtcdState& state, EtcdWal& wal) {
+  Identity out = lone_identity(*world.random);
+  out.applied = Index{std::max<uint64_t>(state.consistent_index, 1)};
+  for (WalEntry& entry : wal.entries) {
+    if (entry.type != 0) {
+      entry.empty = true;
+      entry.type = 0;
+    }
+    entry.term = out.term.value;
+  }
+  return out;
+}
+
+Status cannot_import(const Status& why) {
+  return {why.code(),
+          "the v2 store cannot be imported: " + std::string(why.message()) +
+              ". If other members serve already, remove this one and add it anew. Else start etcd once more "
+              "with --snapshot-count=1, stop it in order and try again. To leave the v2 store behind, give "
+              "all members --fairlead-drop-v2-keys"};
+}
+
+// Of a member that has others: what the entries behind the state do to the tree.
+Result<Commands> commands_of(const EtcdWal& wal, const bolt::EtcdState& state, V2Replay& replay) {
+  const bool used = replay.store().is_used();  // if not, the tree and its index are left out
+  bool alarm = !state.alarms.empty();          // would stop our v2 writes, and did not stop etcd's
+  Commands out;
+  for (const WalEntry& entry : wal.entries) {
+    V2Replay::Step step = replay.apply(entry);
+    alarm |= entry.type == 0 && entry.request == kAlarmRequest && !only_reads(entry);
+    if (step.command.empty() ? used && !step.exact : !used || !step.exact || alarm)
+      return cannot_import(failed_precondition("entry " + std::to_string(entry.index) + " (" + wal_entry_name(entry) +
+                                               ") of the log is not in the database yet"));
+    if (!step.command.empty()) out[entry.index] = std::move(step.command);
+  }
+  return out;
+}
+
+Result<std::optional<V2Records>> take_tree(V2Replay& replay) {
+  if (const Status doubt = replay.doubt(); !doubt.is_ok()) return cannot_import(doubt);
+  if (!replay.store().is_used()) return std::optional<V2Records>();
+  ASSIGN_OR_RETURN(V2Records * records, replay.records());
+  return std::optional(std::move(*records));
+}
+
+// A member that is alone will commit all of its log, so its tree may be ahead.
+Result<Commands> import_store(const EtcdWal& wal, V2Replay& replay, EtcdMemberData& out) {
+  const bool alone =
+      out.identity.members.size() == 1 && std::ranges::all_of(wal.entries, [](const auto& e) { return e.type == 0; });
+  if (alone || wal.entries.empty()) {
+    for (const WalEntry& entry : wal.entries) replay.apply(entry);
+    ASSIGN_OR_RETURN(out.v2, take_tree(replay));
+    return Commands();
+  }
+  if (replay.store().is_used()) {
+    ASSIGN_OR_RETURN(const V2Records* records, replay.records());
+    ASSIGN_OR_RETURN(out.v2, V2Records::copy_of(records->table()));
+  }
+  ASSIGN_OR_RETURN(Commands commands, commands_of(wal, out.state, replay));
+  if (const Status doubt = replay.doubt(); !doubt.is_ok()) return cannot_import(doubt);
+  return commands;
+}
+
+// A directory that etcdutl restored from a snapshot of ours has the tree in its database, where etcd does not see it.
+Result<Commands> import_v2(const io::World& world, const EtcdWal& wal, V2Replay& replay, EtcdMemberData& out) {
+  ASSIGN_OR_RETURN(Commands commands, import_store(wal, replay, out));
+  if (!out.v2) {
+    ASSIGN_OR_RETURN(out.v2, read_v2_bucket(*out.reader, out.state));
+  } else if (out.reader->has(bolt::kV2Bucket)) {
+    world.log->warn("etcd's v2 store is imported, and not the older v2 tree of Fairlead that its database holds", {});
+  }
+  return commands;
+}
+
+void drop_v2(const io::World& world, const EtcdWal& wal, V2Replay& replay, const bolt::Reader& database) {
+  for (const WalEntry& entry : wal.entries) replay.apply(entry);
+  if (replay.store().is_used() || database.has(bolt::kV2Bucket))
+    world.log->warn("keys of the v2 API are left behind; etcd's own files still have them", {});
+}
+
+// What the state does not hold comes into our log, where it is applied once it is committed.
+Status convert_rest(const EtcdWal& wal, const Commands& commands, int64_t lease_ttl_min, Identity& identity) {
+  EntryConverter converter(identity.members, identity.removed, lease_ttl_min);
+  for (const WalEntry& entry : wal.entries) {
+    const Index expected = identity.applied + identity.rest.size() + 1;
+    if (entry.index != expected.value)
+      return data_loss("entry " + std::to_string(expected.value) + " is neither in the database nor in the log");
+    const auto command = commands.find(entry.index);
+    Result<raft::Entry> converted =
+        command == commands.end() ? converter.convert(entry) : v2_command_entry(entry, command->second);
+    RETURN_IF_ERROR(converted.status());
+    identity.rest.push_back(*std::move(converted));
+  }
+  if (!identity.rest.empty() && identity.rest.back().term > identity.term) {
+    identity.term = identity.rest.back().term;
+    identity.vote = MemberId();
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<EtcdMemberData> read_etcd_member(const io::World& world, const TakeOverArgs& args, bool as_backup) {
+  EtcdMemberData out;
+  RETURN_IF_ERROR(open_database(*world.disk, args, out));
+  RETURN_IF_ERROR(check_versions(out.state));
+  const uint64_t applied = out.state.consistent_index;
+  ASSIGN_OR_RETURN(V2Replay replay, V2Replay::open(world, snap_dir(args), applied, !is_before_3_5(out.state)));
+  const auto apply = [&](const WalEntry& entry) { replay.apply(entry); };
+  ASSIGN_OR_RETURN(EtcdWal wal, read_wal(*world.disk, wal_dir(args), applied, apply));
+  replay.expect(applied);
+  out.progress = progress_of(out.state, wal);
+  RETURN_IF_ERROR(catch_up(wal, replay, out.state));
+  as_backup = as_backup || is_backup(out.state, wal);
+  Commands commands;
+  // A backup is alone whatever its log says, but the changes of members in it still take indexes of the store.
+  if (as_backup)
+    for (const WalEntry& entry : wal.entries) replay.apply(entry);
+  ASSIGN_OR_RETURN(out.identity, as_backup ? backup_identity(world, out.state, wal) : same_identity(out.state, wal));
+  if (args.drop_v2_keys) {
+    drop_v2(world, wal, replay, *out.reader);
+  } else {
+    ASSIGN_OR_RETURN(commands, import_v2(world, wal, replay, out));
+  }
+  RETURN_IF_ERROR(convert_rest(wal, commands, args.lease_ttl_min, out.identity));
+  return out;
+}
+
+Result<std::optional<V2Records>> read_etcd_tree(const io::World& world, const TakeOverArgs& args) {
+  ASSIGN_OR_RETURN(V2Replay replay, V2Replay::open(world, snap_dir(args), kAllEntries, /*by_3_5=*/false));
+  const auto apply = [&](const WalEntry& entry) { replay.apply(entry); };
+  RETURN_IF_ERROR(read_wal(*world.disk, wal_dir(args), kAllEntries, apply).status());
+  RETURN_IF_ERROR(replay.doubt());
+  return take_tree(replay);
+}
+
+Result<uint64_t> etcd_progress(io::Disk& disk, const TakeOverArgs& args) {
+  EtcdMemberData data;
+  RETURN_IF_ERROR(open_database(disk, args, data));
+  if (!is_before_3_5(data.state)) return data.state.consistent_index;
+  ASSIGN_OR_RETURN(const EtcdWal wal, read_wal(disk, wal_dir(args), kAllEntries));
+  return progress_of(data.state, wal);
+}
+
+}  // namespace fairlead::import

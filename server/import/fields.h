@@ -1,0 +1,73 @@
+// Fields of etcd's messages and JSON objects. One that is missing, or of another type, reads as zero or empty.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <nlohmann/json.hpp>
+
+#include "server/bolt/proto_wire.h"
+
+namespace fairlead::import {
+
+// A message by the numbers of its fields; the last one counts.
+struct Message {
+  explicit Message(std::string_view in) {
+    bolt::ProtoReader reader(in);
+    for (bolt::ProtoField f; reader.next(f);) fields[f.number] = f;
+    whole = reader.ok();
+  }
+  uint64_t number(uint32_t field) const {
+    auto it = fields.find(field);
+    return it == fields.end() || it->second.lengthed ? 0 : it->second.varint;
+  }
+  int64_t integer(uint32_t field) const { return static_cast<int64_t>(number(field)); }
+  std::string_view bytes(uint32_t field) const {
+    auto it = fields.find(field);
+    return it == fields.end() || !it->second.lengthed ? std::string_view() : it->second.bytes;
+  }
+  std::string text(uint32_t field) const { return std::string(bytes(field)); }
+
+  std::map<uint32_t, bolt::ProtoField> fields;
+  bool whole = false;
+};
+
+inline nlohmann::json parse_json(std::string_view text) {
+  return nlohmann::json::parse(text, nullptr, /*allow_exceptions=*/false);
+}
+
+inline const nlohmann::json& json_field(const nlohmann::json& object, const char* key) {
+  static const nlohmann::json kNull;
+  const auto it = object.find(key);
+  return it == object.end() ? kNull : *it;
+}
+
+// A view into `object`.
+inline std::string_view json_view(const nlohmann::json& object, const char* key) {
+  const nlohmann::json& field = json_field(object, key);
+  return field.is_string() ? std::string_view(field.get_ref<const std::string&>()) : std::string_view();
+}
+
+inline std::string json_text(const nlohmann::json& object, const char* key) {
+  return std::string(json_view(object, key));
+}
+
+inline uint64_t json_number(const nlohmann::json& object, const char* key) {
+  const nlohmann::json& field = json_field(object, key);
+  return field.is_number_integer() ? field.get<uint64_t>() : 0;
+}
+
+inline bool json_flag(const nlohmann::json& object, const char* key) { return json_field(object, key) == true; }
+
+inline std::vector<std::string> strings_of(const nlohmann::json& object, const char* key) {
+  std::vector<std::string> out;
+  if (const nlohmann::json& field = json_field(object, key); field.is_array())
+    for (const nlohmann::json& one : field)
+      if (one.is_string()) out.push_back(one.get<std::string>());
+  return out;
+}
+
+}  // namespace fairlead::import

@@ -1,0 +1,181 @@
+#include "server/import/v2_snap.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdio>
+#include <map>
+#include <optional>
+
+#include "base/crc32c.h"
+#include "server/import/fields.h"
+
+namespace fairlead::import {
+namespace {
+
+namespace v2 = state::v2;
+using nlohmann::json;
+
+constexpr uint64_t kSnapBytesMax = uint64_t{2} << 30;
+constexpr char kFirstByte = 0x08;  // the tag of the checksum; a database of bbolt begins with zeroes
+constexpr uint64_t kNanos = 1'000'000'000;
+
+// "2026-12-18T15:49:00.1+01:00" in Unix nanoseconds. Year 1, or no text, is 0: never.
+std::optional<int64_t> parse_time(const std::string& text) {
+  if (text.empty() || text.starts_with("0001-")) return 0;
+  int year = 0, second = 0, hour = 0, minute = 0, read = 0;
+  unsigned month = 0, day = 0;
+  // NOLINTNEXTLINE(cert-err34-c): four digits cannot overflow
+  int fields = sscanf(text.c_str(), "%4d-%2u-%2uT%2d:%2d:%2d%n", &year, &month, &day, &hour, &minute, &second, &read);
+  const std::chrono::year_month_day date{std::chrono::year(year), std::chrono::month(month), std::chrono::day(day)};
+  if (fields != 6 || !date.ok()) return std::nullopt;
+  const char* rest = text.c_str() + read;
+  uint64_t fraction = 0, unit = kNanos;
+  if (*rest == '.')
+    for (++rest; *rest >= '0' && *rest <= '9'; ++rest) fraction += static_cast<uint64_t>(*rest - '0') * (unit /= 10);
+  int hours = 0, minutes = 0;
+  // NOLINTNEXTLINE(cert-err34-c): two digits cannot overflow
+  const bool offset = (*rest == '+' || *rest == '-') && sscanf(rest + 1, "%2d:%2d", &hours, &minutes) == 2;
+  if (!offset && *rest != 'Z') return std::nullopt;
+  const int64_t east = (*rest == '-' ? -1 : 1) * (hours * 3600 + minutes * 60);
+  const int64_t days = std::chrono::sys_days(date).time_since_epoch().count();
+  const int64_t seconds = days * 86400 + hour * 3600 + minute * 60 + second - east;
+  return static_cast<int64_t>(static_cast<uint64_t>(seconds) * kNanos + fraction);
+}
+
+bool is_clients(std::string_view path) {
+  return v2::is_below(path, v2::kKeysRoot) || v2::is_below(path, v2::kAuthRoot);
+}
+
+// A node of an event. Its views are into `said`.
+std::optional<v2::Node> event_node(const json& said) {
+  const std::optional<int64_t> expiration = parse_time(json_text(said, "expiration"));
+  if (!expiration) return std::nullopt;
+  return v2::Node{json_view(said, "key"),
+                  json_view(said, "value"),
+                  json_flag(said, "dir"),
+                  *expiration,
+                  json_number(said, "createdIndex"),
+                  json_number(said, "modifiedIndex")};
+}
+
+// etcd keeps the TTLs of an event, and we its time. Each TTL was rounded up, so the latest of these times fits all.
+int64_t time_of(const v2::Node& node, const json& said) {
+  if (node.expiration == 0) return 0;
+  return static_cast<int64_t>(static_cast<uint64_t>(node.expiration) - json_number(said, "ttl") * kNanos);
+}
+
+std::optional<std::string> event_record(const json& said) {
+  v2::Event event;
+  for (size_t i = 0; i < v2::kActionCount; ++i)
+    if (const auto action = static_cast<v2::Action>(i); v2::action_name(action) == json_view(said, "action"))
+      event.action = action;
+  event.refresh = json_flag(said, "refresh");
+  const std::optional<v2::Node> node = event_node(json_field(said, "node"));
+  if (!node) return std::nullopt;
+  event.node = *node;
+  event.time = time_of(*node, json_field(said, "node"));
+  if (const json& previous = json_field(said, "prevNode"); previous.is_object()) {
+    event.previous = event_node(previous);
+    if (!event.previous) return std::nullopt;
+    event.time = std::max(event.time, time_of(*event.previous, previous));
+  }
+  return v2::encode_event(event);
+}
+
+// The newest events, as far back as there is no gap and our history has room.
+Status read_history(const json& root, V2Store& out) {
+  const json& queue = json_field(json_field(json_field(root, "WatcherHub"), "EventHistory"), "Queue");
+  std::map<uint64_t, const json*> events;
+  for (const json& event : json_field(queue, "Events")) {
+    const json& node = json_field(event, "node");
+    const uint64_t index = json_number(node, "modifiedIndex");
+    if (index > out.index) return data_loss("an event lies behind the store's index");
+    events[index] = &event;
+    if (is_clients(json_view(node, "key"))) out.client_index = std::max(out.client_index, index);
+  }
+  size_t count = 0, bytes = 0;
+  for (uint64_t index = out.index; index > v2::kFirstIndex && events.contains(index); --index, ++count) {
+    const std::optional<std::string> record = event_record(*events[index]);
+    if (!record) return data_loss("the event " + std::to_string(index) + " has a malformed expiration");
+    bytes += record->size();
+    if (count == v2::kHistoryEventsMax || (count > 0 && bytes > v2::kHistoryBytesMax)) break;
+    if (is_clients(json_view(json_field(*events[index], "node"), "key")))
+      out.records.add(mvcc::SideKind::kV2Event, v2::event_record_id(index), *record);
+    else
+      out.records.add_silent_event(index);
+  }
+  if (count == 0 && out.index > v2::kFirstIndex) out.records.restart_history(out.index);
+  return {};
+}
+
+Status read_node(const json& said, V2Store& out) {
+  v2::Node node;
+  node.path = json_view(said, "Path");
+  node.value = json_view(said, "Value");
+  node.dir = json_field(said, "Children").is_object();
+  out.has_auth_root |= node.path == v2::kAuthRoot;
+  if (!node.dir && v2::is_below(node.path, "/0")) out.cluster.load(node.path, node.value);
+  if (!is_clients(node.path)) return {};
+  const std::optional<int64_t> expiration = parse_time(json_text(said, "ExpireTime"));
+  if (!expiration) return data_loss("the node " + std::string(node.path) + " has a malformed expiration");
+  node.expiration = *expiration;
+  node.created_index = json_number(said, "CreatedIndex");
+  node.modified_index = json_number(said, "ModifiedIndex");
+  out.records.add(mvcc::SideKind::kV2Node, node.path, v2::encode_node(node));
+  return {};
+}
+
+// Each node is taken out of the document as soon as it is parsed, which would else be several times the tree.
+Status read_store(std::string_view text, V2Store& out) {
+  Status status;
+  const auto keep = [&](int, json::parse_event_t event, json& parsed) {
+    if (event != json::parse_event_t::object_end || !json_field(parsed, "Path").is_string()) return true;
+    if (status.is_ok()) status = read_node(parsed, out);
+    return false;
+  };
+  const json root = json::parse(text, keep, /*allow_exceptions=*/false);
+  if (!root.is_object()) return data_loss("a v2 store that is no JSON");
+  RETURN_IF_ERROR(status);
+  out.index = json_number(root, "CurrentIndex");
+  RETURN_IF_ERROR(read_history(root, out));
+  return out.records.check();
+}
+
+// snappb.Snapshot around raftpb.Snapshot.
+Status read_snapshot(std::string_view file, V2Store& out) {
+  const Message outer(file);
+  if (!outer.whole || outer.bytes(2).empty() || crc32c(outer.bytes(2)) != outer.number(1))
+    return data_loss("a snapshot whose checksum is wrong");
+  const Message snapshot(outer.bytes(2)), about(snapshot.bytes(2));
+  if (!snapshot.whole || !about.whole) return data_loss("a snapshot that cannot be read");
+  out.entry_index = about.number(2);
+  out.entry_term = about.number(3);
+  return snapshot.bytes(1).empty() ? Status() : read_store(snapshot.bytes(1), out);
+}
+
+}  // namespace
+
+bool V2Store::is_used() const {
+  return records.tree().nodes() > 0 || (client_index > 0 && index - client_index < v2::kHistoryEventsMax);
+}
+
+bool is_snap_file(io::Disk& disk, const std::string& path) {
+  if (!path.ends_with(kSnapSuffix)) return false;
+  const Result<std::unique_ptr<io::File>> file = disk.open(path, io::OpenMode::kRead);
+  char first[1] = {};
+  return file.is_ok() && (*file)->read_at(0, first).is_ok() && first[0] == kFirstByte;
+}
+
+Result<V2Store> read_snap_file(io::Disk& disk, const std::string& path) {
+  ASSIGN_OR_RETURN(const std::unique_ptr<io::File> file, disk.open(path, io::OpenMode::kRead));
+  ASSIGN_OR_RETURN(const uint64_t size, file->size());
+  if (size > kSnapBytesMax) return data_loss(path + ": larger than any snapshot of etcd's v2 store");
+  std::string bytes(size, '\0');
+  ASSIGN_OR_RETURN(const size_t got, file->read_at(0, bytes));
+  V2Store out;
+  const Status read = got == size ? read_snapshot(bytes, out) : data_loss("it ends too early");
+  if (!read.is_ok()) return data_loss(path + ": " + std::string(read.message()));
+  return out;
+}
+
+}  // namespace fairlead::import
