@@ -33,9 +33,10 @@ void VersionMonitor::decide_version() {
 
 void VersionMonitor::note_version() {
   std::optional<state::ApiLevel> level = replica_.state().cluster_version().level();
-  if (level && std::find(versions_seen_.begin(), versions_seen_.end(), *level) == versions_seen_.end() &&
-      versions_seen_.size() < kVersionsSeenMax)
-    versions_seen_.insert(std::upper_bound(versions_seen_.begin(), versions_seen_.end(), *level), *level);
+  if (!level || std::ranges::binary_search(versions_seen_, *level) || versions_seen_.size() >= kVersionsSeenMax) return;
+  versions_seen_.insert(std::upper_bound(versions_seen_.begin(), versions_seen_.end(), *level), *level);
+  // etcd's line: scripts wait for it.
+  replica_.logger().info("enabled capabilities for version", {{"cluster-version", state::to_short(*level)}});
 }
 
 void VersionMonitor::on_version_changed(const state::VersionChanged& change) {
