@@ -157,8 +157,8 @@ def test_a_deep_tree():
 
 
 def test_a_long_poll_over_http2():
-    with server(fairlead_binary()) as s:
-        curl = ["curl", "-sS", "--max-time", "60", "--http2-prior-knowledge", s.url + "/v2/keys/k?wait=true"]
+    with server(fairlead_binary(), ["--auto-tls"], split_tls=True) as s:
+        curl = ["curl", "-skS", "--max-time", "60", "--http2", f"https://127.0.0.1:{s.tls_port}/v2/keys/k?wait=true"]
         with subprocess.Popen(curl, stdout=subprocess.PIPE) as leaves, subprocess.Popen(curl, stdout=subprocess.PIPE) as stays:
             wait_for(lambda: metric(s, "etcd_debugging_store_watchers") == 2, what="both watchers")
             leaves.kill()
