@@ -373,6 +373,7 @@ void GrpcCall::push(std::span<const Bytes> parts) {
     out.push(parts);
   }
   rank();
+  if (unary()) session_->on_unary_reply(*this, out.bytes());
   session_->queued(static_cast<ptrdiff_t>(out.bytes() - before), unary());
   ++route_->stats.messages_sent;
 }
@@ -425,6 +426,7 @@ void GrpcCall::packed(const std::vector<Bytes>& parts, const Bytes& as_gzip) {
   size_t before = out.bytes();
   out.push({&as_gzip, 1}, true);
   rank();
+  if (unary()) session_->on_unary_reply(*this, out.bytes());
   session_->queued(static_cast<ptrdiff_t>(out.bytes() - before), unary());
   ++route_->stats.messages_sent;
   reply_ = parts;

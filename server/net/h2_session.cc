@@ -417,6 +417,7 @@ void H2Session::add_stream(H2Stream& stream) {
 
 void H2Session::close_stream(H2Stream& stream) {
   if (headers_call_ == &stream) headers_call_ = nullptr;
+  if (!in_order_.empty()) end_in_order(stream);
   if (stream.previous) stream.previous->next = stream.next;
   if (stream.next) stream.next->previous = stream.previous;
   if (streams_ == &stream) streams_ = stream.next;
@@ -425,6 +426,23 @@ void H2Session::close_stream(H2Stream& stream) {
   --core_.stats.calls_open;
   nghttp2_session_set_stream_user_data(h2_, stream.stream_id(), nullptr);
   visit(stream, [](auto& it) { it.detach(); });
+}
+
+void H2Session::set_rank(const H2Stream& stream, Rank rank) {
+  const nghttp2_extpri priority{NGHTTP2_EXTPRI_DEFAULT_URGENCY + static_cast<uint32_t>(rank), rank == Rank::kLarge};
+  (void)nghttp2_session_change_extpri_stream_priority(h2_, stream.stream_id(), &priority, 1);
+}
+
+// Lists that take turns all end at once. Their client then decodes them together, and reads no event meanwhile.
+void H2Session::send_in_order(H2Stream& stream) {
+  if (!in_order_.empty()) set_rank(stream, Rank::kBehindOtherList);
+  in_order_.push_back(&stream);
+}
+
+void H2Session::end_in_order(H2Stream& stream) {
+  const bool was_first = in_order_.front() == &stream;
+  std::erase(in_order_, &stream);
+  if (was_first && !in_order_.empty()) set_rank(*in_order_.front(), Rank::kLarge);
 }
 
 void H2Session::queued(ptrdiff_t delta, bool unary) {

@@ -21,6 +21,8 @@ namespace fairlead::net {
 class H2Page;
 class H2Stream;
 
+constexpr size_t kInOrderReplyBytes = 1 << 20;
+
 class H2Session final : public Session {
  public:
   H2Session(Core& core, Connection& connection);
@@ -53,6 +55,13 @@ class H2Session final : public Session {
   void wait_for_room(ServerCall& call) { waiting_.push_back({call.ref(), nullptr}); }
   void wait_for_room(std::shared_ptr<H2Page> page) { waiting_.push_back({CallRef(), std::move(page)}); }
   void add_drained(ServerCall& call) { drained_.emplace_back(&call); }
+  // Lower ranks are sent first. Streams of rank kLarge take turns, the others keep their order.
+  enum class Rank : uint8_t { kSmall, kLarge, kBehindOtherList };
+  void set_rank(const H2Stream& stream, Rank rank);
+  void on_unary_reply(H2Stream& stream, size_t bytes) {
+    if (bytes > kInOrderReplyBytes) [[unlikely]]
+      send_in_order(stream);
+  }
   void on_data_sent() { ping_strikes_reset_ = true; }
   void go_away(uint32_t error, std::string_view text);  // and close
 
@@ -74,6 +83,8 @@ class H2Session final : public Session {
   bool allow_control_frame(const nghttp2_frame_hd& head);
   void submit_ping(bool for_drain);
   void run_waiting();
+  void send_in_order(H2Stream& stream);
+  void end_in_order(H2Stream& stream);
 
   Core& core_;
   Connection& connection_;
@@ -87,6 +98,7 @@ class H2Session final : public Session {
   size_t held_ = 0;
   std::vector<Waiting> waiting_;  // complete unary calls and pages, while over_queue()
   std::vector<CallRef> drained_;
+  std::vector<H2Stream*> in_order_;  // open, with replies above kInOrderReplyBytes; oldest first
   io::Nanos last_taken_;  // progress of the client in taking answers
   io::RateLimit resets_, control_frames_;
   io::Nanos last_ping_ = 0;  // of the client

@@ -112,8 +112,7 @@ class H2Stream {
     bool large = out.bytes() > kFrameBytes;
     if (large == ranked_large_) return;
     ranked_large_ = large;
-    nghttp2_extpri priority{NGHTTP2_EXTPRI_DEFAULT_URGENCY + (large ? 1u : 0u), large};
-    (void)nghttp2_session_change_extpri_stream_priority(session_->h2(), stream_id_, &priority, 1);
+    session_->set_rank(*this, large ? H2Session::Rank::kLarge : H2Session::Rank::kSmall);
   }
 
   H2Session* session_ = nullptr;  // null when detached

@@ -431,6 +431,26 @@ TEST_F(Fixture, EventsAndSmallAnswersDoNotWaitForLargeOnes) {
   loop.settle();
 }
 
+TEST_F(Fixture, ListsGoOneAfterTheOtherAndMediumAnswersBesideThem) {
+  const Bytes large = Bytes::copy(std::string(LargeReads::kBytes, 'l'));
+  router.add_unary("/t.S/Large", [&](CallRef call, const Bytes&) { call->reply(large); });
+  router.add_unary("/t.S/Medium",
+                   [](CallRef call, const Bytes&) { call->reply(Bytes::take(std::string(1 << 17, 'm'))); });
+  start();
+  client.emplace(loop, dial(64 * 1024), ClientOptions());
+  LargeReads lists(*client);
+  lists.stop = true;
+  for (int i = 0; i < 4; ++i) lists.one();
+  auto medium = call("/t.S/Medium", "x");
+  for (int i = 0; i < 10'000 && !medium->done; ++i) loop.turn();
+  EXPECT_LT(server->stats().sent_bytes, LargeReads::kBytes / 2);
+  for (int ended = 1; ended <= 4; ++ended) {
+    for (int i = 0; i < 10'000 && lists.answered < ended; ++i) loop.turn();
+    EXPECT_EQ(lists.answered, ended);
+    EXPECT_LT(server->stats().sent_bytes, static_cast<size_t>(ended + 1) * LargeReads::kBytes);
+  }
+}
+
 // A client that takes everything at once gets it without having to say anything more.
 TEST_F(Fixture, AnAnswerLargerThanOneTurnGoesOnByItself) {
   router.set_http([](HttpRequest, HttpReplyPtr reply) {
