@@ -175,7 +175,10 @@ Result<std::string> run_leases(io::RealWorld& real, const Options& options) {
   }
   RETURN_IF_ERROR(run_until(real.loop(), options.timeout_seconds, quiet, "the last answers"));
 
-  window = measure(real.loop(), options, [] {});
+  // An idle member's few wakeups are all there is to measure, and some of them come only every ten seconds.
+  Options longer = options;
+  longer.seconds *= 5;
+  window = measure(real.loop(), longer, [] {});
   Json idle;
   put_idle(idle, options, static_cast<double>(wanted), window);
   idle.text("part", "idle");
