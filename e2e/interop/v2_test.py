@@ -149,6 +149,7 @@ def test_large_listings_wait_for_the_response_budget():
 def test_a_deep_tree():
     with server(fairlead_binary()) as s:
         c = Client(s)
+        assert "too many directories" in c.keys("PUT", "/a" * 5700)[1]["cause"]
         assert c.keys("PUT", "/a" * 5000, value="deep")[0] == 201
         listing = c.send("GET", "/v2/keys/?recursive=true").read()
         assert listing.count(b'"nodes":[') == 5000 and b'"value":"deep"' in listing
@@ -170,6 +171,30 @@ def test_a_long_poll_over_http2():
 def process_status(s, name):
     lines = pathlib.Path(f"/proc/{s.process.pid}/status").read_text().splitlines()
     return next(int(line.split()[1]) for line in lines if line.startswith(name + ":"))
+
+
+def test_memory_follows_the_quota():
+    with server(fairlead_binary()) as s, contextlib.ExitStack() as stack:
+        c = Client(s)
+        for i in range(300):
+            c.keys("PUT", f"/{i}?noValueOnSuccess=true", value="x" * 1_000_000)
+            c.keys("PUT", f"/{i}?noValueOnSuccess=true")
+        assert process_status(s, "RssAnon") < 250 << 10, "values that were overwritten by short ones"
+        index = c.keys("PUT", "/large", value="\0" * 1_000_000)[1]["node"]["modifiedIndex"]
+        for _ in range(100):
+            response_on(stack.enter_context(raw_get(s, f"/v2/keys/large?wait=true&stream=true&waitIndex={index}", 4096)))
+        assert process_status(s, "RssAnon") < 250 << 10, "one event of 6 MB for 100 slow clients"
+
+
+def test_a_client_that_left_before_its_wait_began():
+    with server(fairlead_binary()) as s:
+        for _ in range(20):
+            with raw_get(s, "/v2/keys/?quorum=true HTTP/1.1\r\nHost: x\r\n\r\nPUT /v2/keys/a HTTP/1.1\r\nHost: x\r\n\r\n"
+                            "GET /v2/keys/k?wait=true") as c:
+                c.shutdown(socket.SHUT_WR)
+                while c.recv(4096):  # until the server has closed it
+                    pass
+        assert metric(s, "etcd_debugging_store_watchers") == 0
 
 
 def test_idle_long_polls_are_cheap():

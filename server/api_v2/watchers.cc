@@ -9,6 +9,7 @@ namespace fairlead::api_v2 {
 namespace {
 
 constexpr io::Nanos kLaggingPoll = 20 * io::kMillisecond;
+constexpr size_t kLargeLineBytes = 16 << 10;
 
 // Whether a watcher of `path` would have got this event from history as a new one, too.
 bool is_visible(const v2::Event& event, std::string_view path) {
@@ -31,10 +32,12 @@ void Watchers::add(const KeyRequest& request, Reply reply) {
   node_.v2().stats().watchers = by_path_.size();
   at->second.reply->on_gone([this, at] { erase(at); });
   const std::optional<v2::Event> first = tree.find_event(request.path, request.recursive, from);
-  if (first && deliver(at, first->index(), Bytes::take(event_json(*first)))) catch_up(at);
+  if (first && deliver(at, first->index(), line_from_history(*first))) catch_up(at);
 }
 
 void Watchers::on_change(const v2::Change& change) {
+  if (!large_lines_.empty())
+    large_lines_.erase(large_lines_.begin(), large_lines_.lower_bound(node_.state().v2().history().start_index()));
   if (by_path_.empty()) return;
   const v2::Event event = change.event();
   if (event.refresh) return;
@@ -73,7 +76,15 @@ bool Watchers::deliver(Map::iterator at, uint64_t index, const Bytes& line) {
   return false;
 }
 
+Bytes Watchers::line_from_history(const v2::Event& event) {
+  if (const auto known = large_lines_.find(event.index()); known != large_lines_.end()) return known->second;
+  Bytes line = Bytes::take(event_json(event));
+  if (line.size() >= kLargeLineBytes) large_lines_.emplace(event.index(), line);
+  return line;
+}
+
 void Watchers::on_tree_replaced(uint64_t index_before) {
+  large_lines_.clear();
   for (auto next = by_path_.begin(); next != by_path_.end();) {
     const auto at = next++;
     if (!at->second.lagging) at->second.next_index = std::max(at->second.next_index, index_before + 1);
@@ -96,7 +107,7 @@ void Watchers::catch_up(Map::iterator at) {
       return;
     }
     watcher.next_index = event->index() + 1;
-    if (is_visible(*event, at->first) && !deliver(at, event->index(), Bytes::take(event_json(*event)))) return;
+    if (is_visible(*event, at->first) && !deliver(at, event->index(), line_from_history(*event))) return;
   }
   lag(at);
 }

@@ -45,6 +45,7 @@ class Watchers final : public node::V2Listener {
   void notify(std::string_view path, bool only_recursive, const v2::Event& event, Bytes& line);
   // False if the watcher has ended.
   bool deliver(Map::iterator at, uint64_t index, const Bytes& line);
+  Bytes line_from_history(const v2::Event& event);
   void catch_up(Map::iterator at);
   void lag(Map::iterator at);
   void poll_lagging();
@@ -55,6 +56,7 @@ class Watchers final : public node::V2Listener {
   node::Node& node_;
   Map by_path_;
   std::map<uint64_t, Map::iterator> lagging_;  // by id
+  std::map<uint64_t, Bytes> large_lines_;      // by index, of events in the history: their watchers share one copy
   uint64_t next_id_ = 1;
   bool poll_scheduled_ = false;
   Lifetime lifetime_;

@@ -13,6 +13,7 @@ constexpr size_t kRetiredMin = 64;  // fewer are not worth a pass over the list
 // Records share a block of about this size. One allocation for each would leave the heap with a hole for each after
 // the checkpoint, and malloc blocks the event loop for milliseconds while it sorts those.
 constexpr size_t kBlockBytes = 2048;
+constexpr size_t kSpareBytes = 32;  // of a payload's capacity; quotas count only its size
 
 struct Found {
   size_t offset = 0;
@@ -44,6 +45,7 @@ void SideTable::set(SideKind kind, std::string_view id, std::string_view payload
   auto [it, fresh] = entries_.try_emplace({kind, std::string(id)});
   if (!fresh) retire(it->second.position);
   it->second.payload.assign(payload);
+  if (it->second.payload.capacity() > 2 * payload.size() + kSpareBytes) it->second.payload.shrink_to_fit();
   it->second.position = position;
   std::string record;
   append_side_record(record, {position, 0, kind, id, payload});

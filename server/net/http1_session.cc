@@ -436,6 +436,9 @@ void Http1Session::complete(bool chunked) {
 // What waited behind an answer is looked at here, not in complete(): the handler must not be called
 // from inside an answer.
 void Http1Session::after_flush() {
+  // The client left before the stream began, so on_eof() had nobody to tell.
+  if (eof_ && reply_ && head_written_ && reply_->gone_)
+    return connection_.abort({Code::kCancelled, "connection closed by the client"});
   count_unread();
   if (!reply_ && !close_ && !input_.empty()) parse();
   pace_reading();

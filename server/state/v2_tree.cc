@@ -12,6 +12,8 @@ namespace {
 
 constexpr mvcc::SideKind kKind = mvcc::SideKind::kV2Node;
 constexpr size_t kInOrderNameDigits = 20;
+// Each directory holds its whole path, so their bytes grow with the square of a path's length.
+constexpr uint64_t kNewDirectoriesBytesMax = 32 << 20;
 constexpr int64_t kYear2000 = 946'684'800'000'000'000;  // etcd creates a node that would expire before as permanent
 
 uint64_t cost_of(const Node& node) { return kNodeOverheadBytes + node.path.size() + node.value.size(); }
@@ -190,10 +192,12 @@ Error Tree::create(const Command& command, std::string_view path, const std::opt
   const int64_t expiration = expiration_of(command);
   Node node{path, {}, command.dir, expiration < kYear2000 ? 0 : expiration, next, next};
   if (!command.dir) node.value = refresh ? old->value : command.value;
-  uint64_t added = cost_of(node);
+  uint64_t directories = 0;
   for (auto dir = step_down(ancestor.path, path); dir.size() < path.size(); dir = step_down(dir, path))
-    added += cost_of(directory_at(dir, next));
-  if (Error error = check_quota(command, added, old ? cost_of(*old) : 0)) return error;
+    directories += cost_of(directory_at(dir, next));
+  if (directories > kNewDirectoriesBytesMax)
+    return {ErrorCode::kRaftInternal, "the path creates too many directories at once: create its upper part first"};
+  if (Error error = check_quota(command, directories + cost_of(node), old ? cost_of(*old) : 0)) return error;
 
   publish({out.action, refresh, command.time, node, old}, out);
   for (auto dir = step_down(ancestor.path, path); dir.size() < path.size(); dir = step_down(dir, path))
