@@ -15,6 +15,8 @@ verb_help() {
       interop [NAME]    other people's clients, and etcd beside us, case by case      10 min
       clients [LANGUAGE] [--reference]
                         programs with the clients of six languages; beside them etcd  15 min, 3 min
+      v2-clients [python-etcd | etcd-3.4 | etcdctl | ctdb] [--reference] [--short] [--run REGEX]
+                        other people's tests and clients of the v2 API; or on etcd    6 min, 2 min
       failpoints [NAME ...]
                         members die and sleep at each failpoint; an extra build      10 min
       ctl               fairleadctl beside etcdctl and etcdutl, each verb and format  3 min
@@ -53,6 +55,8 @@ verb_help() {
       start [--rounds N] [--starts N]
                         from a start to the first write; 1,000 starts and stops      2 min
       backup            a backup of 1 GiB beside a plain copy, and its restore       2 min
+      v2 [--rounds N] [--seconds S] [--keys N]
+                        CPU for a set of the v2 API: at most 1/4 of etcd 3.5's       1 min
   e2e smoke             as demo, but silent, checked, and taken down afterwards      15 min, 90 s
       alerts            etcd's alert rules and dashboard on live clusters              5 min
       operator [--short | NAME ...]

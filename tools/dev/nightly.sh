@@ -5,6 +5,8 @@ nightly_parts=(
   "test            test all"
   "clients         test clients"
   "reference       test clients --reference"
+  "v2-clients      test v2-clients"
+  "v2-reference    test v2-clients --reference"
   "conformance     test conformance"
   "tools           test conformance --ctl ours --server etcd"
   "both            test conformance --ctl ours"

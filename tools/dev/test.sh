@@ -8,6 +8,8 @@
 . "$root/tools/dev/conformance.sh"
 # shellcheck source=clients.sh
 . "$root/tools/dev/clients.sh"
+# shellcheck source=v2_suites.sh
+. "$root/tools/dev/v2_suites.sh"
 # shellcheck source=release.sh
 . "$root/tools/dev/release.sh"
 # shellcheck source=charts.sh
@@ -200,6 +202,7 @@ test_sample() {
   docs_setup
   released_setup
   upgrade_setup
+  v2_suites_setup "${v2_sample[@]}"
   job simulator counted in_the_background test_sim "$@"
   job conformance counted both_conformances
   interop_jobs ''
@@ -207,6 +210,7 @@ test_sample() {
   local_jobs
   job clients-go counted test_clients go # all six in the night
   job clients-python counted test_clients python
+  job v2-clients counted test_v2_clients --short
   released_jobs
   docs_jobs
   run_jobs "$jobs_side_by_side"
@@ -270,6 +274,11 @@ verb_test() {
       build_programs fairlead
       test_clients "$@"
       ;;
+    v2-clients)
+      shift
+      build_programs fairlead fairleadctl
+      test_v2_clients "$@"
+      ;;
     failpoints)
       shift
       build_programs fairlead
@@ -299,7 +308,7 @@ verb_test() {
       ;;
     *)
       fail "'./dev test $1' is unknown" \
-        "./dev test [all | unit | sim [--seconds N] | interop [NAME] | clients [LANGUAGE] [--reference] | ctl | failpoints [NAME ...] | local [NAME] | docs | charts [NAME | --rewrite | --live KUBECONFIG] | released | upgrade [--short] | matrix | conformance [--short] ... | --sanitize asan|tsan]"
+        "./dev test [all | unit | sim [--seconds N] | interop [NAME] | clients [LANGUAGE] [--reference] | v2-clients [SUITE] [--reference] | ctl | failpoints [NAME ...] | local [NAME] | docs | charts [NAME | --rewrite | --live KUBECONFIG] | released | upgrade [--short] | matrix | conformance [--short] ... | --sanitize asan|tsan]"
       ;;
   esac
   print_score
