@@ -27,7 +27,7 @@ set(folders
   server/gateway server/telemetry server/api server/api_v2 server/discovery server/proxy
   server/node server/import server/member
   server/sim server/main
-  ctl/backup ctl
+  ctl/backup ctl ctl/v2
   operator/plan operator/crd operator/kube operator/member operator/pki operator/cron
   operator/main operator/sim operator/local operator/kubectl
   bench e2e)

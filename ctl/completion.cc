@@ -48,6 +48,7 @@ std::vector<std::string> names(const Command& command) {
 // What a flag may be, where that is one of a few words.
 std::string values_of(const Flag& flag) {
   if (flag.name == "write-out") return "simple fields json protobuf table";
+  if (flag.name == "output") return "simple extended json";
   if (flag.name == "load") return "s m l xl";
   if (flag.name == "order") return "ASCEND DESCEND";
   if (flag.name == "sort-by") return "CREATE KEY MODIFY VALUE VERSION";

@@ -6,6 +6,9 @@
 #include "base/version.h"
 #include "ctl/backups.h"
 #include "ctl/exit.h"
+#include "ctl/rollback.h"
+#include "ctl/v2/import.h"
+#include "ctl/v2/program.h"
 #include "ctl/verbs.h"
 
 namespace fairlead::ctl {
@@ -95,6 +98,9 @@ void add_both(Command& root) {
   add_status_verb(root);
   add_top_verb(root);
   add_doctor_verb(root);
+  v2::add_import_verb(root);
+  root.child("role")->alias("r").alias("ro").alias("rol");  // beginnings that rollback would make ambiguous
+  add_rollback_verb(root);
   add_hashkv_verb(root, add_timeout);
   add_migrate_verb(root, add_timeout);
   root.child("version")->run_with([](Context&) {
@@ -117,6 +123,14 @@ void add_both(Command& root) {
   add_backup_verbs(*root.child("snapshot"));
 }
 
+// Those of the v3 tree, unless ETCDCTL_API=2 asks for the others.
+int execute_either(Command& root, const std::vector<std::string>& args) {
+  Command classic(root.name(), "The command-line client for the v2 API. Without ETCDCTL_API=2 it speaks v3.");
+  v2::add_verbs(classic);
+  add_completion_verb(classic);
+  return v2::execute(classic, root, args);
+}
+
 }  // namespace
 }  // namespace fairlead::ctl
 
@@ -133,6 +147,8 @@ int main(int argc, char** argv) {
   else
     fairlead::ctl::add_both(root);
   std::vector<std::string> args(argv + 1, argv + argc);
-  if (!fairlead::ctl::speaks_as_etcd && args == std::vector<std::string>{"--version"}) args = {"version"};
-  fairlead::ctl::leave(root.execute(args));
+  if (!fairlead::ctl::speaks_as_etcd && !fairlead::ctl::v2::is_wanted() &&
+      args == std::vector<std::string>{"--version"})
+    args = {"version"};
+  fairlead::ctl::leave(name == "etcdutl" ? root.execute(args) : fairlead::ctl::execute_either(root, args));
 }

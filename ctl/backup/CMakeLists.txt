@@ -1,5 +1,5 @@
 find_package(OpenSSL REQUIRED)
-find_package(CURL REQUIRED)  # its headers: http.cc loads the library when it is needed
+find_package(CURL REQUIRED)  # its headers: curl.cc loads the library when it is needed
 find_package(ZLIB REQUIRED)
 find_package(nlohmann_json REQUIRED)
 fairlead_library(fairlead_backup
@@ -9,6 +9,7 @@ fairlead_library(fairlead_backup
     choice.cc
     cipher.cc
     compress.cc
+    curl.cc
     folder_store.cc
     http.cc
     key.cc

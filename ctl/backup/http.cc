@@ -1,14 +1,10 @@
 #include "ctl/backup/http.h"
 
-#include <curl/curl.h>
-#include <dlfcn.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <array>
-#include <type_traits>
 
 #include "base/url.h"
+#include "ctl/backup/curl.h"
 #include "ctl/backup/reason.h"
 
 namespace fairlead::backup {
@@ -18,64 +14,6 @@ constexpr long kConnectMillis = 10'000;
 // A connection that moves fewer bytes than this for so long is broken.
 constexpr long kStalledBytes = 100;
 constexpr long kStalledSeconds = 30;
-
-// libcurl is loaded by the first request. It brings 25 libraries, and to load them costs more than most calls of the
-// program, which do not need it.
-struct Curl {
-  decltype(&curl_global_init) global_init = nullptr;
-  decltype(&curl_easy_init) init = nullptr;
-  decltype(&curl_easy_cleanup) cleanup = nullptr;
-  decltype(&curl_easy_reset) reset = nullptr;
-  decltype(&curl_easy_setopt) set = nullptr;
-  decltype(&curl_easy_perform) perform = nullptr;
-  decltype(&curl_easy_getinfo) info = nullptr;
-  decltype(&curl_easy_strerror) error_text = nullptr;
-  decltype(&curl_slist_append) append = nullptr;
-  decltype(&curl_slist_free_all) free_all = nullptr;
-  decltype(&curl_getdate) date = nullptr;
-  std::string problem;  // why it is not there
-
-  Curl() {
-    void* library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
-    if (library == nullptr) {
-      problem = dlerror();
-      return;
-    }
-    auto load = [&](auto& function, const char* name) {
-      function = reinterpret_cast<std::remove_reference_t<decltype(function)>>(dlsym(library, name));
-      if (function == nullptr) problem = std::string("libcurl.so.4 has no ") + name;
-    };
-    load(global_init, "curl_global_init");
-    load(init, "curl_easy_init");
-    load(cleanup, "curl_easy_cleanup");
-    load(reset, "curl_easy_reset");
-    load(set, "curl_easy_setopt");
-    load(perform, "curl_easy_perform");
-    load(info, "curl_easy_getinfo");
-    load(error_text, "curl_easy_strerror");
-    load(append, "curl_slist_append");
-    load(free_all, "curl_slist_free_all");
-    load(date, "curl_getdate");
-    if (problem.empty() && global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) problem = "libcurl.so.4 cannot be initialized";
-  }
-};
-
-const Curl& curl_api() {
-  static const Curl& curl = *new Curl;
-  return curl;
-}
-
-// Where distributions keep their certificate authorities: the program and its curl may come from another one.
-constexpr std::array<const char*, 5> kAuthorities = {
-    "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
-    "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"};
-
-std::string authorities(const HttpSettings& settings) {
-  if (!settings.ca_file.empty()) return settings.ca_file;
-  for (const char* file : kAuthorities)
-    if (access(file, R_OK) == 0) return file;
-  return "";
-}
 
 struct Receiver {
   HttpReply reply;
@@ -150,7 +88,7 @@ Result<HttpReply> HttpClient::send(const HttpRequest& request) {
   Receiver receiver;
   receiver.bytes_max = request.reply_bytes_max;
   std::array<char, CURL_ERROR_SIZE> detail{};
-  const std::string ca_file = authorities(settings_);
+  const std::string ca_file = settings_.ca_file.empty() ? system_authorities() : settings_.ca_file;
   const std::string signature = "aws:amz:" + settings_.region + ":s3";
 
   std::unique_ptr<curl_slist, decltype(&curl_slist_free_all)> headers(nullptr, api.free_all);

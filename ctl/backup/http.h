@@ -1,5 +1,5 @@
-// One HTTP request to an object store, signed by AWS's Signature Version 4. The only place that knows libcurl. Proxies
-// come from http_proxy, https_proxy and no_proxy.
+// One HTTP request to an object store, signed by AWS's Signature Version 4. Proxies come from
+// http_proxy, https_proxy and no_proxy.
 //
 // Errors: kUnreachable for connections that fail, break or take too long: another try may help. kUntrustedCertificate,
 // kInvalidArgument. Threads: one at a time for each client.

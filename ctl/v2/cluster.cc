@@ -1,0 +1,120 @@
+#include "ctl/v2/cluster.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <random>
+#include <utility>
+
+#include "base/text.h"
+#include "ctl/exit.h"
+#include "ctl/v2/documents.h"
+#include "ctl/v2/terminal.h"
+
+namespace fairlead::ctl::v2 {
+namespace {
+
+constexpr size_t kQuotedBytesMax = 500;
+
+void explain(const std::string& lines) {
+  explain_error([lines] { return lines; });
+}
+
+// etcdctl's words hide what the server said, such as a full quota. That goes behind the error.
+void note_server_error(const Url& endpoint, Reply& reply) {
+  const bool no_leader = reply.status == 500 || reply.status == 503;
+  reply.failure = Reply::Failure::kOther;
+  reply.error = "client: etcd member " + endpoint.text() +
+                (no_leader ? " has no leader" : " returns server error [" + std::to_string(reply.status) + "]");
+  explain(endpoint.text() + " said: " + std::string(trimmed(reply.body).substr(0, kQuotedBytesMax)) + "\n");
+}
+
+}  // namespace
+
+Cluster::Cluster(const Context& context, Sync wanted) : settings_(read_settings(context)), http_(settings_.http) {
+  shuffle();
+  if (wanted == Sync::kUnlessForbidden && !context.on("no-sync")) sync();
+  if (settings_.debug) fprintf(stderr, "Cluster-Endpoints: %s\n", endpoints_text().c_str());
+}
+
+void Cluster::shuffle() { std::shuffle(settings_.endpoints.begin(), settings_.endpoints.end(), std::random_device()); }
+
+std::string Cluster::endpoints_text() const {
+  std::string text;
+  for (const Url& endpoint : settings_.endpoints) text += (text.empty() ? "" : ", ") + endpoint.text();
+  return text;
+}
+
+// Other failures than those of connections are left to the verb's own request.
+void Cluster::sync() {
+  const Reply reply = send(plain_request("GET", "/v2/members"));
+  if (reply.failure == Reply::Failure::kConnection || reply.failure == Reply::Failure::kDeadline)
+    fail_with(kExitBadConnection, reply.error);
+  const auto members = !reply.failed() && reply.status == 200 ? parse_members(reply.body) : std::nullopt;
+  if (!members) return;
+  std::vector<Url> published;
+  for (const Member& member : *members)
+    for (const std::string& text : member.client_urls)
+      if (const Result<Url> url = parse_url(text); url.is_ok()) published.push_back(*url);
+  if (published.empty()) {
+    fprintf(stderr, "The members have published no client URLs. --no-sync uses %s.\n", endpoints_text().c_str());
+    fail_with(kExitServerError, "client: no endpoints available");
+  }
+  const std::string answered = settings_.endpoints[0].text();
+  settings_.endpoints = std::move(published);
+  shuffle();
+  // The member that has just answered is the likeliest to answer again.
+  std::stable_partition(settings_.endpoints.begin(), settings_.endpoints.end(),
+                        [&](const Url& url) { return url.text() == answered; });
+  if (settings_.endpoints[0].text() != answered)
+    explain("The members' own client URLs were asked: " + endpoints_text() + ". --no-sync asks " + answered + ".\n");
+}
+
+Reply Cluster::send_one(const Url& endpoint, const Request& request, Clock::time_point deadline) {
+  if (settings_.debug) {
+    const std::string body = request.body.empty() ? "" : " -d " + json_string(request.secret ? "***" : request.body);
+    fprintf(stderr, "cURL Command: curl -X %s %s%s\n", request.method.c_str(),
+            (endpoint.text() + target(request)).c_str(), body.c_str());
+  }
+  return http_.send(endpoint, request, deadline);
+}
+
+Reply Cluster::send(const Request& request) {
+  const Clock::time_point deadline = request.waits() ? kNever : after(settings_.total_timeout);
+  std::vector<Url>& endpoints = settings_.endpoints;
+  Reply all;
+  all.failure = Reply::Failure::kConnection;
+  all.error = "client: etcd cluster is unavailable or misconfigured";
+  for (size_t tried = 0; tried < endpoints.size(); ++tried) {
+    Reply reply = send_one(endpoints[0], request, deadline);
+    if (!reply.failed() && reply.status >= 500) note_server_error(endpoints[0], reply);
+    if (!reply.failed()) {
+      if (reply.status == 404 && !reply.body.starts_with('{'))
+        explain(endpoints[0].text() + " does not serve the v2 API: it is no client URL, or --enable-v2 is off.\n");
+      else if (reply.status < 300)
+        explain("");
+      return reply;
+    }
+    if (reply.failure == Reply::Failure::kDeadline || (request.once && reply.sent)) return reply;
+    if (reply.failure != Reply::Failure::kConnection) all.failure = Reply::Failure::kOther;
+    all.error += "; error #" + std::to_string(tried) + ": " + reply.error + "\n";
+    std::rotate(endpoints.begin(), endpoints.begin() + 1, endpoints.end());
+  }
+  return all;
+}
+
+Reply Cluster::must_send(const Request& request) {
+  Reply reply = send(request);
+  if (reply.failed()) refuse(reply.error);
+  return reply;
+}
+
+Reply Cluster::send_to(const std::string& url, const Request& request) {
+  const Result<Url> parsed = parse_url(url);
+  if (parsed.is_ok()) return send_one(*parsed, request, after(settings_.total_timeout));
+  Reply reply;
+  reply.failure = Reply::Failure::kOther;
+  reply.error = parsed.status().message();
+  return reply;
+}
+
+}  // namespace fairlead::ctl::v2

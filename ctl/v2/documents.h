@@ -1,0 +1,43 @@
+// The small JSON documents of the v2 API: members, users, roles, health and errors. Pure.
+//
+// Errors: no value where the text is no JSON object. A field that is missing or of another type counts as empty.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace fairlead::ctl::v2 {
+
+struct Member {
+  std::string id, name;
+  std::vector<std::string> peer_urls, client_urls;
+};
+std::optional<Member> parse_member(std::string_view text);
+std::optional<std::vector<Member>> parse_members(std::string_view text);
+
+struct User {
+  std::string name;
+  std::vector<std::string> roles;
+};
+std::optional<User> parse_user(std::string_view text);
+
+struct Role {
+  std::string name;
+  std::vector<std::string> read, write;
+  bool operator==(const Role&) const = default;
+};
+std::optional<Role> parse_role(std::string_view text);
+
+// kind: "user" or "role".
+std::optional<std::vector<std::string>> parse_names(std::string_view text, const std::string& kind);
+
+std::optional<bool> parse_health(std::string_view text);
+std::optional<std::string> parse_message(std::string_view text);    // of an error about members or auth
+std::optional<std::string> parse_key_error(std::string_view text);  // "100: Key not found (/a) [7]"
+
+std::string json_list(const std::vector<std::string>& items);
+std::string joined(const std::vector<std::string>& items, std::string_view between);
+
+}  // namespace fairlead::ctl::v2

@@ -1,0 +1,142 @@
+#include "ctl/v2/grammar.h"
+
+#include <algorithm>
+
+namespace fairlead::ctl::v2 {
+namespace {
+
+using Words = std::vector<std::string>;
+
+bool looks_like_flag(const std::string& word) { return word.size() > 1 && word[0] == '-'; }
+
+// Of "--name=value" and "-name".
+std::string flag_name(const std::string& word) {
+  const size_t dashes = word[1] == '-' ? 2 : 1;
+  return word.substr(dashes, word.find('=') - dashes);
+}
+
+bool is_help(const std::string& name) { return name == "help" || name == "h"; }
+
+// Among the flags that may follow this very command.
+const Flag* known_flag(const Command& command, const std::string& name) {
+  for (const Flag& flag : command.parent() ? command.own_flags() : command.global_flags())
+    if (flag.name == name || (name.size() == 1 && flag.shorthand == name[0])) return &flag;
+  return nullptr;
+}
+
+// A flag takes the next word along, even if it has no value: scripts have grown around that order.
+Words flags_first(const Command& verb, const Words& words) {
+  Words front, back;
+  bool after_flag = false;
+  auto word = words.begin();
+  for (; word != words.end() && *word != "--"; ++word) {
+    if (after_flag && !word->starts_with('-')) {
+      after_flag = false;
+      front.push_back(*word);
+    } else if (looks_like_flag(*word) && (known_flag(verb, flag_name(*word)) || is_help(flag_name(*word)))) {
+      after_flag = word->find('=') == std::string::npos;
+      front.push_back(*word);
+    } else {
+      back.push_back(*word);
+    }
+  }
+  front.insert(front.end(), back.begin(), back.end());
+  front.insert(front.end(), word, words.end());
+  return front;
+}
+
+// Takes one flag, and its value, from words[at...]. Returns an error text or "".
+std::string take_flag(Line& line, const Words& words, size_t& at) {
+  const std::string& word = words[at++];
+  const std::string name = flag_name(word);
+  if (name.empty() || name[0] == '-') return "bad flag syntax: " + word;
+  if (is_help(name) || (!line.command->parent() && (name == "version" || name == "v"))) {
+    if (line.wish != Line::Wish::kHelp) line.wish = is_help(name) ? Line::Wish::kHelp : Line::Wish::kVersion;
+    return "";
+  }
+  const Flag* flag = known_flag(*line.command, name);
+  if (!flag) return "flag provided but not defined: -" + name;
+  const bool boolean = flag->kind == Kind::kBool;
+  std::string value = "true";
+  if (const size_t equals = word.find('='); equals != std::string::npos) {
+    value = word.substr(equals + 1);
+  } else if (!boolean) {
+    if (at == words.size()) return "flag needs an argument: -" + name;
+    value = words[at++];
+  }
+  const std::string why = assign(*line.command->find(flag->name), value);
+  if (why.empty()) return "";
+  if (boolean) return "invalid boolean value \"" + value + "\" for -" + name + ": parse error";
+  return "invalid value \"" + value + "\" for flag -" + name + ": " +
+         (why.ends_with("out of range") ? "value out of range" : "parse error");
+}
+
+// Leaves in line.args what follows the flags.
+void take_flags(Line& line) {
+  size_t at = 0;
+  while (at < line.args.size() && looks_like_flag(line.args[at]) && line.error.empty()) {
+    if (line.args[at] == "--") {
+      ++at;
+      break;
+    }
+    line.error = take_flag(line, line.args, at);
+  }
+  if (!line.error.empty()) line.wish = Line::Wish::kBadFlag;
+  line.args.erase(line.args.begin(), line.args.begin() + static_cast<ptrdiff_t>(at));
+}
+
+// Goes from a group to the verb that the next word names.
+void descend(Line& line) {
+  if (!line.args.empty() && is_help(line.args[0])) {
+    line.wish = Line::Wish::kHelp;
+    line.args.erase(line.args.begin());
+  }
+  if (line.args.empty()) {
+    line.wish = Line::Wish::kHelp;
+  } else if (Command* verb = exact_child(*line.command, line.args[0])) {
+    line.command = verb;
+    line.args.erase(line.args.begin());
+  } else {
+    line.wish = Line::Wish::kUnknownVerb;
+    line.error = line.args[0];
+  }
+}
+
+}  // namespace
+
+Command* exact_child(const Command& group, std::string_view name) {
+  for (const auto& child : group.children())
+    if (child->name() == name) return child.get();
+  return nullptr;
+}
+
+Line read_line(Command& root, const Words& words) {
+  Line line;
+  line.command = &root;
+  line.args = words;
+  while (line.wish == Line::Wish::kRun) {
+    const bool group = !line.command->children().empty();
+    if (!group) line.args = flags_first(*line.command, line.args);
+    take_flags(line);
+    if (!group || line.wish != Line::Wish::kRun) break;
+    descend(line);
+  }
+  return line;
+}
+
+std::string first_verb(const std::vector<const Command*>& roots, const Words& words) {
+  for (size_t at = 0; at < words.size(); ++at) {
+    const std::string& word = words[at];
+    if (!looks_like_flag(word)) return word;
+    if (word == "--" || word.find('=') != std::string::npos) continue;
+    const std::string name = flag_name(word);
+    const bool has_value = std::any_of(roots.begin(), roots.end(), [&](const Command* root) {
+      const Flag* flag = known_flag(*root, name);
+      return flag && flag->kind != Kind::kBool;
+    });
+    if (has_value) ++at;
+  }
+  return "";
+}
+
+}  // namespace fairlead::ctl::v2

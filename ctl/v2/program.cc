@@ -1,0 +1,106 @@
+#include "ctl/v2/program.h"
+
+#include <cstdio>
+#include <cstdlib>
+
+#include "base/version.h"
+#include "ctl/exit.h"
+#include "ctl/suggest.h"
+#include "ctl/v2/grammar.h"
+#include "ctl/v2/settings.h"
+#include "ctl/v2/terminal.h"
+#include "ctl/v2/verbs.h"
+#include "ctl/v2_backup.h"
+
+namespace fairlead::ctl::v2 {
+namespace {
+
+using Words = std::vector<std::string>;
+
+constexpr const char* kVariable = "ETCDCTL_API";
+
+void backup(Context& c) {
+  Words words;
+  for (const Flag& flag : c.command().own_flags())
+    if (flag.changed) words.push_back("--" + flag.name + "=" + flag.value);
+  words.insert(words.end(), c.args().begin(), c.args().end());
+  leave(run_v2_backup(words));
+}
+
+void add_backup_verb(Command& root) {
+  root.add("backup", "Copies a data directory as that of a new cluster with one member", backup)
+      .flag(Kind::kString, "data-dir", "", "a data directory of Fairlead or of etcd; its member may be running")
+      .flag(Kind::kString, "wal-dir", "", "its log, if that is elsewhere")
+      .flag(Kind::kString, "backup-dir", "", "the new data directory; must be absent or empty")
+      .flag(Kind::kString, "backup-wal-dir", "", "its log, if that is to be elsewhere")
+      .flag(Kind::kBool, "with-v3", "false", "also the data of the v3 API; an etcd must be stopped for this");
+}
+
+int run(Command& root, const Line& line) {
+  // The flags are set. Behind "--" the tree's own reader takes every word as it is.
+  Words words = {"--"};
+  for (const Command* c = line.command; c != &root; c = c->parent()) words.insert(words.begin(), c->name());
+  words.insert(words.end(), line.args.begin(), line.args.end());
+  return root.execute(words);
+}
+
+int execute_v2(Command& root, const Words& words) {
+  const Line line = read_line(root, words);
+  switch (line.wish) {
+    case Line::Wish::kRun:
+      return run(root, line);
+    case Line::Wish::kHelp:
+      print(line.command->help());
+      return 0;
+    case Line::Wish::kVersion:
+      print("etcdctl version: " + std::string(kEtcdVersion) + "\nAPI version: 2\n");
+      return 0;
+    case Line::Wish::kBadFlag:
+      print((line.command->children().empty() ? "Incorrect Usage: " : "Incorrect Usage. ") + line.error + "\n\n" +
+            line.command->help());
+      fprintf(stderr, "%s\n", line.error.c_str());
+      explain_error(
+          [] { return "ETCDCTL_API=2 is set. Its flags are not v3's, and the global ones stand before the verb.\n"; });
+      return kExitError;
+    case Line::Wish::kUnknownVerb:
+      break;
+  }
+  fprintf(stderr, "No help topic for '%s'\n", line.error.c_str());
+  std::string meant;
+  for (const std::string& verb : verbs_like(*line.command, line.error)) meant += "Did you mean " + verb + "?\n";
+  explain_error([meant] { return "ETCDCTL_API=2 is set, and has no such verb.\n" + meant; });
+  return kExitNoSuchVerb;
+}
+
+}  // namespace
+
+bool is_wanted() {
+  const char* api = getenv(kVariable);
+  return api && std::string_view(api) == "2";
+}
+
+void add_verbs(Command& root) {
+  add_globals(root);
+  add_key_verbs(root);
+  add_member_verbs(root);
+  add_auth_verbs(root);
+  add_backup_verb(root);
+}
+
+int execute(Command& v2, Command& v3, const Words& words) {
+  const std::string verb = first_verb({&v2, &v3}, words);
+  const bool in_v2 = exact_child(v2, verb) != nullptr, in_v3 = v3.child(verb) != nullptr;
+  if (is_wanted()) {
+    unsetenv(kVariable);  // as etcdctl does: commands that it starts do not inherit it
+    if (in_v2 || !in_v3 || verb == "h") return execute_v2(v2, words);
+    fprintf(stderr, "ETCDCTL_API=2 is ignored: \"%s\" is a verb of the v3 API.\n", verb.c_str());
+  }
+  const int code = v3.execute(words);
+  if (code != 0 && in_v2 && !in_v3)
+    fprintf(stderr,
+            "\"%s\" is a verb of the v2 API, whose keys are apart from v3's. Run it as: ETCDCTL_API=2 %s %s ...\n",
+            verb.c_str(), v3.name().c_str(), verb.c_str());
+  return code;
+}
+
+}  // namespace fairlead::ctl::v2

@@ -1,0 +1,32 @@
+// A request to the v2 API, and its URL as etcd's Go client writes it. Pure.
+#pragma once
+
+#include <map>
+#include <string>
+#include <string_view>
+
+namespace fairlead::ctl::v2 {
+
+using Parameters = std::map<std::string, std::string>;
+
+struct Request {
+  std::string method = "GET";
+  std::string path;  // not yet escaped
+  Parameters query;
+  std::string body, content_type;
+  bool once = false;    // a second delivery would change the outcome
+  bool secret = false;  // the body has a password
+
+  bool waits() const { return query.contains("wait"); }
+};
+
+Request plain_request(std::string method, std::string path);
+Request json_request(std::string method, std::string path, std::string body);
+Request key_request(std::string method, const std::string& key);
+
+// Absolute, without ".", ".." and empty segments. A slash at the end stays.
+std::string canonical_path(std::string_view path);
+std::string encoded(const Parameters& parameters);  // "a=1&b=x+y"
+std::string target(const Request& request);         // path and query, escaped
+
+}  // namespace fairlead::ctl::v2

@@ -1,0 +1,77 @@
+#include "ctl/v2/terminal.h"
+
+#include <termios.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <cstdio>
+
+#include "base/url.h"
+#include "ctl/exit.h"
+
+namespace fairlead::ctl::v2 {
+namespace {
+
+constexpr size_t kSecretBytesMax = 64 << 10;
+
+termios terminal_before;
+
+void restore_terminal_and_end(int number) {
+  tcsetattr(STDIN_FILENO, TCSANOW, &terminal_before);
+  signal(number, SIG_DFL);
+  raise(number);
+}
+
+void end_well(int /*signal*/) { _exit(0); }
+
+[[noreturn]] void end_with(int code, const std::string& text) {
+  fflush(stdout);
+  fprintf(stderr, "%s\n", text.c_str());
+  leave(code);
+}
+
+}  // namespace
+
+void print(std::string_view text) { fwrite(text.data(), 1, text.size(), stdout); }
+
+void fail_with(int code, const std::string& text) { end_with(code, "Error:  " + text); }
+
+void refuse(const std::string& text) { end_with(kExitError, text); }
+
+void warn_of_surplus(const Context& context, size_t used) {
+  if (context.args().size() <= used) return;
+  // Only names of flags: a value may be a password.
+  std::string flags;
+  for (size_t i = used; i < context.args().size(); ++i)
+    if (const std::string& word = context.args()[i]; word.starts_with('-'))
+      flags += " " + word.substr(0, word.find('='));
+  fprintf(stderr, "Warning: the last %zu word(s) are ignored", context.args().size() - used);
+  if (!flags.empty())
+    fprintf(stderr, ", among them%s. Global flags stand before the verb, its own flags before the key", flags.c_str());
+  fputs(".\n", stderr);
+}
+
+std::string ask_secret(std::string_view prompt) {
+  const bool terminal = tcgetattr(STDIN_FILENO, &terminal_before) == 0;
+  if (terminal) {
+    termios silent = terminal_before;
+    silent.c_lflag &= ~static_cast<tcflag_t>(ECHO);
+    signal(SIGINT, restore_terminal_and_end);
+    tcsetattr(STDIN_FILENO, TCSANOW, &silent);
+  }
+  print(prompt);
+  flush_output();
+  std::string line;
+  for (char c = 0; line.size() <= kSecretBytesMax && read(STDIN_FILENO, &c, 1) == 1 && c != '\n';) line += c;
+  if (terminal) {
+    tcsetattr(STDIN_FILENO, TCSANOW, &terminal_before);
+    signal(SIGINT, SIG_DFL);
+  }
+  print("\n");
+  if (line.size() > kSecretBytesMax) refuse("Error reading password: the line is longer than 64 KiB");
+  return std::string(trimmed(line));
+}
+
+void succeed_on_interrupt() { signal(SIGINT, end_well); }
+
+}  // namespace fairlead::ctl::v2
