@@ -4,7 +4,7 @@
 #include <cstdio>
 #include <filesystem>
 #include <map>
-#include <optional>
+#include <mutex>
 
 #include "ctl/exit.h"
 #include "ctl/local.h"
@@ -93,6 +93,7 @@ std::vector<std::string> targets_of(const BackupArgs& args) {
 // ---- a directory of ours
 
 // The disk without its locks, for a reader that writes nothing: backups are taken while the member runs.
+// A directory stays as it was first listed: the member gives its new files the names that the reader gives its own.
 class Unlocked final : public io::Disk {
  public:
   explicit Unlocked(io::Disk& disk) : disk_(disk) {}
@@ -104,8 +105,21 @@ class Unlocked final : public io::Disk {
   Status rename(const std::string& from, const std::string&) override { return refuse(from); }
   Status remove(const std::string& path) override { return refuse(path); }
   Status sync_dir(const std::string&) override { return {}; }
-  Result<std::vector<std::string>> list(const std::string& path) override { return disk_.list(path); }
-  bool exists(const std::string& path) override { return disk_.exists(path); }
+  Result<std::vector<std::string>> list(const std::string& path) override {
+    const std::lock_guard lock(mutex_);
+    if (!listings_.contains(path)) {
+      ASSIGN_OR_RETURN(std::vector<std::string> names, disk_.list(path));
+      listings_[path] = std::move(names);
+    }
+    return listings_[path];
+  }
+  bool exists(const std::string& path) override {
+    const std::lock_guard lock(mutex_);
+    const size_t slash = path.rfind('/');
+    const auto listing = slash == std::string::npos ? listings_.end() : listings_.find(path.substr(0, slash));
+    if (listing == listings_.end()) return disk_.exists(path);
+    return std::ranges::binary_search(listing->second, path.substr(slash + 1));
+  }
   Result<uint64_t> free_bytes(const std::string& path) override { return disk_.free_bytes(path); }
   Result<std::unique_ptr<io::File>> lock(const std::string&) override { return std::unique_ptr<io::File>(); }
   std::string_view log_mode() const override { return disk_.log_mode(); }
@@ -114,6 +128,8 @@ class Unlocked final : public io::Disk {
   static Status refuse(const std::string& path) { return internal_error("a backup does not write to " + path); }
 
   io::Disk& disk_;
+  std::mutex mutex_;  // workers ask too
+  std::map<std::string, std::vector<std::string>> listings_;
 };
 
 Result<Report> try_member(const BackupArgs& args) {

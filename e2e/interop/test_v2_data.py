@@ -4,6 +4,7 @@ v2_data_test.sh runs this. V2_ETCD34 and V2_ETCD35 name those servers; etcdctl 3
 """
 
 import base64
+import concurrent.futures
 import contextlib
 import http.client
 import json
@@ -13,6 +14,7 @@ import random
 import secrets
 import shutil
 import subprocess
+import sys
 import tempfile
 import threading
 import urllib.parse
@@ -171,7 +173,8 @@ def killed_is_taken_over(version, *flags):
         fill(m, 1)
         m.v3("put", "v3", "kept")
         learner = m.v3("member", "add", "late", "--learner", "--peer-urls=http://127.0.0.1:1").split()[1]
-        run(etcd_binary("etcdctl"), "--endpoints", m.url, "member", "add", "refused", "--learner", "--peer-urls=http://127.0.0.1:2", check=False)
+        run(etcd_binary("etcdctl"), "--endpoints", m.url, "member", "add", "second", "--learner", "--peer-urls=http://127.0.0.1:2",
+            check=False)  # etcd takes one learner
         m.v3("member", "update", learner, "--peer-urls=http://127.0.0.1:3")
         m.v3("member", "remove", learner)
         m.stop()
@@ -214,8 +217,10 @@ def test_takeover_of_three_members_at_different_places():
         with members(3) as three:
             for m, flags in zip(three, (["--snapshot-count=23"], [], []), strict=True):
                 m.cluster = ",".join(f"{other.name}={other.peer}" for other in three)
-                m.spawn(ETCD[version], *flags)
-            fill([m.ready() for m in three][0], 1, 40)
+                m.spawn(ETCD[version], "--election-timeout=1000", *flags)
+            for m in three:
+                m.ready()
+            fill(three[0], 1, 40)
             three[2].index()
             three[2].stop()
             fill(three[0].ready(), 2, 40)
@@ -223,7 +228,7 @@ def test_takeover_of_three_members_at_different_places():
             for m in three:
                 m.stop(kill=True)
             for m in three:
-                m.spawn(OURS)
+                m.spawn(OURS, "--election-timeout=1000")
             for m in three:
                 same(m.ready().view(), wanted)
             assert three[2].write("PUT", "/next", value=1)[1]["node"]["modifiedIndex"] == wanted["index"] + 1
@@ -330,4 +335,6 @@ def test_backups_of_etcd():
 
 
 if __name__ == "__main__":
-    run_tests(tests_of(globals()))
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:  # they mostly wait
+        started = {name: pool.submit(test) for name, test in reversed(tests_of(globals()).items()) if "".join(sys.argv[1:]) in name}
+        run_tests({name: started[name].result if name in started else None for name in tests_of(globals())})
