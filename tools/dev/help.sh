@@ -15,6 +15,8 @@ verb_help() {
       interop [NAME]    other people's clients, and etcd beside us, case by case      10 min
       clients [LANGUAGE] [--reference]
                         programs with the clients of six languages; beside them etcd  15 min, 3 min
+      v2 [--sequences N] [--seed S | fresh] [--only PART[:N]] [--server etcd]
+                        generated v2 requests beside etcd 3.5 and 3.4; 20,000: 5 min  2 min, 30 s
       v2-clients [python-etcd | etcd-3.4 | etcdctl | ctdb] [--reference] [--short] [--run REGEX]
                         other people's tests and clients of the v2 API; or on etcd    6 min, 2 min
       failpoints [NAME ...]

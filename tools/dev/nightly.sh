@@ -5,6 +5,7 @@ nightly_parts=(
   "test            test all"
   "clients         test clients"
   "reference       test clients --reference"
+  "v2              test v2 --sequences 20000 --seed fresh"
   "v2-clients      test v2-clients"
   "v2-reference    test v2-clients --reference"
   "conformance     test conformance"

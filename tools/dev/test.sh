@@ -10,6 +10,8 @@
 . "$root/tools/dev/clients.sh"
 # shellcheck source=v2_suites.sh
 . "$root/tools/dev/v2_suites.sh"
+# shellcheck source=v2.sh
+. "$root/tools/dev/v2.sh"
 # shellcheck source=release.sh
 . "$root/tools/dev/release.sh"
 # shellcheck source=charts.sh
@@ -203,8 +205,10 @@ test_sample() {
   released_setup
   upgrade_setup
   v2_suites_setup "${v2_sample[@]}"
+  v2_differential_setup
   job simulator counted in_the_background test_sim "$@"
   job conformance counted both_conformances
+  job v2 v2_differential_run
   interop_jobs ''
   upgrade_jobs --short
   local_jobs
@@ -274,6 +278,11 @@ verb_test() {
       build_programs fairlead
       test_clients "$@"
       ;;
+    v2)
+      shift
+      build_programs fairlead
+      test_v2 "$@"
+      ;;
     v2-clients)
       shift
       build_programs fairlead fairleadctl
@@ -308,7 +317,7 @@ verb_test() {
       ;;
     *)
       fail "'./dev test $1' is unknown" \
-        "./dev test [all | unit | sim [--seconds N] | interop [NAME] | clients [LANGUAGE] [--reference] | v2-clients [SUITE] [--reference] | ctl | failpoints [NAME ...] | local [NAME] | docs | charts [NAME | --rewrite | --live KUBECONFIG] | released | upgrade [--short] | matrix | conformance [--short] ... | --sanitize asan|tsan]"
+        "./dev test [all | unit | sim [--seconds N] | interop [NAME] | clients [LANGUAGE] [--reference] | v2 [--sequences N] [--seed S] | v2-clients [SUITE] [--reference] | ctl | failpoints [NAME ...] | local [NAME] | docs | charts [NAME | --rewrite | --live KUBECONFIG] | released | upgrade [--short] | matrix | conformance [--short] ... | --sanitize asan|tsan]"
       ;;
   esac
   print_score

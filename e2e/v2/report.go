@@ -1,0 +1,100 @@
+package main
+
+// What a run prints: a line for each case, the counts, and the score.
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+)
+
+const codeCountMin = 100
+
+// The codes of etcd that a request can cause. 301 and 400 need an election or a restore.
+var clientCodes = []string{"100", "101", "102", "104", "105", "107", "108", "110", "201", "202", "203", "209", "210", "211", "212", "401"}
+
+type tally struct{ sequences, requests, shortest, events, expiries, late int }
+
+func (t *tally) add(s *session) {
+	t.merge(tally{sequences: 1, requests: s.requests, shortest: s.requests, events: s.events, expiries: s.expiries})
+}
+
+func (t *tally) merge(other tally) {
+	t.shortest = min(cmp.Or(t.shortest, other.shortest), cmp.Or(other.shortest, t.shortest))
+	t.sequences += other.sequences
+	t.requests += other.requests
+	t.events += other.events
+	t.expiries += other.expiries
+	t.late += other.late
+}
+
+func (t tally) String() string {
+	text := fmt.Sprintf("%d sequences of at least %d requests, %d requests, %d events, %d expiries",
+		t.sequences, t.shortest, t.requests, t.events, t.expiries)
+	if t.late > 0 {
+		text += fmt.Sprintf("; %d more were too slow for their TTL", t.late)
+	}
+	return text
+}
+
+type report struct {
+	mutex          sync.Mutex
+	passed, failed int
+	total          tally
+	codes          map[string]int
+}
+
+// check shows the details only of a failure.
+func (r *report) check(ok bool, title, details string) {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	if ok {
+		r.passed++
+		fmt.Println("   ok   ", title)
+		return
+	}
+	r.failed++
+	fmt.Println("   FAIL ", title)
+	for line := range strings.Lines(details) {
+		fmt.Println("   |", strings.TrimSuffix(line, "\n"))
+	}
+}
+
+func (r *report) fail(title, details string) { r.check(false, title, details) }
+
+func (r *report) addTally(t tally) {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	r.total.merge(t)
+}
+
+func (r *report) countCodes(codes []string) {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	for _, code := range codes {
+		r.codes[code]++
+	}
+}
+
+// summarize demands each error code only of a run that is long enough for it.
+func (r *report) summarize(demandCodes bool) {
+	fmt.Println("   equal in all:", r.total)
+	var errors, actions []string
+	for _, code := range slices.Sorted(maps.Keys(r.codes)) {
+		if count := fmt.Sprintf("%s: %d", code, r.codes[code]); code >= "a" {
+			actions = append(actions, count)
+		} else {
+			errors = append(errors, count)
+		}
+	}
+	fmt.Println("   actions:", strings.Join(actions, ", "))
+	fmt.Println("   error codes:", strings.Join(errors, ", "))
+	if demandCodes {
+		rare := slices.DeleteFunc(slices.Clone(clientCodes), func(code string) bool { return r.codes[code] >= codeCountMin })
+		r.check(len(rare) == 0, fmt.Sprintf("each error code at least %d times", codeCountMin), "too rare: "+strings.Join(rare, ", "))
+	}
+	fmt.Printf("\n%d passed, %d failed\n", r.passed, r.failed)
+}
