@@ -1,5 +1,6 @@
 #include "base/text.h"
 
+#include <array>
 #include <charconv>
 
 namespace fairlead {
@@ -18,11 +19,13 @@ uint32_t symbol_value(char c, bool url) {
   return 64;
 }
 
-bool is_plain(char c, JsonEscapes escapes) {
-  auto u = static_cast<unsigned char>(c);
-  if (u < 0x20 || u >= 0x80 || c == '"' || c == '\\') return false;
-  return escapes == JsonEscapes::kNeeded || (c != '<' && c != '>' && c != '&');
+// By byte: whether it goes into a JSON string as it is.
+constexpr std::array<bool, 256> plain_bytes(std::string_view special) {
+  std::array<bool, 256> plain{};
+  for (size_t byte = 0x20; byte < 0x80; ++byte) plain[byte] = special.find(static_cast<char>(byte)) == special.npos;
+  return plain;
 }
+constexpr std::array<bool, 256> kPlain = plain_bytes("\"\\"), kPlainInHtml = plain_bytes("\"\\<>&");
 
 void append_escape(std::string& out, uint32_t rune) {
   static constexpr std::string_view kFrom = "\"\\\b\f\n\r\t", kTo = "\"\\bfnrt", kHex = "0123456789abcdef";
@@ -153,10 +156,11 @@ std::optional<std::string> decode_base64(std::string_view text, const Base64& ru
 }
 
 void append_json_string(std::string& out, std::string_view text, JsonEscapes escapes) {
+  const std::array<bool, 256>& is_plain = escapes == JsonEscapes::kHtml ? kPlainInHtml : kPlain;
   out += '"';
   while (!text.empty()) {
     size_t plain = 0;
-    while (plain < text.size() && is_plain(text[plain], escapes)) ++plain;
+    while (plain < text.size() && is_plain[static_cast<uint8_t>(text[plain])]) ++plain;
     out.append(text.substr(0, plain));
     text.remove_prefix(plain);
     if (text.empty()) break;

@@ -9,11 +9,10 @@
 namespace fairlead::api {
 namespace {
 
-// Adds headers to whatever is answered.
-class HeaderReply final : public net::HttpReply {
+// Adds the headers of CORS to whatever is answered.
+class CorsReply final : public net::HttpReply {
  public:
-  HeaderReply(net::HttpReplyPtr reply, net::HttpHeaders headers)
-      : reply_(std::move(reply)), headers_(std::move(headers)) {}
+  CorsReply(net::HttpReplyPtr reply, std::string origin) : reply_(std::move(reply)), origin_(std::move(origin)) {}
   void send(net::HttpResponse response) override { reply_->send(with(std::move(response))); }
   void send_head(net::HttpResponse head) override { reply_->send_head(with(std::move(head))); }
   void send_chunk(Bytes chunk) override { reply_->send_chunk(std::move(chunk)); }
@@ -28,11 +27,15 @@ class HeaderReply final : public net::HttpReply {
 
  private:
   net::HttpResponse with(net::HttpResponse response) {
-    response.headers.insert(response.headers.begin(), headers_.begin(), headers_.end());
+    net::HttpHeaders& headers = response.headers;
+    headers.reserve(headers.size() + 3);
+    headers.emplace_back("Access-Control-Allow-Headers", "accept, content-type, authorization");
+    headers.emplace_back("Access-Control-Allow-Methods", "POST, GET, OPTIONS, PUT, DELETE");
+    headers.emplace_back("Access-Control-Allow-Origin", origin_);
     return response;
   }
   net::HttpReplyPtr reply_;
-  net::HttpHeaders headers_;
+  std::string origin_;
 };
 
 bool allowed(const std::set<std::string>& list, std::string_view name) {
@@ -84,13 +87,9 @@ void HttpPages::serve_client(net::Router& router, net::HttpRequest request, net:
                                    "CommonName of client sending a request against gateway will be ignored and not "
                                    "used as expected"));
   std::string origin = allowed(options_.cors, "*") ? "*" : std::string(request.header("origin"));
-  if (origin == "*" || allowed(options_.cors, origin)) {
-    reply = std::make_unique<HeaderReply>(
-        std::move(reply), net::HttpHeaders{{"Access-Control-Allow-Headers", "accept, content-type, authorization"},
-                                           {"Access-Control-Allow-Methods", "POST, GET, OPTIONS, PUT, DELETE"},
-                                           {"Access-Control-Allow-Origin", origin}});
-  }
-  if (request.method == "OPTIONS") return reply->send(net::HttpResponse::text(200, ""));
+  if (origin == "*" || allowed(options_.cors, origin))
+    reply = std::make_unique<CorsReply>(std::move(reply), std::move(origin));
+  if (request.method == "OPTIONS") return reply->send({.content_type = {}, .headers = {}, .body = {}});
   if (gateway && net::wants_websocket(request))
     return gateway::serve_gateway_socket(world_, router, options_.gateway, request, std::move(reply));
   if (gateway) return gateway::serve_gateway(world_, router, options_.gateway, std::move(request), std::move(reply));

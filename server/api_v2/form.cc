@@ -89,21 +89,21 @@ Result<bool> is_form(std::string_view content_type) {
 }  // namespace
 
 Result<std::string> unescape(std::string_view text, bool query) {
-  std::string out(text);
-  if (query) std::ranges::replace(out, '+', ' ');
-  size_t size = text.find('%');
-  if (size == std::string_view::npos) return out;
-  for (size_t at = size; at < text.size(); ++at) {
-    if (text[at] != '%') {
-      out[size++] = out[at];
+  std::string out(text.size(), '\0');
+  char* to = out.data();
+  const char plus = query ? ' ' : '+';
+  for (size_t at = 0; at < text.size(); ++at) {
+    if (const char c = text[at]; c != '%') {
+      *to++ = c == '+' ? plus : c;
       continue;
     }
-    if (at + 2 >= text.size() || hex_digit(text[at + 1]) < 0 || hex_digit(text[at + 2]) < 0)
-      return invalid_argument("invalid URL escape " + quoted(text.substr(at, 3)));
-    out[size++] = static_cast<char>(hex_digit(text[at + 1]) * 16 + hex_digit(text[at + 2]));
+    const int high = at + 2 < text.size() ? hex_digit(text[at + 1]) : -1;
+    const int low = high < 0 ? -1 : hex_digit(text[at + 2]);
+    if (low < 0) return invalid_argument("invalid URL escape " + quoted(text.substr(at, 3)));
+    *to++ = static_cast<char>(high * 16 + low);
     at += 2;
   }
-  out.resize(size);
+  out.resize(static_cast<size_t>(to - out.data()));
   return out;
 }
 
@@ -118,7 +118,7 @@ Result<Form> Form::parse(const net::HttpRequest& request) {
 }
 
 Status Form::add(std::string_view encoded) {
-  if (static_cast<size_t>(std::ranges::count(encoded, '&')) >= kParametersMax)
+  if (encoded.size() >= kParametersMax && static_cast<size_t>(std::ranges::count(encoded, '&')) >= kParametersMax)
     return invalid_argument("number of URL query parameters exceeded limit");
   if (encoded.find(';') != std::string_view::npos) return invalid_argument("invalid semicolon separator in query");
   while (!encoded.empty()) {

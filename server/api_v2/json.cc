@@ -95,7 +95,7 @@ std::string format_time(int64_t unix_ns) {
 }
 
 std::string event_json(const v2::Event& event) {
-  std::string out = open_event(event.action, kLineBytes + 2 * (event.node.path.size() + event.node.value.size()));
+  std::string out = open_event(event.action, kLineBytes + 3 * (event.node.path.size() + event.node.value.size()));
   append_name(out, "node");
   open_node(out, event.node, !v2::removes(event.action), event.time);
   close_node(out, event.node);

@@ -24,6 +24,7 @@ namespace beast_http = boost::beast::http;
 namespace {
 
 constexpr size_t kAnswersAheadBytesMax = 256 * 1024;  // of pipelined requests, not yet handed to the connection
+constexpr size_t kHeadBytes = 480;                    // enough for most responses
 
 std::string lower(std::string_view text) {
   std::string out(text);
@@ -58,6 +59,14 @@ std::string http_date(int64_t unix_ms) {
                         kMonths[calendar_month - 1], static_cast<int>(year), static_cast<int>(rest / 3600),
                         static_cast<int>(rest / 60 % 60), static_cast<int>(rest % 60));
   return std::string(text, static_cast<size_t>(n));
+}
+
+// Formatted once a second.
+const std::string& current_http_date(int64_t unix_ms) {
+  thread_local int64_t second = 0;
+  thread_local std::string text;
+  if (std::exchange(second, unix_ms / 1000) != unix_ms / 1000 || text.empty()) text = http_date(unix_ms);
+  return text;
 }
 
 }  // namespace
@@ -313,6 +322,7 @@ HttpRequest Http1Session::take_request() {
   size_t question = std::min(target.find('?'), target.size());
   request.path = percent_decode(target.substr(0, question));
   request.query = std::string(target.substr(std::min(question + 1, target.size())));
+  request.headers.reserve(static_cast<size_t>(std::distance(message.begin(), message.end())));
   for (const auto& field : message) {
     request.headers.emplace_back(lower({field.name_string().data(), field.name_string().size()}),
                                  std::string(field.value()));
@@ -359,17 +369,22 @@ void Http1Session::begin(const HttpResponse& response, bool chunked) {
   head_written_ = true;
   if (core_.draining) keep_alive_ = false;
   if (chunked && http10_) keep_alive_ = false;  // the end of the body is the end of the connection
-  std::string head =
-      "HTTP/1.1 " + std::to_string(response.status) + " " + std::string(reason_of(response.status)) + "\r\n";
+  std::string head;
+  head.reserve(kHeadBytes);
+  head.append("HTTP/1.1 ").append(std::to_string(response.status)).append(" ");
+  head.append(reason_of(response.status)).append("\r\n");
+  auto field = [&head](std::string_view name, std::string_view value) {
+    head.append(name).append(": ").append(value).append("\r\n");
+  };
   bool bodyless = response.status == 204 || response.status == 304 || response.status < 200;
-  if (!response.content_type.empty() && !bodyless) head += "Content-Type: " + response.content_type + "\r\n";
-  for (const auto& [name, value] : response.headers) head += name + ": " + value + "\r\n";
+  if (!response.content_type.empty() && !bodyless) field("Content-Type", response.content_type);
+  for (const auto& [name, value] : response.headers) field(name, value);
   if (chunked) {
     if (!http10_) head += "Transfer-Encoding: chunked\r\n";
   } else if (!bodyless) {
-    head += "Content-Length: " + std::to_string(response.body.size()) + "\r\n";
+    field("Content-Length", std::to_string(response.body.size()));
   }
-  head += "Date: " + http_date(core_.loop.wall_ms()) + "\r\n";
+  field("Date", current_http_date(core_.loop.wall_ms()));
   if (!keep_alive_) {
     head += "Connection: close\r\n";
   } else if (http10_) {
