@@ -20,6 +20,7 @@ METRIC = re.compile(r"\b((?:fairlead|etcd)_[a-z0-9_]+[a-z0-9])\b(?!\*)")
 OTHER_FLAGS = {"etcd-servers", "etcd-servers-overrides", "leasing-prefix", "rm"}
 # Etcd's, named as not here: docs/metrics.md is checked against etcd itself by e2e/interop/metrics_test.py.
 METRICS_PAGE = "docs/metrics.md"
+NO_METRICS = {"fairlead_v2"}  # a bucket of snapshots
 
 
 def without_code(text: str) -> str:
@@ -73,7 +74,7 @@ def unknown_flags(page: pathlib.Path) -> Iterator[str]:
 
 def unknown_metrics(page: pathlib.Path) -> Iterator[str]:
     names = set(re.findall(r'"((?:fairlead|etcd)_\w+)"', sources("server/api", "server/telemetry", "server/proxy", "operator")))
-    for name in sorted(set(METRIC.findall(page.read_text()))):
+    for name in sorted(set(METRIC.findall(page.read_text())) - NO_METRICS):
         if not any(name == known or name.startswith(known if known.endswith("_") else known + "_") for known in names):
             yield f"names the metric {name}, which no program has"
 

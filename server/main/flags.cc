@@ -152,7 +152,7 @@ const Flag kFlags[] = {
      "Enable the raft Pre-Vote algorithm to prevent disruption when a node that has been partitioned away rejoins the cluster.",
      "server/main/options_test.cc: NotNeededFlagsWarnOnce", kNotNeeded, "pre-vote is always on", "true"},
     {"Clustering", "v2-deprecation", Kind::kString, nullptr, "Phase of v2store deprecation. The default value is enforced, ignoring user input.",
-     "server/main/options_test.cc: NotNeededFlagsWarnOnce", kNotNeeded, "there is no v2 store to drop", "write-only"},
+     "server/main/options_test.cc: NotNeededFlagsWarnOnce", kNotNeeded, "the v2 tree is always kept; --enable-v2=false stops serving it", "write-only"},
 
     {"Security", "cert-file", Kind::kString, field<&Options::cert_file>,
      "Path to the server TLS certificate (with its chain) for clients.", "e2e/interop/tls_test.sh: mutual TLS"},
