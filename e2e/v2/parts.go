@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 const (
@@ -119,11 +120,12 @@ func (d *duel) runPages(r *report) {
 		r.fail(title, err.Error())
 		return
 	}
-	differences := ""
+	var differences []string
 	for _, o := range outcomes {
 		if o.difference() >= 0 {
-			differences += o.transcript()
+			differences = append(differences, o.transcript())
 		}
 	}
-	r.check(differences == "", fmt.Sprintf("%s, %d requests", title, len(outcomes)), differences)
+	r.check(len(differences) == 0, fmt.Sprintf("%s: %d requests, %d differ", title, len(outcomes), len(differences)),
+		strings.Join(differences[:min(len(differences), failuresMax)], ""))
 }
