@@ -158,6 +158,13 @@ def judge(args: argparse.Namespace, suite: str, server: str, work: pathlib.Path)
     return len(outcomes.keys() - listed - set(bad)), len(bad)
 
 
+def pattern(text: str) -> re.Pattern[str]:
+    try:
+        return re.compile(text)
+    except re.error as error:
+        raise argparse.ArgumentTypeError(f"'{text}' is no regular expression: {error}") from None
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("suites", nargs="+", choices=list(REFERENCES))
@@ -168,7 +175,7 @@ def main() -> int:
     parser.add_argument("--ctdb", required=True, help="Samba's ctdb_etcd_lock")
     parser.add_argument("--reference", action="store_true", help="against etcd")
     parser.add_argument("--short", action="store_true", help="the sample of ./dev test")
-    parser.add_argument("--run", default="", type=re.compile, help="only classes of tests, and tests of Go, that match")
+    parser.add_argument("--run", default="", type=pattern, help="only classes of tests, and tests of Go, that match")
     args = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="fairlead-v2-suites-") as temp:
         make_certificates(pathlib.Path(temp, "certificates"))
