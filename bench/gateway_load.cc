@@ -1,7 +1,8 @@
-// The JSON gateway: puts and reads as POST requests over HTTP/1.1, one at a time on each of many kept connections, as
-// curl and HTTP libraries do it.
+// Puts and reads of the JSON gateway, and sets of the v2 API: requests over HTTP/1.1, one at a time on each of many
+// kept connections, as curl and HTTP libraries do it.
 #include <strings.h>
 
+#include <cctype>
 #include <charconv>
 
 #include "base/text.h"
@@ -69,11 +70,31 @@ struct Counts {
   int open = 0;
 };
 
+// A value in a form (application/x-www-form-urlencoded), escaped as etcd's Go client does it.
+std::string form_escaped(std::string_view text) {
+  static constexpr std::string_view kHex = "0123456789ABCDEF", kPlain = "-_.~";
+  std::string out;
+  for (unsigned char c : text) {
+    if (std::isalnum(c) || kPlain.find(static_cast<char>(c)) != std::string_view::npos) {
+      out += static_cast<char>(c);
+    } else if (c == ' ') {
+      out += '+';
+    } else {
+      out += {'%', kHex[c >> 4], kHex[c & 15]};
+    }
+  }
+  return out;
+}
+
 // One connection, one request at a time.
 class Visitor final : public io::StreamHandler {
  public:
   Visitor(io::World& world, const Options& options, size_t number, Counts& counts)
-      : options_(options), reads_(options.mode == "gateway-read"), random_(number + 1), counts_(counts) {
+      : options_(options),
+        reads_(options.mode == "gateway-read"),
+        v2_(options.mode == "v2-set"),
+        random_(number + 1),
+        counts_(counts) {
     host_ = options.endpoints[number % options.endpoints.size()];
     stream_ = world.net->connect(host_);
     stream_->set_handler(this);
@@ -96,15 +117,31 @@ class Visitor final : public io::StreamHandler {
   }
 
  private:
+  std::string some_value() { return value_of(random_.next() % 64, options_.value_bytes); }
+  std::string request(const std::string& method_and_path, const char* type, const std::string& body) const {
+    return method_and_path + " HTTP/1.1\r\nHost: " + host_ + "\r\nContent-Type: " + type +
+           "\r\nContent-Length: " + std::to_string(body.size()) + "\r\n\r\n" + body;
+  }
+  std::string gateway_request(const std::string& key) {
+    std::string body = "{\"key\":\"" + base64(key) + "\"";
+    body += reads_ ? options_.linearizable ? "}" : ",\"serializable\":true}"
+                   : ",\"value\":\"" + base64(some_value()) + "\"}";
+    return request(reads_ ? "POST /v3/kv/range" : "POST /v3/kv/put", "application/json", body);
+  }
+  std::string v2_request(const std::string& key) {
+    return request("PUT /v2/keys" + key, "application/x-www-form-urlencoded", "value=" + form_escaped(some_value()));
+  }
+  bool answer_is_good() const {
+    int status = answer_.status();
+    auto has = [&](std::string_view text) { return answer_.text().find(text) != std::string::npos; };
+    if (v2_) return (status == 200 || status == 201) && has(R"("action":"set")");
+    return status == 200 && (!reads_ || has("\"kvs\""));
+  }
+
   void next() {
     if (counts_.stopping) return;
-    std::string key = base64(key_name(random_.next() % options_.keys, options_.key_bytes));
-    std::string body = "{\"key\":\"" + key + "\"";
-    body += reads_ ? options_.linearizable ? "}" : ",\"serializable\":true}"
-                   : ",\"value\":\"" + base64(value_of(random_.next() % 64, options_.value_bytes)) + "\"}";
-    request_ = std::string("POST /v3/kv/") + (reads_ ? "range" : "put") + " HTTP/1.1\r\nHost: " + host_ +
-               "\r\nContent-Type: application/json\r\nContent-Length: " + std::to_string(body.size()) + "\r\n\r\n" +
-               body;
+    std::string key = key_name(random_.next() % options_.keys, options_.key_bytes);
+    request_ = v2_ ? v2_request(key) : gateway_request(key);
     written_ = 0;
     answer_.clear();
     ++counts_.open;
@@ -120,8 +157,7 @@ class Visitor final : public io::StreamHandler {
   }
   void answered() {
     --counts_.open;
-    bool good = answer_.status() == 200 && (!reads_ || answer_.text().find("\"kvs\"") != std::string::npos);
-    if (good) {
+    if (answer_is_good()) {
       ++counts_.operations;
       counts_.latencies.add(monotonic_nanos() - since_);
     } else {
@@ -137,7 +173,7 @@ class Visitor final : public io::StreamHandler {
   }
 
   const Options& options_;
-  bool reads_;
+  bool reads_, v2_;
   Random random_;
   Counts& counts_;
   std::string host_;

@@ -112,7 +112,8 @@ int main(int argc, char** argv) {
       {"gateway-put", bench::run_gateway}, {"gateway-read", bench::run_gateway},
       {"leases", bench::run_leases},       {"list", bench::run_list},
       {"watch", bench::run_watch},         {"watch-lists", bench::run_beside},
-      {"watch-bursts", bench::run_watch},  {"first-read", bench::run_first_read}};
+      {"watch-bursts", bench::run_watch},  {"first-read", bench::run_first_read},
+      {"v2-set", bench::run_gateway}};
   auto options = bench::parse_options(argc, argv);
   if (!options.is_ok() || !kModes.contains(options->mode)) {
     std::string text = options.is_ok() ? bench::help_text() : std::string(options.status().message());

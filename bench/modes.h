@@ -32,7 +32,7 @@ Result<std::string> run_fill(io::RealWorld& world, const Options& options);
 Result<std::string> run_authenticate(io::RealWorld& world, const Options& options);
 Result<std::string> run_connect(io::RealWorld& world, const Options& options);
 Result<std::string> run_crowd(io::RealWorld& world, const Options& options);
-Result<std::string> run_gateway(io::RealWorld& world, const Options& options);  // gateway-put, gateway-read
+Result<std::string> run_gateway(io::RealWorld& world, const Options& options);  // gateway-*, v2-set
 Result<std::string> run_leases(io::RealWorld& world, const Options& options);
 Result<std::string> run_list(io::RealWorld& world, const Options& options);
 Result<std::string> run_beside(io::RealWorld& world, const Options& options);  // watch-lists

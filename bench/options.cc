@@ -36,6 +36,7 @@ std::string help_text() {
          "  read          closed loop of reads of one random key (after fill)\n"
          "  gateway-put, gateway-read\n"
          "                the same as JSON over HTTP/1.1, one request at a time on each connection\n"
+         "  v2-set        sets of random keys of the v2 API, one request at a time on each connection\n"
          "  authenticate  closed loop of logins of --user\n"
          "  connect       a new connection for each read of one key, --connections of them at a time\n"
          "  crowd         opens --connections and keeps them: what opening, keeping and calls over them cost\n"

@@ -35,6 +35,12 @@ verb_bench() {
     say "A backup and its restore"
     FAIRLEAD_BIN=$bin_dir exec python3 -B "$root/bench/backup.py" "${@:2}"
   fi
+  if [ "${1:-}" = v2 ]; then
+    build_programs fairlead fairlead-bench
+    go_programs etcd35
+    say "Sets of the v2 API, beside etcd 3.5"
+    FAIRLEAD_BIN=$bin_dir ETCD35_BIN=$(module_dir etcd35) exec python3 -B "$root/bench/v2.py" "${@:2}"
+  fi
   need_go
   bench_baseline "$@"
   build_programs
