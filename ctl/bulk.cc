@@ -58,6 +58,15 @@ size_t set_aside(std::span<Change> batch, std::vector<std::string>& keys, const 
   return count;
 }
 
+grpc::Status ask_lease(Client& client, int64_t lease, bool& lives) {
+  pb::LeaseTimeToLiveRequest request;
+  request.set_id(lease);
+  pb::LeaseTimeToLiveResponse reply;
+  grpc::Status status = client.call<pb::Lease>(&pb::Lease::Stub::LeaseTimeToLive, request, &reply, true);
+  lives = reply.ttl() >= 0;
+  return status;
+}
+
 std::string keys_text(const ProgressState& state) {
   return std::to_string(state.done) + " of " + std::to_string(state.total) + " keys";
 }
@@ -129,25 +138,24 @@ std::vector<Bulk::Found> Bulk::read(std::span<const std::string> keys, int64_t r
 }
 
 bool Bulk::lease_lives(int64_t lease) {
-  pb::LeaseTimeToLiveRequest request;
-  request.set_id(lease);
-  pb::LeaseTimeToLiveResponse reply;
-  must(client_.call<pb::Lease>(&pb::Lease::Stub::LeaseTimeToLive, request, &reply, true));
-  return reply.ttl() >= 0;
+  bool lives = false;
+  must(ask_lease(client_, lease, lives));
+  return lives;
 }
 
 WriteOutcome Bulk::write(std::span<Change> changes, const Before& before) {
   Progress progress(changes.size(), keys_text);
   for (std::span<Change> left = changes; !left.empty();) {
     const std::span<Change> batch = left.first(limit_.count(left));
-    if (before) before(batch);
+    if (const grpc::Status status = before ? before(batch) : grpc::Status(); !status.ok()) stop(error_text(status));
     left = left.subspan(write_batch(batch));
     progress.show(changes.size() - left.size());
   }
   return std::exchange(outcome_, {});
 }
 
-// Returns how many changes at the batch's front are dealt with. If none is, the limit has been lowered.
+// Returns how many changes at the batch's front are dealt with. If none is, the limit has been lowered or a lease
+// taken off.
 size_t Bulk::write_batch(std::span<Change> batch) {
   pb::TxnResponse reply;
   const grpc::Status status = client_.call<pb::KV>(&pb::KV::Stub::Txn, guarded(batch), &reply, false);
@@ -162,7 +170,7 @@ size_t Bulk::write_batch(std::span<Change> batch) {
     const auto& kvs = reply.responses(static_cast<int>(i)).response_range().kvs();
     return (kvs.empty() ? 0 : kvs[0].mod_revision()) != batch[i].mod_revision;
   });
-  if (changed == 0) fail(kExitError, "a transaction failed although none of its keys has changed");
+  if (changed == 0) stop("a transaction failed although none of its keys has changed");
   return changed;
 }
 
@@ -172,15 +180,32 @@ size_t Bulk::after_refusal(std::span<Change> batch, const grpc::Status& status) 
     return 0;
   }
   if (too_large(status)) return set_aside(batch, outcome_.too_large, [](size_t) { return true; });
-  if (is_etcd_error(status, "requested lease not found")) {
-    std::map<int64_t, bool> lives = {{0, true}};
-    for (const Change& change : batch)
-      if (!lives.contains(change.lease)) lives[change.lease] = lease_lives(change.lease);
-    if (const size_t gone = set_aside(batch, outcome_.lease_gone, [&](size_t i) { return !lives[batch[i].lease]; }))
-      return gone;
+  if (is_etcd_error(status, "requested lease not found")) return after_lost_lease(batch, status);
+  stop(error_text(status));
+}
+
+size_t Bulk::after_lost_lease(std::span<Change> batch, const grpc::Status& refusal) {
+  std::map<int64_t, bool> lives = {{0, true}};
+  for (const Change& change : batch) {
+    if (lives.contains(change.lease)) continue;
+    const grpc::Status status = ask_lease(client_, change.lease, lives[change.lease]);
+    if (!status.ok()) stop(error_text(status));
   }
-  fail(kExitError, error_text(status) + "\nStopped after " + std::to_string(outcome_.put + outcome_.deleted) +
-                       " keys. Run the same command again for the rest.");
+  if (std::all_of(lives.begin(), lives.end(), [](const auto& lease) { return lease.second; }))
+    stop(error_text(refusal));
+  if (lease_gone_ == LeaseGone::kSkip)
+    return set_aside(batch, outcome_.lease_gone, [&](size_t i) { return !lives[batch[i].lease]; });
+  for (Change& change : batch)
+    if (!lives[change.lease]) change.lease = 0;
+  return 0;
+}
+
+// Only this run knows which keys others wrote meanwhile: to the next one they differ like any other.
+void Bulk::stop(const std::string& why) const {
+  outcome_.report_failures();
+  fail(kExitError, why + "\nStopped after " + std::to_string(outcome_.put + outcome_.deleted) +
+                       " keys. Run the same command again for the rest." +
+                       (outcome_.changed_meanwhile.empty() ? "" : " That may overwrite the writes that were kept."));
 }
 
 }  // namespace fairlead::ctl

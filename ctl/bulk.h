@@ -37,14 +37,18 @@ class Bulk {
   using Check = std::function<void(const grpc::Status&)>;
   using Found = std::optional<mvccpb::KeyValue>;
 
-  explicit Bulk(Client& client) : client_(client) {}
+  // What becomes of a put whose lease is gone when it is sent.
+  enum class LeaseGone : uint8_t { kSkip, kWriteWithout };
+
+  explicit Bulk(Client& client, LeaseGone lease_gone = LeaseGone::kSkip) : client_(client), lease_gone_(lease_gone) {}
 
   // One result a key. `check` sees a failure before it ends the program.
   std::vector<Found> read(std::span<const std::string> keys, int64_t revision, const Check& check = nullptr);
   bool lease_lives(int64_t lease);
 
   // May reorder the changes. `before` sees each batch before it is sent, perhaps more than once.
-  using Before = std::function<void(std::span<const Change>)>;
+  // Its error ends the program.
+  using Before = std::function<grpc::Status(std::span<const Change>)>;
   WriteOutcome write(std::span<Change> changes, const Before& before = nullptr);
 
   // Keys for one read(): their values are in memory together.
@@ -53,8 +57,11 @@ class Bulk {
  private:
   size_t write_batch(std::span<Change> batch);
   size_t after_refusal(std::span<Change> batch, const grpc::Status& status);
+  size_t after_lost_lease(std::span<Change> batch, const grpc::Status& refusal);
+  [[noreturn]] void stop(const std::string& why) const;
 
   Client& client_;
+  const LeaseGone lease_gone_;
   size_t read_keys_ = kReadKeysMax;
   BatchLimit limit_;
   WriteOutcome outcome_;

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <cstdlib>
 #include <map>
 #include <utility>
 
@@ -193,10 +194,44 @@ WriteOutcome rehearse(const Plan& plan, bool json) {
   return outcome;
 }
 
+// An endpoint's URL may have "user:password@", which is not used.
+std::string endpoints_without_logins(const Context& c) {
+  std::string all;
+  for (std::string endpoint : c.list("endpoints")) {
+    if (const size_t scheme = endpoint.find("://"); scheme != std::string::npos && endpoint.find("unix") > scheme) {
+      const size_t host = scheme + 3, at = endpoint.rfind('@', endpoint.find('/', host));
+      if (at != std::string::npos && at >= host) endpoint.erase(host, at + 1 - host);
+    }
+    all += (all.empty() ? "" : ",") + endpoint;
+  }
+  return all;
+}
+
+std::string without_secret(const Context& c, const Flag& flag) {
+  if (flag.name == "endpoints") return endpoints_without_logins(c);
+  if (flag.name == "user" && c.text("password").empty()) return flag.value.substr(0, flag.value.find(':'));
+  return flag.value;
+}
+
+// This verb at the same cluster, as the same user. A variable stays a variable: beside one, its flag is refused.
+std::string same_command(const Context& c) {
+  std::string variables, flags;
+  for (const char* name : {"endpoints", "discovery-srv", "discovery-srv-name", "insecure-discovery", "cacert", "cert",
+                           "key", "insecure-transport", "insecure-skip-tls-verify", "user"}) {
+    const Flag& flag = *c.command().find(name);
+    const std::string variable = environment_name("ETCDCTL", flag), value = shell_word(without_secret(c, flag));
+    if (const char* set = getenv(variable.c_str()); set && *set)
+      variables.append(variable).append("=").append(value).append(" ");
+    else if (c.given(name))
+      flags.append(" --").append(name).append("=").append(value);
+  }
+  return variables + c.command().path() + flags;
+}
+
 // Before the first write: a run that is killed has told it.
 void tell_undo(const Context& c, const Plan& plan, bool json) {
   const std::string keys = c.on("all-keys") ? "--all-keys" : "--prefix " + shell_word(c.text("prefix"));
-  fprintf(json ? stderr : stdout, "To undo: %s %s --to-rev %lld\n", c.command().path().c_str(), keys.c_str(),
+  fprintf(json ? stderr : stdout, "To undo: %s %s --to-rev %lld\n", same_command(c).c_str(), keys.c_str(),
           static_cast<long long>(plan.from));
   flush_output();
 }
@@ -236,7 +271,8 @@ void rollback(Context& c) {
     outcome = rehearse(plan, json);
   } else if (!plan.changes.empty()) {
     tell_undo(c, plan, json);
-    outcome = Bulk(client).write(plan.changes);
+    const auto lease_gone = c.on("revive") ? Bulk::LeaseGone::kWriteWithout : Bulk::LeaseGone::kSkip;
+    outcome = Bulk(client, lease_gone).write(plan.changes);
     plan.lease_gone.insert(plan.lease_gone.end(), outcome.lease_gone.begin(), outcome.lease_gone.end());
   }
   report(c, plan, outcome, json);
@@ -250,7 +286,8 @@ void add_rollback_verb(Command& root) {
   root.add("rollback --prefix <prefix> --to-rev <revision>", "Writes a prefix back as it was at a revision", rollback)
       .describe(
           "Writes a prefix back as it was at a revision, by new puts and deletes of the keys that differ.\n"
-          "A key that somebody else writes meanwhile keeps that write. After an interruption, run it again.")
+          "A key that somebody else writes meanwhile keeps that write.\n"
+          "After an interruption, run it again. That also rolls back what was written since.")
       .flag(Kind::kString, "prefix", "", "the keys to roll back")
       .flag(Kind::kBool, "all-keys", "false", "rolls back the whole keyspace")
       .flag(Kind::kInt, "to-rev", "0", "the revision to go back to")

@@ -25,6 +25,13 @@ constexpr long kKeepAliveSeconds = 30;
 
 bool is_loopback(const std::string& host) { return host == "localhost" || host == "::1" || host.starts_with("127."); }
 
+// As Go reads them: capitals first, and an empty one is not set.
+const char* proxy_variable(const char* upper, const char* lower) {
+  for (const char* name : {upper, lower})
+    if (const char* value = getenv(name); value && *value) return value;
+  return "";
+}
+
 std::string system_error(long number) {
   std::string text = strerror(static_cast<int>(number));
   text[0] = static_cast<char>(tolower(text[0]));
@@ -82,10 +89,7 @@ class Http::Transfer {
       api_.set(curl_, CURLOPT_UNIX_SOCKET_PATH, url.path.c_str());
       url = {url.secure() ? "https" : "http", "", "localhost", "", ""};
     }
-    // Go's rules: no proxy for this machine, and the variable may have capitals.
-    const char* proxy = url.secure() ? nullptr : getenv("HTTP_PROXY");
-    if (is_loopback(url.host)) proxy = "";
-    if (proxy) api_.set(curl_, CURLOPT_PROXY, proxy);
+    set_proxy(url);
     if (url.secure() && !settings_.server_name.empty() && !endpoint_.is_socket()) {
       connect_to_ = api_.append(nullptr, ("::" + url.host_port()).c_str());
       api_.set(curl_, CURLOPT_CONNECT_TO, connect_to_);
@@ -105,6 +109,14 @@ class Http::Transfer {
     api_.set(curl_, CURLOPT_POSTREDIR, static_cast<long>(CURL_REDIR_POST_ALL));
     // libcurl repeats a request by itself when a connection that it reused breaks.
     api_.set(curl_, CURLOPT_FRESH_CONNECT, request_.method == "GET" ? 0L : 1L);
+  }
+
+  // Always set: left to itself libcurl also follows ALL_PROXY, and would show a password to a proxy that Go ignores.
+  void set_proxy(const Url& url) {
+    const char* proxy =
+        url.secure() ? proxy_variable("HTTPS_PROXY", "https_proxy") : proxy_variable("HTTP_PROXY", "http_proxy");
+    api_.set(curl_, CURLOPT_PROXY, is_loopback(url.host) ? "" : proxy);
+    api_.set(curl_, CURLOPT_NOPROXY, proxy_variable("NO_PROXY", "no_proxy"));
   }
 
   void set_identity() {

@@ -1,12 +1,14 @@
 #include "ctl/v2/import.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
 #include <utility>
 
@@ -33,8 +35,33 @@ std::string read_all(int file, const std::string& name) {
   return text;
 }
 
+bool names_no_file(const Context& c) { return c.args().empty() || c.args()[0] == "-"; }
+
+// Also under a name such as /dev/stdin.
+bool dump_is_input(const Context& c) {
+  if (names_no_file(c)) return true;
+  struct stat named = {}, input = {};
+  return stat(c.args()[0].c_str(), &named) == 0 && fstat(STDIN_FILENO, &input) == 0 && named.st_dev == input.st_dev &&
+         named.st_ino == input.st_ino;
+}
+
+// Variables become flags only when the client is made, and that asks for the password.
+std::string setting(const Context& c, const char* flag) {
+  const char* variable = getenv(environment_name("ETCDCTL", *c.command().find(flag)).c_str());
+  return variable && *variable ? variable : c.text(flag);
+}
+
+void check_password_source(const Context& c) {
+  const std::string user = setting(c, "user");
+  const bool asks = !user.empty() && user.find(':') == std::string::npos && setting(c, "password").empty() &&
+                    setting(c, "auth-jwt-token").empty();
+  if (asks && dump_is_input(c) && !isatty(STDIN_FILENO))
+    fail(kExitBadArgs,
+         "standard input cannot bring both the password and the dump: set ETCDCTL_PASSWORD, or name the dump's file");
+}
+
 Dump load(const Context& c) {
-  const bool from_input = c.args().empty() || c.args()[0] == "-";
+  const bool from_input = names_no_file(c);
   const std::string name = from_input ? "standard input" : c.args()[0];
   explain_error([] { return kHowToDump; });
   if (c.args().empty() && isatty(STDIN_FILENO)) fail(kExitBadArgs, "name the file of a dump, or pipe one in");
@@ -75,7 +102,7 @@ Plan compare_with_store(Bulk& bulk, Dump& dump, bool overwrite) {
 }
 
 // Each lease just before its first key, so that a long import does not use up short TTLs.
-void grant_missing(Client& client, std::map<int64_t, int64_t>& missing, std::span<const Change> batch) {
+grpc::Status grant_missing(Client& client, std::map<int64_t, int64_t>& missing, std::span<const Change> batch) {
   for (const Change& put : batch) {
     const auto lease = missing.extract(put.lease);
     if (lease.empty()) continue;
@@ -83,10 +110,10 @@ void grant_missing(Client& client, std::map<int64_t, int64_t>& missing, std::spa
     request.set_id(lease.key());
     request.set_ttl(lease.mapped());
     pb::LeaseGrantResponse reply;
-    const grpc::Status status = client.call<pb::Lease>(&pb::Lease::Stub::LeaseGrant, request, &reply, true);
-    if (!status.ok() && !is_etcd_error(status, "lease already exists"))
-      fail(kExitError, error_text(status) + "\nRun the same command again for the rest.");
+    grpc::Status status = client.call<pb::Lease>(&pb::Lease::Stub::LeaseGrant, request, &reply, true);
+    if (!status.ok() && !is_etcd_error(status, "lease already exists")) return status;
   }
+  return {};
 }
 
 WriteOutcome rehearse(const Plan& plan, const Dump& dump, bool json) {
@@ -131,6 +158,7 @@ void import_dump(Context& c) {
   if (c.args().size() > 1) fail(kExitBadArgs, "import v2 takes one file");
   if (c.on("overwrite") && c.on("skip-existing"))
     fail(kExitBadArgs, "--overwrite and --skip-existing contradict each other: give one");
+  check_password_source(c);
   Client client = make_bulk_client(c);
   const bool json = wants_json(c);
   Dump dump = load(c);
@@ -144,7 +172,8 @@ void import_dump(Context& c) {
     outcome = rehearse(plan, dump, json);
   } else {
     std::map<int64_t, int64_t> missing = dump.leases;
-    outcome = bulk.write(plan.puts, [&](std::span<const Change> batch) { grant_missing(client, missing, batch); });
+    outcome =
+        bulk.write(plan.puts, [&](std::span<const Change> batch) { return grant_missing(client, missing, batch); });
   }
   (json ? report_json : report)(c, dump, plan, outcome);
   outcome.report_failures();

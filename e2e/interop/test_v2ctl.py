@@ -239,6 +239,21 @@ def test_endpoints_that_fail():
         assert v2(OURS, s.url.removeprefix("http://"), "get k").stdout == b"v\n"
 
 
+def test_proxies():
+    node = b'{"action":"get","node":{"key":"/k","value":"v"}}'
+    with mock(200, node) as (url, direct), mock(200, node) as (proxy, proxied):
+        far = url.replace("127.0.0.1", "0.0.0.0")  # the same mock, by an address that is not exempt as loopback
+        for endpoint, variables, by_proxy in (
+                (far, {"ALL_PROXY": proxy}, False), (far, {"all_proxy": proxy}, False), (far, {"HTTPS_PROXY": proxy}, False),
+                (far, {"HTTP_PROXY": proxy}, True), (far, {"HTTP_PROXY": "", "http_proxy": proxy}, True),
+                (url, {"HTTP_PROXY": proxy}, False),
+                (far, {"HTTP_PROXY": proxy, "NO_PROXY": "0.0.0.0", "no_proxy": "other.invalid"}, False)):
+            direct.clear()
+            proxied.clear()
+            both_end_with(0, *PATIENT, "--endpoints", endpoint, "--no-sync", "get", "k", env={**V2, **variables})
+            assert (len(direct), len(proxied)) == ((0, 2) if by_proxy else (2, 0)), (variables, direct, proxied)
+
+
 def test_tls():
     with tempfile.TemporaryDirectory() as pki:
         make_certificates(pki, [2, 2])
@@ -391,7 +406,8 @@ def roll_back_and_undo(s):
     assert [summary(s, *words, "--revive")["put"] for _ in range(2)] == [1, 0] and content(s)["/p q/lock"] == ("old", 0)
 
     undo = shlex.split(re.match("To undo: fairleadctl (.*)", done.stdout.decode())[1])
-    assert v3(s, *undo).returncode == 0 and content(s) == now
+    assert f"--endpoints={s.url}" in undo, undo
+    assert call(OURS, *undo, "--command-timeout=60s", env=ENV).returncode == 0 and content(s) == now
     assert summary(s, "rollback", "--all-keys", "--to-rev", 1)["deleted"] == len(now) and not content(s)
 
     post(s, "kv/compaction", revision=at)
@@ -431,6 +447,70 @@ def calls_of(s, method):
     return sum(map(float, re.findall(rf'(?m)^grpc_server_handled_total{{.*grpc_method="{method}".*}} (\S+)$', page)))
 
 
+@contextlib.contextmanager
+def held_rollback(s, to, *words):
+    """A full pipe holds it at the line "To undo", before its first write. Its last read must be that of a lease."""
+    reader, writer = os.pipe()
+    os.write(writer, b"\n" * fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ))
+    with background(v3_words(s, "rollback", "--prefix", "/p/", "--to-rev", to, *words), ENV, writer) as p, open(reader, "rb") as output:
+        os.close(writer)
+        wait_for(lambda: calls_of(s, "LeaseTimeToLive") > 0, WAIT, "the last read")
+        yield p, output
+
+
+def test_rollback_that_stops_names_what_others_wrote():
+    with server(fairlead_binary(), ["--max-txn-ops=1"]) as s:
+        post(s, "lease/grant", ID=7, TTL=600)
+        to = put(s, "/p/z", "old", 7)
+        delete(s, "/p/z")
+        put(s, "/p/a", "bad")
+        with held_rollback(s, to) as (p, output):
+            put(s, "/p/a", "theirs")
+            post(s, "maintenance/alarm", action="ACTIVATE", alarm="NOSPACE", memberID=1)  # refuses the put, not the delete
+            output.read()
+            said = p.stderr.read()
+            assert p.wait(WAIT) == 1 and b"space exceeded" in said and b'kept: 1 key: "/p/a"' in said and b"may overwrite" in said, said
+        assert content(s) == {"/p/a": ("theirs", 0)}
+
+
+def test_rollback_revives_a_lease_that_ends_meanwhile():
+    with server(fairlead_binary()) as s:
+        post(s, "lease/grant", ID=7, TTL=600)
+        to = put(s, "/p/k", "old", 7)
+        delete(s, "/p/k")
+        with held_rollback(s, to, "--revive") as (p, output):
+            post(s, "lease/revoke", ID=7)
+            said = output.read().strip()
+            assert p.wait(WAIT) == 0 and b"1 put" in said and b"--revive" not in said, said
+        assert content(s) == {"/p/k": ("old", 0)}
+
+
+def test_undo_line_has_the_connection_and_no_secret():
+    with server(fairlead_binary()) as s:
+        with_login = s.url.replace("://", f"://u:{PASSWORD}@")
+        for variables, words, wanted in (
+                ({}, ["--endpoints", with_login, "--user", f"a b:{PASSWORD}", "--insecure-discovery=false"],
+                 f"fairleadctl rollback --endpoints={s.url} --insecure-discovery=false --user='a b'"),
+                ({"ETCDCTL_ENDPOINTS": s.url}, ["--user", "a:b", "--password", PASSWORD],
+                 f"ETCDCTL_ENDPOINTS={s.url} fairleadctl rollback --user=a:b")):
+            at = put(s, "/k", "v")
+            done = call(OURS, *words, "--command-timeout=60s", "rollback", "--all-keys", "--to-rev", "1", env={**ENV, **variables})
+            assert done.stdout.decode().startswith(f"To undo: {wanted} --all-keys --to-rev {at}\n"), done
+
+
+def test_import_does_not_take_the_dump_for_a_password():
+    dump = dump_of({"/k": "v"})
+    with server(fairlead_binary()) as s, tempfile.NamedTemporaryFile() as file:
+        for variables, words in (({}, ["--user", "root"]), ({"ETCDCTL_USER": "root"}, ["-"]), ({}, ["--user", "root", "/dev/stdin"])):
+            done = call(*v3_words(s, "import", "v2", *words), stdin=dump + b"\n", env={**ENV, **variables})
+            assert done.returncode == 128 and b"ETCDCTL_PASSWORD" in done.stderr and calls_of(s, "Authenticate") == 0, done
+        done = call(*v3_words(s, "import", "v2", "--user", "root"), stdin=dump, env={**ENV, "ETCDCTL_PASSWORD": PASSWORD})
+        assert done.returncode == 0 and content(s) == {"/k": ("v", 0)}, done
+        file.write(dump)
+        file.flush()
+        assert summary(s, "import", "v2", "--user", "root", file.name, stdin=PASSWORD.encode() + b"\n")["unchanged"] == 1
+
+
 def test_rollback_keeps_what_others_write_meanwhile():
     with server(fairlead_binary()) as s:
         post(s, "lease/grant", ID=7, TTL=600)
@@ -440,12 +520,7 @@ def test_rollback_keeps_what_others_write_meanwhile():
             put(s, "/p/" + key, "bad")
         for key in "de":
             delete(s, "/p/" + key)
-        # A full pipe holds it at the line "To undo", between its last read and its first write.
-        reader, writer = os.pipe()
-        os.write(writer, b"\n" * fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ))
-        with background(v3_words(s, "rollback", "--prefix", "/p/", "--to-rev", to), ENV, writer) as p, open(reader, "rb") as output:
-            os.close(writer)
-            wait_for(lambda: calls_of(s, "LeaseTimeToLive") > 0, WAIT, "the last read")
+        with held_rollback(s, to) as (p, output):
             for key in "bdf":
                 put(s, "/p/" + key, "theirs")
             delete(s, "/p/c")
@@ -469,7 +544,7 @@ def test_killed_and_run_again():
                 p.kill()
                 said = p.stdout.read()
             assert v3(s, *words).returncode == 0 and content(s).keys() == wanted.keys()
-        assert said.startswith(b"To undo: fairleadctl rollback --prefix /n/ --to-rev %d\n" % at), said
+        assert said.startswith(f"To undo: fairleadctl rollback --endpoints={s.url} --prefix /n/ --to-rev {at}\n".encode()), said
 
 
 if __name__ == "__main__":
