@@ -1,6 +1,6 @@
 """v2 data on the move: out of etcd's directories and .snap files, through snapshots, and through `etcdctl backup`.
 
-v2_data_test.sh runs this. V2_ETCD34 and V2_ETCD35 name those servers; etcdctl 3.5 lies beside the second.
+v2_data_test.sh runs this. V2_ETCD34, V2_ETCD35 and V2_ETCD36 name those servers; etcdctl 3.5 lies beside the second.
 """
 
 import base64
@@ -11,6 +11,7 @@ import json
 import os
 import pathlib
 import random
+import re
 import secrets
 import shutil
 import subprocess
@@ -22,6 +23,7 @@ import urllib.parse
 from pair import etcd_binary, fairlead_binary, free_port, run_tests, tests_of, wait_for
 
 ETCD = {"3.4": os.environ["V2_ETCD34"], "3.5": os.environ["V2_ETCD35"]}
+ETCD36 = os.environ["V2_ETCD36"]
 ETCDCTL35 = str(pathlib.Path(ETCD["3.5"]).with_name("etcdctl"))
 OURS = fairlead_binary()
 CTL = os.path.join(os.environ["FAIRLEAD_BIN"], "fairleadctl")
@@ -43,11 +45,12 @@ class Member:
         self.url, self.cluster, self.process = f"http://127.0.0.1:{self.port}", f"{name}={self.peer}", None
 
     def spawn(self, binary, *flags):
+        v2 = [] if binary == ETCD36 else ["--enable-v2=true"]
         with self.log.open("a") as log:
             self.process = subprocess.Popen(
                 [binary, "--name", self.name, "--data-dir", self.dir, "--listen-client-urls", self.url, "--advertise-client-urls", self.url,
                  "--listen-peer-urls", self.peer, "--initial-advertise-peer-urls", self.peer, "--initial-cluster", self.cluster,
-                 "--heartbeat-interval=30", "--election-timeout=300", "--enable-v2=true", *flags], stdout=log, stderr=log, env=ENV)
+                 "--heartbeat-interval=30", "--election-timeout=300", *v2, *flags], stdout=log, stderr=log, env=ENV)
 
     def ready(self):
         def serves():
@@ -247,6 +250,99 @@ def test_takeover_without_the_store():
         assert m.start(ETCD["3.4"]).write("PUT", "/k", value=2)[0] == 200  # which its database does not notice
         m.stop()
         assert "etcd has run on" in m.refuses()
+
+
+def test_the_store_of_3_6_is_left_behind():
+    """It is in the files of some members only: those that have written no .snap file since 3.5."""
+    with members(1) as (m,):
+        m.start(ETCD["3.5"], "--snapshot-count=1")
+        m.write("PUT", "/_hidden", value=1)
+        m.write("DELETE", "/_hidden")
+        snap_all(m)  # 3.6 cannot replay v2 requests
+        m.spawn(ETCD36)
+
+        def upgraded():
+            assert m.process.poll() is None, m.log.read_text()[-1500:]
+            return "updated cluster version" in m.log.read_text() and b'"etcdcluster":"3.6' in m.raw("GET", "/version")[1]
+        wait_for(upgraded, 60, "3.6")
+        m.v3("put", "v3", "kept")
+        m.stop()
+        assert (m.start(OURS).index(), m.v3("get", "v3", "--print-value-only")) == (1, "kept")
+        m.stop()
+        assert "v2 store is left behind" in m.log.read_text()
+
+
+def snap_all(m):
+    """Stops etcd with all writes in a .snap file."""
+    files = set(m.dir.glob("member/snap/*.snap"))
+    wait_for(lambda: m.v3("put", "v3", "kept") and len(set(m.dir.glob("member/snap/*.snap")) - files) > 1)
+    m.stop()
+
+
+def test_paths_that_are_no_utf8():
+    with members(1) as (m,):
+        m.start(ETCD["3.5"])
+        m.write("PUT", "/%FF/k", value=b"\xff")
+        assert m.write("PUT", "/%FF/k", value="swapped", prevValue=b"\xff")[0] == 200
+        m.stop()
+        assert m.start(OURS).write("GET", "/%EF%BF%BD/k")[1].get("node", {}).get("value") == "swapped"
+
+
+def unknown_write_is_refused(path, form, status, why):
+    with members(1) as (m,):
+        m.start(ETCD["3.5"])
+        m.write("PUT", "/%FF", value=b"\xff")
+        m.write("PUT", "/k", value=b"\xff")
+        assert m.write("PUT", path, value="second", **form)[0] == status
+        m.stop()
+        assert why in m.refuses()
+        snap_all(m.start(ETCD["3.5"], "--snapshot-count=1"))
+        assert m.start(OURS).write("GET", "/k")[1]["node"]["value"] == "\ufffd"
+
+
+def test_a_comparison_of_bytes_that_are_no_utf8():
+    unknown_write_is_refused("/k", {"prevValue": b"\xfe"}, 412, "has a prevValue that may differ")
+
+
+def test_two_paths_that_are_no_utf8():
+    unknown_write_is_refused("/%FE", {}, 201, "one of several paths")
+
+
+def purged_log_is_refused(version, why):
+    with members(1) as (m,):
+        m.start(ETCD[version])
+        m.write("PUT", "/k", value=1)
+        while len(list(m.dir.glob("member/wal/*.wal"))) < 2:
+            assert m.ask("PUT", "/v2/keys/absent?prevExist=true", value="x" * 1_400_000)[0] == 404  # fills the log only
+        m.v3("put", "v3", "kept")
+        m.stop()
+        min(m.dir.glob("member/wal/*.wal")).unlink()
+        assert why in m.refuses()
+        if version == "3.5":
+            assert m.start(OURS, "--fairlead-drop-v2-keys").v3("get", "v3", "--print-value-only") == "kept"
+
+
+def test_a_purged_log_of_3_5_without_a_snap_file():
+    purged_log_is_refused("3.5", "--fairlead-drop-v2-keys")
+
+
+def test_a_purged_log_of_3_4_without_a_snap_file():
+    purged_log_is_refused("3.4", "Keys of the v2 API are not in such a snapshot")
+
+
+def test_the_documented_retry_with_a_wal_dir():
+    manual = (pathlib.Path(__file__).parents[2] / "docs/migrate.md").read_text()
+    step = next(line for line in manual.splitlines() if "everything but `member/`" in line)
+    with members(1) as (m,):
+        wal = m.dir.with_name("wal")
+        m.start(ETCD["3.5"], f"--wal-dir={wal}").write("PUT", "/k", value=1)
+        m.stop()
+        m.start(OURS, f"--wal-dir={wal}").stop()
+        doomed = [path for path in m.dir.iterdir() if path.name != "member"]
+        for path in doomed + [path for pattern in re.findall(r"`(\w+-\*)`", step) for path in wal.glob(pattern)]:
+            shutil.rmtree(path) if path.is_dir() else path.unlink()
+        m.start(ETCD["3.5"], f"--wal-dir={wal}", "--snapshot-count=1").stop()
+        assert m.start(OURS, f"--wal-dir={wal}").write("GET", "/k")[0] == 200
 
 
 def test_a_snap_file_is_restored():

@@ -16,10 +16,11 @@ namespace {
 
 constexpr uint64_t kAllEntries = std::numeric_limits<uint64_t>::max();
 constexpr state::ApiLevel kOldest{3, 4};
+constexpr state::ApiLevel kWithoutV2{3, 6};
 constexpr std::string_view kBackupMember = "etcdctl-v2-backup";  // the only member in what etcd 3.5's tools back up
 constexpr std::string_view kWayBySnapshot =
     "Start that etcd on its directory once more, take `etcdctl snapshot save FILE`, and restore the file into an empty "
-    "directory: `fairleadctl snapshot restore FILE`";
+    "directory: `fairleadctl snapshot restore FILE`. Keys of the v2 API are not in such a snapshot";
 
 using Commands = std::map<uint64_t, std::string>;  // for the v2 tree, by index of the log
 
@@ -166,9 +167,34 @@ Result<Commands> import_store(const EtcdWal& wal, V2Replay& replay, EtcdMemberDa
   return commands;
 }
 
+// From 3.6 on a .snap file holds the members only. What is left of 3.5 depends on the age of a member's last such file.
+void leave_store(const io::World& world, const EtcdWal& wal, V2Replay& replay) {
+  for (const WalEntry& entry : wal.entries) replay.apply(entry);
+  if (replay.store().is_used())
+    world.log->warn("etcd's v2 store is left behind: a cluster of 3.6 or later no longer keeps it", {});
+}
+
+// Missing entries may have written keys, also if no other did. etcd 3.5 itself does not start on a purged log without
+// its .snap file. A log that still has its first file may begin at a restored snapshot, which had no v2 keys.
+Status check_gap(const io::World& world, const TakeOverArgs& args, const V2Replay& replay) {
+  if (replay.is_complete()) return {};
+  ASSIGN_OR_RETURN(const std::vector<std::string> names, world.disk->list(wal_dir(args)));
+  if (std::ranges::none_of(names, [](const std::string& name) { return name.starts_with("0000000000000000-"); }))
+    return cannot_import(replay.gap());
+  world.log->warn("keys of the v2 API are left behind, if etcd had any", {{"error", replay.gap().message()}});
+  return {};
+}
+
 // A directory that etcdutl restored from a snapshot of ours has the tree in its database, where etcd does not see it.
-Result<Commands> import_v2(const io::World& world, const EtcdWal& wal, V2Replay& replay, EtcdMemberData& out) {
-  ASSIGN_OR_RETURN(Commands commands, import_store(wal, replay, out));
+Result<Commands> import_v2(const io::World& world, const TakeOverArgs& args, const EtcdWal& wal, V2Replay& replay,
+                           EtcdMemberData& out) {
+  Commands commands;
+  if (state::parse_level(out.state.cluster_version).value_or(kOldest) >= kWithoutV2) {
+    leave_store(world, wal, replay);
+  } else {
+    ASSIGN_OR_RETURN(commands, import_store(wal, replay, out));
+    RETURN_IF_ERROR(check_gap(world, args, replay));
+  }
   if (!out.v2) {
     ASSIGN_OR_RETURN(out.v2, read_v2_bucket(*out.reader, out.state));
   } else if (out.reader->has(bolt::kV2Bucket)) {
@@ -225,7 +251,7 @@ Result<EtcdMemberData> read_etcd_member(const io::World& world, const TakeOverAr
   if (args.drop_v2_keys) {
     drop_v2(world, wal, replay, *out.reader);
   } else {
-    ASSIGN_OR_RETURN(commands, import_v2(world, wal, replay, out));
+    ASSIGN_OR_RETURN(commands, import_v2(world, args, wal, replay, out));
   }
   RETURN_IF_ERROR(convert_rest(wal, commands, args.lease_ttl_min, out.identity));
   return out;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <functional>
 #include <limits>
 #include <utility>
 
@@ -14,6 +15,7 @@ namespace {
 namespace v2 = state::v2;
 
 constexpr state::ApiLevel k35{3, 5};
+constexpr std::string_view kReplacement = "\xEF\xBF\xBD";  // U+FFFD
 
 // Of "TERM-INDEX.snap", so that a file is not read for nothing.
 uint64_t index_in_name(std::string_view name) {
@@ -29,11 +31,13 @@ std::string as_in_json(std::string_view value) {
   while (!value.empty()) {
     uint32_t rune = 0;
     const size_t size = decode_rune(value, rune);
-    out.append(size == 0 ? std::string_view("\xEF\xBF\xBD") : value.substr(0, size));
+    out.append(size == 0 ? kReplacement : value.substr(0, size));
     value.remove_prefix(std::max<size_t>(size, 1));
   }
   return out;
 }
+
+bool has_replacement(std::string_view text) { return text.find(kReplacement) != std::string_view::npos; }
 
 v2::Command command_at(v2::Method method, int64_t time) {
   v2::Command command;
@@ -49,8 +53,6 @@ v2::Command command_of(const V2Request& request, int64_t now) {
                             : request.method == "POST" ? v2::Method::kPost
                                                        : v2::Method::kDelete;
   v2::Command command = command_at(method, now);
-  command.path = request.path;
-  if (command.path.ends_with('/')) command.path.remove_suffix(1);  // "/2/users/"
   command.prev_index = request.previous_index;
   command.prev_exist = request.previous_exists;
   command.dir = request.dir;
@@ -105,6 +107,9 @@ V2Replay::Step V2Replay::apply_request(const WalEntry& entry) {
   if (request.method != "PUT" && request.method != "POST" && request.method != "DELETE") return {};
   const std::string value = as_in_json(request.value), previous = as_in_json(request.previous_value);
   v2::Command command = command_of(request, now_);
+  const std::string path = as_in_json(request.path);
+  command.path = path;
+  if (command.path.ends_with('/')) command.path.remove_suffix(1);  // "/2/users/"
   command.value = value;
   command.prev_value = previous;
   if (command.path == v2::kAuthRoot && command.dir && command.prev_exist == false) {  // in our tree it always exists
@@ -112,11 +117,43 @@ V2Replay::Step V2Replay::apply_request(const WalEntry& entry) {
     ++store_.index;
     return {"", false};
   }
-  if (v2::is_valid_path(command.path)) return fails_in_etcd(command) ? Step() : run(command);
-  if (unknown_.is_ok())
-    unknown_ = failed_precondition("entry " + std::to_string(entry.index) + " writes outside the keys, to " +
-                                   json_string(request.path));
+  if (v2::is_valid_path(command.path)) return fails_in_etcd(command) ? Step() : write(entry, request, command);
+  note_unknown(entry, "writes outside the keys, to " + json_string(path));
   return {};
+}
+
+// etcd tells apart bytes that are all U+FFFD here, until it restarts from a .snap file. The log does not say if it did.
+V2Replay::Step V2Replay::write(const WalEntry& entry, const V2Request& request, const v2::Command& command) {
+  if (has_replacement(command.path) && !is_only_spelling(request.path))
+    note_unknown(entry, "writes to one of several paths that differ only in bytes that are no UTF-8: " +
+                            json_string(command.path));
+  const std::optional<v2::Node> node = store_.records.tree().find(command.path);
+  const uint64_t modified = node ? node->modified_index : 0;
+  Step step = run(command);
+  if (step.command.empty()) return step;
+  const auto raw = raw_values_.extract(modified);
+  if (has_replacement(command.prev_value) && (raw.empty() || raw.mapped() != request.previous_value))
+    note_unknown(entry, "has a prevValue that may differ from the value of " + json_string(command.path) +
+                            " in bytes that are no UTF-8");
+  if (has_replacement(command.value)) raw_values_[store_.index] = request.value;
+  return step;
+}
+
+// Whether the log has had no other bytes for this path, nor for a directory above it.
+bool V2Replay::is_only_spelling(std::string_view path) {
+  for (size_t begin = 0; begin < path.size();) {
+    const size_t end = std::min(path.find('/', begin + 1), path.size());
+    const std::string_view name = path.substr(begin, end - begin);
+    if (has_replacement(as_in_json(name)) &&
+        raw_names_.try_emplace(std::hash<std::string>()(as_in_json(path.substr(0, end))), name).first->second != name)
+      return false;
+    begin = end;
+  }
+  return true;
+}
+
+void V2Replay::note_unknown(const WalEntry& entry, const std::string& what) {
+  if (unknown_.is_ok()) unknown_ = failed_precondition("entry " + std::to_string(entry.index) + " " + what);
 }
 
 // etcd 3.5 cannot update a directory.

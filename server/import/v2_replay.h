@@ -3,10 +3,13 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
+#include <string_view>
 
 #include "base/status.h"
 #include "server/import/etcd_wal.h"
+#include "server/import/v2_request.h"
 #include "server/import/v2_snap.h"
 #include "server/io/io.h"
 
@@ -28,6 +31,7 @@ class V2Replay {
 
   const V2Store& store() const { return store_; }
   bool is_complete() const { return gap_.is_ok(); }  // no entry was missing
+  const Status& gap() const { return gap_; }         // names the first that was
   // Why the tree may differ from etcd's. OK also where nothing suggests that clients have used the store.
   Status doubt() const;
   // With the index brought up to etcd's.
@@ -35,6 +39,9 @@ class V2Replay {
 
  private:
   Step apply_request(const WalEntry& entry);
+  Step write(const WalEntry& entry, const V2Request& request, const state::v2::Command& command);
+  bool is_only_spelling(std::string_view path);
+  void note_unknown(const WalEntry& entry, const std::string& what);
   Step run(const state::v2::Command& command);
   bool fails_in_etcd(const state::v2::Command& command) const;
 
@@ -44,6 +51,9 @@ class V2Replay {
   Status damage_;  // of a newer .snap file
   Status gap_;
   Status unknown_;  // the first entry whose effect is not known
+  // The bytes that the log has where our tree has U+FFFD.
+  std::map<uint64_t, std::string> raw_values_;  // by modified index
+  std::map<size_t, std::string> raw_names_;     // the last name of a path, by the hash of our path
 };
 
 }  // namespace fairlead::import
