@@ -624,6 +624,7 @@ class ImportV2 : public ::testing::Test {
   Database db = [] {
     Database out = sample();
     out.state.alarms.clear();
+    out.state.cluster_version = "3.5.0";
     return out;
   }();
   WalFile log;
@@ -734,6 +735,13 @@ TEST_F(ImportV2, EntriesThatASnapshotReplacedDoNotStandInForIt) {
   expect_refusal("checksum is wrong");
 }
 
+TEST_F(ImportV2, TheStoreOfAClusterOf36IsLeftBehind) {
+  db.state.cluster_version = "3.6.0";
+  snap(40);
+  ASSERT_EQ(take(), Status());
+  EXPECT_EQ(tree.nodes(), 0u);
+}
+
 TEST_F(ImportV2, AGapIsRefused) {
   snap(38);
   log.entry(40, 3, "");
@@ -748,6 +756,7 @@ TEST_F(ImportV2, AWriteOutsideTheKeysIsRefused) {
 
 TEST_F(ImportV2, EtcdsOwnStoreComesBeforeATreeInItsDatabase) {
   db = sample_with_tree();
+  db.state.cluster_version = "3.5.0";
   snap(40);
   ASSERT_EQ(take(), Status());
   EXPECT_EQ(modified("/1/lock"), 9u);
