@@ -69,6 +69,9 @@ func (g *generator) keyRequest() request {
 	default:
 		r = g.get()
 	}
+	if hasBrokenEscape(r.path) { // etcd closes at once, and what it has not read would reset the connection
+		return plain(r.method, r.path)
+	}
 	if g.chance(14) && r.path != untouchedPath {
 		g.spoil(&r)
 	}
@@ -406,9 +409,7 @@ func (g *generator) spoil(r *request) {
 			raw := pick(g, "%zz=1", "value=%", "value=%4", "x=%g1y", "a;b", "value=a;b", "&", "=", "value", "dir", "value=a=b", "%76alue=v")
 			r.parameters = append(r.parameters, parameter{raw: raw})
 		case 6:
-			if !hasBrokenEscape(r.path) {
-				r.method = pick(g, "PATCH", "OPTIONS", "TRACE", "put", "QGET", "GET", "HEAD", "PUT", "POST", "DELETE")
-			}
+			r.method = pick(g, "PATCH", "OPTIONS", "TRACE", "put", "QGET", "GET", "HEAD", "PUT", "POST", "DELETE")
 		case 7:
 			r.add("value", g.value())
 		case 8:
