@@ -20,7 +20,7 @@ Cluster::Cluster(uint64_t seed, ClusterConfig config, Counters* counters)
   for (size_t m = 0; m < kMachines; ++m) {
     members_.emplace_back();
     members_[m].host = world_.add_host(address(m));
-    if (config_.two_releases && m < kMembers) members_[m].program = state::kLevelFirst;
+    if (config_.two_releases && m < kMembers) members_[m].program = config_.older_level;
     world_.disk(members_[m].host).make_durable_dir(kVolume);
     if (m >= kMembers) continue;
     world_.set_clock_drift(members_[m].host, config_.drift_ppm[m]);
@@ -100,11 +100,11 @@ void Cluster::start(size_t member) {
 void Cluster::choose_program(size_t member) {
   if (!config_.two_releases || member >= kMembers || member == oldest_ || !releases_.chance(0.4)) return;
   uint32_t& program = members_[member].program;
-  if (program == state::kLevelFirst) {
+  if (program == config_.older_level) {
     program = state::kLevelNewest;
     ++counters_->upgrades;
   } else if (oldest_ < kMembers) {
-    program = state::kLevelFirst;
+    program = config_.older_level;
     ++counters_->downgrades;
   }
 }
@@ -131,6 +131,10 @@ io::Nanos Cluster::io_now(const node::Node& node) const {
   return 0;
 }
 
+WallClock Cluster::wall_clock(size_t machine) const {
+  return {config_.wall_skew[machine], machine < kMembers ? config_.drift_ppm[machine] : 0};
+}
+
 void Cluster::start_guest(size_t machine, node::Config::Join join) {
   members_[machine].join = std::move(join);
   start(machine);
@@ -143,6 +147,10 @@ void Cluster::open(size_t member, const io::World& world) {
   m.world.net = m.tap.get();
   server_member::Settings settings;
   settings.node = config_of(member);
+  if (config_.v2) {
+    settings.api_v2.enabled = m.program >= state::kLevelV2;
+    m.world.loop = &loops_.emplace_back(world.loop, [this, member] { return wall_clock(member).unix_ns(now()); });
+  }
   settings.responses = {.bytes_max = config_.response_budget_bytes, .small_bytes = 64, .waiting_max = 2};
   settings.listeners.peer.endpoints.push_back({address(member) + ":2380"});
   settings.listeners.client.endpoints.push_back({client_address(member)});

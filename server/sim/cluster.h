@@ -3,6 +3,7 @@
 #pragma once
 
 #include <array>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -13,6 +14,7 @@
 #include "server/node/node.h"
 #include "server/peer/testing/message_tap.h"
 #include "server/raft/types.h"
+#include "server/sim/wall_clock.h"
 
 namespace fairlead::server_member {
 class Member;
@@ -50,6 +52,10 @@ struct ClusterConfig {
   io::Nanos lease_checkpoint_interval = 0;  // 0: without checkpoints
   size_t response_budget_bytes = 0;         // 0: chosen by the seed
   bool two_releases = false;                // founders begin with an older program, and change it when they start
+  uint32_t older_level = state::kLevelFirst;  // that the older program knows
+  // Programs that have the v2 API serve it, also with authentication on. Wall clocks are as in wall_clock.h.
+  bool v2 = false;
+  std::array<io::Nanos, kMachines> wall_skew{};
 };
 
 struct Counters {
@@ -106,6 +112,13 @@ struct Counters {
   uint64_t compactions = 0;
   uint64_t auth_changes = 0;  // of users and rights
   uint64_t denied = 0;        // operations of a user without the right
+  uint64_t v2_answered = 0;
+  uint64_t v2_unknown = 0;  // writes
+  uint64_t v2_compares_failed = 0;
+  uint64_t v2_below_level = 0;  // writes that were refused for it
+  uint64_t v2_expired = 0;
+  uint64_t v2_events = 0;
+  uint64_t v2_cleared = 0;  // watchers that were told so
   uint64_t faults() const {
     return kills + power_cuts + crash_points + partitions + clogs + resets + pauses + slow_disks + failed_syncs +
            transfers + failed_writes + full_disks + rotten_segments + rotten_logs + unreadable_blocks;
@@ -137,6 +150,9 @@ void for_each_counter(Counters& c, F&& f) {
   f("messages lost", c.messages_lost), f("operations ok", c.ops_ok), f("operations failed", c.ops_failed);
   f("operations unknown", c.ops_unknown), f("watch events", c.watch_events), f("compactions", c.compactions);
   f("changes of users", c.auth_changes), f("operations denied", c.denied);
+  f("v2 operations answered", c.v2_answered), f("v2 writes unknown", c.v2_unknown);
+  f("v2 compares failed", c.v2_compares_failed), f("v2 writes below the level", c.v2_below_level);
+  f("v2 expiries", c.v2_expired), f("v2 watch events", c.v2_events), f("v2 histories cleared", c.v2_cleared);
 }
 
 class Cluster {
@@ -153,6 +169,7 @@ class Cluster {
 
   static std::string peer_url(size_t member);
   io::Nanos io_now(const node::Node& node) const;  // its loop's time
+  WallClock wall_clock(size_t machine) const;      // with ClusterConfig::v2
 
   void start(size_t member);
   void start_guest(size_t machine, node::Config::Join join);
@@ -210,6 +227,7 @@ class Cluster {
   ClusterConfig config_;
   io::sim::Prng releases_;
   size_t oldest_ = kMembers;  // keeps the older program till all others have the newest; kMembers: none
+  std::deque<WallClockLoop> loops_;  // one for each process that ever ran
   io::sim::SimWorld world_;  // goes first: its end destroys the nodes
 };
 

@@ -3,6 +3,8 @@
 #include <cstdio>
 #include <memory>
 
+#include "server/sim/v2_load.h"
+
 namespace fairlead::sim {
 namespace {
 
@@ -30,6 +32,7 @@ Mishap::Mishap(uint64_t seed, bool trace, Counters* counters)
   cluster_.trace = trace;
   if (trace) cluster_.world().set_log(io::LogLevel::kDebug, true);
   cluster_.on_gave_up = [this](const Cluster::GaveUp& g) { gave_up_[g.member] = g.why.to_string(); };
+  if (v2::kind_of(seed) != v2::Kind::kNone) v2_ = std::make_unique<v2::Connection>(v2::add_client_machine(cluster_));
 }
 
 Mishap::~Mishap() = default;
@@ -110,6 +113,7 @@ bool Mishap::put(size_t member, const std::string& key) {
   if (cluster_.node(member) == nullptr) return false;
   auto answer = std::make_shared<int>(0);
   const std::string value = "value of " + key + std::string(prng_.below(2000), '.');
+  if (v2_ && key.back() % 2 == 0) return put_v2(member, key, "value-of-" + key);
   cluster_.in_turn(member, [key, value, answer](node::Node& node) {
     mvcc::PutRequest request;
     request.key = key;
@@ -152,7 +156,39 @@ bool Mishap::read(size_t member, bool serializable, std::map<std::string, std::s
   });
   if (!wait(10 * kSecond, [&] { return answer->here; }) || !answer->ok) return false;
   found = std::move(answer->kvs);
+  return !v2_ || read_v2(member, serializable, found);
+}
+
+bool Mishap::put_v2(size_t member, const std::string& key, const std::string& value) {
+  v2::Request request;
+  request.method = "PUT";
+  request.path = "/" + key;
+  request.value = value;
+  if (!ask_v2(member, request)) return false;
+  kept_[key] = value;
   return true;
+}
+
+bool Mishap::read_v2(size_t member, bool serializable, std::map<std::string, std::string>& found) {
+  v2::Request request;
+  request.quorum = !serializable;
+  const std::optional<v2::Answer> answer = ask_v2(member, request);
+  if (!answer) return false;
+  for (const v2::Node& node : answer->listing)
+    if (!node.dir) found[node.path.substr(1)] = node.value;
+  return true;
+}
+
+std::optional<v2::Answer> Mishap::ask_v2(size_t member, const v2::Request& request) {
+  std::optional<v2::Answer> answer;
+  bool ended = false;
+  v2_->ask(Cluster::client_address(member), request, [&](v2::Response& response, bool over) {
+    if (response.whole) answer = v2::parse_answer(response.body);
+    ended = over;
+  });
+  wait(10 * kSecond, [&] { return ended; });
+  v2_->close();
+  return answer && answer->error == 0 ? answer : std::nullopt;
 }
 
 void Mishap::must_serve(size_t member, const char* when) {

@@ -5,15 +5,20 @@
 //   - all directories are copied together, and put back together later: they serve as of then, without questions;
 //   - a member out of sight is forced to go on alone: the others stay a cluster, and it becomes one of its own;
 //   - a leader's segments rot: another one leads, and the leader's segments become whole again.
+//
+// In the seeds that use the v2 API, every other key is a file of the v2 tree.
 #pragma once
 
 #include <array>
 #include <functional>
 #include <map>
+#include <memory>
+#include <optional>
 #include <string>
 
 #include "server/io/sim/disk_copy.h"
 #include "server/sim/cluster.h"
+#include "server/sim/v2_connection.h"
 
 namespace fairlead::sim {
 
@@ -37,6 +42,9 @@ class Mishap {
   void write(size_t keys);  // each by any member that serves; what is acknowledged is noted
   bool put(size_t member, const std::string& key);
   bool read(size_t member, bool serializable, std::map<std::string, std::string>& found);
+  bool put_v2(size_t member, const std::string& key, const std::string& value);
+  bool read_v2(size_t member, bool serializable, std::map<std::string, std::string>& found);
+  std::optional<v2::Answer> ask_v2(size_t member, const v2::Request& request);  // nothing, unless it succeeded
   void must_serve(size_t member, const char* when);  // writes, and reads all that was acknowledged
   void stop_all();
   void catch_up(size_t member);
@@ -56,6 +64,7 @@ class Mishap {
   std::array<std::string, kMachines> gave_up_;
   uint64_t next_key_ = 1;
   Cluster cluster_;
+  std::unique_ptr<v2::Connection> v2_;
 };
 
 }  // namespace fairlead::sim

@@ -16,6 +16,7 @@
 #include "server/sim/outside.h"
 #include "server/sim/raft_watch.h"
 #include "server/sim/trials.h"
+#include "server/sim/v2_load.h"
 #include "server/sim/watcher.h"
 #include "server/sim/workload.h"
 
@@ -63,11 +64,12 @@ class Simulation {
         if (w->log().inside && w->attached_to() < 0 && inner_member(*w) == member) w->attach(member);
       }
     };
+    if (v2::kind_of(seed) != v2::Kind::kNone) add_v2(seed);
   }
 
   SeedResult run() {
     for (auto phase : {&Simulation::form, &Simulation::trouble, &Simulation::recover, &Simulation::try_one_fault,
-                       &Simulation::settle}) {
+                       &Simulation::settle, &Simulation::settle_v2}) {
       (this->*phase)();
       if (!result_.wrong.empty()) break;
     }
@@ -87,7 +89,10 @@ class Simulation {
     if (with_disk_trouble(seed) || with_guests(seed) || with_two_releases(seed)) return false;
     return io::sim::Prng(seed ^ 0x01DC0).chance(0.7) || PLANTED(kOldCopyCounts);
   }
-  static bool with_two_releases(uint64_t seed) { return io::sim::Prng(seed ^ 0x2E1EA5).chance(0.25); }
+  static bool with_two_releases(uint64_t seed) {
+    if (v2::Kind kind = v2::kind_of(seed); kind != v2::Kind::kNone) return kind == v2::Kind::kUpgrade;
+    return io::sim::Prng(seed ^ 0x2E1EA5).chance(0.25);
+  }
   static bool through_bytes(uint64_t seed) { return io::sim::Prng(seed ^ 0xB17E5).chance(0.25); }
   static ClusterConfig choose_config(uint64_t seed) {
     io::sim::Prng prng(seed ^ 0xC0F16);
@@ -130,6 +135,7 @@ class Simulation {
     WorkloadConfig w = choose_workload(seed);
     if (prng.chance(0.5)) c.free_space_floor_bytes = uint64_t{8 << 10} << prng.below(6);
     if (prng.chance(0.3)) c.quota_bytes = static_cast<int64_t>((w.keys + 20) * (w.value_bytes_max + 400)) * 2;
+    v2::configure(seed, c);
     return c;
   }
   static WorkloadConfig choose_workload(uint64_t seed) {
@@ -149,6 +155,13 @@ class Simulation {
     w.users = !through_bytes(seed) && io::sim::Prng(seed ^ 0xA0778).chance(0.35);
     if (through_bytes(seed)) w.byte_clients = 1 + static_cast<uint32_t>(prng.below(w.clients));
     return w;
+  }
+
+  void add_v2(uint64_t seed) {
+    v2::Load::World world{
+        [this](Nanos limit, const std::function<bool()>& condition) { return wait(limit, condition); },
+        [this](size_t member) { return in_service(member); }, [this](std::string what) { wrong(std::move(what)); }};
+    v2_ = std::make_unique<v2::Load>(seed, &cluster_, &result_.counters, std::move(world), trace_);
   }
 
   void wrong(std::string what) {
@@ -182,6 +195,7 @@ class Simulation {
   void step() {
     for (Nanos end = cluster_.now() + kStep; cluster_.now() < end;) {
       cluster_.world().run_for(kRaftStep);
+      if (v2_) v2_->look();
       if (const std::string& broken = raft_watch_.check(); !broken.empty()) return wrong("Raft: " + broken);
     }
     if (cluster_.world().scheduler().events_run() > kEventsMax) wrong("too many events: something spins");
@@ -268,6 +282,7 @@ class Simulation {
   void trouble() {
     add_watchers();
     workload_.start();
+    if (v2_) v2_->start();
     nemesis_.start();
     disks_.start();
     guests_.start();
@@ -286,6 +301,7 @@ class Simulation {
     disks_.calm();
     guests_.calm();
     old_copies_.calm();
+    if (v2_) v2_->calm();
     for (size_t m = 0; m < kMembers; ++m) {
       if (disks_.is_damaged(m)) nemesis_.replace(m);  // as an operator would: it has lost what others still have
     }
@@ -317,6 +333,7 @@ class Simulation {
     }
     if (!wait_until_published()) wrong("a member does not publish its attributes, long after faults have stopped");
     workload_.stop();
+    if (v2_) v2_->stop();
     if (!wait(30 * kSecond, [&] { return workload_.idle(); })) wrong("operations never end");
   }
 
@@ -405,6 +422,12 @@ class Simulation {
     read_finals();
   }
 
+  void settle_v2() {
+    if (!v2_) return;
+    v2_->settle();
+    compare_members();
+  }
+
   // What is on the disks, read back and hashed, is the same too.
   void compare_hashes() {
     size_t wanted = 0;
@@ -470,6 +493,7 @@ class Simulation {
     for (auto& log : history_.watches) log->cut_off = log->inside && nemesis_.gone_for_good(log->id - 1);
     // What the members did wrong comes first; a history that ends early cannot be judged as if it were whole.
     if (result_.wrong.empty()) result_.wrong = check_history(history_);
+    if (result_.wrong.empty() && v2_) result_.wrong = v2_->judge();
     result_.hash = cluster_.world().scheduler().trace_hash();
     result_.events = cluster_.world().scheduler().events_run();
   }
@@ -486,6 +510,7 @@ class Simulation {
   OldCopies old_copies_;
   Guests guests_;
   Workload workload_;
+  std::unique_ptr<v2::Load> v2_;  // in a share of the seeds
   uint64_t steps_ = 0;
   int calm_steps_ = 0;
 };

@@ -1,0 +1,191 @@
+#include "server/sim/v2_checker.h"
+
+#include <algorithm>
+#include <set>
+
+#include "server/sim/v2_model.h"
+
+namespace fairlead::sim::v2 {
+namespace {
+
+constexpr Nanos kStampGrain = io::kMillisecond * 11 / 10;  // a stamp is rounded down, by a clock that may be slow
+
+std::string at_index(uint64_t index) { return "v2 index " + std::to_string(index); }
+
+class Judge {
+ public:
+  explicit Judge(const Evidence& evidence)
+      : evidence_(evidence),
+        last_(evidence.last_index()),
+        answered_(last_ + 1),
+        known_at_(last_ + 2, kNever),
+        gone_(last_ + 1),
+        candidates_(last_ + 1) {}
+
+  std::string run() {
+    for (const Op& op : evidence_.ops) sort_in(op);
+    find_when_known();
+    check_answers();
+    while (wrong_.empty() && model_.index() < last_) {
+      replay(model_.index() + 1);
+      check_answers();
+    }
+    for (const Watch& watch : evidence_.watches)
+      if (wrong_.empty()) check_watch(watch);
+    for (const auto& [path, node] : model_.nodes())
+      if (node.expiration != 0) wrong("the v2 node " + path + " never expires");
+    return wrong_;
+  }
+
+ private:
+  enum class Due { kNo, kMaybe, kYes };
+
+  void wrong(std::string what) {
+    if (wrong_.empty()) wrong_ = std::move(what);
+  }
+  const Applied& applied(uint64_t index) const { return evidence_.applied[index - kEmptyIndex - 1]; }
+
+  void sort_in(const Op& op) {
+    if (op.request.writes()) check_level(op);
+    if (op.outcome == Op::Outcome::kUnknown && op.request.writes()) unknown_.push_back(&op);
+    if (op.outcome != Op::Outcome::kAnswered) return;
+    if (op.index > last_ || op.index < kEmptyIndex + (op.answer.change ? 1 : 0))
+      return wrong("no member has the index of " + describe(op));
+    if (op.last_read && op.index != last_) wrong("a member stays behind " + at_index(last_) + ": " + describe(op));
+    answered_[op.index].push_back(&op);
+  }
+
+  void check_level(const Op& op) {
+    const bool named = op.answer.cause.starts_with(kLevelRefusal);
+    if (named && op.member_had_level) wrong("refused by a member that has the feature level: " + describe(op));
+    if (op.returned >= evidence_.level_proposed) return;
+    const bool other_error = op.answer.error == kInternal && !named && !op.answer.cause.ends_with("server stopped");
+    if (op.outcome == Op::Outcome::kAnswered || other_error)
+      wrong("not refused by name below the feature level: " + describe(op));
+  }
+
+  // Who knows an index knows that all before it have happened.
+  void find_when_known() {
+    for (uint64_t index = last_; index > kEmptyIndex; --index) {
+      known_at_[index] = std::min(known_at_[index + 1], applied(index).first_seen);
+      for (const Op* op : answered_[index]) known_at_[index] = std::min(known_at_[index], op->returned);
+    }
+  }
+
+  // Answers that changed nothing, at the model's index.
+  void check_answers() {
+    for (const Op* op : answered_[model_.index()]) {
+      if (op->answer.change) continue;
+      if (const Answer expected = model_.preview(op->request, 0); expected != op->answer)
+        wrong(describe(*op) + "; the model says " + describe(expected));
+      if ((op->request.writes() || op->request.quorum) && known_at_[op->index + 1] < op->invoked)
+        wrong("stale: " + describe(*op) + "; a later index was known before it was asked");
+    }
+  }
+
+  void replay(uint64_t index) {
+    const Applied& here = applied(index);
+    const std::string what = at_index(index) + ", " + describe(here.change);
+    std::vector<const Op*> owners;
+    for (const Op* op : answered_[index])
+      if (op->answer.change) owners.push_back(op);
+    if (owners.size() > 1)
+      wrong(at_index(index) + " was given twice: " + describe(*owners[0]) + "; " + describe(*owners[1]));
+    else if (!owners.empty())
+      check_owner(*owners[0], index);
+    else if (here.change.action != "expire")
+      find_unknown_owner(index, what);
+    else if (model_.expiry(here.change.node.path, here.stamp) != here.change || !stamped_since(0, index))
+      wrong("expired before its time: " + what);
+    gone_[index] = model_.commit(here.change);
+  }
+
+  void check_owner(const Op& op, uint64_t index) {
+    const Applied& here = applied(index);
+    if (const Answer expected = model_.preview(op.request, here.stamp); expected != op.answer)
+      wrong(describe(op) + "; the model says " + describe(expected));
+    if (op.answer.change != here.change || op.request.refresh != here.refresh)
+      wrong(describe(op) + "; the members have " + describe(here.change));
+    if (known_at_[index] < op.invoked) wrong("its index was known before it was asked: " + describe(op));
+    if (!stamped_since(op.invoked, index)) wrong("not stamped by the leader's clock of then: " + describe(op));
+  }
+
+  bool stamped_since(Nanos since, uint64_t index) const {
+    const auto [first, end] = evidence_.stamps.equal_range(applied(index).stamp);
+    return std::any_of(first, end, [&](const auto& stamp) {
+      return stamp.second >= since - kStampGrain && stamp.second <= known_at_[index];
+    });
+  }
+
+  void find_unknown_owner(uint64_t index, const std::string& what) {
+    const Applied& here = applied(index);
+    for (const Op* op : unknown_) {
+      if (op->invoked <= known_at_[index] && op->request.refresh == here.refresh &&
+          model_.preview(op->request, here.stamp).change == here.change && stamped_since(op->invoked, index))
+        candidates_[index].push_back(op->id);
+    }
+    std::set<uint64_t> tried;
+    if (!assign(index, tried)) wrong("no operation is left to explain " + what);
+  }
+
+  // Deletes and refreshes have no value that names them, and one may fit several changes. So this is a matching: an
+  // earlier change gives its operation up if another one fits there.
+  bool assign(uint64_t index, std::set<uint64_t>& tried) {
+    for (const uint64_t op : candidates_[index]) {
+      if (!tried.insert(op).second) continue;
+      if (const auto it = assigned_.find(op); it != assigned_.end() && !assign(it->second, tried)) continue;
+      assigned_[op] = index;
+      return true;
+    }
+    return false;
+  }
+
+  // As in etcd, the removal of a directory above a path that did not exist is reported from history only.
+  Due due(const Request& watched, uint64_t index) const {
+    const Applied& here = applied(index);
+    const std::string& path = here.change.node.path;
+    if (here.refresh) return Due::kNo;
+    if (path == watched.path || (watched.recursive && is_below(path, watched.path))) return Due::kYes;
+    if (!here.change.removes() || !here.change.node.dir || !is_below(watched.path, path)) return Due::kNo;
+    return std::ranges::count(gone_[index], watched.path) > 0 ? Due::kYes : Due::kMaybe;
+  }
+
+  void check_watch(const Watch& watch) {
+    const std::string who = "the watcher of " + target_of(watch.request) + " at m" + std::to_string(watch.member + 1);
+    if (watch.cleared_at != 0 && (watch.cleared_at > last_ || watch.cleared_at < watch.from + kEventsKept))
+      wrong(who + " is told at " + at_index(watch.cleared_at) + " that its history is cleared");
+    if (!watch.request.stream && watch.seen.size() > 1) wrong(who + " gets more than one event");
+    uint64_t next = std::max(watch.from, kEmptyIndex + 1);
+    auto skip_to = [&](uint64_t end) {
+      for (; next < end; ++next)
+        if (due(watch.request, next) == Due::kYes) wrong(who + " misses " + describe(applied(next).change));
+    };
+    for (const Change& change : watch.seen) {
+      if (change.index() < next) return wrong(who + " goes back to " + describe(change));
+      if (change.index() > last_ || change != applied(change.index()).change ||
+          due(watch.request, change.index()) == Due::kNo)
+        return wrong(who + " must not see " + describe(change));
+      skip_to(change.index());
+      ++next;
+    }
+    if (watch.to_the_end) skip_to(last_ + 1);
+  }
+
+  const Evidence& evidence_;
+  uint64_t last_;
+  Model model_;
+  std::vector<const Op*> unknown_;
+  // By index:
+  std::vector<std::vector<const Op*>> answered_;
+  std::vector<Nanos> known_at_;
+  std::vector<std::vector<std::string>> gone_;
+  std::vector<std::vector<uint64_t>> candidates_;  // ids of the unknown operations that fit
+  std::map<uint64_t, uint64_t> assigned_;          // the index of each unknown operation that has one
+  std::string wrong_;
+};
+
+}  // namespace
+
+std::string check_evidence(const Evidence& evidence) { return Judge(evidence).run(); }
+
+}  // namespace fairlead::sim::v2

@@ -1,0 +1,194 @@
+#include "server/sim/v2_clients.h"
+
+#include <algorithm>
+#include <array>
+#include <cstdio>
+#include <utility>
+
+namespace fairlead::sim::v2 {
+namespace {
+
+using io::kMillisecond;
+
+constexpr size_t kClients = 4;
+constexpr uint64_t kBurstChanges = kEventsKept + 20;
+constexpr Nanos kBurstTimeout = 200 * kMillisecond;  // a member that is cut off must not hold a burst up
+constexpr Nanos kProbeTimeout = 10 * io::kSecond;
+
+// No name begins with another one: etcd's history would take the two for related.
+constexpr std::array<const char*, 6> kFiles = {"/k0", "/k1", "/a/k0", "/a/k1", "/b/k0", "/a/s/k0"};
+constexpr std::array<const char*, 3> kDirectories = {"/a", "/b", "/a/s"};
+constexpr const char* kBurstFile = "/k2";  // never becomes a directory
+
+// Error 300 leaves the outcome open, except with these causes.
+bool is_refusal(const std::string& cause) {
+  return cause.starts_with(kLevelRefusal) || cause == state::err_no_space().message();
+}
+
+}  // namespace
+
+std::string any_file(io::sim::Prng& prng) { return kFiles.at(prng.below(kFiles.size())); }
+std::string any_directory(io::sim::Prng& prng) { return kDirectories.at(prng.below(kDirectories.size())); }
+
+Clients::Clients(const Scene& scene, io::sim::Prng prng)
+    : scene_(scene),
+      prng_(prng),
+      think_(prng_.between(100, 300) * kMillisecond),
+      timeout_(prng_.between(1000, 6000) * kMillisecond),
+      prober_(scene.net) {
+  for (size_t i = 0; i < kClients; ++i) clients_.emplace_back(scene_.net).member = i % kMembers;
+}
+
+void Clients::start() {
+  running_ = true;
+  for (Client& client : clients_) next(client, false);
+}
+
+void Clients::burst() { burst_until_ = scene_.evidence->last_index() + kBurstChanges; }
+
+bool Clients::idle() const {
+  return !running_ && !bursting() && std::ranges::all_of(clients_, [](const Client& c) { return c.op == nullptr; });
+}
+
+void Clients::next(Client& client, bool at_once) {
+  const Nanos pause = at_once ? 0 : prng_.delay(think_);
+  scene_.cluster->world().scheduler().after(pause, nullptr, "v2.next", [this, &client] {
+    if (!running_ && !bursting()) return;
+    if (prng_.chance(0.02)) client.member = prng_.below(kMembers);
+    const Nanos timeout = bursting() ? kBurstTimeout : timeout_;
+    // Some give up about when the answer is due: their outcome is unknown, though nothing has failed.
+    ask(client, choose(), prng_.chance(0.03) ? prng_.delay(kMillisecond) : timeout);
+  });
+}
+
+Request Clients::choose() {
+  Request request;
+  if (bursting()) {
+    request.method = "PUT";
+    request.path = prng_.chance(0.8) ? kBurstFile : any_file(prng_);
+    request.value = new_value();
+    return request;
+  }
+  // Now and then a file is treated as a directory, and the reverse.
+  const bool directory = prng_.chance(0.25);
+  request.path = directory != prng_.chance(0.04) ? any_directory(prng_) : any_file(prng_);
+  if (prng_.chance(0.3)) {
+    if (prng_.chance(0.2)) request.path.clear();
+    request.recursive = prng_.chance(0.5);
+    request.quorum = prng_.chance(0.7);
+    return request;
+  }
+  request.method = "PUT";
+  if (prng_.chance(0.3)) request.ttl = prng_.between(1, kTtlMax);
+  directory ? choose_directory_write(request) : choose_file_write(request);
+  if (request.method == "DELETE") request.ttl = 0;
+  if (request.refresh) request.ttl = prng_.between(1, kTtlMax);
+  return request;
+}
+
+void Clients::choose_file_write(Request& request) {
+  const uint64_t dice = prng_.below(100);
+  if (dice < 75) request.value = new_value();
+  if (dice < 35) return;
+  if (dice < 50) {
+    request.prev_exist = prng_.chance(0.4);
+  } else if (dice < 75) {
+    add_condition(request);
+  } else if (dice < 85) {
+    request.refresh = true;
+    if (prng_.chance(0.5)) request.prev_exist = true;
+    if (prng_.chance(0.3)) add_condition(request);
+  } else {
+    request.method = "DELETE";
+    if (prng_.chance(0.6)) add_condition(request);
+  }
+}
+
+void Clients::choose_directory_write(Request& request) {
+  const uint64_t dice = prng_.below(100);
+  request.dir = dice >= 30;
+  if (dice < 30) {
+    request.method = "POST";
+    request.value = new_value();
+  } else if (dice < 50) {
+    if (prng_.chance(0.5)) request.prev_exist = false;
+  } else if (dice < 75) {
+    request.prev_exist = true;
+    request.refresh = prng_.chance(0.5);
+  } else {
+    request.method = "DELETE";
+    request.recursive = prng_.chance(0.6);
+  }
+}
+
+// By value, by index or by both. Each is mostly what was seen last.
+void Clients::add_condition(Request& request) {
+  const Node& seen = last_seen_[request.path];
+  const uint64_t dice = prng_.below(5);
+  if (dice < 3) request.prev_value = seen.value.empty() || prng_.chance(0.15) ? "v0" : seen.value;
+  if (dice > 1) request.prev_index = seen.modified == 0 || prng_.chance(0.15) ? seen.modified + 1 : seen.modified;
+}
+
+std::string Clients::new_value() { return "v" + std::to_string(scene_.evidence->ops.size() + 1); }
+
+Op& Clients::probe(size_t member, Request request) {
+  prober_.member = member;
+  prober_.connection.close();  // its member may have gone without a word
+  return ask(prober_, std::move(request), kProbeTimeout);
+}
+
+Op& Clients::ask(Client& client, Request request, Nanos timeout) {
+  Op& op = scene_.evidence->ops.emplace_back();
+  op.id = scene_.evidence->ops.size();
+  op.member = client.member;
+  op.request = std::move(request);
+  op.invoked = scene_.cluster->now();
+  const node::Node* node = scene_.cluster->node(op.member);
+  op.member_had_level = node != nullptr && node->state().feature_level() >= state::kLevelV2;
+  client.op = &op;
+  client.connection.ask(Cluster::client_address(op.member), op.request, [this, &client](Response& response, bool over) {
+    if (response.whole) take(*client.op, response);
+    if (over) finish(client);
+  });
+  scene_.cluster->world().scheduler().after(timeout, nullptr, "v2.timeout", [this, &client, &op] {
+    if (client.op != &op) return;
+    client.connection.close();
+    finish(client);
+  });
+  return op;
+}
+
+void Clients::take(Op& op, const Response& response) const {
+  std::optional<Answer> answer = parse_answer(response.body);
+  if (!answer) {
+    op.answer.cause =
+        "status " + std::to_string(response.status) + " " + response.body.substr(0, response.body.find('\n'));
+    const bool older_program = response.status == 404 && op.invoked < scene_.evidence->level_proposed;
+    if (older_program) op.outcome = Op::Outcome::kRefused;
+    if (!older_program) scene_.wrong("no answer of the v2 API: " + describe(op));
+    return;
+  }
+  op.answer = *std::move(answer);
+  op.index = response.index;
+  if (op.answer.error != kInternal) op.outcome = Op::Outcome::kAnswered;
+  if (op.answer.error == kInternal && is_refusal(op.answer.cause)) op.outcome = Op::Outcome::kRefused;
+}
+
+void Clients::finish(Client& client) {
+  Op& op = *std::exchange(client.op, nullptr);
+  op.returned = scene_.cluster->now();
+  if (!client.connection.heard()) op.outcome = Op::Outcome::kRefused;
+  if (scene_.trace) std::fprintf(stderr, "%.6f %s\n", static_cast<double>(op.returned) / 1e9, describe(op).c_str());
+  Counters& counters = *scene_.counters;
+  if (op.outcome == Op::Outcome::kAnswered) ++counters.v2_answered;
+  if (op.outcome == Op::Outcome::kUnknown && op.request.writes()) ++counters.v2_unknown;
+  if (op.answer.error == kCompareFailed) ++counters.v2_compares_failed;
+  if (op.answer.cause.starts_with(kLevelRefusal)) ++counters.v2_below_level;
+  if (op.answer.change) last_seen_[op.answer.change->node.path] = op.answer.change->node;
+  for (const Node& node : op.answer.listing) last_seen_[node.path] = node;
+  if (&client == &prober_) return;
+  if (op.outcome != Op::Outcome::kAnswered) client.member = prng_.below(kMembers);
+  next(client, bursting() && op.outcome == Op::Outcome::kAnswered);
+}
+
+}  // namespace fairlead::sim::v2

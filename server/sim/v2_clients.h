@@ -1,0 +1,72 @@
+// Clients of the v2 API that read and write a small tree. Each asks one thing at a time, over a connection of its own,
+// and writes down the request and the answer. Every value is written once ("v<op id>").
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <string>
+
+#include "server/sim/cluster.h"
+#include "server/sim/v2_connection.h"
+#include "server/sim/v2_witness.h"
+
+namespace fairlead::sim::v2 {
+
+constexpr int64_t kTtlMax = 8;  // seconds
+
+// What clients and watchers share.
+struct Scene {
+  Cluster* cluster = nullptr;
+  Counters* counters = nullptr;
+  Evidence* evidence = nullptr;
+  io::Net* net = nullptr;  // of their machine
+  Wrong wrong;
+  bool trace = false;
+};
+
+std::string any_file(io::sim::Prng& prng);
+std::string any_directory(io::sim::Prng& prng);
+
+class Clients {
+ public:
+  Clients(const Scene& scene, io::sim::Prng prng);
+
+  void start();
+  void stop() { running_ = false; }  // no new operations, except those of a burst
+  void burst();                      // of more changes than the history keeps, as fast as they are answered
+  bool idle() const;
+  // By a client of the last phase, one at a time. The operation is over when it has returned.
+  Op& probe(size_t member, Request request);
+
+ private:
+  struct Client {
+    explicit Client(io::Net* net) : connection(net) {}
+    Connection connection;
+    size_t member = 0;
+    Op* op = nullptr;  // that it waits for
+  };
+
+  bool bursting() const { return scene_.evidence->last_index() < burst_until_; }
+  void next(Client& client, bool at_once);
+  Request choose();
+  void choose_file_write(Request& request);
+  void choose_directory_write(Request& request);
+  void add_condition(Request& request);
+  std::string new_value();
+  Op& ask(Client& client, Request request, Nanos timeout);
+  void take(Op& op, const Response& response) const;
+  void finish(Client& client);
+
+  Scene scene_;
+  io::sim::Prng prng_;
+  Nanos think_;
+  Nanos timeout_;
+  std::deque<Client> clients_;
+  Client prober_;
+  std::map<std::string, Node> last_seen_;  // by any client: what conditions compare with
+  uint64_t burst_until_ = 0;               // index
+  bool running_ = false;
+};
+
+}  // namespace fairlead::sim::v2

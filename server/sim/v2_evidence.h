@@ -1,0 +1,131 @@
+// What clients of the v2 API asked and were told, what its watchers saw, and what the members applied. Values only.
+//
+// A path is as a client spells it after /v2/keys: "" is the root. Nanos are the judge's global time, which no member
+// sees. Stamps and expirations are Unix nanoseconds by the wall clock of some member.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "server/io/io.h"
+
+namespace fairlead::sim::v2 {
+
+using io::Nanos;
+
+constexpr uint64_t kEmptyIndex = 1;  // of a tree that was never changed
+constexpr uint64_t kEventsKept = 1000;
+constexpr Nanos kNever = INT64_MAX;
+
+// etcd's errorCode.
+constexpr int kNotFound = 100, kCompareFailed = 101, kNotFile = 102, kNotDir = 104, kExists = 105, kNotEmpty = 108;
+constexpr int kInternal = 300, kCleared = 401;
+constexpr const char* kLevelRefusal = "v2 writes need feature level 3";
+
+struct Node {
+  std::string path;
+  std::string value;
+  bool dir = false;
+  int64_t expiration = 0;  // 0: never
+  uint64_t created = 0;
+  uint64_t modified = 0;
+  bool operator==(const Node&) const = default;
+};
+
+struct Change {
+  std::string action;
+  Node node;
+  std::optional<Node> previous;
+
+  uint64_t index() const { return node.modified; }
+  bool removes() const { return action == "delete" || action == "compareAndDelete" || action == "expire"; }
+  bool operator==(const Change&) const = default;
+};
+
+// The fields are the parameters of /v2/keys. Zero and empty are not sent.
+struct Request {
+  std::string method = "GET";
+  std::string path;
+  std::string value;
+  std::string prev_value;
+  uint64_t prev_index = 0;
+  std::optional<bool> prev_exist;
+  int64_t ttl = 0;  // seconds
+  bool dir = false;
+  bool recursive = false;
+  bool refresh = false;
+  bool quorum = false;
+  bool wait = false;
+  bool stream = false;
+  uint64_t wait_index = 0;
+
+  bool writes() const { return method != "GET"; }
+};
+
+// An error, a change or a listing.
+struct Answer {
+  int error = 0;
+  std::string cause;
+  std::optional<Change> change;
+  std::vector<Node> listing;  // each directory before its children
+  bool operator==(const Answer&) const = default;
+};
+
+struct Op {
+  enum class Outcome {
+    kUnknown,   // it may take effect once, now or later, or never
+    kAnswered,  // by the tree, at `index`
+    kRefused,   // it never reaches the tree
+  };
+  uint64_t id = 0;
+  size_t member = 0;
+  Request request;
+  bool member_had_level = false;  // when it was asked
+  bool last_read = false;         // asked when nothing changes any more
+
+  Nanos invoked = 0;
+  Nanos returned = kNever;
+  Outcome outcome = Outcome::kUnknown;
+  uint64_t index = 0;
+  Answer answer;
+};
+
+// One long poll or stream.
+struct Watch {
+  size_t member = 0;
+  Request request;
+  uint64_t from = 0;  // its waitIndex; without one, the index after the one in the response's head
+  std::vector<Change> seen;
+  uint64_t cleared_at = 0;  // the index of an error 401
+  bool to_the_end = false;  // it was still open long after the last change
+};
+
+// A change as the members have it in their history.
+struct Applied {
+  Change change;
+  bool refresh = false;
+  int64_t stamp = 0;
+  Nanos first_seen = 0;
+};
+
+struct Evidence {
+  std::deque<Op> ops;
+  std::deque<Watch> watches;
+  std::vector<Applied> applied;  // in the order of their indexes, from kEmptyIndex + 1
+  // The stamps of v2 entries, each with the moment at which the clock of the leader that appended it first showed it.
+  std::multimap<int64_t, Nanos> stamps;
+  Nanos level_proposed = kNever;  // when an entry that allows v2 first reached a member
+
+  uint64_t last_index() const { return kEmptyIndex + applied.size(); }
+};
+
+std::string target_of(const Request& request);  // path and query, as in the request line
+std::string describe(const Change& change);
+std::string describe(const Answer& answer);
+std::string describe(const Op& op);
+
+}  // namespace fairlead::sim::v2

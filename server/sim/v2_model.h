@@ -1,0 +1,42 @@
+// The v2 tree in a few lines, for the judge. It shares no code with server/state.
+//
+// It knows what the simulator's clients ask: no hidden names, no writes to the root, names of letters and digits.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "server/sim/v2_evidence.h"
+
+namespace fairlead::sim::v2 {
+
+inline bool is_below(const std::string& path, const std::string& directory) {
+  return path.starts_with(directory + "/");
+}
+
+class Model {
+ public:
+  // What the request would be told now, if its entry had this stamp.
+  Answer preview(const Request& request, int64_t stamp) const;
+  std::optional<Change> expiry(const std::string& path, int64_t stamp) const;  // nothing unless it is due
+  std::vector<std::string> commit(const Change& change);                       // returns the paths that went
+
+  uint64_t index() const { return index_; }
+  const std::map<std::string, Node>& nodes() const { return nodes_; }
+
+ private:
+  const Node* find(const std::string& path) const;
+  Answer missing(const std::string& path) const;
+  Answer list(const Request& request) const;
+  Answer create(const char* action, const Request& request, Node node) const;
+  Answer update(const Request& request, int64_t expiration) const;
+  Answer remove(const Request& request) const;
+  Change removal(const char* action, const Node& old) const;
+
+  std::map<std::string, Node> nodes_;
+  uint64_t index_ = kEmptyIndex;
+};
+
+}  // namespace fairlead::sim::v2

@@ -1,0 +1,46 @@
+// Wall clocks that are set well enough for TTLs. Those of the simulated hosts differ by up to an hour, so a v2 node
+// would outlive its seed whenever the leader changes.
+#pragma once
+
+#include <functional>
+#include <utility>
+
+#include "server/io/io.h"
+
+namespace fairlead::sim {
+
+struct WallClock {
+  static constexpr int64_t kUnixStart = 1'800'000'000 * io::kSecond;
+  static constexpr int64_t kMillion = 1'000'000;
+  io::Nanos skew = 0;
+  int64_t drift_ppm = 0;
+
+  int64_t unix_ns(io::Nanos world) const { return kUnixStart + skew + world + world * drift_ppm / kMillion; }
+  io::Nanos world_when(int64_t unix_ns) const {
+    const int64_t since = unix_ns - kUnixStart - skew, rate = kMillion + drift_ppm;
+    return since / rate * kMillion + since % rate * kMillion / rate;  // in two parts: the product would overflow
+  }
+};
+
+// A process's loop with another wall clock.
+class WallClockLoop final : public io::Loop {
+ public:
+  WallClockLoop(io::Loop* loop, std::function<int64_t()> unix_ns) : loop_(loop), unix_ns_(std::move(unix_ns)) {}
+
+  int64_t wall_ms() const override { return unix_ns_() / io::kMillisecond; }
+  io::Nanos now() const override { return loop_->now(); }
+  io::Nanos now_precise() const override { return loop_->now_precise(); }
+  io::TimerId add_timer(io::Nanos at, std::function<void()> callback) override {
+    return loop_->add_timer(at, std::move(callback));
+  }
+  void cancel_timer(io::TimerId id) override { loop_->cancel_timer(id); }
+  void post(std::function<void()> closure) override { loop_->post(std::move(closure)); }
+  uint64_t add_turn_hook(std::function<void()> hook) override { return loop_->add_turn_hook(std::move(hook)); }
+  void remove_turn_hook(uint64_t handle) override { loop_->remove_turn_hook(handle); }
+
+ private:
+  io::Loop* loop_;
+  std::function<int64_t()> unix_ns_;
+};
+
+}  // namespace fairlead::sim
