@@ -42,6 +42,7 @@ auto block_of(std::deque<FrozenTail::Side>& blocks, SidePosition position) {
 
 void SideTable::set(SideKind kind, std::string_view id, std::string_view payload, SidePosition position) {
   CHECK(!frozen_to_ || *frozen_to_ < position, "a side record lies behind the last checkpoint");
+  if (kind == queued_kind_) set_queued();
   auto [it, fresh] = entries_.try_emplace({kind, std::string(id)});
   if (!fresh) retire(it->second.position);
   it->second.payload.assign(payload);
@@ -62,7 +63,37 @@ void SideTable::set(SideKind kind, std::string_view id, std::string_view payload
   block.position = std::max(block.position, position);
 }
 
+void SideTable::enqueue(SideKind kind, std::string id, std::string payload, SidePosition position) {
+  if (kind != queued_kind_) set_queued();
+  CHECK(queue_.empty() || queue_.back().first < id, "a queue's ids rise");
+  queued_kind_ = kind;
+  queued_bytes_ += payload.size();
+  queue_.emplace_back(std::move(id), Entry{std::move(payload), position});
+}
+
+void SideTable::set_queued() {
+  queued_bytes_ = 0;
+  const SideKind kind = std::exchange(queued_kind_, {});
+  for (; !queue_.empty(); queue_.pop_front()) {
+    const auto& [id, entry] = queue_.front();
+    set(kind, id, entry.payload, entry.position);
+  }
+}
+
+std::deque<SideTable::Queued>::const_iterator SideTable::queued_from(SideKind kind, std::string_view id) const {
+  if (kind != queued_kind_) return queue_.end();
+  return std::partition_point(queue_.begin(), queue_.end(), [id](const Queued& one) { return one.first < id; });
+}
+
 bool SideTable::erase(SideKind kind, std::string_view id) {
+  if (kind == queued_kind_ && !queue_.empty() && id >= queue_.front().first) {
+    if (id == queue_.front().first) {
+      queued_bytes_ -= queue_.front().second.payload.size();
+      queue_.pop_front();
+      return true;
+    }
+    set_queued();
+  }
   auto it = entries_.find(std::pair{kind, id});
   if (it == entries_.end()) return false;
   retire(it->second.position);
@@ -90,21 +121,25 @@ void SideTable::retire(SidePosition position) {
 
 const std::string* SideTable::find(SideKind kind, std::string_view id) const {
   auto it = entries_.find(std::pair{kind, id});
-  return it == entries_.end() ? nullptr : &it->second.payload;
+  if (it != entries_.end()) return &it->second.payload;
+  const auto queued = queued_from(kind, id);
+  return queued != queue_.end() && queued->first == id ? &queued->second.payload : nullptr;
 }
 
 void SideTable::for_each(SideKind kind,
                          const std::function<void(std::string_view id, std::string_view payload)>& f) const {
-  for (auto it = entries_.lower_bound(std::pair{kind, std::string_view()});
-       it != entries_.end() && it->first.first == kind; ++it) {
-    f(it->first.second, it->second.payload);
-  }
+  scan(kind, {}, [&f](std::string_view id, std::string_view payload) {
+    f(id, payload);
+    return true;
+  });
 }
 
 void SideTable::scan(SideKind kind, std::string_view from,
                      const std::function<bool(std::string_view id, std::string_view payload)>& f) const {
-  auto it = entries_.lower_bound(std::pair{kind, from});
-  while (it != entries_.end() && it->first.first == kind && f(it->first.second, it->second.payload)) ++it;
+  auto queued = queued_from(kind, from);
+  for (auto it = entries_.lower_bound(std::pair{kind, from}); it != entries_.end() && it->first.first == kind; ++it)
+    if (!f(it->first.second, it->second.payload)) return;
+  while (queued != queue_.end() && f(queued->first, queued->second.payload)) ++queued;
 }
 
 void SideTable::load(const SideRecord& record) {
@@ -118,6 +153,7 @@ void SideTable::load(const SideRecord& record) {
 }
 
 void SideTable::freeze(FrozenTail& out) {
+  set_queued();
   flushed_to_ = frozen_to_;
   if (!changed_.empty()) frozen_to_ = changed_.back().position;
   out.side = std::exchange(changed_, {});

@@ -22,6 +22,9 @@ class SideTable {
  public:
   // `position`: the Raft entry that writes it and a number within that entry; behind all that was frozen.
   void set(SideKind kind, std::string_view id, std::string_view payload, SidePosition position);
+  // set() for a queue: `id` sorts behind all others of its kind, and the oldest is erased first. Such a record is encoded
+  // only if it lives until a checkpoint. One kind at a time has this advantage.
+  void enqueue(SideKind kind, std::string id, std::string payload, SidePosition position);
   bool erase(SideKind kind, std::string_view id);
   const std::string* find(SideKind kind, std::string_view id) const;
   // In id order.
@@ -29,14 +32,15 @@ class SideTable {
   // The same from the id `from` on, until `f` returns false.
   void scan(SideKind kind, std::string_view from,
             const std::function<bool(std::string_view id, std::string_view payload)>& f) const;
-  size_t size() const { return entries_.size(); }
+  size_t size() const { return entries_.size() + queue_.size(); }
 
   void load(const SideRecord& record);
   // Moves out what changed and what died since the last freeze; the table counts as frozen from here on.
   void freeze(FrozenTail& out);
   // Nothing of that was written: it changed and died since the freeze before.
   void thaw(FrozenTail& tail);
-  size_t changed_bytes() const { return changed_bytes_; }  // what the next freeze will write
+  size_t changed_bytes() const { return changed_bytes_ + queued_bytes_; }  // about what the next freeze will write
+  size_t deaths_unwritten() const { return dead_.size(); }
   // Of kinds, ids and payloads. Not of kKeyspace, which checkpoints write, nor of the v2 tree, which has its own.
   uint64_t hash() const;
 
@@ -57,6 +61,13 @@ class SideTable {
   std::map<Key, Entry, Less> entries_;
   // The record at this place counts no more.
   void retire(SidePosition position);
+  void set_queued();
+
+  using Queued = std::pair<std::string, Entry>;
+  std::deque<Queued>::const_iterator queued_from(SideKind kind, std::string_view id) const;
+  std::deque<Queued> queue_;  // of enqueue(), by id; in neither entries_ nor changed_
+  SideKind queued_kind_{};
+  size_t queued_bytes_ = 0;
 
   std::deque<FrozenTail::Side> changed_;  // blocks, by position; empty ones are fewer than the others
   size_t retired_ = 0;                    // empty blocks in changed_

@@ -124,5 +124,41 @@ TEST(SideTable, ChangesShareBlocksAndSurvivorsKeepNoWholeOne) {
   EXPECT_EQ(disk.loaded().hash(), table.hash());
 }
 
+TEST(SideTable, AQueueIsSeenAndWrittenAsIfItHadBeenSet) {
+  constexpr SideKind kKind = SideKind::kV2Event;
+  auto id_of = [](uint64_t n) { return std::to_string(1'000'000 + n); };
+  auto ids_from = [](const SideTable& table, const std::string& from) {
+    std::vector<std::string> ids;
+    table.scan(kKind, from, [&](std::string_view id, std::string_view payload) {
+      EXPECT_EQ(*table.find(kKind, id), payload);
+      ids.emplace_back(id);
+      return true;
+    });
+    return ids;
+  };
+  SideTable queued, plain;
+  Disk disk;
+  std::mt19937_64 random(7);
+  for (uint64_t n = 1; n < 3000; ++n) {
+    queued.enqueue(kKind, id_of(n), std::string(n % 300, 'e'), {n, 0});
+    plain.set(kKind, id_of(n), std::string(n % 300, 'e'), {n, 0});
+    if (random() % 2 == 0) queued.set(SideKind::kV2Node, id_of(random() % 9), "node", {n, 1});
+    const uint64_t oldest = n - std::min<uint64_t>(n, 20), some = oldest + random() % 21;
+    EXPECT_EQ(queued.erase(kKind, id_of(oldest)), plain.erase(kKind, id_of(oldest)));
+    if (random() % 50 == 0) {
+      EXPECT_EQ(queued.erase(kKind, id_of(some)), plain.erase(kKind, id_of(some)));
+    }
+    ASSERT_EQ(ids_from(queued, id_of(some)), ids_from(plain, id_of(some)));
+    if (random() % 15 != 0) continue;
+    FrozenTail tail = freeze(queued);
+    if (random() % 3 == 0) {
+      queued.thaw(tail);
+      continue;
+    }
+    disk.take(std::move(tail));
+    ASSERT_EQ(ids_from(disk.loaded(), ""), ids_from(plain, ""));
+  }
+}
+
 }  // namespace
 }  // namespace fairlead::mvcc

@@ -43,7 +43,7 @@ Status History::load(const mvcc::SideTable& records) {
 
 void History::add(mvcc::SideTable& records, std::string_view record, mvcc::SidePosition position) {
   if (sizes_.empty()) records.erase(mvcc::SideKind::kV2Event, kIndexRecordId);
-  records.set(mvcc::SideKind::kV2Event, event_record_id(++index_), record, position);
+  records.enqueue(mvcc::SideKind::kV2Event, event_record_id(++index_), std::string(record), position);
   sizes_.push_back(record.size());
   bytes_ += record.size();
   while (sizes_.size() > kHistoryEventsMax || (bytes_ > kHistoryBytesMax && sizes_.size() > 1)) {
