@@ -55,6 +55,7 @@ enum class PlantedBug : uint8_t {
   kReceiverStaysBusy,      // a member refuses every snapshot after its first
   kPendingChangeStays,     // the roster takes an applied addition for one still to come
   kFetchSlotLeaks,         // a read of values from disk counts as running for ever
+  kWatchBelowFloor,        // a watcher that catches up is not told that keep-versions has dropped its history
   kV2IndexNotCompared,     // v2: prevIndex always matches
   kV2StaleRead,            // v2: a read with quorum=true is served without a barrier
   kV2HistoryGap,           // v2: the event at a waitIndex itself is skipped
@@ -148,6 +149,7 @@ constexpr PlantedName kPlantedNames[] = {
     {PlantedBug::kReceiverStaysBusy, "receiver_stays_busy"},
     {PlantedBug::kPendingChangeStays, "pending_change_stays"},
     {PlantedBug::kFetchSlotLeaks, "fetch_slot_leaks"},
+    {PlantedBug::kWatchBelowFloor, "watch_below_floor"},
     {PlantedBug::kV2IndexNotCompared, "v2_index_not_compared"},
     {PlantedBug::kV2StaleRead, "v2_stale_read"},
     {PlantedBug::kV2HistoryGap, "v2_history_gap"},

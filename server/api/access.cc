@@ -24,6 +24,7 @@ const std::unordered_map<std::string_view, Access>& table() {
       {"/etcdserverpb.Lease/LeaseLeases", kAnyUser},
       {"/fairleadpb.Probe/Write", kAnyUser},
       {"/fairleadpb.Top/Look", kAdmin},
+      {"/fairleadpb.KV/Put", kAdmin},  // it drops history, as Compact does
       {"/fairleadpb.Cluster/ReplaceMember", kAdmin},
       {"/etcdserverpb.Cluster/MemberAdd", kAdmin},
       {"/etcdserverpb.Cluster/MemberRemove", kAdmin},

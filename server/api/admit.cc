@@ -14,8 +14,9 @@ constexpr int kChecksWithoutLeaderMax = 3;  // election timeouts, as etcd: a str
 // Its keys, leases and users may not be the cluster's: only what says so, or helps to get rid of it, is answered.
 bool served_when_fenced(std::string_view path) {
   if (path == "/etcdserverpb.Maintenance/Snapshot") return false;
-  for (std::string_view service : {"/etcdserverpb.KV/", "/etcdserverpb.Watch/", "/etcdserverpb.Lease/",
-                                   "/etcdserverpb.Auth/", "/v3lockpb.Lock/", "/v3electionpb.Election/"})
+  for (std::string_view service :
+       {"/etcdserverpb.KV/", "/etcdserverpb.Watch/", "/etcdserverpb.Lease/", "/etcdserverpb.Auth/", "/v3lockpb.Lock/",
+        "/v3electionpb.Election/", "/fairleadpb.KV/"})
     if (path.starts_with(service)) return false;
   return true;
 }

@@ -1,8 +1,11 @@
 #include "server/api/kv.h"
 
 #include "base/codec.h"
+#include "proto/fairlead.pb.h"
+#include "proto/serialize.h"
 #include "server/mvcc/range.h"
 #include "server/mvcc/types.h"
+#include "server/state/feature_level.h"
 
 namespace fairlead::api {
 namespace {
@@ -142,6 +145,8 @@ void KvService::add_routes(net::Router& router) {
                     });
   router.add_unary(
       "/etcdserverpb.KV/Put", [this](net::CallRef call, Bytes in) { put(std::move(call), in); }, net::never_long);
+  router.add_unary(
+      "/fairleadpb.KV/Put", [this](net::CallRef call, Bytes in) { put_keeping(std::move(call), in); }, net::never_long);
   router.add_unary("/etcdserverpb.KV/DeleteRange",
                    [this](net::CallRef call, Bytes in) { delete_range(std::move(call), in); });
   // A transaction that reads a lot is seldom, and bounded as well, by twice as much.
@@ -181,6 +186,26 @@ void KvService::range(net::CallRef call, const Bytes& in) {
 void KvService::put(net::CallRef call, const Bytes& in) {
   mvcc::PutRequest request;
   if (Status s = decode(in.view(), request); !s.is_ok()) return call->finish(s);
+  propose_put(std::move(call), request);
+}
+
+void KvService::put_keeping(net::CallRef call, const Bytes& in) {
+  fairleadpb::PutRequest request;
+  if (Status s = proto::parse(in, request); !s.is_ok()) return call->finish(s);
+  if (request.keep_versions() > mvcc::kKeepVersionsMax)
+    return call->finish(
+        invalid_argument("fairlead: keep-versions is at most " + std::to_string(mvcc::kKeepVersionsMax)));
+  if (node_.state().feature_level() < state::kLevelKeep)
+    return call->finish(failed_precondition("fairlead: keep-versions needs feature level " +
+                                            std::to_string(state::kLevelKeep) + ", and the cluster is at " +
+                                            std::to_string(node_.state().feature_level()) +
+                                            ": upgrade all members, and have all of them running once"));
+  const auto& put = request.put();
+  propose_put(std::move(call), {put.key(), put.value(), put.lease(), put.prev_kv(), put.ignore_value(),
+                                put.ignore_lease(), static_cast<uint16_t>(request.keep_versions())});
+}
+
+void KvService::propose_put(net::CallRef call, const mvcc::PutRequest& request) {
   if (Status s = mvcc::check(request); !s.is_ok()) return call->finish(s);
   Result<state::Caller> who = caller(call);
   if (!who.is_ok()) return call->finish(who.status());

@@ -145,6 +145,11 @@ void add_store(telemetry::Page& page, const node::Node& node) {
              static_cast<double>(node.keyspace().compact_revision()));
   page.counter("etcd_debugging_mvcc_db_compaction_keys_total", "Total number of db keys compacted.",
                static_cast<double>(k.compact_keys_dropped_total));
+  page.gauge("fairlead_keep_versions_keys",
+             "Keys with a history limit, or with one that ended and awaits a compaction.",
+             static_cast<double>(k.keys_limited));
+  page.counter("fairlead_keep_versions_dropped_total", "Revisions dropped by history limits.",
+               static_cast<double>(k.versions_dropped_total));
   page.counter("etcd_debugging_mvcc_events_total", "Total number of events sent by this member.",
                static_cast<double>(w.events_total));
   page.gauge("etcd_debugging_mvcc_watcher_total", "Total number of watchers.", static_cast<double>(w.watchers));

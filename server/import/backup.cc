@@ -21,8 +21,10 @@ Result<Report> write_all(const io::World& world, const BackupArgs& args, Survivo
   RETURN_IF_ERROR(world.disk->remove(path));
   ASSIGN_OR_RETURN(const std::unique_ptr<bolt::Reader> reader, bolt::Reader::open(std::move(source)));
   ASSIGN_OR_RETURN(const bolt::EtcdState state, bolt::read_state(*reader));
-  return DirectoryWriter(world, args.backup_dir, reader.get(), v2, args.backup_wal_dir)
-      .write(lone_identity(*world.random), state, 0);
+  ASSIGN_OR_RETURN(LimitList limits, read_limit_list(state));
+  DirectoryWriter writer(world, args.backup_dir, reader.get(), v2, args.backup_wal_dir);
+  writer.set_limits(std::move(limits));
+  return writer.write(lone_identity(*world.random), state, 0);
 }
 
 }  // namespace

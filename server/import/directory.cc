@@ -5,6 +5,7 @@
 #include "base/codec.h"
 #include "base/crc32c.h"
 #include "server/import/v2_bucket.h"
+#include "server/mvcc/history_limits.h"
 #include "server/state/alarm.h"
 #include "server/state/feature_level.h"
 #include "server/state/version.h"
@@ -92,6 +93,7 @@ Result<Report> DirectoryWriter::write(const Identity& identity, const bolt::Etcd
 
   storage::Manifest m;
   m.shared.feature_level = v2_ != nullptr ? state::kLevelV2 : state::kLevelFirst;
+  if (!live_limits_.empty()) m.shared.feature_level = state::kLevelKeep;
   m.shared.applied = identity.applied;
   m.shared.applied_term = identity.applied_term;
   m.shared.config = state::encode_cluster_config(identity.config, identity.members, identity.removed);
@@ -146,12 +148,22 @@ Status DirectoryWriter::write_key(std::string_view key, std::string_view value) 
     record.lease = detach_.contains(record.position) ? 0 : kv->lease;
     record.value = kv->value;
   }
+  note_limit(record);
   note_lease(record);
   if (dangling_.size() > kDanglingMax) return data_loss("too many keys are attached to leases that are not there");
   record_.clear();
   mvcc::append_key_record(record_, record);
   ++report_.records;
   return add_record(storage::SegmentKind::kKeys, record_);
+}
+
+void DirectoryWriter::note_limit(const mvcc::KeyRecord& record) {
+  const auto limit = limits_.find(record.key);
+  if (limit == limits_.end()) return;
+  if (record.tombstone() || record.create != limit->second.create)
+    live_limits_.erase(limit->first);
+  else
+    live_limits_.insert(*limit);
 }
 
 // Only the newest revision of a key attaches it.
@@ -178,6 +190,8 @@ Status DirectoryWriter::write_side(const bolt::EtcdState& state, Index applied) 
     RETURN_IF_ERROR(add(mvcc::SideKind::kLease, id_bytes(lease.id), payload));
   }
   report_.leases = state.leases.size();
+  for (const auto& [key, limit] : live_limits_)
+    RETURN_IF_ERROR(add(mvcc::SideKind::kHistoryLimit, key, mvcc::encode_history_limit({.keep = limit.keep})));
   if (state.auth_revision > 0 || state.auth_enabled) {
     payload.clear();
     put_fixed<uint8_t>(payload, state.auth_enabled);

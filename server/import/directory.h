@@ -11,6 +11,7 @@
 #include "base/ids.h"
 #include "server/bolt/etcd.h"
 #include "server/import/import.h"
+#include "server/import/limit_list.h"
 #include "server/import/v2_records.h"
 #include "server/state/membership.h"
 #include "server/storage/manifest.h"
@@ -47,10 +48,13 @@ class DirectoryWriter {
   // `bump`: so much is added to the revision, and everything below is compacted; 0: nothing of that.
   // A bump ends at `min_revision` at least.
   Result<Report> write(const Identity& identity, const bolt::EtcdState& state, uint64_t bump, int64_t min_revision = 0);
+  // Before write(). With any, the directory begins at the feature level kLevelKeep.
+  void set_limits(LimitList limits) { limits_ = std::move(limits); }
 
  private:
   Status write_keys();
   Status write_key(std::string_view key, std::string_view value);
+  void note_limit(const mvcc::KeyRecord& record);
   void note_lease(const mvcc::KeyRecord& record);
   Status write_side(const bolt::EtcdState& state, Index applied);
   Status add_record(storage::SegmentKind kind, std::string_view record);
@@ -67,6 +71,8 @@ class DirectoryWriter {
   std::set<int64_t> leases_;
   std::map<std::string, mvcc::Position, std::less<>> dangling_;  // newest record of a key: its lease is not there
   std::set<mvcc::Position> detach_;                              // records to be written without their lease
+  LimitList limits_;
+  LimitList live_limits_;  // of keys that exist: etcd may have deleted or recreated some since
   mvcc::Position last_;
   std::unique_ptr<storage::SegmentWriter> segment_;
   std::vector<storage::SegmentInfo> segments_;

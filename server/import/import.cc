@@ -168,9 +168,11 @@ Result<Report> restore_snapshot(const io::World& world, const RestoreArgs& args)
   if (args.reset_auth) reset_auth(content.state);
   if (args.disarm) content.state.alarms.clear();
   if (content.v2) RETURN_IF_ERROR(adjust_tree(args, *content.v2));
+  ASSIGN_OR_RETURN(LimitList limits, read_limit_list(content.state));
   RETURN_IF_ERROR(world.disk->make_dirs(args.data_dir));
-  ASSIGN_OR_RETURN(Report report, DirectoryWriter(world, args.data_dir, content.reader.get(), content.v2, args.wal_dir)
-                                      .write(identity, content.state, args.bump_revision, args.min_revision));
+  DirectoryWriter writer(world, args.data_dir, content.reader.get(), content.v2, args.wal_dir);
+  writer.set_limits(std::move(limits));
+  ASSIGN_OR_RETURN(Report report, writer.write(identity, content.state, args.bump_revision, args.min_revision));
   RETURN_IF_ERROR(world.disk->sync_dir(parent_of(args.data_dir)));
   if (!args.wal_dir.empty()) RETURN_IF_ERROR(world.disk->sync_dir(parent_of(args.wal_dir)));
   return report;

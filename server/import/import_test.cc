@@ -10,8 +10,10 @@
 #include "server/bolt/etcd.h"
 #include "server/bolt/proto_wire.h"
 #include "server/import/etcd_wal.h"
+#include "server/import/limit_list.h"
 #include "server/import/takeover.h"
 #include "server/import/v2_bucket.h"
+#include "server/mvcc/history_limits.h"
 #include "server/mvcc/keyspace.h"
 #include "server/mvcc/proto_encode.h"
 #include "server/state/alarm.h"
@@ -161,6 +163,18 @@ class Restore : public ::testing::Test {
   FakeDisk disk;
   FakeProcess process{&disk};
 };
+
+TEST_F(Restore, ALimitIsNotRestoredToAKeyThatEtcdMadeAgain) {
+  Database db = sample();
+  db.revisions.push_back({6, 0, "c", "again", 6, 1});
+  const LimitList limits{{"a", ListedLimit{5, 2}}, {"c", ListedLimit{5, 3}}};
+  add_limit_list(limits, db.state);
+  ASSERT_TRUE(restore(db).is_ok());
+  auto loaded = load(disk, "/data");
+  ASSERT_TRUE(loaded.is_ok()) << loaded.status().to_string();
+  EXPECT_NE((*loaded)->keyspace.history_limits().find("a"), nullptr);
+  EXPECT_EQ((*loaded)->keyspace.history_limits().find("c"), nullptr);
+}
 
 TEST_F(Restore, EverythingIsThere) {
   Result<Report> report = restore(sample());

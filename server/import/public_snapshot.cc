@@ -4,6 +4,8 @@
 #include <limits>
 
 #include "base/codec.h"
+#include "server/import/limit_list.h"
+#include "server/mvcc/history_limits.h"
 #include "server/mvcc/proto_encode.h"
 #include "server/state/alarm.h"
 #include "server/state/membership.h"
@@ -15,9 +17,14 @@ namespace {
 // Side state, and what a compaction has not reached: both from the segments.
 class Loader final : public mvcc::IndexLoader {
  public:
-  explicit Loader(int64_t compact_revision) : compact_revision_(compact_revision) {}
+  // `limits` get the create revisions of their keys.
+  explicit Loader(int64_t compact_revision, LimitList* limits = nullptr)
+      : compact_revision_(compact_revision), limits_(limits) {}
 
-  void add_key(std::string_view, std::span<const mvcc::RecordMeta> revisions) override {
+  void add_key(std::string_view key, std::span<const mvcc::RecordMeta> revisions) override {
+    if (limits_ != nullptr && !revisions.empty()) {
+      if (const auto it = limits_->find(key); it != limits_->end()) it->second.create = revisions.back().create;
+    }
     for (size_t i = 0; i < revisions.size(); ++i) {
       int64_t next = i + 1 < revisions.size() ? revisions[i + 1].position.main : std::numeric_limits<int64_t>::max();
       if (mvcc::compacted_away(revisions[i].position.main, revisions[i].tombstone(), next, compact_revision_))
@@ -38,7 +45,20 @@ class Loader final : public mvcc::IndexLoader {
 
  private:
   int64_t compact_revision_;
+  LimitList* limits_;
 };
+
+// Returns the highest floor.
+Result<int64_t> read_limits(const Loader& loader, LimitList& limits) {
+  int64_t floor = 0;
+  for (const auto& [id, record] : loader.side) {
+    if (id.first != mvcc::SideKind::kHistoryLimit) continue;
+    ASSIGN_OR_RETURN(const mvcc::HistoryLimit limit, mvcc::decode_history_limit(record.second));
+    if (limit.keep > 0) limits.emplace(id.second, ListedLimit{limit.keep, 0});
+    floor = std::max(floor, limit.floor);
+  }
+  return floor;
+}
 
 void add_lease(const mvcc::SideRecord& record, bolt::EtcdState& out) {
   if (record.id.size() != sizeof(int64_t)) return;
@@ -106,12 +126,22 @@ Status PublicSnapshot::load_state() {
   for (const auto& [key, value] : loader.side)
     add_side_record({value.first, 0, key.first, key.second, value.second}, state_);
   unreadable_ = std::move(loader.unreadable);
+  state_.compact_revision = manifest.compact_revision;
+  // etcd knows no floors, and would take a dropped revision for a key that was not there.
+  LimitList limits;
+  ASSIGN_OR_RETURN(const int64_t floor, read_limits(loader, limits));
+  if (floor > 0) state_.compact_revision = std::max(floor, manifest.compact_revision);
+  if (!limits.empty() || state_.compact_revision != manifest.compact_revision) {
+    Loader at_floor(state_.compact_revision, &limits);
+    RETURN_IF_ERROR(reader_.load(at_floor, true));
+    unreadable_ = std::move(at_floor.unreadable);
+  }
+  add_limit_list(limits, state_);
   std::sort(unreadable_.begin(), unreadable_.end());
   ASSIGN_OR_RETURN(state::ClusterConfig config, state::decode_cluster_config(manifest.config));
   add_cluster(config, state_);
   state_.consistent_index = manifest.applied.value;
   state_.term = manifest.applied_term.value;
-  state_.compact_revision = manifest.compact_revision;
   v2_ = V2BucketWriter(loader.v2_records);
   state_.fairlead["format"] = loader.v2_records > 0 ? kFormatWithV2 : kFormatPlain;
   state_.fairlead["feature_level"] = std::to_string(manifest.feature_level);

@@ -8,6 +8,7 @@
 #include <map>
 #include <optional>
 
+#include "server/import/limit_list.h"
 #include "server/node/cluster_for_test.h"
 
 namespace fairlead::import {
@@ -151,6 +152,22 @@ TEST_F(PublicSnapshotTest, HoldsAllThatWasAcknowledged) {
     EXPECT_EQ(file.state.members[0].id, cluster.node(0).member_id().value);
     EXPECT_EQ(file.state.voters, std::vector<uint64_t>{file.state.members[0].id});
   }
+}
+
+TEST_F(PublicSnapshotTest, ListsALimitWithTheCreateRevisionOfItsKey) {
+  cluster.run_for(5 * io::kSecond);               // for the feature level
+  ASSERT_TRUE(cluster.put(0, "k", "v").is_ok());  // 2
+  mvcc::PutRequest put;
+  put.key = "k";
+  put.keep_versions = 5;
+  bool done = false;
+  cluster.in_turn(0, [&](node::Node& n) {
+    n.propose(mvcc::Command(put), [&](const Status& s, const mvcc::ApplyResult*) { done = s.is_ok(); });
+  });
+  ASSERT_TRUE(cluster.wait([&] { return done; }));
+  const File file = file_of(cluster.io(0), cluster.node(0), pin());
+  const LimitList expected{{"k", ListedLimit{5, 2}}};
+  EXPECT_EQ(*read_limit_list(file.state), expected);
 }
 
 TEST_F(PublicSnapshotTest, HasTheV2BucketOnlyWithATree) {

@@ -131,7 +131,7 @@ void KeyspaceImpl::needs_ops(const TxnRequest& request, const Path& path, size_t
       RangeRequest wide = *range;
       if (deleted && wide.revision <= 0) wide.limit = 0;
       RangeResult scratch;
-      if (check_revision(wide.revision).is_ok()) (void)range_at(wide, values, scratch, missing);
+      if (check_readable(wide).is_ok()) (void)range_at(wide, values, scratch, missing);
     } else if (const auto* txn = as<TxnRequest>(op)) {
       needs_ops(*txn, path, at, deleted, values, missing);
     }
@@ -164,13 +164,14 @@ Status KeyspaceImpl::check_put(const PutRequest& r) const {
     if (id == kNoSlot || slots_[id].tombstone()) return err_key_not_found();
   }
   if (r.lease != 0 && !leases_.contains(r.lease)) return err_lease_not_found();
+  if (r.keep_versions > 0 && limits_.size() >= kLimitedKeysMax && !limits_.find(r.key)) return err_too_many_limits();
   return {};
 }
 
 Status KeyspaceImpl::check_ops(const TxnRequest& request, const Path& path, size_t& at) const {
   for (const RequestOp& op : branch(request, path[at++])) {
     if (const auto* put = as<PutRequest>(op)) RETURN_IF_ERROR(check_put(*put));
-    if (const auto* range = as<RangeRequest>(op)) RETURN_IF_ERROR(check_revision(range->revision));
+    if (const auto* range = as<RangeRequest>(op)) RETURN_IF_ERROR(check_readable(*range));
     if (const auto* txn = as<TxnRequest>(op)) RETURN_IF_ERROR(check_ops(*txn, path, at));
   }
   return {};
@@ -178,12 +179,21 @@ Status KeyspaceImpl::check_ops(const TxnRequest& request, const Path& path, size
 
 // ---- Changes ----
 
+namespace {
+void note_omitted(ApplyResult& out, std::string_view key) {
+  if (!out.events_omitted || key < out.omitted_first) out.omitted_first = key;
+  if (!out.events_omitted || key > out.omitted_last) out.omitted_last = key;
+  out.events_omitted = true;
+}
+}  // namespace
+
 void KeyspaceImpl::write(Txn& txn, KeyTree::Path& path, SlotId id, bool fresh, const KeyRecord& record) {
   Slot& slot = slots_[id];
   if (txn.out.events.size() == kEventsMax) {
-    txn.out.events_omitted = true;
+    for (const Event& earlier : txn.out.events) note_omitted(txn.out, earlier.record.key);
     txn.out.events = {};
   }
+  if (txn.out.events_omitted) note_omitted(txn.out, record.key);
   Event unwanted;
   Event& event = txn.out.events_omitted ? unwanted : txn.out.events.emplace_back();
   if (!fresh) {
@@ -245,7 +255,7 @@ void KeyspaceImpl::run_put(Txn& txn, const PutRequest& r, PutResult& out) {
   KeyTree::Path path;
   bool found = tree_.find(r.key, path);
   SlotId id = found ? path.leaf->id(path.position) : slots_.allocate(r.key);
-  const Slot& slot = slots_[id];
+  Slot& slot = slots_[id];
   bool exists = found && !slot.tombstone();
 
   KeyRecord record;
@@ -274,6 +284,7 @@ void KeyspaceImpl::run_put(Txn& txn, const PutRequest& r, PutResult& out) {
     }
   }
   write(txn, path, id, !found, record);
+  if (slot.limited || r.keep_versions) limit_history(slot, r.keep_versions);
 }
 
 void KeyspaceImpl::remove(Txn& txn, SlotId id) {
@@ -285,6 +296,7 @@ void KeyspaceImpl::remove(Txn& txn, SlotId id) {
   record.flags = kFlagTombstone;
   record.key = slots_.key(id);
   write(txn, path, id, false, record);
+  if (slots_[id].limited) limit_history(slots_[id], 0);
 }
 
 // At most about `keys` keys; false when there are more, and running_next_ says where.
@@ -382,12 +394,57 @@ Status KeyspaceImpl::read_txn(const TxnRequest& request, const ColdRecords& valu
   return {};
 }
 
+// ---- History limits ----
+
+// Whether the revision before the n-th newest is still readable. What is not may have left the index on this member
+// and not on another, so it counts as absent.
+bool KeyspaceImpl::has_more_than(const Slot& slot, uint32_t n, int64_t compacted) const {
+  if (slot.history_count < n) return false;
+  const OlderRevision& before = history_.at(slot.history)[slot.history_count - n];
+  return !dies(before.main(), before.tombstone(), nth_newest(slot, n), compacted);
+}
+
+int64_t KeyspaceImpl::nth_newest(const Slot& slot, uint32_t n) const {
+  return n == 1 ? slot.main() : history_.at(slot.history)[slot.history_count - n + 1].main();
+}
+
+void KeyspaceImpl::limit_history(Slot& slot, std::optional<uint16_t> keep) {
+  const HistoryLimit* known = limits_.find(slot.key_view());
+  if (!known && keep == 0) return;
+  HistoryLimit limit = known ? *known : HistoryLimit();
+  if (!known && has_more_than(slot, 1, compact_revision_)) limit.since = slot.main();
+  limit.keep = keep.value_or(limit.keep);
+  slot.limited = limit.keep > 0;
+  if (slot.limited && has_more_than(slot, limit.keep, std::max(compact_revision_, limit.floor))) {
+    limit.floor = std::max(limit.floor, nth_newest(slot, limit.keep));
+    ++floors_raised_;
+  }
+  if (known && *known == limit) return;
+  limits_.set(slot.key_view(), limit);
+  side_.set(SideKind::kHistoryLimit, slot.key_view(), encode_history_limit(limit), {applied_.value, slot.sub});
+}
+
+void KeyspaceImpl::remove_ended_limits() {
+  for (const std::string& key : limits_.remove_ended(compact_revision_)) side_.erase(SideKind::kHistoryLimit, key);
+}
+
+Status KeyspaceImpl::load_limit(std::string_view key, std::string_view payload) {
+  ASSIGN_OR_RETURN(const HistoryLimit limit, decode_history_limit(payload));
+  limits_.set(key, limit);
+  if (limit.keep == 0) return {};
+  const SlotId id = find(key);
+  if (id == kNoSlot || slots_[id].tombstone()) return data_loss("a key that does not exist has a history limit");
+  slots_[id].limited = true;
+  return {};
+}
+
 // ---- Compaction, leases ----
 
 Status KeyspaceImpl::run_compact(const CompactRequest& r) {
   if (r.revision <= compact_revision_) return err_compacted();
   if (r.revision > revision_) return err_future_revision();
   compact_revision_ = r.revision;
+  remove_ended_limits();
   return {};
 }
 

@@ -39,10 +39,11 @@ void put_flags(std::string& out, std::initializer_list<bool> flags) {
 void encode(std::string& out, const TxnRequest& r);
 
 void encode(std::string& out, const PutRequest& r) {
-  put_flags(out, {r.prev_kv, r.ignore_value, r.ignore_lease});
+  put_flags(out, {r.prev_kv, r.ignore_value, r.ignore_lease, r.keep_versions.has_value()});
   put_lengthed(out, r.key);
   put_lengthed(out, r.value);
   put_signed(out, r.lease);
+  if (r.keep_versions) put_varint(out, *r.keep_versions);
 }
 void encode(std::string& out, const DeleteRangeRequest& r) {
   put_flags(out, {r.prev_kv});
@@ -127,6 +128,11 @@ class Decoder {
     r.key = in_.lengthed();
     r.value = in_.lengthed();
     r.lease = get_signed(in_);
+    if (flags & 8) {
+      const uint64_t keep = in_.varint();
+      bad_ = bad_ || keep > kKeepVersionsMax;
+      r.keep_versions = static_cast<uint16_t>(keep);
+    }
     return r;
   }
   DeleteRangeRequest delete_range() {

@@ -32,7 +32,6 @@ void CompactionWalk::find_keys(const KeyTree& tree, const SlotTable& slots, int6
 
 void CompactionWalk::finish_key() {
   queue_.pop_front();
-  dropped_ = 0;
   end_if_done();
 }
 

@@ -1,4 +1,4 @@
-// How far a compaction has got: which keys are next, and how many revisions of the current key are dropped.
+// How far a compaction has got: which keys are next.
 //
 // Only compaction frees slots, so the ids in the queue stay valid between slices.
 #pragma once
@@ -21,9 +21,6 @@ class CompactionWalk {
 
   SlotId current() const { return queue_.empty() ? kNoSlot : queue_.front(); }
   void finish_key();
-  // The oldest revisions of the current key that are dropped. They stay in its history until the key is finished.
-  uint32_t dropped(SlotId id) const { return id == current() ? dropped_ : 0; }
-  void set_dropped(uint32_t revisions) { dropped_ = revisions; }
 
  private:
   bool walking() const { return target_ > compacted_to_; }
@@ -34,7 +31,6 @@ class CompactionWalk {
   std::string next_key_;
   bool found_all_ = false;
   std::deque<SlotId> queue_;
-  uint32_t dropped_ = 0;
 };
 
 }  // namespace fairlead::mvcc

@@ -18,6 +18,10 @@ void HashRule::judge(std::span<const RecordMeta> revisions) {
   }
 }
 
+void HashRule::leave_out(std::span<const RecordMeta> revisions) {
+  for (const RecordMeta& revision : revisions) skipped_.push_back({revision.position, true});
+}
+
 void HashRule::settle() {
   if (!any_alive_) std::erase_if(skipped_, [](const Skipped& s) { return !s.gone; });
   std::sort(skipped_.begin(), skipped_.end());

@@ -21,6 +21,7 @@ class HashRule {
 
   bool judges() const { return compact_ >= 1; }
   void judge(std::span<const RecordMeta> revisions);  // of one key, ascending
+  void leave_out(std::span<const RecordMeta> revisions);  // instead, for a key with a history limit
   void settle();
   // Positions rise from call to call.
   bool counts(Position position, bool tombstone);

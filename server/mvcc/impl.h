@@ -3,7 +3,7 @@
 //
 // Invariants
 //   - a slot is in the tree exactly as long as it is allocated; its newest record's position is in the slot, older ones
-//     in the history pool, ascending; the first compaction_.dropped(slot) of those have no record any more
+//     in the history pool, ascending; the first dropped_of(slot) of those have no record any more
 //   - slot.place != 0 exactly if the newest record is in a chunk; the chunk's header names the slot
 //   - tail_ holds every record of memory_from_ and later in position order; those after frozen_revision_ are in no
 //     checkpoint; a place of 0 there marks a record that a compaction killed before any checkpoint took it
@@ -17,6 +17,7 @@
 
 #include "server/mvcc/chunks.h"
 #include "server/mvcc/compaction_walk.h"
+#include "server/mvcc/history_limits.h"
 #include "server/mvcc/keyspace.h"
 #include "server/mvcc/tree.h"
 
@@ -77,6 +78,7 @@ class KeyspaceImpl {
 
   // read.cc
   Status check_revision(int64_t revision) const;
+  Status check_readable(const RangeRequest& request) const;  // floors too
   Status range(const RangeRequest& request, const ColdRecords& values, RangeResult& out,
                std::vector<Position>& missing) const;
   uint64_t count_newest(const Interval& interval) const;
@@ -92,6 +94,7 @@ class KeyspaceImpl {
   // upkeep.cc
   bool compact_slice(size_t keys);
   bool compaction_pending() const { return compaction_.pending(compact_target()); }
+  bool trim_histories(size_t revisions);
   bool trim_cache(size_t chunks);
   void cache(Position position, const ColdRecords::Entry& entry);
   bool cache_has_room() const { return chunks_.cache_bytes() + Chunks::kChunkSize <= options_.cache_bytes_max; }
@@ -179,6 +182,13 @@ class KeyspaceImpl {
 
   // upkeep.cc
   int64_t compact_target() const;
+  struct Dropped {
+    bool all = true;
+    size_t revisions = 0;
+    size_t work = 0;  // in revisions, with the cost of moving the others
+  };
+  Dropped drop_older(SlotId id, int64_t target, size_t revisions_max);
+  uint32_t dropped_of(SlotId id) const;
   size_t compact_key(SlotId id, size_t revisions_max);
   void erase_key(SlotId id);
   void died(Position position);
@@ -187,6 +197,14 @@ class KeyspaceImpl {
   void set_place(Slot& slot, Place place);
   static bool dies(int64_t main, bool tombstone, int64_t next_main, int64_t target);
   uint64_t logical_size(const Slot& slot) const { return slot.key_view().size() + slot.value_size + kRevisionOverhead; }
+
+  // apply.cc, history limits
+  // After the key's newest record is written. Without `keep` its limit stays.
+  void limit_history(Slot& slot, std::optional<uint16_t> keep);
+  bool has_more_than(const Slot& slot, uint32_t n, int64_t compacted) const;
+  int64_t nth_newest(const Slot& slot, uint32_t n) const;
+  void remove_ended_limits();
+  Status load_limit(std::string_view key, std::string_view payload);
 
   KeyspaceOptions options_;
   SlotTable slots_;
@@ -206,6 +224,10 @@ class KeyspaceImpl {
 
   // compaction
   CompactionWalk compaction_;
+  // Of a long history that is dropped in slices: so many of its oldest revisions are gone, and not yet moved out.
+  std::map<SlotId, uint32_t> dropped_;
+  HistoryLimits limits_;
+  size_t floors_raised_ = 0;  // since the last trim_histories()
   std::multiset<int64_t> pinned_;
   std::map<Keyspace::Pin, int64_t> pins_;
   Keyspace::Pin next_pin_ = 1;

@@ -13,6 +13,7 @@ Keyspace& Keyspace::operator=(Keyspace&&) noexcept = default;
 
 int64_t Keyspace::revision() const { return impl_->revision_; }
 int64_t Keyspace::compact_revision() const { return impl_->compact_revision_; }
+const HistoryLimits& Keyspace::history_limits() const { return impl_->limits_; }
 
 std::vector<Position> Keyspace::needs(const Command& command, const ColdRecords& values) const {
   return impl_->needs(command, values);
@@ -67,6 +68,7 @@ void Keyspace::cache(Position position, const ColdRecords::Entry& entry) { impl_
 bool Keyspace::cache_has_room() const { return impl_->cache_has_room(); }
 bool Keyspace::compact_slice(size_t keys) { return impl_->compact_slice(keys); }
 bool Keyspace::compaction_pending() const { return impl_->compaction_pending(); }
+bool Keyspace::trim_histories(size_t revisions) { return impl_->trim_histories(revisions); }
 bool Keyspace::trim_cache(size_t chunks) { return impl_->trim_cache(chunks); }
 
 FrozenTail Keyspace::freeze() { return impl_->freeze(); }
@@ -171,7 +173,7 @@ std::vector<Position> Keyspace::revisions_of(std::string_view key, Position from
   const Slot& slot = impl_->slots_[id];
   const OlderRevision* older = slot.history_count ? impl_->history_.at(slot.history) : nullptr;
   const OlderRevision* end = older + slot.history_count;
-  older += impl_->compaction_.dropped(id);
+  older += impl_->dropped_of(id);
   const OlderRevision* it =
       std::partition_point(older, end, [&](const OlderRevision& r) { return r.position() < from; });
   for (; it != end && out.size() < max; ++it) out.push_back(it->position());
@@ -181,6 +183,7 @@ std::vector<Position> Keyspace::revisions_of(std::string_view key, Position from
 
 std::optional<Position> Keyspace::previous(std::string_view key, Position position) const {
   if (position.main <= impl_->compact_revision_) return std::nullopt;
+  if (impl_->limits_.floor_above(key, {}, position.main - 1) != 0) return std::nullopt;
   SlotId id = impl_->find(key);
   if (id == kNoSlot) return std::nullopt;
   return impl_->position_at(impl_->slots_[id], position.main - 1);

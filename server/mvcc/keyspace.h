@@ -17,7 +17,8 @@
 // or compact_slice().
 //
 // Compaction takes effect for readers when its command is applied; compact_slice() frees memory afterwards, a bounded
-// piece at a time, never past a pinned revision.
+// piece at a time, never past a pinned revision. Likewise a put raises the floor of a key with a history limit
+// (history_limits.h), and trim_histories() frees what lies below.
 //
 // Threads: one. Purity: no clock, no I/O, no randomness; equal commands give equal states and equal results.
 #pragma once
@@ -51,6 +52,8 @@ struct KeyspaceStats {
   uint64_t bytes_keys = 0;
   uint64_t leases = 0;
   uint64_t deaths_unwritten = 0;  // flushed records that died since the last freeze()
+  uint64_t keys_limited = 0;      // entries of HistoryLimits
+  uint64_t versions_dropped_total = 0;
   // counters since start, as etcd exports them
   uint64_t puts_total = 0;
   uint64_t put_bytes_total = 0;  // their keys and values
@@ -62,6 +65,7 @@ struct KeyspaceStats {
 };
 
 class BulkLoader;
+class HistoryLimits;
 class RangeCursor;
 class KeyspaceImpl;
 
@@ -74,6 +78,7 @@ class Keyspace {
 
   int64_t revision() const;          // newest; an empty store is at 1
   int64_t compact_revision() const;  // -1: never compacted
+  const HistoryLimits& history_limits() const;
 
   // ---- Apply ----
   // Positions whose records apply(command) needs and that are neither in memory nor in `values`. May have to be asked
@@ -104,7 +109,7 @@ class Keyspace {
                   std::vector<Position>& missing) const;
   // Only the number of keys at the newest revision, from the tree's counts: O(log n).
   uint64_t count(std::string_view key, std::string_view range_end) const;
-  // FutureRev or Compacted, as etcd checks them; revision <= 0 is fine.
+  // FutureRev or Compacted, as etcd checks them; revision <= 0 is fine. Floors are not looked at.
   Status check_revision(int64_t revision) const;
 
   // Keeps all that is readable at `revision` in the index until unpin(). The caller pins storage too.
@@ -121,6 +126,8 @@ class Keyspace {
   // Visits at most about `keys` keys; false when there is nothing left to do for now.
   bool compact_slice(size_t keys);
   bool compaction_pending() const;
+  // Drops about `revisions` revisions that lie below the floors of their keys; false when none is left for now.
+  bool trim_histories(size_t revisions);
   // Drops at most `chunks` chunks from the cache; false when it is within its budget.
   bool trim_cache(size_t chunks);
 
@@ -181,7 +188,7 @@ class Keyspace {
   // Positions of a key's revisions at or after `from`, oldest first, at most `max`.
   std::vector<Position> revisions_of(std::string_view key, Position from, size_t max) const;
   // What `key` was at the revision before that of `position`: nothing if it was deleted or not there, or if it may be
-  // compacted away (a previous value is readable only for events after the compact revision).
+  // compacted away (a previous value is readable only for events after the compact revision and the key's floor).
   std::optional<Position> previous(std::string_view key, Position position) const;
 
  private:

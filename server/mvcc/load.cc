@@ -94,6 +94,9 @@ Status BulkLoader::finish() {
   for (const auto& [id, lease] : impl.leases_) {
     if (lease.ttl == 0) s.error = "keys are attached to a lease that does not exist";
   }
+  impl.side_.for_each(SideKind::kHistoryLimit, [&](std::string_view key, std::string_view payload) {
+    if (Status status = impl.load_limit(key, payload); !status.is_ok()) s.error = status.message();
+  });
   if (const std::string* chain = impl.side_.find(SideKind::kKeyspace, "chain"); chain && chain->size() == 8) {
     impl.chain_ = impl.chain_stored_ = load_fixed<uint64_t>(chain->data());
   }

@@ -1,7 +1,7 @@
 // The keyspace against a naive one: every revision is a whole copied map. Random commands, reads at random revisions
 // with random options, compactions in slices, checkpoints, evictions, crashes that fall back to the last checkpoint and
 // apply the rest again. A third keyspace sees the same commands and never any housekeeping: results and hashes must
-// agree.
+// agree. In half of the seeds some keys have history limits.
 #include <algorithm>
 #include <deque>
 #include <random>
@@ -37,15 +37,35 @@ struct Naive {
   std::map<int64_t, State> at{{1, {}}};
   int64_t revision = 1, compacted = -1;
   std::map<int64_t, int64_t> leases;
+  struct Past {
+    std::vector<std::pair<int64_t, bool>> revisions;  // ever; true: a delete
+    size_t keep = 0;
+    int64_t floor = 0;
+  };
+  std::map<std::string, Past> past;
+
+  void changed(const std::string& key, int64_t main, bool deleted, std::optional<uint16_t> keep) {
+    Past& p = past[key];
+    p.revisions.emplace_back(main, deleted);
+    p.keep = deleted ? 0 : keep.value_or(p.keep);
+    if (p.keep == 0 || p.revisions.size() <= p.keep) return;
+    auto oldest_kept = p.revisions.end() - static_cast<ptrdiff_t>(p.keep);
+    // Behind a delete that is compacted there is nothing to lose.
+    if (!oldest_kept[-1].second || oldest_kept[-1].first >= compacted) p.floor = std::max(p.floor, oldest_kept->first);
+  }
 
   const State& now() const { return at.rbegin()->second; }
   bool in(std::string_view key, std::string_view end, const std::string& k) const {
     if (end.empty()) return k == key;
     return k >= key && (end == kFromKey || k < end);
   }
-  Status bad_revision(int64_t r) const {
+  Status bad_revision(const RangeRequest& request) const {
+    const int64_t r = request.revision;
     if (r > revision) return err_future_revision();
     if (r > 0 && r < compacted) return err_compacted();
+    for (auto& [key, p] : past) {
+      if (r > 0 && r < p.floor && in(request.key, request.range_end, key)) return err_compacted();
+    }
     return {};
   }
   std::string range(const RangeRequest& r, const State& current) const {
@@ -155,6 +175,7 @@ struct Naive {
     kv.mod = run.main;
     ++kv.version;
     ++run.changes;
+    changed(std::string(p.key), run.main, false, p.keep_versions);
     run.events += "P" + std::string(p.key) + " ";
     return out;
   }
@@ -167,6 +188,7 @@ struct Naive {
         continue;
       }
       if (d.prev_kv) prev += show(it->first, it->second) + " ";
+      changed(it->first, run.main, true, {});
       run.events += "D" + it->first + " ";
       it = run.state.erase(it);
       ++n;
@@ -185,7 +207,7 @@ struct Naive {
     bool ok = std::all_of(t.compares.begin(), t.compares.end(), [&](auto& c) { return holds(c, s); });
     for (const RequestOp& op : ok ? t.success : t.failure) {
       if (auto* p = std::get_if<PutRequest>(&op.op)) RETURN_IF_ERROR(check_put(*p, s));
-      if (auto* g = std::get_if<RangeRequest>(&op.op)) RETURN_IF_ERROR(bad_revision(g->revision));
+      if (auto* g = std::get_if<RangeRequest>(&op.op)) RETURN_IF_ERROR(bad_revision(*g));
       if (auto* n = std::get_if<TxnRequest>(&op.op)) RETURN_IF_ERROR(check_txn(*n, s));
     }
     return {};
@@ -231,6 +253,7 @@ struct Naive {
             ++it;
             continue;
           }
+          changed(it->first, r.main, true, {});
           r.events += "D" + it->first + " ";
           it = r.state.erase(it);
           ++r.changes;
@@ -279,6 +302,7 @@ class Generator {
  public:
   explicit Generator(uint64_t seed) : rng(seed) {}
   std::mt19937_64 rng;
+  bool limits = false;
 
   std::string_view keep(std::string s) { return strings_.emplace_back(std::move(s)); }
   void forget() { strings_.clear(); }
@@ -305,6 +329,7 @@ class Generator {
     p.prev_kv = rng() % 3 == 0;
     if (rng() % 8 == 0) p.ignore_value = true, p.value = "";
     if (rng() % 8 == 0) p.ignore_lease = true, p.lease = 0;
+    if (limits && p.key.size() < 4 && rng() % 5 == 0) p.keep_versions = static_cast<uint16_t>(rng() % 4);
     return p;
   }
   DeleteRangeRequest del() {
@@ -375,13 +400,14 @@ class ModelTest : public testing::TestWithParam<int> {};
 
 TEST_P(ModelTest, AgreesWithANaiveStoreThroughHousekeepingAndCrashes) {
   Generator gen(static_cast<uint64_t>(GetParam()));
+  gen.limits = GetParam() > 12;
   auto& rng = gen.rng;
   Store store({.cache_bytes_max = GetParam() % 2 ? 0 : size_t{1} << 20});
   Store quiet;  // no housekeeping at all
   Naive model;
   std::deque<std::string> since_checkpoint;
   uint64_t checkpoint_applied = 0;
-  uint64_t crashes = 0, txns = 0, reads = 0, steps = 0;
+  uint64_t crashes = 0, txns = 0, reads = 0, steps = 0, below_floor = 0;
   for (int step = 0; step < 3500 && !HasFatalFailure(); ++step) {
     gen.forget();
     Command command = CompactRequest{};
@@ -421,7 +447,7 @@ TEST_P(ModelTest, AgreesWithANaiveStoreThroughHousekeepingAndCrashes) {
     store.between_steps = [&] {
       ++steps;
       RangeRequest r = gen.range(model);
-      if (r.revision > 0 && !model.bad_revision(r.revision).is_ok()) r.revision = 0;
+      if (r.revision > 0 && !model.bad_revision(r).is_ok()) r.revision = 0;
       if (r.revision >= revision_before) r.revision = 0;
       RangeResult got = store.range(r);
       ASSERT_EQ(got.revision, revision_before);
@@ -436,7 +462,7 @@ TEST_P(ModelTest, AgreesWithANaiveStoreThroughHousekeepingAndCrashes) {
       }
       ASSERT_EQ(result.succeeded, model.holds(c, before));
       ASSERT_EQ(store.keyspace.count(kFromKey, kFromKey), before.size());
-      EXPECT_FALSE(store.keyspace.compact_slice(1) || store.keyspace.trim_cache(1));
+      EXPECT_FALSE(store.keyspace.compact_slice(1) || store.keyspace.trim_cache(1) || store.keyspace.trim_histories(1));
       Position end = store.keyspace.scan_memory(
           {0, 0}, 1 << 20, [&](const KeyRecord& record) { EXPECT_LE(record.position.main, revision_before); });
       EXPECT_EQ(end, (Position{revision_before + 1, 0}));
@@ -448,7 +474,8 @@ TEST_P(ModelTest, AgreesWithANaiveStoreThroughHousekeepingAndCrashes) {
     RangeRequest r = gen.range(model);
     Status status;
     RangeResult got = store.range(r, &status);
-    ASSERT_EQ(status, model.bad_revision(r.revision));
+    ASSERT_EQ(status, model.bad_revision(r));
+    below_floor += status == err_compacted() && r.revision >= model.compacted;
     if (status.is_ok()) {
       ++reads;
       ASSERT_EQ(describe(got, r.count_only), model.range(r, model.now())) << "step " << step;
@@ -456,6 +483,7 @@ TEST_P(ModelTest, AgreesWithANaiveStoreThroughHousekeepingAndCrashes) {
     }
     if (rng() % 3 == 0) store.keyspace.compact_slice(rng() % 10);
     if (rng() % 3 == 0) store.keyspace.trim_cache(rng() % 3);
+    if (gen.limits && rng() % 3 == 0) store.keyspace.trim_histories(rng() % 4);
     if (rng() % 40 == 0) store.begin_doomed_checkpoint();
     if (rng() % 50 == 0) {
       store.checkpoint();
@@ -498,9 +526,10 @@ TEST_P(ModelTest, AgreesWithANaiveStoreThroughHousekeepingAndCrashes) {
   EXPECT_GT(txns, 100u);
   EXPECT_GT(steps, 20u);
   EXPECT_GT(reads, 1000u);
+  EXPECT_EQ(below_floor > 30, gen.limits) << below_floor;
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, ModelTest, testing::Range(1, 13));
+INSTANTIATE_TEST_SUITE_P(Seeds, ModelTest, testing::Range(1, 25));
 
 }  // namespace
 }  // namespace fairlead::mvcc

@@ -246,10 +246,16 @@ Status KeyspaceImpl::check_revision(int64_t revision) const {
   return {};
 }
 
+Status KeyspaceImpl::check_readable(const RangeRequest& request) const {
+  if (request.revision <= 0) return {};
+  RETURN_IF_ERROR(check_revision(request.revision));
+  return limits_.floor_above(request.key, request.range_end, request.revision) != 0 ? err_compacted() : Status();
+}
+
 Status KeyspaceImpl::range(const RangeRequest& request, const ColdRecords& values, RangeResult& out,
                            std::vector<Position>& missing) const {
   out.clear();
-  Status status = check_revision(request.revision);
+  Status status = check_readable(request);
   if (status.is_ok()) {
     out.revision = revision_;
     status = range_at(request, values, out, missing);
@@ -345,7 +351,7 @@ void finish_range(const RangeRequest& r, RangeResult& out) {
 // ---- The cursor ----
 
 Result<RangeCursor> RangeCursor::open(Keyspace& keyspace, const RangeRequest& request) {
-  RETURN_IF_ERROR(keyspace.check_revision(request.revision));
+  RETURN_IF_ERROR(keyspace.impl_->check_readable(request));
   RangeCursor cursor;
   cursor.keyspace_ = &keyspace;
   cursor.request_ = request;

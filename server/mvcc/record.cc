@@ -50,7 +50,7 @@ KeyRecord read_key_fields(Reader& reader) {
   r.create = as_signed(reader.varint());
   r.version = as_signed(reader.varint());
   r.lease = unzigzag(reader.varint());
-  reader.varint();  // keep_versions, not used yet
+  reader.varint();  // reserved
   r.key = reader.lengthed();
   r.value = reader.lengthed();
   return r;
@@ -73,7 +73,7 @@ char* store_key_record(char* out, const KeyRecord& r) {
   out = store_varint(out, as_unsigned(r.create));
   out = store_varint(out, as_unsigned(r.version));
   out = store_varint(out, zigzag(r.lease));
-  *out++ = 0;  // keep_versions
+  *out++ = 0;  // reserved
   out = store_lengthed(out, r.key);
   out = store_lengthed(out, r.value);
   store_fixed(start, crc32c({start + kCrcSize, static_cast<size_t>(out - start) - kCrcSize}));

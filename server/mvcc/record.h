@@ -7,7 +7,7 @@
 //
 // Layout (little-endian; var = LEB128):
 //   key record   u32 crc | var length of what follows | u8 type=1 | u8 flags | var main | var sub | var create |
-//                var version | zigzag var lease | var keep_versions (0) | var key length, key | var value length, value
+//                var version | zigzag var lease | var reserved (0) | var key length, key | var value length, value
 //   side record  u32 crc | var length of what follows | u8 type=2 | u8 flags | var applied | var n | u8 kind |
 //                var id length, id | var payload length, payload
 // crc = CRC32C of everything after it, the length included.
@@ -53,13 +53,14 @@ enum class SideKind : uint8_t {
   kMember = 2,           // written by node: id = 8-byte member id
   kTombstoneMember = 3,  // a removed member's id
   kAlarm = 4,
-  kNode = 5,      // node's own replicated settings (cluster version, feature level)
-  kKeyspace = 6,  // the keyspace's own: the chained checksum of what was applied
-  kAuth = 7,      // the auth setting and its revision
-  kUser = 8,      // id: name
-  kRole = 9,      // id: name
-  kV2Node = 10,   // id: path
-  kV2Event = 11,  // id: index
+  kNode = 5,           // node's own replicated settings (cluster version, feature level)
+  kKeyspace = 6,       // the keyspace's own: the chained checksum of what was applied
+  kAuth = 7,           // the auth setting and its revision
+  kUser = 8,           // id: name
+  kRole = 9,           // id: name
+  kV2Node = 10,        // id: path
+  kV2Event = 11,       // id: index
+  kHistoryLimit = 16,  // id: key
 };
 
 struct SideRecord {

@@ -183,6 +183,7 @@ uint64_t SideTable::hash() const {
     h = mix(h, static_cast<uint64_t>(key.first));
     h = mix_bytes(mix_bytes(h, key.second), entry.payload);
   }
+  for_each(SideKind::kHistoryLimit, [&h](auto key, auto limit) { h = mix_bytes(mix_bytes(h, key), limit); });
   return h;
 }
 

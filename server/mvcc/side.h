@@ -1,5 +1,5 @@
-// Side state: replicated state without revisions, one record per (kind, id): leases (written by the keyspace), members,
-// alarms, settings and the v2 tree (written by state). The whole table is in memory.
+// Side state: replicated state without revisions, one record per (kind, id): leases and history limits (written by the
+// keyspace), members, alarms, settings and the v2 tree (written by state). The whole table is in memory.
 //
 // Bookkeeping for checkpoints: what changes is encoded at once, into a list that the next checkpoint takes as it is, so
 // that freezing costs the loop the same for ten leases and for a million. An entry that was frozen into a checkpoint

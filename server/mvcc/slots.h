@@ -23,9 +23,10 @@ constexpr uint32_t kVersionInRecord = 0xffffffff;  // the version does not fit: 
 using Place = uint32_t;  // of a record in memory (chunks.h); 0: none
 
 struct Slot {
-  char* key = nullptr;  // u32 length, characters
-  uint64_t mod = 0;     // main revision of the newest record << 1 | tombstone
-  int64_t create = 0;   // of the generation; kept while a tombstone ends it
+  char* key = nullptr;       // u32 length, characters
+  uint64_t mod : 63 = 0;     // main revision of the newest record << 1 | tombstone
+  uint64_t limited : 1 = 0;  // a history limit is in force: other keys need no lookup
+  int64_t create = 0;        // of the generation; kept while a tombstone ends it
   int64_t lease = 0;
   uint32_t sub = 0;
   uint32_t version = 0;

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -41,6 +42,8 @@ struct RangeRequest {
   int64_t max_create_revision = 0;
 };
 
+constexpr uint16_t kKeepVersionsMax = 10'000;
+
 struct PutRequest {
   std::string_view key;
   std::string_view value;
@@ -48,6 +51,8 @@ struct PutRequest {
   bool prev_kv = false;
   bool ignore_value = false;
   bool ignore_lease = false;
+  // Not etcd's. The key keeps only so many revisions from now on, until it is deleted; 0 lifts that limit.
+  std::optional<uint16_t> keep_versions = std::nullopt;
 };
 
 struct DeleteRangeRequest {
@@ -212,6 +217,7 @@ struct ApplyResult {
   std::vector<Event> events;  // all of one revision: `revision`
   // There were more than kEventsMax: `events` is empty, watchers read them from history.
   bool events_omitted = false;
+  std::string omitted_first, omitted_last;  // then the lowest and the highest of their keys
 };
 constexpr size_t kEventsMax = 10'000;
 

@@ -52,29 +52,40 @@ void KeyspaceImpl::bury(Position position) {
 }
 
 // Oldest first: a checkpoint between two slices must not lose a tombstone and keep what it hides.
-// Returns the work done, in revisions.
-size_t KeyspaceImpl::compact_key(SlotId id, size_t revisions_max) {
+KeyspaceImpl::Dropped KeyspaceImpl::drop_older(SlotId id, int64_t target, size_t revisions_max) {
   Slot& slot = slots_[id];
-  const int64_t target = compaction_.target();
   const OlderRevision* older = slot.history_count ? history_.at(slot.history) : nullptr;
-  uint32_t i = compaction_.dropped(id);
-  size_t work = 0;
-  for (; i < slot.history_count; ++i, ++work) {
+  uint32_t i = dropped_of(id);
+  size_t revisions = 0;
+  for (; i < slot.history_count; ++i, ++revisions) {
     int64_t next = i + 1 < slot.history_count ? older[i + 1].main() : slot.main();
     if (!dies(older[i].main(), older[i].tombstone(), next, target)) break;
-    if (work == revisions_max) {
-      compaction_.set_dropped(i);
-      return work;
+    if (revisions == revisions_max) {
+      dropped_[id] = i;
+      return {false, revisions, revisions};
     }
     bytes_logical_ -= size_of_class(older[i].size_class());
     --history_revisions_;
-    died(older[i].position());
+    bury(older[i].position());
   }
-  if (i > 0) {
-    history_.shrink(slot.history, slot.history_count, slot.history_count - i, older + i);
-    work += slot.history_count / kMovesPerDrop;
-  }
-  if (dies(slot.main(), slot.tombstone(), kNewest, target)) {
+  if (i > revisions) dropped_.erase(id);
+  if (i == 0) return {};
+  history_.shrink(slot.history, slot.history_count, slot.history_count - i, older + i);
+  return {true, revisions, revisions + slot.history_count / kMovesPerDrop};
+}
+
+uint32_t KeyspaceImpl::dropped_of(SlotId id) const {
+  auto it = dropped_.find(id);
+  return it == dropped_.end() ? 0 : it->second;
+}
+
+// Returns the work done, in revisions.
+size_t KeyspaceImpl::compact_key(SlotId id, size_t revisions_max) {
+  const int64_t target = compaction_.target();
+  auto [all, revisions, work] = drop_older(id, target, revisions_max);
+  counters_.compact_keys_dropped_total += revisions;
+  if (!all) return work;
+  if (dies(slots_[id].main(), slots_[id].tombstone(), kNewest, target)) {
     erase_key(id);
     ++work;
   }
@@ -103,6 +114,24 @@ bool KeyspaceImpl::compact_slice(size_t keys) {
     work += compact_key(compaction_.current(), budget - work);
   }
   return compaction_pending();
+}
+
+// What puts have added since the last call comes on top of `revisions`, so that trimming keeps up with any load.
+bool KeyspaceImpl::trim_histories(size_t revisions) {
+  if (running_ || limits_.size() == 0) return false;
+  const int64_t lowest_pin = pinned_.empty() ? kNewest : *pinned_.begin();
+  size_t budget = std::max<size_t>(1, revisions) + std::exchange(floors_raised_, 0);
+  while (const std::optional<HistoryLimits::Trim> trim = limits_.next_trim(lowest_pin)) {
+    if (budget == 0) return true;
+    const SlotId id = find(trim->key);
+    CHECK(id != kNoSlot, "a floor goes with the compaction that takes its key");
+    const Dropped dropped = drop_older(id, trim->revision, budget);
+    counters_.versions_dropped_total += dropped.revisions;
+    if (!dropped.all) return true;
+    limits_.trimmed(*trim);
+    budget -= std::min(budget, std::max<size_t>(1, dropped.work));
+  }
+  return false;
 }
 
 // ---- Cache ----
@@ -205,10 +234,11 @@ uint64_t KeyspaceImpl::state_hash() const {
           const Slot& slot = slots_[leaf.id(i)];
           if (dies(slot.main(), slot.tombstone(), kNewest, compact_revision_)) continue;
           h = mix_bytes(h, slot.key_view());
+          const int64_t compacted = std::max(compact_revision_, limits_.floor_above(slot.key_view(), {}, 0));
           const OlderRevision* older = slot.history_count ? history_.at(slot.history) : nullptr;
           for (uint32_t j = 0; j < slot.history_count; ++j) {
             int64_t next = j + 1 < slot.history_count ? older[j + 1].main() : slot.main();
-            if (dies(older[j].main(), older[j].tombstone(), next, compact_revision_)) continue;
+            if (dies(older[j].main(), older[j].tombstone(), next, compacted)) continue;
             add_revision(older[j].position(), older[j].tombstone());
           }
           add_revision(slot.position(), slot.tombstone());
@@ -232,7 +262,8 @@ KeyspaceStats KeyspaceImpl::stats() const {
   s.bytes_index = slots_.bytes() + tree_.bytes() + history_.bytes();
   s.bytes_keys = slots_.key_bytes();
   s.leases = leases_.size();
-  s.deaths_unwritten = dead_keys_.size();
+  s.keys_limited = limits_.size();
+  s.deaths_unwritten = dead_keys_.size() + side_.deaths_unwritten();
   return s;
 }
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/planted.h"
+#include "server/mvcc/history_limits.h"
 #include "server/mvcc/proto_encode.h"
 #include "server/mvcc/watch_match.h"
 #include "server/mvcc/watch_stream.h"
@@ -174,8 +175,9 @@ struct WatchHub::Impl {
 
   void offer_event(const Event& event);
   void applied(const ApplyResult& result);
-  void demote_all(int64_t revision);
+  void demote_concerned(const ApplyResult& result);
   void cancel_compacted();
+  int64_t compacted_at(const Watcher& w) const;
   void cancel_if_compacted(Watcher& w);
   bool synced(const Stream& s) const;
   void answer_progress();
@@ -302,7 +304,7 @@ void WatchHub::create(StreamId stream, const WatchCreateRequest& r) {
   impl_->add_live(watcher);  // new watchers count as live until shown to be behind
   if (watcher.start <= now) {
     impl_->make_cursor(watcher, {watcher.start, 0});
-    if (watcher.start < impl_->keyspace->compact_revision()) impl_->cancel_compacted();
+    impl_->cancel_if_compacted(watcher);
   }
 }
 
@@ -408,7 +410,7 @@ void WatchHub::Impl::offer_event(const Event& event) {
 
 void WatchHub::Impl::applied(const ApplyResult& result) {
   touched.clear();
-  if (result.events_omitted) demote_all(result.revision);
+  if (result.events_omitted) demote_concerned(result);
   for (const Event& event : result.events) offer_event(event);
   for (Watcher* w : touched) {
     w->listed = false;
@@ -431,12 +433,14 @@ void WatchHub::Impl::applied(const ApplyResult& result) {
   }
 }
 
-// An entry with too many events to go through in one turn: everybody reads them from history, in steps.
-void WatchHub::Impl::demote_all(int64_t revision) {
+// An entry with too many events to go through in one turn: they are read from history, in steps.
+// Watchers of other keys stay live, because a floor may cancel a cursor.
+void WatchHub::Impl::demote_concerned(const ApplyResult& result) {
   step_fan_out(SIZE_MAX);
   for (auto& [id, s] : streams) {
     for (auto& [watch_id, w] : s->watchers) {
-      if (w->state == State::kLive) make_cursor(*w, {revision, 0});
+      if (w->state == State::kLive && w->overlaps(result.omitted_first, result.omitted_last))
+        make_cursor(*w, {result.revision, 0});
     }
   }
 }
@@ -449,9 +453,19 @@ void WatchHub::Impl::cancel_compacted() {
   }
 }
 
+// Where the history of a cursor's range begins, if that is after its next revision; else 0.
+// Floors rise with every put, so they are looked at when the cursor is about to read.
+int64_t WatchHub::Impl::compacted_at(const Watcher& w) const {
+  const int64_t next = std::max(w.cursor.main, w.start);
+  const int64_t floor =
+      PLANTED(kWatchBelowFloor) ? 0 : keyspace->history_limits().floor_above(w.key, w.range_end(), next);
+  const int64_t compacted = std::max(keyspace->compact_revision(), floor);
+  return next < compacted ? compacted : 0;
+}
+
 void WatchHub::Impl::cancel_if_compacted(Watcher& w) {
-  int64_t compacted = keyspace->compact_revision();
-  if (w.state == State::kLive || std::max(w.cursor.main, w.start) >= compacted) return;
+  const int64_t compacted = w.state == State::kLive ? 0 : compacted_at(w);
+  if (compacted == 0) return;
   forget(w);
   WatchMessage& m = message(*w.stream, w.id, 0);
   m.canceled = true;
@@ -674,6 +688,7 @@ void WatchHub::Impl::finish_step(Step& step, const std::vector<Watcher*>& riders
 }
 
 void WatchHub::Impl::continue_job(uint64_t id) {
+  for (Watcher* w : std::vector<Watcher*>(jobs.at(id).watchers)) cancel_if_compacted(*w);
   Job job = std::move(jobs.at(id));
   jobs.erase(id);
   std::vector<Watcher*> ranges;
@@ -734,16 +749,19 @@ void WatchHub::Impl::start_scans(std::vector<Watcher*>& behind) {
 std::vector<HistoryRead> WatchHub::Impl::catch_up(size_t records) {
   step_fan_out(limits.fan_out_step);
   Position memory_from = keyspace->history_in_memory_from();
-  std::vector<Watcher*> keys, ranges, behind;
+  std::vector<Watcher*> keys, ranges, behind, lost;
   for (const auto& [sequence, w] : runnable) {
-    if (keys.size() + ranges.size() + behind.size() >= limits.riders_per_step_max) break;
+    if (keys.size() + ranges.size() + behind.size() + lost.size() >= limits.riders_per_step_max) break;
     if (!can_take(*w->stream)) continue;
-    if (w->one_key) {
+    if (compacted_at(*w) != 0) {
+      lost.push_back(w);
+    } else if (w->one_key) {
       keys.push_back(w);
     } else {
       (w->cursor >= memory_from ? ranges : behind).push_back(w);
     }
   }
+  for (Watcher* w : lost) cancel_if_compacted(*w);
   ColdRecords none;
   size_t left = records;
   for (Watcher* w : keys) {
@@ -856,7 +874,7 @@ std::vector<WatchLag> WatchHub::lags(size_t watchers_max) const {
     if (!farthest) break;
     lag.watch_id = farthest->id;
     lag.key = farthest->key;
-    lag.range_end = farthest->open ? std::string(1, '\0') : farthest->end;
+    lag.range_end = farthest->range_end();
     lag.next_revision = farthest->cursor.main;
     out.push_back(std::move(lag));
   }

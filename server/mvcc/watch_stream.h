@@ -43,6 +43,10 @@ struct Watcher {
   size_t partial_bytes = 0, whole_bytes = 0;
 
   bool holds(std::string_view k) const { return one_key ? k == key : k >= key && (open || k < end); }
+  bool overlaps(std::string_view first, std::string_view last) const {  // both included
+    return key <= last && (key >= first || holds(first));
+  }
+  std::string_view range_end() const { return open ? std::string_view("\0", 1) : end; }
   bool filters(bool tombstone) const { return tombstone ? no_delete : no_put; }
 };
 

@@ -34,7 +34,7 @@ bool Checkpointer::due() const {
   const Index stored = replica_.store->state().applied;
   if (replica_.state().applied() == stored) {
     // What compaction freed since is worth a checkpoint too, when somebody waits for it or after a while.
-    if (since < replica_.config.checkpoint_interval && !defragment_wanted_) return false;
+    if (since < replica_.config.checkpoint_interval && defragment_ != Defragment::kWanted) return false;
     if (replica_.keyspace().stats().deaths_unwritten == 0) return false;
   }
   const Backlog backlog{.has_checkpoint = stored.value != 0,
@@ -43,6 +43,7 @@ bool Checkpointer::due() const {
                         .since_start = now - started_at_,
                         .since_checkpoint = since,
                         .since_apply = now - applier_.last_applied_at()};
+  if (defragment_ == Defragment::kWanted && !replica_.keyspace().compaction_pending()) return true;
   if (wanted_ || checkpoint_due(replica_.config, backlog)) return true;
   const uint64_t bytes = replica_.log->bytes_total(), grown = bytes - std::min(bytes, log_bytes_after_last_);
   return log_has_grown(replica_.config, grown) && log_needs_checkpoint(replica_.config, log_usage(), grown, since);
@@ -70,6 +71,7 @@ void Checkpointer::maybe_checkpoint() {
     return;
   const bool compacted = !replica_.keyspace().compaction_pending();
   const storage::CheckpointArgs args = freeze();
+  if (defragment_ == Defragment::kWanted && compacted) defragment_ = Defragment::kFrozen;
   running_ = true;
   wanted_ = false;
   FAILPOINT(beforeCommit);
@@ -84,6 +86,7 @@ void Checkpointer::on_checkpoint(const Status& status, const storage::Checkpoint
   running_ = false;
   last_at_ = replica_.now();
   last_failed_ = !status.is_ok();
+  if (defragment_ == Defragment::kFrozen) defragment_ = last_failed_ ? Defragment::kWanted : Defragment::kWritten;
   if (status.code() == storage::kFatal) return replica_.fatal(status);
   if (last_failed_) {
     // What dies until the next one need not be written then: a full disk may have no room for it.
@@ -154,20 +157,23 @@ storage::Cleaner::Hooks Checkpointer::cleaner_hooks() {
 }
 
 void Checkpointer::defragment() {
-  defragment_wanted_ = true;
+  defragment_ = Defragment::kWanted;
   wanted_ = true;
   replica_.schedule_iteration();
 }
 
 // Only what a durable manifest lists as dead can be cleaned: first compaction has to be through, then a checkpoint.
+// What dies after that checkpoint is not waited for: under steady writes there is always some.
 void Checkpointer::maybe_defragment() {
-  if (!defragment_wanted_ || replica_.keyspace().compaction_pending() || running_ || last_failed_ || replica_.stopping)
-    return;
-  if (replica_.keyspace().stats().deaths_unwritten > 0 ||
-      (wanted_ && replica_.state().applied() != replica_.store->state().applied))
-    return;
-  defragment_wanted_ = false;
-  wanted_ = false;
+  if (defragment_ == Defragment::kNone || replica_.stopping) return;
+  if (defragment_ != Defragment::kWritten) {  // no checkpoint is needed if there is nothing to write
+    if (replica_.keyspace().compaction_pending() || running_ || last_failed_) return;
+    if (replica_.keyspace().stats().deaths_unwritten > 0 ||
+        (wanted_ && replica_.state().applied() != replica_.store->state().applied))
+      return;
+    wanted_ = false;
+  }
+  defragment_ = Defragment::kNone;
   cleaner_.round([this, began = replica_.now()] {
     replica_.stats.defragment.observe(static_cast<double>(replica_.now() - began) / 1e9);
   });

@@ -34,7 +34,7 @@ class Checkpointer {
   void pin_applied(std::function<void(Result<storage::PinnedState>)> done);
   // A round of the cleaner over all that is dead now; starts as soon as a checkpoint has written that down.
   void defragment();
-  bool defragmenting() const { return defragment_wanted_ || cleaner_.stats().round_running; }
+  bool defragmenting() const { return defragment_ != Defragment::kNone || cleaner_.stats().round_running; }
   const storage::CleanerStats& cleaner_stats() const { return cleaner_.stats(); }
 
   void on_log_recovered(Index first) { previous_ = first - 1; }
@@ -52,6 +52,8 @@ class Checkpointer {
     io::Nanos deadline = 0;
     std::function<void(Result<storage::PinnedState>)> done;
   };
+  // A round that was asked for waits for one checkpoint, frozen after the request with no compaction pending.
+  enum class Defragment : uint8_t { kNone, kWanted, kFrozen, kWritten };
   storage::Cleaner::Hooks cleaner_hooks();
   LogUsage log_usage() const;
   bool due() const;
@@ -68,7 +70,7 @@ class Checkpointer {
   bool running_ = false;
   bool wanted_ = false;
   bool last_failed_ = false;
-  bool defragment_wanted_ = false;
+  Defragment defragment_ = Defragment::kNone;
   io::Nanos started_at_ = 0;
   io::Nanos last_at_ = 0;
   uint64_t log_bytes_after_last_ = 0;

@@ -6,6 +6,7 @@
 
 #include "base/planted.h"
 #include "server/mvcc/errors.h"
+#include "server/mvcc/history_limits.h"
 
 namespace fairlead::node {
 namespace {
@@ -14,6 +15,7 @@ constexpr size_t kStepBytes = 4 << 20;  // then the worker is free for other job
 
 struct Hasher::Job {
   int64_t compact = -1;
+  std::vector<std::string> unhashed;
   HashReply reply;
   HashDone done;
   io::Nanos deadline = 0;
@@ -31,8 +33,11 @@ void Hasher::hash_kv(int64_t revision, HashDone done) {
   if (replica_.stopping || replica_.install.switching)
     return refuse(replica_.stopping ? err_stopped() : err_leader_changed());
   if (hashes_ >= kHashesMax) return refuse(err_too_many_requests());
-  ++hashes_;
   job->reply.kv.hash_revision = revision <= 0 ? job->reply.revision : revision;
+  auto unhashed = replica_.keyspace().history_limits().unhashed_keys(job->reply.kv.hash_revision);
+  if (!unhashed.is_ok()) return refuse(unhashed.status());
+  job->unhashed = std::move(*unhashed);
+  ++hashes_;
   job->deadline = replica_.now() + replica_.config.request_timeout();
   job->done = std::move(done);
   if (job->reply.kv.hash_revision <= replica_.store->state().revision || PLANTED(kHashBeforeCheckpoint))
@@ -62,7 +67,7 @@ void Hasher::serve_waiting() {
 
 void Hasher::run(std::shared_ptr<Job> job) {
   job->work = std::make_unique<storage::HashKvJob>(*replica_.world.disk, replica_.store->dir(), replica_.store->pin(),
-                                                   job->compact, job->reply.kv.hash_revision);
+                                                   job->compact, job->reply.kv.hash_revision, std::move(job->unhashed));
   if (job->pin) replica_.keyspace().unpin(*std::exchange(job->pin, std::nullopt));  // the list is pinned now
   step(std::move(job));
 }

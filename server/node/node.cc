@@ -127,6 +127,7 @@ void Node::on_soft_state(const raft::SoftState& soft) {
 // Long work, cut into pieces: what is left causes another iteration.
 void Node::housekeeping() {
   bool more = applier_.compact_some();
+  more |= replica_->keyspace().trim_histories(kCompactKeysPerIteration);
   more |= replica_->keyspace().trim_cache(kCacheChunksPerIteration);
   watches_.read_history();
   more |= watches_.hub().catching_up() && !installing();

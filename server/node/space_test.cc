@@ -1,6 +1,8 @@
 // Quota, alarms, hashes and the cleaner of whole nodes, on a few simulated members.
 #include <gtest/gtest.h>
 
+#include <functional>
+
 #include "server/mvcc/errors.h"
 #include "server/node/cluster_for_test.h"
 
@@ -479,6 +481,34 @@ TEST(NodeDefragment, WritesDownWhatIsDeadThenCleansIt) {
   EXPECT_EQ(cluster.node(0).store().stats().dead_records, 0u);
   EXPECT_EQ(cluster.node(0).stats().defragment.count, 1u);
   EXPECT_EQ(cluster.get_local(0, "k"), std::string(1000, 'x'));
+}
+
+TEST(NodeDefragment, StartsWhileALimitedKeyIsWrittenSteadily) {
+  TestCluster cluster(1);
+  cluster.form();
+  cluster.run_for(5 * kSecond);  // for the feature level
+  mvcc::PutRequest beat;
+  beat.key = "k";
+  beat.value = "v";
+  beat.keep_versions = 1;
+  ASSERT_TRUE(ask(cluster, 0, beat).is_ok());
+  int puts_left = 2000;
+  bool over = false, started = false;
+  std::function<void(Node&)> put_next = [&](Node& node) {
+    const storage::CleanerStats& stats = node.checkpointer().cleaner_stats();
+    started = stats.round_running || stats.rounds > 0;
+    over = started || --puts_left == 0;
+    if (over) return;
+    node.propose(beat, [&put_next, &node](const Status& status, const mvcc::ApplyResult*) {
+      if (status.is_ok()) put_next(node);
+    });
+  };
+  cluster.in_turn(0, [&](Node& n) {
+    n.checkpointer().defragment();
+    put_next(n);
+  });
+  ASSERT_TRUE(cluster.wait([&] { return over; }));
+  EXPECT_TRUE(started);
 }
 
 }  // namespace

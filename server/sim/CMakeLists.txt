@@ -1,8 +1,8 @@
 fairlead_library(fairlead_sim_judge SOURCES model.cc checker.cc v2_checker.cc v2_evidence.cc v2_model.cc
   DEPS fairlead_base fairlead_io)
 fairlead_library(fairlead_sim
-  SOURCES byte_clients.cc cluster.cc disk_trouble.cc guests.cc mishaps.cc nemesis.cc old_copies.cc outside.cc pool.cc raft_watch.cc
-          simulation.cc trials.cc users.cc v2_clients.cc v2_connection.cc v2_load.cc v2_watchers.cc v2_witness.cc
+  SOURCES byte_clients.cc cluster.cc disk_trouble.cc guests.cc kept_versions.cc mishaps.cc nemesis.cc old_copies.cc outside.cc pool.cc
+          raft_watch.cc simulation.cc trials.cc users.cc v2_clients.cc v2_connection.cc v2_load.cc v2_watchers.cc v2_witness.cc
           watcher.cc workload.cc
   DEPS fairlead_sim_judge fairlead_io_sim peer_message_tap fairlead_server_member fairlead_node fairlead_net fairlead_proto)
 # Their definitions of the clock's functions must be found by shared libraries too.

@@ -108,6 +108,7 @@ struct Counters {
   uint64_t ops_bytes = 0;  // asked through HTTP/2
   uint64_t ops_failed = 0;
   uint64_t ops_unknown = 0;
+  uint64_t reads_below_floor = 0;  // kept_versions.h
   uint64_t watch_events = 0;
   uint64_t compactions = 0;
   uint64_t auth_changes = 0;  // of users and rights
@@ -146,6 +147,7 @@ void for_each_counter(Counters& c, F&& f) {
   f("members removed", c.guests_removed), f("changes refused", c.changes_refused);
   f("replacements begun", c.replacements);
   f("operations through bytes", c.ops_bytes);
+  f("reads below a floor", c.reads_below_floor);
   f("proposals repeated", c.proposals_repeated);
   f("messages lost", c.messages_lost), f("operations ok", c.ops_ok), f("operations failed", c.ops_failed);
   f("operations unknown", c.ops_unknown), f("watch events", c.watch_events), f("compactions", c.compactions);

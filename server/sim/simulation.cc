@@ -10,6 +10,7 @@
 #include "server/sim/checker.h"
 #include "server/sim/disk_trouble.h"
 #include "server/sim/guests.h"
+#include "server/sim/kept_versions.h"
 #include "server/sim/mishaps.h"
 #include "server/sim/nemesis.h"
 #include "server/sim/old_copies.h"
@@ -525,6 +526,12 @@ SeedResult run_seed(uint64_t seed, bool trace) {
     result.wrong = mishap.run();
     result.hash ^= mishap.hash();
     result.events += mishap.events();
+  }
+  if (result.wrong.empty() && KeptVersions::runs_in(seed)) {
+    KeptVersions kept(seed, trace, &result.counters);
+    result.wrong = kept.run();
+    result.hash ^= kept.hash();
+    result.events += kept.events();
   }
   if (result.wrong.empty() && NoOutside::calls() > 0)
     result.wrong = "something asked the system and not the simulation: " + NoOutside::first_call();

@@ -20,7 +20,8 @@ constexpr uint32_t kLevelFirst = 0;     // release 0aa57c2
 constexpr uint32_t kLevelIdentity = 1;  // terms name their leader; peers tell their starts, and ask for state
 constexpr uint32_t kLevelReplace = 2;   // ReplaceMember; dead lists in parts
 constexpr uint32_t kLevelV2 = 3;        // the v2 tree
-constexpr uint32_t kLevelNewest = kLevelV2;
+constexpr uint32_t kLevelKeep = 4;      // put with keep-versions
+constexpr uint32_t kLevelNewest = kLevelKeep;
 
 // Payload of kEntryFeatureLevel.
 inline std::string encode_feature_level(uint32_t level) {

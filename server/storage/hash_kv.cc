@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "base/crc32c.h"
+#include "server/mvcc/history_limits.h"
 #include "server/mvcc/proto_encode.h"
+#include "server/storage/store_core.h"
 
 namespace fairlead::storage {
 
@@ -13,14 +15,30 @@ constexpr size_t kDirectoryEntryBytes = 64;  // about, for the length of a step
 void put_big_endian(std::string& out, uint64_t v) {
   for (int shift = 56; shift >= 0; shift -= 8) out.push_back(static_cast<char>(v >> shift));
 }
+
+struct LimitLoader final : mvcc::IndexLoader {
+  void add_key(std::string_view, std::span<const mvcc::RecordMeta>) override {}
+  void add_side(const mvcc::SideRecord& record) override {
+    if (record.kind != mvcc::SideKind::kHistoryLimit) return;
+    const Result<mvcc::HistoryLimit> limit = mvcc::decode_history_limit(record.payload);
+    if (limit.is_ok())
+      limits.set(record.id, *limit);
+    else
+      status = limit.status();
+  }
+  mvcc::HistoryLimits limits;
+  Status status;
+};
 }  // namespace
 
-HashKvJob::HashKvJob(io::Disk& disk, std::string dir, Pin list, int64_t compact_revision, int64_t revision)
+HashKvJob::HashKvJob(io::Disk& disk, std::string dir, Pin list, int64_t compact_revision, int64_t revision,
+                     std::optional<std::vector<std::string>> unhashed)
     : disk_(disk),
       dir_(std::move(dir)),
       list_(std::move(list)),
       compact_(compact_revision),
       revision_(revision),
+      unhashed_(std::move(unhashed)),
       rule_(compact_revision, revision),
       hash_(crc32c("key")) {
   CHECK(list_->shared.revision >= revision, "what is hashed is on disk");
@@ -34,6 +52,14 @@ Status HashKvJob::step(size_t bytes) {
 
 // --- which revisions up to the compact revision do not count
 
+Status HashKvJob::read_limits() {
+  LimitLoader loader;
+  RETURN_IF_ERROR(load_list(disk_, dir_, *list_, loader, false));
+  RETURN_IF_ERROR(loader.status);
+  ASSIGN_OR_RETURN(unhashed_, loader.limits.unhashed_keys(revision_));
+  return {};
+}
+
 Status HashKvJob::open_directories() {
   merge_ = std::make_unique<DirectoryMerge>();
   for (size_t i = 0; i < list_->key_segments; ++i) RETURN_IF_ERROR(merge_->add(disk_, dir_, list_->segments[i]));
@@ -41,7 +67,8 @@ Status HashKvJob::open_directories() {
 }
 
 Status HashKvJob::group_keys(size_t bytes) {
-  if (!rule_.judges()) {  // everything counts
+  if (!unhashed_) RETURN_IF_ERROR(read_limits());
+  if (!rule_.judges() && unhashed_->empty()) {  // everything counts
     grouped_ = true;
     return {};
   }
@@ -55,7 +82,10 @@ Status HashKvJob::group_keys(size_t bytes) {
       revisions.push_back(merge_->meta());
       RETURN_IF_ERROR(merge_->next());
     }
-    rule_.judge(revisions);
+    if (std::binary_search(unhashed_->begin(), unhashed_->end(), key))
+      rule_.leave_out(revisions);
+    else
+      rule_.judge(revisions);
   }
   if (!merge_->at_end()) return {};
   merge_ = nullptr;
