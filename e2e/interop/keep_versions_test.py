@@ -65,8 +65,8 @@ def restore(c, tool, snapshot):
     """In the place of the only member."""
     kill(c, 0)
     shutil.rmtree(f"{c.work}/m0")
-    ok(subprocess.run([tool, "snapshot", "restore", snapshot, "--data-dir", f"{c.work}/m0", "--name", "m0", "--initial-cluster", c.initial(),
-                       "--initial-cluster-token", c.token, "--initial-advertise-peer-urls", c.peers[0]],
+    ok(subprocess.run([tool, "snapshot", "restore", snapshot, "--data-dir", f"{c.work}/m0", "--name", "m0",
+                       "--initial-cluster", c.initial(), "--initial-cluster-token", c.token, "--initial-advertise-peer-urls", c.peers[0]],
                       capture_output=True, text=True, timeout=120, env=ENV))
     restart(c, 0)
 

@@ -150,7 +150,11 @@ TEST(SideTable, AQueueIsSeenAndWrittenAsIfItHadBeenSet) {
     }
     ASSERT_EQ(ids_from(queued, id_of(some)), ids_from(plain, id_of(some)));
     if (random() % 15 != 0) continue;
-    FrozenTail tail = freeze(queued);
+    const size_t estimate = queued.changed_bytes();  // without the heads of queued records
+    FrozenTail tail;
+    queued.freeze(tail);
+    EXPECT_LE(estimate, tail.bytes);
+    EXPECT_EQ(queued.changed_bytes(), 0u);
     if (random() % 3 == 0) {
       queued.thaw(tail);
       continue;
