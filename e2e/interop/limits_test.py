@@ -265,9 +265,9 @@ def test_http_header_and_path_bytes():
         for s in (a, b):
             assert get(s, "/health", [("X-Fill", "f" * 15_000)]) == 200, s.process.args[0]
         head = len("GET / HTTP/1.1\r\nHost: 127.0.0.1:12345\r\nAccept-Encoding: identity\r\n\r\n")
-        assert get(b, "/" + "x" * (16 * 1024 - head - 200)) == 404
-        assert get(b, "/" + "x" * 16 * 1024) == 431
-        assert get(b, "/", [("X-Fill", "f" * 16 * 1024)]) == 431
+        assert get(b, "/" + "x" * (64 * 1024 - head - 200)) == 404
+        assert get(b, "/" + "x" * 64 * 1024) == 431
+        assert get(b, "/", [("X-Fill", "f" * 64 * 1024)]) == 431
         still_serves(a, b)
 
 
