@@ -217,11 +217,10 @@ def test_v3_authentication_keeps_the_members():
         call(s.url, "auth/user/grant", {"user": "root", "role": "root"})
         call(s.url, "auth/enable")
         new = {"peerURLs": [f"http://127.0.0.1:{free_ports(1)[0]}"]}
-        expect(500, s.url, "POST", "/v2/members", new, JSON)
+        assert "through the v3 API" in expect(403, s.url, "POST", "/v2/members", new, JSON)["message"]
         enable_auth(s.url)
-        expect(500, s.url, "POST", "/v2/members", new, JSON | AS_ROOT)
+        expect(403, s.url, "POST", "/v2/members", new, JSON | AS_ROOT)
         assert len(expect(200, s.url, "GET", "/v2/members")["members"]) == 1
-        wait_for(lambda: "change the members through the v3 API" in s.tail(), what="the cause in the log")
 
 
 def test_a_certificate_names_the_user():

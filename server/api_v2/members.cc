@@ -112,8 +112,9 @@ void Members::change(const net::HttpRequest& request, const std::string& user, c
     return send(*reply, *std::move(refusal));
   // The members are v3's too, and v2's root is not v3's.
   if (node_.state().auth().enabled())
-    return send(*reply, server_error(log_, failed_precondition("v3 authentication is on: change the members through "
-                                                               "the v3 API, as its root")));
+    return send(*reply, message_error(403,
+                                      "v3 authentication is on: change the members through the v3 API, as a user "
+                                      "with its role root"));
   // A v2 client tries its next endpoint after a status of 500 or more.
   if (node_.is_learner()) return send(*reply, message_error(503, node::err_not_for_learner().message()));
   auto done = [this, wanted, user, address = request.peer_address, reply](const Status& status,
