@@ -14,6 +14,15 @@ bool is_at_or_below(std::string_view path, std::string_view directory) {
   return path == directory || v2::is_below(path, directory);
 }
 
+// A password that was not checked is not a wrong one. After a 503 a v2 client tries its next endpoint.
+net::HttpResponse key_refusal(const Status& status) {
+  const bool wrong = status.code() == Code::kUnauthenticated;
+  net::HttpResponse response = key_error(
+      {wrong ? v2::ErrorCode::kUnauthorized : v2::ErrorCode::kRaftInternal, std::string(status.message())}, 0);
+  if (!wrong) response.status = 503;
+  return response;
+}
+
 }  // namespace
 
 net::HttpResponse server_error(io::Logger& log, const Status& cause) {
@@ -39,6 +48,17 @@ void Auth::check_key(const net::HttpRequest& request, std::string key, bool recu
         if (!user.is_ok() && user.code() != Code::kUnauthenticated)
           log_.warn("refused a v2 request without checking its password", {{"error", user.status().message()}});
         done(user.is_ok());
+      });
+}
+
+void Auth::require_key(const net::HttpRequest& request, std::string key, bool recursive, Reply reply,
+                       std::function<void()> admitted) {
+  KeyAccess access{std::move(key), request.method != "GET" && request.method != "HEAD", recursive};
+  guard_.check(
+      Credentials::of(request),
+      [this, access = std::move(access)](const User* user) { return may_access(node_.state().v2(), user, access); },
+      [this, reply = std::move(reply), admitted = std::move(admitted)](const Result<std::string>& user) {
+        user.is_ok() ? admitted() : reply->send(with_cluster_id(key_refusal(user.status()), node_.cluster_id()));
       });
 }
 

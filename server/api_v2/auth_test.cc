@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 #include "base/text.h"
 #include "server/net/websocket.h"
 #include "server/node/cluster_for_test.h"
@@ -70,15 +72,21 @@ class V2Auth : public ::testing::Test {
     ASSERT_EQ(call(put_root(password_)), 201);
     ASSERT_EQ(call(request("PUT", "/v2/auth/enable")), 200);
   }
+  // Its status becomes 200 if it is permitted.
+  std::shared_ptr<Answer> read_key() {
+    auto answer = std::make_shared<Answer>();
+    auth_->require_key(request("GET", "/v2/keys/k"), "/k", false, answer, [answer] { answer->status = 200; });
+    return answer;
+  }
+  size_t count_of(int status, const std::vector<std::shared_ptr<Answer>>& answers) {
+    EXPECT_TRUE(cluster_.wait([&] { return std::ranges::none_of(answers, &Answer::alive); }));
+    return static_cast<size_t>(std::ranges::count(answers, status, &Answer::status));
+  }
   // How many of them were permitted.
   size_t check_at_once(size_t count) {
-    size_t answered = 0, permitted = 0;
-    cluster_.in_turn(0, [&](node::Node&) {
-      for (size_t i = 0; i < count; ++i)
-        auth_->check_key(request("GET", "/v2/keys/k"), "/k", false, [&](bool yes) { ++answered, permitted += yes; });
-    });
-    EXPECT_TRUE(cluster_.wait([&] { return answered == count; }));
-    return permitted;
+    std::vector<std::shared_ptr<Answer>> answers(count);
+    cluster_.in_turn(0, [&](node::Node&) { std::ranges::generate(answers, [&] { return read_key(); }); });
+    return count_of(200, answers);
   }
 
   node::TestCluster cluster_{3};
@@ -98,6 +106,22 @@ TEST_F(V2Auth, BcryptRunsOnceForAPasswordUntilItChanges) {
   workers_.jobs = 0;
   EXPECT_EQ(check_at_once(1), 0U);
   EXPECT_EQ(workers_.jobs, 1U) << "not again behind the barrier";
+}
+
+TEST_F(V2Auth, AFullQueueOfBcryptIsNoWrongPassword) {
+  enable();
+  const std::string right = password_;
+  constexpr size_t kRoom = identity::kHashesRunningMax + identity::kHashesWaitingMax;
+  std::vector<std::shared_ptr<Answer>> answers;
+  cluster_.in_turn(0, [&](node::Node&) {
+    for (size_t i = 0; i <= kRoom; ++i) {
+      password_ = i < kRoom ? right + std::to_string(i) : right;
+      answers.push_back(read_key());
+    }
+  });
+  EXPECT_EQ(count_of(401, answers), kRoom);
+  EXPECT_EQ(answers.back()->status, 503);
+  EXPECT_EQ(check_at_once(1), 1U);
 }
 
 TEST_F(V2Auth, TheOldestVerifiedPasswordIsForgotten) {
