@@ -123,9 +123,9 @@ void add_both(Command& root) {
   add_backup_verbs(*root.child("snapshot"));
 }
 
-// Those of the v3 tree, unless ETCDCTL_API=2 asks for the others.
+// Those of the v3 tree, unless the line or ETCDCTL_API=2 asks for the others.
 int execute_either(Command& root, const std::vector<std::string>& args) {
-  Command classic(root.name(), "The command-line client for the v2 API. Without ETCDCTL_API=2 it speaks v3.");
+  Command classic(root.name(), "The command-line client for the v2 API.");
   v2::add_verbs(classic);
   add_completion_verb(classic);
   return v2::execute(classic, root, args);
@@ -147,8 +147,6 @@ int main(int argc, char** argv) {
   else
     fairlead::ctl::add_both(root);
   std::vector<std::string> args(argv + 1, argv + argc);
-  if (!fairlead::ctl::speaks_as_etcd && !fairlead::ctl::v2::is_wanted() &&
-      args == std::vector<std::string>{"--version"})
-    args = {"version"};
+  if (!fairlead::ctl::speaks_as_etcd && args == std::vector<std::string>{"--version"}) args = {"version"};
   fairlead::ctl::leave(name == "etcdutl" ? root.execute(args) : fairlead::ctl::execute_either(root, args));
 }

@@ -28,6 +28,8 @@ void note_server_error(const Url& endpoint, Reply& reply) {
   explain(endpoint.text() + " said: " + std::string(trimmed(reply.body).substr(0, kQuotedBytesMax)) + "\n");
 }
 
+bool lacks_v2(const Reply& reply) { return !reply.failed() && reply.status == 404 && !reply.body.starts_with('{'); }
+
 }  // namespace
 
 Cluster::Cluster(const Context& context, Sync wanted) : settings_(read_settings(context)), http_(settings_.http) {
@@ -84,17 +86,24 @@ Reply Cluster::send(const Request& request) {
   Reply all;
   all.failure = Reply::Failure::kConnection;
   all.error = "client: etcd cluster is unavailable or misconfigured";
+  size_t without_v2 = 0;
   for (size_t tried = 0; tried < endpoints.size(); ++tried) {
     Reply reply = send_one(endpoints[0], request, deadline);
     if (!reply.failed() && reply.status >= 500) note_server_error(endpoints[0], reply);
-    if (!reply.failed()) {
-      if (reply.status == 404 && !reply.body.starts_with('{'))
-        explain(endpoints[0].text() + " does not serve the v2 API: it is no client URL, or --enable-v2 is off.\n");
-      else if (reply.status < 300)
-        explain("");
+    if (lacks_v2(reply)) {
+      // Nothing was done there. During an upgrade other members may serve the API.
+      reply.error = endpoints[0].text() + " does not serve the v2 API";
+      if (++without_v2 == endpoints.size()) {
+        explain(reply.error + ": it is no client URL, its release has none, or --enable-v2 is off.\n");
+        return reply;
+      }
+    } else if (!reply.failed()) {
+      if (reply.status < 300) explain("");
+      return reply;
+    } else if (reply.failure == Reply::Failure::kDeadline || (request.once && reply.sent) ||
+               (request.waits() && ended_without_event(reply))) {
       return reply;
     }
-    if (reply.failure == Reply::Failure::kDeadline || (request.once && reply.sent)) return reply;
     if (reply.failure != Reply::Failure::kConnection) all.failure = Reply::Failure::kOther;
     all.error += "; error #" + std::to_string(tried) + ": " + reply.error + "\n";
     std::rotate(endpoints.begin(), endpoints.begin() + 1, endpoints.end());

@@ -1,7 +1,8 @@
 // The members that a verb of ETCDCTL_API=2 speaks to.
 //
 // Endpoints are tried in random order, each once; the one that answered is asked first from then on. A request that is
-// marked `once` goes on to the next endpoint only if it was never sent. Threads: one.
+// marked `once` goes on to the next endpoint only if it was never sent, or met no v2 API.
+// Threads: one.
 #pragma once
 
 #include <cstdint>
@@ -13,6 +14,9 @@
 #include "ctl/v2/settings.h"
 
 namespace fairlead::ctl::v2 {
+
+// Of a wait that began, and that its member ended or broke off. Its caller knows where to go on.
+inline bool ended_without_event(const Reply& reply) { return reply.status == 200 && reply.body.empty(); }
 
 class Cluster {
  public:

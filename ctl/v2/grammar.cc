@@ -124,10 +124,10 @@ Line read_line(Command& root, const Words& words) {
   return line;
 }
 
-std::string first_verb(const std::vector<const Command*>& roots, const Words& words) {
+size_t verb_position(const std::vector<const Command*>& roots, const Words& words) {
   for (size_t at = 0; at < words.size(); ++at) {
     const std::string& word = words[at];
-    if (!looks_like_flag(word)) return word;
+    if (!looks_like_flag(word)) return at;
     if (word == "--" || word.find('=') != std::string::npos) continue;
     const std::string name = flag_name(word);
     const bool has_value = std::any_of(roots.begin(), roots.end(), [&](const Command* root) {
@@ -136,7 +136,7 @@ std::string first_verb(const std::vector<const Command*>& roots, const Words& wo
     });
     if (has_value) ++at;
   }
-  return "";
+  return words.size();
 }
 
 }  // namespace fairlead::ctl::v2

@@ -26,7 +26,7 @@ Line read_line(Command& root, const std::vector<std::string>& words);
 // Null where the group has none. Beginnings of names do not count.
 Command* exact_child(const Command& group, std::string_view name);
 
-// The first word that is neither a global flag of one of these trees nor its value; "" where there is none.
-std::string first_verb(const std::vector<const Command*>& roots, const std::vector<std::string>& words);
+// Of the first word that is neither a global flag of one of these trees nor its value. Without one: words.size().
+size_t verb_position(const std::vector<const Command*>& roots, const std::vector<std::string>& words);
 
 }  // namespace fairlead::ctl::v2

@@ -56,8 +56,8 @@ TEST_F(Grammar, HelpAndVersion) {
 TEST_F(Grammar, TheVerbIsFoundBehindFlagsOfEitherTree) {
   Command v3("etcdctl", "");
   v3.global(Kind::kString, "cacert", "", "");
-  EXPECT_EQ(first_verb({&root_, &v3}, {"--no-sync", "-C", "get", "--cacert", "put", "-o=json", "ls", "x"}), "ls");
-  EXPECT_EQ(first_verb({&root_, &v3}, {"--cacert"}), "");
+  EXPECT_EQ(verb_position({&root_, &v3}, {"--no-sync", "-C", "get", "--cacert", "put", "-o=json", "ls", "x"}), 6U);
+  EXPECT_EQ(verb_position({&root_, &v3}, {"--cacert"}), 1U);
 }
 
 TEST(Request, IsWrittenAsByTheGoClient) {

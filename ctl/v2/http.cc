@@ -227,7 +227,7 @@ class Http::Transfer {
 
 Http::Http(HttpSettings settings) : settings_(std::move(settings)) {
   if (const std::string& problem = curl_api().problem; !problem.empty())
-    fail(kExitError, "ETCDCTL_API=2 needs libcurl: " + problem + ". Debian has it in the package libcurl4");
+    fail(kExitError, "the v2 verbs need libcurl: " + problem + ". Debian has it in the package libcurl4");
   connections_ = curl_api().multi_init();
   CHECK(connections_ != nullptr);
 }

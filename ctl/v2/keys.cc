@@ -23,6 +23,7 @@ namespace {
 
 constexpr const char* kNoJson =
     "client: response is invalid json. The endpoint is probably not valid etcd cluster endpoint";
+constexpr std::string_view kIndexCleared = "401: ";
 constexpr useconds_t kWatchPauseMicros = 50'000;
 constexpr size_t kValueBytesMax = 128 << 20;  // no server takes more
 constexpr int kCommandsMax = 256;             // of exec-watch at one time
@@ -144,17 +145,25 @@ class Watcher {
 
   Answer next() {
     Reply reply = cluster_.send(request_);
-    // A server that stops ends its waits without an event.
-    while (!reply.failed() && reply.status == 200 && reply.body.empty()) {
-      usleep(kWatchPauseMicros);
-      reply = cluster_.send(request_);
-    }
+    while (ended_without_event(reply)) reply = resume(reply.index);
     Answer answer = answer_of(reply);
     request_.query["waitIndex"] = std::to_string(answer.node().modified_index + 1);
     return answer;
   }
 
  private:
+  // A wait "from now" goes on from where it began, or it would miss what happened between the two requests.
+  Reply resume(uint64_t began_at) {
+    usleep(kWatchPauseMicros);
+    if (request_.query["waitIndex"] != "0" || began_at == 0) return cluster_.send(request_);
+    request_.query["waitIndex"] = std::to_string(began_at + 1);
+    Reply reply = cluster_.send(request_);
+    if (!parse_key_error(reply.body).value_or("").starts_with(kIndexCleared)) return reply;
+    fprintf(stderr, "The watch was interrupted, and goes on from now. It may have missed a change.\n");
+    request_.query["waitIndex"] = "0";
+    return cluster_.send(request_);
+  }
+
   Cluster& cluster_;
   Request request_;
 };

@@ -18,6 +18,7 @@ namespace {
 using Words = std::vector<std::string>;
 
 constexpr const char* kVariable = "ETCDCTL_API";
+constexpr const char* kPrefix = "v2";
 
 void backup(Context& c) {
   Words words;
@@ -44,23 +45,33 @@ int run(Command& root, const Line& line) {
   return root.execute(words);
 }
 
+// Its lines of usage can be typed as they stand.
+std::string help_of(const Command& root, const Command& command) {
+  std::string text = command.help();
+  if (speaks_as_etcd) return text;
+  const std::string program = root.name() + " ";
+  for (size_t at = text.find(program); at != std::string::npos; at = text.find(program, at + 1))
+    text.insert(at + program.size(), std::string(kPrefix) + " ");
+  return text;
+}
+
 int execute_v2(Command& root, const Words& words) {
+  unsetenv(kVariable);  // as etcdctl does: commands that it starts do not inherit it
   const Line line = read_line(root, words);
   switch (line.wish) {
     case Line::Wish::kRun:
       return run(root, line);
     case Line::Wish::kHelp:
-      print(line.command->help());
+      print(help_of(root, *line.command));
       return 0;
     case Line::Wish::kVersion:
       print("etcdctl version: " + std::string(kEtcdVersion) + "\nAPI version: 2\n");
       return 0;
     case Line::Wish::kBadFlag:
       print((line.command->children().empty() ? "Incorrect Usage: " : "Incorrect Usage. ") + line.error + "\n\n" +
-            line.command->help());
+            help_of(root, *line.command));
       fprintf(stderr, "%s\n", line.error.c_str());
-      explain_error(
-          [] { return "ETCDCTL_API=2 is set. Its flags are not v3's, and the global ones stand before the verb.\n"; });
+      explain_error([] { return "The flags of v2 are not v3's, and the global ones stand before the verb.\n"; });
       return kExitError;
     case Line::Wish::kUnknownVerb:
       break;
@@ -68,16 +79,16 @@ int execute_v2(Command& root, const Words& words) {
   fprintf(stderr, "No help topic for '%s'\n", line.error.c_str());
   std::string meant;
   for (const std::string& verb : verbs_like(*line.command, line.error)) meant += "Did you mean " + verb + "?\n";
-  explain_error([meant] { return "ETCDCTL_API=2 is set, and has no such verb.\n" + meant; });
+  explain_error([meant] { return "The v2 API has no such verb.\n" + meant; });
   return kExitNoSuchVerb;
 }
 
-}  // namespace
-
-bool is_wanted() {
+bool variable_is_set() {
   const char* api = getenv(kVariable);
   return api && std::string_view(api) == "2";
 }
+
+}  // namespace
 
 void add_verbs(Command& root) {
   add_globals(root);
@@ -87,18 +98,26 @@ void add_verbs(Command& root) {
   add_backup_verb(root);
 }
 
-int execute(Command& v2, Command& v3, const Words& words) {
-  const std::string verb = first_verb({&v2, &v3}, words);
+int execute(Command& v2, Command& v3, Words words) {
+  const size_t at = verb_position({&v2, &v3}, words);
+  const std::string verb = at < words.size() ? words[at] : "";
+  if (verb == kPrefix) {
+    words.erase(words.begin() + static_cast<ptrdiff_t>(at));
+    return execute_v2(v2, words);
+  }
   const bool in_v2 = exact_child(v2, verb) != nullptr, in_v3 = v3.child(verb) != nullptr;
-  if (is_wanted()) {
-    unsetenv(kVariable);  // as etcdctl does: commands that it starts do not inherit it
-    if (in_v2 || !in_v3 || verb == "h") return execute_v2(v2, words);
-    fprintf(stderr, "ETCDCTL_API=2 is ignored: \"%s\" is a verb of the v3 API.\n", verb.c_str());
+  if (variable_is_set()) {
+    // Earlier releases ignored the variable, so under our own name it changes no line that they accepted.
+    if (speaks_as_etcd ? in_v2 || !in_v3 || verb == "h" : in_v2 && !in_v3) return execute_v2(v2, words);
+    if (in_v2)
+      fprintf(stderr, "ETCDCTL_API=2 is ignored: this is \"%s\" of the v3 API. That of v2 is: %s v2 %s ...\n",
+              verb.c_str(), v3.name().c_str(), verb.c_str());
+    else if (speaks_as_etcd)
+      fprintf(stderr, "ETCDCTL_API=2 is ignored: \"%s\" is a verb of the v3 API.\n", verb.c_str());
   }
   const int code = v3.execute(words);
   if (code != 0 && in_v2 && !in_v3)
-    fprintf(stderr,
-            "\"%s\" is a verb of the v2 API, whose keys are apart from v3's. Run it as: ETCDCTL_API=2 %s %s ...\n",
+    fprintf(stderr, "\"%s\" is a verb of the v2 API, whose keys are apart from v3's. Run it as: %s v2 %s ...\n",
             verb.c_str(), v3.name().c_str(), verb.c_str());
   return code;
 }

@@ -1,4 +1,4 @@
-// The program under ETCDCTL_API=2: its tree of verbs, and which lines are its own.
+// The tree of the v2 verbs, and which lines are its own.
 #pragma once
 
 #include <string>
@@ -8,11 +8,11 @@
 
 namespace fairlead::ctl::v2 {
 
-bool is_wanted();               // ETCDCTL_API is 2
 void add_verbs(Command& root);  // with the global flags
 
-// Runs a line of the tree `v2` if ETCDCTL_API is 2, else of the tree `v3`. Returns the exit code.
-// A verb that only v3 has runs under ETCDCTL_API=2 as well, with a note. One that only v2 has says how to get it.
-int execute(Command& v2, Command& v3, const std::vector<std::string>& words);
+// Runs a line of one of the trees. Returns the exit code.
+// The word "v2" before the verb chooses `v2`. So does ETCDCTL_API=2: for the verbs that only v2 has, and under the name
+// etcdctl also for those that both have.
+int execute(Command& v2, Command& v3, std::vector<std::string> words);
 
 }  // namespace fairlead::ctl::v2

@@ -1,4 +1,4 @@
-"""fairleadctl with ETCDCTL_API=2 beside etcdctl 3.5, each at a fresh server of its own; `import v2`; `rollback`.
+"""The v2 verbs of fairleadctl beside etcdctl 3.5, each at a fresh server of its own; `import v2`; `rollback`.
 
 Run by v2ctl_test.sh, which sets ETCDCTL35. Needs FAIRLEAD_BIN, ETCD_BIN and openssl.
 """
@@ -32,8 +32,13 @@ PATIENT = ["--timeout=60s", "--total-timeout=60s"]
 PASSWORD = secrets.token_hex(8)
 
 
+def argv_of(tool, words, env):
+    """Where the variable tells etcdctl to speak v2, a word tells ours."""
+    return [tool, *(["v2"] if tool == OURS and "ETCDCTL_API" in env else []), *words]
+
+
 def call(tool, *words, stdin=b"", env=V2):
-    return subprocess.run([tool, *words], input=stdin, capture_output=True, timeout=2 * WAIT, env=env)
+    return subprocess.run(argv_of(tool, words, env), input=stdin, capture_output=True, timeout=2 * WAIT, env=env)
 
 
 def v2(tool, url, line, stdin=b""):
@@ -70,7 +75,7 @@ def two_servers(flags=()):
         yield a, b
 
 
-# ---- ETCDCTL_API=2
+# ---- the v2 verbs
 
 IN_EACH_FORMAT = [
     "set /k v", "set k '<a> & \"ü\"' --ttl 900", "get /k", "get -q --sort k", "set --swap-with-value no k x", "update k w",
@@ -166,9 +171,37 @@ def test_watches():
                 assert (p.wait(WAIT), p.stdout.read()) == (0, b""), p.args
 
 
+def test_a_watch_misses_nothing_when_its_member_stops():
+    def waiting(url):
+        with urllib.request.urlopen(url + "/v2/stats/store", timeout=WAIT) as reply:
+            return json.load(reply)["watchers"]
+
+    def check(writes, wanted):
+        with cluster(3) as c:
+            wait_for(lambda: v2(OURS, c.clients[0], "set /k before").returncode == 0, what="v2 writes")
+            with background([OURS, "--endpoints", c.endpoints(), *PATIENT, "watch", "/k"], V2) as watch:
+                wait_for(lambda: any(map(waiting, c.clients)), what="the wait")
+                first = next(i for i in range(3) if waiting(c.clients[i]))
+                others = [url for url in c.clients if url != c.clients[first]]
+                watch.send_signal(signal.SIGSTOP)
+                c.processes[first].terminate()
+                c.processes[first].wait()
+                wait_for(lambda: v2(OURS, others[0], "set /k missed").returncode == 0, what="a write")
+                for _ in range(writes - 1):
+                    urllib.request.urlopen(urllib.request.Request(others[0] + "/v2/keys/other", method="PUT"), timeout=WAIT).close()
+                assert v2(OURS, others[1], "--no-sync get -q /k").returncode == 0
+                watch.send_signal(signal.SIGCONT)
+                wait_for(lambda: watch.poll() is not None or any(map(waiting, others)), what="the next wait")
+                v2(OURS, others[0], "set /k later")
+                assert (watch.stdout.read(), b"may have missed" in watch.stderr.read()) == (wanted, writes > 1)
+
+    check(1, b"missed\n")
+    check(1001, b"later\n")  # more than the history holds
+
+
 @contextlib.contextmanager
 def background(argv, env, stdout=subprocess.PIPE):
-    with subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=stdout, stderr=subprocess.PIPE, env=env) as process:
+    with subprocess.Popen(argv_of(argv[0], argv[1:], env), stdin=subprocess.DEVNULL, stdout=stdout, stderr=subprocess.PIPE, env=env) as process:
         limit = threading.Timer(WAIT, process.kill)
         limit.start()
         try:
@@ -225,6 +258,8 @@ def test_endpoints_that_fail():
             both_end_with(0, *PATIENT, "--endpoints", url, "--no-sync", "set", "k", "redirected")
         with mock(404, b"404 page not found") as (url, _):
             assert b"--enable-v2" in both_end_with(4, *PATIENT, "--endpoints", url, "ls").stderr
+            for i in range(8):  # in random order of endpoints
+                assert v2(OURS, f"{url},{s.url}", f"--no-sync mk /upgrade{i} v").returncode == 0
         with mock(200, b'{"members":[]}') as (url, _):
             assert b"--no-sync" in both_end_with(4, *PATIENT, "--endpoints", url, "ls").stderr
         with mock(500, b'{"errorCode":300,"cause":"quota"}') as (url, got):
@@ -289,11 +324,33 @@ def test_no_verb_or_flag_is_missing():
 def test_verbs_of_the_other_api():
     with server(fairlead_binary()) as s:
         done = call(OURS, "--no-sync", "--endpoints", s.url, "ls", "/", env=ENV)
-        assert done.returncode == 1 and b"ETCDCTL_API=2 fairleadctl ls" in done.stderr, done
-        done = call(OURS, "--endpoints", s.url, "--command-timeout", "60s", "put", "k", "v")
-        assert done.stdout == b"OK\n" and b"v3 API" in done.stderr, done
+        assert done.returncode == 1 and b"fairleadctl v2 ls" in done.stderr, done
         assert b"--no-sync" in v2(OURS, s.url, "set k v --no-sync").stderr
         assert v3(s, "rol", "list").returncode == 0
+
+
+def test_which_api_a_line_speaks():
+    with server(fairlead_binary()) as s, tempfile.TemporaryDirectory() as work:
+        own, etcdctl = f"{work}/fairleadctl", f"{work}/etcdctl"
+        for link in (own, etcdctl):
+            os.symlink(OURS, link)
+
+        def run(tool, env, line):
+            done = call(tool, "--endpoints", s.url, *line.split(), env=env)
+            assert done.returncode == 0, done
+            return done
+
+        for tool in (own, etcdctl):
+            assert b"ETCDCTL_API" in run(tool, V2, "put k three --command-timeout=60s").stderr
+            run(tool, V2, "--timeout=60s --total-timeout=60s set k two")
+            assert run(tool, ENV, "--timeout=60s v2 --total-timeout=60s get k").stdout == b"two\n"
+        assert run(etcdctl, V2, "--timeout=60s --total-timeout=60s get k").stdout == b"two\n"
+        # As in the releases that ignored the variable.
+        done = run(own, V2, "get k --command-timeout=60s")
+        assert done.stdout == b"k\nthree\n" and b"fairleadctl v2 get" in done.stderr, done
+        for line in ("member list", "user list", "role list", "auth status", "help", "completion bash"):
+            assert run(own, V2, line).stdout == run(own, ENV, line).stdout, line
+        assert b"fairleadctl v2 get" in call(own, "v2", "get", "--help", env=ENV).stdout
 
 
 # ---- import v2 and rollback
