@@ -201,7 +201,8 @@ def test_a_watch_misses_nothing_when_its_member_stops():
 
 @contextlib.contextmanager
 def background(argv, env, stdout=subprocess.PIPE):
-    with subprocess.Popen(argv_of(argv[0], argv[1:], env), stdin=subprocess.DEVNULL, stdout=stdout, stderr=subprocess.PIPE, env=env) as process:
+    argv = argv_of(argv[0], argv[1:], env)
+    with subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=stdout, stderr=subprocess.PIPE, env=env) as process:
         limit = threading.Timer(WAIT, process.kill)
         limit.start()
         try:
