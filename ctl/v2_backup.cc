@@ -57,6 +57,10 @@ Result<BackupArgs> parse_args(const std::vector<std::string>& words) {
     if (path == paths.end()) return invalid_argument("flag provided but not defined: -" + name);
     if (!has_value && i + 1 == words.size()) return invalid_argument("flag needs an argument: -" + name);
     *path->second = has_value ? value : words[++i];
+    // An unset variable of a script must not make the next flag a directory's name.
+    if (path->second->starts_with('-'))
+      return invalid_argument("--" + name + " needs an argument, and got " + *path->second +
+                              ". If that is a directory, put ./ before it");
   }
   if (args.data_dir.empty() || args.backup_dir.empty())
     return invalid_argument("backup needs --data-dir and --backup-dir");
@@ -83,6 +87,15 @@ void clear(const std::string& dir) {
   std::error_code ignored;
   for (const std::string& name : *names)
     if (name != kOfFsck) fs::remove_all(fs::path(dir) / name, ignored);
+}
+
+// A backup that was killed must not start as an empty cluster. A member refuses a file of this name without a
+// manifest, and removes it if there is one.
+std::string mark_of(const BackupArgs& args) { return args.backup_dir + "/dead-0000000000000001"; }
+
+Status mark_unfinished(const BackupArgs& args) {
+  RETURN_IF_ERROR(local_world().disk->open(mark_of(args), io::OpenMode::kCreate).status());
+  return local_world().disk->sync_dir(args.backup_dir);
 }
 
 std::vector<std::string> targets_of(const BackupArgs& args) {
@@ -148,17 +161,31 @@ Result<Report> back_up_ours(const BackupArgs& args) {
     const bool raced = report.code() == Code::kDataLoss || report.code() == Code::kNotFound;
     if (!raced || tries == kTriesMax) return report;
     for (const std::string& dir : targets_of(args)) clear(dir);
+    RETURN_IF_ERROR(mark_unfinished(args));
   }
+}
+
+Result<Report> write_backup(const BackupArgs& args, bool of_etcd) {
+  RETURN_IF_ERROR(mark_unfinished(args));
+  ASSIGN_OR_RETURN(Report report, of_etcd ? import::back_up_etcd(local_world(), args) : back_up_ours(args));
+  RETURN_IF_ERROR(local_world().disk->remove(mark_of(args)));
+  return report;
+}
+
+Status check_ours(io::Disk& disk, const std::string& dir) {
+  if (disk.exists(dir + "/snap/db"))
+    return invalid_argument(dir + " is a part of etcd's data directory: name the directory above it with --data-dir");
+  return import::check_survivor(disk, dir);
 }
 
 Result<Report> back_up(const BackupArgs& args) {
   io::Disk& disk = *local_world().disk;
   const bool etcds = import::is_etcd_directory(disk, args.data_dir);
-  if (!etcds) RETURN_IF_ERROR(import::check_survivor(disk, args.data_dir));
+  if (!etcds) RETURN_IF_ERROR(check_ours(disk, args.data_dir));
   for (const std::string& dir : targets_of(args)) RETURN_IF_ERROR(make_empty(dir));
   if (std::error_code error; fs::equivalent(args.backup_dir, args.backup_wal_dir, error))
     return invalid_argument("--backup-wal-dir must not be the backup directory itself");
-  Result<Report> report = etcds ? import::back_up_etcd(local_world(), args) : back_up_ours(args);
+  Result<Report> report = write_backup(args, etcds);
   if (!report.is_ok())
     for (const std::string& dir : targets_of(args)) clear(dir);
   return report;

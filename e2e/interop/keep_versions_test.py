@@ -176,6 +176,26 @@ def test_a_snapshot_has_no_holes_and_carries_the_limit():
         assert ok(get(c, 0, revisions[0], "hot")) == "0\n"
 
 
+def test_a_backup_with_v3_carries_the_limit():
+    with cluster(1) as c:
+        wait_for_level(c)
+        put(c, "lifted", "0", "--keep-versions=1")
+        put(c, "lifted", "1", "--keep-versions=0")
+        revisions = [put(c, "hot", str(i), "--keep-versions=2") for i in range(5)]
+        ok(subprocess.run([CTL, "backup", "--data-dir", f"{c.work}/m0", "--backup-dir", f"{c.work}/backup", "--with-v3"],
+                          capture_output=True, text=True, timeout=120, env={**ENV, "ETCDCTL_API": "2"}))
+        kill(c, 0)
+        shutil.rmtree(f"{c.work}/m0")
+        shutil.move(f"{c.work}/backup", f"{c.work}/m0")
+        restart(c, 0)
+        assert ok(get(c, 0, revisions[3], "hot")) == "3\n"
+        refused(get(c, 0, revisions[2], "hot"), COMPACTED)
+        put(c, "hot", "5", tool=ETCDCTL)
+        refused(get(c, 0, revisions[3], "hot"), COMPACTED)
+        put(c, "lifted", "2")
+        assert ok(get(c, 0, revisions[4], "lifted")) == "1\n"
+
+
 def test_mistakes_are_refused():
     with cluster(1) as c:
         wait_for_level(c)

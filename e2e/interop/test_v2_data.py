@@ -254,7 +254,7 @@ def test_takeover_without_the_store():
 
 def test_the_store_of_3_6_is_left_behind():
     """It is in the files of some members only: those that have written no .snap file since 3.5."""
-    with members(1) as (m,):
+    with members(2) as (m, backup):
         m.start(ETCD["3.5"], "--snapshot-count=1")
         m.write("PUT", "/_hidden", value=1)
         m.write("DELETE", "/_hidden")
@@ -267,6 +267,9 @@ def test_the_store_of_3_6_is_left_behind():
         wait_for(upgraded, 60, "3.6")
         m.v3("put", "v3", "kept")
         m.stop()
+        assert "keeps no v2 store" in refused_backup(m, backup)
+        back_up(CTL, m, backup, "--with-v3")
+        assert backup.start(OURS, "--force-new-cluster").v3("get", "v3", "--print-value-only") == "kept"
         assert (m.start(OURS).index(), m.v3("get", "v3", "--print-value-only")) == (1, "kept")
         m.stop()
         assert "v2 store is left behind" in m.log.read_text()
@@ -308,8 +311,37 @@ def test_two_paths_that_are_no_utf8():
     unknown_write_is_refused("/%FE", {}, 201, "one of several paths")
 
 
+def test_a_path_of_the_log_that_meets_one_of_a_snap_file():
+    with members(2) as (m, backup):
+        m.start(ETCD["3.5"], "--snapshot-count=1").write("PUT", "/%FF/k", value="first")
+        snap_all(m)
+        assert m.start(ETCD["3.5"]).write("PUT", "/%FE/k", value="second")[0] == 201
+        m.stop()
+        assert "one of several paths" in refused_backup(m, backup)
+        assert "one of several paths" in m.refuses()
+        snap_all(m.start(ETCD["3.5"], "--snapshot-count=1"))
+        assert m.start(OURS).write("GET", "/%EF%BF%BD/k")[0] == 200
+
+
+def test_a_snap_file_with_a_path_twice_is_read_as_by_etcd():
+    with members(2) as (m, restored):
+        m.start(ETCD["3.5"], "--snapshot-count=1")
+        for path in ("/dirs/%FE/both", "/dirs/%FE/first/k", "/dirs/%FF/both", "/dirs/%FF/second",
+                     "/files/%FE", "/files/%FF", "/mixed/%FE/k", "/mixed/%FF"):
+            assert m.write("PUT", path, value=path)[0] == 201
+        snap_all(m)
+        warnings = restored.restore(max(m.dir.glob("member/snap/*.snap"))).stderr
+        assert all(f"/{name}/\ufffd" in warnings for name in ("dirs", "files", "mixed")), warnings
+        wanted = m.start(ETCD["3.5"]).tree()
+        m.stop()
+        assert restored.start(OURS).tree() == wanted
+        assert m.start(OURS).tree() == wanted
+        m.stop()
+        assert "the last one is kept" in m.log.read_text()
+
+
 def purged_log_is_refused(version, why):
-    with members(1) as (m,):
+    with members(2) as (m, backup):
         m.start(ETCD[version])
         m.write("PUT", "/k", value=1)
         while len(list(m.dir.glob("member/wal/*.wal"))) < 2:
@@ -317,6 +349,7 @@ def purged_log_is_refused(version, why):
         m.v3("put", "v3", "kept")
         m.stop()
         min(m.dir.glob("member/wal/*.wal")).unlink()
+        assert "neither in a .snap file nor in the log" in refused_backup(m, backup)
         assert why in m.refuses()
         if version == "3.5":
             assert m.start(OURS, "--fairlead-drop-v2-keys").v3("get", "v3", "--print-value-only") == "kept"
@@ -384,6 +417,12 @@ def back_up(tool, source, target, *flags, check=True):
     return run(tool, "backup", "--data-dir", source.dir, f"--backup-dir={target.dir}", *flags, check=check, ETCDCTL_API="2")
 
 
+def refused_backup(source, target):
+    done = back_up(CTL, source, target, check=False)
+    assert done.returncode != 0 and not list(target.dir.iterdir()), done.stderr
+    return done.stderr
+
+
 def test_backup_of_a_member_that_runs():
     with members(3) as (m, v2_only, both):
         m.start(OURS)
@@ -410,6 +449,29 @@ def test_backup_of_a_member_that_runs():
             assert (new.tree(), new.v3("get", "v3", "--print-value-only")) == (wanted, value)
             assert new.index() >= acknowledged
             assert new.raw("GET", "/v2/keys")[2]["X-Etcd-Cluster-Id"] != m.raw("GET", "/v2/keys")[2]["X-Etcd-Cluster-Id"]
+
+
+def test_mistyped_backups_are_refused():
+    with members(2) as (m, backup):
+        m.start(ETCD["3.5"])
+        for flags, why in ((("--data-dir", m.dir, "--backup-dir", backup.dir, "--backup-wal-dir", "--with-v3"), "needs an argument"),
+                           (("--data-dir", m.dir / "member", "--backup-dir", backup.dir), "the directory above it"),
+                           (("--data-dir", m.dir, "--backup-dir", backup.dir, "--with-v3"), "Stop etcd")):
+            done = run(CTL, "backup", *flags, check=False, ETCDCTL_API="2")
+            assert done.returncode != 0 and why in done.stderr, done.stderr
+
+
+def test_a_killed_backup_does_not_start():
+    with members(2) as (m, backup):
+        m.start(ETCD["3.5"]).stop()
+        os.mkfifo(m.dir / "member/snap/0000000000000001-0000000000000001.snap")  # the backup waits for it
+        process = subprocess.Popen([CTL, "backup", "--data-dir", m.dir, "--backup-dir", backup.dir], env={**ENV, "ETCDCTL_API": "2"})
+        try:
+            wait_for(lambda: list(backup.dir.glob("*")), 60, "a file in the backup")
+        finally:
+            process.kill()
+            process.wait()
+        assert "manifest is missing" in backup.refuses("--force-new-cluster")
 
 
 def test_backups_of_etcd():

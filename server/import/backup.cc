@@ -2,6 +2,7 @@
 
 #include "server/import/directory.h"
 #include "server/import/etcd_member.h"
+#include "server/import/rewrite.h"
 
 namespace fairlead::import {
 namespace {
@@ -37,6 +38,9 @@ Result<Report> back_up_etcd(const io::World& world, const BackupArgs& args) {
     ASSIGN_OR_RETURN(const std::optional<V2Records> v2, read_etcd_tree(world, source));
     return write_tree(world, args, v2);
   }
+  if (world.disk->lock(database_path(args.data_dir)).code() == Code::kFailedPrecondition)
+    return failed_precondition("etcd is running on " + args.data_dir +
+                               ". Stop etcd for --with-v3, or take the v3 data with `fairleadctl snapshot save FILE`");
   ASSIGN_OR_RETURN(const EtcdMemberData data, read_etcd_member(world, source, /*as_backup=*/true));
   return DirectoryWriter(world, args.backup_dir, data.reader.get(), data.v2, args.backup_wal_dir)
       .write(data.identity, data.state, 0);

@@ -126,6 +126,15 @@ Status cannot_import(const Status& why) {
               "all members --fairlead-drop-v2-keys"};
 }
 
+Status cannot_back_up(const Status& why) {
+  return {why.code(), "the v2 store cannot be backed up: " + std::string(why.message()) +
+                          ". Back up another member, or start etcd once more with --snapshot-count=1 and try again"};
+}
+
+bool keeps_v2(const std::string& cluster_version) {
+  return state::parse_level(cluster_version).value_or(kOldest) < kWithoutV2;
+}
+
 // Of a member that has others: what the entries behind the state do to the tree.
 Result<Commands> commands_of(const EtcdWal& wal, const bolt::EtcdState& state, V2Replay& replay) {
   const bool used = replay.store().is_used();  // if not, the tree and its index are left out
@@ -143,7 +152,6 @@ Result<Commands> commands_of(const EtcdWal& wal, const bolt::EtcdState& state, V
 }
 
 Result<std::optional<V2Records>> take_tree(V2Replay& replay) {
-  if (const Status doubt = replay.doubt(); !doubt.is_ok()) return cannot_import(doubt);
   if (!replay.store().is_used()) return std::optional<V2Records>();
   ASSIGN_OR_RETURN(V2Records * records, replay.records());
   return std::optional(std::move(*records));
@@ -155,6 +163,7 @@ Result<Commands> import_store(const EtcdWal& wal, V2Replay& replay, EtcdMemberDa
       out.identity.members.size() == 1 && std::ranges::all_of(wal.entries, [](const auto& e) { return e.type == 0; });
   if (alone || wal.entries.empty()) {
     for (const WalEntry& entry : wal.entries) replay.apply(entry);
+    if (const Status doubt = replay.doubt(); !doubt.is_ok()) return cannot_import(doubt);
     ASSIGN_OR_RETURN(out.v2, take_tree(replay));
     return Commands();
   }
@@ -180,7 +189,7 @@ Status check_gap(const io::World& world, const TakeOverArgs& args, const V2Repla
   if (replay.is_complete()) return {};
   ASSIGN_OR_RETURN(const std::vector<std::string> names, world.disk->list(wal_dir(args)));
   if (std::ranges::none_of(names, [](const std::string& name) { return name.starts_with("0000000000000000-"); }))
-    return cannot_import(replay.gap());
+    return replay.gap();
   world.log->warn("keys of the v2 API are left behind, if etcd had any", {{"error", replay.gap().message()}});
   return {};
 }
@@ -189,11 +198,11 @@ Status check_gap(const io::World& world, const TakeOverArgs& args, const V2Repla
 Result<Commands> import_v2(const io::World& world, const TakeOverArgs& args, const EtcdWal& wal, V2Replay& replay,
                            EtcdMemberData& out) {
   Commands commands;
-  if (state::parse_level(out.state.cluster_version).value_or(kOldest) >= kWithoutV2) {
+  if (!keeps_v2(out.state.cluster_version)) {
     leave_store(world, wal, replay);
   } else {
     ASSIGN_OR_RETURN(commands, import_store(wal, replay, out));
-    RETURN_IF_ERROR(check_gap(world, args, replay));
+    if (const Status gap = check_gap(world, args, replay); !gap.is_ok()) return cannot_import(gap);
   }
   if (!out.v2) {
     ASSIGN_OR_RETURN(out.v2, read_v2_bucket(*out.reader, out.state));
@@ -261,7 +270,12 @@ Result<std::optional<V2Records>> read_etcd_tree(const io::World& world, const Ta
   ASSIGN_OR_RETURN(V2Replay replay, V2Replay::open(world, snap_dir(args), kAllEntries, /*by_3_5=*/false));
   const auto apply = [&](const WalEntry& entry) { replay.apply(entry); };
   RETURN_IF_ERROR(read_wal(*world.disk, wal_dir(args), kAllEntries, apply).status());
-  RETURN_IF_ERROR(replay.doubt());
+  if (!keeps_v2(replay.store().cluster.version()))
+    return failed_precondition(
+        "a cluster of etcd 3.6 or later keeps no v2 store, so this backup would hold nothing. Take `fairleadctl "
+        "snapshot save FILE`, or stop etcd and add --with-v3");
+  if (const Status doubt = replay.doubt(); !doubt.is_ok()) return cannot_back_up(doubt);
+  if (const Status gap = check_gap(world, args, replay); !gap.is_ok()) return cannot_back_up(gap);
   return take_tree(replay);
 }
 

@@ -30,7 +30,7 @@ struct EtcdMemberData {
 // `as_backup`: for a new cluster of one member, as is always done with a directory that `etcdctl backup` made.
 Result<EtcdMemberData> read_etcd_member(const io::World& world, const TakeOverArgs& args, bool as_backup);
 
-// The v2 tree alone, with all of the log. etcd may be running.
+// The v2 tree alone, with all of the log. etcd may be running. A cluster of 3.6 or later is refused: it has none.
 Result<std::optional<V2Records>> read_etcd_tree(const io::World& world, const TakeOverArgs& args);
 
 // A number that rises whenever etcd runs on the directory.

@@ -128,10 +128,11 @@ struct Content {
   std::optional<V2Records> v2;
 };
 
-Result<Content> read_content(io::Disk& disk, const RestoreArgs& args) {
+Result<Content> read_content(const io::World& world, const RestoreArgs& args) {
+  io::Disk& disk = *world.disk;
   Content out;
   if (is_snap_file(disk, args.snapshot_path)) {
-    ASSIGN_OR_RETURN(V2Store store, read_snap_file(disk, args.snapshot_path));
+    ASSIGN_OR_RETURN(V2Store store, read_snap_file(world, args.snapshot_path));
     if (!store.is_used())
       return failed_precondition(args.snapshot_path +
                                  " is a snapshot of etcd's v2 store, and has no keys. Those of the v3 API are in the "
@@ -164,7 +165,7 @@ Result<Report> restore_snapshot(const io::World& world, const RestoreArgs& args)
   if (!absent_or_empty(*world.disk, args.data_dir))
     return failed_precondition("data-dir \"" + args.data_dir + "\" not empty or could not be read");
   RETURN_IF_ERROR(check_wal_dir(*world.disk, args));
-  ASSIGN_OR_RETURN(Content content, read_content(*world.disk, args));
+  ASSIGN_OR_RETURN(Content content, read_content(world, args));
   if (args.reset_auth) reset_auth(content.state);
   if (args.disarm) content.state.alarms.clear();
   if (content.v2) RETURN_IF_ERROR(adjust_tree(args, *content.v2));

@@ -15,7 +15,6 @@ namespace {
 namespace v2 = state::v2;
 
 constexpr state::ApiLevel k35{3, 5};
-constexpr std::string_view kReplacement = "\xEF\xBF\xBD";  // U+FFFD
 
 // Of "TERM-INDEX.snap", so that a file is not read for nothing.
 uint64_t index_in_name(std::string_view name) {
@@ -24,8 +23,7 @@ uint64_t index_in_name(std::string_view name) {
   return index;
 }
 
-// etcd's JSON has U+FFFD for each byte that is no UTF-8, in answers and in .snap files. Members have such files of
-// different ages, and must come to the same tree.
+// Members have .snap files of different ages, and must come to the same tree.
 std::string as_in_json(std::string_view value) {
   std::string out;
   while (!value.empty()) {
@@ -36,8 +34,6 @@ std::string as_in_json(std::string_view value) {
   }
   return out;
 }
-
-bool has_replacement(std::string_view text) { return text.find(kReplacement) != std::string_view::npos; }
 
 v2::Command command_at(v2::Method method, int64_t time) {
   v2::Command command;
@@ -74,7 +70,7 @@ Result<V2Replay> V2Replay::open(const io::World& world, const std::string& snap_
   std::reverse(names.begin(), names.end());
   for (const std::string& name : names) {
     if (!name.ends_with(kSnapSuffix) || index_in_name(name) > entry_max) continue;
-    Result<V2Store> store = read_snap_file(*world.disk, snap_dir + "/" + name);
+    Result<V2Store> store = read_snap_file(world, snap_dir + "/" + name);
     if (store.is_ok()) {
       out.store_ = *std::move(store);
       break;
@@ -125,7 +121,7 @@ V2Replay::Step V2Replay::apply_request(const WalEntry& entry) {
 // etcd tells apart bytes that are all U+FFFD here, until it restarts from a .snap file. The log does not say if it did.
 V2Replay::Step V2Replay::write(const WalEntry& entry, const V2Request& request, const v2::Command& command) {
   if (has_replacement(command.path) && !is_only_spelling(request.path))
-    note_unknown(entry, "writes to one of several paths that differ only in bytes that are no UTF-8: " +
+    note_unknown(entry, "may write to one of several paths that differ only in bytes that are no UTF-8: " +
                             json_string(command.path));
   const std::optional<v2::Node> node = store_.records.tree().find(command.path);
   const uint64_t modified = node ? node->modified_index : 0;
@@ -139,15 +135,17 @@ V2Replay::Step V2Replay::write(const WalEntry& entry, const V2Request& request, 
   return step;
 }
 
-// Whether the log has had no other bytes for this path, nor for a directory above it.
+// Whether the log has had no other bytes for this path, nor for a directory above it. The bytes of a node from the
+// .snap file are not known.
 bool V2Replay::is_only_spelling(std::string_view path) {
   for (size_t begin = 0; begin < path.size();) {
     const size_t end = std::min(path.find('/', begin + 1), path.size());
     const std::string_view name = path.substr(begin, end - begin);
-    if (has_replacement(as_in_json(name)) &&
-        raw_names_.try_emplace(std::hash<std::string>()(as_in_json(path.substr(0, end))), name).first->second != name)
-      return false;
     begin = end;
+    if (!has_replacement(as_in_json(name))) continue;
+    const std::string ours = as_in_json(path.substr(0, end));
+    const auto [known, is_first] = raw_names_.try_emplace(std::hash<std::string>()(ours), name);
+    if (is_first ? store_.records.tree().find(ours).has_value() : known->second != name) return false;
   }
   return true;
 }

@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <map>
 #include <optional>
+#include <set>
 
 #include "base/crc32c.h"
 #include "server/import/fields.h"
@@ -108,7 +109,41 @@ Status read_history(const json& root, V2Store& out) {
   return {};
 }
 
-Status read_node(const json& said, V2Store& out) {
+// Nodes with U+FFFD in their path. A file has such a path twice if two paths differed only in bytes that are no UTF-8.
+// etcd reads the later node in the place of the earlier one and all below it. A member that did must get the same tree.
+class MangledNodes {
+ public:
+  // A directory comes after its children.
+  void add(const std::string& path, std::string record) {
+    if (const auto earlier = nodes_.find(path); earlier != nodes_.end()) {
+      erase_below(path, earlier->second.order);
+      twice_.insert(path);
+    }
+    nodes_[path] = {++count_, std::move(record)};
+  }
+  void copy_to(V2Records& records) const {
+    for (const auto& [path, node] : nodes_) records.add(mvcc::SideKind::kV2Node, path, node.record);
+  }
+  const std::set<std::string>& twice() const { return twice_; }
+
+ private:
+  struct Node {
+    size_t order = 0;
+    std::string record;
+  };
+
+  void erase_below(const std::string& directory, size_t order_end) {
+    auto node = nodes_.lower_bound(directory + '/');
+    while (node != nodes_.end() && v2::is_below(node->first, directory))
+      node = node->second.order < order_end ? nodes_.erase(node) : std::next(node);
+  }
+
+  std::map<std::string, Node> nodes_;
+  std::set<std::string> twice_;
+  size_t count_ = 0;
+};
+
+Status read_node(const json& said, MangledNodes& mangled, V2Store& out) {
   v2::Node node;
   node.path = json_view(said, "Path");
   node.value = json_view(said, "Value");
@@ -121,28 +156,32 @@ Status read_node(const json& said, V2Store& out) {
   node.expiration = *expiration;
   node.created_index = json_number(said, "CreatedIndex");
   node.modified_index = json_number(said, "ModifiedIndex");
-  out.records.add(mvcc::SideKind::kV2Node, node.path, v2::encode_node(node));
+  if (has_replacement(node.path))
+    mangled.add(std::string(node.path), v2::encode_node(node));
+  else
+    out.records.add(mvcc::SideKind::kV2Node, node.path, v2::encode_node(node));
   return {};
 }
 
 // Each node is taken out of the document as soon as it is parsed, which would else be several times the tree.
-Status read_store(std::string_view text, V2Store& out) {
+Status read_store(std::string_view text, MangledNodes& mangled, V2Store& out) {
   Status status;
   const auto keep = [&](int, json::parse_event_t event, json& parsed) {
     if (event != json::parse_event_t::object_end || !json_field(parsed, "Path").is_string()) return true;
-    if (status.is_ok()) status = read_node(parsed, out);
+    if (status.is_ok()) status = read_node(parsed, mangled, out);
     return false;
   };
   const json root = json::parse(text, keep, /*allow_exceptions=*/false);
   if (!root.is_object()) return data_loss("a v2 store that is no JSON");
   RETURN_IF_ERROR(status);
+  mangled.copy_to(out.records);
   out.index = json_number(root, "CurrentIndex");
   RETURN_IF_ERROR(read_history(root, out));
   return out.records.check();
 }
 
 // snappb.Snapshot around raftpb.Snapshot.
-Status read_snapshot(std::string_view file, V2Store& out) {
+Status read_snapshot(std::string_view file, MangledNodes& mangled, V2Store& out) {
   const Message outer(file);
   if (!outer.whole || outer.bytes(2).empty() || crc32c(outer.bytes(2)) != outer.number(1))
     return data_loss("a snapshot whose checksum is wrong");
@@ -150,7 +189,7 @@ Status read_snapshot(std::string_view file, V2Store& out) {
   if (!snapshot.whole || !about.whole) return data_loss("a snapshot that cannot be read");
   out.entry_index = about.number(2);
   out.entry_term = about.number(3);
-  return snapshot.bytes(1).empty() ? Status() : read_store(snapshot.bytes(1), out);
+  return snapshot.bytes(1).empty() ? Status() : read_store(snapshot.bytes(1), mangled, out);
 }
 
 }  // namespace
@@ -166,15 +205,19 @@ bool is_snap_file(io::Disk& disk, const std::string& path) {
   return file.is_ok() && (*file)->read_at(0, first).is_ok() && first[0] == kFirstByte;
 }
 
-Result<V2Store> read_snap_file(io::Disk& disk, const std::string& path) {
-  ASSIGN_OR_RETURN(const std::unique_ptr<io::File> file, disk.open(path, io::OpenMode::kRead));
+Result<V2Store> read_snap_file(const io::World& world, const std::string& path) {
+  ASSIGN_OR_RETURN(const std::unique_ptr<io::File> file, world.disk->open(path, io::OpenMode::kRead));
   ASSIGN_OR_RETURN(const uint64_t size, file->size());
   if (size > kSnapBytesMax) return data_loss(path + ": larger than any snapshot of etcd's v2 store");
   std::string bytes(size, '\0');
   ASSIGN_OR_RETURN(const size_t got, file->read_at(0, bytes));
   V2Store out;
-  const Status read = got == size ? read_snapshot(bytes, out) : data_loss("it ends too early");
+  MangledNodes mangled;
+  const Status read = got == size ? read_snapshot(bytes, mangled, out) : data_loss("it ends too early");
   if (!read.is_ok()) return data_loss(path + ": " + std::string(read.message()));
+  for (const std::string& twice : mangled.twice())
+    world.log->warn("v2 paths differ only in bytes that are no UTF-8: the last one is kept, as at a start of etcd",
+                    {{"path", std::string_view(twice).substr(v2::kKeysRoot.size())}, {"file", path}});
   return out;
 }
 

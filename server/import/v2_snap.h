@@ -16,6 +16,10 @@ namespace fairlead::import {
 
 constexpr std::string_view kSnapSuffix = ".snap";
 
+// etcd's JSON has U+FFFD for each byte that is no UTF-8, in answers and in .snap files.
+constexpr std::string_view kReplacement = "\xEF\xBF\xBD";
+inline bool has_replacement(std::string_view text) { return text.find(kReplacement) != std::string_view::npos; }
+
 // etcd's v2 store at one entry of its log.
 struct V2Store {
   uint64_t entry_index = 0;
@@ -32,6 +36,7 @@ struct V2Store {
 
 // People also give this suffix to snapshots of the v3 API, so the content is asked too.
 bool is_snap_file(io::Disk& disk, const std::string& path);
-Result<V2Store> read_snap_file(io::Disk& disk, const std::string& path);
+// Of paths that became one in the file the last counts, as in etcd. A warning names the path.
+Result<V2Store> read_snap_file(const io::World& world, const std::string& path);
 
 }  // namespace fairlead::import
