@@ -218,6 +218,8 @@ void add_v2(telemetry::Page& page, const node::Node& node) {
                s.watchers_dropped);
   page.counter("fairlead_v2_writes_refused_total", "v2 writes refused for their size, quota, NOSPACE or feature level.",
                s.writes_refused);
+  page.counter("fairlead_v2_auth_refused_total", "v2 requests refused because a queue of authentication was full.",
+               s.auth_refused);
 }
 
 void add_watch_sends(telemetry::Page& page, const node::WatchSendStats& s) {

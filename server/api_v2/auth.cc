@@ -39,18 +39,6 @@ Auth::Auth(const io::World& world, node::Node& node, int bcrypt_cost)
 
 // ---- checks
 
-void Auth::check_key(const net::HttpRequest& request, std::string key, bool recursive, std::function<void(bool)> done) {
-  KeyAccess access{std::move(key), request.method != "GET" && request.method != "HEAD", recursive};
-  guard_.check(
-      Credentials::of(request),
-      [this, access = std::move(access)](const User* user) { return may_access(node_.state().v2(), user, access); },
-      [this, done = std::move(done)](const Result<std::string>& user) {
-        if (!user.is_ok() && user.code() != Code::kUnauthenticated)
-          log_.warn("refused a v2 request without checking its password", {{"error", user.status().message()}});
-        done(user.is_ok());
-      });
-}
-
 void Auth::require_key(const net::HttpRequest& request, std::string key, bool recursive, Reply reply,
                        std::function<void()> admitted) {
   KeyAccess access{std::move(key), request.method != "GET" && request.method != "HEAD", recursive};
@@ -58,6 +46,7 @@ void Auth::require_key(const net::HttpRequest& request, std::string key, bool re
       Credentials::of(request),
       [this, access = std::move(access)](const User* user) { return may_access(node_.state().v2(), user, access); },
       [this, reply = std::move(reply), admitted = std::move(admitted)](const Result<std::string>& user) {
+        if (user.code() == Code::kResourceExhausted) ++node_.v2().stats().auth_refused;
         user.is_ok() ? admitted() : reply->send(with_cluster_id(key_refusal(user.status()), node_.cluster_id()));
       });
 }
@@ -172,6 +161,7 @@ net::HttpResponse Auth::failure(const Status& status) const {
     case Code::kAlreadyExists:
       return message_error(409, status.message());
     case Code::kResourceExhausted:
+      ++node_.v2().stats().auth_refused;
       return message_error(429, status.message());
     case Code::kOutOfRange:
       return message_error(500, status.message());

@@ -26,9 +26,8 @@ class Auth {
   void serve(const net::HttpRequest& request, Reply reply);
 
   bool enabled() const { return auth_enabled(node_.state().v2()); }
-  // GET and HEAD read, all other methods write. `done` may run inside the call.
-  void check_key(const net::HttpRequest& request, std::string key, bool recursive, std::function<void(bool)> done);
   // Runs `admitted` if the key is permitted. Otherwise it answers the request: 401, or 503 while bcrypt's queue is full.
+  // GET and HEAD read, all other methods write. `admitted` may run inside the call.
   void require_key(const net::HttpRequest& request, std::string key, bool recursive, Reply reply,
                    std::function<void()> admitted);
   // Runs `admitted` for a user with the role root, or while authentication is off. Otherwise it answers the request.

@@ -121,6 +121,7 @@ TEST_F(V2Auth, AFullQueueOfBcryptIsNoWrongPassword) {
   });
   EXPECT_EQ(count_of(401, answers), kRoom);
   EXPECT_EQ(answers.back()->status, 503);
+  cluster_.in_turn(0, [](node::Node& node) { EXPECT_EQ(node.v2().stats().auth_refused, 1U); });
   EXPECT_EQ(check_at_once(1), 1U);
 }
 

@@ -17,10 +17,8 @@ void Keys::serve(const net::HttpRequest& request, Reply reply) {
   std::string key = parsed.path.substr(v2::kKeysRoot.size());
   if (request.path.ends_with('/')) key += '/';
   const bool recursive = parsed.recursive;
-  auth_.check_key(request, std::move(key), recursive, [this, parsed = std::move(parsed), reply](bool permitted) {
-    if (permitted) return execute(parsed, reply);
-    reply->send(failure({v2::ErrorCode::kUnauthorized, "Insufficient credentials"}, 0));
-  });
+  auth_.require_key(request, std::move(key), recursive, reply,
+                    [this, parsed = std::move(parsed), reply] { execute(parsed, reply); });
 }
 
 void Keys::execute(KeyRequest request, Reply reply) {

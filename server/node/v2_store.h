@@ -27,6 +27,7 @@ struct V2Stats {
   uint64_t watchers = 0;
   uint64_t watchers_dropped = 0;  // streams that were not read, or whose history was cleared
   uint64_t writes_refused = 0;    // by quota, alarm, size or feature level
+  uint64_t auth_refused = 0;      // a queue of v2 authentication was full
 };
 
 class V2Listener {
