@@ -1,6 +1,7 @@
 #include "server/mvcc/side.h"
 
 #include <algorithm>
+#include <bit>
 
 #include "base/check.h"
 #include "base/codec.h"
@@ -14,6 +15,9 @@ constexpr size_t kRetiredMin = 64;  // fewer are not worth a pass over the list
 // the checkpoint, and malloc blocks the event loop for milliseconds while it sorts those.
 constexpr size_t kBlockBytes = 2048;
 constexpr size_t kSpareBytes = 32;  // of a payload's capacity; quotas count only its size
+constexpr size_t kFramingBytesMax = 48;  // of a record, beside its id and payload
+constexpr size_t kRecentSlotsMax = 1 << 18;
+constexpr size_t kRecentSlotsPerEntry = 8;
 
 struct Found {
   size_t offset = 0;
@@ -34,6 +38,10 @@ Found find_in_block(std::string_view block, SidePosition position) {
   return {block.size(), 0, {}};
 }
 
+void shrink_below(std::string& block, size_t bytes) {
+  if (block.size() < bytes) block.shrink_to_fit();
+}
+
 auto block_of(std::deque<FrozenTail::Side>& blocks, SidePosition position) {
   return std::partition_point(blocks.begin(), blocks.end(), [&](const auto& b) { return b.position < position; });
 }
@@ -43,24 +51,61 @@ auto block_of(std::deque<FrozenTail::Side>& blocks, SidePosition position) {
 void SideTable::set(SideKind kind, std::string_view id, std::string_view payload, SidePosition position) {
   CHECK(!frozen_to_ || *frozen_to_ < position, "a side record lies behind the last checkpoint");
   if (kind == queued_kind_) set_queued();
-  auto [it, fresh] = entries_.try_emplace({kind, std::string(id)});
-  if (!fresh) retire(it->second.position);
-  it->second.payload.assign(payload);
-  if (it->second.payload.capacity() > 2 * payload.size() + kSpareBytes) it->second.payload.shrink_to_fit();
-  it->second.position = position;
-  std::string record;
-  append_side_record(record, {position, 0, kind, id, payload});
-  changed_bytes_ += record.size();
-  const bool last = changed_.empty() || changed_.back().position < position;  // nearly always
-  if (last && (changed_.empty() || changed_.back().records.size() + record.size() > kBlockBytes)) {
-    if (!changed_.empty()) changed_.back().records.shrink_to_fit();
-    changed_.push_back({position, std::move(record)});
+  Entries::value_type* known = recent(kind, id);
+  bool fresh = false;
+  if (known == nullptr) {
+    const auto [it, inserted] = entries_.try_emplace({kind, std::string(id)});
+    known = &*it;
+    fresh = inserted;
+    if (kind == SideKind::kV2Node) recent_slot(id) = known;
+  }
+  Entry& entry = known->second;
+  if (!fresh) retire(entry.position);
+  entry.payload.assign(payload);
+  if (entry.payload.capacity() > 2 * payload.size() + kSpareBytes) entry.payload.shrink_to_fit();
+  entry.position = position;
+  add_change({position, 0, kind, id, payload});
+}
+
+void SideTable::add_change(const SideRecord& record) {
+  if (!changed_.empty() && !(changed_.back().position < record.position)) {  // rare
+    std::string encoded;
+    append_side_record(encoded, record);
+    changed_bytes_ += encoded.size();
+    FrozenTail::Side& block = *block_of(changed_, record.position);
+    retired_ -= block.records.empty();
+    block.records.insert(find_in_block(block.records, record.position).offset, encoded);
     return;
   }
-  FrozenTail::Side& block = last ? changed_.back() : *block_of(changed_, position);
-  retired_ -= block.records.empty();
-  block.records.insert(last ? block.records.size() : find_in_block(block.records, position).offset, record);
-  block.position = std::max(block.position, position);
+  const size_t bytes_max = record.id.size() + record.payload.size() + kFramingBytesMax;
+  if (!changed_.empty() && changed_.back().records.size() + bytes_max <= kBlockBytes) {
+    retired_ -= changed_.back().records.empty();
+  } else {
+    if (!changed_.empty()) shrink_below(changed_.back().records, kBlockBytes * 3 / 4);
+    changed_.emplace_back();
+  }
+  FrozenTail::Side& block = changed_.back();
+  block.records.reserve(std::max(kBlockBytes, bytes_max));
+  const size_t before = block.records.size();
+  append_side_record(block.records, record);
+  changed_bytes_ += block.records.size() - before;
+  block.position = record.position;
+}
+
+SideTable::Entries::value_type* SideTable::recent(SideKind kind, std::string_view id) const {
+  if (kind != SideKind::kV2Node || !recent_) return nullptr;
+  Entries::value_type* known = recent_[crc32c(id) & (recent_slots_ - 1)];
+  return known != nullptr && known->first.second == id ? known : nullptr;
+}
+
+// More slots start empty.
+SideTable::Entries::value_type*& SideTable::recent_slot(std::string_view id) {
+  const size_t wanted = std::min(kRecentSlotsPerEntry * entries_.size(), kRecentSlotsMax);
+  if (!recent_ || recent_slots_ < wanted) {
+    recent_slots_ = std::bit_ceil(wanted);
+    recent_ = std::make_unique<Entries::value_type*[]>(recent_slots_);
+  }
+  return recent_[crc32c(id) & (recent_slots_ - 1)];
 }
 
 void SideTable::enqueue(SideKind kind, std::string id, std::string payload, SidePosition position) {
@@ -97,6 +142,7 @@ bool SideTable::erase(SideKind kind, std::string_view id) {
   auto it = entries_.find(std::pair{kind, id});
   if (it == entries_.end()) return false;
   retire(it->second.position);
+  if (recent(kind, id) != nullptr) recent_slot(id) = nullptr;
   entries_.erase(it);
   return true;
 }
@@ -111,7 +157,7 @@ void SideTable::retire(SidePosition position) {
   CHECK(found.size > 0 && found.position == position, "a side record is frozen or among the changes");
   changed_bytes_ -= found.size;
   block->records.erase(found.offset, found.size);
-  if (block->records.size() < block->records.capacity() / 4) block->records.shrink_to_fit();
+  shrink_below(block->records, block->records.capacity() / 4);
   if (!block->records.empty()) return;
   ++retired_;
   if (retired_ < kRetiredMin || retired_ * 2 < changed_.size()) return;
@@ -120,6 +166,7 @@ void SideTable::retire(SidePosition position) {
 }
 
 const std::string* SideTable::find(SideKind kind, std::string_view id) const {
+  if (const Entries::value_type* known = recent(kind, id)) return &known->second.payload;
   auto it = entries_.find(std::pair{kind, id});
   if (it != entries_.end()) return &it->second.payload;
   const auto queued = queued_from(kind, id);

@@ -9,6 +9,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -58,7 +59,17 @@ class SideTable {
       return std::string_view(a.second) < std::string_view(b.second);
     }
   };
-  std::map<Key, Entry, Less> entries_;
+  using Entries = std::map<Key, Entry, Less>;
+  Entries entries_;
+
+  // Each v2 write looks up its node, and a descent through entries_ misses the CPU's cache at most levels. So the nodes
+  // that were set last are also found by a hash of their id. Of two ids with one slot, the later has it.
+  Entries::value_type* recent(SideKind kind, std::string_view id) const;
+  Entries::value_type*& recent_slot(std::string_view id);
+  std::unique_ptr<Entries::value_type*[]> recent_;
+  size_t recent_slots_ = 0;  // a power of two, at most kRecentSlotsMax
+
+  void add_change(const SideRecord& record);
   // The record at this place counts no more.
   void retire(SidePosition position);
   void set_queued();

@@ -124,6 +124,28 @@ TEST(SideTable, ChangesShareBlocksAndSurvivorsKeepNoWholeOne) {
   EXPECT_EQ(disk.loaded().hash(), table.hash());
 }
 
+// Enough ids to share slots, and to outgrow them several times.
+TEST(SideTable, V2NodesAreFoundAsTheyWereLastSetOrErased) {
+  constexpr SideKind kKind = SideKind::kV2Node;
+  SideTable table;
+  std::map<std::string, std::string> model;
+  std::mt19937_64 random(7);
+  for (uint64_t n = 1; n < 30'000; ++n) {
+    const std::string id = "/1/" + std::to_string(random() % 2000);
+    const std::string* found = table.find(kKind, id);
+    ASSERT_EQ(found != nullptr ? *found : "", model.contains(id) ? model[id] : "") << n;
+    ASSERT_EQ(table.find(SideKind::kLease, id), nullptr);
+    if (random() % 3 == 0)
+      ASSERT_EQ(table.erase(kKind, id), model.erase(id) == 1);
+    else
+      table.set(kKind, id, model[id] = std::to_string(n), {n, 0});
+    if (n % 7000 == 0) table = SideTable(std::move(table));
+  }
+  Disk disk;
+  disk.take(freeze(table));
+  EXPECT_EQ(disk.size(), model.size());
+}
+
 TEST(SideTable, AQueueIsSeenAndWrittenAsIfItHadBeenSet) {
   constexpr SideKind kKind = SideKind::kV2Event;
   auto id_of = [](uint64_t n) { return std::to_string(1'000'000 + n); };
