@@ -9,7 +9,7 @@ namespace fairlead::server {
 namespace {
 
 // glibc's sizes: 24, 40, 56, ... bytes.
-constexpr size_t kClasses = 16;
+constexpr size_t kClasses = 32;
 constexpr size_t class_bytes(size_t size_class) { return 16 * size_class + 24; }
 
 struct Block {
@@ -29,6 +29,7 @@ void* allocate(size_t bytes) {
     FreeList& list = free_lists[class_for(bytes)];
     if (Block* block = list.first) {
       list.first = block->next;
+      __builtin_prefetch(list.first);  // it was freed an iteration ago
       ++list.room;
       return block;
     }

@@ -4,7 +4,7 @@
 // of each size at hand; it merges the others whenever a large block is allocated, and splits them again. So operator
 // new and delete are replaced here, and keep more of them for the loop's thread. Builds with sanitizers keep none.
 //
-// Bounds: kCachedBlocksMax of each size up to 264 bytes, 2.3 MiB in all.
+// Bounds: kCachedBlocksMax of each size up to 520 bytes, 8.5 MiB in all.
 #pragma once
 
 #include <cstddef>

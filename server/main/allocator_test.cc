@@ -18,8 +18,8 @@ void churn(size_t blocks, size_t bytes) {
 
 TEST(Allocator, ABlockServesOnlySizesThatItHolds) {
   tune_allocator();
-  for (size_t freed = 0; freed < 300; ++freed) {
-    for (size_t wanted = 0; wanted < 300; ++wanted) {
+  for (size_t freed = 0; freed < 560; ++freed) {
+    for (size_t wanted = 0; wanted < 560; ++wanted) {
       void* earlier = ::operator new(freed);
       wanted % 2 == 0 ? ::operator delete(earlier, freed) : ::operator delete(earlier);
       void* block = ::operator new(wanted);
