@@ -100,9 +100,11 @@ Status grow_segment(LogSegment& segment, uint64_t bytes) {
     if (reserved.code() == Code::kResourceExhausted) RETURN_IF_ERROR(segment.writer->truncate(segment.size_bytes));
     return reserved;
   }
-  const std::string zeroes(std::min<uint64_t>(kFillBytes, bytes - segment.size_bytes), '\0');
+  // Aligned, so that they bypass the page cache: nobody will read them from there.
+  io::AlignedBuffer buffer(std::min<uint64_t>(kFillBytes, bytes - segment.size_bytes));
+  const std::string_view zeroes(buffer.data(), buffer.size());
   for (uint64_t at = segment.size_bytes; at < bytes; at += zeroes.size())
-    RETURN_IF_ERROR(segment.writer->write_at(at, std::string_view(zeroes).substr(0, bytes - at)));
+    RETURN_IF_ERROR(segment.writer->write_at(at, zeroes.substr(0, bytes - at)));
   RETURN_IF_ERROR(segment.writer->sync());
   segment.size_bytes = bytes;
   return {};

@@ -58,8 +58,12 @@ Result<size_t> pread_all(int fd, const std::string& path, uint64_t offset, char*
   return done;
 }
 
-// A log file has two descriptors where direct access works: the direct one for durable writes and for reads (what the
-// disk holds, not what a cache remembers), the buffered one for everything whose place and size need not be aligned.
+bool is_aligned(uint64_t offset, std::string_view data) {
+  return (offset | data.size() | reinterpret_cast<uintptr_t>(data.data())) % kDiskBlockBytes == 0;
+}
+
+// A log file has two descriptors where direct access works: the direct one for aligned writes and for reads (what the
+// disk holds, not what a cache remembers), the buffered one for everything whose place and size are not aligned.
 class RealFile final : public File {
  public:
   RealFile(std::string path, Descriptor fd, Descriptor direct, LogWriter* writer, bool syncs)
@@ -73,7 +77,9 @@ class RealFile final : public File {
   Status write_at(uint64_t offset, std::string_view data) override {
     size_t done = 0;
     while (done < data.size()) {
-      ssize_t n = pwrite(fd_.get(), data.data() + done, data.size() - done, static_cast<off_t>(offset + done));
+      const std::string_view rest = data.substr(done);
+      const int fd = direct_ && is_aligned(offset + done, rest) ? direct_.get() : fd_.get();
+      ssize_t n = pwrite(fd, rest.data(), rest.size(), static_cast<off_t>(offset + done));
       if (n < 0 && errno == EINTR) continue;
       if (n <= 0) return io_error("write of " + at(path_, offset + done), n < 0 ? errno : EIO);
       done += static_cast<size_t>(n);

@@ -65,6 +65,22 @@ TEST_P(RealDiskTest, DurableWritesCompleteInOrderAndReadBack) {
   }
 }
 
+// They take different descriptors where the file system has direct access.
+TEST_P(RealDiskTest, AlignedAndUnalignedWritesOverwriteEachOther) {
+  auto file = disk_->open(path("log"), OpenMode::kLog);
+  ASSERT_TRUE(file.is_ok());
+  AlignedBuffer zeroes(2 * kDiskBlockBytes);
+  std::string expected(3 * kDiskBlockBytes, 'a');
+  ASSERT_TRUE((*file)->write_at(1, std::string_view(expected).substr(1)).is_ok());
+  ASSERT_TRUE((*file)->write_at(0, {zeroes.data(), zeroes.size()}).is_ok());
+  ASSERT_TRUE((*file)->write_at(5, "odd").is_ok());
+  ASSERT_TRUE((*file)->sync().is_ok());
+  expected.replace(0, zeroes.size(), zeroes.size(), '\0').replace(5, 3, "odd");
+  std::string back(expected.size(), 'x');
+  ASSERT_EQ(*(*file)->read_at(0, back), back.size());
+  EXPECT_EQ(back, expected);
+}
+
 TEST_P(RealDiskTest, AFailedDurableWriteIsReported) {
   auto file = disk_->open(path("log"), OpenMode::kLog);
   ASSERT_TRUE(file.is_ok());
