@@ -143,8 +143,13 @@ void Node::housekeeping() {
   if (more || replica_->raft->has_ready()) replica_->schedule_iteration();
 }
 
+// A leader without peers sends no heartbeats. It skips every other tick, because wakeups are most of its CPU when idle.
 void Node::schedule_tick() {
-  replica_->after(replica_->last_tick + config().heartbeat_interval - replica_->now(), [this] { tick(); });
+  const io::Nanos skipped = is_leader() && members().size() == 1 ? config().heartbeat_interval : 0;
+  replica_->after(replica_->last_tick + skipped + config().heartbeat_interval - replica_->now(), [this, skipped] {
+    replica_->last_tick += skipped;
+    tick();
+  });
 }
 
 void Node::tick() {

@@ -240,6 +240,20 @@ void keep_alive(TestCluster& cluster, size_t member, int64_t id, KeepAlive& answ
   });
 }
 
+TEST(NodeTick, AnIdleLeaderWithoutPeersWakesLessOftenThanEachHeartbeat) {
+  TestCluster cluster(1);
+  cluster.form();
+  cluster.run_for(2 * io::kSecond);
+  size_t turns = 0;
+  io::Loop& loop = *cluster.io(0).loop;
+  const uint64_t hook = loop.add_turn_hook([&turns] { ++turns; });
+  cluster.run_for(100 * cluster.node(0).config().heartbeat_interval);
+  loop.remove_turn_hook(hook);
+  EXPECT_GE(turns, 50U);
+  EXPECT_LE(turns, 80U);
+  EXPECT_EQ(cluster.node(0).stats().heartbeats_late, 0U);
+}
+
 // More keys than a call between members carries: any member lists them all.
 TEST(NodeLease, AFollowerListsAllKeysOfALease) {
   constexpr size_t kKeys = 3000, kKeyBytes = 200;
