@@ -123,11 +123,15 @@ void add_both(Command& root) {
   add_backup_verbs(*root.child("snapshot"));
 }
 
+constexpr char kAbout[] = "The command-line client: reads and writes keys, and looks after a cluster.";
+
 // Those of the v3 tree, unless the line or ETCDCTL_API=2 asks for the others.
 int execute_either(Command& root, const std::vector<std::string>& args) {
   Command classic(root.name(), "The command-line client for the v2 API.");
   v2::add_verbs(classic);
   add_completion_verb(classic);
+  if (!speaks_as_etcd)
+    root.describe(std::string(kAbout) + "\nFor the verbs of the v2 API: " + root.name() + " v2 --help");
   return v2::execute(classic, root, args);
 }
 
@@ -139,7 +143,7 @@ int main(int argc, char** argv) {
   std::string name = argv[0];
   name = name.substr(name.rfind('/') + 1);
   fairlead::ctl::speaks_as_etcd = name == "etcdctl" || name == "etcdutl";
-  fairlead::ctl::Command root(name, "The command-line client: reads and writes keys, and looks after a cluster.");
+  fairlead::ctl::Command root(name, fairlead::ctl::kAbout);
   if (name == "etcdutl")
     fairlead::ctl::add_etcdutl(root);
   else if (name == "etcdctl")

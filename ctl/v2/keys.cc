@@ -135,7 +135,7 @@ void remove_key(Context& c, bool dir) {
 class Watcher {
  public:
   Watcher(const Context& c, Cluster& cluster, const std::string& key)
-      : cluster_(cluster), request_(key_request("GET", key)) {
+      : cluster_(cluster), request_(key_request("GET", key)), from_now_(c.number("after-index") == 0) {
     const auto after_index = static_cast<uint64_t>(c.number("after-index"));
     request_.query = {{"recursive", c.text("recursive")},
                       {"wait", "true"},
@@ -147,6 +147,7 @@ class Watcher {
     Reply reply = cluster_.send(request_);
     while (ended_without_event(reply)) reply = resume(reply.index);
     Answer answer = answer_of(reply);
+    from_now_ = false;
     request_.query["waitIndex"] = std::to_string(answer.node().modified_index + 1);
     return answer;
   }
@@ -155,8 +156,8 @@ class Watcher {
   // A wait "from now" goes on from where it began, or it would miss what happened between the two requests.
   Reply resume(uint64_t began_at) {
     usleep(kWatchPauseMicros);
-    if (request_.query["waitIndex"] != "0" || began_at == 0) return cluster_.send(request_);
-    request_.query["waitIndex"] = std::to_string(began_at + 1);
+    if (!from_now_) return cluster_.send(request_);
+    if (request_.query["waitIndex"] == "0" && began_at != 0) request_.query["waitIndex"] = std::to_string(began_at + 1);
     Reply reply = cluster_.send(request_);
     if (!parse_key_error(reply.body).value_or("").starts_with(kIndexCleared)) return reply;
     fprintf(stderr, "The watch was interrupted, and goes on from now. It may have missed a change.\n");
@@ -166,6 +167,7 @@ class Watcher {
 
   Cluster& cluster_;
   Request request_;
+  bool from_now_;  // neither the user nor an event has named an index
 };
 
 void watch(Context& c) {

@@ -114,6 +114,7 @@ int execute(Command& v2, Command& v3, Words words) {
               verb.c_str(), v3.name().c_str(), verb.c_str());
     else if (speaks_as_etcd)
       fprintf(stderr, "ETCDCTL_API=2 is ignored: \"%s\" is a verb of the v3 API.\n", verb.c_str());
+    if (in_v2 || speaks_as_etcd) unsetenv(kVariable);  // one warning is enough
   }
   const int code = v3.execute(words);
   if (code != 0 && in_v2 && !in_v3)
