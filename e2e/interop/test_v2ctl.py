@@ -171,11 +171,12 @@ def test_watches():
                 assert (p.wait(WAIT), p.stdout.read()) == (0, b""), p.args
 
 
-def test_a_watch_misses_nothing_when_its_member_stops():
-    def waiting(url):
-        with urllib.request.urlopen(url + "/v2/stats/store", timeout=WAIT) as reply:
-            return json.load(reply)["watchers"]
+def waiting(url):
+    with urllib.request.urlopen(url + "/v2/stats/store", timeout=WAIT) as reply:
+        return json.load(reply)["watchers"]
 
+
+def test_a_watch_misses_nothing_when_its_member_stops():
     def check(writes, wanted):
         with cluster(3) as c:
             wait_for(lambda: v2(OURS, c.clients[0], "set /k before").returncode == 0, what="v2 writes")
@@ -197,6 +198,29 @@ def test_a_watch_misses_nothing_when_its_member_stops():
 
     check(1, b"missed\n")
     check(1001, b"later\n")  # more than the history holds
+
+
+def test_a_quiet_watch_outlives_two_members_and_the_history():
+    with cluster(5) as c:
+        wait_for(lambda: v2(OURS, c.clients[0], "set /k before").returncode == 0, what="v2 writes")
+        running = dict(zip(c.clients, c.processes))
+
+        def stop_its_member():
+            process = running.pop(next(filter(waiting, running)))
+            process.terminate()
+            process.wait()
+            wait_for(lambda: watch.poll() is not None or any(map(waiting, running)), what="the next wait")
+
+        with background([OURS, "--endpoints", c.endpoints(), *PATIENT, "watch", "/k"], V2) as watch:
+            wait_for(lambda: any(map(waiting, running)), what="the wait")
+            stop_its_member()
+            url = next(iter(running))
+            wait_for(lambda: v2(OURS, url, "set /other x").returncode == 0, what="a write")
+            for _ in range(1100):
+                urllib.request.urlopen(urllib.request.Request(url + "/v2/keys/other", method="PUT"), timeout=WAIT).close()
+            stop_its_member()
+            wait_for(lambda: v2(OURS, next(iter(running)), "set /k later").returncode == 0, what="a write")
+            assert watch.stdout.read() == b"later\n"
 
 
 @contextlib.contextmanager
