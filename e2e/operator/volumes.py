@@ -23,6 +23,8 @@ def storage() -> None:
             for name in cluster.claims():  # what the driver of such a class would do
                 cluster.namespace("patch", "pvc", name, "--subresource=status", "--type=merge",
                                   "-p", '{"status": {"capacity": {"storage": "3Gi"}}}')
+            # While volumes grow the cluster is healthy, with the quota of before.
+            cluster.wait_until("the new size to be accepted", lambda: cluster.condition("SpecAccepted")["status"] == "True")
             tell(f"3 GiB, in place: healthy after {cluster.healthy(3):.0f} s; writes paused {traffic.gap()}")
             assert cluster.claims().keys() == before, "a volume that can grow is not replaced"
         finally:
