@@ -30,6 +30,13 @@ Node trusted_node(std::string_view path, std::string_view payload) {
 
 Node directory_at(std::string_view path, uint64_t index) { return {path, {}, true, 0, index, index}; }
 
+// Tree::find() for commands: faster, and the node's path is the argument, which outlives the node's record.
+std::optional<Node> node_at(const mvcc::SideTable& records, std::string_view path) {
+  if (is_root(path)) return directory_at(path, 0);
+  const std::string* payload = records.find(kKind, path);
+  return payload == nullptr ? std::nullopt : std::optional(trusted_node(path, *payload));
+}
+
 int64_t expiration_of(const Command& command) {
   if (!command.ttl_ns) return 0;
   return static_cast<int64_t>(static_cast<uint64_t>(command.time) + static_cast<uint64_t>(*command.ttl_ns));
@@ -87,16 +94,20 @@ Status Tree::load(mvcc::Keyspace& keyspace) {
 }
 
 std::optional<Node> Tree::find(std::string_view path) const {
-  if (is_root(path)) return directory_at(path, 0);
-  const std::string* payload = keyspace_->side().find(kKind, path);
-  return payload == nullptr ? std::nullopt : std::optional(trusted_node(path, *payload));
+  if (is_root(path)) return directory_at(path == kKeysRoot ? kKeysRoot : kAuthRoot, 0);
+  std::optional<Node> node;
+  keyspace_->side().scan(kKind, path, [&](std::string_view id, std::string_view payload) {
+    if (id == path) node = trusted_node(id, payload);
+    return false;
+  });
+  return node;
 }
 
 Node Tree::deepest_ancestor(std::string_view path) const {
   for (;;) {
     path = parent_of(path);
     CHECK(!path.empty(), "a v2 path lies below a root");
-    if (const std::optional<Node> node = find(path)) return *node;
+    if (const std::optional<Node> node = node_at(keyspace_->side(), path)) return *node;
   }
 }
 
@@ -145,7 +156,7 @@ void Tree::apply(const Command& command, Index entry, Outcome& out) {
     case Method::kPost: {
       out.action = Action::kCreate;
       const std::string path = in_order_path(command.path, index() + 1);
-      out.error = create(command, path, find(path), out);
+      out.error = create(command, path, node_at(keyspace_->side(), path), out);
       break;
     }
     case Method::kDelete:
@@ -170,12 +181,13 @@ Error Tree::put(const Command& command, Outcome& out) {
   else
     out.action = command.prev_exist ? Action::kUpdate : Action::kSet;
   if (is_root(command.path)) return root_read_only();
-  if (out.action == Action::kCreate) return create(command, command.path, find(command.path), out);
+  if (out.action == Action::kCreate)
+    return create(command, command.path, node_at(keyspace_->side(), command.path), out);
   return out.action == Action::kSet ? set(command, out) : update(command, out);
 }
 
 Error Tree::set(const Command& command, Outcome& out) {
-  const std::optional<Node> old = find(command.path);
+  const std::optional<Node> old = node_at(keyspace_->side(), command.path);
   if (command.refresh && !old) return why_missing(command.path);
   return create(command, command.path, old, out);
 }
@@ -208,7 +220,7 @@ Error Tree::create(const Command& command, std::string_view path, const std::opt
 
 // An update or a compare-and-swap.
 Error Tree::update(const Command& command, Outcome& out) {
-  const std::optional<Node> old = find(command.path);
+  const std::optional<Node> old = node_at(keyspace_->side(), command.path);
   if (!old) return why_missing(command.path);
   if (out.action == Action::kCompareAndSwap) {
     if (Error error = compare(command, *old)) return error;
@@ -228,7 +240,7 @@ Error Tree::update(const Command& command, Outcome& out) {
 
 Error Tree::remove(const Command& command, Outcome& out) {
   if (out.action == Action::kDelete && is_root(command.path)) return root_read_only();
-  const std::optional<Node> old = find(command.path);
+  const std::optional<Node> old = node_at(keyspace_->side(), command.path);
   if (!old) return why_missing(command.path);
   if (out.action == Action::kCompareAndDelete) {
     if (Error error = compare(command, *old)) return error;
@@ -244,7 +256,7 @@ void Tree::expire(const Command& command, Outcome& out) {
   while (!expirations_.empty() && expirations_.begin()->first <= command.time &&
          out.changes.size() < kExpiriesPerCommandMax) {
     const std::string path = expirations_.begin()->second;
-    const std::optional<Node> node = find(path);
+    const std::optional<Node> node = node_at(keyspace_->side(), path);
     CHECK(node, "an expiration belongs to a node");
     remove_subtree(command, *node, out);
   }

@@ -60,6 +60,16 @@ class V2Tree : public ::testing::Test {
   uint64_t entries_ = 0;
 };
 
+TEST_F(V2Tree, ANodeOutlivesThePathThatFoundIt) {
+  put("/1/a");
+  for (const char* name : {"/1/a", "/1", "/2"}) {
+    std::string path = name;
+    const std::optional<Node> node = tree_.find(path);
+    path[1] = 'x';
+    EXPECT_EQ(node.value().path, name);
+  }
+}
+
 TEST_F(V2Tree, ASetMakesItsDirectoriesAndTellsWhatItReplaced) {
   EXPECT_EQ(put("/1/a/b/c", "one"), "set");
   EXPECT_FALSE(out_.changes[0].event().previous);
