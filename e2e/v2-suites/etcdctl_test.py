@@ -133,6 +133,8 @@ class Keys(Commands):
         index = self.index_of("set /forever/a one")
         self.says("set /forever/a two", "two")
         watch = self.start_ctl("watch", "--forever", "--recursive", "--after-index", str(index), "/forever")
+        # Only a waiting watcher passes over hidden keys. The history has them.
+        wait_for("the watcher", lambda: get(self.members[0].url + "/v2/stats/store")["watchers"] == 1)
         self.says("set /forever/_hidden three", "three")
         self.says("mk /forever/b/c four", "four")
         self.says("rm /forever/a", "PrevNode.Value: two")
