@@ -82,8 +82,10 @@ std::string Invariants::check_commits(const Raft& m) {
   // Walks down from the commit index to what is known already: amortised, each entry is compared once per member.
   for (Index i = m.commit(); i > Index() && i >= m.first_index(); i = i - 1) {
     Term term = *m.term_at(i);
-    auto [known, is_new] = committed_.try_emplace(i, term);
-    if (known->second != term) return at(m.id(), "committed another entry at " + str(i) + " than was committed before");
+    auto [known, is_new] = committed_.try_emplace(i, Committed{term, m.term()});
+    known->second.seen_in = std::min(known->second.seen_in, m.term());
+    if (known->second.term != term)
+      return at(m.id(), "committed another entry at " + str(i) + " than was committed before");
     if (!is_new && m.commit() - i >= 64) break;
   }
   return "";
@@ -96,9 +98,11 @@ std::string Invariants::check_leader(const Raft& leader) {
                                std::to_string(first->second.value) + " has led");
   }
   for (auto entry = committed_.rbegin(); entry != committed_.rend(); ++entry) {
-    auto [index, term] = *entry;
-    if (term > leader.term() || index < leader.first_index()) continue;  // committed by a later leader; compacted
-    if (leader.term_at(index) != term) return at(leader.id(), "leads without the committed entry " + str(index));
+    auto [index, committed] = *entry;
+    if (committed.seen_in > leader.term() || index < leader.first_index())
+      continue;  // committed by a later leader; compacted
+    if (leader.term_at(index) != committed.term)
+      return at(leader.id(), "leads without the committed entry " + str(index));
     if (!is_new && index + 64 < max_committed()) break;  // older ones were compared when it came to lead
   }
   return "";

@@ -57,7 +57,11 @@ class Invariants {
   std::map<MemberId, Durable> durable_;
   std::map<Term, MemberId> leaders_;
   std::map<std::pair<MemberId, Term>, MemberId> votes_;  // those that were told to others
-  std::map<Index, Term> committed_;
+  struct Committed {
+    Term term;     // of the entry
+    Term seen_in;  // the lowest of the members that knew it committed; a leader also commits entries of earlier terms
+  };
+  std::map<Index, Committed> committed_;
 };
 
 }  // namespace fairlead::raft
