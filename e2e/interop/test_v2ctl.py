@@ -203,7 +203,7 @@ def test_a_watch_misses_nothing_when_its_member_stops():
 def test_a_quiet_watch_outlives_two_members_and_the_history():
     with cluster(5) as c:
         wait_for(lambda: v2(OURS, c.clients[0], "set /k before").returncode == 0, what="v2 writes")
-        running = dict(zip(c.clients, c.processes))
+        running = dict(zip(c.clients, c.processes, strict=True))
 
         def stop_its_member():
             process = running.pop(next(filter(waiting, running)))
