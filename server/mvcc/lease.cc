@@ -53,14 +53,11 @@ void LeaseClock::checkpointed(int64_t id, int64_t remaining_ttl, int64_t now_ms)
   auto it = leases_.find(id);
   if (it == leases_.end()) return;
   it->second.checkpointed_ttl = remaining_ttl;
-  it->second.checkpointing_in = 0;
   schedule(id, it->second, expiries_.deadline_ms(it->second.expiry));  // for the next promote()
   plan_checkpoint(id, it->second, now_ms);
 }
 
-void LeaseClock::checkpoint_failed(int64_t id) {
-  if (auto it = leases_.find(id); it != leases_.end()) it->second.checkpointing_in = 0;
-}
+void LeaseClock::settle_checkpoints(uint64_t total) { checkpoints_settled_ = std::max(checkpoints_settled_, total); }
 
 void LeaseClock::clear() {
   leases_.clear();
@@ -79,6 +76,7 @@ void LeaseClock::promote(int64_t now_ms, int64_t extend_ms) {
 void LeaseClock::demote() {
   is_primary_ = false;
   ++epoch_;
+  settle_checkpoints(checkpoints_total_);  // the next promote() follows an entry of a later term
 }
 
 LeaseClock::Renewal LeaseClock::renew(int64_t id, int64_t now_ms) {
@@ -87,7 +85,7 @@ LeaseClock::Renewal LeaseClock::renew(int64_t id, int64_t now_ms) {
   if (it == leases_.end()) return {Renewal::State::kNotFound, 0};
   Lease& lease = it->second;
   if (revoking(lease)) return {Renewal::State::kRevoking, 0};
-  if ((lease.checkpointed_ttl > 0 || lease.checkpointing_in == epoch_) && !PLANTED(kLeaseRestKept))
+  if ((lease.checkpointed_ttl > 0 || lease.last_checkpoint > checkpoints_settled_) && !PLANTED(kLeaseRestKept))
     return {Renewal::State::kCheckpointed, 0};
   schedule(id, lease, now_ms + lease.ttl * 1000);
   plan_checkpoint(id, lease, now_ms);
@@ -99,6 +97,7 @@ std::vector<int64_t> LeaseClock::due(int64_t now_ms, size_t max) {
   while (is_primary_ && ids.size() < max && expiries_.first().ms <= now_ms) {
     int64_t id = ids.emplace_back(expiries_.first().id);
     Lease& lease = leases_.at(id);
+    lease.revoke_repeated = revoking(lease);
     lease.revoking_in = epoch_;
     schedule(id, lease, now_ms + kRevokeRetryMs);
   }
@@ -108,7 +107,7 @@ std::vector<int64_t> LeaseClock::due(int64_t now_ms, size_t max) {
 void LeaseClock::revoke_failed(int64_t id, int64_t now_ms) {
   auto it = leases_.find(id);
   if (it == leases_.end() || !revoking(it->second)) return;
-  it->second.revoking_in = 0;
+  if (!it->second.revoke_repeated) it->second.revoking_in = 0;
   schedule(id, it->second, now_ms);
 }
 
@@ -151,7 +150,7 @@ std::vector<std::pair<int64_t, int64_t>> LeaseClock::to_checkpoint(int64_t now_m
       ++skipped;
       continue;
     }
-    lease.checkpointing_in = epoch_;
+    lease.last_checkpoint = ++checkpoints_total_;
     out.emplace_back(id, left);
   }
   return out;

@@ -37,7 +37,7 @@ class LeaseClock {
   // Mirrors of the replicated state: call for every applied grant and revoke, and for every lease of a start.
   void granted(int64_t id, int64_t ttl, int64_t now_ms);
   void revoked(int64_t id);
-  // Remembered for the next promote(); 0: the full TTL again. Answers to_checkpoint().
+  // Remembered for the next promote(); 0: the full TTL again.
   void checkpointed(int64_t id, int64_t remaining_ttl, int64_t now_ms);
   void clear();
 
@@ -60,6 +60,7 @@ class LeaseClock {
   // Leases whose time is over, oldest expiry first, at most `max`; each is revoking from here on, and named again only
   // after revoke_failed() or kRevokeRetryMs.
   std::vector<int64_t> due(int64_t now_ms, size_t max = kRevokesDueMax);
+  // A lease that was named twice stays revoking: the other revoke may still be committed.
   void revoke_failed(int64_t id, int64_t now_ms);
   // When due() may have something, for a timer; -1: never.
   int64_t next_due_ms() const;
@@ -68,10 +69,11 @@ class LeaseClock {
   int64_t remaining_ttl(int64_t id, int64_t now_ms) const;
   std::vector<int64_t> by_expiry() const;  // ids, soonest first (ties: by id)
   // Leases with what is left of them, in whole seconds, rounded up: those that have run for the interval since their
-  // start, renewal or checkpoint, and had more than the interval then; at most `max`. Each is answered by
-  // checkpointed(), or by checkpoint_failed() where its entry was certainly not written.
+  // start, renewal or checkpoint, and had more than the interval then; at most `max`.
   std::vector<std::pair<int64_t, int64_t>> to_checkpoint(int64_t now_ms, size_t max);
-  void checkpoint_failed(int64_t id);
+  uint64_t checkpoints_total() const { return checkpoints_total_; }  // that to_checkpoint() has named
+  // An entry was applied that had been proposed behind the first `total` checkpoints: none of them is on its way.
+  void settle_checkpoints(uint64_t total);
   size_t size() const { return leases_.size(); }
   // The work done so far, in updates of the queues' nodes.
   uint64_t updates_total() const { return expiries_.updates_total() + checkpoints_.updates_total(); }
@@ -82,8 +84,9 @@ class LeaseClock {
     int64_t checkpointed_ttl = 0;  // 0: none
     Deadlines::Handle expiry = 0;  // while revoking: when to try again
     Deadlines::Handle checkpoint = 0;  // the next one
-    uint64_t checkpointing_in = 0;     // the epoch in which one is on its way
-    uint64_t revoking_in = 0;
+    uint64_t last_checkpoint = 0;      // checkpoints_total() with it
+    uint64_t revoking_in = 0;          // an epoch
+    bool revoke_repeated = false;
     int64_t full_ttl() const { return checkpointed_ttl > 0 && checkpointed_ttl < ttl ? checkpointed_ttl : ttl; }
   };
   void schedule(int64_t id, Lease& lease, int64_t expiry_ms);
@@ -94,6 +97,8 @@ class LeaseClock {
   bool is_primary_ = false;
   uint64_t epoch_ = 1;  // ends with each demote()
   int64_t checkpoint_interval_ms_ = 0;
+  uint64_t checkpoints_total_ = 0;
+  uint64_t checkpoints_settled_ = 0;
   std::map<int64_t, Lease> leases_;
   // Followers keep these too, so that a new leader has nothing to build.
   Deadlines expiries_;

@@ -56,15 +56,25 @@ TEST(LeaseClock, ARevokingLeaseIsNeitherRenewedNorNamedTwiceUntilItsOutcome) {
   EXPECT_TRUE(c.due(5001).empty());
   EXPECT_EQ(c.renew(1, 5001).state, State::kRevoking);
   EXPECT_EQ(c.remaining_ttl(1, 5001), 0);
-  EXPECT_EQ(c.due(5000 + kRevokeRetryMs), Ids{1});  // no outcome heard: again
-  c.revoke_failed(1, 9000);
-  EXPECT_EQ(c.renew(1, 9000).state, State::kRenewed);
+  c.revoke_failed(1, 6000);
+  EXPECT_EQ(c.renew(1, 6000).state, State::kRenewed);
   c.demote();
   c.promote(20'000);
   EXPECT_EQ(c.due(25'000), Ids{1});
   c.revoked(1);
   EXPECT_EQ(c.renew(1, 25'000).state, State::kNotFound);
   EXPECT_EQ(c.size(), 0u);
+}
+
+TEST(LeaseClock, TheFailureOfASecondRevokeSaysNothingOfTheFirst) {
+  LeaseClock c;
+  c.promote(0);
+  c.granted(1, 5, 0);
+  EXPECT_EQ(c.due(5000), Ids{1});
+  EXPECT_EQ(c.due(5000 + kRevokeRetryMs), Ids{1});  // no outcome heard: again
+  c.revoke_failed(1, 9000);
+  EXPECT_EQ(c.renew(1, 9000).state, State::kRevoking);
+  EXPECT_EQ(c.due(9000), Ids{1});
 }
 
 TEST(LeaseClock, DueIsBoundedAndSoonestFirst) {
@@ -121,7 +131,6 @@ TEST(LeaseClock, WhatRunsLongerThanTheIntervalIsCheckpointedAgainAndAgain) {
   EXPECT_TRUE(c.to_checkpoint(50'001, 10).empty());
   c.checkpointed(1, 70, 51'000);
   c.checkpointed(3, 70, 51'000);
-  c.checkpoint_failed(3);
   EXPECT_TRUE(c.to_checkpoint(100'999, 10).empty());
   EXPECT_EQ(c.to_checkpoint(101'000, 10), (Rests{{1, 19}, {3, 19}}));
   c.checkpointed(1, 19, 101'000);  // no more than the interval is left: that was the last one
@@ -137,13 +146,32 @@ TEST(LeaseClock, ARenewalWaitsForACheckpointThatIsOnItsWay) {
   c.granted(1, 120, 0);
   ASSERT_EQ(c.to_checkpoint(50'000, 10).size(), 1u);
   EXPECT_EQ(c.renew(1, 50'001).state, State::kCheckpointed);
-  c.checkpoint_failed(1);
+  c.settle_checkpoints(c.checkpoints_total());
   EXPECT_EQ(c.renew(1, 50'002).state, State::kRenewed);
   EXPECT_TRUE(c.to_checkpoint(100'001, 10).empty()) << "a renewal starts the interval anew";
   EXPECT_EQ(c.to_checkpoint(100'002, 10), (Rests{{1, 70}}));
   c.demote();
   c.promote(100'002, 1'000);
   EXPECT_EQ(c.renew(1, 100'003).state, State::kRenewed) << "what an earlier leader had on its way is decided by now";
+}
+
+TEST(LeaseClock, TakingOneCheckpointBackDoesNotCoverALaterOne) {
+  LeaseClock c;
+  c.set_checkpoint_interval(1'000);
+  c.promote(0);
+  c.granted(1, 10, 0);
+  ASSERT_EQ(c.to_checkpoint(1'000, 10), (Rests{{1, 9}}));
+  c.checkpointed(1, 9, 1'000);
+  ASSERT_EQ(c.renew(1, 1'900).state, State::kCheckpointed);
+  const uint64_t before = c.checkpoints_total();  // a rest of 0 is proposed
+  ASSERT_EQ(c.to_checkpoint(2'000, 10), (Rests{{1, 8}}));
+  c.checkpointed(1, 0, 2'100);
+  c.settle_checkpoints(before);
+  EXPECT_EQ(c.renew(1, 2'100).state, State::kCheckpointed);
+  c.checkpointed(1, 8, 2'200);
+  c.checkpointed(1, 0, 2'300);
+  c.settle_checkpoints(c.checkpoints_total());
+  EXPECT_EQ(c.renew(1, 2'300).state, State::kRenewed);
 }
 
 TEST(LeaseClock, ANewLeaderAddsTheTimeWithoutOne) {

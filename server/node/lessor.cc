@@ -118,19 +118,15 @@ void Lessor::tick() {
 void Lessor::checkpoint(const std::vector<std::pair<int64_t, int64_t>>& remaining, Done done) {
   if (remaining.empty()) return;
   mvcc::LeaseCheckpointRequest request;
-  std::vector<int64_t> ids;
-  for (const auto& [id, left] : remaining) {
-    request.items.push_back({id, left});
-    ids.push_back(id);
-  }
-  proposals_.propose_command(
-      state::Caller::cluster(), request, OnFollower::kFail,
-      [this, ids = std::move(ids), done = std::move(done)](const Status& status, const mvcc::ApplyResult*) {
-        // Of unknown outcome, renewals go on taking it back.
-        if (!status.is_ok() && status != err_timeout())
-          for (int64_t id : ids) clock_.checkpoint_failed(id);
-        if (done) done(status);
-      });
+  for (const auto& [id, left] : remaining) request.items.push_back({id, left});
+  // Only the order of the log tells that a checkpoint cannot come any more: a failure may be of unknown outcome, and a
+  // later checkpoint may be behind this entry.
+  auto applied = [this, total = clock_.checkpoints_total(), done = std::move(done)](const Status& status,
+                                                                                    const mvcc::ApplyResult*) {
+    if (status.is_ok()) clock_.settle_checkpoints(total);
+    if (done) done(status);
+  };
+  proposals_.propose_command(state::Caller::cluster(), request, OnFollower::kFail, std::move(applied));
 }
 
 void Lessor::keep_alive(const state::Caller& caller, int64_t id, KeepAliveDone done) {
