@@ -100,6 +100,14 @@ def test_every_source_says_what_was_restored() -> None:
         assert job(work, "restore", f"{work}/plain.db", *fresh(work), "--wal-dir", f"{work}/wal")["restored"] == want
 
 
+def test_a_v2_tree_is_told_by_its_index() -> None:
+    with folder() as work, member(f"{work}/old") as s:
+        good(tool("v2", "--endpoints", s.url, "set", "/a", "1"))
+        plain(s, f"{work}/plain.db")
+        told = job(work, "restore", f"{work}/plain.db", *fresh(work))["restored"]
+        assert told["revision"] == 1 and told["v2Index"] > 0, told
+
+
 def test_the_bytes_are_those_of_the_member() -> None:
     with folder() as work:
         plain(source()[0], f"{work}/plain.db")

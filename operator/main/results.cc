@@ -34,6 +34,7 @@ void read_result(const Json& result, plan::Job* job) {
                    .skipped = int_at(restored, {"skipped"})};
   job->data_bytes = int_at(restored, {"bytes"});
   job->auth_enabled = kube::bool_at(restored, {"authEnabled"});
+  job->has_v2 = int_at(restored, {"v2Index"}) > 0;
   const bool complete = job->task == plan::Task::kSave ? !job->snapshot.sha256.empty() : job->snapshot.restored;
   if (complete || job->task == plan::Task::kDelete) {
     job->verdict = {Progress::kDone, kComplete, ""};

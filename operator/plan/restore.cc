@@ -144,7 +144,7 @@ class Restorer {
   std::optional<Verdict> unfit(const Job& job) const {
     const std::string& uid = snapshot_->cluster_uid;
     const bool own = uid == r_.cluster.uid || (q_.automatic && !uid.empty() && uid == predecessor(r_.cluster));
-    if (!own && q_.newest && snapshot_->revision <= 1) {
+    if (!own && q_.newest && snapshot_->revision <= 1 && !job.has_v2) {
       return refused("EmptySnapshot", "the newest backup, " + snapshot_->location +
                                           ", is of a cluster that was never written to: name the right one in "
                                           "source.path; fairleadctl snapshot list shows all");

@@ -50,6 +50,7 @@ struct Job {
   Snapshot snapshot;       // when it is done
   int64_t data_bytes = 0;  // of restored data, as the quota counts
   bool auth_enabled = false;
+  bool has_v2 = false;  // writes of the v2 API raise no revision
 };
 
 // A FairleadRestore.

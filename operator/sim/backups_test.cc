@@ -161,6 +161,19 @@ TEST_F(Backups, ASuccessorTakesNoEmptyBackupAndHealsByItsPredecessors) {
   EXPECT_EQ(served().origin, origin);
 }
 
+TEST_F(Backups, ASuccessorTakesABackupWithOnlyV2Keys) {
+  Json spec = get(kClusters, "demo")["spec"];
+  w.user(kube::Verb::kDelete, kClusters, {});
+  settle();
+  const std::string url = "s3://b/ns/demo/before/1";
+  w.jobs.stored[url] = {{0, 1, "", ""}, "before", w.server.time_ms(), false, /*v2_index=*/7};
+  spec["bootstrap"]["mode"] = "Restore";
+  create(w, kClusters, "demo", spec.dump());
+  settle();
+  ASSERT_EQ(w.said("Ready"), "True/AllMembersHealthy");
+  EXPECT_EQ(served().origin, url);
+}
+
 TEST_F(Backups, ALargerSizeHelpsAfterATotalLoss) {
   back_up(w);
   lose_all_volumes(w);

@@ -106,6 +106,7 @@ Json SnapshotJobs::read_store(const Json& pod, RaftMembers::Contents* contents) 
       contents->origin = url;
       Json result = manifest(url, s);
       result["restored"]["skipped"] = skipped;
+      if (s.v2_index > 0) result["restored"]["v2Index"] = s.v2_index;
       return result;
     }
     if (!flag(pod, "--skip-damaged")) break;

@@ -21,6 +21,7 @@ class SnapshotJobs {
     std::string name;
     int64_t time_ms = 0;
     bool damaged = false;
+    int64_t v2_index = 0;
   };
   std::map<std::string, Stored> stored;  // by URL
 
