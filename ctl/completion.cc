@@ -7,6 +7,8 @@
 namespace fairlead::ctl {
 namespace {
 
+constexpr const char* kFishSeen = "__fish_seen_subcommand_from ";
+
 // A verb with all that may follow it.
 struct Place {
   std::vector<std::string> path;  // "lease", "grant"
@@ -77,17 +79,19 @@ void flag_patterns(const Command& root, const std::vector<Place>& all, std::stri
 }
 
 // Finds the verb of the line so far, then offers its verbs or its flags. zsh runs it too, by bashcompinit.
-void bash(const Command& root) {
+// With `v2`, a line whose verb is "v2" goes to the function of that tree.
+void bash_function(const Command& root, const std::string& function, const Command* v2) {
   std::vector<Place> all = places(root);
   std::string takes_value, choices, globals;
   flag_patterns(root, all, takes_value, choices);
   for (const Flag& flag : root.global_flags()) globals += " --" + flag.name;
-  const char* name = root.name().c_str();
-  printf("_%s() {\n  local i word path= known words= flags= previous= cur=${COMP_WORDS[COMP_CWORD]}\n", name);
+  printf("%s() {\n  local i word path= known words= flags= previous= cur=${COMP_WORDS[COMP_CWORD]}\n",
+         function.c_str());
   printf("  for ((i = 1; i < COMP_CWORD; ++i)); do\n    word=${COMP_WORDS[i]}\n");
   // bash takes --flag=value apart at '='.
   printf("    case $previous in %s) [ \"$word\" = = ] || previous=; continue ;; esac\n", takes_value.c_str());
   printf("    previous=$word\n    known=\"${path:+$path }$word\"\n    case $known in\n");
+  if (v2) printf("      v2)\n        %s_v2; return ;;\n", function.c_str());
   for (const Place& place : all)
     if (!place.path.empty()) printf("      '%s')\n        path=$known ;;\n", joined(place.path, " ").c_str());
   printf("    esac\n  done\n  [ \"$cur\" != = ] || cur=\n  case $previous in\n%s    %s) ;;\n    *)\n  case $path in\n",
@@ -95,11 +99,18 @@ void bash(const Command& root) {
   for (const Place& place : all) {
     std::string flags;
     for (const Flag* flag : place.flags) flags += " --" + flag->name;
-    printf("    '%s')\n      words='%s' flags='%s' ;;\n", joined(place.path, " ").c_str(),
-           joined(names(*place.command), " ").c_str(), flags.c_str());
+    printf("    '%s')\n      words='%s%s' flags='%s' ;;\n", joined(place.path, " ").c_str(),
+           joined(names(*place.command), " ").c_str(), v2 && place.path.empty() ? " v2" : "", flags.c_str());
   }
   printf("  esac\n  case $cur in -*) words=\"$flags%s\" ;; esac ;;\n  esac\n", globals.c_str());
-  printf("  COMPREPLY=($(compgen -W \"$words\" -- \"$cur\"))\n}\ncomplete -o default -F _%s %s\n", name, name);
+  printf("  COMPREPLY=($(compgen -W \"$words\" -- \"$cur\"))\n}\n");
+}
+
+void bash(const Command& root, const Command* v2) {
+  const std::string function = "_" + root.name();
+  if (v2) bash_function(*v2, function + "_v2", nullptr);
+  bash_function(root, function, v2);
+  printf("complete -o default -F %s %s\n", function.c_str(), root.name().c_str());
 }
 
 std::string fish_text(const std::string& text) {
@@ -121,17 +132,17 @@ void fish_flag(const char* name, const std::string& when, const Flag& flag) {
   printf(" -d %s\n", fish_text(flag.usage).c_str());
 }
 
-void fish(const Command& root) {
+std::string fish_both(const std::string& a, const std::string& b) { return a.empty() ? b : a + "; and " + b; }
+
+// `when`: a condition for all of it. `at_root`: that no verb of the tree was typed yet.
+void fish_tree(const Command& root, const std::string& when, const std::string& at_root) {
   const char* name = root.name().c_str();
-  printf("complete -c %s -f\n", name);
-  for (const Flag& flag : root.global_flags()) fish_flag(name, "", flag);
+  for (const Flag& flag : root.global_flags()) fish_flag(name, when, flag);
   for (const Place& place : places(root)) {
-    std::string here;
-    for (const std::string& verb : place.path)
-      here += (here.empty() ? "" : "; and ") + ("__fish_seen_subcommand_from " + verb);
-    std::string offered = place.path.empty()
-                              ? "__fish_use_subcommand"
-                              : here + "; and not __fish_seen_subcommand_from " + joined(names(*place.command), " ");
+    std::string here = when;
+    for (const std::string& verb : place.path) here = fish_both(here, kFishSeen + verb);
+    const std::string no_child = "not " + (kFishSeen + joined(names(*place.command), " "));
+    const std::string offered = place.path.empty() ? at_root : fish_both(here, no_child);
     for (const auto& child : place.command->children())
       printf("complete -c %s -n '%s' -a %s -d %s\n", name, offered.c_str(), child->name().c_str(),
              fish_text(child->about()).c_str());
@@ -139,20 +150,38 @@ void fish(const Command& root) {
   }
 }
 
-}  // namespace
+void fish(const Command& root, const Command* v2) {
+  const char* name = root.name().c_str();
+  // "import v2" is a verb of the other tree.
+  const std::string in_v2 = kFishSeen + std::string("v2; and not ") + kFishSeen + "import";
+  printf("complete -c %s -f\n", name);
+  fish_tree(root, v2 ? "not begin; " + in_v2 + "; end" : "", "__fish_use_subcommand");
+  if (!v2) return;
+  printf("complete -c %s -n __fish_use_subcommand -a v2 -d %s\n", name, fish_text(v2->about()).c_str());
+  fish_tree(*v2, in_v2, fish_both(in_v2, "not " + (kFishSeen + joined(names(*v2), " "))));
+}
 
-void add_completion_verb(Command& root) {
-  Command& verb = root.add("completion [bash|zsh|fish]", "Generate completion script", [&root](Context& c) {
+Command::Run print_script(const Command& root, const Command* v2) {
+  return [&root, v2](Context& c) {
     const std::string& shell = c.args()[0];
     if (shell == "zsh")
       printf(
           "(( $+functions[compdef] )) || { autoload -U compinit && compinit }\nautoload -U +X bashcompinit && "
           "bashcompinit\n");
-    if (shell == "bash" || shell == "zsh") return bash(root);
-    if (shell == "fish") return fish(root);
+    if (shell == "bash" || shell == "zsh") return bash(root, v2);
+    if (shell == "fish") return fish(root, v2);
     fail(kExitError, "invalid argument " + go_quote(shell) + " for " + go_quote(c.command().path()));
-  });
-  verb.exact_arguments(1);
+  };
+}
+
+}  // namespace
+
+void add_completion_verb(Command& root) {
+  root.add("completion [bash|zsh|fish]", "Generate completion script", print_script(root, nullptr)).exact_arguments(1);
+}
+
+void add_v2_to_completion(Command& root, const Command& v2) {
+  root.child("completion")->run_with(print_script(root, &v2));
 }
 
 }  // namespace fairlead::ctl

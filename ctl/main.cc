@@ -130,8 +130,10 @@ int execute_either(Command& root, const std::vector<std::string>& args) {
   Command classic(root.name(), "The command-line client for the v2 API.");
   v2::add_verbs(classic);
   add_completion_verb(classic);
-  if (!speaks_as_etcd)
+  if (!speaks_as_etcd) {
     root.describe(std::string(kAbout) + "\nFor the verbs of the v2 API: " + root.name() + " v2 --help");
+    add_v2_to_completion(root, classic);
+  }
   return v2::execute(classic, root, args);
 }
 

@@ -26,6 +26,7 @@ void add_status_verb(Command& root);
 void add_top_verb(Command& root);
 void add_doctor_verb(Command& root);
 void add_completion_verb(Command& root);
+void add_v2_to_completion(Command& root, const Command& v2);  // its verbs, behind the word "v2"
 
 // For files and data directories: etcdutl's. What else such a verb needs under the program's name is given to `dress`.
 using Dress = std::function<void(Command& verb)>;

@@ -90,6 +90,11 @@ CASES = [
     ("fairleadctl -w js", ["-w json"], []),
     ("fairleadctl endpoint health --clu", ["--cluster"], []),
     ("fairleadctl --endp", ["--endpoints"], []),
+    ("fairleadctl v", ["v2", "version"], []),
+    ("fairleadctl v2 cl", ["v2 cluster-health"], []),
+    ("fairleadctl v2 get key --qu", ["--quorum"], []),
+    ("fairleadctl v2 --c", ["--ca-file", "--cert-file"], ["--cacert"]),
+    ("fairleadctl import v2 --cac", ["--cacert"], []),
 ]
 
 
