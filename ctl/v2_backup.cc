@@ -89,12 +89,9 @@ void clear(const std::string& dir) {
     if (name != kOfFsck) fs::remove_all(fs::path(dir) / name, ignored);
 }
 
-// A backup that was killed must not start as an empty cluster. A member refuses a file of this name without a
-// manifest, and removes it if there is one.
-std::string mark_of(const BackupArgs& args) { return args.backup_dir + "/dead-0000000000000001"; }
-
+// A backup that was killed must not start as an empty cluster.
 Status mark_unfinished(const BackupArgs& args) {
-  RETURN_IF_ERROR(local_world().disk->open(mark_of(args), io::OpenMode::kCreate).status());
+  RETURN_IF_ERROR(local_world().disk->open(import::unfinished_mark(args), io::OpenMode::kCreate).status());
   return local_world().disk->sync_dir(args.backup_dir);
 }
 
@@ -168,7 +165,7 @@ Result<Report> back_up_ours(const BackupArgs& args) {
 Result<Report> write_backup(const BackupArgs& args, bool of_etcd) {
   RETURN_IF_ERROR(mark_unfinished(args));
   ASSIGN_OR_RETURN(Report report, of_etcd ? import::back_up_etcd(local_world(), args) : back_up_ours(args));
-  RETURN_IF_ERROR(local_world().disk->remove(mark_of(args)));
+  RETURN_IF_ERROR(local_world().disk->remove(import::unfinished_mark(args)));
   return report;
 }
 

@@ -352,6 +352,8 @@ def purged_log_is_refused(version, why):
         assert "neither in a .snap file nor in the log" in refused_backup(m, backup)
         assert why in m.refuses()
         if version == "3.5":
+            refusal = back_up(CTL, m, backup, "--with-v3", check=False).stderr
+            assert "cannot be backed up" in refusal and why not in refusal  # a flag of the server
             assert m.start(OURS, "--fairlead-drop-v2-keys").v3("get", "v3", "--print-value-only") == "kept"
 
 
@@ -385,7 +387,7 @@ def test_a_snap_file_is_restored():
         wanted, files = old.view(), set(old.dir.glob("member/snap/*.snap"))
         wait_for(lambda: old.index() and len(set(old.dir.glob("member/snap/*.snap")) - files) > 1)  # such reads are entries
         old.stop()
-        new.restore(max(old.dir.glob("member/snap/*.snap")))
+        new.restore(shutil.copy(max(old.dir.glob("member/snap/*.snap")), old.dir.with_name("renamed.bak")))
         same(new.start(OURS).view(), wanted)
 
 

@@ -3,6 +3,7 @@
 #include "server/import/directory.h"
 #include "server/import/etcd_member.h"
 #include "server/import/rewrite.h"
+#include "server/storage/manifest.h"
 
 namespace fairlead::import {
 namespace {
@@ -29,6 +30,9 @@ Result<Report> write_all(const io::World& world, const BackupArgs& args, Survivo
 }
 
 }  // namespace
+
+// A member refuses a dead list without a manifest, and removes one that its manifest does not name.
+std::string unfinished_mark(const BackupArgs& args) { return args.backup_dir + "/" + storage::dead_file_name(1); }
 
 Result<Report> back_up_etcd(const io::World& world, const BackupArgs& args) {
   TakeOverArgs source;

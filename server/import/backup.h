@@ -17,6 +17,9 @@ struct BackupArgs {
   bool with_v3 = false;
 };
 
+// The path of an empty file that makes a member refuse the directory until the backup is whole.
+std::string unfinished_mark(const BackupArgs& args);
+
 // Of etcd's directory. With `with_v3` etcd must be stopped.
 Result<Report> back_up_etcd(const io::World& world, const BackupArgs& args);
 // Of ours, after its replay().

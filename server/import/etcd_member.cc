@@ -126,6 +126,9 @@ Status cannot_import(const Status& why) {
               "all members --fairlead-drop-v2-keys"};
 }
 
+// Says what to do about a v2 store that is in doubt: cannot_import or cannot_back_up.
+using Refusal = Status (*)(const Status& why);
+
 Status cannot_back_up(const Status& why) {
   return {why.code(), "the v2 store cannot be backed up: " + std::string(why.message()) +
                           ". Back up another member, or start etcd once more with --snapshot-count=1 and try again"};
@@ -136,7 +139,7 @@ bool keeps_v2(const std::string& cluster_version) {
 }
 
 // Of a member that has others: what the entries behind the state do to the tree.
-Result<Commands> commands_of(const EtcdWal& wal, const bolt::EtcdState& state, V2Replay& replay) {
+Result<Commands> commands_of(const EtcdWal& wal, const bolt::EtcdState& state, V2Replay& replay, Refusal refuse) {
   const bool used = replay.store().is_used();  // if not, the tree and its index are left out
   bool alarm = !state.alarms.empty();          // would stop our v2 writes, and did not stop etcd's
   Commands out;
@@ -144,8 +147,8 @@ Result<Commands> commands_of(const EtcdWal& wal, const bolt::EtcdState& state, V
     V2Replay::Step step = replay.apply(entry);
     alarm |= entry.type == 0 && entry.request == kAlarmRequest && !only_reads(entry);
     if (step.command.empty() ? used && !step.exact : !used || !step.exact || alarm)
-      return cannot_import(failed_precondition("entry " + std::to_string(entry.index) + " (" + wal_entry_name(entry) +
-                                               ") of the log is not in the database yet"));
+      return refuse(failed_precondition("entry " + std::to_string(entry.index) + " (" + wal_entry_name(entry) +
+                                        ") of the log is not in the database yet"));
     if (!step.command.empty()) out[entry.index] = std::move(step.command);
   }
   return out;
@@ -158,12 +161,12 @@ Result<std::optional<V2Records>> take_tree(V2Replay& replay) {
 }
 
 // A member that is alone will commit all of its log, so its tree may be ahead.
-Result<Commands> import_store(const EtcdWal& wal, V2Replay& replay, EtcdMemberData& out) {
+Result<Commands> import_store(const EtcdWal& wal, V2Replay& replay, Refusal refuse, EtcdMemberData& out) {
   const bool alone =
       out.identity.members.size() == 1 && std::ranges::all_of(wal.entries, [](const auto& e) { return e.type == 0; });
   if (alone || wal.entries.empty()) {
     for (const WalEntry& entry : wal.entries) replay.apply(entry);
-    if (const Status doubt = replay.doubt(); !doubt.is_ok()) return cannot_import(doubt);
+    if (const Status doubt = replay.doubt(); !doubt.is_ok()) return refuse(doubt);
     ASSIGN_OR_RETURN(out.v2, take_tree(replay));
     return Commands();
   }
@@ -171,8 +174,8 @@ Result<Commands> import_store(const EtcdWal& wal, V2Replay& replay, EtcdMemberDa
     ASSIGN_OR_RETURN(const V2Records* records, replay.records());
     ASSIGN_OR_RETURN(out.v2, V2Records::copy_of(records->table()));
   }
-  ASSIGN_OR_RETURN(Commands commands, commands_of(wal, out.state, replay));
-  if (const Status doubt = replay.doubt(); !doubt.is_ok()) return cannot_import(doubt);
+  ASSIGN_OR_RETURN(Commands commands, commands_of(wal, out.state, replay, refuse));
+  if (const Status doubt = replay.doubt(); !doubt.is_ok()) return refuse(doubt);
   return commands;
 }
 
@@ -196,13 +199,13 @@ Status check_gap(const io::World& world, const TakeOverArgs& args, const V2Repla
 
 // A directory that etcdutl restored from a snapshot of ours has the tree in its database, where etcd does not see it.
 Result<Commands> import_v2(const io::World& world, const TakeOverArgs& args, const EtcdWal& wal, V2Replay& replay,
-                           EtcdMemberData& out) {
+                           Refusal refuse, EtcdMemberData& out) {
   Commands commands;
   if (!keeps_v2(out.state.cluster_version)) {
     leave_store(world, wal, replay);
   } else {
-    ASSIGN_OR_RETURN(commands, import_store(wal, replay, out));
-    if (const Status gap = check_gap(world, args, replay); !gap.is_ok()) return cannot_import(gap);
+    ASSIGN_OR_RETURN(commands, import_store(wal, replay, refuse, out));
+    if (const Status gap = check_gap(world, args, replay); !gap.is_ok()) return refuse(gap);
   }
   if (!out.v2) {
     ASSIGN_OR_RETURN(out.v2, read_v2_bucket(*out.reader, out.state));
@@ -251,6 +254,7 @@ Result<EtcdMemberData> read_etcd_member(const io::World& world, const TakeOverAr
   replay.expect(applied);
   out.progress = progress_of(out.state, wal);
   RETURN_IF_ERROR(catch_up(wal, replay, out.state));
+  const Refusal refuse = as_backup ? cannot_back_up : cannot_import;
   as_backup = as_backup || is_backup(out.state, wal);
   Commands commands;
   // A backup is alone whatever its log says, but the changes of members in it still take indexes of the store.
@@ -260,7 +264,7 @@ Result<EtcdMemberData> read_etcd_member(const io::World& world, const TakeOverAr
   if (args.drop_v2_keys) {
     drop_v2(world, wal, replay, *out.reader);
   } else {
-    ASSIGN_OR_RETURN(commands, import_v2(world, args, wal, replay, out));
+    ASSIGN_OR_RETURN(commands, import_v2(world, args, wal, replay, refuse, out));
   }
   RETURN_IF_ERROR(convert_rest(wal, commands, args.lease_ttl_min, out.identity));
   return out;

@@ -199,10 +199,11 @@ bool V2Store::is_used() const {
 }
 
 bool is_snap_file(io::Disk& disk, const std::string& path) {
-  if (!path.ends_with(kSnapSuffix)) return false;
   const Result<std::unique_ptr<io::File>> file = disk.open(path, io::OpenMode::kRead);
-  char first[1] = {};
-  return file.is_ok() && (*file)->read_at(0, first).is_ok() && first[0] == kFirstByte;
+  char first[8] = {};
+  if (!file.is_ok() || !(*file)->read_at(0, first).is_ok()) return false;
+  // A database with one damaged byte still has the other zeroes.
+  return first[0] == kFirstByte && std::any_of(first + 1, std::end(first), [](char c) { return c != 0; });
 }
 
 Result<V2Store> read_snap_file(const io::World& world, const std::string& path) {

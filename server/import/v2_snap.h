@@ -34,7 +34,7 @@ struct V2Store {
   bool is_used() const;
 };
 
-// People also give this suffix to snapshots of the v3 API, so the content is asked too.
+// By its content: people rename such files, and give their suffix to snapshots of the v3 API.
 bool is_snap_file(io::Disk& disk, const std::string& path);
 // Of paths that became one in the file the last counts, as in etcd. A warning names the path.
 Result<V2Store> read_snap_file(const io::World& world, const std::string& path);
