@@ -162,6 +162,7 @@ TEST_F(Backups, ASuccessorTakesNoEmptyBackupAndHealsByItsPredecessors) {
 }
 
 TEST_F(Backups, ASuccessorTakesABackupWithOnlyV2Keys) {
+  back_up(w);
   Json spec = get(kClusters, "demo")["spec"];
   w.user(kube::Verb::kDelete, kClusters, {});
   settle();
