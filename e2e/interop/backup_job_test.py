@@ -102,7 +102,7 @@ def test_every_source_says_what_was_restored() -> None:
 
 def test_a_v2_tree_is_told_by_its_index() -> None:
     with folder() as work, member(f"{work}/old") as s:
-        good(tool("v2", "--endpoints", s.url, "set", "/a", "1"))
+        subprocess.run([CTL, "v2", "--endpoints", s.url, "set", "/a", "1"], env=CLEAN, capture_output=True, check=True, timeout=60)
         plain(s, f"{work}/plain.db")
         told = job(work, "restore", f"{work}/plain.db", *fresh(work))["restored"]
         assert told["revision"] == 1 and told["v2Index"] > 0, told
