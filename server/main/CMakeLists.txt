@@ -1,6 +1,6 @@
 find_package(nlohmann_json REQUIRED)
 find_package(yaml-cpp REQUIRED)
-fairlead_library(fairlead_options SOURCES options.cc flags.cc gates.cc values.cc help.cc log_rotation.cc sub_command.cc config_file.cc DEPS fairlead_base)
+fairlead_library(fairlead_options SOURCES options.cc flags.cc gates.cc values.cc help.cc log_rotation.cc sub_command.cc config_file.cc discovery_service_options.cc DEPS fairlead_base)
 target_link_libraries(fairlead_options PRIVATE yaml-cpp nlohmann_json::nlohmann_json)
 fairlead_test(options_test SOURCES options_test.cc sub_command_test.cc DEPS fairlead_options)
 fairlead_library(fairlead_notify SOURCES notify.cc DEPS fairlead_base fairlead_io)
@@ -21,7 +21,7 @@ if(FAIRLEAD_SANITIZE)  # they have an operator new of their own
 else()
   fairlead_test(allocator_test SOURCES allocator_test.cc allocator.cc)
 endif()
-fairlead_binary(fairlead SOURCES main.cc allocator.cc bootstrap.cc form_anew.cc gateway_command.cc grpc_proxy_command.cc proxy_process.cc settings_log.cc tls_setup.cc DEPS ${failpoints} fairlead_options fairlead_import fairlead_discovery fairlead_proxy fairlead_join fairlead_notify fairlead_server_member fairlead_api fairlead_net fairlead_node fairlead_io)
+fairlead_binary(fairlead SOURCES main.cc allocator.cc bootstrap.cc discovery_service_settings.cc form_anew.cc gateway_command.cc grpc_proxy_command.cc proxy_process.cc settings_log.cc tls_setup.cc DEPS ${failpoints} fairlead_options fairlead_import fairlead_discovery fairlead_proxy fairlead_join fairlead_notify fairlead_server_member fairlead_api fairlead_net fairlead_node fairlead_io)
 # The same program answers to etcd's name.
 add_custom_command(TARGET fairlead POST_BUILD COMMAND ${CMAKE_COMMAND} -E create_symlink fairlead ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/etcd)
 fairlead_fuzz(config SOURCES config_fuzz.cc DEPS fairlead_options)

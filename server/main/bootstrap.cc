@@ -35,6 +35,8 @@ void Bootstrap::run(node::Config config, Done done) {
   verify(config_.initial_cluster_new);
 }
 
+void Bootstrap::find_members(Found found) { found(parse_initial_cluster(options_.initial_cluster)); }
+
 void Bootstrap::find_by_names() {
   discovery::SrvRequest request{options_.discovery_srv, options_.discovery_srv_name, options_.name, advertised_,
                                 static_cast<size_t>(options_.fairlead_discovery_srv_size)};

@@ -24,6 +24,13 @@ class Bootstrap {
   Bootstrap(const io::World& world, io::Workers& look_ups, const Options& options, JoinQuestion::TlsOf tls);
   // `done` runs once: inside this call where nothing has to be looked up, else later on the loop.
   void run(node::Config config, Done done);
+  // After run() has failed: discovery found all places of the cluster taken by others.
+  bool cluster_is_full() const { return full_; }
+
+  // For a proxy, in place of run() or after it: the members that the flags lead to. Nothing is registered. With
+  // discovery it waits until all members have registered. `found` runs once, inside this call or later on the loop.
+  using Found = std::function<void(Result<discovery::PeerMap>)>;
+  void find_members(Found found);
 
  private:
   void find_by_names();
@@ -45,6 +52,7 @@ class Bootstrap {
   std::vector<std::string> advertised_;
   node::Config config_;
   Done done_;
+  bool full_ = false;
 };
 
 }  // namespace fairlead::server

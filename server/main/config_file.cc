@@ -56,7 +56,7 @@ const std::map<std::string, std::map<std::string, std::string>> kSections = {
 
 // Only on the command line, as with etcd: its config file has no key for them.
 bool has_no_key(std::string_view flag) {
-  for (std::string_view name : {"config-file", "version", "help", "fairlead-help-markdown", "discovery-fallback"})
+  for (std::string_view name : {"config-file", "version", "help", "fairlead-help-markdown"})
     if (flag == name) return true;
   for (const auto& [section, keys] : kSections)
     for (const auto& [key, name] : keys)

@@ -138,9 +138,9 @@ class GrpcProxyProgram {
     p.upstream.client.ping_without_calls = o.permit_without_stream;
     p.members = {o.advertise_client_url, o.resolver_prefix, o.resolver_ttl_seconds, host_name()};
     p.name_space = o.name_space;
+    p.leasing_prefix = o.leasing_prefix;
     p.ordering = o.serializable_ordering;
     p.log_calls = o.enable_grpc_logging;
-    p.endpoints_sync_interval = o.endpoints_auto_sync_interval_ms * io::kMillisecond;
     return p;
   }
 
@@ -167,6 +167,7 @@ class GrpcProxyProgram {
     }
     proxy_ = std::make_unique<proxy::GrpcProxy>(world_, proxy_options(endpoints));
     proxy_->add_routes(router_);
+    proxy_->add_pages(router_);
     proxy_->add_pages(metrics_router_);
     server_ = std::make_unique<net::Server>(world_, server_options());
     proxy_->start([this, list] {

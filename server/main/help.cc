@@ -24,6 +24,9 @@ constexpr std::string_view kUsage = R"(Usage:
   % grpc-proxy start [flags]
     Serve the API for a cluster, as a proxy. Its flags: % grpc-proxy start --help
 
+  % discovery [flags]
+    Run a discovery service for other clusters: /new?size=3 makes a discovery URL. It takes the flags of a server.
+
   % --config-file
     Path to the server configuration file. Note that if a configuration file is provided, other command line flags and
     environment variables will be ignored. Durations in it are whole nanoseconds (600000000000 for 10m).

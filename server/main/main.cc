@@ -18,6 +18,7 @@
 #include "server/io/real/world.h"
 #include "server/main/allocator.h"
 #include "server/main/bootstrap.h"
+#include "server/main/discovery_service_settings.h"
 #include "server/main/failpoints.h"
 #include "server/main/form_anew.h"
 #include "server/main/gates.h"
@@ -298,6 +299,7 @@ class Process {
     settings_.client_server = client_options(options_);
     settings_.responses.bytes_max =
         std::max<size_t>(memory_limit_bytes(options_) / 4, server_member::kResponseBudgetMin);
+    set_discovery_service(options_, settings_);
     member_ = std::make_unique<server_member::Member>(w_, std::move(settings_));
     RETURN_IF_ERROR(member_->start(callbacks()));
     member_->api().set_tls(

@@ -5,6 +5,7 @@
 
 #include "base/url.h"
 #include "server/main/config_file.h"
+#include "server/main/discovery_service_options.h"
 #include "server/main/flags.h"
 #include "server/main/gates.h"
 #include "server/main/values.h"
@@ -148,7 +149,9 @@ std::string given_beside_file(const Options& options, const Environment& environ
 
 Result<Options> parse_options(const std::vector<std::string>& args, const Environment& environment) {
   Options options;
-  for (size_t i = 0; i < args.size(); ++i) RETURN_IF_ERROR(parse_argument(args, i, options));
+  options.discovery_command = !args.empty() && args[0] == "discovery";
+  for (size_t i = options.discovery_command ? 1 : 0; i < args.size(); ++i)
+    RETURN_IF_ERROR(parse_argument(args, i, options));
   if (options.show_help || options.show_version || options.show_help_markdown) return options;
   if (options.config_file.empty()) options.config_file = environment("ETCD_CONFIG_FILE").value_or("");
   if (!options.config_file.empty()) {
@@ -156,6 +159,7 @@ Result<Options> parse_options(const std::vector<std::string>& args, const Enviro
     if (std::string ignored = given_beside_file(options, environment); !ignored.empty())
       from_file.warnings.insert(from_file.warnings.begin(),
                                 "the config file " + options.config_file + " counts alone; ignored: " + ignored);
+    from_file.discovery_command = options.discovery_command;
     return from_file;
   }
   RETURN_IF_ERROR(apply_environment(environment, options));
@@ -217,15 +221,16 @@ Status check_log_flags(const Options& o) {
 // As etcd: one way to find the peers, and nothing half said.
 Status check_discovery(const Options& o) {
   bool by_token = !o.discovery_endpoints.empty(), by_names = !o.discovery_srv.empty();
-  if (o.discovery_fallback == "proxy")
-    return failed_precondition("v2 proxy is deprecated, and --discovery-fallback can't be configured as \"proxy\"");
-  if (o.discovery_fallback != "exit")
+  bool by_url = !o.discovery.empty();
+  if (!is_one_of(o.discovery_fallback, {"exit", "proxy"}))
     return invalid_argument("invalid value \"" + o.discovery_fallback +
-                            "\" for flag -discovery-fallback: expected exit");
-  if (!o.initial_cluster.empty() + by_token + by_names > 1)
+                            "\" for flag -discovery-fallback: expected exit or proxy");
+  if (!o.initial_cluster.empty() + by_url + by_token + by_names > 1)
     return failed_precondition(
-        "multiple discovery or bootstrap flags are set. Choose one of \"initial-cluster\", \"discovery-endpoints\" or "
-        "\"discovery-srv\"");
+        "multiple discovery or bootstrap flags are set. Choose one of \"initial-cluster\", \"discovery\", "
+        "\"discovery-endpoints\" or \"discovery-srv\"");
+  if (!o.discovery_proxy.empty() && !by_url)
+    return failed_precondition("--discovery-proxy is the way to the service of --discovery: set --discovery too");
   if (by_token == o.discovery_token.empty())
     return failed_precondition("both --discovery-token and --discovery-endpoints must be set");
   if (o.fairlead_discovery_srv_size != 0 && !by_names)
@@ -247,6 +252,10 @@ Status check_tracing(const Options& o) {
 
 Status complete_options(Options& o) {
   RETURN_IF_ERROR(check_discovery(o));
+  if (!o.discovery.empty() && !o.given.contains("discovery-fallback")) o.discovery_fallback = "proxy";
+  if (!is_one_of(o.proxy, {"off", "readonly", "on"}))
+    return invalid_argument("invalid value \"" + o.proxy + "\" for flag -proxy: expected off, readonly or on");
+  RETURN_IF_ERROR(complete_discovery_service_options(o));
   RETURN_IF_ERROR(check_tracing(o));
   RETURN_IF_ERROR(check_gates(o.feature_gates, o.warnings));
   if (o.metrics != "basic" && o.metrics != "extensive")
@@ -271,9 +280,9 @@ Status complete_options(Options& o) {
   for (auto [flag, urls] : {std::pair{"listen-metrics-urls", &o.listen_metrics_urls},
                             std::pair{"listen-client-http-urls", &o.listen_client_http_urls}})
     if (!urls->empty()) RETURN_IF_ERROR(split_urls(flag, *urls).status());
-  if (o.given.contains("listen-client-urls") && !o.given.contains("advertise-client-urls"))
+  if (o.proxy == "off" && o.given.contains("listen-client-urls") && !o.given.contains("advertise-client-urls"))
     return failed_precondition("--advertise-client-urls is required when --listen-client-urls is set explicitly");
-  if (o.initial_cluster.empty() && o.discovery_endpoints.empty() && o.discovery_srv.empty()) {
+  if (o.initial_cluster.empty() && o.discovery.empty() && o.discovery_endpoints.empty() && o.discovery_srv.empty()) {
     ASSIGN_OR_RETURN(std::vector<std::string> urls,
                      split_urls("initial-advertise-peer-urls", o.initial_advertise_peer_urls));
     for (const std::string& url : urls)

@@ -64,6 +64,8 @@ struct Options {
   std::string initial_cluster_token = "etcd-cluster";
   bool strict_reconfig_check = true;
   int64_t max_learners = 1;
+  std::string discovery;  // a URL of the v2 protocol
+  std::string discovery_proxy;
   std::string discovery_token;
   std::string discovery_endpoints;
   int64_t discovery_dial_timeout_ms = 2000;
@@ -75,9 +77,23 @@ struct Options {
   std::string discovery_cert, discovery_key, discovery_cacert;
   std::string discovery_user;
   std::string discovery_password;
-  std::string discovery_fallback = "exit";
+  std::string discovery_fallback = "exit";  // complete_options: "proxy" with --discovery, unless it is given
   std::string discovery_srv;
   std::string discovery_srv_name;
+  // proxy
+  std::string proxy = "off";
+  int64_t proxy_failure_wait_ms = 5000;
+  int64_t proxy_refresh_interval_ms = 30'000;
+  int64_t proxy_dial_timeout_ms = 1000;
+  int64_t proxy_write_timeout_ms = 5000;
+  int64_t proxy_read_timeout_ms = 0;
+  // discovery service
+  bool discovery_command = false;  // `fairlead discovery`
+  bool fairlead_discovery_service = false;
+  std::string fairlead_discovery_service_url;  // empty: as the client has named this server
+  int64_t fairlead_discovery_token_ttl_ms = 7 * 24 * 3'600'000;
+  int64_t fairlead_discovery_tokens_max = 10'000;
+  int64_t fairlead_discovery_size_max = 9;
   // security
   std::string cert_file, key_file, client_cert_file, client_key_file, trusted_ca_file, client_crl_file;
   std::string client_cert_allowed_hostname;

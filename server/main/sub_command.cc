@@ -77,7 +77,7 @@ const SubFlag kGrpcProxyFlags[] = {
     {"experimental-enable-grpc-logging", ValueKind::kBool, proxy_field<&ProxyOptions::enable_grpc_logging>,
      "log every call; not what is in it", "e2e/interop/proxy_test.py: test_logging"},
     {"experimental-leasing-prefix", ValueKind::kString, proxy_field<&ProxyOptions::leasing_prefix>,
-     "prefix of the keys that tell who may keep which key", "e2e/interop/proxy_test.py: test_what_is_not_there", "leasing is not here yet"},
+     "prefix of the keys that tell who may keep which key", "e2e/interop/leasing_test.py: test_reads_from_the_cache"},
     {"experimental-serializable-ordering", ValueKind::kBool, proxy_field<&ProxyOptions::serializable_ordering>,
      "no read is older than one before it, whichever endpoint answers", "e2e/interop/proxy_test.py: test_ordering"},
     {"grpc-keepalive-interval", ValueKind::kDurationMs, proxy_field<&ProxyOptions::grpc_keepalive_interval_ms>,

@@ -55,7 +55,6 @@ GrpcProxy::GrpcProxy(const io::World& world, GrpcProxyOptions options)
 GrpcProxy::~GrpcProxy() { *alive_ = false; }
 
 void GrpcProxy::start(std::function<void()> done) {
-  if (options_.endpoints_sync_interval > 0) sync_endpoints();
   if (options_.ordering) return recover_order(std::move(done));
   world_.loop->post(std::move(done));
 }
@@ -77,30 +76,6 @@ void GrpcProxy::recover_order(std::function<void()> done) {
     world_.log->warn("ordering recovery failed, retrying in 1s", {{"error", status.message()}});
     world_.loop->add_timer(world_.loop->now() + kOrderingRetry, [this, alive, done] {
       if (*alive) recover_order(done);
-    });
-  });
-}
-
-// --endpoints-auto-sync-interval: the members' own client URLs take the place of the endpoints.
-void GrpcProxy::sync_endpoints() {
-  world_.loop->add_timer(world_.loop->now() + options_.endpoints_sync_interval, [this, alive = alive_] {
-    if (!*alive) return;
-    etcdserverpb::MemberListRequest request;
-    UpstreamCall call{"/etcdserverpb.Cluster/MemberList", proto::serialize(request)};
-    call.repeatable = true;
-    upstream_.unary(std::move(call), [this, alive](const Status& status, Bytes bytes) {
-      if (!*alive) return;
-      etcdserverpb::MemberListResponse reply;
-      std::vector<std::string> urls;
-      if (status.is_ok() && proto::parse(bytes, reply).is_ok())
-        for (const auto& member : reply.members())
-          if (!member.islearner() && !member.name().empty())
-            for (const std::string& url : member.clienturls()) urls.push_back(url);
-      if (urls.empty())
-        world_.log->warn("cannot learn the endpoints of the members", {{"error", status.message()}});
-      else
-        upstream_.set_endpoints(urls);
-      sync_endpoints();
     });
   });
 }
@@ -163,7 +138,6 @@ void GrpcProxy::add_routes(net::Router& router) {
   pass_on(router, "v3electionpb.Election", {"Leader"}, true);
   pass_stream(router, "/v3electionpb.Election/Observe", net::MethodKind::kServerStream);
   if (call_log_) router.set_observer(call_log_.get());
-  add_pages(router);
 }
 
 }  // namespace fairlead::proxy

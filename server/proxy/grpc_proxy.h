@@ -12,6 +12,7 @@
 #include "server/net/router.h"
 #include "server/proxy/kv_proxy.h"
 #include "server/proxy/member_list.h"
+#include "server/proxy/metrics_text.h"
 #include "server/proxy/name_space.h"
 #include "server/proxy/upstream.h"
 #include "server/proxy/watch_proxy.h"
@@ -26,9 +27,9 @@ struct GrpcProxyOptions {
   UpstreamOptions upstream;
   MemberListOptions members;
   std::string name_space;
+  std::string leasing_prefix;  // empty: no leasing
   bool ordering = false;
-  bool log_calls = false;                 // --experimental-enable-grpc-logging
-  io::Nanos endpoints_sync_interval = 0;  // 0: never
+  bool log_calls = false;  // --experimental-enable-grpc-logging
 };
 
 class GrpcProxy {
@@ -37,8 +38,11 @@ class GrpcProxy {
   ~GrpcProxy();
   // `done` runs on the loop when calls may be served: with ordering, when the cluster has told its revision.
   void start(std::function<void()> done);
-  void add_routes(net::Router& router);  // services and pages
-  void add_pages(net::Router& router);   // pages alone; metrics of calls are of the router of add_routes()
+  void add_routes(net::Router& router);  // services
+  // Pages; `other` gets the paths that are none of them (null: 404). Metrics of calls are of add_routes()'s router.
+  void add_pages(net::Router& router, net::HttpHandler other = nullptr);
+  void add_metrics(std::function<void(MetricsText&)> write) { more_metrics_ = std::move(write); }
+  Upstream& upstream() { return upstream_; }
 
  private:
   class CallLog;
@@ -48,8 +52,7 @@ class GrpcProxy {
   void pass_stream(net::Router& router, const std::string& path, net::MethodKind kind);
   void add_lease(net::Router& router);
   void recover_order(std::function<void()> done);
-  void sync_endpoints();
-  void page(net::HttpRequest request, net::HttpReplyPtr reply);
+  void page(net::HttpRequest request, net::HttpReplyPtr reply, const net::HttpHandler& other);
   void health(bool of_proxy, net::HttpReplyPtr reply);
   void watch_health(net::HttpReplyPtr reply);
   void member_metrics(net::HttpReplyPtr reply);
@@ -64,6 +67,7 @@ class GrpcProxy {
   MemberList members_;
   std::unique_ptr<CallLog> call_log_;
   const net::Router* router_ = nullptr;
+  std::function<void(MetricsText&)> more_metrics_;
   uint64_t health_good_ = 0, health_bad_ = 0;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

@@ -1,5 +1,4 @@
 // The pages of the grpc-proxy.
-#include <cstdio>
 #include <utility>
 
 #include "base/text.h"
@@ -19,24 +18,6 @@ void answer_health(net::HttpReply& reply, const std::string& why_not) {
                      "\",\"reason\":" + json_string(why_not) + "}";
   reply.send(net::HttpResponse::text(why_not.empty() ? 200 : 503, why_not.empty() ? body : body + "\n"));
 }
-
-// Text format of Prometheus, as far as it is needed here.
-class MetricsText {
- public:
-  void add(const std::string& name, const char* type, const char* help, double value) {
-    head(name, type, help);
-    sample(name, "", value);
-  }
-  void head(const std::string& name, const char* type, const char* help) {
-    text += "# HELP " + name + " " + help + "\n# TYPE " + name + " " + type + "\n";
-  }
-  void sample(const std::string& name, const std::string& labels, double value) {
-    char number[32];
-    snprintf(number, sizeof number, "%.17g", value);
-    text += name + labels + " " + number + "\n";
-  }
-  std::string text;
-};
 
 std::string labels_of(const net::Router::Route& route) {
   const char* kinds[] = {"unary", "client_stream", "server_stream", "bidi_stream"};
@@ -73,12 +54,13 @@ void add_calls(MetricsText& out, const net::Router& router) {
 
 }  // namespace
 
-void GrpcProxy::add_pages(net::Router& router) {
-  router.set_http(
-      [this](net::HttpRequest request, net::HttpReplyPtr reply) { page(std::move(request), std::move(reply)); });
+void GrpcProxy::add_pages(net::Router& router, net::HttpHandler other) {
+  router.set_http([this, other = std::move(other)](net::HttpRequest request, net::HttpReplyPtr reply) {
+    page(std::move(request), std::move(reply), other);
+  });
 }
 
-void GrpcProxy::page(net::HttpRequest request, net::HttpReplyPtr reply) {
+void GrpcProxy::page(net::HttpRequest request, net::HttpReplyPtr reply, const net::HttpHandler& other) {
   bool is_health = request.path == "/health" || request.path == "/proxy/health";
   if (is_health && request.method != "GET") {
     net::HttpResponse no = net::HttpResponse::text(405, "Method Not Allowed\n");
@@ -92,6 +74,7 @@ void GrpcProxy::page(net::HttpRequest request, net::HttpReplyPtr reply) {
     ok.content_type = kMetricsType;
     return reply->send(std::move(ok));
   }
+  if (other) return other(std::move(request), std::move(reply));
   net::HttpResponse missing = net::HttpResponse::text(404, "404 page not found\n");
   missing.headers.emplace_back("X-Content-Type-Options", "nosniff");
   reply->send(std::move(missing));
@@ -179,6 +162,7 @@ std::string GrpcProxy::own_metrics() const {
   out.add("fairlead_proxy_watches", "gauge", "Watches in the cluster.", number(watch.watches));
   out.add("fairlead_proxy_watches_resumed_total", "counter", "Watches made again after a lost connection.",
           number(watch.resumed));
+  if (more_metrics_) more_metrics_(out);
   if (router_) add_calls(out, *router_);
   io::ProcessStats p = io::process_stats();
   out.add("process_cpu_seconds_total", "counter", "User and system time.", p.cpu_seconds);

@@ -16,6 +16,14 @@
 . "$root/tools/dev/release.sh"
 # shellcheck source=charts.sh
 . "$root/tools/dev/charts.sh"
+# shellcheck source=commands.sh
+. "$root/tools/dev/commands.sh"
+# shellcheck source=examples.sh
+. "$root/tools/dev/examples.sh"
+# shellcheck source=guide.sh
+. "$root/tools/dev/guide.sh"
+# shellcheck source=discovery.sh
+. "$root/tools/dev/discovery.sh"
 # shellcheck source=side_by_side.sh
 . "$root/tools/dev/side_by_side.sh"
 
@@ -119,6 +127,7 @@ test_failpoints() {
 docs_setup() {
   setup_packages iproute2 iptables podman podman-compose runc netavark aardvark-dns python3-yaml
   go_programs etcd
+  guide_setup
 }
 docs_jobs() {
   local page path
@@ -129,6 +138,7 @@ docs_jobs() {
   for page in docs/{backup,configure,security,fairleadctl}.md; do
     job "docs-$(basename "$page" .md)" python3 -B "$root/e2e/docs/blocks.py" "$root/$page"
   done
+  guide_jobs
   job docs-pages "$root/e2e/docs/pages.py"
   job docs-load "$root/e2e/docs/load_test.sh"
   job docs-check counted module_tests "$root/e2e/docs/blocks_test.py" "$root/bench/headline.py" "$root/bench/verdicts_test.py"
@@ -206,10 +216,16 @@ test_sample() {
   upgrade_setup
   v2_suites_setup "${v2_sample[@]}"
   v2_differential_setup
+  commands_setup --short
+  examples_setup
+  discovery_setup
   job simulator counted in_the_background test_sim "$@"
   job conformance counted both_conformances
   job v2 v2_differential_run
   interop_jobs ''
+  commands_jobs --short
+  examples_jobs
+  discovery_jobs --short
   upgrade_jobs --short
   local_jobs
   job clients-go counted test_clients go # all six in the night
@@ -255,6 +271,9 @@ verb_test() {
     docs)
       build_programs
       test_docs
+      ;;
+    commands | examples | discovery)
+      "test_$1" "${@:2}"
       ;;
     charts)
       shift
@@ -317,7 +336,7 @@ verb_test() {
       ;;
     *)
       fail "'./dev test $1' is unknown" \
-        "./dev test [all | unit | sim [--seconds N] | interop [NAME] | clients [LANGUAGE] [--reference] | v2 [--sequences N] [--seed S] | v2-clients [SUITE] [--reference] | ctl | failpoints [NAME ...] | local [NAME] | docs | charts [NAME | --rewrite | --live KUBECONFIG] | released | upgrade [--short] | matrix | conformance [--short] ... | --sanitize asan|tsan]"
+        "./dev test [all | unit | sim [--seconds N] | interop [NAME] | clients [LANGUAGE] [--reference] | v2 [--sequences N] [--seed S] | v2-clients [SUITE] [--reference] | ctl | failpoints [NAME ...] | local [NAME] | docs | commands [--short | ROW ...] | examples [NAME] | discovery [--runs N] | charts [NAME | --rewrite | --live KUBECONFIG] | released | upgrade [--short] | matrix | conformance [--short] ... | --sanitize asan|tsan]"
       ;;
   esac
   print_score

@@ -17,10 +17,11 @@ BOLT, IMPORT = "server/bolt", "server/import"
 STATE, TLS, IDENTITY = "server/state", "server/tls", "server/identity"
 GATEWAY, TELEMETRY = "server/gateway", "server/telemetry"
 API_V2, SERVER_MEMBER = "server/api_v2", "server/member"
+DISCOVERY_SERVICE = "server/discovery_service"
 # The real side of server/io. What must run in the simulator has the interfaces of server/io alone.
 REAL = "server/io/real"
 SERVER = [RAFT, MVCC, STATE, IO, REAL, TLS, NET, BOLT, STORAGE, PEER, IDENTITY, NODE, GATEWAY, TELEMETRY, API, API_V2,
-          SERVER_MEMBER]
+          DISCOVERY_SERVICE, SERVER_MEMBER]
 PLAN, CRD, KUBE, MEMBER = "operator/plan", "operator/crd", "operator/kube", "operator/member"
 PKI, CRON, LOCAL = "operator/pki", "operator/cron", "operator/local"
 # The entry point of fairlead-operator is above the library of its folder: it also starts the sub-command `local`.
@@ -48,11 +49,12 @@ LAYERS = {
     TELEMETRY: [NODE, NET, TLS, IO, REAL, STATE, RAFT, MVCC, "proto"],
     API: [IMPORT, TELEMETRY, GATEWAY, NODE, IDENTITY, NET, TLS, IO, REAL, STATE, RAFT, MVCC, "proto"],
     API_V2: [NODE, IDENTITY, NET, IO, STATE, RAFT, MVCC],
-    SERVER_MEMBER: [API, API_V2, NODE, IDENTITY, NET, TLS, IO, STATE, MVCC],
+    DISCOVERY_SERVICE: [API, API_V2, NODE, IDENTITY, NET, IO, STATE, RAFT, MVCC, "proto"],
+    SERVER_MEMBER: [DISCOVERY_SERVICE, API, API_V2, NODE, IDENTITY, NET, TLS, IO, STATE, MVCC],
     DISCOVERY: [NET, TLS, IO, REAL, "proto"],
     PROXY: [NET, TLS, IO, REAL, "proto"],
     "server/main": SERVER + [DISCOVERY, PROXY, IMPORT] + ["proto"],
-    "server/sim": SERVER + ["proto"],
+    "server/sim": SERVER + [DISCOVERY, PROXY, "proto"],
     PLAN: [],
     CRD: [PLAN],
     KUBE: [CRD, PLAN],

@@ -1,0 +1,2 @@
+commands_setup() { :; }
+commands_jobs() { :; }

@@ -1,0 +1,2 @@
+discovery_setup() { :; }
+discovery_jobs() { :; }

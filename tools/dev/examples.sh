@@ -1,0 +1,2 @@
+examples_setup() { :; }
+examples_jobs() { :; }

@@ -1,0 +1,2 @@
+guide_setup() { :; }
+guide_jobs() { :; }
