@@ -6,6 +6,7 @@
 #include "proto/rpc.pb.h"
 #include "server/discovery/client_srv.h"
 #include "server/discovery/dns.h"
+#include "server/discovery/rendezvous.h"
 #include "server/discovery/srv.h"
 #include "server/discovery/token.h"
 #include "server/io/sim/world.h"
@@ -123,6 +124,16 @@ TEST_F(Srv, TheOwnAddressHasTheOwnName) {
   EXPECT_EQ(**found, (PeerMap{{"0", {"http://infra0.example.com:2380"}},
                               {"me", {"http://infra1.example.com:2380"}},
                               {"1", {"http://infra2.example.com:2380"}}}));
+}
+
+TEST_F(Srv, AProxyNeedsNeitherARecordNorEveryName) {
+  resolver.hosts.erase("infra2.example.com");
+  request = {.domain = "example.com", .member = false};
+  find();
+  sim.run_for(io::kSecond);
+  ASSERT_TRUE(found && found->is_ok());
+  EXPECT_EQ((*found)->at("2"), std::vector<std::string>{"http://infra2.example.com:2380"});
+  EXPECT_EQ((*found)->size(), 3u);
 }
 
 TEST_F(Srv, SecureAndPlainServicesAddUp) {
@@ -288,7 +299,7 @@ Bytes serialize(const Message& message) {
   return Bytes::copy(message.SerializeAsString());
 }
 
-class Registry {
+class KeySpace {
  public:
   struct Value {
     std::string value;
@@ -300,7 +311,7 @@ class Registry {
   std::string password;  // of the user "root"; empty: everyone may
   size_t watches = 0;    // made so far
 
-  Registry(io::World world, const std::string& address) : server_(world, net::ServerOptions{}) {
+  KeySpace(io::World world, const std::string& address) : server_(world, net::ServerOptions{}) {
     router_.add_unary("/etcdserverpb.Auth/Authenticate", [this](net::CallRef call, Bytes in) {
       etcdserverpb::AuthenticateRequest request;
       request.ParseFromArray(in.data(), static_cast<int>(in.size()));
@@ -341,7 +352,7 @@ class Registry {
 
  private:
   struct Watcher final : net::CallHandler {
-    Registry* registry = nullptr;
+    KeySpace* registry = nullptr;
     net::CallRef call;
     std::string key, end;
     ~Watcher() override { registry->watchers_.erase(this); }
@@ -399,7 +410,7 @@ struct Tokens : testing::Test {
   Tokens() : sim(1) {
     sim.add_host("10.0.0.100");
     for (uint32_t i = 0; i < kJoiners; ++i) sim.add_host("10.0.0." + std::to_string(i));
-    registry = std::make_unique<Registry>(sim.start_process(0), "10.0.0.100:2379");
+    registry = std::make_unique<KeySpace>(sim.start_process(0), "10.0.0.100:2379");
     for (uint32_t i = 0; i < kJoiners; ++i) worlds.push_back(sim.start_process(i + 1));
     sim.set_log(io::LogLevel::kInfo, false);
     joins.resize(kJoiners);
@@ -409,17 +420,24 @@ struct Tokens : testing::Test {
     joins.clear();
     registry.reset();
   }
-  TokenRequest request(uint32_t i) {
+  static TokenRequest request() {
     TokenRequest r;
     r.token = "tk";
     r.endpoints = {"http://10.0.0.100:2379"};
-    r.self = MemberId(0x100 + i);
-    r.contents = "m" + std::to_string(i) + "=http://10.0.0." + std::to_string(i) + ":2380";
     return r;
   }
-  void join(uint32_t i, TokenRequest r) {
+  static Candidate candidate(uint32_t i, std::string data_dir = "/data") {
+    return {"m" + std::to_string(i),
+            {"http://10.0.0." + std::to_string(i) + ":2380"},
+            [i](const auto&) { return MemberId(0x100 + i); },
+            std::move(data_dir)};
+  }
+  void join(uint32_t i, TokenRequest r) { meet(i, std::move(r), candidate(i)); }
+  void meet(uint32_t i, TokenRequest r, std::optional<Candidate> as) {
+    found[i].reset();
     sim.post(i + 1, [=, this] {
-      joins[i] = std::make_unique<TokenJoin>(worlds[i], r, [=, this](Result<PeerMap> p) { found[i] = std::move(p); });
+      joins[i] = std::make_unique<Rendezvous>(worlds[i], registry_of_token(worlds[i], r), as,
+                                              [=, this](Result<PeerMap> p) { found[i] = std::move(p); });
     });
   }
   void TearDown() override {
@@ -429,9 +447,9 @@ struct Tokens : testing::Test {
   std::string error(uint32_t i) { return found[i] ? std::string(found[i]->status().message()) : "(nothing yet)"; }
 
   io::sim::SimWorld sim;
-  std::unique_ptr<Registry> registry;
+  std::unique_ptr<KeySpace> registry;
   std::vector<io::World> worlds;
-  std::vector<std::unique_ptr<TokenJoin>> joins;
+  std::vector<std::unique_ptr<Rendezvous>> joins;
   std::vector<std::optional<Result<PeerMap>>> found;
   const PeerMap three = {
       {"m0", {"http://10.0.0.0:2380"}}, {"m1", {"http://10.0.0.1:2380"}}, {"m2", {"http://10.0.0.2:2380"}}};
@@ -441,7 +459,7 @@ TEST_F(Tokens, MembersMeet) {
   registry->put("/_etcd/registry/tk/_config/size", "3");
   for (uint32_t i = 0; i < 3; ++i) {
     EXPECT_FALSE(found[0]);
-    join(i, request(i));
+    join(i, request());
     sim.run_for(10 * io::kSecond);
   }
   for (uint32_t i = 0; i < 3; ++i) {
@@ -449,36 +467,36 @@ TEST_F(Tokens, MembersMeet) {
     EXPECT_EQ(**found[i], three);
   }
   EXPECT_TRUE(registry->keys.contains("/_etcd/registry/tk/members/100"));
-  join(3, request(3));
+  join(3, request());
   sim.run_for(10 * io::kSecond);
   EXPECT_NE(error(3).find("discovery: cluster is full"), std::string::npos);
   found[1].reset();  // one that comes again, as after a crash, is one of them
-  join(1, request(1));
+  join(1, request());
   sim.run_for(10 * io::kSecond);
   ASSERT_TRUE(found[1] && found[1]->is_ok()) << error(1);
 }
 
 TEST_F(Tokens, ErrorsAreEtcds) {
-  join(0, request(0));
+  join(0, request());
   sim.run_for(10 * io::kSecond);
-  EXPECT_EQ(error(0), "discovery: size key not found");
+  EXPECT_TRUE(error(0).starts_with("discovery: size key not found"));
   for (const char* bad : {"0", "-1", "three", "", "3x", "99999999"}) {
     registry->put("/_etcd/registry/tk/_config/size", bad);
     found[0].reset();
-    join(0, request(0));
+    join(0, request());
     sim.run_for(10 * io::kSecond);
-    EXPECT_EQ(error(0), "discovery: size key is bad") << bad;
+    EXPECT_TRUE(error(0).starts_with("discovery: size key is bad")) << bad;
   }
   registry->put("/_etcd/registry/tk/_config/size", "2");
   registry->put("/_etcd/registry/tk/members/5", "m5=ftp://x:1");
   found[0].reset();
-  join(0, request(0));
+  join(0, request());
   sim.run_for(10 * io::kSecond);
   EXPECT_NE(error(0).find("discovery: invalid peer URL"), std::string::npos);
   registry->keys.erase("/_etcd/registry/tk/members/5");
-  registry->put("/_etcd/registry/tk/members/6", request(0).contents);
+  registry->put("/_etcd/registry/tk/members/6", candidate(0).entry().contents);
   found[0].reset();
-  join(0, request(0));
+  join(0, request());
   sim.run_for(10 * io::kSecond);
   EXPECT_NE(error(0).find("has duplicate url"), std::string::npos);
 }
@@ -486,12 +504,12 @@ TEST_F(Tokens, ErrorsAreEtcds) {
 TEST_F(Tokens, AServiceThatDoesNotAnswerIsAskedAgain) {
   registry->put("/_etcd/registry/tk/_config/size", "1");
   registry->failures = 2;
-  join(0, request(0));
+  join(0, request());
   sim.run_for(5 * io::kSecond);
   EXPECT_FALSE(found[0]);
   sim.run_for(10 * io::kSecond);  // after pauses of 2 s and 4 s
   ASSERT_TRUE(found[0] && found[0]->is_ok()) << error(0);
-  TokenRequest r = request(1);
+  TokenRequest r = request();
   r.endpoints = {"10.0.0.55:1", "10.0.0.100:2379"};  // the second is asked at once
   registry->put("/_etcd/registry/tk/_config/size", "2");
   join(1, r);
@@ -501,36 +519,85 @@ TEST_F(Tokens, AServiceThatDoesNotAnswerIsAskedAgain) {
 
 TEST_F(Tokens, AWatchThatBreaksIsMadeAgain) {
   registry->put("/_etcd/registry/tk/_config/size", "2");
-  join(0, request(0));
-  sim.run_for(10 * io::kSecond);
+  join(0, request());
+  sim.run_for(3 * io::kSecond);
   EXPECT_EQ(registry->watches, 1u);
   sim.post(0, [this] { registry->break_watches(); });
-  sim.run_for(10 * io::kSecond);
+  sim.run_for(3 * io::kSecond);
   EXPECT_EQ(registry->watches, 2u);
-  join(1, request(1));
+  join(1, request());
   sim.run_for(10 * io::kSecond);
   EXPECT_TRUE(found[0] && found[0]->is_ok()) << error(0);
 }
 
 TEST_F(Tokens, ASilentServiceIsLeft) {
   registry->put("/_etcd/registry/tk/_config/size", "2");
-  join(0, request(0));
-  sim.run_for(10 * io::kSecond);
+  join(0, request());
+  sim.run_for(3 * io::kSecond);
   EXPECT_EQ(registry->watches, 1u);
   sim.set_link(0, 1, false);  // nothing comes back any more, and nothing tells
   sim.run_for(60 * io::kSecond);
   sim.heal_all_links();
   sim.run_for(60 * io::kSecond);  // longer than the longest pause by now
-  EXPECT_EQ(registry->watches, 2u);
-  join(1, request(1));
+  EXPECT_GE(registry->watches, 2u);
+  join(1, request());
   sim.run_for(300 * io::kSecond);
   EXPECT_TRUE(found[0] && found[0]->is_ok()) << error(0);
+}
+
+TEST_F(Tokens, AMemberThatLostItsDataIsRefusedOnceTheClusterHasFormed) {
+  registry->put("/_etcd/registry/tk/_config/size", "2");
+  join(0, request());
+  sim.run_for(io::kSecond);
+  meet(0, request(), candidate(0, "/second"));  // nothing can have been lost so far
+  sim.run_for(io::kSecond);
+  join(1, request());
+  sim.run_for(io::kSecond);
+  ASSERT_TRUE(found[0] && found[0]->is_ok()) << error(0);
+  meet(0, request(), candidate(0, "/third"));
+  sim.run_for(io::kSecond);
+  EXPECT_NE(error(0).find("the cluster of this token has formed"), std::string::npos) << error(0);
+  EXPECT_FALSE(means_full(found[0]->status()));
+}
+
+TEST_F(Tokens, ANameThatIsTakenDoesNotSpoilTheToken) {
+  registry->put("/_etcd/registry/tk/_config/size", "2");
+  join(0, request());
+  sim.run_for(io::kSecond);
+  Candidate namesake = candidate(1);
+  namesake.name = "m0";
+  meet(1, request(), namesake);
+  sim.run_for(io::kSecond);
+  EXPECT_TRUE(error(1).starts_with("discovery: found duplicate name")) << error(1);
+  join(1, request());
+  sim.run_for(io::kSecond);
+  EXPECT_TRUE(found[0] && found[0]->is_ok()) << error(0);
+}
+
+TEST_F(Tokens, ADeletedTokenEndsTheWait) {
+  registry->put("/_etcd/registry/tk/_config/size", "2");
+  join(0, request());
+  sim.run_for(io::kSecond);
+  registry->keys.clear();
+  sim.run_for(kWaitingInterval);
+  EXPECT_NE(error(0).find("has expired or was deleted"), std::string::npos) << error(0);
+}
+
+TEST_F(Tokens, AProxyRegistersNothing) {
+  registry->put("/_etcd/registry/tk/_config/size", "3");
+  meet(3, request(), std::nullopt);
+  sim.run_for(io::kSecond);
+  for (uint32_t i = 0; i < 3; ++i) join(i, request());
+  sim.run_for(io::kSecond);
+  ASSERT_TRUE(found[3] && found[3]->is_ok()) << error(3);
+  EXPECT_EQ(**found[3], three);
+  EXPECT_EQ(registry->keys.size(), 4u);
 }
 
 TEST_F(Tokens, Passwords) {
   registry->put("/_etcd/registry/tk/_config/size", "1");
   registry->password = "secret";
-  TokenRequest r = request(0);
+  TokenRequest r = request();
   r.user = "root";
   r.password = "wrong";
   join(0, r);

@@ -48,6 +48,8 @@ struct Pass {
   }
 
   void add(const std::string& scheme, const std::string& service, const SrvRecord& record) {
+    if (!request.member)
+      return out.peers[std::to_string(unnamed++)].push_back(scheme + "://" + host_port(record.target, record.port));
     Result<std::vector<std::string>> addresses = resolver.addresses(record.target, std::to_string(record.port));
     if (!addresses.is_ok()) {
       out.unresolved.push_back(record.target + ": " + std::string(addresses.status().message()));
@@ -116,7 +118,7 @@ SrvPass srv_pass(Resolver& resolver, const SrvRequest& request) {
   } else if (!pass.out.unresolved.empty()) {
     pass.out.try_again = true;
     pass.out.error = unavailable("names of SRV records do not resolve: " + joined(pass.out.unresolved, "; "));
-  } else if (!pass.out.peers.contains(request.name)) {
+  } else if (request.member && !pass.out.peers.contains(request.name)) {
     pass.out.error = failed_precondition("cannot find local etcd member \"" + request.name + "\" in SRV records" +
                                          (pass.mismatch.empty() ? "" : ": " + pass.mismatch));
   } else {

@@ -34,6 +34,7 @@ struct SrvRequest {
   std::string name;    // --name
   std::vector<std::string> advertise_peer_urls;
   size_t size = 0;  // wait until the records name so many members; 0: as many as they name
+  bool member = true;  // false for a proxy: it is not in the records, and dials those names that resolve
 };
 
 // Who asks: with what, and on which workers, since an answer may take a minute. A question may outlive the loop.

@@ -3,11 +3,19 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/discovery/token.h"
+#include "server/discovery/token_url.h"
 #include "server/state/membership.h"
 #include "server/storage/manifest.h"
 #include "server/storage/store.h"
 
 namespace fairlead::server {
+namespace {
+
+bool has_token(const Options& o) { return !o.discovery.empty() || !o.discovery_endpoints.empty(); }
+
+}  // namespace
+
 Bootstrap::Bootstrap(const io::World& world, io::Workers& look_ups, const Options& options, JoinQuestion::TlsOf tls)
     : world_(world),
       options_(options),
@@ -25,17 +33,27 @@ void Bootstrap::run(node::Config config, Done done) {
   Result<std::optional<storage::Identity>> known = storage::Store::peek(world_, config_.data_dir);
   if (!known.is_ok()) return finish(known.status());
   if (*known) {
-    if (!options_.discovery_endpoints.empty() || !options_.discovery_srv.empty())
+    if (has_token(options_) || !options_.discovery_srv.empty())
       world_.log->warn("discovery is ignored since cluster already initialized; valid logs are found",
                        {{"data-dir", config_.data_dir}});
     return config_.force_new_cluster ? ask_majority() : finish({});
   }
-  if (!options_.discovery_endpoints.empty()) return find_by_token();
+  if (has_token(options_)) return find_by_token();
   if (!options_.discovery_srv.empty()) return find_by_names();
   verify(config_.initial_cluster_new);
 }
 
-void Bootstrap::find_members(Found found) { found(parse_initial_cluster(options_.initial_cluster)); }
+void Bootstrap::find_members(Found found) {
+  if (has_token(options_)) return meet(std::nullopt, std::move(found));
+  if (options_.discovery_srv.empty()) return found(parse_initial_cluster(options_.initial_cluster));
+  discovery::SrvRequest request{options_.discovery_srv,
+                                options_.discovery_srv_name,
+                                "",
+                                {},
+                                static_cast<size_t>(options_.fairlead_discovery_srv_size)};
+  request.member = false;
+  discovery::find_srv_peers(world_, asker_, std::move(request), std::move(found));
+}
 
 void Bootstrap::find_by_names() {
   discovery::SrvRequest request{options_.discovery_srv, options_.discovery_srv_name, options_.name, advertised_,
@@ -50,36 +68,28 @@ void Bootstrap::find_by_names() {
 void Bootstrap::find_by_token() {
   if (!config_.initial_cluster_new)
     return finish(failed_precondition("discovery URL should not be set when joining existing initial cluster"));
-  // The token of discovery is the cluster's too, as with etcd: it goes into all ids.
-  config_.initial_cluster_token = options_.discovery_token;
-  discovery::TokenRequest request;
-  request.token = options_.discovery_token;
-  request.endpoints = split_list(options_.discovery_endpoints);
-  request.dial_timeout = options_.discovery_dial_timeout_ms * io::kMillisecond;
-  request.request_timeout = options_.discovery_request_timeout_ms * io::kMillisecond;
-  request.keepalive_time = options_.discovery_keepalive_time_ms * io::kMillisecond;
-  request.keepalive_timeout = options_.discovery_keepalive_timeout_ms * io::kMillisecond;
-  request.user = options_.discovery_user;
-  request.password = options_.discovery_password;
-  if (size_t colon = request.user.find(':'); request.password.empty() && colon != std::string::npos) {
-    request.password = request.user.substr(colon + 1);
-    request.user.resize(colon);
-  }
-  request.secure_by_default = !options_.discovery_insecure_transport;
-  if (Status s = set_up_tls(); !s.is_ok()) return finish(s);
-  io::World world = world_;
-  world.net = tls_net_.get();
-  request.self = state::bootstrap_member_id(advertised_, options_.discovery_token);
-  for (const std::string& url : advertised_)
-    request.contents += (request.contents.empty() ? "" : ",") + options_.name + "=" + url;
-  join_ = std::make_unique<discovery::TokenJoin>(world, std::move(request), [this](Result<discovery::PeerMap> found) {
-    if (found.is_ok()) config_.initial_cluster = std::move(*found);
-    finish(found.status());
-  });
+  // The token of discovery, or its whole URL, is the cluster's token too, as with etcd: it goes into all ids.
+  const std::string& token = options_.discovery.empty() ? options_.discovery_token : options_.discovery;
+  config_.initial_cluster_token = token;
+  auto id_of = [token](const std::vector<std::string>& urls) { return state::bootstrap_member_id(urls, token); };
+  meet(discovery::Candidate{options_.name, advertised_, id_of, config_.data_dir},
+       [this](Result<discovery::PeerMap> found) {
+         full_ = discovery::means_full(found.status());
+         if (found.is_ok()) config_.initial_cluster = std::move(*found);
+         finish(found.status());
+       });
 }
 
-// The service has files of its own: it is another cluster.
-Status Bootstrap::set_up_tls() {
+void Bootstrap::meet(std::optional<discovery::Candidate> candidate, Found found) {
+  rendezvous_.reset();  // it dials through tls_net_
+  Result<std::unique_ptr<discovery::Registry>> registry = open_registry();
+  if (!registry.is_ok()) return found(registry.status());
+  rendezvous_ =
+      std::make_unique<discovery::Rendezvous>(world_, *std::move(registry), std::move(candidate), std::move(found));
+}
+
+Result<std::unique_ptr<discovery::Registry>> Bootstrap::open_registry() {
+  // The service has files of its own: it is another cluster.
   tls::Config config;
   config.cert_file = options_.discovery_cert;
   config.key_file = options_.discovery_key;
@@ -87,8 +97,30 @@ Status Bootstrap::set_up_tls() {
   config.self_signed = options_.discovery_insecure_skip_tls_verify;  // then nothing is verified
   ASSIGN_OR_RETURN(std::shared_ptr<tls::Context> context, tls::Context::create(world_, std::move(config)));
   tls::DialOptions dial{std::move(context), std::make_shared<tls::Gate>(world_.workers)};
+
+  discovery::TokenRequest request;
+  request.dial_timeout = options_.discovery_dial_timeout_ms * io::kMillisecond;
+  request.request_timeout = options_.discovery_request_timeout_ms * io::kMillisecond;
+  request.user = options_.discovery_user;
+  request.password = options_.discovery_password;
+  if (size_t colon = request.user.find(':'); request.password.empty() && colon != std::string::npos) {
+    request.password = request.user.substr(colon + 1);
+    request.user.resize(colon);
+  }
+  if (!options_.discovery.empty())
+    return discovery::registry_of_url(world_, {options_.discovery, options_.discovery_proxy, request.user,
+                                               request.password, request.dial_timeout + request.request_timeout, dial});
+
+  request.token = options_.discovery_token;
+  request.endpoints = split_list(options_.discovery_endpoints);
+  if (request.endpoints.empty()) return failed_precondition("--discovery-endpoints must not contain empty endpoints");
+  request.keepalive_time = options_.discovery_keepalive_time_ms * io::kMillisecond;
+  request.keepalive_timeout = options_.discovery_keepalive_timeout_ms * io::kMillisecond;
+  request.secure_by_default = !options_.discovery_insecure_transport;
   tls_net_ = std::make_unique<tls::Net>(*world_.loop, *world_.net, [dial] { return dial; });
-  return {};
+  io::World world = world_;
+  world.net = tls_net_.get();
+  return discovery::registry_of_token(world, std::move(request));
 }
 
 void Bootstrap::verify(bool advertised_too) {

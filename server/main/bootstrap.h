@@ -1,13 +1,14 @@
-// The first start of a member: who its peers are, from --initial-cluster, DNS SRV records or a discovery token, that
-// its own URLs are among them, and, where it joins a running cluster, what that says of its members. A data directory
-// that knows its cluster already makes all of these flags idle.
+// The first start of a member: who its peers are, from --initial-cluster, DNS SRV records, a discovery URL or a
+// discovery token, that its own URLs are among them, and, where it joins a running cluster, what that says of its
+// members. A data directory that knows its cluster already makes all of these flags idle.
 #pragma once
 
 #include <functional>
 #include <memory>
+#include <optional>
 
+#include "server/discovery/rendezvous.h"
 #include "server/discovery/srv.h"
-#include "server/discovery/token.h"
 #include "server/main/join.h"
 #include "server/main/majority.h"
 #include "server/main/options.h"
@@ -35,7 +36,8 @@ class Bootstrap {
  private:
   void find_by_names();
   void find_by_token();
-  Status set_up_tls();
+  void meet(std::optional<discovery::Candidate> candidate, Found found);
+  Result<std::unique_ptr<discovery::Registry>> open_registry();
   void verify(bool advertised_too);
   void ask_cluster();
   void ask_majority();
@@ -45,7 +47,7 @@ class Bootstrap {
   const Options& options_;
   discovery::Asker asker_;
   std::unique_ptr<tls::Net> tls_net_;
-  std::unique_ptr<discovery::TokenJoin> join_;
+  std::unique_ptr<discovery::Rendezvous> rendezvous_;
   JoinQuestion::TlsOf tls_of_members_;
   std::unique_ptr<JoinQuestion> question_;
   std::unique_ptr<MajorityQuestion> majority_;

@@ -1,0 +1,142 @@
+#include "server/discovery/places.h"
+
+#include <algorithm>
+#include <charconv>
+#include <set>
+#include <string_view>
+
+#include "base/text.h"
+#include "base/url.h"
+
+namespace fairlead::discovery {
+namespace {
+
+constexpr std::string_view kFull = "discovery: cluster is full";
+constexpr size_t kIdDigitsMin = 12;  // of an ID that a server has derived; people write shorter ones
+
+std::string repair(const Entry& entry, const Registry& registry) {
+  return "use a new token, or, if no member has started with this one, remove the entry (" +
+         registry.command_to_remove(entry.id) + ")";
+}
+
+// The URL of a token goes into all IDs. Two spellings of it lead to the same entries, and to two cluster IDs.
+Status check_spelling(const Entry& other, const Candidate& candidate, const Registry& registry) {
+  if (other.id.size() < kIdDigitsMin) return {};
+  ASSIGN_OR_RETURN(const PeerMap peers, parse_peers(other.contents));
+  if (hex(candidate.id_of(peers.begin()->second).value) == other.id) return {};
+  return failed_precondition("discovery: " + other.contents + " has registered under the ID " + other.id +
+                             ", which does not follow from " + registry.token() +
+                             ": give all members the same discovery URL, letter for letter");
+}
+
+Status duplicate_id(const Places& places, const Entry& entry, const Candidate& candidate, const Registry& registry) {
+  const std::string found = "discovery: found duplicate id: " + entry.id + " (" + entry.contents + ") has registered";
+  if (entry.contents != candidate.entry().contents)
+    return failed_precondition(found +
+                               " with the peer URLs of this server: give each server its own "
+                               "--initial-advertise-peer-urls, and keep its --name from one start to the next");
+  const std::string elsewhere = found + ", but not from the data directory " + candidate.data_dir;
+  if (places.complete())
+    return failed_precondition(elsewhere +
+                               ", and the cluster of this token has formed: check --data-dir. If the member has lost "
+                               "its data, remove it from the cluster, add it again, and start it with the settings "
+                               "that `member add` prints. For a new cluster use a new token");
+  return failed_precondition(elsewhere +
+                             ": check --data-dir, and give each server its own --initial-advertise-peer-urls. If the "
+                             "entry is left from an earlier attempt, " +
+                             repair(entry, registry));
+}
+
+}  // namespace
+
+Entry Candidate::entry() const {
+  Entry out;
+  out.id = hex(id_of(peer_urls).value);
+  for (const std::string& url : peer_urls) out.contents += (out.contents.empty() ? "" : ",") + name + "=" + url;
+  return out;
+}
+
+bool Places::has(const std::string& id) const {
+  return std::any_of(taken.begin(), taken.end(), [&](const Entry& entry) { return entry.id == id; });
+}
+
+Result<Places> places_of(const Listing& listing, const Registry& registry) {
+  if (!listing.size)
+    return failed_precondition("discovery: size key not found: the token " + registry.token() +
+                               " is mistyped, has expired or was never made. Get a new one from the service, or make "
+                               "this one with the number of members (" +
+                               registry.command_to_set_size() + ")");
+  Places places;
+  const std::string& text = *listing.size;
+  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), places.size);
+  if (error != std::errc() || end != text.data() + text.size() || places.size < 1 || places.size > kClusterSizeMax)
+    return failed_precondition("discovery: size key is bad: \"" + text.substr(0, 40) + "\" is no number from 1 to " +
+                               std::to_string(kClusterSizeMax) + ". Set it to the number of members (" +
+                               registry.command_to_set_size() + ")");
+  places.taken = listing.entries;
+  std::stable_sort(places.taken.begin(), places.taken.end(),
+                   [](const Entry& a, const Entry& b) { return a.created < b.created; });
+  if (places.taken.size() > places.size) places.taken.resize(places.size);
+  return places;
+}
+
+Result<bool> judge_candidate(const Places& places, const Candidate& candidate, bool claimed, const Registry& registry) {
+  const Entry own = candidate.entry();
+  std::vector<Entry> entries = places.taken;
+  auto place = std::find_if(entries.begin(), entries.end(), [&](const Entry& entry) { return entry.id == own.id; });
+  const bool listed = place != entries.end();
+  if (!listed && places.complete())
+    return failed_precondition(std::string(kFull) +
+                               "; do not reuse discovery token; generate a new one to bootstrap a cluster. To make "
+                               "this server a member of the cluster that has formed, use `member add`");
+  // While places are free no member has started, so nothing can have been lost with a data directory.
+  const bool may_have_it = claimed || (registry.overwrites() && !places.complete());
+  if (listed && (!may_have_it || place->contents != own.contents))
+    return duplicate_id(places, *place, candidate, registry);
+  // Of two entries in conflict the later one is at fault. The earlier one may wait for it to be removed.
+  if (!listed) entries.push_back(own);
+  if (listed && !places.complete()) entries.erase(place + 1, entries.end());
+  if (Result<PeerMap> members = members_of(entries, registry); !members.is_ok()) return members.status();
+  for (const Entry& entry : entries) RETURN_IF_ERROR(check_spelling(entry, candidate, registry));
+  return listed;
+}
+
+bool means_full(const Status& status) { return status.message().starts_with(kFull); }
+
+Result<PeerMap> members_of(const std::vector<Entry>& entries, const Registry& registry) {
+  PeerMap members;
+  std::set<std::string> urls_seen;
+  for (const Entry& entry : entries) {
+    const std::string advice = entry.created == 0 ? "" : "; then " + repair(entry, registry);
+    Result<PeerMap> one = parse_peers(entry.contents);
+    if (!one.is_ok() || one->size() != 1)
+      return failed_precondition("discovery: invalid peer URL: the entry " + entry.id + " is \"" +
+                                 entry.contents.substr(0, 200) +
+                                 "\", not NAME=URL of one member: " + repair(entry, registry));
+    const auto& [name, urls] = *one->begin();
+    for (const std::string& url : urls)
+      if (!urls_seen.insert(url).second)
+        return failed_precondition("discovery cluster has duplicate url " + url +
+                                   ": give each server its own --initial-advertise-peer-urls" + advice);
+    if (auto [first, fresh] = members.emplace(name, urls); !fresh)
+      return failed_precondition("discovery: found duplicate name: \"" + name + "\" is the name of " +
+                                 first->second.front() + " and of " + urls.front() +
+                                 ": give each server its own --name" + advice);
+  }
+  return members;
+}
+
+Result<PeerMap> parse_peers(const std::string& text) {
+  PeerMap out;
+  for (const std::string& item : split(text, ',')) {
+    size_t equals = item.find('=');
+    std::string url = equals == std::string::npos ? "" : item.substr(equals + 1);
+    if (equals == 0 || !parse_member_url(url).is_ok())
+      return invalid_argument("discovery: invalid peer URL \"" + item + "\"");
+    out[item.substr(0, equals)].push_back(url);
+  }
+  for (auto& [name, urls] : out) std::sort(urls.begin(), urls.end());
+  return out;
+}
+
+}  // namespace fairlead::discovery

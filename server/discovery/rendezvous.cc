@@ -1,0 +1,160 @@
+#include "server/discovery/rendezvous.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace fairlead::discovery {
+
+Rendezvous::Rendezvous(const io::World& world, std::unique_ptr<Registry> registry, std::optional<Candidate> candidate,
+                       PeersFound done)
+    : world_(world), registry_(std::move(registry)), candidate_(std::move(candidate)), done_(std::move(done)) {
+  at(world_.loop->now(), [this] { begin(); });
+}
+
+Rendezvous::~Rendezvous() { world_.loop->cancel_timer(timer_); }
+
+void Rendezvous::begin() {
+  if (candidate_) {
+    // Such an entry would spoil the token for all.
+    if (candidate_->name.find_first_of(",=") != std::string::npos)
+      return finish(failed_precondition("discovery: --name must contain neither ',' nor '='"));
+    claim_.emplace(*world_.disk, candidate_->data_dir, candidate_->entry().id);
+  }
+  world_.log->info("asking the discovery service", {{"discovery-token", registry_->token()}});
+  read();
+}
+
+void Rendezvous::read() {
+  world_.loop->cancel_timer(timer_);
+  registry_->read([this](Result<Listing> listing) {
+    if (!listing.is_ok()) return failed(Step::kRead, listing.status());
+    succeeded(Step::kRead);
+    if (Status s = decide(*listing); !s.is_ok()) finish(std::move(s));
+  });
+}
+
+Status Rendezvous::decide(const Listing& listing) {
+  if (seen_ && !listing.size)
+    return failed_precondition("discovery: token not found: " + registry_->token() +
+                               " has expired or was deleted while this server waited for its peers. Start all "
+                               "members with a new token");
+  ASSIGN_OR_RETURN(const Places places, places_of(listing, *registry_));
+  log_new_entries(places);
+  if (std::exchange(seen_, places.taken) != places.taken) waiting_logged_.reset();
+  if (candidate_) {
+    const bool claimed = claim_->exists();
+    ASSIGN_OR_RETURN(const bool placed, judge_candidate(places, *candidate_, claimed, *registry_));
+    if (!placed) return register_self();
+    if (!std::exchange(registered_, true) || !claimed) RETURN_IF_ERROR(claim_->make());
+  }
+  if (!places.complete()) return wait(places, listing.index), Status();
+  ASSIGN_OR_RETURN(PeerMap members, members_of(places.taken, *registry_));
+  std::string text;
+  for (const Entry& entry : places.taken) text += (text.empty() ? "" : ",") + entry.contents;
+  world_.log->info(candidate_ ? "discovery joined cluster successfully" : "discovery found the cluster",
+                   {{"cluster", text}});
+  finish(std::move(members));
+  return {};
+}
+
+Status Rendezvous::register_self() {
+  RETURN_IF_ERROR(refusal_);
+  if (registered_)
+    return failed_precondition("discovery: the entry of this server was removed from " + registry_->token() +
+                               " while it waited for its peers. Start it again if it is to be a member");
+  const bool first_attempt = !claim_->exists();
+  RETURN_IF_ERROR(claim_->make());
+  registry_->create(candidate_->entry(),
+                    [this, first_attempt](const Status& status) { registered(status, first_attempt); });
+  return {};
+}
+
+void Rendezvous::registered(const Status& status, bool first_attempt) {
+  if (status.code() == Code::kUnavailable) return failed(Step::kRegister, status);
+  succeeded(Step::kRegister);
+  refusal_ = status;
+  if (status.is_ok()) {
+    registered_ = true;
+    const Entry own = candidate_->entry();
+    world_.log->info("register member itself successfully", {{"memberKey", own.id}, {"memberInfo", own.contents}});
+  } else if (status.code() == Code::kAlreadyExists && first_attempt) {
+    // Another server with the same peer URLs was faster. After an earlier attempt the entry may be our own.
+    if (Status s = claim_->remove(); !s.is_ok()) return finish(std::move(s));
+  }
+  read();
+}
+
+void Rendezvous::wait(const Places& places, uint64_t index) {
+  const io::Nanos now = world_.loop->now();
+  const bool changed = !waiting_logged_;
+  if (changed || now - *waiting_logged_ >= kWaitingInterval) {
+    waiting_logged_ = now;
+    std::string names;
+    for (const Entry& entry : places.taken)
+      names += (names.empty() ? "" : ",") + entry.contents.substr(0, entry.contents.find('='));
+    world_.log->info("waiting for peers from discovery service",
+                     {{"discovery-token", registry_->token()},
+                      {"clusterSize", uint64_t{places.size}},
+                      {"found-peers", uint64_t{places.taken.size()}},
+                      {"needed-peers", uint64_t{places.size - places.taken.size()}},
+                      {"names", names}});
+  }
+  wait_began_ = changed ? now : std::max(now, wait_began_ + kIdleWaitMin);
+  at(wait_began_, [this, index] {
+    auto ended = [this](const Status& status) {
+      if (!status.is_ok()) return failed(Step::kWait, status);
+      succeeded(Step::kWait);
+      read();
+    };
+    registry_->wait(index, ended);
+    // No event tells of a change of the size, or of a service that has fallen silent.
+    at(*waiting_logged_ + kWaitingInterval, [ended] { ended({}); });
+  });
+}
+
+void Rendezvous::log_new_entries(const Places& places) {
+  for (const Entry& entry : places.taken)
+    if (!seen_ || std::find(seen_->begin(), seen_->end(), entry) == seen_->end())
+      world_.log->info("found peer from discovery service", {{"memberKey", entry.id}, {"memberInfo", entry.contents}});
+}
+
+void Rendezvous::succeeded(Step step) {
+  if (step == failed_step_) failures_ = 0;
+}
+
+// The next endpoint at once; a pause after a round over all.
+void Rendezvous::failed(Step step, const Status& why) {
+  if (why.code() != Code::kUnavailable) return finish(why);
+  registry_->close();
+  failed_step_ = step;
+  ++failures_;
+  io::Nanos pause = 0;
+  if (failures_ % registry_->endpoints() == 0) {
+    pause = kBackoffMin;
+    for (size_t rounds = failures_ / registry_->endpoints(); rounds > 1 && pause < kBackoffMax; --rounds) pause *= 2;
+  }
+  const char* reason = step == Step::kRead       ? "cluster status check"
+                       : step == Step::kRegister ? "register member itself"
+                                                 : "waiting for other nodes";
+  world_.log->warn("retry connecting to discovery service", {{"discovery-token", registry_->token()},
+                                                             {"reason", reason},
+                                                             {"error", why.message()},
+                                                             {"backoff-ms", pause / io::kMillisecond}});
+  at(world_.loop->now() + pause, [this] { read(); });
+}
+
+void Rendezvous::at(io::Nanos time, std::function<void()> action) {
+  world_.loop->cancel_timer(timer_);
+  timer_ = world_.loop->add_timer(std::max(time, world_.loop->now()), std::move(action));
+}
+
+// From a timer, so that `done` may destroy this object.
+void Rendezvous::finish(Result<PeerMap> result) {
+  registry_->close();
+  if (const Status why = result.status(); !why.is_ok())
+    world_.log->log(means_full(why) ? io::LogLevel::kWarn : io::LogLevel::kError, "discovery failed to join cluster",
+                    {{"discovery-token", registry_->token()}, {"error", why.message()}});
+  at(world_.loop->now(), [done = std::move(done_), result = std::move(result)] { done(result); });
+}
+
+}  // namespace fairlead::discovery

@@ -1,0 +1,225 @@
+#include "server/discovery/token_url.h"
+
+#include <algorithm>
+#include <cctype>
+#include <charconv>
+#include <nlohmann/json.hpp>
+#include <utility>
+
+#include "base/text.h"
+#include "base/url.h"
+#include "server/discovery/http_call.h"
+#include "server/net/grpc_wire.h"
+
+namespace fairlead::discovery {
+namespace {
+
+using Json = nlohmann::json;
+
+// errorCode of the v2 API.
+constexpr uint64_t kKeyNotFound = 100, kNodeExists = 105, kWatcherCleared = 400, kIndexCleared = 401;
+constexpr size_t kExcerptBytes = 200;
+
+struct Node {
+  std::string name;  // the last part of its key
+  std::string value;
+  bool dir = false;
+  uint64_t created = 0, modified = 0;
+};
+
+// A body of the v2 API: an error, or a node with its children.
+struct Answer {
+  uint64_t error = 0;
+  Node node;
+  std::vector<Node> children;
+};
+
+std::string string_at(const Json& object, const char* name) {
+  auto it = object.find(name);
+  return it != object.end() && it->is_string() ? it->get<std::string>() : std::string();
+}
+
+uint64_t number_at(const Json& object, const char* name) {
+  auto it = object.find(name);
+  return it != object.end() && it->is_number_unsigned() ? it->get<uint64_t>() : 0;
+}
+
+Node node_of(const Json& object) {
+  const std::string key = string_at(object, "key");
+  auto dir = object.find("dir");
+  return {key.substr(key.rfind('/') + 1), string_at(object, "value"),
+          dir != object.end() && dir->is_boolean() && dir->get<bool>(), number_at(object, "createdIndex"),
+          number_at(object, "modifiedIndex")};
+}
+
+std::optional<Answer> parse_answer(const net::HttpResponse& response) {
+  const Json body = Json::parse(response.body.view(), nullptr, false);
+  Answer answer;
+  answer.error = number_at(body, "errorCode");
+  if (answer.error != 0) return answer;
+  auto node = body.find("node");
+  if (response.status / 100 != 2 || node == body.end() || !node->is_object()) return std::nullopt;
+  answer.node = node_of(*node);
+  if (auto nodes = node->find("nodes"); nodes != node->end() && nodes->is_array())
+    for (const Json& child : *nodes) answer.children.push_back(node_of(child));
+  return answer;
+}
+
+std::string form_encoded(std::string_view text) {
+  constexpr std::string_view kDigits = "0123456789ABCDEF";
+  std::string out;
+  for (const unsigned char c : text) {
+    if ((c < 0x80 && std::isalnum(c) != 0) || c == '-' || c == '_' || c == '.')
+      out += static_cast<char>(c);
+    else
+      out += {'%', kDigits[c >> 4], kDigits[c & 0xF]};
+  }
+  return out;
+}
+
+class V2Registry final : public Registry {
+ public:
+  V2Registry(const io::World& world, Url url, std::string query, std::string credentials, HttpRoute route,
+             io::Nanos timeout)
+      : world_(world),
+        url_(std::move(url)),
+        query_(std::move(query)),
+        credentials_(std::move(credentials)),
+        route_(std::move(route)),
+        timeout_(timeout) {}
+
+  void read(Listed done) override {
+    ask("GET", "?quorum=true", "", timeout_, [this, done](const Result<net::HttpResponse>& response) {
+      Result<Answer> answer = judge(response, {kKeyNotFound});
+      if (!answer.is_ok()) return done(answer.status());
+      if (answer->error == 0 && !answer->node.dir)
+        return done(bad_endpoint("it is a key with a value, and a token is a directory"));
+      read_size(listing_of(*answer, *response), done);
+    });
+  }
+
+  void create(const Entry& entry, Done done) override {
+    ask("PUT", "/" + entry.id + "?prevExist=false", "value=" + form_encoded(entry.contents), timeout_,
+        [this, done, id = entry.id](const Result<net::HttpResponse>& response) {
+          Result<Answer> answer = judge(response, {kNodeExists});
+          if (!answer.is_ok() || answer->error == 0) return done(answer.status());
+          done({Code::kAlreadyExists, "discovery: found duplicate id: " + token() + "/" + id +
+                                          " exists, and is no entry of a member. Use a new token"});
+        });
+  }
+
+  void wait(uint64_t index, Done done) override {
+    ask("GET", "?recursive=true&wait=true&waitIndex=" + std::to_string(index + 1), "", 0,
+        [this, done](const Result<net::HttpResponse>& response) {
+          // A server may end a long poll without an event.
+          if (response.is_ok() && response->status == 200) return done({});
+          done(judge(response, {kIndexCleared, kWatcherCleared, kKeyNotFound}).status());
+        });
+  }
+
+  void close() override { call_.reset(); }
+
+  std::string token() const override { return url_.text(); }
+  std::string command_to_set_size() const override { return "curl -X PUT " + token() + "/_config/size -d value=3"; }
+  std::string command_to_remove(const std::string& id) const override { return "curl -X DELETE " + token() + "/" + id; }
+
+ private:
+  void ask(const char* method, const std::string& suffix, std::string form, io::Nanos timeout, HttpCall::Done done) {
+    HttpQuestion question{method, url_, std::move(form), credentials_, timeout};
+    question.url.path += suffix + (query_.empty() ? "" : "&" + query_);
+    call_ = std::make_unique<HttpCall>(world_, route_, std::move(question), std::move(done));
+  }
+
+  void read_size(const Listing& members, const Listed& done) {
+    ask("GET", "/_config/size?quorum=true", "", timeout_,
+        [this, members, done](const Result<net::HttpResponse>& response) {
+          Result<Answer> answer = judge(response, {kKeyNotFound});
+          if (!answer.is_ok()) return done(answer.status());
+          Listing listing = members;
+          if (answer->error == 0) listing.size = answer->node.value;
+          done(std::move(listing));
+        });
+  }
+
+  static Listing listing_of(const Answer& answer, const net::HttpResponse& response) {
+    Listing listing;
+    const std::string index = header_of(response, "x-etcd-index");
+    std::from_chars(index.data(), index.data() + index.size(), listing.index);
+    listing.index = std::max(listing.index, answer.node.modified);  // where a proxy has dropped the header
+    for (const Node& child : answer.children) {
+      listing.index = std::max(listing.index, child.modified);
+      if (!child.dir && !child.name.starts_with('_'))
+        listing.entries.push_back({child.name, child.value, child.created});
+    }
+    return listing;
+  }
+
+  // A node, one of the errors that are expected, or why it is neither.
+  Result<Answer> judge(const Result<net::HttpResponse>& response, std::initializer_list<uint64_t> expected) const {
+    if (!response.is_ok()) return response.status();
+    std::optional<Answer> answer = parse_answer(*response);
+    if (answer && (answer->error == 0 || std::find(expected.begin(), expected.end(), answer->error) != expected.end()))
+      return *std::move(answer);
+    const int status = response->status;
+    const std::string said =
+        "status " + std::to_string(status) + " " + json_string(trimmed(response->body.view().substr(0, kExcerptBytes)));
+    if (status >= 500 || status == 408 || status == 429) return unavailable("the service answered with " + said);
+    if (status == 401 || status == 403)
+      return failed_precondition("discovery: " + token() + " refuses this server with " + said +
+                                 ". If it needs a user, set --discovery-user and --discovery-password");
+    return bad_endpoint("it answered with " + said);
+  }
+
+  Status bad_endpoint(const std::string& why) const {
+    return failed_precondition("discovery: bad discovery endpoint " + token() + ": " + why +
+                               ". --discovery takes the URL that a discovery service has made, or "
+                               "http://HOST:PORT/v2/keys/PATH of a cluster that serves the v2 API");
+  }
+
+  io::World world_;
+  Url url_;  // without query and slash at the end
+  std::string query_, credentials_;
+  HttpRoute route_;
+  io::Nanos timeout_;
+  std::unique_ptr<HttpCall> call_;
+};
+
+// The error does not repeat the text: it may hold a password.
+Result<Url> parse_http_url(const std::string& text, const std::string& what, const char* example) {
+  Result<Url> url = parse_url(text);
+  if (url.is_ok() && (url->scheme == "http" || url->scheme == "https") && !url->host.empty()) return url;
+  return failed_precondition("discovery: invalid URL: " + what + " must be a URL of http or https, such as " + example);
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Registry>> registry_of_url(const io::World& world, const UrlRequest& request) {
+  ASSIGN_OR_RETURN(Url url, parse_http_url(request.url, "--discovery", "https://discovery.example.com/TOKEN"));
+  const std::string target = url.path.substr(0, url.path.find('#'));
+  const size_t mark = target.find('?');
+  url.path.clear();
+  for (const std::string& part : split(target.substr(0, mark), '/'))
+    if (!part.empty()) url.path += "/" + part;
+  if (url.path.empty() || url.path == "/new")
+    return failed_precondition(
+        "discovery: invalid URL: --discovery names no token. Give all members the one URL that "
+        "`curl '" +
+        url.scheme + "://" + url.host_port() + "/new?size=3'` prints");
+
+  std::string credentials = net::percent_decode(url.user);
+  if (!credentials.empty() && credentials.find(':') == std::string::npos) credentials += ":" + request.password;
+  if (!request.user.empty()) credentials = request.user + ":" + request.password;
+
+  HttpRoute route{std::nullopt, request.tls};
+  if (!request.proxy.empty()) {
+    const bool has_scheme = request.proxy.find("://") != std::string::npos;
+    ASSIGN_OR_RETURN(route.proxy, parse_http_url((has_scheme ? "" : "http://") + request.proxy, "--discovery-proxy",
+                                                 "http://proxy.example.com:3128"));
+    world.log->info("running proxy with discovery", {{"proxy-url", route.proxy->text()}});
+  }
+  return std::unique_ptr<Registry>(
+      std::make_unique<V2Registry>(world, std::move(url), mark == std::string::npos ? "" : target.substr(mark + 1),
+                                   std::move(credentials), std::move(route), request.timeout));
+}
+
+}  // namespace fairlead::discovery
