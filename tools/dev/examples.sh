@@ -1,2 +1,36 @@
-examples_setup() { :; }
-examples_jobs() { :; }
+# ./dev test examples: the programs of examples/ against real servers. e2e/examples has the tests.
+
+# shellcheck source=build.sh
+. "$root/tools/dev/build.sh"
+# shellcheck source=clients.sh
+. "$root/tools/dev/clients.sh"
+
+# Puts what the examples need into build/examples: the compiled ones, CoreDNS, and a Python with aetcd.
+examples_setup() {
+  local out=$root/build/examples source client_command client_variants client_toolchain
+  setup_packages curl jq bind9-dnsutils
+  mkdir -p "$out"
+  go_programs coredns
+  ln -sfn "$(module_dir coredns)/coredns" "$out/coredns"
+  setup_client_python
+  ln -sfn "$(dirname "$(dirname "${client_command[-2]}")")" "$out/venv"
+  for source in "$root"/examples/*/*.go; do
+    (cd "$root/examples" && quietly "${source#"$root/"}" "$log_dir/go-examples.log" \
+      go build -trimpath -o "$out/$(basename "$source" .go)" "$source") ||
+      fail "${source#"$root/"} could not be built" "the reason is above"
+  done
+  [ -f "$root/build/build.ninja" ] || { setup_build && configure release; }
+  compile "$root/build" example-subscribe
+}
+
+# examples_jobs [NAME...]
+examples_jobs() { job examples env "FAIRLEAD_BIN=$bin_dir" "$root/e2e/examples/run.py" "$@"; }
+
+# test_examples [NAME...]
+test_examples() {
+  build_programs fairlead fairleadctl
+  say "Examples"
+  examples_setup
+  examples_jobs "$@"
+  run_jobs 1
+}

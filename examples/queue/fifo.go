@@ -1,0 +1,66 @@
+// fifo QUEUE COMMAND...: a worker. It takes the oldest job that nobody has, and runs the command with the job's value.
+//
+//	fairleadctl put /queues/QUEUE/jobs/NAME VALUE    adds a job, under a new name; its create revision is its place
+//
+// The usual mistake is to take a job by deleting it: it is lost if the worker dies. Here a worker claims it with a key
+// on its lease, and deletes it when the command has succeeded. So each job is taken once while all goes well, and
+// again after a failure: commands must be safe to repeat. Left out: a limit for the tries of a job that always fails.
+package main
+
+import (
+	"cmp"
+	"context"
+	"log"
+	"os"
+	"os/exec"
+	"strconv"
+	"time"
+
+	etcd "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+)
+
+// next does one job, or waits for a change. Its context ends with the lease, and kills the command.
+func next(client *etcd.Client, session *concurrency.Session, queue string, words []string) error {
+	ctx, cancel := context.WithCancel(session.Ctx())
+	defer cancel()
+	oldest := etcd.WithSort(etcd.SortByCreateRevision, etcd.SortAscend)
+	found, err := client.Get(ctx, queue+"jobs/", etcd.WithPrefix(), oldest, etcd.WithLimit(100)) // more than there are workers
+	if err != nil {
+		return err
+	}
+	for _, job := range found.Kvs {
+		key, claim := string(job.Key), queue+"claims/"+string(job.Key[len(queue+"jobs/"):])
+		free := []etcd.Cmp{etcd.Compare(etcd.ModRevision(key), "=", job.ModRevision), etcd.Compare(etcd.Version(claim), "=", 0)}
+		taken, err := client.Txn(ctx).If(free...).Then(etcd.OpPut(claim, "", etcd.WithLease(session.Lease()))).Commit()
+		if err != nil {
+			return err
+		} else if taken.Succeeded {
+			command := exec.CommandContext(ctx, words[0], append(words[1:], string(job.Value))...)
+			command.Stdout, command.Stderr = os.Stdout, os.Stderr
+			if err = command.Run(); err == nil {
+				mine := etcd.Compare(etcd.LeaseValue(claim), "=", session.Lease())
+				_, err = client.Txn(ctx).If(mine).Then(etcd.OpDelete(key), etcd.OpDelete(claim)).Commit()
+			}
+			return err
+		}
+	}
+	<-client.Watch(ctx, queue, etcd.WithPrefix(), etcd.WithRev(found.Header.Revision+1))
+	return nil
+}
+
+func main() {
+	client, err := etcd.NewFromURL(cmp.Or(os.Getenv("ENDPOINT"), "localhost:2379"))
+	if err != nil || len(os.Args) < 3 {
+		log.Fatal(cmp.Or[any](err, "usage: fifo QUEUE COMMAND..."))
+	}
+	for ttl, _ := strconv.Atoi(cmp.Or(os.Getenv("TTL"), "15")); ; time.Sleep(time.Second) {
+		session, err := concurrency.NewSession(client, concurrency.WithTTL(ttl))
+		for err == nil {
+			if err = next(client, session, "/queues/"+os.Args[1]+"/", os.Args[2:]); err != nil {
+				session.Close() // gives up the claim
+			}
+		}
+		log.Print(err)
+	}
+}
