@@ -21,7 +21,7 @@ from nodes import ROOT
 from pair import run_tests
 
 WITHOUT_NODES = ("pod", "process", "scale", "rolling", "tls", "emptied", "volume", "gibibyte", "quorum", "recovery", "budget",
-                 "operations", "orphan", "operator", "worstday", "totalloss", "refusals", "migration")
+                 "operations", "orphan", "operator", "worstday", "totalloss", "refusals", "migration", "discovery")
 
 
 def kubectl() -> None:

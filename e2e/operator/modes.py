@@ -1,8 +1,13 @@
 """The initial members find each other in each mode of spec.bootstrap."""
 
+import hashlib
+import urllib.request
+
+import failures
 from cluster import Cluster
+from kube import Namespace, is_true
 from lab import namespace, tell, under_load
-from members import Json
+from members import CallError, Json, wait_for
 
 # The test's name server answers for it with the records of the Services; see addons.yaml.
 ZONE = "example.test"
@@ -25,3 +30,106 @@ def _forms(name: str, mode: Json) -> None:
         cluster.scale(5)
         tell(f"{mode['mode']}, {name}: from 3 to 5 members after {cluster.healthy(5):.0f} s")
         traffic.finish()
+
+
+def discovery() -> None:
+    """At the URLs of `fairlead discovery` and of a cluster's v2 keys; what the status says of URLs that cannot serve."""
+    with namespace("service") as here:
+        service = _discovery_service(here)
+        url = _http("GET", f"{service}/new?size=3")
+        with under_load("url", bootstrap=_by(url=url)) as (cluster, traffic):
+            _met_at(cluster, url)
+            cluster.delete_pod(cluster.leader())
+            cluster.healthy(3)
+            traffic.finish()
+        with namespace("urls") as other:
+            _bad_urls(other, service, used=url)
+        with namespace("token") as other:
+            cluster = _begin(other, _by(endpoints=[service]))
+            _says(cluster, "ActionRefused", stalled=True)  # only /new makes a token there
+            token = _http("GET", f"{service}/new?size=3").rpartition("/")[2]
+            other.patch("flc", cluster.name, {"spec": {"bootstrap": _by(endpoints=[service], token=token)}})
+            tell(f"by endpoints and a token of /new: healthy after {cluster.healthy(3):.0f} s")
+
+
+def _by(**fields: object) -> Json:
+    return {"mode": "Discovery", "discovery": fields}
+
+
+def _http(method: str, url: str, form: str = "") -> str:
+    with urllib.request.urlopen(urllib.request.Request(url, form.encode() or None, method=method), timeout=60) as reply:
+        return str(reply.read().decode().strip())
+
+
+def _discovery_service(here: Namespace) -> str:
+    """A pod of `fairlead discovery`; the URL of its Service."""
+    container = {"name": "fairlead", "image": "localhost/fairlead:dev", "imagePullPolicy": "Never",
+                 "args": ["discovery", "--data-dir=/var/lib/fairlead/data", "--listen-client-urls=http://0.0.0.0:2379",
+                          "--advertise-client-urls=http://localhost:2379", "--listen-peer-urls=http://0.0.0.0:2380"],
+                 "readinessProbe": {"httpGet": {"path": "/health", "port": 2379}, "periodSeconds": 1, "timeoutSeconds": 10},
+                 "volumeMounts": [{"name": "data", "mountPath": "/var/lib/fairlead"}],
+                 "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}}
+    labels = {"app": "discovery"}
+    here.create({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "discovery", "labels": labels},
+                 "spec": {"securityContext": {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}},
+                          "containers": [container], "volumes": [{"name": "data", "emptyDir": {}}]}})
+    here.create({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "discovery"},
+                 "spec": {"selector": labels, "ports": [{"port": 2379, "targetPort": 2379}]}})
+    url = f"http://{here.get('service', 'discovery')['spec']['clusterIP']}:2379"
+    wait_for("the discovery service", lambda: _http("GET", f"{url}/health"))
+    return url
+
+
+def _met_at(cluster: Cluster, url: str) -> None:
+    """A member that first runs after the others have formed the cluster makes its ID from --initial-cluster-token=URL."""
+    registered = _http("GET", url)
+    for member_id, name in cluster.voters().items():
+        peer = f"http://{name}.{cluster.name}-peer.{cluster.namespace.name}.svc:2380"
+        assert f"{name}={peer}" in registered, registered
+        assert int(member_id) == int.from_bytes(hashlib.sha1((peer + url).encode()).digest()[:8], "big"), name
+    for pod in cluster.pods().values():
+        assert {f"--discovery={url}", "--discovery-fallback=exit"} <= set(pod["spec"]["containers"][0]["args"])
+    cluster.wait_until("no member to be new", lambda: all(
+        pod["metadata"]["annotations"]["fairlead.io/initial-cluster-state"] == "existing" for pod in cluster.pods().values()))
+
+
+def _begin(here: Namespace, bootstrap: Json) -> Cluster:
+    here.create({"apiVersion": "fairlead.io/v1alpha1", "kind": "FairleadCluster", "metadata": {"name": "c"},
+                 "spec": {"replicas": 3, "storage": {"size": "1Gi", "reclaim": "Delete"}, "bootstrap": bootstrap}})
+    return Cluster.existing(here, "c")
+
+
+def _says(cluster: Cluster, reason: str, stalled: bool) -> None:
+    cluster.wait_until(reason, lambda: cluster.condition("Ready")["reason"] == reason
+                       and is_true(cluster.body(), "Stalled") == stalled)
+    assert not cluster.pods(), "a member was started"
+    tell(f"{reason}: {cluster.condition('Ready')['message']}")
+
+
+def _bad_urls(here: Namespace, service: str, used: str) -> None:
+    """One cluster is given one after the other. The last one is in the v2 keys of a cluster, and gets its size later."""
+    try:
+        _begin(here, _by(url=f"{service}/new?size=3"))
+    except CallError as error:
+        assert "give the URL that /new?size=N responds with" in str(error), error
+    else:
+        raise AssertionError("/new is accepted as a discovery URL")
+    cluster = _begin(here, _by(url=used))
+    _says(cluster, "DiscoveryFull", stalled=True)
+    with namespace("keys") as third:
+        keys = f"{Cluster(third, 1).endpoint()}/v2/keys/discovery/token"
+        for url, reason in ((f"{service}/{'0' * 32}", "DiscoverySizeNotFound"),
+                            (used.replace("http:", "https:"), "DiscoveryUnreachable"),
+                            (_http("GET", f"{service}/new?size=5"), "DiscoverySizeDiffers"),
+                            (keys, "DiscoverySizeNotFound")):
+            here.patch("flc", cluster.name, {"spec": {"bootstrap": _by(url=url)}})
+            _says(cluster, reason, stalled=reason != "DiscoveryUnreachable")
+        _http("PUT", f"{keys}/_config/size", "value=3")
+        tell(f"at a URL of v2 keys: healthy after {cluster.healthy(3):.0f} s")
+        _met_at(cluster, keys)
+    # Its pod still has --discovery, and the service is gone.
+    victim, ids = cluster.leader(), set(cluster.voters())
+    failures.empty(here, cluster.claim_of(victim))
+    failures.signal(cluster.pods()[victim], "SIGKILL")
+    cluster.wait_until("a new member in place of the emptied one", lambda: len(ids & set(cluster.voters())) == 2)
+    tell(f"an emptied volume is not started as new: replaced, healthy after {cluster.healthy(3):.0f} s")

@@ -27,7 +27,7 @@ from pair import run_tests  # noqa: E402
 # `release` comes first: it installs the operator anew, and `roles` looks at the calls of the last one installed.
 SCENARIOS = {test.__name__: test for test in (
     owners.release, failures.pod, failures.process, sizes.scale, sizes.rolling, volumes.storage, volumes.placement, modes.bootstrap,
-    volumes.takeover, secure.tls, issuer.issuer, failures.emptied, failures.volume, failures.gibibyte, failures.quorum,
+    modes.discovery, volumes.takeover, secure.tls, issuer.issuer, failures.emptied, failures.volume, failures.gibibyte, failures.quorum,
     failures.recovery, failures.node, failures.lostnode, owners.budget, owners.operations, owners.kinds, owners.orphan,
     admission.restricted, sizes.many, sizes.operator, backups.worstday, backups.totalloss, backups.refusals, backups.migration,
     backups.plugin, backups.bigrestore)}

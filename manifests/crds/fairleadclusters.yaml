@@ -277,16 +277,23 @@ spec:
                     description: Every member is given the list of all first members.
                     type: object
                   discovery:
-                    description: The first members meet in the key space of another cluster, as with etcd's --discovery-token.
+                    description: The first members meet at a discovery URL or in the key space of another cluster, as with etcd's --discovery and --discovery-token.
                     type: object
                     x-kubernetes-validations:
-                    - rule: "has(self.endpoints) != (has(self.embedded) && self.embedded)"
-                      message: "give either endpoints or embedded: true"
+                    - rule: "[has(self.url), has(self.endpoints), has(self.embedded) && self.embedded].exists_one(given, given)"
+                      message: "give one of url, endpoints and embedded: true"
+                    - rule: "!has(self.url) || !self.url.contains('?')"
+                      message: "url has no query: give the URL that /new?size=N responds with"
                     - rule: "!has(self.token) || has(self.endpoints)"
                       message: "a token belongs to the endpoints that know it"
                     properties:
+                      url:
+                        description: A URL of the v2 discovery protocol, such as /new?size=N responds with. Its size must equal replicas, and no other member may have registered there.
+                        type: string
+                        maxLength: 512
+                        pattern: '^https?://([A-Za-z0-9._-]+|\[[0-9A-Fa-f:.]+\])(:[0-9]{1,5})?(/[A-Za-z0-9._~-]+)+$'
                       endpoints:
-                        description: Where that cluster serves its clients, without TLS.
+                        description: Where the other cluster serves its clients, without TLS.
                         type: array
                         minItems: 1
                         maxItems: 16
@@ -565,6 +572,7 @@ spec:
                                 items: {type: string, maxLength: 512}
                               token: {type: string, maxLength: 128}
                               embedded: {type: boolean}
+                              url: {type: string, maxLength: 512}
                           joinExisting:
                             type: object
                             properties:

@@ -1,7 +1,11 @@
 #include "operator/crd/bootstrap.h"
 
+#include "operator/plan/discovery_url.h"
+
 namespace fairlead::crd {
 namespace {
+
+constexpr const char* kOneWayToMeet = ": want one of url, endpoints and embedded: true";
 
 void check(const Reader& in, const Bootstrap& b) {
   if (b.mode != "Static" && b.mode != "Discovery" && b.mode != "DNSSRV" && b.mode != "JoinExisting" &&
@@ -11,9 +15,20 @@ void check(const Reader& in, const Bootstrap& b) {
   if (b.mode == "JoinExisting" && b.endpoints.empty()) {
     in.note(in.child("joinExisting.endpoints") + ": want the client URLs of the running members, got nothing");
   }
-  if (b.mode == "Discovery" && b.endpoints.empty() != b.embedded) {
-    in.note(in.child("discovery") + ": want either endpoints, or embedded: true");
-  }
+  if (b.mode == "Discovery" && b.endpoints.empty() != b.embedded) in.note(in.child("discovery") + kOneWayToMeet);
+}
+
+// After the other fields of `discovery`.
+void read_url(const Reader& in, Bootstrap* out) {
+  std::string url;
+  in.object("discovery").read("url", &url);
+  if (plan::is_discovery_url(out->token)) in.note(in.child("discovery.token") + ": want no URL; that is the field url");
+  if (url.empty()) return;
+  if (!out->endpoints.empty() || !out->token.empty()) in.note(in.child("discovery") + kOneWayToMeet);
+  if (!plan::is_discovery_url(url))
+    in.note(in.child("discovery.url") + ": want http://HOST/TOKEN or https://HOST/TOKEN");
+  out->endpoints = {url};
+  out->token = url;
 }
 
 }  // namespace
@@ -25,6 +40,7 @@ void read_bootstrap(const Reader& in, Bootstrap* out) {
   in.object("joinExisting").strings("endpoints", &out->endpoints);
   discovery.read("token", &out->token);
   discovery.read("embedded", &out->embedded);
+  read_url(in, out);
   const Reader dns = in.object("dnsSRV");
   dns.read("domain", &out->domain);
   dns.read("serviceName", &out->service_name);
@@ -35,7 +51,9 @@ void read_bootstrap(const Reader& in, Bootstrap* out) {
 json to_json(const Bootstrap& b) {
   json object = {{"mode", b.mode}};
   if (b.mode == "Static") object["static"] = json::object();
-  if (b.mode == "Discovery") {
+  if (b.mode == "Discovery" && plan::is_discovery_url(b.token)) {
+    object["discovery"]["url"] = b.token;
+  } else if (b.mode == "Discovery") {
     json& discovery = object["discovery"] = json::object();
     if (!b.endpoints.empty()) discovery["endpoints"] = b.endpoints;
     if (b.embedded) discovery["embedded"] = true;

@@ -32,7 +32,14 @@ TEST(Types, ErrorsNameTheField) {
       {{{"storage", {{"reclaim", "Burn"}}}}, "spec.storage.reclaim: want Delete or Retain, got \"Burn\""},
       {{{"bootstrap", {{"mode", "Magic"}}}},
        "spec.bootstrap.mode: want Static, Discovery, DNSSRV, JoinExisting or Restore, got \"Magic\""},
-      {{{"bootstrap", {{"mode", "Discovery"}}}}, "spec.bootstrap.discovery: want either endpoints, or embedded: true"},
+      {{{"bootstrap", {{"mode", "Discovery"}}}},
+       "spec.bootstrap.discovery: want one of url, endpoints and embedded: true"},
+      {{{"bootstrap", {{"mode", "Discovery"}, {"discovery", {{"url", "http://a/t"}, {"embedded", true}}}}}},
+       "spec.bootstrap.discovery: want one of url, endpoints and embedded: true"},
+      {{{"bootstrap", {{"mode", "Discovery"}, {"discovery", {{"url", "http://a/t"}, {"token", "t"}}}}}},
+       "spec.bootstrap.discovery: want one of url, endpoints and embedded: true"},
+      {{{"bootstrap", {{"mode", "Discovery"}, {"discovery", {{"url", "a/t"}}}}}},
+       "spec.bootstrap.discovery.url: want http://HOST/TOKEN or https://HOST/TOKEN"},
       {{{"image", json::array()}}, "spec.image: want a string, got a array"},
   };
   for (const auto& [spec, message] : cases) {
@@ -77,6 +84,7 @@ TEST(Types, ModesOfBootstrapSurviveARoundTrip) {
       {{"mode", "Static"}, {"static", json::object()}},
       {{"mode", "Discovery"}, {"discovery", {{"endpoints", {"http://a:2379"}}, {"token", "t"}}}},
       {{"mode", "Discovery"}, {"discovery", {{"embedded", true}}}},
+      {{"mode", "Discovery"}, {"discovery", {{"url", "https://a/t"}}}},
       {{"mode", "JoinExisting"}, {"joinExisting", {{"endpoints", {"http://a:2379", "http://b:2379"}}}}},
       {{"mode", "DNSSRV"}, {"dnsSRV", {{"domain", "example.com"}, {"serviceName", "blue"}}}, {"clusterDomain", "x"}}};
   for (const json& mode : modes) {

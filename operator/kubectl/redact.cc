@@ -89,6 +89,12 @@ Redactor::Redactor(const Json& cluster) {
         string_at(intent, {"target", "bootstrap", "discovery", "token"})}) {
     if (token.size() >= kTokenBytesMin) tokens_.insert(token);
   }
+  // The token of a discovery URL is its last segment. Members also log it as part of a key.
+  for (const std::string& url : {string_at(cluster, {"spec", "bootstrap", "discovery", "url"}),
+                                 string_at(intent, {"target", "bootstrap", "discovery", "url"})}) {
+    const std::string token = url.substr(url.rfind('/') + 1);
+    if (!url.empty()) tokens_.insert(token.size() >= kTokenBytesMin ? token : url);
+  }
 }
 
 std::string Redactor::text(std::string text) const {

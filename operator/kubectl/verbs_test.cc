@@ -294,6 +294,15 @@ TEST_F(Verbs, AReportOverwritesNothingAndLeavesNoPartialFile) {
   EXPECT_TRUE(shell("test -e cut").is(1));
 }
 
+TEST(Redactor, DiscoveryUrl) {
+  Json cluster;
+  cluster["spec"]["bootstrap"]["discovery"]["url"] = "https://host/0123456789abcdef";
+  cluster["status"]["intent"]["target"]["bootstrap"]["discovery"]["url"] = "https://host/v2/keys/t";
+  EXPECT_EQ(
+      Redactor(cluster).text("--discovery=https://host/0123456789abcdef /0123456789abcdef/1 https://host/v2/keys/t"),
+      "--discovery=https://host/REDACTED /REDACTED/1 REDACTED");
+}
+
 TEST(Redactor, Text) {
   const Redactor redactor(Json::object());
   EXPECT_EQ(redactor.text(R"({"discovery-token":"a\" b","token":"","x":1})"),

@@ -4,6 +4,7 @@
 
 #include "base/planted.h"
 #include "operator/main/convert.h"
+#include "operator/plan/discovery_url.h"
 #include "operator/plan/plan.h"
 
 namespace fairlead::ops {
@@ -96,6 +97,8 @@ std::vector<std::string> member_arguments(const std::string& ns, const std::stri
   const bool meets = settings.state == plan::StartState::kNew && !settings.formed;
   const std::string token =
       bootstrap.mode == "Discovery" ? plan::registry_token(to_plan(journal, "")) : journal.token;
+  // By default a server that finds the cluster full becomes a proxy, and its pod would look like a member's.
+  if (meets && plan::is_discovery_url(token)) return {"--discovery=" + token, "--discovery-fallback=exit"};
   if (meets && bootstrap.mode == "Discovery") {
     return {"--discovery-token=" + token,
             "--discovery-endpoints=" + joined(registry_endpoints({ns, cluster}, journal))};

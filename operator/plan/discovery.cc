@@ -1,8 +1,9 @@
 // Mode Discovery: the initial members meet in the key space of another cluster, as with etcd's --discovery-token. It
 // must know how many they are before the first one asks. Without endpoints of such a cluster, a FairleadCluster of one
-// member serves until this one is formed.
+// member serves until this one is formed. A discovery URL (discovery_url.h) has its size already.
 #include <algorithm>
 
+#include "operator/plan/discovery_url.h"
 #include "operator/plan/round.h"
 
 namespace fairlead::plan {
@@ -35,6 +36,29 @@ bool registry_serves(Round& r) {
   return false;
 }
 
+// The operator writes no size there: a mistyped URL would then look like a good one.
+void check_url(Round& r) {
+  const Registry& registry = r.o.registry;
+  const std::string field = "spec.bootstrap.discovery.url", size = std::to_string(r.journal.members.size());
+  const std::string remedy = "set a new URL for " + size + " members";
+  if (registry.error == kOthersRegistered) {
+    r.block(
+        "", "DiscoveryFull",
+        registry.error + " at " + field + ": " +
+            (any_member_started(r.journal) ? "delete the FairleadCluster, and make it anew with a new URL" : remedy),
+        {5, 6}, true);
+  } else if (!registry.answered) {
+    r.block("", "DiscoveryUnreachable", field + " cannot be read: " + registry.error, {14}, false);
+    r.wake_at(r.o.now_ms + kRegistryCheckMs);
+  } else if (registry.size == 0) {
+    r.block("", "DiscoverySizeNotFound",
+            field + " has no _config/size, as when its token is mistyped or has expired: " + remedy, {6, 20}, true);
+  } else if (registry.size != static_cast<int>(r.journal.members.size())) {
+    r.block("", "DiscoverySizeDiffers",
+            field + " is for a cluster of " + std::to_string(registry.size) + " members: " + remedy, {5, 20}, true);
+  }
+}
+
 }  // namespace
 
 void prepare_registry(Round& r) {
@@ -47,6 +71,7 @@ void prepare_registry(Round& r) {
     end_registry(r, r.journal.cluster_id ? "the cluster is formed" : "spec.bootstrap names another one");
   }
   if (r.journal.cluster_id || hibernated(r.journal) || r.acted()) return;
+  if (is_discovery_url(bootstrap.token)) return check_url(r);
   if (bootstrap.endpoints.empty() && !registry_serves(r)) return;
   const int size = static_cast<int>(r.journal.members.size());
   const Registry& registry = r.o.registry;

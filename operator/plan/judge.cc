@@ -4,6 +4,7 @@
 #include <map>
 #include <set>
 
+#include "operator/plan/discovery_url.h"
 #include "operator/plan/plan.h"
 
 namespace fairlead::plan {
@@ -557,6 +558,7 @@ class Judge {
   void check(const PrepareRegistry& a) {
     stays();
     demand(o_.registry.answered && o_.registry.size == 0, 19, "tells a registry what it may know");
+    demand(!is_discovery_url(a.token), 6, "writes the size of a discovery URL");
     demand(a.size == static_cast<int>(j_.members.size()) && !j_.cluster_id, 6, "a registry for another cluster");
   }
   void check(const DeleteRegistry& a) {

@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <sstream>
 
+#include "operator/plan/discovery_url.h"
 #include "operator/plan/view.h"
 
 namespace fairlead::plan {
@@ -101,6 +102,7 @@ void cluster_line(Words& w, Observed* o) {
   c.quota_for_size = c.spec.storage_size_bytes / 3;
   c.spec.bootstrap = bootstrap_of(w.value("bootstrap", ""));
   c.spec.bootstrap.token = w.value("token", "");
+  if (is_discovery_url(c.spec.bootstrap.token)) c.spec.bootstrap.endpoints = {c.spec.bootstrap.token};
   c.spec.peers = c.spec.clients = transport_of(w.value("tls", "off"));
 }
 
@@ -291,6 +293,10 @@ void certificates_line(Words& w, Observed* o) {
 }
 
 void registry_line(Words& w, Observed* o) {
+  if (w.take("full")) {
+    o->registry = {false, kOthersRegistered, 0};
+    return;
+  }
   if (!w.take("cluster")) {
     o->registry = {!w.take("failed"), "", static_cast<int>(w.number("size", 0))};
     if (!o->registry.answered) o->registry.error = "deadline";

@@ -265,6 +265,7 @@ std::string healthy(int members, int kept_volumes) {
 std::vector<Scenario> crash_scenarios() {
   const Json registry = {{"mode", "Discovery"}, {"discovery", {{"endpoints", {"http://registry:2379"}}}}};
   const Json embedded = {{"mode", "Discovery"}, {"discovery", {{"embedded", true}}}};
+  const Json url = {{"mode", "Discovery"}, {"discovery", {{"url", "https://discovery.example.com/token"}}}};
   const Json names = {{"mode", "DNSSRV"}};
   const Json running = {{"mode", "JoinExisting"},
                         {"joinExisting", {{"endpoints", {old_url(0, 2379), old_url(1, 2379), old_url(2, 2379)}}}}};
@@ -274,6 +275,7 @@ std::vector<Scenario> crash_scenarios() {
       {"bootstrap 5", 5, nullptr, healthy(5), 151},
       {"bootstrap by discovery", 3, nullptr, healthy(3), 61, "Delete", registry},
       {"bootstrap by embedded discovery", 3, nullptr, healthy(3), 151, "Delete", embedded},
+      {"bootstrap by a discovery URL", 3, nullptr, healthy(3), 61, "Delete", url},
       {"bootstrap by SRV records", 3, nullptr, healthy(3), 61, "Delete", names},
       {"running cluster taken over", 3, nullptr,
        "Ready=True/AllMembersHealthy Degraded=False/AllMembersHealthy pods=6 ready=3 volumes=6 members=3 services=2 "
@@ -286,6 +288,7 @@ std::vector<Scenario> crash_scenarios() {
       {"takeover given up", 3, give_up_takeover, "gone pods=3 ready=2 volumes=3 members=0 services=0 budgets=0", 97,
        "Delete", running, "Off", true},
       {"volume emptied after discovery", 3, empty_volume, healthy(3), 97, "Delete", registry},
+      {"volume emptied after a discovery URL", 3, empty_volume, healthy(3), 97, "Delete", url},
       {"volume lost after SRV records", 3, lose_volume, healthy(3), 97, "Delete", names},
       {"pod deleted", 3, delete_pod, healthy(3), 7},
       {"pod failed", 3, fail_pod, healthy(3), 7},
@@ -410,6 +413,9 @@ std::unique_ptr<TestWorld> prepare(const Scenario& scenario) {
                                                          {"tls", {{"mode", scenario.tls}, {"overlap", "20s"}}}}),
                                            ServerOptions{.show_owners = false});
   if (scenario.bootstrap.contains("joinExisting")) start_running_cluster(*world);
+  if (const std::string url = kube::string_at(scenario.bootstrap, {"discovery", "url"}); !url.empty()) {
+    EXPECT_TRUE(world->members.prepare_registry({url}, url, scenario.replicas).is_ok());  // as /new does
+  }
   if (scenario.trouble != nullptr && scenario.early) scenario.trouble(*world);
   if (scenario.trouble != nullptr && !scenario.early) {
     EXPECT_TRUE(world->drive()) << "the bootstrap does not come to rest";

@@ -1,8 +1,9 @@
 // How the initial members of a simulated cluster find each other: by SRV records, as Kubernetes keeps them for a
-// headless Service, or in the registry of v3 discovery.
+// headless Service, in the registry of v3 discovery, or at a discovery URL, which is a registry with the URL for a token.
 #include <algorithm>
 
 #include "operator/main/objects.h"
+#include "operator/plan/discovery_url.h"
 #include "operator/plan/plan.h"
 #include "operator/sim/raft_members_container.h"
 
@@ -80,6 +81,16 @@ bool RaftMembers::registry_serves(const std::vector<std::string>& endpoints) con
 }
 
 Result<int> RaftMembers::registry_size(const std::vector<std::string>& endpoints, const std::string& token) {
+  if (plan::is_discovery_url(token)) {
+    const std::vector<std::string>& names = endpoints;
+    const Registry& registry = registries_[token];
+    for (size_t i = 0; i < std::min(registry.members.size(), static_cast<size_t>(registry.size)); ++i) {
+      if (std::find(names.begin(), names.end(), registry.members[i].first) == names.end()) {
+        return failed_precondition(plan::kOthersRegistered);
+      }
+    }
+    return registry.size;
+  }
   if (!registry_serves(endpoints)) return unavailable("connection refused");
   return registries_[token].size;
 }

@@ -91,6 +91,12 @@ Result<MemberSettings> read_settings(const Json& pod) {
   ASSIGN_OR_RETURN(const std::string state, setting(pod, "initial-cluster-state"));
   ASSIGN_OR_RETURN(out.discovery_srv, setting(pod, "discovery-srv"));
   ASSIGN_OR_RETURN(out.discovery_token, setting(pod, "discovery-token"));
+  ASSIGN_OR_RETURN(const std::string url, setting(pod, "discovery"));
+  ASSIGN_OR_RETURN(const std::string fallback, setting(pod, "discovery-fallback"));
+  if (!url.empty()) {
+    if (fallback != "exit") return invalid_argument("a member that may fall back to a proxy is not simulated");
+    out.discovery_token = url;
+  }
   ASSIGN_OR_RETURN(const std::string size, setting(pod, "fairlead-discovery-srv-size"));
   if (!size.empty() && std::from_chars(size.data(), size.data() + size.size(), out.discovery_srv_size).ec != std::errc()) {
     return invalid_argument("invalid value \"" + size + "\" for --fairlead-discovery-srv-size");
