@@ -30,7 +30,7 @@ set(folders
   ctl/backup ctl ctl/v2
   operator/plan operator/crd operator/kube operator/member operator/pki operator/cron
   operator/main operator/sim operator/local operator/kubectl
-  bench e2e)
+  bench e2e examples)
 foreach(folder ${folders})
   if(EXISTS ${CMAKE_SOURCE_DIR}/${folder}/CMakeLists.txt)
     if(folder MATCHES "^operator/" AND NOT FAIRLEAD_OPERATOR)

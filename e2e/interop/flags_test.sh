@@ -465,11 +465,9 @@ force_new_idle() { # of a directory without a cluster it says nothing
 }
 
 v2_names() {
-  refused fairlead "--proxy is refused: the v2 proxy is gone" 2 --proxy=on &&
-    refused fairlead "--proxy is refused: the v2 proxy is gone" 2 --proxy readonly &&
-    refused fairlead "--discovery is refused: the discovery service of the v2 API" 2 --discovery=http://127.0.0.1:1/token &&
-    refused fairlead "--discovery-proxy is refused" 2 --discovery-proxy=http://127.0.0.1:1 &&
-    both_refuse "v2 proxy is deprecated" 1 --discovery-fallback=proxy &&
+  refused fairlead "expected off, readonly or on" 2 --proxy=yes &&
+    refused fairlead "set --discovery too" 1 --discovery-proxy=http://127.0.0.1:1 &&
+    refused fairlead "expected exit or proxy" 2 --discovery-fallback=wait &&
     ours serves --enable-v2=false --proxy=off --discovery= --discovery-proxy= --discovery-fallback=exit
 }
 

@@ -462,7 +462,6 @@ def test_logging():
 
 
 def test_what_is_not_there():
-    refused("fairlead", "--experimental-leasing-prefix: leasing is not here yet", "--experimental-leasing-prefix=x")
     refused("fairlead", "--enable-pprof: the proxy has no profiling pages yet", "--enable-pprof")
 
 

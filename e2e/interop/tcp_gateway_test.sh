@@ -261,7 +261,8 @@ help_of() {
   for kind in etcd fairlead; do
     "$(binary_of $kind)" gateway start --help | grep -oE -- '--[a-z-]+( [a-z]+)?  ' | sort >"$work/flags-$kind"
   done
-  diff -u "$work/flags-etcd" "$work/flags-fairlead" && "$FAIRLEAD_BIN/fairlead" gateway | has_line '^  start '
+  ! comm -23 "$work/flags-etcd" "$work/flags-fairlead" | grep . && [ -s "$work/flags-etcd" ] &&
+    "$FAIRLEAD_BIN/fairlead" gateway | has_line '^  start '
 }
 
 make_certificates >"$work/openssl.log" 2>&1

@@ -17,11 +17,12 @@ constexpr std::string_view kMark = "/forming-anew";  // the files are on their w
 
 Result<bool> names_another_cluster(const Options& options, const node::Config& config, const storage::Identity& own) {
   if (!config.initial_cluster_new) return config.initial_cluster.size() > 1;
-  if (!options.discovery_endpoints.empty() || !options.discovery_srv.empty()) {
+  if (!options.discovery.empty() || !options.discovery_endpoints.empty() || !options.discovery_srv.empty()) {
     ASSIGN_OR_RETURN(std::vector<std::string> urls,
                      split_urls("initial-advertise-peer-urls", options.initial_advertise_peer_urls));
-    const std::string& token =
-        options.discovery_endpoints.empty() ? options.initial_cluster_token : options.discovery_token;
+    const std::string& token = !options.discovery.empty()             ? options.discovery
+                               : !options.discovery_endpoints.empty() ? options.discovery_token
+                                                                      : options.initial_cluster_token;
     return state::bootstrap_member_id(std::move(urls), token) != own.member;
   }
   ASSIGN_OR_RETURN(state::MemberMap members,

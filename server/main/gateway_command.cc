@@ -7,10 +7,15 @@
 #include "base/url.h"
 #include "server/io/real/address.h"
 #include "server/main/proxy_process.h"
+#include "server/proxy/endpoint_sync.h"
 #include "server/proxy/tcp_proxy.h"
+#include "server/tls/net.h"
 
 namespace fairlead::server {
 namespace {
+
+// Members may refuse the gateway's question for good, and log each refusal.
+constexpr int kUnansweredIntervalsMax = 20;
 
 // "https://HOST:PORT/x" -> "HOST:PORT": only bytes are passed on, whatever they are.
 std::string without_scheme(const std::string& endpoint) {
@@ -28,7 +33,10 @@ class Gateway {
       if (!s.is_ok()) process_.fail(s);
     });
   }
-  void stop() { proxy_.reset(); }
+  void stop() {
+    sync_.reset();
+    proxy_.reset();
+  }
 
  private:
   Status listen(const ProxyProcess::Endpoints& found) {
@@ -46,9 +54,38 @@ class Gateway {
     }
     RETURN_IF_ERROR(check_addresses(settings.endpoints));
     proxy_ = std::make_unique<proxy::TcpProxy>(process_.world(), std::move(settings));
+    if (options_.gateway_sync_interval_ms > 0) RETURN_IF_ERROR(follow_members(found.urls));
     ASSIGN_OR_RETURN(std::string address, proxy_->listen(options_.listen_addr));
     process_.world().log->info("ready to proxy client requests", {{"address", address}, {"endpoints", list}});
     process_.ready();
+    return {};
+  }
+
+  Status follow_members(const std::vector<std::string>& given) {
+    io::World world = process_.world();
+    tls::Config config;
+    config.cert_file = options_.cert;
+    config.key_file = options_.key;
+    config.trusted_ca_file = options_.cacert.empty() ? options_.trusted_ca_file : options_.cacert;
+    const bool secure = !options_.cert.empty() || !options_.cacert.empty();
+    ASSIGN_OR_RETURN(std::shared_ptr<tls::Context> context, tls::Context::create(world, std::move(config)));
+    tls::DialOptions dial{std::move(context), std::make_shared<tls::Gate>(world.workers)};
+    tls_net_ = std::make_unique<tls::Net>(*world.loop, *world.net, [dial] { return dial; });
+    world.net = tls_net_.get();
+    proxy::EndpointSyncOptions sync;
+    sync.given = given;
+    sync.given_decide = true;
+    sync.interval = options_.gateway_sync_interval_ms * io::kMillisecond;
+    sync.pause_max_before_answer = kUnansweredIntervalsMax * sync.interval;
+    sync_ = std::make_unique<proxy::EndpointSync>(world, std::move(sync), proxy::ask_by_member_list(world, secure),
+                                                  [this](const proxy::Membership& members) {
+                                                    std::vector<std::string> addresses;
+                                                    // Servers with default flags all advertise localhost, and all have the same cluster ID.
+                                                    for (const std::string& url : members.client_urls)
+                                                      if (url != "http://localhost:2379")
+                                                        addresses.push_back(without_scheme(url));
+                                                    proxy_->set_fallbacks(addresses);
+                                                  });
     return {};
   }
 
@@ -79,6 +116,8 @@ class Gateway {
   ProxyProcess& process_;
   const ProxyOptions& options_;
   std::unique_ptr<proxy::TcpProxy> proxy_;
+  std::unique_ptr<tls::Net> tls_net_;
+  std::unique_ptr<proxy::EndpointSync> sync_;
 };
 
 }  // namespace

@@ -1,6 +1,5 @@
 #include "server/main/grpc_proxy_command.h"
 
-#include <openssl/pem.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -10,7 +9,9 @@
 #include "server/main/proxy_process.h"
 #include "server/main/tls_setup.h"
 #include "server/net/server.h"
+#include "server/proxy/endpoint_sync.h"
 #include "server/proxy/grpc_proxy.h"
+#include "server/proxy/http_forward.h"
 #include "server/tls/net.h"
 
 namespace fairlead::server {
@@ -25,16 +26,10 @@ std::string host_name() {
 
 // A name in the certificate would be every client's identity in the cluster.
 Status check_no_common_name(const std::string& file) {
-  if (file.empty()) return {};
-  FILE* f = fopen(file.c_str(), "r");
-  if (!f) return io_error("--cert: " + file, errno);
-  X509* certificate = PEM_read_X509(f, nullptr, nullptr, nullptr);
-  fclose(f);
-  if (!certificate) return invalid_argument("--cert: " + file + " has no certificate");
-  std::string name = tls::common_name_of(certificate);
-  X509_free(certificate);
-  if (name.empty()) return {};
-  return invalid_argument("cert has non empty Common Name (" + name + "): " + file);
+  Result<std::string> name = common_name_in(file);
+  if (!name.is_ok()) return Status(name.code(), "--cert: " + std::string(name.status().message()));
+  if (name->empty()) return {};
+  return invalid_argument("cert has non empty Common Name (" + *name + "): " + file);
 }
 
 Status check(const ProxyOptions& o) {
@@ -63,6 +58,7 @@ class GrpcProxyProgram {
       : process_(process), options_(options), world_(process.world()) {}
   ~GrpcProxyProgram() {
     server_.reset();
+    sync_.reset();
     proxy_.reset();
   }
 
@@ -93,6 +89,8 @@ class GrpcProxyProgram {
       world_.log->warn("--insecure-skip-tls-verify: the certificates of members are not verified; for tests only");
     ASSIGN_OR_RETURN(std::shared_ptr<tls::Context> context, tls::Context::create(world_, std::move(out)));
     tls::DialOptions dial{std::move(context), gate_};
+    http_ = std::make_unique<proxy::HttpForward>(
+        world_, proxy::HttpForwardOptions{.timeouts = {}, .secure_by_default = secure_, .tls = dial});
     tls_net_ = std::make_unique<tls::Net>(*world_.loop, *world_.net, [dial] { return dial; });
     world_.net = tls_net_.get();
     return {};
@@ -167,7 +165,15 @@ class GrpcProxyProgram {
     }
     proxy_ = std::make_unique<proxy::GrpcProxy>(world_, proxy_options(endpoints));
     proxy_->add_routes(router_);
-    proxy_->add_pages(router_);
+    proxy_->add_pages(router_, [this](net::HttpRequest request, net::HttpReplyPtr reply) {
+      forward_http(std::move(request), std::move(reply));
+    });
+    proxy_->add_metrics([this](proxy::MetricsText& out) {
+      http_->write_metrics(out);
+      if (sync_) sync_->write_metrics(out);
+    });
+    http_->set_endpoints(endpoints);
+    if (options_.endpoints_auto_sync_interval_ms > 0) follow_members(endpoints);
     proxy_->add_pages(metrics_router_);
     server_ = std::make_unique<net::Server>(world_, server_options());
     proxy_->start([this, list] {
@@ -177,6 +183,31 @@ class GrpcProxyProgram {
       world_.log->info("started gRPC proxy", {{"address", options_.listen_addr}, {"endpoints", list}});
       process_.ready();
     });
+  }
+
+  // Namespace and leasing act on gRPC calls. An HTTP request must be no way around them.
+  void forward_http(net::HttpRequest request, net::HttpReplyPtr reply) {
+    const std::string& path = request.path;
+    const bool without_keys = path == "/version" || path == "/livez" || path == "/readyz";
+    if (!without_keys && !options_.name_space.empty())
+      return reply->send(proxy::proxy_error(403, "with --namespace this path is not forwarded: use gRPC"));
+    if (!without_keys && !options_.leasing_prefix.empty() && !path.starts_with("/v2/"))
+      return reply->send(
+          proxy::proxy_error(403, "with --experimental-leasing-prefix this path is not forwarded: use gRPC"));
+    http_->handle(std::move(request), std::move(reply));
+  }
+
+  void follow_members(const std::vector<std::string>& given) {
+    proxy::EndpointSyncOptions sync;
+    sync.given = given;
+    sync.interval = options_.endpoints_auto_sync_interval_ms * io::kMillisecond;
+    sync_ = std::make_unique<proxy::EndpointSync>(world_, std::move(sync), proxy::ask_by_member_list(world_, secure_),
+                                                  [this, given](const proxy::Membership& members) {
+                                                    const std::vector<std::string>& endpoints =
+                                                        members.client_urls.empty() ? given : members.client_urls;
+                                                    proxy_->upstream().set_endpoints(endpoints);
+                                                    http_->set_endpoints(endpoints);
+                                                  });
   }
 
   Status listen(const std::string& address, net::Router& router, bool tls) {
@@ -208,6 +239,8 @@ class GrpcProxyProgram {
   std::shared_ptr<tls::Context> clients_tls_;
   std::unique_ptr<tls::Net> tls_net_;
   std::unique_ptr<proxy::GrpcProxy> proxy_;
+  std::unique_ptr<proxy::HttpForward> http_;
+  std::unique_ptr<proxy::EndpointSync> sync_;
   net::Router router_, metrics_router_;
   std::unique_ptr<net::Server> server_;
 };

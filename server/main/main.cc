@@ -27,6 +27,7 @@
 #include "server/main/join.h"
 #include "server/main/notify.h"
 #include "server/main/options.h"
+#include "server/main/proxy_mode.h"
 #include "server/main/settings_log.h"
 #include "server/main/sub_command.h"
 #include "server/main/tls_setup.h"
@@ -232,16 +233,18 @@ class Process {
     if (Status s = api::check_auth_token(*w_.disk, options_.auth_token); !s.is_ok())
       return Status(s.code(), "--auth-token: " + std::string(s.message()));
     ASSIGN_OR_RETURN(settings_.listeners, listeners(options_, *tls_));
+    bootstrap_ = std::make_unique<Bootstrap>(w_, world_->look_ups(), options_, [this] { return tls_->dial(); });
+    ASSIGN_OR_RETURN(const bool as_proxy, starts_as_proxy(w_, options_));
+    if (as_proxy) return start_proxy();
     RETURN_IF_ERROR(server_member::check_addresses(world_->net(), settings_.listeners));
     check_permission(config.data_dir);
     if (config.quota_bytes < 0) w_.log->info("disabled backend quota", {{"quota-size-bytes", config.quota_bytes}});
     RETURN_IF_ERROR(import_data(config));
     RETURN_IF_ERROR(form_anew(w_, options_, config).status());
-    bootstrap_ = std::make_unique<Bootstrap>(w_, world_->look_ups(), options_, [this] { return tls_->dial(); });
     Status outcome;
     inside_start_ = true;
     bootstrap_->run(std::move(config), [this, &outcome](Result<node::Config> found) {
-      Status s = found.is_ok() ? start_member(std::move(*found)) : found.status();
+      Status s = found.is_ok() ? start_member(std::move(*found)) : fall_back(found.status());
       if (!inside_start_) return fail_late(s);
       outcome = std::move(s);
     });
@@ -283,6 +286,20 @@ class Process {
                                                                           {"users", report.users},
                                                                           {"keys-detached", report.keys_detached},
                                                                           {"log-entries", report.entries}});
+    return {};
+  }
+
+  Status fall_back(const Status& why) {
+    if (!bootstrap_->cluster_is_full() || options_.discovery_fallback != "proxy") return why;
+    w_.log->warn("discovery cluster is full, falling back to proxy", {{"data-dir", options_.data_dir}});
+    return start_proxy();
+  }
+
+  Status start_proxy() {
+    proxy_ = std::make_unique<ProxyMode>(world_->world(), options_, *tls_);
+    RETURN_IF_ERROR(proxy_->start(settings_.listeners, client_options(options_), *bootstrap_,
+                                  [this](const Status& why) { fail_late(why); }));
+    notifier_.say("READY=1");
     return {};
   }
 
@@ -376,7 +393,7 @@ class Process {
 
   void stop(std::string_view reason) {
     if (member_) return member_->stop(reason);
-    report_stopping(reason);  // discovery was still looking
+    report_stopping(reason);  // a proxy, or discovery was still looking
     world_->loop().stop();
   }
 
@@ -397,6 +414,7 @@ class Process {
   std::unique_ptr<TlsSetup> tls_;
   std::unique_ptr<tls::Net> tls_net_;
   std::unique_ptr<Bootstrap> bootstrap_;
+  std::unique_ptr<ProxyMode> proxy_;
   server_member::Settings settings_;  // until the member takes them
   std::unique_ptr<server_member::Member> member_;
   std::unique_ptr<io::Watchdog> watchdog_;      // goes before the listeners that it shares

@@ -255,6 +255,9 @@ Status complete_options(Options& o) {
   if (!o.discovery.empty() && !o.given.contains("discovery-fallback")) o.discovery_fallback = "proxy";
   if (!is_one_of(o.proxy, {"off", "readonly", "on"}))
     return invalid_argument("invalid value \"" + o.proxy + "\" for flag -proxy: expected off, readonly or on");
+  for (const auto& [flag, from] : o.given)
+    if (flag.starts_with("proxy-") && o.proxy == "off" && o.discovery_fallback != "proxy")
+      o.warnings.push_back("--" + flag + " has no effect in a member: it belongs to --proxy");
   RETURN_IF_ERROR(complete_discovery_service_options(o));
   RETURN_IF_ERROR(check_tracing(o));
   RETURN_IF_ERROR(check_gates(o.feature_gates, o.warnings));

@@ -239,7 +239,9 @@ TEST(Options, DiscoveryFlagsFitTogether) {
             std::string::npos);
   EXPECT_NE(text({"--discovery-srv=x", "--initial-cluster=default=http://localhost:2380"}).find("Choose one of"),
             std::string::npos);
-  EXPECT_NE(text({"--discovery-fallback=proxy"}).find("v2 proxy is deprecated"), std::string::npos);
+  EXPECT_NE(text({"--discovery-fallback=wait"}).find("expected exit or proxy"), std::string::npos);
+  EXPECT_NE(text({"--discovery=http://x/t", "--discovery-srv=x"}).find("Choose one of"), std::string::npos);
+  EXPECT_NE(text({"--discovery-proxy=http://x:1"}).find("set --discovery too"), std::string::npos);
 }
 
 TEST(Options, FeatureGates) {

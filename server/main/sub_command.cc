@@ -27,14 +27,22 @@ void* proxy_field(ProxyOptions& o) {
 
 // clang-format off
 const SubFlag kGatewayFlags[] = {
+    {"cacert", ValueKind::kString, proxy_field<&ProxyOptions::cacert>,
+     "authority that signs the members' certificates, to ask for the list of members", "e2e/interop/proxy_mode_test.py: test_gateway_follows_with_tls"},
+    {"cert", ValueKind::kString, proxy_field<&ProxyOptions::cert>,
+     "certificate shown to members, to ask for the list of members", "e2e/interop/proxy_mode_test.py: test_gateway_follows_with_tls"},
     {"discovery-srv", ValueKind::kString, proxy_field<&ProxyOptions::discovery_srv>,
      "domain whose SRV records name the endpoints", "e2e/interop/tcp_gateway_test.sh: SRV: priorities"},
     {"discovery-srv-name", ValueKind::kString, proxy_field<&ProxyOptions::discovery_srv_name>,
      "suffix of the service's name in SRV records", "e2e/interop/tcp_gateway_test.sh: SRV: a suffix"},
     {"endpoints", ValueKind::kList, proxy_field<&ProxyOptions::endpoints>,
      "endpoints of the cluster", "e2e/interop/tcp_gateway_test.sh: etcdctl through it"},
+    {"endpoints-auto-sync-interval", ValueKind::kDurationMs, proxy_field<&ProxyOptions::gateway_sync_interval_ms>,
+     "how often to learn the members, which serve when none of the endpoints does (0: never)", "e2e/interop/proxy_mode_test.py: test_gateway_follows_membership"},
     {"insecure-discovery", ValueKind::kBool, proxy_field<&ProxyOptions::insecure_discovery>,
      "use discovered endpoints without asking them for a certificate", "e2e/interop/tcp_gateway_test.sh: SRV: priorities"},
+    {"key", ValueKind::kString, proxy_field<&ProxyOptions::key>,
+     "key of --cert", "e2e/interop/proxy_mode_test.py: test_gateway_follows_with_tls"},
     {"listen-addr", ValueKind::kString, proxy_field<&ProxyOptions::listen_addr>,
      "address to listen on", "e2e/interop/tcp_gateway_test.sh: etcdctl through it"},
     {"retry-delay", ValueKind::kDurationMs, proxy_field<&ProxyOptions::retry_delay_ms>,

@@ -24,6 +24,7 @@ struct ProxyOptions {
   std::string trusted_ca_file;  // gateway: of discovered endpoints; grpc-proxy: of clients
   // gateway
   int64_t retry_delay_ms = 60'000;
+  int64_t gateway_sync_interval_ms = 30'000;  // its --endpoints-auto-sync-interval, which has another default
   // grpc-proxy
   std::string metrics_addr;
   std::string data_dir = "default.proxy";

@@ -80,8 +80,6 @@ TEST(SubCommand, GrpcProxyTakesItsFlags) {
 TEST(SubCommand, WhatIsNotHereIsRefusedByName) {
   EXPECT_EQ(error_of({"grpc-proxy", "start", "--enable-pprof"}),
             "--enable-pprof: the proxy has no profiling pages yet");
-  EXPECT_EQ(error_of({"grpc-proxy", "start", "--experimental-leasing-prefix=x"}),
-            "--experimental-leasing-prefix: leasing is not here yet");
 }
 
 TEST(SubCommand, Help) {

@@ -1,6 +1,9 @@
 #include "server/main/tls_setup.h"
 
+#include <openssl/pem.h>
+
 #include <algorithm>
+#include <cstdio>
 #include <sstream>
 
 #include "base/url.h"
@@ -169,6 +172,18 @@ Status use_self_cert(const io::World& world, const std::string& dir, const std::
   return {};
 }
 
+Result<std::string> common_name_in(const std::string& cert_file) {
+  if (cert_file.empty()) return std::string();
+  FILE* f = fopen(cert_file.c_str(), "r");
+  if (!f) return io_error(cert_file, errno);
+  X509* certificate = PEM_read_X509(f, nullptr, nullptr, nullptr);
+  fclose(f);
+  if (!certificate) return invalid_argument(cert_file + " has no certificate");
+  std::string name = tls::common_name_of(certificate);
+  X509_free(certificate);
+  return name;
+}
+
 Status TlsSetup::self_cert(const Options& o, const std::string& folder, const std::vector<std::string>& url_lists,
                            tls::Config& config) {
   std::vector<std::string> hosts;
@@ -255,6 +270,13 @@ Result<tls::DialOptions> TlsSetup::dial() {
     ASSIGN_OR_RETURN(peer_, tls::Context::create(world_, tls::Config()));
   }
   return tls::DialOptions{peer_, gate()};
+}
+
+Result<tls::DialOptions> TlsSetup::dial_client_urls(const Options& options) {
+  if (client_) return tls::DialOptions{client_, gate()};
+  if (options.trusted_ca_file.empty() && options.client_cert_file.empty()) return dial();
+  ASSIGN_OR_RETURN(std::shared_ptr<tls::Context> context, tls::Context::create(world_, client_config(options)));
+  return tls::DialOptions{std::move(context), gate()};
 }
 
 }  // namespace fairlead::server

@@ -30,6 +30,9 @@ Result<std::vector<ListenAt>> listen_at(std::string_view flag, const std::string
 Status use_self_cert(const io::World& world, const std::string& dir, const std::vector<std::string>& hosts,
                      int64_t years, tls::Config& config);
 
+// Of the certificate in a PEM file; empty if it has none, or if no file is named.
+Result<std::string> common_name_in(const std::string& cert_file);
+
 class TlsSetup {
  public:
   // Makes the certificates of --auto-tls and --peer-auto-tls below the data directory, loads all files.
@@ -47,6 +50,8 @@ class TlsSetup {
   tls::ListenOptions for_peers(const ListenAt& at);
   // For dialing other members: --peer-* files, else none and the system's authorities.
   Result<tls::DialOptions> dial();
+  // For a proxy's connections to client URLs: the files for clients, else as dial().
+  Result<tls::DialOptions> dial_client_urls(const Options& options);
 
  private:
   TlsSetup(const io::World& world, io::Workers& look_ups) : world_(world), look_ups_(look_ups) {}

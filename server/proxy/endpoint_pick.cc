@@ -40,4 +40,18 @@ bool EndpointSet::set_active(size_t i, bool active) {
   return changed;
 }
 
+bool EndpointSet::set_active(const std::string& address, bool active) {
+  bool changed = false;
+  for (size_t i = 0; i < endpoints_.size(); ++i)
+    if (endpoints_[i].address == address) changed |= set_active(i, active);
+  return changed;
+}
+
+void EndpointSet::replace(std::vector<Endpoint> endpoints) {
+  const std::vector<Endpoint> before = std::exchange(endpoints_, std::move(endpoints));
+  const std::vector<bool> was_active = std::exchange(active_, std::vector<bool>(endpoints_.size(), true));
+  for (size_t i = 0; i < before.size(); ++i)
+    if (!was_active[i]) set_active(before[i].address, false);
+}
+
 }  // namespace fairlead::proxy

@@ -29,6 +29,8 @@ class EndpointSet {
   bool active(size_t i) const { return active_[i]; }
   // Whether something has changed.
   bool set_active(size_t i, bool active);
+  bool set_active(const std::string& address, bool active);  // an unknown one changes nothing
+  void replace(std::vector<Endpoint> endpoints);             // an address that was inactive stays so
   const Endpoint& at(size_t i) const { return endpoints_[i]; }
   size_t size() const { return endpoints_.size(); }
 

@@ -1,5 +1,6 @@
 #include "server/proxy/tcp_proxy.h"
 
+#include <algorithm>
 #include <functional>
 #include <list>
 #include <utility>
@@ -33,9 +34,9 @@ struct TcpProxy::Impl {
 
   void accept(std::unique_ptr<io::Stream> stream);
   void close(Pair& pair);
-  void failed(size_t endpoint, const Status& why);
+  void failed(const std::string& endpoint, const Status& why);
   void retry();
-  void probe(size_t endpoint);
+  void probe(const std::string& endpoint);
 
   // Looks whether an endpoint answers again.
   struct Probe final : io::StreamHandler {
@@ -46,7 +47,7 @@ struct TcpProxy::Impl {
       if (!got.error.is_ok()) impl->probed(*this, got.error);
     }
     Impl* impl = nullptr;
-    size_t endpoint = 0;
+    std::string endpoint;
     std::unique_ptr<io::Stream> stream;
     io::TimerId timer = 0;
     bool ended = false;
@@ -88,15 +89,19 @@ class Pair {
       ++impl_.stats.unreachable;
       return close();
     }
-    endpoint_ = *next;
-    server_.stream = impl_.world.net->connect(impl_.endpoints.at(endpoint_).address);
+    endpoint_ = impl_.endpoints.at(*next).address;
+    server_.stream = impl_.world.net->connect(endpoint_);
     server_.stream->set_handler(&server_);
     timer_ = impl_.world.loop->add_timer(impl_.world.loop->now() + kTcpDialTimeout,
                                          [this] { dial_failed(unavailable("connect: no answer in time")); });
   }
 
   void connected() {
-    if (std::exchange(connected_, true)) return;
+    if (connected_) return;
+    // A member may advertise the gateway's address as its own.
+    if (server_.stream->peer_address() == client_.stream->local_address())
+      return dial_failed(unavailable("it is the gateway itself"));
+    connected_ = true;
     impl_.world.loop->cancel_timer(std::exchange(timer_, 0));
     client_.stream->set_handler(&client_);
   }
@@ -179,7 +184,7 @@ class Pair {
 
   TcpProxy::Impl& impl_;
   Side client_, server_;
-  size_t endpoint_ = 0;
+  std::string endpoint_;
   bool connected_ = false;
   io::Nanos active_at_ = 0;
   io::TimerId timer_ = 0;  // of the connection, then of the half-open pair
@@ -230,27 +235,26 @@ void TcpProxy::Impl::close(Pair& pair) {
   if (first) later([this] { closed.clear(); });
 }
 
-void TcpProxy::Impl::failed(size_t endpoint, const Status& why) {
+void TcpProxy::Impl::failed(const std::string& endpoint, const Status& why) {
   if (!endpoints.set_active(endpoint, false)) return;
-  world.log->warn("deactivated endpoint", {{"address", endpoints.at(endpoint).address},
-                                           {"interval-ms", retry_delay / io::kMillisecond},
-                                           {"error", why.message()}});
+  world.log->warn("deactivated endpoint",
+                  {{"address", endpoint}, {"interval-ms", retry_delay / io::kMillisecond}, {"error", why.message()}});
 }
 
 void TcpProxy::Impl::retry() {
   retry_timer = world.loop->add_timer(world.loop->now() + retry_delay, [this] { retry(); });
   for (size_t i = 0; i < endpoints.size(); ++i)
-    if (!endpoints.active(i)) probe(i);
+    if (!endpoints.active(i)) probe(endpoints.at(i).address);
 }
 
-void TcpProxy::Impl::probe(size_t endpoint) {
+void TcpProxy::Impl::probe(const std::string& endpoint) {
   for (const auto& one : probes)
     if (one->endpoint == endpoint) return;  // still at it
   probes.push_back(std::make_unique<Probe>());
   Probe& probe = *probes.back();
   probe.impl = this;
   probe.endpoint = endpoint;
-  probe.stream = world.net->connect(endpoints.at(endpoint).address);
+  probe.stream = world.net->connect(endpoint);
   probe.stream->set_handler(&probe);
   probe.timer = world.loop->add_timer(world.loop->now() + kTcpDialTimeout,
                                       [this, &probe] { probed(probe, unavailable("connect: no answer in time")); });
@@ -260,7 +264,7 @@ void TcpProxy::Impl::probed(Probe& probe, const Status& outcome) {
   if (std::exchange(probe.ended, true)) return;
   world.loop->cancel_timer(probe.timer);
   probe.stream->set_handler(nullptr);
-  const std::string& address = endpoints.at(probe.endpoint).address;
+  const std::string& address = probe.endpoint;
   if (outcome.is_ok()) {
     endpoints.set_active(probe.endpoint, true);
     world.log->info("activated", {{"address", address}});
@@ -281,6 +285,13 @@ Result<std::string> TcpProxy::listen(const std::string& address) {
     impl_->accept(std::move(stream));
   }));
   return impl_->listener->address();
+}
+
+void TcpProxy::set_fallbacks(const std::vector<std::string>& addresses) {
+  std::vector<Endpoint> all = impl_->options.endpoints;
+  for (const std::string& address : addresses)
+    if (std::ranges::find(all, address, &Endpoint::address) == all.end()) all.push_back({address, UINT16_MAX});
+  impl_->endpoints.replace(std::move(all));
 }
 
 const TcpProxyStats& TcpProxy::stats() const { return impl_->stats; }

@@ -48,6 +48,8 @@ class TcpProxy {
   TcpProxy& operator=(const TcpProxy&) = delete;
 
   Result<std::string> listen(const std::string& address);  // the address with the port that was taken
+  // Addresses for when none of the endpoints answers, in place of the last ones. Open connections stay.
+  void set_fallbacks(const std::vector<std::string>& addresses);
   const TcpProxyStats& stats() const;
 
   struct Impl;

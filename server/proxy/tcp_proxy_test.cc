@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <vector>
@@ -93,6 +94,22 @@ class TcpProxyTest : public testing::Test {
   std::vector<std::unique_ptr<End>> clients;
   std::unique_ptr<TcpProxy> proxy;
 };
+
+TEST_F(TcpProxyTest, FallbacksServeWhenNoEndpointDoes) {
+  TcpProxyOptions options;
+  options.endpoints = {{"10.0.1.0:2379"}};
+  start_proxy(options);
+  proxy->set_fallbacks({"10.0.0.1:23790", "10.0.1.0:2379", "10.0.1.1:2379"});  // the first is the proxy itself
+  for (int i = 0; i < 4; ++i) connect();
+  EXPECT_EQ(servers[0].size(), 4u);
+  listeners[0].reset();
+  for (int i = 0; i < 4; ++i) connect().send("question");
+  proxy->set_fallbacks({});
+  sim.run_for(kSecond);
+  EXPECT_EQ(std::count_if(servers[1].begin(), servers[1].end(), [](auto& end) { return end->got == "question"; }), 4);
+  EXPECT_LT(proxy->stats().total, 12u) << "it does not dial itself for ever";
+  EXPECT_TRUE(connect().eof);
+}
 
 TEST_F(TcpProxyTest, BytesGoBothWays) {
   start_proxy();

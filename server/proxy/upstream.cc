@@ -16,14 +16,10 @@ std::string dial_address(const std::string& endpoint, bool secure_by_default) {
   return (secure ? "tls:" : "") + address;
 }
 
-namespace {
-
 std::string authority_of(const std::string& address) {
   std::string out = address.starts_with("tls:") ? address.substr(4) : address;
   return out.starts_with("unix:") ? "localhost" : out;
 }
-
-}  // namespace
 
 struct Upstream::Impl : std::enable_shared_from_this<Upstream::Impl> {
   struct Connection {

@@ -30,8 +30,8 @@ verb_help() {
       docs              the commands, links and names in our pages                    2 min
       charts [NAME]     Helm charts and manifests: lint, schemas, every set of values  15 s; once 3 min more
       charts --rewrite  writes manifests/operator.yaml and the schema of the cluster's values
-      charts --live KUBECONFIG
-                        installs, upgrades, removes them: a Kubernetes without Fairlead  2 min
+      charts --live [KUBECONFIG]
+                        installs, upgrades, removes them on a Kubernetes of its own, or one without Fairlead  6 min
       released          data and promises of earlier releases, with today's build    30 s
       upgrade [--short] three members of the last release become today's, under load  1 min; once 10 min more
       all               unit, interop, docs and released, for the night              15 min

@@ -336,7 +336,7 @@ verb_test() {
       ;;
     *)
       fail "'./dev test $1' is unknown" \
-        "./dev test [all | unit | sim [--seconds N] | interop [NAME] | clients [LANGUAGE] [--reference] | v2 [--sequences N] [--seed S] | v2-clients [SUITE] [--reference] | ctl | failpoints [NAME ...] | local [NAME] | docs | commands [--short | ROW ...] | examples [NAME] | discovery [--runs N] | charts [NAME | --rewrite | --live KUBECONFIG] | released | upgrade [--short] | matrix | conformance [--short] ... | --sanitize asan|tsan]"
+        "./dev test [all | unit | sim [--seconds N] | interop [NAME] | clients [LANGUAGE] [--reference] | v2 [--sequences N] [--seed S] | v2-clients [SUITE] [--reference] | ctl | failpoints [NAME ...] | local [NAME] | docs | commands [--short | ROW ...] | examples [NAME] | discovery [--runs N] | charts [NAME | --rewrite | --live [KUBECONFIG]] | released | upgrade [--short] | matrix | conformance [--short] ... | --sanitize asan|tsan]"
       ;;
   esac
   print_score

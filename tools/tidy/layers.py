@@ -71,6 +71,7 @@ LAYERS = {
     "ctl": [BACKUP, IMPORT, BOLT, STORAGE, IO, REAL, STATE, MVCC, "proto"],
     "bench": [NET, TLS, IO, REAL, "proto"],
     "e2e": [NET, IO, REAL, "proto"],
+    "examples": ["proto"],
 }
 PURE = [RAFT, MVCC, STATE, PLAN]
 
