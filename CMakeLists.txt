@@ -25,7 +25,7 @@ set(folders
   server/tls server/net server/peer server/identity
   proto
   server/gateway server/telemetry server/api server/api_v2 server/discovery server/proxy
-  server/node server/import server/member
+  server/node server/import server/discovery_service server/member
   server/sim server/main
   ctl/backup ctl ctl/v2
   operator/plan operator/crd operator/kube operator/member operator/pki operator/cron

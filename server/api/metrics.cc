@@ -422,6 +422,7 @@ std::string Metrics::text() {
   page.gauge("fairlead_uptime_seconds", "Seconds since this process began to serve.",
              static_cast<double>(world_.loop->now() - started_at_) / 1e9);
   add_requests(page);
+  if (add_more_) add_more_(page);
   telemetry::add_process_metrics(page, io::process_stats());
   page.gauge("fairlead_metrics_page_seconds", "How long the last page of metrics took the loop.", page_seconds_);
   page_seconds_ = static_cast<double>(world_.loop->now_precise() - began) / 1e9;

@@ -2,6 +2,7 @@
 // Numbers are plain counters of the loop, collected when the page is asked for. docs/metrics.md has what differs.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -56,6 +57,7 @@ class Metrics {
   void set_watch_lines(const gateway::WatchLines* lines) { watch_lines_ = lines; }
   void set_tls(std::vector<TlsSide> sides) { tls_sides_ = std::move(sides); }
   void set_features(std::vector<Feature> features) { features_ = std::move(features); }
+  void set_more(std::function<void(telemetry::Page&)> add) { add_more_ = std::move(add); }
 
   void serve(net::HttpReplyPtr reply);
 
@@ -72,6 +74,7 @@ class Metrics {
   const gateway::WatchLines* watch_lines_ = nullptr;
   std::vector<TlsSide> tls_sides_;
   std::vector<Feature> features_;
+  std::function<void(telemetry::Page&)> add_more_;  // of a part above the Api; may be empty
   io::Nanos started_at_;
   double page_seconds_ = 0;  // of the last page
 };

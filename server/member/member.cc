@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "server/api_v2/api.h"
+#include "server/discovery_service/service.h"
 #include "server/identity/passwords.h"
 
 namespace fairlead::server_member {
@@ -20,6 +21,7 @@ Status Member::start(Callbacks callbacks) {
   RETURN_IF_ERROR(open_node());
   RETURN_IF_ERROR(open_api());
   node_->start();  // its hook runs before the servers', so that an iteration's responses leave in it
+  if (discovery_service_) discovery_service_->start();
   RETURN_IF_ERROR(start_servers());
   start_compactor();
   node_->on_published([this] { callbacks_.on_ready(serve_clients()); });
@@ -43,17 +45,40 @@ Status Member::open_api() {
   }
   api_v2_ = std::make_unique<api_v2::Api>(world_, *node_, settings_.api_v2, cost);
   settings_.api.serve_v2 = std::bind_front(&api_v2::Api::serve, api_v2_.get());
+  if (settings_.discovery_service) open_discovery_service();
   api_ = std::make_unique<api::Api>(world_, *node_, settings_.api);
   if (Status s = api_->open_auth(); !s.is_ok()) return invalid_argument("--auth-token: " + std::string(s.message()));
   api_->set_features(settings_.features);
-  api_->add_client_routes(client_router_);
-  if (!settings_.listeners.client_http.endpoints.empty()) {
-    client_router_.set_http(nullptr);
-    api_->add_client_pages(client_http_router_, client_router_);
-  }
+  if (discovery_service_)
+    api_->set_more_metrics(std::bind_front(&discovery_service::Service::add_metrics, discovery_service_.get()));
+  add_client_routes();
   api_->add_metrics_routes(metrics_router_);
   api_->add_peer_routes(peer_router_);
   return {};
+}
+
+void Member::open_discovery_service() {
+  auto require_root = [this](const net::HttpRequest& request, std::function<void(const Status&)> use) {
+    api_->access().with_http_admin(request, request.peer_common_name, std::move(use));
+  };
+  discovery_service_ =
+      std::make_unique<discovery_service::Service>(world_, *node_, *settings_.discovery_service, require_root);
+  settings_.api.serve_v2 = [this](const net::HttpRequest& request, net::HttpReplyPtr& reply) {
+    return discovery_service_->serve(request, reply) || api_v2_->serve(request, reply);
+  };
+}
+
+void Member::add_client_routes() {
+  if (is_dedicated()) {
+    api_->add_client_routes(admin_router_);
+    discovery_service_->add_public_routes(client_router_, admin_router_);
+  } else {
+    api_->add_client_routes(client_router_);
+    if (discovery_service_) discovery_service_->add_routes_beside(client_router_);
+  }
+  if (settings_.listeners.client_http.endpoints.empty()) return;
+  client_http_router_.set_http(client_router_.http());
+  client_router_.set_http(nullptr);
 }
 
 Status Member::start_servers() {
@@ -83,8 +108,18 @@ Status Member::serve_clients() {
   const Listeners& listeners = settings_.listeners;
   RETURN_IF_ERROR(listen(*client_server_, listeners.client, client_router_, *world_.log).status());
   RETURN_IF_ERROR(listen(*client_server_, listeners.client_http, client_http_router_, *world_.log).status());
+  if (is_dedicated()) serve_admins();
   world_.log->info("ready to serve client requests");
   return {};
+}
+
+// On the peers' server, which has the usual limits. Discovery works without the socket, so a failure is only logged.
+void Member::serve_admins() {
+  const std::string address = "unix:" + settings_.node.data_dir + "/" + std::string(kAdminSocketName);
+  const Status status = peer_server_->listen(address, admin_router_).status();
+  if (status.is_ok()) return world_.log->info("serving administrators", {{"address", address}});
+  world_.log->error("cannot serve administrators: if the socket's path is too long, give a relative --data-dir",
+                    {{"address", address}, {"error", status.message()}});
 }
 
 // ---- stop

@@ -9,6 +9,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -17,6 +18,7 @@
 #include "base/status.h"
 #include "server/api/api.h"
 #include "server/api_v2/options.h"
+#include "server/discovery_service/options.h"
 #include "server/io/io.h"
 #include "server/member/listeners.h"
 #include "server/member/response_budget.h"
@@ -28,18 +30,24 @@
 namespace fairlead::api_v2 {
 class Api;
 }
+namespace fairlead::discovery_service {
+class Service;
+}
 
 namespace fairlead::server_member {
 
 constexpr io::Nanos kDrainMax = 200 * io::kMillisecond;  // then streams that stay open, as watches do, are ended
 constexpr io::Nanos kTraceFlushMax = 2 * io::kSecond;
 constexpr std::string_view kReasonRemoved = "removed from the cluster";  // of the stop that a member begins by itself
+// In the data directory of a dedicated discovery service: it has the API that the client port has not.
+constexpr std::string_view kAdminSocketName = "admin.sock";
 
 struct Settings {
   node::Config node;
   node::AutoCompaction auto_compaction;
   api::ApiOptions api;
   api_v2::Options api_v2;
+  std::optional<discovery_service::Options> discovery_service;
   std::vector<api::Api::Feature> features;
   net::ServerOptions client_server;
   ResponseLimits responses;
@@ -80,12 +88,16 @@ class Member {
 
   Status open_node();
   Status open_api();
+  void open_discovery_service();
+  void add_client_routes();
   Status start_servers();
   void start_compactor();
   Status serve_clients();
+  void serve_admins();
   void drain();
   void flush_traces();
   void finish_stop();
+  bool is_dedicated() const { return settings_.discovery_service && settings_.discovery_service->dedicated; }
 
   io::World world_;
   Settings settings_;
@@ -95,8 +107,9 @@ class Member {
   std::unique_ptr<node::Node> node_;
   std::unique_ptr<node::AutoCompactor> compactor_;
   std::unique_ptr<api_v2::Api> api_v2_;
+  std::unique_ptr<discovery_service::Service> discovery_service_;
   std::unique_ptr<api::Api> api_;
-  net::Router client_router_, client_http_router_, metrics_router_, peer_router_;
+  net::Router admin_router_, client_router_, client_http_router_, metrics_router_, peer_router_;
   std::unique_ptr<net::Server> client_server_, peer_server_;
   std::unique_ptr<ResponseBudget> response_budget_;
   std::vector<std::string> plain_metrics_addresses_;

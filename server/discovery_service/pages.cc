@@ -1,0 +1,98 @@
+#include "server/discovery_service/pages.h"
+
+#include <charconv>
+#include <optional>
+
+#include "server/api_v2/form.h"
+#include "server/discovery_service/status_page.h"
+
+namespace fairlead::discovery_service {
+namespace {
+
+constexpr size_t kSizeDefault = 3;
+constexpr size_t kHostBytesMax = 260;  // a DNS name and a port
+
+std::optional<size_t> parse_size(const std::string* text) {
+  if (text == nullptr) return kSizeDefault;
+  size_t size = 0;
+  const char* end = text->data() + text->size();
+  const auto [stop, error] = std::from_chars(text->data(), end, size);
+  return error == std::errc() && stop == end && size > 0 ? std::optional(size) : std::nullopt;
+}
+
+// The header is the client's, and ends up in a command line.
+bool is_host(std::string_view text) {
+  constexpr std::string_view kAllowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:[]";
+  return !text.empty() && text.size() <= kHostBytesMax && text.find_first_not_of(kAllowed) == std::string_view::npos;
+}
+
+// A cache that repeated an answer of /new would give two clusters one token.
+net::HttpResponse uncached(net::HttpResponse response) {
+  response.headers.emplace_back("Cache-Control", "no-store");
+  return response;
+}
+
+}  // namespace
+
+void Pages::serve_new(const net::HttpRequest& request, const api_v2::Reply& reply) {
+  if (!api_v2::allow_method(request, *reply, {"GET", "PUT", "POST"})) return;
+  Result<api_v2::Form> form = api_v2::Form::parse(request);
+  if (!form.is_ok()) return refuse({Reason::kMalformed, std::string(form.status().message())}, *reply);
+  const std::optional<size_t> size = parse_size(form->find("size"));
+  if (!size)
+    return refuse(
+        {Reason::kMalformed, "size must be a number from 1 to " + std::to_string(registry_.options().size_max)},
+        *reply);
+  if (!needs_root()) return make_token(*size, service_url(request), reply);
+  require_root_(request, [this, size = *size, url = service_url(request), reply](const Status& allowed) {
+    if (allowed.is_ok()) return make_token(size, url, reply);
+    if (allowed.code() == Code::kUnavailable) return refuse(not_available(allowed.message()), *reply);
+    refuse({Reason::kUnauthenticated,
+            "authentication is on: /new needs the header Authorization with an auth token of a user with the role "
+            "root, or that user's certificate (" +
+                std::string(allowed.message()) + ")"},
+           *reply);
+  });
+}
+
+void Pages::make_token(size_t size, const std::string& url, const api_v2::Reply& reply) {
+  auto refused = [this, reply](const Refusal& refusal) { refuse(refusal, *reply); };
+  // Without a line feed, as discovery.etcd.io answers.
+  auto made = [url, reply](const std::string& token) {
+    reply->send(uncached(net::HttpResponse::text(200, url + "/" + token)));
+  };
+  registry_.catch_up(
+      [this, size, made, refused, reply] {
+        if (reply->alive()) registry_.make_token(size, made, refused);
+      },
+      refused);
+}
+
+void Pages::serve_status(const net::HttpRequest& request, const api_v2::Reply& reply) {
+  if (!api_v2::allow_method(request, *reply, {"GET", "HEAD"})) return;
+  const std::string url = service_url(request);
+  const StatusFacts facts{url, registry_.tokens(), registry_.waits().size(), needs_root()};
+  const bool html = request.header("accept").find("text/html") != std::string_view::npos;
+  net::HttpResponse response =
+      net::HttpResponse::text(200, (html ? status_html : status_text)(facts, registry_.options()));
+  if (html) response.content_type = "text/html; charset=utf-8";
+  reply->send(uncached(std::move(response)));
+}
+
+void Pages::refuse(const Refusal& refusal, net::HttpReply& reply) {
+  registry_.refusals().count(refusal.reason);
+  reply.send(uncached(api_v2::plain_error(codes_of(refusal.reason).http_status, refusal.cause)));
+}
+
+// Strangers must not write to a cluster that its owner has secured. A dedicated service is there for them.
+bool Pages::needs_root() const { return !registry_.options().dedicated && node_.state().auth().enabled(); }
+
+std::string Pages::service_url(const net::HttpRequest& request) const {
+  if (!registry_.options().url.empty()) return registry_.options().url;
+  const std::string_view host = request.header("host");
+  if (is_host(host)) return (request.secure ? "https://" : "http://") + std::string(host);
+  const std::vector<std::string>& advertised = node_.config().advertise_client_urls;
+  return advertised.empty() ? std::string() : advertised.front();
+}
+
+}  // namespace fairlead::discovery_service

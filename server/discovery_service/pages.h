@@ -1,0 +1,37 @@
+// The pages for people: /new and /.
+//
+// Threads: the loop. It must outlive the net::Server.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <utility>
+
+#include "server/api_v2/response.h"
+#include "server/discovery_service/registry.h"
+
+namespace fairlead::discovery_service {
+
+// Tells whether a request comes from a user with the role root. While authentication is off, each does.
+using RequireRoot = std::function<void(const net::HttpRequest& request, std::function<void(const Status&)> use)>;
+
+class Pages {
+ public:
+  Pages(const node::Node& node, Registry& registry, RequireRoot require_root)
+      : node_(node), registry_(registry), require_root_(std::move(require_root)) {}
+
+  void serve_new(const net::HttpRequest& request, const api_v2::Reply& reply);
+  void serve_status(const net::HttpRequest& request, const api_v2::Reply& reply);
+
+ private:
+  void make_token(size_t size, const std::string& url, const api_v2::Reply& reply);
+  void refuse(const Refusal& refusal, net::HttpReply& reply);
+  bool needs_root() const;
+  std::string service_url(const net::HttpRequest& request) const;
+
+  const node::Node& node_;
+  Registry& registry_;
+  RequireRoot require_root_;
+};
+
+}  // namespace fairlead::discovery_service

@@ -1,0 +1,63 @@
+// Why the service refuses a request, and the status for it in each protocol.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "base/status.h"
+#include "server/state/v2_command.h"
+
+namespace fairlead::discovery_service {
+
+namespace v2 = state::v2;
+
+enum class Reason : uint8_t {
+  kUnknownToken,
+  kUnknownKey,
+  kDuplicateId,
+  kOtherProtocol,
+  kForbidden,
+  kUnauthenticated,
+  kMalformed,
+  kUnavailable,
+  kTokensLimit,
+  kSizeLimit,
+  kEntriesLimit,
+  kEntryBytesLimit,
+  kWritesLimit,
+  kWaitsLimit,
+};
+constexpr size_t kReasonCount = static_cast<size_t>(Reason::kWaitsLimit) + 1;
+
+struct Refusal {
+  Reason reason = Reason::kUnavailable;
+  std::string cause;
+};
+
+struct ReasonCodes {
+  std::string_view label;  // of the metric
+  int http_status = 0;
+  v2::ErrorCode error_code = v2::ErrorCode::kNone;
+  std::string_view message;  // beside the errorCode
+  Code grpc_code = Code::kInternal;
+};
+const ReasonCodes& codes_of(Reason reason);
+
+Refusal unknown_token();
+Refusal not_available(std::string_view why);
+
+// Counts the refusals that clients get.
+class Refusals {
+ public:
+  void count(Reason reason) { ++counts_.at(static_cast<size_t>(reason)); }
+  uint64_t total(Reason reason) const { return counts_.at(static_cast<size_t>(reason)); }
+  Status count_as_status(const Refusal& refusal);
+
+ private:
+  std::array<uint64_t, kReasonCount> counts_{};
+};
+
+}  // namespace fairlead::discovery_service

@@ -1,0 +1,166 @@
+#include "server/discovery_service/registry.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/text.h"
+#include "server/api/admit.h"
+
+namespace fairlead::discovery_service {
+namespace {
+
+v2::Command creation(std::string_view path, std::string_view value) {
+  v2::Command command;
+  command.path = path;
+  command.value = value;
+  command.prev_exist = false;
+  return command;
+}
+
+Refusal duplicate_id(const Entry& entry) { return {Reason::kDuplicateId, entry.path().substr(v2::kKeysRoot.size())}; }
+Refusal unknown_key(const Entry& entry) { return {Reason::kUnknownKey, entry.path().substr(v2::kKeysRoot.size())}; }
+
+Refusal other_protocol(std::string_view used) {
+  const char* flags = used == name_of(Protocol::kV2) ? "--discovery" : "--discovery-token and --discovery-endpoints";
+  return {Reason::kOtherProtocol, "this token is used with the " + std::string(used) +
+                                      " protocol: start all members with " + flags + ", or get a new token"};
+}
+
+}  // namespace
+
+Registry::Registry(const io::World& world, node::Node& node, const Options& options)
+    : random_(*world.random),
+      node_(node),
+      options_(options),
+      waits_(*world.loop, options),
+      tracker_(*world.loop, node, waits_) {}
+
+bool Registry::is_fenced() const { return api::is_fenced(node_); }
+
+void Registry::catch_up(std::function<void()> ready, Refused refused) {
+  if (is_fenced()) return refused(not_available(state::err_fenced().message()));
+  node_.barrier().wait(lifetime_.guard([ready = std::move(ready), refused = std::move(refused)](const Status& status) {
+    status.is_ok() ? ready() : refused(not_available(status.message()));
+  }));
+}
+
+// ---- tokens
+
+std::string Registry::random_token() {
+  std::string token;
+  while (token.size() < kTokenDigits) {
+    const std::string digits = hex(random_.next());
+    token.append(2 * sizeof(uint64_t) - digits.size(), '0').append(digits);
+  }
+  return token;
+}
+
+// The directory comes first: after a crash between the two writes it is no token, and expires.
+void Registry::make_token(size_t size, const Made& made, const Refused& refused) {
+  if (size > options_.size_max)
+    return refused({Reason::kSizeLimit, "size must be at most " + std::to_string(options_.size_max)});
+  if (tokens() + writing_.count("") >= options_.tokens_max)
+    return refused({Reason::kTokensLimit, "all " + std::to_string(options_.tokens_max) +
+                                              " tokens of this service are in use: try again when some have expired"});
+  if (const std::optional<Refusal> refusal = check_writes_limit()) return refused(*refusal);
+
+  const std::string token = random_token();
+  auto finish = [this, token, made, refused](const v2::Outcome& outcome) {
+    if (outcome.error) return refused(not_available(outcome.error.cause));
+    tracker_.refresh(token);
+    ++stats_.tokens_made;
+    made(token);
+  };
+  const std::string path = path_of(token);
+  v2::Command directory = creation(path, {});
+  directory.dir = true;
+  directory.ttl_ns = options_.token_ttl;
+  write(directory, "", [this, token, size, finish](const v2::Outcome& outcome) {
+    if (outcome.error) return finish(outcome);
+    const std::string size_path = path_of(token, kSizeKey), digits = std::to_string(size);
+    v2::Command command = creation(size_path, digits);
+    command.ttl_ns = options_.token_ttl;  // the directory may expire before this is applied
+    write(command, "", finish);
+  });
+}
+
+// ---- entries
+
+void Registry::add_entry(const Entry& entry, const Written& written, const Refused& refused) {
+  const std::optional<Token> token = read_token(tree(), entry.token);
+  if (const std::optional<Refusal> refusal = check_write(entry, token)) return refused(*refusal);
+  if (entry.value.size() > kEntryBytesMax)
+    return refused({Reason::kEntryBytesLimit,
+                    "the name and peer URLs of a member may have " + std::to_string(kEntryBytesMax) + " bytes"});
+  if (tree().find(entry.path())) return refused(duplicate_id(entry));
+  if (const size_t limit = token->size + kSpareEntriesMax; token->entries.size() + writing_.count(entry.token) >= limit)
+    return refused({Reason::kEntriesLimit,
+                    "the cluster is full, and its token takes no more than " + std::to_string(limit) + " entries"});
+
+  // Cluster and member IDs depend on the protocol, so members that mix the two would refuse each other.
+  if (!token->protocol) {
+    const std::string path = path_of(entry.token, kProtocolKey);
+    return write(creation(path, name_of(entry.protocol)), entry.token,
+                 [this, entry, written, refused](const v2::Outcome& outcome) {
+                   if (outcome.error && outcome.error.code != v2::ErrorCode::kNodeExists)
+                     return refused(not_available(outcome.error.cause));
+                   add_entry(entry, written, refused);
+                 });
+  }
+  const std::string path = entry.path();
+  write(creation(path, entry.value), entry.token, [this, entry, written, refused](const v2::Outcome& outcome) {
+    if (outcome.error.code == v2::ErrorCode::kNodeExists) return refused(duplicate_id(entry));
+    if (outcome.error) return refused(not_available(outcome.error.cause));
+    if (!has_token(tree(), entry.token)) return refused(unknown_token());
+    ++stats_.registrations.at(static_cast<size_t>(entry.protocol));
+    written(outcome.changes.front().event());
+  });
+}
+
+void Registry::remove_entry(const Entry& entry, const Written& written, const Refused& refused) {
+  const std::optional<Token> token = read_token(tree(), entry.token);
+  if (const std::optional<Refusal> refusal = check_write(entry, token)) return refused(*refusal);
+  const auto found = std::ranges::find(token->entries, std::string_view(entry.member_id), member_id_of);
+  if (found == token->entries.end()) return refused(unknown_key(entry));
+  // Free places in a full token would let other servers form a second cluster.
+  const auto place = static_cast<size_t>(found - token->entries.begin());
+  if (place < token->size && token->entries.size() + writing_.count(entry.token) >= token->size)
+    return refused({Reason::kForbidden,
+                    "all members have registered, so their entries stay: change the cluster's members with `member "
+                    "remove` and `member add`, or get a new token"});
+
+  const std::string path = entry.path();
+  v2::Command command;
+  command.method = v2::Method::kDelete;
+  command.path = path;
+  write(command, entry.token, [entry, written, refused](const v2::Outcome& outcome) {
+    if (outcome.error.code == v2::ErrorCode::kKeyNotFound) return refused(unknown_key(entry));
+    outcome.error ? refused(not_available(outcome.error.cause)) : written(outcome.changes.front().event());
+  });
+}
+
+// ---- writes
+
+std::optional<Refusal> Registry::check_write(const Entry& entry, const std::optional<Token>& token) const {
+  if (!token) return unknown_token();
+  if (!is_member_id(entry.member_id))
+    return Refusal{Reason::kMalformed, "a member ID is a letter or digit, then letters, digits, '-', '_' or '.': " +
+                                           std::to_string(kMemberIdBytesMax) + " at most"};
+  if (token->protocol && *token->protocol != name_of(entry.protocol)) return other_protocol(*token->protocol);
+  return check_writes_limit();
+}
+
+std::optional<Refusal> Registry::check_writes_limit() const {
+  if (writing_.size() < options_.writes_max) return std::nullopt;
+  return Refusal{Reason::kWritesLimit, std::to_string(options_.writes_max) + " writes are under way: try again"};
+}
+
+void Registry::write(const v2::Command& command, const std::string& token, Applied applied) {
+  const auto at = writing_.insert(token);
+  node_.v2().write(command, lifetime_.guard([this, at, applied = std::move(applied)](const v2::Outcome& outcome) {
+    writing_.erase(at);
+    applied(outcome);
+  }));
+}
+
+}  // namespace fairlead::discovery_service

@@ -1,0 +1,88 @@
+// Makes tokens, and adds and removes their entries: the rules and limits that hold for both protocols.
+//
+// A limit counts what is applied and what this member has proposed. So writes that reach several members at the same
+// moment can exceed it by those of the other members.
+//
+// Threads: the loop. A callback runs once, maybe inside the call, and not after the Registry is destroyed.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+
+#include "base/lifetime.h"
+#include "server/discovery_service/options.h"
+#include "server/discovery_service/refusal.h"
+#include "server/discovery_service/token.h"
+#include "server/discovery_service/tracker.h"
+#include "server/discovery_service/waits.h"
+#include "server/node/node.h"
+
+namespace fairlead::discovery_service {
+
+enum class Protocol : uint8_t { kV2, kV3 };
+constexpr std::string_view name_of(Protocol protocol) { return protocol == Protocol::kV2 ? "v2" : "v3"; }
+
+struct Entry {
+  std::string token;
+  std::string member_id;
+  std::string value;
+  Protocol protocol = Protocol::kV2;
+
+  std::string path() const { return path_of(token, "/" + member_id); }
+};
+
+class Registry {
+ public:
+  using Refused = std::function<void(const Refusal& refusal)>;
+  using Written = std::function<void(const v2::Event& event)>;
+  using Made = std::function<void(const std::string& token)>;
+
+  struct Stats {
+    uint64_t tokens_made = 0;
+    std::array<uint64_t, 2> registrations{};  // by Protocol
+  };
+
+  Registry(const io::World& world, node::Node& node, const Options& options);
+  void start() { tracker_.start(); }  // as Tracker::start()
+
+  // `ready` runs when tree() has all that any member acknowledged before this call.
+  void catch_up(std::function<void()> ready, Refused refused);
+  bool is_fenced() const;  // this member's tree may be damaged
+
+  // The caller has caught up.
+  void make_token(size_t size, const Made& made, const Refused& refused);
+  void add_entry(const Entry& entry, const Written& written, const Refused& refused);
+  void remove_entry(const Entry& entry, const Written& written, const Refused& refused);
+
+  const v2::Tree& tree() const { return node_.state().v2(); }
+  size_t tokens() const { return tracker_.tokens(); }
+  const Options& options() const { return options_; }
+  const Stats& stats() const { return stats_; }
+  Waits& waits() { return waits_; }
+  Refusals& refusals() { return refusals_; }
+
+ private:
+  using Applied = std::function<void(const v2::Outcome& outcome)>;
+
+  std::string random_token();
+  std::optional<Refusal> check_write(const Entry& entry, const std::optional<Token>& token) const;
+  std::optional<Refusal> check_writes_limit() const;
+  void write(const v2::Command& command, const std::string& token, Applied applied);
+
+  io::Random& random_;
+  node::Node& node_;
+  const Options& options_;
+  Waits waits_;
+  Tracker tracker_;
+  std::multiset<std::string, std::less<>> writing_;  // the token of each proposed write; "" while one is made
+  Refusals refusals_;
+  Stats stats_;
+  Lifetime lifetime_;
+};
+
+}  // namespace fairlead::discovery_service

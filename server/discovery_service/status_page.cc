@@ -1,0 +1,87 @@
+#include "server/discovery_service/status_page.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+#include <vector>
+
+#include "base/version.h"
+
+namespace fairlead::discovery_service {
+namespace {
+
+constexpr std::string_view kTitle = "Fairlead discovery service";
+constexpr std::string_view kPurpose = "The members of a new etcd or Fairlead cluster find each other here.";
+constexpr size_t kNameColumns = 22;
+
+using Rows = std::vector<std::pair<std::string, std::string>>;
+
+// In the largest unit that fits without a rest.
+std::string duration_text(io::Nanos time) {
+  constexpr std::array<std::pair<io::Nanos, const char*>, 5> kUnits = {{{24 * 3600 * io::kSecond, "day"},
+                                                                        {3600 * io::kSecond, "hour"},
+                                                                        {60 * io::kSecond, "minute"},
+                                                                        {io::kSecond, "second"},
+                                                                        {io::kMillisecond, "millisecond"}}};
+  const auto& [unit, name] =
+      *std::find_if(kUnits.begin(), kUnits.end() - 1, [time](const auto& u) { return time % u.first == 0; });
+  return std::to_string(time / unit) + " " + name + (time == unit ? "" : "s");
+}
+
+// What to do, and its command.
+Rows steps(const StatusFacts& facts, const Options& options) {
+  const std::string url(facts.url), size = std::to_string(std::min<size_t>(3, options.size_max));
+  const char* credentials = facts.needs_root ? "-H \"Authorization: $ROOT_AUTH_TOKEN\" " : "";
+  return {{"Get a discovery URL for a cluster of " + size + ". Use it for one cluster only.",
+           "curl " + (credentials + ("'" + url)) + "/new?size=" + size + "'"},
+          {"Start each member with it (Fairlead, or etcd up to 3.6):", "etcd --discovery " + url + "/TOKEN ..."},
+          {"Or start each member with its token (Fairlead, or etcd from 3.6 on):",
+           "etcd --discovery-token TOKEN --discovery-endpoints " + url + " ..."},
+          {"See who has registered:", "curl " + url + "/TOKEN"}};
+}
+
+Rows figures(const StatusFacts& facts, const Options& options) {
+  using std::to_string;
+  return {{"tokens in use", to_string(facts.tokens) + " of " + to_string(options.tokens_max)},
+          {"waiting requests", to_string(facts.waits) + " of " + to_string(options.waits_max)},
+          {"a token expires after", duration_text(options.token_ttl)},
+          {"largest size", to_string(options.size_max)},
+          {"entries of a token", "its size and " + to_string(kSpareEntriesMax) + " more"},
+          {"bytes of an entry", to_string(kEntryBytesMax)},
+          {"version", std::string(kFairleadVersion)}};
+}
+
+// For the content of an element.
+std::string escaped(std::string_view text) {
+  std::string out;
+  for (const char c : text) out += c == '&' ? "&amp;" : c == '<' ? "&lt;" : c == '>' ? "&gt;" : std::string(1, c);
+  return out;
+}
+
+}  // namespace
+
+std::string status_text(const StatusFacts& facts, const Options& options) {
+  std::string out = std::string(kTitle).append("\n\n").append(kPurpose).append("\n\n");
+  for (const auto& [what, command] : steps(facts, options)) out += what + "\n    " + command + "\n\n";
+  for (const auto& [name, value] : figures(facts, options))
+    out += name + ":" + std::string(kNameColumns - name.size(), ' ') + value + "\n";
+  return out;
+}
+
+std::string status_html(const StatusFacts& facts, const Options& options) {
+  std::string out =
+      "<!DOCTYPE html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n"
+      "<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n"
+      "<style>:root{color-scheme:light dark}body{font-family:sans-serif;max-width:50em;margin:2em auto;padding:0 1em}"
+      "pre{background:#8882;padding:.6em;overflow-x:auto}th{text-align:left;padding-right:2em}</style>\n";
+  out.append("<title>").append(kTitle).append("</title>\n<h1>").append(kTitle).append("</h1>\n");
+  out.append("<p>").append(kPurpose).append("</p>\n");
+  for (const auto& [what, command] : steps(facts, options))
+    out += "<p>" + escaped(what) + "</p>\n<pre>" + escaped(command) + "</pre>\n";
+  out += "<table>\n";
+  for (const auto& [name, value] : figures(facts, options))
+    out += "<tr><th>" + escaped(name) + "</th><td>" + escaped(value) + "</td></tr>\n";
+  return out + "</table>\n</html>\n";
+}
+
+}  // namespace fairlead::discovery_service

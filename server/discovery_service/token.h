@@ -1,0 +1,48 @@
+// A token as the v2 tree holds it. Both protocols read and write these nodes.
+//
+//   /_etcd/registry/TOKEN                   a directory with a TTL
+//   /_etcd/registry/TOKEN/_config/size      the token exists while this does
+//   /_etcd/registry/TOKEN/_config/protocol  "v2" or "v3", from the first registration on
+//   /_etcd/registry/TOKEN/MEMBER            an entry; never overwritten, so the order of entries is fixed
+//
+// Functions of their arguments only. Nodes and views are valid until the tree changes.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/state/v2_tree.h"
+
+namespace fairlead::discovery_service {
+
+namespace v2 = state::v2;
+
+constexpr std::string_view kRegistryPath = "/1/_etcd/registry";
+static_assert(v2::is_below(kRegistryPath, v2::kKeysRoot));
+constexpr std::string_view kSizeKey = "/_config/size";
+constexpr std::string_view kProtocolKey = "/_config/protocol";
+constexpr size_t kTokenDigits = 32;
+
+struct Token {
+  v2::Node size_node;
+  size_t size = 0;
+  std::optional<std::string_view> protocol;  // none: nobody has registered yet
+  std::vector<v2::Node> entries;             // in the order of their creation
+};
+
+// The token at the front of `text`, if a slash or the end follows it. Otherwise empty.
+std::string_view leading_token(std::string_view text);
+// The token whose directory is `path` or holds it. Otherwise empty.
+std::string_view token_of_path(std::string_view path);
+std::string path_of(std::string_view token, std::string_view key = {});
+
+bool is_member_id(std::string_view text);
+inline std::string_view member_id_of(const v2::Node& entry) { return entry.path.substr(entry.path.rfind('/') + 1); }
+
+bool has_token(const v2::Tree& tree, std::string_view token);
+std::optional<Token> read_token(const v2::Tree& tree, std::string_view token);
+
+}  // namespace fairlead::discovery_service

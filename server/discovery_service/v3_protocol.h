@@ -1,0 +1,43 @@
+// The v3 discovery protocol: Range, Put and Watch on the keys of a token (v3_keys.h).
+//
+// Each method takes the cluster's own method, which gets the calls that are not for a token of this service. Where that
+// is empty, such calls are refused.
+//
+// Threads: the loop. It must outlive the net::Server.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <string_view>
+
+#include "proto/rpc.pb.h"
+#include "server/discovery_service/registry.h"
+#include "server/net/router.h"
+
+namespace fairlead::discovery_service {
+
+class V3Protocol {
+ public:
+  V3Protocol(io::Loop& loop, node::Node& node, Registry& registry) : loop_(loop), node_(node), registry_(registry) {}
+
+  net::UnaryMethod range_method(net::UnaryMethod others);
+  net::UnaryMethod put_method(net::UnaryMethod others);
+  net::StreamMethod watch_method(net::StreamMethod others);
+
+ private:
+  template <typename Request>
+  using Handler = void (V3Protocol::*)(const net::CallRef& call, const Request& request);
+  template <typename Request>
+  net::UnaryMethod unary_method(Handler<Request> handler, net::UnaryMethod others);
+
+  void range(const net::CallRef& call, const etcdserverpb::RangeRequest& request);
+  void put(const net::CallRef& call, const etcdserverpb::PutRequest& request);
+  bool is_for_service(const net::ServerCall& call, std::string_view token) const;
+  void refuse(const net::CallRef& call, const Refusal& refusal);
+
+  io::Loop& loop_;
+  node::Node& node_;
+  Registry& registry_;
+};
+
+}  // namespace fairlead::discovery_service
