@@ -1,0 +1,156 @@
+"""Clusters for rows, and what rows ask of them."""
+import re
+import secrets
+from typing import Any
+
+from lab import Lab, Machine, Process, check, like, same, until
+
+THREE = "infra0=http://10.0.1.10:2380,infra1=http://10.0.1.11:2380,infra2=http://10.0.1.12:2380"
+CLIENT_URLS = [f"http://10.0.1.{n}:2379" for n in (10, 11, 12)]
+PEER_URLS = [f"http://10.0.1.{n}:2380" for n in (10, 11, 12)]
+TLS_SERVER = ("etcd --listen-client-urls https://127.0.0.1:3379 --advertise-client-urls https://127.0.0.1:3379 "
+              "--cert-file server.crt --key-file server.key --trusted-ca-file ca.crt --client-cert-auth")
+TLS_CLIENT = "--endpoints https://127.0.0.1:3379 --cert client.crt --key client.key --cacert ca.crt"
+
+
+def as_member(line: str, number: int) -> str:
+    """The line of infra0 for another member: its name and address, everywhere but in the list of all members."""
+    return " ".join(word if "infra1=" in word else word.replace("infra0", f"infra{number}").replace("10.0.1.10", f"10.0.1.{10 + number}")
+                    for word in line.split(" "))
+
+
+def serves(server: Process, flags: str = "") -> Process:
+    """Waits until a linearizable read succeeds on its machine."""
+    probe = f"ETCDCTL_COMMAND_TIMEOUT=3s ETCDCTL_DIAL_TIMEOUT=3s fairleadctl {flags} get probe"
+    until(f"a read from: {server.line}", lambda: not server.runs or server.machine.listening())
+    until(f"a read from: {server.line}", lambda: not server.runs or server.machine.succeeds(probe))
+    check(server.runs, f"still running: {server.line}")
+    return server
+
+
+def one(lab: Lab) -> Machine:
+    """`etcd` on 10.0.1.10."""
+    return serves(lab[0].start("etcd")).machine
+
+
+def one_with_tls(lab: Lab) -> Machine:
+    lab.certificates(0)
+    return serves(lab[0].start(TLS_SERVER), TLS_CLIENT).machine
+
+
+def start_three(lab: Lab, line: str, flags: str = "") -> list[Process]:
+    """The line of infra0 on three machines. `flags` are those of a client on each of them."""
+    servers = [lab[n].start(as_member(line, n)) for n in range(3)]
+    return [serves(server, as_member(flags, n)) for n, server in enumerate(servers)]
+
+
+def member_line(flags: str = f"--initial-cluster {THREE}") -> str:
+    return ("etcd --name infra0 --listen-peer-urls http://10.0.1.10:2380 --initial-advertise-peer-urls http://10.0.1.10:2380 "
+            f"--listen-client-urls http://10.0.1.10:2379,http://127.0.0.1:2379 --advertise-client-urls http://10.0.1.10:2379 {flags}")
+
+
+def three(lab: Lab) -> list[Process]:
+    """infra0, infra1 and infra2, which clients on other machines reach too."""
+    servers = start_three(lab, member_line())
+    is_cluster(lab[0], PEER_URLS)
+    return servers
+
+
+def members(machine: Machine, flags: str = "") -> dict[str, Any]:
+    """By name. One that has not started has the name ''."""
+    return {member.get("name", ""): member for member in machine.run(f"fairleadctl {flags} member list -w json").json["members"]}
+
+
+def member_id(machine: Machine, name: str) -> str:
+    return f"{members(machine)[name]['ID']:x}"
+
+
+def is_cluster(machine: Machine, peer_urls: list[str], flags: str = "") -> None:
+    """The members are infra0, infra1 and so on, with these URLs."""
+    until("the names of all members", lambda: "" not in members(machine, flags))
+    same({name: member["peerURLs"] for name, member in members(machine, flags).items()},
+         {f"infra{n}": [url] for n, url in enumerate(peer_urls)})
+
+
+def replicates(writer: Machine, *readers: Machine, flags: str = "") -> None:
+    value = f"value-{len(writer.lab.processes)}"
+    same(writer.retry(f"fairleadctl {flags} put replicated {value}").out, "OK\n")
+    for reader in readers:
+        same(reader.retry(f"fairleadctl {flags} get replicated").out, f"replicated\n{value}\n")
+
+
+def status(machine: Machine, flags: str = "") -> Any:
+    return machine.run(f"fairleadctl {flags} endpoint status -w json").json[0]["Status"]
+
+
+def leader(lab: Lab) -> int:
+    """The number of its machine."""
+    known = until("a leader", lambda: status(lab[0]).get("leader"))
+    return next(int(name[-1]) for name, member in members(lab[0]).items() if member["ID"] == known)
+
+
+def metric(machine: Machine, name: str, url: str = "http://127.0.0.1:2379/metrics") -> float:
+    """The sum over all series that begin so."""
+    return sum(float(value) for value in re.findall(rf"^{re.escape(name)}\S* (\S+)$", machine.out(f"curl {url}"), re.M))
+
+
+def watching(machine: Machine, line: str) -> Process:
+    """Starts a v3 watch, and waits until the member on this machine has it."""
+    name = "etcd_debugging_mvcc_watcher_total"
+    before = metric(machine, name)
+    watch = machine.start(line)
+    until(f"the watcher of: {line}", lambda: metric(machine, name) > before)
+    return watch
+
+
+def change_members(machine: Machine, line: str) -> Process:
+    """Members can be added or removed when the others have been connected for five seconds."""
+    def attempt() -> Process | None:
+        done = machine.run(line, None)
+        return None if "unhealthy cluster" in done.err else done
+    return until(f"a healthy cluster for: {line}", attempt).ends(0)
+
+
+def join(lab: Lab, number: int, printed: str, line: str) -> Process:
+    """Starts a server with the variables that `member add` has printed."""
+    lab.variables.update(variables := dict(re.findall(r'^(ETCD_\w+)="(.*)"$', printed, re.M)))
+    server = lab[number].start(line)
+    for name in variables:
+        del lab.variables[name]
+    return server
+
+
+def registry(lab: Lab, url: str = "http://0.0.0.0:80", flags: str = "") -> Machine:
+    """The existing cluster at myetcd.local, and a new $TOKEN."""
+    lab.variables["TOKEN"] = secrets.token_hex(16)
+    return serves(lab[10].start(f"etcd --listen-client-urls {url},http://0.0.0.0:2379 --advertise-client-urls http://myetcd.local:2379 "
+                                + flags)).machine
+
+
+def three_by_url(lab: Lab) -> None:
+    """infra0, infra1 and infra2, found through the registry."""
+    url = "http://myetcd.local/v2/keys/discovery/$TOKEN"
+    registry(lab).run(f"curl --fail -X PUT {url}/_config/size -d value=3")
+    start_three(lab, member_line(f"--discovery {url}"))
+    is_cluster(lab[0], PEER_URLS)
+
+
+def registered(lab: Lab) -> list[str]:
+    listing = lab[10].run("curl http://127.0.0.1:2379/v2/keys/discovery/$TOKEN").json
+    return sorted(node["value"] for node in listing["node"].get("nodes", []))
+
+
+def forwards(lab: Lab, proxy: Process, url: str) -> None:
+    """A v2 write at this URL of the proxy reaches infra1."""
+    value = f"value-{len(lab.processes)}"
+    until(f"a write through: {proxy.line}",
+          lambda: not proxy.runs or proxy.machine.succeeds(f"curl --fail {url}/v2/keys/forwarded -XPUT -d value={value}"))
+    check(proxy.runs, f"still running: {proxy.line}")
+    same(lab[1].run("curl 'http://127.0.0.1:2379/v2/keys/forwarded?quorum=true'").json["node"]["value"], value)
+
+
+def table(text: str) -> list[list[str]]:
+    """The cells of a table of etcdctl, whose frame must be whole."""
+    like(text, r"┌[─┬]+┐\n│.*│\n├[─┼]+┤\n(│.*│\n)+└[─┴]+┘\n")
+    same(len({len(line) for line in text.splitlines()}), 1)
+    return [[cell.strip() for cell in line.split("│")[1:-1]] for line in text.splitlines() if line.startswith("│")]
