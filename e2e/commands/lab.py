@@ -174,7 +174,9 @@ class Lab:
         (folder / ".curlrc").write_text(CURLRC)
         self.variables = {"PATH": f"{folder}/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": str(folder), "LC_ALL": "C",
                           "ETCDCTL_COMMAND_TIMEOUT": "60s", "ETCDCTL_DIAL_TIMEOUT": "60s"}  # the machine may be busy
-        ip([], "link set lo up", "link add lab type bridge", f"address add {NAME_SERVER}/24 dev lab", "link set lab up")
+        # Without a MAC address of its own a bridge takes the lowest of its ports, and a new machine would outdate the others' ARP caches.
+        ip([], "link set lo up", "link add lab address 02:00:00:00:01:01 type bridge", f"address add {NAME_SERVER}/24 dev lab",
+           "link set lab up")
         self.cover("/etc/resolv.conf", f"nameserver {NAME_SERVER}\n")
         self.cover("/etc/hosts", "127.0.0.1 localhost\n" + "".join(f"{address} {name}\n" for name, address in NAMES.items()))
 
