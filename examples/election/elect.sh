@@ -14,7 +14,7 @@ become() { [ "$role" = "$1" ] || echo "$1"; role=$1; }
 # In the background, so that a signal need not wait for it.
 pause() { "$@" &>/dev/null & wait $!; }
 leave() {
-  jobs -p | xargs -r kill 2>/dev/null
+  for job in $(jobs -p); do kill "$job" 2>/dev/null; done
   become stopped
   call "$keys/leader?prevValue=$me" -XDELETE # Followers need not wait for the TTL.
   call "$keys/followers/$me" -XDELETE

@@ -17,7 +17,7 @@ call() { curl -fsS -m $beat "$url/$1" -d "$2"; }
 # Prints the TTL: 0 if the lease is gone, nothing without an answer. 64-bit numbers are strings in this JSON.
 renew() { call lease/keepalive "{\"ID\": \"$lease\"}" | jq -r 'select(.result).result.TTL // 0'; }
 # Revoke the lease; never delete the key, which may be the successor's by now.
-trap 'jobs -p | xargs -r kill 2>/dev/null; wait; call lease/revoke "{\"ID\": \"$lease\"}" &>/dev/null' EXIT
+trap 'for job in $(jobs -p); do kill "$job" 2>/dev/null; done; wait; call lease/revoke "{\"ID\": \"$lease\"}" &>/dev/null' EXIT
 
 while :; do
   renewed=$SECONDS

@@ -9,7 +9,7 @@ key=http://${ENDPOINT:-localhost:2379}/v2/keys/alive/${1:?usage: heartbeat.sh NA
 beat=$(((ttl + 2) / 3))
 
 call() { curl -fs -m $beat -o /dev/null "$key" "$@"; }
-trap 'jobs -p | xargs -r kill 2>/dev/null; call -XDELETE; exit' INT TERM
+trap 'for job in $(jobs -p); do kill "$job" 2>/dev/null; done; call -XDELETE; exit' INT TERM
 
 while :; do
   sleep $beat & # beside the calls, so that a slow one does not delay the next
