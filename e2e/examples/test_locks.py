@@ -1,5 +1,9 @@
 """Group 5: locks and elections."""
+import contextlib
 import re
+import socket
+import socketserver
+import threading
 
 from stage import LONG, example
 
@@ -12,6 +16,31 @@ def fence(program):
     """The variables that a lock gave its command."""
     _, key, revision = program.says("^holds ").split()
     return {"LOCK_KEY": key, "LOCK_REVISION": revision}
+
+
+@contextlib.contextmanager
+def relay(stage, passes):
+    """An endpoint in front of the server. It shows `passes` all bytes of both directions, and closes the connection on False."""
+    def copy(source, sink):
+        with contextlib.suppress(OSError):
+            while (data := source.recv(65536)) and passes(data):
+                sink.sendall(data)
+        with contextlib.suppress(OSError):
+            sink.shutdown(socket.SHUT_RDWR)
+
+    class Handler(socketserver.BaseRequestHandler):
+        def handle(self):
+            with socket.create_connection(("127.0.0.1", int(stage.server.url.rsplit(":", 1)[1]))) as server:
+                threading.Thread(target=copy, args=(server, self.request), daemon=True).start()
+                copy(self.request, server)
+
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Handler) as listener:
+        listener.daemon_threads = True
+        threading.Thread(target=listener.serve_forever, daemon=True).start()
+        try:
+            yield f"127.0.0.1:{listener.server_address[1]}"
+        finally:
+            listener.shutdown()
 
 
 def never_overlap(stage, file):
@@ -82,6 +111,20 @@ def the_exclusive_lock_outlasts_a_restart_and_not_its_holder(stage):
     stage.renewed("/locks/l")
     stage.server.end(kill=True)
     assert heir.code() != 0 and heir.lines("^lock lost$")
+
+
+@example(5, EXCLUSIVE)
+def the_exclusive_lock_is_held_although_the_answer_got_lost(stage):
+    lost = []
+
+    def passes(data):
+        if lost or b'"succeeded"' not in data:
+            return True
+        lost.append(data)
+        return False
+
+    with relay(stage, passes) as endpoint:
+        assert stage.run(EXCLUSIVE, "l", "sh", "-c", ANNOUNCE, ENDPOINT=endpoint, TTL=LONG)[-1] == "holds /locks/l 2" and lost
 
 
 @example(5, ORDERED)
@@ -168,3 +211,20 @@ def the_leader_shares_out_work_and_publishes_the_result(stage):
         members["a"].says(re.escape("wrote {'result': '276'}"))
     members["b"].says("joined", 2)
     assert list(stage.records("/share/members/")) == ["a", "b"]
+
+
+@example(5, SHARE)
+def a_leader_that_loses_its_lease_before_its_write_is_refused(stage):
+    revoking = True
+
+    def passes(data):
+        if revoking and b"/share/owners/" in data and stage.records("/share/members/a"):
+            stage.revoke("/share/members/a")
+        return True
+
+    stage.put("/share/parts/p", "two words")
+    with relay(stage, passes) as endpoint:
+        leader = stage.start(SHARE, "a", ENDPOINT=endpoint, TTL=LONG)
+        assert leader.says("owners/p").startswith("refused") and not stage.records("/share/owners/")
+        revoking = False
+        stage.until("the result", lambda: stage.values("/share/result") == {"": "2"})
