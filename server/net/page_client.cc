@@ -12,6 +12,30 @@ namespace fairlead::net {
 
 namespace beast_http = boost::beast::http;
 
+namespace {
+
+Result<HttpResponse> parse(std::string_view answer, bool eof) {
+  beast_http::response_parser<beast_http::string_body> parser;
+  parser.body_limit(kPageBytesMax);
+  parser.eager(true);
+  boost::beast::error_code error;
+  if (!answer.empty()) parser.put(boost::asio::const_buffer(answer.data(), answer.size()), error);
+  if (eof && !error && !parser.is_done()) parser.put_eof(error);
+  if (error || !parser.is_done())
+    return unavailable("no whole HTTP answer" + (error ? ": " + error.message() : std::string()));
+  HttpResponse out;
+  out.status = static_cast<int>(parser.get().result_int());
+  for (const auto& field : parser.get()) {
+    std::string name(field.name_string());
+    std::transform(name.begin(), name.end(), name.begin(), [](unsigned char c) { return std::tolower(c); });
+    out.headers.emplace_back(std::move(name), std::string(field.value()));
+  }
+  out.body = Bytes::take(std::move(parser.get().body()));
+  return out;
+}
+
+}  // namespace
+
 PageClient::PageClient(io::Loop& loop, std::unique_ptr<io::Stream> stream, const std::string& host,
                        const std::string& path, io::Nanos timeout, Done done)
     : loop_(loop),
@@ -45,7 +69,9 @@ void PageClient::on_readable() {
   answer_.append(buffer.data(), got.bytes);
   if (!got.error.is_ok()) return end(got.error);
   if (answer_.size() > kPageBytesMax) return end(invalid_argument("the answer is too large"));
-  if (got.eof) end(parse_http_response(answer_));
+  if (got.eof) return end(parse_http_response(answer_));
+  // etcd's peer port closes the connection only 5 s after a whole answer.
+  if (Result<HttpResponse> whole = parse(answer_, false); whole.is_ok()) end(std::move(whole));
 }
 
 void PageClient::end(Result<HttpResponse> outcome) {
@@ -57,24 +83,6 @@ void PageClient::end(Result<HttpResponse> outcome) {
   });
 }
 
-Result<HttpResponse> parse_http_response(std::string_view answer) {
-  beast_http::response_parser<beast_http::string_body> parser;
-  parser.body_limit(kPageBytesMax);
-  parser.eager(true);
-  boost::beast::error_code error;
-  if (!answer.empty()) parser.put(boost::asio::const_buffer(answer.data(), answer.size()), error);
-  if (!error && !parser.is_done()) parser.put_eof(error);
-  if (error || !parser.is_done())
-    return unavailable("no whole HTTP answer" + (error ? ": " + error.message() : std::string()));
-  HttpResponse out;
-  out.status = static_cast<int>(parser.get().result_int());
-  for (const auto& field : parser.get()) {
-    std::string name(field.name_string());
-    std::transform(name.begin(), name.end(), name.begin(), [](unsigned char c) { return std::tolower(c); });
-    out.headers.emplace_back(std::move(name), std::string(field.value()));
-  }
-  out.body = Bytes::take(std::move(parser.get().body()));
-  return out;
-}
+Result<HttpResponse> parse_http_response(std::string_view answer) { return parse(answer, true); }
 
 }  // namespace fairlead::net
