@@ -127,7 +127,10 @@ int run_gateway(const ProxyOptions& options) {
   if (!process.is_ok()) return fprintf(stderr, "fairlead: %s\n", std::string(process.status().message()).c_str()), 1;
   Gateway gateway(**process, options);
   gateway.start();
-  return (*process)->run([&gateway] { gateway.stop(); });
+  return (*process)->run([&gateway](const std::function<void()>& done) {
+    gateway.stop();
+    done();
+  });
 }
 
 }  // namespace fairlead::server

@@ -70,8 +70,9 @@ class GrpcProxyProgram {
       start_proxy(found->urls);
     });
   }
-  void stop() {
+  void stop(std::function<void()> done) {
     if (server_) server_->stop();
+    done();
   }
 
  private:
@@ -110,8 +111,9 @@ class GrpcProxyProgram {
     RETURN_IF_ERROR(tls::check_tls_config(in));
     bool given = !o.cert_file.empty() || !o.key_file.empty() || !o.trusted_ca_file.empty();
     if (!given && !o.auto_tls) {
-      if (!o.client_crl_file.empty() || !o.listen_cipher_suites.empty())
-        return invalid_argument("--client-crl-file and --listen-cipher-suites need TLS: --cert-file or --auto-tls");
+      if (!o.client_crl_file.empty() || !o.listen_cipher_suites.empty())  // etcd starts too
+        world_.log->warn(
+            "--client-crl-file and --listen-cipher-suites have no effect without --cert-file or --auto-tls");
       return {};
     }
     if (given && (o.cert_file.empty() || o.key_file.empty()))
@@ -253,7 +255,7 @@ int run_grpc_proxy(const ProxyOptions& options) {
   if (!process.is_ok()) return fprintf(stderr, "fairlead: %s\n", std::string(process.status().message()).c_str()), 1;
   GrpcProxyProgram program(**process, options);
   program.start();
-  return (*process)->run([&program] { program.stop(); });
+  return (*process)->run([&program](std::function<void()> done) { program.stop(std::move(done)); });
 }
 
 }  // namespace fairlead::server

@@ -81,13 +81,13 @@ void ProxyProcess::fail(const Status& why) {
   world_->loop().stop();
 }
 
-int ProxyProcess::run(std::function<void()> before_stop) {
+int ProxyProcess::run(std::function<void(std::function<void()>)> stop) {
   for (int signal_number : {SIGTERM, SIGINT})
-    world_->loop().on_signal(signal_number, [this, before_stop] {
+    world_->loop().on_signal(signal_number, [this, stop] {
+      if (std::exchange(stopping_, true)) return world_->loop().stop();
       world_->logger().info("shutting down");
       notifier_->say("STOPPING=1");
-      before_stop();
-      world_->loop().stop();
+      stop([this] { world_->loop().stop(); });
     });
   if (!failed_) world_->loop().run();
   return failed_ ? 1 : 0;

@@ -32,9 +32,10 @@ class ProxyProcess {
   // trusted_ca_file: of those who sign the certificates of discovered endpoints.
   void find_endpoints(const std::string& trusted_ca_file, std::function<void(Result<Endpoints>)> done);
 
-  void ready();                                // READY=1
-  void fail(const Status& why);                // the process ends with 1
-  int run(std::function<void()> before_stop);  // until a signal or fail(); the exit code
+  void ready();                  // READY=1
+  void fail(const Status& why);  // the process ends with 1
+  // Until fail(), or until `stop` has called `done` after a signal. A second signal does not wait. The exit code.
+  int run(std::function<void(std::function<void()> done)> stop);
 
  private:
   ProxyProcess(const ProxyOptions& options, std::unique_ptr<io::RealWorld> world);
@@ -44,6 +45,7 @@ class ProxyProcess {
   std::unique_ptr<discovery::Resolver> resolver_;
   std::optional<Notifier> notifier_;
   bool failed_ = false;
+  bool stopping_ = false;
 };
 
 }  // namespace fairlead::server

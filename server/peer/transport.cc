@@ -96,7 +96,9 @@ struct Transport::Pending final : ChannelHandler {
   Hello own_hello(Channel& c) override { return transport.callbacks_.hello(c.theirs().from, c.theirs().kind); }
   Verdict judge(Channel&, const Hello& theirs) override {
     if (theirs.to != transport.self_)
-      return {Refusal::kNotMe, "this address belongs to another member: check the peer URLs"};
+      return {Refusal::kNotMe,
+              "this address belongs to another member: check the peer URLs, and --initial-cluster-token (cluster ID "
+              "mismatch)"};
     auto known = transport.peers_.find(theirs.from);
     remote = known == transport.peers_.end() || known->second->remote;
     return transport.callbacks_.judge(theirs);
