@@ -22,12 +22,17 @@ verb_help() {
       failpoints [NAME ...]
                         members die and sleep at each failpoint; an extra build      10 min
       ctl               fairleadctl beside etcdctl and etcdutl, each verb and format  3 min
-      conformance [--run REGEX] [--short] [--fresh] [--jobs N] [--ctl ours] [--server etcd]
+      conformance [--run REGEX] [--short] [--fresh] [--jobs N] [--ctl ours] [--server etcd] [--proxy]
                         etcd's own black-box tests; the reference's result is kept  20 min, 10 min
       conformance kubernetes [--server ours|etcd] [--run REGEX]
                         the storage tests of Kubernetes' API server                  5 min, 2 min
       local [NAME]      the operator without Kubernetes, and its demo                40 s
       docs              the commands, links and names in our pages                    2 min
+      commands [--short | ROW ...]
+                        the rows of docs/commands.md, by name or by section           20 min, short 1
+      examples [NAME]   the files of examples/, by name or by group                   1 min
+      discovery [--runs N]
+                        100 bootstraps with a killed process, and simulated ones      5 min
       charts [NAME]     Helm charts and manifests: lint, schemas, every set of values  15 s; once 3 min more
       charts --rewrite  writes manifests/operator.yaml and the schema of the cluster's values
       charts --live [KUBECONFIG]
