@@ -1,4 +1,4 @@
-"""one_row.py PAGE ROW CLIENT FOLDER: the test of one row. run.py starts it in new namespaces. CLIENT is `original` or `ours`."""
+"""one_row.py ROW CLIENT FOLDER: the test of one row. run.py starts it in new namespaces. CLIENT is `original` or `ours`."""
 import importlib
 import inspect
 import os
@@ -35,10 +35,10 @@ def programs(row: page.Row, original: bool) -> dict[str, pathlib.Path]:
     return found
 
 
-def main(file: str, name: str, client: str, folder: str) -> int:
+def main(name: str, client: str, folder: str) -> int:
     if os.getpid() != 1:
         sys.exit("one_row.py changes the network and the mounts: start it through run.py")
-    row = next(row for row in page.parse(pathlib.Path(file).read_text()) if row.name == name)
+    row = next(row for row in page.read() if row.name == name)
     lab = Lab(pathlib.Path(folder), programs(row, client == "original"), client == "original")
     try:
         tests()[name](lab, *row.lines)

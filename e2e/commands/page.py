@@ -1,7 +1,9 @@
 """The rows of docs/commands.md."""
 import dataclasses
+import pathlib
 import re
 
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 HEADING = re.compile(r"## (\d+)\. ")
 HEAD = ("| row | lines | what happens |", "|---|---|---|")
 
@@ -27,11 +29,11 @@ def parse_row(section: int, text: str) -> Row:
     return Row(section, cells[0], tuple(span[1:-1].replace("\\|", "|") for span in spans))
 
 
-def parse(text: str) -> list[Row]:
+def read() -> list[Row]:
     """Every table below a numbered heading consists of rows."""
     rows: list[Row] = []
     section = 0
-    for line in text.splitlines():
+    for line in (ROOT / "docs/commands.md").read_text().splitlines():
         if line.startswith("## "):
             numbered = HEADING.match(line)
             section = int(numbered[1]) if numbered else 0

@@ -10,7 +10,6 @@ import contextlib
 import difflib
 import inspect
 import os
-import pathlib
 import re
 import signal
 import subprocess
@@ -22,9 +21,8 @@ import time
 sys.dont_write_bytecode = True
 import one_row  # noqa: E402
 import page  # noqa: E402
-from page import PageError, Row  # noqa: E402
+from page import ROOT, PageError, Row  # noqa: E402
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
 EXAMPLES, CONTAINERS = 5, 6  # sections whose line is a script of the checkout
 END_CONTAINERS = "e2e/commands/containers/run --end"
 SIDE_BY_SIDE = 6  # rows mostly wait
@@ -70,8 +68,7 @@ def clients(row: Row) -> list[str]:
 
 
 class Runner:
-    def __init__(self, file: pathlib.Path) -> None:
-        self.file = file
+    def __init__(self) -> None:
         self.running: dict[subprocess.Popen[bytes], signal.Signals] = {}  # with the signal that ends each
         self.lock = threading.Lock()
         self.interrupted = False
@@ -102,8 +99,9 @@ class Runner:
             with tempfile.TemporaryDirectory(prefix="fairlead-commands-") as folder:
                 user = [] if os.geteuid() == 0 else ["--map-root-user"]
                 # unshare ignores SIGTERM. Its death takes the first process of the namespace along, and so all others.
-                log = self.execute(["unshare", *user, "--net", "--pid", "--mount-proc", "--kill-child", sys.executable, "-B",
-                                    one_row.__file__, str(self.file), row.name, client, folder], ROW_SECONDS_MAX, signal.SIGKILL)
+                isolate = ["setpriv", "--pdeathsig", "KILL", "unshare", *user, "--net", "--pid", "--mount-proc", "--kill-child"]
+                test = [sys.executable, "-B", one_row.__file__, row.name, client, folder]
+                log = self.execute(isolate + test, ROW_SECONDS_MAX, signal.SIGKILL)
         else:
             log = self.execute(["bash", "-c", row.lines[0]], SECONDS_MAX[row.section], signal.SIGINT)
         return time.monotonic() - began, log
@@ -155,16 +153,15 @@ def main() -> int:
     parser.add_argument("rows", nargs="*", metavar="ROW")
     parser.add_argument("--short", action="store_true")
     parser.add_argument("--sections", action="store_true", help="only print the sections of the selected rows")
-    parser.add_argument("--page", type=pathlib.Path, default=ROOT / "docs/commands.md")
     arguments = parser.parse_args()
     if arguments.short and arguments.rows:
         parser.error("give --short or rows, not both")
     try:
-        rows = page.parse(arguments.page.read_text())
+        rows = page.read()
         check_agreement(rows, one_row.tests())
         rows = [row for row in select(rows, arguments.rows) if in_lab(row) or not arguments.short]
     except PageError as error:
-        print(f"{arguments.page.name}: {error}", file=sys.stderr)
+        print(f"docs/commands.md: {error}", file=sys.stderr)
         return 2
     if arguments.sections:
         print(*sorted({row.section for row in rows}))
@@ -175,12 +172,12 @@ def main() -> int:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     left_behind = False
     try:
-        passed = run_rows(Runner(arguments.page.resolve()), rows)
+        passed = run_rows(Runner(), rows)
     except KeyboardInterrupt:
         return 130
     finally:
         if any(row.section == CONTAINERS for row in rows):
-            log = Runner(arguments.page).execute(["bash", "-c", END_CONTAINERS], ROW_SECONDS_MAX, signal.SIGINT)
+            log = Runner().execute(["bash", "-c", END_CONTAINERS], ROW_SECONDS_MAX, signal.SIGINT)
             left_behind = log is not None and not report(Row(CONTAINERS, END_CONTAINERS, ()), {"ours": (0, log)})
     failed = len(rows) - passed + left_behind
     print(f"{passed} passed, {failed} failed")

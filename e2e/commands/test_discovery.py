@@ -44,7 +44,8 @@ def test_discovery_url_tls(lab, size, etcd):
 def test_discovery_service(lab, service, new, etcd):
     lab.certificates(10)
     lab.trust(lab[10])
-    serves(lab[10].start(service), "--endpoints https://discovery.example.com:443")
+    server = lab[10].start(service)
+    until("the service", lambda: not server.runs or lab[0].succeeds("curl --fail https://discovery.example.com/health"))
     tokens = [like(lab[0].out(new), r"https://discovery\.example\.com/([0-9a-f]{32})")[1] for _ in range(2)]
     check(tokens[0] != tokens[1], "a new token each time")
     lab.variables["TOKEN"] = tokens[0]

@@ -1,15 +1,18 @@
 # ./dev test commands: the rows of docs/commands.md, each run as it is printed there (e2e/commands).
 
+commands_sections() { python3 "$root/e2e/commands/run.py" --sections "$@" || fail "no rows to run" "docs/commands.md has their names"; }
+
 # commands_setup [--short | ROW ...]: what these rows need.
 commands_setup() {
   local sections
-  sections=$(python3 "$root/e2e/commands/run.py" --sections "$@") || fail "no rows to run" "docs/commands.md has their names"
+  sections=$(commands_sections "$@") || exit
   setup_packages iproute2 dnsmasq-base openssl curl
   go_programs etcd
   unpack_packages "$v2_etcd34" etcd-server etcd-client # its etcdctl still has the verbs of v2
   [[ $sections != *5* ]] || examples_setup
 }
 
+# commands_run SCRIPT ARGUMENT...
 commands_run() {
   FAIRLEAD_BIN=$bin_dir ETCD_BIN=$(etcd_bin_dir) ETCD34_BIN=$v2_etcd34/usr/bin "$root/e2e/commands/${1:?}" "${@:2}"
 }
@@ -30,7 +33,8 @@ commands_check() {
 test_commands() {
   local log=$log_dir/commands.log
   setup_build
-  python3 "$root/e2e/commands/run.py" --sections "$@" >/dev/null || fail "no rows to run" "docs/commands.md has their names"
+  case ${1:-} in -h | --help) exec python3 "$root/e2e/commands/run.py" --help ;; esac
+  commands_sections "$@" >/dev/null # a misspelled row is found before the build
   build_programs
   commands_setup "$@"
   say "Commands that people know"
