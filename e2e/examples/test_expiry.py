@@ -79,10 +79,10 @@ def a_hit_extends_the_ttl_and_a_change_drops_all_copies(stage):
     for cache in one, two:
         cache.says("dropped /cache/k")
         assert ask(cache, "k") == "store new"
+    assert stage.journal() == ["k"]
     with stage.missed_by(one):
         stage.put("/cache/k", "missed")
     has_copy(stage, one, "k", "missed")
-    assert stage.journal() == ["k"]
     stage.server.end(kill=True)
     assert ask(one, "other") == "computed value of other"
     one.process.stdin.close()
