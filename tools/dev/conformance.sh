@@ -1,4 +1,5 @@
 # ./dev test conformance: etcd's own black-box tests, first against the reference etcd (kept in the cache), then ours.
+# ./dev test conformance --proxy: the same tests, with a grpc-proxy before each member.
 # ./dev test conformance kubernetes: the storage tests of Kubernetes' API server.
 
 # shellcheck source=go.sh
@@ -11,13 +12,13 @@ conformance_dir() {
   echo "$cache_dir/conformance-$hash"
 }
 
-# Builds the suite once: the code comes from the module cache, nothing of it is ours.
+# conformance_suite DIR TAGS: builds the suite once. The code comes from the module cache, nothing of it is ours.
 conformance_suite() {
-  local dir=$1
+  local dir=$1 tags=$2
   mkdir -p "$dir"
   [ -x "$dir/common.test" ] || {
     (cd "$root/e2e/conformance" && quietly "etcd's tests (Go modules, once)" "$log_dir/go-conformance.log" \
-      go test -c -trimpath -tags e2e -o "$dir/.common.test.new" go.etcd.io/etcd/tests/v3/common) ||
+      go test -c -trimpath -tags "$tags" -o "$dir/.common.test.new" go.etcd.io/etcd/tests/v3/common) ||
       fail "etcd's tests could not be built from Go modules" "the reason is above"
     mv "$dir/.common.test.new" "$dir/common.test"
   }
@@ -99,7 +100,7 @@ test_conformance() {
     test_kubernetes_storage "$@"
     return
   }
-  local dir reference folder name log server=ours ctl=original rest=()
+  local dir reference folder name log server=ours ctl=original proxy="" tags=e2e rest=()
   while [ $# -gt 0 ]; do
     case $1 in
       --ctl | --server) [ $# -gt 1 ] || fail "$1 needs a value" ;;&
@@ -107,6 +108,7 @@ test_conformance() {
       --ctl=*) ctl=${1#*=} ;;
       --server) server=$2 && shift ;;
       --server=*) server=${1#*=} ;;
+      --proxy) proxy=-proxy tags=e2e,cluster_proxy ;;
       *) rest+=("$1") ;;
     esac
     shift
@@ -115,16 +117,16 @@ test_conformance() {
   [[ $ctl =~ ^(ours|original)$ ]] || fail "--ctl is ours or original, not '$ctl'"
   [ "$server$ctl" != etcdoriginal ] || fail "--server etcd --ctl original is the reference itself" "--fresh repeats that"
   [ "$ctl" = original ] || build_programs fairleadctl
-  say "Conformance: etcd's tests/common $etcd_version, reference first; then the server: $server, the tools: $ctl"
+  say "Conformance: etcd's tests/common $etcd_version${proxy:+ through grpc-proxy}, reference first; then the server: $server, the tools: $ctl"
   go_programs etcd
-  name=$([ $server = ours ] && echo fairlead || echo etcd)$([ $ctl = original ] || echo +fairleadctl) log=$log_dir/conformance-$name.log
-  dir=$(conformance_dir)
-  conformance_suite "$dir"
+  name=$([ $server = ours ] && echo fairlead || echo etcd)$([ $ctl = original ] || echo +fairleadctl) log=$log_dir/conformance$proxy-$name.log
+  dir=$(conformance_dir)$proxy
+  conformance_suite "$dir" "$tags"
   reference=$(etcd_bin_dir)
   folder=$(cd "$root/e2e/conformance" && go list -m -f '{{.Dir}}' go.etcd.io/etcd/tests/v3)/common
   nice python3 "$root/e2e/conformance/conformance.py" --suite "$dir/common.test" --folder "$folder" \
     --reference "$reference" --ours "$(conformance_bin "$reference" "$server" "$ctl")" --baseline "$dir/baseline" \
-    --logs "$log_dir/conformance" --name "$name" --exceptions "$root/docs/conformance.md" "${rest[@]}" 2>&1 | tee "$log" |
+    --logs "$log_dir/conformance$proxy" --name "$name" --exceptions "$root/docs/conformance.md" "${rest[@]}" 2>&1 | tee "$log" |
     sed -u '/^[0-9]* passed, [0-9]* failed$/d' || true
   add_score "$log"
 }
