@@ -94,6 +94,13 @@ net::Metadata forwarded_metadata(const net::ServerCall& call) {
   return out;
 }
 
+net::Metadata credentials(const net::ServerCall& call) {
+  net::Metadata out;
+  for (std::string_view name : {"token", "authorization"})
+    if (std::string_view value = call.metadata(name); !value.empty()) out.emplace_back(name, value);
+  return out;
+}
+
 UpstreamCall upstream_call(const net::ServerCall& call, std::string path, Bytes request, bool repeatable) {
   return {std::move(path), std::move(request), forwarded_metadata(call), call.deadline(), repeatable};
 }

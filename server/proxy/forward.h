@@ -23,6 +23,7 @@ constexpr std::array<std::string_view, 4> kForwardedMetadata = {"token", "author
 constexpr size_t kPipeBytesMax = 1 << 20;
 
 net::Metadata forwarded_metadata(const net::ServerCall& call);
+net::Metadata credentials(const net::ServerCall& call);  // the part of it that says who asks
 UpstreamCall upstream_call(const net::ServerCall& call, std::string path, Bytes request, bool repeatable);
 
 // `then` runs unless the client is gone, and answers.

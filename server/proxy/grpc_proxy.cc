@@ -47,7 +47,12 @@ GrpcProxy::GrpcProxy(const io::World& world, GrpcProxyOptions options)
       name_space_(options_.name_space),
       upstream_(world_, options_.upstream),
       watches_(world_, upstream_, name_space_),
-      kv_(upstream_, name_space_, options_.ordering),
+      keep_alives_(world_, upstream_, options_.keep_alive_waiters_max),
+      leasing_(options_.leasing_prefix.empty()
+                   ? nullptr
+                   : std::make_unique<Leasing>(world_, upstream_, options_.name_space, options_.leasing_prefix,
+                                               options_.leasing_limits)),
+      kv_(upstream_, name_space_, options_.ordering, leasing_.get()),
       members_(world_, upstream_, watches_, name_space_, options_.members) {
   if (options_.log_calls) call_log_ = std::make_unique<CallLog>(world_);
 }
@@ -56,6 +61,11 @@ GrpcProxy::~GrpcProxy() { *alive_ = false; }
 
 void GrpcProxy::start(std::function<void()> done) {
   if (options_.ordering) return recover_order(std::move(done));
+  world_.loop->post(std::move(done));
+}
+
+void GrpcProxy::stop(std::function<void()> done) {
+  if (leasing_) return leasing_->stop(std::move(done));
   world_.loop->post(std::move(done));
 }
 
@@ -86,12 +96,23 @@ void GrpcProxy::pass_on(net::Router& router, const std::string& service, std::in
     std::string path = "/" + service + "/" + method;
     // What users and leases may do changes answers that were kept.
     bool changes = !repeatable && (service == "etcdserverpb.Auth" || service == "etcdserverpb.Lease");
-    router.add_unary(path, [this, path, repeatable, changes](net::CallRef call, Bytes in) {
+    bool ends_sessions = leasing_ && !repeatable && service == "etcdserverpb.Auth";
+    auto pass = [this, path, repeatable, changes, ends_sessions](net::CallRef call, Bytes in) {
+      if (call->done()) return;
       forward(upstream_, call, upstream_call(*call, path, std::move(in), repeatable),
-              [this, changes](net::ServerCall& c, const Status& status, Bytes reply) {
+              [this, changes, ends_sessions](net::ServerCall& c, const Status& status, Bytes reply) {
                 if (changes) kv_.cache().clear();
+                if (ends_sessions) leasing_->release_all(nullptr);
                 answer_as_is(c, status, std::move(reply));
               });
+    };
+    if (!ends_sessions) {
+      router.add_unary(path, pass);
+      continue;
+    }
+    // Also before: after the change a session may lack the permission to revoke its lease.
+    router.add_unary(path, [this, pass](net::CallRef call, Bytes in) {
+      leasing_->release_all([pass, call, in] { pass(call, in); });
     });
   }
 }
@@ -103,7 +124,7 @@ void GrpcProxy::pass_stream(net::Router& router, const std::string& path, net::M
 void GrpcProxy::add_lease(net::Router& router) {
   pass_on(router, "etcdserverpb.Lease", {"LeaseGrant", "LeaseRevoke"}, false);
   pass_on(router, "etcdserverpb.Lease", {"LeaseLeases"}, true);
-  pass_stream(router, "/etcdserverpb.Lease/LeaseKeepAlive", net::MethodKind::kBidi);
+  keep_alives_.add_routes(router);
   router.add_unary(kTimeToLive, [this](net::CallRef call, Bytes in) {
     forward(upstream_, call, upstream_call(*call, kTimeToLive, std::move(in), true),
             [this](net::ServerCall& c, Status status, Bytes reply) {

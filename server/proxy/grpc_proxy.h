@@ -1,7 +1,7 @@
 // `grpc-proxy start`: etcd's services between clients and a cluster, and its pages.
 //
-// What a flag or the service asks for is done here (namespace, cache, one watch for many, the list of proxies); every
-// other message passes through as it came. Pages: /metrics (an endpoint's), /health (a read in the cluster),
+// What a flag or the service asks for is done here (namespace, cache, leasing, one watch and one keep-alive for many,
+// the list of proxies); every other message passes through as it came. Pages: /metrics (an endpoint's), /health (a read in the cluster),
 // /proxy/metrics (ours), /proxy/health (a read, and a watch through this proxy).
 // Threads: the loop. The routers' servers must be gone before this is.
 #pragma once
@@ -10,6 +10,7 @@
 #include <string>
 
 #include "server/net/router.h"
+#include "server/proxy/keep_alive_proxy.h"
 #include "server/proxy/kv_proxy.h"
 #include "server/proxy/member_list.h"
 #include "server/proxy/metrics_text.h"
@@ -28,6 +29,8 @@ struct GrpcProxyOptions {
   MemberListOptions members;
   std::string name_space;
   std::string leasing_prefix;  // empty: no leasing
+  LeasingLimits leasing_limits;
+  size_t keep_alive_waiters_max = kKeepAliveWaitersMax;
   bool ordering = false;
   bool log_calls = false;  // --experimental-enable-grpc-logging
 };
@@ -38,10 +41,14 @@ class GrpcProxy {
   ~GrpcProxy();
   // `done` runs on the loop when calls may be served: with ordering, when the cluster has told its revision.
   void start(std::function<void()> done);
+  // Gives up the keys that leasing owns, so that writers need not wait for their expiry. `done` runs on the loop, within
+  // kSessionRevokeTimeout.
+  void stop(std::function<void()> done);
   void add_routes(net::Router& router);  // services
   // Pages; `other` gets the paths that are none of them (null: 404). Metrics of calls are of add_routes()'s router.
   void add_pages(net::Router& router, net::HttpHandler other = nullptr);
   void add_metrics(std::function<void(MetricsText&)> write) { more_metrics_ = std::move(write); }
+  std::string own_metrics() const;  // /proxy/metrics
   Upstream& upstream() { return upstream_; }
 
  private:
@@ -56,13 +63,14 @@ class GrpcProxy {
   void health(bool of_proxy, net::HttpReplyPtr reply);
   void watch_health(net::HttpReplyPtr reply);
   void member_metrics(net::HttpReplyPtr reply);
-  std::string own_metrics() const;
 
   const io::World world_;
   const GrpcProxyOptions options_;
   const Namespace name_space_;
   Upstream upstream_;
   WatchProxy watches_;
+  KeepAliveProxy keep_alives_;
+  std::unique_ptr<Leasing> leasing_;  // null: off
   KvProxy kv_;
   MemberList members_;
   std::unique_ptr<CallLog> call_log_;

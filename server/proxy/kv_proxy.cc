@@ -31,6 +31,12 @@ std::string who_asks(const net::ServerCall& call) {
   return std::string(call.metadata("token")) + '\0' + std::string(call.metadata("authorization"));
 }
 
+void move_into(etcdserverpb::RequestOp& op, PutRequest& request) { op.mutable_request_put()->Swap(&request); }
+void move_into(etcdserverpb::RequestOp& op, TxnRequest& request) { op.mutable_request_txn()->Swap(&request); }
+void move_into(etcdserverpb::RequestOp& op, DeleteRangeRequest& request) {
+  op.mutable_request_delete_range()->Swap(&request);
+}
+
 template <typename Message>
 bool parsed(net::ServerCall& call, const Bytes& bytes, Message& out) {
   Status s = proto::parse(bytes, out);
@@ -52,6 +58,30 @@ int64_t header_revision(const Bytes& reply) {
 
 void KvProxy::written(const Status& status, const Bytes& reply) {
   if (status.is_ok()) written_ = std::max(written_, header_revision(reply));
+  if (status.is_ok() && leasing_) leasing_->seen_revision(header_revision(reply));
+}
+
+// `request` and `bytes` are the same, as they go to the cluster.
+template <typename Request>
+void KvProxy::write(const net::CallRef& call, const char* path, Request& request, Bytes bytes, Answer then) {
+  if (!leasing_) return forward(upstream_, call, upstream_call(*call, path, std::move(bytes), false), std::move(then));
+  etcdserverpb::RequestOp op;
+  move_into(op, request);
+  leasing_->write(call, std::move(op), std::move(then));
+}
+
+// True: it was answered.
+bool KvProxy::read_leased(net::ServerCall& call, const RangeRequest& request, std::optional<Leasing::Miss>* miss) {
+  if (!leasing_) return false;
+  std::optional<RangeResponse> response = leasing_->read(call, request, miss);
+  if (!response) return false;
+  if (ordering_) {
+    seen_revision(response->header().revision());
+    response->mutable_header()->set_revision(seen_);
+  }
+  name_space_.response(*response);
+  call.reply(proto::serialize(*response));
+  return true;
 }
 
 // The request as it goes to the cluster; false: it was answered.
@@ -127,13 +157,18 @@ void KvProxy::range(net::CallRef call, const Bytes& bytes) {
   auto original = std::make_shared<RangeRequest>(request);
   Bytes out;
   if (!move_in(*call, request, bytes, &out)) return;
+  std::optional<Leasing::Miss> miss;
+  if (read_leased(*call, request, &miss)) return;
   uint64_t since = cache_.writes();
-  read_in_order<RangeResponse>(call, upstream_call(*call, kRange, std::move(out), true), 0, seen_,
-                               [this, who, original, since](net::ServerCall& c, const Status& status, Bytes reply) {
-                                 bool fresh = original->revision() > 0 || header_revision(reply) >= written_;
-                                 if (status.is_ok() && !ordering_ && fresh) cache_.add(who, *original, reply, since);
-                                 answer_as_is(c, status, std::move(reply));
-                               });
+  read_in_order<RangeResponse>(
+      call, upstream_call(*call, kRange, std::move(out), true), 0, seen_,
+      [this, who, original, since, miss](net::ServerCall& c, const Status& status, Bytes reply) {
+        if (status.is_ok() && leasing_) leasing_->seen_revision(header_revision(reply));
+        if (status.is_ok() && miss) leasing_->on_read(*miss, reply);
+        bool fresh = original->revision() > 0 || header_revision(reply) >= written_;
+        if (status.is_ok() && !ordering_ && fresh) cache_.add(who, *original, reply, since);
+        answer_as_is(c, status, std::move(reply));
+      });
 }
 
 void KvProxy::put(net::CallRef call, const Bytes& bytes) {
@@ -143,14 +178,13 @@ void KvProxy::put(net::CallRef call, const Bytes& bytes) {
   cache_.invalidate(key, "");
   Bytes out;
   if (!move_in(*call, request, bytes, &out)) return;
-  forward(upstream_, call, upstream_call(*call, kPut, std::move(out), false),
-          [this, key](net::ServerCall& c, Status status, Bytes reply) {
-            cache_.invalidate(key, "");
-            written(status, reply);
-            int64_t revision = 0;
-            if (status.is_ok()) status = move_out<PutResponse>(&reply, &revision);
-            answer_as_is(c, status, std::move(reply));
-          });
+  write(call, kPut, request, std::move(out), [this, key](net::ServerCall& c, Status status, Bytes reply) {
+    cache_.invalidate(key, "");
+    written(status, reply);
+    int64_t revision = 0;
+    if (status.is_ok()) status = move_out<PutResponse>(&reply, &revision);
+    answer_as_is(c, status, std::move(reply));
+  });
 }
 
 void KvProxy::delete_range(net::CallRef call, const Bytes& bytes) {
@@ -160,14 +194,13 @@ void KvProxy::delete_range(net::CallRef call, const Bytes& bytes) {
   cache_.invalidate(key, end);
   Bytes out;
   if (!move_in(*call, request, bytes, &out)) return;
-  forward(upstream_, call, upstream_call(*call, kDeleteRange, std::move(out), false),
-          [this, key, end](net::ServerCall& c, Status status, Bytes reply) {
-            cache_.invalidate(key, end);
-            written(status, reply);
-            int64_t revision = 0;
-            if (status.is_ok()) status = move_out<DeleteRangeResponse>(&reply, &revision);
-            answer_as_is(c, status, std::move(reply));
-          });
+  write(call, kDeleteRange, request, std::move(out), [this, key, end](net::ServerCall& c, Status status, Bytes reply) {
+    cache_.invalidate(key, end);
+    written(status, reply);
+    int64_t revision = 0;
+    if (status.is_ok()) status = move_out<DeleteRangeResponse>(&reply, &revision);
+    answer_as_is(c, status, std::move(reply));
+  });
 }
 
 // Either branch may be the one that is done. A comparison may say that what is kept is old.
@@ -191,15 +224,14 @@ void KvProxy::txn(net::CallRef call, const Bytes& bytes) {
   Bytes out;
   if (!move_in(*call, request, bytes, &out)) return;
   // Not read in order: a transaction that writes must not be sent twice.
-  forward(upstream_, call, upstream_call(*call, kTxn, std::move(out), false),
-          [this, original](net::ServerCall& c, Status status, Bytes reply) {
-            invalidate(*original);
-            written(status, reply);
-            int64_t revision = 0;
-            if (status.is_ok()) status = move_out<TxnResponse>(&reply, &revision);
-            if (status.is_ok()) seen_revision(revision);
-            answer_as_is(c, status, std::move(reply));
-          });
+  write(call, kTxn, request, std::move(out), [this, original](net::ServerCall& c, Status status, Bytes reply) {
+    invalidate(*original);
+    written(status, reply);
+    int64_t revision = 0;
+    if (status.is_ok()) status = move_out<TxnResponse>(&reply, &revision);
+    if (status.is_ok()) seen_revision(revision);
+    answer_as_is(c, status, std::move(reply));
+  });
 }
 
 void KvProxy::compact(net::CallRef call, const Bytes& bytes) {

@@ -5,6 +5,7 @@
 // endpoint is asked, at most kOrderAttemptsPerEndpoint times the number of endpoints. The cache is not used then.
 // Cache: an answer that is older than a write through this proxy is passed on (a serializable read may be old), and not
 // kept.
+// Leasing (leasing.h), where it is on, sees linearizable reads first and carries every write.
 // Threads: the loop.
 #pragma once
 
@@ -14,6 +15,7 @@
 #include "proto/rpc.pb.h"
 #include "server/net/router.h"
 #include "server/proxy/forward.h"
+#include "server/proxy/leasing.h"
 #include "server/proxy/name_space.h"
 #include "server/proxy/range_cache.h"
 
@@ -27,8 +29,8 @@ class KvProxy {
     uint64_t cache_hits = 0;
     uint64_t cache_misses = 0;
   };
-  KvProxy(Upstream& upstream, const Namespace& name_space, bool ordering)
-      : upstream_(upstream), name_space_(name_space), ordering_(ordering) {}
+  KvProxy(Upstream& upstream, const Namespace& name_space, bool ordering, Leasing* leasing)
+      : upstream_(upstream), name_space_(name_space), ordering_(ordering), leasing_(leasing) {}
   void add_routes(net::Router& router);
   RangeCache& cache() { return cache_; }
   const RangeCache& cache() const { return cache_; }
@@ -47,12 +49,17 @@ class KvProxy {
   Status move_out(Bytes* reply, int64_t* revision);
   template <typename Response>
   void read_in_order(net::CallRef call, UpstreamCall out, size_t attempt, int64_t at_least, Answer then);
+  bool read_leased(net::ServerCall& call, const etcdserverpb::RangeRequest& request,
+                   std::optional<Leasing::Miss>* miss);
+  template <typename Request>
+  void write(const net::CallRef& call, const char* path, Request& request, Bytes bytes, Answer then);
   void invalidate(const etcdserverpb::TxnRequest& request);
   void written(const Status& status, const Bytes& reply);
 
   Upstream& upstream_;
   const Namespace& name_space_;
   const bool ordering_;
+  Leasing* const leasing_;  // null: off
   RangeCache cache_;
   Stats stats_;
   int64_t seen_ = 0;     // what reads in order must reach

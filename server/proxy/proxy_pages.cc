@@ -162,6 +162,8 @@ std::string GrpcProxy::own_metrics() const {
   out.add("fairlead_proxy_watches", "gauge", "Watches in the cluster.", number(watch.watches));
   out.add("fairlead_proxy_watches_resumed_total", "counter", "Watches made again after a lost connection.",
           number(watch.resumed));
+  keep_alives_.add_metrics(out);
+  if (leasing_) leasing_->add_metrics(out);
   if (more_metrics_) more_metrics_(out);
   if (router_) add_calls(out, *router_);
   io::ProcessStats p = io::process_stats();
