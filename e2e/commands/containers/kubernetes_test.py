@@ -25,6 +25,7 @@ from ports import free_ports  # noqa: E402
 from traffic import Traffic  # noqa: E402
 
 METRIC = re.compile(r"\b(?:etcd|grpc_server|process)_\w+")
+EXTENSIVE = {"grpc_server_handling_seconds_bucket"}  # only with --metrics extensive, as in etcd; e2e/alerts has that
 
 
 def sh(line):
@@ -199,7 +200,7 @@ def etcds_metrics():
 
 def scrape(targets):
     """Prometheus has each metric that etcd's alert rules and dashboard name, from each member."""
-    wanted = etcds_metrics()
+    wanted = etcds_metrics() - EXTENSIVE
     assert "etcd_server_has_leader" in wanted
     address = f"127.0.0.1:{free_ports(1)[0]}"
 
@@ -221,7 +222,7 @@ def scrape(targets):
                 raise AssertionError(f"Prometheus lacks {', '.join(lacking())}") from None
             finally:
                 prometheus.kill()
-    tell(f"Prometheus has the {len(wanted)} metrics of etcd's alert rules and dashboard from {len(targets)} members")
+    tell(f"Prometheus has {len(wanted)} metrics of etcd's alert rules and dashboard from {len(targets)} members")
 
 
 def without_quorum(cluster, targets):
