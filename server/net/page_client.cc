@@ -15,11 +15,12 @@ namespace beast_http = boost::beast::http;
 namespace {
 
 Result<HttpResponse> parse(std::string_view answer, bool eof) {
+  if (answer.empty()) return unavailable("the connection ended without an HTTP answer");  // Beast would assert
   beast_http::response_parser<beast_http::string_body> parser;
   parser.body_limit(kPageBytesMax);
   parser.eager(true);
   boost::beast::error_code error;
-  if (!answer.empty()) parser.put(boost::asio::const_buffer(answer.data(), answer.size()), error);
+  parser.put(boost::asio::const_buffer(answer.data(), answer.size()), error);
   if (eof && !error && !parser.is_done()) parser.put_eof(error);
   if (error || !parser.is_done())
     return unavailable("no whole HTTP answer" + (error ? ": " + error.message() : std::string()));
