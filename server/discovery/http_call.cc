@@ -1,5 +1,6 @@
 #include "server/discovery/http_call.h"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <utility>
@@ -26,8 +27,19 @@ class Tunnel final : public io::Stream {
     handler_ = handler;
     inner_->set_handler(handler);
   }
-  io::IoResult read(std::span<char> into) override { return inner_->read(into); }
-  io::IoResult writev(std::span<const std::string_view> parts) override { return inner_->writev(parts); }
+  // Both copy: to an https proxy this is TLS in TLS, and all TLS streams of a thread work in the same buffers.
+  io::IoResult read(std::span<char> into) override {
+    std::string copy(into.size(), '\0');
+    io::IoResult got = inner_->read(copy);
+    std::copy_n(copy.begin(), got.bytes, into.begin());
+    return got;
+  }
+  io::IoResult writev(std::span<const std::string_view> parts) override {
+    std::string copy;
+    for (const std::string_view part : parts) copy += part;
+    const std::string_view whole = copy;
+    return inner_->writev({&whole, 1});
+  }
   void shutdown_write() override { inner_->shutdown_write(); }
   void pause_reading(bool paused) override { inner_->pause_reading(paused); }
   std::string peer_address() const override { return inner_->peer_address(); }
