@@ -26,6 +26,20 @@ Refusal other_protocol(std::string_view used) {
                                       " protocol: start all members with " + flags + ", or get a new token"};
 }
 
+// Clients form no cluster from entries that are malformed, or that share a name or a peer URL.
+bool members_conflict(const Token& token) {
+  if (token.entries.size() < token.size) return false;
+  std::set<std::string> names, urls;
+  for (size_t i = 0; i < token.size; ++i) {
+    for (const std::string& item : split(token.entries[i].value, ',')) {
+      const size_t equals = item.find('=');
+      if (equals == std::string::npos || !urls.insert(item.substr(equals + 1)).second) return true;
+      names.insert(item.substr(0, equals));
+    }
+  }
+  return names.size() < token.size;
+}
+
 }  // namespace
 
 Registry::Registry(const io::World& world, node::Node& node, const Options& options)
@@ -124,7 +138,8 @@ void Registry::remove_entry(const Entry& entry, const Written& written, const Re
   if (found == token->entries.end()) return refused(unknown_key(entry));
   // Free places in a full token would let other servers form a second cluster.
   const auto place = static_cast<size_t>(found - token->entries.begin());
-  if (place < token->size && token->entries.size() + writing_.count(entry.token) >= token->size)
+  const bool full = token->entries.size() + writing_.count(entry.token) >= token->size;
+  if (full && place < token->size && !members_conflict(*token))
     return refused({Reason::kForbidden,
                     "all members have registered, so their entries stay: change the cluster's members with `member "
                     "remove` and `member add`, or get a new token"});

@@ -6,11 +6,11 @@
 
 namespace fairlead::discovery_service {
 
-std::string_view KeyRange::token() const {
+std::string_view KeyRange::name() const {
   if (!key.starts_with(kV3Prefix)) return {};
-  const std::string_view token = leading_token(std::string_view(key).substr(kV3Prefix.size()));
-  if (token.empty() || end.empty()) return token;
-  return key < end && end <= prefix_end(std::string(kV3Prefix).append(token)) ? token : std::string_view();
+  const std::string_view directory = std::string_view(key).substr(0, key.find('/', kV3Prefix.size()));
+  const bool inside = end.empty() || (key < end && end <= prefix_end(directory));
+  return inside ? directory.substr(kV3Prefix.size()) : std::string_view();
 }
 
 std::optional<mvccpb::KeyValue> key_value_of(const v2::Node& node) {

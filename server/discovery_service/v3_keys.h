@@ -25,8 +25,9 @@ constexpr std::string_view kV3Members = "/members/";
 struct KeyRange {
   std::string key, end;
 
-  // The token that holds the whole range. Otherwise empty.
-  std::string_view token() const;
+  // NAME, if /_etcd/registry/NAME holds the whole range. Otherwise empty.
+  std::string_view name() const;
+  std::string_view token() const { return leading_token(name()); }
   bool contains(std::string_view other) const { return end.empty() ? other == key : key <= other && other < end; }
 };
 

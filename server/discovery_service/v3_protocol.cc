@@ -55,7 +55,9 @@ net::UnaryMethod V3Protocol::unary_method(Handler<Request> handler, net::UnaryMe
     Request request;
     if (const Status status = proto::parse(bytes, request); !status.is_ok()) return call->finish(status);
     const std::string token(range_of(request).token());
-    if (token.empty()) return others ? others(std::move(call), std::move(bytes)) : refuse(call, outside_a_token());
+    if (token.empty() && others) return others(std::move(call), std::move(bytes));
+    // A mistyped token gets the answer that an expired one gets.
+    if (range_of(request).name().empty()) return refuse(call, outside_a_token());
     auto answer = [this, handler, &others, call, bytes, token, request = std::move(request)] {
       if (call->done()) return;
       if (others && !is_for_service(*call, token)) return others(call, bytes);
@@ -98,7 +100,8 @@ void V3Protocol::range(const net::CallRef& call, const RangeRequest& request) {
 }
 
 void V3Protocol::put(const net::CallRef& call, const PutRequest& request) {
-  const std::string token = request.key().substr(kV3Prefix.size(), kTokenDigits);
+  const std::string token(range_of(request).token());
+  if (token.empty()) return refuse(call, unknown_token());
   const std::string key = request.key().substr(kV3Prefix.size() + kTokenDigits);
   if (!key.starts_with(kV3Members))
     return refuse(call, {Reason::kForbidden, "only members/MEMBERID can be written: /new?size=N makes a token"});

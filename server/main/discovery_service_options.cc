@@ -55,9 +55,7 @@ Status complete_discovery_service_options(Options& o) {
     return failed_precondition("the discovery service keeps tokens, and a proxy keeps no data: drop --proxy");
   if (o.fairlead_discovery_token_ttl_ms < kTokenTtlMinMs || o.fairlead_discovery_token_ttl_ms > kTokenTtlMaxMs)
     return invalid_argument("--fairlead-discovery-token-ttl must be from 1s to 87600h");
-  if (o.fairlead_discovery_tokens_max < 1)
-    return invalid_argument("--fairlead-discovery-tokens-max must be at least 1");
-  if (o.fairlead_discovery_size_max < 1 || o.fairlead_discovery_size_max > kSizeMax)
+  if (o.fairlead_discovery_size_max > kSizeMax)
     return invalid_argument("--fairlead-discovery-size-max must be from 1 to " + std::to_string(kSizeMax));
   RETURN_IF_ERROR(check_service_url(o.fairlead_discovery_service_url));
   if (o.discovery_command) set_command_defaults(o);
