@@ -12,14 +12,17 @@ import os
 import pathlib
 import re
 import secrets
+import socket
 import ssl
+import struct
 import subprocess
 import tempfile
+import urllib.request
 
 from pair import ROOT, etcd_binary, fairlead_binary, free_ports, run_tests, tests_of
 
 # isort: split
-from members import PATIENCE, call, wait_for
+from members import PATIENCE, b64, call, wait_for
 
 Answer = collections.namedtuple("Answer", "status headers text")
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("ETCD_")}
@@ -257,6 +260,14 @@ def test_limits():
         for reason in ("size_limit", "tokens_limit", "entry_bytes_limit", "entries_limit", "waits_limit"):
             assert service.refused(reason) == 1, reason
 
+        # The server's first frame of HTTP/2 is SETTINGS, and setting 3 is MAX_CONCURRENT_STREAMS.
+        with socket.create_connection(service.url.split("//")[1].split(":"), PATIENCE) as raw, raw.makefile("rb") as frames:
+            raw.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes([0, 0, 0, 4, 0, 0, 0, 0, 0]))
+            assert dict(struct.iter_unpack(">HI", frames.read(int.from_bytes(frames.read(9)[:3], "big"))))[3] == 128
+
+        service = site.service("--fairlead-v2-quota-bytes", "2KiB")
+        assert "--fairlead-v2-quota-bytes" in expect(503, service.new(3) + "/a", "PUT", "value=" + "x" * 1024)["cause"]
+
 
 def test_expiry():
     with Site() as site:
@@ -350,6 +361,14 @@ def test_in_a_cluster():
         for server in [server.ready() for server in by_hand]:
             server.kill()
         assert service.metric('registrations_total{protocol="v3"}') == 0
+        url = service.new(1)
+        key = f"/_etcd/registry/{by_token(url)[1]}/members/a"
+        for watched in (key, "plain"):
+            call(service.url, "kv/put", {"key": b64(watched), "value": b64("a=b")})
+            watch = json.dumps({"create_request": {"key": b64(watched), "start_revision": 1}}).encode()
+            with urllib.request.urlopen(service.url + "/v3/watch", watch, PATIENCE) as lines:
+                assert json.loads(lines.readline())["result"]["created"] and b64("a=b").encode() in lines.readline()
+        assert expect(200, url + "/a")["node"]["value"] == "a=b"
 
         password = secrets.token_hex(8)
         for words in (f"user add root:{password}", f"user add other:{password}", "user grant-role root root", "auth enable"):

@@ -331,6 +331,22 @@ TEST_F(DiscoveryServiceTest, WithoutAQuorumClientsAreToldToRetry) {
   EXPECT_EQ(poll(0, token, tree(0).index() + 1).status(), 200);
 }
 
+TEST_F(DiscoveryServiceTest, AMemberWithDamagedDataServesNoToken) {
+  start_all();
+  const std::string token = new_token();
+  const size_t first = leader(), damaged = (first + 1) % kMembers;
+  sim_.post(hosts_.at(first), [&] {
+    node(first).alarm_changes().change(state::AlarmAction::kActivate,
+                                       {node(damaged).member_id(), state::AlarmType::kCorrupt},
+                                       [](const Status&, const std::vector<state::Alarm>&) {});
+  });
+  ASSERT_TRUE(wait([&] { return api::is_fenced(node(damaged)); }));
+  EXPECT_EQ(ask(damaged, "GET", "/" + token).status(), 503);
+  EXPECT_EQ(poll(damaged, token, 2).status(), 503);
+  EXPECT_EQ(watch(damaged, token).status.code(), Code::kUnavailable);
+  EXPECT_EQ(add(token, "a", first), 201);
+}
+
 // ---- expiry
 
 TEST_F(DiscoveryServiceTest, ExpiryEndsTheWaitsAndFreesThePlace) {
