@@ -570,7 +570,9 @@ Status Log::Core::adopt_files(const LogScan& scan) {
     segment->size_bytes = segment->written_bytes;
   }
   std::vector<uint64_t> spares = scan.spares;
-  for (uint64_t number : scan.unused) {
+  // A log without a batch keeps one segment until the next is there: a start that finds none takes the log for lost.
+  const bool keeps_one = segments_.empty() && !scan.unused.empty();
+  for (uint64_t number : std::span(scan.unused).subspan(keeps_one ? 1 : 0)) {
     RETURN_IF_ERROR(
         world_.disk->rename(dir_ + "/" + log_segment_name(log_id_, number), dir_ + "/" + log_spare_name(number)));
     spares.push_back(number);
@@ -587,6 +589,10 @@ Status Log::Core::adopt_files(const LogScan& scan) {
   const uint64_t bytes = options_.first_segment_bytes;
   const Order order{dir_, log_id_, next_number_++, bytes, bytes, std::min(bytes, kLeastBytes), spare};
   ASSIGN_OR_RETURN(next_, make_segment(*world_.disk, order));
+  if (keeps_one) {
+    RETURN_IF_ERROR(world_.disk->remove(dir_ + "/" + log_segment_name(log_id_, scan.unused.front())));
+    RETURN_IF_ERROR(world_.disk->sync_dir(dir_));
+  }
   stats_.segments = segments_.size() + 1;
   return {};
 }

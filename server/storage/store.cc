@@ -326,8 +326,9 @@ Status Store::Core::join_log(RecoveredLog& recovered, bool first_start) {
     local.log_position = recovered.log->durable_position();
   }
   local.next_file = next_file_.load();
-  RETURN_IF_ERROR(write(manifest_));
+  // Before the manifest: a start that finds one does not sync the directory's own name.
   if (first_start) RETURN_IF_ERROR(world_.disk->sync_dir(parent_of(dir_)));
+  RETURN_IF_ERROR(write(manifest_));
   adopt(manifest_, std::move(list));
   return {};
 }
