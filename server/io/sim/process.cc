@@ -54,9 +54,12 @@ void SimLoop::remove_turn_hook(uint64_t handle) {
 }
 
 void SimLoop::clear() {
-  timers_.clear();
-  timer_times_.clear();
-  posts_.clear();
+  // A closure may own a client, which posts and cancels timers as it goes.
+  while (!timers_.empty() || !posts_.empty()) {
+    auto timers = std::exchange(timers_, {});
+    auto posts = std::exchange(posts_, {});
+    timer_times_.clear();
+  }
   hooks_.clear();
   dispatch_streams = nullptr;
 }
