@@ -72,6 +72,7 @@ class GrpcProxyProgram {
   }
   void stop(std::function<void()> done) {
     if (server_) server_->stop();
+    if (proxy_) return proxy_->stop(std::move(done));
     done();
   }
 

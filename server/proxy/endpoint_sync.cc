@@ -164,6 +164,12 @@ void EndpointSync::fail_round() {
   ++failures_;
   if (std::exchange(reported_, errors_) != errors_)
     world_.log->warn("cannot learn the endpoints of the members; trying again", {{"error", errors_}});
+  if (answered_once_ && !options_.ask_peer_urls) {
+    Membership all = known_;
+    all.client_urls.insert(all.client_urls.end(), options_.given.begin(), options_.given.end());
+    sort_and_limit(all.client_urls);
+    on_members_(all);
+  }
   wait(false);
 }
 

@@ -52,7 +52,8 @@ struct EndpointSyncOptions {
 
 class EndpointSync {
  public:
-  // Runs after each round that had an answer. URLs are sorted.
+  // Runs after each round that had an answer. URLs are sorted. Members that refuse the question, as with authentication,
+  // may be replaced unseen: so after a round without an answer it runs with the given client URLs added.
   using OnMembers = std::function<void(const Membership&)>;
 
   EndpointSync(const io::World& world, EndpointSyncOptions options, AskMembers ask, OnMembers on_members);

@@ -150,6 +150,21 @@ TEST_F(EndpointSyncTest, ARestoredClusterIsFollowed) {
   EXPECT_EQ(found.client_urls, urls({1, 5})) << "at the address of the flag";
 }
 
+TEST_F(EndpointSyncTest, GivenEndpointsCountAgainWhileNobodyAnswers) {
+  run_cluster(7, {1, 2});
+  start(given(1));
+  members.erase(1);
+  run_cluster(7, {2});
+  sim.run_for(kInterval);
+  EXPECT_EQ(found.client_urls, urls({2}));
+  members.clear();
+  sim.run_for(kInterval);
+  EXPECT_EQ(found.client_urls, urls({1, 2}));
+  run_cluster(7, {2});
+  sim.run_for(kInterval);
+  EXPECT_EQ(found.client_urls, urls({2}));
+}
+
 TEST_F(EndpointSyncTest, StoredMembersAreNotLeftForAnotherClusterOfTheFlags) {
   run_cluster(8, {1});
   EndpointSyncOptions options = given(1);
