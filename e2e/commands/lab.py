@@ -163,8 +163,8 @@ def ip(enter: list[str], *commands: str) -> None:
 class Lab:
     """`lab[N]` is the machine 10.0.1.(10 + N). `variables` is the environment of every line."""
 
-    def __init__(self, folder: pathlib.Path, programs: dict[str, pathlib.Path], original: bool) -> None:
-        self.folder, self.original = folder, original
+    def __init__(self, folder: pathlib.Path, programs: dict[str, pathlib.Path]) -> None:
+        self.folder = folder
         self.processes: list[Process] = []
         self.machines: dict[int, Machine] = {}
         for name in ("bin", "output"):

@@ -27,7 +27,7 @@ def tests() -> dict[str, Test]:
 
 def programs(row: page.Row, original: bool) -> dict[str, pathlib.Path]:
     ours, etcd = pathlib.Path(os.environ["FAIRLEAD_BIN"]), pathlib.Path(os.environ["ETCD_BIN"])
-    found = {"etcd": ours / "fairlead", "fairlead": ours / "fairlead"}
+    found = {"etcd": ours / "fairlead", "fairlead": ours / "fairlead", "original-etcdctl": etcd / "etcdctl"}
     found |= dict.fromkeys(("etcdctl", "etcdutl", "fairleadctl"), ours / "fairleadctl")
     if original:
         v2 = any("ETCDCTL_API=2" in line for line in row.lines)  # etcdctl 3.7 has no v2 verbs
@@ -39,7 +39,7 @@ def main(name: str, client: str, folder: str) -> int:
     if os.getpid() != 1:
         sys.exit("one_row.py changes the network and the mounts: start it through run.py")
     row = next(row for row in page.read() if row.name == name)
-    lab = Lab(pathlib.Path(folder), programs(row, client == "original"), client == "original")
+    lab = Lab(pathlib.Path(folder), programs(row, client == "original"))
     try:
         tests()[name](lab, *row.lines)
         for line in row.lines:

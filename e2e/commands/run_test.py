@@ -52,6 +52,10 @@ class RunnerTest(unittest.TestCase):
         self.expect(run_changed("commands.md", "`e2e/examples/run.py 8`", "`echo broken; exit 3`", "example-cache"), 1,
                     "FAIL  5 example-cache", "| broken", "| exit code 3")
 
+    def test_containers_that_cannot_be_ended(self):  # the copy has no such script
+        self.expect(run_changed("commands.md", "`e2e/commands/containers/run probes`", "`true`", "probes"), 1,
+                    "ok    6 probes", "FAIL  6 e2e/commands/containers/run --end", "1 passed, 1 failed\n")
+
     def test_a_misspelled_row(self):
         self.expect(run_changed("", "", "", "member-ad"), 2, "did you mean 'member-add'?")
 

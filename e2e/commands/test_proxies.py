@@ -126,7 +126,8 @@ def test_grpc_proxy_watches(lab, etcd, watch):
 def test_grpc_proxy_leases(lab, etcd, keep_alive):
     here = before_one_member(lab, etcd)
     lease = lab.variables["ID"] = like(lab[0].out("etcdctl lease grant 10"), r"lease (\w+) granted.*\n")[1]
-    clients = [here.start(keep_alive) for _ in range(3)]
+    # The proxy closes its stream with its last client, and our etcdctl is a client only for the moment of a renewal.
+    clients = [here.start(f"original-{keep_alive}").prints("keepalived"), *(here.start(keep_alive) for _ in range(3))]
     lab[0].run("etcdctl put --lease=$ID kept value && etcdctl put --lease=$(etcdctl lease grant 11 | cut -d ' ' -f 2) unkept value")
     until("the end of a longer lease", lambda: not lab[0].out("etcdctl get unkept"))
     same(lab[0].out("etcdctl get kept"), "kept\nvalue\n")
