@@ -9,6 +9,7 @@ A line right above a block says how:
   <!-- tested by FILE -->       not here: FILE runs these commands
 
 --all: a block without such a line is an error. A ```text block right below has lines that the output must contain, in that order.
+In such a line `...` stands for any text, such as an ID.
 A shell has bash -eu in the checkout. Paths /tmp/NAME are moved into a folder of this run, which is removed. As root each shell has a
 network of its own with nothing but a loopback.
 """
@@ -63,7 +64,12 @@ def blocks_of(text, every=False):
 def missing_line(expected, output):
     """The first expected line that does not come in its order, or None."""
     lines = iter(line.strip() for line in output.splitlines())
-    return next((line for line in expected if line.strip() and line.strip() not in lines), None)
+
+    def comes(line):
+        pattern = re.compile(".*".join(map(re.escape, line.strip().split("..."))))
+        return any(map(pattern.fullmatch, lines))
+
+    return next((line for line in expected if line.strip() and not comes(line)), None)
 
 
 def run(commands, folder, docker=False):
@@ -80,10 +86,14 @@ def run(commands, folder, docker=False):
         env["FAIRLEAD_DOCKER"] = folder + "-docker"
     # A file, not a pipe: what a block leaves in the background must not hold us up.
     with tempfile.TemporaryFile("w+") as out:
-        done = subprocess.run(command, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=out, stderr=subprocess.STDOUT,
-                              timeout=SECONDS_MAX, check=False, env=env)
+        shell = subprocess.Popen(command, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=out, stderr=subprocess.STDOUT, env=env)
+        try:
+            code, note = shell.wait(SECONDS_MAX), ""
+        except subprocess.TimeoutExpired:
+            shell.terminate()  # not killed: its trap ends the servers
+            code, note = shell.wait() or 1, f"no end after {SECONDS_MAX} s\n"
         out.seek(0)
-        return done.returncode, out.read()
+        return code, out.read() + note
 
 
 def check(blocks, docker=False):
@@ -91,8 +101,6 @@ def check(blocks, docker=False):
     folder = tempfile.mkdtemp(prefix="fairlead-docs-")
     try:
         code, output = run(f"\necho '{NEXT}'\n".join(commands for commands, _ in blocks), folder, docker)
-    except subprocess.TimeoutExpired:
-        return [f"no end after {SECONDS_MAX} s"]
     finally:
         if docker:
             subprocess.run([ROOT / "e2e/docs/docker/docker", "end-of-test"], check=False, env={**os.environ, "FAIRLEAD_DOCKER": folder + "-docker"})

@@ -5,6 +5,7 @@ import pathlib
 import subprocess
 import tempfile
 import unittest
+import unittest.mock
 
 import blocks
 
@@ -52,6 +53,11 @@ class Blocks(unittest.TestCase):
         self.assertIsNone(blocks.missing_line(["a", "b"], "x\na\ny\nb\n"))
         self.assertEqual(blocks.missing_line(["a", "b"], "b\na\n"), "b")
 
+    def test_dots_stand_for_any_text_in_a_line(self):
+        self.assertIsNone(blocks.missing_line(["lease ... TTL(60s)"], "lease 1a2b TTL(60s)\n"))
+        for output in ("lease 1a2b TTL(61s)\n", "a lease 1 TTL(60s)\n", "lease 1\n TTL(60s)\n"):
+            self.assertIsNotNone(blocks.missing_line(["lease ... TTL(60s)"], output))
+
     def test_a_good_block(self):
         self.assertIsNone(one("echo hello >/tmp/word\ncat /tmp/word\n", ["hello"]))
 
@@ -63,6 +69,11 @@ class Blocks(unittest.TestCase):
 
     def test_a_process_left_in_the_background_is_ended(self):
         self.assertIsNone(one("sleep 1000 &\necho fine\n", ["fine"]))
+
+    def test_a_block_without_an_end_is_named(self):
+        with unittest.mock.patch.object(blocks, "SECONDS_MAX", 5):
+            results = blocks.check([("true\n", []), ("until false; do sleep 0.2; done\n", [])])
+        self.assertIn("no end after 5 s", results[-1])
 
     def test_a_reset_of_one_docker_leaves_the_other(self):
         def docker(folder, *arguments):
