@@ -2,7 +2,7 @@
 # through gRPC C++, as a second opinion; left out where gRPC C++ is not installed.
 fairlead_library(fairlead_bench_common SOURCES messages.cc options.cc result.cc DEPS fairlead_base)
 fairlead_binary(fairlead-bench SOURCES load.cc auth_load.cc beside_load.cc closed_loop.cc crowd.cc gateway_load.cc
-  lease_load.cc list_load.cc probes.cc watch_load.cc DEPS fairlead_bench_common fairlead_net fairlead_io)
+  lease_load.cc list_load.cc probes.cc watch_load.cc zookeeper_load.cc DEPS fairlead_bench_common fairlead_net fairlead_io)
 if(TARGET fairlead_proto_grpc)
   fairlead_binary(fairlead-bench-grpc SOURCES load_grpc.cc DEPS fairlead_bench_common fairlead_proto_grpc)
 endif()

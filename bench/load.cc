@@ -105,15 +105,24 @@ Result<std::string> run_fill(io::RealWorld& real, const Options& options) {
 int main(int argc, char** argv) {
   using namespace fairlead;
   using Mode = Result<std::string> (*)(io::RealWorld&, const bench::Options&);
-  static const std::map<std::string, Mode> kModes = {
-      {"put", bench::run_closed_loop},     {"read", bench::run_closed_loop},
-      {"fill", bench::run_fill},           {"authenticate", bench::run_authenticate},
-      {"connect", bench::run_connect},     {"crowd", bench::run_crowd},
-      {"gateway-put", bench::run_gateway}, {"gateway-read", bench::run_gateway},
-      {"leases", bench::run_leases},       {"list", bench::run_list},
-      {"watch", bench::run_watch},         {"watch-lists", bench::run_beside},
-      {"watch-bursts", bench::run_watch},  {"first-read", bench::run_first_read},
-      {"v2-set", bench::run_gateway}};
+  static const std::map<std::string, Mode> kModes = {{"put", bench::run_closed_loop},
+                                                     {"read", bench::run_closed_loop},
+                                                     {"fill", bench::run_fill},
+                                                     {"authenticate", bench::run_authenticate},
+                                                     {"connect", bench::run_connect},
+                                                     {"crowd", bench::run_crowd},
+                                                     {"gateway-put", bench::run_gateway},
+                                                     {"gateway-read", bench::run_gateway},
+                                                     {"leases", bench::run_leases},
+                                                     {"list", bench::run_list},
+                                                     {"watch", bench::run_watch},
+                                                     {"watch-lists", bench::run_beside},
+                                                     {"watch-bursts", bench::run_watch},
+                                                     {"first-read", bench::run_first_read},
+                                                     {"v2-set", bench::run_gateway},
+                                                     {"zookeeper-fill", bench::run_zookeeper},
+                                                     {"zookeeper-put", bench::run_zookeeper},
+                                                     {"zookeeper-read", bench::run_zookeeper}};
   auto options = bench::parse_options(argc, argv);
   if (!options.is_ok() || !kModes.contains(options->mode)) {
     std::string text = options.is_ok() ? bench::help_text() : std::string(options.status().message());

@@ -38,5 +38,6 @@ Result<std::string> run_list(io::RealWorld& world, const Options& options);
 Result<std::string> run_beside(io::RealWorld& world, const Options& options);  // watch-lists
 Result<std::string> run_watch(io::RealWorld& world, const Options& options);
 Result<std::string> run_first_read(io::RealWorld& world, const Options& options);
+Result<std::string> run_zookeeper(io::RealWorld& world, const Options& options);  // zookeeper-*
 
 }  // namespace fairlead::bench

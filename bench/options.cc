@@ -46,6 +46,8 @@ std::string help_text() {
          "  watch-bursts  the same with --in-flight puts at a time\n"
          "  watch-lists   events and point reads on a connection that lists --page keys, --in-flight lists at a time\n"
          "  first-read    tries until a linearizable read is answered; tells when (CLOCK_MONOTONIC)\n"
+         "  zookeeper-fill, zookeeper-put, zookeeper-read\n"
+         "                fill, put and read of a ZooKeeper; --consistency l sends a sync before each read\n"
          "flags: --connections N --in-flight N --seconds S --warmup S --keys N --key-bytes N --value-bytes N\n"
          "       --cacert FILE (TLS) --user NAME:PASSWORD (token) --consistency l|s --watchers N --streams N\n"
          "       --leases N --page N --prefix KEY --timeout S --pids PID,...\n";

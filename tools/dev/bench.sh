@@ -28,7 +28,11 @@ bench_baseline() {
 
 verb_bench() {
   [ -x "$root/bench/run" ] || fail "there is no bench/run in this checkout"
-  case " $* " in *" -h "* | *" --help "*) exec "$root/bench/run" --help ;; esac
+  case " $* " in *" -h "* | *" --help "*)
+    [ "$1" != zookeeper ] || exec python3 -B "$root/bench/zookeeper.py" --help
+    exec "$root/bench/run" --help
+    ;;
+  esac
   if [ "${1:-}" = backup ]; then
     setup_packages zstd
     build_programs fairlead fairleadctl
@@ -40,6 +44,12 @@ verb_bench() {
     go_programs etcd35
     say "Sets of the v2 API, beside etcd 3.5"
     FAIRLEAD_BIN=$bin_dir ETCD35_BIN=$(module_dir etcd35) exec python3 -B "$root/bench/v2.py" "${@:2}"
+  fi
+  if [ "${1:-}" = zookeeper ]; then
+    setup_packages zookeeper
+    build_programs fairlead fairleadctl fairlead-bench
+    say "Three members, beside three of ZooKeeper"
+    FAIRLEAD_BIN=$bin_dir exec python3 -B "$root/bench/zookeeper.py" "${@:2}"
   fi
   need_go
   bench_baseline "$@"
