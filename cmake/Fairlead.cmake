@@ -98,3 +98,5 @@ function(fairlead_fuzz name)
   target_include_directories(${target} PRIVATE ${CMAKE_SOURCE_DIR})
   target_link_libraries(${target} PRIVATE ${arg_DEPS} Threads::Threads)
 endfunction()
+
+include(${CMAKE_CURRENT_LIST_DIR}/Standalone.cmake)

@@ -7,6 +7,7 @@ static libraries or as headers. TIME is in seconds since 1970; the same input gi
 """
 import dataclasses
 import datetime
+import functools
 import hashlib
 import json
 import pathlib
@@ -27,6 +28,10 @@ LIST = "var/lib/dpkg/status.d/"
 LICENSES = [{"license": {"id": "Apache-2.0"}}]
 # Its headers have constants and structures alone, and its advisories are about the kernel.
 NOT_INSIDE = "linux-libc-dev"
+STANDALONE = {"fairlead": "standalone/fairlead", "etcd": "standalone/fairlead", "fairleadctl": "standalone/fairleadctl",
+              "etcdctl": "standalone/fairleadctl", "etcdutl": "standalone/fairleadctl"}
+# The source packages of all that these programs have not inside.
+SHARED_OF_STANDALONE = {"glibc", "curl"}
 
 
 @dataclasses.dataclass
@@ -71,13 +76,18 @@ def source_of(control: dict[str, str]) -> str:
     return control.get("Source", control["Package"]).partition(" ")[0]
 
 
-def inside(build: pathlib.Path, program: str, shared: set[str]) -> list[dict[str, str]]:
+def target_in_archive(name: str) -> str:
+    """What the build calls a program of the ARCHIVE."""
+    return STANDALONE.get(name, f"bin/{name}")
+
+
+def inside(build: pathlib.Path, target: str, shared: set[str]) -> list[dict[str, str]]:
     """Control fields of the packages that were compiled into a program. Headers of shared libraries, whose source packages are given,
     are no parts of their own."""
     def ninja(*words: str) -> str:
         return subprocess.run(["ninja", "-C", build, "--quiet", "-t", *words], check=True, capture_output=True, text=True).stdout
 
-    inputs = ninja("inputs", f"bin/{program}").splitlines()
+    inputs = ninja("inputs", target).splitlines()
     headers = ninja("deps", *(name for name in inputs if name.endswith((".o", ".gch")))).split()
     files = {name for name in [*headers, *inputs] if name.startswith("/usr/include/") or re.fullmatch(r"/usr/lib/.*\.a", name)}
     controls = [fields(dpkg_query("--status", name).encode()) for name in sorted(set(owners(sorted(files)).values()))]
@@ -126,12 +136,16 @@ def bill(version: str, time: int, build: pathlib.Path, archive: pathlib.Path, im
     packages = Packages(f"{system['ID']}-{system['VERSION_ID']}")
     parts = parts_of(version, archive, images, packages)
     shared = set(packages.sources.values())
-    programs = sorted({name for part in parts for name in part.programs})
-    inside_of = {name: sorted(map(packages.add, inside(build, name, shared))) for name in programs}
+
+    @functools.cache
+    def inside_of(target: str) -> list[str]:
+        return sorted(map(packages.add, inside(build, target, SHARED_OF_STANDALONE if target in STANDALONE.values() else shared)))
+
     needs = {"release": [part.component["bom-ref"] for part in parts]}
     for part in parts:
         needs[part.component["bom-ref"]] = sorted(part.packages)
-        needs |= {part.reference(name): inside_of[name] for name in sorted(part.programs)}
+        for name in sorted(part.programs):
+            needs[part.reference(name)] = inside_of(target_in_archive(name) if part is parts[0] else f"bin/{name}")
     body: Json = {
         "metadata": {
             "timestamp": datetime.datetime.fromtimestamp(time, datetime.UTC).strftime("%Y-%m-%dT%H:%M:%SZ"),

@@ -9,12 +9,10 @@ package_work=$root/build/package-work
 # The package's time is the commit's, so that two builds of one commit agree.
 commit_time() { git -C "$root" log -1 --format=%ct 2>/dev/null || date +%s; }
 
-# The tools, which are one program under three names. A checkout without it has none to pack.
-have_ctl() { [ -x "$bin_dir/fairleadctl" ]; }
 build_packaged() {
   setup_packages "${packages_build[@]}" "${packages_package[@]}"
-  build_programs fairlead kubectl-fairlead
-  if ninja -C "$root/build" -t targets all | has_line '^bin/fairleadctl:'; then build_programs fairleadctl; fi
+  build_programs fairlead fairleadctl kubectl-fairlead
+  compile "$root/build" standalone/fairlead standalone/fairleadctl
 }
 
 # stripped FROM TO: without debug information, which would be nine tenths of it.
@@ -48,11 +46,8 @@ make_deb() {
   rm -rf "$tree"
   stripped "$bin_dir/fairlead" "$tree/usr/bin/fairlead"
   stripped "$bin_dir/kubectl-fairlead" "$tree/usr/bin/kubectl-fairlead"
-  programs=("$tree/usr/bin/fairlead" "$tree/usr/bin/kubectl-fairlead")
-  if have_ctl; then
-    stripped "$bin_dir/fairleadctl" "$tree/usr/bin/fairleadctl"
-    programs+=("$tree/usr/bin/fairleadctl")
-  fi
+  stripped "$bin_dir/fairleadctl" "$tree/usr/bin/fairleadctl"
+  programs=("$tree"/usr/bin/{fairlead,kubectl-fairlead,fairleadctl})
   install -D -m 644 "$root/packaging/fairlead.service" "$tree/lib/systemd/system/fairlead.service"
   install -D -m 644 "$root/packaging/fairlead.default" "$tree/etc/default/fairlead"
   install_manual "$tree/usr/share/doc/fairlead"
@@ -61,7 +56,7 @@ make_deb() {
   install -m 755 "$root"/packaging/debian/{postinst,prerm,postrm} "$tree/DEBIAN/"
   echo /etc/default/fairlead >"$tree/DEBIAN/conffiles"
   depends=$(library_packages "${programs[@]}") || fail "dpkg-shlibdeps failed" "the reason is above"
-  ! have_ctl || depends+=", libcurl4" # which it opens by itself
+  depends+=", libcurl4" # which fairleadctl opens by itself
   cat >"$tree/DEBIAN/control" <<CONTROL
 Package: fairlead
 Version: $version
@@ -94,41 +89,41 @@ bundled_libraries() {
     grep -Ev '/(libc|libm|libdl|librt|libpthread|libresolv|ld-linux-x86-64)\.so\.' || true
 }
 
-# archive_program FROM NAME: finds its libraries in lib/ beside itself, wherever a link to it may be.
-archive_program() {
-  stripped "$1" "$tree/$2"
-  patchelf --set-rpath "\$ORIGIN/lib" "$tree/$2"
+# standalone_program PROGRAM NAME...: a file for each name. A link would dangle when it is moved, and tar cannot extract a hard
+# link alone.
+standalone_program() {
+  local program=$1 name shared
+  shift
+  stripped "$root/build/standalone/$program" "$tree/$program"
+  shared=$(bundled_libraries "$tree/$program")
+  [ -z "$shared" ] || fail "$program for the archive still needs ${shared//$'\n'/, }" \
+    "install the static library (lib*.a) of each; cmake/Standalone.cmake links it"
+  # For libcurl, which it opens when it needs it. Without that folder it takes the system's.
+  [ "$program" != fairleadctl ] || patchelf --set-rpath "\$ORIGIN/lib" "$tree/$program"
+  for name in "$@"; do cp "$tree/$program" "$tree/$name"; done
 }
 
 make_archive() {
-  local version name tree library chart programs opened='' missing='' more=()
+  local version name tree library chart curl libraries
   version=$(fairlead_version)
   name=fairlead-$version-linux-amd64
   tree=$package_work/$name
   rm -rf "$tree"
   mkdir -p "$tree/lib"
-  archive_program "$bin_dir/fairlead" fairlead
-  ln -s fairlead "$tree/etcd"
-  programs="| \`fairlead\`, \`etcd\` | the server, under both names |"
-  if have_ctl; then
-    archive_program "$bin_dir/fairleadctl" fairleadctl
-    opened=$("$root/e2e/image/opened.sh") || fail "a library of fairleadctl is missing" "the reason is above"
-    more=("$tree/fairleadctl" "$opened")
-    ln -s fairleadctl "$tree/etcdctl"
-    programs+=$'\n'"| \`fairleadctl\`, \`etcdctl\` | the client, under both names |"
-    ln -s fairleadctl "$tree/etcdutl"
-    programs+=$'\n'"| \`etcdutl\` | the same program with the verbs for files and data directories |"
-  else
-    missing=$'\n'"This archive has no client tools yet: use etcd's own \`etcdctl\`."$'\n'
-    note "no client tools in this checkout: the archive has the server only, and says so"
-  fi
-  archive_program "$bin_dir/kubectl-fairlead" kubectl-fairlead
-  programs+=$'\n'"| \`kubectl-fairlead\` | the plugin for kubectl, once it is linked into PATH |"
-  while read -r library; do
+  standalone_program fairlead etcd
+  standalone_program fairleadctl etcdctl etcdutl
+  # Debian has no static cpp-httplib.
+  stripped "$bin_dir/kubectl-fairlead" "$tree/kubectl-fairlead"
+  patchelf --set-rpath "\$ORIGIN/lib" "$tree/kubectl-fairlead"
+  curl=$("$root/e2e/image/opened.sh") || fail "a library of fairleadctl is missing" "the reason is above"
+  mapfile -t libraries < <(echo "$curl"; bundled_libraries "$tree/kubectl-fairlead" "$curl")
+  for library in "${libraries[@]}"; do
     install -m 644 "$library" "$tree/lib/"
     # A library's own libraries are beside it.
     patchelf --set-rpath "\$ORIGIN" "$tree/lib/$(basename "$library")"
-  done < <([ -z "$opened" ] || echo "$opened"; bundled_libraries "$tree/fairlead" "$tree/kubectl-fairlead" "${more[@]}")
+  done
+  python3 -B "$root/packaging/licenses.py" "$root/build" "$tree" "${libraries[@]}" ||
+    fail "the licences could not be collected" "the reason is above"
   install -m 644 "$root/packaging/fairlead.service" "$root/packaging/fairlead.default" "$root/packaging/alerts.yaml" "$root/packaging/dashboard.json" "$root/LICENSE" "$tree/"
   mkdir "$tree/charts" "$tree/manifests"
   "$root/e2e/charts/package.sh" "$tree/charts" "$(commit_time)"
@@ -136,13 +131,10 @@ make_archive() {
   for chart in "$tree"/charts/*.tgz; do tar -C "$tree/charts" -xzf "$chart"; done
   cp -r "$root"/manifests/{crds,samples,operator.yaml} "$tree/manifests/"
   sed -i "s|\(image[:=].*\):dev$|\1:$version|" "$tree/manifests/operator.yaml" # those of the images archive
-  VERSION=$version PROGRAMS=$programs MISSING=$missing python3 - "$root/packaging/archive.md" >"$tree/README.md" <<'PYTHON'
-import os, re, sys
-print(re.sub(r"@(\w+)@", lambda m: os.environ[m.group(1)], open(sys.argv[1]).read()), end="")
-PYTHON
+  sed "s/@VERSION@/$version/g" "$root/packaging/archive.md" >"$tree/README.md"
   quietly "release archive" "$log_dir/package-archive.log" \
     tar -C "$package_work" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$(commit_time)" \
-    -I 'gzip -n9' -cf "$package_dir/$name.tar.gz" "$name" || fail "tar failed" "the reason is above"
+    -I 'gzip -n' -cf "$package_dir/$name.tar.gz" "$name" || fail "tar failed" "the reason is above"
   note "$name.tar.gz: $(($(stat -c %s "$package_dir/$name.tar.gz") / 1024)) KiB"
 }
 

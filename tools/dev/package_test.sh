@@ -1,10 +1,10 @@
 # ./dev package test: the package in a Debian of its own (install, start, stop, upgrade, remove, purge), the archive unpacked
-# and run in an empty folder of the same Debian before anything was installed there.
+# and run in an empty folder of the same Debian before anything was installed there, then its programs moved out of it.
 
 # shellcheck source=debian.sh
 . "$root/tools/dev/debian.sh"
 
-inside() { chroot "$tree" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LC_ALL=C DEBIAN_FRONTEND=noninteractive "$@"; }
+inside() { chroot "$tree" env -i PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LC_ALL=C DEBIAN_FRONTEND=noninteractive "$@"; }
 client() { ETCDCTL_API=3 etcdctl --endpoints="127.0.0.1:$client_port" "$@"; }
 
 # start_server NAME COMMAND...: as systemd would: environment from the settings, a socket that hears READY=1.
@@ -79,10 +79,65 @@ archive_unpacks() {
 }
 archive_says_its_version() { inside $archive/etcd --version | has_line "^Fairlead Version: $version$"; }
 archive_runs() {
-  inside ln -s $archive/etcd /usr/local/bin/etcd || return 1 # as the README in it says
-  start_server archive archive_server /usr/local/bin/etcd && put_and_get from archive &&
+  start_server archive archive_server $archive/etcd && put_and_get from archive &&
     tools_work /empty/a.db $archive/etcdutl && tools_work /empty/b.db $archive/etcdctl && stop_server
 }
+# Every package that the bill of materials has for the archive, be it in lib/ or inside a program.
+archive_has_the_licences() {
+  local name names
+  names=$(jq -r '.dependencies[] | select(.ref | startswith("fairlead-")) | .dependsOn[] | capture("debian/(?<name>[^@]+)").name' \
+    "$package_dir/fairlead-$version.cdx.json" | sed 's/%2B/+/g' | sort -u)
+  has_line -x libssl-dev <<<"$names" && [ -s "$tree$archive/licenses/common-licenses/LGPL-2.1" ] || return 1
+  for name in $names; do [ -s "$tree$archive/licenses/$name.copyright" ] || return 1; done
+}
+# This Debian has no libcurl yet.
+archive_reaches_a_bucket() { lists_a_bucket $archive/fairleadctl; }
+# lists_a_bucket CLIENT: an empty one, on a server that answers nothing else.
+lists_a_bucket() {
+  local port pid code=0
+  port=$(free_port)
+  echo '<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>' >"$work/bucket"
+  python3 -u -m http.server --bind 127.0.0.1 --directory "$work" "$port" >"$work/requests" 2>&1 &
+  pid=$!
+  wait_for 60 "the bucket" grep -q Serving "$work/requests" &&
+    inside AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test "$1" snapshot list s3://bucket --s3-endpoint "http://127.0.0.1:$port" \
+      >"$log_dir/package-bucket.log" 2>&1 && grep -q 'GET /bucket.* 200' "$work/requests" || code=1
+  kill "$pid"
+  return $code
+}
+# As the README in it says. The folder is gone afterwards.
+moved_programs_run() {
+  local flags code=0
+  echo '127.0.0.1 localhost' >"$tree/etc/hosts" # an installer writes it, debootstrap does not
+  inside mv $archive/etcd $archive/etcdctl /usr/local/bin/ && inside cp $archive/etcdutl /usr/local/sbin/ &&
+    inside install -D -t /empty/moved $archive/fairleadctl && # not in PATH, where it would hide the package's
+    rm -r "$tree$archive" && start_server moved archive_server /usr/local/bin/etcd || return 1
+  flags=(--endpoints "localhost:$client_port" --command-timeout 60s)
+  [ "$(inside etcdctl "${flags[@]}" get from --print-value-only)" = archive ] &&
+    inside etcdctl "${flags[@]}" user add alice:secret >/dev/null && tools_work /empty/c.db etcdutl &&
+    inside /empty/moved/fairleadctl "${flags[@]}" snapshot save --to /empty/backups >/dev/null &&
+    inside /empty/moved/fairleadctl snapshot verify /empty/backups >/dev/null || code=1
+  stop_server && return $code
+}
+moved_programs_speak_tls() {
+  local url pid code=0
+  rm -f "$log_dir/package-tls.log"
+  url=https://127.0.0.1:$(free_port)
+  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=moved -addext subjectAltName=IP:127.0.0.1 \
+    -keyout "$tree/empty/tls.key" -out "$tree/empty/tls.crt" 2>/dev/null || return 1
+  chroot "$tree" env -i /usr/local/bin/etcd --data-dir /empty/tls --cert-file /empty/tls.crt --key-file /empty/tls.key \
+    --listen-client-urls "$url" --advertise-client-urls "$url" --listen-peer-urls "http://127.0.0.1:$(free_port)" \
+    2>"$log_dir/package-tls.log" &
+  pid=$!
+  in_log "$log_dir/package-tls.log" "ready to serve client requests" &&
+    [ "$(inside etcdctl --endpoints "$url" --cacert /empty/tls.crt --command-timeout 60s put over tls)" = OK ] || code=1
+  kill "$pid" && wait "$pid" && return $code
+}
+moved_client_asks_for_libcurl() {
+  ! lists_a_bucket /empty/moved/fairleadctl && grep -q 'Debian has it in the package libcurl4' "$log_dir/package-bucket.log"
+}
+# The package has brought it.
+moved_client_takes_the_systems_libcurl() { lists_a_bucket /empty/moved/fairleadctl; }
 # tools_work SNAPSHOT COMMAND: the tool's verbs for files, on a snapshot of the server that runs.
 tools_work() {
   client snapshot save "$tree$1" >/dev/null && inside "$2" snapshot status "$1" -w json | has_line '"totalKey":[1-9]' &&
@@ -100,7 +155,7 @@ archive_names() {
 # The check that has no exception: whatever a program asks for comes from lib/ or is glibc.
 archive_needs_only_glibc() {
   local lines
-  lines=$(inside sh -c "for f in $archive/fairlead $archive/kubectl-fairlead $archive/lib/*; do ldd \$f; done") || return 1
+  lines=$(inside sh -c "for f in $archive/fairlead $archive/fairleadctl $archive/kubectl-fairlead $archive/lib/*; do ldd \$f; done") || return 1
   ! grep 'not found' <<<"$lines" || return 1
   ! awk '/=> \// {print $3}' <<<"$lines" | grep -v "^$archive/lib/" |
     grep -Ev '/(libc|libm|libdl|librt|libpthread|libresolv)\.so\.'
@@ -207,7 +262,7 @@ test_packages() {
   work=$package_work/test tree=$package_work/test/debian archive='' server_pid='' listener_pid=''
   local version client_port peer_port c
   version=$(fairlead_version)
-  setup_packages debootstrap etcd-client
+  setup_packages debootstrap etcd-client jq openssl
   debian_base_archive
   say "The archive and the package in a Debian 12 of their own"
   mkdir -p "$tree"
@@ -219,7 +274,8 @@ test_packages() {
   chmod 755 "$tree/usr/sbin/policy-rc.d"
   check_package_lists
   for c in archive_has_its_checksum sbom_is_reproducible archive_unpacks archive_says_its_version archive_needs_only_glibc archive_names archive_runs \
-    deb_installs deb_has_user_and_folder deb_has_the_kubectl_plugin \
+    archive_has_the_licences archive_reaches_a_bucket moved_programs_run moved_programs_speak_tls moved_client_asks_for_libcurl \
+    deb_installs moved_client_takes_the_systems_libcurl deb_has_user_and_folder deb_has_the_kubectl_plugin \
     manual_has_no_dead_links unit_is_valid deb_runs three_machines_are_one_cluster reinstall_keeps_settings removal_keeps_data \
     data_is_there_after_a_new_install purge_removes_all; do
     if "$c"; then case_passed "${c//_/ }"; else case_failed "${c//_/ } (logs: $log_dir/package-*.log)"; fi
