@@ -46,7 +46,8 @@ def links(page: pathlib.Path) -> Iterator[tuple[pathlib.Path, str]]:
 
 
 def is_source(file: pathlib.Path, manual: pathlib.Path) -> bool:
-    return file.suffix != ".md" and file.is_relative_to(manual) and (ROOT / file.relative_to(manual)).is_file()
+    is_page = file.suffix == ".md" and not file.is_relative_to(manual / "e2e")
+    return not is_page and file.is_relative_to(manual) and (ROOT / file.relative_to(manual)).is_file()
 
 
 def dead_links(pages: list[pathlib.Path], manual: pathlib.Path = ROOT) -> Iterator[str]:
@@ -73,7 +74,8 @@ def unknown_flags(page: pathlib.Path) -> Iterator[str]:
 
 
 def unknown_metrics(page: pathlib.Path) -> Iterator[str]:
-    names = set(re.findall(r'"((?:fairlead|etcd)_\w+)"', sources("server/api", "server/telemetry", "server/proxy", "operator")))
+    folders = "server/api", "server/telemetry", "server/proxy", "server/discovery_service", "operator"
+    names = set(re.findall(r'"((?:fairlead|etcd)_\w+)"', sources(*folders)))
     for name in sorted(set(METRIC.findall(page.read_text())) - NO_METRICS):
         if not any(name == known or name.startswith(known if known.endswith("_") else known + "_") for known in names):
             yield f"names the metric {name}, which no program has"

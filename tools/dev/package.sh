@@ -34,7 +34,7 @@ library_packages() {
 # install_manual FOLDER: the pages, at their places in the checkout, so that their links work.
 install_manual() {
   local file
-  (cd "$root" && git ls-files README.md ARCHITECTURE.md CONTRIBUTING.md SECURITY.md docs manifests/README.md operator/plan/README.md 'charts/*/README.md' 'charts/*/values.yaml' 'packaging/*.yaml' 'packaging/*.json') |
+  (cd "$root" && git ls-files README.md ARCHITECTURE.md CONTRIBUTING.md SECURITY.md docs examples manifests/README.md operator/plan/README.md 'charts/*/README.md' 'charts/*/values.yaml' 'packaging/*.yaml' 'packaging/*.json') |
     while read -r file; do install -D -m 644 "$root/$file" "$1/$file"; done
   ln -s packaging/alerts.yaml "$1/alerts.yaml"
 }
