@@ -592,6 +592,26 @@ TEST(LogRecovery, StartsThatDieBeforeTheirFirstWriteLeaveNothing) {
   }
 }
 
+TEST(LogRecovery, ALogWithoutABatchSurvivesAKillAtEveryPointOfAStart) {
+  bool cut = true;
+  for (uint64_t n = 1; cut; ++n) {
+    FakeDisk disk;
+    ASSERT_TRUE(Life(&disk).status.is_ok());
+    disk.process_ends();
+    disk.cut_at = disk.mutations + n;
+    try {
+      Life killed(&disk, tiny(), false);
+      cut = false;
+    } catch (const Cut&) {
+    }
+    disk.cut_at = 0;
+    disk.process_ends();
+    Life run(&disk, tiny(), false);
+    ASSERT_TRUE(run.status.is_ok()) << "cut " << n << ": " << run.status.to_string();
+    EXPECT_TRUE(cut || n > 3) << "the start was cut";
+  }
+}
+
 // A kill leaves writes that are seen and not durable. What a start took over must survive a power cut right after.
 TEST(LogRecovery, WhatAStartReadIsDurable) {
   for (uint64_t seed = 1; seed <= 100; ++seed) {

@@ -1,6 +1,7 @@
 #include "server/io/sim/process.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/check.h"
 #include "server/io/real/logger.h"
