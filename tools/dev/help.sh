@@ -31,7 +31,7 @@ verb_help() {
       commands [--short | ROW ...]
                         the rows of docs/commands.md, by name or by section           20 min, short 1
       examples [NAME]   the files of examples/, by name or by group                   1 min
-      discovery [--runs N]
+      discovery [--runs N] [--seed S]
                         100 bootstraps with a killed process, and simulated ones      5 min
       charts [NAME]     Helm charts and manifests: lint, schemas, every set of values  15 s; once 3 min more
       charts --rewrite  writes manifests/operator.yaml and the schema of the cluster's values
@@ -64,6 +64,7 @@ verb_help() {
       backup            a backup of 1 GiB beside a plain copy, and its restore       2 min
       v2 [--rounds N] [--seconds S] [--keys N]
                         CPU for a set of the v2 API: at most 1/4 of etcd 3.5's       1 min
+      zookeeper         three members beside Debian's ZooKeeper; writes the guide's figures  4 min
   e2e smoke             as demo, but silent, checked, and taken down afterwards      15 min, 90 s
       alerts            etcd's alert rules and dashboard on live clusters              5 min
       operator [--short | NAME ...]

@@ -16,6 +16,7 @@ nightly_parts=(
   "both            test conformance --ctl ours"
   "kubernetes      test conformance kubernetes"
   "upgrade         test upgrade"
+  "zookeeper       bench zookeeper --quick"
   "seeds           test sim --seconds 1200"
   "planted         sim planted"
   "failpoints      test failpoints"
