@@ -12,3 +12,5 @@ fairlead_test(sim_judge_test SOURCES checker_test.cc v2_checker_test.cc DEPS fai
 find_package(OpenSSL REQUIRED)
 fairlead_test(sim_outside_test SOURCES outside_test.cc DEPS fairlead_sim OpenSSL::Crypto)
 fairlead_precompile(fairlead_sim server/sim/cluster.h)
+fairlead_test(sim_discovery_test SOURCES discovery_run.cc discovery_run_test.cc
+  DEPS fairlead_discovery fairlead_io_sim fairlead_server_member)
