@@ -9,6 +9,7 @@ A seed fixes the way, the order of the starts, the victim and the log line after
 import argparse
 import contextlib
 import dataclasses
+import functools
 import getpass
 import http.client
 import os
@@ -163,7 +164,7 @@ class Run:
         written = wait_for("a write through the proxy", lambda: call(proxies[0].url, "kv/put", {"key": b64("k"), "value": b64("v")}))
         clusters = {f"{int(written['header']['cluster_id']):x}"}
         for member in members:
-            read = wait_for(f"a read from {member.name}", lambda m=member: call(m.url, "kv/range", {"key": b64("k")}))  # type: ignore[misc]
+            read = wait_for(f"a read from {member.name}", functools.partial(call, member.url, "kv/range", {"key": b64("k")}))
             clusters.add(f"{int(read['header']['cluster_id']):x}")
             clusters |= {r["cluster-id"] for r in member.records() if "cluster-id" in r}  # also of the start that was killed
             assert len(clusters) == 1, f"two clusters: {sorted(clusters)}"

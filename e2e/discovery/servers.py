@@ -73,8 +73,12 @@ class Server:
         wait_for(f"{self.name} to serve", self.serves)
         return self
 
-    def says(self, text: str, times: int = 1) -> "Server":
-        wait_for(f"{self.name} to say {text!r}", lambda: self.log().count(text) >= times or self.check_running())
+    def says(self, text: str) -> "Server":
+        def has_said() -> bool:
+            self.check_running()
+            return text in self.log()
+
+        wait_for(f"{self.name} to say {text!r}", has_said)
         return self
 
     def last_words(self) -> str:

@@ -212,10 +212,12 @@ def test_through_an_http_proxy():
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(site.file("server.crt"), site.file("server.key"))
         over_tls = site.enter_context(HttpProxy(port_of(site.tls_url), context))
-        form([site.server("c")], make_token(registry, 1, "twice", site.tls_url), "--discovery-proxy", "https://" + over_tls.address(), *trust)
+        twice = make_token(registry, 1, "twice", site.tls_url)
+        form([site.server("c")], twice, "--discovery-proxy", "https://" + over_tls.address(), *trust)
 
         # The certificate must name the URL's host, not the proxy's.
-        other = site.server("other").start(FAIRLEAD, "-discovery", "https://registry.invalid/t", "--discovery-proxy", tunnel.address(), *trust)
+        other = site.server("other")
+        other.start(FAIRLEAD, "-discovery", "https://registry.invalid/t", "--discovery-proxy", tunnel.address(), *trust)
         assert "certificate" in other.says("retry connecting").records()[-1]["error"], other.log()
         assert "CONNECT registry.invalid:443" in tunnel.lines
         for target in (url, secure):
@@ -297,6 +299,23 @@ def test_a_registry_that_comes_late_and_restarts():
         registry.kill()
         registry.start_again()
         identities([first, site.server("second").start(FAIRLEAD, "-discovery", url, *TIMING)])
+
+
+def test_mistakes_at_our_service():
+    with Site() as site:
+        service = site.server("service").start([*FAIRLEAD, "discovery"], *TIMING).ready()
+        url = wait_for("a token", lambda: send("GET", service.url + "/new?size=2").strip())
+        token = url.rpartition("/")[2]
+        first = site.server("first").start(FAIRLEAD, "-discovery", url).says("waiting for peers")
+        for flags, words in ((("-discovery", f"{service.url}/{'0' * len(token)}"), "size key not found"),
+                             (("-discovery", url[:-1]), "size key not found"),
+                             (("-discovery", service.url + "/new?size=3"), "names no token"),
+                             (("--discovery-token", "0" * len(token), "--discovery-endpoints", service.url), "expired"),
+                             (("--discovery-token", token, "--discovery-endpoints", service.url), "or the same --discovery-token")):
+            said = site.server("late").start(FAIRLEAD, *flags).last_words()
+            assert words in said, said
+        first.process.terminate()
+        assert first.process.wait(60) == 0
 
 
 def test_a_registry_with_users():

@@ -598,6 +598,9 @@ TEST_F(Tokens, Passwords) {
   registry->put("/_etcd/registry/tk/_config/size", "1");
   registry->password = "secret";
   TokenRequest r = request();
+  join(0, r);
+  sim.run_for(io::kSecond);
+  EXPECT_NE(error(0).find("Check --discovery-user"), std::string::npos) << error(0);
   r.user = "root";
   r.password = "wrong";
   join(0, r);

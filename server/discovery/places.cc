@@ -24,9 +24,9 @@ Status check_spelling(const Entry& other, const Candidate& candidate, const Regi
   if (other.id.size() < kIdDigitsMin) return {};
   ASSIGN_OR_RETURN(const PeerMap peers, parse_peers(other.contents));
   if (hex(candidate.id_of(peers.begin()->second).value) == other.id) return {};
-  return failed_precondition("discovery: " + other.contents + " has registered under the ID " + other.id +
-                             ", which does not follow from " + registry.token() +
-                             ": give all members the same discovery URL, letter for letter");
+  return failed_precondition(
+      "discovery: " + other.contents + " has registered under the ID " + other.id + ", which does not follow from " +
+      registry.token() + ": give all members the same --discovery, letter for letter, or the same --discovery-token");
 }
 
 Status duplicate_id(const Places& places, const Entry& entry, const Candidate& candidate, const Registry& registry) {
