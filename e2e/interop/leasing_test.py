@@ -174,6 +174,20 @@ def test_sigterm_releases_the_keys():
     assert get(MAIN.members[0], "own/stopped") is None
 
 
+def test_cluster_goes_back_in_time():
+    with Cluster("back", 1) as cluster, Proxy("fairlead", cluster.endpoints, LEASING) as proxy:
+        for value in range(20):
+            put(proxy, "k", str(value))
+        cache(proxy, "k")
+        cluster.members[0].stop(signal.SIGKILL)
+        shutil.rmtree(f"{WORK}/back0.data")
+        cluster.restart(0)
+        wait_for(lambda: get(proxy, "k") is None, WAIT, "the empty cluster")
+        cache(proxy, "k")
+        answer = json.loads(ctl(proxy.address, "get", "k", "-w=json").stdout)
+        assert "kvs" not in answer and answer["header"]["revision"] < 20, answer
+
+
 def log_in(member, name):
     body = json.dumps({"name": name, "password": "pw"}).encode()
     with urllib.request.urlopen(member.url + "/v3/auth/authenticate", body, WAIT) as reply:
