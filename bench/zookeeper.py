@@ -76,9 +76,9 @@ class Side:
         """Until the work that a load has left is done: it counts for this side, and must not slow the other."""
         end, step = time.monotonic() + SETTLE_SECONDS_MAX, 0.15
         while time.monotonic() < end:
-            before = cpu_seconds(self.pids)
+            before = cpu_seconds(self.pids) - compiler_seconds(self.pids)
             time.sleep(step)
-            if cpu_seconds(self.pids) - before < IDLE_CORES * step:
+            if cpu_seconds(self.pids) - compiler_seconds(self.pids) - before < IDLE_CORES * step:
                 return
 
     def measure(self, load: Load, keys: int, seconds: float) -> Row:
@@ -175,7 +175,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter, allow_abbrev=False)
     parser.add_argument("--rounds", type=int, default=3, help="measurements of each load on each side (default: 3)")
     parser.add_argument("--seconds", type=float, default=2, help="of a measurement (default: 2)")
-    parser.add_argument("--warmup", type=float, default=60, help="seconds after which the warm-up ends, warm or not (default: 60)")
+    parser.add_argument("--warmup", type=float, default=600, help="seconds after which the warm-up ends in any case (default: 600)")
     parser.add_argument("--keys", type=int, default=100_000, help="from which each operation chooses one (default: 100000)")
     parser.add_argument("--quick", action="store_true", help="only shows that it works: one round, few keys, and the page stays as it is")
     parser.add_argument("--dir", type=Path, default=ROOT / "build", help="a folder on the disk to measure (default: build)")
