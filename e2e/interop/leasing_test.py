@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """leasing_test.py: `grpc-proxy start --experimental-leasing-prefix`, alone and beside etcd's, and merged keep-alives.
 
 ETCD_BIN has etcd and etcdctl, FAIRLEAD_BIN has fairlead. With a name as argument, only tests that have it in theirs. One line a case; the

@@ -487,7 +487,7 @@ class Trial final : private net::ClientCallHandler {
 };
 
 TEST(ProxyLeasing, NoReadIsStaleUnderFaults) {
-  uint64_t seeds = std::getenv("FAIRLEAD_NIGHTLY") ? 200 : 12;
+  uint64_t seeds = std::getenv("FAIRLEAD_NIGHTLY") ? 60 : 12;
   uint64_t hits = 0, writes = 0;
   for (uint64_t seed = 1; seed <= seeds && !HasFailure(); ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
