@@ -14,7 +14,7 @@ import urllib.error
 import urllib.request
 
 from pair import fairlead_binary, free_port, run_tests, tests_of, wait_for
-from proxy_test import ENV, WAIT, WORK, Cluster, Member, Process, Proxy, ctl, make_pki, metric, pki
+from proxy_test import CTL, ENV, WAIT, WORK, Cluster, Member, Process, Proxy, ctl, make_pki, metric, pki
 
 
 def http(url, method="GET", body=None):
@@ -222,7 +222,7 @@ def test_tls():
     with member:
         with ModeProxy("named", *flags, *named) as proxy:
             assert sets(proxy.url, "1")
-            assert 'take its clients for the user "server"' in ctl(proxy.address, "get", "a", check=False).stderr
+            assert "Common Name (server)" in ctl(proxy.address, "get", "a", check=False).stderr
         with ModeProxy("nameless", *flags, *named, *nameless) as proxy:
             assert sets(proxy.url, "2")
             ctl(proxy.address, "put", "a", "b")
@@ -230,6 +230,44 @@ def test_tls():
             assert http(proxy.url + "/version")[0] == 502
         with Proxy("fairlead", url, "--cacert", pki("ca.crt"), "--cert", pki("nameless.crt"), "--key", pki("client.key")) as proxy:
             assert value_at(proxy.url) == "2"
+
+
+def test_no_client_becomes_the_certificates_user():
+    member, url, peer = secure_member("names")
+    direct = (url, "--cacert", pki("ca.crt"), "--cert", pki("client.crt"), "--key", pki("client.key"))
+    shutil.copy(pki("nameless.crt"), pki("changing.crt"))
+    flags = ("--proxy=on", "--initial-cluster", "a=" + peer, "--trusted-ca-file", pki("ca.crt"), "--client-key-file", pki("client.key"))
+    with member:
+        member.process.send_signal(signal.SIGSTOP)
+        with ModeProxy("at-start", *flags, "--client-cert-file", pki("client.crt")) as proxy, \
+                Process("put", [CTL, "--endpoints", proxy.address, "put", "early", "1"]) as put:
+            wait_for(lambda: 'grpc_server_started_total{grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"} 1'
+                     in http(proxy.url + "/metrics")[1], WAIT, "the call")
+            member.process.send_signal(signal.SIGCONT)
+            assert put.process.wait(WAIT) != 0 and ctl(*direct, "get", "early").stdout == ""
+        with ModeProxy("changing", *flags, "--client-cert-file", pki("changing.crt"), "--proxy-refresh-interval=100") as proxy:
+            ctl(proxy.address, "put", "a", "b")
+            shutil.copy(pki("client.crt"), pki("changing.crt"))
+            wait_for(lambda: "Common Name (client)" in ctl(proxy.address, "get", "a", check=False).stderr, WAIT, "the refusal")
+
+
+def test_a_cut_response_is_an_error_over_http2():
+    make_pki()
+    url = f"https://127.0.0.1:{free_port()}"
+    with Cluster("cut", 1) as cluster, Proxy("fairlead", cluster.endpoints, "--listen-addr", url[8:], "--cert-file", pki("server.crt"),
+                                             "--key-file", pki("server.key")), \
+            Process("curl", ["curl", "-sv", "--http2", "--cacert", pki("ca.crt"), url + "/v2/keys/k?wait=true"]) as curl:
+        wait_for(lambda: "< HTTP/2 200" in curl.log(), WAIT, "the head")
+        cluster.members[0].stop(signal.SIGKILL)
+        assert curl.process.wait(WAIT) != 0
+
+
+def test_a_member_advertises_the_proxy():
+    port = free_port()
+    with Cluster("loop", 1, f"--advertise-client-urls=http://localhost:{port}") as cluster, \
+            ModeProxy("loop", "--proxy=on", "--initial-cluster", cluster.cluster, f"--listen-client-urls=http://127.0.0.1:{port}") as proxy:
+        wait_for(lambda: "advertises an address of this proxy" in proxy.log(), WAIT, "a message")
+        assert json.loads(http(f"http://127.0.0.1:{port}/v2/config/local/proxy")[1]) == {"endpoints": []}
 
 
 def test_grpc_proxy_forwards_http():
@@ -264,7 +302,8 @@ def test_gateway_follows_membership():
 def test_gateway_follows_with_tls():
     member, url, _ = secure_member("gateway-tls")
     with member, Gateway("--endpoints", url[8:], "--cacert", pki("ca.crt"), "--cert", pki("client.crt"), "--key", pki("client.key")) as gateway, \
-            Gateway("--endpoints", url[8:]) as plain:
+            Gateway("--endpoints", url[8:]) as plain, Gateway("--endpoints", url[8:], "--trusted-ca-file", pki("missing.crt")) as without:
+        assert "does not follow the members" in without.log()
         wait_for(lambda: "endpoints found" in gateway.log(), WAIT, "the members")
         wait_for(lambda: "cannot learn the endpoints" in plain.log(), WAIT, "a message")
         ctl("https://" + plain.address, "--cacert", pki("ca.crt"), "--cert", pki("client.crt"), "--key", pki("client.key"), "put", "a", "b")

@@ -22,7 +22,6 @@ else()
   fairlead_test(allocator_test SOURCES allocator_test.cc allocator.cc)
 endif()
 fairlead_binary(fairlead SOURCES main.cc allocator.cc bootstrap.cc discovery_service_settings.cc form_anew.cc gateway_command.cc grpc_proxy_command.cc proxy_directory.cc proxy_mode.cc proxy_process.cc settings_log.cc tls_setup.cc DEPS ${failpoints} fairlead_options fairlead_import fairlead_discovery fairlead_http_proxy fairlead_join fairlead_notify fairlead_server_member fairlead_api fairlead_net fairlead_node fairlead_io)
-target_sources(fairlead_http_proxy PRIVATE ../proxy/read_only.cc)
 # The same program answers to etcd's name.
 add_custom_command(TARGET fairlead POST_BUILD COMMAND ${CMAKE_COMMAND} -E create_symlink fairlead ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/etcd)
 fairlead_fuzz(config SOURCES config_fuzz.cc DEPS fairlead_options)

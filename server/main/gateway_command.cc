@@ -68,8 +68,13 @@ class Gateway {
     config.key_file = options_.key;
     config.trusted_ca_file = options_.cacert.empty() ? options_.trusted_ca_file : options_.cacert;
     const bool secure = !options_.cert.empty() || !options_.cacert.empty();
-    ASSIGN_OR_RETURN(std::shared_ptr<tls::Context> context, tls::Context::create(world, std::move(config)));
-    tls::DialOptions dial{std::move(context), std::make_shared<tls::Gate>(world.workers)};
+    Result<std::shared_ptr<tls::Context>> context = tls::Context::create(world, std::move(config));
+    if (!context.is_ok() && (secure || !options_.key.empty())) return context.status();
+    if (!context.is_ok()) {  // without SRV records nothing else needs --trusted-ca-file
+      world.log->warn("the gateway does not follow the members", {{"error", context.status().message()}});
+      return {};
+    }
+    tls::DialOptions dial{*context, std::make_shared<tls::Gate>(world.workers)};
     tls_net_ = std::make_unique<tls::Net>(*world.loop, *world.net, [dial] { return dial; });
     world.net = tls_net_.get();
     proxy::EndpointSyncOptions sync;

@@ -24,14 +24,6 @@ std::string host_name() {
   return gethostname(name, sizeof name - 1) == 0 ? name : "";
 }
 
-// A name in the certificate would be every client's identity in the cluster.
-Status check_no_common_name(const std::string& file) {
-  Result<std::string> name = common_name_in(file);
-  if (!name.is_ok()) return Status(name.code(), "--cert: " + std::string(name.status().message()));
-  if (name->empty()) return {};
-  return invalid_argument("cert has non empty Common Name (" + *name + "): " + file);
-}
-
 Status check(const ProxyOptions& o) {
   if (!o.resolver_prefix.empty() && o.resolver_ttl_seconds < 1)
     return invalid_argument("invalid resolver-ttl " + std::to_string(o.resolver_ttl_seconds));
@@ -80,12 +72,13 @@ class GrpcProxyProgram {
   Status set_up() {
     RETURN_IF_ERROR(check(options_));
     RETURN_IF_ERROR(set_up_clients_tls());
-    RETURN_IF_ERROR(check_no_common_name(options_.cert));
     tls::Config out;
     out.cert_file = options_.cert;
     out.key_file = options_.key;
     out.trusted_ca_file = options_.cacert;
     out.self_signed = options_.insecure_skip_tls_verify;  // then nothing is verified
+    if (Status s = check_no_common_name(out); !s.is_ok())
+      return Status(s.code(), "--cert: " + std::string(s.message()));
     secure_ = !out.empty() || !out.trusted_ca_file.empty() || options_.insecure_skip_tls_verify;
     if (options_.insecure_skip_tls_verify)
       world_.log->warn("--insecure-skip-tls-verify: the certificates of members are not verified; for tests only");
@@ -93,7 +86,13 @@ class GrpcProxyProgram {
     tls::DialOptions dial{std::move(context), gate_};
     http_ = std::make_unique<proxy::HttpForward>(
         world_, proxy::HttpForwardOptions{.timeouts = {}, .secure_by_default = secure_, .tls = dial});
-    tls_net_ = std::make_unique<tls::Net>(*world_.loop, *world_.net, [dial] { return dial; });
+    tls_net_ =
+        std::make_unique<tls::Net>(*world_.loop, *world_.net, [dial, log = world_.log]() -> Result<tls::DialOptions> {
+          Status s = check_no_common_name(dial.context->config());
+          if (s.is_ok()) return dial;
+          log->error("--cert has changed; no member is dialed with it", {{"error", s.message()}});
+          return s;
+        });
     world_.net = tls_net_.get();
     return {};
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/url.h"
 #include "server/import/import.h"
 #include "server/main/proxy_directory.h"
 #include "server/proxy/grpc_proxy.h"
@@ -117,15 +118,20 @@ class ProxyMode::Impl {
 
   Status make_proxies(const net::ServerOptions& server_options) {
     ASSIGN_OR_RETURN(const tls::DialOptions dial, tls_.dial_client_urls(options_));
-    const tls::Config& shown = dial.context->config();
-    ASSIGN_OR_RETURN(common_name_,
-                     common_name_in(shown.client_cert_file.empty() ? shown.cert_file : shown.client_cert_file));
-    tls_net_ = std::make_unique<tls::Net>(*world_.loop, *world_.net, [dial] { return dial; });
+    client_tls_ = dial.context;
+    tls_net_ = std::make_unique<tls::Net>(*world_.loop, *world_.net, [this, dial]() -> Result<tls::DialOptions> {
+      RETURN_IF_ERROR(certificate_ = check_no_common_name(client_tls_->config()));
+      return dial;
+    });
     io::World with_tls = world_;
     with_tls.net = tls_net_.get();
     proxy::GrpcProxyOptions grpc;
     grpc.upstream.send_bytes_max = server_options.message_bytes_max;
     grpc.upstream.client.message_bytes_max = INT32_MAX;
+    // A frozen member is noticed. Members send away who pings more often than every 5 s, or without a call.
+    grpc.upstream.client.ping_interval = 10 * io::kSecond;
+    grpc.upstream.client.ping_timeout = 5 * io::kSecond;
+    grpc.upstream.client.ping_without_calls = false;
     // With --discovery-fallback the advertised URLs were meant for a member; they are this process's all the same.
     if (options_.given.contains("advertise-client-urls"))
       grpc.members.advertise_client_url = split_list(options_.advertise_client_urls).at(0);
@@ -162,10 +168,11 @@ class ProxyMode::Impl {
   }
 
   Status admit(std::string_view method, const Bytes* request) const {
-    if (shows_certificate_ && !common_name_.empty())
+    if (!certificate_.is_ok())
       return {Code::kFailedPrecondition,
-              "this proxy forwards no gRPC, because members would take its clients for the user \"" + common_name_ +
-                  "\": give it a --client-cert-file without a common name"};
+              "this proxy forwards no gRPC: give it a --client-cert-file without a common name, which members would "
+              "take for the user of all its clients: " +
+                  std::string(certificate_.message())};
     return options_.proxy == "readonly" ? proxy::check_read_only(method, request) : Status();
   }
 
@@ -208,19 +215,47 @@ class ProxyMode::Impl {
 
   void use(const proxy::Membership& members) {
     directory_->save(members);
-    if (members.client_urls.empty()) return;
-    shows_certificate_ |= std::ranges::any_of(members.client_urls, [](const std::string& url) {
-      return proxy::dial_address(url, false).starts_with(tls::kTlsAddressPrefix);
+    std::vector<std::string> urls;
+    bool secure = false;
+    for (const std::string& url : members.client_urls) {
+      const Result<Url> parts = parse_url(url);
+      if (parts.is_ok() && is_own(*parts)) {
+        world_.log->warn(
+            "a member advertises an address of this proxy and is left out; check its --advertise-client-urls",
+            {{"url", url}});
+        continue;
+      }
+      secure |= parts.is_ok() && parts->secure();
+      urls.push_back(url);
+    }
+    if (urls.empty()) return;
+    certificate_ = secure ? check_no_common_name(client_tls_->config()) : Status();
+    grpc_->upstream().set_endpoints(certificate_.is_ok() ? urls : std::vector<std::string>());
+    http_->set_endpoints(urls);
+  }
+
+  // By its text: a name may take seconds to resolve.
+  bool is_own(const Url& url) const {
+    auto same_host = [&url](const std::string& own) {
+      auto among = [](const std::string& host, std::initializer_list<const char*> hosts) {
+        return std::ranges::find(hosts, host) != hosts.end();
+      };
+      if (among(own, {"0.0.0.0", "::"})) return among(url.host, {"localhost", "127.0.0.1", "::1", "0.0.0.0", "::"});
+      return own == url.host ||
+             (among(own, {"localhost", "127.0.0.1"}) && among(url.host, {"localhost", "127.0.0.1", "0.0.0.0"}));
+    };
+    return std::ranges::any_of(split_list(options_.listen_client_urls), [&](const std::string& text) {
+      const Result<Url> own = parse_url(text);
+      return own.is_ok() &&
+             (url.is_socket() ? own->address() == url.address() : own->port == url.port && same_host(own->host));
     });
-    grpc_->upstream().set_endpoints(members.client_urls);
-    http_->set_endpoints(members.client_urls);
   }
 
   io::World world_;
   const Options& options_;
   TlsSetup& tls_;
-  std::string common_name_;  // in the certificate for members
-  bool shows_certificate_ = false;
+  std::shared_ptr<tls::Context> client_tls_;
+  Status certificate_;  // why gRPC is not forwarded with it
   // Each uses those above it, and so is destroyed before them.
   std::unique_ptr<ProxyDirectory> directory_;
   std::unique_ptr<tls::Net> tls_net_;

@@ -172,8 +172,9 @@ Status use_self_cert(const io::World& world, const std::string& dir, const std::
   return {};
 }
 
-Result<std::string> common_name_in(const std::string& cert_file) {
-  if (cert_file.empty()) return std::string();
+Status check_no_common_name(const tls::Config& config) {
+  const std::string& cert_file = config.client_cert_file.empty() ? config.cert_file : config.client_cert_file;
+  if (cert_file.empty()) return {};
   FILE* f = fopen(cert_file.c_str(), "r");
   if (!f) return io_error(cert_file, errno);
   X509* certificate = PEM_read_X509(f, nullptr, nullptr, nullptr);
@@ -181,7 +182,8 @@ Result<std::string> common_name_in(const std::string& cert_file) {
   if (!certificate) return invalid_argument(cert_file + " has no certificate");
   std::string name = tls::common_name_of(certificate);
   X509_free(certificate);
-  return name;
+  if (name.empty()) return {};
+  return invalid_argument("cert has non empty Common Name (" + name + "): " + cert_file);
 }
 
 Status TlsSetup::self_cert(const Options& o, const std::string& folder, const std::vector<std::string>& url_lists,

@@ -30,8 +30,9 @@ Result<std::vector<ListenAt>> listen_at(std::string_view flag, const std::string
 Status use_self_cert(const io::World& world, const std::string& dir, const std::vector<std::string>& hosts,
                      int64_t years, tls::Config& config);
 
-// Of the certificate in a PEM file; empty if it has none, or if no file is named.
-Result<std::string> common_name_in(const std::string& cert_file);
+// What a proxy shows to members must name no user: all its clients would be that user. The file is read anew, as
+// connections do.
+Status check_no_common_name(const tls::Config& config);
 
 class TlsSetup {
  public:

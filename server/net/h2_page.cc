@@ -13,7 +13,7 @@ class H2Page::Reply final : public HttpReply {
   explicit Reply(H2Page& page) : page_(&page) { page.reply_ = this; }
   ~Reply() override {
     if (page_ && !page_->head_sent_) send(HttpResponse::text(500, "Internal Server Error\n"));
-    if (page_) page_->finish();
+    if (page_) page_->break_off();
     forget();
   }
   void send(HttpResponse response) override {
@@ -205,6 +205,13 @@ void H2Page::pull_body() {
 ssize_t H2Page::read_data(size_t length, uint32_t* flags) {
   while (source_ && out.bytes() <= length) pull_body();
   return H2Stream::read_data(length, flags);
+}
+
+// The client must not take half a response for a whole one.
+void H2Page::break_off() {
+  if (done()) return;
+  nghttp2_submit_rst_stream(session_->h2(), NGHTTP2_FLAG_NONE, stream_id_, NGHTTP2_INTERNAL_ERROR);
+  finish();
 }
 
 void H2Page::finish() {

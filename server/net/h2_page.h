@@ -42,6 +42,7 @@ class H2Page final : public H2Stream {
   void send_body(std::shared_ptr<BodySource> source);
   void pull_body();
   size_t unread_bytes() const { return out.bytes() + (source_ ? source_->held_bytes() : 0); }
+  void break_off();
   void finish();
 
   std::shared_ptr<H2Page> self_;  // the session's reference

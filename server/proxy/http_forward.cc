@@ -86,6 +86,13 @@ bool came_by(const net::HttpRequest& request, const std::string& via) {
   });
 }
 
+std::string_view last_segment(std::string_view path) { return path.substr(path.rfind('/') + 1); }
+
+bool has_length(const net::HttpResponse& head) {
+  return std::ranges::any_of(head.headers,
+                             [](const auto& field) { return lower_case(field.first) == "content-length"; });
+}
+
 // The label of a metric has few values, whatever clients send.
 std::string method_label(const std::string& method) {
   return is_one_of(method, {"GET", "HEAD", "PUT", "POST", "DELETE", "OPTIONS"}) ? method : "other";
@@ -101,6 +108,8 @@ struct HttpForward::Request {
   Bytes wire;  // until the response begins
   bool repeatable = false;
   bool head_only = false;
+  bool blocks = false;  // until a lock is free or an election is won
+  bool is_v2 = false;
   net::HttpReplyPtr reply;
   MethodStats* stats = nullptr;
   io::Nanos began = 0;
@@ -138,12 +147,19 @@ void HttpForward::handle(net::HttpRequest request, net::HttpReplyPtr reply) {
   requests_.emplace(&r, std::move(owned));
   r.head_only = request.method == "HEAD";
   r.repeatable = r.head_only || request.method == "GET";
+  r.blocks = is_one_of(last_segment(request.path), {"lock", "campaign"}) && request.path.starts_with("/v3");
+  r.is_v2 = request.path.starts_with("/v2/");
   r.wire = wire_request(std::move(request), via_);
   r.reply = std::move(reply);
   r.stats = &stats;
   r.began = world_.loop->now();
-  r.reply->on_gone([this, &r] { finish(r); });
+  if (r.blocks) watch_client(r);
   try_next(r);
+}
+
+// Only for a response that may take for ever: it makes a client that has closed just its sending side count as gone.
+void HttpForward::watch_client(Request& r) {
+  r.reply->on_gone([this, &r] { finish(r); });
 }
 
 // As etcd's v2 proxy.
@@ -160,9 +176,16 @@ void HttpForward::list_endpoints(const net::HttpRequest& request, net::HttpReply
 }
 
 void HttpForward::try_next(Request& r) {
+  if (!r.reply->alive()) return finish(r);
+  world_.loop->cancel_timer(r.timer);
   if (const std::string* endpoint = pick(r.tried)) {
     r.tried.push_back(*endpoint);
     r.connection = connection_to(*endpoint);
+    if (!r.blocks)
+      r.timer = world_.loop->add_timer(world_.loop->now() + kSilenceMax, [this, &r] {
+        mark_failed(r.tried.back(), "no response so far");
+        r.reply->alive() ? watch_client(r) : finish(r);
+      });
     return r.connection->send(r.wire, r.head_only, [this, &r](Result<HttpConnection::Part> part) {
       if (!part.is_ok()) return on_error(r, part.status());
       on_part(r, *std::move(part));
@@ -177,6 +200,7 @@ void HttpForward::try_next(Request& r) {
 }
 
 void HttpForward::on_part(Request& r, HttpConnection::Part part) {
+  if (!r.reply->alive()) return finish(r);
   const bool whole = part.head && part.last && !r.head_only;  // else no length is promised
   if (part.head) {
     const int status = part.head->status;
@@ -184,7 +208,10 @@ void HttpForward::on_part(Request& r, HttpConnection::Part part) {
       r.repeatable = true;  // no member has seen it
       return on_error(r, unavailable("it leads back to this proxy"));
     }
-    if (status == 500 || status == 503 || status == 504)
+    world_.loop->cancel_timer(r.timer);
+    if (!part.last && !has_length(*part.head)) watch_client(r);
+    // The JSON gateway has 500 for mistakes of the client too.
+    if ((status == 500 && r.is_v2) || status == 503 || status == 504)
       mark_failed(r.tried.back(), "HTTP status " + std::to_string(status));
     const double seconds = static_cast<double>(world_.loop->now() - r.began) / io::kSecond;
     size_t bucket = 0;

@@ -1,7 +1,8 @@
 // Forwards HTTP requests to a member: the v2 API, the JSON gateway, /version. A reverse proxy as in RFC 9110, 7.6.
 //
 // All requests go to one endpoint until it fails, so a client's plain v2 read sees its own write. An endpoint has
-// failed when its connection breaks or it answers 500, 503 or 504. For `failure_wait` it is tried after all others.
+// failed when its connection breaks, a response has not begun after kSilenceMax, or it answers 503, 504, or 500 in the
+// v2 API. For `failure_wait` it is tried after all others.
 // A request goes to the next endpoint if none of it was sent, or if it is a GET or HEAD that has no response yet.
 // No other request is sent twice: its outcome is unknown, and the client gets 502.
 //
@@ -19,7 +20,7 @@
 #include <vector>
 
 #include "base/lifetime.h"
-#include "server/proxy/http_exchange.h"
+#include "server/proxy/http_connection.h"
 #include "server/proxy/metrics_text.h"
 #include "server/tls/net.h"
 
@@ -28,6 +29,7 @@ namespace fairlead::proxy {
 constexpr size_t kHttpRequestsMax = 32 * 1024;
 constexpr size_t kIdleConnectionsMax = 128;
 constexpr io::Nanos kIdleConnectionTime = 60 * io::kSecond;  // shorter than a member's, which would race with a request
+constexpr io::Nanos kSilenceMax = 3 * io::kSecond;
 constexpr size_t kResponseQueueBytesMax = 1 << 20;
 
 struct HttpForwardOptions {
@@ -66,6 +68,7 @@ class HttpForward {
   };
 
   void list_endpoints(const net::HttpRequest& request, net::HttpReply& reply) const;
+  void watch_client(Request& request);
   void try_next(Request& request);
   void on_part(Request& request, HttpConnection::Part part);
   void on_error(Request& request, const Status& why);

@@ -231,7 +231,7 @@ TEST_F(HttpForwardTest, NoEndpointAnswers) {
 }
 
 TEST_F(HttpForwardTest, DialTimeout) {
-  start({.timeouts = {.dial = 3 * kSecond}, .tls = {}});
+  start({.timeouts = {.dial = 2500 * kMillisecond}, .tls = {}});
   sim.set_link(kProxy, kFirst, false);
   ask(kPut);
   sim.run_for(2 * kSecond);
@@ -265,10 +265,40 @@ TEST_F(HttpForwardTest, MalformedResponses) {
 TEST_F(HttpForwardTest, AClientThatLeavesEndsItsRequest) {
   start();
   ask(kGet);
+  answer(0, kStreamHead);
+  ask("POST /v3/lock/lock HTTP/1.1\r\n\r\n");
   clients.clear();
   sim.run_for(kSecond);
-  EXPECT_TRUE(members[0][0]->closed);
+  EXPECT_TRUE(members[0][0]->closed && members[0][1]->closed);
   EXPECT_TRUE(has_metric("fairlead_proxy_http_requests 0"));
+}
+
+TEST_F(HttpForwardTest, AClientThatClosesItsSendingSideIsAnswered) {
+  start();
+  End& client = ask(kPut);
+  client.stream->shutdown_write();
+  sim.run_for(kSecond);
+  answer(0, kOk);
+  EXPECT_TRUE(client.has("200 OK"));
+}
+
+TEST_F(HttpForwardTest, ASilentMemberIsLeft) {
+  start();
+  End& waiting = ask(kPut);
+  sim.run_for(kSilenceMax);
+  ask(kGet);
+  EXPECT_EQ(members[1].size(), 1u);
+  answer(0, kOk);
+  EXPECT_TRUE(waiting.has("200 OK")) << "its request still waits";
+}
+
+TEST_F(HttpForwardTest, NeitherAWaitForALockNorAClientsMistakeIsAFailure) {
+  start();
+  ask("POST /v3/lock/lock HTTP/1.1\r\n\r\n");
+  sim.run_for(10 * kSilenceMax);
+  answer(0, "HTTP/1.1 500 Internal Server Error\r\nContent-Length: 0\r\n\r\n");
+  ask(kGet);
+  EXPECT_TRUE(members[1].empty());
 }
 
 TEST_F(HttpForwardTest, ASlowClientHoldsTheMemberBack) {
@@ -286,6 +316,7 @@ TEST_F(HttpForwardTest, ASlowClientHoldsTheMemberBack) {
 
 TEST_F(HttpForwardTest, OpenRequestsAndIdleConnectionsAreLimited) {
   start({.timeouts = {}, .requests_max = kIdleConnectionsMax + 1, .tls = {}});
+  forward->set_endpoints({url(0)});
   for (size_t i = 0; i <= kIdleConnectionsMax; ++i) ask(kGet);
   EXPECT_TRUE(ask(kGet).has("too many open requests"));
   EXPECT_TRUE(has_metric("etcd_proxy_dropped_total{method=\"GET\",proxying_error=\"too_many_requests\"} 1"));

@@ -1,5 +1,5 @@
 // Includes Beast, which costs seconds to compile.
-#include "server/proxy/http_exchange.h"
+#include "server/proxy/http_connection.h"
 
 #include <array>
 #include <boost/asio/buffer.hpp>
