@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "base/text.h"
 #include "proto/serialize.h"
@@ -91,7 +92,7 @@ class ProxyWorld {
   void as_client(std::function<void()> action) { world().post(clients_host_, std::move(action)); }
   net::Client& client(size_t target) {  // within as_client()
     std::shared_ptr<net::Client>& client = clients_[target];
-    if (client && client->broken()) clients_loop().post([old = std::move(client)] {});
+    if (client && client->broken()) clients_loop().post([old = std::exchange(client, nullptr)] {});
     if (!client)
       client = std::make_shared<net::Client>(clients_loop(), clients_world_.net->connect(address(target)),
                                              net::ClientOptions());
