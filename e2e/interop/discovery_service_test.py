@@ -387,6 +387,42 @@ def test_in_a_cluster():
         assert "_config/size" in site.run(*ctl, "--user", f"root:{password}", "get", "--prefix", f"/_etcd/registry/{UNKNOWN}")
 
 
+def test_keys_made_by_hand_are_not_the_services():
+    with Site() as site:
+        service = site.server().start(FAIRLEAD, "--fairlead-discovery-service", "--bcrypt-cost", "4").ready()
+        keys, other = service.url + "/v2/keys/_etcd/registry/", UNKNOWN[::-1]
+        expect(201, keys + UNKNOWN + "/note", "PUT", "value=mine")
+        expect(201, keys + other + "/_config/size", "PUT", "value=3")
+        expect(404, f"{service.url}/{other}/a?prevExist=false", "PUT", "value=a=http://a:2380")
+        expect(201, service.url + "/v2/keys/clock", "PUT", "value=1&ttl=3")
+        wait_for("some sweeps", lambda: ask(service.url + "/v2/keys/clock").status == 404)
+        assert expect(200, keys + UNKNOWN + "/note")["node"]["value"] == "mine"
+        user = json.dumps({"user": "root", "password": secrets.token_hex(8)})
+        expect(201, service.url + "/v2/auth/users/root", "PUT", user)
+        expect(200, service.url + "/v2/auth/enable", "PUT")
+        assert "v2 authentication is on" in str(expect(403, service.url + "/new"))
+
+
+def test_a_service_never_becomes_a_proxy():
+    with Site() as site:
+        url = site.service().new(1)
+        site.server().start(FAIRLEAD, "--discovery", url).ready()
+        site.server().start(FAIRLEAD, "discovery", "--discovery", url).fails_with("cluster is full")
+        site.server().start(FAIRLEAD, "discovery", "--discovery", url, "--discovery-fallback=proxy").fails_with("must not become a proxy")
+        (site.work / "p/proxy").mkdir(parents=True)
+        (site.work / "p/proxy/cluster").write_text('{"PeerURLs":["http://127.0.0.1:1"]}')
+        site.server().start(FAIRLEAD, "discovery", "--data-dir", "p").fails_with("data directory of a proxy")
+
+
+def test_a_put_tells_of_the_entry_before_it():
+    with Site() as site:
+        service = site.service()
+        _, token, *endpoints = by_token(service.new(1))
+        put = (etcd_binary("etcdctl"), "--endpoints", service.url, "put", "--prev-kv", f"/_etcd/registry/{token}/members/a", "a=http://a:1")
+        assert site.run(*put) == "OK\n" and "a=http://a:1" in site.run(*put)
+        site.server().start(FAIRLEAD, "--discovery-token", by_token(service.new(1))[1], *endpoints, "--discovery-user", "nobody:x").ready()
+
+
 def test_wrong_flags():
     with Site() as site:
         for words, text in (("--fairlead-discovery-token-ttl 1h", "set --fairlead-discovery-service too"),

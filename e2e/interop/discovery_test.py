@@ -329,6 +329,38 @@ def test_a_registry_with_users():
         assert "--discovery-user" in server.start(FAIRLEAD, "-discovery", url).last_words()
         form([server], url, "--discovery-user", "root:open sesame")
         assert "sesame" not in server.log()
+        for flags in (("--discovery-user=root:sesame",), ("-discovery-password", "sesame"), ("--discovery", url.replace("//", "//root:sesame@"))):
+            call(server.url, "kv/put", {"key": b64("written")})
+            server.kill()
+            server.start(FAIRLEAD, "-discovery", url, *flags).ready()
+            page = send("GET", server.url + "/debug/vars")
+            assert "***" in page and "sesame" not in page, page[:600]
+
+
+def test_corrected_mistakes():
+    with Site() as site:
+        registry = site.registry()
+        url = make_token(registry)
+        server = site.server("one").start(FAIRLEAD, "-discovery", url + "/").says("waiting for peers")
+        server.kill()
+        assert "is left from an earlier attempt" in server.start(FAIRLEAD, "-discovery", url).last_words()
+        url = make_token(registry, name="moved")
+        server = site.server("moved")
+        server.start(FAIRLEAD, "-discovery", url, "--initial-advertise-peer-urls", "http://127.0.0.1:1").says("waiting for peers").kill()
+        assert "is left from an earlier attempt" in server.start(FAIRLEAD, "-discovery", url).last_words()
+
+        url = make_token(registry, 1, "alone")
+        alone = site.server("alone").start(FAIRLEAD, "-discovery", url, *TIMING).ready()
+        alone.kill()
+        assert "size key not found" in alone.start(FAIRLEAD, "-discovery", url + "x").last_words()
+        alone.start(FAIRLEAD, "-discovery", url, *TIMING).ready()
+
+        call(registry.url, "kv/put", {"key": b64("/_etcd/registry/two/_config/size"), "value": b64("2")})
+        flags = ("--discovery-token", "two", "--discovery-endpoints", registry.url, *TIMING)
+        renamed = site.server("renamed")
+        renamed.start(FAIRLEAD, *flags, "--name", "wrong").says("waiting for peers").kill()
+        renamed.start(FAIRLEAD, *flags).says('"names":"renamed"')
+        identities([renamed, site.server("second").start(FAIRLEAD, *flags)])
 
 
 if __name__ == "__main__":

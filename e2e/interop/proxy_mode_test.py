@@ -191,6 +191,17 @@ def test_fallback():
                 assert value_at(proxy.url) == "1"
 
 
+def test_config_file():
+    url = f"http://127.0.0.1:{free_port()}"
+    with Cluster("file", 1) as cluster:
+        pathlib.Path(f"{WORK}/proxy.yaml").write_text(
+            f"proxy: on\nproxy-refresh-interval: 500\ndiscovery-fallback: proxy\nfairlead-scrub-interval: 1h\ndata-dir: {WORK}/file.data\n"
+            f"listen-client-urls: {url}\ninitial-cluster: {cluster.cluster}\n")
+        with Process("file", [fairlead_binary(), "--config-file", f"{WORK}/proxy.yaml"]) as proxy:
+            wait_for(lambda: proxy.alive() and sets(url, "1"), WAIT, "a write")
+            assert value_at(cluster.members[0].url) == "1"
+
+
 def test_mistakes():
     refused("expected off, readonly or on", 2, "--proxy=yes")
     with Cluster("member", 1):

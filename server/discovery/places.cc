@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
-#include <set>
+#include <map>
 #include <string_view>
 
 #include "base/text.h"
@@ -19,14 +19,19 @@ std::string repair(const Entry& entry, const Registry& registry) {
          registry.command_to_remove(entry.id) + ")";
 }
 
+std::string if_left_over(const Entry& entry, const Registry& registry) {
+  return ". If the entry " + entry.id + " is left from an earlier attempt, " + repair(entry, registry);
+}
+
 // The URL of a token goes into all IDs. Two spellings of it lead to the same entries, and to two cluster IDs.
 Status check_spelling(const Entry& other, const Candidate& candidate, const Registry& registry) {
   if (other.id.size() < kIdDigitsMin) return {};
-  ASSIGN_OR_RETURN(const PeerMap peers, parse_peers(other.contents));
-  if (hex(candidate.id_of(peers.begin()->second).value) == other.id) return {};
+  const Result<PeerMap> peers = parse_peers(other.contents);  // members_of() reports what is malformed
+  if (!peers.is_ok() || peers->size() != 1 || hex(candidate.id_of(peers->begin()->second).value) == other.id) return {};
   return failed_precondition(
       "discovery: " + other.contents + " has registered under the ID " + other.id + ", which does not follow from " +
-      registry.token() + ": give all members the same --discovery, letter for letter, or the same --discovery-token");
+      registry.token() + ": give all members the same --discovery, letter for letter, or the same --discovery-token" +
+      if_left_over(other, registry));
 }
 
 Status duplicate_id(const Places& places, const Entry& entry, const Candidate& candidate, const Registry& registry) {
@@ -84,6 +89,12 @@ Result<bool> judge_candidate(const Places& places, const Candidate& candidate, b
   const Entry own = candidate.entry();
   std::vector<Entry> entries = places.taken;
   auto place = std::find_if(entries.begin(), entries.end(), [&](const Entry& entry) { return entry.id == own.id; });
+  // A server whose --name was corrected writes its entry anew, where the protocol allows that.
+  if (place != entries.end() && place->contents != own.contents && claimed && registry.overwrites() &&
+      !places.complete()) {
+    entries.erase(place);
+    place = entries.end();
+  }
   const bool listed = place != entries.end();
   if (!listed && places.complete())
     return failed_precondition(std::string(kFull) +
@@ -96,8 +107,8 @@ Result<bool> judge_candidate(const Places& places, const Candidate& candidate, b
   // Of two entries in conflict the later one is at fault. The earlier one may wait for it to be removed.
   if (!listed) entries.push_back(own);
   if (listed && !places.complete()) entries.erase(place + 1, entries.end());
-  if (Result<PeerMap> members = members_of(entries, registry); !members.is_ok()) return members.status();
   for (const Entry& entry : entries) RETURN_IF_ERROR(check_spelling(entry, candidate, registry));
+  if (Result<PeerMap> members = members_of(entries, registry); !members.is_ok()) return members.status();
   return listed;
 }
 
@@ -105,9 +116,11 @@ bool means_full(const Status& status) { return status.message().starts_with(kFul
 
 Result<PeerMap> members_of(const std::vector<Entry>& entries, const Registry& registry) {
   PeerMap members;
-  std::set<std::string> urls_seen;
+  std::map<std::string, const Entry*> by_url;
   for (const Entry& entry : entries) {
-    const std::string advice = entry.created == 0 ? "" : "; then " + repair(entry, registry);
+    auto advice = [&](const std::string& earlier_url) {
+      return entry.created == 0 ? if_left_over(*by_url.at(earlier_url), registry) : "; then " + repair(entry, registry);
+    };
     Result<PeerMap> one = parse_peers(entry.contents);
     if (!one.is_ok() || one->size() != 1)
       return failed_precondition("discovery: invalid peer URL: the entry " + entry.id + " is \"" +
@@ -115,13 +128,13 @@ Result<PeerMap> members_of(const std::vector<Entry>& entries, const Registry& re
                                  "\", not NAME=URL of one member: " + repair(entry, registry));
     const auto& [name, urls] = *one->begin();
     for (const std::string& url : urls)
-      if (!urls_seen.insert(url).second)
+      if (!by_url.emplace(url, &entry).second)
         return failed_precondition("discovery cluster has duplicate url " + url +
-                                   ": give each server its own --initial-advertise-peer-urls" + advice);
+                                   ": give each server its own --initial-advertise-peer-urls" + advice(url));
     if (auto [first, fresh] = members.emplace(name, urls); !fresh)
       return failed_precondition("discovery: found duplicate name: \"" + name + "\" is the name of " +
                                  first->second.front() + " and of " + urls.front() +
-                                 ": give each server its own --name" + advice);
+                                 ": give each server its own --name" + advice(first->second.front()));
   }
   return members;
 }

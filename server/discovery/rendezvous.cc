@@ -45,6 +45,11 @@ Status Rendezvous::decide(const Listing& listing) {
     const bool claimed = claim_->exists();
     ASSIGN_OR_RETURN(const bool placed, judge_candidate(places, *candidate_, claimed, *registry_));
     if (!placed) return register_self();
+    if (!claimed && !registered_)
+      world_.log->warn(
+          "taking over an entry that this data directory has not made; if another server has the same "
+          "--name and --initial-advertise-peer-urls, give each its own",
+          {{"memberInfo", candidate_->entry().contents}});
     if (!std::exchange(registered_, true) || !claimed) RETURN_IF_ERROR(claim_->make());
   }
   if (!places.complete()) return wait(places, listing.index), Status();

@@ -42,10 +42,13 @@ class V3Registry final : public Registry, private net::ClientCallHandler {
     etcdserverpb::PutRequest message;
     message.set_key(prefix() + entry.id);
     message.set_value(entry.contents);
+    message.set_prev_kv(true);  // tells that another server with the same peer URLs was faster
     begin([this, done, bytes = proto::serialize(message)](const Status& status) {
       if (!status.is_ok()) return done(status);
-      call<etcdserverpb::PutResponse>("/etcdserverpb.KV/Put", bytes,
-                                      [done](const Status& put, const auto&) { done(classified(put)); });
+      call<etcdserverpb::PutResponse>("/etcdserverpb.KV/Put", bytes, [done](const Status& put, const auto& reply) {
+        done(put.is_ok() && reply.has_prev_kv() ? Status(Code::kAlreadyExists, "discovery: the entry existed")
+                                                : classified(put));
+      });
     });
   }
 
@@ -136,6 +139,7 @@ class V3Registry final : public Registry, private net::ClientCallHandler {
     call<etcdserverpb::AuthenticateResponse>(
         "/etcdserverpb.Auth/Authenticate", proto::serialize(message),
         [this, then](const Status& status, const auto& reply) {
+          if (status.message() == "etcdserver: authentication is not enabled") return then({});  // as etcd's client
           if (status.code() == Code::kInvalidArgument)
             return then(failed_precondition(std::string(status.message()) +
                                             ": check --discovery-user and --discovery-password"));

@@ -3,6 +3,7 @@
 #include <charconv>
 #include <optional>
 
+#include "server/api_v2/auth_rules.h"
 #include "server/api_v2/form.h"
 #include "server/discovery_service/status_page.h"
 
@@ -43,6 +44,11 @@ void Pages::serve_new(const net::HttpRequest& request, const api_v2::Reply& repl
     return refuse(
         {Reason::kMalformed, "size must be a number from 1 to " + std::to_string(registry_.options().size_max)},
         *reply);
+  if (!registry_.options().dedicated && !needs_root() && api_v2::auth_enabled(registry_.tree()))
+    return refuse({Reason::kForbidden,
+                   "v2 authentication is on, and /new knows the users of v3 only: enable v3 authentication too, or run "
+                   "`fairlead discovery`"},
+                  *reply);
   if (!needs_root()) return make_token(*size, service_url(request), reply);
   require_root_(request, [this, size = *size, url = service_url(request), reply](const Status& allowed) {
     if (allowed.is_ok()) return make_token(size, url, reply);

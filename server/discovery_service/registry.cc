@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "base/url.h"
 #include "server/api/admit.h"
 
 namespace fairlead::discovery_service {
@@ -33,11 +34,14 @@ bool members_conflict(const Token& token) {
   for (size_t i = 0; i < token.size; ++i) {
     for (const std::string& item : split(token.entries[i].value, ',')) {
       const size_t equals = item.find('=');
-      if (equals == std::string::npos || !urls.insert(item.substr(equals + 1)).second) return true;
+      if (equals == 0 || equals == std::string::npos) return true;
+      const std::string url = item.substr(equals + 1);
+      if (!parse_member_url(url).is_ok() || !urls.insert(url).second) return true;
       names.insert(item.substr(0, equals));
     }
+    if (names.size() != i + 1) return true;
   }
-  return names.size() < token.size;
+  return false;
 }
 
 }  // namespace
@@ -47,7 +51,7 @@ Registry::Registry(const io::World& world, node::Node& node, const Options& opti
       node_(node),
       options_(options),
       waits_(*world.loop, options),
-      tracker_(*world.loop, node, waits_) {}
+      tracker_(*world.loop, node, waits_, options.dedicated) {}
 
 bool Registry::is_fenced() const { return api::is_fenced(node_); }
 
@@ -172,10 +176,13 @@ std::optional<Refusal> Registry::check_writes_limit() const {
 
 void Registry::write(const v2::Command& command, const std::string& token, Applied applied) {
   const auto at = writing_.insert(token);
-  node_.v2().write(command, lifetime_.guard([this, at, applied = std::move(applied)](const v2::Outcome& outcome) {
-    writing_.erase(at);
-    applied(outcome);
-  }));
+  const bool creates = !token.empty() && command.method != v2::Method::kDelete;
+  node_.v2().write(
+      command, lifetime_.guard([this, at, token, creates, applied = std::move(applied)](const v2::Outcome& outcome) {
+        writing_.erase(at);
+        applied(outcome);
+        if (creates && !outcome.error) tracker_.written(token);
+      }));
 }
 
 }  // namespace fairlead::discovery_service

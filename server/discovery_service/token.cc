@@ -28,11 +28,14 @@ bool is_member_id(std::string_view text) {
          std::ranges::all_of(text, [&](char c) { return alphanumeric(c) || c == '-' || c == '_' || c == '.'; });
 }
 
-bool has_token(const v2::Tree& tree, std::string_view token) { return tree.find(path_of(token, kSizeKey)).has_value(); }
+bool has_token(const v2::Tree& tree, std::string_view token) {
+  const std::optional<v2::Node> size = tree.find(path_of(token, kSizeKey));
+  return size && size->expiration != 0;
+}
 
 std::optional<Token> read_token(const v2::Tree& tree, std::string_view token) {
   const std::optional<v2::Node> size = tree.find(path_of(token, kSizeKey));
-  if (!size) return std::nullopt;
+  if (!size || size->expiration == 0) return std::nullopt;
   Token out;
   out.size_node = *size;
   // An administrator may have written anything there. Then the size is 0 here, and clients say that it is bad.

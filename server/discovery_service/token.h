@@ -1,7 +1,7 @@
 // A token as the v2 tree holds it. Both protocols read and write these nodes.
 //
 //   /_etcd/registry/TOKEN                   a directory with a TTL
-//   /_etcd/registry/TOKEN/_config/size      the token exists while this does
+//   /_etcd/registry/TOKEN/_config/size      the token exists while this does, with a TTL: one made by hand has none
 //   /_etcd/registry/TOKEN/_config/protocol  "v2" or "v3", from the first registration on
 //   /_etcd/registry/TOKEN/MEMBER            an entry; never overwritten, so the order of entries is fixed
 //

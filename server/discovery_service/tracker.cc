@@ -24,8 +24,18 @@ void Tracker::refresh(std::string_view token) {
   leftovers_.erase(name);
   if (has_token(tree, token))
     tokens_.insert(name);
-  else if (const auto directory = tree.find(path_of(token)); directory && directory->dir && directory->expiration == 0)
+  else if (dedicated_ && is_leftover(token))
     leftovers_.insert(name);
+}
+
+bool Tracker::is_leftover(std::string_view token) const {
+  const v2::Tree& tree = node_.state().v2();
+  const auto directory = tree.find(path_of(token));
+  return directory && directory->dir && directory->expiration == 0 && !tree.find(path_of(token, kSizeKey));
+}
+
+void Tracker::written(const std::string& token) {
+  if (!dedicated_ && is_leftover(token)) remove(token, [](bool) {});
 }
 
 // From the history, which also covers a tree that a snapshot has brought.
@@ -61,15 +71,18 @@ void Tracker::read_all() {
 // One at a time, and the next one at once.
 void Tracker::sweep() {
   if (leftovers_.empty() || !node_.is_leader()) return sweep_later();
-  const std::string token = *leftovers_.begin();
+  remove(std::string(*leftovers_.begin()), [this](bool removed) { removed ? sweep() : sweep_later(); });
+}
+
+void Tracker::remove(const std::string& token, std::function<void(bool removed)> done) {
   const std::string path = path_of(token);
   v2::Command command;
   command.method = v2::Method::kDelete;
   command.path = path;
   command.dir = command.recursive = true;
-  node_.v2().write(command, lifetime_.guard([this, token](const v2::Outcome& outcome) {
+  node_.v2().write(command, lifetime_.guard([this, token, done = std::move(done)](const v2::Outcome& outcome) {
     refresh(token);
-    outcome.error ? sweep_later() : sweep();
+    done(!outcome.error);
   }));
 }
 

@@ -1,7 +1,8 @@
 // Follows the changes of the v2 tree: it knows the tokens in use, wakes their waits, and removes leftovers.
 //
 // A v2 write creates the directories that it lacks. So a registration that races with the expiry of its token leaves a
-// directory without size and TTL. Nobody can reach that leftover, and the leader removes it.
+// directory without size and TTL. Nobody can reach that leftover. In a dedicated service the leader removes it.
+// Elsewhere such a directory may be a user's, so only the member that has written a leftover removes it.
 //
 // Threads: the loop. It must die before the Node.
 #pragma once
@@ -22,7 +23,8 @@ constexpr io::Nanos kSweepInterval = io::kSecond;
 
 class Tracker {
  public:
-  Tracker(io::Loop& loop, node::Node& node, Waits& waits) : loop_(loop), node_(node), waits_(waits) {}
+  Tracker(io::Loop& loop, node::Node& node, Waits& waits, bool dedicated)
+      : loop_(loop), node_(node), waits_(waits), dedicated_(dedicated) {}
   ~Tracker();
   Tracker(const Tracker&) = delete;
   Tracker& operator=(const Tracker&) = delete;
@@ -32,16 +34,20 @@ class Tracker {
   size_t tokens() const { return tokens_.size(); }
   // Reads the state of one token now. Otherwise that happens at the end of the turn.
   void refresh(std::string_view token);
+  void written(const std::string& token);  // this member has created a key of that token
 
  private:
   void follow();
   void read_all();
+  bool is_leftover(std::string_view token) const;
+  void remove(const std::string& token, std::function<void(bool removed)> done);
   void sweep();
   void sweep_later();
 
   io::Loop& loop_;
   node::Node& node_;
   Waits& waits_;
+  const bool dedicated_;
   std::set<std::string, std::less<>> tokens_, leftovers_;
   uint64_t index_ = 0;  // of the tree, as far as it was followed
   uint64_t turn_hook_ = 0;

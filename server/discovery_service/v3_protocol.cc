@@ -29,7 +29,7 @@ bool is_plain(const RangeRequest& r) {
          r.min_create_revision() == 0 && r.max_create_revision() == 0;
 }
 
-bool is_plain(const PutRequest& r) { return r.lease() == 0 && !r.prev_kv() && !r.ignore_value() && !r.ignore_lease(); }
+bool is_plain(const PutRequest& r) { return r.lease() == 0 && !r.ignore_value() && !r.ignore_lease(); }
 
 }  // namespace
 
@@ -106,8 +106,12 @@ void V3Protocol::put(const net::CallRef& call, const PutRequest& request) {
   if (!key.starts_with(kV3Members))
     return refuse(call, {Reason::kForbidden, "only members/MEMBERID can be written: /new?size=N makes a token"});
   const Entry entry{token, key.substr(kV3Members.size()), request.value(), Protocol::kV3};
-  auto succeed = [this, call] {
+  auto succeed = [this, call, request](bool existed) {
     etcdserverpb::PutResponse response;
+    if (existed && request.prev_kv())
+      if (const std::optional<Token> found = read_token(registry_.tree(), range_of(request).token()))
+        for (mvccpb::KeyValue& kv : key_values_in(*found, range_of(request)))
+          *response.mutable_prev_kv() = std::move(kv);
     fill_header(node_, *response.mutable_header());
     call->reply(proto::serialize(response));
   };
@@ -115,11 +119,11 @@ void V3Protocol::put(const net::CallRef& call, const PutRequest& request) {
   auto refused = [this, call, entry, succeed](const Refusal& refusal) {
     if (refusal.reason != Reason::kDuplicateId) return refuse(call, refusal);
     const std::optional<v2::Node> old = registry_.tree().find(entry.path());
-    if (old && old->value == entry.value) return succeed();
+    if (old && old->value == entry.value) return succeed(true);
     refuse(call, {Reason::kDuplicateId, "member " + entry.member_id + " has registered with another name or peer URL"});
   };
   registry_.add_entry(
-      entry, [succeed](const v2::Event&) { succeed(); }, refused);
+      entry, [succeed](const v2::Event&) { succeed(false); }, refused);
 }
 
 void V3Protocol::refuse(const net::CallRef& call, const Refusal& refusal) {

@@ -114,6 +114,7 @@ Result<std::string> text_of(const std::string& key, const Flag& flag, const YAML
         return joined;
       }
       if (flag.kind == Kind::kBytes && kind == "number") return integer_of(key, node, "bytes");
+      if (key == "proxy" && kind == "bool") return node.Scalar();  // YAML takes on and off for booleans
       if (kind != "string") return wrong_kind(key, node, "string");
       return string_of(node);
     case Kind::kBool:
@@ -123,6 +124,7 @@ Result<std::string> text_of(const std::string& key, const Flag& flag, const YAML
     case Kind::kSigned:
       return integer_of(key, node, "uint");
     case Kind::kDurationMs: {
+      if (key.starts_with("fairlead-") && kind == "string") return string_of(node);
       ASSIGN_OR_RETURN(std::string nanos, integer_of(key, node, "time.Duration (whole nanoseconds)"));
       return nanos + "ns";
     }

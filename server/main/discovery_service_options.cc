@@ -53,6 +53,10 @@ Status complete_discovery_service_options(Options& o) {
   if (!o.fairlead_discovery_service) return check_without_service(o);
   if (o.proxy != "off")
     return failed_precondition("the discovery service keeps tokens, and a proxy keeps no data: drop --proxy");
+  // A proxy would serve another cluster's whole API on the service's port.
+  if (o.given.contains("discovery-fallback") && o.discovery_fallback == "proxy")
+    return failed_precondition("the discovery service must not become a proxy: drop --discovery-fallback proxy");
+  o.discovery_fallback = "exit";
   if (o.fairlead_discovery_token_ttl_ms < kTokenTtlMinMs || o.fairlead_discovery_token_ttl_ms > kTokenTtlMaxMs)
     return invalid_argument("--fairlead-discovery-token-ttl must be from 1s to 87600h");
   if (o.fairlead_discovery_size_max > kSizeMax)

@@ -72,7 +72,8 @@ Status remove_files(io::Disk& disk, const std::string& dir, bool log_only) {
   ASSIGN_OR_RETURN(std::vector<std::string> names, disk.list(dir));
   for (const std::string& name : names) {
     const std::string path = dir + "/" + name;
-    if (path.ends_with(kMark) || name == "lost+found" ||
+    // With a mistyped token the member's entry in the right one must stay its own (discovery/claim.h).
+    if (path.ends_with(kMark) || name == "lost+found" || name.starts_with("registered-") ||
         (log_only && !storage::parse_log_file_name(name) && name != "LOCK"))
       continue;
     if (name == "log") RETURN_IF_ERROR(remove_files(disk, path, true));

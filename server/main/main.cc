@@ -495,7 +495,7 @@ int main_checked(const std::string& program, const std::vector<std::string>& giv
                                                 {"data-dir", options->data_dir}});
   std::vector<std::string> command_line = {program};
   command_line.insert(command_line.end(), args.begin(), args.end());
-  Process process(std::move(*world), *options, std::move(command_line));
+  Process process(std::move(*world), *options, without_passwords(std::move(command_line)));
   if (Status s = process.start(); !s.is_ok()) return process.fail(s);
   return process.run();
 }

@@ -59,6 +59,9 @@ Result<bool> starts_as_proxy(const io::World& world, const Options& o) {
   const std::string file = ProxyDirectory::file_in(o.data_dir);
   const bool was_proxy = world.disk->exists(file);
   if (!was_proxy && o.proxy == "off") return false;
+  if (o.fairlead_discovery_service)
+    return failed_precondition(o.data_dir +
+                               " is the data directory of a proxy; give the discovery service another --data-dir");
   io::World peeked = world;
   ASSIGN_OR_RETURN(const std::optional<storage::Identity> member, storage::Store::peek(peeked, o.data_dir));
   if (member || import::is_etcd_directory(*world.disk, o.data_dir))

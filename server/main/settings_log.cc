@@ -111,4 +111,22 @@ void log_deprecated_flags(io::Logger& log, const Options& options) {
     if (options.given.contains(flag)) log.warn(message);
 }
 
+std::vector<std::string> without_passwords(std::vector<std::string> command_line) {
+  for (size_t i = 0; i < command_line.size(); ++i) {
+    const std::string word = command_line[i];
+    const size_t dashes = word.find_first_not_of('-'), equals = word.find('=');
+    if (dashes == 0 || dashes == std::string::npos) continue;
+    const std::string flag = word.substr(dashes, equals - dashes);
+    const bool is_url = flag == "discovery" || flag == "discovery-proxy";
+    if (!is_url && flag != "discovery-user" && flag != "discovery-password") continue;
+    if (equals == std::string::npos && ++i == command_line.size()) break;
+    std::string& text = command_line[i];
+    size_t begin = equals == std::string::npos ? 0 : equals + 1;
+    const size_t end = is_url ? text.rfind('@') : text.size();
+    if (is_url) begin = text.find("//", begin);
+    if (begin < end && end != std::string::npos) text.replace(begin, end - begin, is_url ? "//***" : "***");
+  }
+  return command_line;
+}
+
 }  // namespace fairlead::server

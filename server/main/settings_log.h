@@ -11,5 +11,7 @@ namespace fairlead::server {
 void log_settings(io::Logger& log, const Options& options, int64_t quota_bytes, bool initialized);
 // A warning for each flag that was given and that etcd is about to drop, in etcd's words.
 void log_deprecated_flags(io::Logger& log, const Options& options);
+// For /debug/vars, which anybody may read: without the passwords of the flags for discovery.
+std::vector<std::string> without_passwords(std::vector<std::string> command_line);
 
 }  // namespace fairlead::server

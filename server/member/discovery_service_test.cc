@@ -449,7 +449,8 @@ TEST_F(DiscoveryServiceTest, TheMembersOfAFullTokenStay) {
 
 TEST_F(DiscoveryServiceTest, AConflictInAFullTokenCanBeRemoved) {
   start_all();
-  for (const char* second : {"a=http://other:2380", "other=http://a:2380", "nonsense"}) {
+  for (const char* second : {"a=http://other:2380", "other=http://a:2380", "nonsense", "b=10.0.0.1:2380",
+                             "=http://b:2380", "b=http://b:1,c=http://c:1"}) {
     const std::string token = new_token(2);
     ASSERT_EQ(add(token, "a"), 201);
     ASSERT_EQ(finish(begin_entry(0, token, "b", second)).status(), 201);
