@@ -8,5 +8,3 @@ fairlead_library(fairlead_http_proxy SOURCES endpoint_sync.cc http_connection.cc
 fairlead_test(http_proxy_test SOURCES endpoint_sync_test.cc http_forward_test.cc DEPS fairlead_http_proxy fairlead_io_sim)
 fairlead_test(proxy_test SOURCES endpoint_pick_test.cc owned_keys_test.cc parts_test.cc tcp_proxy_test.cc watch_hub_test.cc
   DEPS fairlead_proxy fairlead_io_sim)
-# With real members, which only server/sim may use together with a proxy.
-fairlead_test(sim_proxy_test SOURCES ../sim/proxy_keep_alive_test.cc ../sim/proxy_leasing_test.cc DEPS fairlead_proxy fairlead_sim)

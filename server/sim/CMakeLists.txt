@@ -14,3 +14,4 @@ fairlead_test(sim_outside_test SOURCES outside_test.cc DEPS fairlead_sim OpenSSL
 fairlead_precompile(fairlead_sim server/sim/cluster.h)
 fairlead_test(sim_discovery_test SOURCES discovery_run.cc discovery_run_test.cc
   DEPS fairlead_discovery fairlead_io_sim fairlead_server_member)
+fairlead_test(sim_proxy_test SOURCES proxy_keep_alive_test.cc proxy_leasing_test.cc DEPS fairlead_proxy fairlead_sim)
