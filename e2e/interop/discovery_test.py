@@ -329,7 +329,8 @@ def test_a_registry_with_users():
         assert "--discovery-user" in server.start(FAIRLEAD, "-discovery", url).last_words()
         form([server], url, "--discovery-user", "root:open sesame")
         assert "sesame" not in server.log()
-        for flags in (("--discovery-user=root:sesame",), ("-discovery-password", "sesame"), ("--discovery", url.replace("//", "//root:sesame@"))):
+        for flags in (("--discovery-user=root:sesame",), ("-discovery-password", "sesame"),
+                      ("--discovery", url.replace("//", "//root:sesame@"))):
             call(server.url, "kv/put", {"key": b64("written")})
             server.kill()
             server.start(FAIRLEAD, "-discovery", url, *flags).ready()

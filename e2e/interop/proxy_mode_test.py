@@ -65,7 +65,11 @@ def add_member(cluster, name):
     peer = f"http://127.0.0.1:{ports[1]}"
     live = cluster.members[-1].address
     said = []
-    wait_for(lambda: said.append(ctl(live, "member", "add", name, "--peer-urls", peer, check=False)) or said[-1].returncode == 0, WAIT, "add")
+
+    def added():
+        said.append(ctl(live, "member", "add", name, "--peer-urls", peer, check=False))
+        return said[-1].returncode == 0
+    wait_for(added, WAIT, "the new member")
     initial = said[-1].stdout.split('ETCD_INITIAL_CLUSTER="')[1].split('"')[0]
     member = Member(name, ports, initial, "--initial-cluster-state=existing")
     cluster.members.append(member)
@@ -118,8 +122,9 @@ def test_readonly():
         ctl(proxy.address, "alarm", "list")
         for method, path in (("PUT", "/v2/keys/k"), ("DELETE", "/v2/keys/k"), ("POST", "/v3/kv/put")):
             assert http(proxy.url + path, method, '{"key":"YQ=="}')[0] == 501
-        for words, stdin in ((["put", "a", "c"], None), (["del", "a"], None), (["txn"], "\nget a\n\ndel a\n\n"), (["lease", "grant", "5"], None),
-                             (["compact", "1"], None), (["defrag"], None), (["user", "add", "u:p"], None), (["member", "remove", "1"], None)):
+        for words, stdin in ((["put", "a", "c"], None), (["del", "a"], None), (["txn"], "\nget a\n\ndel a\n\n"),
+                             (["lease", "grant", "5"], None), (["compact", "1"], None), (["defrag"], None),
+                             (["user", "add", "u:p"], None), (["member", "remove", "1"], None)):
             assert "read-only" in ctl(proxy.address, *words, stdin=stdin, check=False).stderr, words
         assert ctl(cluster.endpoints, "get", "a").stdout == "a\nb\n" and value_at(proxy.url) == "1"
 
@@ -162,7 +167,8 @@ def test_started_before_its_cluster():
 
 
 def test_read_timeout():
-    with Cluster("t", 1) as cluster, ModeProxy("timeout", "--proxy=on", "--initial-cluster", cluster.cluster, "--proxy-read-timeout=300") as proxy:
+    with Cluster("t", 1) as cluster, \
+            ModeProxy("timeout", "--proxy=on", "--initial-cluster", cluster.cluster, "--proxy-read-timeout=300") as proxy:
         wait_for(lambda: sets(proxy.url, "1"), WAIT, "a write")
         cluster.members[0].process.send_signal(signal.SIGSTOP)
         status, body, _ = http(proxy.url + "/v2/keys/k")
@@ -178,8 +184,8 @@ def test_fallback():
             peer = f"http://127.0.0.1:{free_port()}"
             return ("--name", name, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--discovery", token)
         url = f"http://127.0.0.1:{free_port()}"
-        with Process("only", [fairlead_binary(), "--data-dir", f"{WORK}/only.data", "--listen-client-urls", url, "--advertise-client-urls", url,
-                              *flags("only")]):
+        with Process("only", [fairlead_binary(), "--data-dir", f"{WORK}/only.data", "--listen-client-urls", url,
+                              "--advertise-client-urls", url, *flags("only")]):
             wait_for(lambda: sets(url, "1"), WAIT, "the member")
             second = (*flags("second"), "--advertise-client-urls=http://127.0.0.1:1")
             refused("full", 1, "--data-dir", f"{WORK}/second.data", *second, "--discovery-fallback=exit")
@@ -218,9 +224,10 @@ def test_mistakes():
 def secure_member(label):
     make_pki()
     url, peer = f"https://127.0.0.1:{free_port()}", f"http://127.0.0.1:{free_port()}"
-    member = Process(label, [fairlead_binary(), "--data-dir", f"{WORK}/{label}.data", "--listen-client-urls", url, "--advertise-client-urls", url,
-                             "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--cert-file", pki("server.crt"),
-                             "--key-file", pki("server.key"), "--trusted-ca-file", pki("ca.crt"), "--client-cert-auth"])
+    member = Process(label, [fairlead_binary(), "--data-dir", f"{WORK}/{label}.data", "--listen-client-urls", url,
+                             "--advertise-client-urls", url, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+                             "--cert-file", pki("server.crt"), "--key-file", pki("server.key"),
+                             "--trusted-ca-file", pki("ca.crt"), "--client-cert-auth"])
     wait_for(lambda: member.alive() and socket.create_connection(("127.0.0.1", int(url.rsplit(":", 1)[1]))).close() is None, WAIT, label)
     return member, url, peer
 
@@ -312,7 +319,8 @@ def test_gateway_follows_membership():
 
 def test_gateway_follows_with_tls():
     member, url, _ = secure_member("gateway-tls")
-    with member, Gateway("--endpoints", url[8:], "--cacert", pki("ca.crt"), "--cert", pki("client.crt"), "--key", pki("client.key")) as gateway, \
+    with member, \
+            Gateway("--endpoints", url[8:], "--cacert", pki("ca.crt"), "--cert", pki("client.crt"), "--key", pki("client.key")) as gateway, \
             Gateway("--endpoints", url[8:]) as plain, Gateway("--endpoints", url[8:], "--trusted-ca-file", pki("missing.crt")) as without:
         assert "does not follow the members" in without.log()
         wait_for(lambda: "endpoints found" in gateway.log(), WAIT, "the members")
