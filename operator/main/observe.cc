@@ -12,6 +12,7 @@
 #include "operator/main/restores.h"
 #include "operator/plan/discovery_url.h"
 #include "operator/plan/plan.h"
+#include "operator/plan/registry_refusal.h"
 #include "operator/plan/view.h"
 
 namespace fairlead::ops {
@@ -127,6 +128,7 @@ Status observe_registry(kube::Api& api, member::Client& members, const ObjectKey
   const Result<int> size = members.registry_size(
       plan::is_discovery_url(token) ? names : registry_endpoints(key, view->parsed.status.journal), token);
   o.registry = {size.is_ok(), size.is_ok() ? "" : std::string(size.status().message()), size.is_ok() ? *size : 0};
+  if (size.code() == Code::kPermissionDenied) o.registry.error.insert(0, plan::kRegistryRefuses);
   return {};
 }
 

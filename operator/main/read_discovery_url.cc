@@ -13,7 +13,7 @@ namespace {
 
 using kube::Json;
 
-constexpr int kHttpOk = 200, kHttpNotFound = 404;
+constexpr int kHttpOk = 200, kHttpUnauthorized = 401, kHttpForbidden = 403, kHttpNotFound = 404;
 constexpr int kKeyNotFound = 100;  // errorCode of the v2 API
 
 // The "node" of the response; null: there is no such key.
@@ -31,7 +31,11 @@ Result<Json> get_node(kube::HttpConnection& connection, const std::string& path,
   RETURN_IF_ERROR(result.error);
   const Json response = Json::parse(body, nullptr, false);
   if (result.http_code == kHttpNotFound && kube::at(response, {"errorCode"}) == kKeyNotFound) return Json();
-  if (result.http_code != kHttpOk) return unavailable("HTTP status " + std::to_string(result.http_code));
+  if (result.http_code != kHttpOk) {
+    const bool refused = result.http_code == kHttpUnauthorized || result.http_code == kHttpForbidden;
+    return Status(refused ? Code::kPermissionDenied : Code::kUnavailable,
+                  "HTTP status " + std::to_string(result.http_code));
+  }
   const Json& node = kube::at(response, {"node"});
   if (!node.is_object()) return unavailable("the response is not one of the v2 keys API");
   return node;

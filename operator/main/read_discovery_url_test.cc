@@ -93,6 +93,9 @@ TEST_F(DiscoveryUrl, OnlyTheFirstMembersCount) {
 TEST_F(DiscoveryUrl, ResponsesOfOtherServers) {
   serve("/_config/size", 503, "busy");
   EXPECT_EQ(read(), "HTTP status 503");
+  EXPECT_EQ(read_discovery_url(url(kToken), {}, kPatience).code(), Code::kUnavailable);
+  serve("/_config/size", 401, R"({"errorCode":110})");
+  EXPECT_EQ(read_discovery_url(url(kToken), {}, kPatience).code(), Code::kPermissionDenied);
   serve("/_config/size", 404, "<html>");
   EXPECT_EQ(read(), "HTTP status 404");
   for (const char* body : {"<html>", "[]", R"({"node":7})"}) {

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "operator/plan/discovery_url.h"
+#include "operator/plan/registry_refusal.h"
 #include "operator/plan/round.h"
 
 namespace fairlead::plan {
@@ -71,6 +72,9 @@ void prepare_registry(Round& r) {
     end_registry(r, r.journal.cluster_id ? "the cluster is formed" : "spec.bootstrap names another one");
   }
   if (r.journal.cluster_id || hibernated(r.journal) || r.acted()) return;
+  if (r.o.registry.error.starts_with(kRegistryRefuses)) {
+    return r.block("", "DiscoveryRefused", r.o.registry.error, {14, 20}, true);
+  }
   if (is_discovery_url(bootstrap.token)) return check_url(r);
   if (bootstrap.endpoints.empty() && !registry_serves(r)) return;
   const int size = static_cast<int>(r.journal.members.size());

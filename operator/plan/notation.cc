@@ -5,6 +5,7 @@
 #include <sstream>
 
 #include "operator/plan/discovery_url.h"
+#include "operator/plan/registry_refusal.h"
 #include "operator/plan/view.h"
 
 namespace fairlead::plan {
@@ -293,6 +294,10 @@ void certificates_line(Words& w, Observed* o) {
 }
 
 void registry_line(Words& w, Observed* o) {
+  if (w.take("refused")) {
+    o->registry = {false, std::string(kRegistryRefuses) + "HTTP status 401", 0};
+    return;
+  }
   if (w.take("full")) {
     o->registry = {false, kOthersRegistered, 0};
     return;

@@ -18,7 +18,7 @@
 //   endpoint demo-a silent=30 [error=refused]
 //   list demo-a=1 ... | list failed | list none        an ID with a trailing "?" is a learner's
 //   writes [failed] [fence=7]
-//   registry size=3|failed|full | registry cluster [starting] [outdated] [owner=C] [terminating] | registry
+//   registry size=3|failed|refused|full | registry cluster [starting] [outdated] [owner=C] [terminating] | registry
 //   cluster gone certificates [none] [authority=A|none] [trusts=A[:hours since]]... [due | due=days] [shown=-10]
 //   [ends=80] [renewed=days]
 //     [error=x] [given] [drift] [owner=C] [for=request] [unrequested]

@@ -1,0 +1,9 @@
+// A discovery service may answer, and refuse to show a token: it asks for a user, or serves only tokens of its own.
+#pragma once
+
+namespace fairlead::plan {
+
+// Registry::error begins with it then. Waiting does not help.
+inline constexpr const char* kRegistryRefuses = "the discovery service refuses to show the token: ";
+
+}  // namespace fairlead::plan
