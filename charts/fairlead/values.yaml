@@ -59,6 +59,7 @@ networkPolicy:
   operatorNamespace: fairlead-system
 
 # A proxy on every node, at the Service NAME-proxy: watchers of the same keys on a node share one watch in the cluster.
+# It follows the members of the cluster, and also forwards HTTP: /v2/keys and the JSON gateway.
 proxy:
   enabled: false
   image: ""  # default: spec.image, else fairlead of imageRegistry, with the chart's appVersion as tag

@@ -130,6 +130,13 @@ def registries() -> None:
     assert images(CLUSTER, proxy, "--set=spec.image=a/b:1,proxy.image=c/d:2") == {"c/d:2"}
 
 
+def proxies_follow_members() -> None:
+    """Unless they may not list them."""
+    flag, proxy = "--endpoints-auto-sync-interval=", "--set=proxy.enabled=true"
+    assert flag in template(CLUSTER, proxy)
+    assert flag not in template(CLUSTER, proxy, "--set=spec.auth.rootSecretName=root")
+
+
 def proxies_follow_tls() -> None:
     """They connect as the members listen, where the spec has only the block too."""
     def endpoint(*flags: str) -> str:
@@ -218,6 +225,7 @@ def main() -> None:
     tests = {f"{chart} {what}": functools.partial(test, chart) for chart in (OPERATOR, CLUSTER) for what, test in OF_EACH.items()}
     run_tests({**tests, "one value sets the registry": registries, "all kinds have one form of a store": one_form_of_stores,
                "alerts of backups fire": backup_alerts,
+               "proxies follow the members": proxies_follow_members,
                "proxies speak TLS where members do": proxies_follow_tls, "helm uninstall keeps clusters and their kinds": uninstall_keeps,
                "manifests and charts are the same": one_source, "manifests have the objects of the first release": promised})
 

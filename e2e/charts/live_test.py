@@ -1,31 +1,39 @@
 #!/usr/bin/env python3
 """live_test.py: the charts on the Kubernetes of KUBECONFIG, which must be without Fairlead; nothing stays there.
 
-Started by `./dev test charts --live KUBECONFIG`. The steps build on each other. Where the nodes have the images of `./dev image`,
-operator and clusters really run; else only their objects are looked at.
+Started by `./dev test charts --live [KUBECONFIG]`. The steps build on each other. Where the nodes have the images of `./dev image`,
+operator and clusters really run; else only their objects are looked at. Members are killed only on the Kubernetes of `./dev e2e kube up`.
 """
 
 import contextlib
 import functools
 import json
+import os
 import pathlib
 import shutil
+import subprocess
 import sys
 import tempfile
+import urllib.request
 from collections.abc import Callable, Iterator
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path += [str(HERE.parent / folder) for folder in ("lib", "interop", "operator")]
+sys.path += [str(HERE.parent / folder) for folder in ("lib", "interop", "operator", "upgrade")]
+from cluster import Cluster  # noqa: E402
 from fields import monitoring_crds  # noqa: E402
 from helm import CHARTS, CLUSTER, OPERATOR, ROOT, VALUES, helm, program_version, template, variants  # noqa: E402
 from kube import Namespace, is_true, kubectl, uid_of  # noqa: E402
-from members import CallError, wait_for  # noqa: E402
+from members import CallError, Json, b64, call, wait_for  # noqa: E402
+from nodes import STATE, signal  # noqa: E402
 from pair import run_tests  # noqa: E402
+from traffic import WRITER, Traffic  # noqa: E402
+from v2_traffic import V2Traffic  # noqa: E402
 
 SYSTEM, USER = Namespace("fairlead-system"), Namespace("fairlead-charts")
 IMAGES = {f"localhost/{name}:{program_version()}" for name in ("fairlead-operator", "fairlead")}
 POLICY = "fairlead-deletion-protection"
 SETTINGS = VALUES / CLUSTER / "live.yaml"
+PROXIES = "app.kubernetes.io/name=fairlead-proxy"
 
 
 @functools.cache
@@ -65,6 +73,12 @@ def uid() -> str:
     return str(uid_of(USER.get("flc", "demo")))
 
 
+def through_proxy(*words: str) -> str:
+    """At the proxies' Service. Not from a member's pod, whose variables name the member as the endpoint."""
+    command = "exec", "daemonset/demo-proxy", "--", "fairleadctl", "--endpoints=http://demo-proxy:2379", *words
+    return str(wait_for("an answer of the proxy", lambda: USER(*command).strip()))
+
+
 # ---- the steps
 
 
@@ -84,16 +98,74 @@ def install() -> None:
     release("install", CLUSTER, f"--values={SETTINGS}")
     cluster_is(uid(), 1)
     if pods_run():
-        [pod] = USER.all("pods", "fairlead.io/cluster=demo")
-        through = ["exec", pod["metadata"]["name"], "--", "fairleadctl", "--endpoints=http://demo-proxy:2379"]
-        assert USER(*through, "put", "greeting", "hello").strip() == "OK"
-        assert USER(*through, "get", "greeting", "--print-value-only").strip() == "hello"
+        assert through_proxy("put", "greeting", "hello") == "OK"
+        assert through_proxy("get", "greeting", "--print-value-only") == "hello"
 
 
 def upgrade() -> None:
     before = uid()
     release("upgrade", CLUSTER, f"--values={SETTINGS}", "--set=spec.replicas=3")
     cluster_is(before, 3)
+
+
+def proxy_url() -> str:
+    return f"http://{USER.all('pods', PROXIES)[0]['status']['podIP']}:2379"
+
+
+def restarts(pod: Json) -> int:
+    return int(pod["status"]["containerStatuses"][0]["restartCount"])
+
+
+def proxy_restarts() -> dict[str, int]:
+    return {uid_of(pod): restarts(pod) for pod in USER.all("pods", PROXIES)}
+
+
+def kill_members() -> None:
+    """Each in turn, so also the leader and whichever the proxy's watches use. The proxy began when there was one."""
+    cluster, url, before = Cluster.existing(USER, "demo"), proxy_url(), proxy_restarts()
+    logs = ROOT / "build/log/charts-live"
+    shutil.rmtree(logs, ignore_errors=True)
+
+    def knows_all() -> bool:
+        with urllib.request.urlopen(f"{url}/proxy/metrics", timeout=30) as reply:
+            return b"fairlead_proxy_endpoints 3" in reply.read().splitlines()
+
+    def is_back(name: str, old: Json) -> bool:
+        new = cluster.pods()[name]
+        return restarts(new) > restarts(old) and is_true(new, "Ready")
+
+    wait_for("the proxy to know three members", knows_all)
+    with contextlib.closing(Traffic(url, logs)) as v3, contextlib.closing(V2Traffic(url)) as v2:
+        for name, pod in cluster.pods().items():
+            (logs / "before").write_text((logs / "writes").read_text().rpartition("\n")[0] + "\n")
+            signal(pod, "SIGKILL")
+            v3.goes_on()
+            v2.goes_on()
+            subprocess.run([WRITER, "check", "--endpoints", url, "--log", logs / "before"], check=True, stdout=subprocess.DEVNULL)
+            cluster.wait_until(f"{name} to be back", functools.partial(is_back, name, pod))
+            print(f"     {name} killed: writes paused {v3.gap()}", flush=True)
+        v2.finish()
+        v3.finish()
+    assert proxy_restarts() == before, "a proxy was restarted"
+
+
+def replace_all_members() -> None:
+    """After a restore none of the members that the proxy knows is left."""
+    cluster, url, before = Cluster.existing(USER, "demo"), proxy_url(), proxy_restarts()
+    samples, members = ROOT / "manifests/samples/backup", set(cluster.pods())
+    USER("apply", "-f", str(samples / "schedule.yaml"))
+    cluster.wait_until("a backup", lambda: any(is_true(one, "Complete") for one in USER.all("flb")))
+    USER("apply", "-f", str(samples / "restore.yaml"))
+    USER("wait", "flr/demo", "--for=condition=Complete", "--timeout=10m")
+    cluster_is(uid(), 3)
+    assert not members & set(cluster.pods())
+    found = wait_for("the proxy to find the new members", lambda: call(url, "kv/range", {"key": b64("greeting")}))
+    assert found["kvs"][0]["value"] == b64("hello")
+    assert through_proxy("put", "greeting", "again") == "OK"
+    assert proxy_restarts() == before, "a proxy was restarted"
+    USER("delete", "--timeout=3m", "flr,flbs,flb,jobs", "--all")
+    USER("delete", "--timeout=3m", "pvc", *(set(USER("get", "pvc", "-o", "jsonpath={.items[*].metadata.name}").split())
+                                            - {f"data-{name}" for name in cluster.pods()}))
 
 
 def upgrade_kinds() -> None:
@@ -154,6 +226,8 @@ STEPS: dict[str, Callable[[], None]] = {
     "fairlead: the API server accepts every variant": lambda: accepted(CLUSTER, USER),
     "helm install makes a cluster": install,
     "helm upgrade changes its size": upgrade,
+    "clients of a proxy lose nothing while members are killed": kill_members,
+    "a proxy finds the members of a restored cluster": replace_all_members,
     "helm upgrade changes the kinds": upgrade_kinds,
     "the operator takes imagePullSecrets": secrets,
     "helm uninstall keeps the cluster, and helm install takes it again": keep_cluster,
@@ -207,10 +281,16 @@ def surroundings() -> Iterator[None]:
 
 
 def main() -> None:
+    if os.environ.get("FAIRLEAD_OWN_KUBERNETES"):
+        wait_for("the nodes to list the images", pods_run.__wrapped__)
     with surroundings():
         if not pods_run():
             print(f"note: not every node has {' and '.join(sorted(IMAGES))}, so no pod is waited for", flush=True)
-        run_tests(in_order(STEPS))
+        steps = STEPS
+        if not pods_run() or pathlib.Path(os.environ["KUBECONFIG"]) != (STATE / "admin.kubeconfig").resolve():
+            print("note: no member is killed behind a proxy; ./dev test charts --live without a kubeconfig does that", flush=True)
+            steps = {name: step for name, step in STEPS.items() if step not in (kill_members, replace_all_members)}
+        run_tests(in_order(steps))
 
 
 if __name__ == "__main__":

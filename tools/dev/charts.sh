@@ -15,7 +15,20 @@ charts_setup() {
 }
 charts_jobs() { job charts python3 -B "$root/e2e/charts/charts_test.py" "$@"; }
 
-# test_charts [NAME | --rewrite | --live KUBECONFIG]
+# Three nodes with the images of this checkout, until this script ends.
+charts_kubernetes() {
+  # shellcheck source=e2e.sh
+  . "$root/tools/dev/e2e.sh"
+  # shellcheck source=image.sh
+  . "$root/tools/dev/image.sh"
+  for_test charts-live
+  make_images
+  kube_up --nodes 3
+  import_images
+  export FAIRLEAD_OWN_KUBERNETES=1
+}
+
+# test_charts [NAME | --rewrite | --live [KUBECONFIG]]
 test_charts() {
   say "Helm charts"
   charts_setup
@@ -25,10 +38,16 @@ test_charts() {
       charts_jobs
       ;;
     --live)
-      [ -f "${2:-}" ] || fail "--live needs a kubeconfig, and '${2:-}' is no file" "eval \"\$(./dev e2e kube env)\" sets KUBECONFIG"
+      if [ $# = 1 ]; then
+        charts_kubernetes
+        set -- --live "$admin_kubeconfig"
+      fi
+      [ -f "$2" ] || fail "the kubeconfig '$2' is no file" "eval \"\$(./dev e2e kube env)\" sets KUBECONFIG"
       PATH=$(module_dir kubernetes):$PATH
       command -v kubectl >/dev/null || fail "there is no kubectl" "put it into PATH; ./dev e2e kube up builds one"
-      job charts-live env "KUBECONFIG=$(realpath "$2")" "PATH=$PATH" python3 -B "$root/e2e/charts/live_test.py"
+      go_own writer "$root/build/e2e-writer"
+      job charts-live env "KUBECONFIG=$(realpath "$2")" "PATH=$PATH" "FAIRLEAD_WRITER=$root/build/e2e-writer" \
+        python3 -B "$root/e2e/charts/live_test.py"
       ;;
     *) charts_jobs "$@" ;;
   esac

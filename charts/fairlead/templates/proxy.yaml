@@ -66,7 +66,12 @@ spec:
         - --listen-addr=:2379
         - --endpoints={{ include "fairlead.scheme" . }}://{{ $name }}-client.{{ .Release.Namespace }}.svc:2379
         - --advertise-client-url=http://{{ $name }}-proxy.{{ .Release.Namespace }}.svc:2379
-        # The Service leads to another member as soon as a lost node's connection is given up.
+        {{- /* With authentication the list of members needs a user. Then the Service alone chooses the member. */}}
+        {{- if not .Values.spec.auth }}
+        # The Service leads to a first member. From then on the proxy knows all, and does not wait for Kubernetes to notice a dead one.
+        - --endpoints-auto-sync-interval=10s
+        {{- end }}
+        # A lost node closes no connection.
         - --dial-keepalive-time=5s
         - --dial-keepalive-timeout=5s
         {{- if eq (include "fairlead.scheme" .) "https" }}
