@@ -14,6 +14,7 @@
 #include <grpcpp/security/tls_certificate_provider.h>
 #include <grpcpp/security/tls_certificate_verifier.h>
 #include <grpcpp/security/tls_credentials_options.h>
+#include <openssl/pem.h>
 
 #include "base/url.h"
 #include "ctl/address.h"
@@ -27,6 +28,22 @@ namespace fairlead::ctl {
 namespace {
 
 using Clock = std::chrono::system_clock;
+
+// gRPC wants a root certificate even when it verifies nothing, and a bare machine has none. This one's key is dropped.
+std::string unused_root_certificate() {
+  const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> key(EVP_PKEY_Q_keygen(nullptr, nullptr, "ED25519"),
+                                                                EVP_PKEY_free);
+  const std::unique_ptr<X509, decltype(&X509_free)> root(X509_new(), X509_free);
+  const std::unique_ptr<BIO, decltype(&BIO_free)> out(BIO_new(BIO_s_mem()), BIO_free);
+  if (!key || !root || !out) return {};
+  X509_gmtime_adj(X509_getm_notBefore(root.get()), 0);
+  X509_gmtime_adj(X509_getm_notAfter(root.get()), 0);
+  X509_set_pubkey(root.get(), key.get());
+  if (X509_sign(root.get(), key.get(), nullptr) == 0 || PEM_write_bio_X509(out.get(), root.get()) != 1) return {};
+  char* text = nullptr;
+  const long size = BIO_get_mem_data(out.get(), &text);
+  return {text, static_cast<size_t>(size)};
+}
 
 constexpr useconds_t kRetryPauseMicros = 25'000;
 constexpr std::chrono::milliseconds kConnectSlice{2};
@@ -228,11 +245,12 @@ std::shared_ptr<grpc::Channel> open_channel(const ClientOptions& options, const 
     o.set_verify_server_certs(false);
     o.set_check_call_host(false);
     o.set_certificate_verifier(std::make_shared<grpc::experimental::NoOpCertificateVerifier>());
-    if (!tls.cert.empty()) {
-      std::vector<grpc::experimental::IdentityKeyCertPair> pair{{read_file(tls.key), read_file(tls.cert)}};
-      o.set_certificate_provider(std::make_shared<grpc::experimental::StaticDataCertificateProvider>("", pair));
-      o.watch_identity_key_cert_pairs();
-    }
+    std::vector<grpc::experimental::IdentityKeyCertPair> pair;
+    if (!tls.cert.empty()) pair.push_back({read_file(tls.key), read_file(tls.cert)});
+    o.set_certificate_provider(
+        std::make_shared<grpc::experimental::StaticDataCertificateProvider>(unused_root_certificate(), pair));
+    o.watch_root_certs();
+    if (!pair.empty()) o.watch_identity_key_cert_pairs();
     credentials = grpc::experimental::TlsCredentials(o);
   } else if (address.secure) {
     grpc::SslCredentialsOptions o;

@@ -252,6 +252,10 @@ auto_tls() {
   local first
   one_member auto --auto-tls --self-signed-cert-validity 2 || return 1
   "$etcdctl" --endpoints="$url" --insecure-transport=false --insecure-skip-tls-verify put d 1 || return 1
+  # On a machine without any authority's certificate.
+  unshare --mount --map-root-user sh -c \
+    'for d in /etc/ssl/certs /usr/share/grpc; do [ ! -d $d ] || mount -t tmpfs none $d || exit; done; exec env -i "$@"' sh \
+    "$FAIRLEAD_BIN/fairleadctl" --endpoints="$url" --insecure-skip-tls-verify put d 1 || return 1
   first=$(served_certificate -fingerprint)
   [ "$(stat -c %a "$work/auto.data/fixtures/client/key.pem")" = 600 ] || return 1
   openssl x509 -in "$work/auto.data/fixtures/client/cert.pem" -noout -checkend $((700 * 86400)) || return 1
