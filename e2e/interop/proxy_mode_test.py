@@ -320,7 +320,8 @@ def test_gateway_follows_membership():
 def test_gateway_follows_with_tls():
     member, url, _ = secure_member("gateway-tls")
     with member, \
-            Gateway("--endpoints", url[8:], "--cacert", pki("ca.crt"), "--cert", pki("client.crt"), "--key", pki("client.key")) as gateway, \
+            Gateway("--endpoints", url[8:], "--cacert", pki("ca.crt"), "--cert", pki("client.crt"),
+                    "--key", pki("client.key")) as gateway, \
             Gateway("--endpoints", url[8:]) as plain, Gateway("--endpoints", url[8:], "--trusted-ca-file", pki("missing.crt")) as without:
         assert "does not follow the members" in without.log()
         wait_for(lambda: "endpoints found" in gateway.log(), WAIT, "the members")
