@@ -46,9 +46,8 @@ def discovery() -> None:
             _bad_urls(other, service, used=url)
         with namespace("token") as other:
             cluster = _begin(other, _by(endpoints=[service]))
-            _says(cluster, "DiscoveryRefused", stalled=True)  # only /new makes a token there
-            other.patch("flc", cluster.name, {"spec": {"bootstrap": _by(endpoints=[service], token="0" * 32)}})
-            _says(cluster, "ActionRefused", stalled=True)  # as an expired one, it has no size and takes none
+            _says(cluster, "ActionRefused", stalled=True)
+            assert "/new has made" in cluster.condition("Stalled")["message"]
             token = _http("GET", f"{service}/new?size=3").rpartition("/")[2]
             other.patch("flc", cluster.name, {"spec": {"bootstrap": _by(endpoints=[service], token=token)}})
             tell(f"by endpoints and a token of /new: healthy after {cluster.healthy(3):.0f} s")

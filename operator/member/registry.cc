@@ -65,10 +65,14 @@ Status write_registry_size(const std::vector<std::string>& endpoints, const std:
   etcdserverpb::PutRequest& put = *request.add_success()->mutable_request_put();
   put.set_key(size_key(token));
   put.set_value(std::to_string(size));
-  return ask(endpoints, [&](KV::Stub& kv, grpc::ClientContext* context) {
+  Status written = ask(endpoints, [&](KV::Stub& kv, grpc::ClientContext* context) {
     etcdserverpb::TxnResponse reply;
     return kv.Txn(context, request, &reply);
   });
+  if (written.code() != Code::kPermissionDenied) return written;
+  return {written.code(),
+          "the token has no size, and the operator may not write one: give a token that the service's /new has made (" +
+              std::string(written.message()) + ")"};
 }
 
 }  // namespace fairlead::member

@@ -1,4 +1,4 @@
-// A discovery service may answer, and refuse to show a token: it asks for a user, or serves only tokens of its own.
+// A discovery service may answer, and refuse to show a token, as when it asks for a user.
 #pragma once
 
 namespace fairlead::plan {
