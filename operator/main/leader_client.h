@@ -10,7 +10,6 @@
 #include "operator/kube/leader_api.h"
 #include "operator/main/read_discovery_url.h"
 #include "operator/member/member.h"
-#include "operator/plan/discovery_url.h"
 
 namespace fairlead::ops {
 
@@ -34,9 +33,11 @@ class LeaderClient : public member::Client {
     RETURN_IF_ERROR(api_.permit());
     return members_->set_auth(voter, password);
   }
-  // With a discovery URL for a token, `endpoints` are the names of the initial members. operator/member has no HTTP.
+  // Read here: operator/member has no HTTP.
+  Result<int> discovery_url_size(const std::string& url, const std::vector<std::string>& names) override {
+    return read_discovery_url(url, names);
+  }
   Result<int> registry_size(const std::vector<std::string>& endpoints, const std::string& token) override {
-    if (plan::is_discovery_url(token)) return read_discovery_url(token, endpoints);
     return members_->registry_size(endpoints, token);
   }
   Status prepare_registry(const std::vector<std::string>& endpoints, const std::string& token, int size) override {

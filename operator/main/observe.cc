@@ -122,11 +122,11 @@ Status observe_registry(kube::Api& api, member::Client& members, const ObjectKey
                       (own && own->owner_uid == o.cluster.uid && own->ready && !own->terminating);
   if (journal.cluster_id || !served || journal.members.empty()) return {};
   const std::string token = plan::registry_token(journal);
-  // A discovery URL says itself where it is. In place of endpoints the client is told who may have registered there.
   std::vector<std::string> names;
   for (const plan::JournalMember& m : journal.members) names.push_back(m.name);
-  const Result<int> size = members.registry_size(
-      plan::is_discovery_url(token) ? names : registry_endpoints(key, view->parsed.status.journal), token);
+  const Result<int> size = plan::is_discovery_url(token)
+                               ? members.discovery_url_size(token, names)
+                               : members.registry_size(registry_endpoints(key, view->parsed.status.journal), token);
   o.registry = {size.is_ok(), size.is_ok() ? "" : std::string(size.status().message()), size.is_ok() ? *size : 0};
   if (size.code() == Code::kPermissionDenied) o.registry.error.insert(0, plan::kRegistryRefuses);
   return {};

@@ -147,6 +147,10 @@ class Client {
                                   int /*size*/) {
     return Status(Code::kUnimplemented, "this client asks no registry");
   }
+  // The size of a discovery URL; 0: it has none. An error if a member of its cluster is not among `names`.
+  virtual Result<int> discovery_url_size(const std::string& /*url*/, const std::vector<std::string>& /*names*/) {
+    return Status(Code::kUnimplemented, "this client reads no discovery URL");
+  }
 };
 
 inline constexpr int kCallTimeoutMs = 2000;    // each call of ask()

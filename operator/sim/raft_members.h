@@ -53,6 +53,7 @@ class RaftMembers : public member::Client {
   // Of the FairleadCluster that serves as one, or at http://registry:2379, which always answers.
   Result<int> registry_size(const std::vector<std::string>& endpoints, const std::string& token) override;
   Status prepare_registry(const std::vector<std::string>& endpoints, const std::string& token, int size) override;
+  Result<int> discovery_url_size(const std::string& url, const std::vector<std::string>& names) override;
 
   // ---- for the Jobs that save and restore (raft_members_snapshots.cc) ----
   struct Contents {

@@ -80,17 +80,17 @@ bool RaftMembers::registry_serves(const std::vector<std::string>& endpoints) con
   return endpoints.at(0).find(".svc:") == std::string::npos;
 }
 
-Result<int> RaftMembers::registry_size(const std::vector<std::string>& endpoints, const std::string& token) {
-  if (plan::is_discovery_url(token)) {
-    const std::vector<std::string>& names = endpoints;
-    const Registry& registry = registries_[token];
-    for (size_t i = 0; i < std::min(registry.members.size(), static_cast<size_t>(registry.size)); ++i) {
-      if (std::find(names.begin(), names.end(), registry.members[i].first) == names.end()) {
-        return failed_precondition(plan::kOthersRegistered);
-      }
+Result<int> RaftMembers::discovery_url_size(const std::string& url, const std::vector<std::string>& names) {
+  const Registry& registry = registries_[url];
+  for (size_t i = 0; i < std::min(registry.members.size(), static_cast<size_t>(registry.size)); ++i) {
+    if (std::find(names.begin(), names.end(), registry.members[i].first) == names.end()) {
+      return failed_precondition(plan::kOthersRegistered);
     }
-    return registry.size;
   }
+  return registry.size;
+}
+
+Result<int> RaftMembers::registry_size(const std::vector<std::string>& endpoints, const std::string& token) {
   if (!registry_serves(endpoints)) return unavailable("connection refused");
   return registries_[token].size;
 }

@@ -49,6 +49,11 @@ class RecordedMembers : public member::Client {
     note(endpoints);
     return members_.registry_size(endpoints, token);
   }
+  Result<int> discovery_url_size(const std::string& url, const std::vector<std::string>& names) override {
+    note({"discovery URL size", url});
+    note(names);
+    return members_.discovery_url_size(url, names);
+  }
   Status prepare_registry(const std::vector<std::string>& endpoints, const std::string& token, int size) override {
     note({"prepare registry", token, std::to_string(size)});
     note(endpoints);
