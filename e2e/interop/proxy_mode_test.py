@@ -253,7 +253,7 @@ def test_tls():
 def test_no_client_becomes_the_certificates_user():
     member, url, peer = secure_member("names")
     direct = (url, "--cacert", pki("ca.crt"), "--cert", pki("client.crt"), "--key", pki("client.key"))
-    shutil.copy(pki("nameless.crt"), pki("changing.crt"))
+    shutil.copy(pki("client.crt"), pki("changing.crt"))
     flags = ("--proxy=on", "--initial-cluster", "a=" + peer, "--trusted-ca-file", pki("ca.crt"), "--client-key-file", pki("client.key"))
     with member:
         member.process.send_signal(signal.SIGSTOP)
@@ -264,9 +264,30 @@ def test_no_client_becomes_the_certificates_user():
             member.process.send_signal(signal.SIGCONT)
             assert put.process.wait(WAIT) != 0 and ctl(*direct, "get", "early").stdout == ""
         with ModeProxy("changing", *flags, "--client-cert-file", pki("changing.crt"), "--proxy-refresh-interval=100") as proxy:
-            ctl(proxy.address, "put", "a", "b")
-            shutil.copy(pki("client.crt"), pki("changing.crt"))
             wait_for(lambda: "Common Name (client)" in ctl(proxy.address, "get", "a", check=False).stderr, WAIT, "the refusal")
+            shutil.copy(pki("nameless.crt"), pki("changing.crt"))
+            wait_for(lambda: ctl(proxy.address, "put", "a", "b", check=False).returncode == 0, WAIT, "a write")
+
+
+def test_a_certificate_that_gets_a_common_name_is_not_used():
+    member, url, _ = secure_member("rotation")
+    direct = (url, "--cacert", pki("ca.crt"), "--cert", pki("client.crt"), "--key", pki("client.key"))
+    shutil.copy(pki("nameless.crt"), pki("rotated.crt"))
+    with member, Proxy("fairlead", url, "--cacert", pki("ca.crt"), "--cert", pki("rotated.crt"), "--key", pki("client.key")) as proxy:
+        for name in ("root", "client"):
+            ctl(*direct, "user", "add", name, "--no-password")
+            ctl(*direct, "user", "grant-role", name, "root")
+        ctl(*direct, "auth", "enable")
+        assert http(proxy.url + "/metrics")[0] == 200
+        shutil.copy(pki("client.crt"), pki("rotated.crt"))
+
+        def refused_the_file():
+            assert http(proxy.url + "/metrics")[0] == 200, "each of these is a new connection"
+            return "Common Name (client)" in proxy.log()
+        wait_for(refused_the_file, WAIT, "a warning")
+        assert http(proxy.url + "/v3/kv/put", "POST", '{"key":"YQ==","value":"Yg=="}')[0] == 400
+        assert ctl(proxy.address, "put", "a", "b", check=False).returncode != 0
+        assert ctl(*direct, "get", "a").stdout == ""
 
 
 def test_a_cut_response_is_an_error_over_http2():

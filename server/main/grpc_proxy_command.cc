@@ -77,8 +77,7 @@ class GrpcProxyProgram {
     out.key_file = options_.key;
     out.trusted_ca_file = options_.cacert;
     out.self_signed = options_.insecure_skip_tls_verify;  // then nothing is verified
-    if (Status s = check_no_common_name(out); !s.is_ok())
-      return Status(s.code(), "--cert: " + std::string(s.message()));
+    out.forbid_common_name = true;
     secure_ = !out.empty() || !out.trusted_ca_file.empty() || options_.insecure_skip_tls_verify;
     if (options_.insecure_skip_tls_verify)
       world_.log->warn("--insecure-skip-tls-verify: the certificates of members are not verified; for tests only");
@@ -86,13 +85,7 @@ class GrpcProxyProgram {
     tls::DialOptions dial{std::move(context), gate_};
     http_ = std::make_unique<proxy::HttpForward>(
         world_, proxy::HttpForwardOptions{.timeouts = {}, .secure_by_default = secure_, .tls = dial});
-    tls_net_ =
-        std::make_unique<tls::Net>(*world_.loop, *world_.net, [dial, log = world_.log]() -> Result<tls::DialOptions> {
-          Status s = check_no_common_name(dial.context->config());
-          if (s.is_ok()) return dial;
-          log->error("--cert has changed; no member is dialed with it", {{"error", s.message()}});
-          return s;
-        });
+    tls_net_ = std::make_unique<tls::Net>(*world_.loop, *world_.net, [dial] { return dial; });
     world_.net = tls_net_.get();
     return {};
   }

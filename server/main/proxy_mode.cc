@@ -120,11 +120,10 @@ class ProxyMode::Impl {
   }
 
   Status make_proxies(const net::ServerOptions& server_options) {
-    ASSIGN_OR_RETURN(const tls::DialOptions dial, tls_.dial_client_urls(options_));
-    client_tls_ = dial.context;
-    tls_net_ = std::make_unique<tls::Net>(*world_.loop, *world_.net, [this, dial]() -> Result<tls::DialOptions> {
-      RETURN_IF_ERROR(certificate_ = check_no_common_name(client_tls_->config()));
-      return dial;
+    ASSIGN_OR_RETURN(http_tls_, tls_.dial_client_urls(options_));
+    tls_net_ = std::make_unique<tls::Net>(*world_.loop, *world_.net, [this]() -> Result<tls::DialOptions> {
+      RETURN_IF_ERROR(load_grpc_certificate());
+      return tls::DialOptions{grpc_tls_, http_tls_.gate};
     });
     io::World with_tls = world_;
     with_tls.net = tls_net_.get();
@@ -145,9 +144,18 @@ class ProxyMode::Impl {
                      options_.proxy_write_timeout_ms * io::kMillisecond,
                      options_.proxy_read_timeout_ms * io::kMillisecond};
     http.failure_wait = options_.proxy_failure_wait_ms * io::kMillisecond;
-    http.tls = dial;
+    http.tls = http_tls_;
     http_ = std::make_unique<proxy::HttpForward>(world_, std::move(http));
     grpc_->start([] {});
+    return {};
+  }
+
+  // As with etcd's v2 proxy, forwarded HTTP may show a common name. gRPC must not: it would be the user of all clients.
+  Status load_grpc_certificate() {
+    if (grpc_tls_) return {};
+    tls::Config config = http_tls_.context->config();
+    config.forbid_common_name = true;
+    ASSIGN_OR_RETURN(grpc_tls_, tls::Context::create(world_, std::move(config)));
     return {};
   }
 
@@ -171,11 +179,13 @@ class ProxyMode::Impl {
   }
 
   Status admit(std::string_view method, const Bytes* request) const {
-    if (!certificate_.is_ok())
+    if (certificate_.code() == Code::kFailedPrecondition)
       return {Code::kFailedPrecondition,
               "this proxy forwards no gRPC: give it a --client-cert-file without a common name, which members would "
               "take for the user of all its clients: " +
                   std::string(certificate_.message())};
+    if (!certificate_.is_ok())
+      return unavailable("this proxy cannot load its TLS files: " + std::string(certificate_.message()));
     return options_.proxy == "readonly" ? proxy::check_read_only(method, request) : Status();
   }
 
@@ -232,7 +242,7 @@ class ProxyMode::Impl {
       urls.push_back(url);
     }
     if (urls.empty()) return;
-    certificate_ = secure ? check_no_common_name(client_tls_->config()) : Status();
+    certificate_ = secure ? load_grpc_certificate() : Status();
     grpc_->upstream().set_endpoints(certificate_.is_ok() ? urls : std::vector<std::string>());
     http_->set_endpoints(urls);
   }
@@ -257,8 +267,9 @@ class ProxyMode::Impl {
   io::World world_;
   const Options& options_;
   TlsSetup& tls_;
-  std::shared_ptr<tls::Context> client_tls_;
-  Status certificate_;  // why gRPC is not forwarded with it
+  tls::DialOptions http_tls_;
+  std::shared_ptr<tls::Context> grpc_tls_;  // null until a member uses TLS
+  Status certificate_;                      // why gRPC is not forwarded
   // Each uses those above it, and so is destroyed before them.
   std::unique_ptr<ProxyDirectory> directory_;
   std::unique_ptr<tls::Net> tls_net_;

@@ -1,9 +1,6 @@
 #include "server/main/tls_setup.h"
 
-#include <openssl/pem.h>
-
 #include <algorithm>
-#include <cstdio>
 #include <sstream>
 
 #include "base/url.h"
@@ -170,20 +167,6 @@ Status use_self_cert(const io::World& world, const std::string& dir, const std::
   RETURN_IF_ERROR(world.disk->sync_dir(dir));
   world.log->warn("automatically generate certificates", {{"cert-file", config.cert_file}, {"validity-years", years}});
   return {};
-}
-
-Status check_no_common_name(const tls::Config& config) {
-  const std::string& cert_file = config.client_cert_file.empty() ? config.cert_file : config.client_cert_file;
-  if (cert_file.empty()) return {};
-  FILE* f = fopen(cert_file.c_str(), "r");
-  if (!f) return io_error(cert_file, errno);
-  X509* certificate = PEM_read_X509(f, nullptr, nullptr, nullptr);
-  fclose(f);
-  if (!certificate) return invalid_argument(cert_file + " has no certificate");
-  std::string name = tls::common_name_of(certificate);
-  X509_free(certificate);
-  if (name.empty()) return {};
-  return invalid_argument("cert has non empty Common Name (" + name + "): " + cert_file);
 }
 
 Status TlsSetup::self_cert(const Options& o, const std::string& folder, const std::vector<std::string>& url_lists,

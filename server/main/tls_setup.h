@@ -30,10 +30,6 @@ Result<std::vector<ListenAt>> listen_at(std::string_view flag, const std::string
 Status use_self_cert(const io::World& world, const std::string& dir, const std::vector<std::string>& hosts,
                      int64_t years, tls::Config& config);
 
-// What a proxy shows to members must name no user: all its clients would be that user. The file is read anew, as
-// connections do.
-Status check_no_common_name(const tls::Config& config);
-
 class TlsSetup {
  public:
   // Makes the certificates of --auto-tls and --peer-auto-tls below the data directory, loads all files.

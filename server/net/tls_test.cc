@@ -434,6 +434,23 @@ TEST_F(Tls, FilesAreReadAnew) {
   EXPECT_EQ(listen.context->reloads(), 3u);
 }
 
+TEST_F(Tls, ACommonNameCanBeForbiddenForDialing) {
+  client_config.forbid_common_name = true;
+  EXPECT_EQ(tls::Context::create(world, client_config).status().message(),
+            "cert has non empty Common Name (alice): client.crt");
+
+  put("nameless", make_cert({.common_name = ""}, &authority()));
+  client_config.client_cert_file = "nameless.crt";
+  client_config.client_key_file = "nameless.key";
+  auto context = tls::Context::create(world, client_config);
+  ASSERT_TRUE(context.is_ok()) << context.status().to_string();
+  const auto before = (*context)->current(loop.now());
+  put("nameless", make_cert({.common_name = "root"}, &authority()));
+  loop.advance(2 * io::kSecond);
+  EXPECT_EQ((*context)->current(loop.now()), before);
+  EXPECT_EQ((*context)->reload_failures(), 1u);
+}
+
 TEST_F(Tls, PlainClientsAreToldOrServed) {
   start();
   RawPeer http(dial_raw());

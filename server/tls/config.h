@@ -20,6 +20,7 @@ struct Config {
   std::string crl_file;                           // PEM or DER
   bool client_cert_auth = false;                  // its common name is an identity
   bool self_signed = false;                       // made by ourselves (--auto-tls): a dialed server is not verified
+  bool forbid_common_name = false;                // in the certificate for dialing: it would be a proxy's clients' user
   std::vector<std::string> allowed_names;         // common names; or
   std::vector<std::string> allowed_hostnames;     // names and addresses of the certificate
   std::vector<std::string> cipher_suites;         // Go's names; empty: the defaults

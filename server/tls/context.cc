@@ -161,6 +161,12 @@ Status set_protocol(SSL_CTX* ctx, const Config& config) {
   return {};
 }
 
+Status check_no_common_name(SSL_CTX* ctx, const std::string& cert_path) {
+  X509* leaf = SSL_CTX_get0_certificate(ctx);
+  const std::string name = leaf ? common_name_of(leaf) : "";
+  return name.empty() ? Status() : failed_precondition("cert has non empty Common Name (" + name + "): " + cert_path);
+}
+
 int64_t not_after(SSL_CTX* ctx) {
   tm when{};
   X509* leaf = SSL_CTX_get0_certificate(ctx);
@@ -314,6 +320,8 @@ Result<std::shared_ptr<const Material>> Context::build(const Files& files) const
                                     files.client_key));
   else if (!config_.empty())
     RETURN_IF_ERROR(use_certificate(client.get(), config_.cert_file, files.cert, config_.key_file, files.key));
+  if (config_.forbid_common_name)
+    RETURN_IF_ERROR(check_no_common_name(client.get(), own ? config_.client_cert_file : config_.cert_file));
   RETURN_IF_ERROR(load_authorities(client.get(), config_, files.ca, false));
   if (!config_.self_signed) SSL_CTX_set_verify(client.get(), SSL_VERIFY_PEER, verify_certificate);
   m->client_ = client.release();
