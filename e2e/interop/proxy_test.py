@@ -556,6 +556,14 @@ def test_tls_to_the_cluster():
                 assert get(proxy.url + "/health")[0] == 503
 
 
+def test_metrics_of_an_etcd_with_tls():
+    """etcd speaks the protocol that ALPN has chosen, whatever the client sends."""
+    make_pki()
+    secure = f"https://127.0.0.1:{free_port()}"
+    with Cluster("alpn", 1, secure, *server_files(), kind="etcd"), Proxy("fairlead", secure, "--cacert", pki("ca.crt")) as proxy:
+        assert "etcd_server_has_leader 1" in get(proxy.url + "/metrics")[1]
+
+
 def tls_ctl(proxy, cert, *args, check=True):
     return ctl("https://" + proxy.address, "--cacert", pki("ca.crt"), "--cert", pki(cert + ".crt"), "--key", pki(cert + ".key"), *args, check=check)
 

@@ -12,6 +12,7 @@
 #include "server/proxy/endpoint_sync.h"
 #include "server/proxy/grpc_proxy.h"
 #include "server/proxy/http_forward.h"
+#include "server/proxy/member_metrics.h"
 #include "server/tls/net.h"
 
 namespace fairlead::server {
@@ -85,6 +86,7 @@ class GrpcProxyProgram {
     tls::DialOptions dial{std::move(context), gate_};
     http_ = std::make_unique<proxy::HttpForward>(
         world_, proxy::HttpForwardOptions{.timeouts = {}, .secure_by_default = secure_, .tls = dial});
+    member_metrics_ = std::make_unique<proxy::MemberMetrics>(world_, dial);
     tls_net_ = std::make_unique<tls::Net>(*world_.loop, *world_.net, [dial] { return dial; });
     world_.net = tls_net_.get();
     return {};
@@ -161,15 +163,21 @@ class GrpcProxyProgram {
     proxy_ = std::make_unique<proxy::GrpcProxy>(world_, proxy_options(endpoints));
     proxy_->add_routes(router_);
     proxy_->add_pages(router_, [this](net::HttpRequest request, net::HttpReplyPtr reply) {
+      if (request.path == "/metrics") return serve_member_metrics(std::move(reply));
       forward_http(std::move(request), std::move(reply));
     });
     proxy_->add_metrics([this](proxy::MetricsText& out) {
       http_->write_metrics(out);
+      out.add("fairlead_proxy_member_metrics_requests", "gauge", "Open requests for a member's /metrics.",
+              static_cast<double>(member_metrics_->requests()));
       if (sync_) sync_->write_metrics(out);
     });
     http_->set_endpoints(endpoints);
     if (options_.endpoints_auto_sync_interval_ms > 0) follow_members(endpoints);
-    proxy_->add_pages(metrics_router_);
+    proxy_->add_pages(metrics_router_, [this](const net::HttpRequest& request, net::HttpReplyPtr reply) {
+      if (request.path == "/metrics") return serve_member_metrics(std::move(reply));
+      reply->send(proxy::page_not_found());
+    });
     server_ = std::make_unique<net::Server>(world_, server_options());
     proxy_->start([this, list] {
       Status s = listen(options_.listen_addr, router_, clients_tls_ != nullptr);
@@ -178,6 +186,10 @@ class GrpcProxyProgram {
       world_.log->info("started gRPC proxy", {{"address", options_.listen_addr}, {"endpoints", list}});
       process_.ready();
     });
+  }
+
+  void serve_member_metrics(net::HttpReplyPtr reply) {
+    member_metrics_->serve(proxy::dial_address(proxy_->upstream().endpoints().at(0), secure_), std::move(reply));
   }
 
   // Namespace and leasing act on gRPC calls. An HTTP request must be no way around them.
@@ -235,6 +247,7 @@ class GrpcProxyProgram {
   std::unique_ptr<tls::Net> tls_net_;
   std::unique_ptr<proxy::GrpcProxy> proxy_;
   std::unique_ptr<proxy::HttpForward> http_;
+  std::unique_ptr<proxy::MemberMetrics> member_metrics_;
   std::unique_ptr<proxy::EndpointSync> sync_;
   net::Router router_, metrics_router_;
   std::unique_ptr<net::Server> server_;

@@ -174,7 +174,7 @@ class ProxyMode::Impl {
     metrics_router_.set_http([this](net::HttpRequest request, net::HttpReplyPtr reply) {
       for (std::string_view path : {"/metrics", "/health", "/livez", "/readyz"})
         if (request.path == path) return serve(std::move(request), std::move(reply));
-      reply->send(net::HttpResponse::text(404, "404 page not found\n"));
+      reply->send(proxy::page_not_found());
     });
   }
 

@@ -1,42 +1,42 @@
-// One page of another server by HTTP/1.1, over a connection of its own: for what members ask each other before they are
-// one cluster.
+// One page of another server by HTTP/1.1, over a connection of its own.
 //
-// Bounds: kPageBytesMax for the whole answer, and the time that is given. Threads: the loop.
+// Bounds: `body_bytes_max`, and the time that is given. Threads: the loop.
 #pragma once
 
 #include <functional>
 #include <memory>
 #include <string>
 
+#include "base/lifetime.h"
 #include "server/io/io.h"
 #include "server/net/http.h"
+#include "server/net/http_connection.h"
 
 namespace fairlead::net {
 
 constexpr size_t kPageBytesMax = 4 << 20;
 
-class PageClient final : private io::StreamHandler {
+class PageClient {
  public:
   using Done = std::function<void(Result<HttpResponse>)>;  // header names in lower case
 
   // `host`: for the Host header. `done` runs once, not inside this call, and may destroy this object; not after that.
   PageClient(io::Loop& loop, std::unique_ptr<io::Stream> stream, const std::string& host, const std::string& path,
-             io::Nanos timeout, Done done);
-  ~PageClient() override;
+             io::Nanos timeout, Done done, size_t body_bytes_max = kPageBytesMax);
+  ~PageClient();
 
  private:
-  void on_connected() override { on_writable(); }
-  void on_writable() override;
-  void on_readable() override;
+  void on_part(Result<HttpConnection::Part> part);
   void end(Result<HttpResponse> outcome);
 
   io::Loop& loop_;
-  std::unique_ptr<io::Stream> stream_;
-  std::string request_;  // what is still to be sent
-  std::string answer_;
+  HttpConnection connection_;
+  const size_t body_bytes_max_;
+  HttpResponse response_;
+  std::string body_;
   Done done_;
   io::TimerId timer_ = 0;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 // A whole answer, up to the end of its connection.

@@ -1,7 +1,7 @@
 // `grpc-proxy start`: etcd's services between clients and a cluster, and its pages.
 //
 // What a flag or the service asks for is done here (namespace, cache, leasing, one watch and one keep-alive for many,
-// the list of proxies); every other message passes through as it came. Pages: /metrics (an endpoint's), /health (a read in the cluster),
+// the list of proxies); every other message passes through as it came. Pages: /health (a read in the cluster),
 // /proxy/metrics (ours), /proxy/health (a read, and a watch through this proxy).
 // Threads: the loop. The routers' servers must be gone before this is.
 #pragma once
@@ -35,6 +35,8 @@ struct GrpcProxyOptions {
   bool log_calls = false;  // --experimental-enable-grpc-logging
 };
 
+net::HttpResponse page_not_found();  // as Go's
+
 class GrpcProxy {
  public:
   GrpcProxy(const io::World& world, GrpcProxyOptions options);
@@ -62,7 +64,6 @@ class GrpcProxy {
   void page(net::HttpRequest request, net::HttpReplyPtr reply, const net::HttpHandler& other);
   void health(bool of_proxy, net::HttpReplyPtr reply);
   void watch_health(net::HttpReplyPtr reply);
-  void member_metrics(net::HttpReplyPtr reply);
 
   const io::World world_;
   const GrpcProxyOptions options_;

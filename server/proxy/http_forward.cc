@@ -115,7 +115,7 @@ struct HttpForward::Request {
   io::Nanos began = 0;
   std::vector<std::string> tried;  // the last one has the request
   std::string last_error;
-  std::unique_ptr<HttpConnection> connection;
+  std::unique_ptr<net::HttpConnection> connection;
   bool responding = false;
   io::TimerId timer = 0;
 };
@@ -186,7 +186,7 @@ void HttpForward::try_next(Request& r) {
         mark_failed(r.tried.back(), "no response so far");
         r.reply->alive() ? watch_client(r) : finish(r);
       });
-    return r.connection->send(r.wire, r.head_only, [this, &r](Result<HttpConnection::Part> part) {
+    return r.connection->send(r.wire, r.head_only, [this, &r](Result<net::HttpConnection::Part> part) {
       if (!part.is_ok()) return on_error(r, part.status());
       on_part(r, *std::move(part));
     });
@@ -199,7 +199,7 @@ void HttpForward::try_next(Request& r) {
   r.timer = world_.loop->add_timer(world_.loop->now() + kEndpointsPoll, [this, &r] { try_next(r); });
 }
 
-void HttpForward::on_part(Request& r, HttpConnection::Part part) {
+void HttpForward::on_part(Request& r, net::HttpConnection::Part part) {
   if (!r.reply->alive()) return finish(r);
   const bool whole = part.head && part.last && !r.head_only;  // else no length is promised
   if (part.head) {
@@ -304,31 +304,27 @@ void HttpForward::mark_failed(const std::string& endpoint, std::string_view why)
 
 // ---- connections
 
-std::unique_ptr<HttpConnection> HttpForward::connection_to(const std::string& endpoint) {
+std::unique_ptr<net::HttpConnection> HttpForward::connection_to(const std::string& endpoint) {
   while (!idle_.empty()) {
-    std::unique_ptr<HttpConnection> connection = std::move(idle_.back().connection);
+    std::unique_ptr<net::HttpConnection> connection = std::move(idle_.back().connection);
     idle_.pop_back();
     if (connection->reusable()) return connection;
   }
-  std::string address = dial_address(endpoint, options_.secure_by_default);
-  const bool secure = address.starts_with(tls::kTlsAddressPrefix);
-  if (secure) address.erase(0, tls::kTlsAddressPrefix.size());
-  std::unique_ptr<io::Stream> stream = world_.net->connect(address);
-  if (secure)
-    stream = tls::Stream::client(*world_.loop, std::move(stream), options_.tls.context, options_.tls.gate,
-                                 tls::host_of_address(address), tls::kHttp1);
-  return std::make_unique<HttpConnection>(*world_.loop, std::move(stream), options_.timeouts);
+  std::unique_ptr<io::Stream> stream =
+      tls::connect_http1(*world_.loop, *world_.net, dial_address(endpoint, options_.secure_by_default), options_.tls);
+  return std::make_unique<net::HttpConnection>(*world_.loop, std::move(stream), options_.timeouts);
 }
 
-void HttpForward::release(const std::string& endpoint, std::unique_ptr<HttpConnection> connection) {
+void HttpForward::release(const std::string& endpoint, std::unique_ptr<net::HttpConnection> connection) {
   if (connection->reusable() && endpoint == current_ && idle_.size() < kIdleConnectionsMax)
     return idle_.push_back({std::move(connection), world_.loop->now()});
   discard(std::move(connection));
 }
 
-void HttpForward::discard(std::unique_ptr<HttpConnection> connection) const {
+void HttpForward::discard(std::unique_ptr<net::HttpConnection> connection) const {
   connection->close();
-  world_.loop->post([gone = std::shared_ptr<HttpConnection>(std::move(connection))] {});  // it may be in its callback
+  world_.loop->post(
+      [gone = std::shared_ptr<net::HttpConnection>(std::move(connection))] {});  // it may be in its callback
 }
 
 void HttpForward::close_idle(io::Nanos since_before) {

@@ -20,7 +20,7 @@
 #include <vector>
 
 #include "base/lifetime.h"
-#include "server/proxy/http_connection.h"
+#include "server/net/http_connection.h"
 #include "server/proxy/metrics_text.h"
 #include "server/tls/net.h"
 
@@ -33,7 +33,7 @@ constexpr io::Nanos kSilenceMax = 3 * io::kSecond;
 constexpr size_t kResponseQueueBytesMax = 1 << 20;
 
 struct HttpForwardOptions {
-  HttpTimeouts timeouts;
+  net::HttpTimeouts timeouts;
   io::Nanos failure_wait = 5 * io::kSecond;
   size_t requests_max = kHttpRequestsMax;
   bool secure_by_default = false;  // for an endpoint without a scheme
@@ -56,7 +56,7 @@ class HttpForward {
  private:
   struct Request;
   struct Idle {
-    std::unique_ptr<HttpConnection> connection;
+    std::unique_ptr<net::HttpConnection> connection;
     io::Nanos since = 0;
   };
   struct MethodStats {
@@ -70,7 +70,7 @@ class HttpForward {
   void list_endpoints(const net::HttpRequest& request, net::HttpReply& reply) const;
   void watch_client(Request& request);
   void try_next(Request& request);
-  void on_part(Request& request, HttpConnection::Part part);
+  void on_part(Request& request, net::HttpConnection::Part part);
   void on_error(Request& request, const Status& why);
   void wait_for_client(Request& request);
   void drop(Request& request, const char* reason, int status, const std::string& message);
@@ -79,9 +79,9 @@ class HttpForward {
   const std::string* pick(const std::vector<std::string>& tried);  // null: none is left
   bool has_failed(const std::string& endpoint) const;
   void mark_failed(const std::string& endpoint, std::string_view why);
-  std::unique_ptr<HttpConnection> connection_to(const std::string& endpoint);
-  void release(const std::string& endpoint, std::unique_ptr<HttpConnection> connection);
-  void discard(std::unique_ptr<HttpConnection> connection) const;
+  std::unique_ptr<net::HttpConnection> connection_to(const std::string& endpoint);
+  void release(const std::string& endpoint, std::unique_ptr<net::HttpConnection> connection);
+  void discard(std::unique_ptr<net::HttpConnection> connection) const;
   void close_idle(io::Nanos since_before);
   void expire_idle();
 

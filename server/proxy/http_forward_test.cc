@@ -10,6 +10,7 @@
 
 #include "server/io/sim/world.h"
 #include "server/net/server.h"
+#include "server/proxy/member_metrics.h"
 #include "server/proxy/upstream.h"
 
 namespace fairlead::proxy {
@@ -255,11 +256,61 @@ TEST_F(HttpForwardTest, MalformedResponses) {
   start();
   forward->set_endpoints({url(0)});
   for (const std::string& bytes : {std::string("SSH-2.0\r\n\r\n"), std::string("HTTP/1.1 101 Switching\r\n\r\n"),
-                                   "HTTP/1.1 200 OK\r\nA: " + std::string(2 * kResponseHeadBytesMax, 'a')}) {
+                                   "HTTP/1.1 200 OK\r\nA: " + std::string(2 * net::kResponseHeadBytesMax, 'a')}) {
     End& client = ask(kGet);
     answer(0, bytes);
     EXPECT_TRUE(client.has("502") && client.has("malformed response")) << client.got;
   }
+}
+
+class MemberMetricsTest : public HttpForwardTest {
+ protected:
+  void SetUp() override {
+    HttpForwardTest::SetUp();
+    start();
+    metrics = std::make_unique<MemberMetrics>(proxy_world, tls::DialOptions());
+    router.set_http([this](const auto&, auto reply) { metrics->serve("10.0.1.0:2379", std::move(reply)); });
+  }
+  void TearDown() override { server.reset(); }
+
+  std::unique_ptr<MemberMetrics> metrics;
+};
+
+TEST_F(MemberMetricsTest, APageInPartsIsSentWhole) {
+  End& client = ask("GET /metrics HTTP/1.1\r\nHost: h\r\nAuthorization: x\r\n\r\n");
+  EXPECT_EQ(members[0].at(0)->got, "GET /metrics HTTP/1.1\r\nHost: 10.0.1.0:2379\r\nConnection: close\r\n\r\n");
+  answer(0, std::string(kStreamHead) + "2\r\nup\r\n");
+  EXPECT_EQ(client.got, "");
+  answer(0, "3\r\n 1\n\r\n0\r\n\r\n");
+  EXPECT_TRUE(client.has("200 OK") && client.has(kMetricsType) && client.got.ends_with("\r\n\r\nup 1\n")) << client.got;
+  EXPECT_EQ(metrics->requests(), 0u);
+}
+
+TEST_F(MemberMetricsTest, WhatIsNoWholePageIsAnError) {
+  for (const char* bytes : {"", "SSH-2.0\r\n\r\n", "HTTP/1.1 503 No\r\n\r\n", "HTTP/1.1 200 OK\r\n",
+                            "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nup"}) {
+    End& client = ask(kGet);
+    answer(0, bytes);
+    hang_up(0);
+    EXPECT_TRUE(client.got.starts_with("HTTP/1.1 500")) << bytes << client.got;
+  }
+}
+
+TEST_F(MemberMetricsTest, APageHasALimit) {
+  End& client = ask(kGet);
+  answer(0, "HTTP/1.1 200 OK\r\n\r\n");
+  for (size_t sent = 0; sent <= kMemberMetricsBytesMax; sent += 1 << 20) answer(0, std::string(1 << 20, 'x'));
+  sim.run_for(kMemberMetricsTimeout / 2);
+  EXPECT_TRUE(client.got.starts_with("HTTP/1.1 500")) << client.got.size();
+}
+
+TEST_F(MemberMetricsTest, RequestsToASilentMemberHaveALimitAndEnd) {
+  for (size_t i = 0; i < kMemberMetricsRequestsMax; ++i) ask(kGet);
+  EXPECT_TRUE(ask(kGet).got.starts_with("HTTP/1.1 503"));
+  EXPECT_EQ(metrics->requests(), kMemberMetricsRequestsMax);
+  sim.run_for(kMemberMetricsTimeout);
+  EXPECT_TRUE(clients.front()->got.starts_with("HTTP/1.1 500"));
+  EXPECT_EQ(metrics->requests(), 0u);
 }
 
 TEST_F(HttpForwardTest, AClientThatLeavesEndsItsRequest) {

@@ -7,6 +7,8 @@
 
 namespace fairlead::proxy {
 
+constexpr const char* kMetricsType = "text/plain; version=0.0.4";
+
 struct MetricsText {
   void add(const std::string& name, const char* type, const char* help, double value) {
     head(name, type, help);

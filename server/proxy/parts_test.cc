@@ -1,7 +1,6 @@
 // The small parts of the grpc-proxy: namespace, cache of ranges, registrations, addresses, pages.
 #include <gtest/gtest.h>
 
-#include "server/proxy/fetch_page.h"
 #include "server/proxy/kv_proxy.h"
 #include "server/proxy/member_list.h"
 #include "server/proxy/name_space.h"
@@ -204,15 +203,6 @@ TEST(DialAddress, SchemesDecide) {
   EXPECT_EQ(dial_address("a:1", true), "tls:a:1");
   EXPECT_EQ(dial_address("unix:///tmp/s", false), "unix:/tmp/s");
   EXPECT_EQ(dial_address("unixs://localhost:7", false), "tls:unix:localhost:7");
-}
-
-TEST(FetchPage, BodyOfAnAnswer) {
-  auto good = body_of_answer("HTTP/1.0 200 OK\r\nA: b\r\n\r\nbody\r\n\r\nmore");
-  ASSERT_TRUE(good.is_ok());
-  EXPECT_EQ(*good, "body\r\n\r\nmore");
-  EXPECT_EQ(body_of_answer("HTTP/1.1 503 No\r\n\r\n").status().message(), "HTTP status 503 No");
-  for (const char* bad : {"", "HTTP/1.0", "HTTP/1.0 200 OK\r\n", "SSH-2.0\r\n\r\n", "HTTP/1.0\r\n\r\n 200 x"})
-    EXPECT_FALSE(body_of_answer(bad).is_ok()) << bad;
 }
 
 }  // namespace

@@ -5,13 +5,10 @@
 #include "proto/serialize.h"
 #include "server/io/real/process_stats.h"
 #include "server/net/http.h"
-#include "server/proxy/fetch_page.h"
 #include "server/proxy/grpc_proxy.h"
 
 namespace fairlead::proxy {
 namespace {
-
-constexpr const char* kMetricsType = "text/plain; version=0.0.4";
 
 void answer_health(net::HttpReply& reply, const std::string& why_not) {
   std::string body = "{\"health\":\"" + std::string(why_not.empty() ? "true" : "false") +
@@ -54,6 +51,12 @@ void add_calls(MetricsText& out, const net::Router& router) {
 
 }  // namespace
 
+net::HttpResponse page_not_found() {
+  net::HttpResponse missing = net::HttpResponse::text(404, "404 page not found\n");
+  missing.headers.emplace_back("X-Content-Type-Options", "nosniff");
+  return missing;
+}
+
 void GrpcProxy::add_pages(net::Router& router, net::HttpHandler other) {
   router.set_http([this, other = std::move(other)](net::HttpRequest request, net::HttpReplyPtr reply) {
     page(std::move(request), std::move(reply), other);
@@ -68,16 +71,13 @@ void GrpcProxy::page(net::HttpRequest request, net::HttpReplyPtr reply, const ne
     return reply->send(std::move(no));
   }
   if (is_health) return health(request.path == "/proxy/health", std::move(reply));
-  if (request.path == "/metrics") return member_metrics(std::move(reply));
   if (request.path == "/proxy/metrics") {
     net::HttpResponse ok = net::HttpResponse::text(200, own_metrics());
     ok.content_type = kMetricsType;
     return reply->send(std::move(ok));
   }
   if (other) return other(std::move(request), std::move(reply));
-  net::HttpResponse missing = net::HttpResponse::text(404, "404 page not found\n");
-  missing.headers.emplace_back("X-Content-Type-Options", "nosniff");
-  reply->send(std::move(missing));
+  reply->send(page_not_found());
 }
 
 void GrpcProxy::health(bool of_proxy, net::HttpReplyPtr reply) {
@@ -126,21 +126,6 @@ void GrpcProxy::watch_health(net::HttpReplyPtr reply) {
     if (*alive) end("WATCH TIMEOUT");
   });
   one->stream = watches_.listen(request, [end](const etcdserverpb::WatchResponse&) { end(""); });
-}
-
-void GrpcProxy::member_metrics(net::HttpReplyPtr reply) {
-  std::vector<std::string> endpoints = upstream_.endpoints();
-  auto kept = std::make_shared<net::HttpReplyPtr>(std::move(reply));
-  auto failed = [kept] { (*kept)->send(net::HttpResponse::text(500, "Internal server error\n")); };
-  if (endpoints.empty()) return failed();
-  std::string address = dial_address(endpoints.front(), upstream_.secure());
-  std::string host = address.starts_with("tls:") ? address.substr(4) : address;
-  fetch_page(world_, address, host, "/metrics", [kept, failed](Result<std::string> body) {
-    if (!body.is_ok()) return failed();
-    net::HttpResponse ok = net::HttpResponse::text(200, *body);
-    ok.content_type = kMetricsType;
-    (*kept)->send(std::move(ok));
-  });
 }
 
 std::string GrpcProxy::own_metrics() const {

@@ -10,4 +10,11 @@ std::unique_ptr<io::Stream> Net::connect(const std::string& address) {
   return Stream::client(loop_, below_.connect(below), dial->context, dial->gate, host_of_address(below));
 }
 
+std::unique_ptr<io::Stream> connect_http1(io::Loop& loop, io::Net& net, const std::string& address,
+                                          const DialOptions& dial) {
+  if (!address.starts_with(kTlsAddressPrefix)) return net.connect(address);
+  std::string below = address.substr(kTlsAddressPrefix.size());
+  return Stream::client(loop, net.connect(below), dial.context, dial.gate, host_of_address(below), kHttp1);
+}
+
 }  // namespace fairlead::tls

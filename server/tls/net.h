@@ -38,4 +38,8 @@ class Net final : public io::Net {
   std::function<Result<DialOptions>()> dial_;
 };
 
+// As Net::connect(), but the handshake offers HTTP/1.1 instead of HTTP/2 (ALPN).
+std::unique_ptr<io::Stream> connect_http1(io::Loop& loop, io::Net& net, const std::string& address,
+                                          const DialOptions& dial);
+
 }  // namespace fairlead::tls

@@ -1,4 +1,4 @@
-// The client side of HTTP/1.1 on one connection to a member: one request at a time, its response in parts as they arrive.
+// The client side of HTTP/1.1 on one connection: one request at a time, its response in parts as they arrive.
 //
 // Bounds: kResponseHeadBytesMax; a body has none, because no part of it is kept. Errors: kUnavailable; the connection
 // is of no use after one. Threads: the loop. The object must not be destroyed inside its callback.
@@ -14,7 +14,7 @@
 #include "server/io/io.h"
 #include "server/net/http.h"
 
-namespace fairlead::proxy {
+namespace fairlead::net {
 
 constexpr size_t kResponseHeadBytesMax = 64 * 1024;
 
@@ -29,7 +29,7 @@ class HttpConnection final : private io::StreamHandler {
  public:
   // What one read has brought.
   struct Part {
-    std::optional<net::HttpResponse> head;  // in the first part; all fields are in `headers`, as they were spelled
+    std::optional<HttpResponse> head;  // in the first part; all fields are in `headers`, as they were spelled
     Bytes body;
     bool last = false;
   };
@@ -43,7 +43,7 @@ class HttpConnection final : private io::StreamHandler {
   void pause(bool paused);  // the read timeout stands still too
   void close();             // no callback any more
 
-  bool request_began() const { return written_ > 0; }  // else the member knows nothing of the request
+  bool request_began() const { return written_ > 0; }  // else the server knows nothing of the request
   bool reusable() const { return !closed_ && !on_part_; }
 
  private:
@@ -69,4 +69,4 @@ class HttpConnection final : private io::StreamHandler {
   bool closed_ = false;
 };
 
-}  // namespace fairlead::proxy
+}  // namespace fairlead::net

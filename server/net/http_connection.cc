@@ -1,5 +1,5 @@
 // Includes Beast, which costs seconds to compile.
-#include "server/proxy/http_connection.h"
+#include "server/net/http_connection.h"
 
 #include <array>
 #include <boost/asio/buffer.hpp>
@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <utility>
 
-namespace fairlead::proxy {
+namespace fairlead::net {
 
 namespace beast = boost::beast;
 
@@ -56,7 +56,7 @@ class HttpConnection::Parser final : public beast::http::basic_parser<false> {
   }
   void on_finish_impl(Error&) override {}
 
-  std::optional<net::HttpResponse> head_;
+  std::optional<HttpResponse> head_;
   std::string body_;
   bool in_chunk_ = false;
 };
@@ -110,7 +110,7 @@ void HttpConnection::on_readable() {
   thread_local std::array<char, 64 * 1024> buffer;
   io::IoResult got = stream_->read(buffer);
   if (got.bytes == 0 && !got.eof && got.error.is_ok()) return;
-  if (!on_part_) return close();  // the member has closed an idle connection
+  if (!on_part_) return close();  // the server has closed an idle connection
   if (got.bytes == 0 && !got.error.is_ok()) return fail(got.error);
   input_.append(buffer.data(), got.bytes);
   if (Status s = parse(got.eof); !s.is_ok()) return fail(s);
@@ -149,4 +149,4 @@ void HttpConnection::fail(const Status& why) {
   if (on_part) on_part(why);
 }
 
-}  // namespace fairlead::proxy
+}  // namespace fairlead::net
