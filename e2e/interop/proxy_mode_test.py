@@ -10,6 +10,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import time
 import urllib.error
 import urllib.request
 
@@ -210,6 +211,7 @@ def test_config_file():
 
 def test_mistakes():
     refused("expected off, readonly or on", 2, "--proxy=yes")
+    refused("--initial-cluster", 1, "--proxy=on", "--data-dir", f"{WORK}/malformed", "--initial-cluster", "a=b")
     with Cluster("member", 1):
         pass
     refused("has the data of a member", 1, "--proxy=on", "--data-dir", f"{WORK}/member0.data")
@@ -304,9 +306,12 @@ def test_a_cut_response_is_an_error_over_http2():
 def test_a_member_advertises_the_proxy():
     port = free_port()
     with Cluster("loop", 1, f"--advertise-client-urls=http://localhost:{port}") as cluster, \
-            ModeProxy("loop", "--proxy=on", "--initial-cluster", cluster.cluster, f"--listen-client-urls=http://127.0.0.1:{port}") as proxy:
+            ModeProxy("loop", "--proxy=on", "--initial-cluster", cluster.cluster, f"--listen-client-urls=http://127.0.0.1:{port}",
+                      "--proxy-refresh-interval=20") as proxy:
         wait_for(lambda: "advertises an address of this proxy" in proxy.log(), WAIT, "a message")
         assert json.loads(http(f"http://127.0.0.1:{port}/v2/config/local/proxy")[1]) == {"endpoints": []}
+        time.sleep(0.5)
+        assert proxy.log().count("advertises an address of this proxy") == 1
 
 
 def test_grpc_proxy_forwards_http():
@@ -345,6 +350,8 @@ def test_gateway_follows_with_tls():
                     "--key", pki("client.key")) as gateway, \
             Gateway("--endpoints", url[8:]) as plain, Gateway("--endpoints", url[8:], "--trusted-ca-file", pki("missing.crt")) as without:
         assert "does not follow the members" in without.log()
+        with Gateway("--endpoints", url[8:], "--cacert", pki("ca.crt"), "--endpoints-auto-sync-interval=0") as fixed:
+            assert "--cacert, --cert and --key have no effect" in fixed.log()
         wait_for(lambda: "endpoints found" in gateway.log(), WAIT, "the members")
         wait_for(lambda: "cannot learn the endpoints" in plain.log(), WAIT, "a message")
         ctl("https://" + plain.address, "--cacert", pki("ca.crt"), "--cert", pki("client.crt"), "--key", pki("client.key"), "put", "a", "b")

@@ -54,7 +54,11 @@ class Gateway {
     }
     RETURN_IF_ERROR(check_addresses(settings.endpoints));
     proxy_ = std::make_unique<proxy::TcpProxy>(process_.world(), std::move(settings));
-    if (options_.gateway_sync_interval_ms > 0) RETURN_IF_ERROR(follow_members(found.urls));
+    if (options_.gateway_sync_interval_ms > 0) {
+      RETURN_IF_ERROR(follow_members(found.urls));
+    } else if (!options_.cacert.empty() || !options_.cert.empty() || !options_.key.empty()) {
+      process_.world().log->warn("--cacert, --cert and --key have no effect with --endpoints-auto-sync-interval=0");
+    }
     ASSIGN_OR_RETURN(std::string address, proxy_->listen(options_.listen_addr));
     process_.world().log->info("ready to proxy client requests", {{"address", address}, {"endpoints", list}});
     process_.ready();

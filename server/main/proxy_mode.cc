@@ -1,6 +1,7 @@
 #include "server/main/proxy_mode.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "base/url.h"
@@ -229,10 +230,13 @@ class ProxyMode::Impl {
   void use(const proxy::Membership& members) {
     directory_->save(members);
     std::vector<std::string> urls;
+    const std::set<std::string> warned = std::exchange(own_urls_, {});
     bool secure = false;
     for (const std::string& url : members.client_urls) {
       const Result<Url> parts = parse_url(url);
       if (parts.is_ok() && is_own(*parts)) {
+        own_urls_.insert(url);
+        if (warned.contains(url)) continue;
         world_.log->warn(
             "a member advertises an address of this proxy and is left out; check its --advertise-client-urls",
             {{"url", url}});
@@ -270,6 +274,7 @@ class ProxyMode::Impl {
   tls::DialOptions http_tls_;
   std::shared_ptr<tls::Context> grpc_tls_;  // null until a member uses TLS
   Status certificate_;                      // why gRPC is not forwarded
+  std::set<std::string> own_urls_;          // that members advertised at the last refresh
   // Each uses those above it, and so is destroyed before them.
   std::unique_ptr<ProxyDirectory> directory_;
   std::unique_ptr<tls::Net> tls_net_;
