@@ -64,7 +64,7 @@ verb_help() {
       backup            a backup of 1 GiB beside a plain copy, and its restore       2 min
       v2 [--rounds N] [--seconds S] [--keys N]
                         CPU for a set of the v2 API: at most 1/4 of etcd 3.5's       1 min
-      zookeeper         three members beside Debian's ZooKeeper; writes the guide's figures  13 min
+      zookeeper         three members beside Debian's ZooKeeper; writes the guide's figures  3 min
   e2e smoke             as demo, but silent, checked, and taken down afterwards      15 min, 90 s
       alerts            etcd's alert rules and dashboard on live clusters              5 min
       operator [--short | NAME ...]
