@@ -19,7 +19,7 @@ import subprocess
 import tempfile
 import urllib.request
 
-from pair import ROOT, etcd_binary, fairlead_binary, free_ports, run_tests, tests_of
+from pair import etcd_binary, fairlead_binary, free_ports, run_tests, shell, tests_of
 
 # isort: split
 from members import PATIENCE, b64, call, wait_for
@@ -29,11 +29,6 @@ ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.sta
 FAIRLEAD = os.path.abspath(fairlead_binary())
 FAIRLEADCTL = FAIRLEAD + "ctl"
 UNKNOWN = "0123456789abcdef" * 2
-
-
-def shell(script, **variables):
-    return subprocess.run(["bash", "-ec", script], env={**os.environ, "root": str(ROOT), **variables}, check=True, text=True,
-                          stdout=subprocess.PIPE).stdout
 
 
 @functools.cache

@@ -3,22 +3,19 @@
 
 import base64
 import contextlib
-import functools
-import os
 import pathlib
 import select
 import shutil
 import socket
 import socketserver
 import ssl
-import subprocess
 import sys
 import tempfile
 import threading
 import urllib.parse
 import urllib.request
 
-from pair import ROOT, fairlead_binary, free_ports, run_tests, tests_of
+from pair import ROOT, etcd35, fairlead_binary, free_ports, run_tests, shell, tests_of
 
 sys.path.insert(0, str(ROOT / "e2e/discovery"))
 from members import b64, call, wait_for
@@ -26,17 +23,6 @@ from servers import Server
 
 FAIRLEAD = [fairlead_binary()]
 TIMING = ("--heartbeat-interval", "50", "--election-timeout", "500")
-
-
-def shell(script, **variables):
-    return subprocess.run(["bash", "-ec", script], env={**os.environ, "root": str(ROOT), **variables}, check=True, text=True,
-                          stdout=subprocess.PIPE).stdout
-
-
-@functools.cache
-def etcd35():
-    found = shell('. "$root/tools/dev/common.sh"; . "$root/tools/dev/go.sh"; go_programs etcd35 >&2; module_dir etcd35')
-    return [found.strip() + "/etcd"]
 
 
 def send(method, url, body=None, **form):
@@ -159,11 +145,11 @@ def port_of(url):
 
 def test_three_members_by_url():
     """With the IDs that etcd makes from the same URL, whoever keeps the token."""
-    for keeper in (FAIRLEAD, etcd35()):
+    for keeper in (FAIRLEAD, [etcd35()]):
         with Site() as site:
             registry, servers = site.registry(keeper), site.three()
             url = make_token(registry)
-            theirs = form(servers, url, program=etcd35())
+            theirs = form(servers, url, program=[etcd35()])
             wipe(servers)
             send("DELETE", url + "?recursive=true")
             assert form(servers, make_token(registry)) == theirs
@@ -171,15 +157,15 @@ def test_three_members_by_url():
 
 def test_etcd_reads_our_entries_and_we_read_its():
     with Site() as site:
-        url = make_token(site.registry(etcd35()), size=2)
-        theirs = site.server("theirs").start(etcd35(), "-discovery", url).says("waiting for more")
+        url = make_token(site.registry([etcd35()]), size=2)
+        theirs = site.server("theirs").start([etcd35()], "-discovery", url).says("waiting for more")
         ours = site.server("ours").start(FAIRLEAD, "-discovery", url).says("started with a new data directory")
         theirs.says("starting local member")
         assert len({r["cluster-id"] for s in (theirs, ours) for r in s.records() if r.get("cluster-id", "0") != "0"}) == 1
 
 
 def test_over_tls():
-    for keeper in (FAIRLEAD, etcd35()):
+    for keeper in (FAIRLEAD, [etcd35()]):
         with Site() as site:
             registry = site.registry(keeper, tls=True, flags=("--client-cert-auth", "--trusted-ca-file", site.file("ca.crt")))
             client = ("--discovery-cert", site.file("client.crt"), "--discovery-key", site.file("client.key"))
@@ -226,7 +212,7 @@ def test_through_an_http_proxy():
 
 
 def test_errors():
-    for keeper in (FAIRLEAD, etcd35()):
+    for keeper in (FAIRLEAD, [etcd35()]):
         with Site() as site:
             registry = site.registry(keeper)
 
@@ -247,7 +233,7 @@ def test_errors():
 
 
 def test_a_token_that_expires_or_is_deleted():
-    for keeper in (FAIRLEAD, etcd35()):
+    for keeper in (FAIRLEAD, [etcd35()]):
         with Site() as site:
             registry = site.registry(keeper)
             url = make_token(registry)
@@ -290,7 +276,7 @@ def test_a_cluster_of_one_keeps_its_data_and_is_not_founded_twice():
 
 def test_a_registry_that_comes_late_and_restarts():
     with Site() as site:
-        registry = site.registry(etcd35())
+        registry = site.registry([etcd35()])
         url = make_token(registry, 2)
         registry.kill()
         first = site.server("first").start(FAIRLEAD, "-discovery", url, *TIMING).says("retry connecting")

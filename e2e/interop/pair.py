@@ -5,6 +5,7 @@ and free ports; all ends with the `with` block.
 """
 
 import contextlib
+import functools
 import os
 import pathlib
 import shutil
@@ -84,6 +85,17 @@ class Server:
 
 def etcd_binary(program="etcd"):
     return os.path.join(os.environ["ETCD_BIN"], program)
+
+
+def shell(script: str, **variables: str) -> str:
+    return subprocess.run(["bash", "-ec", script], env={**os.environ, "root": str(ROOT), **variables}, check=True, text=True,
+                          stdout=subprocess.PIPE).stdout
+
+
+@functools.cache
+def etcd35() -> str:
+    found = shell('. "$root/tools/dev/common.sh"; . "$root/tools/dev/go.sh"; go_programs etcd35 >&2; module_dir etcd35')
+    return found.strip() + "/etcd"
 
 
 def fairlead_binary():

@@ -10,15 +10,13 @@ import contextlib
 import functools
 import http.client
 import json
-import os
 import pathlib
 import re
 import secrets
 import ssl
-import subprocess
 import tempfile
 
-from pair import ROOT, fairlead_binary, free_ports, run_tests, server, tests_of, wait_for
+from pair import etcd35, fairlead_binary, free_ports, run_tests, server, shell, tests_of, wait_for
 
 # isort: split
 from members import Member, call
@@ -59,17 +57,6 @@ def kv(read=None, write=None):
 def enable_auth(url):
     expect(201, url, "PUT", "/v2/auth/users/root", {"user": "root", "password": PASSWORD})
     expect(200, url, "PUT", "/v2/auth/enable")
-
-
-def shell(script, **variables):
-    return subprocess.run(["bash", "-ec", script], env={**os.environ, "root": str(ROOT), **variables}, check=True, text=True,
-                          stdout=subprocess.PIPE).stdout
-
-
-@functools.cache
-def etcd35():
-    found = shell('. "$root/tools/dev/common.sh"; . "$root/tools/dev/go.sh"; go_programs etcd35 >&2; module_dir etcd35')
-    return found.strip() + "/etcd"
 
 
 # ---- beside etcd
