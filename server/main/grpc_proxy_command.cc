@@ -168,8 +168,7 @@ class GrpcProxyProgram {
     });
     proxy_->add_metrics([this](proxy::MetricsText& out) {
       http_->write_metrics(out);
-      out.add("fairlead_proxy_member_metrics_requests", "gauge", "Open requests for a member's /metrics.",
-              static_cast<double>(member_metrics_->requests()));
+      member_metrics_->write_metrics(out);
       if (sync_) sync_->write_metrics(out);
     });
     http_->set_endpoints(endpoints);

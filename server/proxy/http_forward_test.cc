@@ -272,6 +272,11 @@ class MemberMetricsTest : public HttpForwardTest {
     router.set_http([this](const auto&, auto reply) { metrics->serve("10.0.1.0:2379", std::move(reply)); });
   }
   void TearDown() override { server.reset(); }
+  bool has_requests(size_t count) const {
+    MetricsText page;
+    metrics->write_metrics(page);
+    return page.text.ends_with("\nfairlead_proxy_member_metrics_requests " + std::to_string(count) + "\n");
+  }
 
   std::unique_ptr<MemberMetrics> metrics;
 };
@@ -283,7 +288,7 @@ TEST_F(MemberMetricsTest, APageInPartsIsSentWhole) {
   EXPECT_EQ(client.got, "");
   answer(0, "3\r\n 1\n\r\n0\r\n\r\n");
   EXPECT_TRUE(client.has("200 OK") && client.has(kMetricsType) && client.got.ends_with("\r\n\r\nup 1\n")) << client.got;
-  EXPECT_EQ(metrics->requests(), 0u);
+  EXPECT_TRUE(has_requests(0));
 }
 
 TEST_F(MemberMetricsTest, WhatIsNoWholePageIsAnError) {
@@ -307,10 +312,10 @@ TEST_F(MemberMetricsTest, APageHasALimit) {
 TEST_F(MemberMetricsTest, RequestsToASilentMemberHaveALimitAndEnd) {
   for (size_t i = 0; i < kMemberMetricsRequestsMax; ++i) ask(kGet);
   EXPECT_TRUE(ask(kGet).got.starts_with("HTTP/1.1 503"));
-  EXPECT_EQ(metrics->requests(), kMemberMetricsRequestsMax);
+  EXPECT_TRUE(has_requests(kMemberMetricsRequestsMax));
   sim.run_for(kMemberMetricsTimeout);
   EXPECT_TRUE(clients.front()->got.starts_with("HTTP/1.1 500"));
-  EXPECT_EQ(metrics->requests(), 0u);
+  EXPECT_TRUE(has_requests(0));
 }
 
 TEST_F(HttpForwardTest, AClientThatLeavesEndsItsRequest) {

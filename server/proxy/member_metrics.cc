@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "server/proxy/metrics_text.h"
-
 namespace fairlead::proxy {
 namespace {
 
@@ -34,6 +32,11 @@ void MemberMetrics::serve(const std::string& address, net::HttpReplyPtr reply) {
         requests_.erase(request);
       },
       kMemberMetricsBytesMax);
+}
+
+void MemberMetrics::write_metrics(MetricsText& out) const {
+  out.add("fairlead_proxy_member_metrics_requests", "gauge", "Open requests for a member's /metrics.",
+          static_cast<double>(requests_.size()));
 }
 
 }  // namespace fairlead::proxy

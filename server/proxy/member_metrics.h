@@ -8,6 +8,7 @@
 #include <string>
 
 #include "server/net/page_client.h"
+#include "server/proxy/metrics_text.h"
 #include "server/tls/net.h"
 
 namespace fairlead::proxy {
@@ -22,7 +23,7 @@ class MemberMetrics {
 
   // address: as dial_address() makes it. 500 if the member does not answer with 200; 503 above the limit of requests.
   void serve(const std::string& address, net::HttpReplyPtr reply);
-  size_t requests() const { return requests_.size(); }
+  void write_metrics(MetricsText& out) const;
 
  private:
   struct Request {
