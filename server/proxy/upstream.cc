@@ -275,6 +275,4 @@ std::vector<std::string> Upstream::endpoints() const {
   return out;
 }
 
-bool Upstream::secure() const { return impl_->options.secure_by_default; }
-
 }  // namespace fairlead::proxy

@@ -67,7 +67,6 @@ class Upstream {
 
   void set_endpoints(const std::vector<std::string>& endpoints);  // those that are known stay connected
   std::vector<std::string> endpoints() const;
-  bool secure() const;  // TLS is the rule
 
  private:
   struct Impl;
