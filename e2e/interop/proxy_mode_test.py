@@ -292,6 +292,26 @@ def test_a_certificate_that_gets_a_common_name_is_not_used():
         assert ctl(*direct, "get", "a").stdout == ""
 
 
+def test_proxy_mode_keeps_its_certificate_for_grpc():
+    member, url, peer = secure_member("kept")
+    direct = (url, "--cacert", pki("ca.crt"), "--cert", pki("client.crt"), "--key", pki("client.key"))
+    shutil.copy(pki("nameless.crt"), pki("kept.crt"))
+    with member, ModeProxy("keeping", "--proxy=on", "--initial-cluster", "a=" + peer, "--trusted-ca-file", pki("ca.crt"),
+                           "--client-cert-file", pki("kept.crt"), "--client-key-file", pki("client.key")) as proxy:
+        ctl(proxy.address, "put", "a", "b")
+        for name in ("root", "client"):
+            ctl(*direct, "user", "add", name, "--no-password")
+            ctl(*direct, "user", "grant-role", name, "root")
+        ctl(*direct, "auth", "enable")
+        shutil.copy(pki("client.crt"), pki("kept.crt"))
+        time.sleep(1.5)  # files are read at most once a second
+        member.stop(signal.SIGKILL)  # only a new connection could show the new file
+        with Process("kept-again", member.process.args):
+            wait_for(lambda: "user name is empty" in ctl(proxy.address, "put", "a", "c", check=False).stderr, WAIT, "the refusal")
+            assert "Common Name (client)" in proxy.log()
+            assert ctl(*direct, "get", "a").stdout == "a\nb\n"
+
+
 def test_a_cut_response_is_an_error_over_http2():
     make_pki()
     url = f"https://127.0.0.1:{free_port()}"

@@ -291,9 +291,16 @@ TEST_F(MemberMetricsTest, APageInPartsIsSentWhole) {
   EXPECT_TRUE(has_requests(0));
 }
 
+TEST_F(MemberMetricsTest, APageMayEndWithItsConnection) {
+  End& client = ask(kGet);
+  answer(0, "HTTP/1.0 200 OK\r\nA: b\r\n\r\nbody\r\n\r\nmore");
+  hang_up(0);
+  EXPECT_TRUE(client.has("200 OK") && client.got.ends_with("\r\n\r\nbody\r\n\r\nmore")) << client.got;
+}
+
 TEST_F(MemberMetricsTest, WhatIsNoWholePageIsAnError) {
   for (const char* bytes : {"", "SSH-2.0\r\n\r\n", "HTTP/1.1 503 No\r\n\r\n", "HTTP/1.1 200 OK\r\n",
-                            "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nup"}) {
+                            "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nup", "HTTP/1.0", "HTTP/1.0\r\n\r\n 200 x"}) {
     End& client = ask(kGet);
     answer(0, bytes);
     hang_up(0);
