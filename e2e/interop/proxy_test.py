@@ -556,6 +556,11 @@ def test_tls_to_the_cluster():
                 assert get(proxy.url + "/health")[0] == 503
 
 
+def test_metrics_while_the_first_endpoint_is_down():
+    with Proxy("fairlead", f"127.0.0.1:{free_port()},{MAIN.endpoints}") as proxy:
+        assert "etcd_server_has_leader 1" in get(proxy.url + "/metrics")[1]
+
+
 def test_metrics_of_an_etcd_with_tls():
     """etcd speaks the protocol that ALPN has chosen, whatever the client sends."""
     make_pki()

@@ -188,7 +188,10 @@ class GrpcProxyProgram {
   }
 
   void serve_member_metrics(net::HttpReplyPtr reply) {
-    member_metrics_->serve(proxy::dial_address(proxy_->upstream().endpoints().at(0), secure_), std::move(reply));
+    std::vector<std::string> addresses;
+    for (const std::string& endpoint : proxy_->upstream().endpoints())
+      addresses.push_back(proxy::dial_address(endpoint, secure_));
+    member_metrics_->serve(std::move(addresses), std::move(reply));
   }
 
   // Namespace and leasing act on gRPC calls. An HTTP request must be no way around them.
