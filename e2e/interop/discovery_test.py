@@ -261,6 +261,19 @@ def test_a_restart_goes_on_and_lost_data_is_refused():
         assert call(servers[1].start_again().ready().url, "cluster/member/list")["header"]["cluster_id"] == cluster[0]
 
 
+def test_an_entry_without_its_file_is_taken_up_as_the_manual_says():
+    """The first release registered without the file registered-ID."""
+    with Site() as site:
+        registry, servers = site.registry(), site.three()
+        url, first = make_token(registry), servers[0]
+        first.start(FAIRLEAD, "-discovery", url, *TIMING).says("waiting for peers").kill()
+        shutil.rmtree(first.data)
+        member_id = first.start_again().last_words().split("found duplicate id: ")[1].split()[0]
+        first.data.mkdir(mode=0o700, exist_ok=True)
+        (first.data / f"registered-{member_id}").touch()
+        form(servers, url)
+
+
 def test_a_cluster_of_one_keeps_its_data_and_is_not_founded_twice():
     with Site() as site:
         registry = site.registry()
