@@ -124,19 +124,13 @@ Status find_self(const JoinRequest& request, node::Config::Join& join, discovery
 Result<std::unique_ptr<net::PageClient>> ask_member(const io::World& world, const JoinQuestion::TlsOf& tls_of,
                                                     const std::string& url, io::Nanos timeout,
                                                     net::PageClient::Done done) {
-  std::string address = state::addresses_of({url})[0];
-  std::unique_ptr<io::Stream> stream;
+  const std::string address = state::addresses_of({url})[0];
+  tls::DialOptions dial;
   if (address.starts_with(tls::kTlsAddressPrefix)) {
-    ASSIGN_OR_RETURN(tls::DialOptions tls, tls_of());
-    address = address.substr(tls::kTlsAddressPrefix.size());
-    stream = tls::Stream::client(*world.loop, world.net->connect(address), tls.context, tls.gate,
-                                 tls::host_of_address(address), tls::kHttp1);
-  } else {
-    stream = world.net->connect(address);
+    ASSIGN_OR_RETURN(dial, tls_of());
   }
-  return std::make_unique<net::PageClient>(*world.loop, std::move(stream),
-                                           address.starts_with("unix:") ? "localhost" : address, "/members", timeout,
-                                           std::move(done));
+  return std::make_unique<net::PageClient>(*world.loop, tls::connect_http1(*world.loop, *world.net, address, dial),
+                                           tls::authority_of(address), "/members", timeout, std::move(done));
 }
 
 JoinQuestion::JoinQuestion(const io::World& world, TlsOf tls, discovery::Asker names, JoinRequest request, Done done)

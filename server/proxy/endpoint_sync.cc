@@ -7,6 +7,7 @@
 #include "proto/rpc.pb.h"
 #include "proto/serialize.h"
 #include "server/proxy/upstream.h"
+#include "server/tls/net.h"
 
 namespace fairlead::proxy {
 namespace {
@@ -50,7 +51,7 @@ AskMembers ask_by_member_list(const io::World& world, bool secure_by_default) {
     auto question = std::make_shared<Question>();
     const std::string address = dial_address(url, secure_by_default);
     net::ClientOptions options;
-    options.authority = authority_of(address);
+    options.authority = tls::authority_of(address);
     question->client = std::make_unique<net::Client>(*world.loop, world.net->connect(address), options);
     question->client->unary(
         "/etcdserverpb.Cluster/MemberList", Bytes(),

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/url.h"
+#include "server/tls/net.h"
 
 namespace fairlead::proxy {
 
@@ -14,11 +15,6 @@ std::string dial_address(const std::string& endpoint, bool secure_by_default) {
   std::string address = url.is_ok() ? url->address() : endpoint;  // which fails to be dialed under its own text
   bool secure = url.is_ok() && !url->scheme.empty() ? url->secure() : secure_by_default;
   return (secure ? "tls:" : "") + address;
-}
-
-std::string authority_of(const std::string& address) {
-  std::string out = address.starts_with("tls:") ? address.substr(4) : address;
-  return out.starts_with("unix:") ? "localhost" : out;
 }
 
 struct Upstream::Impl : std::enable_shared_from_this<Upstream::Impl> {
@@ -73,7 +69,7 @@ struct Upstream::Impl : std::enable_shared_from_this<Upstream::Impl> {
     if (c->dropped) return;
     std::string address = dial_address(c->endpoint, options.secure_by_default);
     net::ClientOptions o = options.client;
-    o.authority = authority_of(address);
+    o.authority = tls::authority_of(address);
     uint64_t generation = ++c->generation;
     c->client = std::make_shared<net::Client>(*world.loop, world.net->connect(address), o);
     std::weak_ptr<Impl> weak = weak_from_this();

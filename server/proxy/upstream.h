@@ -31,7 +31,6 @@ constexpr int kUpstreamAttemptsMax = 3;
 
 // "https://HOST:PORT" -> "tls:HOST:PORT" as tls::Net dials it; without a scheme, TLS where `secure_by_default`.
 std::string dial_address(const std::string& endpoint, bool secure_by_default);
-std::string authority_of(const std::string& dial_address);
 
 struct UpstreamOptions {
   std::vector<std::string> endpoints;  // URLs, or HOST:PORT

@@ -17,4 +17,9 @@ std::unique_ptr<io::Stream> connect_http1(io::Loop& loop, io::Net& net, const st
   return Stream::client(loop, net.connect(below), dial.context, dial.gate, host_of_address(below), kHttp1);
 }
 
+std::string authority_of(std::string_view address) {
+  if (address.starts_with(kTlsAddressPrefix)) address.remove_prefix(kTlsAddressPrefix.size());
+  return std::string(address.starts_with("unix:") ? "localhost" : address);
+}
+
 }  // namespace fairlead::tls

@@ -42,4 +42,7 @@ class Net final : public io::Net {
 std::unique_ptr<io::Stream> connect_http1(io::Loop& loop, io::Net& net, const std::string& address,
                                           const DialOptions& dial);
 
+// For the Host header, or HTTP/2's :authority: HOST:PORT, and "localhost" for a Unix socket.
+std::string authority_of(std::string_view address);
+
 }  // namespace fairlead::tls
