@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "base/join.h"
+
 namespace fairlead {
 namespace {
 
@@ -122,6 +124,11 @@ TEST(Text, DurationsAreGos) {
   for (std::string_view bad : {"", "-", "5", "s", ".s", "1 s", "1d", "--1s", "1s-1s", "1e3s", "nanh", "infs", "1h m",
                                "2562047h47m16.854775808s", "9223372036854775808ns", "99999999999999999999h"})
     EXPECT_EQ(parse_duration(bad), std::nullopt) << bad;
+}
+
+TEST(Join, UndoesSplit) {
+  for (std::string_view text : {"", "a", "a,b", ",a", "a,", "a,,b"}) EXPECT_EQ(join(split(text, ','), ","), text);
+  EXPECT_EQ(join(std::vector<std::string>(), ","), "");
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <ctime>
 #include <nlohmann/json.hpp>
 
+#include "base/join.h"
 #include "ctl/backup/checksum.h"
 #include "ctl/backups.h"
 #include "ctl/go_format.h"
@@ -20,12 +21,6 @@ Place place_of(Context& c, const char* verb) {
   if (c.args().size() != 1)
     fail_backup(invalid_argument(std::string("snapshot ") + verb + " requires exactly one argument, a URL"));
   return open_place(c, c.args()[0]);
-}
-
-std::string joined(const std::vector<std::string>& parts) {
-  std::string out;
-  for (const std::string& part : parts) out += (out.empty() ? "" : ", ") + part;
-  return out;
 }
 
 // ---- list -----------------------------------------------------------------------------------------------------------
@@ -52,7 +47,7 @@ void print(const std::vector<Backup>& all, const backup::Store& store, Format fo
     case Format::kTable:
       return void(fputs(table(kColumns, rows).c_str(), stdout));
     case Format::kSimple:
-      for (const std::vector<std::string>& row : rows) printf("%s\n", joined(row).c_str());
+      for (const std::vector<std::string>& row : rows) printf("%s\n", join(row, ", ").c_str());
       return;
     case Format::kFields:
       for (const std::vector<std::string>& row : rows) {
@@ -133,7 +128,7 @@ void prune(Context& c) {
     if (item.kept_by.empty())
       printf("%s %s\n", removed, url.c_str());
     else
-      printf("kept %s (%s)\n", url.c_str(), joined(item.kept_by).c_str());
+      printf("kept %s (%s)\n", url.c_str(), join(item.kept_by, ", ").c_str());
   }
   for (const std::string& object : pruned->left_over)
     printf("%s %s (no backup: its save did not end)\n", removed, place.store->url(object).c_str());

@@ -1,6 +1,7 @@
 // completion: scripts for bash, zsh and fish, made from the tree of verbs.
 #include <cstdio>
 
+#include "base/join.h"
 #include "ctl/go_format.h"
 #include "ctl/verbs.h"
 
@@ -33,12 +34,6 @@ std::vector<Place> places(const Command& root) {
   std::vector<Place> all;
   walk(root, {}, all);
   return all;
-}
-
-std::string joined(const std::vector<std::string>& parts, const char* between) {
-  std::string text;
-  for (const std::string& part : parts) text += (text.empty() ? "" : between) + part;
-  return text;
 }
 
 std::vector<std::string> names(const Command& command) {
@@ -93,14 +88,14 @@ void bash_function(const Command& root, const std::string& function, const Comma
   printf("    previous=$word\n    known=\"${path:+$path }$word\"\n    case $known in\n");
   if (v2) printf("      v2)\n        %s_v2; return ;;\n", function.c_str());
   for (const Place& place : all)
-    if (!place.path.empty()) printf("      '%s')\n        path=$known ;;\n", joined(place.path, " ").c_str());
+    if (!place.path.empty()) printf("      '%s')\n        path=$known ;;\n", join(place.path, " ").c_str());
   printf("    esac\n  done\n  [ \"$cur\" != = ] || cur=\n  case $previous in\n%s    %s) ;;\n    *)\n  case $path in\n",
          choices.c_str(), takes_value.c_str());
   for (const Place& place : all) {
     std::string flags;
     for (const Flag* flag : place.flags) flags += " --" + flag->name;
-    printf("    '%s')\n      words='%s%s' flags='%s' ;;\n", joined(place.path, " ").c_str(),
-           joined(names(*place.command), " ").c_str(), v2 && place.path.empty() ? " v2" : "", flags.c_str());
+    printf("    '%s')\n      words='%s%s' flags='%s' ;;\n", join(place.path, " ").c_str(),
+           join(names(*place.command), " ").c_str(), v2 && place.path.empty() ? " v2" : "", flags.c_str());
   }
   printf("  esac\n  case $cur in -*) words=\"$flags%s\" ;; esac ;;\n  esac\n", globals.c_str());
   printf("  COMPREPLY=($(compgen -W \"$words\" -- \"$cur\"))\n}\n");
@@ -141,7 +136,7 @@ void fish_tree(const Command& root, const std::string& when, const std::string& 
   for (const Place& place : places(root)) {
     std::string here = when;
     for (const std::string& verb : place.path) here = fish_both(here, kFishSeen + verb);
-    const std::string no_child = "not " + (kFishSeen + joined(names(*place.command), " "));
+    const std::string no_child = "not " + (kFishSeen + join(names(*place.command), " "));
     const std::string offered = place.path.empty() ? at_root : fish_both(here, no_child);
     for (const auto& child : place.command->children())
       printf("complete -c %s -n '%s' -a %s -d %s\n", name, offered.c_str(), child->name().c_str(),
@@ -158,7 +153,7 @@ void fish(const Command& root, const Command* v2) {
   fish_tree(root, v2 ? "not begin; " + in_v2 + "; end" : "", "__fish_use_subcommand");
   if (!v2) return;
   printf("complete -c %s -n __fish_use_subcommand -a v2 -d %s\n", name, fish_text(v2->about()).c_str());
-  fish_tree(*v2, in_v2, fish_both(in_v2, "not " + (kFishSeen + joined(names(*v2), " "))));
+  fish_tree(*v2, in_v2, fish_both(in_v2, "not " + (kFishSeen + join(names(*v2), " "))));
 }
 
 Command::Run print_script(const Command& root, const Command* v2) {

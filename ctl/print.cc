@@ -2,6 +2,7 @@
 
 #include <cstdio>
 
+#include "base/join.h"
 #include "ctl/exit.h"
 #include "ctl/go_format.h"
 
@@ -20,13 +21,6 @@ std::string hex_bytes(std::string_view bytes) {
     auto u = static_cast<unsigned char>(c);
     text += {'\\', 'x', kDigits[u >> 4], kDigits[u & 15]};
   }
-  return text;
-}
-
-std::string join(const auto& parts, const char* between) {
-  std::string text;
-  bool first = true;
-  for (const auto& part : parts) text += (std::exchange(first, false) ? "" : between) + std::string(part);
   return text;
 }
 

@@ -2,6 +2,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/join.h"
 #include "base/text.h"
 #include "ctl/v2/cluster.h"
 #include "ctl/v2/documents.h"
@@ -90,7 +91,7 @@ void get_user(Context& c) {
   Cluster cluster(c);
   const User user = understood(parse_user(call(cluster, plain_request("GET", path_of("user", name)))));
   // etcdctl prints one more blank for each role.
-  print("User: " + user.name + "\nRoles: " + std::string(user.roles.size(), ' ') + joined(user.roles, " ") + "\n");
+  print("User: " + user.name + "\nRoles: " + std::string(user.roles.size(), ' ') + join(user.roles, " ") + "\n");
 }
 
 // The verb's name, grant or revoke, is the field's.

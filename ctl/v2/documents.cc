@@ -93,10 +93,4 @@ std::string json_list(const std::vector<std::string>& items) {
   return "[" + out + "]";
 }
 
-std::string joined(const std::vector<std::string>& items, std::string_view between) {
-  std::string out;
-  for (size_t i = 0; i < items.size(); ++i) out.append(i ? between : "").append(items[i]);
-  return out;
-}
-
 }  // namespace fairlead::ctl::v2

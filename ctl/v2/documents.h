@@ -38,6 +38,5 @@ std::optional<std::string> parse_message(std::string_view text);    // of an err
 std::optional<std::string> parse_key_error(std::string_view text);  // "100: Key not found (/a) [7]"
 
 std::string json_list(const std::vector<std::string>& items);
-std::string joined(const std::vector<std::string>& items, std::string_view between);
 
 }  // namespace fairlead::ctl::v2

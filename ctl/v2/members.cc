@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "base/join.h"
 #include "base/text.h"
 #include "ctl/address.h"
 #include "ctl/exit.h"
@@ -59,11 +60,11 @@ void list(Context& c) {
   expect(reply, 200, "Failed to get leader:  ");
   const std::string leader = member_in(reply).id;
   for (const Member& m : members) {
-    const std::string peers = "peerURLs=" + joined(m.peer_urls, ",");
+    const std::string peers = "peerURLs=" + join(m.peer_urls, ",");
     if (m.name.empty())
       print(m.id + "[unstarted]: " + peers + "\n");
     else
-      print(m.id + ": name=" + m.name + " " + peers + " clientURLs=" + joined(m.client_urls, ",") +
+      print(m.id + ": name=" + m.name + " " + peers + " clientURLs=" + join(m.client_urls, ",") +
             " isLeader=" + (m.id == leader ? "true" : "false") + "\n");
   }
 }
@@ -81,7 +82,7 @@ void add(Context& c) {
   std::vector<std::string> initial;
   for (const Member& m : members_of(cluster))
     for (const std::string& url : m.peer_urls) initial.push_back((m.id == id ? name : m.name) + "=" + url);
-  print("\nETCD_NAME=" + json_string(name) + "\nETCD_INITIAL_CLUSTER=" + json_string(joined(initial, ",")) +
+  print("\nETCD_NAME=" + json_string(name) + "\nETCD_INITIAL_CLUSTER=" + json_string(join(initial, ",")) +
         "\nETCD_INITIAL_CLUSTER_STATE=\"existing\"\n");
 }
 
@@ -124,7 +125,7 @@ bool check_health(Cluster& cluster, const Member& m) {
   }
   print("member " + m.id + " is unreachable: " +
         (m.client_urls.empty() ? "no available published client urls"
-                               : "[" + joined(m.client_urls, " ") + "] are all unreachable") +
+                               : "[" + join(m.client_urls, " ") + "] are all unreachable") +
         "\n");
   return false;
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/join.h"
 #include "base/planted.h"
 #include "operator/main/convert.h"
 #include "operator/plan/discovery_url.h"
@@ -83,12 +84,6 @@ std::string listen_url(bool ipv6, int port, const std::string& protocol = "HTTP"
   return (is_tls(protocol) ? "https://" : "http://") + address;
 }
 
-std::string joined(const std::vector<std::string>& list) {
-  std::string text;
-  for (const std::string& one : list) text += (text.empty() ? "" : ",") + one;
-  return text;
-}
-
 // How it finds the other members. They look for each other by the mode of spec.bootstrap until they are one cluster.
 // Then they are known: who has not run by then is given the list, and the token that its ID is made from.
 std::vector<std::string> member_arguments(const std::string& ns, const std::string& cluster, const crd::Journal& journal,
@@ -101,7 +96,7 @@ std::vector<std::string> member_arguments(const std::string& ns, const std::stri
   if (meets && plan::is_discovery_url(token)) return {"--discovery=" + token, "--discovery-fallback=exit"};
   if (meets && bootstrap.mode == "Discovery") {
     return {"--discovery-token=" + token,
-            "--discovery-endpoints=" + joined(registry_endpoints({ns, cluster}, journal))};
+            "--discovery-endpoints=" + join(registry_endpoints({ns, cluster}, journal), ",")};
   }
   if (meets && bootstrap.mode == "DNSSRV") {
     const std::string own = plan::peer_service_name(cluster) + "." + ns + ".svc." + bootstrap.cluster_domain;
@@ -141,7 +136,7 @@ std::vector<std::string> tls_arguments(const std::string& ns, const std::string&
 Json start_arguments(const std::string& ns, const std::string& cluster, const std::string& name,
                      const crd::Journal& journal, const PodSettings& settings) {
   Json arguments = {"--name=" + name,
-                    "--initial-advertise-peer-urls=" + joined(known_urls(ns, cluster, name, journal, settings))};
+                    "--initial-advertise-peer-urls=" + join(known_urls(ns, cluster, name, journal, settings), ",")};
   for (std::string& argument : member_arguments(ns, cluster, journal, settings)) {
     arguments.push_back(std::move(argument));
   }

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/join.h"
 #include "base/text.h"
 #include "base/url.h"
 #include "server/api_v2/members_request.h"
@@ -21,12 +22,6 @@ constexpr std::string_view kPrefix = "/v2/members";
 
 // What follows /v2/members/.
 std::string_view name_in(std::string_view path) { return path.substr(std::min(path.size(), kPrefix.size() + 1)); }
-
-std::string joined(const std::vector<std::string>& parts, std::string_view separator) {
-  std::string out;
-  for (const std::string& part : parts) out.append(out.empty() ? "" : separator).append(part);
-  return out;
-}
 
 std::string member_json(const state::Member& member) {
   return R"({"id":")" + hex(member.id.value) + R"(","name":)" + json_string(member.name, JsonEscapes::kHtml) +
@@ -91,7 +86,7 @@ void Members::serve_machines(const net::HttpRequest& request, net::HttpReply& re
   for (const auto& [id, member] : node_.members())
     urls.insert(urls.end(), member.client_urls.begin(), member.client_urls.end());
   std::ranges::sort(urls);
-  reply.send(net::HttpResponse::text(200, joined(urls, ", ")));
+  reply.send(net::HttpResponse::text(200, join(urls, ", ")));
 }
 
 net::HttpResponse Members::get(std::string_view name) const {
@@ -103,7 +98,7 @@ net::HttpResponse Members::get(std::string_view name) const {
   if (!name.empty()) return message_error(404, "Not found");
   std::vector<std::string> members;
   for (const auto& [id, member] : node_.members()) members.push_back(member_json(member));
-  return net::HttpResponse::json(200, R"({"members":[)" + joined(members, ",") + "]}\n");
+  return net::HttpResponse::json(200, R"({"members":[)" + join(members, ",") + "]}\n");
 }
 
 void Members::change(const net::HttpRequest& request, const std::string& user, const Reply& reply) {
@@ -131,7 +126,7 @@ void Members::audit(const MemberChange& change, const std::string& user, const s
   const char* kind = change.kind == Kind::kAdd ? "add" : change.kind == Kind::kUpdate ? "update" : "remove";
   log_.info("a client changed the members", {{"change", kind},
                                              {"member-id", hex(change.id.value)},
-                                             {"peer-urls", joined(change.peer_urls, ",")},
+                                             {"peer-urls", join(change.peer_urls, ",")},
                                              {"by-user", user},
                                              {"remote-address", address}});
 }

@@ -4,16 +4,11 @@
 #include <set>
 #include <utility>
 
+#include "base/join.h"
 #include "base/url.h"
 
 namespace fairlead::discovery {
 namespace {
-
-std::string joined(const std::vector<std::string>& list, std::string_view between = ",") {
-  std::string out;
-  for (const std::string& item : list) out += (out.empty() ? "" : std::string(between)) + item;
-  return out;
-}
 
 // address -> the advertised URL that has it
 Result<std::map<std::string, std::string>> own_addresses(Resolver& resolver, const std::vector<std::string>& urls) {
@@ -117,7 +112,7 @@ SrvPass srv_pass(Resolver& resolver, const SrvRequest& request) {
     pass.out.error = Status(plain.code(), std::string(secure.message()) + "\n" + std::string(plain.message()));
   } else if (!pass.out.unresolved.empty()) {
     pass.out.try_again = true;
-    pass.out.error = unavailable("names of SRV records do not resolve: " + joined(pass.out.unresolved, "; "));
+    pass.out.error = unavailable("names of SRV records do not resolve: " + join(pass.out.unresolved, "; "));
   } else if (request.member && !pass.out.peers.contains(request.name)) {
     pass.out.error = failed_precondition("cannot find local etcd member \"" + request.name + "\" in SRV records" +
                                          (pass.mismatch.empty() ? "" : ": " + pass.mismatch));
@@ -197,13 +192,13 @@ Status verify_addresses(Resolver& resolver, const VerifyRequest& request) {
     if (!meets(url, request.advertise_peer_urls, ours.is_ok() ? *ours : none))
       return Status(why.is_ok() ? Code::kFailedPrecondition : Code::kUnavailable,
                     "--initial-cluster has " + request.name + "=" + url +
-                        " but missing from --initial-advertise-peer-urls=" + joined(request.advertise_peer_urls) +
+                        " but missing from --initial-advertise-peer-urls=" + join(request.advertise_peer_urls, ",") +
                         because);
   for (const std::string& url : request.advertise_peer_urls)
     if (!meets(url, listed, theirs.is_ok() ? *theirs : none))
       return Status(why.is_ok() ? Code::kFailedPrecondition : Code::kUnavailable,
                     "--initial-advertise-peer-urls has " + url + " but missing from --initial-cluster=" + request.name +
-                        "=" + joined(listed, "," + request.name + "=") + because);
+                        "=" + join(listed, "," + request.name + "=") + because);
   return {};
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/join.h"
 #include "server/bolt/etcd.h"
 #include "server/import/directory.h"
 #include "server/import/v2_bucket.h"
@@ -93,12 +94,6 @@ std::string parent_of(const std::string& path) {
   return slash == std::string::npos ? "." : slash == 0 ? "/" : path.substr(0, slash);
 }
 
-std::string joined(const std::vector<std::string>& list) {
-  std::string out;
-  for (const std::string& one : list) out += (out.empty() ? "" : ",") + one;
-  return out;
-}
-
 Result<Identity> new_identity(const RestoreArgs& args) {
   Identity out;
   auto own = args.initial_cluster.find(args.name);
@@ -108,8 +103,8 @@ Result<Identity> new_identity(const RestoreArgs& args) {
   std::sort(listed.begin(), listed.end());
   std::sort(advertised.begin(), advertised.end());
   if (listed != advertised)
-    return invalid_argument("--initial-cluster has " + args.name + "=" + joined(listed) +
-                            " but missing from --initial-advertise-peer-urls=" + joined(advertised));
+    return invalid_argument("--initial-cluster has " + args.name + "=" + join(listed, ",") +
+                            " but missing from --initial-advertise-peer-urls=" + join(advertised, ","));
   ASSIGN_OR_RETURN(out.members, state::bootstrap_members(args.initial_cluster, args.initial_cluster_token));
   for (const auto& [id, member] : out.members) out.config.voters.push_back(id);
   for (const auto& [name, urls] : args.initial_cluster)

@@ -6,17 +6,12 @@
 #include <cstdlib>
 #include <utility>
 
+#include "base/join.h"
 #include "server/main/notify.h"
 #include "server/tls/context.h"
 
 namespace fairlead::server {
 namespace {
-
-std::string joined(const std::vector<std::string>& list) {
-  std::string out;
-  for (const std::string& one : list) out += (out.empty() ? "" : ",") + one;
-  return out;
-}
 
 ProxyProcess::Endpoints usable(const std::vector<discovery::ClientEndpoint>& found) {
   ProxyProcess::Endpoints out;
@@ -53,7 +48,7 @@ void ProxyProcess::find_endpoints(const std::string& trusted_ca_file, std::funct
   if (!found.is_ok()) return done(found.status());
   Endpoints all = usable(*found);
   io::Logger& log = world_->logger();
-  log.info("discovered cluster from SRV", {{"srv-server", options_.discovery_srv}, {"endpoints", joined(all.urls)}});
+  log.info("discovered cluster from SRV", {{"srv-server", options_.discovery_srv}, {"endpoints", join(all.urls, ",")}});
   if (options_.insecure_discovery) return done(all.urls.empty() ? std::move(given) : std::move(all));
   tls::Config config;
   config.trusted_ca_file = trusted_ca_file;
@@ -68,7 +63,7 @@ void ProxyProcess::find_endpoints(const std::string& trusted_ca_file, std::funct
         if (!why_not.empty())
           log.warn("discovered endpoints that cannot be trusted are left out", {{"error", why_not}});
         if (verified.urls.empty())
-          log.warn("no discovered endpoint is left; using --endpoints", {{"endpoints", joined(given.urls)}});
+          log.warn("no discovered endpoint is left; using --endpoints", {{"endpoints", join(given.urls, ",")}});
         done(verified.urls.empty() ? given : std::move(verified));
       });
 }

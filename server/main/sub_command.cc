@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/join.h"
 #include "server/main/flags.h"
 #include "server/main/values.h"
 
@@ -163,12 +164,6 @@ const SubFlag* find_flag_of(const SubCommand& command, std::string_view name) {
   return nullptr;
 }
 
-std::string joined(const std::vector<std::string>& list) {
-  std::string out;
-  for (const std::string& one : list) out += (out.empty() ? "" : ",") + one;
-  return out;
-}
-
 std::string default_of(const SubFlag& flag) {
   ProxyOptions defaults;
   void* value = flag.field(defaults);
@@ -176,7 +171,7 @@ std::string default_of(const SubFlag& flag) {
     case ValueKind::kString:
       return *static_cast<std::string*>(value);
     case ValueKind::kList:
-      return joined(*static_cast<std::vector<std::string>*>(value));
+      return join(*static_cast<std::vector<std::string>*>(value), ",");
     case ValueKind::kBool:
       return *static_cast<bool*>(value) ? "true" : "false";
     case ValueKind::kInt:

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/join.h"
 #include "base/text.h"
 #include "proto/rpc.pb.h"
 #include "proto/serialize.h"
@@ -13,12 +14,6 @@ namespace fairlead::proxy {
 namespace {
 
 bool contains(const auto& list, const std::string& item) { return std::ranges::find(list, item) != list.end(); }
-
-std::string joined(const std::vector<std::string>& list) {
-  std::string out;
-  for (const std::string& one : list) out += (out.empty() ? "" : ",") + one;
-  return out;
-}
 
 void sort_and_limit(std::vector<std::string>& urls) {
   std::ranges::sort(urls);
@@ -153,7 +148,7 @@ void EndpointSync::end_round() {
   if (errors_ != reported_ && !errors_.empty())
     world_.log->warn("advertised client URLs are left out until they answer", {{"error", errors_}});
   if (found_->client_urls != known_.client_urls || (errors_.empty() && !reported_.empty()))
-    world_.log->info("endpoints found", {{"endpoints", joined(found_->client_urls)}});
+    world_.log->info("endpoints found", {{"endpoints", join(found_->client_urls, ",")}});
   reported_ = errors_;
   if (!std::exchange(answered_once_, true) || found_->client_urls != known_.client_urls) pause_ = 0;
   known_ = *found_;

@@ -4,17 +4,13 @@
 #include <cctype>
 #include <utility>
 
+#include "base/join.h"
+
 namespace fairlead::tls {
 namespace {
 
 constexpr std::string_view kPlainHttpAnswer =
     "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
-
-std::string joined(const std::vector<std::string>& list) {
-  std::string out;
-  for (const std::string& s : list) out += (out.empty() ? "" : ",") + s;
-  return out;
-}
 
 bool looks_like_http1(std::string_view first) {
   return !first.empty() && std::isupper(static_cast<unsigned char>(first[0])) && !first.starts_with("PRI");
@@ -92,20 +88,20 @@ void Handshakes::check_address(Place place) {
   bool no_names = peer.dns_names.empty() && peer.ip_addresses.empty();
   if (no_names || address.empty() || place->stream->names_own_address()) return serve(place);
   auto mismatch = [address, names = peer.dns_names](const std::string& error) {
-    return Status(Code::kUnauthenticated, "tls: \"" + address + "\" does not match any of DNSNames [" + joined(names) +
-                                              "]" + (error.empty() ? "" : " (" + error + ")"));
+    return Status(Code::kUnauthenticated, "tls: \"" + address + "\" does not match any of DNSNames [" +
+                                              join(names, ",") + "]" + (error.empty() ? "" : " (" + error + ")"));
   };
   if (peer.dns_names.empty()) {
     ++stats_.failed;
     return reject(place, Status(Code::kUnauthenticated,
-                                "x509: certificate is valid for " + joined(peer.ip_addresses) + ", not " + address));
+                                "x509: certificate is valid for " + join(peer.ip_addresses, ",") + ", not " + address));
   }
   if (!place->listen->find_host) {
     ++stats_.failed;
     return reject(place, mismatch(""));
   }
   // A member whose name servers are silent comes again and again: it has one question at a time.
-  std::string question = address + " " + joined(peer.dns_names);
+  std::string question = address + " " + join(peer.dns_names, ",");
   auto asked = host_checks_.find(question);
   if (asked == host_checks_.end() && host_checks_.size() >= kTlsHostChecksMax) {
     ++stats_.failed;
@@ -213,7 +209,7 @@ void Handshakes::log_rejected(const Pending& pending, const Status& why) {
   }
   const Peer& peer = pending.stream->peer();
   std::string address = pending.stream->peer_address();
-  std::string ips = joined(peer.ip_addresses), names = joined(peer.dns_names);
+  std::string ips = join(peer.ip_addresses, ","), names = join(peer.dns_names, ",");
   std::initializer_list<io::Field> fields = {{"remote-addr", address}, {"server-name", peer.server_name},
                                              {"ip-addresses", ips},    {"dns-names", names},
                                              {"error", why.message()}, {"lines-left-out", lines_left_out_}};
