@@ -15,8 +15,8 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 
 from grpc_raw import Connection, field
-from pair import run_tests, tests_of, wait_for
-from proxy_test import WAIT, WORK, Cluster, Proxy, ctl, metric
+from pair import free_port, run_tests, tests_of, wait_for
+from proxy_test import WAIT, WORK, Cluster, Proxy, ctl, make_pki, metric, pki, server_files
 
 LEASING = "--experimental-leasing-prefix=own/"
 KEEP_ALIVE = "/etcdserverpb.Lease/LeaseKeepAlive"
@@ -210,6 +210,17 @@ def test_users():
             assert get(proxy, "k", ann) == "new"
             ctl(cluster.endpoints, "--user=root:pw", "role", "revoke-permission", "ann", "k")
             wait_for(lambda proxy=proxy, ann=ann: get(proxy, "k", ann) == "etcdserver: permission denied", WAIT, "the refusal")
+
+
+def test_members_with_tls():
+    make_pki()
+    secure, authority = f"https://127.0.0.1:{free_port()}", ("--cacert", pki("ca.crt"))
+    with Cluster("tls", 1, secure, *server_files()), \
+            Proxy("fairlead", secure, LEASING, *authority) as one, Proxy("fairlead", secure, LEASING, *authority) as other:
+        put(one, "k", "old")
+        cache(one, "k")
+        put(other, "k", "new")
+        assert get(one, "k") == "new"
 
 
 def test_keep_alives_are_merged_and_outlive_members():
