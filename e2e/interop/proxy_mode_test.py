@@ -176,6 +176,16 @@ def test_read_timeout():
         assert status == 502 and "read timeout" in body, body
 
 
+def test_a_frozen_member_is_left_out_of_grpc():
+    """The calls give up long before a ping is due."""
+    def all_answer(proxy):
+        return all(ctl(proxy.address, "--command-timeout=1s", "put", "a", "b", check=False).returncode == 0 for _ in range(6))
+    with Cluster("z", 3) as cluster, ModeProxy("frozen", "--proxy=on", "--initial-cluster", cluster.cluster) as proxy:
+        wait_for(lambda: len(proxy.endpoints()) == 3 and all_answer(proxy), WAIT, "all members")
+        cluster.members[0].process.send_signal(signal.SIGSTOP)
+        wait_for(lambda: all_answer(proxy), WAIT, "calls without the frozen member")
+
+
 def test_fallback():
     with Cluster("registry", 1) as registry:
         token = registry.members[0].url + "/v2/keys/discovery/token"

@@ -145,6 +145,7 @@ struct Client::Impl final : public io::StreamHandler {
   io::TimerId keepalive_timer = 0;
   bool dirty = false, blocked = false, broken = false, gone = false, fill_stopped = false, wake_posted = false;
   bool failing_posted = false;
+  bool called_since_read = false;  // a call that has given up between two sweeps still asks for a ping
 };
 
 // --- nghttp2
@@ -336,6 +337,7 @@ WireCall& Client::Impl::start(std::string_view path, const CallOptions& call_opt
   if (calls) calls->previous = call;
   calls = call;
   ++calls_open;
+  called_since_read = true;
   if (!broken) submit(*call, path, call_options);
   if (call->stream_id <= 0) {
     failed.emplace_back(call, broken ? broken_status : unavailable("no more streams on this connection"));
@@ -499,6 +501,7 @@ void Client::Impl::on_readable() {
   io::IoResult got = stream->read(buffer);
   if (got.bytes > 0) {
     last_read = loop.now();
+    called_since_read = false;
     ssize_t n = nghttp2_session_mem_recv(h2, reinterpret_cast<const uint8_t*>(buffer.data()), got.bytes);
     mark_dirty();
     if (n < 0) {
@@ -604,7 +607,8 @@ void Client::Impl::keepalive() {
   if (ping_sent != 0 && last_read > ping_sent) ping_sent = 0;
   if (ping_sent != 0) {
     if (now - ping_sent >= options.ping_timeout) lost(unavailable("no answer to a keepalive ping"));
-  } else if (now - last_read >= options.ping_interval && (options.ping_without_calls || calls_open > 0)) {
+  } else if (now - last_read >= options.ping_interval &&
+             (options.ping_without_calls || calls_open > 0 || called_since_read)) {
     ping_sent = now;
     (void)nghttp2_submit_ping(h2, NGHTTP2_FLAG_NONE, nullptr);
     mark_dirty();

@@ -19,11 +19,9 @@ using test::TestLoop;
 const std::string kSettings = frame(4, 0, 0, "");
 
 struct ClientTest : testing::Test {
-  ClientTest() {
+  explicit ClientTest(const ClientOptions& options = {.message_bytes_max = 1000}) {
     auto [near, far] = make_pipe(loop);
     server.emplace(std::move(far));
-    ClientOptions options;
-    options.message_bytes_max = 1000;
     client.emplace(loop, std::move(near), options);
   }
   void call(CallOptions options = {}) {
@@ -124,6 +122,29 @@ TEST_F(ClientTest, CancelledUnaryCallIsSilent) {
   loop.settle();
   EXPECT_EQ(ends, 0);
   EXPECT_EQ(client->open_calls(), 0u);
+}
+
+struct ClientPings : ClientTest {
+  ClientPings()
+      : ClientTest({.ping_interval = 10 * io::kSecond, .ping_timeout = 5 * io::kSecond, .ping_without_calls = false}) {}
+};
+
+TEST_F(ClientPings, ASilentServerIsNoticedThoughEveryCallGivesUpAtOnce) {
+  loop.advance(100 * io::kMillisecond);
+  call({.timeout = 100 * io::kMillisecond});
+  loop.advance(200 * io::kMillisecond);
+  for (int second = 0; second < 16; ++second) loop.advance(io::kSecond);
+  EXPECT_EQ(status.code(), Code::kDeadlineExceeded);
+  EXPECT_TRUE(client->broken());
+}
+
+TEST_F(ClientPings, NoneWithoutCallsSinceTheServerLastSpoke) {
+  loop.advance(100 * io::kMillisecond);
+  call({.timeout = 100 * io::kMillisecond});
+  loop.advance(200 * io::kMillisecond);
+  server->send(kSettings);
+  for (int second = 0; second < 60; ++second) loop.advance(io::kSecond);
+  EXPECT_FALSE(client->broken());
 }
 
 // What was queued while the socket was full leaves as soon as there is room for all of it: nothing else need happen.
