@@ -37,6 +37,7 @@ void MemberMetrics::succeeded(RequestRef request, Bytes page) {
 
 void MemberMetrics::failed(RequestRef request, const std::string& why) {
   const std::vector<std::string>& addresses = request->addresses;
+  ++failures_total_;
   if (!std::exchange(warned_, true))
     world_.log->warn("cannot get /metrics of a member", {{"address", addresses[request->failures]}, {"error", why}});
   current_ = addresses[++request->failures % addresses.size()];
@@ -46,6 +47,8 @@ void MemberMetrics::failed(RequestRef request, const std::string& why) {
 }
 
 void MemberMetrics::write_metrics(MetricsText& out) const {
+  out.add("fairlead_proxy_member_metrics_failures_total", "counter", "Failed attempts to get a member's /metrics.",
+          static_cast<double>(failures_total_));
   out.add("fairlead_proxy_member_metrics_requests", "gauge", "Open requests for a member's /metrics.",
           static_cast<double>(requests_.size()));
 }

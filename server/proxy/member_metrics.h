@@ -47,6 +47,7 @@ class MemberMetrics {
   std::list<Request> requests_;
   std::string current_;  // the address that the next request begins with
   bool warned_ = false;  // since the last page
+  uint64_t failures_total_ = 0;
 };
 
 }  // namespace fairlead::proxy

@@ -107,6 +107,9 @@ TEST_F(MemberMetricsTest, AttemptsHaveALimitAndTheNextRequestGoesOn) {
   listeners[0].reset();
   EXPECT_TRUE(ask(kGet).got.starts_with("HTTP/1.1 500"));
   EXPECT_EQ(warnings(), 1u);
+  MetricsText page;
+  metrics->write_metrics(page);
+  EXPECT_NE(page.text.find("\nfairlead_proxy_member_metrics_failures_total 3\n"), std::string::npos) << page.text;
   End& client = ask(kGet);
   answer(1, kOk);
   EXPECT_TRUE(client.got.starts_with("HTTP/1.1 200")) << client.got;
