@@ -36,10 +36,10 @@ set(folders
   proto
   server/gateway server/telemetry server/api server/api_v2 server/discovery server/proxy
   server/node server/import server/discovery_service server/member
-  server/sim server/main
-  ctl/backup ctl ctl/v2
+  server/config server/bootstrap server/process server/failpoints server/sim server/main
+  ctl/backup ctl/cli ctl/client ctl/doctor ctl/snapshot ctl/verbs ctl/v2 ctl
   operator/plan operator/crd operator/kube operator/member operator/pki operator/cron
-  operator/main operator/sim operator/local operator/kubectl
+  operator/controller operator/main operator/apiserver operator/sim operator/local operator/kubectl
   bench e2e examples)
 foreach(folder ${folders})
   if(EXISTS ${CMAKE_SOURCE_DIR}/${folder}/CMakeLists.txt)

@@ -5,12 +5,14 @@
 
 #include "base/version.h"
 #include "base/x509_issuer.h"
-#include "ctl/backups.h"
-#include "ctl/exit.h"
-#include "ctl/rollback.h"
+#include "ctl/cli/exit.h"
+#include "ctl/doctor/verbs.h"
+#include "ctl/snapshot/backups.h"
+#include "ctl/snapshot/verbs.h"
 #include "ctl/v2/import.h"
 #include "ctl/v2/program.h"
-#include "ctl/verbs.h"
+#include "ctl/verbs/rollback.h"
+#include "ctl/verbs/verbs.h"
 
 namespace fairlead::ctl {
 namespace {

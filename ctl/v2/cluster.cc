@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/text.h"
-#include "ctl/exit.h"
+#include "ctl/cli/exit.h"
 #include "ctl/v2/documents.h"
 #include "ctl/v2/terminal.h"
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "ctl/command.h"
+#include "ctl/cli/command.h"
 #include "ctl/v2/http.h"
 #include "ctl/v2/settings.h"
 

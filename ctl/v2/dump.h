@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "ctl/changes.h"
+#include "ctl/client/changes.h"
 
 namespace fairlead::ctl::v2 {
 

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "ctl/command.h"
+#include "ctl/cli/command.h"
 
 namespace fairlead::ctl::v2 {
 

@@ -12,7 +12,7 @@
 #include <utility>
 
 #include "ctl/backup/curl.h"
-#include "ctl/exit.h"
+#include "ctl/cli/exit.h"
 
 namespace fairlead::ctl::v2 {
 namespace {

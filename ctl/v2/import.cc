@@ -12,9 +12,9 @@
 #include <cstring>
 #include <utility>
 
-#include "ctl/bulk.h"
-#include "ctl/exit.h"
-#include "ctl/go_format.h"
+#include "ctl/cli/exit.h"
+#include "ctl/cli/go_format.h"
+#include "ctl/client/bulk.h"
 #include "ctl/v2/dump.h"
 #include "ctl/v2/http.h"
 

@@ -1,7 +1,7 @@
 // import v2: writes a v2 dump into the v3 keyspace. It is a verb of the v3 tree.
 #pragma once
 
-#include "ctl/command.h"
+#include "ctl/cli/command.h"
 
 namespace fairlead::ctl::v2 {
 

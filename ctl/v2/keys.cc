@@ -11,7 +11,7 @@
 #include <cstring>
 #include <utility>
 
-#include "ctl/exit.h"
+#include "ctl/cli/exit.h"
 #include "ctl/v2/cluster.h"
 #include "ctl/v2/documents.h"
 #include "ctl/v2/nodes.h"

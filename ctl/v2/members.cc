@@ -6,8 +6,8 @@
 
 #include "base/join.h"
 #include "base/text.h"
-#include "ctl/address.h"
-#include "ctl/exit.h"
+#include "ctl/cli/exit.h"
+#include "ctl/client/address.h"
 #include "ctl/v2/cluster.h"
 #include "ctl/v2/documents.h"
 #include "ctl/v2/terminal.h"

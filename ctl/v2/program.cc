@@ -4,13 +4,13 @@
 #include <cstdlib>
 
 #include "base/version.h"
-#include "ctl/exit.h"
-#include "ctl/suggest.h"
+#include "ctl/cli/exit.h"
+#include "ctl/cli/suggest.h"
+#include "ctl/snapshot/v2_backup.h"
 #include "ctl/v2/grammar.h"
 #include "ctl/v2/settings.h"
 #include "ctl/v2/terminal.h"
 #include "ctl/v2/verbs.h"
-#include "ctl/v2_backup.h"
 
 namespace fairlead::ctl::v2 {
 namespace {

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "ctl/command.h"
+#include "ctl/cli/command.h"
 
 namespace fairlead::ctl::v2 {
 

@@ -6,8 +6,8 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "ctl/address.h"
-#include "ctl/client.h"
+#include "ctl/client/address.h"
+#include "ctl/client/client.h"
 #include "ctl/v2/terminal.h"
 
 namespace fairlead::ctl::v2 {

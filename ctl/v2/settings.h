@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/url.h"
-#include "ctl/command.h"
+#include "ctl/cli/command.h"
 #include "ctl/v2/http.h"
 
 namespace fairlead::ctl::v2 {

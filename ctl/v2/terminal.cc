@@ -7,7 +7,7 @@
 #include <cstdio>
 
 #include "base/url.h"
-#include "ctl/exit.h"
+#include "ctl/cli/exit.h"
 
 namespace fairlead::ctl::v2 {
 namespace {

@@ -5,11 +5,11 @@
 #include <string>
 #include <string_view>
 
-#include "ctl/command.h"
+#include "ctl/cli/command.h"
 
 namespace fairlead::ctl::v2 {
 
-// Those of ctl/exit.h hold too.
+// Those of ctl/cli/exit.h hold too.
 constexpr int kExitNoSuchVerb = 3;
 constexpr int kExitServerError = 4;
 constexpr int kExitNotHealthy = 5;

@@ -1,7 +1,7 @@
 // Where each file hangs its verbs into the tree of ETCDCTL_API=2.
 #pragma once
 
-#include "ctl/command.h"
+#include "ctl/cli/command.h"
 
 namespace fairlead::ctl::v2 {
 

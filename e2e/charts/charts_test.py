@@ -100,7 +100,7 @@ def rendered(chart: str) -> None:
 
 def flags_exist(chart: str) -> None:
     """Programs have the flags that they are started with."""
-    source = (ROOT / {OPERATOR: "operator/main/main.cc", CLUSTER: "server/main/sub_command.cc"}[chart]).read_text()
+    source = (ROOT / {OPERATOR: "operator/main/main.cc", CLUSTER: "server/config/sub_command.cc"}[chart]).read_text()
     for flags in variants(chart).values():
         for body in objects(template(chart, *flags)):
             for container in containers(body):

@@ -67,7 +67,7 @@ class Promises:
 
     # The last flag is none, so that nothing starts: an error that names an earlier one says that this is none either.
     def server_flags(self) -> Names:
-        names = self.names("flag", ["server/main"], "[a-z0-9][a-z0-9-]+")
+        names = self.names("flag", ["server/main", "server/config"], "[a-z0-9][a-z0-9-]+")
         if self.wanted is None:  # the old names have a prefix that a table may leave out
             names |= {"experimental-" + name for name in names}
 
@@ -76,7 +76,7 @@ class Promises:
         return chosen(names, known)
 
     def proxy_flags(self, command: str) -> Names:
-        names = self.names(f"flag of {command}", ["server/main"], "[a-z0-9][a-z0-9-]+")
+        names = self.names(f"flag of {command}", ["server/main", "server/config"], "[a-z0-9][a-z0-9-]+")
 
         def known(name: str) -> bool:
             said = output(self.server, command, "start", f"--{name}=", "--no-such-flag")
@@ -86,12 +86,12 @@ class Promises:
     def variables(self) -> dict[str, str]:
         """All of them at once, empty: a server warns of those that it does not know."""
         if self.wanted is None:
-            return {"ETCD_" + name.upper().replace("-", "_"): "" for name in words(self.root, ["server/main"], "[a-z0-9][a-z0-9-]+")}
+            return {"ETCD_" + name.upper().replace("-", "_"): "" for name in words(self.root, ["server/main", "server/config"], "[a-z0-9][a-z0-9-]+")}
         return {line.split()[1]: "" for line in self.wanted if line.startswith("variable ")}
 
     def config_keys(self) -> tuple[Names, Names]:
         """(asked, those without effect): a file in which no key has a value."""
-        keys = self.names("config key", ["server/main"], "[a-z0-9][a-z0-9-]+")
+        keys = self.names("config key", ["server/main", "server/config"], "[a-z0-9][a-z0-9-]+")
         if self.wanted is None:
             keys |= {f"{section}.{key}" for section in SECTIONS for key in keys if "." not in key}
         member = Member(self.work, "config", 4379, 4380)

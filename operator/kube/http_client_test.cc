@@ -1,5 +1,5 @@
 // The client against servers that misbehave: silence, broken connections, garbage, overload. The same client against a
-// server that behaves: operator/sim/http_test.cc.
+// server that behaves: operator/apiserver/http_test.cc.
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
-// Values, times, queues. The client against servers: http_client_test.cc, operator/sim/contract_test.cc and
-// operator/sim/http_test.cc.
+// Values, times, queues. The client against servers: http_client_test.cc, operator/apiserver/contract_test.cc and
+// operator/apiserver/http_test.cc.
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // Informer, lease, events and the rest that calls the API, against an API that does what a test says. Against servers:
-// operator/sim/contract_watch_test.cc.
+// operator/apiserver/contract_watch_test.cc.
 
 #include <gtest/gtest.h>
 

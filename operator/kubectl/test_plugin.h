@@ -7,11 +7,11 @@
 #include <random>
 
 #include "base/text.h"
+#include "operator/apiserver/http_front.h"
 #include "operator/kube/subprocess.h"
 #include "operator/kube/test_folder.h"
 #include "operator/kube/yaml.h"
 #include "operator/kubectl/target.h"
-#include "operator/sim/http_front.h"
 #include "operator/sim/world_for_test.h"
 
 namespace fairlead::kubectl {

@@ -17,7 +17,7 @@ fairlead_library(fairlead_local
     kubelet.cc local.cc network.cc pod.cc pod_logs.cc probe.cc process.cc protobuf_body.cc service_proxy.cc services.cc
     volumes.cc
   COLD_SOURCES ${CMAKE_CURRENT_BINARY_DIR}/embedded.cc
-  DEPS fairlead_apisim fairlead_kube)
+  DEPS fairlead_apiserver fairlead_kube)
 target_include_directories(fairlead_local PRIVATE ${Boost_INCLUDE_DIRS})
 target_link_libraries(fairlead_local PRIVATE cpp-httplib OpenSSL::SSL OpenSSL::Crypto Threads::Threads)
 # Debian's cpp-httplib is a compiled library, built with OpenSSL: class layouts depend on this macro.

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "operator/sim/http_front.h"
+#include "operator/apiserver/http_front.h"
 
 namespace fairlead::local {
 

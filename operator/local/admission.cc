@@ -3,9 +3,9 @@
 #include <random>
 
 #include "base/text.h"
+#include "operator/apiserver/client.h"
 #include "operator/kube/yaml.h"
 #include "operator/local/protobuf_body.h"
-#include "operator/sim/client.h"
 
 namespace fairlead::local {
 namespace {

@@ -1,8 +1,8 @@
 // What kube-apiserver does to the writes of people, beyond what operator/sim does to the operator's. Threads: any.
 #pragma once
 
+#include "operator/apiserver/http_front.h"
 #include "operator/local/node.h"
-#include "operator/sim/http_front.h"
 
 namespace fairlead::local {
 

@@ -3,8 +3,8 @@
 
 #include <string>
 
+#include "operator/apiserver/http_front.h"
 #include "operator/local/node.h"
-#include "operator/sim/http_front.h"
 
 namespace fairlead::local {
 

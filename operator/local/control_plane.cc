@@ -2,8 +2,8 @@
 
 #include <unistd.h>
 
-#include "operator/sim/cel.h"
-#include "operator/sim/job_controller.h"
+#include "operator/apiserver/cel.h"
+#include "operator/apiserver/job_controller.h"
 
 namespace fairlead::local {
 namespace {

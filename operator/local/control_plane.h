@@ -5,8 +5,8 @@
 #include <set>
 #include <string>
 
+#include "operator/apiserver/client.h"
 #include "operator/local/node.h"
-#include "operator/sim/client.h"
 
 namespace fairlead::local {
 

@@ -4,8 +4,8 @@
 #include <optional>
 #include <string>
 
+#include "operator/apiserver/http_front.h"
 #include "operator/local/node.h"
-#include "operator/sim/http_front.h"
 
 namespace fairlead::local {
 

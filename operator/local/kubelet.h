@@ -5,8 +5,8 @@
 #include <map>
 #include <string>
 
+#include "operator/apiserver/client.h"
 #include "operator/local/pod.h"
-#include "operator/sim/client.h"
 
 namespace fairlead::local {
 

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "base/text.h"
-#include "operator/sim/server.h"
+#include "operator/apiserver/server.h"
 
 namespace fairlead::local {
 

@@ -1,8 +1,8 @@
 // The subresource `log` of pods, for `kubectl logs`. Threads: any.
 #pragma once
 
+#include "operator/apiserver/http_front.h"
 #include "operator/local/node.h"
-#include "operator/sim/http_front.h"
 
 namespace fairlead::local {
 

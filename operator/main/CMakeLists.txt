@@ -1,19 +1,2 @@
-find_package(prometheus-cpp CONFIG REQUIRED COMPONENTS core)
 find_package(CLI11 REQUIRED)
-find_package(OpenSSL REQUIRED)
-
-fairlead_library(fairlead_operator_main
-  COLD_SOURCES backup_objects.cc backup_reconciler.cc certificates.cc defaults.cc execute.cc jobs.cc log.cc metrics.cc pod_settings.cc
-    objects.cc observe.cc operator.cc read_discovery_url.cc reconciler.cc requests.cc restores.cc results.cc status_server.cc convert.cc
-    container_status.cc nodes.cc pod_check.cc volumes.cc
-  DEPS fairlead_plan fairlead_crd fairlead_cron fairlead_kube fairlead_member fairlead_pki prometheus-cpp::core)
-target_link_libraries(fairlead_operator_main PRIVATE cpp-httplib OpenSSL::SSL OpenSSL::Crypto)
-# Debian's cpp-httplib is a compiled library, built with OpenSSL: class layouts depend on this macro.
-target_compile_definitions(fairlead_operator_main PRIVATE CPPHTTPLIB_OPENSSL_SUPPORT)
-
-fairlead_binary(fairlead-operator COLD_SOURCES main.cc DEPS fairlead_operator_main CLI11::CLI11)
-
-if(FAIRLEAD_TESTS)
-  fairlead_test(operator_main_test SOURCES container_status_test.cc main_test.cc objects_test.cc read_discovery_url_test.cc DEPS fairlead_operator_main cpp-httplib OpenSSL::SSL OpenSSL::Crypto)
-  target_compile_definitions(operator_main_test PRIVATE CPPHTTPLIB_OPENSSL_SUPPORT)
-endif()
+fairlead_binary(fairlead-operator COLD_SOURCES main.cc DEPS fairlead_controller CLI11::CLI11)

@@ -12,16 +12,16 @@
 #include <thread>
 
 #include "base/version.h"
+#include "operator/controller/leader_client.h"
+#include "operator/controller/log.h"
+#include "operator/controller/metrics.h"
+#include "operator/controller/operator.h"
+#include "operator/controller/reconciler.h"
 #include "operator/kube/events.h"
 #include "operator/kube/http_api.h"
 #include "operator/kube/leader_api.h"
 #include "operator/kube/lease.h"
 #include "operator/local/local.h"
-#include "operator/main/leader_client.h"
-#include "operator/main/log.h"
-#include "operator/main/metrics.h"
-#include "operator/main/operator.h"
-#include "operator/main/reconciler.h"
 
 namespace fairlead::ops {
 namespace {

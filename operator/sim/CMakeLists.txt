@@ -1,25 +1,11 @@
-find_package(OpenSSL REQUIRED)
-find_package(nlohmann_json REQUIRED)
-
-fairlead_library(fairlead_apisim
-  COLD_SOURCES builtin.cc cel.cc client.cc http_front.cc job_controller.cc managed_fields.cc schema.cc server.cc
-    server_write.cc kubelet.cc
-  DEPS fairlead_kube)
-target_link_libraries(fairlead_apisim PRIVATE cpp-httplib OpenSSL::SSL OpenSSL::Crypto Threads::Threads)
-target_compile_definitions(fairlead_apisim PRIVATE CPPHTTPLIB_OPENSSL_SUPPORT)
-
-fairlead_test(kube_contract_test SOURCES contract_test.cc DEPS fairlead_apisim fairlead_kube)
-fairlead_test(kube_contract_watch_test SOURCES contract_watch_test.cc DEPS fairlead_apisim fairlead_kube)
-fairlead_test(apisim_test SOURCES sim_test.cc DEPS fairlead_apisim fairlead_kube)
-fairlead_test(kube_http_test SOURCES http_test.cc DEPS fairlead_apisim fairlead_kube OpenSSL::Crypto)
-
 # The operator itself on the simulated server.
 if(FAIRLEAD_TESTS)
   fairlead_library(fairlead_operator_testing
     COLD_SOURCES api_judge.cc backup_judge.cc backup_scenarios.cc crash_scenarios.cc gitops_scenarios.cc fault_forks_for_test.cc raft_members.cc
       raft_members_client.cc raft_members_discovery.cc raft_members_process.cc raft_members_start.cc raft_members_tls.cc
-      snapshot_jobs.cc world_for_test.cc
-    DEPS fairlead_operator_main fairlead_apisim fairlead_raft fairlead_state GTest::gtest)
+      kubelet.cc snapshot_jobs.cc world_for_test.cc
+    DEPS fairlead_controller fairlead_apiserver fairlead_raft fairlead_state GTest::gtest)
+  fairlead_test(apisim_test SOURCES sim_test.cc DEPS fairlead_operator_testing)
   fairlead_test(raft_members_test SOURCES raft_members_test.cc DEPS fairlead_operator_testing)
   fairlead_test(crd_contract_test SOURCES crd_contract_test.cc DEPS fairlead_operator_testing)
   fairlead_test(operator_reconcile_test SOURCES operations_test.cc reconcile_test.cc tls_test.cc DEPS fairlead_operator_testing)

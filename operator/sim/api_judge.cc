@@ -5,9 +5,9 @@
 #include <set>
 
 #include "base/text.h"
+#include "operator/apiserver/cel.h"
 #include "operator/pki/pki.h"
 #include "operator/sim/backup_judge.h"
-#include "operator/sim/cel.h"
 
 namespace fairlead::apisim {
 namespace {

@@ -5,7 +5,7 @@
 #include <map>
 #include <string>
 
-#include "operator/sim/server.h"
+#include "operator/apiserver/server.h"
 
 namespace fairlead::apisim {
 

@@ -3,8 +3,8 @@
 
 #include <random>
 
-#include "operator/main/metrics.h"
-#include "operator/main/results.h"
+#include "operator/controller/metrics.h"
+#include "operator/controller/results.h"
 #include "operator/sim/backup_scenarios.h"
 
 namespace fairlead::apisim {

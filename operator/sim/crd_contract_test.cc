@@ -8,12 +8,12 @@
 #include <cstdlib>
 #include <thread>
 
+#include "operator/apiserver/client.h"
+#include "operator/apiserver/server.h"
+#include "operator/controller/objects.h"
 #include "operator/crd/types.h"
 #include "operator/kube/http_api.h"
 #include "operator/kube/yaml.h"
-#include "operator/main/objects.h"
-#include "operator/sim/client.h"
-#include "operator/sim/server.h"
 
 namespace fairlead::apisim {
 namespace {

@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "operator/sim/client.h"
+#include "operator/apiserver/client.h"
 
 namespace fairlead::apisim {
 

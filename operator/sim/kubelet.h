@@ -17,7 +17,7 @@
 #include <string>
 #include <vector>
 
-#include "operator/sim/server.h"
+#include "operator/apiserver/server.h"
 
 namespace fairlead::apisim {
 

@@ -20,9 +20,9 @@
 #include <string>
 #include <vector>
 
+#include "operator/apiserver/client.h"
+#include "operator/apiserver/server.h"
 #include "operator/member/member.h"
-#include "operator/sim/client.h"
-#include "operator/sim/server.h"
 
 namespace fairlead::state {
 struct MemberChange;

@@ -2,7 +2,7 @@
 // headless Service, in the registry of v3 discovery, or at a discovery URL, which is a registry with the URL for a token.
 #include <algorithm>
 
-#include "operator/main/objects.h"
+#include "operator/controller/objects.h"
 #include "operator/plan/discovery_url.h"
 #include "operator/plan/plan.h"
 #include "operator/sim/raft_members_container.h"

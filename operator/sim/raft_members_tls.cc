@@ -1,6 +1,6 @@
 #include "operator/sim/raft_members_tls.h"
 
-#include "operator/main/objects.h"
+#include "operator/controller/objects.h"
 #include "operator/pki/pki.h"
 #include "operator/sim/raft_members_container.h"
 

@@ -5,11 +5,11 @@
 #include <chrono>
 #include <thread>
 
-#include "operator/main/log.h"
-#include "operator/main/metrics.h"
-#include "operator/main/objects.h"
-#include "operator/main/operator.h"
-#include "operator/main/reconciler.h"
+#include "operator/controller/log.h"
+#include "operator/controller/metrics.h"
+#include "operator/controller/objects.h"
+#include "operator/controller/operator.h"
+#include "operator/controller/reconciler.h"
 #include "operator/sim/api_judge.h"
 #include "operator/sim/world_for_test.h"
 

@@ -3,15 +3,15 @@
 
 #include <gtest/gtest.h>
 
+#include "operator/apiserver/cel.h"
+#include "operator/apiserver/client.h"
+#include "operator/apiserver/schema.h"
+#include "operator/apiserver/server.h"
 #include "operator/kube/events.h"
 #include "operator/kube/informer.h"
 #include "operator/kube/lease.h"
 #include "operator/kube/yaml.h"
-#include "operator/sim/cel.h"
-#include "operator/sim/client.h"
 #include "operator/sim/kubelet.h"
-#include "operator/sim/schema.h"
-#include "operator/sim/server.h"
 
 namespace fairlead::apisim {
 namespace {

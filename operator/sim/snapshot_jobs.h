@@ -5,8 +5,8 @@
 #include <map>
 #include <string>
 
+#include "operator/apiserver/server.h"
 #include "operator/sim/raft_members.h"
-#include "operator/sim/server.h"
 
 namespace fairlead::apisim {
 

@@ -2,8 +2,8 @@
 
 #include <gtest/gtest.h>
 
-#include "operator/main/log.h"
-#include "operator/sim/job_controller.h"
+#include "operator/apiserver/job_controller.h"
+#include "operator/controller/log.h"
 
 namespace fairlead::apisim {
 namespace {

@@ -7,13 +7,13 @@
 #include <string>
 #include <vector>
 
-#include "operator/main/objects.h"
-#include "operator/main/reconciler.h"
-#include "operator/sim/client.h"
+#include "operator/apiserver/client.h"
+#include "operator/apiserver/server.h"
+#include "operator/controller/objects.h"
+#include "operator/controller/reconciler.h"
 #include "operator/sim/kubelet.h"
 #include "operator/sim/raft_members.h"
 #include "operator/sim/recorded_members.h"
-#include "operator/sim/server.h"
 #include "operator/sim/snapshot_jobs.h"
 
 namespace fairlead::apisim {

@@ -16,4 +16,4 @@ find_package(OpenSSL REQUIRED)
 fairlead_test(sim_outside_test SOURCES outside_test.cc DEPS fairlead_sim OpenSSL::Crypto)
 fairlead_test(sim_discovery_test SOURCES discovery_run.cc discovery_run_test.cc
   DEPS fairlead_discovery fairlead_io_sim fairlead_server_member)
-fairlead_test(sim_proxy_test SOURCES proxy_keep_alive_test.cc proxy_leasing_test.cc DEPS fairlead_proxy fairlead_sim)
+fairlead_test(sim_proxy_test SOURCES proxy_keep_alive_test.cc proxy_leasing_test.cc DEPS fairlead_proxy_grpc fairlead_sim)

@@ -12,7 +12,7 @@
 #include "base/text.h"
 #include "proto/serialize.h"
 #include "server/net/server.h"
-#include "server/proxy/grpc_proxy.h"
+#include "server/proxy/grpc/grpc_proxy.h"
 #include "server/sim/cluster.h"
 
 namespace fairlead::sim {

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Every row of docs/flags.md names a test that exists, and at most so many flags have no effect here.
 
-The page itself is compared with the server's table by server/main/options_test.cc. A row's last cell is "FILE: WORDS",
+The page itself is compared with the server's table by server/config/options_test.cc. A row's last cell is "FILE: WORDS",
 and the words stand in that file; "e2e/conformance: TestName" is one of etcd's own tests. Prints one line a finding.
 """
 import pathlib

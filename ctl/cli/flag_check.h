@@ -1,0 +1,11 @@
+// Finds flags that are empty or have no effect, usually because a variable in a script is not set.
+#pragma once
+
+#include "ctl/cli/command.h"
+
+namespace fairlead::ctl {
+
+// Ends the program if ignoring such a flag would weaken protection or change the target, and warns otherwise.
+void check_ignored_flags(const Context& context);
+
+}  // namespace fairlead::ctl

@@ -1,0 +1,57 @@
+#include "ctl/cli/input.h"
+
+#include <iostream>
+
+#include "base/text_file.h"
+
+namespace fairlead::ctl {
+
+// Only as much is read as tells: a terminal gives no more than its user has typed.
+void LineReader::look_at_mark() {
+  int first = in_.peek();
+  encoding_ = first == 0xff ? Encoding::kUtf16Little : first == 0xfe ? Encoding::kUtf16Big : Encoding::kUtf8;
+  if (encoding_ == Encoding::kUtf8) return;
+  in_.get();
+  if (in_.peek() == (first == 0xff ? 0xfe : 0xff)) {
+    in_.get();
+    return;
+  }
+  in_.unget();
+  encoding_ = Encoding::kUtf8;
+}
+
+bool LineReader::next_wide(std::string& line) {
+  const bool big = encoding_ == Encoding::kUtf16Big;
+  std::string bytes = big ? "\xfe\xff" : "\xff\xfe";
+  const size_t mark = bytes.size();
+  for (char pair[2]; in_.read(pair, 2);) {
+    cut_short_ = false;
+    if (pair[big ? 0 : 1] == 0 && pair[big ? 1 : 0] == '\n') return line = plain_text(bytes), true;
+    bytes.append(pair, 2);
+    cut_short_ = true;
+  }
+  line = plain_text(bytes);
+  return bytes.size() > mark;
+}
+
+bool LineReader::next(std::string& line) {
+  const bool first = encoding_ == Encoding::kUnknown;
+  if (first) look_at_mark();
+  if (encoding_ != Encoding::kUtf8) {
+    bool got = next_wide(line);
+    if (line.ends_with('\n')) line.pop_back();  // a carriage return before the line's end
+    return got;
+  }
+  if (!std::getline(in_, line)) return false;
+  cut_short_ = in_.eof();
+  if (first && line.starts_with("\xef\xbb\xbf")) line.erase(0, 3);
+  if (line.ends_with('\r')) line.pop_back();
+  return true;
+}
+
+LineReader& standard_input() {
+  static LineReader reader(std::cin);
+  return reader;
+}
+
+}  // namespace fairlead::ctl

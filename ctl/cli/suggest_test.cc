@@ -1,0 +1,94 @@
+#include "ctl/cli/suggest.h"
+
+#include <gtest/gtest.h>
+
+#include "ctl/cli/exit.h"
+
+namespace fairlead::ctl {
+namespace {
+
+using Words = std::vector<std::string>;
+
+void add_verbs(Command& root) {
+  root.global(Kind::kList, "endpoints", "", "").global(Kind::kString, "write-out", "", "", 'w');
+  root.global(Kind::kBool, "debug", "false", "");
+  for (const char* verb : {"put", "del", "snapshot", "top", "lock"}) root.add(verb, "", [](Context&) {});
+  root.add("get", "", [](Context&) {}).flag(Kind::kBool, "prefix", "false", "").flag(Kind::kInt, "rev", "0", "");
+  Command& member = root.add("member", "");
+  member.add("list", "", [](Context&) {});
+  member.add("remove", "", [](Context&) {});
+  root.add("endpoint", "").add("health", "", [](Context&) {});
+}
+
+TEST(Suggest, Verbs) {
+  Command root("fairleadctl", "");
+  add_verbs(root);
+  EXPECT_EQ(verbs_like(root, "snapshop"), Words{"snapshot"});
+  EXPECT_EQ(verbs_like(root, "membre"), Words{"member"});
+  EXPECT_EQ(verbs_like(root, "gte"), Words{"get"});
+  EXPECT_EQ(verbs_like(root, "GET"), Words{"get"});
+  EXPECT_EQ(verbs_like(root, "snap"), Words{"snapshot"});
+  root.add("defrag", "");
+  EXPECT_EQ(verbs_like(root, "de"), (Words{"del", "defrag"})) << "it may be either";
+  EXPECT_EQ(verbs_like(root, "delete"), Words{"del"});
+  EXPECT_EQ(verbs_like(root, "set"), Words{"put"});
+  EXPECT_EQ(verbs_like(root, "remove"), Words{"member remove"});
+  EXPECT_EQ(verbs_like(root, "health"), Words{"endpoint health"}) << "a name that no verb here has";
+  EXPECT_EQ(verbs_like(*root.child("member"), "lst"), Words{"list"});
+  for (const char* far : {"foo", "xyz", "compare", "127.0.0.1:2379"}) EXPECT_EQ(verbs_like(root, far), Words()) << far;
+}
+
+TEST(Suggest, Flags) {
+  Command root("fairleadctl", "");
+  add_verbs(root);
+  const Command& get = *root.child("get");
+  EXPECT_EQ(flags_meant(get, {"--endpoint", "a:1", "k"}), "--endpoint: did you mean --endpoints?\n");
+  EXPECT_EQ(flags_meant(get, {"--endpiont=a:1", "k"}), "--endpiont: did you mean --endpoints?\n");
+  EXPECT_EQ(flags_meant(get, {"-endpoints", "a:1"}), "-endpoints: did you mean --endpoints?\n");
+  EXPECT_EQ(flags_meant(get, {"k", "--Prefix", "--rve", "3"}),
+            "--Prefix: did you mean --prefix?\n--rve: did you mean --rev?\n");
+  EXPECT_EQ(flags_meant(get, {"--w", "json"}), "--w: did you mean -w?\n");
+  EXPECT_EQ(flags_meant(get, {"--prefix", "-wjson", "--help", "--nothing-like-it", "-5", "--", "--prefx"}), "");
+  EXPECT_EQ(flags_meant(root, {"--prefx", "get"}), "--prefx: did you mean --prefix?\n") << "any verb's, without a verb";
+  EXPECT_EQ(flags_meant(*root.child("put"), {"--prefx"}), "") << "but not another verb's";
+}
+
+TEST(Suggest, VariablesAndTornLists) {
+  Command root("fairleadctl", "");
+  add_verbs(root);
+  const Command& get = *root.child("get");
+  EXPECT_EQ(variable_meant(get, "ETCDCTL", "ETCDCTL_ENDPOINT"), "ETCDCTL_ENDPOINTS");
+  EXPECT_EQ(variable_meant(get, "ETCDCTL", "ETCDCTL_SOMETHING"), "");
+  EXPECT_NE(torn_list({"get", "k", "--endpoints", "a:1,", "b:2"}).find("a:1,b:2"), std::string::npos);
+  EXPECT_NE(torn_list({"--endpoints=a:1,", "b:2", "get", "k"}).find("a:1,b:2"), std::string::npos);
+  EXPECT_EQ(torn_list({"--endpoints", "a:1,", "get", "k"}), "");
+  EXPECT_EQ(torn_list({"put", "a:1,", "b:2"}), "");
+}
+
+// Only etcd's own names keep cobra's silence.
+TEST(Suggest, IsSaidBehindTheError) {
+  auto said = [](const Words& line, int code) {
+    Command root("fairleadctl", "");
+    add_verbs(root);
+    testing::internal::CaptureStderr();
+    testing::internal::CaptureStdout();
+    EXPECT_EQ(root.execute(line), code);
+    std::string text = take_explanation();
+    testing::internal::GetCapturedStdout();
+    return testing::internal::GetCapturedStderr() + text;
+  };
+  EXPECT_NE(said({"--endpoint", "a:1", "get", "k"}, 1).find("did you mean --endpoints?"), std::string::npos);
+  EXPECT_NE(said({"--debgu", "get", "foo"}, 1).find("did you mean --debug?"), std::string::npos)
+      << "it took the verb for its value";
+  EXPECT_NE(said({"member", "lst"}, 0).find("\tlist\n"), std::string::npos);
+  EXPECT_NE(said({"help", "membre"}, 0).find("\tmember\n"), std::string::npos);
+  EXPECT_EQ(said({"member"}, 0), "");
+  EXPECT_EQ(said({"help", "member", "list"}, 0), "");
+  speaks_as_etcd = true;
+  EXPECT_EQ(said({"member", "lst"}, 0), "");
+  EXPECT_EQ(said({"--endpoint", "a:1", "get", "k"}, 1).find("did you mean"), std::string::npos);
+  speaks_as_etcd = false;
+}
+
+}  // namespace
+}  // namespace fairlead::ctl

@@ -1,0 +1,42 @@
+#include "ctl/client/changes.h"
+
+#include <algorithm>
+#include <cctype>
+
+namespace fairlead::ctl {
+
+// The key stands in the compare, in the write, and in the read that follows a failed compare.
+size_t Change::bytes() const {
+  constexpr size_t kFraming = 64;
+  return 3 * key.size() + (value ? value->size() : 0) + kFraming;
+}
+
+size_t BatchLimit::count(std::span<const Change> changes) const {
+  size_t count = 0;
+  for (size_t bytes = 0; count < std::min(changes.size(), operations_); ++count) {
+    bytes += changes[count].bytes();
+    if (bytes > bytes_) break;
+  }
+  return std::max<size_t>(count, 1);
+}
+
+void BatchLimit::refused(std::span<const Change> batch, bool for_its_size) {
+  size_t bytes = 0;
+  for (const Change& change : batch) bytes += change.bytes();
+  if (for_its_size)
+    bytes_ = bytes / 2;
+  else
+    operations_ = batch.size() / 2;
+}
+
+std::string shell_word(std::string_view text) {
+  const auto plain = [](unsigned char c) {
+    return isalnum(c) || std::string_view("/-_.:,@").find(static_cast<char>(c)) != std::string_view::npos;
+  };
+  if (!text.empty() && std::all_of(text.begin(), text.end(), plain)) return std::string(text);
+  std::string out = "'";
+  for (const char c : text) out += c == '\'' ? std::string("'\\''") : std::string(1, c);
+  return out + "'";
+}
+
+}  // namespace fairlead::ctl

@@ -1,0 +1,164 @@
+#include "ctl/client/outage.h"
+
+#include <algorithm>
+#include <mutex>
+#include <thread>
+
+#include "ctl/cli/exit.h"
+#include "ctl/client/wire.h"
+
+namespace fairlead::ctl {
+namespace {
+
+constexpr std::chrono::seconds kAskTimeout{1};          // for all endpoints together
+constexpr std::chrono::milliseconds kLookTimeout{500};  // then for what one speaks that ended the connection
+const char* const kNoClientApi =
+    "a server without etcd's client API: is this a peer URL? The client port is 2379 by default";
+constexpr std::string_view kRefused = "connection refused";
+
+using Steady = std::chrono::steady_clock;
+
+std::string url_of(const Address& address) {
+  if (!address.unix_path.empty()) return (address.secure ? "unixs://" : "unix://") + address.unix_path;
+  return (address.secure ? "https://" : "http://") + address.text();
+}
+
+// A server with TLS may answer this too, but with an error.
+bool speaks_plain_http(Address address, Steady::time_point until) {
+  address.secure = false;
+  Result<Page> page = http_get(address, {}, "/version", until);
+  return page.is_ok() && page->status == 200;
+}
+
+// Of a server with which no connection comes about: mostly one side speaks TLS and the other does not.
+std::string unlike(const ClientOptions& options, const std::string& endpoint, Steady::time_point until) {
+  const TlsOptions& tls = options.tls;
+  const Address asked = parse_address(endpoint, wants_tls(tls));
+  Address other = asked;
+  other.secure = !asked.secure;
+  if (speaks_plain_http(asked, until))
+    return asked.secure ? "the server speaks plain HTTP: write " + url_of(other) : kNoClientApi;
+  if (!asked.secure) {
+    TlsOptions any;
+    any.skip_verify = true;
+    return Wire::open(other, any, until).is_ok() ? "the server speaks TLS: write " + url_of(other) : "";
+  }
+  Result<std::unique_ptr<Wire>> wire = Wire::open(asked, tls, until);
+  if (!wire.is_ok()) return "";
+  if (!(*wire)->verify().empty())
+    return "the server's certificate is refused: " + (*wire)->verify() + "; --cacert names the CA that signed it";
+  return tls.cert.empty() ? "the server ends the connection: it may want a client certificate (--cert and --key)"
+                          : "the server ends the connection: does it accept the certificate of --cert? See its log";
+}
+
+EndpointState ask(const ClientOptions& options, const std::string& endpoint, Steady::time_point until) {
+  if (std::string error = endpoint_error(endpoint); !error.empty()) return {endpoint, EndpointState::kMisused, error};
+  if (const Status files = check_tls_files(options.tls); !files.is_ok())
+    return {endpoint, EndpointState::kMisused, std::string(files.message())};
+  grpc::ClientContext context;
+  context.set_deadline(std::chrono::system_clock::now() + (until - Steady::now()));
+  if (!options.token.empty()) context.AddMetadata("token", options.token);
+  pb::StatusResponse reply;
+  // A connection of its own: the client's may be waiting before it tries again.
+  std::shared_ptr<grpc::Channel> channel = open_channel(options, endpoint, true);
+  grpc::Status status = pb::Maintenance::NewStub(channel)->Status(&context, pb::StatusRequest(), &reply);
+  if (status.ok()) return {endpoint, reply.leader() != 0 ? EndpointState::kHasLeader : EndpointState::kNoLeader, ""};
+  if (status.error_message().starts_with("etcdserver:")) return {endpoint, EndpointState::kAnswers, ""};
+  if (std::string misuse = misuse_of(options, endpoint, status); !misuse.empty())
+    return {endpoint, EndpointState::kMisused, misuse};
+  return {endpoint, EndpointState::kSilent, short_error(status)};
+}
+
+std::string text_of(const EndpointState& state) {
+  switch (state.kind) {
+    case EndpointState::kNoLeader:
+      return "answers, and knows no leader";
+    case EndpointState::kHasLeader:
+      return "answers, and knows a leader";
+    case EndpointState::kAnswers:
+      return "answers";
+    default:
+      return state.why == kRefused ? state.why + ", no server listens there" : state.why;
+  }
+}
+
+// Of every client of the process that met an outage: `endpoint status` has one for each endpoint.
+struct Outages {
+  std::mutex mutex;
+  std::string first;
+  std::vector<ClientOptions> clients;
+};
+Outages& outages() {
+  static Outages all;
+  return all;
+}
+
+std::string explain_all() {
+  std::unique_lock lock(outages().mutex);
+  const std::vector<ClientOptions> clients = outages().clients;
+  const std::string first = outages().first;
+  lock.unlock();
+  std::vector<EndpointState> states;
+  std::vector<std::thread> threads;
+  std::mutex mutex;
+  for (const ClientOptions& options : clients)
+    threads.emplace_back([&] {
+      std::vector<EndpointState> some = ask_endpoints(options);
+      std::lock_guard guard(mutex);
+      states.insert(states.end(), some.begin(), some.end());
+    });
+  for (std::thread& t : threads) t.join();
+  // Clients that worked at the same time failed in any order.
+  if (clients.size() > 1)
+    std::sort(states.begin(), states.end(), [](const auto& a, const auto& b) { return a.endpoint < b.endpoint; });
+  return first + outage_text(states);
+}
+
+}  // namespace
+
+std::string misuse_of(const ClientOptions& options, const std::string& endpoint, const grpc::Status& status) {
+  if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) return kNoClientApi;
+  // An unknown name is not looked for twice: that may take long.
+  const bool ended = status.error_code() == grpc::StatusCode::UNAVAILABLE && !is_unknown_name(status) &&
+                     !status.error_message().starts_with("etcdserver:") && short_error(status) != kRefused;
+  return ended ? unlike(options, endpoint, Steady::now() + kLookTimeout) : "";
+}
+
+std::vector<EndpointState> ask_endpoints(const ClientOptions& options) {
+  const auto until = Steady::now() + kAskTimeout;
+  std::vector<EndpointState> states(options.endpoints.size());
+  std::vector<std::thread> threads;
+  threads.reserve(states.size());
+  for (size_t i = 0; i < states.size(); ++i)
+    threads.emplace_back([&, i] { states[i] = ask(options, options.endpoints[i], until); });
+  for (std::thread& t : threads) t.join();
+  return states;
+}
+
+std::string outage_text(const std::vector<EndpointState>& states) {
+  std::string out;
+  for (const EndpointState& state : states) out += state.endpoint + ": " + text_of(state) + "\n";
+  auto any = [&](EndpointState::Kind kind) {
+    return std::any_of(states.begin(), states.end(), [&](const EndpointState& s) { return s.kind == kind; });
+  };
+  if (any(EndpointState::kHasLeader) || any(EndpointState::kAnswers))
+    out += "The request was not served in time: a member may be slow, or a leader was just being elected.\n";
+  else if (any(EndpointState::kNoLeader))
+    out += "The cluster has no leader: more than half of its members must run and reach each other.\n";
+  else if (any(EndpointState::kMisused))
+    return out;
+  else
+    out += "See whether these members run, and whether --endpoints is right.\n";
+  return out + "`fairleadctl doctor` with the same flags looks for the cause.\n";
+}
+
+void note_outage(const ClientOptions& options, const std::string& first) {
+  std::lock_guard lock(outages().mutex);
+  std::vector<ClientOptions>& known = outages().clients;
+  if (std::none_of(known.begin(), known.end(), [&](const auto& o) { return o.endpoints == options.endpoints; }))
+    known.push_back(options);
+  if (!first.empty()) outages().first = first;
+  explain_error(explain_all);
+}
+
+}  // namespace fairlead::ctl

@@ -1,0 +1,59 @@
+// A lease that is renewed in the background, and its place in the queue of a lock or an election. The keys are those of
+// etcd's concurrency package, so its clients and the server's Lock service can wait in the same queue.
+//
+// Threads: a Session starts two that run until the process exits, so its owner must call leave() instead of returning.
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "ctl/client/client.h"
+#include "ctl/client/watch_stream.h"
+
+namespace fairlead::ctl {
+
+std::chrono::nanoseconds lease_duration(int64_t ttl_seconds);
+
+struct Renewal {
+  pb::LeaseKeepAliveResponse response;
+  Deadline sent;  // the lease lasts for at least its TTL from then
+};
+// Tries the endpoints in turn until one answers.
+grpc::Status renew_lease(Client& client, int64_t id, Deadline until, Renewal& renewal);
+
+// Selects the oldest key of a lock or an election, which is the owner's.
+pb::RangeRequest owner_request(const std::string& name);
+
+class Session {
+ public:
+  Session(Client& client, int64_t ttl_seconds);  // exits if the lease cannot be granted
+
+  // Waits until no older key is left below `name`. Returns this session's key as it was read then, or nothing if the
+  // session was lost or `canceled` returned true. Call it once.
+  std::optional<pb::RangeResponse> acquire(const std::string& name, const std::string& value,
+                                           const std::function<bool()>& canceled);
+  grpc::Status release();
+
+  std::chrono::nanoseconds ttl() const { return ttl_; }
+  // From then on another client may be the owner.
+  Deadline expiry() const { return expiry_; }
+  bool lost() const { return revoked_ || Deadline::clock::now() >= expiry(); }
+
+ private:
+  void renew_forever();
+  bool transact(const pb::TxnRequest& request, pb::TxnResponse& response, const std::function<bool()>& canceled);
+  void watch_deletion(const std::string& key, int64_t revision, std::atomic<bool>& deleted);
+
+  Client& client_;
+  WatchStream watches_{client_};
+  int64_t lease_ = 0;
+  std::chrono::nanoseconds ttl_{};
+  std::string key_;
+  std::atomic<Deadline> expiry_{};
+  std::atomic<bool> revoked_{false};  // the lease or the key is gone
+  std::atomic<bool> predecessor_deleted_{false};
+};
+
+}  // namespace fairlead::ctl

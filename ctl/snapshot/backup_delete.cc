@@ -1,0 +1,96 @@
+// snapshot delete: backups by their URLs. All are judged before the first one is removed.
+#include <cstdio>
+#include <ctime>
+#include <filesystem>
+#include <map>
+#include <set>
+
+#include "ctl/cli/result_file.h"
+#include "ctl/snapshot/backups.h"
+
+namespace fairlead::ctl {
+namespace {
+
+struct Folder {
+  std::unique_ptr<backup::Store> store;
+  std::string name;
+  std::set<std::string> objects;  // to be removed
+};
+
+std::map<std::string, Folder> folders_by_url(Context& c) {
+  std::map<std::string, Folder> out;
+  for (const std::string& url : c.args()) {
+    backup::Place place = open_place(c, url);
+    const std::string object = backup::object_of(place.name), name = backup::folder_of(object);
+    if (!backup::is_object_name(backup::base_name(object)))
+      fail_backup(invalid_argument(url + " is not the URL of one backup. `fairleadctl snapshot list` shows them"));
+    // With symbolic links, one local folder can have several names.
+    const std::string location = place.store->url(name);
+    std::error_code error;
+    const std::string real = backup::is_url(location) ? location : std::filesystem::canonical(location, error).string();
+    Folder& folder = out[error ? location : real];
+    if (!folder.store) folder = {std::move(place.store), name, {}};
+    folder.objects.insert(folder.name + backup::base_name(object));
+  }
+  return out;
+}
+
+Status check_one_stays(const Folder& folder) {
+  ASSIGN_OR_RETURN(std::vector<backup::Backup> all, backup::list_backups(*folder.store, folder.name));
+  std::erase_if(all, [&](const auto& b) { return b.is_damaged() || backup::folder_of(b.object) != folder.name; });
+  std::string last;
+  for (const backup::Backup& b : all)
+    if (folder.objects.contains(b.object)) last = b.object;
+  if (last.empty()) return {};
+  for (auto b = all.rbegin(); b != all.rend(); ++b) {
+    if (folder.objects.contains(b->object)) continue;
+    if (b->reason == backup::Reason::kUnsupported) return {};  // only the later release that wrote it can verify it
+    if (b->problem.empty()) RETURN_IF_ERROR(backup::verify_object(*folder.store, *b));
+    if (b->problem.empty()) return {};
+    fprintf(stderr, "%s is not a good backup: %s\n", folder.store->url(b->object).c_str(), b->problem.c_str());
+  }
+  return invalid_argument(
+      folder.store->url(last) +
+      " is the last good backup of its folder: nothing is removed. Save another one first, or give --force");
+}
+
+// A backup may have been copied to any folder: other programs' unfinished files there are not ours to remove.
+bool is_of_a_save(const Folder& folder, const std::string& name) {
+  const std::string base = backup::base_name(name), object = base.substr(0, base.find('.')) + ".db.zst";
+  return backup::folder_of(name) == folder.name && base.starts_with(object) && backup::is_object_name(object);
+}
+
+// Returns how many remains of interrupted saves went too.
+Result<size_t> remove_from(const Folder& folder) {
+  backup::Store& store = *folder.store;
+  for (const std::string& object : folder.objects) {
+    RETURN_IF_ERROR(backup::remove_backup(store, object));
+    printf("removed %s\n", store.url(object).c_str());
+  }
+  const backup::NameFilter ours = [&](const std::string& name) { return is_of_a_save(folder, name); };
+  ASSIGN_OR_RETURN(const auto left, backup::remove_left_over(store, folder.name, time(nullptr), false, ours));
+  for (const std::string& name : left)
+    printf("removed %s (no backup: its save did not end)\n", store.url(name).c_str());
+  return left.size();
+}
+
+}  // namespace
+
+void delete_backups(Context& c) {
+  begin_result(c, backup::Reason::kError);
+  if (c.args().empty()) fail_backup(invalid_argument("snapshot delete requires the URL of at least one backup"));
+  const std::map<std::string, Folder> folders = folders_by_url(c);
+  if (!c.on("force"))
+    for (const auto& [url, folder] : folders)
+      if (Status s = check_one_stays(folder); !s.is_ok()) fail_backup(s);
+  size_t removed = 0, left_over = 0;
+  for (const auto& [url, folder] : folders) {
+    Result<size_t> left = remove_from(folder);
+    if (!left.is_ok()) fail_backup(left.status());
+    removed += folder.objects.size();
+    left_over += *left;
+  }
+  write_result("{\"removed\":" + std::to_string(removed) + ",\"leftOver\":" + std::to_string(left_over) + "}");
+}
+
+}  // namespace fairlead::ctl

@@ -1,0 +1,138 @@
+// snapshot save --to: from a member through compression and encryption to a store, without a file in between.
+#include <cstdio>
+#include <ctime>
+
+#include "base/text.h"
+#include "ctl/cli/print.h"
+#include "ctl/cli/progress.h"
+#include "ctl/cli/result_file.h"
+#include "ctl/client/client.h"
+#include "ctl/snapshot/backups.h"
+#include "ctl/snapshot/verbs.h"
+
+namespace fairlead::ctl {
+namespace {
+
+using backup::Reason;
+
+constexpr int kNamesMax = 10;  // that one save tries
+
+Status cluster_error(Client& client, const grpc::Status& status) {
+  return backup::failure(Reason::kClusterUnavailable,
+                         "the cluster gives no snapshot: " + error_text(client.noted(status)));
+}
+
+// What is known before the snapshot comes.
+Result<backup::Manifest> facts_of(Client& client, pb::Maintenance::Stub& member, const std::string& name) {
+  grpc::ClientContext context;
+  client.prepare(context, true);
+  pb::StatusResponse status;
+  if (grpc::Status s = member.Status(&context, pb::StatusRequest(), &status); !s.ok()) return cluster_error(client, s);
+  backup::Manifest m;
+  m.cluster_id = status.header().cluster_id();
+  m.name = name.empty() ? hex(m.cluster_id) : name;
+  m.revision = status.header().revision();
+  m.snapshot_bytes = static_cast<uint64_t>(status.dbsize());
+  m.created = time(nullptr);
+  m.server_version = status.version();
+  return m;
+}
+
+Status stream(Client& client, pb::Maintenance::Stub& member, backup::Sink& to) {
+  grpc::ClientContext context;
+  client.prepare(context, false);
+  const auto reader = member.Snapshot(&context, pb::SnapshotRequest());
+  pb::SnapshotResponse piece;
+  Progress progress;
+  uint64_t bytes = 0;
+  while (reader->Read(&piece)) {
+    if (Status s = to.write(piece.blob()); !s.is_ok()) {
+      progress.end();
+      context.TryCancel();
+      [[maybe_unused]] grpc::Status cancelled = reader->Finish();
+      return s;
+    }
+    bytes += piece.blob().size();
+    progress.show(bytes, bytes + piece.remaining_bytes());
+  }
+  progress.end();
+  const grpc::Status status = reader->Finish();
+  return status.ok() ? Status() : cluster_error(client, status);
+}
+
+struct Target {
+  std::string name;
+  std::optional<backup::Key> key;
+  backup::Place place;
+};
+
+// Where another save has the name of this second and revision, the next second is waited for: a name from the future
+// would count as newer than the backups that follow.
+Result<backup::Backup> save_member(Client& client, const std::string& endpoint, const Target& target) {
+  const auto member = pb::Maintenance::NewStub(open_channel(client.options(), endpoint, true));
+  const backup::Produce produce = [&](backup::Sink& to) { return stream(client, *member, to); };
+  for (int tried = 1;; tried++) {
+    ASSIGN_OR_RETURN(const backup::Manifest facts, facts_of(client, *member, target.name));
+    Result<backup::Backup> saved =
+        backup::save_backup(*target.place.store, target.place.folder(), facts, target.key, produce);
+    if (saved.code() != Code::kAlreadyExists || tried == kNamesMax) return saved;
+    std::this_thread::sleep_for(std::chrono::seconds(1));
+  }
+}
+
+// In the given order, so that the caller can spare the leader.
+Result<backup::Backup> save_first_that_answers(Client& client, const Target& target) {
+  if (!client.connected_channel()) return cluster_error(client, client.no_connection());
+  for (size_t i = 0;; i++) {
+    const std::string& endpoint = client.endpoints()[i];
+    Result<backup::Backup> saved = save_member(client, endpoint, target);
+    if (backup::reason_of(saved.status()) != Reason::kClusterUnavailable || i + 1 == client.endpoints().size())
+      return saved;
+    fprintf(stderr, "%s: %s. Asking the next endpoint\n", endpoint.c_str(),
+            std::string(saved.status().message()).c_str());
+    explain_error(nullptr);  // a later failure has another cause
+  }
+}
+
+void reject_s3_flags(const Context& c) {
+  for (const Flag& flag : c.command().own_flags())
+    if (flag.name.starts_with("s3-") && !flag.value.empty())
+      fail_backup(
+          invalid_argument("--" + flag.name + " is set, but the target is a local path. Use --to s3://BUCKET/PREFIX"));
+}
+
+}  // namespace
+
+void check_flags_of_file_save(Context& c) {
+  if (c.given("encryption-key-file"))
+    fail_backup(invalid_argument("a snapshot file cannot be encrypted. Use --to FOLDER with --encryption-key-file"));
+  reject_s3_flags(c);
+  for (const char* flag : {"name", "result-file"})
+    if (c.given(flag)) fprintf(stderr, "Warning: --%s has no effect without --to\n", flag);
+}
+
+void save_to_store(Context& c) {
+  begin_result(c, Reason::kClusterUnavailable);
+  if (!c.args().empty()) fail_backup(invalid_argument("snapshot save takes a file or --to, not both"));
+  if (c.given("data-dir") || c.given("wal-dir"))
+    fail_backup(invalid_argument("--to saves from a member that runs. Of one that is stopped save a file first"));
+  for (const char* flag : {"encryption-key-file", "name"}) reject_empty(c, flag);
+  if (!c.text("to").starts_with("s3:")) reject_s3_flags(c);
+  const std::string name = c.text("name");
+  if (const std::string why = name.empty() ? "" : backup::unfit_name(name); !why.empty())
+    fail_backup(invalid_argument(why));
+  const Target target{name, encryption_key(c), open_place(c, c.text("to"))};
+  const backup::Place& place = target.place;
+  Printer printer(c);
+
+  Client client = make_client(c);
+  Result<backup::Backup> saved = save_first_that_answers(client, target);
+  if (!saved.is_ok()) fail_backup(saved.status());
+
+  write_result(facts_json(*saved, *place.store, -1));
+  if (printer.format() == Format::kJson) return void(printf("%s\n", facts_json(*saved, *place.store, -1).c_str()));
+  printf("Snapshot saved at %s\nServer version %s\nRevision %lld\n", place.store->url(saved->object).c_str(),
+         saved->manifest.server_version.c_str(), static_cast<long long>(saved->manifest.revision));
+}
+
+}  // namespace fairlead::ctl

@@ -1,0 +1,186 @@
+// snapshot list, verify, prune: what is in a store.
+#include <cstdio>
+#include <ctime>
+#include <nlohmann/json.hpp>
+
+#include "base/join.h"
+#include "ctl/backup/checksum.h"
+#include "ctl/cli/exit.h"
+#include "ctl/cli/go_format.h"
+#include "ctl/cli/print.h"
+#include "ctl/cli/result_file.h"
+#include "ctl/snapshot/backups.h"
+#include "ctl/snapshot/verbs.h"
+
+namespace fairlead::ctl {
+namespace {
+
+using backup::Backup;
+using backup::Place;
+using backup::Reason;
+
+Place place_of(Context& c, const char* verb) {
+  if (c.args().size() != 1)
+    fail_backup(invalid_argument(std::string("snapshot ") + verb + " requires exactly one argument, a URL"));
+  return open_place(c, c.args()[0]);
+}
+
+// ---- list -----------------------------------------------------------------------------------------------------------
+
+const std::vector<std::string> kColumns = {"name",        "created", "revision", "size",
+                                           "stored size", "key",     "state",    "location"};
+
+std::vector<std::string> row_of(const Backup& b, const backup::Store& store) {
+  const backup::Manifest& m = b.manifest;
+  return {m.name,
+          backup::rfc3339(m.created),
+          std::to_string(m.revision),
+          go_bytes(m.snapshot_bytes),
+          go_bytes(m.object_bytes),
+          m.key_id,
+          b.problem.empty() ? "verified" : (b.is_damaged() ? "damaged: " : "unreadable: ") + b.problem,
+          store.url(b.object)};
+}
+
+void print(const std::vector<Backup>& all, const backup::Store& store, Format format) {
+  std::vector<std::vector<std::string>> rows;
+  for (const Backup& b : all) rows.push_back(row_of(b, store));
+  switch (format) {
+    case Format::kTable:
+      return void(fputs(table(kColumns, rows).c_str(), stdout));
+    case Format::kSimple:
+      for (const std::vector<std::string>& row : rows) printf("%s\n", join(row, ", ").c_str());
+      return;
+    case Format::kFields:
+      for (const std::vector<std::string>& row : rows) {
+        for (size_t i = 0; i < row.size(); i++) printf("\"%s\" : %s\n", kColumns[i].c_str(), go_quote(row[i]).c_str());
+        printf("\n");
+      }
+      return;
+    case Format::kJson: {
+      std::string items;
+      for (const Backup& b : all) items += (items.empty() ? "" : ",") + facts_json(b, store, -1);
+      return void(printf("{\"backups\":[%s]}\n", items.c_str()));
+    }
+    case Format::kProtobuf:
+      fail(kExitBadFeature, "protobuf not supported as output format");
+  }
+}
+
+void list_backups(Context& c) {
+  begin_result(c, Reason::kError);
+  const Printer printer(c);
+  const Place place = place_of(c, "list");
+  Result<std::vector<Backup>> all = backup::list_backups(*place.store, place.folder());
+  if (!all.is_ok()) fail_backup(all.status());
+  if (!c.text("name").empty()) std::erase_if(*all, [&](const Backup& b) { return b.manifest.name != c.text("name"); });
+  print(*all, *place.store, printer.format());
+}
+
+// ---- verify ---------------------------------------------------------------------------------------------------------
+
+void verify(Context& c) {
+  begin_result(c, Reason::kError);
+  const Place place = place_of(c, "verify");
+  const std::optional<backup::Key> key = encryption_key(c);
+  Result<backup::Chosen> chosen = backup::choose_backup(place, c.text("name"));
+  if (!chosen.is_ok()) fail_backup(chosen.status());
+  backup::NullSink nowhere;
+  backup::MeasureSnapshot snapshot(nowhere);
+  if (Status s = backup::read_chosen(*place.store, *chosen, key, snapshot); !s.is_ok()) fail_backup(s);
+  write_result(chosen->backup ? facts_json(*chosen->backup, *place.store, -1)
+                              : facts_json(place.store->url(chosen->object), snapshot.bytes(), snapshot.sha256()));
+  printf("%s is whole: %s, SHA-256 %s\n", place.store->url(chosen->object).c_str(), go_bytes(snapshot.bytes()).c_str(),
+         snapshot.sha256().c_str());
+}
+
+// ---- prune ----------------------------------------------------------------------------------------------------------
+
+backup::Retention rules_of(Context& c) {
+  const backup::Retention rules = {.last = c.number("keep-last"),
+                                   .within_seconds = c.nanos("keep-within") / 1'000'000'000,
+                                   .daily = c.number("keep-daily"),
+                                   .weekly = c.number("keep-weekly"),
+                                   .monthly = c.number("keep-monthly")};
+  if (rules.last + rules.daily + rules.weekly + rules.monthly == 0 && rules.within_seconds <= 0)
+    fail_backup(invalid_argument(
+        "snapshot prune needs a rule: --keep-last, --keep-within, --keep-daily, --keep-weekly or --keep-monthly"));
+  return rules;
+}
+
+void prune(Context& c) {
+  begin_result(c, Reason::kError);
+  const Place place = place_of(c, "prune");
+  const std::string name = c.text("name"), why = backup::unfit_name(name);
+  if (!why.empty())
+    fail_backup(
+        invalid_argument(name.empty() ? "snapshot prune needs --name: it prunes the backups of one name" : why));
+  const backup::Retention rules = rules_of(c);
+  const bool dry = c.on("dry-run");
+  Result<backup::Pruned> pruned = backup::prune_backups(*place.store, place.folder(), name, rules, time(nullptr), dry);
+  if (!pruned.is_ok()) fail_backup(pruned.status());
+
+  if (pruned->backups.empty())
+    fprintf(stderr, "there are no backups of name %s below %s\n", name.c_str(), place.url().c_str());
+  const char* removed = dry ? "would remove" : "removed";
+  size_t kept = 0;
+  for (const backup::Pruned::Item& item : pruned->backups) {
+    const std::string url = place.store->url(item.backup.object);
+    kept += item.kept_by.empty() ? 0 : 1;
+    if (item.kept_by.empty())
+      printf("%s %s\n", removed, url.c_str());
+    else
+      printf("kept %s (%s)\n", url.c_str(), join(item.kept_by, ", ").c_str());
+  }
+  for (const std::string& object : pruned->left_over)
+    printf("%s %s (no backup: its save did not end)\n", removed, place.store->url(object).c_str());
+  for (const Backup& b : pruned->damaged)
+    fprintf(stderr, "left %s alone: it is %s, %s\n", place.store->url(b.object).c_str(),
+            b.is_damaged() ? "damaged" : "unreadable", b.problem.c_str());
+  write_result(nlohmann::ordered_json{{"kept", kept},
+                                      {"removed", pruned->backups.size() - kept},
+                                      {"leftOver", pruned->left_over.size()},
+                                      {"damaged", pruned->damaged.size()}}
+                   .dump());
+}
+
+}  // namespace
+
+void add_backup_verbs(Command& snapshot) {
+  Command& save = *snapshot.child("save");
+  save.flag(Kind::kString, "s3-sse", "",
+            "server-side encryption: AES256, aws:kms or aws:kms:dsse (default: the bucket's)")
+      .flag(Kind::kString, "s3-sse-kms-key-id", "", "ID, alias or ARN of the KMS key; implies --s3-sse aws:kms")
+      .flag(Kind::kString, "to", "",
+            "saves a backup to this store, in the place of a file: s3://BUCKET/PREFIX or a folder")
+      .flag(Kind::kString, "name", "", "name of the backups (default: the cluster's ID)");
+  add_key_flag(add_store_flags(save));
+
+  Command& restore = *snapshot.child("restore");
+  restore
+      .flag(Kind::kString, "backup-name", "",
+            "name of the backups, where <filename> is the URL of a store with several; '*' for any")
+      .flag(Kind::kBool, "skip-damaged", "false", "where the newest backup of a folder is damaged, try older ones")
+      .flag(Kind::kUint, "min-revision", "0", "raise --bump-revision so that the revision is at least this")
+      .flag(Kind::kBool, "disarm", "false", "restore no alarms")
+      .flag(Kind::kBool, "reset-auth", "false", "restore no users and no roles, and turn authentication off");
+  add_key_flag(add_store_flags(restore));
+
+  add_store_flags(snapshot.add("list <url>", "Lists the backups in a store, the newest last", list_backups))
+      .flag(Kind::kString, "name", "", "only backups of this name");
+  add_key_flag(add_store_flags(snapshot.add("verify <url>",
+                                            "Reads a backup and checks all of it; of a store the newest one", verify)))
+      .flag(Kind::kString, "name", "", "name of the backups, where the store has several");
+  add_store_flags(snapshot.add("delete <url>...", "Removes these backups from their store", delete_backups))
+      .flag(Kind::kBool, "force", "false", "remove even the last good backup of a folder");
+  add_store_flags(snapshot.add("prune <url>", "Removes old backups of one name; the newest one always stays", prune))
+      .flag(Kind::kString, "name", "", "name of the backups")
+      .flag(Kind::kUint, "keep-last", "0", "keep so many of the newest")
+      .flag(Kind::kDuration, "keep-within", "0s", "keep all that are at most so much older than the newest")
+      .flag(Kind::kUint, "keep-daily", "0", "keep the newest of each day, for so many days that have one")
+      .flag(Kind::kUint, "keep-weekly", "0", "the same for weeks")
+      .flag(Kind::kUint, "keep-monthly", "0", "the same for months")
+      .flag(Kind::kBool, "dry-run", "false", "only say what would be removed");
+}
+
+}  // namespace fairlead::ctl

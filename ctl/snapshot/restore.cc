@@ -1,0 +1,292 @@
+// snapshot restore: a file, a stopped member's data directory or a backup in a store becomes a new data directory.
+//
+// What is no plain file becomes one first, DIR.snapshot. With --skip-existing, and for backups, the directory is made
+// as DIR.part and takes its name as the very last step, so that the command can be repeated wherever it ended.
+#include <algorithm>
+#include <cstdio>
+#include <filesystem>
+#include <map>
+
+#include "base/text.h"
+#include "ctl/cli/exit.h"
+#include "ctl/cli/progress.h"
+#include "ctl/cli/result_file.h"
+#include "ctl/client/address.h"
+#include "ctl/snapshot/backups.h"
+#include "ctl/snapshot/local.h"
+#include "ctl/snapshot/restore_result.h"
+#include "ctl/snapshot/survivor.h"
+#include "ctl/snapshot/verbs.h"
+#include "server/storage/offline.h"
+
+namespace fairlead::ctl {
+namespace {
+
+namespace fs = std::filesystem;
+using backup::Reason;
+using import::Report;
+using import::RestoreArgs;
+
+constexpr size_t kBackupsReadMax = 10;          // by --skip-damaged
+constexpr int64_t kBumpMax = int64_t{1} << 53;  // half of what a member's index holds (mvcc::kRevisionMax)
+
+// ---- arguments ------------------------------------------------------------------------------------------------------
+
+std::map<std::string, std::vector<std::string>> cluster_of(const std::string& text) {
+  std::map<std::string, std::vector<std::string>> out;
+  for (const std::string& item : split(text, ',')) {
+    if (item.empty()) continue;
+    size_t equals = std::min(item.find('='), item.size());
+    out[item.substr(0, equals)].push_back(equals < item.size() ? item.substr(equals + 1) : "");
+  }
+  for (auto& [name, urls] : out) urls = peer_urls(urls);
+  return out;
+}
+
+void read_bump(Context& c, RestoreArgs& args) {
+  args.bump_revision = static_cast<uint64_t>(c.number("bump-revision"));
+  args.mark_compacted = c.on("mark-compacted");
+  args.min_revision = c.number("min-revision");
+  if ((args.bump_revision > 0) != args.mark_compacted)
+    fail(kExitBadArgs, "--mark-compacted required if --revision-bump > 0");
+  if (args.min_revision > 0 && !args.mark_compacted)
+    fail(kExitBadArgs, "--min-revision raises a bump: give --bump-revision and --mark-compacted too");
+  if (std::max(c.number("bump-revision"), args.min_revision) > kBumpMax)
+    fail(kExitBadArgs, "a revision can be bumped by or to " + std::to_string(kBumpMax) + " at most");
+}
+
+bool is_data_directory(const std::string& path) { return storage::is_data_directory(*local_world().disk, path); }
+
+// A data directory is no store, even where a URL names it.
+std::string source_of(const std::string& text) {
+  if (speaks_as_etcd || !text.starts_with("file:///")) return text;
+  const std::string path = text.substr(std::string_view("file://").size());
+  return is_data_directory(path) ? path : text;
+}
+
+RestoreArgs args_of(Context& c) {
+  if (c.args().size() != 1) fail(kExitBadArgs, "snapshot restore requires exactly one argument");
+  RestoreArgs args;
+  read_bump(c, args);
+  args.snapshot_path = source_of(c.args()[0]);
+  args.name = c.text("name");
+  args.data_dir = c.text("data-dir").empty() ? args.name + ".etcd" : c.text("data-dir");
+  while (args.data_dir.size() > 1 && args.data_dir.ends_with('/')) args.data_dir.pop_back();  // names are made of it
+  args.initial_advertise_peer_urls = peer_urls(split(c.text("initial-advertise-peer-urls"), ','));
+  args.initial_cluster = cluster_of(c.text("initial-cluster"));
+  args.initial_cluster_token = c.text("initial-cluster-token");
+  args.skip_hash_check = c.on("skip-hash-check");
+  args.reset_auth = c.on("reset-auth");
+  args.disarm = c.on("disarm");
+  args.wal_dir = c.text("wal-dir");
+  if (c.given("initial-memory-map-size"))
+    fprintf(stderr, "--initial-memory-map-size has no effect: no file is mapped into memory\n");
+  if (c.on("skip-existing") && !args.wal_dir.empty()) fail(kExitBadArgs, "--skip-existing does not go with --wal-dir");
+  return args;
+}
+
+// ---- the directory --------------------------------------------------------------------------------------------------
+
+std::string scratch_of(const std::string& dir) { return dir + ".snapshot"; }
+std::string parent_of(const std::string& dir) { return fs::absolute(dir).parent_path(); }
+
+Status check_free(const std::string& dir) {
+  std::error_code error;
+  if (!fs::exists(dir, error) || fs::is_empty(dir, error)) return {};
+  return backup::failure(Reason::kAlreadyExists, "data-dir \"" + dir + "\" not empty or could not be read");
+}
+
+Status check_source_outside(std::string_view source, const std::string& doomed) {
+  constexpr std::string_view kFile = "file://";
+  if (source.starts_with(kFile)) source.remove_prefix(kFile.size());
+  std::error_code error;
+  for (fs::path at = fs::canonical(source, error); at.has_relative_path(); at = at.parent_path())
+    if (fs::equivalent(at, doomed, error))
+      return invalid_argument("the restore needs the name " + doomed + " for itself: rename that first");
+  return {};
+}
+
+// Also under the names that earlier versions gave it.
+void remove_scratch(const std::string& dir) {
+  std::error_code error;
+  std::vector<fs::path> remains = {scratch_of(dir), scratch_of(dir + ".part")};
+  const std::string begin = fs::path(scratch_of(dir)).filename().string() + ".";
+  for (fs::directory_iterator at(parent_of(dir), error), end; !error && at != end; at.increment(error))
+    if (const std::string name = at->path().filename(); name.starts_with(begin) && name.ends_with(".part"))
+      remains.push_back(at->path());
+  for (const fs::path& file : remains) fs::remove(file, error);
+}
+
+// A plain snapshot, ready to be restored.
+struct Source {
+  std::string path;
+  std::string facts;     // for the result
+  bool checked = false;  // its checksum was compared on the way
+  size_t skipped = 0;
+};
+
+Result<Report> write_directory(RestoreArgs args, const Source& source) {
+  args.snapshot_path = source.path;
+  args.skip_hash_check = args.skip_hash_check || source.checked;
+  Progress progress(file_bytes(source.path) * (args.skip_hash_check ? 1 : 2));
+  args.on_read = [&](uint64_t n) { progress.add(n); };
+  Result<Report> report = import::restore_snapshot(local_world(), args);
+  progress.end();
+  if (report.code() == Code::kNotFound) return not_found("open " + source.path + ": no such file or directory");
+  if (report.is_ok() && wants_result()) RETURN_IF_ERROR(record_result(args, *report, source.facts, source.skipped));
+  return report;
+}
+
+struct Way {
+  std::function<Result<Source>()> get;
+  bool scratch = false;  // `get` writes DIR.snapshot
+  bool staged = false;   // through DIR.part
+};
+
+// What an earlier try left goes first: the disk may not have room for both.
+Result<Report> restore(RestoreArgs args, const Way& way) {
+  io::Disk& disk = *local_world().disk;
+  const std::string dir = args.data_dir;
+  std::error_code error;
+  if (way.scratch || way.staged || wants_result()) RETURN_IF_ERROR(check_free(dir));
+  if (way.staged) {
+    args.data_dir += ".part";
+    RETURN_IF_ERROR(check_source_outside(args.snapshot_path, args.data_dir));
+    fs::remove_all(args.data_dir, error);
+  }
+  if (way.scratch) {
+    RETURN_IF_ERROR(disk.make_dirs(parent_of(dir)));
+    remove_scratch(dir);
+  }
+  const Result<Source> source = way.get();
+  Result<Report> report = source.is_ok() ? write_directory(args, *source) : source.status();
+  // Of a store this code would mean NoSuchBucket.
+  if (source.is_ok() && report.code() == Code::kFailedPrecondition)
+    report = backup::failure(Reason::kError, message_of(report.status()));
+  if (way.scratch) remove_scratch(dir);
+  if (way.staged && !report.is_ok()) fs::remove_all(args.data_dir, error);
+  if (way.staged && report.is_ok()) RETURN_IF_ERROR(disk.rename(args.data_dir, dir));
+  return report;
+}
+
+// ---- sources --------------------------------------------------------------------------------------------------------
+
+Result<Source> local_source(const std::string& path, const std::string& location) {
+  Source source{path, ""};
+  if (!wants_result()) return source;
+  ASSIGN_OR_RETURN(source.facts, facts_of_file(path, location));
+  return source;
+}
+
+Result<Report> restore_file(Context& c, const RestoreArgs& args) {
+  const auto get = [&] { return local_source(args.snapshot_path, args.snapshot_path); };
+  return restore(args, {.get = get, .staged = c.on("skip-existing")});
+}
+
+Result<Report> restore_stopped_member(Context& c, const RestoreArgs& args) {
+  const std::string& from = args.snapshot_path;
+  if (is_data_directory(from) && !local_world().disk->exists(from + "/log"))
+    fail(kExitError, "the log of " + from + " is not in it. Save a snapshot first, and restore that: snapshot save " +
+                         "FILE --data-dir " + from + " --wal-dir LOG");
+  const auto get = [&] {
+    save_survivor(c, from, "", scratch_of(args.data_dir));
+    return local_source(scratch_of(args.data_dir), from);
+  };
+  return restore(args, {.get = get, .scratch = true, .staged = c.on("skip-existing")});
+}
+
+// The listing of a store skips such folders.
+bool has_unreadable_folder(const std::string& path) {
+  std::error_code error;
+  if (!fs::is_directory(path, error)) return false;
+  for (fs::recursive_directory_iterator it(path, error), end; !error && it != end;) it.increment(error);
+  return static_cast<bool>(error);
+}
+
+Result<Report> restore_backup(Context& c, const RestoreArgs& args) {
+  const std::string scratch = scratch_of(args.data_dir);
+  const std::optional<backup::Key> key = encryption_key(c);
+  const backup::Place place = open_place(c, args.snapshot_path);
+  if (std::error_code error; fs::equivalent(place.url(), scratch, error))
+    return invalid_argument("the restore needs the name " + scratch + " for itself: rename that file");
+  Result<std::vector<backup::Chosen>> found = backup::candidates(place, c.text("backup-name"));
+  if (found.code() == Code::kNotFound) {
+    const auto objects = place.store->list(place.folder());
+    note_no_data(objects.is_ok() && objects->empty() && !has_unreadable_folder(place.url()));
+  }
+  ASSIGN_OR_RETURN(const std::vector<backup::Chosen> all, std::move(found));
+  const auto never_written = [](const backup::Chosen& one) {
+    return one.backup && one.backup->problem.empty() && one.backup->manifest.revision <= 1;
+  };
+  if (std::all_of(all.begin(), all.end(), never_written)) note_no_data(true);
+  size_t reads_left = c.on("skip-damaged") ? kBackupsReadMax : 1;
+  for (size_t i = 0;; i++) {
+    const auto get = [&]() -> Result<Source> {
+      ASSIGN_OR_RETURN(const std::string facts, fetch_snapshot(*place.store, all[i], key, scratch));
+      return Source{scratch, facts, all[i].backup.has_value(), i};
+    };
+    Result<Report> report = restore(args, {.get = get, .scratch = true, .staged = args.wal_dir.empty()});
+    if (!all[i].unfit) reads_left--;
+    const bool damaged = backup::reason_of(report.status()) == Reason::kDamaged;
+    if (!damaged || reads_left == 0 || i + 1 == all.size() || !check_free(args.data_dir).is_ok()) return report;
+    fprintf(stderr, "skipped for an older one: %s\n", message_of(report.status()).c_str());
+  }
+}
+
+// ---- the end --------------------------------------------------------------------------------------------------------
+
+// Of files, and without a result file, the exit codes are etcdutl's.
+[[noreturn]] void fail_restore(const RestoreArgs& args, Status why) {
+  if (why.code() == Code::kResourceExhausted && !speaks_as_etcd)
+    why = backup::failure(
+        Reason::kDiskFull,
+        message_of(why) + ". The disk is full: a restore needs room for up to twice the size of the snapshot");
+  if (wants_result() || must_be_fetched(args.snapshot_path)) fail_backup(why);
+  // Where the checksum is not looked at, damage is found where etcdutl opens the database, by a panic.
+  fail(why.code() == Code::kDataLoss && args.skip_hash_check ? kExitUnusable : kExitError, message_of(why));
+}
+
+Status restore_any(Context& c, const RestoreArgs& args) {
+  if (c.on("skip-existing") && is_data_directory(args.data_dir)) {
+    fprintf(stderr, "%s is there already: nothing is restored\n", args.data_dir.c_str());
+    return {};
+  }
+  for (const Flag& flag : c.command().own_flags()) {
+    const bool of_stores = flag.name.starts_with("s3-") || flag.name == "backup-name" || flag.name == "skip-damaged";
+    if (of_stores && flag.changed && !must_be_fetched(args.snapshot_path))
+      fprintf(stderr, "Warning: --%s has no effect on a snapshot file or a data directory\n", flag.name.c_str());
+  }
+  const auto from = must_be_fetched(args.snapshot_path) ? restore_backup
+                    : is_directory(args.snapshot_path)  ? restore_stopped_member
+                                                        : restore_file;
+  ASSIGN_OR_RETURN(const Report report, from(c, args));
+  fprintf(stderr, "restored %s to %s: revision %lld, %llu revisions of keys, %llu leases, %llu users, %llu roles\n",
+          args.snapshot_path.c_str(), args.data_dir.c_str(), static_cast<long long>(report.revision),
+          static_cast<unsigned long long>(report.records), static_cast<unsigned long long>(report.leases),
+          static_cast<unsigned long long>(report.users), static_cast<unsigned long long>(report.roles));
+  if (report.v2_index > 0)
+    fprintf(stderr, "v2 tree: index %llu, %llu nodes\n", static_cast<unsigned long long>(report.v2_index),
+            static_cast<unsigned long long>(report.v2_nodes));
+  return {};
+}
+
+// Also after a restore that was skipped: the one before may have ended right behind its rename.
+Status conclude(const std::string& dir) {
+  RETURN_IF_ERROR(local_world().disk->sync_dir(parent_of(dir)));
+  if (!wants_result()) return {};
+  ASSIGN_OR_RETURN(const std::string result, recorded_result(dir));
+  write_result(result);
+  return {};
+}
+
+}  // namespace
+
+void snapshot_restore(Context& c) {
+  if (!speaks_as_etcd) begin_result(c, Reason::kError);
+  const RestoreArgs args = args_of(c);
+  Status status = restore_any(c, args);
+  if (status.is_ok()) status = conclude(args.data_dir);
+  if (!status.is_ok()) fail_restore(args, status);
+}
+
+}  // namespace fairlead::ctl

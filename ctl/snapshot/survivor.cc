@@ -1,0 +1,107 @@
+// snapshot save --data-dir: a snapshot of a member that is stopped.
+#include "ctl/snapshot/survivor.h"
+
+#include <cstdio>
+#include <optional>
+
+#include "ctl/cli/exit.h"
+#include "ctl/cli/print.h"
+#include "ctl/cli/progress.h"
+#include "ctl/cli/result_file.h"
+#include "ctl/snapshot/local.h"
+#include "ctl/snapshot/verbs.h"
+
+namespace fairlead::ctl {
+namespace {
+
+using backup::Reason;
+
+std::string folder_of(const std::string& path) {
+  const size_t slash = path.rfind('/');
+  return slash == std::string::npos ? "." : slash == 0 ? "/" : path.substr(0, slash);
+}
+
+// `code` is that of `snapshot save` for what is wrong with the file.
+[[noreturn]] void fail_by(const Status& why, int code) {
+  if (why.code() == Code::kDataLoss) fail_as(Reason::kDamaged, kExitUnusable, message_of(why));
+  if (why.code() == Code::kResourceExhausted)
+    fail_as(Reason::kDiskFull, code, message_of(why) + ". Free some of that disk, or name a file on another one");
+  fail_as(Reason::kError, code, message_of(why));
+}
+
+[[noreturn]] void give_up(const std::string& part, int code, const Status& why) {
+  [[maybe_unused]] Status gone = local_world().disk->remove(part);
+  fail_by(why, code);
+}
+
+void must_be_free(const std::string& path) {
+  if (is_directory(path)) fail(kExitInterrupted, path + " is a directory: name a file that is not there yet");
+  if (local_world().disk->exists(path))
+    fail(kExitInterrupted, path + " exists: name another file, or remove it if it is of no use any more");
+}
+
+// Survivor::open() locks the directory again, and for good.
+std::unique_ptr<import::Survivor> open_survivor(Context& c, const std::string& dir, const std::string& wal_dir) {
+  must_be_there(dir);
+  if (Status s = import::check_survivor(*local_world().disk, dir); !s.is_ok()) fail(kExitError, message_of(s));
+  std::string why = wait_for_directory(c, dir);
+  const bool locked = why.find("is locked") != std::string::npos;
+  if (locked)
+    why +=
+        ". Leave --data-dir out and ask the member itself (--endpoints): it gives a snapshot without a quorum too. A "
+        "member that was restarted without a quorum has no client port: stop it first";
+  else if (!why.empty())
+    why += ". The lock file must be writable: it keeps the member from starting meanwhile";
+  if (!why.empty()) fail_as(locked ? Reason::kUnreachable : Reason::kAccessDenied, kExitUnusable, why);
+  Result<std::unique_ptr<import::Survivor>> survivor = import::Survivor::open(local_world(), dir, wal_dir);
+  if (!survivor.is_ok()) fail_by(survivor.status(), kExitError);
+  return *std::move(survivor);
+}
+
+}  // namespace
+
+Status replay(import::Survivor& survivor) {
+  std::optional<Status> replayed;
+  survivor.replay([&](const Status& status) { replayed = status; });
+  while (!replayed) local_loop().run_turn(100 * io::kMillisecond);
+  return *replayed;
+}
+
+// As `snapshot save` of a member that runs: into <file>.part, which takes its name once it is whole and durable.
+std::unique_ptr<import::Survivor> save_survivor(Context& c, const std::string& dir, const std::string& wal_dir,
+                                                const std::string& path) {
+  const std::string part = path + ".part";
+  io::Disk& disk = *local_world().disk;
+  must_be_free(path);
+  std::unique_ptr<import::Survivor> survivor = open_survivor(c, dir, wal_dir);
+
+  [[maybe_unused]] Status old = disk.remove(part);
+  Result<std::unique_ptr<io::File>> file = disk.open(part, io::OpenMode::kCreate);  // its owner's alone
+  if (!file.is_ok())
+    fail_by({file.code(), "could not open " + part + " (" + message_of(file.status()) + ")"}, kExitInterrupted);
+  if (Status s = replay(*survivor); !s.is_ok()) give_up(part, kExitError, s);
+
+  Progress progress;
+  Status written = survivor->write(**file, [&](uint64_t done, uint64_t total) { progress.show(done, total); });
+  progress.end();
+  if (!written.is_ok()) give_up(part, kExitInterrupted, written);
+  if (Status s = disk.rename(part, path); !s.is_ok()) give_up(part, kExitInterrupted, s);
+  if (Status s = disk.sync_dir(folder_of(path)); !s.is_ok()) fail_by(s, kExitInterrupted);
+
+  if (survivor->is_older_copy())
+    fprintf(stderr, "%s is an older copy of this member's data: other members knew a later state\n", dir.c_str());
+  return survivor;
+}
+
+void save_directory(Context& c) {
+  Printer printer(c);
+  const std::string& path = c.args()[0];
+  const auto survivor = save_survivor(c, c.text("data-dir"), c.text("wal-dir"), path);
+  printf("Snapshot saved at %s\n", path.c_str());
+  if (!survivor->storage_version().empty()) printf("Server version %s\n", survivor->storage_version().c_str());
+  printf("Revision %lld\n", static_cast<long long>(survivor->revision()));
+  printf("Last log entry: term %llu, index %llu\n", static_cast<unsigned long long>(survivor->last_term().value),
+         static_cast<unsigned long long>(survivor->last_index().value));
+}
+
+}  // namespace fairlead::ctl

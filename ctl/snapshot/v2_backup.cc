@@ -1,0 +1,210 @@
+#include "ctl/snapshot/v2_backup.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <filesystem>
+#include <map>
+#include <mutex>
+
+#include "ctl/cli/exit.h"
+#include "ctl/snapshot/local.h"
+#include "ctl/snapshot/survivor.h"
+#include "server/import/backup.h"
+
+namespace fairlead::ctl {
+namespace {
+
+namespace fs = std::filesystem;
+using import::BackupArgs;
+using import::Report;
+
+constexpr int kTriesMax = 10;  // with a member that runs
+constexpr const char* kHelp = R"(NAME:
+   backup - Copy a data directory as that of a new cluster with one member
+
+USAGE:
+   backup --data-dir DIR --backup-dir DIR [options]
+
+OPTIONS:
+   --data-dir value        data directory of Fairlead or of etcd; its member may be running
+   --wal-dir value         its log, if that is elsewhere
+   --backup-dir value      the new data directory; must be absent or empty
+   --backup-wal-dir value  its log, if that is to be elsewhere
+   --with-v3               also keys, leases and users of the v3 API; an etcd must be stopped for this
+)";
+
+// ---- arguments, as Go's package flag reads them
+
+Result<BackupArgs> parse_args(const std::vector<std::string>& words) {
+  BackupArgs args;
+  const std::map<std::string, std::string*> paths = {{"data-dir", &args.data_dir},
+                                                     {"wal-dir", &args.wal_dir},
+                                                     {"backup-dir", &args.backup_dir},
+                                                     {"backup-wal-dir", &args.backup_wal_dir}};
+  for (size_t i = 0; i < words.size(); ++i) {
+    const std::string& word = words[i];
+    if (!word.starts_with('-')) return invalid_argument("backup takes no arguments but flags, and got " + word);
+    const size_t begin = word.starts_with("--") ? 2 : 1, equals = std::min(word.find('='), word.size());
+    const std::string name = word.substr(begin, equals - begin);
+    const bool has_value = equals < word.size();
+    const std::string value = has_value ? word.substr(equals + 1) : "true";
+    if (name == "with-v3") {
+      args.with_v3 = value == "true" || value == "1";
+      if (!args.with_v3 && value != "false" && value != "0") return invalid_argument("--with-v3 is true or false");
+      continue;
+    }
+    const auto path = paths.find(name);
+    if (path == paths.end()) return invalid_argument("flag provided but not defined: -" + name);
+    if (!has_value && i + 1 == words.size()) return invalid_argument("flag needs an argument: -" + name);
+    *path->second = has_value ? value : words[++i];
+    // An unset variable of a script must not make the next flag a directory's name.
+    if (path->second->starts_with('-'))
+      return invalid_argument("--" + name + " needs an argument, and got " + *path->second +
+                              ". If that is a directory, put ./ before it");
+  }
+  if (args.data_dir.empty() || args.backup_dir.empty())
+    return invalid_argument("backup needs --data-dir and --backup-dir");
+  return args;
+}
+
+// ---- the new directories
+
+constexpr std::string_view kOfFsck = "lost+found";  // a disk of its own may be mounted there
+
+Status make_empty(const std::string& dir) {
+  io::Disk& disk = *local_world().disk;
+  RETURN_IF_ERROR(disk.make_dirs(dir));
+  ASSIGN_OR_RETURN(std::vector<std::string> names, disk.list(dir));
+  std::erase(names, kOfFsck);
+  if (!names.empty()) return failed_precondition(dir + " is not empty: name a new directory for the backup");
+  return disk.sync_dir(dir + "/..");
+}
+
+// Of a directory that make_empty() has passed.
+void clear(const std::string& dir) {
+  const Result<std::vector<std::string>> names = local_world().disk->list(dir);
+  if (!names.is_ok()) return;
+  std::error_code ignored;
+  for (const std::string& name : *names)
+    if (name != kOfFsck) fs::remove_all(fs::path(dir) / name, ignored);
+}
+
+// A backup that was killed must not start as an empty cluster.
+Status mark_unfinished(const BackupArgs& args) {
+  RETURN_IF_ERROR(local_world().disk->open(import::unfinished_mark(args), io::OpenMode::kCreate).status());
+  return local_world().disk->sync_dir(args.backup_dir);
+}
+
+std::vector<std::string> targets_of(const BackupArgs& args) {
+  if (args.backup_wal_dir.empty()) return {args.backup_dir};
+  return {args.backup_dir, args.backup_wal_dir};
+}
+
+// ---- a directory of ours
+
+// The disk without its locks, for a reader that writes nothing: backups are taken while the member runs.
+// A directory stays as it was first listed: the member gives its new files the names that the reader gives its own.
+class Unlocked final : public io::Disk {
+ public:
+  explicit Unlocked(io::Disk& disk) : disk_(disk) {}
+
+  Result<std::unique_ptr<io::File>> open(const std::string& path, io::OpenMode mode) override {
+    return mode == io::OpenMode::kRead ? disk_.open(path, mode) : refuse(path);
+  }
+  Status make_dirs(const std::string& path) override { return refuse(path); }
+  Status rename(const std::string& from, const std::string&) override { return refuse(from); }
+  Status remove(const std::string& path) override { return refuse(path); }
+  Status sync_dir(const std::string&) override { return {}; }
+  Result<std::vector<std::string>> list(const std::string& path) override {
+    const std::lock_guard lock(mutex_);
+    if (!listings_.contains(path)) {
+      ASSIGN_OR_RETURN(std::vector<std::string> names, disk_.list(path));
+      listings_[path] = std::move(names);
+    }
+    return listings_[path];
+  }
+  bool exists(const std::string& path) override {
+    const std::lock_guard lock(mutex_);
+    const size_t slash = path.rfind('/');
+    const auto listing = slash == std::string::npos ? listings_.end() : listings_.find(path.substr(0, slash));
+    if (listing == listings_.end()) return disk_.exists(path);
+    return std::ranges::binary_search(listing->second, path.substr(slash + 1));
+  }
+  Result<uint64_t> free_bytes(const std::string& path) override { return disk_.free_bytes(path); }
+  Result<std::unique_ptr<io::File>> lock(const std::string&) override { return std::unique_ptr<io::File>(); }
+  std::string_view log_mode() const override { return disk_.log_mode(); }
+
+ private:
+  static Status refuse(const std::string& path) { return internal_error("a backup does not write to " + path); }
+
+  io::Disk& disk_;
+  std::mutex mutex_;  // workers ask too
+  std::map<std::string, std::vector<std::string>> listings_;
+};
+
+Result<Report> try_member(const BackupArgs& args) {
+  Unlocked disk(*local_world().disk);
+  io::World world = local_world();
+  world.disk = &disk;
+  ASSIGN_OR_RETURN(const auto member, import::Survivor::open(world, args.data_dir, args.wal_dir));
+  RETURN_IF_ERROR(replay(*member));
+  return import::back_up_member(local_world(), args, *member);
+}
+
+// A member that runs may write or remove a file while it is read. Checksums and the log's chain tell.
+Result<Report> back_up_ours(const BackupArgs& args) {
+  for (int tries = 1;; ++tries) {
+    Result<Report> report = try_member(args);
+    const bool raced = report.code() == Code::kDataLoss || report.code() == Code::kNotFound;
+    if (!raced || tries == kTriesMax) return report;
+    for (const std::string& dir : targets_of(args)) clear(dir);
+    RETURN_IF_ERROR(mark_unfinished(args));
+  }
+}
+
+Result<Report> write_backup(const BackupArgs& args, bool of_etcd) {
+  RETURN_IF_ERROR(mark_unfinished(args));
+  ASSIGN_OR_RETURN(Report report, of_etcd ? import::back_up_etcd(local_world(), args) : back_up_ours(args));
+  RETURN_IF_ERROR(local_world().disk->remove(import::unfinished_mark(args)));
+  return report;
+}
+
+Status check_ours(io::Disk& disk, const std::string& dir) {
+  if (disk.exists(dir + "/snap/db"))
+    return invalid_argument(dir + " is a part of etcd's data directory: name the directory above it with --data-dir");
+  return import::check_survivor(disk, dir);
+}
+
+Result<Report> back_up(const BackupArgs& args) {
+  io::Disk& disk = *local_world().disk;
+  const bool etcds = import::is_etcd_directory(disk, args.data_dir);
+  if (!etcds) RETURN_IF_ERROR(check_ours(disk, args.data_dir));
+  for (const std::string& dir : targets_of(args)) RETURN_IF_ERROR(make_empty(dir));
+  if (std::error_code error; fs::equivalent(args.backup_dir, args.backup_wal_dir, error))
+    return invalid_argument("--backup-wal-dir must not be the backup directory itself");
+  Result<Report> report = write_backup(args, etcds);
+  if (!report.is_ok())
+    for (const std::string& dir : targets_of(args)) clear(dir);
+  return report;
+}
+
+}  // namespace
+
+int run_v2_backup(const std::vector<std::string>& args) {
+  if (std::ranges::any_of(args, [](const std::string& word) { return word == "-h" || word == "--help"; })) {
+    fputs(kHelp, stdout);
+    return 0;
+  }
+  const Result<BackupArgs> parsed = parse_args(args);
+  const Result<Report> report = parsed.is_ok() ? back_up(*parsed) : parsed.status();
+  if (!report.is_ok()) {
+    fprintf(stderr, "Error: %s\n", message_of(report.status()).c_str());
+    return kExitError;
+  }
+  fprintf(stderr, "backed up %s to %s: %llu nodes of the v2 API, %s\n", parsed->data_dir.c_str(),
+          parsed->backup_dir.c_str(), static_cast<unsigned long long>(report->v2_nodes),
+          parsed->with_v3 ? "and the data of the v3 API" : "and nothing of the v3 API (see --with-v3)");
+  return 0;
+}
+
+}  // namespace fairlead::ctl

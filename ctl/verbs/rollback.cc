@@ -1,0 +1,354 @@
+// All is read before the first write, at two fixed revisions. So a compaction cannot stop a rollback half-way.
+#include "ctl/verbs/rollback.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <cstdlib>
+#include <map>
+#include <utility>
+
+#include "ctl/cli/go_format.h"
+#include "ctl/client/bulk.h"
+#include "ctl/verbs/verbs.h"
+
+namespace fairlead::ctl {
+namespace {
+
+constexpr int64_t kPageKeys = 5000;
+constexpr size_t kPlanBytesMax = size_t{1} << 30;
+
+bool is_compacted(const grpc::Status& status) {
+  return is_etcd_error(status, "mvcc: required revision has been compacted");
+}
+
+pb::RangeRequest keys_with(const std::string& prefix, int64_t revision, int64_t limit) {
+  pb::RangeRequest request;
+  request.set_key(prefix.empty() ? std::string(1, '\0') : prefix);
+  request.set_range_end(prefix_end(prefix));
+  request.set_revision(revision);
+  request.set_limit(limit);
+  request.set_keys_only(true);
+  return request;
+}
+
+// The keys of a prefix at one revision, without values, a page at a time.
+class Listing {
+ public:
+  Listing(Client& client, const std::string& prefix, int64_t revision, Bulk::Check check)
+      : client_(client), request_(keys_with(prefix, revision, kPageKeys)), check_(std::move(check)) {
+    read_page();
+  }
+
+  const mvccpb::KeyValue* front() const { return at_ < page_.kvs_size() ? &page_.kvs(at_) : nullptr; }
+  void pop() {
+    if (++at_ < page_.kvs_size() || !page_.more()) return;
+    request_.set_key(page_.kvs(at_ - 1).key() + '\0');
+    read_page();
+  }
+
+ private:
+  void read_page() {
+    const grpc::Status status = client_.call<pb::KV>(&pb::KV::Stub::Range, request_, &page_, true);
+    check_(status);
+    at_ = 0;
+  }
+
+  Client& client_;
+  pb::RangeRequest request_;
+  Bulk::Check check_;
+  pb::RangeResponse page_;
+  int at_ = 0;
+};
+
+struct Plan {
+  int64_t from = 0;  // the revision that it was made at
+  std::vector<Change> changes;
+  size_t unchanged = 0, bytes = 0;
+  std::vector<std::string> lease_gone;
+  std::vector<std::string> leased;  // they differ, but a live lease has them now or had them then
+};
+
+class Planner {
+ public:
+  Planner(const Context& c, Client& client)
+      : client_(client),
+        bulk_(client),
+        prefix_(c.text("prefix")),
+        to_(c.number("to-rev")),
+        revive_(c.on("revive")),
+        include_leased_(c.on("include-leased")) {}
+
+  Plan make() {
+    pb::RangeResponse reply;
+    must(probe(0, reply));
+    plan_.from = reply.header().revision();
+    if (to_ > plan_.from)
+      fail(kExitError,
+           "revision " + std::to_string(to_) + " is in the future: the store is at " + std::to_string(plan_.from));
+    Listing then(client_, prefix_, to_, check_), now(client_, prefix_, plan_.from, check_);
+    while (then.front() || now.front()) step(then, now);
+    plan_deletions();
+    compare_suspects();
+    std::sort(plan_.changes.begin(), plan_.changes.end(),
+              [](const Change& a, const Change& b) { return a.key < b.key; });
+    return std::move(plan_);
+  }
+
+ private:
+  grpc::Status probe(int64_t revision, pb::RangeResponse& reply) {
+    return client_.call<pb::KV>(&pb::KV::Stub::Range, keys_with(prefix_, revision, 1), &reply, true);
+  }
+
+  // No call tells it, so it is found by bisection.
+  int64_t oldest_revision() {
+    pb::RangeResponse reply;
+    must(probe(0, reply));
+    int64_t gone = to_, kept = reply.header().revision();
+    while (kept - gone > 1) {
+      const int64_t middle = gone + (kept - gone) / 2;
+      const grpc::Status status = probe(middle, reply);
+      if (!is_compacted(status)) must(status);
+      (status.ok() ? kept : gone) = middle;
+    }
+    return kept;
+  }
+
+  bool is_readable_then(const std::string& key, const std::string& range_end = "") {
+    pb::RangeRequest request = keys_with(key, to_, 1);
+    request.set_range_end(range_end);
+    pb::RangeResponse reply;
+    return !is_compacted(client_.call<pb::KV>(&pb::KV::Stub::Range, request, &reply, true));
+  }
+
+  // One key with --keep-versions can make a range unreadable at a revision that the store still has.
+  void fail_if_a_key_lacks_history() {
+    if (!is_readable_then(prefix_ + '\0')) return;
+    Listing now(client_, prefix_, 0, [](const grpc::Status& status) { must(status); });
+    std::string culprit = "a deleted key";
+    while (now.front()) {
+      std::vector<std::string> keys;
+      for (; now.front() && keys.size() < kPageKeys; now.pop()) keys.push_back(now.front()->key());
+      const auto first =
+          std::ranges::partition_point(keys, [&](const auto& key) { return is_readable_then(prefix_, key + '\0'); });
+      if (first == keys.end()) continue;
+      if (!is_readable_then(*first)) culprit = go_quote(*first);
+      break;
+    }
+    fail(kExitError,
+         culprit + " has no history at revision " + std::to_string(to_) +
+             " because of --keep-versions. Nothing was written. Choose a prefix without that key, or revision " +
+             std::to_string(oldest_revision()) + " or later");
+  }
+
+  void check(const grpc::Status& status) {
+    if (is_compacted(status)) fail_if_a_key_lacks_history();
+    if (is_compacted(status))
+      fail(kExitError, "revision " + std::to_string(to_) + " has been compacted: the oldest that is left is " +
+                           std::to_string(oldest_revision()) + ". Nothing was written. A backup may have older data");
+    must(status);
+  }
+
+  // Deals with the smallest key of both listings.
+  void step(Listing& then, Listing& now) {
+    const mvccpb::KeyValue *old = then.front(), *present = now.front();
+    const int order = !old ? 1 : !present ? -1 : old->key().compare(present->key());
+    if (order > 0)
+      created_.push_back(present->key());
+    else if (order == 0 && old->mod_revision() == present->mod_revision())
+      ++plan_.unchanged;
+    else
+      suspects_.push_back(old->key());
+    if (order <= 0) then.pop();
+    if (order >= 0) now.pop();
+    if (suspects_.size() == Bulk::kReadKeysMax) compare_suspects();
+    if (created_.size() == Bulk::kReadKeysMax) plan_deletions();
+  }
+
+  // A listing without values has no leases, so the keys are read again.
+  void plan_deletions() {
+    for (const Bulk::Found& present : bulk_.read(std::exchange(created_, {}), plan_.from, check_)) {
+      if (!present) fail(kExitError, "a key is listed at the current revision, but cannot be read there");
+      if (present->lease() != 0 && !include_leased_)
+        plan_.leased.push_back(present->key());
+      else
+        add({present->key(), std::nullopt, 0, present->mod_revision()});
+    }
+  }
+
+  void compare_suspects() {
+    std::vector<Bulk::Found> then = bulk_.read(suspects_, to_, check_);
+    const std::vector<Bulk::Found> now = bulk_.read(suspects_, plan_.from, check_);
+    for (size_t i = 0; i < suspects_.size(); ++i) {
+      if (!then[i]) fail(kExitError, go_quote(suspects_[i]) + " is listed at the revision, but cannot be read there");
+      compare(*then[i], now[i]);
+    }
+    suspects_.clear();
+  }
+
+  void compare(mvccpb::KeyValue& old, const Bulk::Found& present) {
+    const auto has = [&](int64_t lease) {
+      return present && present->value() == old.value() && present->lease() == lease;
+    };
+    const bool expired = !has(old.lease()) && !lives(old.lease());
+    const int64_t lease = expired ? 0 : old.lease();
+    if (has(lease))
+      ++plan_.unchanged;
+    else if (!include_leased_ && (lease != 0 || (present && present->lease() != 0)))
+      plan_.leased.push_back(old.key());
+    else if (expired && !revive_)
+      plan_.lease_gone.push_back(old.key());
+    else
+      add({old.key(), std::move(*old.mutable_value()), lease, present ? present->mod_revision() : 0});
+  }
+
+  bool lives(int64_t lease) {
+    if (!leases_.contains(lease)) leases_[lease] = bulk_.lease_lives(lease);
+    return leases_[lease];
+  }
+
+  void add(Change change) {
+    plan_.bytes += change.bytes();
+    if (plan_.bytes > kPlanBytesMax)
+      fail(kExitError, "more than 1 GiB differs. Nothing was written. Roll back longer prefixes, one after the other");
+    plan_.changes.push_back(std::move(change));
+  }
+
+  Client& client_;
+  Bulk bulk_;
+  const std::string prefix_;
+  const int64_t to_;
+  const bool revive_, include_leased_;
+  const Bulk::Check check_ = [this](const grpc::Status& status) { check(status); };
+  std::vector<std::string> suspects_;  // existed then and were written since, perhaps with the same value
+  std::vector<std::string> created_;   // did not exist then
+  std::map<int64_t, bool> leases_ = {{0, true}};
+  Plan plan_;
+};
+
+void check_flags(const Context& c) {
+  if (c.on("all-keys") && c.given("prefix"))
+    fail(kExitBadArgs, "--prefix and --all-keys contradict each other: give one");
+  // An unset variable of a script must not roll back the whole store.
+  if (!c.on("all-keys") && c.text("prefix").empty())
+    fail(kExitBadArgs, "give a --prefix that is not empty, or --all-keys");
+  if (c.number("to-rev") < 1)
+    fail(kExitBadArgs, "--to-rev needs a revision of 1 or more; `get -w json` shows revisions");
+}
+
+WriteOutcome rehearse(const Plan& plan, bool json) {
+  WriteOutcome outcome;
+  for (const Change& change : plan.changes) {
+    ++(change.value ? outcome.put : outcome.deleted);
+    if (!json) printf("%s %s\n", change.value ? "put" : "delete", go_quote(change.key).c_str());
+  }
+  return outcome;
+}
+
+// An endpoint's URL may have "user:password@", which is not used.
+std::string endpoints_without_logins(const Context& c) {
+  std::string all;
+  for (std::string endpoint : c.list("endpoints")) {
+    if (const size_t scheme = endpoint.find("://"); scheme != std::string::npos && endpoint.find("unix") > scheme) {
+      const size_t host = scheme + 3, at = endpoint.rfind('@', endpoint.find('/', host));
+      if (at != std::string::npos && at >= host) endpoint.erase(host, at + 1 - host);
+    }
+    all += (all.empty() ? "" : ",") + endpoint;
+  }
+  return all;
+}
+
+std::string without_secret(const Context& c, const Flag& flag) {
+  if (flag.name == "endpoints") return endpoints_without_logins(c);
+  if (flag.name == "user" && c.text("password").empty()) return flag.value.substr(0, flag.value.find(':'));
+  return flag.value;
+}
+
+// This verb at the same cluster, as the same user. A variable stays a variable: beside one, its flag is refused.
+std::string same_command(const Context& c) {
+  std::string variables, flags;
+  for (const char* name : {"endpoints", "discovery-srv", "discovery-srv-name", "insecure-discovery", "cacert", "cert",
+                           "key", "insecure-transport", "insecure-skip-tls-verify", "user"}) {
+    const Flag& flag = *c.command().find(name);
+    const std::string variable = environment_name("ETCDCTL", flag), value = shell_word(without_secret(c, flag));
+    if (const char* set = getenv(variable.c_str()); set && *set)
+      variables.append(variable).append("=").append(value).append(" ");
+    else if (c.given(name))
+      flags.append(" --").append(name).append("=").append(value);
+  }
+  return variables + c.command().path() + flags;
+}
+
+// Before the first write: a run that is killed has told it.
+void tell_undo(const Context& c, const Plan& plan, bool json) {
+  std::string keys = c.on("all-keys") ? "--all-keys" : "--prefix " + shell_word(c.text("prefix"));
+  if (c.on("include-leased")) keys += " --include-leased";
+  fprintf(json ? stderr : stdout, "To undo: %s %s --to-rev %lld\n", same_command(c).c_str(), keys.c_str(),
+          static_cast<long long>(plan.from));
+  flush_output();
+}
+
+void report(const Context& c, const Plan& plan, const WriteOutcome& outcome, bool json) {
+  const bool dry = c.on("dry-run");
+  const auto to = static_cast<long long>(c.number("to-rev"));
+  if (json) {
+    printf(
+        "{\"dryRun\":%s,\"toRevision\":%lld,\"undoRevision\":%lld,\"put\":%zu,\"deleted\":%zu,\"unchanged\":%zu,"
+        "\"leaseGone\":%zu,\"leased\":%zu,%s}\n",
+        dry ? "true" : "false", to, static_cast<long long>(plan.from), outcome.put, outcome.deleted, plan.unchanged,
+        plan.lease_gone.size(), plan.leased.size(), outcome.json_fields().c_str());
+    return;
+  }
+  if (plan.changes.empty() && plan.unchanged == 0 && plan.lease_gone.empty() && plan.leased.empty()) {
+    printf("No key has this prefix, neither now nor at revision %lld.\n", to);
+    return;
+  }
+  printf("%s to revision %lld: %zu put, %zu deleted, %zu unchanged.\n",
+         dry                  ? "Would roll back"
+         : outcome.complete() ? "Rolled back"
+                              : "Rolled back in part",
+         to, outcome.put, outcome.deleted, plan.unchanged);
+  if (!plan.leased.empty())
+    printf("Skipped because of a live lease: %s. --include-leased rolls them back too, which can break locks.\n",
+           some_keys(plan.leased).c_str());
+  if (!plan.lease_gone.empty())
+    printf("Not written back, because the lease is gone: %s. --revive writes them without a lease.\n",
+           some_keys(plan.lease_gone).c_str());
+}
+
+void rollback(Context& c) {
+  check_flags(c);
+  Client client = make_bulk_client(c);
+  const bool json = wants_json(c);
+  Plan plan = Planner(c, client).make();
+  WriteOutcome outcome;
+  if (c.on("dry-run")) {
+    outcome = rehearse(plan, json);
+  } else if (!plan.changes.empty()) {
+    tell_undo(c, plan, json);
+    const auto lease_gone = c.on("revive") ? Bulk::LeaseGone::kWriteWithout : Bulk::LeaseGone::kSkip;
+    outcome = Bulk(client, lease_gone).write(plan.changes);
+    plan.lease_gone.insert(plan.lease_gone.end(), outcome.lease_gone.begin(), outcome.lease_gone.end());
+  }
+  report(c, plan, outcome, json);
+  outcome.report_failures();
+  if (!outcome.complete()) leave(kExitError);
+}
+
+}  // namespace
+
+void add_rollback_verb(Command& root) {
+  root.add("rollback --prefix <prefix> --to-rev <revision>", "Writes a prefix back as it was at a revision", rollback)
+      .describe(
+          "Writes a prefix back as it was at a revision, by new puts and deletes of the keys that differ.\n"
+          "A key that somebody else writes meanwhile keeps that write.\n"
+          "After an interruption, run it again. That also rolls back what was written since.")
+      .flag(Kind::kString, "prefix", "", "the keys to roll back")
+      .flag(Kind::kBool, "all-keys", "false", "rolls back the whole keyspace")
+      .flag(Kind::kInt, "to-rev", "0", "the revision to go back to")
+      .flag(Kind::kBool, "revive", "false", "writes keys whose lease is gone too, without a lease")
+      .flag(Kind::kBool, "include-leased", "false", "also changes keys of live leases, such as those of locks")
+      .flag(Kind::kBool, "dry-run", "false", "lists the changes and writes nothing")
+      .exact_arguments(0);
+}
+
+}  // namespace fairlead::ctl

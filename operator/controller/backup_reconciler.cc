@@ -1,0 +1,195 @@
+#include "operator/controller/backup_reconciler.h"
+
+#include <algorithm>
+
+#include "operator/controller/backup_objects.h"
+#include "operator/controller/convert.h"
+#include "operator/controller/execute.h"
+#include "operator/controller/jobs.h"
+#include "operator/controller/log.h"
+#include "operator/controller/objects.h"
+#include "operator/controller/requests.h"
+#include "operator/controller/results.h"
+
+namespace fairlead::ops {
+namespace {
+
+constexpr int64_t kBusyPeriodMs = 2000;      // pods of Jobs are not watched
+constexpr int64_t kExpiryPeriodMs = 60'000;  // a removal that failed is tried again by time
+constexpr int64_t kIdlePeriodMs = 600'000;   // the wall clock may be set
+constexpr size_t kChangesPerRound = 32;      // other clusters wait for the same workers
+
+class BackupRound {
+ public:
+  BackupRound(kube::Api& api, kube::EventRecorder& events, const Defaults& defaults, const kube::ObjectKey& key)
+      : api_(api), events_(events), defaults_(defaults), key_(key) {}
+
+  // Jobs before backups: a Job is deleted only when its backup has its result, so neither is missed.
+  Status observe(int64_t now_ms) {
+    o_.now_ms = now_ms;
+    ASSIGN_OR_RETURN(o_.jobs, observe_jobs(api_, key_, now_ms));
+    ASSIGN_OR_RETURN(std::vector<Json> schedules, list_referring(api_, gvr::kSchedules, key_));
+    ASSIGN_OR_RETURN(std::vector<Json> backups, list_referring(api_, gvr::kBackups, key_));
+    for (Json& schedule : schedules) {
+      if (kube::is_terminating(schedule)) continue;
+      o_.schedules.push_back(schedule_to_plan(schedule, now_ms));
+      schedules_[o_.schedules.back().name] = std::move(schedule);
+    }
+    for (Json& backup : backups) {
+      if (kube::is_terminating(backup)) continue;
+      o_.backups.push_back(backup_to_plan(backup));
+      backups_[o_.backups.back().name] = std::move(backup);
+    }
+    return observe_cluster();
+  }
+
+  Outcome act() {
+    std::vector<plan::BackupChange> changes = plan::plan_backups(o_);
+    Outcome outcome{Status(), changes.size() > kChangesPerRound ? 0 : pause_ms(), false, ""};
+    changes.resize(std::min(changes.size(), kChangesPerRound));
+    for (const plan::BackupChange& change : changes) {
+      std::visit([&](const auto& c) { note(c.kName, c.name, run(c), &outcome); }, change);
+      if (kube::is_transient(outcome.status)) break;
+    }
+    return outcome;
+  }
+
+  std::vector<ScheduleFacts> facts() const {
+    std::vector<ScheduleFacts> all;
+    for (const plan::Schedule& s : o_.schedules) {
+      all.push_back({key_, s.name, s.suspend, backup_due_ms(schedules_.at(s.name)), 0, 0, s.status});
+      for (const plan::Backup& b : o_.backups) {
+        if (b.schedule != s.name || !b.status.snapshot) continue;
+        ++all.back().backups;
+        all.back().stored_bytes += b.status.snapshot->stored_bytes;
+      }
+    }
+    return all;
+  }
+
+ private:
+  Status observe_cluster() {
+    cluster_.meta.name_space = key_.ns;
+    cluster_.meta.name = key_.name;
+    ASSIGN_OR_RETURN(const std::optional<Json> cluster, get_optional(api_, gvr::kClusters, key_));
+    if (!cluster) return {};
+    ASSIGN_OR_RETURN(cluster_, crd::parse_cluster(*cluster));
+    o_.cluster_uid = founding_uid(cluster_);
+    o_.scaled_to_zero = cluster_.spec.replicas == 0;
+    o_.store = text_of(kube::at(*cluster, {"spec", "backup", "store"}));
+    o_.reachable = !snapshot_endpoints(cluster_).empty();
+    o_.available = o_.reachable && !cluster_.meta.terminating &&
+                   read_condition(*cluster, "QuorumHealthy").progress == plan::Progress::kDone;
+    o_.restoring = !cluster_.status.journal.restore.is_null();
+    return {};
+  }
+
+  // Until the next round, if no event comes. Each write of this round is one.
+  int64_t pause_ms() const {
+    int64_t pause = -1;
+    const auto within = [&pause](int64_t ms) { pause = pause < 0 ? ms : std::min(pause, ms); };
+    for (const plan::Schedule& s : o_.schedules) {
+      within(s.next_ms == 0 ? kIdlePeriodMs : std::clamp<int64_t>(s.next_ms - o_.now_ms, 1, kIdlePeriodMs));
+    }
+    for (const plan::Backup& b : o_.backups) {
+      if (b.status.verdict.progress == plan::Progress::kWaiting) within(kBusyPeriodMs);
+      if (b.status.expired) within(kExpiryPeriodMs);
+    }
+    return pause;
+  }
+
+  void note(std::string_view action, const std::string& object, const Status& status, Outcome* outcome) const {
+    const std::string name(action), cluster = key_.to_string();
+    if (status.is_ok()) {
+      log_info("action taken", {{"cluster", cluster}, {"action", name}, {"object", object}});
+    } else {
+      log_warn("action failed",
+               {{"cluster", cluster}, {"action", name}, {"object", object}, {"error", status.to_string()}});
+      outcome->status = status;
+    }
+    if (!status.is_ok() || outcome->status.is_ok()) outcome->action = name;
+    outcome->acted |= status.is_ok();
+  }
+
+  Status create(const kube::Gvr& gvr, Json object) {
+    return api_.create(gvr, std::move(object), {kFieldManager, "", false}).status();
+  }
+
+  Status run(const plan::WriteBackup& a) {
+    const Json& backup = backups_.at(a.name);
+    RETURN_IF_ERROR(write_status(api_, gvr::kBackups, backup, status_json(backup, a.status, o_.now_ms)).status());
+    emit_end(events_, backup, a.status.verdict, o_.now_ms);
+    return {};
+  }
+  Status run(const plan::CreateBackupJob& a) {
+    const Json& backup = backups_.at(a.name);
+    // A second Job after the first one's result would save a second snapshot that nobody knows.
+    ASSIGN_OR_RETURN(const Json now, api_.get(gvr::kBackups, {key_.ns, a.name}));
+    if (kube::resource_version_of(now) != kube::resource_version_of(backup)) {
+      return {Code::kAborted, "FairleadBackup " + a.name + " has changed since it was looked at"};
+    }
+    Status created = create(gvr::kJobs, backup_job(backup, a.task, cluster_, defaults_));
+    if (!is_refusal(created) || a.task == plan::Task::kDelete) return created;
+    plan::BackupStatus status = backup_to_plan(backup).status;
+    status.verdict = {plan::Progress::kFailed, "ActionRefused", std::string(created.message())};
+    return run(plan::WriteBackup{a.name, std::move(status)});
+  }
+  Status run(const plan::DeleteJob& a) { return delete_job(api_, {key_.ns, a.name}, a.uid); }
+  Status run(const plan::DeleteBackup& a) {
+    return api_.remove(gvr::kBackups, {key_.ns, a.name},
+                       {a.uid, a.resource_version, {}, kube::Propagation::kBackground});
+  }
+  Status run(const plan::WriteSchedule& a) {
+    const Json& schedule = schedules_.at(a.name);
+    return write_status(api_, gvr::kSchedules, schedule, status_json(schedule, a.status, o_.now_ms)).status();
+  }
+  Status run(const plan::CreateScheduledBackup& a) {
+    const Json& schedule = schedules_.at(a.schedule);
+    Status created = create(gvr::kBackups, scheduled_backup_object(schedule, a));
+    if (is_refusal(created)) {
+      emit_end(events_, schedule, {plan::Progress::kFailed, "ActionRefused", std::string(created.message())},
+               o_.now_ms);
+    }
+    return created;
+  }
+
+  kube::Api& api_;
+  kube::EventRecorder& events_;
+  const Defaults& defaults_;
+  const kube::ObjectKey& key_;
+  crd::Cluster cluster_;
+  std::map<std::string, Json> schedules_, backups_;  // by name
+  plan::BackupsObserved o_;
+};
+
+}  // namespace
+
+BackupReconciler::BackupReconciler(kube::Api& api, kube::EventRecorder& events, std::function<int64_t()> now_ms,
+                                   Defaults defaults)
+    : api_(api), events_(events), now_ms_(std::move(now_ms)), defaults_(std::move(defaults)) {}
+
+Outcome BackupReconciler::reconcile(const kube::ObjectKey& cluster) {
+  BackupRound round(api_, events_, defaults_, cluster);
+  if (const Status observed = round.observe(now_ms_()); !observed.is_ok()) return {observed, 0, false, ""};
+  std::vector<ScheduleFacts> facts = round.facts();
+  {
+    const std::lock_guard lock(mutex_);
+    facts_.erase(cluster);
+    if (!facts.empty()) facts_[cluster] = std::move(facts);
+  }
+  return round.act();
+}
+
+bool BackupReconciler::has_schedules(const kube::ObjectKey& cluster) const {
+  const std::lock_guard lock(mutex_);
+  return facts_.contains(cluster);
+}
+
+std::vector<ScheduleFacts> BackupReconciler::facts() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<ScheduleFacts> all;
+  for (const auto& [cluster, schedules] : facts_) all.insert(all.end(), schedules.begin(), schedules.end());
+  return all;
+}
+
+}  // namespace fairlead::ops

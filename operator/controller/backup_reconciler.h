@@ -1,0 +1,47 @@
+// One round for the backups and schedules of one cluster: observe, plan (plan/backups.h), act.
+//
+// Threads: as Reconciler. It remembers only what the metrics show.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <vector>
+
+#include "operator/controller/defaults.h"
+#include "operator/controller/outcome.h"
+#include "operator/kube/api.h"
+#include "operator/kube/events.h"
+#include "operator/plan/backups.h"
+
+namespace fairlead::ops {
+
+struct ScheduleFacts {
+  kube::ObjectKey cluster;
+  std::string name;
+  bool suspended = false;
+  int64_t due_ms = 0;  // backup_due_ms()
+  int64_t backups = 0;
+  int64_t stored_bytes = 0;  // of all of them
+  plan::ScheduleStatus status;
+};
+
+class BackupReconciler {
+ public:
+  BackupReconciler(kube::Api& api, kube::EventRecorder& events, std::function<int64_t()> now_ms, Defaults defaults);
+
+  Outcome reconcile(const kube::ObjectKey& cluster);
+  bool has_schedules(const kube::ObjectKey& cluster) const;
+  std::vector<ScheduleFacts> facts() const;
+
+ private:
+  kube::Api& api_;
+  kube::EventRecorder& events_;
+  const std::function<int64_t()> now_ms_;
+  const Defaults defaults_;
+  mutable std::mutex mutex_;
+  std::map<kube::ObjectKey, std::vector<ScheduleFacts>> facts_;  // guarded by mutex_; of clusters with schedules
+};
+
+}  // namespace fairlead::ops

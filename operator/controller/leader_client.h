@@ -1,0 +1,53 @@
+// The members as the holder of the lease may use them. Asking includes a probe that they write, so who does not lead
+// does not ask.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "operator/controller/read_discovery_url.h"
+#include "operator/kube/leader_api.h"
+#include "operator/member/member.h"
+
+namespace fairlead::ops {
+
+class LeaderClient : public member::Client {
+ public:
+  LeaderClient(std::unique_ptr<member::Client> members, const kube::LeaderApi& api)
+      : members_(std::move(members)), api_(api) {}
+
+  member::Round ask(const std::string& scope, const std::vector<member::Target>& targets, int64_t now_ms) override {
+    return api_.permit().is_ok() ? members_->ask(scope, targets, now_ms) : member::Round();
+  }
+  void forget(const std::string& scope) override { members_->forget(scope); }
+  Result<member::Changed> change(const member::Target& voter, const member::Change& change) override {
+    RETURN_IF_ERROR(api_.permit());
+    return members_->change(voter, change);
+  }
+  Result<member::AuthState> auth_state(const member::Target& voter, const std::string& password) override {
+    return members_->auth_state(voter, password);
+  }
+  Status set_auth(const member::Target& voter, const std::string& password) override {
+    RETURN_IF_ERROR(api_.permit());
+    return members_->set_auth(voter, password);
+  }
+  // Read here: operator/member has no HTTP.
+  Result<int> discovery_url_size(const std::string& url, const std::vector<std::string>& names) override {
+    return read_discovery_url(url, names);
+  }
+  Result<int> registry_size(const std::vector<std::string>& endpoints, const std::string& token) override {
+    return members_->registry_size(endpoints, token);
+  }
+  Status prepare_registry(const std::vector<std::string>& endpoints, const std::string& token, int size) override {
+    RETURN_IF_ERROR(api_.permit());
+    return members_->prepare_registry(endpoints, token, size);
+  }
+
+ private:
+  const std::unique_ptr<member::Client> members_;
+  const kube::LeaderApi& api_;
+};
+
+}  // namespace fairlead::ops

@@ -1,0 +1,110 @@
+#include "operator/controller/requests.h"
+
+#include <algorithm>
+
+#include "operator/controller/execute.h"
+#include "operator/controller/objects.h"
+#include "operator/controller/results.h"
+#include "operator/crd/types.h"
+#include "operator/plan/plan.h"
+
+namespace fairlead::ops {
+namespace {
+
+using kube::Json;
+
+plan::Request request_to_plan(const Json& operation) {
+  plan::Request q;
+  q.name = kube::name_of(operation);
+  q.uid = kube::uid_of(operation);
+  q.resource_version = kube::resource_version_of(operation);
+  q.terminating = kube::is_terminating(operation);
+  struct Task {
+    plan::RequestKind kind;
+    const char *name, *member;
+  };
+  for (const Task& task : {Task{plan::RequestKind::kMoveLeader, "moveLeader", "to"},
+                           {plan::RequestKind::kReplaceMember, "replaceMember", "name"},
+                           {plan::RequestKind::kRecoverQuorum, "recoverQuorum", "from"}}) {
+    const std::string member = kube::string_at(operation, {"spec", task.name, task.member});
+    if (member.empty()) continue;
+    q.kind = task.kind;
+    q.member = member;
+  }
+  if (!kube::at(operation, {"spec", "rotateCertificates"}).is_null()) q.kind = plan::RequestKind::kRotateCertificates;
+  q.created_ms = time_at(operation, {"metadata", "creationTimestamp"});
+  q.finished_ms = finish_time_of(operation);
+  q.kept_ms = kube::int_at(operation, {"spec", "ttlSecondsAfterFinished"}) * 1000;
+  return q;
+}
+
+}  // namespace
+
+std::string cluster_of_request(const Json& operation) {
+  return kube::string_at(operation, {"spec", "clusterRef", "name"});
+}
+
+Result<std::vector<Json>> list_referring(kube::Api& api, const kube::Gvr& gvr, const kube::ObjectKey& cluster) {
+  kube::ListOptions options;
+  options.ns = cluster.ns;
+  Result<kube::ObjectList> listed = api.list(gvr, options);
+  if (listed.code() == Code::kNotFound || listed.code() == Code::kPermissionDenied) return std::vector<Json>();
+  RETURN_IF_ERROR(listed.status());
+  std::erase_if(listed->items, [&](const Json& item) { return cluster_of_request(item) != cluster.name; });
+  sort_oldest_first(listed->items);
+  return std::move(listed->items);
+}
+
+Status report_status(kube::Api& api, const kube::Gvr& gvr, const Json& object, const Json& status) {
+  if (kube::at(object, {"status"}) == status) return {};
+  const Status written = write_status(api, gvr, object, status).status();
+  // Deleted or changed meanwhile; the next round sees what is there.
+  return written.code() == Code::kNotFound || written.code() == Code::kAborted ? Status() : written;
+}
+
+void emit_end(kube::EventRecorder& events, const Json& object, const plan::Verdict& verdict, int64_t now_ms) {
+  if (verdict.progress == plan::Progress::kWaiting) return;
+  const bool failed = verdict.progress == plan::Progress::kFailed;
+  events.emit(object, failed ? kube::EventType::kWarning : kube::EventType::kNormal, verdict.reason, verdict.message,
+              now_ms);
+}
+
+Status observe_requests(kube::Api& api, const kube::ObjectKey& cluster, View* view) {
+  ASSIGN_OR_RETURN(const std::vector<Json> operations, list_referring(api, gvr::kOperations, cluster));
+  for (const Json& operation : operations) {
+    view->observed.requests.push_back(request_to_plan(operation));
+    view->requests.emplace(kube::name_of(operation), operation);
+  }
+  return {};
+}
+
+Status report_requests(kube::Api& api, kube::EventRecorder& events, const View& view,
+                       const std::vector<plan::RequestReport>& reports) {
+  const int64_t now_ms = view.observed.now_ms;
+  for (const plan::RequestReport& report : reports) {
+    const Json& operation = view.requests.at(report.name);
+    const plan::Verdict verdict{report.progress, report.reason, report.message};
+    RETURN_IF_ERROR(
+        report_status(api, gvr::kOperations, operation, {{"conditions", make_conditions(operation, verdict, now_ms)}}));
+    emit_end(events, operation, verdict, now_ms);
+  }
+  return {};
+}
+
+Result<bool> report_no_cluster(kube::Api& api, const kube::ObjectKey& cluster, int64_t now_ms) {
+  bool waits = false;
+  for (const kube::Gvr& kind : {gvr::kOperations, gvr::kRestores}) {
+    ASSIGN_OR_RETURN(const std::vector<Json> objects, list_referring(api, kind, cluster));
+    for (const Json& object : objects) {
+      if (finish_time_of(object) != 0 || kube::is_terminating(object)) continue;
+      const bool late = now_ms - time_at(object, {"metadata", "creationTimestamp"}) > plan::kRequestPatienceMs;
+      waits |= !late;
+      const plan::Verdict verdict{late ? plan::Progress::kFailed : plan::Progress::kWaiting, "ClusterNotFound",
+                                  "there is no FairleadCluster " + cluster.name + " in this namespace"};
+      RETURN_IF_ERROR(report_status(api, kind, object, {{"conditions", make_conditions(object, verdict, now_ms)}}));
+    }
+  }
+  return waits;
+}
+
+}  // namespace fairlead::ops

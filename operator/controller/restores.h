@@ -1,0 +1,21 @@
+// FairleadRestores as objects of the API server: read for the planner with all that they wait for, made, and told what
+// became of them.
+#pragma once
+
+#include <vector>
+
+#include "operator/controller/observe.h"
+#include "operator/kube/api.h"
+#include "operator/kube/events.h"
+#include "operator/plan/decision.h"
+
+namespace fairlead::ops {
+
+Status observe_restores(kube::Api& api, const kube::ObjectKey& cluster, View* view);
+Status report_restores(kube::Api& api, kube::EventRecorder& events, const View& view,
+                       const std::vector<plan::RestoreReport>& reports);
+
+kube::Json restore_object(const View& view, const plan::CreateRestore& action);
+kube::Json backup_object(const View& view, const plan::CreateBackup& action);
+
+}  // namespace fairlead::ops

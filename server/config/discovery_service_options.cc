@@ -1,0 +1,69 @@
+#include "server/config/discovery_service_options.h"
+
+#include <string>
+
+#include "base/url.h"
+
+namespace fairlead::server {
+namespace {
+
+constexpr int64_t kTokenTtlMinMs = 1000;
+constexpr int64_t kTokenTtlMaxMs = int64_t{87'600} * 3'600'000;
+constexpr int64_t kSizeMax = 1024;  // what the v3 client takes
+
+Status check_service_url(std::string& text) {
+  if (text.empty()) return {};
+  const Result<Url> url = parse_url(text);
+  if (!url.is_ok() || (url->scheme != "http" && url->scheme != "https") || url->host.empty() || !url->user.empty() ||
+      text.find_first_of("?# ") != std::string::npos)
+    return invalid_argument("--fairlead-discovery-service-url: \"" + text +
+                            "\" must have the form http[s]://HOST[:PORT][/PATH]");
+  while (text.ends_with('/')) text.pop_back();
+  return {};
+}
+
+// The flags of the service would do nothing.
+Status check_without_service(const Options& o) {
+  for (const char* flag : {"fairlead-discovery-service-url", "fairlead-discovery-token-ttl",
+                           "fairlead-discovery-tokens-max", "fairlead-discovery-size-max"})
+    if (o.given.contains(flag))
+      return failed_precondition("--" + std::string(flag) +
+                                 " belongs to the discovery service: set --fairlead-discovery-service too, or run "
+                                 "`fairlead discovery`");
+  return {};
+}
+
+void set_command_defaults(Options& o) {
+  // Not NAME.etcd: a service that is started beside a member must not open that member's data.
+  if (o.data_dir.empty()) o.data_dir = o.name + ".discovery";
+  // The service's users never read the advertised URLs.
+  if (o.given.contains("listen-client-urls") && !o.given.contains("advertise-client-urls")) {
+    o.advertise_client_urls = o.listen_client_urls;
+    o.given["advertise-client-urls"] = o.given["listen-client-urls"];
+  }
+}
+
+}  // namespace
+
+Status complete_discovery_service_options(Options& o) {
+  if (o.discovery_command && o.given.contains("fairlead-discovery-service") && !o.fairlead_discovery_service)
+    return failed_precondition(
+        "`fairlead discovery` is the discovery service: drop --fairlead-discovery-service=false");
+  o.fairlead_discovery_service = o.fairlead_discovery_service || o.discovery_command;
+  if (!o.fairlead_discovery_service) return check_without_service(o);
+  if (o.proxy != "off")
+    return failed_precondition("the discovery service keeps tokens, and a proxy keeps no data: drop --proxy");
+  // A proxy would serve another cluster's whole API on the service's port.
+  if (o.given.contains("discovery-fallback") && o.discovery_fallback == "proxy")
+    return failed_precondition("the discovery service must not become a proxy: drop --discovery-fallback proxy");
+  o.discovery_fallback = "exit";
+  if (o.fairlead_discovery_token_ttl_ms < kTokenTtlMinMs || o.fairlead_discovery_token_ttl_ms > kTokenTtlMaxMs)
+    return invalid_argument("--fairlead-discovery-token-ttl must be from 1s to 87600h");
+  if (o.fairlead_discovery_size_max > kSizeMax)
+    return invalid_argument("--fairlead-discovery-size-max must be from 1 to " + std::to_string(kSizeMax));
+  RETURN_IF_ERROR(check_service_url(o.fairlead_discovery_service_url));
+  if (o.discovery_command) set_command_defaults(o);
+  return {};
+}
+
+}  // namespace fairlead::server

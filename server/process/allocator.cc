@@ -1,0 +1,97 @@
+#include "server/process/allocator.h"
+
+#include <malloc.h>
+
+#include <cstdlib>
+#include <new>
+
+namespace fairlead::server {
+namespace {
+
+// glibc's sizes: 24, 40, 56, ... bytes.
+constexpr size_t kClasses = 32;
+constexpr size_t class_bytes(size_t size_class) { return 16 * size_class + 24; }
+
+struct Block {
+  Block* next;
+};
+struct FreeList {
+  Block* first = nullptr;
+  size_t room = 0;  // stays 0 on other threads, whose lists nobody would empty
+};
+constinit thread_local FreeList free_lists[kClasses];
+
+#ifndef FAIRLEAD_SANITIZED
+constexpr size_t class_for(size_t bytes) { return bytes <= class_bytes(0) ? 0 : (bytes - 9) / 16; }
+
+void* allocate(size_t bytes) {
+  if (bytes <= class_bytes(kClasses - 1)) {
+    FreeList& list = free_lists[class_for(bytes)];
+    if (Block* block = list.first) {
+      list.first = block->next;
+      __builtin_prefetch(list.first);  // it was freed an iteration ago
+      ++list.room;
+      return block;
+    }
+    bytes = class_bytes(class_for(bytes));
+  }
+  return std::malloc(bytes);
+}
+
+void release(void* memory, size_t size_class) {
+  if (memory == nullptr || size_class >= kClasses || free_lists[size_class].room == 0) return std::free(memory);
+  FreeList& list = free_lists[size_class];
+  list.first = new (memory) Block{list.first};
+  --list.room;
+}
+#endif
+
+}  // namespace
+
+// Chunks of records come and go in hundreds of KiB: mapped one by one they go back to the system when they are freed,
+// instead of staying behind as holes in the heap. Setting the threshold also stops glibc from raising it by itself.
+void tune_allocator() {
+  mallopt(M_MMAP_THRESHOLD, 128 * 1024);
+  mallopt(M_TRIM_THRESHOLD, 4 * 1024 * 1024);  // more than a page of a list takes and gives back
+  mallopt(M_ARENA_MAX, 2);
+  for (FreeList& list : free_lists)
+    if (list.first == nullptr) list.room = kCachedBlocksMax;
+}
+
+void trim_allocator() {
+  for (FreeList& list : free_lists) {
+    for (; Block* block = list.first; ++list.room) {
+      list.first = block->next;
+      std::free(block);
+    }
+  }
+  malloc_trim(0);
+}
+
+size_t cached_blocks() {
+  size_t count = 0;
+  for (const FreeList& list : free_lists) count += list.first ? kCachedBlocksMax - list.room : 0;
+  return count;
+}
+
+}  // namespace fairlead::server
+
+// The forms for arrays and alignments stay. A preloaded allocator has its own, so each form of new whose blocks come to
+// these forms of delete is here.
+#ifndef FAIRLEAD_SANITIZED
+void* operator new(size_t bytes) {
+  if (void* memory = fairlead::server::allocate(bytes)) return memory;
+  throw std::bad_alloc();
+}
+
+void* operator new(size_t bytes, const std::nothrow_t&) noexcept { return fairlead::server::allocate(bytes); }
+
+void operator delete(void* memory, size_t bytes) noexcept {
+  fairlead::server::release(memory, fairlead::server::class_for(bytes));
+}
+
+void operator delete(void* memory) noexcept {
+  const size_t bytes = malloc_usable_size(memory), least = fairlead::server::class_bytes(0);
+  bytes < least ? std::free(memory) : fairlead::server::release(memory, (bytes - least) / 16);
+}
+#endif

@@ -1,0 +1,94 @@
+#include "server/proxy/commands/proxy_directory.h"
+
+#include <charconv>
+#include <nlohmann/json.hpp>
+#include <utility>
+
+#include "base/text.h"
+#include "base/url.h"
+
+namespace fairlead::server {
+namespace {
+
+constexpr size_t kFileBytesMax = 1 << 20;
+
+std::string encode(const proxy::Membership& members) {
+  std::string urls;
+  for (const std::string& url : members.peer_urls) urls += (urls.empty() ? "" : ",") + json_string(url);
+  return "{\"PeerURLs\":[" + urls + "],\"ClusterID\":\"" + hex(members.cluster_id) + "\"}\n";
+}
+
+Result<proxy::Membership> decode(const std::string& text) {
+  const nlohmann::json file = nlohmann::json::parse(text, nullptr, false);
+  const auto urls = file.find("PeerURLs"), id = file.find("ClusterID");
+  if (urls == file.end() || !urls->is_array() || urls->empty()) return invalid_argument("it has no list PeerURLs");
+  proxy::Membership out;
+  for (const nlohmann::json& url : *urls) {
+    if (!url.is_string()) return invalid_argument("PeerURLs has something that is no URL");
+    ASSIGN_OR_RETURN(const Url parts, parse_member_url(url.get<std::string>()));
+    out.peer_urls.push_back(parts.text());
+  }
+  if (id == file.end()) return out;  // etcd writes none
+  const std::string digits = id->is_string() ? id->get<std::string>() : "";
+  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), out.cluster_id, 16);
+  if (error != std::errc() || end != digits.data() + digits.size()) return invalid_argument("ClusterID is no ID");
+  return out;
+}
+
+Result<std::string> read_text(io::Disk& disk, const std::string& path) {
+  ASSIGN_OR_RETURN(std::unique_ptr<io::File> file, disk.open(path, io::OpenMode::kRead));
+  std::string text(kFileBytesMax, '\0');
+  ASSIGN_OR_RETURN(const size_t size, file->read_at(0, text));
+  return text.substr(0, size);
+}
+
+Status replace_file(io::Disk& disk, const std::string& data_dir, const std::string& text) {
+  const std::string path = ProxyDirectory::file_in(data_dir), next = path + ".tmp";
+  if (disk.exists(next)) RETURN_IF_ERROR(disk.remove(next));
+  ASSIGN_OR_RETURN(std::unique_ptr<io::File> file, disk.open(next, io::OpenMode::kCreate));
+  RETURN_IF_ERROR(file->write_at(0, text));
+  RETURN_IF_ERROR(file->sync());
+  RETURN_IF_ERROR(disk.rename(next, path));
+  RETURN_IF_ERROR(disk.sync_dir(data_dir + "/proxy"));
+  return disk.sync_dir(data_dir);
+}
+
+}  // namespace
+
+Result<std::unique_ptr<ProxyDirectory>> ProxyDirectory::open(const io::World& world, const std::string& data_dir) {
+  std::unique_ptr<ProxyDirectory> out(new ProxyDirectory(world, data_dir));
+  RETURN_IF_ERROR(world.disk->make_dirs(data_dir + "/proxy"));
+  ASSIGN_OR_RETURN(out->lock_, world.disk->lock(data_dir + "/proxy/lock"));
+  const std::string path = file_in(data_dir);
+  if (!world.disk->exists(path)) return out;
+  ASSIGN_OR_RETURN(out->written_, read_text(*world.disk, path));
+  Result<proxy::Membership> stored = decode(out->written_);
+  if (!stored.is_ok())
+    return failed_precondition(path + " is damaged: " + std::string(stored.status().message()) +
+                               "; remove the file, and the proxy finds the members by its flags");
+  out->stored_ = *std::move(stored);
+  return out;
+}
+
+void ProxyDirectory::save(const proxy::Membership& members) {
+  if (members.peer_urls.empty()) return;
+  wanted_ = encode(members);
+  write_wanted();
+}
+
+void ProxyDirectory::write_wanted() {
+  if (writing_ || wanted_ == written_) return;
+  writing_ = true;
+  auto status = std::make_shared<Status>();
+  world_.workers->run(
+      [status, disk = world_.disk, dir = data_dir_, text = wanted_] { *status = replace_file(*disk, dir, text); },
+      lifetime_.guard([this, status, text = wanted_] {
+        writing_ = false;
+        written_ = status->is_ok() ? text : "";
+        if (status->is_ok()) return write_wanted();
+        world_.log->warn("proxy failed to write the cluster file; after a restart it may not find the members",
+                         {{"path", file_in(data_dir_)}, {"error", status->message()}});
+      }));
+}
+
+}  // namespace fairlead::server

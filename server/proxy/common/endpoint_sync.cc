@@ -1,0 +1,194 @@
+#include "server/proxy/common/endpoint_sync.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/join.h"
+#include "base/text.h"
+#include "proto/rpc.pb.h"
+#include "proto/serialize.h"
+#include "server/proxy/common/upstream.h"
+#include "server/tls/net.h"
+
+namespace fairlead::proxy {
+namespace {
+
+bool contains(const auto& list, const std::string& item) { return std::ranges::find(list, item) != list.end(); }
+
+void sort_and_limit(std::vector<std::string>& urls) {
+  std::ranges::sort(urls);
+  urls.erase(std::unique(urls.begin(), urls.end()), urls.end());
+  urls.resize(std::min(urls.size(), kUpstreamEndpointsMax));
+}
+
+Result<Membership> membership_of(const Status& status, const Bytes& bytes) {
+  RETURN_IF_ERROR(status);
+  etcdserverpb::MemberListResponse reply;
+  RETURN_IF_ERROR(proto::parse(bytes, reply));
+  Membership out;
+  out.cluster_id = reply.header().cluster_id();
+  for (const auto& member : reply.members()) {
+    if (member.islearner()) continue;
+    out.client_urls.insert(out.client_urls.end(), member.clienturls().begin(), member.clienturls().end());
+    out.complete &= !member.clienturls().empty();
+  }
+  return out;
+}
+
+}  // namespace
+
+AskMembers ask_by_member_list(const io::World& world, bool secure_by_default) {
+  struct Question {
+    std::unique_ptr<net::Client> client;
+    Lifetime lifetime;  // last: a client ends its calls when it is destroyed
+  };
+  return [world, secure_by_default](const std::string& url, MembersDone done) {
+    auto question = std::make_shared<Question>();
+    const std::string address = dial_address(url, secure_by_default);
+    net::ClientOptions options;
+    options.authority = tls::authority_of(address);
+    question->client = std::make_unique<net::Client>(*world.loop, world.net->connect(address), options);
+    auto answered = [loop = world.loop, q = question.get(), done = std::move(done)](const Status& status,
+                                                                                    const Bytes& reply) {
+      if (!status.message().ends_with("user name is empty")) return done(membership_of(status, reply));
+      auto answered_again = q->lifetime.guard([done, status](const Status& second, const Bytes& endpoints) {
+        done(membership_of(second.code() == Code::kUnimplemented ? status : second, endpoints));
+      });
+      loop->post(q->lifetime.guard([q, answered_again] {
+        q->client->unary("/fairleadpb.Cluster/Endpoints", Bytes(), answered_again, {.timeout = kSyncAskTimeout});
+      }));
+    };
+    question->client->unary("/etcdserverpb.Cluster/MemberList", Bytes(), question->lifetime.guard(std::move(answered)),
+                            {.timeout = kSyncAskTimeout});
+    return std::shared_ptr<void>(question);
+  };
+}
+
+EndpointSync::EndpointSync(const io::World& world, EndpointSyncOptions options, AskMembers ask, OnMembers on_members)
+    : world_(world),
+      options_(std::move(options)),
+      ask_(std::move(ask)),
+      on_members_(std::move(on_members)),
+      known_(options_.known) {
+  world_.loop->post(lifetime_.guard([this] { begin_round(); }));
+}
+
+const std::vector<std::string>& EndpointSync::known_urls() const {
+  return options_.ask_peer_urls ? known_.peer_urls : known_.client_urls;
+}
+
+void EndpointSync::begin_round() {
+  std::vector<std::string> first = known_urls(), then = options_.given;
+  // Not always the same one: a member that is cut off from the others has an old list.
+  if (!first.empty()) std::ranges::rotate(first, first.begin() + world_.random->next() % first.size());
+  if (options_.given_decide) first.swap(then);
+  queue_.assign(first.begin(), first.end());
+  for (const std::string& url : then)
+    if (!contains(queue_, url)) queue_.push_back(url);
+  found_.reset();
+  errors_.clear();
+  ask_next();
+}
+
+// Asks the first URL of the queue.
+void EndpointSync::ask(void (EndpointSync::*then)(const std::string&, Result<Membership>)) {
+  const std::string url = std::move(queue_.front());
+  queue_.pop_front();
+  question_ = ask_(url, [this, then, url](Result<Membership> answer) {
+    // Out of the question's own work first.
+    world_.loop->post(lifetime_.guard([this, then, url, answer = std::move(answer)] {
+      question_.reset();
+      (this->*then)(url, answer);
+    }));
+  });
+}
+
+void EndpointSync::ask_next() {
+  if (!queue_.empty()) return ask(&EndpointSync::answered);
+  if (found_) return accept(*found_);
+  fail_round();
+}
+
+void EndpointSync::answered(const std::string& url, Result<Membership> answer) {
+  if (answer.is_ok()) {
+    if (known_.cluster_id == 0 || answer->cluster_id == known_.cluster_id ||
+        (options_.given_decide && contains(options_.given, url)))
+      return accept(*std::move(answer));
+    if (!found_ && (!options_.ask_peer_urls || contains(known_urls(), url))) found_ = *answer;
+    answer =
+        failed_precondition("it belongs to cluster " + hex(answer->cluster_id) + ", not " + hex(known_.cluster_id) +
+                            "; to follow that one, start the proxy with an empty data directory");
+  }
+  errors_ += (errors_.empty() ? "" : "; ") + url + ": " + std::string(answer.status().message());
+  ask_next();
+}
+
+void EndpointSync::accept(Membership found) {
+  const bool same = found.cluster_id == known_.cluster_id;
+  if (!same && known_.cluster_id != 0)
+    world_.log->warn("the members have another cluster ID now, as after a restore; following them",
+                     {{"from", hex(known_.cluster_id)}, {"to", hex(found.cluster_id)}});
+  sort_and_limit(found.peer_urls);
+  sort_and_limit(found.client_urls);
+  queue_.clear();
+  errors_.clear();
+  if (!options_.ask_peer_urls)
+    for (const std::string& url : found.client_urls)
+      if (!same || !contains(known_.client_urls, url)) queue_.push_back(url);
+  found_ = std::move(found);
+  verify_next();
+}
+
+void EndpointSync::verify_next() { queue_.empty() ? end_round() : ask(&EndpointSync::verified); }
+
+void EndpointSync::verified(const std::string& url, Result<Membership> answer) {
+  if (!answer.is_ok() || answer->cluster_id != found_->cluster_id) {
+    errors_ += (errors_.empty() ? "" : "; ") + url + ": " +
+               std::string(answer.is_ok() ? "it belongs to another cluster" : answer.status().message());
+    std::erase(found_->client_urls, url);
+    found_->complete = false;
+  }
+  verify_next();
+}
+
+void EndpointSync::end_round() {
+  if (errors_ != reported_ && !errors_.empty())
+    world_.log->warn("advertised client URLs are left out until they answer", {{"error", errors_}});
+  if (found_->client_urls != known_.client_urls || (errors_.empty() && !reported_.empty()))
+    world_.log->info("endpoints found", {{"endpoints", join(found_->client_urls, ",")}});
+  reported_ = errors_;
+  if (!std::exchange(answered_once_, true) || found_->client_urls != known_.client_urls) pause_ = 0;
+  known_ = *found_;
+  on_members_(known_);
+  wait(known_.complete);
+}
+
+void EndpointSync::fail_round() {
+  ++failures_;
+  if (std::exchange(reported_, errors_) != errors_)
+    world_.log->warn("cannot learn the endpoints of the members; trying again", {{"error", errors_}});
+  if (answered_once_ && !options_.ask_peer_urls) {
+    Membership all = known_;
+    all.client_urls.insert(all.client_urls.end(), options_.given.begin(), options_.given.end());
+    sort_and_limit(all.client_urls);
+    on_members_(all);
+  }
+  wait(false);
+}
+
+void EndpointSync::wait(bool settled) {
+  const bool early = !answered_once_ && options_.pause_max_before_answer > 0;
+  const io::Nanos most = early ? options_.pause_max_before_answer : options_.interval;
+  pause_ = settled ? 0 : std::min(std::max(2 * pause_, kSyncPauseMin), most);
+  world_.loop->add_timer(world_.loop->now() + (settled ? options_.interval : pause_),
+                         lifetime_.guard([this] { begin_round(); }));
+}
+
+void EndpointSync::write_metrics(MetricsText& out) const {
+  out.add("fairlead_proxy_endpoints", "gauge", "Client URLs of the members, as last learned.",
+          static_cast<double>(known_.client_urls.size()));
+  out.add("fairlead_proxy_endpoint_sync_failures_total", "counter", "Rounds in which no member named the members.",
+          static_cast<double>(failures_));
+}
+
+}  // namespace fairlead::proxy

@@ -1,0 +1,56 @@
+#include "server/proxy/http/member_metrics.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace fairlead::proxy {
+
+void MemberMetrics::serve(std::vector<std::string> addresses, net::HttpReplyPtr reply) {
+  if (requests_.size() >= kMemberMetricsRequestsMax)
+    return reply->send(net::HttpResponse::text(503, "too many open requests for /metrics\n"));
+  std::rotate(addresses.begin(), std::ranges::find(addresses, current_), addresses.end());
+  ask(requests_.insert(requests_.end(), {std::move(reply), std::move(addresses)}));
+}
+
+void MemberMetrics::ask(RequestRef request) {
+  const std::string& address = request->addresses.at(request->failures);
+  request->page = std::make_unique<net::PageClient>(
+      *world_.loop, tls::connect_http1(*world_.loop, *world_.net, address, tls_), tls::authority_of(address),
+      "/metrics", kMemberMetricsTimeout,
+      [this, request](const Result<net::HttpResponse>& page) {
+        if (!page.is_ok()) return failed(request, std::string(page.status().message()));
+        if (page->status != 200) return failed(request, "status " + std::to_string(page->status));
+        succeeded(request, page->body);
+      },
+      kMemberMetricsBytesMax);
+}
+
+void MemberMetrics::succeeded(RequestRef request, Bytes page) {
+  current_ = request->addresses[request->failures];
+  warned_ = false;
+  net::HttpResponse response;
+  response.content_type = kMetricsType;
+  response.body = std::move(page);
+  request->reply->send(std::move(response));
+  requests_.erase(request);
+}
+
+void MemberMetrics::failed(RequestRef request, const std::string& why) {
+  const std::vector<std::string>& addresses = request->addresses;
+  ++failures_total_;
+  if (!std::exchange(warned_, true))
+    world_.log->warn("cannot get /metrics of a member", {{"address", addresses[request->failures]}, {"error", why}});
+  current_ = addresses[++request->failures % addresses.size()];
+  if (request->failures < std::min(addresses.size(), kMemberMetricsAttemptsMax)) return ask(request);
+  request->reply->send(net::HttpResponse::text(500, "Internal server error\n"));
+  requests_.erase(request);
+}
+
+void MemberMetrics::write_metrics(MetricsText& out) const {
+  out.add("fairlead_proxy_member_metrics_failures_total", "counter", "Failed attempts to get a member's /metrics.",
+          static_cast<double>(failures_total_));
+  out.add("fairlead_proxy_member_metrics_requests", "gauge", "Open requests for a member's /metrics.",
+          static_cast<double>(requests_.size()));
+}
+
+}  // namespace fairlead::proxy

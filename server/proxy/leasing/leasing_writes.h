@@ -1,0 +1,76 @@
+// Writes through a leasing proxy: each is tried under its guards, and waits while others own its keys.
+//
+// An attempt whose guards fail has changed nothing, so it is repeated. Any other attempt is the last one. A write needs
+// no session. With one it hears of a release at once; without one it tries again after a pause that doubles.
+//
+// Bounds: LeasingWritesLimits.
+// Threads: the loop.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+
+#include "base/lifetime.h"
+#include "server/proxy/common/forward.h"
+#include "server/proxy/leasing/leasing_protocol.h"
+#include "server/proxy/leasing/owned_keys.h"
+
+namespace fairlead::proxy {
+
+constexpr io::Nanos kWritePauseMin = 20 * io::kMillisecond;
+constexpr io::Nanos kWritePauseMax = io::kSecond;
+constexpr io::Nanos kWriteAttemptTimeout = 30 * io::kSecond;
+constexpr io::Nanos kRevocationTimeout = 5 * io::kSecond;
+
+struct LeasingWritesLimits {
+  size_t waiting = 4096;
+  size_t revocations = 4096;          // requests under way; the others follow with a later attempt
+  io::Nanos wait = 90 * io::kSecond;  // the session of etcd's proxy lasts 60 s
+};
+
+class LeasingWrites {
+ public:
+  struct Stats {
+    uint64_t revocations = 0;  // requested
+    uint64_t refused = 0;      // too many were waiting, or one waited too long
+  };
+
+  LeasingWrites(const io::World& world, Upstream& upstream, const LeasingProtocol& protocol, OwnedKeys& keys,
+                LeasingWritesLimits limits)
+      : world_(world), upstream_(upstream), protocol_(protocol), keys_(keys), limits_(limits) {}
+
+  // `then` gets the response of the operation itself, unless the client is gone.
+  void run(net::CallRef call, etcdserverpb::RequestOp op, Answer then);
+  void on_released(const std::string& owner_key);
+  // A write of a range waits for this key's range to have no owners.
+  bool waits_for(const std::string& key) const;
+  size_t waiting() const { return waiting_.size(); }
+  const Stats& stats() const { return stats_; }
+
+ private:
+  struct Write;
+  using WritePtr = std::shared_ptr<Write>;
+
+  void attempt(const WritePtr& write);
+  void on_attempt(const WritePtr& write, Status status, const Bytes& bytes);
+  void wait(const WritePtr& write, const etcdserverpb::TxnResponse& owners);
+  void revoke(const WritePtr& write, const mvccpb::KeyValue& owner);
+  void wake(const WritePtr& write);
+  void finish(const WritePtr& write, const Status& status, Bytes response = {});
+
+  const io::World world_;
+  Upstream& upstream_;
+  const LeasingProtocol& protocol_;
+  OwnedKeys& keys_;
+  const LeasingWritesLimits limits_;
+  uint64_t last_id_ = 0;
+  std::map<uint64_t, WritePtr> waiting_, waiting_for_ranges_;  // from their first failed attempt to their end
+  std::set<std::pair<std::string, uint64_t>> sleeping_;        // by the owner key whose deletion wakes them
+  std::set<std::string> revoking_;
+  Stats stats_;
+  Lifetime lifetime_;
+};
+
+}  // namespace fairlead::proxy

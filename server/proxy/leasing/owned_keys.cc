@@ -1,0 +1,176 @@
+#include "server/proxy/leasing/owned_keys.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace fairlead::proxy {
+
+using etcdserverpb::RangeResponse;
+
+namespace {
+
+std::string permit_name(const std::string& reader, const std::string& key) {
+  return std::to_string(reader.size()) + ':' + reader + key;
+}
+
+}  // namespace
+
+OwnedKeys::OwnedKeys(OwnedKeysLimits limits, Release release)
+    : limits_(limits), release_(std::move(release)), permits_(limits.permit_bytes), paused_(limits.pause_bytes) {}
+
+void OwnedKeys::session_renewed(int64_t lease, io::Nanos until, bool anonymous) {
+  sessions_[lease] = {until, anonymous};
+}
+
+void OwnedKeys::session_ended(int64_t lease) {
+  sessions_.erase(lease);
+  std::erase_if(acquiring_, [lease](const auto& one) { return one.second.lease == lease; });
+  for (auto at = order_.begin(); at != order_.end();)
+    if (Place place = at++; place->lease == lease) erase(place);
+}
+
+// ---- acquisition
+
+bool OwnedKeys::begin_acquire(const std::string& key, int64_t lease, io::Nanos now) {
+  if (!sessions_.contains(lease) || owned_.contains(key) || acquiring_.contains(key) || paused_.contains(key, now))
+    return false;
+  // A failed attempt that cannot be remembered would be repeated with every read.
+  if (key.size() > kOwnedKeyBytesMax || acquiring_.size() >= limits_.acquiring || !paused_.has_room(key)) {
+    ++stats_.declined;
+    return false;
+  }
+  acquiring_[key] = {.lease = lease};
+  return true;
+}
+
+void OwnedKeys::acquired(const std::string& key, int64_t revision, RangeResponse value) {
+  auto node = acquiring_.extract(key);
+  if (node.empty()) return;
+  ++stats_.acquired;
+  if (node.mapped().lost_at >= revision) return void(++stats_.revoked);
+  order_.push_front({.key = key, .lease = node.mapped().lease, .revision = revision, .changed_at = ++changes_});
+  owned_[order_.front().key] = order_.begin();
+  set_value(order_.front(), std::move(value));
+  evict();
+}
+
+void OwnedKeys::not_acquired(const std::string& key, io::Nanos now) {
+  acquiring_.erase(key);
+  pause(key, now + kNotAcquiredPause);
+}
+
+// ---- reads
+
+OwnedKeys::Hit OwnedKeys::find(const std::string& key, const std::string& reader, io::Nanos now) {
+  Place place = place_of(key);
+  if (place == order_.end()) return {};
+  order_.splice(order_.begin(), order_, place);
+  const Session& session = sessions_.at(place->lease);
+  if (!place->value || now >= session.until) return {};
+  bool permitted = (reader.empty() && session.anonymous) || permits_.contains(permit_name(reader, key), now);
+  return permitted ? Hit{&*place->value, place->lease} : Hit();
+}
+
+OwnedKeys::Read OwnedKeys::begin_read(std::string key, std::string reader, io::Nanos now) const {
+  return {std::move(key), std::move(reader), now, changes_};
+}
+
+bool OwnedKeys::lacks_value(const std::string& key) const {
+  auto at = owned_.find(key);
+  return at != owned_.end() && !at->second->value;
+}
+
+void OwnedKeys::end_read(const Read& read, const RangeResponse* value) {
+  Place place = place_of(read.key);
+  if (place == order_.end()) return;
+  if (read.changes >= permits_forgotten_at_) {
+    std::string permit = permit_name(read.reader, read.key);
+    stats_.declined += !permits_.has_room(permit);
+    permits_.add(permit, read.sent_at + kPermitTime);
+  }
+  if (!value || place->writes > 0 || place->changed_at > read.changes) return;
+  if (!value->kvs().empty() && value->kvs(0).lease() != 0) return release(place);  // its expiry would ask nobody
+  set_value(*place, *value);
+  evict();
+}
+
+void OwnedKeys::forget_permits() {
+  permits_.clear();
+  permits_forgotten_at_ = ++changes_;
+}
+
+// ---- writes
+
+int64_t OwnedKeys::begin_write(const std::string& key) {
+  Place place = place_of(key);
+  if (place == order_.end()) return 0;
+  ++place->writes;
+  set_value(*place, std::nullopt);
+  return place->revision;
+}
+
+void OwnedKeys::end_write(const std::string& key, int64_t revision, bool outcome_known) {
+  Place place = place_of(key);
+  if (place == order_.end() || place->revision != revision) return;
+  if (!outcome_known) return release(place);
+  --place->writes;
+  place->changed_at = ++changes_;
+}
+
+// ---- the end of an ownership
+
+void OwnedKeys::lost(const std::string& key, int64_t revision) {
+  if (auto at = acquiring_.find(key); at != acquiring_.end())
+    at->second.lost_at = std::max(at->second.lost_at, revision);
+  Place place = place_of(key);
+  if (place == order_.end() || place->revision > revision) return;
+  ++stats_.revoked;
+  erase(place);
+}
+
+bool OwnedKeys::give_up(const std::string& key, int64_t revision) {
+  Place place = place_of(key);
+  if (place == order_.end() || place->revision != revision) return false;
+  ++stats_.revoked;
+  release(place);
+  return true;
+}
+
+void OwnedKeys::expire(io::Nanos now) {
+  permits_.expire(now);
+  paused_.expire(now);
+}
+
+OwnedKeys::Place OwnedKeys::place_of(const std::string& key) {
+  auto at = owned_.find(key);
+  return at == owned_.end() ? order_.end() : at->second;
+}
+
+void OwnedKeys::set_value(Owned& owned, std::optional<RangeResponse> value) {
+  bytes_ -= owned.bytes;
+  owned.value = std::move(value);
+  owned.bytes = owned.key.size() + (owned.value ? owned.value->ByteSizeLong() : 0);
+  bytes_ += owned.bytes;
+}
+
+void OwnedKeys::evict() {
+  while (order_.size() > limits_.keys || bytes_ > limits_.bytes) {
+    ++stats_.evicted;
+    release(std::prev(order_.end()));
+  }
+}
+
+void OwnedKeys::release(Place place) {
+  std::string key = place->key;
+  int64_t lease = place->lease, revision = place->revision;
+  erase(place);
+  release_(key, lease, revision);
+}
+
+void OwnedKeys::erase(Place place) {
+  bytes_ -= place->bytes;
+  owned_.erase(place->key);
+  order_.erase(place);
+}
+
+}  // namespace fairlead::proxy

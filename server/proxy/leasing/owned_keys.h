@@ -1,0 +1,135 @@
+// The keys that a leasing proxy owns, and the decision whether a read may be answered from memory.
+//
+// Pure: times are passed in, and an ownership that is given up goes out through `release`.
+//
+// Invariants:
+// - A value is returned only while the lease of its session certainly exists in the cluster.
+// - A key is forgotten before the deletion of its owner key is requested.
+// - A key has no value from the start of a write through this proxy until a read that began after its end.
+// - A write of unknown outcome may still be applied, so it ends the ownership. Its guard fails on any later one.
+// - A reader needs a *permit*: the cluster has answered its own read of the key within kPermitTime. Keys of a session
+//   without credentials need none for readers without credentials: that session ends when authentication is enabled.
+//
+// Bounds: OwnedKeysLimits. The key that was not read for the longest time is released first.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "proto/rpc.pb.h"
+#include "server/io/io.h"
+#include "server/proxy/leasing/expiring_set.h"
+
+namespace fairlead::proxy {
+
+constexpr io::Nanos kPermitTime = io::kSecond;
+constexpr io::Nanos kRevokedPause = 2 * io::kSecond;       // before a revoked key is acquired again; as etcd
+constexpr io::Nanos kNotAcquiredPause = 10 * io::kSecond;  // an attempt costs an entry in the cluster's log
+constexpr size_t kOwnedKeyBytesMax = 1024;
+
+struct OwnedKeysLimits {
+  size_t keys = 10'000;
+  size_t bytes = 64 << 20;
+  size_t acquiring = 64;
+  size_t permit_bytes = 16 << 20;
+  size_t pause_bytes = 4 << 20;
+};
+
+class OwnedKeys {
+ public:
+  // Must not call back.
+  using Release = std::function<void(const std::string& key, int64_t lease, int64_t revision)>;
+  struct Stats {
+    uint64_t acquired = 0;
+    uint64_t revoked = 0;
+    uint64_t evicted = 0;   // for space
+    uint64_t declined = 0;  // acquisitions and permits, because of a limit
+  };
+  // A linearizable read that goes to the cluster. `reader` is empty without credentials.
+  struct Read {
+    std::string key, reader;
+    io::Nanos sent_at = 0;
+    uint64_t changes = 0;
+  };
+
+  OwnedKeys(OwnedKeysLimits limits, Release release);
+
+  // The lease exists in the cluster at least until then.
+  void session_renewed(int64_t lease, io::Nanos until, bool anonymous);
+  void session_ended(int64_t lease);
+
+  // False: not now. Else acquired() or not_acquired() follows, unless the session ends.
+  bool begin_acquire(const std::string& key, int64_t lease, io::Nanos now);
+  void acquired(const std::string& key, int64_t revision, etcdserverpb::RangeResponse value);
+  void not_acquired(const std::string& key, io::Nanos now);
+
+  struct Hit {
+    const etcdserverpb::RangeResponse* value = nullptr;  // valid until the next call
+    int64_t lease = 0;
+  };
+  Hit find(const std::string& key, const std::string& reader, io::Nanos now);
+  Read begin_read(std::string key, std::string reader, io::Nanos now) const;
+  // The read has succeeded. `value` is null if it asked for less than the whole key.
+  void end_read(const Read& read, const etcdserverpb::RangeResponse* value);
+  bool lacks_value(const std::string& key) const;
+  void forget_permits();
+
+  // The revision of the ownership, for the guard and for end_write(); 0: not owned.
+  int64_t begin_write(const std::string& key);
+  void end_write(const std::string& key, int64_t revision, bool outcome_known);
+
+  // The owner key was changed or deleted: an ownership that began at `revision` or before is over.
+  void lost(const std::string& key, int64_t revision);
+  // Releases the ownership of that revision. False: this proxy does not have it.
+  bool give_up(const std::string& key, int64_t revision);
+  void pause(const std::string& key, io::Nanos until) { paused_.add(key, until); }
+  void expire(io::Nanos now);
+
+  size_t size() const { return order_.size(); }
+  size_t bytes() const { return bytes_; }
+  const Stats& stats() const { return stats_; }
+
+ private:
+  struct Session {
+    io::Nanos until = 0;
+    bool anonymous = false;
+  };
+  struct Acquiring {
+    int64_t lease = 0;
+    int64_t lost_at = 0;  // the watch can be faster than the response
+  };
+  struct Owned {
+    std::string key;
+    int64_t lease = 0;
+    int64_t revision = 0;
+    std::optional<etcdserverpb::RangeResponse> value = {};
+    size_t bytes = 0;
+    size_t writes = 0;        // under way
+    uint64_t changed_at = 0;  // in changes_
+  };
+  using Place = std::list<Owned>::iterator;
+
+  Place place_of(const std::string& key);
+  void set_value(Owned& owned, std::optional<etcdserverpb::RangeResponse> value);
+  void evict();
+  void release(Place place);
+  void erase(Place place);
+
+  const OwnedKeysLimits limits_;
+  const Release release_;
+  std::map<int64_t, Session> sessions_;
+  std::map<std::string, Acquiring> acquiring_;
+  std::list<Owned> order_;  // latest read first
+  std::map<std::string_view, Place> owned_;
+  ExpiringSet permits_, paused_;
+  size_t bytes_ = 0;
+  uint64_t changes_ = 0;  // orders reads against what makes their answers useless
+  uint64_t permits_forgotten_at_ = 0;
+  Stats stats_;
+};
+
+}  // namespace fairlead::proxy
