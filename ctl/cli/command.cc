@@ -10,6 +10,7 @@
 #include <set>
 
 #include "base/text.h"
+#include "base/time.h"
 #include "ctl/cli/exit.h"
 #include "ctl/cli/flag_check.h"
 #include "ctl/cli/go_format.h"

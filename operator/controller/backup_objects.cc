@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "base/text.h"
+#include "base/time.h"
 #include "operator/controller/convert.h"
 #include "operator/controller/jobs.h"
 #include "operator/controller/objects.h"

@@ -2,7 +2,7 @@
 
 #include <optional>
 
-#include "base/text.h"
+#include "base/time.h"
 
 namespace fairlead::crd {
 namespace {

@@ -7,6 +7,7 @@
 #include <sstream>
 
 #include "base/text.h"
+#include "base/time.h"
 
 namespace fairlead::cron {
 

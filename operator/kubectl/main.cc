@@ -3,7 +3,7 @@
 #include <CLI/CLI.hpp>
 #include <iostream>
 
-#include "base/text.h"
+#include "base/time.h"
 #include "base/version.h"
 #include "operator/kubectl/verbs.h"
 

@@ -2,7 +2,7 @@
 
 #include <map>
 
-#include "base/text.h"
+#include "base/time.h"
 #include "server/mvcc/errors.h"
 
 namespace fairlead::api {

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "base/text.h"
+#include "base/time.h"
 
 namespace fairlead::api_v2 {
 namespace {

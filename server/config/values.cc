@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "base/text.h"
+#include "base/time.h"
 
 namespace fairlead::server {
 namespace {

@@ -5,7 +5,7 @@
 #include <memory>
 #include <optional>
 
-#include "base/text.h"
+#include "base/time.h"
 
 namespace fairlead::node {
 namespace {

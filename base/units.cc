@@ -1,0 +1,19 @@
+#include "base/units.h"
+
+#include <array>
+
+namespace fairlead {
+
+std::string format_bytes(uint64_t bytes) {
+  static constexpr std::array kNames = {" B", " KiB", " MiB", " GiB", " TiB", " PiB", " EiB"};
+  size_t power = 0;
+  uint64_t unit = 1;
+  // Returns bytes * scale / unit, rounded to the nearest integer.
+  const auto scaled = [&](uint64_t scale) { return bytes / unit * scale + (bytes % unit * scale + unit / 2) / unit; };
+  for (; scaled(1) >= 1024; unit *= 1024) ++power;
+  const uint64_t tenths = scaled(10);
+  if (tenths >= 100 || tenths % 10 == 0) return std::to_string(scaled(1)) + kNames[power];
+  return std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + kNames[power];
+}
+
+}  // namespace fairlead
