@@ -1,11 +1,10 @@
 fairlead_library(fairlead_process
   COLD_SOURCES discovery_service_settings.cc exit_reason.cc memory_settings.cc notify.cc settings_log.cc tls_setup.cc
-  DEPS fairlead_config fairlead_server_member fairlead_io)
-fairlead_test(notify_test SOURCES notify_test.cc DEPS fairlead_process fairlead_allocator)
+  DEPS fairlead_allocator fairlead_config fairlead_server_member fairlead_io)
+fairlead_test(notify_test SOURCES notify_test.cc DEPS fairlead_process)
 
-# An object library, because it replaces operator new.
-add_library(fairlead_allocator OBJECT)
-fairlead_fill_target(fairlead_allocator PUBLIC SOURCES allocator.cc)
+# A separate library, because it replaces operator new.
+fairlead_library(fairlead_allocator SOURCES allocator.cc)
 if(FAIRLEAD_SANITIZE)  # The sanitizers have their own operator new.
   target_compile_definitions(fairlead_allocator PRIVATE FAIRLEAD_SANITIZED)
 else()
