@@ -19,7 +19,6 @@ namespace fairlead::apisim {
 namespace {
 
 using kube::issue;
-using kube::Issued;
 using std::chrono::milliseconds;
 namespace gvr = kube::gvr;
 
@@ -84,10 +83,10 @@ class HttpTls : public testing::Test {
  protected:
   std::unique_ptr<HttpFront> start(const std::string& names, const std::string& address = "127.0.0.1",
                                    const std::string& client_ca = "") {
-    const Issued issued = issue("server", names, &ca_);
+    const x509::KeyPair issued = issue("server", names, &ca_);
     HttpFrontOptions options;
-    options.certificate_file = folder_.write("server.crt", issued.certificate_pem);
-    options.key_file = folder_.write("server.key", issued.key_pem);
+    options.certificate_file = folder_.write("server.crt", issued.certificate);
+    options.key_file = folder_.write("server.key", issued.key);
     if (!client_ca.empty()) options.client_ca_file = folder_.write("client-ca.crt", client_ca);
     options.address = address;
     return HttpFront::start(server_, client_, options).value();
@@ -95,7 +94,7 @@ class HttpTls : public testing::Test {
   kube::ConnectionConfig to(const std::string& url) const {
     kube::ConnectionConfig config;
     config.server = url;
-    config.ca_pem = ca_.certificate_pem;
+    config.ca_pem = ca_.certificate;
     return config;
   }
   static Status list(const kube::ConnectionConfig& config) {
@@ -105,30 +104,30 @@ class HttpTls : public testing::Test {
     return {{"apiVersion", "v1"}, {"kind", "ConfigMap"}, {"metadata", {{"namespace", "default"}, {"name", name}}}};
   }
 
-  const Issued ca_ = issue("the authority", "", nullptr), other_ca_ = issue("another", "", nullptr);
+  const x509::KeyPair ca_ = issue("the authority", "", nullptr), other_ca_ = issue("another", "", nullptr);
   const kube::Folder folder_;
   Server server_;
   Client client_{server_, "op"};
 };
 
 TEST_F(HttpTls, TrustsOnlyTheGivenAuthority) {
-  const auto front = start("IP:127.0.0.1");
+  const auto front = start("127.0.0.1");
   kube::ConnectionConfig config = to(front->url());
   EXPECT_EQ(list(config).code(), Code::kOk);
-  config.ca_pem = other_ca_.certificate_pem;
+  config.ca_pem = other_ca_.certificate;
   EXPECT_EQ(list(config).code(), Code::kUnavailable);
   config.ca_pem.clear();
   EXPECT_EQ(list(config).code(), Code::kUnavailable);
   // An authority that the system trusts does not count when one is given.
-  ::setenv("SSL_CERT_FILE", folder_.write("system.crt", ca_.certificate_pem).c_str(), 1);
+  ::setenv("SSL_CERT_FILE", folder_.write("system.crt", ca_.certificate).c_str(), 1);
   EXPECT_EQ(list(config).code(), Code::kOk);
-  config.ca_pem = other_ca_.certificate_pem;
+  config.ca_pem = other_ca_.certificate;
   EXPECT_EQ(list(config).code(), Code::kUnavailable);
   ::unsetenv("SSL_CERT_FILE");
 }
 
 TEST_F(HttpTls, TheCertificateMustNameTheServer) {
-  const auto front = start("DNS:kubernetes.default.svc,IP:10.0.0.1");
+  const auto front = start("kubernetes.default.svc,10.0.0.1");
   kube::ConnectionConfig config = to(front->url());
   const Status refused = list(config);
   EXPECT_EQ(refused.code(), Code::kUnavailable);
@@ -143,32 +142,39 @@ TEST_F(HttpTls, TheCertificateMustNameTheServer) {
   EXPECT_TRUE(list(config).is_ok());
 }
 
+TEST_F(HttpTls, TheCommonNameIsNoFallbackForMissingAlternativeNames) {
+  const auto front = start("");
+  kube::ConnectionConfig config = to(front->url());
+  config.tls_server_name = "server";
+  EXPECT_EQ(list(config).code(), Code::kUnavailable);
+}
+
 TEST_F(HttpTls, TheServerKnowsUsByOurCertificate) {
-  const auto front = start("IP:127.0.0.1", "127.0.0.1", ca_.certificate_pem);
+  const auto front = start("127.0.0.1", "127.0.0.1", ca_.certificate);
   kube::ConnectionConfig config = to(front->url());
   EXPECT_FALSE(list(config).is_ok());
-  for (const Issued* authority : {&ca_, &other_ca_}) {
-    const Issued user = issue("operator", "", authority);
-    config.client_certificate_file = folder_.write("user.crt", user.certificate_pem);
-    config.client_key_file = folder_.write("user.key", user.key_pem);
+  for (const x509::KeyPair* authority : {&ca_, &other_ca_}) {
+    const x509::KeyPair user = issue("operator", "", authority);
+    config.client_certificate_file = folder_.write("user.crt", user.certificate);
+    config.client_key_file = folder_.write("user.key", user.key);
     EXPECT_EQ(list(config).is_ok(), authority == &ca_);
   }
 }
 
 // The cluster's authority is rotated while the operator runs.
 TEST_F(HttpTls, TheMountedAuthorityIsReadAgainWhenItChanges) {
-  const auto front = start("IP:127.0.0.1");
-  folder_.write("ca.crt", other_ca_.certificate_pem);
+  const auto front = start("127.0.0.1");
+  folder_.write("ca.crt", other_ca_.certificate);
   folder_.write("token", "a token");
   ::setenv("KUBERNETES_SERVICE_HOST", "127.0.0.1", 1);
   ::setenv("KUBERNETES_SERVICE_PORT", std::to_string(front->port()).c_str(), 1);
   const auto api = kube::connect(kube::load_in_cluster(folder_.path()).value()).value();
   EXPECT_EQ(api->list(gvr::kConfigMaps).code(), Code::kUnavailable);
-  folder_.write("ca.crt", ca_.certificate_pem);
+  folder_.write("ca.crt", ca_.certificate);
   EXPECT_TRUE(api->list(gvr::kConfigMaps).is_ok());
   folder_.write("ca.crt", "half writ");
   EXPECT_TRUE(api->list(gvr::kConfigMaps).is_ok()) << "the last good one stays";
-  folder_.write("ca.crt", other_ca_.certificate_pem);
+  folder_.write("ca.crt", other_ca_.certificate);
   EXPECT_EQ(api->list(gvr::kConfigMaps).code(), Code::kUnavailable)
       << "nor does a kept connection outlive its authority";
   ::unsetenv("KUBERNETES_SERVICE_HOST");
@@ -177,7 +183,7 @@ TEST_F(HttpTls, TheMountedAuthorityIsReadAgainWhenItChanges) {
 
 // The front closes connections after a second without a request. TLS says goodbye, which looks like data to a socket.
 TEST_F(HttpTls, AWriteAfterAPauseDoesNotUseADeadConnection) {
-  const auto front = start("IP:127.0.0.1");
+  const auto front = start("127.0.0.1");
   const auto api = kube::connect(to(front->url())).value();
   ASSERT_TRUE(api->list(gvr::kConfigMaps).is_ok());
   std::this_thread::sleep_for(milliseconds(1'500));
@@ -189,8 +195,8 @@ TEST_F(HttpTls, AWriteAfterAPauseDoesNotUseADeadConnection) {
 
 TEST_F(HttpTls, AServerWithAnIpv6Address) {
   if (::access("/proc/net/if_inet6", R_OK) != 0) GTEST_SKIP() << "no IPv6 here";
-  const auto front = start("IP:::1", "::1");
-  folder_.write("ca.crt", ca_.certificate_pem);
+  const auto front = start("::1", "::1");
+  folder_.write("ca.crt", ca_.certificate);
   folder_.write("token", "a token");
   ::setenv("KUBERNETES_SERVICE_HOST", "::1", 1);
   ::setenv("KUBERNETES_SERVICE_PORT", std::to_string(front->port()).c_str(), 1);
@@ -202,10 +208,10 @@ TEST_F(HttpTls, AServerWithAnIpv6Address) {
 }
 
 TEST_F(HttpTls, ProxiesLeadToTheServer) {
-  const auto front = start("DNS:api.example,IP:fd00::1");
+  const auto front = start("api.example,fd00::1");
   kube::TestProxy proxy(front->port(), "bWU6c2VjcmV0");
   kube::ConnectionConfig config = to("https://api.example:6443");
-  config.proxy_url = "http://me:secret@" + proxy.address();
+  config.proxy_url = "http://me:s%65cret@" + proxy.address();
   EXPECT_TRUE(list(config).is_ok()) << list(config).to_string();
   config.server = "https://[fd00::1]";  // the default port, without which some write an IPv6 address bare
   EXPECT_TRUE(list(config).is_ok()) << list(config).to_string();
@@ -222,7 +228,7 @@ TEST_F(HttpTls, ProxiesLeadToTheServer) {
 }
 
 TEST_F(HttpTls, TheEnvironmentNamesTheProxy) {
-  const auto front = start("DNS:api.example");
+  const auto front = start("api.example");
   kube::TestProxy proxy(front->port());
   ::setenv("HTTPS_PROXY", proxy.address().c_str(), 1);
   EXPECT_TRUE(list(to("https://api.example")).is_ok());

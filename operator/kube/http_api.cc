@@ -8,10 +8,10 @@
 #include <utility>
 #include <vector>
 
+#include "base/http/proxy.h"
 #include "base/text.h"
 #include "operator/kube/backoff.h"
 #include "operator/kube/exec_api.h"
-#include "operator/kube/http_connection.h"
 #include "operator/kube/http_request.h"
 #include "operator/kube/http_status.h"
 #include "operator/kube/http_watch.h"
@@ -28,29 +28,39 @@ using std::chrono::steady_clock;
 constexpr size_t kListItemsMax = 200'000;
 constexpr BackoffOptions kRetryBackoff{milliseconds(50), milliseconds(2'000)};
 
-// Connections that wait for their next request. Threads: any.
-class IdleConnections {
+using SteadyTime = steady_clock::time_point;
+using SharedOptions = std::shared_ptr<const http::Options>;
+
+milliseconds until(SteadyTime deadline) {
+  return std::max(std::chrono::duration_cast<milliseconds>(deadline - steady_clock::now()), milliseconds(0));
+}
+
+// Keeps clients with open connections between requests. Thread-safe.
+class ClientPool {
  public:
-  // One that may still be open and was made with this material; null: none.
-  std::unique_ptr<HttpConnection> take(const std::shared_ptr<const TlsMaterial>& tls) {
+  http::Response send(const SharedOptions& options, const http::Request& request) {
+    std::unique_ptr<http::Client> client = take(options);
+    http::Response response = client->send(request);
     std::lock_guard lock(mutex_);
-    const SteadyTime oldest = steady_clock::now() - kIdleTimeMax;
-    std::erase_if(idle_, [&](const Idle& i) {
-      return i.since < oldest || i.connection->tls() != tls || !i.connection->is_idle();
-    });
-    if (idle_.empty()) return nullptr;
-    std::unique_ptr<HttpConnection> connection = std::move(idle_.back().connection);
-    idle_.pop_back();
-    return connection;
-  }
-  void give_back(std::unique_ptr<HttpConnection> connection) {
-    std::lock_guard lock(mutex_);
-    if (idle_.size() < kIdleConnectionsMax) idle_.push_back({std::move(connection), steady_clock::now()});
+    if (response.ok() && idle_.size() < kIdleConnectionsMax)
+      idle_.push_back({std::move(client), options, steady_clock::now()});
+    return response;
   }
 
  private:
+  std::unique_ptr<http::Client> take(const SharedOptions& options) {
+    std::lock_guard lock(mutex_);
+    const SteadyTime oldest = steady_clock::now() - kIdleTimeMax;
+    std::erase_if(idle_, [&](const Idle& i) { return i.since < oldest || i.options != options; });
+    if (idle_.empty()) return std::make_unique<http::Client>(*options);
+    std::unique_ptr<http::Client> client = std::move(idle_.back().client);
+    idle_.pop_back();
+    return client;
+  }
+
   struct Idle {
-    std::unique_ptr<HttpConnection> connection;
+    std::unique_ptr<http::Client> client;
+    SharedOptions options;
     SteadyTime since;
   };
   std::mutex mutex_;
@@ -59,34 +69,32 @@ class IdleConnections {
 
 class HttpApi : public Api {
  public:
-  HttpApi(const ConnectionConfig& config, Route route)
+  HttpApi(const ConnectionConfig& config, const Url& server, std::string proxy)
       : config_(config),
-        route_(std::move(route)),
-        tls_(config),
+        server_(server),
+        proxy_(std::move(proxy)),
+        tls_(config, server),
         token_file_(config.token_file),
         random_(std::random_device{}()) {}
 
-  // The first look at certificates and keys: what is wrong with them is said at the start.
-  Status check() { return route_.server.tls ? tls_.current().status() : Status(); }
+  // Reports invalid certificates and keys at startup.
+  Status check() { return tls_.current().status(); }
 
   Result<Json> call(const Request& request) override;
   Status watch(const Gvr& gvr, const WatchOptions& options, const WatchHandler& handler, std::stop_token stop) override;
 
  private:
-  Result<std::shared_ptr<const TlsMaterial>> tls() {
-    return route_.server.tls ? tls_.current() : std::shared_ptr<const TlsMaterial>();
-  }
   Result<std::string> authorization();
-  Result<HttpRequest> prepare(std::string_view method, std::string target);
+  Result<http::Request> prepare(std::string_view method, const std::string& target);
   Result<Json> attempt(const Request& request, const std::string& continue_token, SteadyTime deadline);
-  Result<HttpResult> send(const Request& request, const HttpRequest& http, SteadyTime deadline);
   Result<Json> exchange(const Request& request, const std::string& continue_token, SteadyTime deadline);
   Result<Json> list_pages(const Request& request, SteadyTime deadline);
 
   const ConnectionConfig config_;
-  const Route route_;
+  const Url server_;
+  const std::string proxy_;
   TlsSource tls_;
-  IdleConnections idle_;
+  ClientPool pool_;
   std::mutex mutex_;
   ReloadedFile token_file_;  // guarded by mutex_
   std::mt19937_64 random_;   // guarded by mutex_
@@ -103,61 +111,44 @@ Result<std::string> HttpApi::authorization() {
   return config_.username.empty() ? "" : "Basic " + base64(config_.username + ":" + config_.password);
 }
 
-Result<HttpRequest> HttpApi::prepare(std::string_view method, std::string target) {
-  HttpRequest request;
+Result<http::Request> HttpApi::prepare(std::string_view method, const std::string& target) {
+  http::Request request;
   request.method = method;
-  request.target = std::move(target);
-  request.headers = {{"Accept", "application/json"}, {"User-Agent", config_.user_agent}};
+  request.url = server_.text() + target;
+  request.proxy = proxy_;
+  request.headers = {{"Accept", "application/json"}, {"User-Agent", config_.user_agent}, {"Expect", ""}};
   ASSIGN_OR_RETURN(std::string who, authorization());
-  if (!who.empty()) request.headers.emplace_back("Authorization", std::move(who));
+  if (!who.empty()) request.headers.emplace("Authorization", std::move(who));
   return request;
 }
 
-// On a kept connection if there is one. The server may end that at any time: what it has not answered then, or not even
-// received, goes over a new one, if it is safe to repeat.
-Result<HttpResult> HttpApi::send(const Request& r, const HttpRequest& http, SteadyTime deadline) {
-  ASSIGN_OR_RETURN(const std::shared_ptr<const TlsMaterial> tls, this->tls());
-  std::unique_ptr<HttpConnection> connection = idle_.take(tls);
-  if (!connection) connection = std::make_unique<HttpConnection>(route_, tls);
-  HttpResult result = connection->exchange(http, deadline, until(deadline));
-  const bool unanswered =
-      result.stage == HttpResult::Stage::kNotSent || (result.stage == HttpResult::Stage::kSent && !is_write(r.verb));
-  if (result.reused && unanswered && !result.refused && until(deadline).count() > 0) {
-    connection = std::make_unique<HttpConnection>(route_, tls);
-    result = connection->exchange(http, deadline, until(deadline));
-  }
-  if (result.stage == HttpResult::Stage::kDone) idle_.give_back(std::move(connection));
-  return result;
-}
-
 Result<Json> HttpApi::attempt(const Request& r, const std::string& continue_token, SteadyTime deadline) {
-  ASSIGN_OR_RETURN(HttpRequest http, prepare(method_of(r.verb), target_of(r, continue_token)));
+  ASSIGN_OR_RETURN(http::Request request, prepare(method_of(r.verb), target_of(r, continue_token)));
+  ASSIGN_OR_RETURN(const SharedOptions options, tls_.current());
+  request.deadline = deadline;
+  request.response_bytes_max = kResponseBytesMax;
+  const std::string body = is_write(r.verb) ? body_of(r) : "";
+  Status permitted;
   if (is_write(r.verb)) {
-    http.headers.emplace_back("Content-Type", content_type_of(r.verb));
-    http.body = body_of(r);
-    http.permit = r.permit;
+    request.headers.emplace("Content-Type", content_type_of(r.verb));
+    request.body = body;
+    request.at_most_once = true;  // An abandoned write must not arrive later, when another operator may be the leader.
+    if (r.permit) request.before_send = [&] { return (permitted = r.permit()).is_ok(); };
   }
-  std::string body;
-  bool too_large = false;
-  http.on_data = [&](std::string_view data) {
-    too_large = body.size() + data.size() > kResponseBytesMax;
-    if (!too_large) body.append(data);
-    return !too_large;
-  };
-  ASSIGN_OR_RETURN(const HttpResult result, send(r, http, deadline));
-  if (result.refused) return result.error;
-  if (result.stage != HttpResult::Stage::kDone) {
+  http::Response response = pool_.send(options, request);
+  RETURN_IF_ERROR(permitted);
+  if (!response.ok()) {
     const std::string what = std::string(verb_name(r.verb)) + " " + r.gvr.to_string() + " " + r.key.to_string() + ": " +
-                             std::string(result.error.message());
-    if (too_large) return internal_error(what + ": the answer is larger than 64 MiB");
-    if (result.stage == HttpResult::Stage::kNotSent) return unavailable(what);
+                             server_.host_port() + ": " + response.error_text;
+    if (response.error == http::Error::kTooLarge) return internal_error(what);
+    if (!response.sent) return unavailable(what);
     return Status(Code::kDeadlineExceeded, what + (is_write(r.verb) ? "; it may have been executed" : ""));
   }
-  if (result.http_code < 300 && is_log(r)) return Json(std::move(body));
-  Json answer = Json::parse(body, nullptr, false);
+  if (response.status < 300 && is_log(r)) return Json(std::move(response.body));
+  Json answer = Json::parse(response.body, nullptr, false);
   const bool readable = !answer.is_discarded();
-  if (result.http_code < 300) return readable ? Result<Json>(answer) : internal_error("the answer is not JSON");
-  return status_from_answer(result.http_code, readable ? answer : Json(), body, result.retry_after);
+  if (response.status < 300) return readable ? Result<Json>(answer) : internal_error("the response is not valid JSON");
+  return status_from_answer(response.status, readable ? answer : Json(), response.body, response.header("retry-after"));
 }
 
 Result<Json> HttpApi::exchange(const Request& r, const std::string& continue_token, SteadyTime deadline) {
@@ -234,10 +225,10 @@ Result<Json> HttpApi::call(const Request& request) {
 
 Status HttpApi::watch(const Gvr& gvr, const WatchOptions& options, const WatchHandler& handler, std::stop_token stop) {
   if (stop.stop_requested()) return Status(Code::kCancelled, "watch " + gvr.to_string() + ": stopped");
-  ASSIGN_OR_RETURN(HttpRequest request, prepare("GET", watch_target(gvr, options)));
-  ASSIGN_OR_RETURN(std::shared_ptr<const TlsMaterial> tls, this->tls());
-  HttpConnection connection(route_, std::move(tls));
-  return watch_events(connection, std::move(request), gvr, options, handler, stop);
+  ASSIGN_OR_RETURN(http::Request request, prepare("GET", watch_target(gvr, options)));
+  ASSIGN_OR_RETURN(const SharedOptions tls, tls_.current());
+  http::Client client(*tls);
+  return watch_events(client, std::move(request), gvr, options, handler, stop);
 }
 
 bool has_credential(const ConnectionConfig& config) {
@@ -245,7 +236,7 @@ bool has_credential(const ConnectionConfig& config) {
          !config.client_certificate_pem.empty() || !config.client_certificate_file.empty();
 }
 
-// httplib writes without MSG_NOSIGNAL: a server that went away would end the process.
+// OpenSSL and httplib write without MSG_NOSIGNAL: a server that went away would end the process.
 void ignore_sigpipe() {
   struct sigaction current {};
   if (sigaction(SIGPIPE, nullptr, &current) == 0 && current.sa_handler == SIG_DFL) std::signal(SIGPIPE, SIG_IGN);
@@ -255,12 +246,18 @@ void ignore_sigpipe() {
 
 Result<std::unique_ptr<Api>> connect(const ConnectionConfig& config) {
   ignore_sigpipe();
-  Route route;
-  ASSIGN_OR_RETURN(route.server, parse_endpoint(config.server));
-  ASSIGN_OR_RETURN(route.proxy, choose_proxy(route.server, config.proxy_url, ProxyEnvironment::of_process()));
-  route.tls_name = config.tls_server_name.empty() ? route.server.host : config.tls_server_name;
-  route.skip_verify = config.insecure_skip_tls_verify;
-  auto api = std::make_unique<HttpApi>(config, std::move(route));
+  Result<Url> server = parse_url(config.server);
+  if (!server.is_ok() || (server->scheme != "http" && server->scheme != "https") || server->host.empty() ||
+      server->port == "0")
+    return invalid_argument("invalid server address '" + config.server + "': expected http(s)://host[:port]");
+  while (server->path.ends_with('/')) server->path.pop_back();
+  ASSIGN_OR_RETURN(std::string proxy, http::select_proxy(*server, config.proxy_url));
+  // libcurl would also pass the TLS context of such a proxy to TlsSource, which requires the API server's name.
+  if (proxy.starts_with("https:"))
+    return Status(Code::kUnimplemented,
+                  "https:// proxies are not supported; use the proxy's http:// or socks5:// address");
+  RETURN_IF_ERROR(http::load_library());
+  auto api = std::make_unique<HttpApi>(config, *server, std::move(proxy));
   RETURN_IF_ERROR(api->check());
   if (config.exec && !has_credential(config)) return make_exec_api(config);
   return std::unique_ptr<Api>(std::move(api));

@@ -26,6 +26,7 @@
 namespace fairlead::kube {
 
 inline constexpr int kAttemptsMax = 4;
+inline constexpr std::chrono::seconds kConnectTimeout{10};  // including the TLS handshake
 inline constexpr size_t kIdleConnectionsMax = 4;
 inline constexpr std::chrono::seconds kIdleTimeMax{60};  // kube-apiserver closes them after 90
 inline constexpr size_t kResponseBytesMax = 64u << 20;
@@ -44,7 +45,7 @@ struct ExecConfig {
 // Where the server is and who we are. Certificates and keys are PEM texts, or files that have them, which win.
 struct ConnectionConfig {
   std::string server;           // "https://10.0.0.1:6443", "http://127.0.0.1:8001"
-  std::string proxy_url;        // empty: as HTTPS_PROXY and NO_PROXY say (proxy.h)
+  std::string proxy_url;        // empty: as HTTPS_PROXY and NO_PROXY say (base/http/proxy.h)
   std::string tls_server_name;  // what the server's certificate names; empty: the host in `server`
   std::string ca_pem, ca_file;  // empty: the system's roots
   std::string client_certificate_pem, client_certificate_file;

@@ -77,38 +77,26 @@ class WatchReader {
 
 std::chrono::milliseconds watch_time_max(const WatchOptions& options) { return options.timeout + kWatchOverrunMax; }
 
-Status watch_events(HttpConnection& connection, HttpRequest request, const Gvr& gvr, const WatchOptions& options,
+Status watch_events(http::Client& client, http::Request request, const Gvr& gvr, const WatchOptions& options,
                     const WatchHandler& handler, const std::stop_token& stop) {
-  std::string error_body;
-  int http_code = 0;
   WatchReader reader(handler);
-  request.on_head = [&](int code) {
-    http_code = code;
-    return !stop.stop_requested();
-  };
-  request.on_data = [&](std::string_view data) {
-    if (stop.stop_requested()) return false;
-    if (http_code == 200) return reader.feed(data);
-    error_body.append(data.substr(0, kErrorBytesMax - error_body.size()));
-    return error_body.size() < kErrorBytesMax;
-  };
-  const std::chrono::milliseconds longest = watch_time_max(options);
-  HttpResult result;
-  {
-    const std::stop_callback on_stop(stop, [&] { connection.stop(); });
-    result = connection.exchange(request, std::chrono::steady_clock::now() + longest, longest);
-  }
+  request.on_data = [&](std::string_view data) { return !stop.stop_requested() && reader.feed(data); };
+  request.response_bytes_max = kErrorBytesMax;
+  request.deadline = http::Clock::now() + watch_time_max(options);
+  request.stop = stop;
+  const http::Response response = client.send(request);
   const std::string what = "watch " + gvr.to_string();
   if (stop.stop_requested()) return Status(Code::kCancelled, what + ": stopped");
   if (reader.ended_by_us()) return {};
   if (!reader.result().is_ok()) return reader.result();
-  if (http_code != 0 && http_code != 200) {
-    const Json body = Json::parse(error_body, nullptr, false);
-    return status_from_answer(http_code, body.is_discarded() ? Json() : body, error_body, result.retry_after);
+  if (response.status != 0 && response.status != 200) {
+    const Json body = Json::parse(response.body, nullptr, false);
+    return status_from_answer(response.status, body.is_discarded() ? Json() : body, response.body,
+                              response.header("retry-after"));
   }
-  if (result.stage == HttpResult::Stage::kDone && reader.unread().empty()) return {};  // the server ended it, as asked
-  const std::string why = result.error.is_ok() ? "it ended inside an event" : std::string(result.error.message());
-  return unavailable(what + ": the stream broke: " + why);
+  if (response.ok() && reader.unread().empty()) return {};  // The requested timeout has expired on the server.
+  return unavailable(what + ": " +
+                     (response.ok() ? "the stream ended in the middle of an event" : response.error_text));
 }
 
 }  // namespace fairlead::kube

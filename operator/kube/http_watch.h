@@ -8,8 +8,8 @@
 #include <chrono>
 #include <stop_token>
 
+#include "base/http/client.h"
 #include "operator/kube/api.h"
-#include "operator/kube/http_connection.h"
 
 namespace fairlead::kube {
 
@@ -20,7 +20,7 @@ inline constexpr std::chrono::seconds kWatchOverrunMax{30};
 std::chrono::milliseconds watch_time_max(const WatchOptions& options);
 
 // `request`: ready but for its callbacks. Errors: as Api::watch.
-Status watch_events(HttpConnection& connection, HttpRequest request, const Gvr& gvr, const WatchOptions& options,
+Status watch_events(http::Client& client, http::Request request, const Gvr& gvr, const WatchOptions& options,
                     const WatchHandler& handler, const std::stop_token& stop);
 
 }  // namespace fairlead::kube

@@ -5,8 +5,8 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "base/http/proxy.h"
 #include "operator/kube/http_api.h"
-#include "operator/kube/proxy.h"
 #include "operator/kube/test_folder.h"
 
 namespace fairlead::kube {
@@ -169,33 +169,35 @@ TEST(ProxyTest, NoProxyIsReadAsGoReadsIt) {
                              {"https://[fd00::1]", "fd00:0::1", true},
                              {"https://[fd00::1]:6443", "[fd00::1]:443", false}};
   for (const Case& c : kCases) {
-    EXPECT_EQ(bypasses_proxy(c.no_proxy, parse_endpoint(c.server).value()), c.bypassed)
+    EXPECT_EQ(http::bypasses_proxy(c.no_proxy, parse_url(c.server).value()), c.bypassed)
         << c.server << " NO_PROXY=" << c.no_proxy;
   }
 }
 
+std::string selected_proxy(const char* server, const char* proxy_url = "") {
+  return http::select_proxy(parse_url(server).value(), proxy_url).value();
+}
+
 TEST(ProxyTest, TheKubeconfigWinsOverTheEnvironment) {
-  const ProxyEnvironment environment{"http://for-http:1", "for-https:3128", "example.com"};
-  const auto chosen = [&](const char* server, const char* proxy_url) {
-    const auto proxy = choose_proxy(parse_endpoint(server).value(), proxy_url, environment).value();
-    return proxy ? (proxy->socks ? "socks " : "") + proxy->host_port() : "none";
-  };
-  EXPECT_EQ(chosen("https://a.b", ""), "for-https:3128");
-  EXPECT_EQ(chosen("http://a.b", ""), "for-http:1");
-  EXPECT_EQ(chosen("https://example.com", ""), "none");
-  EXPECT_EQ(chosen("https://example.com", "socks5://own"), "socks own:1080");
-  EXPECT_EQ(chosen("https://localhost", "http://[fd00::9]"), "[fd00::9]:80");
-  const Proxy proxy = parse_proxy("http://me:p%40ss@host").value();
-  EXPECT_EQ(proxy.user + " " + proxy.password, "me p@ss");
-  EXPECT_EQ(parse_proxy("https://host").code(), Code::kUnimplemented);
-  EXPECT_EQ(parse_proxy("ftp://host").code(), Code::kInvalidArgument);
+  ::setenv("HTTP_PROXY", "http://for-http:1", 1);
+  ::setenv("HTTPS_PROXY", "for-https:3128", 1);
+  ::setenv("NO_PROXY", "example.com", 1);
+  EXPECT_EQ(selected_proxy("https://a.b"), "http://for-https:3128");
+  EXPECT_EQ(selected_proxy("http://a.b"), "http://for-http:1");
+  EXPECT_EQ(selected_proxy("https://example.com"), "");
+  EXPECT_EQ(selected_proxy("https://example.com", "socks5://own"), "socks5h://own");
+  EXPECT_EQ(selected_proxy("https://localhost", "http://[fd00::9]"), "http://[fd00::9]:80");
+  EXPECT_EQ(selected_proxy("https://a.b", "http://me:p%40ss@host"), "http://me:p%40ss@host:80");
+  EXPECT_EQ(connect({.server = "https://a.b", .proxy_url = "https://host"}).code(), Code::kUnimplemented);
+  EXPECT_EQ(connect({.server = "https://a.b", .proxy_url = "ftp://host"}).code(), Code::kInvalidArgument);
+  for (const char* name : {"HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY"}) ::unsetenv(name);
 }
 
 TEST(ProxyTest, TheEnvironmentIsReadInBothSpellings) {
   ::setenv("https_proxy", "lower", 1);
-  EXPECT_EQ(ProxyEnvironment::of_process().https_proxy, "lower");
+  EXPECT_EQ(selected_proxy("https://a.b"), "http://lower:80");
   ::setenv("HTTPS_PROXY", "upper", 1);
-  EXPECT_EQ(ProxyEnvironment::of_process().https_proxy, "upper");
+  EXPECT_EQ(selected_proxy("https://a.b"), "http://upper:80");
   ::unsetenv("https_proxy");
   ::unsetenv("HTTPS_PROXY");
 }

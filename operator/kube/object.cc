@@ -3,7 +3,8 @@
 #include <algorithm>
 #include <cctype>
 #include <cstdio>
-#include <ctime>
+
+#include "base/time.h"
 
 namespace fairlead::kube {
 
@@ -194,45 +195,12 @@ bool LabelSelector::matches(const std::map<std::string, std::string>& labels) co
 
 // ---- time ----
 
-namespace {
-
-std::string format_seconds(int64_t wall_ms) {
-  const time_t seconds = static_cast<time_t>(wall_ms / 1000);
-  std::tm tm{};
-  gmtime_r(&seconds, &tm);
-  char text[32];
-  const size_t n = strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &tm);
-  return std::string(text, n);
-}
-
-}  // namespace
-
-std::string format_time(int64_t wall_ms) { return format_seconds(wall_ms) + "Z"; }
-
-std::string format_micro_time(int64_t wall_ms) {
-  char fraction[16];
-  std::snprintf(fraction, sizeof fraction, ".%03d000Z", static_cast<int>(wall_ms % 1000));
-  return format_seconds(wall_ms) + fraction;
-}
+std::string format_time(int64_t wall_ms) { return format_rfc3339(Timestamp::from_ms(wall_ms)); }
+std::string format_micro_time(int64_t wall_ms) { return format_rfc3339(Timestamp::from_ms(wall_ms), 6); }
 
 Result<int64_t> parse_time(std::string_view text) {
-  const std::string copy(text);
-  std::tm tm{};
-  const char* rest = strptime(copy.c_str(), "%Y-%m-%dT%H:%M:%S", &tm);
-  if (rest == nullptr) return invalid_argument("not an RFC 3339 time: '" + copy + "'");
-  int64_t ms = static_cast<int64_t>(timegm(&tm)) * 1000;
-  if (*rest == '.') {
-    int64_t unit = 100;
-    for (rest++; std::isdigit(static_cast<unsigned char>(*rest)); rest++, unit /= 10) ms += (*rest - '0') * unit;
-  }
-  int hours = 0, minutes = 0;
-  char sign = 0;
-  if (std::sscanf(rest, "%c%2d:%2d", &sign, &hours, &minutes) == 3 && (sign == '+' || sign == '-')) {
-    const int64_t offset = (hours * 60 + minutes) * int64_t{60'000};
-    return sign == '+' ? ms - offset : ms + offset;
-  }
-  if (std::string_view(rest) != "Z") return invalid_argument("not an RFC 3339 time: '" + copy + "'");
-  return ms;
+  if (const std::optional<Timestamp> time = parse_rfc3339(text)) return time->ms();
+  return invalid_argument("not an RFC 3339 time: '" + std::string(text) + "'");
 }
 
 }  // namespace fairlead::kube

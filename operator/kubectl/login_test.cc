@@ -11,9 +11,9 @@ class Login : public PluginTest {
   Login() { serve({.required_token = token_}); }
 
   void serve(apisim::HttpFrontOptions options) {
-    const kube::Issued server = kube::issue("server", "IP:127.0.0.1", &ca_);
-    options.certificate_file = home_.write("server.crt", server.certificate_pem);
-    options.key_file = home_.write("server.key", server.key_pem);
+    const x509::KeyPair server = kube::issue("server", "127.0.0.1", &ca_);
+    options.certificate_file = home_.write("server.crt", server.certificate);
+    options.key_file = home_.write("server.key", server.key);
     front_ = apisim::HttpFront::start(world_.server, api_, options).value();
   }
   void write_config(const std::string& user) {
@@ -43,8 +43,8 @@ clusters:
   Output list(const std::string& flags = "") { return shell("kubectl-fairlead " + flags + " members demo"); }
 
   const std::string token_ = new_secret();
-  const kube::Issued ca_ = kube::issue("ca", "", nullptr);
-  const std::string ca_file_ = home_.write("ca.crt", ca_.certificate_pem);
+  const x509::KeyPair ca_ = kube::issue("ca", "", nullptr);
+  const std::string ca_file_ = home_.write("ca.crt", ca_.certificate);
 };
 
 TEST_F(Login, FindsTheKubeconfigAsKubectlDoes) {
@@ -77,13 +77,12 @@ TEST_F(Login, CredentialsAreNotSentWithoutTls) {
 
 TEST_F(Login, ClientCertificatesComeFromTheKubeconfigOrAPlugin) {
   serve({.client_ca_file = ca_file_});
-  const kube::Issued user = kube::issue("user", "", &ca_);
+  const x509::KeyPair user = kube::issue("user", "", &ca_);
   write_config("");
   EXPECT_TRUE(list().is(1));
-  write_config("client-certificate-data: " + base64(user.certificate_pem) +
-               ", client-key-data: " + base64(user.key_pem));
+  write_config("client-certificate-data: " + base64(user.certificate) + ", client-key-data: " + base64(user.key));
   EXPECT_TRUE(list().is(0));
-  write_credential("good", {{"clientCertificateData", user.certificate_pem}, {"clientKeyData", user.key_pem}});
+  write_credential("good", {{"clientCertificateData", user.certificate}, {"clientKeyData", user.key}});
   use_exec("cat good");
   EXPECT_TRUE(list().is(0));
 }
@@ -97,7 +96,7 @@ TEST_F(Login, APluginGetsItsInputAndRunsOnce) {
   EXPECT_EQ(file("runs"), "a 1w\n");
   EXPECT_EQ(yaml(file("input"))["spec"],
             yaml("{interactive: false, cluster: {config: {audience: x}, server: '" + front_->url() +
-                 "', certificate-authority-data: " + base64(ca_.certificate_pem) + "}}"));
+                 "', certificate-authority-data: " + base64(ca_.certificate) + "}}"));
 }
 
 TEST_F(Login, AnExpiredCredentialIsRenewed) {

@@ -1,6 +1,6 @@
 #include "operator/local/probe.h"
 
-#include <httplib.h>
+#include "base/http/client.h"
 
 namespace fairlead::local {
 namespace {
@@ -9,11 +9,9 @@ namespace {
 constexpr std::chrono::milliseconds kFirstPeriod{100};
 
 bool answers(const std::string& ip, int port, const std::string& path, std::chrono::seconds timeout) {
-  httplib::Client client(ip, port);
-  client.set_connection_timeout(timeout.count());
-  client.set_read_timeout(timeout.count());
-  const httplib::Result result = client.Get(path.empty() ? "/" : path);
-  return result && result->status >= 200 && result->status < 400;
+  const std::string url = "http://" + ip + ":" + std::to_string(port) + (path.starts_with('/') ? "" : "/") + path;
+  const http::Response response = http::Client().send({.url = url, .deadline = http::Clock::now() + timeout});
+  return response.ok() && response.status >= 200 && response.status < 400;
 }
 
 }  // namespace
