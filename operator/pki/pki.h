@@ -8,14 +8,11 @@
 #include <vector>
 
 #include "base/status.h"
+#include "base/x509/x509.h"
 
 namespace fairlead::pki {
 
-// PEM texts. The certificate may be followed by intermediate authorities.
-struct Pair {
-  std::string certificate;
-  std::string key;
-};
+using Pair = x509::KeyPair;
 
 struct Certificate {
   std::string id;                      // the first 16 hex digits of its SHA-256 fingerprint
@@ -32,9 +29,6 @@ Result<std::vector<Certificate>> read_certificates(std::string_view pem);
 
 // By its DNS names, wildcards included, or its addresses.
 bool is_for(const Certificate& certificate, const std::string& host);
-// IP addresses in one of the ways to write them; DNS names as they are.
-std::string tidy(const std::string& name);
-bool is_address(const std::string& name);
 
 // Would a peer that trusts `authorities` take this pair at this time? Says why not.
 Status check(const Pair& pair, std::string_view authorities, int64_t now_ms);
@@ -48,6 +42,6 @@ struct Wanted {
 // Keys are ECDSA P-256. Certificates begin early, for clocks that are behind.
 inline constexpr int64_t kEarlyMs = 3'600'000;
 Result<Pair> make_authority(const Wanted& wanted, int64_t now_ms);
-Result<Pair> issue(const Pair& authority, const Wanted& wanted, int64_t now_ms);
+Result<Pair> issue(const Pair& ca, const Wanted& wanted, int64_t now_ms);
 
 }  // namespace fairlead::pki

@@ -38,8 +38,7 @@ TEST(Pki, ReadsWhatWasWritten) {
   ASSERT_TRUE(read.is_ok()) << read.status().to_string();
   ASSERT_EQ(read->size(), 2u);
   const Certificate& own = (*read)[0];
-  EXPECT_EQ(own.names, (std::vector<std::string>{"*.demo-peer.ns.svc", "localhost", "127.0.0.1",
-                                                 "0000:0000:0000:0000:0000:0000:0000:0001"}));
+  EXPECT_EQ(own.names, (std::vector<std::string>{"*.demo-peer.ns.svc", "localhost", "127.0.0.1", "::1"}));
   EXPECT_EQ(own.begins_ms, kNow - kHour);
   EXPECT_EQ(own.ends_ms, kNow + 10 * kHour);
   EXPECT_EQ(own.id.size(), 16u);
@@ -75,8 +74,8 @@ TEST(Pki, AClientNeedsNoName) {
   EXPECT_FALSE(read.for_servers);
 }
 
-TEST(Pki, SaysWhatCannotBeRead) {
-  EXPECT_EQ(read_certificates("").status().message(), "there is no PEM certificate in it");
+TEST(Pki, ReportsMalformedPem) {
+  EXPECT_EQ(read_certificates("").status().message(), "no PEM certificate found");
   const Pair ca = authority();
   EXPECT_FALSE(read_certificates(ca.certificate.substr(0, ca.certificate.size() / 2)).is_ok());
   EXPECT_FALSE(read_certificates(ca.certificate + ca.certificate.substr(0, ca.certificate.size() / 2)).is_ok());

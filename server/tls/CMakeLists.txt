@@ -1,7 +1,7 @@
 find_package(OpenSSL REQUIRED)
 fairlead_library(fairlead_tls
   SOURCES config.cc context.cc engine.cc gate.cc handshakes.cc net.cc self_cert.cc stream.cc
-  DEPS fairlead_base OpenSSL::SSL OpenSSL::Crypto)
+  DEPS fairlead_base fairlead_x509 OpenSSL::SSL OpenSSL::Crypto)
 if(FAIRLEAD_TESTS)
   fairlead_library(tls_test_pki SOURCES test_pki.cc DEPS fairlead_tls)
 endif()

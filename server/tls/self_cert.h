@@ -1,20 +1,14 @@
-// A certificate that signs itself, for --auto-tls and --peer-auto-tls: encryption without identity.
+// Issues the self-signed certificate for --auto-tls and --peer-auto-tls, which encrypt but do not authenticate.
 #pragma once
 
 #include <string>
 #include <vector>
 
-#include "base/status.h"
+#include "base/x509/x509.h"
 
 namespace fairlead::tls {
 
-struct SelfCert {
-  std::string cert_pem;
-  std::string key_pem;
-};
-
-// An ECDSA P-256 key and a certificate of the organization "etcd" for these hosts (addresses or names), valid from now
-// for years of 365 days. Draws on OpenSSL's randomness and reads the wall clock: for starts, not for the simulation.
-Result<SelfCert> make_self_cert(const std::vector<std::string>& hosts, int64_t years);
+// As in etcd, the organization is "etcd" and a year has 365 days. The key is random, so the simulator cannot use this.
+Result<x509::KeyPair> make_self_cert(const std::vector<std::string>& hosts, int64_t years, int64_t now_seconds);
 
 }  // namespace fairlead::tls
