@@ -1,6 +1,7 @@
 #include "operator/local/protobuf_body.h"
 
 #include <map>
+#include <protozero/pbf_reader.hpp>
 
 #include "base/text.h"
 
@@ -22,33 +23,21 @@ Status unsupported() {
       "send JSON, as `kubectl apply` does");
 }
 
-Result<uint64_t> take_varint(std::string_view& bytes) {
-  uint64_t value = 0;
-  for (int shift = 0; shift < 64 && !bytes.empty(); shift += 7) {
-    const uint64_t byte = static_cast<unsigned char>(bytes.front());
-    bytes.remove_prefix(1);
-    value |= (byte & 0x7f) << shift;
-    if (byte < 0x80) return value;
-  }
-  return unsupported();
-}
-
-// Any other field than the `known` ones is an error, because it would be lost.
-Result<Message> parse(std::string_view bytes, std::initializer_list<uint64_t> known) {
-  constexpr uint64_t kVarint = 0, kLengthDelimited = 2;
+// A field that is not in `known` is an error, because its value would be lost.
+Result<Message> parse(std::string_view bytes, std::initializer_list<uint64_t> known) try {
   Message message;
-  while (!bytes.empty()) {
-    ASSIGN_OR_RETURN(const uint64_t tag, take_varint(bytes));
-    ASSIGN_OR_RETURN(const uint64_t size, take_varint(bytes));
-    const uint64_t number = tag >> 3, type = tag & 7;
-    if (size == 0 && (type == kVarint || type == kLengthDelimited)) continue;
-    if (type != kLengthDelimited || size > bytes.size() || std::count(known.begin(), known.end(), number) == 0) {
-      return unsupported();
-    }
-    message.emplace(number, bytes.substr(0, size));
-    bytes.remove_prefix(size);
+  for (protozero::pbf_reader in(bytes.data(), bytes.size()); in.next();) {
+    const uint64_t number = in.tag();
+    if (in.wire_type() == protozero::pbf_wire_type::varint && in.get_uint64() == 0) continue;
+    if (in.wire_type() != protozero::pbf_wire_type::length_delimited) return unsupported();
+    const protozero::data_view value = in.get_view();
+    if (value.empty()) continue;
+    if (std::count(known.begin(), known.end(), number) == 0) return unsupported();
+    message.emplace(number, std::string_view(value.data(), value.size()));
   }
   return message;
+} catch (const protozero::exception&) {
+  return unsupported();
 }
 
 std::string_view field(const Message& message, int number) {
