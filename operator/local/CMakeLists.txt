@@ -1,4 +1,5 @@
 find_package(Boost 1.74 REQUIRED)
+find_package(CLI11 REQUIRED)
 find_package(OpenSSL REQUIRED)
 
 # Preloaded into the programs of pods, which need not have a sanitizer's runtime.
@@ -23,6 +24,6 @@ target_link_libraries(fairlead_local PRIVATE cpp-httplib OpenSSL::SSL OpenSSL::C
 # Debian's cpp-httplib is a compiled library, built with OpenSSL: class layouts depend on this macro.
 target_compile_definitions(fairlead_local PRIVATE CPPHTTPLIB_OPENSSL_SUPPORT)
 
-target_link_libraries(fairlead-operator PRIVATE fairlead_local)
+fairlead_binary(fairlead-local COLD_SOURCES main.cc DEPS fairlead_local CLI11::CLI11)
 
 fairlead_test(operator_local_test SOURCES local_test.cc DEPS fairlead_local)

@@ -57,8 +57,10 @@ void set_limits() {
 
 Status find_programs(const Options& options, Node& node) {
   std::error_code error;
-  node.operator_program = std::filesystem::read_symlink("/proc/self/exe", error);
+  node.operator_program = std::filesystem::read_symlink("/proc/self/exe", error).replace_filename("fairlead-operator");
   if (error) return io_error("read /proc/self/exe", error.value());
+  if (::access(node.operator_program.c_str(), X_OK) != 0)
+    return not_found(node.operator_program.string() + " not found; install it in the same directory as this program");
   node.bin_directory = options.bin_directory.empty() ? node.operator_program.parent_path()
                                                      : std::filesystem::absolute(options.bin_directory, error);
   for (const char* name : {"fairlead", "fairleadctl"}) {

@@ -6,6 +6,8 @@
 #include <CLI/CLI.hpp>
 #include <chrono>
 #include <cstdlib>
+#include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <mutex>
 #include <random>
@@ -21,7 +23,6 @@
 #include "operator/kube/http_api.h"
 #include "operator/kube/leader_api.h"
 #include "operator/kube/lease.h"
-#include "operator/local/local.h"
 
 namespace fairlead::ops {
 namespace {
@@ -226,20 +227,17 @@ class Process {
   std::unique_ptr<StatusServer> server_;  // last: its pages read all of the above
 };
 
-// The flags of the main command must be there already: none of them applies to this one.
-CLI::App* add_local_command(CLI::App& app, local::Options& options) {
-  CLI::App* command =
-      app.add_subcommand("local", "Runs FairleadClusters as processes of this machine, without Kubernetes.");
-  for (CLI::Option* flag : app.get_options()) command->excludes(flag);
-  command->add_option("-f,--filename", options.files, "YAML file with objects to create; can be repeated");
-  command->add_option("--port", options.port, "port of the API server on 127.0.0.1; 0: any free one")
-      ->check(CLI::Range(0, 65535))
-      ->capture_default_str();
-  command->add_option("--dir", options.directory,
-                      "new directory for volumes, logs and the kubeconfig, removed at the end (default: in $TMPDIR)");
-  command->add_option("--bin-dir", options.bin_directory,
-                      "where fairlead and fairleadctl are (default: beside this program)");
-  return command;
+// Replaces this process with fairlead-local. `argv` starts at the word "local".
+int exec_local_mode(char** argv) {
+  std::error_code error;
+  std::string path = std::filesystem::read_symlink("/proc/self/exe", error).replace_filename("fairlead-local");
+  argv[0] = path.data();
+  ::execv(argv[0], argv);
+  std::fprintf(stderr,
+               "cannot start %s: %s\nLocal mode is a separate program that is not in the operator's image; ./dev build "
+               "builds it.\n",
+               path.c_str(), std::strerror(errno));
+  return 1;
 }
 
 }  // namespace
@@ -247,6 +245,7 @@ CLI::App* add_local_command(CLI::App& app, local::Options& options) {
 
 int main(int argc, char** argv) {
   using namespace fairlead::ops;  // NOLINT: an entry point
+  if (argc > 1 && std::string_view(argv[1]) == "local") return exec_local_mode(argv + 1);
   Flags flags;
   flags.defaults.cluster_domain = cluster_domain_of(file_text("/etc/resolv.conf"));
   CLI::App app{"Runs FairleadClusters on Kubernetes."};
@@ -271,14 +270,15 @@ int main(int argc, char** argv) {
       ->check(CLI::Range(1, kWorkersMax))
       ->capture_default_str();
   app.add_option("--log-level", flags.log_level, "debug, info, warn or error")->capture_default_str();
-  fairlead::local::Options local_options;
-  const CLI::App* local = add_local_command(app, local_options);
+  // This entry only appears in the help and rejects flags before "local".
+  CLI::App* local = app.add_subcommand("local", "Runs FairleadClusters as local processes, without Kubernetes.");
+  for (CLI::Option* flag : app.get_options()) local->excludes(flag);
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
     return app.exit(error);
   }
-  if (local->parsed()) return fairlead::local::run(local_options);
+  if (local->parsed()) return app.exit(CLI::ValidationError("local must be the first argument"));
   const auto level = parse_log_level(flags.log_level);
   if (!level.is_ok()) return fail("bad flag --log-level", level.status());
   set_log_level(*level);
