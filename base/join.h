@@ -7,7 +7,7 @@
 
 namespace fairlead {
 
-// Empty parts keep their place.
+// Empty parts are kept.
 template <typename Parts>
 std::string join(const Parts& parts, std::string_view separator) {
   std::string out;

@@ -1,4 +1,4 @@
-// Makes callbacks do nothing once their owner is destroyed. A member of the owner; for one thread.
+// Disables callbacks when their owner is destroyed. Declare it as a member of the owner. Not thread-safe.
 //
 //   loop->post(lifetime_.guard([this] { step(); }));
 #pragma once
@@ -22,7 +22,7 @@ class Lifetime {
     };
   }
 
-  // The callbacks guarded so far do nothing any more. Later ones run.
+  // Disables all callbacks guarded so far. Callbacks guarded later still run.
   void cancel_callbacks() { *std::exchange(alive_, std::make_shared<bool>(true)) = false; }
 
  private:

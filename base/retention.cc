@@ -23,7 +23,7 @@ int64_t month_of(sys_seconds time) {
   return int{date.year()} * 12 + unsigned{date.month()};
 }
 
-// One kind of period: the newest backup of each, as long as there are any left to keep.
+// Keeps the newest backup of each day, week or month until the rule's count is reached.
 struct Periods {
   const char* rule = nullptr;
   int64_t left = 0;

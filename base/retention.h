@@ -1,4 +1,4 @@
-// Which backups to keep: the rules of restic's `forget`, and one of ours: the newest always stays. A pure function.
+// Selects the backups to keep, by the rules of `restic forget`. In addition, the newest backup is always kept.
 #pragma once
 
 #include <cstdint>
@@ -8,17 +8,17 @@
 namespace fairlead::backup {
 
 struct Retention {
-  int64_t last = 0;            // so many of the newest
-  int64_t within_seconds = 0;  // before the newest
-  // For so many of the days, weeks (from Monday) and months in UTC that have a backup: the newest of each. Where there
-  // are fewer, the oldest backup stays as well, so that the history becomes as long as was asked for.
+  int64_t last = 0;            // Keeps this many of the newest backups.
+  int64_t within_seconds = 0;  // Keeps the backups taken at most this long before the newest one.
+  // Each keeps the newest backup of this many days, weeks (starting on Monday) or months in UTC that have a backup. If
+  // there are fewer such periods, the oldest backup is kept too, so that the history grows to the requested length.
   int64_t daily = 0;
   int64_t weekly = 0;
   int64_t monthly = 0;
 };
 
-// For each time (Unix seconds, in any order) the rules that keep it: "last", "within", "daily", "weekly", "monthly",
-// "newest". None: it goes.
+// For each backup time (Unix seconds, in any order), returns the rules that keep it: "last", "within", "daily",
+// "weekly", "monthly" or "newest". A backup without any rule can be deleted.
 std::vector<std::vector<std::string>> kept_by(const std::vector<int64_t>& times, const Retention& rules);
 
 }  // namespace fairlead::backup

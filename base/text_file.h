@@ -1,6 +1,4 @@
-// Text files as people, editors and Windows save them.
-//
-// Pure functions of their arguments. Threads: any.
+// Normalizes text files that were saved by Windows programs or word processors.
 #pragma once
 
 #include <string>
@@ -8,11 +6,11 @@
 
 namespace fairlead {
 
-// What a text file says, however it was saved: in UTF-8, without a byte-order mark, with "\n" at the ends of its lines.
-// UTF-16 is known by its mark, or without one by the zero beside its first letter.
+// Converts to UTF-8 with "\n" line endings and no byte-order mark. UTF-16 is detected by its byte-order mark, or by a
+// zero byte in the first character.
 std::string plain_text(std::string_view file);
 
-// The quotes that word processors make of '"', around the whole text: “a”, „a“, «a». Without them.
+// Removes typographic quotes that enclose the text: “a”, „a“, «a».
 std::string_view without_typographic_quotes(std::string_view text);
 
 }  // namespace fairlead

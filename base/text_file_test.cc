@@ -5,7 +5,7 @@
 namespace fairlead {
 namespace {
 
-TEST(TextFile, FilesHoweverTheyWereSaved) {
+TEST(TextFile, NormalizesEncodingAndLineEndings) {
   const std::string plain = "name: m1\n# \xc3\xa9 \xf0\x9f\x94\x91\n";
   EXPECT_EQ(plain_text(plain), plain);
   EXPECT_EQ(plain_text("\xef\xbb\xbf" + plain), plain);
@@ -23,7 +23,7 @@ TEST(TextFile, FilesHoweverTheyWereSaved) {
   EXPECT_EQ(plain_text("\xff\xfe"), "");
 }
 
-TEST(TextFile, TypographicQuotesAroundTheWholeTextGo) {
+TEST(TextFile, RemovesEnclosingTypographicQuotes) {
   for (const char* quoted : {"“a b”", "„a b“", "„a b”", "«a b»"}) EXPECT_EQ(without_typographic_quotes(quoted), "a b");
   for (const char* other : {"a “b”", "“a", "\"a\"", "“", ""}) EXPECT_EQ(without_typographic_quotes(other), other);
 }

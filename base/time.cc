@@ -14,12 +14,12 @@ struct DurationUnit {
   uint64_t nanos;
 };
 constexpr DurationUnit kDurationUnits[] = {
-    {"ns", 1},         {"us", 1000},      {"\u00b5s", 1000},  // both letters that look like it
+    {"ns", 1},         {"us", 1000},      {"\u00b5s", 1000},  // the micro sign and the Greek letter mu
     {"\u03bcs", 1000}, {"ms", 1'000'000}, {"s", 1'000'000'000}, {"m", 60'000'000'000}, {"h", 3'600'000'000'000}};
 
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
-// "1.5h" from the front of the text, added to `nanos`; false where there is none, or too much.
+// Removes a term such as "1.5h" from the start of `text` and adds it to `nanos`. Fails on bad syntax or overflow.
 bool take_duration(std::string_view& text, uint64_t& nanos) {
   constexpr double kFractionMax = 1e15;  // further digits are below a nanosecond
   uint64_t whole = 0;

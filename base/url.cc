@@ -20,7 +20,7 @@ bool only(std::string_view text, std::string_view characters) {
 
 bool is_letter_or_digit(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9'); }
 
-// A whole number without a sign, up to `max`.
+// Accepts an unsigned integer up to `max`.
 bool is_number_up_to(std::string_view text, uint32_t max) {
   if (text.empty() || text.size() > 5 || !only(text, kDigits)) return false;
   uint32_t value = 0;
@@ -28,14 +28,14 @@ bool is_number_up_to(std::string_view text, uint32_t max) {
   return value <= max;
 }
 
-// Numbers between dots: an address of IPv4, also in its short forms ("127.1"), or none at all.
+// Validates dotted numbers as an IPv4 address, including short forms such as "127.1".
 bool is_ipv4(std::string_view text) {
   std::vector<std::string> parts = split(text, '.');
   return parts.size() <= 4 &&
          std::all_of(parts.begin(), parts.end(), [](const auto& p) { return is_number_up_to(p, 255); });
 }
 
-// Groups between colons, and how many of the eight they are; 0: one is wrong. An address of IPv4 may be the last two.
+// Returns the number of 16-bit groups, or 0 if one is invalid. A trailing IPv4 address counts as two groups.
 size_t ipv6_groups(std::string_view text, bool ends_the_address) {
   std::vector<std::string> parts = split(text, ':');
   size_t groups = parts.size();
@@ -78,31 +78,31 @@ bool take_bracketed(std::string_view text, std::string& host) {
   return !zone.empty() && is_name_or_ipv4(zone);
 }
 
-// What is wrong with "HOST:PORT" or "HOST"; empty: nothing.
+// Parses "HOST:PORT" or "HOST". Returns an error message, or "" on success.
 std::string take_host_port(std::string_view text, Url& url) {
   size_t colon = text.rfind(':');
   if (text.starts_with('[')) {
     size_t end = text.find(']');
     if (end == std::string_view::npos || !take_bracketed(text.substr(1, end - 1), url.host))
-      return "what stands in brackets must be an IPv6 address";
+      return "the host in brackets must be an IPv6 address";
     if (end + 1 == text.size()) return {};
-    if (colon != end + 1) return "after the brackets there must be a colon and the port";
+    if (colon != end + 1) return "expected a colon and a port after the brackets";
   } else {
     url.host = text.substr(0, colon);
     if (url.host.find(':') != std::string::npos)
       return is_ipv6(url.host) ? "an IPv6 address needs brackets: [" + url.host + "]" + std::string(text.substr(colon))
-                               : "there are too many colons";
-    if (!is_name_or_ipv4(url.host)) return "\"" + url.host + "\" is neither a name nor an address";
+                               : "too many colons";
+    if (!is_name_or_ipv4(url.host)) return "\"" + url.host + "\" is not a valid host name or IP address";
     if (colon == std::string_view::npos) return {};
   }
   url.port = text.substr(colon + 1);
   return is_number_up_to(url.port, kPortMax) ? "" : "the port must be a number from 0 to 65535";
 }
 
-// Fills in the scheme also where the rest is wrong.
-std::string take_apart(std::string_view text, Url& url) {
+// Sets the scheme even if the rest of the URL is invalid.
+std::string parse_components(std::string_view text, Url& url) {
   if (std::any_of(text.begin(), text.end(), [](unsigned char c) { return c <= ' ' || c == 0x7f; }))
-    return "there is a space or a control character in it";
+    return "it contains a space or a control character";
   size_t mark = text.find("://");
   size_t colon = text.find(':');
   std::string scheme(text.substr(0, std::min(colon, text.size())));
@@ -110,7 +110,7 @@ std::string take_apart(std::string_view text, Url& url) {
                  [](char c) { return c >= 'A' && c <= 'Z' ? c + 32 : c; });
   bool bare_socket = scheme == "unix" || scheme == "unixs";
   if (mark != std::string_view::npos && mark == colon) {
-    if (scheme.empty() || !std::all_of(scheme.begin(), scheme.end(), is_letter_or_digit)) return "its scheme is none";
+    if (scheme.empty() || !std::all_of(scheme.begin(), scheme.end(), is_letter_or_digit)) return "invalid scheme";
     url.scheme = scheme;
     text.remove_prefix(mark + 3);
   } else if (bare_socket && colon != std::string_view::npos) {
@@ -119,7 +119,7 @@ std::string take_apart(std::string_view text, Url& url) {
   }
   if (url.is_socket()) {
     url.path = text;
-    return url.path.empty() ? "the path of the socket is missing" : "";
+    return url.path.empty() ? "missing socket path" : "";
   }
   std::string_view authority = text.substr(0, text.find_first_of("/?#"));
   url.path = text.substr(authority.size());
@@ -152,8 +152,8 @@ std::string Url::text() const {
 Result<Url> parse_url(std::string_view text) {
   text = trimmed(text);
   Url url;
-  if (std::string why = take_apart(text, url); !why.empty())
-    return invalid_argument("\"" + std::string(text) + "\" is no URL: " + why);
+  if (std::string why = parse_components(text, url); !why.empty())
+    return invalid_argument("\"" + std::string(text) + "\" is not a valid URL: " + why);
   return url;
 }
 
@@ -163,10 +163,10 @@ Result<Url> parse_member_url(std::string_view text) {
     return invalid_argument(rule + ": " + std::string(text) + (why.empty() ? "" : " (" + why + ")"));
   };
   Url url;
-  std::string why = take_apart(text, url);
+  std::string why = parse_components(text, url);
   if (url.scheme != "http" && url.scheme != "https" && !url.is_socket())
     return refused("URL scheme must be http, https, unix, or unixs");
-  if (url.is_socket()) return why.empty() ? Result<Url>(std::move(url)) : refused("URL has no path of a socket");
+  if (url.is_socket()) return why.empty() ? Result<Url>(std::move(url)) : refused("URL has no socket path");
   if (!why.empty() || url.host.empty() || url.port.empty())
     return refused("URL address does not have the form \"host:port\"", why);
   if (!url.path.empty()) return refused("URL must not contain a path");

@@ -1,11 +1,5 @@
-// URLs of servers, taken apart in one place: the scheme, host and port of a flag, a request, an endpoint or a proxy's
-// request line.
-//
-// Form: RFC 3986, section 3, as Go's net/url reads it, so that what is typed for etcd means the same here. Spaces
-// around a URL and capitals in its scheme do not count. A URL of a member names exactly where it listens or is reached:
-// parse_member_url(), with the words of etcd's own library.
-//
-// Pure functions of their arguments. Errors: kInvalidArgument, with the text that was refused.
+// Parses server URLs (RFC 3986, section 3) like Go's net/url, so that a URL means the same as it does for etcd.
+// Surrounding whitespace and the case of the scheme are ignored. Errors are kInvalidArgument and quote the input.
 #pragma once
 
 #include <string>
@@ -17,35 +11,35 @@
 namespace fairlead {
 
 struct Url {
-  std::string scheme;  // in small letters; empty: none was written
-  std::string user;    // what stood before the '@'
-  std::string host;    // of an IPv6 address without its brackets, with its zone: "fe80::1%eth0"
-  std::string port;    // empty: none was written
-  std::string path;    // the rest, with its slash and query; of unix and unixs: the path of the socket
+  std::string scheme;  // in lower case; may be empty
+  std::string user;    // the user information before '@'
+  std::string host;    // An IPv6 address has no brackets and keeps its zone: "fe80::1%eth0".
+  std::string port;    // may be empty
+  std::string path;    // with the leading slash and the query; for unix and unixs, the socket path
 
   bool is_socket() const { return scheme == "unix" || scheme == "unixs"; }
   bool secure() const { return scheme == "https" || scheme == "unixs"; }
 
   std::string host_port() const;     // "h:1", "[::1]:1"; without a port "h"
-  std::string address() const;       // as io::Net takes it: "h:1", "unix:PATH"
-  std::string dial_address() const;  // as tls::Net takes it: "tls:h:1" where it is secure
-  std::string text() const;          // the whole, without the user
+  std::string address() const;       // the address format of io::Net: "h:1", "unix:PATH"
+  std::string dial_address() const;  // the address format of tls::Net: "tls:h:1" if the URL is secure
+  std::string text() const;          // the complete URL without the user information
 };
 
-// Any URL, and what people write for one: "h:1", "[::1]:1", "unix:PATH".
+// Also accepts the short forms "h:1", "[::1]:1" and "unix:PATH".
 Result<Url> parse_url(std::string_view text);
 
-// http or https with host, port and no path, or unix or unixs with a path.
+// Accepts http or https with host, port and no path, or unix or unixs with a path. Errors have etcd's wording.
 Result<Url> parse_member_url(std::string_view text);
 
-// URLs of members between commas, as text() writes them. Spaces, empty items and a slash at the end of a URL do not
-// count; a list without any URL is an error.
+// Parses a comma-separated list and returns each URL's text(). Whitespace, empty items and trailing slashes are
+// ignored. An empty list is an error.
 Result<std::vector<std::string>> parse_member_urls(std::string_view list);
 
-// Without spaces, tabs and line ends around it.
+// Removes leading and trailing spaces, tabs and line breaks.
 std::string_view trimmed(std::string_view text);
 
-// Items between commas, trimmed, without empty ones.
+// Splits at commas, trims each item and drops empty items.
 std::vector<std::string> split_items(std::string_view list);
 
 }  // namespace fairlead

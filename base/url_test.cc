@@ -5,7 +5,7 @@
 namespace fairlead {
 namespace {
 
-TEST(Url, IsTakenApart) {
+TEST(Url, ParsesComponents) {
   struct Case {
     const char *text, *scheme, *host, *port, *path, *dial, *shown;
   };
@@ -40,10 +40,10 @@ TEST(Url, IsTakenApart) {
   }
 }
 
-TEST(Url, WhatIsNoneSaysWhy) {
+TEST(Url, ExplainsInvalidInput) {
   auto why = [](const char* text) { return std::string(parse_url(text).status().message()); };
   EXPECT_EQ(why("http://fd00::2:2380"),
-            "\"http://fd00::2:2380\" is no URL: an IPv6 address needs brackets: [fd00::2]:2380");
+            "\"http://fd00::2:2380\" is not a valid URL: an IPv6 address needs brackets: [fd00::2]:2380");
   for (const char* bad : {"http://h:",
                           "http://h:x",
                           "http://h:65536",
@@ -69,7 +69,7 @@ TEST(Url, WhatIsNoneSaysWhy) {
     EXPECT_EQ(parse_url(bad).code(), Code::kInvalidArgument) << bad;
 }
 
-TEST(Url, OfAMemberInEtcdsWords) {
+TEST(Url, MemberUrlErrorsMatchEtcd) {
   auto why = [](const char* text) { return std::string(parse_member_url(text).status().message()); };
   EXPECT_EQ(why("http://h:1"), "");
   EXPECT_EQ(why("http://[::1]:1"), "");

@@ -1,4 +1,4 @@
-// Chooses among certificate authorities of the same name, as there are while one is renewed. Users link OpenSSL.
+// Makes OpenSSL select the right CA among several with the same subject, as during a CA rotation.
 #pragma once
 
 #include <openssl/err.h>
@@ -6,7 +6,7 @@
 
 namespace fairlead {
 
-// For X509_STORE_set_check_issued. By itself OpenSSL takes the first authority with the issuer's name.
+// A callback for X509_STORE_set_check_issued. By default, OpenSSL uses the first CA with the issuer's name.
 inline int has_issued(X509_STORE_CTX*, X509* certificate, X509* issuer) {
   const int likely = X509_check_issued(issuer, certificate);
   if (likely != X509_V_OK && likely != X509_V_ERR_KEYUSAGE_NO_CERTSIGN) return 0;  // verification reports the latter
@@ -16,7 +16,7 @@ inline int has_issued(X509_STORE_CTX*, X509* certificate, X509* issuer) {
   return signed_by_it == 1;
 }
 
-// Applies it to every store that the process creates from now on. gRPC gives no access to its stores.
+// Installs has_issued in every X509_STORE that is created from now on, because gRPC does not expose its stores.
 inline void choose_issuers_by_signature() {
   const auto on_new_store = [](void* store, void*, CRYPTO_EX_DATA*, int, long, void*) {
     X509_STORE_set_check_issued(static_cast<X509_STORE*>(store), has_issued);

@@ -28,9 +28,9 @@ constexpr int kCelDepthMax = 100;
 const char* const kQuantityTag = "\x01quantity";  // {tag: number}: no JSON field can be called so
 
 const std::set<std::string> kFunctions = {"size", "int", "string", "quantity"};
-const std::set<std::string> kMethods = {"size",       "startsWith",    "endsWith",   "contains",  "matches",
-                                        "compareTo",  "isGreaterThan", "isLessThan", "all",       "exists",
-                                        "exists_one", "filter",        "map",        "lowerAscii",   "add"};
+const std::set<std::string> kMethods = {"size",       "startsWith",    "endsWith",   "contains",   "matches",
+                                        "compareTo",  "isGreaterThan", "isLessThan", "all",        "exists",
+                                        "exists_one", "filter",        "map",        "lowerAscii", "add"};
 const std::set<std::string> kMacros = {"all", "exists", "exists_one", "filter", "map"};
 
 // ---- parsing ----
@@ -200,11 +200,11 @@ class Parser {
     }
     std::vector<NodePtr> args = arguments();
     if (name == "has") {
-      if (args.size() != 1 || args[0]->kind != Kind::kField) return fail("has() wants a field");
+      if (args.size() != 1 || args[0]->kind != Kind::kField) return fail("has() requires a field");
       return make(Kind::kHas, args[0]->text, args[0]->args);
     }
     if (!kFunctions.contains(name)) return fail("function '" + name + "' is not simulated");
-    if (args.size() != 1) return fail(name + "() wants one argument");
+    if (args.size() != 1) return fail(name + "() requires one argument");
     return make(Kind::kCall, name, std::move(args));
   }
 
@@ -235,7 +235,7 @@ class Parser {
       }
       value += c;
     }
-    if (at_ == text_.size()) return fail("a string does not end");
+    if (at_ == text_.size()) return fail("unterminated string");
     at_++;
     return make(Kind::kLiteral, "", {}, value);
   }
@@ -477,7 +477,7 @@ class Evaluator {
         try {
           return Json(std::regex_search(s, compiled_regex(t)));
         } catch (const std::regex_error&) {
-          return invalid_argument("matches(): cannot read the expression " + t);
+          return invalid_argument("matches(): invalid regular expression " + t);
         }
       }
     }

@@ -434,7 +434,7 @@ Result<std::unique_ptr<HttpFront>> HttpFront::start(const Server& server, kube::
     impl->http = std::make_unique<httplib::Server>();
   }
   httplib::Server& http = *impl->http;
-  if (!http.is_valid()) return invalid_argument("HTTP front: the certificate or key cannot be used");
+  if (!http.is_valid()) return invalid_argument("cannot load the API server's certificate or key");
   http.new_task_queue = [threads = options.threads] { return new httplib::ThreadPool(threads); };
   http.set_keep_alive_timeout(options.keep_alive ? 1 : 5);  // also the wait for the first request
   http.set_keep_alive_max_count(options.keep_alive ? 1'000'000 : 1);

@@ -219,8 +219,8 @@ TEST_F(HttpTls, ProxiesLeadToTheServer) {
   EXPECT_TRUE(list(config).is_ok()) << list(config).to_string();
   config.server = "https://api.example:6443";
   EXPECT_TRUE(list(config).is_ok()) << list(config).to_string();
-  EXPECT_EQ(proxy.asked(), (std::vector<std::string>{"CONNECT api.example:6443", "CONNECT [fd00::1]:443",
-                                                     "SOCKS fd00::1:443", "SOCKS api.example:6443"}));
+  EXPECT_EQ(proxy.requests(), (std::vector<std::string>{"CONNECT api.example:6443", "CONNECT [fd00::1]:443",
+                                                        "SOCKS fd00::1:443", "SOCKS api.example:6443"}));
   config.proxy_url = "http://" + proxy.address();
   const Status refused = list(config);
   EXPECT_EQ(refused.code(), Code::kUnavailable);
@@ -236,7 +236,7 @@ TEST_F(HttpTls, TheEnvironmentNamesTheProxy) {
   EXPECT_TRUE(list(to("http://api.example:8080/prefix")).is_ok());
   ::unsetenv("HTTPS_PROXY");
   ::unsetenv("HTTP_PROXY");
-  EXPECT_EQ(proxy.asked(),
+  EXPECT_EQ(proxy.requests(),
             (std::vector<std::string>{"CONNECT api.example:443",
                                       "GET http://api.example:8080/prefix/api/v1/configmaps?limit=500"}));
 }

@@ -70,22 +70,24 @@ size_t run_job(Server& server, const Json& job) {
   for (const ObjectPtr& pod : server.all(kube::gvr::kPods, kube::namespace_of(job))) {
     if (string_at(kube::controller_of(*pod), {"uid"}) != kube::uid_of(job)) continue;
     const std::string phase = string_at(*pod, {"status", "phase"});
-    if (phase == "Succeeded") return finish(server, job, "Complete", "CompletionsReached", "its pod has succeeded");
+    if (phase == "Succeeded")
+      return finish(server, job, "Complete", "CompletionsReached", "Reached expected number of succeeded pods");
     if (phase != "Failed") {
       active = pod;
       continue;
     }
-    if (fails_job(job, *pod)) return finish(server, job, "Failed", "PodFailurePolicy", "a rule has its exit code");
+    if (fails_job(job, *pod))
+      return finish(server, job, "Failed", "PodFailurePolicy", "A container's exit code matches a FailJob rule");
     ++failures;
     youngest_ms = std::min(youngest_ms, age_ms(server, *pod));
   }
   const int64_t deadline_ms = kube::int_at(job, {"spec", "activeDeadlineSeconds"}) * 1000;
   if (deadline_ms != 0 && age_ms(server, job) >= deadline_ms) {
     if (active != nullptr) call(server, kube::Verb::kDelete, kube::gvr::kPods, kube::key_of(*active), {});
-    return finish(server, job, "Failed", "DeadlineExceeded", "it has not ended in time");
+    return finish(server, job, "Failed", "DeadlineExceeded", "Job was active longer than specified deadline");
   }
   if (failures > kube::int_at(job, {"spec", "backoffLimit"}, kBackoffLimit)) {
-    return finish(server, job, "Failed", "BackoffLimitExceeded", "too many of its pods have failed");
+    return finish(server, job, "Failed", "BackoffLimitExceeded", "Job has reached the specified backoff limit");
   }
   const bool backs_off = failures != 0 && youngest_ms < kBackOffMs << std::min(failures - 1, kDoublingsMax);
   return active != nullptr || backs_off ? 0 : create_pod(server, job);

@@ -1,14 +1,15 @@
-// Kubernetes' controller of Jobs, for Jobs of one pod at a time with restartPolicy Never.
+// A Job controller for Jobs that run one pod at a time with restartPolicy Never.
 //
-// Done: backoffLimit with its doubling delay, activeDeadlineSeconds, rules of a podFailurePolicy that fail the Job on
-// exit codes, the conditions Complete and Failed. Not done: a pod that is deleted does not count as a failure.
+// It implements backoffLimit with exponential backoff, activeDeadlineSeconds, podFailurePolicy rules that fail the Job
+// on exit codes, and the conditions Complete and Failed. Unlike in Kubernetes, a deleted pod does not count as a
+// failure.
 #pragma once
 
 #include "operator/apiserver/server.h"
 
 namespace fairlead::apisim {
 
-// One pass over all Jobs; the number of objects that it changed.
+// Reconciles every Job once and returns the number of changed objects.
 size_t run_jobs(Server& server);
 
 }  // namespace fairlead::apisim

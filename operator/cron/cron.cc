@@ -30,8 +30,7 @@ bool is_zone_name(const std::string& name) {
 Result<absl::TimeZone> load_zone(const std::string& name) {
   absl::TimeZone zone = absl::UTCTimeZone();
   if (name.empty() || (is_zone_name(name) && absl::LoadTimeZone(name, &zone))) return zone;
-  return invalid_argument("unknown time zone '" + name +
-                          "': use a name of the IANA database (tzdata), such as Europe/Berlin");
+  return invalid_argument("unknown time zone '" + name + "': use an IANA time zone name, such as Europe/Berlin");
 }
 
 bool runs_on(const Rule& rule, absl::CivilDay day) {
@@ -85,7 +84,8 @@ Result<Runs> runs(const std::string& rule, const std::string& time_zone, int64_t
   if (!parsed.is_ok()) return invalid_argument("schedule '" + rule + "': " + std::string(parsed.status().message()));
   ASSIGN_OR_RETURN(const absl::TimeZone zone, load_zone(time_zone));
   const std::optional<int64_t> next_ms = nearest(*parsed, zone, std::max(after_ms, now_ms), kAfter);
-  if (!next_ms) return invalid_argument("schedule '" + rule + "' never runs: choose a day that its months have");
+  if (!next_ms)
+    return invalid_argument("schedule '" + rule + "' never runs: the day does not exist in the selected months");
   const int64_t last_ms = nearest(*parsed, zone, now_ms, kAtOrBefore).value_or(0);
   return Runs{.due_ms = last_ms > after_ms ? last_ms : 0, .next_ms = *next_ms};
 }

@@ -20,7 +20,7 @@ struct Range {
 
 struct FieldKind {
   const char* name = "";
-  Range all;          // what a wildcard stands for
+  Range all;          // the values that a wildcard matches
   int value_max = 0;  // above all.last only for Sunday as 7
   std::string_view names;
 };
@@ -94,7 +94,7 @@ Result<Field> parse_field(const std::string& text, const FieldKind& kind) {
 Result<Rule> parse_fields(const std::vector<std::string>& words) {
   if (words.size() != 5) {
     return invalid_argument(
-        "give five fields (minute, hour, day of the month, month, day of the week), as in '0 3 * * *'");
+        "expected five fields (minute, hour, day of the month, month, day of the week), as in '0 3 * * *'");
   }
   Rule rule;
   ASSIGN_OR_RETURN(rule.minute, parse_field(words[0], kMinute));

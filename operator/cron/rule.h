@@ -1,4 +1,4 @@
-// A parsed rule; cron.h has the syntax. Pure.
+// Parses a cron expression. The syntax is described in cron.h.
 #pragma once
 
 #include <bitset>
@@ -16,7 +16,7 @@ struct Field {
 };
 
 struct Rule {
-  int64_t every_ms = 0;                     // not 0: an interval, and the fields are empty
+  int64_t every_ms = 0;                     // the interval of "@every"; if it is set, the fields are empty
   Field minute, hour, day, month, weekday;  // Sunday is 0
 };
 

@@ -97,7 +97,7 @@ Result<ObjectList> Api::list(const Gvr& gvr, const ListOptions& options) {
   r.first_page_only = options.first_page_only;
   ASSIGN_OR_RETURN(Json answer, call(r));
   const Json& items = at(answer, {"items"});
-  if (!items.is_array()) return internal_error("list " + gvr.to_string() + ": the answer has no items");
+  if (!items.is_array()) return internal_error("list " + gvr.to_string() + ": the response has no items field");
   ObjectList list;
   list.resource_version = string_at(answer, {"metadata", "resourceVersion"});
   for (Json& item : answer["items"]) list.items.push_back(std::move(item));
@@ -160,10 +160,9 @@ Result<Json> Api::apply_own(const Gvr& gvr, Json config, const std::string& uid,
   RETURN_IF_ERROR(applied.status());
   Json managers = as_applied(*applied, options.field_manager);
   if (managers.is_null()) return applied;
-  const Json patch = {{"metadata",
-                       {{"uid", uid},
-                        {"resourceVersion", resource_version_of(*applied)},
-                        {"managedFields", std::move(managers)}}}};
+  const Json patch = {
+      {"metadata",
+       {{"uid", uid}, {"resourceVersion", resource_version_of(*applied)}, {"managedFields", std::move(managers)}}}};
   RETURN_IF_ERROR(merge_patch(gvr, key_of(config), patch, options).status());
   return apply(gvr, std::move(config), options);  // now without the fields that are no longer in it
 }

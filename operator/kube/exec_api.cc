@@ -90,7 +90,7 @@ class ExecApi : public Api {
     return send(*renewed);
   }
 
-  // Threads that were refused with the same credential share one new login.
+  // Threads whose requests were rejected with the same credential share one new login.
   Result<std::shared_ptr<Api>> current(const std::shared_ptr<Api>& refused) {
     std::lock_guard lock(mutex_);
     if (login_.api && login_.api != refused && now_ms() < login_.expires_ms) return login_.api;

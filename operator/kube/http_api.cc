@@ -218,7 +218,8 @@ Result<Json> HttpApi::call(const Request& request) {
   const SteadyTime deadline = steady_clock::now() + request.timeout;
   if (request.verb == Verb::kList) return list_pages(request, deadline);
   if (request.verb != Verb::kCreate && request.key.name.empty()) {
-    return invalid_argument(std::string(verb_name(request.verb)) + ": no name");  // would address the collection
+    return invalid_argument(std::string(verb_name(request.verb)) +
+                            ": the resource name is empty");  // would address the collection
   }
   return exchange(request, "", deadline);
 }

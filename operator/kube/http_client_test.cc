@@ -1,5 +1,5 @@
-// The client against servers that misbehave: silence, broken connections, garbage, overload. The same client against a
-// server that behaves: operator/apiserver/http_test.cc.
+// Tests the client against timeouts, broken connections, malformed responses and overload. See also
+// operator/apiserver/http_test.cc.
 
 #include <gtest/gtest.h>
 
@@ -22,7 +22,7 @@ Request request(Verb verb, milliseconds timeout = milliseconds(5'000)) {
   return r;
 }
 
-TEST(Http, SilenceIsAnUnknownOutcomeAndNotRepeated) {
+TEST(Http, ATimeoutIsAnUnknownOutcomeAndNotRepeated) {
   ScriptedServer server({""});
   auto api = server.client();
   const auto start = std::chrono::steady_clock::now();
@@ -54,7 +54,7 @@ TEST(Http, ALogIsPlainText) {
   EXPECT_EQ(server.client()->call(r).code(), Code::kPermissionDenied);
 }
 
-TEST(Http, NobodyThereIsCertain) {
+TEST(Http, ARefusedConnectionIsADefiniteFailure) {
   ConnectionConfig config;
   config.server = "http://127.0.0.1:1";
   auto api = connect(config).value();
@@ -83,14 +83,14 @@ std::string busy_for(const std::string& seconds) {
                      "Retry-After: " + seconds + "\r\n");
 }
 
-TEST(Http, WaitsAsLongAsTheServerSays) {
+TEST(Http, HonorsRetryAfter) {
   ScriptedServer server({busy_for("2"), http_answer(201, "{}")});
   const auto start = std::chrono::steady_clock::now();
   EXPECT_TRUE(server.client()->call(request(Verb::kCreate, milliseconds(60'000))).is_ok());
   EXPECT_GE(std::chrono::steady_clock::now() - start, milliseconds(2'000));
 }
 
-// Neither sooner than the server says nor later than the caller can wait: the caller is told how long.
+// If Retry-After exceeds the deadline, the error reports the delay to the caller.
 TEST(Http, AWaitBeyondTheDeadlineIsLeftToTheCaller) {
   for (const auto& [answer, seconds] :
        {std::pair(busy_for("7"), 7), std::pair(http_answer(503, "{}", "Retry-After: 3600\r\n"), 3600)}) {
@@ -151,8 +151,8 @@ TEST(Http, RefusesToAddressACollectionByAccident) {
   EXPECT_EQ(server.requests(), 0);
 }
 
-// A server that does not read in time: what it has not received when the call ends must not reach it afterwards, when
-// somebody else may lead.
+// Bytes that a slow server has not received by the deadline must not arrive later, when another operator may be the
+// leader.
 TEST(Http, AWriteThatWasGivenUpDoesNotArriveLater) {
   const int listener = ::socket(AF_INET, SOCK_STREAM, 0);
   const int small = 4'096;
@@ -182,7 +182,7 @@ TEST(Http, AWriteThatWasGivenUpDoesNotArriveLater) {
 
 // ---- watch ----
 
-// What is not silent for longer than the server's own limit is healthy.
+// An idle watch is healthy until the server-side timeout has passed.
 TEST(HttpWatch, AQuietStreamMayLastAsLongAsWasAskedFor) {
   WatchOptions options;
   options.timeout = std::chrono::minutes(10);

@@ -1,4 +1,4 @@
-// How requests are written in HTTP: method, path and query, content type, body. Pure functions.
+// Converts a Kubernetes API request to its HTTP method, path, query, content type and body.
 #pragma once
 
 #include <string>
@@ -11,11 +11,11 @@ namespace fairlead::kube {
 std::string_view method_of(Verb verb);
 inline bool is_log(const Request& request) { return request.verb == Verb::kGet && request.subresource == "log"; }
 
-// `continue_token`: of the list's next page; empty: its first.
+// Returns the path and query. `continue_token` selects the next page of a list, and is empty for the first page.
 std::string target_of(const Request& request, const std::string& continue_token = "");
 std::string watch_target(const Gvr& gvr, const WatchOptions& options);
 
-// For writes.
+// These functions apply only to writes.
 std::string_view content_type_of(Verb verb);
 std::string body_of(const Request& request);
 

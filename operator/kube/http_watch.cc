@@ -20,12 +20,12 @@ std::optional<WatchEventType> type_of(const std::string& name) {
   return std::nullopt;
 }
 
-// Splits the stream into lines and hands events on.
+// Splits the stream into lines and passes each event to the handler.
 class WatchReader {
  public:
   explicit WatchReader(const WatchHandler& handler) : handler_(handler) {}
 
-  // False ends the stream; result() says why.
+  // Returns false to close the stream; result() has the reason.
   bool feed(std::string_view data) {
     buffer_.append(data);
     size_t start = 0;
@@ -39,13 +39,13 @@ class WatchReader {
     buffer_.erase(0, start);
     searched_ = buffer_.size();
     if (buffer_.size() > kWatchLineBytesMax) {
-      result_ = internal_error("watch: an event larger than 8 MiB");
+      result_ = internal_error("watch: an event is larger than 8 MiB");
       return false;
     }
     return true;
   }
   const Status& result() const { return result_; }
-  bool ended_by_us() const { return ended_; }
+  bool stopped_by_handler() const { return ended_; }
   const std::string& unread() const { return buffer_; }
 
  private:
@@ -59,7 +59,7 @@ class WatchReader {
     }
     const std::optional<WatchEventType> known = type_of(type);
     if (!known) {
-      result_ = internal_error("watch: cannot read an event");
+      result_ = internal_error("watch: cannot parse an event");
       return false;
     }
     ended_ = !handler_({*known, std::move(event["object"])});
@@ -68,7 +68,7 @@ class WatchReader {
 
   const WatchHandler& handler_;
   std::string buffer_;
-  size_t searched_ = 0;  // no line end before this
+  size_t searched_ = 0;  // There is no line break before this offset.
   bool ended_ = false;
   Status result_;
 };
@@ -87,7 +87,7 @@ Status watch_events(http::Client& client, http::Request request, const Gvr& gvr,
   const http::Response response = client.send(request);
   const std::string what = "watch " + gvr.to_string();
   if (stop.stop_requested()) return Status(Code::kCancelled, what + ": stopped");
-  if (reader.ended_by_us()) return {};
+  if (reader.stopped_by_handler()) return {};
   if (!reader.result().is_ok()) return reader.result();
   if (response.status != 0 && response.status != 200) {
     const Json body = Json::parse(response.body, nullptr, false);

@@ -1,8 +1,8 @@
-// One watch stream: an exchange whose answer is a line of JSON for each event.
+// Reads a Kubernetes watch, an HTTP response with one line of JSON for each event.
 //
-// A watch without events is healthy: not every server sends bookmarks, and none does before a resource's first event.
-// What ends a dead one is TCP keepalive (dial.h), and the server's own limit: it closes the stream after `timeout`, so
-// that one which lasts kWatchOverrunMax longer is dead, also behind a proxy that keeps the connection up.
+// An idle watch is healthy, because not every server sends bookmarks. TCP keepalive detects a dead connection. The
+// server also closes the stream after `timeout`, so a stream that stays open kWatchOverrunMax longer is treated as
+// dead, even if a proxy keeps the connection alive.
 #pragma once
 
 #include <chrono>
@@ -16,10 +16,10 @@ namespace fairlead::kube {
 inline constexpr size_t kWatchLineBytesMax = 8u << 20;
 inline constexpr std::chrono::seconds kWatchOverrunMax{30};
 
-// How long a stream may take, and be silent. Only longer than the server's limit is too long.
+// Returns the maximum duration of a watch.
 std::chrono::milliseconds watch_time_max(const WatchOptions& options);
 
-// `request`: ready but for its callbacks. Errors: as Api::watch.
+// Sends `request`, which must have its URL and headers set. Returns the same errors as Api::watch.
 Status watch_events(http::Client& client, http::Request request, const Gvr& gvr, const WatchOptions& options,
                     const WatchHandler& handler, const std::stop_token& stop);
 

@@ -72,7 +72,8 @@ Status Informer::list_once() {
   options.label_selector = options_.label_selector;
   ASSIGN_OR_RETURN(ObjectList list, api_.list(gvr_, options));
   if (list.resource_version.empty()) {
-    return internal_error("list " + gvr_.to_string() + ": without a resourceVersion, so there is nothing to watch from");
+    return internal_error("list " + gvr_.to_string() +
+                          ": cannot start a watch, because the response has no resourceVersion");
   }
   std::map<ObjectKey, ObjectPtr> fresh;
   for (Json& item : list.items) {
@@ -124,7 +125,7 @@ Status Informer::watch_once(std::chrono::milliseconds timeout, std::stop_token s
       stop);
   watch_lasted_ = options_.now_ms() - begin_ms >= std::min(kShortWatch, timeout / 2).count();
   if (status.is_ok() && !left && !watch_lasted_) {
-    return unavailable("watch " + gvr_.to_string() + ": the server ended it at once");
+    return unavailable("watch " + gvr_.to_string() + ": the server closed the stream immediately");
   }
   if (status.code() == Code::kOutOfRange) {
     std::lock_guard lock(mutex_);

@@ -35,7 +35,7 @@ Status merge(const std::string& path, Kubeconfig* all) {
   ASSIGN_OR_RETURN(std::vector<Json> documents, parse_yaml_file(path));
   all->name += (all->name.empty() ? "" : ":") + path;
   if (documents.empty()) return {};  // an empty file has nothing to say
-  if (documents.size() > 1) return invalid_argument(path + ": not one YAML document");
+  if (documents.size() > 1) return invalid_argument(path + ": expected a single YAML document");
   const Json& file = documents[0];
   if (all->current_context.empty()) all->current_context = string_at(file, {"current-context"});
   const std::filesystem::path folder = std::filesystem::path(path).parent_path();
@@ -64,10 +64,11 @@ Status inline_or_file(const Entry& entry, const std::string& field, std::string*
 
 Status refuse_unsupported(const Json& user, const std::string& name) {
   constexpr const char* kUseToken =
-      "put a token there instead (`kubectl create token SERVICEACCOUNT`, in `token` or `tokenFile`), use a client "
-      "certificate, or an exec plugin";
+      "use a token (`kubectl create token SERVICEACCOUNT`, in `token` or `tokenFile`), a client certificate, or an "
+      "exec plugin";
   constexpr const char* kUseRights =
-      "take it out, and give the user itself the rights (manifests/operator.yaml lists the operator's)";
+      "remove it and grant the permissions to the user directly (manifests/operator.yaml lists those of the "
+      "operator)";
   constexpr std::pair<const char*, const char*> kUnsupported[] = {{"auth-provider", kUseToken},
                                                                   {"as", kUseRights},
                                                                   {"as-uid", kUseRights},
@@ -136,7 +137,7 @@ Result<ConnectionConfig> read_context(const Kubeconfig& all, const std::string& 
   config.server = server;
   const std::string name = wanted.empty() ? all.current_context : wanted;
   if (name.empty() && !server.empty()) return config;
-  if (name.empty()) return invalid_argument(all.name + ": no current-context; name a context with --context");
+  if (name.empty()) return invalid_argument(all.name + ": no current-context; select one with --context");
   const auto context = all.contexts.find(name);
   if (context == all.contexts.end()) return invalid_argument(all.name + ": no context '" + name + "'");
   const std::string cluster_name = string_at(context->second.value, {"cluster"});
@@ -177,7 +178,7 @@ Result<ConnectionConfig> load_kubeconfig_list(const std::string& paths, const st
     if (path.empty() || !std::filesystem::exists(path, ignored)) continue;
     RETURN_IF_ERROR(merge(path, &all));
   }
-  if (all.name.empty()) return not_found("kubeconfig: there is no file " + paths);
+  if (all.name.empty()) return not_found("kubeconfig not found: " + paths);
   return read_context(all, context, server);
 }
 

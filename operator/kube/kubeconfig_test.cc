@@ -1,4 +1,4 @@
-// Where the API server is, who we are, and what leads there. The files and variables are those that kubectl reads too.
+// Tests kubeconfig files, the in-cluster configuration and proxy selection.
 
 #include <gtest/gtest.h>
 
@@ -57,7 +57,7 @@ contexts:
   EXPECT_FALSE(load_kubeconfig(folder.path() + "/none").is_ok());
 }
 
-// The first file's word counts, for a whole cluster or user; paths stay relative to the file that has them.
+// The first definition of a cluster or user wins. Paths are relative to the file that contains them.
 TEST(Kubeconfig, AListOfFilesIsMerged) {
   const Folder folder;
   const std::string clusters = folder.write("a/config", R"(
@@ -81,10 +81,10 @@ users: [{name: u, user: {tokenFile: token}}]
   EXPECT_EQ(load_kubeconfig_list(clusters + ":" + folder.write("bad", "a: [")).code(), Code::kInvalidArgument);
 }
 
-TEST(Kubeconfig, WhatIsNotSupportedIsSaidWithAWayOut) {
+TEST(Kubeconfig, UnsupportedFieldsSuggestAnAlternative) {
   const Folder folder;
-  for (const auto& [user, way_out] :
-       {std::pair("auth-provider: {name: gcp}", "client certificate"), std::pair("{token: a, as: b}", "the rights")}) {
+  for (const auto& [user, way_out] : {std::pair("auth-provider: {name: gcp}", "client certificate"),
+                                      std::pair("{token: a, as: b}", "the permissions")}) {
     const std::string path = folder.write("config", R"(
 current-context: x
 clusters: [{name: c, cluster: {server: "https://127.0.0.1:1"}}]

@@ -6,7 +6,7 @@ namespace fairlead::kube {
 
 Status LeaderApi::permit() const {
   if (time_left_().count() > 0) return {};
-  return Status(Code::kCancelled, "the leader lease is lost: this process writes no more");
+  return Status(Code::kCancelled, "write cancelled: the operator has lost the leader lease");
 }
 
 Result<Json> LeaderApi::call(const Request& request) {

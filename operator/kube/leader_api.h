@@ -1,7 +1,6 @@
-// The API as the holder of a lease may use it. Each write asks, at the moment when it leaves, how long the lease still
-// holds: not at all, and it is refused (kCancelled); else it ends with the lease at the latest. Reads pass.
-//
-// The lease itself is renewed past this, by the Api below. Threads: any.
+// Wraps an Api so that only the elected leader can write. Just before a write is sent, it checks the remaining time of
+// the leader Lease. If none is left, the write fails with kCancelled; otherwise its timeout is limited to that time.
+// Reads are not restricted. The Lease itself is renewed through the wrapped Api. Thread-safe.
 #pragma once
 
 #include <chrono>
@@ -13,7 +12,7 @@ namespace fairlead::kube {
 
 class LeaderApi : public Api {
  public:
-  // `time_left`: from any thread; zero or less: this process does not lead.
+  // `time_left` must be thread-safe. It returns zero or less if this process is not the leader.
   LeaderApi(Api& api, std::function<std::chrono::milliseconds()> time_left)
       : api_(api), time_left_(std::move(time_left)) {}
 
@@ -23,7 +22,7 @@ class LeaderApi : public Api {
     return api_.watch(gvr, options, handler, std::move(stop));
   }
 
-  // For writes that go elsewhere, to a member for example.
+  // Applies the same check to other writes, such as requests to a cluster member.
   Status permit() const;
 
  private:

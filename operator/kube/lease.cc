@@ -18,8 +18,8 @@ int64_t wall_now_ms() {
 }  // namespace
 
 LeaderLease::LeaderLease(Api& api, LeaseOptions options) : api_(api), options_(std::move(options)) {
-  CHECK(options_.renew_deadline < options_.duration, "a holder must stop before another may start");
-  CHECK(!options_.identity.empty(), "two nameless processes would both hold the lease");
+  CHECK(options_.renew_deadline < options_.duration, "the renew deadline must be shorter than the lease duration");
+  CHECK(!options_.identity.empty(), "leader election requires an identity");
 }
 
 bool LeaderLease::held(int64_t monotonic_ms) const {
@@ -31,8 +31,7 @@ std::chrono::milliseconds LeaderLease::time_left(int64_t monotonic_ms) {
   const bool act = leading_.load(std::memory_order_acquire) && !lost_.load(std::memory_order_acquire);
   if (act && held(monotonic_ms)) {
     const int64_t renewed_ms = renewed_ms_.load(std::memory_order_acquire);
-    return std::chrono::milliseconds(
-        std::max<int64_t>(renewed_ms + options_.renew_deadline.count() - monotonic_ms, 1));
+    return std::chrono::milliseconds(std::max<int64_t>(renewed_ms + options_.renew_deadline.count() - monotonic_ms, 1));
   }
   if (act) lost_.store(true, std::memory_order_release);
   return std::chrono::milliseconds(0);

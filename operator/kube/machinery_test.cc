@@ -1,4 +1,4 @@
-// Informer, lease, events and the rest that calls the API, against an API that does what a test says. Against servers:
+// Tests informers, the work queue, leader election and Events against a fake API. See also
 // operator/apiserver/contract_watch_test.cc.
 
 #include <gtest/gtest.h>
@@ -18,7 +18,7 @@ namespace {
 
 using std::chrono::milliseconds;
 
-// An empty list, and nothing new ever, unless told otherwise.
+// By default, returns an empty list and no watch events.
 class FakeApi : public Api {
  public:
   std::function<Result<Json>(const Request&)> on_call = [](const Request&) -> Result<Json> {
@@ -47,7 +47,7 @@ void eventually(F condition) {
 
 // ---- informer ----
 
-// With a clock that stands still every watch ends at once, and with a backoff of an hour there is at most one more try.
+// With a frozen clock every watch appears to close immediately, and a backoff of an hour allows at most one retry.
 InformerOptions patient() {
   InformerOptions options;
   options.backoff.first = options.backoff.max = std::chrono::hours(1);
@@ -89,7 +89,7 @@ TEST(InformerTest, AListWithoutVersionBacksOff) {
   EXPECT_EQ(api.calls, 1);
 }
 
-TEST(InformerTest, WaitsAsLongAsTheServerSays) {
+TEST(InformerTest, HonorsRetryAfter) {
   FakeApi api;
   api.on_call = [](const Request&) -> Result<Json> {
     return with_retry_after(Status(Code::kResourceExhausted, "busy"), std::chrono::hours(1));
@@ -129,11 +129,11 @@ TEST(InformerTest, AsksForStreamsOfFiveToTenMinutes) {
 
 // ---- work queue ----
 
-TEST(WorkQueueTest, AnEventDoesNotCutShortWhatTheServerAskedFor) {
+TEST(WorkQueueTest, AnEventDoesNotShortenRetryAfter) {
   WorkQueue queue({milliseconds(1), milliseconds(1)});
   queue.add("a");
   EXPECT_EQ(queue.try_get(0), "a");
-  queue.add("a");  // news while it is worked on
+  queue.add("a");  // added while it is being processed
   queue.add_retry("a", 0, milliseconds(30'000));
   queue.done("a");
   queue.add("a");
@@ -182,7 +182,7 @@ FakeApi& keep_lease(FakeApi& api) {
   return api;
 }
 
-TEST(LeaseTest, WhatWasNotRenewedInTimeIsLostForGood) {
+TEST(LeaseTest, AnExpiredLeaseStaysLost) {
   FakeApi api;
   LeaseOptions options;
   options.ns = "ns";
@@ -207,7 +207,7 @@ TEST(LeaseTest, WhatWasNotRenewedInTimeIsLostForGood) {
 
 const Json kAbout = {{"apiVersion", "v1"}, {"kind", "Pod"}, {"metadata", {{"namespace", "ns"}, {"name", "a"}}}};
 
-// The API server does not answer; whoever emits goes on all the same.
+// Emitting an Event does not block while the API server is unresponsive.
 TEST(EventsTest, ASlowServerDoesNotHoldUpTheWork) {
   FakeApi api;
   std::mutex mutex;
@@ -229,7 +229,7 @@ TEST(EventsTest, ASlowServerDoesNotHoldUpTheWork) {
   eventually([&] { return api.calls == 1; });
   const int last = static_cast<int>(kEventQueueMax) + 10;
   for (int i = 1; i <= last; i++) emit(i);
-  for (int i = 0; i < 100; i++) emit(last);  // counted in
+  for (int i = 0; i < 100; i++) emit(last);  // aggregated into one Event
   EXPECT_EQ(recorder.dropped(), 10u);
   {
     std::lock_guard lock(mutex);
@@ -244,7 +244,7 @@ TEST(EventsTest, ASlowServerDoesNotHoldUpTheWork) {
   EXPECT_EQ(recorder.dropped(), 11u) << "nothing is written after the end";
 }
 
-TEST(EventsTest, TheEndDoesNotWaitForAServerThatIsGone) {
+TEST(EventsTest, ShutdownDoesNotWaitForAnUnreachableServer) {
   FakeApi api;
   api.on_call = [](const Request& r) -> Result<Json> {
     EXPECT_LE(r.timeout, kEventTimeout);

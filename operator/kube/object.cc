@@ -147,11 +147,11 @@ Result<LabelSelector> LabelSelector::parse(std::string_view text) {
       std::string_view head = trim(part.substr(0, set));
       const bool negative = head.size() > 6 && head.substr(head.size() - 6) == " notin";
       const bool positive = head.size() > 3 && head.substr(head.size() - 3) == " in";
-      if (!negative && !positive) return invalid_argument("label selector: cannot read '" + std::string(part) + "'");
+      if (!negative && !positive) return invalid_argument("invalid label selector '" + std::string(part) + "'");
       r.op = negative ? Op::kNotIn : Op::kIn;
       r.key = std::string(trim(head.substr(0, head.size() - (negative ? 6 : 3))));
       if (!parse_value_set(part.substr(set), &r.values)) {
-        return invalid_argument("label selector: cannot read '" + std::string(part) + "'");
+        return invalid_argument("invalid label selector '" + std::string(part) + "'");
       }
     } else if (size_t ne = part.find("!="); ne != std::string_view::npos) {
       r = {std::string(trim(part.substr(0, ne))), Op::kNotIn, {std::string(trim(part.substr(ne + 2)))}};
@@ -164,7 +164,7 @@ Result<LabelSelector> LabelSelector::parse(std::string_view text) {
     } else {
       r = {std::string(part), Op::kExists, {}};
     }
-    if (!is_label_key(r.key)) return invalid_argument("label selector: cannot read '" + std::string(part) + "'");
+    if (!is_label_key(r.key)) return invalid_argument("invalid label selector '" + std::string(part) + "'");
     selector.requirements_.push_back(std::move(r));
   }
   return selector;

@@ -1,7 +1,5 @@
-// The text of a file that somebody else replaces now and then: a token, a certificate. It is read again whenever the
-// file has changed (another inode, size or time: kubelet swaps a symbolic link).
-//
-// A file that is missing, empty or unreadable while it is being replaced does not count: the last good text stays. Not
+// Caches a file that is rotated externally, such as a token or a certificate. The file is read again when its inode,
+// size or timestamp changes. While it is missing, empty or unreadable, the previous content stays in use. Not
 // thread-safe.
 #pragma once
 
@@ -17,7 +15,7 @@ class ReloadedFile {
  public:
   explicit ReloadedFile(std::string path) : path_(std::move(path)) {}
 
-  // An error only as long as nothing was ever read.
+  // Fails only if the file has never been read successfully.
   Result<std::string> text();
 
  private:
@@ -25,7 +23,7 @@ class ReloadedFile {
 
   const std::string path_;
   std::string text_;
-  std::tuple<uint64_t, int64_t, int64_t> stamp_;  // inode, size, time of change in ns: of what text_ was read from
+  std::tuple<uint64_t, int64_t, int64_t> stamp_;  // inode, size and timestamp (ns) when text_ was read
 };
 
 }  // namespace fairlead::kube

@@ -60,7 +60,7 @@ Result<pid_t> spawn(const Subprocess& process, int output_fd) {
   return pid;
 }
 
-// Appends what has arrived, after a short wait. False: nothing.
+// Waits briefly and appends the available output. Returns false if there was none.
 bool read_some(pollfd& pipe, std::string& output) {
   if (::poll(&pipe, 1, 5) <= 0) return false;
   char buffer[16384];
@@ -71,7 +71,7 @@ bool read_some(pollfd& pipe, std::string& output) {
 }
 
 Status check_exit(int wait_status) {
-  if (WIFSIGNALED(wait_status)) return internal_error("ended by signal " + std::to_string(WTERMSIG(wait_status)));
+  if (WIFSIGNALED(wait_status)) return internal_error("killed by signal " + std::to_string(WTERMSIG(wait_status)));
   if (WEXITSTATUS(wait_status) != 0)
     return internal_error("failed with exit code " + std::to_string(WEXITSTATUS(wait_status)));
   return {};
@@ -95,7 +95,7 @@ Result<std::string> collect(pid_t pid, int fd, std::chrono::milliseconds timeout
     ::waitpid(pid, nullptr, 0);
   }
   if (output.size() > kSubprocessOutputBytesMax) return Status(Code::kResourceExhausted, "printed more than 1 MiB");
-  return Status(Code::kDeadlineExceeded, "did not end in time");
+  return Status(Code::kDeadlineExceeded, "timed out");
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Runs a program and collects its standard output. Its standard error is ours. Threads: any.
+// Runs a program and collects its standard output. Standard error is inherited. Thread-safe.
 #pragma once
 
 #include <chrono>
@@ -14,12 +14,13 @@ inline constexpr size_t kSubprocessOutputBytesMax = 1u << 20;
 
 struct Subprocess {
   std::vector<std::string> command;        // the program, looked up in PATH, and its arguments
-  std::map<std::string, std::string> env;  // added to our environment
+  std::map<std::string, std::string> env;  // added to the inherited environment
   bool inherit_stdin = false;
   std::chrono::milliseconds timeout = std::chrono::minutes(5);  // enough to log in with a browser
 };
 
-// kNotFound: no such program. An exit code other than 0 is an error. A program that exceeds a limit is killed.
+// Returns kNotFound if the program does not exist, and an error for a non-zero exit code. A program that exceeds the
+// time or output limit is killed.
 Result<std::string> output_of(const Subprocess& process);
 
 }  // namespace fairlead::kube

@@ -13,7 +13,7 @@ TEST(Subprocess, GetsArgumentsAndEnvironmentButNoInput) {
 TEST(Subprocess, FailuresAreToldApart) {
   EXPECT_EQ(output_of({.command = {"./no-such-program"}}).code(), Code::kNotFound);
   EXPECT_EQ(output_of({.command = {"sh", "-c", "exit 3"}}).status().message(), "failed with exit code 3");
-  EXPECT_EQ(output_of({.command = {"sh", "-c", "kill $$"}}).status().message(), "ended by signal 15");
+  EXPECT_EQ(output_of({.command = {"sh", "-c", "kill $$"}}).status().message(), "killed by signal 15");
 }
 
 TEST(Subprocess, OutputAndTimeAreBounded) {

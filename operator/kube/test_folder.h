@@ -1,4 +1,4 @@
-// A folder for a test's files; gone with it.
+// A temporary directory for tests that is removed on destruction.
 #pragma once
 
 #include <cstdlib>

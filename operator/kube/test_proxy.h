@@ -1,4 +1,4 @@
-// A proxy of tests, by HTTP and SOCKS5 at once. Whatever server is asked for, it leads to one port of this machine.
+// An HTTP and SOCKS5 proxy for tests. It forwards every connection to one local port.
 #pragma once
 
 #include <arpa/inet.h>
@@ -18,8 +18,8 @@ namespace fairlead::kube {
 
 class TestProxy {
  public:
-  // `login`: the base64 of "user:password" that CONNECT must bring; empty: none.
-  explicit TestProxy(int leads_to, std::string login = "") : leads_to_(leads_to), login_(std::move(login)) {
+  // If `login` is set, CONNECT requests must present it as the base64 of "user:password".
+  explicit TestProxy(int target_port, std::string login = "") : target_port_(target_port), login_(std::move(login)) {
     sockaddr_in address = loopback(0);
     socklen_t size = sizeof address;
     listener_ = ::socket(AF_INET, SOCK_STREAM, 0);
@@ -40,10 +40,10 @@ class TestProxy {
   TestProxy& operator=(const TestProxy&) = delete;
 
   std::string address() const { return "127.0.0.1:" + std::to_string(port_); }
-  // What it was asked for: "CONNECT h:1", "SOCKS h:1", "GET http://h:1/path".
-  std::vector<std::string> asked() {
+  // Returns the requests received: "CONNECT h:1", "SOCKS h:1", "GET http://h:1/path".
+  std::vector<std::string> requests() {
     std::lock_guard lock(mutex_);
-    return asked_;
+    return requests_;
   }
 
  private:
@@ -62,7 +62,7 @@ class TestProxy {
   }
   void note(const std::string& what) {
     std::lock_guard lock(mutex_);
-    asked_.push_back(what);
+    requests_.push_back(what);
   }
   static std::string receive(int fd, size_t size) {
     std::string text(size, '\0');
@@ -92,7 +92,7 @@ class TestProxy {
     return tunnel;
   }
   bool serve_socks(int fd) {
-    receive(fd, static_cast<unsigned char>(receive(fd, 1)[0]));  // ways to log in; ours is none
+    receive(fd, static_cast<unsigned char>(receive(fd, 1)[0]));  // skips the authentication methods
     say(fd, std::string("\x05\x00", 2));
     const std::string head = receive(fd, 4);
     if (head.size() != 4) return false;
@@ -112,7 +112,7 @@ class TestProxy {
   }
   void relay(int client) const {
     const int server = ::socket(AF_INET, SOCK_STREAM, 0);
-    const sockaddr_in address = loopback(leads_to_);
+    const sockaddr_in address = loopback(target_port_);
     bool open = ::connect(server, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
     char buffer[16'384];
     while (open) {
@@ -127,14 +127,14 @@ class TestProxy {
     ::close(server);
   }
 
-  const int leads_to_;
+  const int target_port_;
   const std::string login_;
   int listener_ = -1, port_ = 0;
   std::thread acceptor_;
-  std::vector<int> clients_;          // only the acceptor's, until it has ended
+  std::vector<int> clients_;          // used only by the accepting thread until it exits
   std::vector<std::thread> threads_;  // likewise
   std::mutex mutex_;
-  std::vector<std::string> asked_;  // guarded by mutex_
+  std::vector<std::string> requests_;  // guarded by mutex_
 };
 
 }  // namespace fairlead::kube

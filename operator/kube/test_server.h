@@ -1,4 +1,4 @@
-// A server of tests that says exactly what a script has, whatever it is asked.
+// An HTTP server for tests that sends scripted responses.
 #pragma once
 
 #include <arpa/inet.h>
@@ -21,8 +21,8 @@
 
 namespace fairlead::kube {
 
-// Answers each request with the next text of its script, as it stands. "" holds the connection open in silence;
-// "close" closes it. The last text is repeated.
+// Sends the next entry of the script verbatim for each request. "" leaves the connection open without a response, and
+// "close" closes it. The last entry is repeated.
 class ScriptedServer {
  public:
   explicit ScriptedServer(std::deque<std::string> script) : script_(std::move(script)) {
@@ -54,7 +54,7 @@ class ScriptedServer {
     config.server = "http://127.0.0.1:" + std::to_string(port_);
     return connect(config).value();
   }
-  int requests() const { return requests_; }  // whole ones
+  int requests() const { return requests_; }  // the number of complete requests
 
  private:
   void accept_all() {
@@ -99,7 +99,7 @@ class ScriptedServer {
   std::mutex mutex_;
   std::deque<std::string> script_;    // guarded by mutex_
   std::vector<int> connections_;      // guarded by mutex_
-  std::vector<std::thread> threads_;  // only the acceptor's, until it has ended
+  std::vector<std::thread> threads_;  // used only by the accepting thread until it exits
   std::thread acceptor_;
   std::atomic<bool> stopping_{false};
   std::atomic<int> requests_{0};

@@ -45,7 +45,7 @@ Result<Json> convert(const YAML::Node& node, int depth) {
     case YAML::NodeType::Map: {
       Json map = Json::object();
       for (const auto& item : node) {
-        if (!item.first.IsScalar()) return invalid_argument("YAML: a key that is not a scalar");
+        if (!item.first.IsScalar()) return invalid_argument("YAML: mapping keys must be scalars");
         ASSIGN_OR_RETURN(Json value, convert(item.second, depth + 1));
         map[item.first.Scalar()] = std::move(value);
       }

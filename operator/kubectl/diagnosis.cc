@@ -47,8 +47,8 @@ bool operator_is_gone(const Target& target) {
   const Result<Json> lease = target.api.get(kube::gvr::kLeases, kube::ObjectKey::parse(key));
   if (lease.code() == Code::kNotFound) return true;
   if (!lease.is_ok()) {
-    std::cerr << "warning: cannot check that the operator runs, so the status may be old: " << lease.status().message()
-              << "\n";
+    std::cerr << "warning: cannot check whether the operator is running, so the status may be stale: "
+              << lease.status().message() << "\n";
     return false;
   }
   const Result<int64_t> renewed_ms = kube::parse_time(string_at(*lease, {"spec", "renewTime"}));
@@ -76,11 +76,12 @@ std::string schedule_problem(const Json& schedule) {
 std::optional<Diagnosis> stale_status(const Target& target) {
   const bool gone = operator_is_gone(target);
   if (!gone && status_is_current(target.cluster)) return std::nullopt;
-  return Diagnosis{
-      gone ? "the operator does not run, so the status is out of date"
-           : "the operator has not seen this spec; if that lasts, check that it runs and watches this namespace",
-      "kubectl get deployments,pods --all-namespaces -l app.kubernetes.io/name=fairlead-operator",
-      "docs/kubernetes/runbooks.md#the-operator-is-gone"};
+  return Diagnosis{gone ? "the operator is not running, so the status is out of date"
+
+                        : "the operator has not observed this spec yet; if this persists, check that it is running and "
+                          "watches this namespace",
+                   "kubectl get deployments,pods --all-namespaces -l app.kubernetes.io/name=fairlead-operator",
+                   "docs/kubernetes/runbooks.md#the-operator-is-gone"};
 }
 
 std::optional<Diagnosis> diagnose(const Target& target) {

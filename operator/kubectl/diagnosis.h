@@ -1,4 +1,4 @@
-// The one problem of a cluster that matters most, and what to type next.
+// Finds the most important problem of a cluster and suggests the next command to run.
 #pragma once
 
 #include <optional>
@@ -12,10 +12,10 @@ struct Diagnosis {
   std::string cause, command, runbook;
 };
 
-// Set if the status cannot be trusted: the operator does not run, or has not seen the spec.
+// Returns a diagnosis if the status is stale, because the operator is not running or has not observed the spec.
 std::optional<Diagnosis> stale_status(const Target& target);
-std::optional<Diagnosis> diagnose(const Target& target);  // none: all is well
+std::optional<Diagnosis> diagnose(const Target& target);  // nullopt if the cluster is healthy
 bool is_abnormal(const Json& condition);
-std::string schedule_problem(const Json& schedule);  // empty: none
+std::string schedule_problem(const Json& schedule);  // empty if the backup schedule is healthy
 
 }  // namespace fairlead::kubectl

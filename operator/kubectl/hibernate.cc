@@ -1,7 +1,8 @@
-// The verb that sets spec.replicas to 0, and back.
+// Implements the hibernate command, which sets spec.replicas to 0 and restores it.
 
 #include <iostream>
 
+#include "base/units.h"
 #include "operator/kubectl/terminal.h"
 #include "operator/kubectl/wait.h"
 
@@ -20,14 +21,15 @@ Result<int64_t> size_when_awake(const Json& cluster, int64_t given) {
   if (given != 0) return given;
   const Json& intent = at(cluster, {"status", "intent"});
   if (at(intent, {"members"}).empty() || !at(intent, {"operation"}).is_null()) {
-    return failed_precondition("the cluster has no members, or they are changing: give its size with --replicas");
+    return failed_precondition(
+        "the cluster has no members, or a membership change is in progress: set the size with --replicas");
   }
   return static_cast<int64_t>(at(intent, {"members"}).size());
 }
 
 Result<Progress> scale_progress(const Json& cluster, int64_t replicas) {
   if (replicas_of(cluster) != replicas) {
-    return failed_precondition("somebody else set spec.replicas to " + std::to_string(replicas_of(cluster)) +
+    return failed_precondition("another client set spec.replicas to " + std::to_string(replicas_of(cluster)) +
                                "; if a GitOps tool manages the cluster, change it there");
   }
   if (!status_is_current(cluster)) return Progress{};
@@ -35,7 +37,7 @@ Result<Progress> scale_progress(const Json& cluster, int64_t replicas) {
   const int64_t pods = int_at(cluster, {"status", "replicas"});
   const bool accepted = int_at(cluster, {"status", "intent", "target", "replicas"}) == 0;
   return Progress{accepted && pods == 0,
-                  std::to_string(pods) + " pod(s) left: " + string_at(cluster, {"status", "plan", "why"})};
+                  format_count(pods, "pod") + " left: " + string_at(cluster, {"status", "plan", "why"})};
 }
 
 Result<Json> scale(const Target& target, const Options& options, int64_t replicas) {
@@ -43,9 +45,9 @@ Result<Json> scale(const Target& target, const Options& options, int64_t replica
   if (bool_at(target.cluster, {"spec", "paused"}))
     return failed_precondition("the cluster is paused: set spec.paused to false first");
   const std::string warning = "This stops all members of " + target.description() +
-                              ".\nClients get no answers until 'hibernate --undo'. The volumes are kept.";
+                              ".\nThe cluster is unavailable until 'hibernate --undo'. The volumes are kept.";
   if (replicas == 0 && !options.yes) RETURN_IF_ERROR(confirm(warning, target.name));
-  // The UID: the confirmation was for this cluster, not for a later one of the same name.
+  // The UID ensures that the patch does not apply to a new cluster of the same name.
   const Json patch = {{"metadata", {{"uid", kube::uid_of(target.cluster)}}}, {"spec", {{"replicas", replicas}}}};
   return target.api.merge_patch(kClusters, {target.ns, target.name}, patch, kAsPlugin);
 }

@@ -1,4 +1,4 @@
-// kubectl-fairlead: the command line.
+// The entry point and command line of kubectl-fairlead.
 
 #include <CLI/CLI.hpp>
 #include <iostream>
@@ -23,31 +23,31 @@ CLI::Option* add_text(CLI::App& app, const char* name, std::string& value, const
 }
 
 void add_connection_flags(CLI::App& app, ConnectionOptions& o) {
-  add_text(app, "-n,--namespace", o.ns, "Namespace of the cluster (default: that of the context)");
-  add_text(app, "--context", o.context, "Context of the kubeconfig");
+  add_text(app, "-n,--namespace", o.ns, "Namespace of the cluster (default: from the context)");
+  add_text(app, "--context", o.context, "Kubeconfig context to use");
   add_text(app, "--kubeconfig", o.kubeconfig, "Kubeconfig file (default: $KUBECONFIG, or ~/.kube/config)");
   add_text(app, "-s,--server", o.server, "Address of the Kubernetes API server");
   add_text(app, "--token", o.token, "Bearer token for the API server");
-  add_text(app, "--certificate-authority", o.certificate_authority, "File with the API server's certificate authority");
+  add_text(app, "--certificate-authority", o.certificate_authority, "CA certificate file for the API server");
 }
 
 CLI::App& add_verb(CLI::App& app, Command& command, const char* name, Verb* verb, const char* help) {
   CLI::App& sub = *app.add_subcommand(name, help);
   sub.callback([&command, verb] { command.verb = verb; });
-  sub.footer("'kubectl fairlead --help' lists the flags of all verbs, such as --namespace.");
+  sub.footer("'kubectl fairlead --help' lists the global flags, such as --namespace.");
   add_text(sub, "cluster", command.options.cluster, "Name of the FairleadCluster");
   return sub;
 }
 
-// For verbs that change something: they never guess the cluster.
+// Commands that change a cluster require its name.
 void add_change_flags(CLI::App& app, Options& o) {
   app.get_option("cluster")->required();
-  app.add_flag("--wait", o.wait, "Wait for the result (default); --wait=false returns at once");
+  app.add_flag("--wait", o.wait, "Wait for the result (default); --wait=false returns immediately");
   const auto set_timeout = [&o](const std::string& text) {
     o.timeout = std::chrono::nanoseconds(parse_duration(text).value_or(-1));
-    if (o.timeout.count() < 0) throw CLI::ValidationError("--timeout", "give a duration such as 90s or 1h");
+    if (o.timeout.count() < 0) throw CLI::ValidationError("--timeout", "expected a duration such as 90s or 1h");
   };
-  app.add_option_function<std::string>("--timeout", set_timeout, "How long to wait (default: 30m; 0: forever)");
+  app.add_option_function<std::string>("--timeout", set_timeout, "How long to wait; 0 waits forever (default: 30m)");
 }
 
 void add_task_flags(CLI::App& app, Options& o) {
@@ -58,7 +58,7 @@ void add_task_flags(CLI::App& app, Options& o) {
 void add_yes_flag(CLI::App& app, Options& o) { app.add_flag("-y,--yes", o.yes, "Do not ask for confirmation"); }
 
 void add_store_flags(CLI::App& app, StoreOptions& o) {
-  app.option_defaults()->group("A store other than the cluster's spec.backup.store");
+  app.option_defaults()->group("Backup store (overrides the cluster's spec.backup.store)");
   CLI::Option* bucket = add_text(app, "--bucket", o.bucket, "S3 bucket");
   add_text(app, "--endpoint", o.endpoint, "URL of the S3 service")->needs(bucket);
   add_text(app, "--region", o.region, "Region of the bucket")->needs(bucket);
@@ -68,7 +68,7 @@ void add_store_flags(CLI::App& app, StoreOptions& o) {
       ->needs(bucket);
   add_text(app, "--ca-secret", o.ca_secret, "Secret with the S3 service's ca.crt")->needs(bucket);
   add_text(app, "--claim", o.claim, "PersistentVolumeClaim")->excludes(bucket);
-  add_text(app, "--prefix", o.prefix, "Folder in the bucket or volume");
+  add_text(app, "--prefix", o.prefix, "Path prefix in the bucket or volume");
   add_text(app, "--encryption-key-secret", o.encryption_key_secret, "Secret with the encryption key");
 }
 
@@ -80,7 +80,7 @@ void check_store_flags(const StoreOptions& o) {
 
 void add_backup_flags(CLI::App& app, Options& o) {
   add_task_flags(app, o);
-  add_text(app, "--verify", o.verify, "Read the backup back, or also restore it into a scratch member")
+  add_text(app, "--verify", o.verify, "Verify the backup by reading it, or by restoring it into a temporary member")
       ->transform(CLI::IsMember({"Checksum", "Restore"}, CLI::ignore_case));
   add_store_flags(app, o.store);
 }
@@ -91,15 +91,16 @@ void add_restore_flags(CLI::App& app, Options& o) {
   RestoreOptions& r = o.restore;
   CLI::Option* object =
       add_text(app, "--backup", r.backup, "FairleadBackup to restore (default: the newest good backup)");
-  add_text(app, "--path", r.path, "Folder or object below the store's prefix");
-  CLI::Option* volume = add_text(app, "--data-volume", r.data_volume, "Kept PersistentVolumeClaim of a member");
-  app.add_flag("--dry-run", r.dry_run, "Check the snapshot, and leave the cluster as it is");
+  add_text(app, "--path", r.path, "Directory or object under the store's prefix");
+  CLI::Option* volume =
+      add_text(app, "--data-volume", r.data_volume, "Restore from the retained PersistentVolumeClaim of a member");
+  app.add_flag("--dry-run", r.dry_run, "Validate the snapshot without changing the cluster");
   app.add_flag("--safety-backup", r.safety_backup,
-               "Back up the present data first (default); --safety-backup=false does not");
+               "Back up the current data first (default); --safety-backup=false skips this");
   app.add_flag("--allow-other-cluster", r.allow_other_cluster, "Accept a snapshot of another cluster");
-  add_text(app, "--users", r.users, "What happens to the snapshot's users and roles")
+  add_text(app, "--users", r.users, "How to handle the snapshot's users and roles")
       ->transform(CLI::IsMember({"Keep", "Reset"}, CLI::ignore_case));
-  app.add_option("--bump-revision", r.bump_revision, "Added to the revision, so that watchers list again")
+  app.add_option("--bump-revision", r.bump_revision, "Amount to add to the revision, which makes watchers relist")
       ->check(CLI::Range(int64_t{0}, INT64_MAX));
   add_store_flags(app, o.store);
   object->excludes(volume);
@@ -123,21 +124,21 @@ void add_hibernate_flags(CLI::App& app, Options& o) {
 void add_recover_quorum_flags(CLI::App& app, Options& o) {
   add_task_flags(app, o);
   add_yes_flag(app, o);
-  add_text(app, "--from", o.member, "Member whose data is used; 'why --verbose' names the one with the newest")
+  add_text(app, "--from", o.member, "Member to recover from; 'why --verbose' shows which has the newest data")
       ->required();
 }
 
 void add_report_flags(CLI::App& app, ReportOptions& o) {
   add_text(app, "-o,--output", o.output, "File to create (default: CLUSTER-report-TIME.tar.gz)");
-  add_text(app, "--operator-namespace", o.operator_namespace, "Where the operator runs")->capture_default_str();
-  app.add_option("--tail", o.tail_lines, "Lines of each log; 0: no logs")
+  add_text(app, "--operator-namespace", o.operator_namespace, "Namespace of the operator")->capture_default_str();
+  app.add_option("--tail", o.tail_lines, "Number of lines to include from each log; 0 omits logs")
       ->check(CLI::Range(0, 1'000'000))
       ->capture_default_str();
 }
 
 void add_verbs(CLI::App& app, Command& c) {
   add_verb(app, c, "status", status, "Show a cluster's health, members and backups");
-  add_verb(app, c, "why", why, "Say what is wrong, and what to type next")
+  add_verb(app, c, "why", why, "Explain what is wrong and suggest the next command")
       .add_flag("--verbose", c.options.verbose, "Also list the next action, all abnormal conditions and warnings");
   add_verb(app, c, "members", members, "List the members");
   add_backup_flags(add_verb(app, c, "backup", backup, "Take a backup"), c.options);

@@ -1,4 +1,4 @@
-// The command line as values, and the exit codes. main.cc describes each flag.
+// The parsed flags and the exit codes of the kubectl plugin. main.cc describes each flag.
 #pragma once
 
 #include <chrono>
@@ -39,13 +39,13 @@ struct Options {
   std::string cluster;
   bool yes = false;
   bool wait = true;
-  std::chrono::nanoseconds timeout = std::chrono::minutes(30);  // 0: none
-  std::string name;                                             // of the object that is created
-  std::string member;                                           // move-leader, recover-quorum
-  std::string verify;                                           // backup
-  bool verbose = false;                                         // why
-  bool undo = false;                                            // hibernate
-  int replicas = 0;                                             // hibernate --undo; 0: as many as there are members
+  std::chrono::nanoseconds timeout = std::chrono::minutes(30);  // 0 waits forever.
+  std::string name;                                             // the name of the object to create
+  std::string member;                                           // for move-leader and recover-quorum
+  std::string verify;                                           // for backup
+  bool verbose = false;                                         // for why
+  bool undo = false;                                            // for hibernate
+  int replicas = 0;                                             // for hibernate --undo; 0 keeps the member count
   StoreOptions store;
   RestoreOptions restore;
   ReportOptions report;

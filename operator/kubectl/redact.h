@@ -1,4 +1,4 @@
-// Removes credentials from what goes into a support bundle. docs/kubernetes/kubectl.md lists the rules.
+// Removes credentials from the contents of a support bundle. docs/kubernetes/kubectl.md lists the rules.
 #pragma once
 
 #include <set>
@@ -8,7 +8,7 @@
 
 namespace fairlead::kubectl {
 
-// False for injected sidecars: we cannot know what their arguments and logs contain.
+// Returns false for injected sidecars, whose arguments and logs may contain unknown secrets.
 bool is_own_container(const Json& container);
 
 class Redactor {

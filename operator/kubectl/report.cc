@@ -1,4 +1,4 @@
-// The verb that writes a support bundle. It never requests a Secret or a ConfigMap.
+// Implements the report command, which writes a support bundle. It never requests a Secret or a ConfigMap.
 
 #include <ctime>
 #include <iostream>
@@ -13,7 +13,7 @@ namespace {
 
 const Gvr kJobs{"batch", "v1", "jobs"};
 
-// A bundle is wanted when things are broken, so what cannot be read is noted and left out.
+// A bundle is needed when things are broken, so objects that cannot be read are recorded and skipped.
 class Bundle {
  public:
   Bundle(const Target& target, const ReportOptions& options, TarWriter& tar, std::string folder)
@@ -42,7 +42,7 @@ class Bundle {
     const kube::ListOptions where{.ns = options_.operator_namespace,
                                   .label_selector = "app.kubernetes.io/name=fairlead-operator"};
     ASSIGN_OR_RETURN(kube::ObjectList pods, target_.api.list(kube::gvr::kPods, where));
-    if (pods.items.empty()) return not_found("none in namespace " + where.ns + "; see --operator-namespace");
+    if (pods.items.empty()) return not_found("no operator pod in namespace " + where.ns + "; see --operator-namespace");
     return std::move(pods.items);
   }
 
@@ -86,7 +86,7 @@ class Bundle {
 
   void note_missing(const std::string& name, const Status& error) {
     const std::string line = name + ": " + std::string(error.message()) + "\n";
-    std::cerr << "warning: left out " << line;
+    std::cerr << "warning: skipped " << line;
     missing_ += line;
   }
 

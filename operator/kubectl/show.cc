@@ -1,4 +1,4 @@
-// The verbs that only read: status, why, members.
+// Implements the read-only commands: status, why and members.
 
 #include <iostream>
 #include <map>
@@ -13,7 +13,8 @@ namespace {
 
 constexpr size_t kWarningsMax = 10;
 
-// Whoever may read the cluster alone still gets its status. Not found: an older operator lacks the resource.
+// A user who may read only the cluster still gets its status. kNotFound means that an older operator lacks the
+// resource.
 Objects or_warn(Result<Objects> objects) {
   if (objects.is_ok()) return *std::move(objects);
   if (objects.code() != Code::kNotFound) std::cerr << "warning: " << objects.status().message() << "\n";

@@ -57,8 +57,7 @@ Result<Json> find_cluster(kube::Api& api, const std::string& ns, const std::stri
   }
   const Result<kube::ObjectList> all = api.list(kClusters, {.ns = ns});
   if (all.code() == Code::kNotFound)
-    return not_found(
-        "this Kubernetes has no resource fairleadclusters: install the operator, or use another --context");
+    return not_found("the FairleadCluster CRD is not installed: install the operator, or use another --context");
   const std::string missing = "no FairleadCluster " + (name.empty() ? "" : "'" + name + "' ") + "in namespace " + ns;
   if (!all.is_ok()) return name.empty() ? all.status() : not_found(missing);
   if (all->items.empty()) return not_found(missing + ": choose another namespace with -n");

@@ -1,5 +1,5 @@
-// The cluster that a verb is about, and the way to its objects. They stay plain JSON, so that the plugin also works
-// with an operator of another release.
+// Gives a command access to the selected FairleadCluster and its objects. The objects stay untyped JSON, so that the
+// plugin also works with other releases of the operator.
 #pragma once
 
 #include <string>
@@ -30,16 +30,16 @@ inline const kube::WriteOptions kAsPlugin{.field_manager = "kubectl-fairlead", .
 struct Target {
   kube::Api& api;
   std::string server, ns, name;
-  Json cluster;  // as it was at the start
+  Json cluster;  // read when the command started
 
   std::string description() const { return "cluster " + ns + "/" + name + " on " + server; }
-  // The cluster's objects of one resource: ours by spec.clusterRef, those of Kubernetes by label.
+  // Lists the cluster's objects. Custom resources are selected by spec.clusterRef, built-in resources by label.
   Result<Objects> list(const Gvr& gvr, const std::string& label = "fairlead.io/cluster") const;
-  // The events about these objects, and about earlier ones of the same name; oldest first.
+  // Returns the Events for these objects and for earlier objects of the same name, oldest first.
   Result<Objects> events(const Objects& about) const;
 };
 
-// Null if the object does not have it.
+// Returns the condition of this type, or null.
 const Json& condition(const Json& object, std::string_view type);
 bool is_true(const Json& object, std::string_view type);
 std::string explanation(const Json& object, std::string_view type);  // "Reason: message", or empty

@@ -1,4 +1,4 @@
-// The verbs that create an object and wait for its condition Complete: backup, restore, move-leader, recover-quorum.
+// Implements backup, restore, move-leader and recover-quorum. Each creates an object and waits until it is Complete.
 
 #include <iostream>
 #include <random>
@@ -18,7 +18,7 @@ struct Task {
   Json spec;
 };
 
-// Not metadata.generateName: after a lost response the object could not be found.
+// With metadata.generateName, the object could not be found after a lost response.
 std::string generate_name(const std::string& cluster, const std::string& verb) {
   constexpr size_t kNameMax = 63;
   const std::string suffix = "-" + verb + "-" + hex(std::random_device()() | 1u << 31);
@@ -67,7 +67,7 @@ Result<Exit> perform(const Target& target, const Options& options, const Task& t
   return exit;
 }
 
-// Leaves out what was not given, so that the CRD's defaults apply.
+// Omits empty fields, so that the CRD's defaults apply.
 Json given(std::initializer_list<std::pair<const char*, std::string>> fields) {
   Json object = Json::object();
   for (const auto& [name, value] : fields) {

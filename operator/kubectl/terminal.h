@@ -1,4 +1,4 @@
-// Tables and questions for the person at the terminal.
+// Formats tables and prompts for confirmation on the terminal.
 #pragma once
 
 #include <string>
@@ -10,10 +10,10 @@ namespace fairlead::kubectl {
 
 using Rows = std::vector<std::vector<std::string>>;
 
-// Aligned columns. An empty cell is "-".
+// Aligns the columns. An empty cell is printed as "-".
 std::string table(const Rows& rows);
 
-// Shows the warning and has the cluster's name typed. An error: another answer, or no terminal.
+// Prints the warning and prompts for the cluster's name. Fails on any other input, or if there is no terminal.
 Status confirm(const std::string& warning, const std::string& cluster);
 
 }  // namespace fairlead::kubectl

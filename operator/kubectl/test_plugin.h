@@ -21,7 +21,7 @@ inline std::string new_secret() { return "s" + hex(std::random_device()() | 1u <
 
 struct Output {
   int code = 0;
-  std::string text;  // both streams
+  std::string text;  // standard output and standard error
 
   testing::AssertionResult is(int wanted_code, const std::string& part = "") const {
     return testing::AssertionResult(code == wanted_code && has(part)) << "exit code " << code << ":\n" << text;
@@ -49,7 +49,7 @@ class PluginTest : public testing::Test {
     }
   }
 
-  // In an empty environment: the tests must not find the kubeconfig of whoever runs them.
+  // Uses an empty environment, so that the tests cannot find the developer's kubeconfig.
   Output shell(const std::string& command) {
     const std::string programs = std::filesystem::read_symlink("/proc/self/exe").parent_path() / "../bin";
     world_lock_.unlock();
@@ -68,7 +68,7 @@ class PluginTest : public testing::Test {
   apisim::TestWorld world_{yaml("replicas: 3")};
   Interceptor api_{world_.server, "plugin"};
   std::unique_ptr<apisim::HttpFront> front_ = apisim::HttpFront::start(world_.server, api_).value();
-  std::unique_lock<std::mutex> world_lock_{api_.mutex};  // the test's, except while a command runs
+  std::unique_lock<std::mutex> world_lock_{api_.mutex};  // held by the test, except while a command runs
 };
 
 }  // namespace fairlead::kubectl

@@ -1,4 +1,4 @@
-// The verbs of `kubectl fairlead`. Results go to standard output; progress, questions and errors to standard error.
+// The commands of `kubectl fairlead`. Results go to standard output; progress, prompts and errors to standard error.
 #pragma once
 
 #include "base/status.h"
@@ -14,7 +14,7 @@ Verb backup, restore, move_leader, recover_quorum;  // tasks.cc
 Verb hibernate;                                     // hibernate.cc
 Verb report;                                        // report.cc
 
-// Connects, finds the cluster and runs the verb on it (target.cc).
+// Connects, finds the cluster and runs the command on it (target.cc).
 Result<Exit> run(Verb* verb, const Options& options);
 
 }  // namespace fairlead::kubectl

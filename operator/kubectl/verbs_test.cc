@@ -177,7 +177,7 @@ TEST_F(Verbs, HibernateAndUndo) {
   EXPECT_TRUE(plugin("hibernate demo --undo --replicas 1").is(1, "not hibernated"));
 }
 
-TEST_F(Verbs, HibernateSaysWhatIsInItsWay) {
+TEST_F(Verbs, HibernateReportsWhatBlocksIt) {
   create(kClusters, "{kind: FairleadCluster, metadata: {name: new}, spec: {replicas: 0}}");
   EXPECT_TRUE(plugin("hibernate new --undo").is(1, "--replicas"));
   EXPECT_TRUE(plugin("hibernate new --undo --replicas 1 --wait=false").is(0));

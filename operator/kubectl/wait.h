@@ -1,4 +1,4 @@
-// Waits for an object to reach a state. It polls, so that the right to get is enough and an API server may restart.
+// Waits for an object to reach a state. It polls, so it needs only the get permission and survives API server restarts.
 #pragma once
 
 #include <functional>
@@ -9,15 +9,16 @@ namespace fairlead::kubectl {
 
 struct Progress {
   bool done = false;
-  std::string text;  // printed whenever it changes; empty: the operator has not reacted yet
+  std::string text;  // Printed whenever it changes. It is empty until the operator has reacted.
 };
 using Check = std::function<Result<Progress>(const Json& object)>;
 
-// kOk or kTimeout; `object` is kept up to date. An error: that of `check`, or the object is gone or cannot be read.
+// Returns kOk or kTimeout, and keeps `object` up to date. Fails if `check` fails, or if the object was deleted or
+// cannot be read.
 Result<Exit> wait_for(kube::Api& api, const Gvr& gvr, Json& object, std::chrono::nanoseconds timeout,
                       const Check& check);
 
-// "fairleadbackup/NAME", as kubectl takes it.
+// Returns a kubectl argument such as "fairleadbackup/NAME".
 std::string reference(const Gvr& gvr, const Json& object);
 
 }  // namespace fairlead::kubectl

@@ -20,9 +20,7 @@ fairlead_library(fairlead_local
   COLD_SOURCES ${CMAKE_CURRENT_BINARY_DIR}/embedded.cc
   DEPS fairlead_apiserver fairlead_kube)
 target_include_directories(fairlead_local PRIVATE ${Boost_INCLUDE_DIRS})
-target_link_libraries(fairlead_local PRIVATE cpp-httplib OpenSSL::SSL OpenSSL::Crypto Threads::Threads)
-# Debian's cpp-httplib is a compiled library, built with OpenSSL: class layouts depend on this macro.
-target_compile_definitions(fairlead_local PRIVATE CPPHTTPLIB_OPENSSL_SUPPORT)
+target_link_libraries(fairlead_local PRIVATE OpenSSL::SSL OpenSSL::Crypto Threads::Threads)
 
 fairlead_binary(fairlead-local COLD_SOURCES main.cc DEPS fairlead_local CLI11::CLI11)
 

@@ -11,7 +11,7 @@
 namespace fairlead::local {
 namespace {
 
-// As proc_net(5) writes it.
+// Formats an address as in proc_net(5).
 std::string proc_address(const std::string& ip, int port) {
   char text[32];
   std::snprintf(text, sizeof text, "%08X:%04X", ::inet_addr(ip.c_str()), port);
@@ -43,7 +43,7 @@ std::optional<uid_t> owner_of_connection(const apisim::HttpRequest& request) {
   return std::nullopt;
 }
 
-// Another Host is a page whose own name has been pointed at this machine (DNS rebinding).
+// Any other Host header indicates DNS rebinding.
 bool may_be_web_page(const apisim::HttpRequest& request) {
   const std::string authority = request.header("host"), host = authority.substr(0, authority.find(':'));
   return (host != "127.0.0.1" && host != "localhost") || request.headers.contains("origin") ||
@@ -54,10 +54,10 @@ bool may_be_web_page(const apisim::HttpRequest& request) {
 
 Status check_access(const apisim::HttpRequest& request, const std::string& token) {
   if (may_be_web_page(request)) {
-    return {Code::kPermissionDenied, "local mode serves no browsers, and only the hosts 127.0.0.1 and localhost"};
+    return {Code::kPermissionDenied, "local mode rejects browsers, and hosts other than 127.0.0.1 and localhost"};
   }
-  const std::string given = request.header("authorization"), wanted = "Bearer " + token;
-  if (given.size() == wanted.size() && CRYPTO_memcmp(given.data(), wanted.data(), wanted.size()) == 0) return {};
+  const std::string given = request.header("authorization"), expected = "Bearer " + token;
+  if (given.size() == expected.size() && CRYPTO_memcmp(given.data(), expected.data(), expected.size()) == 0) return {};
   const std::optional<uid_t> owner = owner_of_connection(request);
   if (owner && (*owner == ::geteuid() || *owner == 0)) return {};
   return {Code::kPermissionDenied, "local mode serves only the user who started it"};

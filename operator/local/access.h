@@ -1,5 +1,5 @@
-// Who may use the API server: programs of the same user and of root, but not a browser. kubectl sends no credentials
-// over http, so the kernel is asked who owns the connection. Threads: any.
+// Restricts the local API server to processes of the same user and of root, and rejects browsers. kubectl sends no
+// credentials over plain HTTP, so the owner of the connection is looked up in /proc/net. Thread-safe.
 #pragma once
 
 #include <string>
@@ -8,7 +8,7 @@
 
 namespace fairlead::local {
 
-// `token` is the kubeconfig's, which only the user can read. It saves the operator the look-up of its connection.
+// A request with `token` skips the lookup. The token is in the kubeconfig, which only the user can read.
 Status check_access(const apisim::HttpRequest& request, const std::string& token);
 
 }  // namespace fairlead::local

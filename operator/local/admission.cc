@@ -16,7 +16,7 @@ using apisim::ResourceInfo;
 constexpr const char* kMergePatch = "application/merge-patch+json";
 constexpr int kDepthMax = 100;  // copying and printing JSON are recursive
 
-// The path of the first field that pruning has removed; empty: none.
+// Returns the path of the first field that pruning removed, or "".
 std::string pruned_field(const Json& given, const Json& kept) {
   if (!given.is_structured() || given.type() != kept.type()) return "";
   size_t index = 0;
@@ -81,7 +81,7 @@ Result<Json> read_body(const apisim::Server& server, HttpRequest& request) {
   std::string& type = request.headers["content-type"];
   type = type.substr(0, type.find(';'));
   if (type == "application/vnd.kubernetes.protobuf") return parse_protobuf_body(request.body);
-  // These are what the form of a web page can send.
+  // An HTML form can send these content types across sites.
   if (type == "text/plain" || type.find("form") != std::string::npos) {
     return invalid_argument("the Content-Type must be application/json, not " + type);
   }
@@ -93,7 +93,7 @@ Result<Json> read_body(const apisim::Server& server, HttpRequest& request) {
   if (type == "application/strategic-merge-patch+json") {
     if (!is_merge_patch(body)) {
       return invalid_argument(
-          "local mode has no strategic merge of lists: use `kubectl apply --server-side` or "
+          "local mode does not support strategic merge of lists: use `kubectl apply --server-side` or "
           "`kubectl patch --type=merge`");
     }
     type = kMergePatch;
@@ -101,7 +101,7 @@ Result<Json> read_body(const apisim::Server& server, HttpRequest& request) {
   return body;
 }
 
-Status no_dry_run() { return invalid_argument("local mode has no dry run on the server"); }
+Status no_dry_run() { return invalid_argument("local mode does not support server-side dry runs"); }
 
 Status admit_delete(const apisim::Server& server, const HttpRequest& request) {
   ASSIGN_OR_RETURN(const Json options, parse_json(request.body.empty() ? "{}" : request.body));
@@ -134,14 +134,14 @@ Status create(apisim::Server& server, Json object) {
     if (info.kind != kind || info.gvr.api_version() != version) continue;
     RETURN_IF_ERROR(check_fields(info, object));
     if (info.gvr.namespaced && kube::namespace_of(object).empty()) object["metadata"]["namespace"] = "default";
-    // By this a later `kubectl apply` knows which fields were taken out of the file.
+    // A later `kubectl apply` uses this annotation to detect removed fields.
     const std::string applied = object.dump() + "\n";
     object["metadata"]["annotations"]["kubectl.kubernetes.io/last-applied-configuration"] = applied;
     if (info.gvr == kube::gvr::kSecrets) encode_string_data(object);
     complete_new(info, object);
     return apisim::Client(server, "user").create(info.gvr, object, {"kubectl-client-side-apply", ""}).status();
   }
-  return invalid_argument("local mode has no kind \"" + kind + "\" in version \"" + version + "\"");
+  return invalid_argument("local mode does not support kind \"" + kind + "\" in version \"" + version + "\"");
 }
 
 }  // namespace
@@ -155,7 +155,7 @@ Status admit_write(const apisim::Server& server, HttpRequest& request) {
 
 Status create_from_file(apisim::Server& server, const std::string& path) {
   ASSIGN_OR_RETURN(const std::vector<Json> objects, kube::parse_yaml_file(path));
-  if (objects.empty()) return invalid_argument(path + ": there is no object in it");
+  if (objects.empty()) return invalid_argument(path + ": the file contains no objects");
   for (const Json& object : objects) {
     const Status status = catch_malformed([&] { return create(server, object); });
     if (!status.is_ok()) return {status.code(), path + ": " + std::string(status.message())};

@@ -1,4 +1,5 @@
-// What kube-apiserver does to the writes of people, beyond what operator/sim does to the operator's. Threads: any.
+// Handles the parts of kubectl's writes that operator/apiserver lacks: strict field validation, more patch types and
+// deletion protection. Thread-safe.
 #pragma once
 
 #include "operator/apiserver/http_front.h"
@@ -6,13 +7,13 @@
 
 namespace fairlead::local {
 
-// Checks a request that has a target and is no GET, and changes it into a form that the HTTP front understands.
+// Validates a write to a resource and converts it to a form that the API server accepts.
 Status admit_write(const apisim::Server& server, apisim::HttpRequest& request);
 
 // Creates the objects of a YAML file, as `kubectl apply` would.
 Status create_from_file(apisim::Server& server, const std::string& path);
 
-// Characters of the alphabet, from the operating system's random source.
+// Returns `size` characters of the alphabet, chosen by the operating system's random source.
 std::string random_text(size_t size, std::string_view alphabet = "0123456789abcdef");
 
 }  // namespace fairlead::local

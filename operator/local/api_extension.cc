@@ -22,7 +22,8 @@ std::vector<std::string> field_requirements(const HttpRequest& request) {
 
 Status check_read(const HttpRequest& request) {
   // Clients fall back to a list and a watch.
-  if (request.params.contains("sendInitialEvents")) return invalid_argument("local mode has no sendInitialEvents");
+  if (request.params.contains("sendInitialEvents"))
+    return invalid_argument("local mode does not support sendInitialEvents");
   for (const std::string& requirement : field_requirements(request)) {
     if (requirement.find('=') == std::string::npos) return invalid_argument("invalid field selector: " + requirement);
   }
@@ -37,8 +38,8 @@ Result<std::optional<HttpAnswer>> ApiExtension::intercept(HttpRequest& request) 
   if (!request.target) return reads ? discover(server_, request.path) : std::nullopt;
   const std::string of_pod = request.target->gvr == kube::gvr::kPods ? request.target->subresource : "";
   if (of_pod == "exec" || of_pod == "attach" || of_pod == "portforward") {
-    return invalid_argument("local mode has no " + of_pod +
-                            ": this machine reaches pods and Services at their addresses");
+    return invalid_argument("local mode does not support " + of_pod +
+                            ": connect directly to the IP address of the pod or Service");
   }
   if (of_pod == "log" && reads) {
     ASSIGN_OR_RETURN(HttpAnswer answer, pod_logs(server_, node_, request));

@@ -1,4 +1,5 @@
-// Makes the simulated API server one for kubectl: hands each request to the part that is in charge. Threads: any.
+// Adds what kubectl needs to the built-in API server: access checks, discovery, admission, tables and logs.
+// Thread-safe.
 #pragma once
 
 #include <string>

@@ -37,7 +37,7 @@ Result<Path> program_of(const Sandbox& sandbox, const Json& container, const Wor
   if (name != "fairleadctl" && name != "etcdctl" && name != "etcdutl") {
     return Status(Code::kPermissionDenied, "local mode runs only fairlead and fairleadctl, not " + name);
   }
-  // Not `lock` and `watch`, which execute their arguments.
+  // `lock` and `watch` are excluded, because they execute their arguments.
   static const std::set<std::string> kCommands = {"snapshot", "get", "put", "del", "endpoint", "member", "status"};
   if (words.size() > 1 && kCommands.contains(words[1])) return sandbox.node.bin_directory / "fairleadctl";
   return Status(Code::kPermissionDenied,
@@ -45,7 +45,7 @@ Result<Path> program_of(const Sandbox& sandbox, const Json& container, const Wor
                     ", given as its first argument");
 }
 
-// Only those that our programs read: LD_PRELOAD, OPENSSL_CONF and many others load code.
+// Only variables that Fairlead reads are passed, because LD_PRELOAD, OPENSSL_CONF and many others load code.
 bool is_passed_on(const std::string& name) {
   static const std::set<std::string> kNames = {"TMPDIR",   "SSL_CERT_FILE", "HTTP_PROXY",  "HTTPS_PROXY",
                                                "NO_PROXY", "http_proxy",    "https_proxy", "no_proxy"};
@@ -83,7 +83,7 @@ Result<std::string> field_of(const Sandbox& sandbox, const std::string& path) {
   for (const std::string map : {"labels", "annotations"}) {
     if (parts.size() == 3 && parts[0] == "metadata." + map + "[") return string_at(metadata, {map, parts[1]});
   }
-  return Status(Code::kUnimplemented, "local mode has no fieldRef " + path);
+  return Status(Code::kUnimplemented, "local mode does not support fieldRef " + path);
 }
 
 Status set_from_key(const Sandbox& sandbox, const kube::Gvr& gvr, const Json& reference, const std::string& name,
@@ -105,14 +105,14 @@ Status set_variable(const Sandbox& sandbox, const Json& variable, Variables& var
   if (from.contains("configMapKeyRef")) {
     return set_from_key(sandbox, kube::gvr::kConfigMaps, from["configMapKeyRef"], name, variables);
   }
-  if (from.contains("resourceFieldRef")) return {Code::kUnimplemented, "local mode has no resourceFieldRef"};
+  if (from.contains("resourceFieldRef")) return {Code::kUnimplemented, "local mode does not support resourceFieldRef"};
   ASSIGN_OR_RETURN(variables[name], from.is_null() ? expand(string_at(variable, {"value"}), variables)
                                                    : field_of(sandbox, string_at(from, {"fieldRef", "fieldPath"})));
   return {};
 }
 
 Result<Variables> variables_of(const Sandbox& sandbox, const Json& container) {
-  // Those of the image: see the Dockerfile.
+  // These match the variables in the Dockerfile.
   Variables variables = {{"ETCD_DATA_DIR", "/var/lib/fairlead/data"},
                          {"ETCD_LISTEN_CLIENT_URLS", "http://0.0.0.0:2379"},
                          {"ETCD_LISTEN_PEER_URLS", "http://0.0.0.0:2380"},
@@ -155,7 +155,7 @@ Status add_mount_path(const std::string& path, Words& paths) {
   }
   for (const std::string& other : paths) {
     if (is_below(path, other) || is_below(other, path)) {
-      return {Code::kUnimplemented, "local mode has no nested mounts: " + path + " and " + other};
+      return {Code::kUnimplemented, "local mode does not support nested mounts: " + path + " and " + other};
     }
   }
   paths.push_back(path);
@@ -174,7 +174,7 @@ Result<Words> mount(const Sandbox& sandbox, const Json& container, Launch& launc
     const Volumes::Volume* volume = sandbox.volumes.find(string_at(spec, {"name"}));
     if (volume == nullptr) return not_found("the pod has no volume " + string_at(spec, {"name"}));
     if (spec.contains("subPath") || spec.contains("subPathExpr")) {
-      return Status(Code::kUnimplemented, "local mode has no subPath");
+      return Status(Code::kUnimplemented, "local mode does not support subPath");
     }
     RETURN_IF_ERROR(add_mount_path(string_at(spec, {"mountPath"}), paths));
     RETURN_IF_ERROR(write_link(root + paths.back(), volume->path));
@@ -199,12 +199,13 @@ std::string translate(std::string_view word, const Words& paths, const std::stri
 Status check_supported(const Json& container) {
   if (!is_file_name(string_at(container, {"name"}))) return invalid_argument("the container's name is not valid");
   for (const std::string field : {"envFrom", "lifecycle", "restartPolicy", "workingDir"}) {
-    if (container.contains(field)) return {Code::kUnimplemented, "local mode has no " + field + " for containers"};
+    if (container.contains(field))
+      return {Code::kUnimplemented, "local mode does not support " + field + " for containers"};
   }
   for (const std::string probe : {"startupProbe", "readinessProbe", "livenessProbe"}) {
     const Json& get = at(container, {probe, "httpGet"});
     if (container.contains(probe) && (get.is_null() || get.contains("host") || string_at(get, {"scheme"}) == "HTTPS")) {
-      return {Code::kUnimplemented, probe + ": local mode has only httpGet, by HTTP to the pod's address"};
+      return {Code::kUnimplemented, probe + ": local mode supports only httpGet with plain HTTP to the pod's address"};
     }
   }
   return {};

@@ -1,7 +1,8 @@
 // Turns the spec of a container into a process to start, and decides what a pod may run.
 //
-// There is no container. The process's working directory stands for the root file system, with a symbolic link at each
-// mount path. In arguments and variables, mounted paths are moved there, and 0.0.0.0 becomes the pod's address.
+// There is no real container. The process's working directory replaces the root file system, with a symbolic link at
+// each mount path. In arguments and variables, mount paths are rewritten to point there, and 0.0.0.0 becomes the pod's
+// address.
 #pragma once
 
 #include <string>
@@ -12,23 +13,23 @@
 
 namespace fairlead::local {
 
-// A pod, as its containers see it.
+// The pod-level settings that its containers share.
 struct Sandbox {
   const apisim::Server& server;
   const Node& node;
   ObjectPtr pod;
   std::string ip;
-  bool is_operator = false;  // the kubelet has created it itself
+  bool is_operator = false;  // true for the operator's static pod
   Volumes volumes{server, node};
 };
 
-// Creates the container's directories too. kPermissionDenied: it asks for a program that is not ours.
+// Also creates the container's directories. Returns kPermissionDenied for a program that is not part of Fairlead.
 Result<Launch> prepare_launch(const Sandbox& sandbox, const Json& container);
 
-// The init container of spec.storage.fixPermissions. It has nothing to do: volumes belong to the user already.
+// Detects the init container of spec.storage.fixPermissions. It is skipped, because the user already owns the volumes.
 bool only_changes_owner(const Json& container);
 
-// What the container's last process has left as its message, with paths as the spec names them.
+// Returns the termination message of the last process, with paths translated back to mount paths.
 std::string termination_message(const Sandbox& sandbox, const Json& container, int exit_code);
 
 }  // namespace fairlead::local

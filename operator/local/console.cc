@@ -14,7 +14,7 @@ std::string file_of(const Json& cluster, const std::string& suffix) {
   return kube::name_of(cluster) + "." + kube::namespace_of(cluster) + "." + suffix;
 }
 
-// Why a container does not start; empty: nothing is wrong.
+// Returns why a container cannot start, or "".
 std::string problem_of(const Json& pod) {
   for (const char* list : {"initContainerStatuses", "containerStatuses"}) {
     for (const Json& container : at(pod, {"status", list})) {

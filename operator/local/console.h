@@ -1,5 +1,5 @@
-// What a user without kubectl needs: a line on standard output whenever a cluster's state changes, and for each cluster
-// a file with the variables for fairleadctl, beside its client certificate. Threads: one.
+// Supports users without kubectl. It prints a line whenever a cluster's state changes, and writes each cluster's client
+// certificate and a file with the environment variables for fairleadctl. Not thread-safe.
 #pragma once
 
 #include <map>

@@ -7,7 +7,7 @@ namespace {
 
 using std::chrono::seconds;
 
-// Shorter than kubelet's 10 s to 5 min: somebody is watching.
+// Shorter than the kubelet's 10 s to 5 min, because local mode is interactive.
 constexpr seconds kBackOffMin{1}, kBackOffMax{30}, kBackOffReset{60};
 constexpr uintmax_t kLogBytesMax = 10 << 20;
 
@@ -62,12 +62,12 @@ Status Container::start() {
 
 void Container::probe() {
   if (kill_at_) return;
-  const Probe::Verdict alive = started_ ? probes_->liveness.step() : probes_->startup.step();
-  if (alive == Probe::Verdict::kFailure) {
+  const Probe::State alive = started_ ? probes_->liveness.step() : probes_->startup.step();
+  if (alive == Probe::State::kFailure) {
     return terminate(seconds(int_at(*sandbox_.pod, {"spec", "terminationGracePeriodSeconds"}, 30)));
   }
-  started_ |= alive == Probe::Verdict::kSuccess;
-  ready_ = started_ && probes_->readiness.step() == Probe::Verdict::kSuccess;
+  started_ |= alive == Probe::State::kSuccess;
+  ready_ = started_ && probes_->readiness.step() == Probe::State::kSuccess;
 }
 
 void Container::terminate(seconds grace) {

@@ -1,4 +1,4 @@
-// The life of one container: start, probes, stop, restart with back-off, and its status. Threads: the main thread.
+// Manages one container: start, probes, stop, restart with back-off, and status. Use it only on the main thread.
 #pragma once
 
 #include <memory>
@@ -16,15 +16,15 @@ class Container {
 
   Container(const Sandbox& sandbox, Json spec, Restart restart);
 
-  // Does what is due. A new process starts only if `volumes` is OK.
+  // Advances the container's state. A new process starts only if `volumes` is OK.
   void step(const Status& volumes);
-  // SIGTERM, SIGKILL after the grace period, and no restart. Call it in place of step() until it does not run.
+  // Sends SIGTERM, then SIGKILL after the grace period. Call it instead of step() until the process has exited.
   void stop(std::chrono::seconds grace);
 
   bool runs() const { return process_ != nullptr; }
   bool has_run() const { return starts_ > 0; }
   bool is_ready() const { return ready_; }
-  std::optional<int> final_exit_code() const { return final_exit_code_; }  // nothing: it runs, or will
+  std::optional<int> final_exit_code() const { return final_exit_code_; }  // nullopt until it exits for good
   Json status() const;                                                     // a ContainerStatus
 
  private:
@@ -42,7 +42,7 @@ class Container {
   const Sandbox& sandbox_;
   Json spec_;
   Restart restart_;
-  std::optional<Probes> probes_;  // before process_: they wait for their requests, which end with the process
+  std::optional<Probes> probes_;  // Declared before process_, because its destructor waits for requests to the process.
   std::unique_ptr<Process> process_;
   Json state_, last_state_ = Json::object();
   std::optional<int> final_exit_code_;

@@ -75,7 +75,7 @@ void ControlPlane::sync_claims() {
   volumes_ = std::move(present);
 }
 
-// Also enlarges: a directory has any size.
+// Also expands volumes, since a directory has no fixed size.
 void ControlPlane::provision(Json claim) {
   const Path directory = node_.volume(kube::uid_of(claim));
   if (!make_directories(directory).is_ok()) return;  // a pod that mounts it reports why

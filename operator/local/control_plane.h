@@ -1,5 +1,5 @@
-// What kube-scheduler, kube-controller-manager and a volume provisioner do for one node. A write that fails has met a
-// newer one, which causes another step. Threads: one.
+// Replaces kube-scheduler, kube-controller-manager and a volume provisioner for a single node. Failed writes are not
+// retried, because the conflicting write triggers another step. Not thread-safe.
 #pragma once
 
 #include <set>
@@ -10,7 +10,7 @@
 
 namespace fairlead::local {
 
-inline constexpr size_t kPodsMax = 110;  // that run at one time; kubelet's default
+inline constexpr size_t kPodsMax = 110;  // the kubelet's default limit of running pods
 inline constexpr size_t kEventsMax = 1000;
 
 class ControlPlane {

@@ -108,7 +108,7 @@ Json document_at(const apisim::Server& server, const std::string& path) {
 
 std::optional<HttpAnswer> discover(const apisim::Server& server, const std::string& path) {
   if (path == "/healthz" || path == "/livez" || path == "/readyz") return HttpAnswer{"ok", "text/plain"};
-  // kubectl needs version 2 to apply a List. No bytes are a valid document in Protobuf.
+  // kubectl needs version 2 to apply a List. An empty body is a valid Protobuf document.
   if (path == "/openapi/v2") return HttpAnswer{"", "application/octet-stream"};
   const Json document = document_at(server, path);
   if (document.is_null()) return std::nullopt;

@@ -1,4 +1,4 @@
-// What kubectl reads before it touches an object: the version, the groups with their resources, and OpenAPI documents.
+// Serves the discovery endpoints that kubectl reads: the version, API groups and resources, and OpenAPI documents.
 #pragma once
 
 #include <optional>
@@ -9,7 +9,7 @@
 
 namespace fairlead::local {
 
-// Nothing: the path is none of these.
+// Returns nullopt if the path is not a discovery endpoint.
 std::optional<apisim::HttpAnswer> discover(const apisim::Server& server, const std::string& path);
 
 }  // namespace fairlead::local

@@ -63,16 +63,16 @@ Status write_link(const Path& path, const Path& target) {
   return move_to(temporary, path);
 }
 
-Status sync_files(const Path& directory, Files& present, const Files& wanted) {
-  for (const auto& [name, content] : wanted) {
+Status sync_files(const Path& directory, Files& present, const Files& desired) {
+  for (const auto& [name, content] : desired) {
     if (present.contains(name) && present[name] == content) continue;
     RETURN_IF_ERROR(write_file(directory / name, content));
     present[name] = content;
   }
   for (const auto& [name, content] : present) {
-    if (!wanted.contains(name)) remove_tree(directory / name);
+    if (!desired.contains(name)) remove_tree(directory / name);
   }
-  present = wanted;
+  present = desired;
   return {};
 }
 

@@ -1,4 +1,4 @@
-// Files and descriptors, with a Status instead of exceptions. Threads: any.
+// File and descriptor helpers that return a Status instead of throwing. Thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -32,18 +32,18 @@ class Descriptor {
   int fd_;
 };
 
-// Whether a name from an object may be joined to a path: it stays in the directory, and is none of our temporary files.
+// Returns true if the name is safe to append to a path: it cannot leave the directory or collide with a temporary file.
 bool is_file_name(std::string_view name);
 
 Status make_directories(const Path& path);
 void remove_tree(const Path& path);
-// Both replace atomically, and create the directory.
+// Both functions replace the file atomically and create its directory.
 Status write_file(const Path& path, std::string_view content);
 Status write_link(const Path& path, const Path& target);
-// Changes a directory that holds `present` to hold `wanted`, and `present` with it.
-Status sync_files(const Path& directory, Files& present, const Files& wanted);
+// Updates a directory whose contents are `present` so that it contains `desired`, and updates `present`.
+Status sync_files(const Path& directory, Files& present, const Files& desired);
 
-// These take a file that cannot be read for an empty one.
+// These functions treat an unreadable file as empty.
 Descriptor open_to_read(const Path& path);
 uint64_t size_of(const Descriptor& file);
 std::string read_at(const Descriptor& file, uint64_t offset, size_t bytes_max);

@@ -75,7 +75,7 @@ void Kubelet::report(const Json& object, const Pod& pod) {
   (void)api_.replace(kPods, std::move(changed), {"kubelet", "status"});  // after a conflict the next step tries again
 }
 
-// In turn, so that a connection meant for a deleted pod does not reach another one.
+// Addresses are assigned round-robin, so that a connection meant for a deleted pod does not reach another one.
 std::string Kubelet::free_ip() {
   constexpr uint32_t kPerByte = 254;
   CHECK(pods_.size() < kPerByte * kPerByte, "the node has more pods than addresses");

@@ -1,5 +1,5 @@
 // Runs the pods that are bound to the node, reports their status, and removes those that have terminated. The operator
-// is a static pod: the kubelet creates it again when it is deleted. Threads: the main thread.
+// is a static pod: the kubelet creates it again when it is deleted. Use this only on the main thread.
 #pragma once
 
 #include <map>
@@ -14,7 +14,7 @@ class Kubelet {
  public:
   Kubelet(apisim::Server& server, const Node& node);
 
-  // Gives new pods their address. Their names can be published before step() starts them.
+  // Assigns addresses to new pods, so that their DNS names can be published before step() starts them.
   void admit();
   void step();
 

@@ -66,12 +66,12 @@ Status find_programs(const Options& options, Node& node) {
   for (const char* name : {"fairlead", "fairleadctl"}) {
     const std::string path = node.bin_directory / name;
     if (::access(path.c_str(), X_OK) != 0)
-      return not_found("there is no program " + path + ": give its directory as --bin-dir");
+      return not_found(path + " not found; set --bin-dir to the directory that contains it");
   }
   return {};
 }
 
-// Always a new one, so that its removal cannot take anything of the user's.
+// The directory must be new, so that removing it cannot delete the user's files.
 Result<Path> make_directory(const std::string& given) {
   std::error_code error;
   Path path = given;
@@ -80,7 +80,7 @@ Result<Path> make_directory(const std::string& given) {
   if (error) return io_error("find a directory for the volumes", error.value());
   if (::mkdir(path.c_str(), 0700) == 0) return path;
   if (errno != EEXIST) return io_error("create " + path.string(), errno);
-  return invalid_argument(path.string() + " exists: --dir must name a new directory, because it is removed at the end");
+  return invalid_argument(path.string() + " exists: --dir must name a new directory, because it is removed on exit");
 }
 
 apisim::ServerOptions server_options(const Node& node) {
@@ -113,7 +113,8 @@ class Instance {
     for (const Json& crd : crds) RETURN_IF_ERROR(server_.load_crd(crd));
     for (const std::string& file : options.files) RETURN_IF_ERROR(create_from_file(server_, file));
     RETURN_IF_ERROR(serve(options.port));
-    if (!can_restrict_writes()) warn("this kernel has no Landlock: a pod can write to every file that you can");
+    if (!can_restrict_writes())
+      warn("this kernel does not support Landlock: pods can write to every file that you can");
     for (int signal = 0; signal <= 0 || signal == SIGCHLD; signal = ::sigtimedwait(&signals, nullptr, &kTick)) step();
     return {};
   }
@@ -132,7 +133,7 @@ class Instance {
     RETURN_IF_ERROR(write_file(node_.kubeconfig(), kubeconfig_text(front_->url(), token_)));
     print_line("API server:  kubectl --server " + front_->url() + " get flc,pods");
     print_line("or:          export KUBECONFIG=" + shell_word(node_.kubeconfig()));
-    print_line("Ctrl-C ends all clusters and deletes their data.");
+    print_line("Ctrl-C stops all clusters and deletes their data.");
     return {};
   }
 
@@ -147,12 +148,12 @@ class Instance {
              }));
       kubelet_.admit();
       report("Services", services_.step());
-      report("files for clients", console_.step());
+      report("client configuration files", console_.step());
     }
     kubelet_.step();
   }
 
-  // Once, however long it lasts.
+  // Prints an error only when it changes.
   void report(const std::string& part, const Status& status) {
     if (std::exchange(reported_[part], status) != status && !status.is_ok())
       warn(part + ": " + std::string(status.message()));

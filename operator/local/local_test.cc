@@ -1,4 +1,4 @@
-// The parts that need no process. e2e/local tests the whole.
+// Tests the parts that start no process. The end-to-end tests are in e2e/local.
 #include <gtest/gtest.h>
 
 #include "operator/kube/yaml.h"
@@ -71,7 +71,7 @@ TEST_F(Local, KeepsPathsInThePodsDirectory) {
   }
 }
 
-TEST_F(Local, SaysWhatItCannotDo) {
+TEST_F(Local, ReportsUnsupportedFields) {
   for (const char* fields :
        {"livenessProbe: {exec: {command: [sh]}}", "envFrom: []", "volumeMounts: [{name: v, mountPath: /a, subPath: b}]",
         "volumeMounts: [{name: v, mountPath: /a}, {name: v, mountPath: /a/b}]"}) {
@@ -88,7 +88,7 @@ TEST_F(Local, BoundsEventsAndHistory) {
   EXPECT_EQ(server_.log().size(), kHistory);
 }
 
-TEST_F(Local, TellsAWatcherThatHasFallenBehind) {
+TEST_F(Local, ExpiresAWatcherThatHasFallenBehind) {
   const auto slow = [this](const kube::WatchEvent&) {
     for (size_t i = 0; i <= kHistory; i++) (void)create(kube::gvr::kEvents, "Event", i);
     return true;

@@ -30,7 +30,7 @@ Status check_port(const std::string& ip, uint16_t port) {
   if (::bind(socket.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) == 0) return {};
   if (errno != EADDRINUSE) return io_error("listen on " + ip, errno);
   return unavailable("another program listens on port " + std::to_string(port) +
-                     " of all addresses, which members need: stop it, or let it listen on 127.0.0.1 only");
+                     " on all addresses, and members need that port: stop it, or bind it to 127.0.0.1 only");
 }
 
 }  // namespace
@@ -43,7 +43,7 @@ Result<Network> reserve_network() {
     for (const uint16_t port : {2379, 2380, 2381}) RETURN_IF_ERROR(check_port(prefix + "0.1", port));
     return Network{prefix, std::move(reservation)};
   }
-  return unavailable("other instances use all loopback networks: end one of them");
+  return unavailable("all loopback networks are in use by other local mode instances: stop one of them");
 }
 
 }  // namespace fairlead::local

@@ -1,5 +1,5 @@
-// A part of the loopback network, 127.N.0.0/16, that no other instance on this machine uses. Linux answers for all of
-// 127.0.0.0/8 without any set-up. Services get 127.N.0.x, pods the rest.
+// Reserves a loopback subnet, 127.N.0.0/16, that no other local mode instance uses. Linux routes all of 127.0.0.0/8
+// without configuration. Services get 127.N.0.x, and pods get the other addresses.
 #pragma once
 
 #include <string>
@@ -10,10 +10,10 @@ namespace fairlead::local {
 
 struct Network {
   std::string prefix;      // "127.N."
-  Descriptor reservation;  // the kernel frees it however the process ends
+  Descriptor reservation;  // The kernel releases it when the process exits.
 };
 
-// Fails also when members could not listen in it.
+// Also fails if another program has bound the members' ports on all addresses.
 Result<Network> reserve_network();
 
 }  // namespace fairlead::local

@@ -1,4 +1,4 @@
-// What all parts know about the one node, this machine.
+// The paths and the network of local mode's only node, which is this machine.
 #pragma once
 
 #include <algorithm>
@@ -19,7 +19,7 @@ inline const kube::ObjectKey kOperatorPod{"fairlead-system", "fairlead-operator"
 // Constant while pods run. Paths are absolute.
 struct Node {
   Path directory;
-  Path bin_directory;  // of fairlead and fairleadctl
+  Path bin_directory;  // contains fairlead and fairleadctl
   Path operator_program;
   std::string network;  // "127.N."
 

@@ -1,4 +1,4 @@
-// Reading Kubernetes objects. Built-in kinds have no schema here, so nothing relies on the type of a field.
+// Helpers that read Kubernetes objects. Built-in kinds are not validated here, so a field may have any type.
 #pragma once
 
 #include <functional>
@@ -40,18 +40,18 @@ inline std::string text_of(const Json& value) {
   return value.is_string() ? value.get<std::string>() : value.is_null() ? "" : value.dump();
 }
 
-// A port of a container, given by number or name. 0: it has none of this name.
+// Resolves a container port that is given by number or name. Returns 0 for an unknown name.
 inline int port_number(const Json& container, const Json& port) {
   if (port.is_number_integer()) return port.get<int>();
   return static_cast<int>(int_at(element_with(at(container, {"ports"}), "name", text_of(port)), {"containerPort"}));
 }
 
-// The CustomResourceDefinition of a resource; null: it is built in.
+// Returns the CustomResourceDefinition of a resource, or null for a built-in resource.
 inline ObjectPtr definition_of(const apisim::Server& server, const kube::Gvr& gvr) {
   return server.find(kube::gvr::kCustomResourceDefinitions, {"", gvr.resource + "." + gvr.group});
 }
 
-// An object with other bytes in a string could not be sent to any client.
+// Replaces invalid UTF-8, which cannot be serialized as JSON.
 inline std::string valid_utf8(std::string_view bytes) {
   std::string text;
   while (!bytes.empty()) {
@@ -63,7 +63,7 @@ inline std::string valid_utf8(std::string_view bytes) {
   return text;
 }
 
-// For code that changes a user's object: nlohmann/json throws when a field has another type than expected.
+// Runs `work` and converts the exception that nlohmann/json throws for a field of the wrong type into an error.
 inline Status catch_malformed(const std::function<Status()>& work) {
   try {
     return work();

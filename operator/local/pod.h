@@ -1,4 +1,4 @@
-// The life of one pod: volumes, init containers in their order, then its containers. Threads: the main thread.
+// Manages one pod: its volumes, its init containers in order, then its containers. Use it only on the main thread.
 #pragma once
 
 #include <list>
@@ -15,9 +15,9 @@ class Pod {
   Pod& operator=(const Pod&) = delete;
   ~Pod();  // kills its processes and removes its directory
 
-  // Does what is due. `object`: the pod as the API server has it now.
+  // Advances the pod's state. `object` is the current Pod from the API server.
   void step(ObjectPtr object);
-  bool may_be_removed() const;  // it was deleted, and its processes have ended
+  bool may_be_removed() const;  // true if the pod was deleted and its processes have exited
   const std::string& ip() const { return sandbox_.ip; }
   Json status() const;  // a PodStatus
 
@@ -30,7 +30,7 @@ class Pod {
   std::list<Container> init_containers_, containers_;
   std::optional<Clock::time_point> deleted_at_;
   Status volumes_;
-  uint64_t volumes_version_ = 0;  // of the API server, when they were last brought up to date
+  uint64_t volumes_version_ = 0;  // the resource version at which the volumes were last updated
 };
 
 }  // namespace fairlead::local

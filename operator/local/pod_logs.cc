@@ -24,14 +24,14 @@ struct Reader {
   const apisim::Server& server;
   kube::ObjectKey key;
   std::string container;
-  std::string followed;  // the containerID whose end it waits for; empty: none
+  std::string followed;  // the containerID to follow until it exits, if any
   Descriptor file;
   uint64_t offset = 0;
 
   std::optional<std::string> next() {
     const ObjectPtr pod = followed.empty() ? nullptr : server.find(kube::gvr::kPods, key);
     const bool more_may_come = pod && string_at(status_of(*pod, container), {"containerID"}) == followed;
-    if (size_of(file) < offset) offset = 0;  // it has reached its limit and begun anew
+    if (size_of(file) < offset) offset = 0;  // The log was truncated at its size limit.
     std::string text = read_at(file, offset, kChunkBytes);
     offset += text.size();
     if (text.empty() && !more_may_come) return std::nullopt;
@@ -44,7 +44,7 @@ struct Reader {
 Result<apisim::HttpAnswer> pod_logs(const apisim::Server& server, const Node& node,
                                     const apisim::HttpRequest& request) {
   for (const std::string option : {"sinceSeconds", "sinceTime", "timestamps", "limitBytes"}) {
-    if (request.params.contains(option)) return invalid_argument("local mode has no " + option + " for logs");
+    if (request.params.contains(option)) return invalid_argument("local mode does not support " + option + " for logs");
   }
   const kube::ObjectKey& key = request.target->key;
   const ObjectPtr pod = server.find(kube::gvr::kPods, key);

@@ -1,4 +1,4 @@
-// The subresource `log` of pods, for `kubectl logs`. Threads: any.
+// Serves the `log` subresource of pods for `kubectl logs`. Thread-safe.
 #pragma once
 
 #include "operator/apiserver/http_front.h"

@@ -24,7 +24,7 @@ std::string_view without_cluster_domain(std::string_view name) {
 
 bool is_of_cluster(const char* name) { return without_cluster_domain(name).ends_with(".svc"); }
 
-// With a pod's search list. The size of the record, or -1.
+// Applies a pod's DNS search list. Returns the size of the record, or -1.
 ssize_t read_record(const char* full_name, void* record, size_t size) {
   const char* directory = std::getenv("FAIRLEAD_LOCAL_NAMES");
   const char* own_domain = std::getenv("FAIRLEAD_LOCAL_SEARCH");

@@ -5,10 +5,10 @@
 namespace fairlead::local {
 namespace {
 
-// A process starts much faster than a container, so the first verdict does not wait for the period.
+// A process starts much faster than a container, so the first result does not wait for the period.
 constexpr std::chrono::milliseconds kFirstPeriod{100};
 
-bool answers(const std::string& ip, int port, const std::string& path, std::chrono::seconds timeout) {
+bool get_succeeds(const std::string& ip, int port, const std::string& path, std::chrono::seconds timeout) {
   const std::string url = "http://" + ip + ":" + std::to_string(port) + (path.starts_with('/') ? "" : "/") + path;
   const http::Response response = http::Client().send({.url = url, .deadline = http::Clock::now() + timeout});
   return response.ok() && response.status >= 200 && response.status < 400;
@@ -27,28 +27,28 @@ std::chrono::seconds Probe::seconds(std::string_view field, int64_t otherwise) c
   return std::chrono::seconds(given > 0 ? given : otherwise);
 }
 
-Probe::Verdict Probe::step() {
-  if (spec_.is_null()) return Verdict::kSuccess;
+Probe::State Probe::step() {
+  if (spec_.is_null()) return State::kSuccess;
   if (request_.valid()) {
     if (request_.wait_for(Clock::duration::zero()) == std::future_status::ready) count(request_.get());
   } else if (Clock::now() >= next_request_) {
-    next_request_ = Clock::now() + (verdict_ == Verdict::kUnknown ? kFirstPeriod : seconds("periodSeconds", 10));
-    request_ = std::async(std::launch::async, answers, ip_, port_, string_at(spec_, {"httpGet", "path"}),
+    next_request_ = Clock::now() + (state_ == State::kUnknown ? kFirstPeriod : seconds("periodSeconds", 10));
+    request_ = std::async(std::launch::async, get_succeeds, ip_, port_, string_at(spec_, {"httpGet", "path"}),
                           seconds("timeoutSeconds", 1));
   }
-  return verdict_;
+  return state_;
 }
 
 void Probe::count(bool success) {
   if (success) {
     failures_ = 0;
-    if (++successes_ >= int_at(spec_, {"successThreshold"}, 1)) verdict_ = Verdict::kSuccess;
+    if (++successes_ >= int_at(spec_, {"successThreshold"}, 1)) state_ = State::kSuccess;
     return;
   }
   successes_ = 0;
-  if (verdict_ == Verdict::kUnknown && Clock::now() < next_failure_) return;  // the extra requests do not count
+  if (state_ == State::kUnknown && Clock::now() < next_failure_) return;  // the extra requests do not count
   next_failure_ = Clock::now() + seconds("periodSeconds", 10);
-  if (++failures_ >= int_at(spec_, {"failureThreshold"}, 3)) verdict_ = Verdict::kFailure;
+  if (++failures_ >= int_at(spec_, {"failureThreshold"}, 3)) state_ = State::kFailure;
 }
 
 }  // namespace fairlead::local

@@ -1,4 +1,4 @@
-// An httpGet probe of one process. Threads: one; each request runs on a thread of its own, so that step() never waits.
+// Runs an httpGet probe. Each request has its own thread, so step() never blocks. Not thread-safe.
 #pragma once
 
 #include <future>
@@ -10,11 +10,11 @@ namespace fairlead::local {
 
 class Probe {
  public:
-  enum class Verdict : uint8_t { kUnknown, kSuccess, kFailure };
+  enum class State : uint8_t { kUnknown, kSuccess, kFailure };
 
-  // `kind`: "readinessProbe", for example. One that the container does not have always succeeds.
+  // `kind` is a field name such as "readinessProbe". A probe that the container does not define always succeeds.
   Probe(const Json& container, std::string_view kind, std::string ip);
-  Verdict step();
+  State step();
 
  private:
   void count(bool success);
@@ -23,8 +23,8 @@ class Probe {
   Json spec_;
   std::string ip_;
   int port_;
-  Verdict verdict_ = Verdict::kUnknown;
-  int64_t successes_ = 0, failures_ = 0;  // in a row
+  State state_ = State::kUnknown;
+  int64_t successes_ = 0, failures_ = 0;  // consecutive results
   Clock::time_point next_request_, next_failure_;
   std::future<bool> request_;
 };

@@ -54,7 +54,7 @@ Result<Descriptor> resolver_library() {
   const std::string_view bytes = kPodResolverLibrary;
   if (!file.is_open() || ::write(file.get(), bytes.data(), bytes.size()) != std::ssize(bytes) ||
       ::fcntl(file.get(), F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_GROW | F_SEAL_SHRINK) != 0) {
-    return io_error("load the resolver of pods", errno);
+    return io_error("load the DNS resolver library for pods", errno);
   }
   return file;
 }

@@ -1,6 +1,6 @@
 // A child process that cannot outlive this one, resolves the cluster's names, and writes only where it is allowed to.
 //
-// Threads: the main thread only, because the kernel kills a child when the thread that started it ends.
+// Use it only on the main thread, because the kernel kills a child when the thread that started it exits.
 #pragma once
 
 #include <sys/types.h>
@@ -35,7 +35,7 @@ class Process {
 
   pid_t pid() const { return pid_; }
   void signal(int number);
-  // Nothing while it runs; 128 + N after signal N.
+  // Returns nullopt while the process runs, and 128 + N if signal N killed it.
   std::optional<int> exit_code();
 
  private:

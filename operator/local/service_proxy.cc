@@ -28,7 +28,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   Connection(tcp::socket client, Ticket ticket)
       : client_(std::move(client)), pod_(client_.get_executor()), ticket_(std::move(ticket)) {}
 
-  // To the first endpoint that accepts: a process may have ended a moment ago.
+  // Connects to the first endpoint that accepts, because a process may have just exited.
   void connect(const std::vector<tcp::endpoint>& endpoints) {
     asio::async_connect(pod_, endpoints, [this, self = shared_from_this()](Error error, const tcp::endpoint&) {
       if (error) return;
@@ -49,7 +49,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
     way.from.async_read_some(asio::buffer(way.buffer), [&way, self = shared_from_this()](Error error, size_t size) {
       if (!error) return self->write(way, size);
       if (error != asio::error::eof) return self->close();
-      (void)way.to.shutdown(tcp::socket::shutdown_send, error);  // the other direction may go on
+      (void)way.to.shutdown(tcp::socket::shutdown_send, error);  // The other direction stays open.
     });
   }
 
@@ -104,7 +104,7 @@ struct ServiceProxy::Impl {
     listener->accepting = true;
     listener->acceptor.async_accept([this, listener](Error error, tcp::socket client) {
       listener->accepting = false;
-      if (error) return;  // closed, or out of descriptors: then the next set_routes() goes on
+      if (error) return;  // closed, or out of descriptors; the next set_routes() resumes accepting
       std::vector<tcp::endpoint> order = listener->endpoints;
       if (!order.empty() && ticket.use_count() <= kProxiedConnectionsMax) {
         std::swap(order.front(), order[listener->turn++ % order.size()]);

@@ -1,6 +1,5 @@
-// kube-proxy's part: listens at cluster IPs, and joins each TCP connection to one of the Service's endpoints, in turn.
-//
-// Threads: call from one; connections are served by a thread of its own.
+// Replaces kube-proxy: listens on cluster IPs and forwards TCP connections to a Service's endpoints, round-robin.
+// Connections are served on a background thread. The methods are not thread-safe.
 #pragma once
 
 #include <compare>
@@ -28,7 +27,7 @@ class ServiceProxy {
   ServiceProxy();
   ~ServiceProxy();
 
-  // Open connections stay. If it cannot listen at one address it says so, and serves the others.
+  // Keeps existing connections open. If one address cannot be bound, returns an error and still serves the others.
   Status set_routes(const Routes& routes);
 
  private:

@@ -1,7 +1,6 @@
-// Makes Services work: cluster IPs through the proxy, and DNS names through the files that pod_resolver.cc reads.
-// A file is named as its record, without the cluster domain. It holds one address as text, or for SRV a DNS response.
-//
-// Threads: one.
+// Implements Services: cluster IPs through the proxy, and DNS names through files that pod_resolver.cc reads. Each file
+// is named after its record, without the cluster domain. It contains one address as text, or a DNS response for an SRV
+// record. Not thread-safe.
 #pragma once
 
 #include "operator/local/node.h"

@@ -1,4 +1,4 @@
-// Objects as a meta.k8s.io/v1 Table: the columns that `kubectl get` prints.
+// Converts objects to a meta.k8s.io/v1 Table with the columns that `kubectl get` prints.
 #pragma once
 
 #include <string_view>
@@ -7,7 +7,7 @@
 
 namespace fairlead::local {
 
-// The JSONPath of printer columns: fields, [N] and [?(@.field=="value")]. Null: nothing is there.
+// Evaluates the JSONPath of a printer column: fields, [N] and [?(@.field=="value")]. Returns null if nothing matches.
 Json value_at(const Json& object, std::string_view path);
 
 // `answer` is one object or a list.

@@ -19,7 +19,7 @@ Result<Files> chosen_items(const Files& all, const Json& source) {
   return chosen;
 }
 
-// All files change at once, as on Kubernetes: a certificate is never beside the key of another.
+// All files change atomically, as on Kubernetes, so that a certificate always matches its key.
 Status replace_files(Volumes::Volume& volume, const Files& files) {
   const auto directory_of = [&](uint64_t generation) { return Path(volume.path) += "@" + std::to_string(generation); };
   const Path next = directory_of(volume.generation + 1);
@@ -76,7 +76,7 @@ Status Volumes::sync_one(const Json& pod, const Json& spec) {
   if (spec.contains("emptyDir")) return make_directories(volume.path);
   const std::string claim_name = string_at(spec, {"persistentVolumeClaim", "claimName"});
   if (claim_name.empty()) {
-    return {Code::kUnimplemented, "local mode has only persistentVolumeClaim, emptyDir, secret and configMap"};
+    return {Code::kUnimplemented, "local mode supports only persistentVolumeClaim, emptyDir, secret and configMap"};
   }
   const ObjectPtr claim = server_.find(kube::gvr::kPersistentVolumeClaims, {ns, claim_name});
   if (!claim) return not_found("persistentvolumeclaim \"" + claim_name + "\" not found");

@@ -1,4 +1,4 @@
-// The volumes of one pod as directories: PersistentVolumeClaims, emptyDir, Secrets and ConfigMaps. Threads: one.
+// Provides a pod's volumes as directories: PersistentVolumeClaims, emptyDir, Secrets and ConfigMaps. Not thread-safe.
 #pragma once
 
 #include <map>
@@ -21,10 +21,10 @@ class Volumes {
   struct Volume {
     Path path;
     bool writable = false;
-    Files files;  // of a Secret or ConfigMap
+    Files files;  // the contents of a Secret or ConfigMap
     uint64_t generation = 0;
   };
-  const Volume* find(const std::string& name) const;  // null: the pod has none of this name
+  const Volume* find(const std::string& name) const;  // null if there is no such volume
 
  private:
   Status sync_one(const Json& pod, const Json& spec);

@@ -100,11 +100,11 @@ class Process {
     sigset_t signals;
     block_signals(&signals);
     Result<kube::ConnectionConfig> config = load_connection(flags_);
-    if (!config.is_ok()) return fail("no way to the API server", config.status());
+    if (!config.is_ok()) return fail("cannot load the Kubernetes client configuration", config.status());
     if (flags_.lease_ns.empty())
       flags_.lease_ns = config->default_namespace.empty() ? "default" : config->default_namespace;
     Result<std::unique_ptr<kube::Api>> api = kube::connect(*config);
-    if (!api.is_ok()) return fail("no way to the API server", api.status());
+    if (!api.is_ok()) return fail("cannot create the Kubernetes client", api.status());
     api_ = std::move(*api);
     build();
     const Status served = serve();
@@ -195,9 +195,7 @@ class Process {
   }
 
   // No orderly end: rounds may wait for a server that is gone, and can write no more in any case.
-  [[noreturn]] static void end_at_once(const Status& why) {
-    std::_Exit(fail("the leader lease is lost; ending so that only one operator acts", why));
-  }
+  [[noreturn]] static void end_at_once(const Status& why) { std::_Exit(fail("leader lease lost; exiting", why)); }
 
   int stop(int signal) {
     log_info("stopping", {{"signal", std::to_string(signal)}});
@@ -251,22 +249,23 @@ int main(int argc, char** argv) {
   CLI::App app{"Runs FairleadClusters on Kubernetes."};
   app.set_version_flag("--version", "fairlead-operator " + std::string(fairlead::kFairleadVersion));
   app.add_option("--kubeconfig", flags.kubeconfig,
-                 "kubeconfig file (default: those of $KUBECONFIG, else the pod's service account)");
-  app.add_option("--context", flags.context, "context of the kubeconfig (default: its current one)");
-  app.add_option("--namespace", flags.ns, "namespace to look after (default: all)");
-  app.add_option("--default-image", flags.defaults.image, "image of clusters whose spec names none")
+                 "kubeconfig file (default: $KUBECONFIG, or the pod's service account)");
+  app.add_option("--context", flags.context, "kubeconfig context (default: current-context)");
+  app.add_option("--namespace", flags.ns, "namespace to watch (default: all)");
+  app.add_option("--default-image", flags.defaults.image, "image for clusters without spec.image")
       ->capture_default_str();
   app.add_option("--image-pull-secrets", flags.defaults.image_pull_secrets,
-                 "Secrets that the pods of clusters pull their image with, by comma; each namespace needs its own")
+                 "comma-separated image pull Secrets for member pods; they must exist in each cluster's namespace")
       ->delimiter(',');
   app.add_option("--cluster-domain", flags.defaults.cluster_domain,
-                 "what the names of Services end with, here by /etc/resolv.conf")
+                 "DNS domain of the Kubernetes cluster; detected from /etc/resolv.conf")
       ->capture_default_str();
-  app.add_option("--metrics-address", flags.metrics_address, "where /metrics, /healthz and /readyz are served")
+  app.add_option("--metrics-address", flags.metrics_address, "listen address for /metrics, /healthz and /readyz")
       ->capture_default_str();
-  app.add_option("--leader-elect", flags.leader_elect, "act only while holding the lease")->capture_default_str();
-  app.add_option("--leader-elect-namespace", flags.lease_ns, "namespace of the lease (default: the operator's own)");
-  app.add_option("--workers", flags.workers, "clusters worked on at the same time")
+  app.add_option("--leader-elect", flags.leader_elect, "enable leader election")->capture_default_str();
+  app.add_option("--leader-elect-namespace", flags.lease_ns,
+                 "namespace of the leader Lease (default: the operator's namespace)");
+  app.add_option("--workers", flags.workers, "number of clusters to reconcile concurrently")
       ->check(CLI::Range(1, kWorkersMax))
       ->capture_default_str();
   app.add_option("--log-level", flags.log_level, "debug, info, warn or error")->capture_default_str();
@@ -280,7 +279,7 @@ int main(int argc, char** argv) {
   }
   if (local->parsed()) return app.exit(CLI::ValidationError("local must be the first argument"));
   const auto level = parse_log_level(flags.log_level);
-  if (!level.is_ok()) return fail("bad flag --log-level", level.status());
+  if (!level.is_ok()) return fail("invalid --log-level", level.status());
   set_log_level(*level);
   return Process(std::move(flags)).run();
 }

@@ -22,8 +22,8 @@ Result<Reply> call(Auth::Stub& auth, grpc::Status (Auth::Stub::*method)(grpc::Cl
   return reply;
 }
 
-// What an earlier try has made is there.
-Status made(const Status& status) {
+// Treats "already exists" as success, because an earlier attempt may have created the object.
+Status ignore_already_exists(const Status& status) {
   return status.message().find("already exists") != std::string::npos ? Status() : status;
 }
 
@@ -47,7 +47,7 @@ Status enable_auth(const std::shared_ptr<grpc::Channel>& channel, const std::str
   user.set_name(kRoot);
   user.set_password(password);
   const Status added = call(*auth, &Auth::Stub::UserAdd, user).status();
-  RETURN_IF_ERROR(made(added));
+  RETURN_IF_ERROR(ignore_already_exists(added));
   if (!added.is_ok()) {
     etcdserverpb::AuthUserChangePasswordRequest change;
     change.set_name(kRoot);
@@ -56,7 +56,7 @@ Status enable_auth(const std::shared_ptr<grpc::Channel>& channel, const std::str
   }
   etcdserverpb::AuthRoleAddRequest role;
   role.set_name(kRoot);
-  RETURN_IF_ERROR(made(call(*auth, &Auth::Stub::RoleAdd, role).status()));
+  RETURN_IF_ERROR(ignore_already_exists(call(*auth, &Auth::Stub::RoleAdd, role).status()));
   etcdserverpb::AuthUserGrantRoleRequest grant;
   grant.set_user(kRoot);
   grant.set_role(kRoot);

@@ -1,4 +1,4 @@
-// Authentication of a cluster, by etcd's Auth service. The caller is root by its certificate.
+// Manages a cluster's authentication through etcd's Auth service. The client certificate authenticates as root.
 #pragma once
 
 #include <grpcpp/grpcpp.h>

@@ -1,4 +1,4 @@
-// What all our gRPC calls have in common.
+// Helpers that all of the operator's gRPC calls share.
 #pragma once
 
 #include <grpcpp/grpcpp.h>
@@ -12,8 +12,8 @@
 
 namespace fairlead::member {
 
-// A fresh channel a round: a kept one may sit in its reconnect backoff while the member has long
-// been back.
+// Each reconciliation opens a new channel. A cached one could still be in reconnect backoff long after the member has
+// recovered.
 inline std::shared_ptr<grpc::Channel> open_channel(const std::string& endpoint,
                                                    const Credentials* credentials = nullptr,
                                                    const std::string& host = "") {
@@ -22,7 +22,7 @@ inline std::shared_ptr<grpc::Channel> open_channel(const std::string& endpoint,
   if (credentials == nullptr) {
     return grpc::CreateCustomChannel(endpoint, grpc::InsecureChannelCredentials(), arguments);
   }
-  arguments.SetSslTargetNameOverride(host);  // pods are asked by their address
+  arguments.SetSslTargetNameOverride(host);  // Pods are dialed by IP address.
   grpc::SslCredentialsOptions options{credentials->authorities, credentials->key, credentials->certificate};
   return grpc::CreateCustomChannel(endpoint, grpc::SslCredentials(options), arguments);
 }

@@ -16,7 +16,7 @@ namespace {
 std::string describe(const grpc::Status& status) {
   constexpr size_t kErrorBytesMax = 200;
   if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {
-    return "no answer within " + std::to_string(kCallTimeoutMs) + " ms";
+    return "no response within " + std::to_string(kCallTimeoutMs) + " ms";
   }
   return status.error_message().substr(0, kErrorBytesMax);
 }
@@ -106,7 +106,7 @@ void fill(const Calls& calls, const Answer& from, List* list) {
     if (list->error.empty()) list->error = from.name + ": " + describe(calls.list_result);
     return;
   }
-  if (from.learner) return;  // a learner's view is not the cluster's
+  if (from.learner) return;  // A learner's member list may be stale.
   list->answered = true;
   list->answered_by = from.name;
   list->members = listed(calls.list_reply.members());
@@ -138,7 +138,7 @@ class GrpcClient : public Client {
       calls[i]->start(targets[i], deadline, &queue);
       in_flight += Calls::kCalls;
     }
-    // Each call ends by its answer or by its deadline, so this ends too.
+    // Every call has a deadline, so this loop terminates.
     void* tag = nullptr;
     bool ok = false;
     for (; in_flight > 0 && queue.Next(&tag, &ok); --in_flight) {
@@ -155,7 +155,7 @@ class GrpcClient : public Client {
         fill(*calls[i], answer, &round.list);
         fill(*calls[i], answer, &round.write);
       } else {
-        answer.error = "it has no address yet";
+        answer.error = "the pod has no IP address yet";
       }
       round.answers.push_back(std::move(answer));
     }
@@ -166,7 +166,7 @@ class GrpcClient : public Client {
   void forget(const std::string& scope) override { silences_.forget(scope); }
 
   Result<Changed> change(const Target& voter, const Change& change) override {
-    if (voter.endpoint.empty()) return unavailable("it has no address yet");
+    if (voter.endpoint.empty()) return unavailable("the pod has no IP address yet");
     const auto channel = open_channel(voter);
     grpc::ClientContext context;
     context.set_deadline(std::chrono::system_clock::now() + std::chrono::milliseconds(kChangeTimeoutMs));

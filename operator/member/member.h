@@ -49,7 +49,7 @@ struct Answer {
   std::string version;
   int64_t db_size_bytes = 0;
   int64_t revision = 0;
-  std::vector<std::string> errors;  // as Status has them: alarms, "etcdserver: no leader"
+  std::vector<std::string> errors;    // as Status has them: alarms, "etcdserver: no leader"
   std::string fairlead_version = {};  // empty while it cannot commit
   int space_used_percent = 0;
 };
@@ -132,26 +132,26 @@ class Client {
 
   // Users. The caller is root by its certificate. `password`: of root; without one nobody logs in.
   virtual Result<AuthState> auth_state(const Target& /*voter*/, const std::string& /*password*/) {
-    return Status(Code::kUnimplemented, "this client knows no users");
+    return Status(Code::kUnimplemented, "this client does not support user management");
   }
   // Gives root this password and enables authentication; without one disables it. May be repeated.
   virtual Status set_auth(const Target& /*voter*/, const std::string& /*password*/) {
-    return Status(Code::kUnimplemented, "this client knows no users");
+    return Status(Code::kUnimplemented, "this client does not support user management");
   }
 
   // The registry of v3 discovery, in the key space of the cluster at `endpoints`: how many members a token is for; 0:
   // nobody has said.
   virtual Result<int> registry_size(const std::vector<std::string>& /*endpoints*/, const std::string& /*token*/) {
-    return Status(Code::kUnimplemented, "this client asks no registry");
+    return Status(Code::kUnimplemented, "this client does not support v3 discovery");
   }
   // Says it, unless somebody has.
   virtual Status prepare_registry(const std::vector<std::string>& /*endpoints*/, const std::string& /*token*/,
                                   int /*size*/) {
-    return Status(Code::kUnimplemented, "this client asks no registry");
+    return Status(Code::kUnimplemented, "this client does not support v3 discovery");
   }
   // The size of a discovery URL; 0: it has none. An error if a member of its cluster is not among `names`.
   virtual Result<int> discovery_url_size(const std::string& /*url*/, const std::vector<std::string>& /*names*/) {
-    return Status(Code::kUnimplemented, "this client reads no discovery URL");
+    return Status(Code::kUnimplemented, "this client does not support v2 discovery");
   }
 };
 

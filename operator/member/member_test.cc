@@ -182,7 +182,7 @@ TEST(GrpcClient, ASilentMemberCostsOneDeadlineAndHoldsNobodyUp) {
   const auto took = std::chrono::steady_clock::now() - begin;
   EXPECT_LT(took, std::chrono::milliseconds(2 * kCallTimeoutMs));
   EXPECT_FALSE(round.answers[0].answered);
-  EXPECT_EQ(round.answers[0].error, "no answer within 2000 ms");
+  EXPECT_EQ(round.answers[0].error, "no response within 2000 ms");
   EXPECT_TRUE(round.answers[1].answered);
   EXPECT_TRUE(round.list.answered);
   EXPECT_EQ(round.list.answered_by, "g");

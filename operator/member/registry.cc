@@ -15,7 +15,7 @@ using etcdserverpb::KV;
 
 std::string size_key(const std::string& token) { return "/_etcd/registry/" + token + "/_config/size"; }
 
-// "http://host:1" -> "host:1", as gRPC wants it.
+// Converts "http://host:1" to the gRPC target "host:1".
 std::string address_of(const std::string& endpoint) {
   const size_t scheme = endpoint.find("://");
   return scheme == std::string::npos ? endpoint : endpoint.substr(scheme + 3);
@@ -23,7 +23,7 @@ std::string address_of(const std::string& endpoint) {
 
 Status ask(const std::vector<std::string>& endpoints,
            const std::function<grpc::Status(KV::Stub&, grpc::ClientContext*)>& call) {
-  Status last = unavailable("no endpoint is given");
+  Status last = unavailable("no discovery endpoint is configured");
   for (const std::string& endpoint : endpoints) {
     const auto stub = KV::NewStub(open_channel(address_of(endpoint)));
     grpc::ClientContext context;
@@ -50,7 +50,7 @@ Result<int> read_registry_size(const std::vector<std::string>& endpoints, const 
   int size = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), size);
   if (error != std::errc() || end != text.data() + text.size() || size <= 0) {
-    return invalid_argument(size_key(token) + " is \"" + text + "\", which is no size");
+    return invalid_argument(size_key(token) + " is \"" + text + "\", which is not a valid cluster size");
   }
   return size;
 }
@@ -71,7 +71,8 @@ Status write_registry_size(const std::vector<std::string>& endpoints, const std:
   });
   if (written.code() != Code::kPermissionDenied) return written;
   return {written.code(),
-          "the token has no size, and the operator may not write one: give a token that the service's /new has made (" +
+          "the discovery token has no cluster size, and the operator is not allowed to set it: create a token with the "
+          "service's /new endpoint (" +
               std::string(written.message()) + ")"};
 }
 

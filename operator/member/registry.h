@@ -1,5 +1,5 @@
-// The size that a registry of v3 discovery has for a token: the key /_etcd/registry/TOKEN/_config/size. Each endpoint
-// is asked in turn, until one answers. Blocking, kCallTimeoutMs an endpoint.
+// Reads and writes the cluster size of a v3 discovery token, the key /_etcd/registry/TOKEN/_config/size. The endpoints
+// are tried in order. Each attempt blocks for at most kCallTimeoutMs.
 #pragma once
 
 #include <string>
@@ -9,7 +9,8 @@
 
 namespace fairlead::member {
 
-Result<int> read_registry_size(const std::vector<std::string>& endpoints, const std::string& token);  // 0: no such key
+// Returns 0 if the key does not exist.
+Result<int> read_registry_size(const std::vector<std::string>& endpoints, const std::string& token);
 Status write_registry_size(const std::vector<std::string>& endpoints, const std::string& token, int size);
 
 }  // namespace fairlead::member

@@ -1,7 +1,4 @@
-// What was computed from texts, so that equal ones are computed once. Forgets everything when it is full: whoever asks
-// again soon has it soon again.
-//
-// Threads: any.
+// A thread-safe cache of values by string key. It is cleared completely when it is full.
 #pragma once
 
 #include <cstddef>
@@ -21,19 +18,19 @@ class Memo {
 
   std::optional<Value> find(std::string_view text) const {
     std::lock_guard lock(mutex_);
-    const auto it = known_.find(text);
-    return it == known_.end() ? std::nullopt : std::optional<Value>(it->second);
+    const auto it = values_.find(text);
+    return it == values_.end() ? std::nullopt : std::optional<Value>(it->second);
   }
   void add(std::string text, Value value) {
     std::lock_guard lock(mutex_);
-    if (known_.size() >= size_max_) known_.clear();
-    known_.insert_or_assign(std::move(text), std::move(value));
+    if (values_.size() >= size_max_) values_.clear();
+    values_.insert_or_assign(std::move(text), std::move(value));
   }
 
  private:
   const size_t size_max_;
   mutable std::mutex mutex_;
-  std::map<std::string, Value, std::less<>> known_;  // guarded by mutex_
+  std::map<std::string, Value, std::less<>> values_;  // guarded by mutex_
 };
 
 }  // namespace fairlead::pki

@@ -13,7 +13,7 @@ namespace fairlead::pki {
 namespace {
 
 constexpr size_t kIdBytes = 8;
-// A cluster has up to five texts, and each round reads them: by a profile, more than half of its time.
+// A cluster has up to five PEM files. In a profile, parsing them took more than half of each reconciliation.
 constexpr size_t kMemoSizeMax = 4096;
 
 Result<x509::Chain> parse(std::string_view pem) {
@@ -25,7 +25,7 @@ Result<x509::Chain> parse(std::string_view pem) {
 }
 
 Status check_key(const Pair& pair, const X509* certificate) {
-  static Memo<bool> memo(kMemoSizeMax);  // by a hash: keys are not kept
+  static Memo<bool> memo(kMemoSizeMax);  // keyed by a hash, so that no private key is stored
   std::string digest(EVP_MAX_MD_SIZE, '\0');
   const std::string both = pair.certificate + '\0' + pair.key;
   EVP_Digest(both.data(), both.size(), reinterpret_cast<unsigned char*>(digest.data()), nullptr, EVP_sha256(), nullptr);
@@ -101,13 +101,13 @@ Status check(const Pair& pair, std::string_view authorities, int64_t now_ms) {
   const std::shared_ptr<X509_STORE_CTX> context(X509_STORE_CTX_new(), X509_STORE_CTX_free);
   if (X509_STORE_CTX_init(context.get(), store.get(), chain[0].get(), intermediates.get()) != 1)
     return invalid_argument("cannot initialize certificate verification");
-  // An authority that is trusted need not be a root, as for the server.
+  // As in the server, a trusted CA does not have to be a root.
   X509_STORE_CTX_set_flags(context.get(), X509_V_FLAG_PARTIAL_CHAIN);
   X509_STORE_CTX_set_time(context.get(), 0, static_cast<time_t>(now_ms / 1000));
   const bool good = X509_verify_cert(context.get()) == 1;
   ERR_clear_error();
   if (good) return {};
-  return invalid_argument(std::string("the certificate is not accepted: ") +
+  return invalid_argument(std::string("certificate verification failed: ") +
                           X509_verify_cert_error_string(X509_STORE_CTX_get_error(context.get())));
 }
 

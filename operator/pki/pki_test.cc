@@ -21,7 +21,7 @@ Pair leaf(const Pair& from, std::vector<std::string> names, int64_t lifetime_ms 
   return made.is_ok() ? *made : Pair();
 }
 
-TEST(Pki, WhatAnAuthoritySignsIsAcceptedByWhoTrustsIt) {
+TEST(Pki, IssuedCertificatesVerifyAgainstTheirCa) {
   const Pair ca = authority(), other = authority();
   const Pair one = leaf(ca, {"*.demo-peer.ns.svc", "127.0.0.1", "::1"});
   EXPECT_TRUE(check(one, ca.certificate, kNow).is_ok()) << check(one, ca.certificate, kNow).to_string();
@@ -53,7 +53,7 @@ TEST(Pki, ReadsWhatWasWritten) {
   EXPECT_FALSE(is_for(own, "other"));
 }
 
-TEST(Pki, AMemoForgetsWhenItIsFull) {
+TEST(Pki, AFullMemoIsCleared) {
   Memo<int> memo(2);
   memo.add("a", 1);
   memo.add("b", 2);
@@ -75,7 +75,7 @@ TEST(Pki, AClientNeedsNoName) {
 }
 
 TEST(Pki, ReportsMalformedPem) {
-  EXPECT_EQ(read_certificates("").status().message(), "no PEM certificate found");
+  EXPECT_EQ(read_certificates("").status().message(), "there is no PEM certificate in it");
   const Pair ca = authority();
   EXPECT_FALSE(read_certificates(ca.certificate.substr(0, ca.certificate.size() / 2)).is_ok());
   EXPECT_FALSE(read_certificates(ca.certificate + ca.certificate.substr(0, ca.certificate.size() / 2)).is_ok());
