@@ -4,14 +4,12 @@ import json
 import os
 import pathlib
 import subprocess
-import urllib.error
-import urllib.request
 
-from members import PATIENCE, CallError, Json, wait_for
+from harness import TIMEOUT, CallError, Json, request, wait_for
 
 
 def process_of(pod: Json) -> int:
-    """The ID of the process of its first container; 0 if none runs."""
+    """Returns the process ID of the pod's first container, or 0 if it is not running."""
     statuses = pod["status"].get("containerStatuses", [{}])
     return int(statuses[0].get("containerID", "0").removeprefix("process://"))
 
@@ -35,28 +33,23 @@ class LocalMode:
     def __exit__(self, *_: object) -> None:
         self.process.terminate()
         try:
-            self.process.wait(PATIENCE)
+            self.process.wait(TIMEOUT)
         finally:
             self.process.kill()
 
     def text(self, method: str, path: str, body: Json | None = None, **headers: str) -> str:
         content_type = "application/merge-patch+json" if method == "PATCH" else "application/json"
-        request = urllib.request.Request(self.url + path, json.dumps(body).encode() if body else None,
-                                         {"Content-Type": content_type, **headers}, method=method)
-        try:
-            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE) as reply:
-                return str(reply.read().decode())
-        except urllib.error.HTTPError as error:
-            raise CallError(error.code, error.read().decode()) from None
+        headers = {"Content-Type": content_type, **headers}
+        return request(method, self.url + path, body or None, headers=headers, timeout=TIMEOUT).check().text
 
     def get(self, path: str, **headers: str) -> Json:
         return dict(json.loads(self.text("GET", path, None, **headers)))
 
     def fairleadctl(self, cluster: str, *words: str) -> str:
-        """As the output tells a user to call it. `cluster` is NAME.NAMESPACE."""
+        """Runs fairleadctl with the generated environment file. `cluster` is NAME.NAMESPACE."""
         variables = self.directory / "clients" / f"{cluster}.env"
         run = subprocess.run(["sh", "-c", '. "$0" && exec "$@"', variables, self.bin_dir / "fairleadctl", *words],
-                             capture_output=True, text=True, timeout=PATIENCE, env={"PATH": os.defpath})
+                             capture_output=True, text=True, timeout=TIMEOUT, env={"PATH": os.defpath})
         if run.returncode != 0:
             raise CallError(run.returncode, run.stderr)
         return run.stdout

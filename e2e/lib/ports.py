@@ -1,15 +1,15 @@
 #!/usr/bin/env python3
-"""Ports that nobody listens on: free_ports(N) for programs in Python, `ports.py N` prints them for scripts.
+"""Allocates unused TCP ports. Shell scripts run `ports.py COUNT`.
 
-A port must stay free until its server starts, while that server is down, and where a test wants nobody to answer. So the ports lie below
-those that the kernel gives away, and tests that run side by side take them in turn, by a counter in a file."""
+A port must stay free until its server starts and while that server is down. The ports are therefore below the kernel's ephemeral range,
+and parallel tests share a counter in a locked file."""
 import fcntl
 import os
 import socket
 import sys
 
 PORTS = range(24000, 30000)
-# One for each user, and user namespaces have a root of their own.
+# Each user has a counter. The name includes the user namespace, because any user can be root in one.
 COUNTER = f"/tmp/fairlead-ports-{os.getuid()}-{os.stat('/proc/self/ns/user').st_ino}"
 
 
@@ -23,7 +23,6 @@ def is_free(port: int) -> bool:
 
 
 def free_ports(count: int) -> list[int]:
-    """Distinct ones."""
     found: list[int] = []
     with open(os.open(COUNTER, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600), "r+b") as counter:
         fcntl.flock(counter, fcntl.LOCK_EX)
@@ -35,7 +34,11 @@ def free_ports(count: int) -> list[int]:
             at = (at + 1) % len(PORTS)
             if is_free(PORTS[at]):
                 found.append(PORTS[at])
-    raise OSError(f"there are no {count} free ports from {PORTS[0]} to {PORTS[-1]}")
+    raise OSError(f"cannot find {count} free ports from {PORTS[0]} to {PORTS[-1]}")
+
+
+def free_port() -> int:
+    return free_ports(1)[0]
 
 
 if __name__ == "__main__":

@@ -159,6 +159,29 @@ in_log() { wait_for 60 "'$2' in $1" grep -q -- "$2" "$1"; }
 free_ports() { python3 "$root/e2e/lib/ports.py" "$1"; }
 free_port() { free_ports 1; }
 
+# run_pytest [--isolated] [VARIABLE=VALUE...] ARGUMENT...: runs Python tests and prints their score. An argument is a path in the
+# checkout, a pytest option or part of a test name. --isolated lets a user other than root create network namespaces.
+run_pytest() (
+  local command=(/usr/bin/python3 -B -m pytest --score)
+  cd "$root" || exit
+  export FAIRLEAD_BIN=$bin_dir
+  if [ "$1" = --isolated ]; then
+    unshare --net true 2>/dev/null || command=(unshare --map-root-user --net "${command[@]}")
+    shift
+  fi
+  while [[ $1 =~ ^[A-Z_0-9]+= ]]; do export "${1?}" && shift; done
+  while [ $# -gt 0 ]; do
+    case $1 in
+      '') ;;
+      -[kmn]) command+=("${@:1:2}") && { [ $# = 1 ] || shift; } ;;
+      -* | "$root"/* | e2e/* | bench/* | tools/*) command+=("$1") ;;
+      *) command+=("--name=$1") ;;
+    esac
+    shift
+  done
+  exec "${command[@]}"
+)
+
 # The score of a run: case_passed and case_failed count, print_score prints the closing line.
 passed=0
 failed=0

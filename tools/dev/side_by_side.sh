@@ -12,6 +12,9 @@ job() {
   job_commands+=("$(printf '%q ' "$@")")
 }
 
+# pytest_job NAME [--isolated] [VARIABLE=VALUE...] ARGUMENT...: adds a job that calls run_pytest.
+pytest_job() { job "$1" run_pytest "${@:2}"; }
+
 # counted FUNCTION...: for a job that is a function and counts cases.
 counted() {
   passed=0 failed=0
