@@ -4,6 +4,8 @@
 . "$root/tools/dev/build.sh"
 # shellcheck source=fmt.sh
 . "$root/tools/dev/fmt.sh"
+# shellcheck source=side_by_side.sh
+. "$root/tools/dev/side_by_side.sh"
 
 # check_purity NAME FOLDER...: the libraries of these folders ask only for harmless symbols.
 check_purity() {
@@ -26,59 +28,15 @@ check_purity() {
   fi
 }
 
-check_layers() {
-  local code=0
-  (cd "$root/tools/tidy" && python3 -B layers_test.py) >"$log_dir/layers-test.log" 2>&1 || code=$?
-  case_result $code "the layer check finds what it should"
-  if python3 "$root/tools/tidy/layers.py" >"$log_dir/layers.log" 2>&1; then
-    case_passed "layer rule, file sizes ($(tail -n 1 "$log_dir/layers.log"))"
+# check_with SCRIPT TITLE: runs a script of tools/tidy, whose last line is a summary.
+check_with() {
+  local log=$log_dir/$1.log
+  if python3 -B "$root/tools/tidy/$1.py" >"$log" 2>&1; then
+    case_passed "$2 ($(tail -n 1 "$log"))"
   else
-    sed 's/^/   | /' "$log_dir/layers.log" >&2
-    case_failed "layer rule, file sizes"
+    sed 's/^/   | /' "$log" >&2
+    case_failed "$2"
   fi
-}
-
-check_classes() {
-  local code=0
-  (cd "$root/tools/tidy" && python3 -B classes_test.py) >"$log_dir/classes-test.log" 2>&1 || code=$?
-  case_result $code "the check of classes finds what it should"
-  if python3 -B "$root/tools/tidy/classes.py" >"$log_dir/classes.log" 2>&1; then
-    case_passed "class sizes, READMEs ($(tail -n 1 "$log_dir/classes.log"))"
-  else
-    sed 's/^/   | /' "$log_dir/classes.log" >&2
-    case_failed "class sizes, READMEs"
-  fi
-}
-
-check_flags() {
-  local code=0
-  (cd "$root/tools/tidy" && python3 -B flags_test.py) >"$log_dir/flags-test.log" 2>&1 || code=$?
-  case_result $code "the check of flags finds what it should"
-  if python3 -B "$root/tools/tidy/flags.py" >"$log_dir/flags.log" 2>&1; then
-    case_passed "every flag has a test ($(tail -n 1 "$log_dir/flags.log"))"
-  else
-    sed 's/^/   | /' "$log_dir/flags.log" >&2
-    case_failed "every flag has a test"
-  fi
-}
-
-check_rules() {
-  local code=0
-  (cd "$root/tools/tidy" && python3 -B rules_test.py) >"$log_dir/rules-test.log" 2>&1 || code=$?
-  case_result $code "the check of rules finds what it should"
-  if python3 -B "$root/tools/tidy/rules.py" >"$log_dir/rules.log" 2>&1; then
-    case_passed "every rule of the API has a test ($(tail -n 1 "$log_dir/rules.log"))"
-  else
-    sed 's/^/   | /' "$log_dir/rules.log" >&2
-    case_failed "every rule of the API has a test"
-  fi
-}
-
-# The compiler's cache, with precompiled headers: the gate builds on one that has served other commits.
-check_cache() {
-  local code=0
-  (cd "$root/tools/tidy" && python3 -B precompile_test.py) >"$log_dir/precompile-test.log" 2>&1 || code=$?
-  case_result $code "ccache keeps precompiled headers apart"
 }
 
 check_scripts() {
@@ -93,12 +51,10 @@ check_scripts() {
 
 # Linters for the files that came after the commit that new_files.py names.
 check_new_files() {
-  local linter code=0 headers
+  local linter headers
   configure lint
   mapfile -t headers < <(targets_of "$root/build/lint" | sed -n 's/^\(generated\/[^:]*\.pb\.h\): .*/\1/p')
   compile "$root/build/lint" "${headers[@]}" >/dev/null
-  (cd "$root/tools/tidy" && python3 -B new_files_test.py) >"$log_dir/new-files-test.log" 2>&1 || code=$?
-  case_result $code "the choice of new files is right"
   for linter in clang-tidy ruff mypy; do
     if "$lint_python" -B "$root/tools/tidy/new_files.py" $linter --cache "$cache_dir/tidy" --jobs "$jobs" >"$log_dir/$linter.log" 2>&1; then
       case_passed "$linter ($(tail -n 1 "$log_dir/$linter.log"))"
@@ -122,15 +78,17 @@ verb_tidy() {
   setup_lint
   say "Tidy"
   configure release
-  check_layers
-  check_classes
-  check_flags
-  check_rules
+  check_with layers "layers, cycles, file sizes"
+  check_with classes "class sizes, READMEs"
+  check_with flags "every flag has a test"
+  check_with rules "every rule of the API has a test"
+  check_with words "vocabulary"
   check_purity "raft, mvcc" server/raft server/mvcc base
   check_purity plan operator/plan base
-  check_cache
   check_scripts
   check_new_files
+  pytest_job tidy-tests tools/tidy
+  run_jobs 1
   warn_format
   print_score
 }

@@ -1,6 +1,4 @@
-"""classes.py finds what it should."""
-import unittest
-
+"""Tests of classes.py."""
 from classes import Classes, check
 
 
@@ -12,63 +10,59 @@ def findings(files):
     return check(files)[0]
 
 
-class DataMembers(unittest.TestCase):
-    def test_counts(self):
-        for count, code in [
-            (3, "bool a = false, b{true}, *c;"),
-            (1, "std::map<int, std::pair<int, int>> a;"),
-            (2, "std::function<void(int, int)> a = [](int, int) {}; void (*b)(int, int);"),
-            (3, "size_t a = 1 << 20, b = f(1, 2); std::array<char, (1 << 4)> c;"),
-            (3, "int a = 1'000; char b = '{'; int c = 2'000;"),
-            (2, 'std::string a = "; // {", b = R"x(")}")x";  // int c;\n/* int d; */'),
-            (2, "[[maybe_unused]] alignas(8) char a[4]; unsigned b : 1;"),
-            (1, "A() : a{1}, b(2), c{3} { int x; } int a;"),
-            (1, "bool operator<(const A&) const; A& operator=(A&&) = default; void operator()() {} int a;"),
-            (1, "template <typename T = int> void f(T t = {}) { int x; }\n private:\n int a;"),
-            (0, "static constexpr int k = 1; using B = int; friend class C; struct D; enum class E { kA, kB };"),
-            (1, "struct B { int x, y; }; struct { int x, y; } a;"),
-        ]:
-            with self.subTest(code):
-                self.assertEqual(count, Classes({"a.h": f"class A final : public B<int> {{ {code} }};"}).all[0].data_members)
-
-    def test_limit(self):
-        self.assertEqual([], findings({"a.h": f"class A {{{fields(40)}}};"}))
-        self.assertEqual(["a.h: B has 41 data members, more than 40"], findings({"a.h": f"class A {{ class B {{{fields(41)}}}; }};"}))
-
-    def test_only_plain_structs_are_free(self):
-        for count, rest in [(0, ""), (0, "int sum() const { return f0 + f1; }"), (1, "void step();"), (1, "private: int a;")]:
-            with self.subTest(rest):
-                self.assertEqual(count, len(findings({"a.h": f"struct A {{{fields(41)} {rest}}};"})))
+def test_counts():
+    for count, code in [
+        (3, "bool a = false, b{true}, *c;"),
+        (1, "std::map<int, std::pair<int, int>> a;"),
+        (2, "std::function<void(int, int)> a = [](int, int) {}; void (*b)(int, int);"),
+        (3, "size_t a = 1 << 20, b = f(1, 2); std::array<char, (1 << 4)> c;"),
+        (3, "int a = 1'000; char b = '{'; int c = 2'000;"),
+        (2, 'std::string a = "; // {", b = R"x(")}")x";  // int c;\n/* int d; */'),
+        (2, "[[maybe_unused]] alignas(8) char a[4]; unsigned b : 1;"),
+        (1, "A() : a{1}, b(2), c{3} { int x; } int a;"),
+        (1, "bool operator<(const A&) const; A& operator=(A&&) = default; void operator()() {} int a;"),
+        (1, "template <typename T = int> void f(T t = {}) { int x; }\n private:\n int a;"),
+        (0, "static constexpr int k = 1; using B = int; friend class C; struct D; enum class E { kA, kB };"),
+        (1, "struct B { int x, y; }; struct { int x, y; } a;"),
+    ]:
+        assert count == Classes({"a.h": f"class A final : public B<int> {{ {code} }};"}).all[0].data_members, code
 
 
-class Files(unittest.TestCase):
-    def test_limit(self):
-        files = {"a.h": "namespace x::y { class A { class B; }; }",
-                 "1.cc": "namespace x { namespace y { A::A() : a{1} {} } }",
-                 "2.cc": "namespace x::y { A::~A() = default; }",
-                 "3.cc": "std::vector<int> x::y::A::f() const { return {}; }",
-                 "user.cc": "namespace x::y { int i = A::f(); A::B g() { return A::f(); } void A::B::h() {} }",
-                 "namesake.cc": "namespace z { void A::f() {} }"}
-        self.assertEqual([], findings(files))
-        files["4.cc"] = "namespace x::y { bool A::operator==(const A&) const { return true; } }"
-        self.assertEqual(["a.h: A lives in 5 files, more than 4: 1.cc, 2.cc, 3.cc, 4.cc, a.h"], findings(files))
-
-    def test_who_includes_node(self):
-        include = '#include "server/node/node.h"\n'
-        found = findings({"server/node/README.md": "`node` `start` `lessor`",
-                          "server/node/node.h": "namespace fairlead::node { class Node {}; }",
-                          "server/node/node.cc": include,
-                          "server/node/start.cc": include + "namespace fairlead::node { void Node::start() {} }",
-                          "server/node/cluster_for_test.h": include,
-                          "server/node/lessor.cc": include,
-                          "ctl/a.cc": include})
-        self.assertEqual(["server/node/lessor.cc"], [line.split(":")[0] for line in found])
-
-    def test_readmes(self):
-        paths = ["a/log.h", "a/log_core.h", "a/real/disk.cc", "a/real/net.cc", "a/x_test.cc", "a/x_fuzz.cc", "b/one.h"]
-        files = {"server/" + path: "" for path in paths} | {"server/a/README.md": "The log: `log_core`, `real/disk.h`."}
-        self.assertEqual(["server/a/README.md: does not name log, net", "server/b/README.md: does not name one"], findings(files))
+def test_data_member_limit():
+    assert [] == findings({"a.h": f"class A {{{fields(40)}}};"})
+    assert ["a.h: B has 41 data members, more than 40"] == findings({"a.h": f"class A {{ class B {{{fields(41)}}}; }};"})
 
 
-if __name__ == "__main__":
-    unittest.main()
+def test_only_plain_structs_are_free():
+    for count, rest in [(0, ""), (0, "int sum() const { return f0 + f1; }"), (1, "void step();"), (1, "private: int a;")]:
+        assert count == len(findings({"a.h": f"struct A {{{fields(41)} {rest}}};"})), rest
+
+
+def test_file_limit():
+    files = {"a.h": "namespace x::y { class A { class B; }; }",
+             "1.cc": "namespace x { namespace y { A::A() : a{1} {} } }",
+             "2.cc": "namespace x::y { A::~A() = default; }",
+             "3.cc": "std::vector<int> x::y::A::f() const { return {}; }",
+             "user.cc": "namespace x::y { int i = A::f(); A::B g() { return A::f(); } void A::B::h() {} }",
+             "namesake.cc": "namespace z { void A::f() {} }"}
+    assert [] == findings(files)
+    files["4.cc"] = "namespace x::y { bool A::operator==(const A&) const { return true; } }"
+    assert ["a.h: A lives in 5 files, more than 4: 1.cc, 2.cc, 3.cc, 4.cc, a.h"] == findings(files)
+
+
+def test_who_includes_node():
+    include = '#include "server/node/node.h"\n'
+    found = findings({"server/node/README.md": "`node` `start` `lessor`",
+                      "server/node/node.h": "namespace fairlead::node { class Node {}; }",
+                      "server/node/node.cc": include,
+                      "server/node/start.cc": include + "namespace fairlead::node { void Node::start() {} }",
+                      "server/node/cluster_for_test.h": include,
+                      "server/node/lessor.cc": include,
+                      "ctl/a.cc": include})
+    assert ["server/node/lessor.cc"] == [line.split(":")[0] for line in found]
+
+
+def test_readmes():
+    paths = ["a/log.h", "a/log_core.h", "a/real/disk.cc", "a/real/net.cc", "a/x_test.cc", "a/x_fuzz.cc", "b/one.h"]
+    files = {"server/" + path: "" for path in paths} | {"server/a/README.md": "The log: `log_core`, `real/disk.h`."}
+    assert ["server/a/README.md: does not name log, net", "server/b/README.md: does not name one"] == findings(files)

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Proves the layer rule of ARCHITECTURE.md over the sources and the CMake link lists.
 
-For each folder the table below names the folders it may use. Pure folders may include nothing but
-harmless headers of the standard library. Only server/io and the entry points may open the door to
-the operating system. Prints one line a finding; the exit code is 1 if there is one.
+For each folder the table below names the folders it may use, and no folders may include each other in a cycle. Pure
+folders may include only deterministic headers. Server code that runs in the simulator must access the operating system
+through server/io. Prints one line for each finding; the exit code is 1 if there is one.
 """
+import graphlib
 import pathlib
 import re
 import subprocess
@@ -12,7 +13,7 @@ import sys
 
 RAFT, MVCC, IO, NET = "server/raft", "server/mvcc", "server/io", "server/net"
 STORAGE, PEER, API, NODE = "server/storage", "server/peer", "server/api", "server/node"
-DISCOVERY, PROXY = "server/discovery", "server/proxy"
+DISCOVERY = "server/discovery"
 BOLT, IMPORT = "server/bolt", "server/import"
 STATE, TLS, IDENTITY = "server/state", "server/tls", "server/identity"
 GATEWAY, TELEMETRY = "server/gateway", "server/telemetry"
@@ -24,20 +25,26 @@ SERVER = [RAFT, MVCC, STATE, IO, REAL, TLS, NET, BOLT, STORAGE, PEER, IDENTITY, 
           DISCOVERY_SERVICE, SERVER_MEMBER]
 PLAN, CRD, KUBE, MEMBER = "operator/plan", "operator/crd", "operator/kube", "operator/member"
 PKI, CRON, LOCAL = "operator/pki", "operator/cron", "operator/local"
-# The entry point of fairlead-operator is above the library of its folder: it also starts the sub-command `local`.
-OPERATOR_ENTRY = "operator/main/main.cc"
-BACKUP = "ctl/backup"
+CONTROLLER, APISERVER = "operator/controller", "operator/apiserver"
+CONFIG, BOOTSTRAP, PROCESS, FAILPOINTS = "server/config", "server/bootstrap", "server/process", "server/failpoints"
+PROXY_COMMON, LEASING, PROXY_COMMANDS = "server/proxy/common", "server/proxy/leasing", "server/proxy/commands"
+PROXIES = [PROXY_COMMON, LEASING, "server/proxy/tcp", "server/proxy/grpc", "server/proxy/http"]
+HTTP, X509, DNS = "base/http", "base/x509", "base/dns"
+BACKUP, CLI, CLIENT, DOCTOR, SNAPSHOT, VERBS = "ctl/backup", "ctl/cli", "ctl/client", "ctl/doctor", "ctl/snapshot", "ctl/verbs"
 
 # folder: what it may use besides itself and base
 LAYERS = {
     "base": [],
+    HTTP: [],
+    X509: [],
+    DNS: [],
     "proto": [],
     RAFT: [],
     MVCC: [],
     STATE: [RAFT, MVCC],
-    IO: [REAL],
+    IO: [],
     REAL: [IO],
-    TLS: [IO],
+    TLS: [IO, X509],
     IDENTITY: [IO],
     NET: [TLS, IO],
     BOLT: [IO, MVCC],
@@ -51,52 +58,66 @@ LAYERS = {
     API_V2: [NODE, IDENTITY, NET, IO, STATE, RAFT, MVCC],
     DISCOVERY_SERVICE: [API, API_V2, TELEMETRY, NODE, IDENTITY, NET, IO, STATE, RAFT, MVCC, "proto"],
     SERVER_MEMBER: [DISCOVERY_SERVICE, API, API_V2, NODE, IDENTITY, NET, TLS, IO, STATE, MVCC],
-    DISCOVERY: [NET, TLS, IO, REAL, "proto"],
-    PROXY: [NET, TLS, IO, REAL, "proto"],
-    "server/main": SERVER + [DISCOVERY, PROXY, IMPORT] + ["proto"],
-    "server/sim": SERVER + [DISCOVERY, PROXY, "proto"],
+    DISCOVERY: [NET, TLS, IO, REAL, DNS, "proto"],
+    PROXY_COMMON: [NET, TLS, IO, "proto"],
+    LEASING: [PROXY_COMMON, NET, IO, "proto"],
+    "server/proxy/tcp": [IO],
+    "server/proxy/grpc": [PROXY_COMMON, LEASING, NET, TLS, IO, REAL, "proto"],
+    "server/proxy/http": [PROXY_COMMON, NET, TLS, IO],
+    CONFIG: [],
+    FAILPOINTS: [CONFIG],
+    BOOTSTRAP: SERVER + [CONFIG, DISCOVERY, IMPORT, DNS],
+    PROCESS: SERVER + [CONFIG, BOOTSTRAP, IMPORT],
+    PROXY_COMMANDS: SERVER + PROXIES + [CONFIG, BOOTSTRAP, PROCESS, DISCOVERY, IMPORT, DNS],
+    "server/main": SERVER + PROXIES + [CONFIG, BOOTSTRAP, PROCESS, FAILPOINTS, PROXY_COMMANDS, IMPORT],
+    "server/sim": SERVER + PROXIES + [DISCOVERY, "proto"],
     PLAN: [],
     CRD: [PLAN],
-    KUBE: [CRD, PLAN],
+    KUBE: [HTTP, X509],
     MEMBER: [PLAN, "proto"],
-    PKI: [],
+    PKI: [X509],
     CRON: [],
-    "operator/main": [PLAN, CRD, KUBE, MEMBER, PKI, CRON],
-    "operator/sim": [PLAN, CRD, KUBE, MEMBER, PKI, "operator/main", RAFT, STATE],
-    LOCAL: [KUBE, "operator/sim"],
-    OPERATOR_ENTRY: [PLAN, CRD, KUBE, MEMBER, PKI, CRON, "operator/main", LOCAL],
+    CONTROLLER: [PLAN, CRD, KUBE, MEMBER, PKI, CRON, HTTP, X509],
+    "operator/main": [CONTROLLER, KUBE, MEMBER],
+    APISERVER: [KUBE],
+    "operator/sim": [CONTROLLER, APISERVER, PLAN, CRD, KUBE, MEMBER, PKI, RAFT, STATE],
+    LOCAL: [APISERVER, KUBE, HTTP],
     "operator/kubectl": [KUBE, CRD],
     "fuzz": [],
-    BACKUP: [],
-    "ctl": [BACKUP, IMPORT, BOLT, STORAGE, IO, REAL, STATE, MVCC, "proto"],
+    BACKUP: [HTTP],
+    CLI: [BACKUP, BOLT, "proto"],
+    CLIENT: [CLI, HTTP, X509, DNS, "proto"],
+    DOCTOR: [CLIENT, CLI, HTTP, "proto"],
+    SNAPSHOT: [CLIENT, CLI, BACKUP, IMPORT, BOLT, STORAGE, IO, REAL, STATE, MVCC, "proto"],
+    VERBS: [SNAPSHOT, CLIENT, CLI, "proto"],
+    "ctl/v2": [VERBS, SNAPSHOT, CLIENT, CLI, BACKUP, HTTP, DNS, "proto"],
+    "ctl": ["ctl/v2", VERBS, SNAPSHOT, DOCTOR, CLIENT, CLI],
     "bench": [NET, TLS, IO, REAL, "proto"],
     "e2e": [NET, IO, REAL, "proto"],
     "examples": ["proto"],
 }
 PURE = [RAFT, MVCC, STATE, PLAN]
+# Tests outside the pure folders may also run on these, and use the test support of any folder.
+TEST_ENVIRONMENTS = [REAL, APISERVER]
 
-# Standard headers without clock, thread, lock, file, stream or randomness.
+# Headers without clock, thread, lock, file, stream or randomness. OpenSSL computes the SHA-1 of member IDs.
 PURE_HEADERS = set("""
     algorithm array bit bitset cctype charconv cinttypes climits cmath compare concepts cstddef cstdint
     cstdio cstdlib cstring deque functional initializer_list iterator limits list map memory new
     numeric optional ostream queue ranges set span sstream string string_view tuple type_traits
-    typeinfo unordered_map unordered_set utility variant vector
+    typeinfo unordered_map unordered_set utility variant vector openssl/evp.h
 """.split())
-PURE_EXCEPTIONS = {(STATE, "openssl/evp.h")}  # member IDs are made with SHA-1, as in etcd
 PURE_WORDS = re.compile(
     r"\b(std::(chrono|thread|jthread|mutex|shared_mutex|atomic\w*|random_device|mt19937\w*|this_thread|"
     r"condition_variable|ifstream|ofstream|fstream|cout|cerr|filesystem|rand)|absl::|google::protobuf|"
     r"getenv|fopen|thread_local)\b")
 
-# The operating system, for everybody in server/ but io and the entry points.
+# The operating system, which the simulator replaces. A mutex is deterministic as long as only server/io starts threads.
 OS_HEADERS = re.compile(
     r"^(sys/.*|unistd\.h|fcntl\.h|pthread\.h|time\.h|ctime|netinet/.*|arpa/.*|netdb\.h|signal\.h|poll\.h|"
-    r"thread|mutex|shared_mutex|condition_variable|future|random|fstream|filesystem|liburing\.h)$")
+    r"thread|condition_variable|future|random|fstream|filesystem|liburing\.h)$")
 OS_WORDS = re.compile(r"\b(\w+_clock::now|std::random_device|getenv)\b")
-OS_ALLOWED = [IO, REAL, "server/main", "server/sim"]
-# A pin of segments may be dropped by any thread, so the list of files to remove has a lock. Name servers are asked
-# before anything else starts.
-OS_EXCEPTIONS = {(STORAGE, "mutex")} | {(DISCOVERY, h) for h in ("arpa/nameser.h", "netdb.h", "netinet/in.h")}
+OS_ALLOWED = [IO, REAL, CONFIG, BOOTSTRAP, PROCESS, FAILPOINTS, PROXY_COMMANDS, "server/main", "server/sim"]
 
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]')
 LINES_MAX = 900
@@ -112,8 +133,6 @@ def tracked_files(root):
 
 def layer_of(path):
     """The folder of the table that a path belongs to, or None."""
-    if path == OPERATOR_ENTRY:
-        return path
     best = None
     for folder in LAYERS:
         if path.startswith(folder + "/") and (best is None or len(folder) > len(best)):
@@ -166,21 +185,16 @@ def check_own_include(where, layer, header, test, found):
         if not header.startswith(layer + "/") and "/" not in header:
             found.append(f'{where}: include "{header}" from the root of the tree')
         return
-    allowed = allowed_for(layer)
-    if test and layer in (MEMBER, "operator/kubectl"):
-        allowed = allowed + ["operator/sim"]
-    if test and layer == IMPORT:  # its data directories are made by real members
-        allowed = allowed + [NODE]
-    if test and IO in allowed:
-        allowed = allowed + [REAL]
-    if target not in allowed:
+    if test and layer not in PURE and (is_test(header) or target in TEST_ENVIRONMENTS):
+        return
+    if target not in allowed_for(layer):
         found.append(f"{where}: {layer} must not use {target}")
 
 
 def check_system_include(where, layer, header, found):
-    if layer in PURE and header not in PURE_HEADERS and (layer, header) not in PURE_EXCEPTIONS:
+    if layer in PURE and header not in PURE_HEADERS:
         found.append(f"{where}: {layer} is pure and must not include <{header}>")
-    elif layer.startswith("server/") and layer not in OS_ALLOWED and OS_HEADERS.match(header) and (layer, header) not in OS_EXCEPTIONS:
+    elif layer.startswith("server/") and layer not in OS_ALLOWED and OS_HEADERS.match(header):
         found.append(f"{where}: only server/io may include <{header}>")
 
 
@@ -190,9 +204,9 @@ def check_links(path, text, found):
     if layer is None:
         return
     text = re.sub(r"#.*", "", text)
-    names = {f"fairlead_{pathlib.PurePath(folder).name}": folder for folder in LAYERS
+    names = {"fairlead_" + re.sub("^(server|operator|base)/", "", folder).replace("/", "_"): folder for folder in LAYERS
              if folder not in ("server/main", "operator/main", "server/sim", "operator/sim", SERVER_MEMBER)}
-    names["fairlead_server_member"] = SERVER_MEMBER  # fairlead_member is the operator's
+    names |= {"fairlead_server_member": SERVER_MEMBER, "fairlead_backup": BACKUP}  # fairlead_member is the operator's
     for call in re.finditer(r"fairlead_(library|binary)\s*\(([^)]*)\)|target_link_libraries\s*\(([^)]*)\)", text):
         body = call.group(2) or call.group(3) or ""
         for word in re.findall(r"\bfairlead_\w+", body):
@@ -207,6 +221,7 @@ def check(root):
     """All findings of a tree, and how many C++ sources it has."""
     found = []
     sources = 0
+    folders = graphlib.TopologicalSorter()
     for path in tracked_files(root):
         try:
             text = (root / path).read_text()
@@ -219,10 +234,17 @@ def check(root):
         if path.endswith((".h", ".cc")):
             sources += 1
             check_source(path, lines, found)
+            folder = path.rpartition("/")[0]
+            if not is_test(path):
+                folders.add(folder, *set(re.findall(r'^#include "([^"]+)/', text, re.MULTILINE)) - {folder})
         if path.endswith((".h", ".cc", ".py", ".sh", ".go")) and len(lines) > LINES_MAX:
             found.append(f"{path}: {len(lines)} lines, more than {LINES_MAX}")
         if path.endswith("CMakeLists.txt"):
             check_links(path, text, found)
+    try:
+        folders.prepare()
+    except graphlib.CycleError as error:
+        found.append("folders include each other in a cycle: " + " <- ".join(error.args[1]))
     return found, sources
 
 

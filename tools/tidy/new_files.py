@@ -32,7 +32,13 @@ def new_files(root: pathlib.Path, since: str) -> list[str]:
     # A file that is only in the work tree counts as new without a look for its former name.
     added = git(root, "diff", "-z", "--no-ext-diff", "-M", "--diff-filter=A", "--name-only", since).split("\0")
     loose = git(root, "ls-files", "-z", "-o", "--exclude-standard").split("\0")
-    return sorted(name for name in {*added, *loose} if name and (root / name).is_file())
+    # A file that was moved and later rewritten is no longer similar to its original, so renames are also followed commit by commit.
+    old = set(git(root, "ls-tree", "-rz", "--name-only", since).split("\0"))
+    for line in git(root, "log", "--reverse", "-M", "--diff-filter=R", "--name-status", "--format=", f"{since}..").splitlines():
+        _, source, target = line.split("\t")
+        if source in old:
+            old.add(target)
+    return sorted(name for name in {*added, *loose} - old if name and (root / name).is_file())
 
 
 class Clean:
