@@ -57,7 +57,7 @@ make_deb() {
   install -m 755 "$root"/packaging/debian/{postinst,prerm,postrm} "$tree/DEBIAN/"
   echo /etc/default/fairlead >"$tree/DEBIAN/conffiles"
   depends=$(library_packages "${programs[@]}") || fail "dpkg-shlibdeps failed" "the reason is above"
-  depends+=", libcurl4" # which fairleadctl opens by itself
+  depends+=", libcurl4" # loaded at run time
   cat >"$tree/DEBIAN/control" <<CONTROL
 Package: fairlead
 Version: $version
@@ -70,7 +70,7 @@ Depends: $depends, adduser, init-system-helpers
 Recommends: ca-certificates
 Description: replicated key-value store that speaks etcd's protocols
  Clients of etcd work unchanged. This package has the server, its systemd unit
- and fairleadctl, which has etcdctl's and etcdutl's verbs; settings are in /etc/default/fairlead, data is in /var/lib/fairlead.
+ and fairleadctl, which has etcdctl's and etcdutl's commands; settings are in /etc/default/fairlead, data is in /var/lib/fairlead.
  It also has kubectl-fairlead, the plugin for clusters on Kubernetes.
 CONTROL
   (cd "$tree" && find usr lib etc -type f -exec md5sum {} + | sort -k2 >DEBIAN/md5sums)
@@ -113,7 +113,7 @@ make_archive() {
   mkdir -p "$tree/lib"
   standalone_program fairlead etcd
   standalone_program fairleadctl etcdctl etcdutl
-  # Debian has no static cpp-httplib.
+  # The plugin shares OpenSSL with libcurl, so it is linked dynamically.
   stripped "$bin_dir/kubectl-fairlead" "$tree/kubectl-fairlead"
   patchelf --set-rpath "\$ORIGIN/lib" "$tree/kubectl-fairlead"
   curl=$("$root/e2e/image/opened.sh") || fail "a library of fairleadctl is missing" "the reason is above"
@@ -182,10 +182,10 @@ run_package() {
   case "$*" in
     '') make_packages ;;
     test)
-      # shellcheck source=package_test.sh
-      . "$root/tools/dev/package_test.sh"
-      # shellcheck source=package_kubernetes.sh
-      . "$root/tools/dev/package_kubernetes.sh"
+      # shellcheck source=../../e2e/package/debian.sh
+      . "$root/e2e/package/debian.sh"
+      # shellcheck source=../../e2e/package/kubernetes.sh
+      . "$root/e2e/package/kubernetes.sh"
       make_packages
       test_packages
       test_release_on_kubernetes

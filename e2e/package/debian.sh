@@ -1,7 +1,7 @@
 # ./dev package test: the package in a Debian of its own (install, start, stop, upgrade, remove, purge), the archive unpacked
 # and run in an empty folder of the same Debian before anything was installed there, then its programs moved out of it.
 
-# shellcheck source=debian.sh
+# shellcheck source=../../tools/dev/debian.sh
 . "$root/tools/dev/debian.sh"
 
 inside() { chroot "$tree" env -i PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LC_ALL=C DEBIAN_FRONTEND=noninteractive "$@"; }
@@ -134,7 +134,7 @@ moved_programs_speak_tls() {
   kill "$pid" && wait "$pid" && return $code
 }
 moved_client_asks_for_libcurl() {
-  ! lists_a_bucket /empty/moved/fairleadctl && grep -q 'Debian has it in the package libcurl4' "$log_dir/package-bucket.log"
+  ! lists_a_bucket /empty/moved/fairleadctl && grep -q 'install the package libcurl4' "$log_dir/package-bucket.log"
 }
 # The package has brought it.
 moved_client_takes_the_systems_libcurl() { lists_a_bucket /empty/moved/fairleadctl; }

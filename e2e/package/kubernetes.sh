@@ -1,7 +1,7 @@
 # The end of ./dev package test: the release on a Kubernetes, by what the README in the archive says. The archive of programs and that of
 # images are all it has; the folder is outside of the checkout.
 
-# shellcheck source=e2e.sh
+# shellcheck source=../../tools/dev/e2e.sh
 . "$root/tools/dev/e2e.sh"
 
 release_is_unpacked() {
