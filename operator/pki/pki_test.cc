@@ -75,7 +75,7 @@ TEST(Pki, AClientNeedsNoName) {
 }
 
 TEST(Pki, ReportsMalformedPem) {
-  EXPECT_EQ(read_certificates("").status().message(), "there is no PEM certificate in it");
+  EXPECT_EQ(read_certificates("").status().message(), "no PEM certificate found");
   const Pair ca = authority();
   EXPECT_FALSE(read_certificates(ca.certificate.substr(0, ca.certificate.size() / 2)).is_ok());
   EXPECT_FALSE(read_certificates(ca.certificate + ca.certificate.substr(0, ca.certificate.size() / 2)).is_ok());
