@@ -1,4 +1,4 @@
-# A cluster of three members on one machine, to try one out. `./dev image` makes the image, `docker load` loads it.
+# A three-member test cluster on one machine. Build the image with `./dev image` and load it with `docker load`.
 #   docker compose -f packaging/compose.yaml up -d
 #   docker compose -f packaging/compose.yaml exec m1 fairleadctl status
 #   docker compose -f packaging/compose.yaml down        (with -v: deletes the data, too)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""licenses.py BUILD TREE LIBRARY...: writes TREE/licenses, the licences of the Debian packages that the release archive has parts of.
+"""licenses.py BUILD TREE LIBRARY...: writes the licences of the Debian packages in the release archive to TREE/licenses.
 
-These are the packages of the shared LIBRARYs, and those that were compiled into the programs of TREE, which BUILD knows.
+It covers the package of each shared LIBRARY, and the packages compiled into the programs in TREE according to the BUILD directory.
 """
 import pathlib
 import re
@@ -17,7 +17,7 @@ def main() -> None:
     build, tree = pathlib.Path(sys.argv[1]), pathlib.Path(sys.argv[2])
     names = {owner.partition(":")[0] for owner in sbom.owners(sys.argv[3:]).values()}
     for target in {sbom.target_in_archive(file.name) for file in tree.iterdir() if file.is_file() and file.stat().st_mode & 0o100}:
-        names |= {control["Package"] for control in sbom.inside(build, target, sbom.SHARED_OF_STANDALONE)}
+        names |= {control["Package"] for control in sbom.compiled_in_packages(build, target, sbom.DYNAMIC_SOURCES)}
     folder = tree / "licenses"
     (folder / COMMON.name).mkdir(parents=True)
     for name in names:

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: fairlead-operator
-description: The operator that runs clusters of Fairlead, a key-value store that speaks etcd's protocols
+description: Kubernetes operator for Fairlead, an etcd-compatible key-value store
 type: application
 version: 0.1.0
 appVersion: 0.1.0

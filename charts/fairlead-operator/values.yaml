@@ -1,36 +1,39 @@
-# Registry of all images: the operator's and the servers'.
+# Registry for the operator and server images.
 imageRegistry: localhost
 
 image:
-  registry: ""  # of the operator alone; empty: imageRegistry
+  registry: ""  # Overrides imageRegistry for the operator image only.
   repository: fairlead-operator
-  tag: ""  # empty: the chart's appVersion
+  tag: ""  # Defaults to the chart's appVersion.
 
-# Image of clusters whose spec names none. Without a registry in it: from imageRegistry. Empty: fairlead, with the chart's appVersion
-# as tag.
+# Server image for clusters that do not set spec.image. imageRegistry is prepended unless the name includes a registry.
+# Defaults to fairlead, tagged with the chart's appVersion.
 serverImage: ""
 
-# Secrets for these registries, as a list of {name: NAME}. The pods of the servers get them too, so they must also be in the
-# namespaces of the clusters.
+# Image pull Secrets, as a list of {name: NAME}. Member pods also use them, so they must exist in the namespace of each
+# cluster too.
 imagePullSecrets: []
 
-# One operator acts, the others wait to take its place. With more than one: a PodDisruptionBudget, and different nodes where possible.
+# One replica is the leader and the others are on standby. With more than one, the chart adds a PodDisruptionBudget and
+# preferred pod anti-affinity.
 replicas: 2
 
-# The only namespace whose clusters the operator runs, by a Role in it. Empty: all namespaces, by a ClusterRole.
+# Restricts the operator to one namespace, using a Role. If empty, it watches all namespaces, using a ClusterRole.
 watchNamespace: ""
 
 crds:
-  # The kinds, and the policy behind spec.deletionProtection. A second operator in the same Kubernetes needs false.
+  # Install the CRDs and the admission policy that enforces spec.deletionProtection. Set this to false for a second
+  # operator in the same Kubernetes cluster.
   install: true
-  # `helm uninstall` keeps them, and so the clusters. With false it deletes every cluster of this Kubernetes: delete them before
-  # that, while the operator is there to clean up.
+  # Keep the CRDs, and therefore the clusters, on `helm uninstall`. If false, uninstalling deletes every
+  # FairleadCluster. Delete them first, while the operator can still clean up.
   keep: true
 
-# With the CRDs: the built-in roles view, edit and admin cover Fairlead's kinds.
+# Add Fairlead's resources to the built-in view, edit and admin roles. Requires crds.install.
 aggregatedRoles: true
 
-# The operator may set PersistentVolumes to Retain, so that protected data survives its namespace. Not with watchNamespace.
+# Allow the operator to set the reclaim policy of PersistentVolumes to Retain, so that protected data survives the
+# deletion of its namespace. Has no effect if watchNamespace is set.
 protectVolumes: true
 
 resources:
@@ -40,44 +43,44 @@ resources:
   limits:
     memory: 256Mi
 
-# The images are built for x86-64 alone.
+# The images are built for x86-64 only.
 nodeSelector:
   kubernetes.io/arch: amd64
 tolerations: []
-affinity: {}  # takes the place of "different nodes where possible"
+affinity: {}  # Replaces the default pod anti-affinity.
 priorityClassName: ""
 podAnnotations: {}
 podLabels: {}
-podSecurityContext:  # null: the platform assigns the IDs, as OpenShift does
+podSecurityContext:  # Set to null on platforms that assign the IDs, such as OpenShift.
   runAsUser: 65532
   runAsGroup: 65532
 
 serviceAccount:
   annotations: {}
 
-# A Service without an address of its own, with the port `metrics` of each operator. PodMonitors need none.
+# Create a headless Service for the `metrics` port of each replica. The PodMonitor does not need it.
 metricsService:
   enabled: false
 
-# For prometheus-operator. It takes the place of the annotations prometheus.io/scrape.
+# Create a PodMonitor for prometheus-operator instead of the prometheus.io/scrape annotations.
 podMonitor:
   enabled: false
-  labels: {}  # those that your Prometheus selects
+  labels: {}  # Must match the selector of your Prometheus.
 
-# Alerts for clusters that are stalled, full or beside earlier data, for backups that
-# are overdue or have failed, and for failed restore drills.
+# Create alerts for overdue or failed backups, failed restore drills, and clusters that are stalled, are low on space,
+# or started empty although data of a previous cluster exists.
 prometheusRule:
   enabled: false
-  labels: {}  # those that your Prometheus selects
+  labels: {}  # Must match the selector of your Prometheus.
 
-# A ConfigMap with the Grafana dashboard of backups, for Grafana's sidecar.
+# Create a ConfigMap with the backup dashboard for the Grafana sidecar.
 dashboard:
   enabled: false
   labels:
     grafana_dashboard: "1"
 
-# Only these may connect, and only for metrics. Probes of the nodes always work.
+# Allow ingress only to the metrics port, and only from metricsFrom. Kubelet probes are not affected.
 networkPolicy:
   enabled: false
-  metricsFrom:  # NetworkPolicyPeers; an empty list: nobody
+  metricsFrom:  # A list of NetworkPolicyPeers. An empty list denies all.
     - namespaceSelector: {}

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: fairlead
-description: One cluster of Fairlead, a replicated key-value store that speaks etcd's protocols; needs the chart fairlead-operator
+description: A cluster of Fairlead, a replicated, etcd-compatible key-value store; requires the fairlead-operator chart
 type: application
 version: 0.1.0
 appVersion: 0.1.0

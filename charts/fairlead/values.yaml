@@ -1,82 +1,86 @@
-# Of the FairleadCluster, and the beginning of all names. Empty: the release's name.
+# Name of the FairleadCluster and prefix of all resource names. Defaults to the release name.
 name: ""
 
-# The spec of the FairleadCluster, with any of its fields. docs/kubernetes/fields.md says what a change of each does.
+# The FairleadCluster spec. Any field can be set; docs/kubernetes/fields.md describes the effect of changing each.
 spec:
-  # replicas: 3  # voting members, 0 to 7. Default: 3 at first, then what `kubectl scale` sets
-  # image: registry.example.com/fairlead:0.1.0  # default: that of the operator
-  # resources:  # of each member
+  # replicas: 3  # Voting members, 0 to 7. If unset, the cluster starts with 3 and `kubectl scale` controls the size.
+  # image: registry.example.com/fairlead:0.1.0  # Defaults to the operator's serverImage.
+  # resources:  # Per member.
   #   requests: {cpu: 500m, memory: 1Gi}
   #   limits: {memory: 2Gi}
   storage:
-    size: 1Gi  # of each member's volume
-    # storageClassName: fast  # default: the default class
-    reclaim: Delete  # the volumes go with the FairleadCluster, and the data with them; Retain keeps them
-    fixPermissions: false  # true: a root container gives the volume to the server, where host paths ignore fsGroup
-  # autoCompaction:  # default: clients compact, as Kubernetes does
+    size: 1Gi  # Volume size per member.
+    # storageClassName: fast  # If unset, the default StorageClass is used.
+    reclaim: Delete  # Deleting the FairleadCluster deletes its volumes and data. Retain keeps them.
+    fixPermissions: false  # If true, a root container sets the volume's owner. Use it if volumes ignore fsGroup.
+  # autoCompaction:  # If unset, clients must compact, as kube-apiserver does.
   #   mode: Periodic  # or Revision
   #   retention: 1h  # or a number of revisions, in quotes
   tls:
-    mode: Auto  # an authority of the cluster's own; clients need the Secret NAME-client. "Off", in quotes: everybody speaks http
-  deletionProtection: false  # true: the API server refuses to delete the FairleadCluster
+    mode: Auto  # Creates a CA for the cluster; clients need the Secret NAME-client. "Off" (in quotes) disables TLS.
+  deletionProtection: false  # If true, the API server rejects deletion of the FairleadCluster.
   bootstrap:
-    mode: Static  # how the first members find each other. Restore: begin with the newest backup in the store
-    # restoreIfExists: true  # created again, it starts with its retained volumes or its newest backup
+    mode: Static  # How the initial members discover each other. Restore starts from the latest backup in the store.
+    # restoreIfExists: true  # A recreated cluster starts from its retained volumes or its latest backup.
   # backup:  # docs/kubernetes/backup.md
   #   store:
   #     s3: {bucket: backups, region: eu-central-1, credentialsSecret: s3}
   #     encryptionKeySecret: backup-key
 
-# FairleadBackupSchedules by the end of their names, each with its spec but for clusterRef.
+# FairleadBackupSchedules to create. Each key is a name suffix, and each value is a spec without clusterRef.
 backupSchedules: {}
 #   hourly: {schedule: "17 * * * *", verify: Restore, verifyEvery: 24, retention: {last: 24, daily: 7}}
 
-# `helm uninstall` leaves the FairleadCluster with its members and data. Everything else goes, the NetworkPolicy and the schedules too.
+# Keep the FairleadCluster, its members and its data on `helm uninstall`. All other resources are deleted, including the
+# NetworkPolicy and the backup schedules.
 keepOnUninstall: true
 
-# For prometheus-operator. The job is NAMESPACE/NAME-etcd, because etcd's alert rules look for this word.
+# Create a PodMonitor for prometheus-operator. The job is NAMESPACE/NAME-etcd because etcd's alert rules match "etcd".
 podMonitor:
   enabled: false
-  labels: {}  # those that your Prometheus selects
+  labels: {}  # Must match the selector of your Prometheus.
 
-# Alerts for damaged data and fenced members. They are about all clusters that a Prometheus knows: one release with them is enough.
+# Create alerts for corrupt data, fenced members and low memory. They cover every cluster that Prometheus scrapes, so
+# enable them in only one release.
 prometheusRule:
   enabled: false
-  labels: {}  # those that your Prometheus selects
+  labels: {}  # Must match the selector of your Prometheus.
 
-# A ConfigMap with the Grafana dashboard, for Grafana's sidecar. It also has all clusters.
+# Create a ConfigMap with the dashboard for the Grafana sidecar. One dashboard covers all clusters.
 dashboard:
   enabled: false
   labels:
     grafana_dashboard: "1"
 
-# Only these may connect to the members. The members themselves, the operator, its Jobs and the proxies always may.
+# Restrict ingress to the members. Other members, the operator, its Jobs and the proxies are always allowed.
 networkPolicy:
   enabled: false
-  clientsFrom:  # NetworkPolicyPeers; an empty list: nobody. Default: all pods of this namespace
+  clientsFrom:  # A list of NetworkPolicyPeers. An empty list denies all. Defaults to all pods in this namespace.
     - podSelector: {}
-  metricsFrom:  # likewise, for the port of metrics. Default: all pods
+  metricsFrom:  # The same for the metrics port. Defaults to all pods.
     - namespaceSelector: {}
   operatorNamespace: fairlead-system
-  # For a namespace that denies egress: members and proxies may reach the members and DNS, and Jobs anything, for their store.
+  # Enable this if the namespace denies egress by default. It lets members and proxies reach the members and DNS, and
+  # lets Jobs reach any address, because they need the backup store.
   egress: false
 
-# A proxy on every node, at the Service NAME-proxy: watchers of the same keys on a node share one watch in the cluster.
-# It follows the members of the cluster, and also forwards HTTP: /v2/keys and the JSON gateway.
+# Run a gRPC proxy on every node, exposed by the Service NAME-proxy. It coalesces watches on the same keys, tracks
+# membership changes, and also forwards HTTP requests for /v2/keys and the JSON gateway.
 proxy:
   enabled: false
-  image: ""  # default: spec.image, else fairlead of imageRegistry, with the chart's appVersion as tag
-  # For a cluster with TLS, whose mode is not Auto: a Secret with tls.crt, tls.key and ca.crt. The certificate has no common name.
+  image: ""  # Defaults to spec.image, or else to fairlead from imageRegistry, tagged with the chart's appVersion.
+  # A Secret with tls.crt, tls.key and ca.crt. Required if TLS is enabled with a mode other than Auto. The certificate
+  # must not have a common name.
   certificateSecret: ""
-  args: []  # more flags of `fairlead grpc-proxy start`, such as --namespace=team-a/
+  args: []  # Extra flags for `fairlead grpc-proxy start`, such as --namespace=team-a/
   resources:
     requests:
       cpu: 20m
       memory: 32Mi
-  nodeSelector:  # the images are built for x86-64 alone
+  nodeSelector:  # The images are built for x86-64 only.
     kubernetes.io/arch: amd64
   tolerations: []
 
-# For the proxies. Images and secrets of the members are settings of the operator.
+# These apply only to the proxies. For members, set them in the operator chart.
 imageRegistry: localhost
 imagePullSecrets: []  # a list of {name: NAME}

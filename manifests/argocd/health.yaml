@@ -21,7 +21,7 @@ data:
     for _, name in ipairs({"Stalled", "Failed", "EarlierData"}) do
       if is(name, "True") then return health("Degraded", name) end
     end
-    -- Not "Suspended", for which a sync wave would wait.
+    -- Reporting "Suspended" here would block a sync wave.
     if is("Ready", "True") and (obj.spec.suspend or conditions.Ready.reason == "ScaledToZero") then return health("Healthy", "Ready") end
     if obj.spec.paused and not is("Ready", "True") then return health("Suspended", "Ready") end
     if is("QuorumHealthy", "False") and conditions.QuorumHealthy.reason == "QuorumLost" then return health("Degraded", "QuorumHealthy") end

@@ -1,4 +1,4 @@
-# Three members with 1 GiB each. `kubectl get flc demo` shows how it is. What clients need is in the Secret demo-client.
+# Three members with 1 GiB of storage each. `kubectl get flc demo` shows the status. Client credentials are in the Secret demo-client.
 apiVersion: fairlead.io/v1alpha1
 kind: FairleadCluster
 metadata:
@@ -6,13 +6,13 @@ metadata:
 spec:
   replicas: 3
   bootstrap:
-    restoreIfExists: true    # created again, it starts with its retained volumes or its newest backup
+    restoreIfExists: true    # A recreated cluster starts from its retained volumes or its latest backup.
   autoCompaction:
-    retention: 1h    # of history; clients that compact by themselves, as Kubernetes does, need none of it
+    retention: 1h    # How much history to keep. Not needed if clients compact, as kube-apiserver does.
   tls:
-    mode: Auto    # an authority of the cluster's own; without this block everybody speaks http
+    mode: Auto    # Creates a CA for the cluster. Without this block, TLS is disabled.
   storage:
     size: 1Gi
-    reclaim: Delete    # the volumes go with the cluster, and the data with them; Retain keeps them
-    # Host-path volumes (the usual default of one-node clusters) ignore fsGroup. On other storage leave this out.
+    reclaim: Delete    # Deleting the cluster deletes its volumes and data. Retain keeps them.
+    # hostPath volumes, the usual default on single-node clusters, ignore fsGroup. Omit this for other storage.
     fixPermissions: true

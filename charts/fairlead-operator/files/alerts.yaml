@@ -1,4 +1,4 @@
-# Prometheus alert rules for FairleadBackupSchedules and FairleadClusters. Another operator that takes over does not begin an alert anew.
+# Prometheus alert rules for FairleadBackupSchedules and FairleadClusters. An operator failover does not reset them.
 groups:
   - name: fairlead-backups
     rules:
@@ -8,8 +8,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "A backup of {{ $labels.name }} has been due for over an hour."
-          description: "`kubectl describe flbs/{{ $labels.schedule }}` says why."
+          summary: "A backup of {{ $labels.name }} is more than an hour overdue."
+          description: "Run `kubectl describe flbs/{{ $labels.schedule }}` for details."
       - alert: FairleadBackupFailed
         expr: max without (instance, pod) (fairlead_operator_backup_last_failed) == 1
         for: 5m
@@ -17,14 +17,14 @@ groups:
           severity: warning
         annotations:
           summary: "The last backup of {{ $labels.name }} failed."
-          description: "`kubectl describe flbs/{{ $labels.schedule }}` says why."
+          description: "Run `kubectl describe flbs/{{ $labels.schedule }}` for details."
       - alert: FairleadRestoreDrillFailed
         expr: min without (instance, pod) (fairlead_operator_backup_drill_succeeded) == 0
         labels:
           severity: critical
         annotations:
           summary: "A backup of {{ $labels.name }} could not be restored."
-          description: "`kubectl describe flbs/{{ $labels.schedule }}` says why."
+          description: "Run `kubectl describe flbs/{{ $labels.schedule }}` for details."
   - name: fairlead-clusters
     rules:
       - alert: FairleadClusterStalled
@@ -33,21 +33,21 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Cluster {{ $labels.name }} needs somebody to act."
-          description: "`kubectl fairlead why -n {{ $labels.namespace }} {{ $labels.name }}` says more. See docs/kubernetes/conditions.md."
+          summary: "Cluster {{ $labels.name }} is stalled and needs manual intervention."
+          description: "Run `kubectl fairlead why -n {{ $labels.namespace }} {{ $labels.name }}` for details. See docs/kubernetes/conditions.md."
       - alert: FairleadClusterLowOnSpace
         expr: max without (instance, pod) (fairlead_operator_cluster_condition{type="SpaceAvailable",status="False"}) == 1
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: "Cluster {{ $labels.name }} is almost full, or full."
-          description: "`kubectl fairlead why -n {{ $labels.namespace }} {{ $labels.name }}` says more. See docs/kubernetes/runbooks.md#volume-full."
+          summary: "Cluster {{ $labels.name }} is low on space or out of space."
+          description: "Run `kubectl fairlead why -n {{ $labels.namespace }} {{ $labels.name }}` for details. See docs/kubernetes/runbooks.md#volume-full."
       - alert: FairleadClusterStartedEmpty
         expr: max without (instance, pod) (fairlead_operator_cluster_condition{type="EarlierData",status="True"}) == 1
         for: 0m
         labels:
           severity: critical
         annotations:
-          summary: "Cluster {{ $labels.name }} started empty beside volumes or backups of an earlier cluster."
-          description: "`kubectl fairlead why -n {{ $labels.namespace }} {{ $labels.name }}` says more. See docs/kubernetes/runbooks.md#earlier-data."
+          summary: "Cluster {{ $labels.name }} started empty although volumes or backups of a previous cluster exist."
+          description: "Run `kubectl fairlead why -n {{ $labels.namespace }} {{ $labels.name }}` for details. See docs/kubernetes/runbooks.md#earlier-data."

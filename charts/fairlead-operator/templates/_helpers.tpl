@@ -1,14 +1,14 @@
 {{/*
-Names do not depend on the release's: there can be one operator in a namespace (all of them take one Lease), and one for the whole
-Kubernetes. Helm refuses a second one, because its objects are there already.
+Resource names do not include the release name. A namespace can have only one operator (its replicas share one Lease), and only one
+operator can be cluster-wide. Helm rejects a second release because its resources already exist.
 
-The label that selects the operator's pods. A Deployment cannot change it, and manifests/operator.yaml has had it from the first release.
+This label selects the operator's pods. Do not change it: selectors are immutable, and every release of manifests/operator.yaml uses it.
 */}}
 {{- define "fairlead-operator.label" -}}
 app.kubernetes.io/name: fairlead-operator
 {{- end }}
 
-{{/* metadata.annotations of what `helm uninstall` leaves, because clusters need it. */}}
+{{/* Renders the annotations of resources that must survive `helm uninstall` because clusters need them. */}}
 {{- define "fairlead-operator.kept" -}}
 {{- if .Values.crds.keep -}}
 annotations:
@@ -16,7 +16,7 @@ annotations:
 {{- end }}
 {{- end }}
 
-{{/* (list IMAGE REGISTRY): the image, from the registry if it names none. A registry's name has a dot or a port, or is localhost. */}}
+{{/* Takes (list IMAGE REGISTRY) and prepends the registry unless the image has one (localhost, or a name with a dot or port). */}}
 {{- define "fairlead-operator.image" -}}
 {{- $image := index . 0 }}
 {{- if not (regexMatch "^(localhost|[^/]*[.:][^/]*)/" $image) }}

@@ -1,4 +1,4 @@
-{{- /* The definitions of manifests/crds, through a link. They are templates, because Helm never upgrades a chart's folder crds/. */}}
+{{- /* Renders the CRDs from manifests/crds. They are templates because Helm never upgrades a chart's crds/ directory. */}}
 {{- if .Values.crds.install }}
 {{- range $path, $text := .Files.Glob "files/crds/*.yaml" }}
 {{- $crd := fromYaml (toString $text) }}

@@ -1,5 +1,5 @@
 {{- if .Values.crds.install }}
-# spec.deletionProtection: the API server itself refuses the deletion, also while the operator is away.
+# Enforces spec.deletionProtection in the API server, so it also works while the operator is down.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

@@ -7,7 +7,7 @@ metadata:
   labels:
     {{- include "fairlead-operator.label" . | nindent 4 }}
 spec:
-  clusterIP: None  # only the one that leads knows the clusters, so each is asked by itself
+  clusterIP: None  # Only the leader exports cluster metrics, so each replica is scraped separately.
   selector:
     {{- include "fairlead-operator.label" . | nindent 4 }}
   ports:
@@ -33,7 +33,7 @@ spec:
       {{- include "fairlead-operator.label" . | nindent 6 }}
   podMetricsEndpoints:
   - port: metrics
-    honorLabels: true  # namespace is the cluster's, not the operator's
+    honorLabels: true  # Keeps the namespace label of the cluster instead of that of the operator.
 {{- end }}
 {{- if .Values.networkPolicy.enabled }}
 ---
@@ -48,7 +48,7 @@ spec:
   podSelector:
     matchLabels:
       {{- include "fairlead-operator.label" . | nindent 6 }}
-  # What the operator itself may reach stays open: no policy can name the API server's address for every Kubernetes.
+  # Egress is unrestricted because there is no portable way to select the API server.
   policyTypes: [Ingress]
   {{- with .Values.networkPolicy.metricsFrom }}
   ingress:

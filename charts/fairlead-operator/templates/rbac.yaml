@@ -11,7 +11,7 @@ metadata:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 ---
-# Exactly the calls that the operator makes, no wildcard.
+# Grants only the permissions that the operator uses, without wildcards.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ $kind }}
 metadata:
@@ -47,7 +47,7 @@ rules:
   resources: [fairleadclusters/status, fairleadmembers/status, fairleadoperations/status,
               fairleadbackups/status, fairleadbackupschedules/status, fairleadrestores/status]
   verbs: [update]
-# Owner references that block the owner's deletion need this where the admission plugin for it is on.
+# Required to set blockOwnerDeletion if the OwnerReferencesPermissionEnforcement admission plugin is enabled.
 - apiGroups: [fairlead.io]
   resources: [fairleadclusters/finalizers, fairleadmembers/finalizers]
   verbs: [update]
@@ -60,7 +60,7 @@ rules:
 - apiGroups: [""]
   resources: [services]
   verbs: [get, list, watch, create, patch, delete]
-# Read by name: certificates of clusters with TLS, and the Secrets that their specs name.
+# The operator reads Secrets only by name: TLS certificates, and Secrets that a spec references.
 - apiGroups: [""]
   resources: [secrets]
   verbs: [get, create, patch, delete]
@@ -74,7 +74,7 @@ rules:
   resources: [events]
   verbs: [get, create, patch]
 {{- if empty .Values.watchNamespace }}
-# To spread members, and to notice a local volume whose node was deleted.
+# Used to spread members across nodes and to detect local volumes whose node was deleted.
 - apiGroups: [""]
   resources: [nodes]
   verbs: [get, list]

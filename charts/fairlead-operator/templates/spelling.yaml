@@ -1,5 +1,5 @@
 {{- if .Values.crds.install }}
-# Warns of misspelled keys where the schema accepts any. It refuses nothing, so a manifest that worked still applies.
+# Warns about misspelled keys in free-form fields. It never rejects a request, so existing manifests still apply.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

@@ -1,4 +1,4 @@
-# Prometheus alert rules for what only Fairlead's members tell. Use them beside etcd's own rules, which work as they are.
+# Prometheus alert rules for Fairlead-specific metrics. Use them together with etcd's rules, which work unchanged.
 groups:
   - name: fairlead
     rules:
@@ -8,19 +8,19 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} has data on its disk that cannot be read."
+          summary: "{{ $labels.instance }} has corrupt data on disk."
           description: >-
-            {{ $value }} files of {{ $labels.instance }} are damaged, and no other member's data has taken their place for five
-            minutes. Its log names file and offset; `fairleadctl status` says what to do. See to the disk.
+            Corrupt files on {{ $labels.instance }} (count: {{ $value }}) have not been repaired from another member for five
+            minutes. Its log shows the file and offset. Run `fairleadctl status` for recovery steps, and check the disk.
       - alert: FairleadMemberFenced
         expr: fairlead_fenced == 1
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} holds other data than the majority and serves no client."
+          summary: "{{ $labels.instance }} has stopped serving clients because its data differs from the majority."
           description: >-
-            The alarm CORRUPT names {{ $labels.instance }}. Remove the member, clear its data directory, add it again, then
+            A CORRUPT alarm is active for {{ $labels.instance }}. Remove the member, clear its data directory, add it again, then
             disarm the alarm.
       - alert: FairleadMemoryAlmostFull
         expr: fairlead_data_memory_bytes / fairlead_data_memory_limit_bytes >= 0.8
@@ -28,7 +28,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The data of {{ $labels.instance }} takes {{ $value | humanizePercentage }} of the memory that it may use."
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory limit for data."
           description: >-
-            At 100 % the cluster raises NOSPACE and refuses writes. fairlead_memory_usage_bytes shows what takes the memory.
+            At 100% the cluster raises a NOSPACE alarm and rejects writes. See fairlead_memory_usage_bytes for a breakdown.
             Delete keys or leases and compact, or give the smallest voting member more memory.

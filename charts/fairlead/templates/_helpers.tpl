@@ -1,13 +1,13 @@
-{{/* A name that the API server would refuse is refused before anything is made. */}}
+{{/* Returns the cluster name. An invalid name fails here, before any resource is created. */}}
 {{- define "fairlead.name" -}}
 {{- $name := .Values.name | default .Release.Name }}
 {{- if not (regexMatch "^[a-z]([-a-z0-9]{0,50}[a-z0-9])?$" $name) }}
-{{- fail (printf "'%s' cannot be the name of a cluster: set `name` to at most 52 lower-case letters, digits and '-', first a letter" $name) }}
+{{- fail (printf "'%s' cannot be the name of a cluster: set `name` to at most 52 lower-case letters, digits and '-', starting with a letter" $name) }}
 {{- end }}
 {{- $name }}
 {{- end }}
 
-{{/* "https" for a cluster with TLS, whose mode is Auto where the spec has only the block. */}}
+{{/* Returns "https" if TLS is enabled. The mode defaults to Auto if spec.tls is present. */}}
 {{- define "fairlead.scheme" -}}
 {{- if and (kindIs "map" .Values.spec.tls) (ne ((.Values.spec.tls | default dict).mode | default "Auto") "Off") }}https{{ else }}http{{ end }}
 {{- end }}
@@ -19,7 +19,7 @@
 {{- .Values.proxy.certificateSecret | default (printf "%s-client" (include "fairlead.name" .)) }}
 {{- end }}
 
-{{/* As the operator labels what it makes. */}}
+{{/* These match the labels that the operator sets on its resources. */}}
 {{- define "fairlead.labels" -}}
 app.kubernetes.io/name: fairlead
 app.kubernetes.io/instance: {{ include "fairlead.name" . }}
@@ -29,7 +29,7 @@ app.kubernetes.io/instance: {{ include "fairlead.name" . }}
 fairlead.io/cluster: {{ include "fairlead.name" . }}
 {{- end }}
 
-{{/* No label of the members: their Services would select the proxies too. */}}
+{{/* Proxies must not have the member label, or the members' Services would select them. */}}
 {{- define "fairlead.proxyLabels" -}}
 app.kubernetes.io/name: fairlead-proxy
 app.kubernetes.io/instance: {{ include "fairlead.name" . }}

@@ -1,6 +1,6 @@
 {{- /*
-Without spec.replicas in the values, the size belongs to `kubectl scale`. Where an earlier revision has set the field, leaving
-it out would reset it to 3, so the live value is repeated.
+If the values do not set spec.replicas, `kubectl scale` controls the size. If an earlier revision set the field, omitting
+it would reset it to 3, so the live value is used.
 */ -}}
 {{- $spec := deepCopy .Values.spec -}}
 {{- $live := lookup "fairlead.io/v1alpha1" "FairleadCluster" .Release.Namespace (include "fairlead.name" .) -}}

@@ -3,7 +3,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ $name }}-etcd  # and so the job's name
+  name: {{ $name }}-etcd  # This determines the Prometheus job name.
   namespace: {{ .Release.Namespace }}
   labels:
     {{- include "fairlead.labels" . | nindent 4 }}
@@ -17,7 +17,7 @@ spec:
   podMetricsEndpoints:
   - port: metrics
     relabelings:
-    # Alerts and graphs name the member, not an address that changes.
+    # Alerts and graphs show the member name instead of the pod IP, which can change.
     - sourceLabels: [__meta_kubernetes_pod_name]
       targetLabel: instance
 {{- if .Values.proxy.enabled }}

@@ -12,7 +12,7 @@ spec:
       {{- include "fairlead.memberLabel" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
-  # Members, also as clients: `fairleadctl status` in one pod asks all.
+  # Members also need the client port, because `fairleadctl status` in one pod queries all members.
   - ports:
     - port: 2379
     - port: 2380
@@ -71,14 +71,14 @@ spec:
     - podSelector:
         matchLabels:
           {{- include "fairlead.memberLabel" $ | nindent 10 }}
-  # A policy sees the port of the DNS pod, which is not always 53.
+  # Policies match the port of the DNS pod, which is not always 53.
   - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}, {port: dns, protocol: UDP}, {port: dns-tcp, protocol: TCP}]
   {{- end }}
 {{- end }}
 {{- end }}
 {{- if .Values.proxy.enabled }}
 ---
-# Who reaches a proxy reaches the cluster. Its metrics are at the same port.
+# Access to a proxy grants access to the cluster. Proxy metrics are served on the client port.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -8,7 +8,7 @@ metadata:
   labels:
     {{- include "fairlead.proxyLabels" . | nindent 4 }}
 spec:
-  internalTrafficPolicy: Local  # the client's own node
+  internalTrafficPolicy: Local  # Routes clients to the proxy on their own node.
   selector:
     {{- include "fairlead.proxyLabels" . | nindent 4 }}
   ports:
@@ -28,7 +28,7 @@ spec:
     matchLabels:
       {{- include "fairlead.proxyLabels" . | nindent 6 }}
   updateStrategy:
-    rollingUpdate:  # the new one serves before the old one ends
+    rollingUpdate:  # The new pod becomes ready before the old one terminates.
       maxSurge: 1
       maxUnavailable: 0
   template:
@@ -67,9 +67,10 @@ spec:
         - --listen-addr=:2379
         - --endpoints={{ include "fairlead.scheme" . }}://{{ $name }}-client.{{ .Release.Namespace }}.svc:2379
         - --advertise-client-url=http://{{ $name }}-proxy.{{ .Release.Namespace }}.svc:2379
-        # The Service leads to a first member. From then on the proxy knows all, and does not wait for Kubernetes to notice a dead one.
+        # The Service is only the initial endpoint. With the member list, the proxy can fail over before Kubernetes
+        # detects a failed member.
         - --endpoints-auto-sync-interval=10s
-        # A lost node closes no connection.
+        # Keepalives detect a failed node, which does not close its connections.
         - --dial-keepalive-time=5s
         - --dial-keepalive-timeout=5s
         {{- if eq (include "fairlead.scheme" .) "https" }}
@@ -83,7 +84,7 @@ spec:
         ports:
         - name: client
           containerPort: 2379
-        readinessProbe:  # a read in the cluster
+        readinessProbe:  # Performs a read against the cluster.
           httpGet:
             path: /health
             port: client

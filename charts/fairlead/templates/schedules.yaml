@@ -1,6 +1,6 @@
 {{- range $name, $spec := .Values.backupSchedules }}
 {{- if not (or $spec.store $.Values.spec.backup) }}
-{{- fail (printf "backupSchedules.%s has nowhere to save: set `spec.backup.store`" $name) }}
+{{- fail (printf "backupSchedules.%s has no backup store: set `spec.backup.store`" $name) }}
 {{- end }}
 ---
 apiVersion: fairlead.io/v1alpha1

@@ -1,12 +1,12 @@
-# Checks that the newest backup of schedule.yaml can be restored. Apply it when there is one.
-# To replace the data of the cluster demo, delete this object and create it without the dry run.
+# Checks that the latest backup from schedule.yaml can be restored. Apply it after the first backup has completed.
+# To replace the data of the cluster "demo", delete this object and recreate it without dryRun.
 apiVersion: fairlead.io/v1alpha1
 kind: FairleadRestore
 metadata:
   name: demo
 spec:
   clusterRef: {name: demo}
-  id: restore-1    # once this ID is restored, applying the file again changes nothing
+  id: restore-1    # After this ID has been restored, applying the file again has no effect.
   dryRun: true
   source:
     store:

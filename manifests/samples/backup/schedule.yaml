@@ -1,4 +1,5 @@
-# Daily backups of the cluster demo on a volume. A bucket also survives the loss of this Kubernetes: docs/kubernetes/backup.md.
+# Backs up the cluster "demo" to a volume every day. To survive the loss of the Kubernetes cluster, use a bucket
+# instead: see docs/kubernetes/backup.md.
 apiVersion: fairlead.io/v1alpha1
 kind: FairleadBackupSchedule
 metadata:
