@@ -1,4 +1,4 @@
-# The examples in C++; left out where gRPC C++ is not installed.
+# The C++ examples are skipped if gRPC C++ is not installed.
 if(TARGET fairlead_proto_grpc)
   fairlead_binary(example-subscribe COLD_SOURCES config/subscribe.cc DEPS fairlead_proto_grpc)
   set_target_properties(example-subscribe PROPERTIES EXCLUDE_FROM_ALL TRUE)

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""proxy.py SERVICE PORT: forwards each TCP connection to the registered instance that has the fewest.
+"""proxy.py SERVICE PORT: forwards each TCP connection to the registered instance with the fewest connections.
 
-The instances are those of discovery/instance.py. The list is local, and is read again after each change: no
-connection waits for the store, and the proxy works on while the store is down.
+discovery/instance.py registers the instances. The proxy caches the list and reloads it after each change, so
+connections never wait for the store, and the proxy keeps working while the store is down.
 
-The usual mistake is to trust the list. A dead instance is in it until its lease expires, so the proxy tries the next.
+The usual mistake is to trust the list. A dead instance is listed until its lease expires, so the proxy tries the next.
 """
 import asyncio
 import collections
@@ -32,15 +32,15 @@ async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> No
 
 async def forward(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     with contextlib.closing(writer):
-        # Chance decides among equals, or all proxies would pick the same instance.
+        # Break ties randomly; otherwise all proxies would pick the same instance.
         for address in sorted(instances, key=lambda address: (connections[address], random.random())):
             connections[address] += 1
             try:
-                answers, requests = await asyncio.wait_for(asyncio.open_connection(*address), 5)
+                responses, requests = await asyncio.wait_for(asyncio.open_connection(*address), 5)
                 with contextlib.closing(requests):
-                    await asyncio.gather(copy(reader, requests), copy(answers, writer))
+                    await asyncio.gather(copy(reader, requests), copy(responses, writer))
                 return
-            except OSError as error:  # Nothing was sent yet, so another try is safe.
+            except OSError as error:  # Nothing was sent yet, so a retry is safe.
                 print("skipped", address, error, flush=True)
             finally:
                 connections[address] -= 1

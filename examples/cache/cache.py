@@ -4,8 +4,8 @@
 A key /cache/NAME lives for three days after its last hit. A hit renews the key's lease. The usual mistake is to put
 the key again: that is an event, and all watchers drop their copies. To change a value, put the new one.
 
-A local copy is only as good as the watch that drops it. So the watch starts before the first get, and all copies go
-when it breaks. A copy may be stale for as long as an event travels. Left out: a limit for the number of copies.
+A watch invalidates the local copies, so it starts before the first get, and all copies are dropped if it fails.
+A copy can be stale while an event is in transit. This example does not limit the number of copies.
 """
 import asyncio
 import contextlib
@@ -19,7 +19,7 @@ HOST, PORT = os.environ.get("ENDPOINT", "localhost:2379").rsplit(":", 1)
 TTL = int(os.environ.get("TTL", "259200"))
 copies: dict[bytes, aetcd.Get] = {}
 watching = asyncio.Event()
-filling = asyncio.Lock()  # Or an event could come between a get and its copy, and find nothing to drop.
+filling = asyncio.Lock()  # Prevents a missed invalidation between a get and storing its result.
 
 
 async def drop_copies(client: aetcd.Client) -> None:
@@ -49,7 +49,7 @@ async def look_up(client: aetcd.Client, name: str) -> tuple[str, bytes]:
         if found and (not found.lease or (await client.refresh_lease(found.lease)).TTL > 0):
             return source, found.value
     value = (await asyncio.to_thread(subprocess.check_output, [*sys.argv[1:], name], stdin=subprocess.DEVNULL)).strip()
-    with contextlib.suppress(aetcd.ClientError):  # Only if it is still missing: a value put meanwhile is newer.
+    with contextlib.suppress(aetcd.ClientError):  # Put only if absent, because a concurrent write is newer.
         lease = await client.lease(TTL)
         stored, _ = await client.transaction([txn.version(key) == 0], [txn.put(key, value, lease=lease)], [])
         if not stored:

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# publish.sh APP NAME=VALUE...: changes settings of an application, all or none. NAME alone deletes a setting.
+# publish.sh APP NAME=VALUE...: changes an application's settings atomically. NAME without a value deletes a setting.
 #
 # One transaction is one revision, and a watcher gets the events of a revision together.
 # The usual mistake is a put for each setting: subscribers then run with the new host and the old port for a moment,
@@ -11,7 +11,7 @@ shift
 
 quoted() { jq -n --arg text "$1" '$text'; }
 
-# The input of txn: conditions (none), requests if they hold, requests if not (none). An empty line ends each list.
+# txn reads comparisons (none), success requests and failure requests (none). An empty line ends each list.
 {
   echo
   for setting in "$@"; do

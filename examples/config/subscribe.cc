@@ -1,7 +1,7 @@
 // subscribe APP: prints the application's settings, and again whenever they change.
 //
-// Get the prefix, then watch it from the revision after the get's: no change is lost, and none comes twice.
-// A response holds whole revisions. The usual mistake is to act on each event, and so on half of a transaction.
+// Get the prefix, then watch it from the next revision, so that no change is lost or repeated. A response contains
+// complete revisions. The usual mistake is to act on each event, which exposes partial transactions.
 // When the watch ends (a restart, a compaction, no leader), the last settings stay in use until a new get succeeds.
 #include <grpcpp/grpcpp.h>
 
@@ -36,7 +36,7 @@ static std::string follow(const std::shared_ptr<grpc::Channel>& channel, const s
   request.mutable_create_request()->set_key(range.key());
   request.mutable_create_request()->set_range_end(range.range_end());
   request.mutable_create_request()->set_start_revision(found.header().revision() + 1);
-  watching.AddMetadata("hasleader", "true");  // or a member that is cut off keeps the watch, in silence
+  watching.AddMetadata("hasleader", "true");  // Otherwise a watch on a partitioned member hangs silently.
   auto stream = Watch::NewStub(channel)->Watch(&watching);
   stream->Write(request);
   for (WatchResponse response; stream->Read(&response);) {
@@ -54,7 +54,7 @@ int main(int argc, char** argv) {
   if (argc != 2) return std::cerr << "usage: subscribe APP\n", 2;
   const char* endpoint = std::getenv("ENDPOINT");
   grpc::ChannelArguments options;
-  options.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, 10'000);  // A machine that loses power closes no connection.
+  options.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, 10'000);  // Detects a server that lost power.
   auto plain = grpc::InsecureChannelCredentials();
   auto channel = CreateCustomChannel(endpoint ? endpoint : "localhost:2379", plain, options);
   for (;; std::this_thread::sleep_for(std::chrono::seconds(1))) std::cerr << follow(channel, argv[1]) + "\n";

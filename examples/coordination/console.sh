@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # console.sh TASK [run | pause | stop]: sets the state of a task; without one, shows the progress of its workers.
 #
-# The console writes what it wants, not a command. A worker that starts later or was cut off reads the same state.
-# The usual mistake is a message to each worker: the console must then know them all, and repeat what they missed.
+# The console writes the desired state, not a command, so workers that start late or reconnect read the same state. The
+# usual mistake is to message each worker: the console must then track all workers and resend missed messages.
 set -euo pipefail
 task=http://${ENDPOINT:-localhost:2379}/v2/keys/tasks/${1:?usage: console.sh TASK [run | pause | stop]}
 
@@ -11,7 +11,7 @@ case ${2:-} in
     curl -fsS -m 10 "$task/state" -XPUT -d value="$2" | jq -r '"\(.prevNode.value // "new") -> \(.node.value)"'
     ;;
   '')
-    # One recursive get is one moment's view. Without quorum=true a member may answer with an older one.
+    # A recursive get returns a consistent snapshot. Without quorum=true, it may be stale.
     curl -fsS -m 10 "$task?recursive=true&sorted=true&quorum=true" | jq -r '.. | objects | select(.value) | "\(.key) \(.value)"'
     ;;
   *) echo "the state is run, pause or stop, not '$2'" >&2; exit 2 ;;

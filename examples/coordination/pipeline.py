@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""pipeline.py RUN STEP...: runs shell commands in order. The step `confirm` waits TTL seconds for a person.
+"""pipeline.py RUN STEP...: runs shell commands in order. The step `confirm` waits TTL seconds for manual approval.
 
-    fairleadctl put /pipelines/RUN/cancel now                     ends the step that runs, and the pipeline
-    fairleadctl put /pipelines/RUN/confirm/2 yes --ignore-lease   answers step 2; fails if it is too early or too late
+    fairleadctl put /pipelines/RUN/cancel now                     cancels the current step and the pipeline
+    fairleadctl put /pipelines/RUN/confirm/2 yes --ignore-lease   confirms step 2; fails if it is too early or too late
 
-One watch of the prefix serves both. The question is a key on a lease that nobody keeps alive: its expiry is the
-timeout. The usual mistake is to wait for events alone. A cancel from before the watch, or during a lost connection,
-is then missed. So an event only says "read again". Left out: a pipeline that crashes does not resume.
+One prefix watch covers both keys. The confirmation key has a lease that is never renewed, so its expiry is the
+timeout. The usual mistake is to rely only on events, which misses a cancellation before the watch or during a
+disconnect. Here an event only triggers another read. This example does not resume a pipeline after a crash.
 """
 import asyncio
 import contextlib
@@ -50,7 +50,7 @@ async def execute(client: aetcd.Client, prefix: bytes, command: str) -> str | No
     finally:
         cancel.cancel()
         with contextlib.suppress(ProcessLookupError):
-            os.killpg(process.pid, signal.SIGTERM)  # with all that it has started
+            os.killpg(process.pid, signal.SIGTERM)  # includes its child processes
         await process.wait()
 
 

@@ -4,13 +4,13 @@
 #   reboot.sh acquire "$HOSTNAME" && apt-get -y upgrade && reboot    # and once it is healthy again:
 #   reboot.sh release "$HOSTNAME"
 #
-# One key lists the holders, and is only written if it is still as it was read. Both verbs may be repeated.
-# The usual mistake is a lock with a lease. It expires while its holder reboots, and an update that breaks hosts then
-# takes down one after the other. Here a host that does not come back stops the rollout until somebody releases it.
+# One key lists the holders and is updated by compare-and-swap. Both commands are idempotent.
+# The usual mistake is a lock with a lease. It expires while its holder reboots, so a bad update takes down one host
+# after another. Here a host that does not recover blocks the rollout until an administrator releases its slot.
 set -u
 [[ $# = 2 && $1 =~ ^(acquire|release)$ && $2 =~ ^[[:alnum:]._-]+$ ]] ||
   { echo "usage: reboot.sh acquire|release HOST" >&2; exit 2; }
-verb=$1 host=$2 key=/reboot/holders
+action=$1 host=$2 key=/reboot/holders
 ctl=(fairleadctl --endpoints "${ENDPOINT:-localhost:2379}")
 
 while :; do
@@ -22,8 +22,8 @@ while :; do
     if [ "$holder" = "$host" ]; then held=yes; else others+=("$holder"); fi
   done
 
-  case $verb-$held in
-    acquire-yes | release-no) echo "${verb}d"; exit ;;
+  case $action-$held in
+    acquire-yes | release-no) echo "${action}d"; exit ;;
     release-yes) holders=${others[*]} ;;
     acquire-no)
       if [ ${#others[@]} -ge "${SLOTS:-1}" ]; then
@@ -35,6 +35,6 @@ while :; do
       holders="$holders $host"
       ;;
   esac
-  # Won, lost or unanswered: the next get tells.
+  # The next get shows whether the transaction succeeded, even if its response is lost.
   printf 'mod("%s") = "%s"\n\nput %s -- "%s"\n\n\n' $key "$modified" $key "${holders# }" | "${ctl[@]}" txn >/dev/null || sleep 1
 done

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """subnet.py NETWORK ADDRESS: leases a /24 of an overlay network for the host at ADDRESS, and prints all routes.
 
-A transaction creates the subnet's key only if nobody has it. The usual mistakes: a get and then a put, which gives
+A transaction creates the subnet's key only if it is absent. The usual mistakes: a get and then a put, which gives
 two hosts one subnet; and a new subnet after each restart, while the containers still have the old addresses.
-The TTL is a day, so that a reboot or an outage of the store costs nothing. A host that cannot renew its lease in time
-must stop using the subnet, because another may get it: this program ends then.
+The TTL is one day, so the lease survives a reboot or an outage of the store. If the lease cannot be renewed in time,
+the program exits, because another host may acquire the subnet.
 """
 import asyncio
 import ipaddress
@@ -29,7 +29,8 @@ async def acquire(client: aetcd.Client, network: str, address: bytes, lease: aet
         free = [(key, 0) for key in keys - {kv.key for kv in found}]  # A missing key has the revision 0.
         if not mine and not free:
             sys.exit(f"no subnet of {network} is free")
-        key, revision = random.choice(mine or free)  # Hosts that start together would all try the first.
+        # A random choice avoids conflicts between hosts that start together.
+        key, revision = random.choice(mine or free)
         won, _ = await client.transaction([txn.mod(key) == revision], [txn.put(key, address, lease=lease)], [])
         if won:
             return key
@@ -41,10 +42,10 @@ async def main(network: str, address: str) -> str:
         lease = await client.lease(TTL)
         key = await acquire(client, network, address.encode(), lease)
         print("subnet", key.removeprefix(PREFIX).decode(), flush=True)
-        while (asked := time.monotonic()) < renewed + TTL * 2 / 3:
+        while (sent_at := time.monotonic()) < renewed + TTL * 2 / 3:
             try:
                 if (await lease.refresh()).TTL > 0:
-                    renewed = asked  # The server's count began later than this.
+                    renewed = sent_at  # The server restarted the TTL after this time.
                 found = await client.get_prefix(PREFIX)
                 if not any(kv.key == key and kv.lease == lease.id for kv in found):
                     break

@@ -1,8 +1,8 @@
-// client SERVICE: keeps a local list of the service's instances, and picks them in turn, as for requests.
+// client SERVICE: keeps a local list of the service's instances and picks them round-robin.
 //
-// Get the prefix, then watch it from the revision after the get's. The usual mistake is a watch "from now": it misses
-// what changed between the two calls, and a dead instance stays for ever. The Go client resumes a watch after a lost
-// connection. It ends one whose revision was compacted; then only a new get helps. Meanwhile the old list serves.
+// Get the prefix, then watch it from the next revision. The usual mistake is a watch "from now": it misses changes
+// between the two calls, so a dead instance can stay listed forever. The Go client resumes a watch after a disconnect,
+// but closes it if its revision was compacted. The old list then stays in use until a new get succeeds.
 package main
 
 import (
@@ -18,7 +18,7 @@ import (
 )
 
 func follow(client *etcd.Client, prefix string, lists chan<- []string) error {
-	ctx := etcd.WithRequireLeader(context.Background()) // or a member that is cut off keeps the watch, in silence
+	ctx := etcd.WithRequireLeader(context.Background()) // Otherwise a watch on a partitioned member hangs silently.
 	found, err := client.Get(ctx, prefix, etcd.WithPrefix())
 	if err != nil {
 		return err

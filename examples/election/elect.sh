@@ -1,17 +1,17 @@
 #!/usr/bin/env bash
-# elect.sh NAME: the first to come leads. The others follow, announce themselves, and take over when its key goes.
+# elect.sh NAME: the first candidate becomes leader. The others register as followers and wait to take over.
 #
-# The leader's key has a TTL of 60 s and is refreshed every 30 s. Each candidate needs a name of its own.
-# The usual mistake is a refresh without prevValue: a leader that was paused then overwrites its successor, or keeps
-# that one's key alive and believes it leads. A leader whose refresh fails steps down at once, before the key expires.
-# During a pause it still believes it leads. share.py shows how to make its writes fail then.
+# The leader's key has a TTL of 60 s and is refreshed every 30 s. Each candidate needs a unique name.
+# The usual mistake is a refresh without prevValue: a leader that was paused then overwrites or refreshes its
+# successor's key and keeps acting as leader. Here a leader steps down as soon as a refresh fails, before the key
+# expires. A paused leader cannot step down in time; share.py shows how to fence its writes.
 set -u
 me=${1:?usage: elect.sh NAME} ttl=${TTL:-60} role=
 keys=http://${ENDPOINT:-localhost:2379}/v2/keys/election
 
 call() { curl -fs -m $(((ttl + 5) / 6)) -o /dev/null "$@"; }
 become() { [ "$role" = "$1" ] || echo "$1"; role=$1; }
-# In the background, so that a signal need not wait for it.
+# Runs the command in the background, so that signals are handled immediately.
 pause() { "$@" &>/dev/null & wait $!; }
 leave() {
   for job in $(jobs -p); do kill "$job" 2>/dev/null; done
@@ -32,10 +32,10 @@ while :; do
   fi
   [ "$role" != leader ] || become candidate
   call "$keys/followers/$me" -XPUT -d ttl="$ttl" -d value="$me"
-  answer=$(curl -fs -m 10 "$keys/leader?quorum=true" -w '%header{x-etcd-index}') || { pause sleep 1; continue; }
-  leader=$(jq -r .node.value <<<"${answer%$'\n'*}")
-  [ "$leader" != "$me" ] || { pause sleep 1; continue; } # Only a call or its answer got lost.
+  response=$(curl -fs -m 10 "$keys/leader?quorum=true" -w '%header{x-etcd-index}') || { pause sleep 1; continue; }
+  leader=$(jq -r .node.value <<<"${response%$'\n'*}")
+  [ "$leader" != "$me" ] || { pause sleep 1; continue; } # A request or its response was lost.
   become "follower of $leader"
-  # Check again when the key changes, or after 30 s. A refresh is no change, and wakes nobody.
-  pause curl -m $((ttl / 2)) "$keys/leader?wait=true&waitIndex=$((${answer##*$'\n'} + 1))"
+  # Check again when the key changes, or after 30 s. A refresh does not notify watchers.
+  pause curl -m $((ttl / 2)) "$keys/leader?wait=true&waitIndex=$((${response##*$'\n'} + 1))"
 done

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""share.py NAME: members count the words of the keys /share/parts/*. The leader shares them out and publishes the sum.
+"""share.py NAME: members count the words in the keys /share/parts/*. The leader assigns parts and publishes the sum.
 
-Each member has a name of its own and a key on a lease. The oldest key leads. All state is in the store, so a new
-leader just goes on. The parts of a vanished member go to others. The sum is /share/result. Parts never change.
+Each member has a unique name and a key with a lease. The owner of the oldest key is the leader. All state is in the
+store, so a new leader can resume. Parts of a failed member are reassigned. The sum is /share/result. Parts never change.
 
-The usual mistake is "if I lead, write": the lease can end between the two. Each write here is a transaction that
-holds only while the writer's key is the one that it has read. While that key exists, no older one can appear.
+The usual mistake is to check for leadership and then write: the lease can expire in between. Here each write is a
+transaction that succeeds only if the writer's key is unchanged. While that key exists, no older one can appear.
 """
 import asyncio
 import os
@@ -19,7 +19,7 @@ TTL = int(os.environ.get("TTL", "60"))
 
 
 def plan(state: dict[str, str], name: str) -> dict[str, str]:
-    """What this member has to write. The state is in the order of creation."""
+    """Returns the writes that this member must make. `state` is ordered by create revision."""
     members, parts, owners, counts = ({key.removeprefix(folder): value for key, value in state.items() if key.startswith(folder)}
                                       for folder in ("members/", "parts/", "owners/", "counts/"))
     names, todo = list(members), [part for part in parts if part not in counts][:100]  # A transaction holds 128 puts.

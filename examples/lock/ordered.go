@@ -1,9 +1,9 @@
 // ordered NAME COMMAND...: runs the command while it holds a lock. Waiters get the lock in the order of their arrival.
 //
-// Each waiter creates a key of its own, and the oldest key holds the lock. concurrency.Mutex is the ready-made form.
-// The usual mistake is the herd: all watch the holder, and each release wakes all. Watch only the key before your own.
-// Its end does not mean that it is your turn: that waiter may have died, or your own lease. So look again.
-// The command gets LOCK_KEY and LOCK_REVISION, for fenced_put.sh. After an error, call again for a new place.
+// Each waiter creates its own key, and the oldest key holds the lock, as in concurrency.Mutex.
+// The usual mistake is a thundering herd: every waiter watches the holder. Watch only the key before your own. When it
+// is deleted, check again: that waiter may have died without holding the lock, or your own lease may have expired.
+// The command gets LOCK_KEY and LOCK_REVISION for fenced_put.sh. After an error, run it again to rejoin the queue.
 package main
 
 import (
@@ -22,14 +22,14 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
-func run(client *etcd.Client, prefix string, words []string) error {
+func run(client *etcd.Client, prefix string, args []string) error {
 	ttl, _ := strconv.Atoi(cmp.Or(os.Getenv("TTL"), "15"))
 	session, err := concurrency.NewSession(client, concurrency.WithTTL(ttl)) // a lease with heartbeats
 	if err != nil {
 		return err
 	}
 	defer session.Close()                                                           // revokes the lease, and so deletes the key
-	ctx, stop := signal.NotifyContext(session.Ctx(), os.Interrupt, syscall.SIGTERM) // ends with the lease, too
+	ctx, stop := signal.NotifyContext(session.Ctx(), os.Interrupt, syscall.SIGTERM) // also canceled on lease expiry
 	defer stop()
 	key := fmt.Sprintf("%s%x", prefix, session.Lease())
 	put, err := client.Put(ctx, key, "", etcd.WithLease(session.Lease()))
@@ -43,7 +43,7 @@ func run(client *etcd.Client, prefix string, words []string) error {
 		}
 		ahead := found.Responses[0].GetResponseRange().Kvs
 		if len(ahead) == 0 {
-			command := exec.CommandContext(ctx, words[0], words[1:]...)
+			command := exec.CommandContext(ctx, args[0], args[1:]...)
 			command.Env = append(os.Environ(), "LOCK_KEY="+key, fmt.Sprint("LOCK_REVISION=", put.Header.Revision))
 			command.Stdin, command.Stdout, command.Stderr = os.Stdin, os.Stdout, os.Stderr
 			return command.Run()

@@ -1,10 +1,10 @@
-// fifo QUEUE COMMAND...: a worker. It takes the oldest job that nobody has, and runs the command with the job's value.
+// fifo QUEUE COMMAND...: a worker that takes the oldest unclaimed job and runs the command with the job's value.
 //
-//	fairleadctl put /queues/QUEUE/jobs/NAME VALUE    adds a job, under a new name; its create revision is its place
+//	fairleadctl put /queues/QUEUE/jobs/NAME VALUE    adds a job (NAME must be new); jobs run in creation order
 //
 // The usual mistake is to take a job by deleting it: it is lost if the worker dies. Here a worker claims it with a key
-// on its lease, and deletes it when the command has succeeded. So each job is taken once while all goes well, and
-// again after a failure: commands must be safe to repeat. Left out: a limit for the tries of a job that always fails.
+// on its lease, and deletes it when the command has succeeded. Each job runs at least once, and again after a failure,
+// so commands must be idempotent. This example does not limit retries.
 package main
 
 import (
@@ -20,8 +20,8 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
-// next does one job, or waits for a change. Its context ends with the lease, and kills the command.
-func next(client *etcd.Client, session *concurrency.Session, queue string, words []string) error {
+// next runs one job or waits for a change. If the lease expires, the context is canceled, which kills the command.
+func next(client *etcd.Client, session *concurrency.Session, queue string, args []string) error {
 	ctx, cancel := context.WithCancel(session.Ctx())
 	defer cancel()
 	oldest := etcd.WithSort(etcd.SortByCreateRevision, etcd.SortAscend)
@@ -36,7 +36,7 @@ func next(client *etcd.Client, session *concurrency.Session, queue string, words
 		if err != nil {
 			return err
 		} else if taken.Succeeded {
-			command := exec.CommandContext(ctx, words[0], append(words[1:], string(job.Value))...)
+			command := exec.CommandContext(ctx, args[0], append(args[1:], string(job.Value))...)
 			command.Stdout, command.Stderr = os.Stdout, os.Stderr
 			if err = command.Run(); err == nil {
 				mine := etcd.Compare(etcd.LeaseValue(claim), "=", session.Lease())
@@ -58,7 +58,7 @@ func main() {
 		session, err := concurrency.NewSession(client, concurrency.WithTTL(ttl))
 		for err == nil {
 			if err = next(client, session, "/queues/"+os.Args[1]+"/", os.Args[2:]); err != nil {
-				session.Close() // gives up the claim
+				session.Close() // releases the claim
 			}
 		}
 		log.Print(err)

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# when_count.sh QUEUE wait COUNT COMMAND...: starts the command, such as fifo, once so many parts are ready.
-# when_count.sh QUEUE ready PART: says that a part is ready.
+# when_count.sh QUEUE wait COUNT COMMAND...: starts the command, such as fifo, once COUNT parts are ready.
+# when_count.sh QUEUE ready PART: marks a part as ready.
 #
-# The count is the version of the condition key, which each put raises by 1. The usual mistake is to get a number, add
-# 1 and put it: two parts that do so at once count as one. The next mistake is to repeat an unanswered put, and count
-# twice. So each part also creates a key of its own, in the same transaction. Delete /queues/QUEUE/ to begin anew.
+# The count is the version of the condition key, which each put increments. The usual mistake is to get a number, add 1
+# and put it, which loses concurrent updates. Another is to retry a put that timed out and count it twice, so each part
+# also creates its own key in the same transaction. Delete /queues/QUEUE/ to reset the count.
 set -u
 [[ ($# = 3 && $2 = ready && $1$3 =~ ^[[:alnum:]._-]+$) || ($# -ge 4 && $2 = wait && $3 =~ ^[0-9]+$) ]] ||
   { echo "usage: when_count.sh QUEUE wait COUNT COMMAND... | when_count.sh QUEUE ready PART" >&2; exit 2; }

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # when_task.sh QUEUE JOB COMMAND...: starts the command, such as fifo, once the given job is in the queue.
 #
-# Get the key; if it is missing, watch it from the revision after the get's. The usual mistake is to poll. A job that
-# comes and is taken by another worker between two gets is then never seen, while a watch has every event.
+# Get the key; if it is missing, watch it from the next revision. The usual mistake is to poll, which misses a job that
+# is added and taken by another worker between two gets. A watch delivers every event.
 # After a lost connection the watch begins at the same revision. Only a compaction forces a new get.
 set -u
 [ $# -ge 3 ] || { echo "usage: when_task.sh QUEUE JOB COMMAND..." >&2; exit 2; }
@@ -17,7 +17,7 @@ while :; do
     revision=$(jq -r .header.revision <<<"$found")
     echo "waiting for $2"
   fi
-  # Each response is a line. The first only says that the watch is created.
+  # Each response is one line. The first only confirms that the watch was created.
   exec 3< <(exec curl -sN -m 60 "$url/watch" \
     -d "{\"create_request\": {\"key\": \"$key\", \"start_revision\": $((revision + 1))}}")
   response=$(grep -m1 -E '"(events|canceled)"' <&3)
