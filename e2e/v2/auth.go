@@ -1,7 +1,7 @@
 package main
 
-// Sequences for /v2/auth: users and roles, then requests of guests and users while auth is on.
-// Few requests carry a password, because etcd spends a bcrypt on each.
+// This file generates sequences that create users and roles, enable auth, and send requests as guests and users. Few
+// requests carry a password, because etcd computes a bcrypt hash for each.
 
 import (
 	"crypto/rand"
@@ -27,18 +27,18 @@ func authSequence(g *generator) []step {
 		r.login = login
 		steps = append(steps, g.step(r))
 	}
-	add("", plain(pick(g, "PUT", "DELETE"), "/v2/auth/enable"))
+	add("", newRequest(pick(g, "PUT", "DELETE"), "/v2/auth/enable"))
 	add("", withJSON("PUT", "/v2/auth/users/root", `{"user":"root","password":"{password:root}"}`))
 	add("", withJSON("PUT", "/v2/auth/users/ann", `{"user":"ann","password":"{password:first}","roles":["writers","readers"]}`))
 	add("", withJSON("PUT", "/v2/auth/roles/writers", `{"role":"writers","permissions":%s}`, g.permissions()))
 	for range 30 {
 		add("", g.authRequest())
 	}
-	if g.chance(85) { // otherwise guests may get the default, which is everything
-		add("", plain("DELETE", "/v2/auth/roles/guest"))
+	if g.chance(85) { // otherwise guests may have the default of full access
+		add("", newRequest("DELETE", "/v2/auth/roles/guest"))
 		add("", withJSON("PUT", "/v2/auth/roles/guest", `{"role":"guest","permissions":%s}`, g.permissions()))
 	}
-	add("", plain("PUT", "/v2/auth/enable"))
+	add("", newRequest("PUT", "/v2/auth/enable"))
 	for range 70 {
 		switch n := g.IntN(100); {
 		case n < 76:
@@ -51,9 +51,9 @@ func authSequence(g *generator) []step {
 			add(pick(g, "ann:first", "ann:first", "ann:first", "ann:second", "bob:first", "nobody:first", rootLogin), g.keyRequest())
 		case n < 93:
 			add(pick(g, rootLogin, rootLogin, rootLogin, "ann:first"), pick(g, g.authRequest(), g.authRequest(),
-				plain("DELETE", "/v2/auth/users/root"), plain("PUT", "/v2/auth/enable")))
+				newRequest("DELETE", "/v2/auth/users/root"), newRequest("PUT", "/v2/auth/enable")))
 		default:
-			add("", pick(g, g.authRequest(), plain("DELETE", "/v2/auth/enable"), plain("DELETE", "/v2/members/1"), plain("POST", "/v2/members")))
+			add("", pick(g, g.authRequest(), newRequest("DELETE", "/v2/auth/enable"), newRequest("DELETE", "/v2/members/1"), newRequest("POST", "/v2/members")))
 		}
 	}
 	return steps
@@ -73,10 +73,10 @@ func (g *generator) authRequest() request {
 	change := pick(g, "grant", "revoke")
 	switch n := g.IntN(100); {
 	case n < 25:
-		return plain("GET", pick(g, userPath, rolePath, userPath+"/", "/v2/auth/users/root", "/v2/auth/users", "/v2/auth/users/",
+		return newRequest("GET", pick(g, userPath, rolePath, userPath+"/", "/v2/auth/users/root", "/v2/auth/users", "/v2/auth/users/",
 			"/v2/auth/roles", "/v2/auth/roles/", "/v2/auth/enable"))
 	case n < 32:
-		return plain("DELETE", pick(g, "/v2/auth/users/bob", rolePath))
+		return newRequest("DELETE", pick(g, "/v2/auth/users/bob", rolePath))
 	case n < 37:
 		return withJSON("PUT", userPath, `{"user":%q,"password":"{password:%s}"%s}`, user, pick(g, "first", "second"),
 			pick(g, "", `,"roles":[]`, `,"roles":["readers"]`))
@@ -91,22 +91,22 @@ func (g *generator) authRequest() request {
 		withJSON("PUT", pick(g, userPath, rolePath), "%s", pick(g, "{", "[]", "{}", "null", "x", `{"user":1,"role":1}`, `{"user":"x","role":"x"}`)),
 		withJSON("PUT", userPath, `{"user":%q%s}`, user, pick(g, "", `,"password":""`, `,"roles":["a"],"grant":["b"]`, `,"unknown":1`)),
 		withJSON("PUT", rolePath, `{"role":%q,"permissions":%s,"grant":%s}`, role, g.permissions(), g.permissions()),
-		plain("PUT", pick(g, userPath, rolePath)),
-		plain(pick(g, "POST", "HEAD", "PATCH"), pick(g, userPath, rolePath, "/v2/auth/users", "/v2/auth/roles", "/v2/auth/enable")),
-		plain("GET", pick(g, userPath+"/more", rolePath+"/more", "/v2/auth", "/v2/auth/", "/v2/auth/enable/", "/v2/auth/other")))
+		newRequest("PUT", pick(g, userPath, rolePath)),
+		newRequest(pick(g, "POST", "HEAD", "PATCH"), pick(g, userPath, rolePath, "/v2/auth/users", "/v2/auth/roles", "/v2/auth/enable")),
+		newRequest("GET", pick(g, userPath+"/more", rolePath+"/more", "/v2/auth", "/v2/auth/", "/v2/auth/enable/", "/v2/auth/other")))
 }
 
-// resetAuth leaves the server without auth, users and roles.
+// resetAuth disables auth and deletes all users and roles.
 func (s *session) resetAuth() {
-	disable := plain("DELETE", "/v2/auth/enable")
+	disable := newRequest("DELETE", "/v2/auth/enable")
 	disable.login = rootLogin
-	s.do(closingStep, disable)
-	s.do(closingStep, plain("GET", "/v2/auth/users"))
-	s.do(closingStep, plain("GET", "/v2/auth/roles"))
+	s.do(internalStep, disable)
+	s.do(internalStep, newRequest("GET", "/v2/auth/users"))
+	s.do(internalStep, newRequest("GET", "/v2/auth/roles"))
 	for _, user := range append([]string{"root"}, userNames...) {
-		s.do(closingStep, plain("DELETE", "/v2/auth/users/"+user))
+		s.do(internalStep, newRequest("DELETE", "/v2/auth/users/"+user))
 	}
 	for _, role := range roleNames {
-		s.do(closingStep, plain("DELETE", "/v2/auth/roles/"+role))
+		s.do(internalStep, newRequest("DELETE", "/v2/auth/roles/"+role))
 	}
 }

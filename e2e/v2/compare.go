@@ -1,6 +1,6 @@
 package main
 
-// Plays sequences on two servers, compares the transcripts, and shortens a sequence that differs.
+// This file runs sequences on two servers, compares the transcripts, and minimizes failing sequences.
 
 import (
 	"fmt"
@@ -15,15 +15,15 @@ import (
 )
 
 const (
-	patience = time.Minute
-	// While a failure is shortened, a missing answer is no surprise.
-	shorteningPatience = 5 * time.Second
-	shorteningTime     = 30 * time.Second
-	attemptsWhenLate   = 4
+	requestTimeout = time.Minute
+	// Missing responses are expected while a failing sequence is minimized.
+	shrinkRequestTimeout = 5 * time.Second
+	shrinkTimeLimit      = 30 * time.Second
+	attemptsWhenLate     = 4
 )
 
-// duel is one part's two clusters. Sequences talk to the first member of each.
-type duel struct {
+// clusterPair holds the reference cluster and the cluster under test. Requests go to the first member of each.
+type clusterPair struct {
 	part               *part
 	seed               uint64
 	reference, subject []*server
@@ -36,30 +36,30 @@ type outcome struct {
 	reference, subject *session
 }
 
-func (d *duel) generator(number int) *generator {
+func (d *clusterPair) generator(number int) *generator {
 	hash := fnv.New64a()
 	fmt.Fprint(hash, d.part.name, ":", number)
 	return &generator{Rand: rand.New(rand.NewPCG(d.seed, hash.Sum64())), part: d.part, values: map[string]string{}}
 }
 
-func (d *duel) sessions(patience time.Duration) (reference, subject *session) {
-	// All of one length: in etcd's history, the deletion of /s1 also wakes a watcher of /s10.
+func (d *clusterPair) sessions(timeout time.Duration) (reference, subject *session) {
+	// Names have a fixed length because, in etcd's event history, deleting /s1 also notifies a watcher of /s10.
 	subtree := fmt.Sprintf("/s%07d", d.subtrees.Add(1))
 	if d.part.root {
 		subtree = ""
 	}
 	on := func(s *server) *session {
-		return &session{server: s, subtree: subtree, alone: d.part.root, patience: patience, withAuth: d.part.auth,
+		return &session{server: s, subtree: subtree, exclusive: d.part.root, timeout: timeout, withAuth: d.part.auth,
 			skipDirectoryUpdates: d.part.reference == etcd35}
 	}
 	return on(d.reference[0]), on(d.subject[0])
 }
 
-func (d *duel) play(steps []step, patience time.Duration) outcome {
+func (d *clusterPair) runSteps(steps []step, timeout time.Duration) outcome {
 	o := outcome{steps: steps}
 	for range attemptsWhenLate {
-		o.reference, o.subject = d.sessions(patience)
-		both(func() { o.reference.play(steps) }, func() { o.subject.play(steps) })
+		o.reference, o.subject = d.sessions(timeout)
+		inParallel(func() { o.reference.runSteps(steps) }, func() { o.subject.runSteps(steps) })
 		if !o.late() {
 			break
 		}
@@ -67,22 +67,22 @@ func (d *duel) play(steps []step, patience time.Duration) outcome {
 	return o
 }
 
-func both(first, second func()) {
+func inParallel(first, second func()) {
 	var group sync.WaitGroup
 	group.Go(first)
 	second()
 	group.Wait()
 }
 
-// round plays sequences at the same time. Together they write fewer events than the history holds, so that no waitIndex is
-// cleared on one server only.
-func (d *duel) round(first, count int) []outcome {
+// round runs sequences concurrently. Together they write fewer events than the history holds, so a waitIndex is never
+// cleared on only one server.
+func (d *clusterPair) round(first, count int) []outcome {
 	outcomes := make([]outcome, count)
 	var group sync.WaitGroup
 	for i := range outcomes {
 		group.Go(func() {
 			if g := d.generator(first + i); d.part.generate != nil {
-				outcomes[i] = d.play(d.part.generate(g), patience)
+				outcomes[i] = d.runSteps(d.part.generate(g), requestTimeout)
 			} else {
 				outcomes[i] = d.race(g)
 			}
@@ -95,14 +95,14 @@ func (d *duel) round(first, count int) []outcome {
 
 func (o outcome) late() bool { return o.reference.late || o.subject.late }
 
-// difference is the place of the first line that differs, or -1.
+// difference returns the index of the first line that differs, or -1.
 func (o outcome) difference() int {
 	if o.late() {
 		return -1
 	}
-	ours, theirs := o.subject.lines, o.reference.lines
-	for i := range max(len(ours), len(theirs)) {
-		if i >= len(ours) || i >= len(theirs) || ours[i].answer != theirs[i].answer || ours[i].wrong || theirs[i].wrong {
+	got, want := o.subject.lines, o.reference.lines
+	for i := range max(len(got), len(want)) {
+		if i >= len(got) || i >= len(want) || got[i].response != want[i].response || got[i].invalid || want[i].invalid {
 			return i
 		}
 	}
@@ -111,18 +111,18 @@ func (o outcome) difference() int {
 
 func (s *session) lineAt(i int) line {
 	if i >= len(s.lines) {
-		return line{answer: "(the transcript has ended)"}
+		return line{response: "(the transcript has ended)"}
 	}
 	return s.lines[i]
 }
 
-// shorten leaves out steps for as long as the same step still differs.
-func (d *duel) shorten(o outcome) outcome {
-	culprit, begin := o.subject.lineAt(o.difference()).step, time.Now()
+// shrink removes steps for as long as the same step still fails.
+func (d *clusterPair) shrink(o outcome) outcome {
+	failedStep, begin := o.subject.lineAt(o.difference()).step, time.Now()
 	for size := len(o.steps) / 2; size > 0; size /= 2 {
-		for end := len(o.steps); end > 0 && time.Since(begin) < shorteningTime; end -= size {
-			shorter := d.play(slices.Delete(slices.Clone(o.steps), max(0, end-size), end), shorteningPatience)
-			if at := shorter.difference(); at >= 0 && shorter.subject.lineAt(at).step == culprit {
+		for end := len(o.steps); end > 0 && time.Since(begin) < shrinkTimeLimit; end -= size {
+			shorter := d.runSteps(slices.Delete(slices.Clone(o.steps), max(0, end-size), end), shrinkRequestTimeout)
+			if at := shorter.difference(); at >= 0 && shorter.subject.lineAt(at).step == failedStep {
 				shorter.number, o = o.number, shorter
 			}
 		}
@@ -130,28 +130,28 @@ func (d *duel) shorten(o outcome) outcome {
 	return o
 }
 
-// transcript shows the requests up to the difference, and both answers there.
+// transcript formats the requests up to the first difference, followed by both responses.
 func (o outcome) transcript() string {
 	var out strings.Builder
 	at := o.difference()
 	for i, l := range o.subject.lines[:min(at, len(o.subject.lines))] {
-		status, _, _ := strings.Cut(l.answer, "\n")
-		if l.step != closingStep || strings.HasPrefix(status, "2") && !strings.HasPrefix(l.asked, "GET") || i+1 == at && l.wrong {
-			fmt.Fprintf(&out, "%3d  %s  ->  %s\n", l.step, abridged(l.asked, 0), abridged(status, 0))
+		status, _, _ := strings.Cut(l.response, "\n")
+		if l.step != internalStep || strings.HasPrefix(status, "2") && !strings.HasPrefix(l.description, "GET") || i+1 == at && l.invalid {
+			fmt.Fprintf(&out, "%3d  %s  ->  %s\n", l.step, abbreviate(l.description, 0), abbreviate(status, 0))
 		}
 	}
-	ours, theirs := o.subject.lineAt(at), o.reference.lineAt(at)
-	fmt.Fprintf(&out, "%3d  %s\n", ours.step, abridged(ours.asked, 0))
-	out.WriteString(onlyIn(theirs.answer, ours.answer, "expected ("+string(o.reference.server.kind)+")"))
-	out.WriteString(onlyIn(ours.answer, theirs.answer, "got ("+string(o.subject.server.kind)+")"))
+	got, want := o.subject.lineAt(at), o.reference.lineAt(at)
+	fmt.Fprintf(&out, "%3d  %s\n", got.step, abbreviate(got.description, 0))
+	out.WriteString(onlyIn(want.response, got.response, "expected ("+string(o.reference.server.kind)+")"))
+	out.WriteString(onlyIn(got.response, want.response, "got ("+string(o.subject.server.kind)+")"))
 	return out.String()
 }
 
-// onlyIn shows an answer without the headers that the other one has too.
-func onlyIn(answer, other, label string) string {
+// onlyIn formats a response, omitting the headers that it shares with the other response.
+func onlyIn(response, other, label string) string {
 	out := "     " + label + ":\n"
 	others := strings.SplitAfter(other, "\n")
-	for i, text := range strings.SplitAfter(answer, "\n") {
+	for i, text := range strings.SplitAfter(response, "\n") {
 		if text == "" || i > 0 && text[0] != '{' && slices.Contains(others, text) {
 			continue
 		}
@@ -166,13 +166,13 @@ func onlyIn(answer, other, label string) string {
 		if !strings.HasSuffix(text, "\n") {
 			text += " (no newline)"
 		}
-		out += "       " + abridged(strings.TrimSuffix(text, "\n"), common) + "\n"
+		out += "       " + abbreviate(strings.TrimSuffix(text, "\n"), common) + "\n"
 	}
 	return out
 }
 
-// abridged is printable, and keeps what is around the place `keep`.
-func abridged(text string, keep int) string {
+// abbreviate shortens and escapes text for printing. It preserves the text around offset `keep`.
+func abbreviate(text string, keep int) string {
 	const width = 200
 	if keep = min(keep, len(text)); keep > 2*width {
 		text = text[:width/2] + " ... " + text[keep-width/2:]

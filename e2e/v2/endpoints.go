@@ -1,6 +1,7 @@
 package main
 
-// /v2/members, /v2/machines and /v2/stats: one fixed script. Members are named by their role, and statistics compared by shape.
+// This file runs a fixed script against /v2/members, /v2/machines and /v2/stats. It identifies members by their Raft
+// role and compares only the types of statistics.
 
 import (
 	"fmt"
@@ -10,16 +11,16 @@ import (
 	"time"
 )
 
-type pagesScript struct {
+type endpointScript struct {
 	*session
 	members []*server // the leader first
 	ids     []string
-	names   []string // pairs of a text and what stands for it
+	names   []string // old and new pairs for strings.NewReplacer
 }
 
-// comparePages gives one outcome for each request, since a difference in one does not spoil the next.
-func (d *duel) comparePages() ([]outcome, error) {
-	// The peer URLs of the member that is added: ours, and nobody answers there.
+// compareEndpoints returns one outcome per request, because a difference in one does not affect the next.
+func (d *clusterPair) compareEndpoints() ([]outcome, error) {
+	// Reserve peer addresses for the member that will be added. These listeners never respond.
 	var spare []string
 	for range 2 {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -29,8 +30,8 @@ func (d *duel) comparePages() ([]outcome, error) {
 		defer listener.Close()
 		spare = append(spare, listener.Addr().String())
 	}
-	reference, subject := d.sessions(patience)
-	both(func() { playPages(reference, d.reference, spare) }, func() { playPages(subject, d.subject, spare) })
+	reference, subject := d.sessions(requestTimeout)
+	inParallel(func() { runEndpointScript(reference, d.reference, spare) }, func() { runEndpointScript(subject, d.subject, spare) })
 	var outcomes []outcome
 	for i := range max(len(reference.lines), len(subject.lines)) {
 		outcomes = append(outcomes, outcome{
@@ -40,25 +41,25 @@ func (d *duel) comparePages() ([]outcome, error) {
 	return outcomes, nil
 }
 
-func playPages(s *session, members []*server, spare []string) {
-	p := &pagesScript{session: s}
+func runEndpointScript(s *session, members []*server, spare []string) {
+	p := &endpointScript{session: s}
 	if !p.findRoles(members) {
-		s.record(closingStep, "GET /v2/stats/self", s.wrong("not exactly one member is the leader"))
+		s.record(internalStep, "GET /v2/stats/self", s.invalid("expected exactly one leader"))
 		return
 	}
 	for _, p.server = range p.members[:min(2, len(members))] {
 		p.reads()
-		p.refusedChanges(spare[0])
+		p.rejectedChanges(spare[0])
 	}
-	if len(members) > 1 { // one member would lose its quorum
+	if len(members) > 1 { // a single-member cluster would lose its quorum
 		p.changes(spare)
 	}
 }
 
-func (p *pagesScript) findRoles(members []*server) bool {
+func (p *endpointScript) findRoles(members []*server) bool {
 	leaders := 0
 	for _, p.server = range members {
-		a := p.quietly(plain("GET", "/v2/stats/self"))
+		a := p.sendUnrecorded(newRequest("GET", "/v2/stats/self"))
 		if a == nil {
 			return false
 		}
@@ -76,54 +77,54 @@ func (p *pagesScript) findRoles(members []*server) bool {
 	return leaders == 1
 }
 
-func (p *pagesScript) reads() {
+func (p *endpointScript) reads() {
 	for _, path := range []string{"/v2/members", "/v2/members/", "/v2/members/leader", "/v2/members/" + p.ids[0], "/v2/machines",
 		"/v2/machines/", "/v2/stats/self", "/v2/stats/leader", "/v2/stats/store", "/v2/stats", "/v2/stats/other", "/v2", "/v2/", "/v2/keysx"} {
 		for _, method := range []string{"GET", "HEAD", "PATCH", "OPTIONS"} {
-			p.ask(plain(method, path))
+			p.sendAndRecord(newRequest(method, path))
 		}
 	}
 	for _, path := range []string{"/v2/machines", "/v2/stats/self", "/v2/stats/leader", "/v2/stats/store"} {
-		p.ask(plain("POST", path))
+		p.sendAndRecord(newRequest("POST", path))
 	}
 }
 
-func (p *pagesScript) refusedChanges(spare string) {
+func (p *endpointScript) rejectedChanges(spare string) {
 	for _, path := range []string{"/v2/members", "/v2/members/", "/v2/members/1234", "/v2/members/xyz", "/v2/members/leader"} {
-		p.ask(plain("DELETE", path))
-		p.ask(withJSON("PUT", path, `{"peerURLs":["http://%s"]}`, spare))
+		p.sendAndRecord(newRequest("DELETE", path))
+		p.sendAndRecord(withJSON("PUT", path, `{"peerURLs":["http://%s"]}`, spare))
 	}
 	for _, contentType := range []string{"", "text/plain", formType, "Text/Plain; charset=utf-8"} {
-		p.ask(request{method: "POST", path: "/v2/members", contentType: contentType, json: "{}"})
+		p.sendAndRecord(request{method: "POST", path: "/v2/members", contentType: contentType, json: "{}"})
 	}
 	for _, body := range []string{`{}`, `{"peerURLs":[]}`, `{"peerURLs":["ftp://` + spare + `"]}`, `{"peerURLs":["http://` + spare + `/path"]}`,
 		`{"peerURLs":["http://"]}`, `{`, ``} {
-		p.ask(withJSON("POST", "/v2/members", "%s", body))
-		p.ask(withJSON("PUT", "/v2/members/"+p.ids[0], "%s", body))
+		p.sendAndRecord(withJSON("POST", "/v2/members", "%s", body))
+		p.sendAndRecord(withJSON("PUT", "/v2/members/"+p.ids[0], "%s", body))
 	}
-	p.ask(withJSON("POST", "/v2/members", `{"peerURLs":[%q]}`, p.members[0].peer))
+	p.sendAndRecord(withJSON("POST", "/v2/members", `{"peerURLs":[%q]}`, p.members[0].peer))
 }
 
-func (p *pagesScript) changes(spare []string) {
-	a := p.ask(withJSON("POST", "/v2/members", `{"peerURLs":["http://%s"]}`, spare[0]))
+func (p *endpointScript) changes(spare []string) {
+	a := p.sendAndRecord(withJSON("POST", "/v2/members", `{"peerURLs":["http://%s"]}`, spare[0]))
 	if a == nil {
 		return
 	}
 	added, _ := parse(a.body)
 	path := "/v2/members/" + added.field("id").unquoted()
 	for _, r := range []request{
-		plain("GET", "/v2/machines"),
+		newRequest("GET", "/v2/machines"),
 		withJSON("PUT", path, `{"peerURLs":[%q]}`, p.members[0].peer),
 		withJSON("PUT", path, `{"peerURLs":["http://%s","http://%s"]}`, spare[1], spare[0]),
-		plain("DELETE", path),
-		plain("DELETE", path),
+		newRequest("DELETE", path),
+		newRequest("DELETE", path),
 	} {
-		p.ask(plain("GET", "/v2/members"))
-		p.ask(r)
+		p.sendAndRecord(newRequest("GET", "/v2/members"))
+		p.sendAndRecord(r)
 	}
 }
 
-func (p *pagesScript) ask(r request) *answer {
+func (p *endpointScript) sendAndRecord(r request) *response {
 	m := p.message(r)
 	a := p.send(len(p.lines)+1, r, m)
 	if a == nil {
@@ -133,13 +134,13 @@ func (p *pagesScript) ask(r request) *answer {
 		p.names = append(p.names, added.field("id").unquoted(), "id-of-the-new-member")
 	}
 	named := strings.NewReplacer(p.names...).Replace
-	asked := named(fmt.Sprintf("%s: %s", p.server.name, p.describe(r, m)))
-	p.record(len(p.lines)+1, asked, p.normalHead(m, a, false)+p.normalPage(r.path, a, named))
+	description := named(fmt.Sprintf("%s: %s", p.server.name, p.describe(r, m)))
+	p.record(len(p.lines)+1, description, p.normalizeHead(m, a, false)+p.normalizeEndpointBody(r.path, a, named))
 	return a
 }
 
-// normalPage checks the order of a list, and then sorts it anew: it is by IDs and URLs, which differ between the clusters.
-func (p *pagesScript) normalPage(path string, a *answer, named func(string) string) string {
+// normalizeEndpointBody checks that lists are sorted, and re-sorts them because IDs and URLs differ between clusters.
+func (p *endpointScript) normalizeEndpointBody(path string, a *response, named func(string) string) string {
 	if path == "/v2/machines" && a.status == 200 {
 		urls := strings.Split(named(a.body), ", ")
 		slices.Sort(urls)
@@ -153,12 +154,12 @@ func (p *pagesScript) normalPage(path string, a *answer, named func(string) stri
 		return strings.Compare(fmt.Sprintf("%016s", a.field("id").unquoted()), fmt.Sprintf("%016s", b.field("id").unquoted()))
 	}
 	if !slices.IsSortedFunc(v.field("members").items, byID) {
-		rest += p.wrong("the members are not in the order of their IDs")
+		rest += p.invalid("the members are not in the order of their IDs")
 	}
 	v.each(func(v *value) {
 		v.name, v.text = named(v.name), named(v.text)
 		if strings.HasPrefix(path, "/v2/stats/") {
-			keepShape(v)
+			replaceWithType(v)
 		}
 		if v.name == "members" || v.name == "followers" {
 			sortItems(v)
@@ -167,8 +168,8 @@ func (p *pagesScript) normalPage(path string, a *answer, named func(string) stri
 	return v.String() + rest
 }
 
-func keepShape(v *value) {
-	// A rate is there only if messages came in the last second.
+func replaceWithType(v *value) {
+	// Rates are present only if messages arrived in the last second.
 	v.items = slices.DeleteFunc(v.items, func(item *value) bool { return strings.HasSuffix(item.name, "Rate") })
 	if _, err := time.Parse(time.RFC3339Nano, v.unquoted()); err == nil {
 		v.text = "time"

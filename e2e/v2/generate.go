@@ -1,6 +1,6 @@
 package main
 
-// Sequences of requests for /v2/keys. A sequence depends on its seed alone, not on any answer.
+// This file generates request sequences for /v2/keys. A sequence depends only on its seed, never on a response.
 
 import (
 	"math/rand/v2"
@@ -23,7 +23,7 @@ type generator struct {
 	part        *part
 	ids         int
 	watchers    int
-	files, dirs []string // that were asked for; not all exist
+	files, dirs []string // paths used in earlier requests; they may not exist
 	values      map[string]string
 }
 
@@ -69,13 +69,13 @@ func (g *generator) keyRequest() request {
 	default:
 		r = g.get()
 	}
-	if hasBrokenEscape(r.path) { // etcd closes at once, and what it has not read would reset the connection
-		return plain(r.method, r.path)
+	if hasBrokenEscape(r.path) { // etcd closes the socket immediately, so unread data would cause a reset
+		return newRequest(r.method, r.path)
 	}
 	if g.chance(14) && r.path != untouchedPath {
-		g.spoil(&r)
+		g.addInvalidInput(&r)
 	}
-	g.dress(&r)
+	g.randomizeEncoding(&r)
 	return r
 }
 
@@ -86,7 +86,7 @@ func (g *generator) newPath() string {
 	path := pick(g, "/a", "/a", "/a", "/b", "/_h")
 	switch n := g.IntN(100); {
 	case n < 10:
-		return path + g.oddTail()
+		return path + g.unusualSuffix()
 	case n < 25:
 		return pick(g, path, "/ab", "/a-")
 	case n < 50:
@@ -95,8 +95,8 @@ func (g *generator) newPath() string {
 	return path + pick(g, "/a", "/b", "/b", "/ab", "/ab", "/_h")
 }
 
-// oddTail never leads above the path that it follows: that may be another sequence's.
-func (g *generator) oddTail() string {
+// unusualSuffix returns a path suffix that never escapes its parent, so it cannot reach another sequence's keys.
+func (g *generator) unusualSuffix() string {
 	switch n := g.IntN(20); {
 	case n == 0:
 		return "/" + strings.Repeat("k", 10<<10)
@@ -104,7 +104,7 @@ func (g *generator) oddTail() string {
 		return strings.Repeat("/d", pick(g, 20, 60, 200))
 	case n < 5:
 		return "/" + url.PathEscape("k"+strings.ReplaceAll(g.bytes(1+g.IntN(6)), "/", "-"))
-	case n < 12 && g.part.reference != etcd34: // how these are routed depends on the Go that built etcd
+	case n < 12 && g.part.reference != etcd34: // routing of these depends on etcd's Go version
 		return pick(g, "/b/..", "/b/../a", "/./b", "/.", "//b", "//", "/b//", "/b/%2e%2e/a", "/%2e/b", "/b%2F..%2Fa", "/%2F", "%2F%2Fb",
 			"/%zz", "/%")
 	}
@@ -126,7 +126,7 @@ func (g *generator) somePath(likely []string) string {
 	return g.newPath()
 }
 
-func (g *generator) noteFile(path, value string) {
+func (g *generator) recordFile(path, value string) {
 	g.files, g.values[path] = append(g.files, path), value
 	if end := strings.LastIndex(path, "/"); end > 0 && path != lastInOrder && !strings.ContainsAny(path, ".%") {
 		g.dirs = append(g.dirs, path[:end])
@@ -156,7 +156,7 @@ func (g *generator) value() string {
 		"\xed\xa0\x80", "\xc0\xaf", "\xf4\x90\x80\x80", "\xe2\x82", "null", "/1/a")
 }
 
-// longTTL is another one for each step, so that an expiration tells which write it came from.
+// longTTL returns a different TTL for each step, so that an expiration time identifies its write.
 func (g *generator) longTTL() string {
 	if g.chance(6) {
 		return pick(g, "2147483647", "4294967296", "6000000000", "000500")
@@ -191,13 +191,13 @@ func (g *generator) maybeTTL(r *request) {
 
 func (g *generator) put(method, path string) request {
 	value := g.value()
-	r := plain(method, path, "value", value)
+	r := newRequest(method, path, "value", value)
 	g.maybeTTL(&r)
 	g.maybe(&r, 6, "noValueOnSuccess")
 	if method == "POST" {
 		path = lastInOrder
 	}
-	g.noteFile(path, value)
+	g.recordFile(path, value)
 	return r
 }
 
@@ -209,7 +209,7 @@ func (g *generator) set() request {
 }
 
 func (g *generator) makeDirectory() request {
-	r := plain("PUT", g.somePath(nil), "dir", g.yes())
+	r := newRequest("PUT", g.somePath(nil), "dir", g.yes())
 	if g.chance(70) {
 		r.path = g.newPath()
 	}
@@ -241,7 +241,7 @@ func (g *generator) addConditions(r *request, known string) {
 		r.add("prevIndex", pick(g, "0", "1", "01", "9223372036854775808", "18446744073709551615"))
 	case n < 25:
 		r.addIndex("prevIndex", reference{kind: writeOfStep, n: 1 + g.IntN(g.ids+1)})
-	case n < 40 && g.part.root: // among other sequences, the neighbour of an index is not the same write on both servers
+	case n < 40 && g.part.root: // with concurrent sequences, adjacent indexes differ between the servers
 		r.addIndex("prevIndex", reference{kind: lastWriteOf, path: r.path, delta: pick(g, -1, 1)})
 	default:
 		r.addIndex("prevIndex", reference{kind: lastWriteOf, path: r.path})
@@ -267,7 +267,7 @@ func (g *generator) conditionalPut() request {
 }
 
 func (g *generator) updateTTL() request {
-	r := plain("PUT", g.somePath(g.files))
+	r := newRequest("PUT", g.somePath(g.files))
 	if g.part.reference == etcd34 && g.chance(70) || g.chance(10) {
 		r.path = g.somePath(g.dirs)
 		g.maybe(&r, 70, "dir")
@@ -290,12 +290,12 @@ func (g *generator) updateTTL() request {
 
 func (g *generator) delete() request {
 	if g.chance(45) {
-		r := plain("DELETE", g.somePath(g.dirs))
+		r := newRequest("DELETE", g.somePath(g.dirs))
 		g.maybe(&r, 60, "dir")
 		g.maybe(&r, 40, "recursive")
 		return r
 	}
-	r := plain("DELETE", g.somePath(g.files))
+	r := newRequest("DELETE", g.somePath(g.files))
 	if g.chance(55) {
 		g.addConditions(&r, g.values[r.path])
 	}
@@ -304,7 +304,7 @@ func (g *generator) delete() request {
 }
 
 func (g *generator) get() request {
-	r := plain(pick(g, "GET", "GET", "GET", "GET", "GET", "HEAD"), g.somePath(pick(g, g.files, g.dirs, []string{""})))
+	r := newRequest(pick(g, "GET", "GET", "GET", "GET", "GET", "HEAD"), g.somePath(pick(g, g.files, g.dirs, []string{""})))
 	g.maybe(&r, 50, "recursive")
 	g.maybe(&r, 40, "sorted")
 	g.maybe(&r, 20, "quorum")
@@ -313,7 +313,7 @@ func (g *generator) get() request {
 
 func (g *generator) watch() request {
 	g.watchers++
-	r := plain("GET", g.somePath(pick(g, g.files, g.dirs, g.dirs, []string{""})), "wait", g.yes())
+	r := newRequest("GET", g.somePath(pick(g, g.files, g.dirs, g.dirs, []string{""})), "wait", g.yes())
 	g.maybe(&r, 55, "recursive")
 	g.maybe(&r, 35, "stream")
 	g.maybe(&r, 2, "quorum")
@@ -325,7 +325,7 @@ func (g *generator) watch() request {
 	case n < 67 && g.part.root:
 		r.addIndex("waitIndex", reference{kind: recentWrite, delta: 2 + g.IntN(4)})
 	case n < 77 && g.part.root:
-		r = plain("GET", untouchedPath, "wait", "true")
+		r = newRequest("GET", untouchedPath, "wait", "true")
 		r.addIndex("waitIndex", reference{kind: historyEdge, delta: g.IntN(4) - 2})
 	}
 	return r
@@ -333,21 +333,21 @@ func (g *generator) watch() request {
 
 // Expiry
 
-// expiry gives steps in which one node's time runs out.
+// expiry returns steps during which one node expires.
 func (g *generator) expiry() []step {
 	switch n := g.IntN(100); {
 	case n < 25:
 		return []step{g.expiringDirectory()}
 	case n < 45:
-		return []step{g.savedNode(), g.step(plain("PUT", "/b/timer", "ttl", "1"))}
+		return []step{g.canceledExpiry(), g.step(newRequest("PUT", "/b/timer", "ttl", "1"))}
 	case n < 70 && g.part.reference == etcd34:
-		r := plain("PUT", g.somePath(g.dirs), "prevExist", "true", "dir", "true", "ttl", pick(g, "0", "1"))
+		r := newRequest("PUT", g.somePath(g.dirs), "prevExist", "true", "dir", "true", "ttl", pick(g, "0", "1"))
 		g.maybe(&r, 50, "refresh")
 		return []step{g.step(r)}
 	}
-	// The huge ones wrap around into the past.
+	// Very large TTLs overflow to a time in the past.
 	ttl := pick(g, "0", "0", "0", "1", "1", "9000000000", "9223372037", "9223372036854775807", "9223372036854775808", "18446744073709551615")
-	r := plain(pick(g, "PUT", "PUT", "PUT", "POST"), g.somePath(g.files), "ttl", ttl)
+	r := newRequest(pick(g, "PUT", "PUT", "PUT", "POST"), g.somePath(g.files), "ttl", ttl)
 	r.add(pick(g, "value", "value", "dir", "refresh"), "true")
 	g.maybe(&r, 30, "prevExist")
 	return []step{g.step(r)}
@@ -355,35 +355,35 @@ func (g *generator) expiry() []step {
 
 func (g *generator) expiringDirectory() step {
 	path := pick(g, "/a", "/b", "/_h") + "/" + pick(g, "e", "_e")
-	st := g.step(plain("PUT", path, "dir", "true", "ttl", "1"))
+	st := g.step(newRequest("PUT", path, "dir", "true", "ttl", "1"))
 	for range 1 + g.IntN(3) {
-		st.meanwhile = append(st.meanwhile, g.step(plain("PUT", path+pick(g, "/a", "/b/a", "/_h"), "value", "x", "ttl", pick(g, "", g.longTTL()))))
+		st.beforeExpiry = append(st.beforeExpiry, g.step(newRequest("PUT", path+pick(g, "/a", "/b/a", "/_h"), "value", "x", "ttl", pick(g, "", g.longTTL()))))
 	}
-	watch := plain("GET", path+pick(g, "", "/a", "/b", "/b/a", "/_h"), "wait", "true")
+	watch := newRequest("GET", path+pick(g, "", "/a", "/b", "/b/a", "/_h"), "wait", "true")
 	g.maybe(&watch, 50, "recursive")
 	g.maybe(&watch, 50, "stream")
-	st.meanwhile = append(st.meanwhile, g.step(watch))
+	st.beforeExpiry = append(st.beforeExpiry, g.step(watch))
 	return st
 }
 
-// savedNode gets a short TTL, and loses it in time.
-func (g *generator) savedNode() step {
+// canceledExpiry returns a step that sets a short TTL and then extends or removes it before it expires.
+func (g *generator) canceledExpiry() step {
 	path := pick(g, "/a", "/b") + "/saved" + strconv.Itoa(g.ids)
-	st := g.step(plain("PUT", path, "value", "x", "ttl", "1"))
-	rescue := pick(g,
-		plain("PUT", path, "refresh", "true", "ttl", g.longTTL()),
-		plain("PUT", path, "refresh", "true", "prevExist", "true", "ttl", g.longTTL()),
-		plain("PUT", path, "value", "y", "prevExist", "true", "ttl", ""),
-		plain("PUT", path, "value", "y", "prevValue", "x"),
-		plain("PUT", path, "value", "y"),
-		plain("DELETE", path))
+	st := g.step(newRequest("PUT", path, "value", "x", "ttl", "1"))
+	cancel := pick(g,
+		newRequest("PUT", path, "refresh", "true", "ttl", g.longTTL()),
+		newRequest("PUT", path, "refresh", "true", "prevExist", "true", "ttl", g.longTTL()),
+		newRequest("PUT", path, "value", "y", "prevExist", "true", "ttl", ""),
+		newRequest("PUT", path, "value", "y", "prevValue", "x"),
+		newRequest("PUT", path, "value", "y"),
+		newRequest("DELETE", path))
 	if g.part.reference == etcd34 && g.chance(60) {
-		st.request = plain("PUT", path, "dir", "true", "ttl", "1")
-		rescue = pick(g,
-			plain("PUT", path, "dir", "true", "prevExist", "true", "ttl", pick(g, "", g.longTTL())),
-			plain("PUT", path, "dir", "true", "prevExist", "true", "refresh", "true", "ttl", g.longTTL()))
+		st.request = newRequest("PUT", path, "dir", "true", "ttl", "1")
+		cancel = pick(g,
+			newRequest("PUT", path, "dir", "true", "prevExist", "true", "ttl", pick(g, "", g.longTTL())),
+			newRequest("PUT", path, "dir", "true", "prevExist", "true", "refresh", "true", "ttl", g.longTTL()))
 	}
-	st.meanwhile, st.saved = []step{g.step(rescue)}, true
+	st.beforeExpiry, st.cancelsExpiry = []step{g.step(cancel)}, true
 	return st
 }
 
@@ -391,8 +391,8 @@ func (g *generator) savedNode() step {
 
 var flagNames = []string{"recursive", "sorted", "wait", "dir", "quorum", "stream", "prevExist", "refresh", "noValueOnSuccess"}
 
-// spoil adds mistakes. Where there are two, the answer shows which one is looked for first.
-func (g *generator) spoil(r *request) {
+// addInvalidInput adds one to three errors to a request. Multiple errors test the order of validation.
+func (g *generator) addInvalidInput(r *request) {
 	for range pick(g, 1, 1, 1, 2, 3) {
 		switch g.IntN(11) {
 		case 0:
@@ -421,8 +421,8 @@ func (g *generator) spoil(r *request) {
 	g.Shuffle(len(r.parameters), func(i, j int) { r.parameters[i], r.parameters[j] = r.parameters[j], r.parameters[i] })
 }
 
-// dress chooses how the parameters travel, and adds headers.
-func (g *generator) dress(r *request) {
+// randomizeEncoding distributes the parameters between the query and the body, and adds headers.
+func (g *generator) randomizeEncoding(r *request) {
 	if g.chance(6) {
 		r.headers = append(r.headers, "Origin: "+pick(g, allowedOrigin, "http://other.example", "null"))
 	}

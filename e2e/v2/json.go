@@ -1,6 +1,6 @@
 package main
 
-// JSON that keeps the order of fields and the spelling of strings and numbers.
+// This JSON parser preserves field order and the exact text of strings and numbers.
 
 import (
 	"encoding/json"
@@ -8,12 +8,12 @@ import (
 )
 
 type value struct {
-	name  string // as a field of an object
-	text  string // of a string, with its quotes; of a number or a literal; "{" or "["
+	name  string // the field name, if the parent is an object
+	text  string // a quoted string, a number, a literal, "{" or "["
 	items []*value
 }
 
-// parse returns nil unless text is JSON without white space. What follows the value, as a rule a newline, is `rest`.
+// parse returns nil unless text is JSON without white space. `rest` is the trailing text, usually a newline.
 func parse(text string) (v *value, rest string) {
 	trimmed := strings.TrimRight(text, "\n")
 	if !strings.HasPrefix(text, "{") || !json.Valid([]byte(trimmed)) {
@@ -62,7 +62,7 @@ func parseItems(text string) (*value, string) {
 	return v, text[1:]
 }
 
-// field follows names through nested objects. What is absent is an empty value.
+// field looks up a path in nested objects. It returns an empty value if the path does not exist.
 func (v *value) field(names ...string) *value {
 	if len(names) == 0 {
 		return v
@@ -82,7 +82,7 @@ func (v *value) unquoted() (text string) {
 	return text
 }
 
-// each visits what v holds, then v.
+// each visits v and its descendants in post-order.
 func (v *value) each(visit func(*value)) {
 	for _, item := range v.items {
 		item.each(visit)

@@ -1,7 +1,7 @@
 package main
 
-// The normal form of an answer: its text, with names in the place of indexes and times. A number gets its name only if it is
-// what it must be. Equal servers have equal normal forms.
+// This file normalizes responses by validating indexes and times and replacing them with symbolic names. Servers that
+// behave identically produce identical normalized responses.
 
 import (
 	"fmt"
@@ -27,42 +27,42 @@ var (
 	clearedCause = regexp.MustCompile(`\[(\d+)/(\d+)\]"$`)
 )
 
-// wrong marks what is a failure even if both servers say it.
-func (s *session) wrong(format string, arguments ...any) string {
-	s.marked = true
-	return "<wrong: " + fmt.Sprintf(format, arguments...) + ">"
+// invalid marks the current transcript line as a failure, even if both servers returned the same response.
+func (s *session) invalid(format string, arguments ...any) string {
+	s.markedInvalid = true
+	return "<invalid: " + fmt.Sprintf(format, arguments...) + ">"
 }
 
-// name is "@7" for the index of step 7's write. Alone on a server it is "#3" for the third index since the start.
+// name returns "@7" for the index written by step 7. In an exclusive session, "#3" is the third index since the start.
 func (s *session) name(index uint64) string {
-	if s.alone {
+	if s.exclusive {
 		return fmt.Sprintf("#%d", int64(index-s.base))
 	}
 	if w := s.writeAt(index); w != nil {
 		return w.name
 	}
-	return s.wrong("%d is the index of no write of this sequence", index)
+	return s.invalid("index %d was not written by this sequence", index)
 }
 
 func (s *session) nameOf(number string) string {
 	index, err := strconv.ParseUint(number, 10, 64)
 	if err != nil {
-		return s.wrong("%s is no index", number)
+		return s.invalid("%s is not a valid index", number)
 	}
 	return s.name(index)
 }
 
-// currentIndex names the index of the whole tree, which other sequences move too.
+// currentIndex normalizes the store's current index, which other sequences also advance.
 func (s *session) currentIndex(number string, wrote bool) string {
 	index, err := strconv.ParseUint(number, 10, 64)
 	switch {
 	case err != nil || number == "0":
 		return number
 	case index < s.highest || wrote && index == s.highest:
-		return s.wrong("%d after %d", index, s.highest)
+		return s.invalid("%d after %d", index, s.highest)
 	}
 	s.highest = index
-	if wrote || s.alone {
+	if wrote || s.exclusive {
 		return s.name(index)
 	}
 	return "current"
@@ -87,14 +87,14 @@ func (s *session) withoutInOrderNames(text string) string {
 	return inOrderName.ReplaceAllStringFunc(text, s.nameOf)
 }
 
-// In etcd, Go's HTTP parser refuses such a path. It knows neither CORS nor OPTIONS.
+// In etcd, Go's HTTP parser rejects a path with an invalid escape before CORS or OPTIONS are handled.
 func hasBrokenEscape(target string) bool {
 	path, _, _ := strings.Cut(target, "?")
 	_, err := url.PathUnescape(path)
 	return err != nil
 }
 
-func (s *session) normalHead(m *message, a *answer, wrote bool) string {
+func (s *session) normalizeHead(m *message, a *response, wrote bool) string {
 	var headers []string
 	unparsed := hasBrokenEscape(m.target)
 	for _, line := range a.head[1:] {
@@ -103,9 +103,9 @@ func (s *session) normalHead(m *message, a *answer, wrote bool) string {
 			continue
 		}
 		switch strings.ToLower(name) {
-		case "content-length", "transfer-encoding": // framing: Go's depends on the length
+		case "content-length", "transfer-encoding": // Go's framing depends on the body length
 			continue
-		case "connection": // Go closes after these
+		case "connection": // Go closes the connection after these requests
 			if unparsed || slices.Contains(m.headers, expectContinue) {
 				continue
 			}
@@ -132,32 +132,32 @@ func (s *session) normalHead(m *message, a *answer, wrote bool) string {
 	return a.head[0][9:] + "\n" + strings.Join(headers, "")
 }
 
-func (s *session) normalBody(m *message, a *answer) string {
+func (s *session) normalizeBody(m *message, a *response) string {
 	v, rest := parse(a.body)
 	switch {
 	case v == nil || !m.onKeys():
 		return s.withoutIndexes(m, a.body)
 	case v.field("errorCode").text != "":
-		s.normalError(m, a, v)
+		s.normalizeError(m, a, v)
 	default:
 		s.codes = append(s.codes, v.field("action").unquoted())
-		s.normalNodes(v, a.span, m.flag("sorted"))
+		s.normalizeNodes(v, a.span, m.flag("sorted"))
 	}
-	return s.spelled(v) + rest
+	return s.serialize(v) + rest
 }
 
-// normalEvent is for what a watcher got. Its TTLs are those of the time of the write.
-func (s *session) normalEvent(text string) string {
+// normalizeEvent normalizes a watch event. Its TTLs are relative to the time of the write.
+func (s *session) normalizeEvent(text string) string {
 	v, rest := parse(text)
 	if v == nil {
 		return text
 	}
 	w := s.writeAt(eventIndex(text))
 	if w == nil {
-		return s.wrong("an event of no write of this sequence") + text
+		return s.invalid("event does not match any write of this sequence") + text
 	}
-	s.normalNodes(v, w.span, false)
-	return s.spelled(v) + rest
+	s.normalizeNodes(v, w.span, false)
+	return s.serialize(v) + rest
 }
 
 func eventIndex(text string) uint64 {
@@ -166,10 +166,10 @@ func eventIndex(text string) uint64 {
 	return index
 }
 
-// The Go that built etcd 3.4 writes two characters in another way.
+// etcd 3.4 was built with a Go version that escapes two characters differently.
 var oldEscapes = strings.NewReplacer(`\\`, `\\`, `\u0008`, `\b`, `\u000c`, `\f`)
 
-func (s *session) spelled(v *value) string {
+func (s *session) serialize(v *value) string {
 	text := s.withoutInOrderNames(v.String())
 	if s.server.kind == etcd34 {
 		return oldEscapes.Replace(text)
@@ -177,7 +177,7 @@ func (s *session) spelled(v *value) string {
 	return text
 }
 
-func (s *session) normalError(m *message, a *answer, v *value) {
+func (s *session) normalizeError(m *message, a *response, v *value) {
 	code, cause, index := v.field("errorCode").text, v.field("cause"), v.field("index")
 	s.codes = append(s.codes, code)
 	if index.text == a.header("X-Etcd-Index") {
@@ -201,7 +201,7 @@ func asSent(m *message, name, number string) string {
 	return number
 }
 
-func (s *session) normalNodes(v *value, when span, sorted bool) {
+func (s *session) normalizeNodes(v *value, when span, sorted bool) {
 	v.each(func(v *value) {
 		switch {
 		case v.name == "modifiedIndex" || v.name == "createdIndex":
@@ -209,7 +209,7 @@ func (s *session) normalNodes(v *value, when span, sorted bool) {
 		case v.name == "nodes" && !sorted:
 			sortItems(v)
 		case v.text == "{":
-			s.normalTimes(v, when)
+			s.normalizeTimes(v, when)
 		}
 	})
 }
@@ -218,8 +218,8 @@ func sortItems(v *value) {
 	slices.SortFunc(v.items, func(a, b *value) int { return strings.Compare(a.name+a.String(), b.name+b.String()) })
 }
 
-// normalTimes names a node's expiration, and takes its ttl away if that is right and in its place.
-func (s *session) normalTimes(node *value, when span) {
+// normalizeTimes replaces a node's expiration with a symbolic name, and validates and removes the ttl that follows it.
+func (s *session) normalizeTimes(node *value, when span) {
 	at := slices.IndexFunc(node.items, func(v *value) bool { return v.name == "expiration" })
 	if at < 0 {
 		return
@@ -227,12 +227,12 @@ func (s *session) normalTimes(node *value, when span) {
 	expiration := node.items[at]
 	end, err := time.Parse(time.RFC3339Nano, expiration.unquoted())
 	if err != nil || expiration.unquoted() != end.UTC().Format(time.RFC3339Nano) {
-		expiration.text += s.wrong("not RFC 3339 in UTC")
+		expiration.text += s.invalid("not RFC 3339 in UTC")
 		return
 	}
 	given, ok := s.ttlOf(end)
 	if !ok {
-		expiration.text += s.wrong("no TTL of this sequence ends then")
+		expiration.text += s.invalid("expiration does not match any TTL of this sequence")
 		return
 	}
 	expiration.text = fmt.Sprintf("write+%ds", given)
@@ -244,7 +244,7 @@ func (s *session) normalTimes(node *value, when span) {
 	}
 	least, most := secondsLeft(end, when.to.Add(clockSlack)), secondsLeft(end, when.from.Add(-clockSlack))
 	if ttl < least || ttl > most || ttl > 0 && uint64(ttl) > given {
-		expiration.text += s.wrong("ttl %d", ttl)
+		expiration.text += s.invalid("ttl %d", ttl)
 	}
 }
 

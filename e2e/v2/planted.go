@@ -1,6 +1,7 @@
 package main
 
-// The check of this test: etcd plays against an etcd whose requests or answers are changed on the way. Each change must be noticed.
+// This self-test compares etcd with a second etcd whose requests or responses are mutated. Each mutation must be
+// detected.
 
 import (
 	"fmt"
@@ -17,17 +18,17 @@ const (
 	inBodies
 
 	plantedSequencesMax = 400
-	plantedWidth        = 4
+	plantedConcurrency  = 4
 )
 
-type plant struct {
+type mutation struct {
 	name    string
 	place   place
 	pattern *regexp.Regexp
 	change  func(groups []string) string
 }
 
-func (p *plant) apply(where place, text string) string {
+func (p *mutation) apply(where place, text string) string {
 	if p == nil || p.place != where {
 		return text
 	}
@@ -50,7 +51,7 @@ func anHourLater(groups []string) string {
 	return groups[1] + t.Add(time.Hour).Format(time.RFC3339Nano)
 }
 
-var plants = []plant{
+var mutations = []mutation{
 	{"prevIndex is ignored", inRequests, regexp.MustCompile(`prevIndex=\d+`), to("prevIndex=0")},
 	{"the event at waitIndex is skipped", inRequests, regexp.MustCompile(`(&waitIndex=)(\d{4,9})\b`), plus(1)},
 	{"a refresh is a plain write", inRequests, regexp.MustCompile(`refresh=`), to("other=")},
@@ -68,26 +69,26 @@ var plants = []plant{
 	{"a byte is escaped in another way", inBodies, regexp.MustCompile(`\\ufffd`), to("\ufffd")},
 }
 
-func checkPlanted(d *duel, r *report) {
-	for i := range plants {
-		d.subject[0].plant = &plants[i]
+func checkPlanted(d *clusterPair, r *report) {
+	for i := range mutations {
+		d.subject[0].mutation = &mutations[i]
 		o, found := d.firstDifference()
 		if !found {
-			r.fail(fmt.Sprintf("planted, not noticed in %d sequences: %s", plantedSequencesMax, plants[i].name), "")
+			r.fail(fmt.Sprintf("planted: mutation not detected in %d sequences: %s", plantedSequencesMax, mutations[i].name), "")
 			return
 		}
 		if i == 0 {
-			shorter := d.shorten(o)
+			shorter := d.shrink(o)
 			r.check(len(shorter.steps) < len(o.steps)/2,
 				fmt.Sprintf("planted: a failure is shortened from %d steps to %d", len(o.steps), len(shorter.steps)), shorter.transcript())
 		}
 	}
-	r.check(true, fmt.Sprintf("planted: all %d differences are noticed", len(plants)), "")
+	r.check(true, fmt.Sprintf("planted: all %d mutations are detected", len(mutations)), "")
 }
 
-func (d *duel) firstDifference() (outcome, bool) {
-	for first := 0; first < plantedSequencesMax; first += plantedWidth {
-		for _, o := range d.round(first, plantedWidth) {
+func (d *clusterPair) firstDifference() (outcome, bool) {
+	for first := 0; first < plantedSequencesMax; first += plantedConcurrency {
+		for _, o := range d.round(first, plantedConcurrency) {
 			if o.difference() >= 0 {
 				return o, true
 			}

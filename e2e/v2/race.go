@@ -1,7 +1,7 @@
 package main
 
-// Clients that race for one key. The indexes in the subject's answers say in which order it handled them. The reference then gets
-// the requests one by one in that order, and must give the same answers.
+// This file runs concurrent clients on one key of the server under test. The indexes in its responses determine a
+// serial order. The reference receives the requests in that order and must return the same responses.
 
 import (
 	"cmp"
@@ -20,46 +20,46 @@ const (
 
 type call struct {
 	step
-	answer *answer
-	seen   uint64 // the prevIndex, if it has one
+	response *response
+	seen     uint64 // the prevIndex, if it has one
 }
 
-func (c call) wrote() bool { return c.method != "GET" && c.answer.status/100 == 2 }
+func (c call) wrote() bool { return c.method != "GET" && c.response.status/100 == 2 }
 
-func (d *duel) race(g *generator) outcome {
-	reference, subject := d.sessions(patience)
-	stream := plain("GET", "", "wait", "true", "recursive", "true", "stream", "true")
+func (d *clusterPair) race(g *generator) outcome {
+	reference, subject := d.sessions(requestTimeout)
+	stream := newRequest("GET", "", "wait", "true", "recursive", "true", "stream", "true")
 	for _, s := range []*session{reference, subject} {
 		s.begin()
-		s.do(closingStep, stream)
+		s.do(internalStep, stream)
 	}
 	var calls []call
 	var polled []string
 	var raceErr, pollErr error
-	both(func() { polled, pollErr = subject.followRace() }, func() {
+	inParallel(func() { polled, pollErr = subject.pollRace() }, func() {
 		calls, raceErr = subject.runRacers(g)
-		last := step{id: racers*racerRequests + 1, request: plain("PUT", racedPath, "value", raceEnd)}
-		a, err := subject.server.exchange(subject.message(last.request), patience)
-		calls, raceErr = append(calls, call{step: last, answer: a}), cmp.Or(raceErr, err)
+		last := step{id: racers*racerRequests + 1, request: newRequest("PUT", racedPath, "value", raceEnd)}
+		a, err := subject.server.roundTrip(subject.message(last.request), requestTimeout)
+		calls, raceErr = append(calls, call{step: last, response: a}), cmp.Or(raceErr, err)
 	})
 	if err := cmp.Or(raceErr, pollErr); err != nil {
-		subject.giveUp(closingStep, "the race", err)
+		subject.abort(internalStep, "the race", err)
 		return outcome{reference: reference, subject: subject}
 	}
 	for _, st := range subject.observeInOrder(calls) {
-		reference.playStep(st)
+		reference.runStep(st)
 	}
-	subject.recordEvents(closingStep, "events of a client that polls with waitIndex", polled)
-	if polled, pollErr = reference.followRace(); pollErr != nil {
-		reference.giveUp(closingStep, "polling", pollErr)
+	subject.recordEvents(internalStep, "events of a client that polls with waitIndex", polled)
+	if polled, pollErr = reference.pollRace(); pollErr != nil {
+		reference.abort(internalStep, "polling", pollErr)
 	}
-	reference.recordEvents(closingStep, "events of a client that polls with waitIndex", polled)
-	both(reference.end, subject.end)
+	reference.recordEvents(internalStep, "events of a client that polls with waitIndex", polled)
+	inParallel(reference.end, subject.end)
 	return outcome{reference: reference, subject: subject}
 }
 
-func (s *session) followRace() ([]string, error) {
-	return s.follow(racedPath, false, s.base+1, func(event string) bool { return hasValue(event, raceEnd) })
+func (s *session) pollRace() ([]string, error) {
+	return s.poll(racedPath, false, s.base+1, func(event string) bool { return hasValue(event, raceEnd) })
 }
 
 func (s *session) runRacers(g *generator) ([]call, error) {
@@ -75,21 +75,21 @@ func (s *session) runRacers(g *generator) ([]call, error) {
 	return calls, cmp.Or(errs...)
 }
 
-// raceRequest leaves a condition empty: the racer fills in what it saw last.
+// raceRequest leaves conditions empty. runRacer fills in the last value or index that it received.
 func (g *generator) raceRequest() request {
 	value := fmt.Sprint("v", g.ids+1)
 	condition := pick(g, "prevValue", "prevIndex")
 	return pick(g,
-		plain("GET", racedPath),
-		plain("GET", racedPath, "quorum", "true"),
-		plain("PUT", racedPath, "value", value),
-		plain("PUT", racedPath, "value", value, "prevExist", "false", "ttl", strconv.Itoa(1000*(g.ids+1))),
-		plain("PUT", racedPath, "value", value, "prevExist", "true"),
-		plain("PUT", racedPath, "refresh", "true", "ttl", strconv.Itoa(1000*(g.ids+1))),
-		plain("PUT", racedPath, "value", value, condition, ""),
-		plain("PUT", racedPath, "value", value, condition, ""),
-		plain("DELETE", racedPath, condition, ""),
-		plain("POST", "/queue", "value", value))
+		newRequest("GET", racedPath),
+		newRequest("GET", racedPath, "quorum", "true"),
+		newRequest("PUT", racedPath, "value", value),
+		newRequest("PUT", racedPath, "value", value, "prevExist", "false", "ttl", strconv.Itoa(1000*(g.ids+1))),
+		newRequest("PUT", racedPath, "value", value, "prevExist", "true"),
+		newRequest("PUT", racedPath, "refresh", "true", "ttl", strconv.Itoa(1000*(g.ids+1))),
+		newRequest("PUT", racedPath, "value", value, condition, ""),
+		newRequest("PUT", racedPath, "value", value, condition, ""),
+		newRequest("DELETE", racedPath, condition, ""),
+		newRequest("POST", "/queue", "value", value))
 }
 
 func (s *session) runRacer(calls []call) (err error) {
@@ -104,29 +104,29 @@ func (s *session) runRacer(calls []call) (err error) {
 				p.value, c.seen = strconv.FormatUint(index, 10), index
 			}
 		}
-		if c.answer, err = s.server.exchange(s.message(c.request), s.patience); err != nil {
+		if c.response, err = s.server.roundTrip(s.message(c.request), s.timeout); err != nil {
 			return err
 		}
-		if v, _ := parse(c.answer.body); c.path == racedPath && v.field("node", "value").text != "" {
-			value, index = v.field("node", "value").unquoted(), eventIndex(c.answer.body)
+		if v, _ := parse(c.response.body); c.path == racedPath && v.field("node", "value").text != "" {
+			value, index = v.field("node", "value").unquoted(), eventIndex(c.response.body)
 		}
 	}
 	return nil
 }
 
-// observeInOrder records the calls as if they had come one by one, and returns them as steps for another server.
+// observeInOrder records the calls in serial order and returns them as steps for the reference.
 func (s *session) observeInOrder(calls []call) (steps []step) {
 	place := func(c call) uint64 {
 		if c.wrote() {
-			return 2 * c.answer.index()
+			return 2 * c.response.index()
 		}
-		return 2*c.answer.index() + 1
+		return 2*c.response.index() + 1
 	}
 	slices.SortStableFunc(calls, func(a, b call) int { return cmp.Compare(place(a), place(b)) })
 	for i, c := range calls {
 		for _, later := range calls[i+1:] {
-			if place(later) > place(c) && later.answer.span.to.Before(c.answer.span.from) {
-				s.record(c.id, "the order of the race", s.wrong("step %d ended before step %d began, but has a higher index", later.id, c.id))
+			if place(later) > place(c) && later.response.span.to.Before(c.response.span.from) {
+				s.record(c.id, "the order of the race", s.invalid("step %d ended before step %d began, but has a higher index", later.id, c.id))
 			}
 		}
 		if c.seen != 0 {
@@ -136,7 +136,7 @@ func (s *session) observeInOrder(calls []call) (steps []step) {
 			}
 			c.parameters[len(c.parameters)-1].index = &seen
 		}
-		s.observe(c.id, c.request, s.message(c.request), c.answer)
+		s.observe(c.id, c.request, s.message(c.request), c.response)
 		steps = append(steps, c.step)
 	}
 	return steps

@@ -1,6 +1,6 @@
 package main
 
-// What a run prints: a line for each case, the counts, and the score.
+// This file prints the result of each case and the totals.
 
 import (
 	"cmp"
@@ -13,7 +13,7 @@ import (
 
 const codeCountMin = 100
 
-// The codes of etcd that a request can cause. 301 and 400 need an election or a restore.
+// clientCodes lists the etcd error codes that a request can cause. 301 and 400 require an election or a restore.
 var clientCodes = []string{"100", "101", "102", "104", "105", "107", "108", "110", "201", "202", "203", "209", "210", "211", "212", "401"}
 
 type tally struct{ sequences, requests, shortest, events, expiries, late int }
@@ -47,7 +47,7 @@ type report struct {
 	codes          map[string]int
 }
 
-// check shows the details only of a failure.
+// check records a result. It prints the details only on failure.
 func (r *report) check(ok bool, title, details string) {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
@@ -79,9 +79,9 @@ func (r *report) countCodes(codes []string) {
 	}
 }
 
-// summarize demands each error code only of a run that is long enough for it.
-func (r *report) summarize(demandCodes bool) {
-	fmt.Println("   equal in all:", r.total)
+// summarize prints the totals. With requireCodes, it also checks that every error code occurred often enough.
+func (r *report) summarize(requireCodes bool) {
+	fmt.Println("   total matched:", r.total)
 	var errors, actions []string
 	for _, code := range slices.Sorted(maps.Keys(r.codes)) {
 		if count := fmt.Sprintf("%s: %d", code, r.codes[code]); code >= "a" {
@@ -92,7 +92,7 @@ func (r *report) summarize(demandCodes bool) {
 	}
 	fmt.Println("   actions:", strings.Join(actions, ", "))
 	fmt.Println("   error codes:", strings.Join(errors, ", "))
-	if demandCodes {
+	if requireCodes {
 		rare := slices.DeleteFunc(slices.Clone(clientCodes), func(code string) bool { return r.codes[code] >= codeCountMin })
 		r.check(len(rare) == 0, fmt.Sprintf("each error code at least %d times", codeCountMin), "too rare: "+strings.Join(rare, ", "))
 	}

@@ -1,6 +1,6 @@
 package main
 
-// Requests as they are generated: the same for both servers, with references in the place of indexes.
+// Generated requests are identical for both servers, so they contain symbolic references instead of indexes.
 
 import (
 	"encoding/base64"
@@ -13,7 +13,7 @@ import (
 const (
 	keysPrefix = "/v2/keys"
 	formType   = "application/x-www-form-urlencoded"
-	// As a path: the in-order key that the sequence created last.
+	// This placeholder path refers to the in-order key that the sequence created last.
 	lastInOrder = "/{in-order}"
 )
 
@@ -36,7 +36,7 @@ type reference struct {
 type parameter struct {
 	name, value string
 	index       *reference // instead of value
-	raw         string     // instead of name and value: sent as it is
+	raw         string     // if set, sent verbatim instead of name and value
 	inBody      bool
 }
 
@@ -55,9 +55,9 @@ type step struct {
 	id int
 	request
 	// If the request gives a node a short TTL, these steps run before it expires.
-	meanwhile []step
-	// They also save the node, so that no expiry is awaited.
-	saved bool
+	beforeExpiry []step
+	// If set, those steps cancel the expiry, so the session does not wait for it.
+	cancelsExpiry bool
 }
 
 func (r *request) add(name, value string) *request {
@@ -70,8 +70,8 @@ func (r *request) addIndex(name string, index reference) *request {
 	return r
 }
 
-// plain makes a request with all parameters in its query.
-func plain(method, path string, namesAndValues ...string) request {
+// newRequest returns a request with all parameters in the query string.
+func newRequest(method, path string, namesAndValues ...string) request {
 	r := request{method: method, path: path}
 	for i := 0; i < len(namesAndValues); i += 2 {
 		r.add(namesAndValues[i], namesAndValues[i+1])
@@ -79,7 +79,7 @@ func plain(method, path string, namesAndValues ...string) request {
 	return r
 }
 
-// message fills in what the references of r mean on the session's server.
+// message builds the HTTP request for r, resolving its references for the session's server.
 func (s *session) message(r request) *message {
 	m := &message{method: r.method, target: s.target(r.path), chunked: r.chunked}
 	m.headers = append(m.headers, r.headers...)
@@ -150,7 +150,7 @@ func multipart(form string) string {
 	return out.String() + "--cut--\r\n"
 }
 
-// describe is the request in a transcript.
+// describe formats a request for the transcript.
 func (s *session) describe(r request, m *message) string {
 	text := m.method + " " + m.target
 	for _, header := range m.headers {

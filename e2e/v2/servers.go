@@ -1,6 +1,6 @@
 package main
 
-// The servers of a part, as processes.
+// This file starts and stops server processes.
 
 import (
 	"fmt"
@@ -21,7 +21,7 @@ const (
 	etcd34   serverKind = "etcd 3.4"
 
 	idleConnections = 64
-	startPatience   = 2 * time.Minute
+	startTimeout    = 2 * time.Minute
 )
 
 type server struct {
@@ -29,40 +29,40 @@ type server struct {
 	name, address, peer string
 	clusterID           string
 	idle                chan *connection
-	plant               *plant
+	mutation            *mutation
 	log                 string
 	process             *os.Process
-	ended               chan struct{}
+	exited              chan struct{}
 }
 
-// lab hands out ports and folders, and ends all that it started.
-type lab struct {
+// launcher allocates ports and directories, starts servers, and kills them on close.
+type launcher struct {
 	programs map[serverKind]string
-	folder   string
+	dir      string
 
 	mutex   sync.Mutex
 	ports   []string
 	started []*server
 }
 
-func (l *lab) takeAddress() string {
+func (l *launcher) takeAddress() string {
 	l.mutex.Lock()
 	defer l.mutex.Unlock()
 	if len(l.ports) == 0 {
-		panic("--ports names too few ports")
+		panic("not enough ports in --ports")
 	}
 	port := l.ports[0]
 	l.ports = l.ports[1:]
 	return "127.0.0.1:" + port
 }
 
-// startCluster returns members whose history of events is full.
-func (l *lab) startCluster(kind serverKind, size int, flags []string) ([]*server, error) {
+// startCluster starts a cluster and fills its event history.
+func (l *launcher) startCluster(kind serverKind, size int, flags []string) ([]*server, error) {
 	var members []*server
 	var initial []string
 	for i := range size {
 		s := &server{kind: kind, name: fmt.Sprint("member-", i), address: l.takeAddress(), peer: "http://" + l.takeAddress(),
-			idle: make(chan *connection, idleConnections), ended: make(chan struct{})}
+			idle: make(chan *connection, idleConnections), exited: make(chan struct{})}
 		members, initial = append(members, s), append(initial, s.name+"="+s.peer)
 	}
 	for _, s := range members {
@@ -78,23 +78,23 @@ func (l *lab) startCluster(kind serverKind, size int, flags []string) ([]*server
 	return members, members[0].fillHistory()
 }
 
-func (l *lab) start(s *server, flags []string) error {
-	folder := filepath.Join(l.folder, strings.ReplaceAll(s.address, ":", "-"))
-	s.log = folder + ".log"
+func (l *launcher) start(s *server, flags []string) error {
+	dir := filepath.Join(l.dir, strings.ReplaceAll(s.address, ":", "-"))
+	s.log = dir + ".log"
 	log, err := os.Create(s.log)
 	if err != nil {
 		return err
 	}
 	defer log.Close()
 	client := "http://" + s.address
-	flags = append(flags, "--name", s.name, "--data-dir", folder, "--unsafe-no-fsync", "--log-level", "error",
+	flags = append(flags, "--name", s.name, "--data-dir", dir, "--unsafe-no-fsync", "--log-level", "error",
 		"--listen-client-urls", client, "--advertise-client-urls", client,
 		"--listen-peer-urls", s.peer, "--initial-advertise-peer-urls", s.peer)
 	if s.kind != fairlead {
 		flags = append(flags, "--enable-v2", "--logger", "zap")
 	}
 	command := exec.Command(l.programs[s.kind], flags...)
-	command.Env = []string{"GOGC=400"} // and none of the caller's ETCD_ variables
+	command.Env = []string{"GOGC=400"} // do not inherit ETCD_ variables
 	command.Stdout, command.Stderr = log, log
 	command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	l.mutex.Lock()
@@ -105,19 +105,19 @@ func (l *lab) start(s *server, flags []string) error {
 	s.process, l.started = command.Process, append(l.started, s)
 	go func() {
 		command.Wait()
-		close(s.ended)
+		close(s.exited)
 	}()
 	return nil
 }
 
 func (s *server) awaitFirstWrite() error {
-	for begin := time.Now(); time.Since(begin) < startPatience && s.death() == nil; time.Sleep(100 * time.Millisecond) {
-		if a, err := s.exchange(&message{method: "PUT", target: keysPrefix + "/first"}, 2*time.Second); err == nil && a.status/100 == 2 {
+	for begin := time.Now(); time.Since(begin) < startTimeout && s.exitError() == nil; time.Sleep(100 * time.Millisecond) {
+		if a, err := s.roundTrip(&message{method: "PUT", target: keysPrefix + "/first"}, 2*time.Second); err == nil && a.status/100 == 2 {
 			s.clusterID = a.header("X-Etcd-Cluster-Id")
 			return nil
 		}
 	}
-	return fmt.Errorf("%s accepts no write to %s; its log ends with:\n%s", s.kind, keysPrefix, s.endOfLog())
+	return fmt.Errorf("%s does not accept writes to %s; its log ends with:\n%s", s.kind, keysPrefix, s.logTail())
 }
 
 func (s *server) fillHistory() error {
@@ -126,24 +126,24 @@ func (s *server) fillHistory() error {
 		if i == historyEvents {
 			m.method = "DELETE"
 		}
-		if a, err := s.exchange(m, patience); err != nil || a.status != 200 {
+		if a, err := s.roundTrip(m, requestTimeout); err != nil || a.status != 200 {
 			return fmt.Errorf("%s: %s %s: %v %v", s.kind, m.method, m.target, a, err)
 		}
 	}
 	return nil
 }
 
-// death is nil while the process runs.
-func (s *server) death() error {
+// exitError returns nil while the process is running.
+func (s *server) exitError() error {
 	select {
-	case <-s.ended:
-		return fmt.Errorf("%s has ended; its log ends with:\n%s", s.kind, s.endOfLog())
+	case <-s.exited:
+		return fmt.Errorf("%s exited; its log ends with:\n%s", s.kind, s.logTail())
 	default:
 		return nil
 	}
 }
 
-func (s *server) endOfLog() string {
+func (s *server) logTail() string {
 	log, _ := os.ReadFile(s.log)
 	return string(log[max(0, len(log)-2000):])
 }
@@ -151,13 +151,13 @@ func (s *server) endOfLog() string {
 func stop(servers []*server) {
 	for _, s := range servers {
 		s.process.Kill()
-		<-s.ended
+		<-s.exited
 	}
 }
 
 // close keeps the lock, so that nothing starts afterwards.
-func (l *lab) close() {
+func (l *launcher) close() {
 	l.mutex.Lock()
 	stop(l.started)
-	os.RemoveAll(l.folder)
+	os.RemoveAll(l.dir)
 }

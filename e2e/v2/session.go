@@ -1,6 +1,6 @@
 package main
 
-// A session plays one sequence on one server and keeps its transcript.
+// A session runs one sequence on one server and records a transcript.
 
 import (
 	"fmt"
@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	closingStep = 0 // the id of what the session itself sends after a sequence
+	internalStep = 0 // step ID of setup and cleanup requests
 	// Shorter TTLs are awaited. Longer ones outlast any sequence.
 	shortTTL = 10 * time.Second
 )
 
 type line struct {
-	step          int
-	asked, answer string
-	wrong         bool
+	step                  int
+	description, response string
+	invalid               bool
 }
 
 type write struct {
@@ -31,11 +31,11 @@ type write struct {
 }
 
 type session struct {
-	server   *server
-	subtree  string // empty: the sequence has the root
-	alone    bool   // nobody else writes, so that indexes can be compared exactly
-	patience time.Duration
-	// etcd 3.5.33 answers an update of a directory with an internal error.
+	server    *server
+	subtree   string // empty if the sequence uses the root
+	exclusive bool   // there are no other writers, so indexes can be compared exactly
+	timeout   time.Duration
+	// etcd 3.5.33 returns an internal error for directory updates.
 	skipDirectoryUpdates bool
 	withAuth             bool
 
@@ -46,27 +46,27 @@ type session struct {
 	inOrder       string
 	watchers      []*watcher
 
-	lines    []line
-	codes    []string // of errors, and the actions of other answers
-	requests int
-	events   int
-	expiries int
-	marked   bool // the line being made has a mark of wrong()
-	broken   bool // the server did not answer
-	late     bool // the machine was too slow for a short TTL, so the transcript says nothing
+	lines         []line
+	codes         []string // error codes, and the actions of successful responses
+	requests      int
+	events        int
+	expiries      int
+	markedInvalid bool // invalid() was called for the current line
+	broken        bool // the server did not respond
+	late          bool // the machine was too slow for a short TTL, so the transcript is inconclusive
 }
 
 func (s *session) begin() {
 	s.lastWrites, s.expirations, s.inOrder = map[string]uint64{}, map[int64]uint64{}, "/a"
-	if a := s.quietly(plain("GET", "/absent")); a != nil {
+	if a := s.sendUnrecorded(newRequest("GET", "/absent")); a != nil {
 		s.base, s.highest = a.index(), a.index()
 	}
 }
 
-func (s *session) play(steps []step) {
+func (s *session) runSteps(steps []step) {
 	s.begin()
 	for _, st := range steps {
-		s.playStep(st)
+		s.runStep(st)
 	}
 	s.end()
 }
@@ -76,7 +76,7 @@ func (s *session) end() {
 		s.resetAuth()
 	}
 	for _, path := range []string{"", "/_h", "/a/_h"} {
-		s.do(closingStep, plain("GET", path, "recursive", "true", "sorted", "true"))
+		s.do(internalStep, newRequest("GET", path, "recursive", "true", "sorted", "true"))
 	}
 	s.clear()
 	for i, w := range s.watchers {
@@ -84,12 +84,12 @@ func (s *session) end() {
 	}
 }
 
-// clear removes all that the sequence wrote.
+// clear deletes all keys that the sequence wrote.
 func (s *session) clear() {
 	paths := []string{""}
 	if s.subtree == "" {
 		paths = []string{"/_h"}
-		if a := s.quietly(plain("GET", "", "sorted", "true")); a != nil {
+		if a := s.sendUnrecorded(newRequest("GET", "", "sorted", "true")); a != nil {
 			listing, _ := parse(a.body)
 			for _, node := range listing.field("node", "nodes").items {
 				paths = append(paths, node.field("key").unquoted())
@@ -97,13 +97,13 @@ func (s *session) clear() {
 		}
 	}
 	for _, path := range paths {
-		s.do(closingStep, plain("DELETE", path, "recursive", "true"))
+		s.do(internalStep, newRequest("DELETE", path, "recursive", "true"))
 	}
 }
 
-func (s *session) playStep(st step) {
+func (s *session) runStep(st step) {
 	if s.skipDirectoryUpdates && s.mayUpdateDirectory(st.request) {
-		s.do(st.id, plain("HEAD", st.path))
+		s.do(st.id, newRequest("HEAD", st.path))
 		return
 	}
 	a := s.do(st.id, st.request)
@@ -119,13 +119,13 @@ func (s *session) playStep(st step) {
 	if st.method == "POST" {
 		path = s.inOrder
 	}
-	for _, inner := range st.meanwhile {
-		s.playStep(inner)
+	for _, inner := range st.beforeExpiry {
+		s.runStep(inner)
 	}
-	if len(st.meanwhile) > 0 && time.Now().After(end.Add(-clockSlack)) {
+	if len(st.beforeExpiry) > 0 && time.Now().After(end.Add(-clockSlack)) {
 		s.late = true
 	}
-	if !st.saved && !s.late {
+	if !st.cancelsExpiry && !s.late {
 		s.awaitExpiry(st.id, path, a.span.from, end)
 	}
 }
@@ -138,7 +138,7 @@ func (s *session) mayUpdateDirectory(r request) bool {
 	if !m.flag("prevExist") || m.form.Get("value") != "" || m.form.Get("prevValue") != "" || m.number("prevIndex") != 0 {
 		return false
 	}
-	a := s.quietly(plain("GET", r.path))
+	a := s.sendUnrecorded(newRequest("GET", r.path))
 	if a == nil || a.status == 401 {
 		return true
 	}
@@ -146,30 +146,30 @@ func (s *session) mayUpdateDirectory(r request) bool {
 	return v.field("node", "dir").text == "true" && v.field("node", "key").text != ""
 }
 
-// quietly sends a request that is no part of the transcript. It returns nil if there is no answer.
-func (s *session) quietly(r request) *answer {
-	return s.send(closingStep, r, s.message(r))
+// sendUnrecorded sends a request without adding it to the transcript. It returns nil if there is no response.
+func (s *session) sendUnrecorded(r request) *response {
+	return s.send(internalStep, r, s.message(r))
 }
 
-func (s *session) send(id int, r request, m *message) *answer {
+func (s *session) send(id int, r request, m *message) *response {
 	if s.broken {
 		return nil
 	}
-	a, err := s.server.exchange(m, s.patience)
+	a, err := s.server.roundTrip(m, s.timeout)
 	if err != nil {
-		s.giveUp(id, s.describe(r, m), err)
+		s.abort(id, s.describe(r, m), err)
 		return nil
 	}
 	return a
 }
 
-func (s *session) giveUp(id int, asked string, err error) {
-	s.record(id, asked, s.wrong("no answer: %v", err))
+func (s *session) abort(id int, description string, err error) {
+	s.record(id, description, s.invalid("no response: %v", err))
 	s.broken = true
 }
 
-// do sends a request and records its answer. It returns nil if there is none.
-func (s *session) do(id int, r request) *answer {
+// do sends a request and records the response. It returns nil if there is none.
+func (s *session) do(id int, r request) *response {
 	m := s.message(r)
 	a := s.send(id, r, m)
 	if a != nil {
@@ -178,12 +178,12 @@ func (s *session) do(id int, r request) *answer {
 	return a
 }
 
-func (s *session) observe(id int, r request, m *message, a *answer) {
+func (s *session) observe(id int, r request, m *message, a *response) {
 	s.requests++
-	asked := s.describe(r, m)
+	description := s.describe(r, m)
 	wrote := m.onKeys() && m.writes() && a.status/100 == 2
 	if wrote {
-		s.noteWrite(write{index: a.index(), step: id, span: a.span, ttl: m.number("ttl"), hasTTL: m.form.Get("ttl") != ""})
+		s.recordWrite(write{index: a.index(), step: id, span: a.span, ttl: m.number("ttl"), hasTTL: m.form.Get("ttl") != ""})
 		path := r.path
 		if path == lastInOrder {
 			path = s.inOrder
@@ -195,23 +195,23 @@ func (s *session) observe(id int, r request, m *message, a *answer) {
 			s.lastWrites[r.path] = a.index()
 		}
 	}
-	s.record(id, asked, s.normalHead(m, a, wrote)+s.normalBody(m, a))
+	s.record(id, description, s.normalizeHead(m, a, wrote)+s.normalizeBody(m, a))
 	if a.pending != nil {
-		s.beginWatch(id, asked, r, m, a)
+		s.beginWatch(id, description, r, m, a)
 	}
 }
 
-func (s *session) noteWrite(w write) {
+func (s *session) recordWrite(w write) {
 	w.name = fmt.Sprint("@", w.step)
-	if w.step == closingStep || slices.ContainsFunc(s.writes, func(earlier write) bool { return earlier.step == w.step }) {
+	if w.step == internalStep || slices.ContainsFunc(s.writes, func(earlier write) bool { return earlier.step == w.step }) {
 		w.name += fmt.Sprint(".", len(s.writes))
 	}
 	s.writes = append(s.writes, w)
 }
 
-func (s *session) record(id int, asked, answer string) {
-	s.lines = append(s.lines, line{step: id, asked: asked, answer: answer, wrong: s.marked})
-	s.marked = false
+func (s *session) record(id int, description, response string) {
+	s.lines = append(s.lines, line{step: id, description: description, response: response, invalid: s.markedInvalid})
+	s.markedInvalid = false
 }
 
 func (s *session) writeAt(index uint64) *write {
@@ -230,7 +230,7 @@ func (s *session) lastIndex() uint64 {
 	return s.writes[len(s.writes)-1].index
 }
 
-// resolve gives the index that a reference means here, and its name. Without such a write it is the index of the start.
+// resolve returns the index and name of a reference on this server, or the initial index if there is no such write.
 func (s *session) resolve(r reference) (uint64, string) {
 	var index uint64
 	switch r.kind {

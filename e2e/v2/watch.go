@@ -1,7 +1,7 @@
 package main
 
-// Watchers stay open while their sequence goes on. At its end a last write to each one's own path wakes it. So what it got is
-// known without waiting for a silence.
+// Watchers stay open until their sequence ends. A final write to each watched path then marks the end of its events, so
+// the test does not need to wait for a timeout.
 
 import (
 	"net/url"
@@ -17,24 +17,24 @@ const reachableIndexes = 10
 
 type watcher struct {
 	step              int
-	asked, path       string
+	description, path string
 	recursive, stream bool
 	from              uint64 // waitIndex
-	opened            uint64 // the sequence's last write before it
+	opened            uint64 // index of the sequence's last write before the watch was opened
 	replayed          bool   // its events up to `opened` are fetched one by one
 	connection        *connection
 }
 
-func (s *session) beginWatch(id int, asked string, r request, m *message, a *answer) {
-	w := &watcher{step: id, asked: asked, path: r.path, recursive: m.flag("recursive"), stream: m.flag("stream"),
+func (s *session) beginWatch(id int, description string, r request, m *message, a *response) {
+	w := &watcher{step: id, description: description, path: r.path, recursive: m.flag("recursive"), stream: m.flag("stream"),
 		from: m.number("waitIndex"), opened: s.lastIndex(), connection: a.pending}
 	if w.path == lastInOrder {
 		w.path = s.inOrder
 	}
-	// etcd's stream is silent after an event from history. Fairlead's must be what etcd's history and a new stream say together.
+	// etcd's stream stalls after an event from history, so the expected events combine its history with a new stream.
 	if w.stream && w.from != 0 && w.from <= w.opened && s.server.kind != fairlead {
 		w.connection.close()
-		a = s.quietly(plain("GET", w.path, "wait", "true", "stream", "true", "recursive", strconv.FormatBool(w.recursive)))
+		a = s.sendUnrecorded(newRequest("GET", w.path, "wait", "true", "stream", "true", "recursive", strconv.FormatBool(w.recursive)))
 		if a == nil || a.pending == nil {
 			return
 		}
@@ -43,7 +43,7 @@ func (s *session) beginWatch(id int, asked string, r request, m *message, a *ans
 	s.watchers = append(s.watchers, w)
 }
 
-// finish wakes a watcher by a write of the value `last`, and records all that it got.
+// finish writes the sentinel value `last` and records all events that the watcher received.
 func (s *session) finish(w *watcher, last string) {
 	atRoot := s.subtree == "" && (w.path == "" || w.path == "/")
 	silent := atRoot && !w.recursive || w.path == untouchedPath || w.from > s.highest+reachableIndexes
@@ -51,20 +51,20 @@ func (s *session) finish(w *watcher, last string) {
 	if atRoot || silent {
 		path = "/a"
 	}
-	for !silent && s.alone && s.lastIndex()+1 < w.from {
-		if a := s.do(closingStep, plain("PUT", path, "value", "early")); a == nil || a.status/100 != 2 {
+	for !silent && s.exclusive && s.lastIndex()+1 < w.from {
+		if a := s.do(internalStep, newRequest("PUT", path, "value", "early")); a == nil || a.status/100 != 2 {
 			break
 		}
 	}
-	s.do(closingStep, plain("PUT", path, "value", last))
+	s.do(internalStep, newRequest("PUT", path, "value", last))
 	if s.broken || s.late {
 		w.connection.close()
 		return
 	}
 	if events, err := s.eventsOf(w, last, silent); err != nil {
-		s.giveUp(w.step, "events of "+w.asked, err)
+		s.abort(w.step, "events of "+w.description, err)
 	} else {
-		s.recordEvents(w.step, "events of "+w.asked, events)
+		s.recordEvents(w.step, "events of "+w.description, events)
 	}
 	s.clear()
 }
@@ -76,7 +76,7 @@ func (s *session) eventsOf(w *watcher, last string, silent bool) (events []strin
 		return []string{event}, nil
 	}
 	if !w.stream {
-		event, err := w.connection.readRest(s.patience)
+		event, err := w.connection.readRest(s.timeout)
 		return []string{event}, err
 	}
 	defer w.connection.close()
@@ -85,7 +85,7 @@ func (s *session) eventsOf(w *watcher, last string, silent bool) (events []strin
 	}
 	for err == nil && (len(events) == 0 || !hasValue(events[len(events)-1], last)) {
 		var event string
-		event, err = w.connection.readLine(s.patience)
+		event, err = w.connection.readLine(s.timeout)
 		events = append(events, event)
 	}
 	if s.server.kind != fairlead { // etcd sends a delete or expiry twice
@@ -94,10 +94,10 @@ func (s *session) eventsOf(w *watcher, last string, silent bool) (events []strin
 	return events, err
 }
 
-// replay gives what a stream gets from history. The first event is etcd's own. Of the later ones it gets only those that a new
-// event would bring too: the history also shows hidden keys, and takes /a for a parent of /ab.
+// replay returns the events that a stream should receive from history. It keeps etcd's first event and filters the rest
+// as a live watch would, because etcd's history includes hidden keys and treats /a as a parent of /ab.
 func (s *session) replay(w *watcher) ([]string, error) {
-	events, err := s.follow(w.path, w.recursive, w.from, func(event string) bool { return eventIndex(event) > w.opened })
+	events, err := s.poll(w.path, w.recursive, w.from, func(event string) bool { return eventIndex(event) > w.opened })
 	if err != nil || len(events) == 1 {
 		return nil, err
 	}
@@ -116,13 +116,13 @@ func (s *session) replay(w *watcher) ([]string, error) {
 
 func hasValue(event, text string) bool { return strings.Contains(event, `"value":"`+text+`"`) }
 
-// follow polls with waitIndex, as clients do, up to and including the event for which isLast holds. It does not change s.
-func (s *session) follow(path string, recursive bool, from uint64, isLast func(string) bool) (events []string, err error) {
+// poll long-polls with waitIndex, up to and including the event for which isLast returns true. It does not modify s.
+func (s *session) poll(path string, recursive bool, from uint64, isLast func(string) bool) (events []string, err error) {
 	for {
-		r := plain("GET", path, "wait", "true", "waitIndex", strconv.FormatUint(from, 10), "recursive", strconv.FormatBool(recursive))
-		a, err := s.server.exchange(s.message(r), s.patience)
+		r := newRequest("GET", path, "wait", "true", "waitIndex", strconv.FormatUint(from, 10), "recursive", strconv.FormatBool(recursive))
+		a, err := s.server.roundTrip(s.message(r), s.timeout)
 		if err == nil && a.pending != nil {
-			a.body, err = a.pending.readRest(s.patience)
+			a.body, err = a.pending.readRest(s.timeout)
 		}
 		if err != nil {
 			return nil, err
@@ -135,32 +135,32 @@ func (s *session) follow(path string, recursive bool, from uint64, isLast func(s
 	}
 }
 
-func (s *session) recordEvents(id int, asked string, events []string) {
+func (s *session) recordEvents(id int, description string, events []string) {
 	var text strings.Builder
 	for _, event := range events {
 		if event != "" {
 			s.events++
-			text.WriteString(s.normalEvent(event))
+			text.WriteString(s.normalizeEvent(event))
 		}
 	}
-	s.record(id, asked, text.String())
+	s.record(id, description, text.String())
 }
 
-// awaitExpiry holds the sequence until the node is gone, so that both servers expire it between the same two steps.
+// awaitExpiry blocks until the node expires, so that both servers expire it between the same two steps.
 func (s *session) awaitExpiry(id int, path string, written, end time.Time) {
-	asked := s.withoutInOrderNames("the expiry of " + s.target(path))
-	events, err := s.follow(path, false, s.lastIndex()+1, func(string) bool { return true })
+	description := s.withoutInOrderNames("the expiry of " + s.target(path))
+	events, err := s.poll(path, false, s.lastIndex()+1, func(string) bool { return true })
 	if err != nil {
-		s.giveUp(id, asked, err)
+		s.abort(id, description, err)
 		return
 	}
 	now, index := time.Now(), eventIndex(events[0])
 	if now.Before(end) || index <= s.highest {
-		s.record(id, asked, s.wrong("%v before its time, at index %d after %d", end.Sub(now), index, s.highest)+events[0])
+		s.record(id, description, s.invalid("expired %v early, at index %d after %d", end.Sub(now), index, s.highest)+events[0])
 		return
 	}
 	s.highest = index
 	s.expiries++
-	s.noteWrite(write{index: index, step: id, span: span{written, now}})
-	s.recordEvents(id, asked, events)
+	s.recordWrite(write{index: index, step: id, span: span{written, now}})
+	s.recordEvents(id, description, events)
 }

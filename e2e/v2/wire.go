@@ -1,6 +1,6 @@
 package main
 
-// An HTTP/1.1 client of our own. net/http would refuse or repair odd requests, and change the case of header names.
+// This is a minimal HTTP/1.1 client. net/http would reject or repair malformed requests and canonicalize header names.
 
 import (
 	"bufio"
@@ -14,39 +14,39 @@ import (
 	"time"
 )
 
-// etcd resets a connection whose first line is longer than 4 KiB. Later lines may be.
+// etcd resets a connection whose first request line exceeds 4 KiB. Later requests have no such limit.
 const firstTargetMax = 4000
 
-// message is a request as one server gets it.
+// message is a request with its references resolved for one server.
 type message struct {
 	method, target, body string
 	headers              []string
 	chunked              bool
-	form                 url.Values        // the parameters that etcd takes from it
-	indexes              map[string]string // "prevIndex=812" and the like, with the index's name
+	form                 url.Values        // the parameters as etcd parses them
+	indexes              map[string]string // maps a pair such as "prevIndex=812" to its symbolic form
 }
 
 // span is the time in which a server handled a request.
 type span struct{ from, to time.Time }
 
-type answer struct {
+type response struct {
 	status  int
 	head    []string // the status line, then the headers
 	body    string
 	span    span
-	pending *connection // of a watch, whose body is still to come
+	pending *connection // set for a watch whose body has not been read yet
 }
 
 type connection struct {
 	server *server
 	socket *net.TCPConn
 	in     *bufio.Reader
-	body   *bufio.Reader // of the current answer
+	body   *bufio.Reader // reads the current response body
 	reuse  bool
 	chunks bool
 }
 
-func (a *answer) header(name string) string {
+func (a *response) header(name string) string {
 	for _, line := range a.head[1:] {
 		if n, value, _ := strings.Cut(line, ": "); strings.EqualFold(n, name) {
 			return value
@@ -55,7 +55,7 @@ func (a *answer) header(name string) string {
 	return ""
 }
 
-func (a *answer) index() uint64 {
+func (a *response) index() uint64 {
 	index, _ := strconv.ParseUint(a.header("X-Etcd-Index"), 10, 64)
 	return index
 }
@@ -79,7 +79,7 @@ func (m *message) writes() bool {
 func (m *message) watches() bool { return m.method == "GET" && m.flag("wait") && !m.flag("quorum") }
 
 func (m *message) encode(s *server) []byte {
-	target, body := s.plant.apply(inRequests, m.target), s.plant.apply(inRequests, m.body)
+	target, body := s.mutation.apply(inRequests, m.target), s.mutation.apply(inRequests, m.body)
 	out := fmt.Appendf(nil, "%s %s HTTP/1.1\r\nHost: %s\r\n", m.method, target, s.address)
 	for _, header := range m.headers {
 		out = append(append(out, header...), "\r\n"...)
@@ -95,24 +95,24 @@ func (m *message) encode(s *server) []byte {
 	return append(out, "\r\n"...)
 }
 
-// exchange returns the whole answer, or only the head of a watch that has begun.
-func (s *server) exchange(m *message, patience time.Duration) (*answer, error) {
+// roundTrip returns the complete response, or only the headers if the request starts a watch.
+func (s *server) roundTrip(m *message, timeout time.Duration) (*response, error) {
 	c, err := s.connect()
 	if err != nil {
 		return nil, err
 	}
 	if c.body == nil && len(m.target) > firstTargetMax && s.kind != fairlead {
-		if _, err := c.exchange(&message{method: "GET", target: "/version"}, patience); err != nil {
+		if _, err := c.roundTrip(&message{method: "GET", target: "/version"}, timeout); err != nil {
 			return nil, err
 		}
-		return s.exchange(m, patience)
+		return s.roundTrip(m, timeout)
 	}
-	return c.exchange(m, patience)
+	return c.roundTrip(m, timeout)
 }
 
-func (c *connection) exchange(m *message, patience time.Duration) (_ *answer, err error) {
-	a := &answer{span: span{from: time.Now()}}
-	c.socket.SetDeadline(a.span.from.Add(patience))
+func (c *connection) roundTrip(m *message, timeout time.Duration) (_ *response, err error) {
+	a := &response{span: span{from: time.Now()}}
+	c.socket.SetDeadline(a.span.from.Add(timeout))
 	if _, err = c.socket.Write(m.encode(c.server)); err == nil {
 		err = c.readHead(a)
 	}
@@ -124,7 +124,7 @@ func (c *connection) exchange(m *message, patience time.Duration) (_ *answer, er
 	if m.watches() && a.status == 200 {
 		a.pending = c
 	} else {
-		a.body, err = c.readRest(patience)
+		a.body, err = c.readRest(timeout)
 	}
 	a.span.to = time.Now()
 	return a, err
@@ -143,8 +143,8 @@ func (s *server) connect() (*connection, error) {
 	return &connection{server: s, socket: socket.(*net.TCPConn), in: bufio.NewReader(socket)}, nil
 }
 
-func (c *connection) readHead(a *answer) error {
-	for a.status < 200 { // after "100 Continue" comes the answer
+func (c *connection) readHead(a *response) error {
+	for a.status < 200 { // skip "100 Continue"
 		a.head = nil
 		for {
 			line, err := c.in.ReadString('\n')
@@ -154,7 +154,7 @@ func (c *connection) readHead(a *answer) error {
 			if line == "\r\n" {
 				break
 			}
-			if line = c.server.plant.apply(inHeads, strings.TrimSuffix(line, "\r\n")); line != "" {
+			if line = c.server.mutation.apply(inHeads, strings.TrimSuffix(line, "\r\n")); line != "" {
 				a.head = append(a.head, line)
 			}
 		}
@@ -166,7 +166,7 @@ func (c *connection) readHead(a *answer) error {
 	return nil
 }
 
-func (c *connection) beginBody(m *message, a *answer) {
+func (c *connection) beginBody(m *message, a *response) {
 	length, err := strconv.ParseInt(a.header("Content-Length"), 10, 64)
 	c.reuse, c.chunks = !strings.EqualFold(a.header("Connection"), "close"), false
 	var body io.Reader
@@ -186,14 +186,14 @@ func (c *connection) beginBody(m *message, a *answer) {
 	c.body.Reset(body)
 }
 
-// readRest reads to the end of the body, and gives the connection back.
-func (c *connection) readRest(patience time.Duration) (string, error) {
-	c.socket.SetDeadline(time.Now().Add(patience))
+// readRest reads the rest of the body and returns the connection to the pool.
+func (c *connection) readRest(timeout time.Duration) (string, error) {
+	c.socket.SetDeadline(time.Now().Add(timeout))
 	body, err := io.ReadAll(c.body)
 	if err == nil && c.chunks {
 		_, err = c.in.Discard(2) // the empty trailer
 	}
-	text := c.server.plant.apply(inBodies, string(body))
+	text := c.server.mutation.apply(inBodies, string(body))
 	if err == nil && c.reuse {
 		select {
 		case c.server.idle <- c:
@@ -206,13 +206,13 @@ func (c *connection) readRest(patience time.Duration) (string, error) {
 }
 
 // readLine reads one event of a stream.
-func (c *connection) readLine(patience time.Duration) (string, error) {
-	c.socket.SetDeadline(time.Now().Add(patience))
+func (c *connection) readLine(timeout time.Duration) (string, error) {
+	c.socket.SetDeadline(time.Now().Add(timeout))
 	line, err := c.body.ReadString('\n')
-	return c.server.plant.apply(inBodies, line), err
+	return c.server.mutation.apply(inBodies, line), err
 }
 
 func (c *connection) close() {
-	c.socket.SetLinger(0) // so many connections in TIME_WAIT would use up the ports
+	c.socket.SetLinger(0) // avoids exhausting ports with connections in TIME_WAIT
 	c.socket.Close()
 }
