@@ -28,7 +28,7 @@ Result<std::string> log_in(io::RealLoop& loop, net::Client& client, const Option
   RETURN_IF_ERROR(run_until(
       loop, options.timeout_seconds, [&] { return done; }, "the login"));
   RETURN_IF_ERROR(status);
-  if (token.empty()) return unavailable("a login without a token: is auth enabled?");
+  if (token.empty()) return unavailable("authentication returned no token; check that auth is enabled");
   return token;
 }
 
@@ -65,7 +65,7 @@ Result<std::string> run_authenticate(io::RealWorld& real, const Options& options
   uint64_t measured = operations, failed = errors;
   stopping = true;
   (void)run_until(
-      real.loop(), 10, [&] { return open == 0; }, "the last answers");
+      real.loop(), 10, [&] { return open == 0; }, "pending responses");
   if (measured == 0) return unavailable("no login succeeded: " + first_error);
   Json json;
   put_rates(json, options, "net", measured, failed, window, latencies);

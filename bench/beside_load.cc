@@ -1,5 +1,5 @@
-// One connection that lists and watches, as kube-apiserver's does: --in-flight lists of --page keys at a time, and beside
-// them, every few milliseconds, an event and a point read. How long do these two take?
+// Measures watch and point-read latency on a connection that also runs large lists, as kube-apiserver's does. It keeps
+// --in-flight lists of --page keys running, and triggers an event and a point read every few milliseconds.
 #include "bench/messages.h"
 #include "bench/modes.h"
 
@@ -12,15 +12,15 @@ constexpr std::string_view kWatch = "/etcdserverpb.Watch/Watch";
 constexpr std::string_view kKey = "/beside-the-lists";
 constexpr int64_t kPause = 10'000'000;  // between an event and the next put
 
-class Beside final : public net::ClientCallHandler {
+class WatchListsLoad final : public net::ClientCallHandler {
  public:
-  Beside(io::RealLoop& loop, const Options& options)
+  WatchListsLoad(io::RealLoop& loop, const Options& options)
       : loop_(loop), keys_(options.page > 0 ? static_cast<uint64_t>(options.page) : options.keys) {
     std::string end = options.prefix;
     end.back() = static_cast<char>(end.back() + 1);
     list_ = list_request(options.prefix, end, options.page, 0);
   }
-  ~Beside() override { loop_.cancel_timer(timer_); }
+  ~WatchListsLoad() override { loop_.cancel_timer(timer_); }
 
   void watch(net::Client& client) {
     client_ = &client;
@@ -31,7 +31,7 @@ class Beside final : public net::ClientCallHandler {
     for (int i = 0; i < lists_at_a_time; ++i) list();
     put();
   }
-  // The event that is on its way counts with what it has waited so far: one that never comes is no good figure.
+  // Records the elapsed time of a pending event, so that an event that never arrives still counts.
   void end() {
     if (put_sent_ != 0) events.add(monotonic_nanos() - put_sent_);
     stopping_ = true;
@@ -49,7 +49,7 @@ class Beside final : public net::ClientCallHandler {
       if (!status.is_ok()) return fail("list", status);
       if (list_bytes_ == 0 && parse_range(reply.view()).keys == keys_) list_bytes_ = reply.size();
       if (list_bytes_ == 0 || reply.size() < list_bytes_)
-        return fail("list", internal_error("keys are missing: fill first"));
+        return fail("list", internal_error("keys are missing; run the fill mode first"));
       ++lists;
       bytes += reply.size();
       list();
@@ -81,21 +81,21 @@ class Beside final : public net::ClientCallHandler {
   io::RealLoop& loop_;
   net::Client *client_ = nullptr, *writer_ = nullptr;
   Bytes list_;
-  const uint64_t keys_;    // of a list
-  size_t list_bytes_ = 0;  // of its answer, once one was looked through
-  int64_t put_sent_ = 0;  // 0: no event is on its way
+  const uint64_t keys_;    // keys per list
+  size_t list_bytes_ = 0;  // response size, set after one response was validated
+  int64_t put_sent_ = 0;   // 0 if no event is pending
   io::TimerId timer_ = 0;
   bool stopping_ = false;
 };
 
 }  // namespace
 
-Result<std::string> run_beside(io::RealWorld& real, const Options& given) {
+Result<std::string> run_watch_lists(io::RealWorld& real, const Options& given) {
   Options options = given;
   options.connections = 2;
   options.in_flight = std::max(options.in_flight, 2);
   ASSIGN_OR_RETURN(io::World world, world_of(real, options));
-  Beside load(real.loop(), options);
+  WatchListsLoad load(real.loop(), options);
   auto clients = connect_all(world, options);
   load.watch(*clients[0]);
   RETURN_IF_ERROR(run_until(
@@ -112,7 +112,7 @@ Result<std::string> run_beside(io::RealWorld& real, const Options& given) {
   bytes = load.bytes - bytes;
   load.end();
   if (!load.failure.empty()) return unavailable(load.failure);
-  if (lists == 0) return unavailable("no list was answered");
+  if (lists == 0) return unavailable("no list request completed");
   Json json;
   put_rates(json, options, "net", load.events.size(), 0, window, load.events);
   json.number("slowest_ms", load.events.quantile_ms(1))

@@ -44,7 +44,8 @@ void ClosedLoop::next(net::Client& client) {
       [this, on, sent](const Status& status, Bytes reply) {
         --open_;
         if (!status.is_ok() || (what_.reads && reply.size() < options_.value_bytes)) {
-          if (errors++ == 0) first_error = status.is_ok() ? "a key was not found: fill first" : status.to_string();
+          if (errors++ == 0)
+            first_error = status.is_ok() ? "key not found; run the fill mode first" : status.to_string();
         } else {
           ++operations;
           ++operations_total;
@@ -62,7 +63,7 @@ Status measure_loop(io::RealLoop& loop, const Options& options, ClosedLoop& load
   uint64_t operations = load.operations, errors = load.errors;
   load.stop();
   (void)run_until(
-      loop, 10, [&] { return load.open() == 0; }, "the last answers");
+      loop, 10, [&] { return load.open() == 0; }, "pending responses");
   if (operations == 0) return unavailable("no operation succeeded: " + load.first_error);
   put_rates(json, options, "net", operations, errors, window, load.latencies);
   json.number("operations_total", static_cast<double>(load.operations_total));

@@ -69,7 +69,7 @@ Result<std::string> run_crowd(io::RealWorld& real, const Options& options) {
         opening.go_on();
         return opening.ready == count || !opening.first_error.empty();
       },
-      "opening the connections"));
+      "the connections to open"));
   if (!opening.first_error.empty()) return unavailable("a connection failed: " + opening.first_error);
   window.end(options);
   Json opened;

@@ -108,7 +108,7 @@ class Visitor final : public io::StreamHandler {
     if (!got.error.is_ok() || got.eof) return fail("connection lost");
     switch (answer_.add({buffer, got.bytes})) {
       case Answer::State::kBad:
-        return fail("not HTTP: " + answer_.text().substr(0, 100));
+        return fail("invalid HTTP response: " + answer_.text().substr(0, 100));
       case Answer::State::kWhole:
         return answered();
       case Answer::State::kMore:
@@ -199,7 +199,7 @@ Result<std::string> run_gateway(io::RealWorld& real, const Options& options) {
   uint64_t operations = counts.operations, errors = counts.errors;
   counts.stopping = true;
   (void)run_until(
-      real.loop(), 10, [&] { return counts.open == 0; }, "the last answers");
+      real.loop(), 10, [&] { return counts.open == 0; }, "pending responses");
   if (operations == 0) return unavailable("no request succeeded: " + counts.failure);
   Json json;
   put_rates(json, options, "http/1.1", operations, errors, window, counts.latencies);

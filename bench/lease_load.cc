@@ -86,7 +86,7 @@ class KeepAlives final : public net::ClientCallHandler {
     Stream& s = streams_[number];
     if (s.sent.empty() || number_field(message.view(), 2) != s.sent.front().id ||
         number_field(message.view(), 3) != kTtlSeconds) {
-      failure = "an answer to another lease, or of one that has ended";
+      failure = "keepalive response is for an unexpected or expired lease";
       return;
     }
     latencies.add(monotonic_nanos() - s.sent.front().since);
@@ -95,7 +95,9 @@ class KeepAlives final : public net::ClientCallHandler {
     ++answers;
     if (again) send(number);
   }
-  void on_end(net::ClientCall&, const Status& status) override { failure = "a stream ended: " + status.to_string(); }
+  void on_end(net::ClientCall&, const Status& status) override {
+    failure = "keepalive stream closed: " + status.to_string();
+  }
 
   const Options& options_;
   std::vector<Stream> streams_;
@@ -166,14 +168,14 @@ Result<std::string> run_leases(io::RealWorld& real, const Options& options) {
   ASSIGN_OR_RETURN(std::string full, measure_part(real.loop(), options, load, "keepalive"));
   load.again = false;
   auto quiet = [&] { return load.open == 0 || !load.failure.empty(); };
-  RETURN_IF_ERROR(run_until(real.loop(), options.timeout_seconds, quiet, "the last answers"));
+  RETURN_IF_ERROR(run_until(real.loop(), options.timeout_seconds, quiet, "pending responses"));
 
   std::string paced;
   {
     Pace pace(*world.loop, load, options.leases / kRenewEverySeconds);
     ASSIGN_OR_RETURN(paced, measure_part(real.loop(), options, load, "steady"));
   }
-  RETURN_IF_ERROR(run_until(real.loop(), options.timeout_seconds, quiet, "the last answers"));
+  RETURN_IF_ERROR(run_until(real.loop(), options.timeout_seconds, quiet, "pending responses"));
 
   // An idle member's few wakeups are all there is to measure, and some of them come only every ten seconds.
   Options longer = options;

@@ -45,7 +45,7 @@ class Lists final : public net::ClientCallHandler {
                    [this](const Status& status, Bytes reply) {
                      RangePart part = parse_range(reply.view());
                      if (!status.is_ok() || !part.good || (part.more && part.keys == 0))
-                       return over(status.is_ok() ? internal_error("a malformed page") : status);
+                       return over(status.is_ok() ? internal_error("malformed range response") : status);
                      bytes += reply.size();
                      keys_ += part.keys;
                      if (revision_ == 0) revision_ = part.revision;
@@ -58,7 +58,7 @@ class Lists final : public net::ClientCallHandler {
     bytes += message.size();
     RangePart part = parse_range_stream(message.view());
     keys_ += part.keys;
-    if (!part.good) failure = "a malformed message";
+    if (!part.good) failure = "malformed range stream message";
   }
   void on_end(net::ClientCall&, const Status& status) override { over(status); }
 
@@ -66,7 +66,7 @@ class Lists final : public net::ClientCallHandler {
     if (!status.is_ok()) {
       failure = status.to_string();
     } else if (keys_ != options_.keys) {
-      failure = "a list of " + std::to_string(keys_) + " keys";
+      failure = "list returned an unexpected number of keys: " + std::to_string(keys_);
     }
     if (!failure.empty()) return;
     ++lists;

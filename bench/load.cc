@@ -63,7 +63,9 @@ Status run_until(io::RealLoop& loop, double seconds, const std::function<bool()>
   int64_t end = monotonic_nanos() + static_cast<int64_t>(seconds * 1e9);
   while (!done()) {
     int64_t left = end - monotonic_nanos();
-    if (left <= 0) return Status(Code::kDeadlineExceeded, what + ": not within " + std::to_string(seconds) + " s");
+    if (left <= 0) {
+      return Status(Code::kDeadlineExceeded, "timed out after " + std::to_string(seconds) + " s waiting for " + what);
+    }
     loop.run_turn(std::min<int64_t>(left, 100'000'000));
   }
   return Status();
@@ -116,7 +118,7 @@ int main(int argc, char** argv) {
                                                      {"leases", bench::run_leases},
                                                      {"list", bench::run_list},
                                                      {"watch", bench::run_watch},
-                                                     {"watch-lists", bench::run_beside},
+                                                     {"watch-lists", bench::run_watch_lists},
                                                      {"watch-bursts", bench::run_watch},
                                                      {"first-read", bench::run_first_read},
                                                      {"v2-set", bench::run_gateway},

@@ -102,7 +102,7 @@ class Loop {
       ++operations;
       latencies.add(monotonic_nanos() - call->sent);
     } else if (errors++ == 0) {
-      first_error = found ? call->status.error_message() : "a key was not found: fill first";
+      first_error = found ? call->status.error_message() : "key not found; run the fill mode first";
     }
     next(*call->stub);
   }

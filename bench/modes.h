@@ -35,7 +35,7 @@ Result<std::string> run_crowd(io::RealWorld& world, const Options& options);
 Result<std::string> run_gateway(io::RealWorld& world, const Options& options);  // gateway-*, v2-set
 Result<std::string> run_leases(io::RealWorld& world, const Options& options);
 Result<std::string> run_list(io::RealWorld& world, const Options& options);
-Result<std::string> run_beside(io::RealWorld& world, const Options& options);  // watch-lists
+Result<std::string> run_watch_lists(io::RealWorld& world, const Options& options);
 Result<std::string> run_watch(io::RealWorld& world, const Options& options);
 Result<std::string> run_first_read(io::RealWorld& world, const Options& options);
 Result<std::string> run_zookeeper(io::RealWorld& world, const Options& options);  // zookeeper-*

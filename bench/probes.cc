@@ -28,7 +28,7 @@ Result<std::string> run_first_read(io::RealWorld& real, const Options& options) 
                  },
                  {.timeout = kTryNanos});
     Status ran = run_until(
-        real.loop(), 2, [&] { return done; }, "an answer");
+        real.loop(), 2, [&] { return done; }, "a response");
     if (ran.is_ok() && last.is_ok()) {
       Json json;
       json.text("mode", "first-read").number("tries", static_cast<double>(tries));
@@ -39,7 +39,7 @@ Result<std::string> run_first_read(io::RealWorld& real, const Options& options) 
     int64_t again = monotonic_nanos() + kRetryNanos;
     while (monotonic_nanos() < again) real.loop().run_turn(again - monotonic_nanos());
   }
-  return unavailable("no answer: " + last.to_string());
+  return unavailable("no response: " + last.to_string());
 }
 
 namespace {
@@ -91,7 +91,7 @@ Result<std::string> run_connect(io::RealWorld& real, const Options& options) {
   });
   visits.stopping = true;
   visits.visitors.clear();
-  if (visits.operations == 0) return unavailable("no visit succeeded: " + visits.first_error);
+  if (visits.operations == 0) return unavailable("no connection succeeded: " + visits.first_error);
   Json json;
   put_rates(json, options, "net", visits.operations, visits.errors, window, visits.latencies);
   if (!visits.first_error.empty()) json.text("first_error", visits.first_error);

@@ -78,7 +78,7 @@ Result<std::string> run_watch(io::RealWorld& real, const Options& given) {
   for (int i = 0; i < options.watchers; ++i) streams[static_cast<size_t>(i) % streams.size()]->send_message(create);
   RETURN_IF_ERROR(run_until(
       real.loop(), options.timeout_seconds,
-      [&] { return watching.created == options.watchers || !watching.failure.empty(); }, "creating the watches"));
+      [&] { return watching.created == options.watchers || !watching.failure.empty(); }, "the watches to be created"));
   std::string value = value_of(1, options.value_bytes);
   bool stop = false;
   int64_t rounds = 0;
@@ -118,7 +118,7 @@ Result<std::string> run_watch(io::RealWorld& real, const Options& given) {
   RETURN_IF_ERROR(run_until(
       real.loop(), 10, [&] { return watching.events >= watching.events_wanted; }, "the last events"));
   bool too_many = watching.events != watching.events_wanted;
-  if (too_many) return internal_error("more events than puts times watchers");
+  if (too_many) return internal_error("event count does not equal puts times watchers");
   watching.failure.clear();
   Json json;
   put_rates(json, options, "net", static_cast<uint64_t>(events), 0, window, watching.delays);

@@ -1,5 +1,5 @@
-// The loads of closed_loop.h in ZooKeeper's client protocol (zookeeper.jute): setData, getData, and sync before getData.
-// A session has several requests in flight, as with ZooKeeper's asynchronous API. Their replies come in order.
+// Runs the workloads of closed_loop.h over ZooKeeper's client protocol (zookeeper.jute): setData, getData, and sync
+// before getData. Each session pipelines requests, like ZooKeeper's asynchronous API. Replies arrive in order.
 #include <deque>
 
 #include "base/codec.h"
@@ -23,7 +23,7 @@ int32_t int_at(std::string_view in, size_t offset) {
   return static_cast<int32_t>(__builtin_bswap32(load_fixed<uint32_t>(in.data() + offset)));
 }
 
-// What the sessions of a measurement share.
+// State shared by all sessions of a benchmark.
 struct Load {
   explicit Load(const Options& given) : options(given), random(given.keys) {
     for (size_t i = 0; i < kPreparedValues; ++i) values.push_back(value_of(i, options.value_bytes));
@@ -35,7 +35,7 @@ struct Load {
   std::vector<std::string> values;
   uint64_t next_key = 0, operations = 0, operations_total = 0;
   Latencies latencies;
-  std::string failure;  // the first one; it ends the measurement
+  std::string failure;  // The first error, which stops the benchmark.
   size_t sessions_ready = 0;
   int open = 0;
   bool stopping = false;
@@ -88,7 +88,7 @@ class Session final : public io::StreamHandler {
     std::string_view rest = in_;
     while (rest.size() >= 4 && load_.failure.empty()) {
       size_t size = static_cast<uint32_t>(int_at(rest, 0));
-      if (size < kReplyHeaderBytes || size > load_.options.value_bytes + 1024) return fail("not ZooKeeper's protocol");
+      if (size < kReplyHeaderBytes || size > load_.options.value_bytes + 1024) return fail("invalid ZooKeeper reply");
       if (rest.size() < 4 + size) break;
       on_packet(rest.substr(4, size));
       rest.remove_prefix(4 + size);
@@ -128,7 +128,7 @@ class Session final : public io::StreamHandler {
 
   void on_packet(std::string_view packet) {
     if (!ready_) {
-      if (int_at(packet, 4) <= 0) return fail("the session was refused");  // its timeout
+      if (int_at(packet, 4) <= 0) return fail("the session was refused");  // The field is the session timeout.
       ready_ = true;
       ++load_.sessions_ready;
       return;
@@ -138,7 +138,7 @@ class Session final : public io::StreamHandler {
     pending_.pop_front();
     --load_.open;
     int32_t error = int_at(packet, kErrorOffset);
-    if (error != 0 && error != kNodeExists) return fail("ZooKeeper's error " + std::to_string(error));
+    if (error != 0 && error != kNodeExists) return fail("ZooKeeper error " + std::to_string(error));
     if (request.op == Op::kGetData && packet.size() < kReplyHeaderBytes + load_.options.value_bytes)
       return fail("a value is too short");
     if (!request.counted) return;
@@ -204,7 +204,7 @@ Result<std::string> run_zookeeper(io::RealWorld& real, const Options& options) {
   }
   uint64_t operations = load.operations;
   load.stopping = true;
-  RETURN_IF_ERROR(wait(answered, "the last answers"));
+  RETURN_IF_ERROR(wait(answered, "pending responses"));
   Json json;
   put_rates(json, options, "zookeeper", operations, 0, window, load.latencies);
   json.number("operations_total", static_cast<double>(load.operations_total));
