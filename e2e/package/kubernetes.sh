@@ -1,14 +1,14 @@
-# The end of ./dev package test: the release on a Kubernetes, by what the README in the archive says. The archive of programs and that of
-# images are all it has; the folder is outside of the checkout.
+# The last part of ./dev package test. It installs the release on Kubernetes as the archive's README describes, using
+# only the release archive and the image archive, from a directory outside the checkout.
 
 # shellcheck source=../../tools/dev/e2e.sh
 . "$root/tools/dev/e2e.sh"
 
 release_is_unpacked() {
-  tar -C "$elsewhere" -xzf "$package_dir/fairlead-$version-linux-amd64.tar.gz" &&
-    cd "$elsewhere/fairlead-$version-linux-amd64" || return 1
+  tar -C "$unpack_dir" -xzf "$package_dir/fairlead-$version-linux-amd64.tar.gz" &&
+    cd "$unpack_dir/fairlead-$version-linux-amd64" || return 1
 }
-node_takes_the_images() {
+node_imports_the_images() {
   gunzip -c "$package_dir/fairlead-$version-images.tar.gz" | ctr -a "$containerd_socket" -n k8s.io images import -
 }
 helm_installs_the_operator() {
@@ -26,29 +26,29 @@ etcdctl_puts_and_gets() {
   done
   client=https://$(kubectl get service demo-client -o jsonpath='{.spec.clusterIP}'):2379
   local -x ETCDCTL_CACERT=ca.crt ETCDCTL_CERT=tls.crt ETCDCTL_KEY=tls.key ETCDCTL_ENDPOINTS=$client
-  wait_for 30 "the service to lead to a member" ./etcdctl --command-timeout=1s endpoint health &&
+  wait_for 30 "the Service to route to a member" ./etcdctl --command-timeout=1s endpoint health &&
     [ "$(./etcdctl put from release)" = OK ] &&
     [ "$(./etcdctl get from --print-value-only)" = release ]
 }
 helm_uninstalls_both() {
   helm uninstall demo && kubectl delete flc/demo --timeout=2m && helm uninstall fairlead-operator --namespace fairlead-system --wait &&
-    wait_for 60 "pods and volumes to go" nothing_runs
+    wait_for 60 "pods and volumes to be deleted" nothing_runs
 }
 nothing_runs() { [ -z "$(kubectl get pods,pvc -o name)$(kubectl -n fairlead-system get pods -o name)" ]; }
 
-# Each case needs the one before.
+# Each case depends on the previous one.
 test_release_on_kubernetes() {
-  local version elsewhere log=$log_dir/package-kubernetes.log c
+  local version unpack_dir log=$log_dir/package-kubernetes.log c
   version=$(fairlead_version)
   for_test package
   go_programs helm
   kube_up --nodes 1
-  say "The release on Kubernetes"
-  elsewhere=$(mktemp -d)
+  say "Testing the release on Kubernetes"
+  unpack_dir=$(mktemp -d)
   export KUBECONFIG=$admin_kubeconfig
   PATH=$(module_dir helm):$(module_dir kubernetes):$PATH
   : >"$log"
-  for c in release_is_unpacked node_takes_the_images helm_installs_the_operator helm_installs_a_cluster etcdctl_puts_and_gets \
+  for c in release_is_unpacked node_imports_the_images helm_installs_the_operator helm_installs_a_cluster etcdctl_puts_and_gets \
     helm_uninstalls_both; do
     "$c" >>"$log" 2>&1 || {
       tail -n 20 "$log" | sed 's/^/   | /'
@@ -58,6 +58,6 @@ test_release_on_kubernetes() {
     case_passed "${c//_/ }"
   done
   cd "$root" || return 1
-  rm -rf "$elsewhere"
+  rm -rf "$unpack_dir"
   clean_up
 }
