@@ -1,7 +1,8 @@
-# The programs of the release archive, in build/standalone: the objects of bin/fairlead and bin/fairleadctl, linked with the
-# archive of every library but glibc. So one file can be moved anywhere. Only ./dev package builds them.
+# Builds the programs of the release archive in build/standalone. They reuse the objects of bin/fairlead and
+# bin/fairleadctl and link every library except glibc statically. Only ./dev package builds them.
 
-# libraries_of(TARGET RESULT): all that TARGET links, at any depth; libraries of ours as targets, others as files or names.
+# libraries_of(TARGET RESULT): collects transitive link dependencies, as targets for Fairlead's libraries and as files
+# or names for others.
 function(libraries_of target result)
   get_target_property(open ${target} LINK_LIBRARIES)
   set(seen)
@@ -9,7 +10,7 @@ function(libraries_of target result)
   while(open)
     list(POP_FRONT open item)
     string(REGEX REPLACE "^\\$<LINK_ONLY:(.*)>$" "\\1" item "${item}")
-    # Options of the linker are left out. "::@" is CMake's own mark of a folder.
+    # Skip linker options and CMake's internal directory marker "::@".
     if(item IN_LIST seen OR item MATCHES "^(-Wl,|-pthread|::@)")
       continue()
     endif()
@@ -27,19 +28,19 @@ function(libraries_of target result)
         get_target_property(item ${item} LOCATION)
       endif()
     elseif(item MATCHES "::")
-      continue()  # headers alone, or to be found in fairlead_standalone
+      continue()  # Header-only, or must be imported in fairlead_standalone.
     endif()
     list(APPEND found ${item})
   endwhile()
   set(${result} ${found} PARENT_SCOPE)
 endfunction()
 
-# A library without an archive stays shared. That must not fail other builds, so it is ./dev package that refuses the program.
+# A library with no static version is linked dynamically, so that other builds work. ./dev package rejects the result.
 function(fairlead_standalone program)
   if(NOT TARGET ${program})
     return()
   endif()
-  # An imported target is known only in the folder that has found it.
+  # Imported targets are visible only in the directory that imported them.
   foreach(package OpenSSL ZLIB yaml-cpp PkgConfig)
     find_package(${package} QUIET)
   endforeach()
@@ -47,7 +48,7 @@ function(fairlead_standalone program)
   libraries_of(${program} libraries)
   set(archives)
   set(shared)
-  # The compiler's own are named too: the bill of materials is made from the inputs of this target.
+  # List the compiler's runtime libraries explicitly, because the SBOM is generated from this target's inputs.
   foreach(library ${libraries} stdc++ gcc gcc_eh)
     if(TARGET ${library})
       list(APPEND archives $<TARGET_FILE:${library}>)
@@ -71,6 +72,6 @@ function(fairlead_standalone program)
   target_link_libraries(${target} PRIVATE -Wl,--start-group ${archives} -Wl,--end-group ${shared} Threads::Threads)
 endfunction()
 
-# When all folders have been read.
+# Deferred until all subdirectories have been processed.
 cmake_language(DEFER CALL fairlead_standalone fairlead)
 cmake_language(DEFER CALL fairlead_standalone fairleadctl)

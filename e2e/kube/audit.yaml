@@ -1,4 +1,4 @@
-# The API server writes down what the operator asks for, and nothing else: see ../operator/replay.py.
+# This audit policy logs only the operator's requests. See ../operator/replay.py.
 apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]

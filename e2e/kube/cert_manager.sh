@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# cert_manager.sh up|down: cert-manager for the Kubernetes that is up: its kinds, and its controllers beside the control plane.
+# cert_manager.sh up|down: installs or removes cert-manager's CRDs and controllers for the running test cluster.
 # Secrets of ClusterIssuers are in the namespace cert-manager.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
@@ -10,21 +10,21 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 source=$root/e2e/kube/cert_manager
 kubectl() { "$(module_dir kubernetes)/kubectl" --kubeconfig "$admin_kubeconfig" "$@"; }
 
-# Sets program, which is built once like those of ../../tools/dev/go.sh.
+# Builds the controllers unless they are cached, and sets $program.
 build() {
   need_go
   program=$cache_dir/cert-manager-$(cat "$source"/* | sha256sum | cut -c 1-12)/cert-manager
   once "$program" cert-manager go build -C "$source" -v -trimpath -ldflags "-s -w" -o "$program.new" .
 }
 
-# The folder with the definitions of its kinds.
+# Prints the directory that contains cert-manager's CRDs.
 definitions() {
   local module=github.com/cert-manager/cert-manager
   (cd "$source" && go mod download "$module" && go list -m -f '{{.Dir}}/deploy/crds' "$module")
 }
 
-need_root "cert-manager beside the control plane"
-is_running control || fail "no Kubernetes of ours is up" "./dev e2e kube up starts one"
+need_root "running cert-manager"
+is_running control || fail "the Kubernetes test cluster is not running" "./dev e2e kube up starts one"
 case ${1:-} in
   up)
     build
@@ -38,5 +38,5 @@ case ${1:-} in
     kubectl delete --ignore-not-found --timeout=120s -f "$(definitions)" >/dev/null
     kubectl delete --ignore-not-found --timeout=120s namespace cert-manager >/dev/null
     ;;
-  *) fail "cert-manager can go up or down, not '${1:-}'" ;;
+  *) fail "expected up or down, not '${1:-}'" ;;
 esac

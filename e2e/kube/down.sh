@@ -6,7 +6,7 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 . "$root/e2e/kube/net.sh"
 
 [ -e "$state_dir/.fairlead-state" ] || {
-  note "nothing is up"
+  note "Kubernetes is not running"
   exit 0
 }
 need_root "ending the demo"
@@ -33,4 +33,4 @@ if [ -f "$run/made_places" ]; then
   sort -r "$run/made_places" | while read -r place; do rmdir "$place" 2>/dev/null || true; done
 fi
 rm -rf --one-file-system "$state_dir"
-note "Kubernetes is down, nothing is left of it"
+note "Kubernetes was stopped and its state removed"

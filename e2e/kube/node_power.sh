@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# node_power.sh NODE off|cut|on: takes a node away from a running cluster, and gives it back.
-#   off: its kubelet, containerd and all its containers are killed at once, as without electricity
-#   cut: its network is down, everything on it runs on
-#   on:  it has electricity and network again
+# node_power.sh NODE off|cut|on: simulates the failure and recovery of a node in the test cluster.
+#   off: kills its kubelet, containerd and all containers, like a power failure
+#   cut: disconnects its network and leaves its processes running
+#   on:  restarts or reconnects it
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 . "$root/tools/dev/common.sh"
@@ -10,10 +10,10 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 . "$root/e2e/kube/net.sh"
 . "$root/e2e/kube/nodes.sh"
 
-need_root "taking a node away"
+need_root "simulating a node failure"
 name=${1:-}
-[ -n "$(node_names)" ] || fail "no Kubernetes of ours is up" "./dev e2e kube up --nodes 3 starts one"
-[ -n "$name" ] && node_names | has_line -x "$name" || fail "there is no node '$name'" "there are: $(node_names | paste -sd' ')"
+[ -n "$(node_names)" ] || fail "the Kubernetes test cluster is not running" "./dev e2e kube up --nodes 3 starts one"
+[ -n "$name" ] && node_names | has_line -x "$name" || fail "there is no node '$name'" "nodes: $(node_names | paste -sd' ')"
 case ${2:-} in
   off)
     touch "$run/$name.off"
@@ -30,5 +30,5 @@ case ${2:-} in
       rm -f "$run/$name.off"
     fi
     ;;
-  *) fail "a node can be off, cut or on, not '${2:-}'" ;;
+  *) fail "expected off, cut or on, not '${2:-}'" ;;
 esac

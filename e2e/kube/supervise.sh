@@ -17,7 +17,7 @@ watch_over() {
     pid='' code=0
     wait -n -p pid || code=$?
     if [ -n "${pid:-}" ] && [ -n "${names[$pid]:-}" ]; then
-      echo "${names[$pid]} ended with code $code; its log is $logs/${names[$pid]}.log" >>"$logs/supervisor.log"
+      echo "${names[$pid]} exited with code $code; its log is $logs/${names[$pid]}.log" >>"$logs/supervisor.log"
       exit 1
     fi
     [ -n "${pid:-}" ] || sleep 1

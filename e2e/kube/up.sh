@@ -33,7 +33,7 @@ check_machine() {
   local p
   for p in containerd runc ip iptables openssl nsenter unshare python3; do need_program "$p"; done
   [ -x $cni_plugins/bridge ] || fail "the CNI plugins are missing" "./dev setup installs containernetworking-plugins"
-  unshare --mount --net --pid --fork true 2>/dev/null || fail "this machine lets nobody make namespaces" \
+  unshare --mount --net --pid --fork true 2>/dev/null || fail "cannot create Linux namespaces on this machine" \
     "run it on a machine or virtual machine, or in a privileged container"
   local group
   group=$(find /sys/fs/cgroup -maxdepth 3 -name kubepods -type d 2>/dev/null | sed -n 1p)
@@ -129,15 +129,15 @@ coredns_image() {
 }
 
 explain_and_fail() {
-  note "supervisor: $(cat "$logs/supervisor.log" 2>/dev/null || echo 'says nothing')"
+  note "supervisor: $(cat "$logs/supervisor.log" 2>/dev/null || echo 'no output')"
   fail "$1" "logs are in $logs"
 }
 
 count=${1:-}
 if is_up >/dev/null 2>&1; then
   up=$(node_names | wc -l)
-  [ "${count:-$up}" = "$up" ] || fail "a Kubernetes of $up node(s) is up, not of $count" "./dev e2e kube down ends it"
-  note "Kubernetes is up already"
+  [ "${count:-$up}" = "$up" ] || fail "a $up-node Kubernetes is already running; requested nodes: $count" "stop it with ./dev e2e kube down"
+  note "Kubernetes is already running"
   exit 0
 fi
 count=${count:-1}
@@ -161,7 +161,7 @@ for name in $(node_names); do
 done | kubectl apply -f "$root/e2e/kube/addons.yaml" -f - >/dev/null
 pause_image
 coredns_image
-wait_for 300 "the nodes" nodes_ready "$count" || explain_and_fail "not every node got Ready"
-note "$count node(s) ready after $((SECONDS - begin)) s"
-wait_for 300 "cluster DNS" dns_ready "$count" || explain_and_fail "cluster DNS did not get ready"
+wait_for 300 "the nodes" nodes_ready "$count" || explain_and_fail "not all nodes became Ready"
+note "all nodes ready after $((SECONDS - begin)) s"
+wait_for 300 "cluster DNS" dns_ready "$count" || explain_and_fail "cluster DNS did not become ready"
 note "cluster DNS ready after $((SECONDS - begin)) s"

@@ -45,7 +45,7 @@ func main() {
 	flags := flag.NewFlagSet(os.Args[1], flag.ExitOnError)
 	endpoints := flags.String("endpoints", "", "client URLs of the cluster, comma-separated")
 	log := flags.String("log", "", "record of acknowledged writes")
-	flags.StringVar(&tlsFolder, "tls", "", "folder with tls.crt, tls.key and ca.crt")
+	flags.StringVar(&tlsFolder, "tls", "", "directory with tls.crt, tls.key and ca.crt")
 	workers := flags.Int("workers", 4, "writes in flight")
 	interval := flags.Duration("interval", 5*time.Millisecond,
 		"pause of a worker between two writes: the record stays small, and a gap is seen with this resolution")
@@ -66,7 +66,7 @@ func main() {
 			return watch(stop, file, connect(*endpoints))
 		})
 	default:
-		err = fmt.Errorf("%q is neither run nor check nor watch", os.Args[1])
+		err = fmt.Errorf("unknown command %q; expected run, check or watch", os.Args[1])
 	}
 	if err != nil {
 		fail(err)
@@ -80,7 +80,7 @@ func connect(endpoints string) *clientv3.Client {
 		security = tlsFrom(tlsFolder)
 	}
 	client, err := clientv3.New(clientv3.Config{
-		TLS: security,
+		TLS:       security,
 		Endpoints: strings.Split(endpoints, ","), DialTimeout: 5 * time.Second, Logger: zap.NewNop(),
 		// A member whose machine is gone closes no connection.
 		DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 3 * time.Second,
@@ -236,7 +236,7 @@ func check(client *clientv3.Client, log string) error {
 		fmt.Fprintln(os.Stderr, line)
 	}
 	if len(wrong) > 0 {
-		return fmt.Errorf("%d of %d acknowledged writes are not there as they were acknowledged", len(wrong), total)
+		return fmt.Errorf("%d of %d acknowledged writes are missing or changed", len(wrong), total)
 	}
 	fmt.Printf("checked %d\nlost 0\n", total)
 	return nil

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 )
 
-// tlsFrom makes the settings of a client whose folder has tls.crt, tls.key and ca.crt, as a Secret is mounted. All are
-// read again at each handshake: what is in a Secret changes.
+// tlsFrom returns a client configuration for a directory with tls.crt, tls.key and ca.crt, such as a mounted Secret. It
+// reloads the files on each handshake because certificates are rotated.
 func tlsFrom(folder string) *tls.Config {
 	pair := func() (*tls.Certificate, error) {
 		pair, err := tls.LoadX509KeyPair(filepath.Join(folder, "tls.crt"), filepath.Join(folder, "tls.key"))
@@ -17,7 +17,7 @@ func tlsFrom(folder string) *tls.Config {
 	}
 	return &tls.Config{
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return pair() },
-		InsecureSkipVerify:   true, // VerifyConnection does it, with the authorities of now
+		InsecureSkipVerify:   true, // VerifyConnection verifies against the current CAs
 		VerifyConnection: func(state tls.ConnectionState) error {
 			text, err := os.ReadFile(filepath.Join(folder, "ca.crt"))
 			if err != nil {

@@ -12,16 +12,16 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// event is a line of the log. The fields are those of Event in e2e/upgrade/history.py, which judges them.
+// event is one line of the log. Its fields match Event in e2e/upgrade/history.py, which validates the log.
 type event struct {
 	Revision int64   `json:"revision"`
 	Key      string  `json:"key"`
-	Value    *string `json:"value"`  // null: deleted
-	Before   int64   `json:"before"` // revision of the value that it took the place of, 0 for none
+	Value    *string `json:"value"`  // null for a deletion
+	Before   int64   `json:"before"` // revision of the previous value, or 0 if there was none
 }
 
-// watch writes down every event of all keys since the first revision, as a client is told of it. The client library goes on
-// after the loss of a member; a watch that a member has ended is taken up again behind the last event.
+// watch logs the events of all keys, starting at the first revision. The client library reconnects if a member fails.
+// If a member cancels the watch, it is restarted after the last event.
 func watch(stop context.Context, file *os.File, client *clientv3.Client) error {
 	var err error
 	for next := int64(1); stop.Err() == nil; time.Sleep(100 * time.Millisecond) {
@@ -34,9 +34,9 @@ func watch(stop context.Context, file *os.File, client *clientv3.Client) error {
 	return nil
 }
 
-// follow writes down the events from a revision on until the watch ends; the revision after the last one.
+// follow logs events from revision `next` until the watch ends. It returns the revision after the last event.
 func follow(stop context.Context, client *clientv3.Client, next int64, out *json.Encoder) (int64, error) {
-	// Without a leader a member is told of nothing: the client shall go to another one.
+	// A member without a leader receives no events, so the client must switch to another member.
 	ctx, done := context.WithCancel(clientv3.WithRequireLeader(stop))
 	defer done()
 	for answer := range client.Watch(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithPrevKV(), clientv3.WithRev(next)) {

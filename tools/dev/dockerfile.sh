@@ -59,7 +59,7 @@ forget_old_steps() {
 }
 
 dockerfile_images() {
-  say "The Dockerfile, by buildah"
+  say "Building the Dockerfile with buildah"
   mkdir -p "$cache_dir" "$root/build/buildah-run"
   buildah_driver
   note "storage: $driver, in $cache_dir/buildah-$driver"
@@ -70,7 +70,7 @@ dockerfile_images() {
 }
 
 compare_images() {
-  say "Both ways give the same images"
+  say "Comparing the Dockerfile's images with those from ./dev image"
   local name
   for name in fairlead fairlead-operator; do
     if python3 "$root/e2e/image/compare.py" "$image_dir/$name.tar" "$image_dir/$name.dockerfile.tar" >"$log_dir/compare-$name.log"; then

@@ -1,4 +1,4 @@
-# ./dev image: server and operator image as archives that `ctr images import` and `docker load` take.
+# ./dev image: builds the server and operator images as archives for `ctr images import` and `docker load`.
 
 # shellcheck source=build.sh
 . "$root/tools/dev/build.sh"
@@ -7,12 +7,12 @@
 
 image_dir=$root/build/images
 
-# make_image KIND PROGRAM NAME SETTINGS...: only where a program is newer than the archive.
+# make_image KIND PROGRAM NAME SETTINGS...: builds an image unless its archive is up to date.
 make_image() {
   local kind=$1 program=$2 name=$3 archive
   shift 3
   archive=$image_dir/$(basename "$program").tar
-  [ -x "$program" ] || fail "there is no $program, so there can be no $kind image" "./dev build makes it"
+  [ -x "$program" ] || fail "cannot build the $kind image: $program does not exist" "run ./dev build"
   if [ "$archive" -nt "$program" ] && { [ "$kind" != server ] || [ "$archive" -nt "$bin_dir/fairleadctl" ]; } &&
     [ "$archive" -nt "$root/e2e/image/rootfs.sh" ] && [ "$archive" -nt "$root/e2e/image/opened.sh" ] && [ "$archive" -nt "$root/e2e/image/packages.py" ] &&
     [ "$archive" -nt "$root/e2e/image/settings.sh" ] && [ "$archive" -nt "$root/e2e/image/mkimage.py" ] &&
@@ -22,12 +22,12 @@ make_image() {
   fi
   "$root/e2e/image/rootfs.sh" "$kind" "$bin_dir" "$root/build/rootfs/$kind"
   python3 "$root/e2e/image/mkimage.py" --name "$name" --root "$root/build/rootfs/$kind" --out "$archive" "$@"
-  note "$name: $archive, $(($(stat -c %s "$archive") / 1000000)) MB"
+  note "$name: $archive, $(($(stat -c %s "$archive") / 1048576)) MiB"
 }
 
 fairlead_version() {
   sed -n 's/.*kFairleadVersion = "\(.*\)".*/\1/p' "$root/base/version.h" | grep . ||
-    fail "base/version.h does not say kFairleadVersion"
+    fail "base/version.h does not define kFairleadVersion"
 }
 
 make_images() {
@@ -37,13 +37,13 @@ make_images() {
 }
 write_images() {
   local version
-  # Charts ask for the version's images, manifests and other pages for those of this checkout.
+  # The charts use the version tag; the manifests and docs use the dev tag.
   version=$(fairlead_version)
   make_image server "$bin_dir/fairlead" "$server_image" --name "${server_image%:*}:$version" "${server_settings[@]}"
   make_image operator "$bin_dir/fairlead-operator" "$operator_image" --name "${operator_image%:*}:$version" "${operator_settings[@]}"
 }
 
-# What a scanner reads in the images is true.
+# Verifies the package lists that vulnerability scanners read from the images.
 # shellcheck disable=SC2120 # smoke.sh passes --as-installed
 check_package_lists() {
   local code=0

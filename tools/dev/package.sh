@@ -1,4 +1,5 @@
-# ./dev package: the Debian package, archives of programs and of images, a bill of materials, checksums; `test` installs and runs them.
+# ./dev package: builds the Debian package, the release and image archives, an SBOM and checksums. `test` also installs
+# and runs them.
 
 # shellcheck source=image.sh
 . "$root/tools/dev/image.sh"
@@ -6,7 +7,7 @@
 package_dir=$root/build/package
 package_work=$root/build/package-work
 
-# The package's time is the commit's, so that two builds of one commit agree.
+# Packages use the commit time, so that builds are reproducible.
 commit_time() { git -C "$root" log -1 --format=%ct 2>/dev/null || date +%s; }
 
 build_packaged() {
@@ -14,7 +15,7 @@ build_packaged() {
   compile "$root/build" standalone/fairlead standalone/fairleadctl
 }
 
-# stripped FROM TO: without debug information, which would be nine tenths of it.
+# stripped FROM TO: installs a program without its debug information, which is 90% of its size.
 stripped() {
   install -D -m 755 "$1" "$2"
   strip --strip-debug --strip-unneeded "$2"
@@ -22,7 +23,7 @@ stripped() {
 
 # ---- the Debian package ----------------------------------------------------------------------------
 
-# library_packages PROGRAM...: what they need, with the versions that their symbols ask for.
+# library_packages PROGRAM...: prints the programs' package dependencies, with minimum versions.
 library_packages() {
   local folder=$package_work/shlibdeps
   mkdir -p "$folder/debian"
@@ -30,7 +31,7 @@ library_packages() {
   (cd "$folder" && dpkg-shlibdeps -O --warnings=0 "$@") | sed 's/^shlibs:Depends=//'
 }
 
-# install_manual FOLDER: the pages, at their places in the checkout, so that their links work.
+# install_manual DIRECTORY: installs the docs with the repository's layout, so that relative links work.
 install_manual() {
   local file list=(git ls-files)
   [ -e "$root/.git" ] && command -v git >/dev/null || list=(grep -rl '') # a source archive has no index
@@ -68,10 +69,11 @@ Maintainer: The Fairlead authors <root@localhost>
 Installed-Size: $(du -sk --exclude=DEBIAN "$tree" | cut -f1)
 Depends: $depends, adduser, init-system-helpers
 Recommends: ca-certificates
-Description: replicated key-value store that speaks etcd's protocols
- Clients of etcd work unchanged. This package has the server, its systemd unit
- and fairleadctl, which has etcdctl's and etcdutl's commands; settings are in /etc/default/fairlead, data is in /var/lib/fairlead.
- It also has kubectl-fairlead, the plugin for clusters on Kubernetes.
+Description: replicated, etcd-compatible key-value store
+ etcd clients work unchanged. This package contains the server, its systemd
+ unit, fairleadctl (which provides the commands of etcdctl and etcdutl) and the
+ kubectl-fairlead plugin. Settings are in /etc/default/fairlead, and data is in
+ /var/lib/fairlead.
 CONTROL
   (cd "$tree" && find usr lib etc -type f -exec md5sum {} + | sort -k2 >DEBIAN/md5sums)
   SOURCE_DATE_EPOCH=$(commit_time) quietly "Debian package" "$log_dir/package-deb.log" \
@@ -81,7 +83,7 @@ CONTROL
 
 # ---- the release archive ---------------------------------------------------------------------------
 
-# bundled_libraries PROGRAM...: what the loader will open for them, glibc's own parts excepted.
+# bundled_libraries PROGRAM...: prints the programs' shared libraries, except those of glibc.
 bundled_libraries() {
   local lines
   lines=$(ldd "$@") || fail "ldd failed"
@@ -90,8 +92,8 @@ bundled_libraries() {
     grep -Ev '/(libc|libm|libdl|librt|libpthread|libresolv|ld-linux-x86-64)\.so\.' || true
 }
 
-# standalone_program PROGRAM NAME...: a file for each name. A link would dangle when it is moved, and tar cannot extract a hard
-# link alone.
+# standalone_program PROGRAM NAME...: installs a copy under each name. A symbolic link would break when moved, and tar
+# cannot extract a hard link without its target.
 standalone_program() {
   local program=$1 name shared
   shift
@@ -99,7 +101,7 @@ standalone_program() {
   shared=$(bundled_libraries "$tree/$program")
   [ -z "$shared" ] || fail "$program for the archive still needs ${shared//$'\n'/, }" \
     "install the static library (lib*.a) of each; cmake/Standalone.cmake links it"
-  # For libcurl, which it opens when it needs it. Without that folder it takes the system's.
+  # fairleadctl loads libcurl on demand from lib/, and falls back to the system's copy.
   [ "$program" != fairleadctl ] || patchelf --set-rpath "\$ORIGIN/lib" "$tree/$program"
   for name in "$@"; do cp "$tree/$program" "$tree/$name"; done
 }
@@ -120,7 +122,7 @@ make_archive() {
   mapfile -t libraries < <(echo "$curl"; bundled_libraries "$tree/kubectl-fairlead" "$curl")
   for library in "${libraries[@]}"; do
     install -m 644 "$library" "$tree/lib/"
-    # A library's own libraries are beside it.
+    # Each library's dependencies are in the same directory.
     patchelf --set-rpath "\$ORIGIN" "$tree/lib/$(basename "$library")"
   done
   python3 -B "$root/packaging/licenses.py" "$root/build" "$tree" "${libraries[@]}" ||
@@ -128,10 +130,10 @@ make_archive() {
   install -m 644 "$root/packaging/fairlead.service" "$root/packaging/fairlead.default" "$root/packaging/alerts.yaml" "$root/packaging/dashboard.json" "$root/LICENSE" "$tree/"
   mkdir "$tree/charts" "$tree/manifests"
   "$root/e2e/charts/package.sh" "$tree/charts" "$(commit_time)"
-  # Also as folders: our pages name them so.
+  # The docs refer to the charts as directories, so unpack them too.
   for chart in "$tree"/charts/*.tgz; do tar -C "$tree/charts" -xzf "$chart"; done
   cp -r "$root"/manifests/{crds,samples,operator.yaml} "$tree/manifests/"
-  sed -i "s|\(image[:=].*\):dev$|\1:$version|" "$tree/manifests/operator.yaml" # those of the images archive
+  sed -i "s|\(image[:=].*\):dev$|\1:$version|" "$tree/manifests/operator.yaml" # use the tags in the image archive
   sed "s/@VERSION@/$version/g" "$root/packaging/archive.md" >"$tree/README.md"
   quietly "release archive" "$log_dir/package-archive.log" \
     tar -C "$package_work" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$(commit_time)" \

@@ -1,4 +1,5 @@
-# ./dev tidy: the layer rule, the purity of raft, mvcc and plan, sizes of files and classes, linters for new files; formatting as a warning.
+# ./dev tidy: checks layering, file and class sizes, vocabulary, and that raft, mvcc and plan do no I/O. It also lints
+# new files and warns about formatting.
 
 # shellcheck source=build.sh
 . "$root/tools/dev/build.sh"
@@ -7,7 +8,7 @@
 # shellcheck source=side_by_side.sh
 . "$root/tools/dev/side_by_side.sh"
 
-# check_purity NAME FOLDER...: the libraries of these folders ask only for harmless symbols.
+# check_purity NAME FOLDER...: checks that these libraries import only the symbols in purity.allow.
 check_purity() {
   local name=$1 folder libraries=() targets=()
   shift
@@ -49,7 +50,7 @@ check_scripts() {
   fi
 }
 
-# Linters for the files that came after the commit that new_files.py names.
+# Lints the files added after the commit SINCE in new_files.py.
 check_new_files() {
   local linter headers
   configure lint
@@ -65,13 +66,13 @@ check_new_files() {
   done
 }
 
-# A warning for now: sources are still being written side by side.
+# Formatting differences are only a warning.
 warn_format() {
   local file count=0
   while read -r file; do
     clang-format-14 --dry-run --Werror "$root/$file" >/dev/null 2>&1 || count=$((count + 1))
   done < <(cpp_sources)
-  [ $count = 0 ] || note "warning: $count of $(cpp_sources | wc -l) sources are not as ./dev fmt would write them"
+  [ $count = 0 ] || note "warning: $count of $(cpp_sources | wc -l) source files need ./dev fmt"
 }
 
 verb_tidy() {

@@ -2,15 +2,14 @@
 """Keeps classes small, and the READMEs of server/ complete. Reads the text of the sources; needs no compiler.
 
 - A class has at most DATA_MEMBERS_MAX non-static data members.
-- A class lives in at most FILES_MAX files: the one that defines it, and those that define its functions.
-- In server/node only tests and the sources that define Node's functions include node.h: collaborators do not know Node.
+- A class spans at most FILES_MAX files: the one that defines it, and those that define its functions.
+- In server/node, only tests and the sources that define Node's functions include node.h, so other classes do not depend on Node.
 - The README of a folder under server/ names each file stem of the folder in backticks. Tests are excepted. A sub-folder
   without a README belongs to the README above it.
 
-Plain structs of settings or counters are not classes in this sense. They have no private part and no logic: their
-functions, if any, are const and so only derive a value from the fields.
+Plain structs of settings or counters are exempt if all their members are public and all their functions are const.
 
-Prints one line a finding; the exit code is 1 if there is one.
+Prints one line per finding, and exits with code 1 if there are any.
 """
 import dataclasses
 import pathlib
@@ -25,7 +24,7 @@ FILES_MAX = 4
 NODE_HEADER = "server/node/node.h"
 NODE_CLASS = ("fairlead", "node", "Node")
 
-# Comments, preprocessor lines and literals. Numbers are among them because 1'000 holds a quote.
+# Matches comments, preprocessor lines and literals. Numbers are included because 1'000 contains a quote.
 NOT_CODE = re.compile(
     r"""//[^\n]*|/\*.*?\*/|^[ \t]*\#(?:\\\n|[^\n])*|\bR"([^(\s]*)\(.*?\)\1"|"(?:\\.|[^"\\])*"|\b\d[\w']*|'(?:\\.|[^'\\])*'""",
     re.DOTALL | re.MULTILINE)
@@ -50,7 +49,7 @@ class Class:
 
 
 def simplify(text: str) -> str:
-    """A declaration on one line, without template arguments and attributes."""
+    """Returns the declaration on one line, without template arguments and attributes."""
     count = 1
     while count:
         text, count = re.subn(r"(?<!<)<[^<>=]*>|(?<=template )<[^<>]*>", "", text)
@@ -58,7 +57,7 @@ def simplify(text: str) -> str:
 
 
 def declarations(code: str) -> Iterator[tuple[str, str]]:
-    """Each declaration of one scope with its brackets emptied, and what stood between its first braces."""
+    """Yields each declaration in a scope with its brackets emptied, and the contents of its first pair of braces."""
     text, body, depth, start = "", "", 0, 0
     for match in re.finditer(r"[][(){};]", code):
         mark = match.group()
@@ -81,17 +80,17 @@ def declarations(code: str) -> Iterator[tuple[str, str]]:
 
 
 def ends_with_brace(text: str, rest: str) -> bool:
-    """Namespaces and functions end without a semicolon. Braces in a constructor's initializers end nothing."""
+    """Returns whether this brace closes a namespace or function, as opposed to a class or a member initializer."""
     text = simplify(text)
     return bool(NAMESPACE.match(text) or (FUNCTION.match(text) and not re.match(r"\s*[,{]", rest)))
 
 
 class Classes:
-    """The classes of some sources."""
+    """Parses C++ sources and collects their classes."""
 
     def __init__(self, sources: dict[str, str]) -> None:
         self.all: list[Class] = []
-        self._definitions: set[tuple[Name, str]] = set()  # of functions outside their class: its name, their file
+        self._definitions: set[tuple[Name, str]] = set()  # class name and file of each out-of-line member function
         for path, text in sources.items():
             self._read_namespace(path, (), OPERATOR.sub("operator", NOT_CODE.sub(" ", text)))
         for name, path in self._definitions:
@@ -144,7 +143,7 @@ def check_sizes(classes: list[Class]) -> Iterator[str]:
             yield f"{where} has {one.data_members} data members, more than {DATA_MEMBERS_MAX}"
         if len(one.files) > FILES_MAX:
             names = ", ".join(sorted(pathlib.PurePath(path).name for path in one.files))
-            yield f"{where} lives in {len(one.files)} files, more than {FILES_MAX}: {names}"
+            yield f"{where} spans {len(one.files)} files, more than {FILES_MAX}: {names}"
 
 
 def check_node_includes(sources: dict[str, str], classes: list[Class]) -> Iterator[str]:
@@ -170,7 +169,7 @@ def check_readmes(sources: dict[str, str], files: dict[str, str]) -> Iterator[st
 
 
 def check(files: dict[str, str]) -> tuple[list[str], int]:
-    """All findings of a tree, given as text by path, and how many classes it has."""
+    """Takes a map from paths to contents, and returns the findings and the number of classes."""
     sources = {path: text for path, text in files.items() if path.endswith((".h", ".cc"))}
     classes = Classes(sources).all
     found = [*check_sizes(classes), *check_node_includes(sources, classes), *check_readmes(sources, files)]

@@ -29,11 +29,11 @@ def test_counts():
 
 
 def test_data_member_limit():
-    assert [] == findings({"a.h": f"class A {{{fields(40)}}};"})
-    assert ["a.h: B has 41 data members, more than 40"] == findings({"a.h": f"class A {{ class B {{{fields(41)}}}; }};"})
+    assert findings({"a.h": f"class A {{{fields(40)}}};"}) == []
+    assert findings({"a.h": f"class A {{ class B {{{fields(41)}}}; }};"}) == ["a.h: B has 41 data members, more than 40"]
 
 
-def test_only_plain_structs_are_free():
+def test_only_plain_structs_are_exempt():
     for count, rest in [(0, ""), (0, "int sum() const { return f0 + f1; }"), (1, "void step();"), (1, "private: int a;")]:
         assert count == len(findings({"a.h": f"struct A {{{fields(41)} {rest}}};"})), rest
 
@@ -45,12 +45,12 @@ def test_file_limit():
              "3.cc": "std::vector<int> x::y::A::f() const { return {}; }",
              "user.cc": "namespace x::y { int i = A::f(); A::B g() { return A::f(); } void A::B::h() {} }",
              "namesake.cc": "namespace z { void A::f() {} }"}
-    assert [] == findings(files)
+    assert findings(files) == []
     files["4.cc"] = "namespace x::y { bool A::operator==(const A&) const { return true; } }"
-    assert ["a.h: A lives in 5 files, more than 4: 1.cc, 2.cc, 3.cc, 4.cc, a.h"] == findings(files)
+    assert findings(files) == ["a.h: A spans 5 files, more than 4: 1.cc, 2.cc, 3.cc, 4.cc, a.h"]
 
 
-def test_who_includes_node():
+def test_node_header_is_restricted():
     include = '#include "server/node/node.h"\n'
     found = findings({"server/node/README.md": "`node` `start` `lessor`",
                       "server/node/node.h": "namespace fairlead::node { class Node {}; }",
@@ -59,10 +59,10 @@ def test_who_includes_node():
                       "server/node/cluster_for_test.h": include,
                       "server/node/lessor.cc": include,
                       "ctl/a.cc": include})
-    assert ["server/node/lessor.cc"] == [line.split(":")[0] for line in found]
+    assert [line.split(":")[0] for line in found] == ["server/node/lessor.cc"]
 
 
 def test_readmes():
     paths = ["a/log.h", "a/log_core.h", "a/real/disk.cc", "a/real/net.cc", "a/x_test.cc", "a/x_fuzz.cc", "b/one.h"]
     files = {"server/" + path: "" for path in paths} | {"server/a/README.md": "The log: `log_core`, `real/disk.h`."}
-    assert ["server/a/README.md: does not name log, net", "server/b/README.md: does not name one"] == findings(files)
+    assert findings(files) == ["server/a/README.md: does not name log, net", "server/b/README.md: does not name one"]

@@ -10,8 +10,8 @@ class Repository:
         self.root = root
         self.git("init", "-q")
 
-    def git(self, *words: str) -> str:
-        return new_files.git(self.root, "-c", "user.name=test", "-c", "user.email=test@localhost", "-c", "commit.gpgsign=false", *words)
+    def git(self, *args: str) -> str:
+        return new_files.git(self.root, "-c", "user.name=test", "-c", "user.email=test@localhost", "-c", "commit.gpgsign=false", *args)
 
     def write(self, name: str, text: str) -> None:
         (self.root / name).parent.mkdir(parents=True, exist_ok=True)

@@ -30,7 +30,7 @@ def findings(page, read):
             out.append(f"--{flag}: no test")
         elif where == "e2e/conformance":
             if not re.fullmatch(r"Test\w+", words):
-                out.append(f"--{flag}: {words} is no name of a test")
+                out.append(f"--{flag}: {words} is not a valid test name")
         elif (text := read(where)) is None:
             out.append(f"--{flag}: there is no {where}")
         elif words not in text:

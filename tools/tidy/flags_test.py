@@ -12,7 +12,7 @@ def test_finds():
     _, found = findings(page(("a", "works", ""), ("b", "works", "none.sh: x"), ("c", "works", "a_test.sh: other"),
                              ("d", "works", "e2e/conformance: nothing")), FILES.get)
     assert ["--a: no test", "--b: there is no none.sh", "--c: a_test.sh has no test 'other'",
-                      "--d: nothing is no name of a test"] == found
+                      "--d: nothing is not a valid test name"] == found
 
 
 def test_accepts_a_valid_page():

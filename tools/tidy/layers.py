@@ -214,7 +214,7 @@ def check_links(path, text, found):
             if target and target not in allowed_for(layer):
                 found.append(f"{path}: {layer} must not link {word}")
             if word == "fairlead_proto_grpc" and layer.startswith("server/"):
-                found.append(f"{path}: gRPC C++ is not the server's front door; {layer} must not link {word}")
+                found.append(f"{path}: the server does not use gRPC C++; {layer} must not link {word}")
 
 
 def check(root):

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Linters for the sources that came after a commit: `new_files.py clang-tidy|ruff|mypy`. Older files are left alone.
+"""Lints the source files added after a given commit: `new_files.py clang-tidy|ruff|mypy`.
 
-ruff and mypy are modules of the Python that runs this (./dev tidy has one with both). The last line counts the files; the
-exit code is 1 if there is a finding. What clang-tidy found clean is remembered in --cache under a hash of
-all that it read, so that a repeated run costs nothing, also in another clone.
+ruff and mypy must be installed for this interpreter (./dev tidy provides them). The last output line is the number of files, and the
+exit code is 1 if there are findings. Passing clang-tidy results are stored in --cache under a hash of their inputs, so repeated runs
+are fast, even in another clone.
 """
 import argparse
 import concurrent.futures
@@ -21,28 +21,28 @@ SINCE = "0aa57c2"
 INCLUDE = re.compile(rb'^\s*#\s*include\s+"([^"]+)"', re.MULTILINE)
 
 
-def git(root: pathlib.Path, *words: str) -> str:
-    return subprocess.run(["git", "-C", str(root), *words], check=True, capture_output=True, text=True).stdout
+def git(root: pathlib.Path, *args: str) -> str:
+    return subprocess.run(["git", "-C", str(root), *args], check=True, capture_output=True, text=True).stdout
 
 
 def new_files(root: pathlib.Path, since: str) -> list[str]:
-    """Files of the work tree, committed or not, that the commit did not have, under this or another name."""
+    """Returns the files in the work tree, committed or not, that did not exist at `since` under any name."""
     if subprocess.run(["git", "-C", str(root), "cat-file", "-e", since + "^{commit}"], capture_output=True, check=False).returncode != 0:
-        sys.exit(f"commit {since} is not in this clone, so nobody can tell which files are new: git fetch --unshallow")
-    # A file that is only in the work tree counts as new without a look for its former name.
+        sys.exit(f"cannot determine which files are new: commit {since} is not in this clone; run git fetch --unshallow")
+    # Untracked files always count as new; rename detection does not apply to them.
     added = git(root, "diff", "-z", "--no-ext-diff", "-M", "--diff-filter=A", "--name-only", since).split("\0")
-    loose = git(root, "ls-files", "-z", "-o", "--exclude-standard").split("\0")
+    untracked = git(root, "ls-files", "-z", "-o", "--exclude-standard").split("\0")
     # A file that was moved and later rewritten is no longer similar to its original, so renames are also followed commit by commit.
     old = set(git(root, "ls-tree", "-rz", "--name-only", since).split("\0"))
     for line in git(root, "log", "--reverse", "-M", "--diff-filter=R", "--name-status", "--format=", f"{since}..").splitlines():
         _, source, target = line.split("\t")
         if source in old:
             old.add(target)
-    return sorted(name for name in {*added, *loose} - old if name and (root / name).is_file())
+    return sorted(name for name in {*added, *untracked} - old if name and (root / name).is_file())
 
 
-class Clean:
-    """What a linter found clean before, by a hash of the file, of every header of ours that it reaches, and of the rules."""
+class LintCache:
+    """Records files that passed a linter, keyed by a hash of the file, the project headers that it includes, and the rules."""
 
     def __init__(self, root: pathlib.Path, folder: pathlib.Path, rules: bytes) -> None:
         self.root, self.folder, self.rules = root, folder, rules
@@ -55,7 +55,7 @@ class Clean:
             path = waiting.pop()
             if path in seen:
                 continue
-            # A generated header stands for the definition that it is made from.
+            # For a generated header, hash its .proto source.
             source = self.root / re.sub(r"(\.grpc)?\.pb\.h$", ".proto", path)
             seen[path] = source.read_bytes() if source.is_file() else b""
             for found in INCLUDE.findall(seen[path]):
@@ -67,8 +67,8 @@ class Clean:
         return self.folder / digest.hexdigest()[:32]
 
 
-def read_with_others(files: list[str], root: pathlib.Path) -> set[str]:
-    """The headers that a source of the list includes: they are checked with it, and need no run of their own."""
+def included_headers(files: list[str], root: pathlib.Path) -> set[str]:
+    """Returns the headers that a listed source includes. They are checked with that source and need no separate run."""
     included: set[str] = set()
     for name in files:
         if name.endswith(".cc"):
@@ -78,10 +78,10 @@ def read_with_others(files: list[str], root: pathlib.Path) -> set[str]:
 
 def clang_tidy(files: list[str], build: pathlib.Path, cache: pathlib.Path, jobs: int) -> Iterator[str]:
     program = "clang-tidy-22"
-    headers = read_with_others(files, ROOT)
+    headers = included_headers(files, ROOT)
     header_filter = "^(.*/)?(" + "|".join(map(re.escape, sorted(headers))) + ")$" if headers else "^$"
     version = subprocess.run([program, "--version"], check=True, capture_output=True).stdout
-    clean = Clean(ROOT, cache, version + (ROOT / ".clang-tidy").read_bytes())
+    clean = LintCache(ROOT, cache, version + (ROOT / ".clang-tidy").read_bytes())
 
     def check(name: str) -> str:
         stamp = clean.stamp(name)
@@ -109,7 +109,7 @@ def is_test(name: str) -> bool:
 
 
 def mypy(files: list[str], build: pathlib.Path) -> list[str]:
-    """One run for a folder: scripts of different folders may have the same name."""
+    """Runs mypy once per directory, because modules in different directories may have the same name."""
     findings = []
     for folder in sorted({os.path.dirname(name) for name in files}):
         here = [name for name in files if os.path.dirname(name) == folder]
@@ -125,9 +125,9 @@ def mypy(files: list[str], build: pathlib.Path) -> list[str]:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("linter", choices=["clang-tidy", "ruff", "mypy"])
-    parser.add_argument("--since", default=SINCE, help="the commit whose files are left alone")
-    parser.add_argument("--build", type=pathlib.Path, default=ROOT / "build/lint", help="a tree of the preset lint")
-    parser.add_argument("--cache", type=pathlib.Path, default=ROOT / "build/tidy", help="for what was found clean")
+    parser.add_argument("--since", default=SINCE, help="skip files that existed at this commit")
+    parser.add_argument("--build", type=pathlib.Path, default=ROOT / "build/lint", help="build directory of the lint preset")
+    parser.add_argument("--cache", type=pathlib.Path, default=ROOT / "build/tidy", help="cache directory for clang-tidy results")
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
     options = parser.parse_args()
     files = new_files(ROOT, options.since)

@@ -1,4 +1,4 @@
-"""new_files.py chooses the files that a commit did not have, and remembers only what has not changed since."""
+"""Tests the file selection and the result cache of new_files.py."""
 import new_files
 import pytest
 
@@ -21,7 +21,7 @@ def test_a_moved_file_stays_old_when_it_is_rewritten(repo, since):
     assert new_files.new_files(repo.root, since) == []
 
 
-def test_committed_staged_and_loose_files_are_new(repo, since):
+def test_committed_staged_and_untracked_files_are_new(repo, since):
     repo.write("committed.cc", "int b;\n")
     repo.commit()
     repo.write("staged.py", "x = 1\n")
@@ -40,19 +40,19 @@ def test_changed_renamed_and_deleted_files_are_not(repo, since):
     assert new_files.new_files(repo.root, since) == []
 
 
-def test_a_clone_without_the_commit_says_what_to_do(repo):
+def test_shallow_clone_reports_the_fix(repo):
     with pytest.raises(SystemExit, match="git fetch --unshallow"):
         new_files.new_files(repo.root, "0123456789")
 
 
-def test_a_stamp_follows_all_that_is_read(repo):
+def test_cache_key_covers_all_inputs(repo):
     repo.write("a.cc", '#include "dir/a.h"\n#include "proto/kv.pb.h"\n')
     repo.write("dir/a.h", '#include "dir/b.h"\n')
     repo.write("dir/b.h", "int f;\n")
     repo.write("proto/kv.proto", "message A {}\n")
 
     def stamp(rules=b"rules"):
-        return new_files.Clean(repo.root, repo.root / "build/tidy", rules).stamp("a.cc")
+        return new_files.LintCache(repo.root, repo.root / "build/tidy", rules).stamp("a.cc")
     before = stamp()
     assert before == stamp()
     assert before != stamp(b"other rules")
@@ -73,9 +73,9 @@ def test_a_header_is_read_with_a_source_that_includes_it(repo):
     repo.write("a/a.h", "int a;\n")
     repo.write("a/b.h", "int b;\n")
     repo.write("a/a.cc", '#include "a/a.h"\n')
-    assert new_files.read_with_others(["a/a.h", "a/b.h", "a/a.cc"], repo.root) == {"a/a.h"}
+    assert new_files.included_headers(["a/a.h", "a/b.h", "a/a.cc"], repo.root) == {"a/a.h"}
 
 
-def test_tests_are_known_by_their_names():
+def test_tests_are_recognized_by_their_names():
     assert new_files.is_test("e2e/x/a_test.py") and new_files.is_test("test_a.py")
     assert not new_files.is_test("e2e/x/latest.py")

@@ -1,4 +1,4 @@
-"""What ccache keeps of a precompiled header serves every checkout with that header, and no other."""
+"""Tests that ccache shares a precompiled header between checkouts only if the header is identical."""
 import os
 import pathlib
 import subprocess
@@ -29,7 +29,7 @@ def build(name, comment, body):
     (checkout / "one.h").write_text(f"#pragma once\nstruct One {{}};  // {comment}\n")
     (checkout / "one.cc").write_text(f'#include "one.h"\nint one() {{ return {body}; }}\n')
     for file in checkout.iterdir():
-        os.utime(file, (1, 1))  # ccache does not trust a file of this very second
+        os.utime(file, (1, 1))  # ccache does not cache files modified in the current second
     for command in (["cmake", "--preset", "release", "-DFAIRLEAD_PRECOMPILE=ON"], ["cmake", "--build", "build"]):
         done = subprocess.run(command, cwd=checkout, text=True, capture_output=True)
         assert done.returncode == 0, done.stdout + done.stderr
@@ -40,12 +40,12 @@ def hits():
     return int(dict(line.split("\t") for line in counters.stdout.splitlines())["direct_cache_hit"])
 
 
-def test_a_checkout_takes_what_another_one_compiled():
+def test_cache_is_shared_between_checkouts():
     build("first", "same", 1)
     build("second", "same", 1)
     assert hits() == 2
 
 
-def test_an_edited_comment_is_another_header():
+def test_an_edited_comment_invalidates_the_header():
     build("first", "old comment", 1)
     build("second", "new comment", 2)

@@ -38,7 +38,7 @@ def main():
     bad = [(s, n) for s, n in zip(symbols, names)
            if not any(a.fullmatch(s) or a.fullmatch(n) for a in allow)]
     for symbol, name in bad:
-        print(f"not on the list of harmless symbols: {name}" + (f" ({symbol})" if symbol != name else ""))
+        print(f"symbol is not in purity.allow: {name}" + (f" ({symbol})" if symbol != name else ""))
     short = " ".join(pathlib.Path(l).stem.replace("libfairlead_", "") for l in libraries)
     print(f"{short}: {len(symbols)} undefined symbols, {len(bad)} not allowed")
     return 1 if bad else 0

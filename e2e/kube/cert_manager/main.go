@@ -1,5 +1,5 @@
-// Command cert_manager runs cert-manager's controllers for certificates that a self-signed or CA issuer signs, as the holder of
-// the kubeconfig that is its argument. cert-manager's own program is no module that others can build.
+// Command cert_manager runs cert-manager's controllers for self-signed and CA issuers. Its argument is a kubeconfig. It
+// exists because cert-manager's own binary cannot be built as a module dependency.
 package main
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/cert-manager/cert-manager/pkg/logs"
 	"golang.org/x/sync/errgroup"
 
-	// Each registers itself.
+	// These packages register themselves on import.
 	_ "github.com/cert-manager/cert-manager/pkg/controller/certificaterequests/approver"
 	_ "github.com/cert-manager/cert-manager/pkg/controller/certificaterequests/ca"
 	_ "github.com/cert-manager/cert-manager/pkg/controller/certificaterequests/selfsigned"
@@ -30,12 +30,12 @@ import (
 	_ "github.com/cert-manager/cert-manager/pkg/issuer/selfsigned"
 )
 
-const workers = 2 // of each controller
+const workers = 2 // per controller
 
 func run(ctx context.Context, kubeconfig string) error {
 	options := controller.ContextOptions{Kubeconfig: kubeconfig, KubernetesAPIQPS: 20, KubernetesAPIBurst: 50}
 	options.ClusterResourceNamespace = "cert-manager"
-	options.CertificateRequestMinimumBackoffDuration = time.Second // a test does not wait an hour for the second try
+	options.CertificateRequestMinimumBackoffDuration = time.Second // the default of one hour is too long for tests
 	options.CertificateRequestMaximumBackoffDuration = time.Minute
 	factory, err := controller.NewContextFactory(ctx, options)
 	if err != nil {
@@ -50,7 +50,7 @@ func run(ctx context.Context, kubeconfig string) error {
 		logs.Log.Info("starts", "controller", name)
 		group.Go(func() error { return one.Run(workers, ctx) })
 	}
-	// Informers start when all controllers have named theirs.
+	// Informers must start after all controllers have registered them.
 	shared, err := factory.Build()
 	if err != nil {
 		return err
