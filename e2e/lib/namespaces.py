@@ -1,4 +1,4 @@
-"""Private network namespaces, for tests that need fixed ports or change the network."""
+"""Private namespaces, for tests that need fixed ports, change the network or mount file systems."""
 
 import contextlib
 import ctypes
@@ -7,6 +7,8 @@ import subprocess
 import sys
 from collections.abc import Iterator
 
+CLONE_FS = 0x200
+CLONE_NEWNS = 0x20000
 CLONE_NEWNET = 0x40000000
 
 
@@ -21,15 +23,17 @@ def isolate() -> None:
 
 
 @contextlib.contextmanager
-def network_namespace() -> Iterator[None]:
-    """Moves this thread, and the threads and processes that it starts, to a new network with only a loopback interface."""
+def namespace(kind: str) -> Iterator[None]:
+    """Moves this thread, and the threads and processes that it starts, to a new "net" or "mnt" namespace."""
+    flag, setup = {"net": (CLONE_NEWNET, "ip link set lo up"), "mnt": (CLONE_NEWNS, "mount --make-rprivate /")}[kind]
     libc = ctypes.CDLL(None, use_errno=True)
-    with open("/proc/thread-self/ns/net") as original:
-        if libc.unshare(CLONE_NEWNET) != 0:
-            raise OSError(ctypes.get_errno(), "cannot create a network namespace; run pytest under `unshare --map-root-user --net`")
+    # Entering a mount namespace resets the working directory.
+    with open(f"/proc/thread-self/ns/{kind}") as original, contextlib.chdir("."):
+        if libc.unshare(flag) != 0:
+            raise OSError(ctypes.get_errno(), "cannot create a namespace; run pytest under `unshare --map-root-user --net --mount`")
         try:
-            subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+            subprocess.run(setup.split(), check=True)
             yield
         finally:
-            if libc.setns(original.fileno(), CLONE_NEWNET) != 0:
-                raise OSError(ctypes.get_errno(), "cannot return to the original network namespace")
+            if libc.unshare(CLONE_FS) != 0 or libc.setns(original.fileno(), flag) != 0:
+                raise OSError(ctypes.get_errno(), "cannot return to the original namespace")

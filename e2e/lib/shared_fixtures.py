@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 from harness import Cluster, Member, Pki, Process
-from namespaces import network_namespace
+from namespaces import namespace
 
 
 def _directory() -> Iterator[Path]:
@@ -65,13 +65,20 @@ def module_cluster(module_work: Path) -> Cluster:
 
 @pytest.fixture
 def private_network() -> Iterator[None]:
-    with network_namespace():
+    with namespace("net"):
         yield
 
 
 @pytest.fixture(scope="module")
 def module_private_network() -> Iterator[None]:
-    with network_namespace():
+    with namespace("net"):
+        yield
+
+
+@pytest.fixture
+def private_mounts(work: Path) -> Iterator[None]:
+    """Depends on `work` so that mounts in that directory disappear before it is removed."""
+    with namespace("mnt"):
         yield
 
 

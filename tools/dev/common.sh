@@ -160,13 +160,13 @@ free_ports() { python3 "$root/e2e/lib/ports.py" "$1"; }
 free_port() { free_ports 1; }
 
 # run_pytest [--isolated] [VARIABLE=VALUE...] ARGUMENT...: runs Python tests and prints their score. An argument is a path in the
-# checkout, a pytest option or part of a test name. --isolated lets a user other than root create network namespaces.
+# checkout, a pytest option or part of a test name. --isolated lets a user other than root create namespaces.
 run_pytest() (
   local command=(/usr/bin/python3 -B -m pytest --score)
   cd "$root" || exit
   export FAIRLEAD_BIN=$bin_dir
   if [ "$1" = --isolated ]; then
-    unshare --net true 2>/dev/null || command=(unshare --map-root-user --net "${command[@]}")
+    unshare --net true 2>/dev/null || command=(unshare --map-root-user --net --mount "${command[@]}")
     shift
   fi
   while [[ $1 =~ ^[A-Z_0-9]+= ]]; do export "${1?}" && shift; done
