@@ -1,18 +1,12 @@
-#!/usr/bin/env python3
-"""dev_test.py [NAME]: the scripts of ./dev and the CMake helpers, on a project of a few lines. Installs nothing."""
+"""Tests ./dev and the CMake helpers on a minimal project. Installs nothing."""
 import concurrent.futures
-import contextlib
 import os
-import pathlib
 import re
 import shutil
 import subprocess
-import sys
-import tempfile
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(1, str(ROOT / "e2e/interop"))
-from pair import run_tests, tests_of  # noqa: E402
+import pytest
+from harness import ROOT, is_alive
 
 USER = os.getuid() or 65534
 PROJECT = """
@@ -25,21 +19,23 @@ fairlead_binary(small SOURCES src/main.cc src/code.cc)
 """
 
 
-@contextlib.contextmanager
-def project():
-    with tempfile.TemporaryDirectory(prefix="fairlead-dev-") as folder:
-        tree = pathlib.Path(folder)
-        for name in ("tools/dev", "cmake", "e2e/image"):
-            shutil.copytree(ROOT / name, tree / name)
-        for name in ("dev", "CMakePresets.json"):
-            shutil.copy(ROOT / name, tree)
-        (tree / "src").mkdir()
-        (tree / "CMakeLists.txt").write_text(PROJECT)
-        (tree / "src/main.cc").write_text("int code();\nint main() { return code(); }\n")
-        (tree / "src/code.cc").write_text("int code() { return 7; }\n")
-        for path in (tree, *tree.rglob("*")):
-            os.chown(path, USER, -1)
-        yield tree
+def create_project(tree):
+    for name in ("tools/dev", "cmake", "e2e/image", "e2e/lib", "e2e/quickstart"):
+        shutil.copytree(ROOT / name, tree / name)
+    for name in ("dev", "CMakePresets.json", "pytest.ini", "conftest.py"):
+        shutil.copy(ROOT / name, tree)
+    (tree / "src").mkdir()
+    (tree / "CMakeLists.txt").write_text(PROJECT)
+    (tree / "src/main.cc").write_text("int code();\nint main() { return code(); }\n")
+    (tree / "src/code.cc").write_text("int code() { return 7; }\n")
+    for path in (tree, *tree.rglob("*")):
+        os.chown(path, USER, -1)
+    return tree
+
+
+@pytest.fixture
+def tree(work):
+    return create_project(work)
 
 
 def run(tree, script):
@@ -59,85 +55,106 @@ def error_of(tree, script):
     return result.stderr
 
 
-def test_concurrent_builds_compile_once_and_keep_their_logs():
-    with project() as tree:
-        run_concurrently(tree, "./dev build small", 4)
-        logs = [log.read_text() for log in tree.glob("build/log/*/compile-build.log")]
-        assert len(logs) == 4 and sum("Linking" in log for log in logs) == 1, logs
-        assert run(tree, "build/bin/small").returncode == 7
+def test_concurrent_builds_compile_once_and_keep_their_logs(tree):
+    run_concurrently(tree, "./dev build small", 4)
+    logs = [log.read_text() for log in tree.glob("build/log/*/compile-build.log")]
+    assert len(logs) == 4 and sum("Linking" in log for log in logs) == 1, logs
+    assert run(tree, "build/bin/small").returncode == 7
 
 
-def test_a_failed_build_prints_its_first_error_on_stderr():
-    with project() as tree:
-        (tree / "src/code.cc").write_text("".join(f"int f{i}() {{ return undeclared_{i}_; }}\n" for i in range(50)))
-        assert "undeclared_0_" in error_of(tree, "./dev build small >/dev/null")
-        (tree / "src/code.cc").write_text("int code() { return 8; }\n")
-        assert run(tree, "./dev build small; build/bin/small").returncode == 8
+def test_a_failed_build_prints_its_first_error_on_stderr(tree):
+    (tree / "src/code.cc").write_text("".join(f"int f{i}() {{ return undeclared_{i}_; }}\n" for i in range(50)))
+    assert "undeclared_0_" in error_of(tree, "./dev build small >/dev/null")
+    (tree / "src/code.cc").write_text("int code() { return 8; }\n")
+    assert run(tree, "./dev build small; build/bin/small").returncode == 8
 
 
-def test_a_copied_checkout_builds_its_own_sources():
-    with project() as tree, project() as copy:
-        assert run(tree, f"./dev build small; cp -a build {copy}").returncode == 0
-        (copy / "src/code.cc").write_text("int code() { return 9; }\n")
-        assert run(copy, "./dev build small; build/bin/small").returncode == 9
+def test_a_copied_checkout_builds_its_own_sources(tree, module_work):
+    copy = create_project(module_work)
+    assert run(tree, f"./dev build small; cp -a build {copy}").returncode == 0
+    (copy / "src/code.cc").write_text("int code() { return 9; }\n")
+    assert run(copy, "./dev build small; build/bin/small").returncode == 9
 
 
-def test_unmet_requirements_and_typos_are_reported_before_the_build():
-    with project() as tree:
-        for command, message in (("test upgrade", "needs a git clone"), ("image --dockerfile", "needs root"),
-                                 ("nightly seeds smoke", "needs root"), ("nightly sedes", "'sedes'"), ("test uint", "is unknown"),
-                                 ("test --seconds soon", "whole number")):
-            assert message in error_of(tree, f"./dev {command}"), command
-        with (tree / "tools/dev/requirements.sh").open("a") as file:
-            file.write("requirement_groups[build]+=' absent-package'\n")
-        assert "install --no-install-recommends absent-package\n" in error_of(tree, "./dev build")
-        assert not (tree / "build/build.ninja").exists()
+def test_unmet_requirements_and_typos_are_reported_before_the_build(tree):
+    for command, message in (("test upgrade", "needs a git clone"), ("image --dockerfile", "needs root"),
+                             ("nightly seeds smoke", "needs root"), ("nightly sedes", "'sedes'"), ("test uint", "is unknown"),
+                             ("test --seconds soon", "whole number")):
+        assert message in error_of(tree, f"./dev {command}"), command
+    with (tree / "tools/dev/requirements.sh").open("a") as file:
+        file.write("requirement_groups[build]+=' absent-package'\n")
+    assert "install --no-install-recommends absent-package\n" in error_of(tree, "./dev build")
+    assert not (tree / "build/build.ninja").exists()
 
 
-def test_the_quickstart_requires_only_the_build_and_every_suite_is_declared():
-    with project() as tree:
-        def requirements(command):
-            result = run(tree, f". tools/dev/common.sh; . tools/dev/requirements.sh; set -u; "
-                               f"expand_requirements $(requirements_of {command})")
-            assert result.returncode == 0 and result.stdout, (command, result)
-            return set(result.stdout.split())
-        assert requirements("test") == requirements("demo --local") == requirements("setup --build")
-        assert not [item for item in requirements("test") if item.startswith("+")]
-        assert {"etcd-client", "patchelf"} <= requirements("test all")
-        suites = re.findall(r"^ {6}([a-z][\w-]+)", re.search(r"^  test .*?^  \w", run(tree, "./dev help").stdout, re.M | re.S)[0], re.M)
-        parts = re.findall(r'^  "[\w-]+ +(.*)"$', (tree / "tools/dev/nightly.sh").read_text(), re.M)
-        assert suites and parts
-        for command in [f"test {suite}" for suite in suites] + parts:
-            requirements(command)
+def test_the_quickstart_requires_only_the_build_and_every_suite_is_declared(tree):
+    def requirements(command):
+        result = run(tree, f". tools/dev/common.sh; . tools/dev/requirements.sh; set -u; "
+                           f"expand_requirements $(requirements_of {command})")
+        assert result.returncode == 0 and result.stdout, (command, result)
+        return set(result.stdout.split())
+    assert requirements("test") == requirements("demo --local") == requirements("setup --build")
+    assert not [item for item in requirements("test") if item.startswith("+")]
+    assert {"etcd-client", "patchelf"} <= requirements("test all")
+    suites = re.findall(r"^ {6}([a-z][\w-]+)", re.search(r"^  test .*?^  \w", run(tree, "./dev help").stdout, re.M | re.S)[0], re.M)
+    parts = re.findall(r'^  "[\w-]+ +(.*)"$', (tree / "tools/dev/nightly.sh").read_text(), re.M)
+    assert suites and parts
+    for command in [f"test {suite}" for suite in suites] + parts:
+        requirements(command)
 
 
-def test_setup_leaves_nothing_in_the_checkout():
-    with project() as tree:
-        assert run(tree, "./dev setup --build").returncode == 0 and not (tree / "build").exists()
+def test_setup_leaves_nothing_in_the_checkout(tree):
+    assert run(tree, "./dev setup --build").returncode == 0 and not (tree / "build").exists()
 
 
-def test_a_cache_entry_is_created_once_and_never_partly():
-    with project() as tree:
-        once = ". tools/dev/common.sh; once $root/entry entry sh -ec "
-        assert "disk full" in error_of(tree, once + "'mkdir entry.new; echo disk full; false'") and not (tree / "entry").exists()
-        run_concurrently(tree, once + "'echo run >>runs; sleep 0.5; mkdir entry.new'; test -d entry", 4)
-        assert (tree / "runs").read_text() == "run\n"
+def test_a_cache_entry_is_created_once_and_never_partly(tree):
+    once = ". tools/dev/common.sh; once $root/entry entry sh -ec "
+    assert "disk full" in error_of(tree, once + "'mkdir entry.new; echo disk full; false'") and not (tree / "entry").exists()
+    run_concurrently(tree, once + "'echo run >>runs; sleep 0.5; mkdir entry.new'; test -d entry", 4)
+    assert (tree / "runs").read_text() == "run\n"
 
 
-def test_failed_cases_and_commands_are_reported_on_stderr():
-    with project() as tree:
-        begin = ". tools/dev/common.sh; . tools/dev/side_by_side.sh; begin_run test; "
-        error = error_of(tree, begin + "job a counted case_failed 'wrong value'; job b echo crashed; run_jobs 2; print_score")
-        assert "wrong value" in error and "crashed" in error, error
-        assert "exited with code 3" in error_of(tree, begin + "sh -c 'exit 3'; true")
+def test_failed_cases_and_commands_are_reported_on_stderr(tree):
+    begin = ". tools/dev/common.sh; . tools/dev/side_by_side.sh; begin_run test; "
+    error = error_of(tree, begin + "job a counted case_failed 'wrong value'; job b echo crashed; run_jobs 2; print_score")
+    assert "wrong value" in error and "crashed" in error, error
+    assert "exited with code 3" in error_of(tree, begin + "sh -c 'exit 3'; true")
 
 
-def test_skipped_unit_tests_are_listed():
-    with project() as tree:
-        (tree / "report.xml").write_text('<testsuite><testcase name="net_test" status="run"><system-out>'
-                                         "net_test.cc:9: Skipped\nno IPv6\n</system-out></testcase></testsuite>")
-        assert "skip  1 of its cases: no IPv6" in run(tree, "python3 tools/dev/ctest_score.py report.xml").stdout
+def test_skipped_unit_tests_are_listed(tree):
+    (tree / "report.xml").write_text('<testsuite><testcase name="net_test" status="run"><system-out>'
+                                     "net_test.cc:9: Skipped\nno IPv6\n</system-out></testcase></testsuite>")
+    assert "skip  1 of its cases: no IPv6" in run(tree, "python3 tools/dev/ctest_score.py report.xml").stdout
 
 
-if __name__ == "__main__":
-    run_tests(tests_of(globals()))
+SAMPLE_TESTS = """
+import pytest
+from harness import Process
+
+@pytest.mark.long
+def test_that_passes():
+    pass
+
+def test_that_fails(work):
+    process = Process(work / "child.log", "sh", "-c", "echo child $$; exec sleep 600").spawn()
+    process.wait_for_log("child")
+    assert False
+"""
+
+
+def run_sample_tests(tree, arguments):
+    (tree / "e2e/sample_test.py").write_text(SAMPLE_TESTS)
+    return run(tree, f". tools/dev/common.sh; run_pytest e2e/sample_test.py {arguments}").stdout
+
+
+@pytest.mark.parametrize(("arguments", "expected"), [
+    ("that-passes", "1 passed, 0 failed"), ("--short", "0 passed, 1 failed"), ("-n 2", "1 passed, 1 failed"),
+    ("passes typo", "no test name contains 'typo'"), ("-k typo", "no test was selected")])
+def test_python_tests_are_selected_and_counted(tree, arguments, expected):
+    assert expected in run_sample_tests(tree, arguments)
+
+
+def test_a_failed_python_test_shows_logs_and_cleans_up(tree):
+    child = re.search(r"\| child (\d+)", run_sample_tests(tree, "fails"))
+    assert child and not is_alive(int(child[1]))
+    assert not list(tree.glob("fairlead-*")) and not list(tree.rglob("__pycache__"))

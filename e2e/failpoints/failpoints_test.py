@@ -1,144 +1,72 @@
-#!/usr/bin/python3
-"""Every failpoint that is placed in the server, armed over HTTP on a live cluster of three, as etcd's robustness tests
-do it: the member dies there, is started again, and nothing that was acknowledged is lost; then it sleeps there, and
-goes on. A release binary has none of the names.
+"""Enables each failpoint over HTTP on three members under load, as etcd's robustness tests do.
 
-  FAIRLEAD_FAILPOINTS_BIN=PROGRAM FAIRLEAD_BIN=FOLDER failpoints_test.py [NAME ...]
+The member panics or sleeps at the failpoint, and no acknowledged write may be lost. A release binary must contain no failpoints.
 """
 import base64
 import http.client
-import json
 import os
 import pathlib
 import re
 import shutil
-import subprocess
 import sys
-import tempfile
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "interop"))
-from grpc_raw import Connection, field  # noqa: E402
-from pair import free_port  # noqa: E402
+import pytest
+from harness import ROOT, CallError, Cluster, Member, b64, free_port, programs, request, wait_for
 
-WAIT_SECONDS = 90
+sys.path.append(str(ROOT / "e2e/interop"))
+from grpc_raw import Connection, field
+
 PANIC_EXIT = 2
-BINARY = os.environ["FAIRLEAD_FAILPOINTS_BIN"]
+BINARY = os.environ.get("FAIRLEAD_FAILPOINTS_BIN", ROOT / "build/failpoints/bin/fairlead")
+# The log is short, so that a member needs a snapshot after a brief outage.
+FLAGS = ("--heartbeat-interval=100", "--election-timeout=1000", "--snapshot-catchup-entries=1", "--fairlead-checkpoint-tail=1MiB",
+         "--fairlead-log-segment=1MiB")
 
 
-def b64(data):
-    return base64.b64encode(data if isinstance(data, bytes) else data.encode()).decode()
+class FailpointMember(Member):
+    def __init__(self, work, name):
+        super().__init__(work, name, program=BINARY, flags=FLAGS, env={"GOFAIL_HTTP": f"127.0.0.1:{free_port()}"})
 
+    def gofail(self, method, path, body=None):
+        response = request(method, f"http://{self.env['GOFAIL_HTTP']}{path}", body)
+        return response.status, response.text
 
-def ask(port, method, path, body=None, timeout=20):
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=timeout)
-    try:
-        connection.request(method, path, body)
-        response = connection.getresponse()
-        return response.status, response.read().decode()
-    finally:
-        connection.close()
-
-
-def wait(condition, what):
-    end = time.monotonic() + WAIT_SECONDS
-    while time.monotonic() < end:
-        try:
-            if found := condition():
-                return found
-        except (OSError, http.client.HTTPException, ValueError):
-            pass
-        time.sleep(0.05)
-    raise AssertionError(f"waited {WAIT_SECONDS} s for {what}")
-
-
-class Member:
-    def __init__(self, cluster, name):
-        self.cluster, self.name, self.process = cluster, name, None
-        self.client, self.peer, self.gofail = free_port(), free_port(), free_port()
-        self.log_path = os.path.join(cluster.work, name + ".log")
-
-    def start(self, failpoints=""):
-        env = {k: v for k, v in os.environ.items() if not k.startswith(("ETCD_", "GOFAIL_"))}
-        env["GOFAIL_HTTP"] = f"127.0.0.1:{self.gofail}"
-        if failpoints:
-            env["GOFAIL_FAILPOINTS"] = failpoints
-        url, peer = f"http://127.0.0.1:{self.client}", f"http://127.0.0.1:{self.peer}"
-        with open(self.log_path, "a") as log:
-            self.process = subprocess.Popen(
-                [BINARY, "--name", self.name, "--data-dir", os.path.join(self.cluster.work, self.name),
-                 "--listen-client-urls", url, "--advertise-client-urls", url, "--listen-peer-urls", peer,
-                 "--initial-advertise-peer-urls", peer, "--initial-cluster", self.cluster.initial,
-                 "--heartbeat-interval", "100", "--election-timeout", "1000",
-                 # small, so that a member that was away for a moment is sent a snapshot
-                 "--snapshot-catchup-entries", "1", "--fairlead-checkpoint-tail", "1MiB",
-                 "--fairlead-log-segment", "1MiB"],
-                stdout=log, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL, env=env)
-
-    def stop(self):
-        self.process.terminate()
-        self.process.wait(WAIT_SECONDS)
-
-    def log(self):
-        return pathlib.Path(self.log_path).read_text()
-
-    def post(self, path, body, timeout=20):
-        """The reply of a gateway call; raises OSError where there is none."""
-        status, text = ask(self.client, "POST", path, json.dumps(body), timeout)
-        if status != 200:
-            raise OSError(f"{status} {text}")
-        return json.loads(text)
-
-    def healthy(self):
-        return self.process.poll() is None and ask(self.client, "GET", "/health", timeout=5)[0] == 200
-
-    def leads(self):
-        status = self.post("/v3/maintenance/status", {}, timeout=5)
-        return status.get("leader") == status["header"]["member_id"]
-
-    # --- failpoints
     def arm(self, name, terms):
-        status, text = ask(self.gofail, "PUT", "/" + name, terms)
+        status, text = self.gofail("PUT", "/" + name, terms)
         assert status == 204, (name, terms, status, text)
 
     def disarm(self, name):
-        return ask(self.gofail, "DELETE", "/" + name)[0]
+        return self.gofail("DELETE", "/" + name)[0]
 
     def count(self, name):
-        status, text = ask(self.gofail, "GET", f"/{name}/count")
+        status, text = self.gofail("GET", f"/{name}/count")
         return int(text) if status == 200 else 0
 
 
-class Cluster:
-    """Three members under a light load whose acknowledged writes are remembered."""
+class LoadedCluster(Cluster):
+    """Three members under a light load whose acknowledged writes are recorded."""
 
-    def __init__(self):
-        self.work = tempfile.mkdtemp(prefix="failpoints-")
-        self.members = [Member(self, f"m{i}") for i in range(3)]
-        self.initial = ",".join(f"{m.name}=http://127.0.0.1:{m.peer}" for m in self.members)
-        self.acknowledged, self.lock, self.over = {}, threading.Lock(), False
-        self.writers = []
-        for m in self.members:
-            m.start()
-        try:
-            self.all_healthy()
-        except AssertionError:
-            self.end()
-            raise
+    def __init__(self, work):
+        super().__init__(work, member_class=FailpointMember)
+        self.lock, self.writers = threading.Lock(), []
+
+    def begin(self):
+        self.start()
+        self.acknowledged, self.over = {}, False
         self.writers = [threading.Thread(target=self.write, args=(n,), daemon=True) for n in range(3)]
         for writer in self.writers:
             writer.start()
+        wait_for("the first write", lambda: self.acknowledged)
 
     def end(self):
         self.over = True
-        for m in self.members:
-            if m.process and m.process.poll() is None:
-                m.process.kill()
-                m.process.wait()
-        for writer in self.writers:
-            writer.join()
-        shutil.rmtree(self.work, ignore_errors=True)
+        self.kill()
+        while self.writers:
+            self.writers.pop().join()
+        for member in self:
+            shutil.rmtree(member.data, ignore_errors=True)
 
     def write(self, n):
         """Puts through member n, each key once, a new one after every answer."""
@@ -147,23 +75,19 @@ class Cluster:
             key = f"w{n}-{i:06}"
             i += 1
             try:
-                self.members[n].post("/v3/kv/put", {"key": b64(key), "value": b64(key * 5)}, timeout=10)
+                self.members[n].call("kv/put", {"key": b64(key), "value": b64(key * 5)}, timeout=10)
                 with self.lock:
                     self.acknowledged[key] = key * 5
-            except (OSError, http.client.HTTPException, ValueError):
+            except (OSError, CallError, http.client.HTTPException, ValueError):
                 time.sleep(0.05)
             time.sleep(0.005)
 
     def all_healthy(self):
         for m in self.members:
-            wait(m.healthy, f"health of {m.name}: {m.log()[-1500:]}" if m.process.poll() is not None else m.name)
-
-    def leader(self):
-        return wait(lambda: next((m for m in self.members if m.process.poll() is None and m.leads()), None), "a leader")
+            m.ready()
 
     def follower(self):
-        leader = self.leader()
-        return next(m for m in self.members if m is not leader)
+        return self.followers()[0]
 
     def check(self, label):
         """All that was acknowledged by now is there, on each member, and they are equal."""
@@ -171,24 +95,42 @@ class Cluster:
         with self.lock:
             expected = dict(self.acknowledged)
         for m in self.members:
-            reply = wait(lambda: m.post("/v3/kv/range", {"key": b64("w"), "range_end": b64("x")}), m.name)
+            reply = wait_for(m.name, lambda: m.call("kv/range", {"key": b64("w"), "range_end": b64("x")}))
             found = {base64.b64decode(kv["key"]).decode(): base64.b64decode(kv["value"]).decode() for kv in reply["kvs"]}
             lost = [k for k, v in expected.items() if found.get(k) != v]
             assert not lost, f"{label}: {m.name} lost {len(lost)} of {len(expected)} acknowledged writes: {lost[:5]}"
-        revision = int(self.members[0].post("/v3/kv/range", {"key": b64("none")})["header"]["revision"])
+        revision = int(self.members[0].call("kv/range", {"key": b64("none")})["header"]["revision"])
 
         def hashes():
-            return {m.post("/v3/maintenance/hashkv", {"revision": str(revision)})["hash"] for m in self.members}
-        found = wait(hashes, "hashes")
+            return {m.call("maintenance/hashkv", {"revision": str(revision)})["hash"] for m in self.members}
+        found = wait_for("hashes", hashes)
         assert len(found) == 1, f"{label}: members differ at revision {revision}: {found}"
 
     def rewrite(self, keys=6, size=300_000):
         """Bytes enough for checkpoints, and dead records for the cleaner."""
         for n in range(keys):
-            wait(lambda: self.leader().post("/v3/kv/put", {"key": b64(f"big{n % 3}"), "value": b64(os.urandom(size))}), "a put")
+            wait_for("a put", lambda: self.leader().call("kv/put", {"key": b64(f"big{n % 3}"), "value": b64(os.urandom(size))}))
 
 
-# --- what makes a member come by
+@pytest.fixture(scope="module")
+def shared_cluster(module_work):
+    cluster = LoadedCluster(module_work)
+    yield cluster
+    cluster.end()
+
+
+@pytest.fixture
+def cluster(shared_cluster, request):
+    """The tests share one cluster, which is recreated after a failure."""
+    if not shared_cluster.writers:
+        shared_cluster.begin()
+    failures = request.session.testsfailed
+    yield shared_cluster
+    if request.session.testsfailed > failures:
+        shared_cluster.end()
+
+
+# --- Operations that make a member reach a failpoint.
 
 
 def puts(cluster, member):
@@ -197,57 +139,57 @@ def puts(cluster, member):
 
 def checkpoint(cluster, member):
     cluster.rewrite()
-    member.post("/v3/maintenance/defragment", {})
+    member.call("maintenance/defragment", {})
 
 
 def compact(cluster, member):
     del member
     leader = cluster.leader()
-    revision = leader.post("/v3/kv/range", {"key": b64("none")})["header"]["revision"]
-    leader.post("/v3/kv/compaction", {"revision": revision})
+    revision = leader.call("kv/range", {"key": b64("none")})["header"]["revision"]
+    leader.call("kv/compaction", {"revision": revision})
 
 
 def clean(cluster, member):
     cluster.rewrite(9)
     compact(cluster, member)
-    member.post("/v3/maintenance/defragment", {})
+    member.call("maintenance/defragment", {})
 
 
 def change_members(cluster, member):
     leader = cluster.leader()
     url = f"http://127.0.0.1:{free_port()}"
-    added = leader.post("/v3/cluster/member/add", {"peerURLs": [url], "isLearner": True})["member"]["ID"]
-    leader.post("/v3/cluster/member/remove", {"ID": added})
+    added = leader.call("cluster/member/add", {"peerURLs": [url], "isLearner": True})["member"]["ID"]
+    leader.call("cluster/member/remove", {"ID": added})
 
 
 def remove_learners(cluster):
     """What a death in the middle of change_members() leaves behind."""
     def gone():
         leader = cluster.leader()
-        learners = [m["ID"] for m in leader.post("/v3/cluster/member/list", {})["members"] if m.get("isLearner")]
+        learners = [m["ID"] for m in leader.call("cluster/member/list", {})["members"] if m.get("isLearner")]
         for one in learners:
-            leader.post("/v3/cluster/member/remove", {"ID": one})
+            leader.call("cluster/member/remove", {"ID": one})
         return not learners
-    wait(gone, "the learner to go")
+    wait_for("the learner to be removed", gone)
 
 
 def renew_lease(cluster, member):
-    lease = member.post("/v3/lease/grant", {"TTL": "60"})["ID"]
+    lease = member.call("lease/grant", {"TTL": "60"})["ID"]
     for m in cluster.members:
-        if m.process.poll() is None:
-            ask(m.client, "POST", "/v3/lease/keepalive", json.dumps({"ID": lease}), timeout=5)
+        if m.running():
+            m.request("POST", "/v3/lease/keepalive", {"ID": lease}, timeout=5)
 
 
 def look_at_lease(cluster, member):
-    lease = member.post("/v3/lease/grant", {"TTL": "60"})["ID"]
+    lease = member.call("lease/grant", {"TTL": "60"})["ID"]
     for m in cluster.members:
-        if m.process.poll() is None:
-            ask(m.client, "POST", "/v3/lease/timetolive", json.dumps({"ID": lease}), timeout=5)
+        if m.running():
+            m.request("POST", "/v3/lease/timetolive", {"ID": lease}, timeout=5)
 
 
 def watch(cluster, member):
     del cluster
-    with Connection(member.client) as c:
+    with Connection(member.port) as c:
         call = c.open("/etcdserverpb.Watch/Watch")
         c.send_message(call, field(1, field(1, b"w") + field(2, b"x")))
         c.wait(lambda: len(call.messages()) > 1, 5)
@@ -255,13 +197,13 @@ def watch(cluster, member):
 
 def stream_range(cluster, member):
     del cluster
-    with Connection(member.client) as c:
+    with Connection(member.port) as c:
         call = c.open("/etcdserverpb.KV/RangeStream")
         c.send_message(call, field(1, b"w") + field(2, b"x"), end=True)
         c.wait(lambda: call.over, 5)
 
 
-LEADER, FOLLOWER = Cluster.leader, Cluster.follower
+LEADER, FOLLOWER = Cluster.leader, LoadedCluster.follower
 # name: on which member, and what brings it there
 LIVE = {
     "afterCommit": (FOLLOWER, checkpoint),
@@ -305,22 +247,20 @@ def bring(cluster, member, name, trigger):
     def came_by():
         try:
             trigger(cluster, member)
-        except (OSError, http.client.HTTPException, ValueError, AssertionError):
+        except (OSError, CallError, http.client.HTTPException, ValueError, AssertionError):
             pass  # the member died under it
-        return member.process.poll() is not None or member.count(name) > 0
-    wait(came_by, f"{name} to be passed on {member.name}")
+        return not member.running() or member.count(name) > 0
+    wait_for(f"{name} to be passed on {member.name}", came_by)
 
 
 def died_of(member, name):
-    try:
-        code = member.process.wait(WAIT_SECONDS)
-    except subprocess.TimeoutExpired:
-        code = None
+    code = member.wait()
     log = member.log()[-3000:]
     assert code == PANIC_EXIT and "panic: failpoint panic: {}" in log, (name, code, log)
 
 
-def dies_and_comes_back(cluster, name):
+@pytest.mark.parametrize("name", LIVE)
+def test_dies_and_recovers(cluster, name):
     pick, trigger = LIVE[name]
     member = pick(cluster)
     member.arm(name, "panic")
@@ -333,55 +273,60 @@ def dies_and_comes_back(cluster, name):
     cluster.check(name)
 
 
-def sleeps_and_goes_on(cluster, name):
+@pytest.mark.parametrize("name", LIVE)
+def test_sleeps_and_continues(cluster, name):
     pick, trigger = LIVE[name]
     member = pick(cluster)
     member.arm(name, "2*sleep(150)")
     bring(cluster, member, name, trigger)
     assert member.disarm(name) == 204
-    assert member.process.poll() is None, (name, member.log()[-1500:])
+    assert member.running(), (name, member.log()[-1500:])
 
 
-def installs(cluster, name):
+@pytest.mark.parametrize("name", INSTALL)
+def test_dies_during_a_snapshot_install(cluster, name):
     """A member falls so far behind that it needs a snapshot; it dies while it takes it."""
     member = cluster.follower()
-    member.stop()
+    assert member.stop() == 0
     time.sleep(3)  # then the leader does not keep its log for it
     cluster.rewrite(14)
-    member.start(f"{name}=panic")
+    member.spawn(env={"GOFAIL_FAILPOINTS": f"{name}=panic"})
     died_of(member, name)
     member.start()
     cluster.check(name)
 
 
-def dies_at_start(cluster, name):
+@pytest.mark.parametrize("name", START)
+def test_dies_at_startup(cluster, name):
     member = cluster.follower()
-    member.stop()
-    member.start(f"{name}=panic")
+    assert member.stop() == 0
+    member.spawn(env={"GOFAIL_FAILPOINTS": f"{name}=panic"})
     died_of(member, name)
     member.start()
     cluster.check(name)
 
 
-def returns(cluster, name):
+@pytest.mark.parametrize("name", RETURN)
+def test_returns_early(cluster, name):
     member = cluster.follower()
     if name == "raftDropHeartbeat":
         other = cluster.leader()
         member.arm(name, "return()")
-        wait(lambda: member.count(name) > 10, "messages to be dropped")
-        wait(lambda: ask(member.client, "GET", "/health", timeout=5)[0] == 503, "the deaf member to see no leader")
-        wait(other.healthy, "the others to go on")
+        wait_for("messages to be dropped", lambda: member.count(name) > 10)
+        wait_for("the isolated member to lose its leader", lambda: member.request("GET", "/health", timeout=5).status == 503)
+        wait_for("the other members to stay healthy", other.healthy)
         assert member.disarm(name) == 204
     else:
         why = f"no room for {name}"
         member.arm(name, f'return("{why}")')
-        wait(lambda: clean(cluster, member) or why in member.log(), "the cleaner to give up")
+        wait_for("the cleaner to fail", lambda: clean(cluster, member) or why in member.log())
         assert member.disarm(name) == 204
     cluster.check(name)
 
 
-def the_interface(member):
-    status, text = ask(member.gofail, "GET", "/")
+def test_http_interface(work):
+    member = FailpointMember(work, "m").start()
+    status, text = member.gofail("GET", "/")
     names = [line.partition("=")[0] for line in text.splitlines()]
     placed = sorted([*LIVE, *INSTALL, *START, *RETURN])
     assert status == 200 and names == placed, (status, set(names) ^ set(placed))
@@ -401,50 +346,15 @@ def the_interface(member):
             ("DELETE", name, None, (204, "")),
             ("DELETE", name, None, (400, "failed to delete failpoint failpoint: failpoint is disabled\n")),
             ("POST", name, None, (405, "Method not allowed\n"))):
-        got = ask(member.gofail, method, path, body)
+        got = member.gofail(method, path, body)
         assert got == expected, (method, path, got)
     for name in ("walAfterSync", "raftBeforeSave"):
         assert member.disarm(name) == 204
 
 
-def a_release_has_none():
-    release = pathlib.Path(os.environ["FAIRLEAD_BIN"], "fairlead").read_bytes()
+def test_a_release_has_no_failpoints():
+    release = programs.FAIRLEAD.read_bytes()
     test_build = pathlib.Path(BINARY).read_bytes()
     for name in [*LIVE, *INSTALL, *START, *RETURN, "GOFAIL_HTTP"]:
         assert name.encode() in test_build, f"{name} is not even in the test build"
         assert not re.search(rb"(?<![A-Za-z])" + name.encode() + rb"(?![A-Za-z])", release), f"a release contains {name}"
-
-
-def main():
-    wanted = sys.argv[1:]
-    cases = [("a release has no failpoints", lambda c: a_release_has_none()),
-             ("the HTTP interface", lambda c: the_interface(c.members[0]))]
-    cases += [(f"{n}: sleeps", lambda c, n=n: sleeps_and_goes_on(c, n)) for n in LIVE]
-    cases += [(f"{n}: dies", lambda c, n=n: dies_and_comes_back(c, n)) for n in LIVE]
-    cases += [(f"{n}: dies at the start", lambda c, n=n: dies_at_start(c, n)) for n in START]
-    cases += [(f"{n}: dies during an install", lambda c, n=n: installs(c, n)) for n in INSTALL]
-    cases += [(f"{n}: returns", lambda c, n=n: returns(c, n)) for n in RETURN]
-    if wanted:
-        cases = [case for case in cases if any(w in case[0] for w in wanted)]
-    passed = failed = 0
-    cluster = Cluster()
-    for label, run in cases:
-        began = time.monotonic()
-        try:
-            run(cluster)
-            passed += 1
-            print(f"ok   {label} ({time.monotonic() - began:.1f} s)", flush=True)
-        except Exception as e:  # the next one has a cluster of its own
-            failed += 1
-            print(f"FAIL {label}: {type(e).__name__}: {e}", flush=True)
-            cluster.end()
-            cluster = Cluster()
-    acknowledged = len(cluster.acknowledged)
-    cluster.end()
-    print(f"     {acknowledged} acknowledged writes in the last cluster")
-    print(f"{passed} passed, {failed} failed")
-    return 1 if failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -6,11 +6,11 @@ from members import Cluster, Member
 from namespaces import isolate
 from pki import Certificate, Pki
 from ports import free_port, free_ports
-from processes import CommandError, Process, environment, etcdctl, fairleadctl, run
+from processes import CommandError, Process, environment, etcdctl, fairleadctl, is_alive, run
 from programs import ROOT
 
 __all__ = [
     "ROOT", "TIMEOUT", "CallError", "Certificate", "Cluster", "CommandError", "Json", "Member", "Pki", "Process", "Response", "b64", "call",
-    "environment", "etcdctl", "fairleadctl", "free_port", "free_ports", "is_listening", "isolate", "programs", "request", "run", "unb64",
-    "wait_for",
+    "environment", "etcdctl", "fairleadctl", "free_port", "free_ports", "is_alive", "is_listening", "isolate", "programs", "request",
+    "run", "unb64", "wait_for",
 ]

@@ -5,7 +5,7 @@ import os
 import pathlib
 import subprocess
 
-from harness import TIMEOUT, CallError, Json, request, wait_for
+from harness import TIMEOUT, CallError, Json, Process, request
 
 
 def process_of(pod: Json) -> int:
@@ -20,22 +20,19 @@ class LocalMode:
     def __init__(self, bin_dir: pathlib.Path, work: pathlib.Path, *flags: str) -> None:
         self.bin_dir, self.directory, self.log = bin_dir, work / "node", work / "output"
         self.kubeconfig = self.directory / "kubeconfig"
-        with self.log.open("wb") as log:
-            self.process = subprocess.Popen([bin_dir / "fairlead-operator", "local", "--port=0", f"--dir={self.directory}", *flags],
-                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log, user=work.stat().st_uid, cwd=work)
+        self._child = Process(self.log, bin_dir / "fairlead-operator", "local", "--port=0", f"--dir={self.directory}", *flags,
+                              user=work.stat().st_uid, cwd=work).spawn()
+        self.process = self._child.popen
 
     def __enter__(self) -> "LocalMode":
-        wait_for("the API server", lambda: self.kubeconfig.exists() or self.process.poll() is not None)
-        assert self.process.poll() is None, self.log.read_text()
+        self._child.wait_until("the API server", self.kubeconfig.exists)
         self.url = str(json.loads(self.kubeconfig.read_text())["clusters"][0]["cluster"]["server"])
         return self
 
     def __exit__(self, *_: object) -> None:
         self.process.terminate()
-        try:
-            self.process.wait(TIMEOUT)
-        finally:
-            self.process.kill()
+        with self._child:
+            self._child.wait()
 
     def text(self, method: str, path: str, body: Json | None = None, **headers: str) -> str:
         content_type = "application/merge-patch+json" if method == "PATCH" else "application/json"

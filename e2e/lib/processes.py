@@ -53,6 +53,13 @@ def etcdctl(*args: object, **options: Any) -> subprocess.CompletedProcess[Any]:
     return run(programs.etcd("etcdctl"), *args, **options)
 
 
+def is_alive(pid: int) -> bool:
+    """Checks a process that is not a child of this one. A zombie is not alive."""
+    with contextlib.suppress(OSError):
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] != "Z"
+    return False
+
+
 class Process:
     """A restartable background process whose output is appended to a log file.
 

@@ -33,7 +33,7 @@ class Score:
     """Replaces pytest's progress output and summary."""
 
     def __init__(self) -> None:
-        self.passed: set[str] = set()
+        self.passed: dict[str, float] = {}
         self.failed: set[str] = set()
 
     def fail(self, name: str, details: str) -> None:
@@ -45,15 +45,16 @@ class Score:
             self.fail(report.nodeid, report.longreprtext)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        name = re.sub(r"^[^:]*/", "", report.nodeid)
+        name = report.nodeid.removeprefix("e2e/")
         if report.failed:
             self.fail(name, report.longreprtext + "".join(f"\n--- {title}\n{text}" for title, text in report.sections))
         elif report.skipped:
             print(f"   skip  {name}: {report.longrepr[2] if isinstance(report.longrepr, tuple) else 'expected failure'}", flush=True)
         elif report.when == "call":
-            self.passed.add(name)
+            self.passed[name] = report.duration
+        elif report.when == "teardown" and name in self.passed:
             notes = "".join(f", {key}: {value}" for key, value in report.user_properties)
-            print(f"   ok    {name} ({report.duration:.1f} s{notes})", flush=True)
+            print(f"   ok    {name} ({self.passed[name]:.1f} s{notes})", flush=True)
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_report_teststatus(self) -> tuple[str, str, str]:
@@ -64,7 +65,7 @@ class Score:
         yield
         if exitstatus and not self.failed:
             self.fail("pytest", "no test was selected" if exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED else f"exit code {exitstatus:d}")
-        print(f"{len(self.passed - self.failed)} passed, {len(self.failed)} failed", flush=True)
+        print(f"{len(self.passed.keys() - self.failed)} passed, {len(self.failed)} failed", flush=True)
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -1,6 +1,4 @@
-#!/usr/bin/env python3
-"""local_test.py [NAME]: `fairlead-operator local` and `./dev demo --local`, as a plain user. Needs FAIRLEAD_BIN, and no kubectl."""
-import contextlib
+"""Tests `fairlead-operator local` and `./dev demo --local` as an unprivileged user, without kubectl."""
 import functools
 import json
 import os
@@ -9,15 +7,12 @@ import secrets
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 from collections.abc import Callable, Iterator
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path[1:1] = [str(ROOT / "e2e/lib"), str(ROOT / "e2e/interop")]
-from local_mode import LocalMode, process_of  # noqa: E402
-from members import PATIENCE, CallError, Json, wait_for  # noqa: E402
-from pair import run_tests  # noqa: E402
+import pytest
+from harness import ROOT, TIMEOUT, CallError, Json, is_alive, programs, wait_for
+from local_mode import LocalMode, process_of
 
 USER = os.getuid() or 65534
 CORE = "/api/v1/namespaces/default"
@@ -26,16 +21,20 @@ JOBS = "/apis/batch/v1/namespaces/default/jobs"
 SAMPLE = "manifests/samples/cluster.yaml"
 
 
-def copy_checkout(tree: pathlib.Path) -> None:
-    """What the tests need of it, where the user can read it and cannot build."""
+@pytest.fixture(scope="module")
+def tree(module_work: pathlib.Path) -> Iterator[pathlib.Path]:
+    """A partial copy of the checkout that USER can read but cannot build in."""
+    tree = module_work
     tree.chmod(0o755)
-    for folder in ("tools/dev", "e2e/lib", "e2e/kube", "e2e/image", "manifests/samples"):
+    for folder in ("tools/dev", "e2e/lib", "e2e/kube", "e2e/image", "e2e/smoke", "manifests/samples"):
         shutil.copytree(ROOT / folder, tree / folder)
     shutil.copy(ROOT / "dev", tree)
     (tree / "build/bin").mkdir(parents=True)
-    for name in ("fairlead", "fairleadctl", "fairlead-operator"):
-        shutil.copy(pathlib.Path(os.environ["FAIRLEAD_BIN"]) / name, tree / "build/bin")
+    for name in ("fairlead", "fairleadctl", "fairlead-operator", "fairlead-local"):
+        shutil.copy(programs.BIN / name, tree / "build/bin")
     (tree / "build").chmod(0o555)
+    yield tree
+    (tree / "build").chmod(0o755)
 
 
 def home(tree: pathlib.Path) -> pathlib.Path:
@@ -44,14 +43,10 @@ def home(tree: pathlib.Path) -> pathlib.Path:
     return folder
 
 
-@contextlib.contextmanager
-def started(tree: pathlib.Path, *flags: str) -> Iterator[LocalMode]:
-    with LocalMode(tree / "build/bin", home(tree), *flags) as local:
-        try:
-            yield local
-        except Exception as error:
-            error.add_note(local.log.read_text()[-3000:])
-            raise
+@pytest.fixture
+def local(tree: pathlib.Path) -> Iterator[LocalMode]:
+    with LocalMode(tree / "build/bin", home(tree)) as local:
+        yield local
 
 
 def pods(local: LocalMode, path: str = CORE) -> dict[str, Json]:
@@ -82,22 +77,14 @@ def status_of(local: LocalMode, pod: str) -> Json:
     return pods(local)[pod]["status"].get("containerStatuses", [{"state": {}, "restartCount": 0}])[0]
 
 
-def refusal(request: Callable[[], object]) -> str:
-    try:
+def error_of(request: Callable[[], object]) -> str:
+    with pytest.raises(CallError) as error:
         request()
-    except CallError as error:
-        return str(error)
-    raise AssertionError("it was accepted")
+    return str(error.value)
 
 
-def runs(process: int) -> bool:
-    with contextlib.suppress(OSError):
-        return pathlib.Path(f"/proc/{process}/stat").read_text().rpartition(") ")[2][0] != "Z"
-    return False
-
-
-def the_sample_heals_and_leaves_nothing(tree: pathlib.Path) -> None:
-    with started(tree, "-f", str(tree / SAMPLE)) as local:
+def test_the_sample_heals_and_is_cleaned_up(tree):
+    with LocalMode(tree / "build/bin", home(tree), "-f", str(tree / SAMPLE)) as local:
         healthy(local)
         wait_for("a write", lambda: local.fairleadctl("demo.default", "put", "a", "1"))
         table = local.get(CLUSTERS, Accept="application/json;as=Table")
@@ -115,28 +102,26 @@ def the_sample_heals_and_leaves_nothing(tree: pathlib.Path) -> None:
         assert wait_for("a read", lambda: local.fairleadctl("demo.default", "get", "a")) == "a\n1\n"
         assert len(list((local.directory / "volumes").iterdir())) == 3
         children = [process_of(pod) for pod in pods(local, "/api/v1").values()]
-        assert [runs(child) for child in children] == [True] * 4
-    assert local.process.returncode == 0 and not local.directory.exists() and not any(map(runs, children))
+        assert [is_alive(child) for child in children] == [True] * 4
+    assert local.process.returncode == 0 and not local.directory.exists() and not any(map(is_alive, children))
 
 
-def children_end_when_it_is_killed(tree: pathlib.Path) -> None:
-    with started(tree) as local:
-        child = wait_for("the operator", lambda: process_of(pods(local, "/api/v1")["fairlead-operator"]))
-        assert runs(child)
-        local.process.kill()
-        wait_for("the operator to end", lambda: not runs(child))
+def test_children_exit_when_the_local_mode_is_killed(local):
+    child = wait_for("the operator", lambda: process_of(pods(local, "/api/v1")["fairlead-operator"]))
+    assert is_alive(child)
+    local.process.kill()
+    wait_for("the operator to exit", lambda: not is_alive(child))
 
 
-def members_find_each_other_by_names(tree: pathlib.Path) -> None:
-    with started(tree) as local:
-        local.text("POST", CLUSTERS, cluster("srv", bootstrap={"mode": "DNSSRV"}))
-        local.text("POST", CLUSTERS, cluster("registry", bootstrap={"mode": "Discovery", "discovery": {"embedded": True}}))
-        healthy(local, "srv")
-        healthy(local, "registry")
+def test_members_find_each_other_by_names(local):
+    local.text("POST", CLUSTERS, cluster("srv", bootstrap={"mode": "DNSSRV"}))
+    local.text("POST", CLUSTERS, cluster("registry", bootstrap={"mode": "Discovery", "discovery": {"embedded": True}}))
+    healthy(local, "srv")
+    healthy(local, "registry")
 
 
 def run_job(local: LocalMode, name: str, *words: str, read_only: bool = False, **spec: object) -> Json:
-    """`fairleadctl snapshot` as a Job; the terminated state of its container."""
+    """Runs `fairleadctl snapshot` as a Job and returns the terminated state of its container."""
     def from_secret(key: str, optional: bool) -> Json:
         return {"name": key, "valueFrom": {"secretKeyRef": {"name": "job", "key": key, "optional": optional}}}
     mounts = [{"name": "backup", "mountPath": "/backup", "readOnly": read_only}, {"name": "key", "mountPath": "/etc/fairlead/key"}]
@@ -145,84 +130,78 @@ def run_job(local: LocalMode, name: str, *words: str, read_only: bool = False, *
     volumes = [{"name": "backup", "persistentVolumeClaim": {"claimName": "backup"}}, {"name": "key", "secret": {"secretName": "job"}}]
     template = {"spec": {"restartPolicy": "Never", "containers": [main], "volumes": volumes, **spec}}
     local.text("POST", JOBS, named("Job", name, "batch/v1", spec={"backoffLimit": 0, "template": template}))
-    wait_for(f"Job {name} to end", lambda: local.get(f"{JOBS}/{name}").get("status"))
+    wait_for(f"Job {name} to finish", lambda: local.get(f"{JOBS}/{name}").get("status"))
     state = status_of(local, next(pod for pod in pods(local) if pod.startswith(name)))["state"]["terminated"]
     assert has(local.get(f"{JOBS}/{name}"), "Failed" if state["exitCode"] else "Complete")
     return state
 
 
-def jobs_write_to_their_volumes_only(tree: pathlib.Path) -> None:
-    with started(tree) as local:
-        local.text("POST", CLUSTERS, cluster("demo", replicas=1))
-        healthy(local)
-        (member,) = pods(local)
-        data = {"key": secrets.token_hex(), "ETCDCTL_ENDPOINTS": f"{member}.demo-peer.default.svc:2379"}
-        local.text("POST", f"{CORE}/secrets", named("Secret", "job", stringData=data))
-        claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
-        local.text("POST", f"{CORE}/persistentvolumeclaims", named("PersistentVolumeClaim", "backup", spec=claim))
-        volume = wait_for("its volume", lambda: local.get(f"{CORE}/persistentvolumeclaims/backup")["spec"].get("volumeName"))
-        assert (local.directory / "volumes" / volume).is_dir()
-        first = container("fairleadctl", "put", "a", "1", "--endpoints=demo-client:2379", "--command-timeout=60s", name="first")
-        saved = run_job(local, "save", "save", "--to=file:///backup", initContainers=[first])
-        assert saved["exitCode"] == 0 and json.loads(saved["message"])["location"].startswith("/backup/"), saved
-        verified = run_job(local, "verify", "verify", "file:///backup", read_only=True)
-        assert verified["exitCode"] == 0 and json.loads(verified["message"])["revision"] == 2, verified
-        if "no Landlock" in local.log.read_text():
-            print("     this kernel has no Landlock: writes outside volumes are not tested")
-            return
-        for name, folder in (("outside", home(tree)), ("read-only", "/backup/other")):
-            refused = run_job(local, name, "save", f"--to={folder}", read_only=True)
-            assert refused["exitCode"] != 0 and "Permission denied" in refused["message"], refused
+def test_jobs_write_to_their_volumes_only(local, tree):
+    local.text("POST", CLUSTERS, cluster("demo", replicas=1))
+    healthy(local)
+    (member,) = pods(local)
+    data = {"key": secrets.token_hex(), "ETCDCTL_ENDPOINTS": f"{member}.demo-peer.default.svc:2379"}
+    local.text("POST", f"{CORE}/secrets", named("Secret", "job", stringData=data))
+    claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    local.text("POST", f"{CORE}/persistentvolumeclaims", named("PersistentVolumeClaim", "backup", spec=claim))
+    volume = wait_for("its volume", lambda: local.get(f"{CORE}/persistentvolumeclaims/backup")["spec"].get("volumeName"))
+    assert (local.directory / "volumes" / volume).is_dir()
+    first = container("fairleadctl", "put", "a", "1", "--endpoints=demo-client:2379", "--command-timeout=60s", name="first")
+    saved = run_job(local, "save", "save", "--to=file:///backup", initContainers=[first])
+    assert saved["exitCode"] == 0 and json.loads(saved["message"])["location"].startswith("/backup/"), saved
+    verified = run_job(local, "verify", "verify", "file:///backup", read_only=True)
+    assert verified["exitCode"] == 0 and json.loads(verified["message"])["revision"] == 2, verified
+    if "no Landlock" in local.log.read_text():
+        pytest.skip("this kernel has no Landlock, so writes outside volumes were not tested")
+    for name, folder in (("outside", home(tree)), ("read-only", "/backup/other")):
+        refused = run_job(local, name, "save", f"--to={folder}", read_only=True)
+        assert refused["exitCode"] != 0 and "Permission denied" in refused["message"], refused
 
 
-def watches_are_selected_and_not_compressed(tree: pathlib.Path) -> None:
+def test_watches_are_selected_and_not_compressed(local):
     """kubectl accepts gzip, and `kubectl wait` would not get an event that waits in the compressor."""
-    with started(tree) as local:
-        path = "/api/v1/namespaces?watch=true&timeoutSeconds=2&fieldSelector=metadata.name%3Ddefault"
-        event = json.loads(wait_for("an event", lambda: local.text("GET", path, None, **{"Accept-Encoding": "gzip"})))
-        assert (event["type"], event["object"]["metadata"]["name"]) == ("ADDED", "default"), event
+    path = "/api/v1/namespaces?watch=true&timeoutSeconds=2&fieldSelector=metadata.name%3Ddefault"
+    event = json.loads(wait_for("an event", lambda: local.text("GET", path, None, **{"Accept-Encoding": "gzip"})))
+    assert (event["type"], event["object"]["metadata"]["name"]) == ("ADDED", "default"), event
 
 
-def a_failed_liveness_probe_restarts(tree: pathlib.Path) -> None:
-    with started(tree) as local:
-        probe = {"httpGet": {"path": "/absent", "port": 2379}, "periodSeconds": 1, "failureThreshold": 2}
-        local.text("POST", f"{CORE}/pods", named("Pod", "p", spec={"containers": [container("fairlead", livenessProbe=probe)]}))
-        wait_for("its restart", lambda: status_of(local, "p")["restartCount"])
-        assert status_of(local, "p")["lastState"]["terminated"]["exitCode"] in (0, 128 + signal.SIGTERM), "it has failed by itself"
+def test_a_failed_liveness_probe_restarts(local):
+    probe = {"httpGet": {"path": "/absent", "port": 2379}, "periodSeconds": 1, "failureThreshold": 2}
+    local.text("POST", f"{CORE}/pods", named("Pod", "p", spec={"containers": [container("fairlead", livenessProbe=probe)]}))
+    wait_for("its restart", lambda: status_of(local, "p")["restartCount"])
+    assert status_of(local, "p")["lastState"]["terminated"]["exitCode"] in (0, 128 + signal.SIGTERM), "the container crashed"
 
 
-def other_programs_and_clients_are_refused(tree: pathlib.Path) -> None:
-    with started(tree) as local:
-        local.text("POST", f"{CORE}/pods", named("Pod", "odd", spec={"containers": [container("fairlead", env=1)], "volumes": "none"}))
-        local.text("POST", f"{CORE}/pods", named("Pod", "p", spec={"containers": [container("/bin/true")]}))
-        wait_for("the refusal", lambda: "only fairlead and fairleadctl, not /bin/true" in str(status_of(local, "p")["state"]))
-        create = functools.partial(local.text, "POST", CLUSTERS, cluster("demo"))
-        assert "no browsers" in refusal(lambda: create(Origin="http://page.test"))
-        assert "no browsers" in refusal(lambda: local.get(CLUSTERS, Host="page.test"))
-        assert "Content-Type" in refusal(lambda: create(**{"Content-Type": "text/plain"}))
-        assert "no dry run" in refusal(lambda: local.text("POST", f"{CLUSTERS}?dryRun=All", cluster("demo")))
-        assert local.get(CLUSTERS)["items"] == []
-        if os.getuid() == 0:
-            said = subprocess.check_output(["curl", "-qs", "--noproxy", "*", local.url + CLUSTERS], text=True, user=USER - 1)
-            assert "only the user who started it" in said, said
+def test_other_programs_and_clients_are_refused(local):
+    local.text("POST", f"{CORE}/pods", named("Pod", "odd", spec={"containers": [container("fairlead", env=1)], "volumes": "none"}))
+    local.text("POST", f"{CORE}/pods", named("Pod", "p", spec={"containers": [container("/bin/true")]}))
+    wait_for("the refusal", lambda: "only fairlead and fairleadctl, not /bin/true" in str(status_of(local, "p")["state"]))
+    create = functools.partial(local.text, "POST", CLUSTERS, cluster("demo"))
+    assert "no browsers" in error_of(lambda: create(Origin="http://page.test"))
+    assert "no browsers" in error_of(lambda: local.get(CLUSTERS, Host="page.test"))
+    assert "Content-Type" in error_of(lambda: create(**{"Content-Type": "text/plain"}))
+    assert "no dry run" in error_of(lambda: local.text("POST", f"{CLUSTERS}?dryRun=All", cluster("demo")))
+    assert local.get(CLUSTERS)["items"] == []
+    if os.getuid() == 0:
+        response = subprocess.check_output(["curl", "-qs", "--noproxy", "*", local.url + CLUSTERS], text=True, user=USER - 1)
+        assert "only the user who started it" in response, response
 
 
-def a_bad_start_says_why(tree: pathlib.Path) -> None:
+def test_startup_errors_name_the_cause(local, tree):
     work = home(tree)
     (work / "typo.yaml").write_text(json.dumps(cluster("demo", replica=3)))
     (work / "large.yaml").write_text(json.dumps(cluster("demo", replicas=99)))
-    with started(tree) as other:
-        for words, why in (("local -f typo.yaml", 'unknown field "spec.replica"'), ("local -f large.yaml", "spec.replicas"),
-                           ("local -f absent.yaml", "absent.yaml"), ("local --dir .", "must name a new directory"),
-                           ("local --bin-dir .", "there is no program"), ("--workers 2 local", "excludes"),
-                           (f"local --port {other.url.rpartition(':')[2]}", "choose another --port")):
-            run = subprocess.run([tree / "build/bin/fairlead-operator", *words.split()], capture_output=True, text=True, cwd=work,
-                                 env={"TMPDIR": str(work)}, timeout=PATIENCE)
-            assert run.returncode != 0 and why in run.stderr, (words, run.stderr)
+    for words, why in (("local -f typo.yaml", 'unknown field "spec.replica"'), ("local -f large.yaml", "spec.replicas"),
+                       ("local -f absent.yaml", "absent.yaml"), ("local --dir .", "must name a new directory"),
+                       ("local --bin-dir .", "there is no program"), ("--workers 2 local", "excludes"),
+                       (f"local --port {local.url.rpartition(':')[2]}", "choose another --port")):
+        run = subprocess.run([tree / "build/bin/fairlead-operator", *words.split()], capture_output=True, text=True, cwd=work,
+                             env={"TMPDIR": str(work)}, timeout=TIMEOUT)
+        assert run.returncode != 0 and why in run.stderr, (words, run.stderr)
     assert sorted(path.name for path in work.iterdir()) == ["large.yaml", "typo.yaml"]
 
 
-def the_demo(tree: pathlib.Path) -> None:
+def test_the_demo(tree):
     work = home(tree)
     dev = functools.partial(subprocess.run, capture_output=True, text=True, user=USER, cwd=tree,
                             env={"HOME": str(work), "PATH": os.defpath})
@@ -231,20 +210,7 @@ def the_demo(tree: pathlib.Path) -> None:
         assert run.returncode == 0 and run.stdout.count("greeting is hello") == 3, run.stdout + run.stderr
         assert "served a put and a get" in run.stdout, run.stdout
         process = int((work / ".cache/fairlead/local-demo/pid").read_text())
-        assert runs(process)
+        assert is_alive(process)
     finally:
         dev(["./dev", "demo", "--local", "down"], check=True)
-    assert not runs(process) and not (work / ".cache/fairlead/local-demo").exists()
-
-
-def main() -> None:
-    tests = (the_sample_heals_and_leaves_nothing, children_end_when_it_is_killed, members_find_each_other_by_names,
-             jobs_write_to_their_volumes_only, a_failed_liveness_probe_restarts, other_programs_and_clients_are_refused,
-             watches_are_selected_and_not_compressed, a_bad_start_says_why, the_demo)
-    with tempfile.TemporaryDirectory() as tree:
-        copy_checkout(pathlib.Path(tree))
-        run_tests({test.__name__: functools.partial(test, pathlib.Path(tree)) for test in tests})
-
-
-if __name__ == "__main__":
-    main()
+    assert not is_alive(process) and not (work / ".cache/fairlead/local-demo").exists()

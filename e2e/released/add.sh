@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# add.sh COMMIT: builds this commit from git and keeps what it promises in e2e/released/COMMIT/: data that it wrote, and the
-# list of all that it offers. Run once for a release; later builds are compared with it for ever.
+# add.sh COMMIT: builds a release from git and stores sample data and its public interface in e2e/released/COMMIT/.
+# Run it once for each release. All later builds are compared with the result.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 # shellcheck source=../../tools/dev/common.sh
@@ -14,10 +14,10 @@ prepare test released
 release_programs "$commit" fairlead fairleadctl
 say "Data of $commit"
 "$root/e2e/released/make.py" "$(release_bin_dir "$commit")" "$out"
-say "What $commit offers"
+say "Public interface of $commit"
 sources=$(mktemp -d)
 trap 'rm -rf "$sources"' EXIT
 git -C "$root" archive "$commit" | tar -C "$sources" -x
-"$root/e2e/released/promises.py" list "$sources" "$(release_bin_dir "$commit")" >"$out/promises.txt.new"
+"$root/e2e/released/promises.py" "$sources" "$(release_bin_dir "$commit")" >"$out/promises.txt.new"
 mv "$out/promises.txt.new" "$out/promises.txt"
-note "$(wc -l <"$out/promises.txt") promises, $(du -sb "$out" | cut -f 1) bytes in all"
+note "$(wc -l <"$out/promises.txt") promises, $(du -sb "$out" | cut -f 1) bytes in total"

@@ -1,4 +1,4 @@
-"""What a member holds, asked through its API: `content(url)` must say the same of a release's data with every later build."""
+"""Reads a member's state through its API. For the data of a release, every later build must return the same result."""
 
 import base64
 import hashlib
@@ -11,13 +11,13 @@ import time
 import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
-from members import CallError, Json, b64, call, unb64, wait_for
+from harness import CallError, Json, b64, call, unb64, wait_for
 
 ALL_KEYS: Json = {"key": b64("\0"), "range_end": b64("\0")}
 
 
 def root_token(url: str, secret: bytes) -> str:
-    """A JWT for root, signed here: the members run with --auth-token jwt and this secret, so that no password is kept."""
+    """Signs a JWT for root with the secret of --auth-token, so that no password has to be stored."""
     def part(value: Json) -> str:
         return base64.urlsafe_b64encode(json.dumps(value).encode()).decode().rstrip("=")
     revision = int(call(url, "auth/status").get("authRevision", 0))
@@ -27,7 +27,7 @@ def root_token(url: str, secret: bytes) -> str:
 
 
 def key_lines(reply: Json) -> list[str]:
-    """One line a key: what it holds by its hash where it is long."""
+    """Formats one line for each key. Long values are replaced by their hash."""
     lines = []
     for kv in reply.get("kvs", []):
         value = base64.b64decode(kv.get("value", ""))
@@ -39,7 +39,7 @@ def key_lines(reply: Json) -> list[str]:
 
 
 def history(url: str, begin: int, end: int, token: str) -> list[str]:
-    """Every event from revision `begin` to `end`, by a watch that also asks for the values before."""
+    """Returns the events from revision `begin` to `end`, each with the revision of the previous value."""
     address = urllib.parse.urlsplit(url)
     connection = http.client.HTTPConnection(address.netloc, timeout=60)
     create = {"create_request": {**ALL_KEYS, "start_revision": begin, "prev_kv": True}}
@@ -64,12 +64,12 @@ def leases(url: str, token: str) -> Json:
     out: Json = {}
     for lease in call(url, "lease/leases", token=token).get("leases", []):
         reply = call(url, "lease/timetolive", {"ID": lease["ID"], "keys": True}, token)
-        assert int(reply["TTL"]) > 0, f"lease {lease['ID']} is over"
+        assert int(reply["TTL"]) > 0, f"lease {lease['ID']} has expired"
         out[f"{int(lease['ID']):x}"] = {"granted": reply["grantedTTL"], "keys": sorted(unb64(key) for key in reply.get("keys", []))}
     return dict(sorted(out.items()))
 
 
-def rights(url: str, token: str) -> Json:
+def users_and_roles(url: str, token: str) -> Json:
     users, roles = {}, {}
     for name in call(url, "auth/user/list", token=token).get("users", []):
         users[name] = call(url, "auth/user/get", {"name": name}, token).get("roles", [])
@@ -80,11 +80,11 @@ def rights(url: str, token: str) -> Json:
 
 
 def content(url: str, token: str = "") -> Json:
-    """All that a client can know, without what differs from start to start."""
+    """Returns the state that clients can see, except for values that change with each start."""
     now = call(url, "kv/range", ALL_KEYS, token)
     revision = int(now["header"]["revision"])
     hashed = call(url, "maintenance/hashkv", {"revision": 0}, token)
-    compacted = max(int(hashed.get("compact_revision", 0)), 0)  # -1: never
+    compacted = max(int(hashed.get("compact_revision", 0)), 0)  # It is -1 before the first compaction.
     middle = max((compacted + revision) // 2, 1)
     members = call(url, "cluster/member/list", token=token)["members"]
     return {
@@ -96,16 +96,16 @@ def content(url: str, token: str = "") -> Json:
         f"keys at {middle}": key_lines(call(url, "kv/range", {**ALL_KEYS, "revision": middle}, token)),
         "history": history(url, compacted + 1, revision, token),
         "leases": leases(url, token),
-        "rights": rights(url, token),
+        "rights": users_and_roles(url, token),
         "members": sorted(f"{m['ID']} {m.get('name', '')} {' '.join(m['peerURLs'])}" for m in members),
         "alarms": call(url, "maintenance/alarm", {"action": "GET"}, token).get("alarms", []),
     }
 
 
 def same_everywhere(urls: list[str], token: str = "") -> Json:
-    """What all members hold, once they agree."""
+    """Waits until all members have the same content, and returns it."""
     def agreed() -> Json | None:
-        all_of_them = [content(url, token) for url in urls]
-        return all_of_them[0] if all(one == all_of_them[0] for one in all_of_them) else None
-    found: Json = wait_for("the members to hold the same", agreed)
+        contents = [content(url, token) for url in urls]
+        return contents[0] if all(one == contents[0] for one in contents) else None
+    found: Json = wait_for("the members to have the same content", agreed)
     return found

@@ -1,7 +1,7 @@
-"""A record of what clients did and were told, and its check against what the store says happened.
+"""Records client operations and checks them against the store's event history.
 
-The store numbers its changes: the revision is the witness for the order. What was acknowledged has its revision, a read names
-the one it was answered at, and these must agree with real time and with the events of the whole history.
+Revisions define the order. Every acknowledged write and every read has a revision, which must be consistent with real time and with
+the history.
 """
 
 import dataclasses
@@ -18,8 +18,8 @@ class Event:
     """A change as a watcher sees it."""
     revision: int
     key: str
-    value: str | None  # None: deleted
-    before: int  # the revision of the value that it took the place of, 0 for none
+    value: str | None  # None for a deletion.
+    before: int  # The revision of the previous value, or 0 if there was none.
 
 
 @dataclasses.dataclass(frozen=True)
@@ -28,7 +28,7 @@ class Write:
     end: float
     key: str
     value: str | None
-    revision: int  # UNKNOWN: no answer came, so it took effect once or never
+    revision: int  # UNKNOWN if there was no response; the write then took effect at most once.
 
 
 @dataclasses.dataclass(frozen=True)
@@ -37,11 +37,11 @@ class Read:
     end: float
     key: str
     value: str | None
-    revision: int  # at which it was answered
+    revision: int  # The revision in the response header.
 
 
 class Record:
-    """What many threads did at once. Each watcher has a list of its own."""
+    """The operations of concurrent clients, and the events that each watcher received."""
 
     def __init__(self) -> None:
         self.writes: list[Write] = []
@@ -62,7 +62,7 @@ class Record:
 
 
 def check(record: Record, history: list[Event]) -> list[str]:
-    """One line a fault. `history` is the whole one, from the first revision on, in order."""
+    """Returns one line for each violation. `history` must be complete and in order."""
     return [*_writes(record, history), *_reads(record, history), *_real_time(record), *_watches(record, history)]
 
 
@@ -83,7 +83,7 @@ def _writes(record: Record, history: list[Event]) -> list[str]:
 
 
 def _reads(record: Record, history: list[Event]) -> list[str]:
-    """A read shows the last value of its key up to its revision."""
+    """A read must return the last value of its key up to its revision."""
     faults = []
     by_key: dict[str, list[Event]] = {}
     for event in history:
@@ -100,7 +100,7 @@ def _reads(record: Record, history: list[Event]) -> list[str]:
 
 
 def _real_time(record: Record) -> list[str]:
-    """Who begins when another has ended comes after it: a write at a higher revision, a read at none that is lower."""
+    """An operation that starts after another has finished must have a higher revision. For a read it may be equal."""
     faults = []
     everything: list[Write | Read] = [*record.writes, *record.reads]
     ended = sorted((op for op in everything if op.revision != UNKNOWN), key=lambda op: op.end)
@@ -118,7 +118,7 @@ def _real_time(record: Record) -> list[str]:
 
 
 def _watches(record: Record, history: list[Event]) -> list[str]:
-    """Each event once, in order, with the value before. A watcher that began or ended midway is no fault: all here see everything."""
+    """Each watcher must receive every event exactly once, in order, with the previous value."""
     faults = []
     for name, events in record.watches.items():
         for i in range(max(len(events), len(history))):
@@ -130,7 +130,7 @@ def _watches(record: Record, history: list[Event]) -> list[str]:
 
 
 def longest_pause(record: Record) -> float:
-    """Seconds without an acknowledged write."""
+    """Returns the longest time in seconds without an acknowledged write."""
     ends = sorted(write.end for write in record.writes if write.revision != UNKNOWN)
     return max((later - earlier for earlier, later in itertools.pairwise(ends)), default=math.inf)
 

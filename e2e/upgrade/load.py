@@ -1,4 +1,4 @@
-"""Clients that write, read, watch and hold a lease while members come and go, and write down what they are told."""
+"""Clients that write, read, watch and hold a lease while members restart, and record the responses."""
 
 import http.client
 import itertools
@@ -9,11 +9,11 @@ import time
 import urllib.parse
 from collections.abc import Callable, Iterator
 
+from harness import CallError, Json, b64, call, unb64, wait_for
 from history import UNKNOWN, Event, Read, Record, Write, now
-from members import CallError, Json, b64, call, unb64, wait_for
 
-CALL_SECONDS = 5.0  # then a write has an unknown outcome
-PAUSE = 0.01  # between the calls of one client: the record stays small, whatever the speed
+CALL_SECONDS = 5.0  # After this timeout the outcome of a write is unknown.
+PAUSE = 0.01  # Each client pauses between calls, which keeps the record small on a fast machine.
 LEASE_SECONDS = 120
 ERRORS = (OSError, CallError, http.client.HTTPException, ValueError)
 
@@ -26,7 +26,7 @@ def event_of(message: Json) -> Event:
 
 
 def watch(url: str, begin: int) -> Iterator[list[Event]]:
-    """Events of all keys from a revision on, message by message; ends with an error when the member does."""
+    """Watches all keys from revision `begin` and yields the events of each message. Fails when the member exits."""
     connection = http.client.HTTPConnection(urllib.parse.urlsplit(url).netloc, timeout=20)
     try:
         create = {"create_request": {"key": b64("\0"), "range_end": b64("\0"), "start_revision": begin, "prev_kv": True}}
@@ -35,7 +35,7 @@ def watch(url: str, begin: int) -> Iterator[list[Event]]:
         while line := reply.readline():
             message = json.loads(line)
             if "error" in message or message["result"].get("canceled"):
-                raise CallError(0, f"the watch was ended: {message}")
+                raise CallError(0, f"the watch was canceled: {message}")
             yield [event_of(event) for event in message["result"].get("events", [])]
     finally:
         connection.close()
@@ -55,7 +55,7 @@ class Load:
     def __init__(self, urls: list[str], writers: int = 4, readers: int = 3) -> None:
         self.urls, self.record = urls, Record()
         self.keys = [f"/load/{writer}/{i}" for writer in range(writers) for i in range(4)]
-        self._over = threading.Event()
+        self._stopping = threading.Event()
         self.lease = int(call(urls[0], "lease/grant", {"TTL": LEASE_SECONDS})["ID"])
         call(urls[0], "kv/put", {"key": b64("/leased"), "value": b64("held"), "lease": self.lease})
         self.renewed, self.gap = now(), 0.0
@@ -71,14 +71,14 @@ class Load:
         return thread
 
     def _write(self, writer: int) -> None:
-        """Its own keys, each value once; now and then two keys at once, or a delete."""
-        chance = random.Random(writer)
+        """Writes unique values to this writer's keys. Occasionally writes two keys at once or deletes one."""
+        rng = random.Random(writer)
         own = self.keys[writer * 4:writer * 4 + 4]
         for number in itertools.count():
-            if self._over.wait(PAUSE):
+            if self._stopping.wait(PAUSE):
                 return
-            url, value = chance.choice(self.urls), f"{writer}:{number}"
-            keys = chance.sample(own, 2) if number % 10 == 0 else [chance.choice(own)]
+            url, value = rng.choice(self.urls), f"{writer}:{number}"
+            keys = rng.sample(own, 2) if number % 10 == 0 else [rng.choice(own)]
             if number % 17 == 16:
                 self._delete(url, keys[0])
                 continue
@@ -87,7 +87,7 @@ class Load:
             try:
                 revision = int(call(url, "kv/txn", {"success": puts}, timeout=CALL_SECONDS)["header"]["revision"])
             except ERRORS:
-                self._over.wait(0.1)
+                self._stopping.wait(0.1)
             for key in keys:
                 self.record.add(Write(begin, now(), key, value, revision))
 
@@ -98,17 +98,17 @@ class Load:
         except ERRORS:
             return self.record.add(Write(begin, now(), key, None, UNKNOWN))
         revision = int(reply["header"]["revision"])
-        deleted = int(reply.get("deleted", 0)) > 0  # else it has only seen that there was nothing
+        deleted = int(reply.get("deleted", 0)) > 0  # Deleting a missing key counts as a read.
         self.record.add((Write if deleted else Read)(begin, now(), key, None, revision))
 
     def _read(self, reader: int) -> None:
-        chance = random.Random(100 + reader)
-        while not self._over.wait(PAUSE):
-            key, begin = chance.choice(self.keys), now()
+        rng = random.Random(100 + reader)
+        while not self._stopping.wait(PAUSE):
+            key, begin = rng.choice(self.keys), now()
             try:
-                reply = call(chance.choice(self.urls), "kv/range", {"key": b64(key)}, timeout=CALL_SECONDS)
+                reply = call(rng.choice(self.urls), "kv/range", {"key": b64(key)}, timeout=CALL_SECONDS)
             except ERRORS:
-                self._over.wait(0.1)
+                self._stopping.wait(0.1)
                 continue
             found = reply.get("kvs", [])
             value = unb64(found[0].get("value", "")) if found else None
@@ -116,7 +116,7 @@ class Load:
 
     def _renew(self) -> None:
         for url in itertools.cycle(self.urls):
-            if self._over.wait(1):
+            if self._stopping.wait(1):
                 return
             try:
                 reply = call(url, "lease/keepalive", {"ID": self.lease}, timeout=CALL_SECONDS)
@@ -127,7 +127,7 @@ class Load:
                 self.gap, self.renewed = max(self.gap, now() - self.renewed), now()
 
     def _watch(self, url: str) -> None:
-        """One watch over the whole time, taken up again behind the last event that it has seen."""
+        """Watches for the entire run, resuming after the last received event."""
         events = self.record.watches[url] = []
         while not self._watched.is_set():
             try:
@@ -138,14 +138,17 @@ class Load:
             except ERRORS:
                 time.sleep(0.2)
 
-    def goes_on(self, writes: int = 100) -> None:
-        """Waits for so many more acknowledged writes."""
+    def wait_for_writes(self, writes: int = 100) -> None:
         before = self.record.acknowledged()
-        wait_for("writes to go on", lambda: self.record.acknowledged() >= before + writes)
+        wait_for("more acknowledged writes", lambda: self.record.acknowledged() >= before + writes)
 
-    def end(self) -> list[Event]:
-        """Ends all clients; the watchers when they have seen everything. The whole history, as a member tells it."""
-        self._over.set()
+    def close(self) -> None:
+        self._stopping.set()
+        self._watched.set()
+
+    def finish(self) -> list[Event]:
+        """Stops the clients, waits until the watchers have caught up, and returns the complete history."""
+        self._stopping.set()
         for thread in self._clients:
             thread.join()
         history = whole_history(self.urls[0])
