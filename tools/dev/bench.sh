@@ -1,4 +1,4 @@
-# ./dev bench: Fairlead and the reference etcd side by side; bench/ has the benchmark itself.
+# ./dev bench: compares Fairlead with etcd. The benchmarks are in bench/.
 
 # shellcheck source=build.sh
 . "$root/tools/dev/build.sh"
@@ -18,9 +18,9 @@ bench_baseline() {
     shift
   done
   [ -n "$name" ] || return 0
-  # By hash: the cache must not answer for a branch that has moved.
+  # The cache key is the commit hash, because a branch can move.
   commit=$(git -C "$root" rev-parse --quiet --verify --short=7 "$name^{commit}") ||
-    fail "--baseline: $name is no commit of this clone" "check the name, or git fetch --unshallow"
+    fail "--baseline: $name is not a commit in this clone" "check the name, or git fetch --unshallow"
   release_programs "$commit" fairlead
   BASELINE_BIN=$(release_bin_dir "$commit")
   export BASELINE_BIN
@@ -35,18 +35,18 @@ verb_bench() {
   esac
   if [ "${1:-}" = backup ]; then
     build_programs fairlead fairleadctl
-    say "A backup and its restore"
+    say "Backup and restore"
     FAIRLEAD_BIN=$bin_dir exec python3 -B "$root/bench/backup.py" "${@:2}"
   fi
   if [ "${1:-}" = v2 ]; then
     build_programs fairlead fairlead-bench
     go_programs etcd35
-    say "Sets of the v2 API, beside etcd 3.5"
+    say "v2 API writes, compared with etcd 3.5"
     FAIRLEAD_BIN=$bin_dir ETCD35_BIN=$(module_dir etcd35) exec python3 -B "$root/bench/v2.py" "${@:2}"
   fi
   if [ "${1:-}" = zookeeper ]; then
     build_programs fairlead fairleadctl fairlead-bench
-    say "Three members, beside three of ZooKeeper"
+    say "Three members, compared with three ZooKeeper servers"
     FAIRLEAD_BIN=$bin_dir exec python3 -B "$root/bench/zookeeper.py" "${@:2}"
   fi
   bench_baseline "$@"
@@ -54,7 +54,7 @@ verb_bench() {
   go_programs etcd
   if [ "${1:-}" = start ]; then
     shift
-    say "From a start to the first write; many starts and stops"
+    say "Time from startup to the first write; repeated starts and stops"
     FAIRLEAD_BIN=$bin_dir ETCD_BIN=$(etcd_bin_dir) exec python3 -B "$root/bench/start.py" "$@"
   fi
   say "Benchmark"

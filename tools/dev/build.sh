@@ -1,4 +1,4 @@
-# ./dev build: the release tree in build/, its programs in build/bin.
+# ./dev build: builds the release configuration in build/. The programs are written to build/bin.
 
 # shellcheck source=setup.sh
 . "$root/tools/dev/setup.sh"
@@ -16,7 +16,7 @@ run_cmake() {
   settings=$(echo "$root" && cat "$root/CMakePresets.json")
   [ ! -f "$tree/build.ninja" ] || [ "$(cat "$tree/configured" 2>/dev/null)" != "$settings" ] || return 0
   quietly "configure ($preset)" "$log_dir/configure-$preset.log" env -C "$root" cmake --fresh --preset "$preset" ||
-    fail "CMake does not accept the tree" "the reason is above"
+    fail "CMake configuration failed" "the reason is above"
   echo "$settings" >"$tree/configured"
 }
 
@@ -29,7 +29,7 @@ compile_jobs() {
   }' /proc/meminfo
 }
 
-# compile TREE [TARGET...]: ninja with its own progress on a terminal, a line now and then elsewhere.
+# compile TREE [TARGET...]: runs Ninja. Without a terminal, it prints only an occasional progress line.
 compile() { locked "$1/tree" run_ninja "$@"; }
 run_ninja() {
   local tree=$1 name jobs=${FAIRLEAD_JOBS:-$(compile_jobs)}
@@ -48,7 +48,7 @@ targets_of() {
   ninja -C "$1" -t targets all
 }
 
-# build_programs [NAME...]: these, or those that users run.
+# build_programs [NAME...]: builds the named programs, by default user_programs.
 build_programs() {
   [ $# -gt 0 ] || set -- "${user_programs[@]}"
   say "Building $*"

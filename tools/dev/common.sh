@@ -1,4 +1,4 @@
-# What every verb of ./dev uses: messages, checks of the machine, long work with progress, scores.
+# Shared by all ./dev commands: messages, system checks, progress output and test counts.
 # Sourced by ./dev and by scripts below e2e/, which set `root` to the checkout first.
 
 : "${root:?set root to the checkout before sourcing common.sh}"
@@ -9,7 +9,7 @@ log_dir=${FAIRLEAD_LOG_DIR:-$root/build/log}
 jobs=${FAIRLEAD_JOBS:-$(nproc)}
 etcd_version=3.7.1
 kubernetes_version=1.36.3
-# The last release: its programs may run beside today's, and its data may be brought along.
+# Earlier releases. The current build must interoperate with their programs and read their data.
 released_commits=(0aa57c2 2119c7e)
 released_commit=${released_commits[0]}
 # The Go that setup.sh installs if the machine's is missing or too old.
@@ -23,7 +23,7 @@ fi
 
 say() { printf '\n== %s\n' "$*"; }
 note() { printf '   %s\n' "$*"; }
-# fail WHAT [WHAT TO DO]: one clear message, then the end of this verb.
+# fail MESSAGE [ADVICE]: prints an error and exits.
 fail() {
   printf '\nfairlead: %s\n' "$1" >&2
   [ $# -lt 2 ] || printf '          %s\n' "$2" >&2
@@ -52,7 +52,7 @@ report_error() {
     "${BASH_SOURCE[1]#"$root/"}" "${BASH_LINENO[0]}" "$1" "$log_dir" >&2
 }
 
-# Another user, usually root, has built the programs.
+# Succeeds if another user, usually root, has built the programs.
 has_read_only_build() { [ -x "$bin_dir/fairlead-operator" ] && [ ! -w "$root/build" ]; }
 
 need_linux() {
@@ -62,12 +62,12 @@ need_linux() {
     "the server is built for x86-64-v2"
 }
 need_root() {
-  [ "$(id -u)" = 0 ] || fail "$1 needs root (it makes network namespaces and mounts)" "run it with sudo"
+  [ "$(id -u)" = 0 ] || fail "$1 needs root (it creates network namespaces and mounts)" "run it with sudo"
 }
 need_program() {
-  command -v "$1" >/dev/null || fail "there is no program '$1'" "./dev setup installs it (Debian package ${2:-$1})"
+  command -v "$1" >/dev/null || fail "program '$1' was not found" "./dev setup installs it (Debian package ${2:-$1})"
 }
-# The Go that works on the given module; an older Go fetches the one that go.mod asks for by itself.
+# Checks the Go version inside a module, because an older Go downloads the toolchain that go.mod requires.
 has_go() {
   local version
   version=$(cd "$root/e2e/kube/modules/etcd" && go env GOVERSION 2>/dev/null) &&
@@ -75,9 +75,9 @@ has_go() {
 }
 need_go() { has_go || fail "Go ${go_version%.*} or later is needed" "./dev setup installs it"; }
 
-# on_interrupt is a command that undoes what must not stay behind when a Ctrl-C ends long work.
+# on_interrupt is a cleanup command that runs when Ctrl-C interrupts `quietly`.
 on_interrupt=
-# quietly LABEL LOG COMMAND...: runs long work with its output in LOG and a sign of life every
+# quietly LABEL LOG COMMAND...: runs a long command with its output in LOG and a progress line every
 # 20 seconds; on failure it shows the cause on standard error and returns the command's exit code.
 quietly() {
   local label=$1 log=$2 begin=$SECONDS pid code=0
@@ -85,16 +85,16 @@ quietly() {
   mkdir -p "$(dirname "$log")"
   "$@" >"$log" 2>&1 </dev/null &
   pid=$!
-  # What runs in the background does not hear a Ctrl-C by itself.
+  # Background processes do not receive Ctrl-C.
   trap 'kill -TERM "$pid" 2>/dev/null || true; wait "$pid" || true; ${on_interrupt:-:}; exit 130' INT TERM
   while kill -0 "$pid" 2>/dev/null; do
     sleep 0.2
-    if [ $((SECONDS - begin)) -ge "${next_sign:-20}" ]; then
+    if [ $((SECONDS - begin)) -ge "${next_progress:-20}" ]; then
       note "$label: $((SECONDS - begin)) s: $(tail -n 1 "$log" | cut -c 1-80)"
-      next_sign=$((SECONDS - begin + 20))
+      next_progress=$((SECONDS - begin + 20))
     fi
   done
-  unset next_sign
+  unset next_progress
   wait "$pid" || code=$?
   if [ -n "$on_interrupt" ]; then trap '$on_interrupt; exit 130' INT TERM; else trap - INT TERM; fi
   if [ "$code" != 0 ]; then
@@ -143,7 +143,7 @@ wait_for() {
   shift 2
   until "$@" >/dev/null 2>&1; do
     [ $((SECONDS - begin)) -lt "$limit" ] || {
-      note "gave up after $limit s waiting for $what" >&2
+      note "timed out after $limit s waiting for $what" >&2
       return 1
     }
     sleep 0.2
@@ -152,10 +152,10 @@ wait_for() {
 
 # ... | has_line [FLAG...] PATTERN: grep -q for pipes. It reads to the end, as a writer that gets SIGPIPE fails the pipe.
 has_line() { grep -c "$@" >/dev/null; }
-# in_log FILE PATTERN: a server writes its log on a thread of its own, so a line may come after the answer that it belongs to.
+# in_log FILE PATTERN: waits for a log line. Servers log asynchronously, so the line may appear after the response.
 in_log() { wait_for 60 "'$2' in $1" grep -q -- "$2" "$1"; }
 
-# free_ports N: so many, distinct.
+# free_ports N: prints N distinct unused ports.
 free_ports() { python3 "$root/e2e/lib/ports.py" "$1"; }
 free_port() { free_ports 1; }
 
@@ -202,7 +202,7 @@ add_score() {
   local line
   line=$(grep -aE '^[0-9]+ passed, [0-9]+ failed$' "$1" | tail -n 1) || true # -a: tools print odd bytes
   if [ -z "$line" ]; then
-    case_failed "$(basename "$1"): ended without a score"
+    case_failed "$(basename "$1"): exited without reporting results"
     failures+=$(tail -n 15 "$1" | sed 's/^/   | /')$'\n'
     return
   fi

@@ -1,5 +1,5 @@
-# A Debian 12 of our own, made once by debootstrap and kept as an archive: the base image of the Dockerfile, and the
-# machine that ./dev package test installs into.
+# Creates a minimal Debian 12 with debootstrap and caches it as an archive. It is the base image for the Dockerfile
+# and the system that ./dev package test installs into.
 
 debian_archive=$cache_dir/debian-bookworm.tar
 

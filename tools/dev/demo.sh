@@ -13,7 +13,7 @@
 tell() {
   say "$1"
   shift
-  "$@" || fail "the demo stops here: '$1' did not go as it should" "logs: $logs; ./dev demo down${context:+ --context $context} ends it"
+  "$@" || fail "demo step '$1' failed" "logs: $logs; ./dev demo down${context:+ --context $context} removes the demo"
 }
 
 own_kubernetes() {
@@ -26,7 +26,7 @@ own_kubernetes() {
 
 # A Kubernetes of the user's: nothing is assumed of its network, everything goes through its API server.
 use_context() {
-  command -v kubectl >/dev/null || fail "there is no program 'kubectl'" \
+  command -v kubectl >/dev/null || fail "program 'kubectl' was not found" \
     "put the one that you use with context '$context' into PATH"
   go_programs helm
   kubectl=(kubectl --context "$context") helm=("$(module_dir helm)/helm" --kube-context "$context")
@@ -36,7 +36,7 @@ use_context() {
   . "$root/e2e/kube/net.sh"
 }
 need_answer() {
-  k get --raw /readyz >/dev/null || fail "the Kubernetes of context '$context' does not answer" \
+  k get --raw /readyz >/dev/null || fail "the API server of context '$context' is not responding" \
     "the reason is above; kubectl config get-contexts lists the contexts"
 }
 context_kubernetes() {
@@ -86,10 +86,10 @@ demo_down() {
       h uninstall $cluster "${here[@]}" --ignore-not-found >/dev/null || true
       kn delete flc $cluster --ignore-not-found --timeout=120s || true
       # Other clusters of the user's need operator and kinds; deleting the kinds would delete them too.
-      if [ -n "$(k get flc -A -o name)" ]; then note "there are other FairleadClusters, so the operator and the kinds stay"; else remove_operator; fi
+      if [ -n "$(k get flc -A -o name)" ]; then note "there are other FairleadClusters, so the operator and the CRDs are kept"; else remove_operator; fi
     fi
     k delete namespace $namespace --ignore-not-found --timeout=60s >/dev/null || fail "namespace $namespace could not be deleted"
-    note "nothing of the demo is left in it"
+    note "the demo has been removed"
     return
   fi
   kube_down
@@ -105,7 +105,7 @@ step_show() {
 next_steps() {
   local prefix="kubectl --context $context -n $namespace"
   [ -n "$context" ] || prefix=kubectl
-  say "It stays up. Three things to try:"
+  say "The cluster keeps running. Three things to try:"
   echo
   if [ -z "$context" ]; then
     echo "   eval \"\$($root/dev e2e kube env)\"        # kubectl and etcdctl of the demo, in this shell"
@@ -116,12 +116,12 @@ next_steps() {
   echo "   3. $prefix delete pod $(leader_pod) && $prefix get flc demo -w"
   echo
   echo "   Prometheus: http://127.0.0.1:$prometheus_port/graph?g0.expr=etcd_mvcc_put_total&g0.tab=0"
-  echo "   The end:    ./dev demo down${context:+ --context $context}"
+  echo "   Clean up:   ./dev demo down${context:+ --context $context}"
   echo
 }
 
 interrupted() {
-  say "Interrupted. What is up stays up: ./dev demo down${context:+ --context $context} ends it"
+  say "Interrupted. Components that have started keep running; ./dev demo down${context:+ --context $context} removes the demo"
 }
 run_demo() {
   local begin=$SECONDS
@@ -131,15 +131,15 @@ run_demo() {
   etcd_bin=$(etcd_bin_dir)
   writer=$root/build/e2e-writer
   go_own writer "$writer"
-  tell "The operator, by Helm" step_operator
-  tell "A cluster of three members" step_cluster
-  tell "Data, by the original etcdctl $etcd_version" step_use
+  tell "Installing the operator with Helm" step_operator
+  tell "Creating a cluster of three members" step_cluster
+  tell "Writing and reading with etcdctl $etcd_version" step_use
   start_prometheus # it has scraped the members when its figures are shown
-  tell "The leader's pod is deleted while a load writes" leader_dies deleted
-  tell "A setting of all members changes while a load writes" settings_change
-  tell "A member's volume is lost while a load writes" volume_is_lost
-  tell "A scheduled snapshot, and its restore" backup_and_restore
-  tell "Three figures from Prometheus" step_figures
+  tell "Deleting the leader's pod under write load" leader_dies deleted
+  tell "Changing a setting on all members under write load" settings_change
+  tell "Deleting a member's volume under write load" volume_is_lost
+  tell "Taking a scheduled snapshot and restoring it" backup_and_restore
+  tell "Querying Prometheus" step_figures
   tell "kubectl get flc" step_show
   next_steps
   note "the demo took $((SECONDS - begin)) s"
@@ -161,7 +161,7 @@ verb_demo() {
     esac
     shift
   done
-  [ $where != local ] || [ -z "$context" ] || fail "--local and --context exclude each other"
+  [ $where != local ] || [ -z "$context" ] || fail "--local and --context cannot be used together"
   [ -z "$context" ] || use_context
   case $where-$action in
     kubernetes-run) run_demo ;;
@@ -169,7 +169,7 @@ verb_demo() {
     local-run) run_local_demo ;;
     local-down)
       local_down
-      note "nothing of the local demo is left"
+      note "the local demo has been removed"
       ;;
   esac
 }

@@ -6,7 +6,7 @@ local_cluster=apis/fairlead.io/v1alpha1/namespaces/default/fairleadclusters/demo
 
 # local_api PATH [CURL ARGUMENT...]
 local_api() { curl -qsSf --noproxy '*' "$local_url/$1" "${@:2}"; }
-# local_value PATH EXPRESSION: of Python, about the object `it`.
+# local_value PATH EXPRESSION: prints a Python expression in which `it` is the object at PATH.
 local_value() { local_api "$1" | python3 -c "import json, sys; it = json.load(sys.stdin); print($2)"; }
 local_leader() { local_value $local_cluster 'it["status"]["leader"]'; }
 local_ctl() (
@@ -15,34 +15,34 @@ local_ctl() (
   "$bin_dir/fairleadctl" --command-timeout 60s "$@"
 )
 
-# The ID in the file may be another process's by now.
-local_runs() { [ -e "$local_dir/pid" ] && grep -qszxF -- "--dir=$local_dir/node" "/proc/$(<"$local_dir/pid")/cmdline"; }
-local_has_ended() { ! local_runs; }
+# Checks the command line, because the process ID may have been reused.
+local_is_running() { [ -e "$local_dir/pid" ] && grep -qszxF -- "--dir=$local_dir/node" "/proc/$(<"$local_dir/pid")/cmdline"; }
+local_has_exited() { ! local_is_running; }
 local_down() {
-  if local_runs; then
+  if local_is_running; then
     kill "$(<"$local_dir/pid")"
-    wait_for 60 "the demo to end" local_has_ended || fail "process $(<"$local_dir/pid") does not end"
+    wait_for 60 "the demo to stop" local_has_exited || fail "process $(<"$local_dir/pid") did not exit"
   fi
   rm -rf "$local_dir"
 }
 
-local_stops() {
+local_fail() {
   tail -n 20 "$local_dir/output" | sed 's/^/   | /' >&2
-  fail "the demo stops here: $1" "./dev demo --local down ends it"
+  fail "the demo failed: $1" "./dev demo --local down removes it"
 }
 
-local_start_is_over() { grep -q ': Ready\.' "$local_dir/output" || ! kill -0 "$(<"$local_dir/pid")"; }
+local_startup_finished() { grep -q ': Ready\.' "$local_dir/output" || ! kill -0 "$(<"$local_dir/pid")"; }
 local_up() {
   mkdir -p "$local_dir"
   setsid "$bin_dir/fairlead-operator" local -f "$root/manifests/samples/cluster.yaml" --port=0 "--dir=$local_dir/node" \
     >"$local_dir/output" 2>&1 </dev/null &
   echo $! >"$local_dir/pid"
-  if ! wait_for 180 "the cluster" local_start_is_over || local_has_ended; then local_stops "the cluster is not ready"; fi
+  if ! wait_for 180 "the cluster" local_startup_finished || local_has_exited; then local_fail "the cluster is not ready"; fi
   local_url=$(grep -om 1 'http://[0-9.:]*' "$local_dir/output")
 }
 
-# local_is_whole UID: three pods are ready, none of them is this one, and the operator agrees.
-local_is_whole() {
+# local_is_healthy UID: succeeds if the cluster is Ready and has three ready pods other than UID.
+local_is_healthy() {
   local ready='any((c["type"], c["status"]) == ("Ready", "True") for c in it["status"].get("conditions", []))'
   [ "$(local_value $local_objects/pods "sum($ready for it in it['items'] if it['metadata']['uid'] != '$1')")" = 3 ] &&
     [ "$(local_value $local_cluster "$ready")" = True ]
@@ -51,26 +51,26 @@ local_delete_pod() {
   local uid begin=$SECONDS
   uid=$(local_value "$local_objects/pods/$1" 'it["metadata"]["uid"]')
   local_api "$local_objects/pods/$1" -X DELETE >/dev/null
-  wait_for 300 "three healthy members" local_is_whole "$uid" || local_stops "the cluster has not healed"
+  wait_for 300 "three healthy members" local_is_healthy "$uid" || local_fail "the cluster has not healed"
   local_show "$begin"
 }
 # local_show BEGIN
 local_show() {
   local value
-  value=$(local_ctl get greeting --print-value-only) || local_stops "the cluster does not answer"
+  value=$(local_ctl get greeting --print-value-only) || local_fail "the cluster is not responding"
   note "ready after $((SECONDS - $1)) s: $(local_value $local_cluster '*(m["name"] for m in it["status"]["members"])')"
-  note "$(local_leader) leads; greeting is $value"
+  note "$(local_leader) is the leader; greeting is $value"
 }
 
 local_next_steps() {
-  say "It stays up. Things to try:"
+  say "The cluster keeps running. Things to try:"
   echo
   printf '   source %q\n' "$local_dir/node/clients/demo.default.env"
   printf '   %q put color blue\n\n' "$bin_dir/fairleadctl"
   echo "   kubectl --server $local_url get flc,flm,pods"
   echo "   kubectl --server $local_url scale flc/demo --replicas=5"
   echo
-  echo "   The end: ./dev demo --local down"
+  echo "   Clean up: ./dev demo --local down"
 }
 
 run_local_demo() {
@@ -80,7 +80,7 @@ run_local_demo() {
   else
     build_programs fairlead fairleadctl fairlead-operator
   fi
-  ! local_runs || fail "the local demo is up already" "./dev demo --local down ends it"
+  ! local_is_running || fail "the local demo is already running" "./dev demo --local down removes it"
   local_down
   trap 'local_down; exit 130' INT TERM
 
@@ -88,18 +88,18 @@ run_local_demo() {
   begin=$SECONDS
   local_up
   # The Service's address gets into the members' certificate a moment after Ready.
-  wait_for 60 "the first write" local_ctl put greeting hello || local_stops "the cluster does not answer"
+  wait_for 60 "the first write" local_ctl put greeting hello || local_fail "the cluster is not responding"
   local_show "$begin"
 
   member=$(local_leader)
-  say "The pod of the leader, $member, is deleted"
+  say "Deleting the pod of the leader, $member"
   local_delete_pod "$member"
 
-  say "The volume of $member is lost: a new member takes its place"
+  say "Deleting the volume of $member; the operator replaces the member"
   local_api "$local_objects/persistentvolumeclaims/data-$member" -X DELETE >/dev/null
   local_delete_pod "$member"
   local_ctl put healed yes >/dev/null && [ "$(local_ctl get healed --print-value-only)" = yes ] ||
-    local_stops "the healed cluster does not serve a put and a get"
+    local_fail "the healed cluster does not serve a put and a get"
   note "the healed cluster served a put and a get"
   local_next_steps
 }

@@ -4,13 +4,10 @@
 . "$root/tools/dev/build.sh"
 
 discovery_runs=100
-discovery_seeds_per_run=50 # of the simulator
+discovery_seeds_per_run=50 # Simulator seeds for each run with real processes.
 
-# discovery_jobs [--short | --runs N] [--seed S]. Five runs have each way once.
-discovery_jobs() {
-  [ "${1:-}" != --short ] || set -- --runs 5 "${@:2}"
-  job discovery env "FAIRLEAD_BIN=$bin_dir" python3 -B "$root/e2e/discovery/kill_test.py" "$@"
-}
+# discovery_jobs RUNS [SEED]. Five consecutive seeds cover every discovery method.
+discovery_jobs() { pytest_job discovery --isolated e2e/discovery "--runs=$1" "--seed=${2:-$((SRANDOM % 1000000000 + 1))}"; }
 
 # discovery_simulation FIRST COUNT
 discovery_simulation() {
@@ -20,7 +17,7 @@ discovery_simulation() {
     grep -E '^ *[0-9]+ [A-Za-z]|^planted' "$log" | sed 's/^/   /'
   else
     grep -v '^seed ' "$log" | tail -n 60
-    note "the last that began: $(grep '^seed ' "$log" | tail -n 1)"
+    note "last seed started: $(grep '^seed ' "$log" | tail -n 1)"
   fi
   case_result $code "simulator, $2 seeds from $1"
 }
@@ -30,10 +27,10 @@ test_discovery() {
   local runs='' seed=''
   while [ $# -gt 0 ]; do
     case $1 in
-      --runs | --seed) [[ ${2:-} =~ ^[1-9][0-9]{0,11}$ ]] || fail "$1 needs a number from 1 on" ;;&
+      --runs | --seed) [[ ${2:-} =~ ^[1-9][0-9]{0,11}$ ]] || fail "$1 needs a positive number" ;;&
       --runs) runs=$2 ;;
       --seed) seed=$2 ;;
-      *) fail "test discovery knows --runs N and --seed S, not '$1'" ;;
+      *) fail "test discovery accepts --runs N and --seed S, not '$1'" ;;
     esac
     shift 2
   done
@@ -42,7 +39,7 @@ test_discovery() {
   build_programs fairlead
   compile "$root/build" tests/sim_discovery_test
   say "Discovery: $runs runs from seed $seed with a process killed, and the simulator"
-  discovery_jobs --runs "$runs" --seed "$seed"
+  discovery_jobs "$runs" "$seed"
   job discovery-sim counted discovery_simulation "$seed" $((runs * discovery_seeds_per_run))
   run_jobs 2
 }

@@ -1,4 +1,4 @@
-# ./dev fuzz: the fuzz targets, each for a while; fuzz/README.md. They share a tree with ./dev test --sanitize asan.
+# ./dev fuzz: runs each fuzz target for a fixed time (see fuzz/README.md). It shares a build with ./dev test --sanitize asan.
 
 # shellcheck source=build.sh
 . "$root/tools/dev/build.sh"
@@ -8,7 +8,7 @@
 fuzz_tree=$root/build/asan
 fuzz_names() { targets_of "$fuzz_tree" | sed -n 's/^targets\/\(.*\)_fuzz: .*/\1/p' | sort -u; }
 
-# -entropic=0: with a whole server under test, weighing its inputs costs several times what running them does.
+# With a complete server under test, entropic scheduling costs several times as much as running the inputs.
 fuzz_target() {
   local name=$1 seconds=$2 code=0 log=$log_dir/fuzz-$1-inputs.log
   mkdir -p "$fuzz_tree/corpus/$name" "$fuzz_tree/found/$name"
@@ -29,12 +29,12 @@ verb_fuzz() {
   done
   configure asan
   [ ${#names[@]} -gt 0 ] || mapfile -t names < <(fuzz_names)
-  # An undefined behaviour is a finding, not only a line in the log.
+  # Undefined behavior must fail the run.
   export UBSAN_OPTIONS="print_stacktrace=1 halt_on_error=1"
-  PATH=$PATH:$(llvm-config-16 --bindir) # its llvm-symbolizer names the lines of a report
+  PATH=$PATH:$(llvm-config-16 --bindir) # llvm-symbolizer adds source lines to reports
   say "Building ${#names[@]} fuzz targets"
   compile "$fuzz_tree" "${names[@]/%/_fuzz}"
-  say "Each for $seconds s, $jobs at a time"
+  say "Running each for $seconds s, $jobs at a time"
   for name in "${names[@]}"; do job "fuzz-$name" counted fuzz_target "$name" "$seconds"; done
   run_jobs "$jobs"
   print_score

@@ -52,7 +52,7 @@ nightly_part() {
 selected_parts() {
   local part name known=${nightly_parts[*]%% *}
   for name in "$@"; do
-    [[ " $known " == *" $name "* ]] || fail "no part of the night is '$name'" "there are: $known"
+    [[ " $known " == *" $name "* ]] || fail "unknown nightly part '$name'" "valid parts: $known"
   done
   for part in "${nightly_parts[@]}"; do
     if [ $# = 0 ] || [[ " $* " == *" ${part%% *} "* ]]; then echo "$part"; fi
@@ -72,7 +72,7 @@ verb_nightly() {
   export FAIRLEAD_NIGHTLY=1 # scripts leave nothing out
   note "logs: $log_dir/nightly-PART.log"
   while read -ra words; do nightly_part "${words[@]}"; done <<<"$parts"
-  say "The night"
+  say "Summary"
   printf '   %s\n' "${nightly_summary[@]}"
   print_score
 }

@@ -1,5 +1,5 @@
-# For release_programs: an earlier release is built to run beside today's, and thrown away with the machine. What counts is how
-# soon it is there: headers that most files of a library need are parsed once (as in cmake/Fairlead.cmake, which it may not have).
+# Speeds up the build of an earlier release (release.sh) by precompiling the main header of each library.
+# cmake/Fairlead.cmake does the same, but the release may predate that.
 function(precompile_release)
   foreach(one fairlead_api=server/api/api.h fairlead_node=server/node/node.h fairlead_storage=server/storage/store.h
           fairlead_mvcc=server/mvcc/keyspace.h fairlead_net=server/net/server.h fairlead_io=server/io/io.h)

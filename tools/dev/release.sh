@@ -1,12 +1,12 @@
-# Programs of an earlier commit of this project, built from git once and kept in the cache.
+# Builds the programs of an earlier commit from git and caches them.
 
 # shellcheck source=build.sh
 . "$root/tools/dev/build.sh"
 
-# Not release-COMMIT: a cache may have a server built at -O1 there, which is no baseline for ./dev bench.
+# Old caches have a server built with -O1 in release-COMMIT. ./dev bench must not use it as a baseline.
 release_bin_dir() { echo "$cache_dir/releases/$1"; }
 
-# release_programs COMMIT PROGRAM...: into release_bin_dir.
+# release_programs COMMIT PROGRAM...: builds the missing programs into release_bin_dir.
 release_programs() { locked "$(release_bin_dir "$1")" build_release "$@"; }
 build_release() {
   local commit=$1 dir tree program missing=()
@@ -27,7 +27,7 @@ release_compile() {
   local tree=$1 operator=OFF flags=()
   shift
   [[ " $* " != *" bin/fairlead-operator "* ]] || operator=ON
-  # The server is measured, so it gets the preset's flags. The other programs only have to be there soon.
+  # The server is benchmarked, so it gets the preset's flags. The other programs use -O1, which compiles faster.
   [[ " $* " == *" bin/fairlead "* ]] || flags=(-DCMAKE_CXX_FLAGS_RELWITHDEBINFO=-O1)
   (cd "$tree" && cmake --preset release -DFAIRLEAD_TESTS=OFF -DFAIRLEAD_OPERATOR=$operator "${flags[@]}" \
     "-DCMAKE_PROJECT_fairlead_INCLUDE=$root/tools/dev/release.cmake") && ninja -C "$tree/build" -j "$jobs" "$@"

@@ -17,7 +17,7 @@ declare -gA requirement_groups=(
   [interop]="@e2e dnsmasq-base etcd-client faketime fish zsh zstd python3-grpcio python3-hpack python3-protobuf"
   [examples]="@e2e bind9-dnsutils python3-venv"
   [v2_clients]="@e2e python3-etcd python3-nose python3-openssl"
-  # The pages run ./dev image and ./dev package in a network namespace, where nothing can be installed.
+  # The documented commands run ./dev image and ./dev package in a network namespace, where nothing can be installed.
   [docs]="+clone @e2e @podman @package"
 )
 

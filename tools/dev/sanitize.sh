@@ -104,7 +104,7 @@ test_sanitize() {
     for name in "${fuzzed[@]}"; do
       sanitized asan "${name}_fuzz" "$root/build/asan/targets/${name}_fuzz" -runs=0 -rss_limit_mb=0 "$root/fuzz/corpus/$name"
     done
-    say "Seeds of the simulator under asan"
+    say "Simulator seeds under asan"
     sanitized asan "$sanitize_seeds seeds" "$root/build/asan/bin/fairlead-sim" --seeds "$sanitize_seeds" --jobs "$jobs"
   else
     compile "$root/build/tsan" "${sanitize_tsan_tests[@]}" fairlead

@@ -1,12 +1,13 @@
-# The story that ./dev demo tells and ./dev e2e smoke checks: operator and cluster by Helm, data, a leader
-# that dies under load, an upgrade, figures in Prometheus. Each step returns 0 if it went as it should.
-# The caller sets `kubectl` and `helm` (arrays: the command with its context), `namespace`, `here` (an array: the flag for it, where
-# it is not the default), `reach` (pods: the pods' addresses can be reached from here; forward: only through kubectl port-forward).
+# The steps of ./dev demo, which ./dev e2e smoke also runs: Helm installation, data, leader failure under load, an upgrade,
+# and Prometheus metrics. Each step returns 0 on success. The caller sets these variables:
+#   kubectl, helm    arrays with the command and its context
+#   namespace, here  the namespace, and an array with its flag unless it is the default
+#   reach            "pods" if pod addresses are reachable from this machine, "forward" to use kubectl port-forward
 
 cluster=demo
 ready_seconds=180
 
-# on_own_kubernetes: for the one that kube_up has started.
+# Sets those variables for the cluster that kube_up has started.
 on_own_kubernetes() {
   kubectl=("$(module_dir kubernetes)/kubectl" --kubeconfig "$admin_kubeconfig")
   helm=("$(module_dir helm)/helm" --kubeconfig "$admin_kubeconfig")
@@ -17,20 +18,20 @@ k() { "${kubectl[@]}" "$@"; }
 kn() { "${kubectl[@]}" -n "$namespace" "$@"; }
 h() { "${helm[@]}" "$@"; }
 
-# typed kubectl|helm WORD...: shows a command as one types it in the checkout, and runs it. Sets `said`; a failure shows it.
+# typed kubectl|helm WORD...: prints a command as a user would type it, and runs it. Shows its output only on failure.
 typed() {
   local program=$1 place=
   shift
   local -n command=$program
   case ${context:+$program} in kubectl) place=" --context $context" ;; helm) place=" --kube-context $context" ;; esac
   note "\$ $program$place $*"
-  said=$(cd "$root" && "${command[@]}" "$@" 2>&1) || {
-    grep -v 'found symbolic link' <<<"$said" | sed 's/^/   | /'
+  output=$(cd "$root" && "${command[@]}" "$@" 2>&1) || {
+    grep -v 'found symbolic link' <<<"$output" | sed 's/^/   | /'
     return 1
   }
 }
 
-# ---- what is there ---------------------------------------------------------------------------------
+# ---- queries ---------------------------------------------------------------------------------------
 
 # Names of the members' pods, in order of name. A pod has the name of its FairleadMember.
 member_pods() {
@@ -46,7 +47,7 @@ cluster_ready() {
   [ "$wanted $ready $members" = "$seen True ${1:-3}" ]
 }
 
-# service_endpoints: where a client connects: the service, or all tunnels. The members' certificate is for both.
+# Prints the client Service's URL, or those of all forwarded ports. The members' certificate is valid for both.
 service_endpoints() {
   if [ "$reach" = pods ]; then
     echo "https://$(kn get service $cluster-client -o jsonpath='{.spec.clusterIP}'):2379"
@@ -55,7 +56,7 @@ service_endpoints() {
     for pod in $(member_pods); do echo "https://127.0.0.1:$(cat "$run/forward-$pod.port")"; done | paste -sd,
   fi
 }
-# What clients need, from their Secret. etcdctl finds it by these variables.
+# Reads the client certificate from its Secret and exports the variables for etcdctl.
 fetch_certificates() {
   local file
   certificates=$run/certificates
@@ -65,10 +66,10 @@ fetch_certificates() {
   done
   export ETCDCTL_CACERT=$certificates/ca.crt ETCDCTL_CERT=$certificates/tls.crt ETCDCTL_KEY=$certificates/tls.key
 }
-service_answers() { ctl --command-timeout=1s get x >/dev/null 2>&1; }
+service_responds() { ctl --command-timeout=1s get x >/dev/null 2>&1; }
 ctl() { "$etcd_bin/etcdctl" --endpoints="$(service_endpoints)" "$@"; }
 
-# leader_pod: the member that says of itself that it is the leader.
+# Prints the pod whose member reports that it is the leader.
 leader_pod() {
   local pod
   for pod in $(member_pods); do
@@ -81,7 +82,7 @@ leader_pod() {
   return 1
 }
 
-# Tunnels to the members of a cluster whose pods cannot be reached from here; each is dug again when it falls in.
+# Forwards ports to the members if pods are unreachable from this machine. A port-forward that exits is restarted.
 open_forwards() {
   [ "$reach" = forward ] || return 0
   local pod port metrics_port
@@ -92,13 +93,13 @@ open_forwards() {
     echo "$metrics_port" >"$run/forward-$pod.metrics"
     in_background "forward-$pod" bash -c 'while true; do "$@"; sleep 0.3; done' tunnel \
       "${kubectl[@]}" -n "$namespace" port-forward "pod/$pod" "$port:2379" "$metrics_port:2381"
-    wait_for 20 "a tunnel to $pod" curl -fsS -o /dev/null "http://127.0.0.1:$metrics_port/readyz" || return 1
+    wait_for 20 "port forwarding to $pod" curl -fsS -o /dev/null "http://127.0.0.1:$metrics_port/readyz" || return 1
   done
 }
 
 # ---- the steps -------------------------------------------------------------------------------------
 
-# The operator may be there from before: by Helm, or by manifests, as earlier demos have installed it.
+# An earlier demo may already have installed the operator, with Helm or from the manifests.
 step_operator() {
   local system=--namespace=fairlead-system words there
   there=$(k get "$system" deployment/fairlead-operator --ignore-not-found -o name) || return 1
@@ -120,7 +121,7 @@ step_operator() {
     return 1
   }
 }
-# remove_operator: and the kinds, which need to be without objects.
+# Removes the operator and the CRDs, which must have no objects left.
 remove_operator() {
   h uninstall fairlead-operator --namespace=fairlead-system --ignore-not-found --wait >/dev/null &&
     k delete --ignore-not-found --timeout=60s -f "$root/manifests/operator.yaml" -f "$root/manifests/crds" >/dev/null
@@ -135,7 +136,7 @@ step_cluster() {
   local begin words
   h uninstall $cluster --namespace="$namespace" --ignore-not-found >/dev/null 2>&1 || true
   if kn get flc $cluster >/dev/null 2>&1; then
-    note "a cluster '$cluster' is there from before; deleting it"
+    note "a cluster '$cluster' already exists; deleting it"
     kn delete flc $cluster --timeout=90s >/dev/null || return 1
   fi
   begin=$SECONDS
@@ -149,12 +150,12 @@ step_cluster() {
   }
   fetch_certificates || return 1
   open_forwards || return 1
-  # kube-proxy learns of a service a moment after the API server knows its endpoints.
-  wait_for 30 "the client service to lead to a member" service_answers || return 1
+  # kube-proxy programs a Service shortly after its endpoints appear in the API server.
+  wait_for 30 "the client service to route to a member" service_responds || return 1
   note "three members are ready after $((SECONDS - begin)) s"
 }
 
-# explain_cluster: what one would look at when it does not work.
+# Prints diagnostics after a failure.
 explain_cluster() {
   {
     kn get flc,flm,pods,pvc -o wide
@@ -201,28 +202,28 @@ end_load() {
   [ -n "$pause_ms" ] && [ "${acknowledged_writes:-0}" -gt 0 ]
 }
 
-# leader_dies HOW: deleted (the pod, in order) or killed (its process, with SIGKILL), under load; then
-# every acknowledged write is looked up, and the cluster must be whole again.
+# leader_dies deleted|killed: deletes the leader's pod or sends SIGKILL to its process, under load.
+# The cluster must recover with every acknowledged write.
 leader_dies() {
   local how=$1 old uid count
   start_load || return 1
   old=$(leader_pod) || { note "no leader"; return 1; }
   uid=$(pod_field "$old" '{.metadata.uid}')
-  note "a load writes; the leader is $old"
+  note "the write load is running; the leader is $old"
   case $how in
     deleted) typed kubectl delete "pod/$old" "${here[@]}" --wait=false || return 1 ;;
     killed) kill_container "$old" || return 1 ;;
   esac
   count=$(acknowledged)
-  wait_for 60 "writes to go on" acknowledged_more_than $((count + 500)) || return 1
-  wait_for $ready_seconds "three ready members again" whole_again "$how" "$old" "$uid" || {
+  wait_for 60 "writes to resume" acknowledged_more_than $((count + 500)) || return 1
+  wait_for $ready_seconds "three ready members again" has_recovered "$how" "$old" "$uid" || {
     explain_cluster
     return 1
   }
   note "the leader is now $(leader_pod); $old is back with its volume"
   check_load
 }
-# check_load: ends the load and looks up every acknowledged write.
+# Stops the load and verifies every acknowledged write.
 check_load() {
   end_load || return 1
   open_forwards || return 1
@@ -231,7 +232,7 @@ check_load() {
     return 1
   }
   note "writes paused for $pause_ms ms"
-  note "all $(sed -n 's/^checked //p' "$logs/check.log") acknowledged writes are there, none is lost"
+  note "all $(sed -n 's/^checked //p' "$logs/check.log") acknowledged writes are present"
 }
 
 # Pods cannot change their resources, so all are replaced: one at a time, the leader's last.
@@ -243,7 +244,7 @@ settings_change() {
     explain_cluster
     return 1
   }
-  note "all three pods are replaced after $((SECONDS - begin)) s"
+  note "all three pods were replaced after $((SECONDS - begin)) s"
   check_load
 }
 all_have_memory() {
@@ -260,11 +261,11 @@ volume_is_lost() {
     explain_cluster
     return 1
   }
-  note "a new member has its place after $((SECONDS - begin)) s"
+  note "the member was replaced after $((SECONDS - begin)) s"
   check_load
 }
 is_replaced() { ! member_pods | has_line -x "$1" && cluster_ready; }
-whole_again() {
+has_recovered() {
   cluster_ready && pod_ready "$2" || return 1
   case $1 in
     deleted) [ "$(pod_field "$2" '{.metadata.uid}')" != "$3" ] ;;
@@ -272,14 +273,14 @@ whole_again() {
   esac
 }
 restarts() { pod_field "$1" '{.status.containerStatuses[0].restartCount}'; }
-# Only on a node of our own: the process of the pod's container, as if the machine's memory had run out.
+# Kills the pod's container as the OOM killer would. This works only on the cluster that kube_up has started.
 kill_container() {
   local id
   id=$(pod_field "$1" '{.status.containerStatuses[0].containerID}')
   ctr -a "$containerd_socket" -n k8s.io tasks kill -s SIGKILL "${id#containerd://}"
 }
 
-# A schedule saves to a volume, somebody deletes a key, and the cluster goes back to the snapshot.
+# Saves a scheduled snapshot to a volume, deletes a key, and restores the snapshot.
 backup_and_restore() {
   local begin
   remove_backups || return 1
@@ -289,12 +290,12 @@ backup_and_restore() {
   note "etcdctl del hello: $(ctl del hello)"
   [ "$(ctl get hello -w json | jq '.count // 0')" = 0 ] || return 1
   begin=$SECONDS
-  note "manifests/samples/backup/restore.yaml, without dryRun and with an ID of its own:"
+  note "manifests/samples/backup/restore.yaml, without dryRun and with a unique ID:"
   sed -e /dryRun:/d -e "s/restore-1/demo-$EPOCHSECONDS/" "$root/manifests/samples/backup/restore.yaml" |
     typed kubectl create "${here[@]}" -f - &&
     typed kubectl wait flr/$cluster "${here[@]}" --for=condition=Complete --timeout=${ready_seconds}s &&
     typed kubectl wait flc/$cluster "${here[@]}" --for=condition=Ready --timeout=${ready_seconds}s || explain_backups || return 1
-  open_forwards && wait_for 30 "the client service to lead to a member" service_answers || return 1
+  open_forwards && wait_for 30 "the client service to route to a member" service_responds || return 1
   [ "$(ctl get hello --print-value-only)" = again ] || return 1
   note "three new members are ready after $((SECONDS - begin)) s; etcdctl get hello: again"
 }
@@ -308,7 +309,7 @@ remove_backups() {
     kn delete flb -l fairlead.io/cluster=$cluster >/dev/null
 }
 
-# metrics_of_pod POD: their address, as seen from here.
+# metrics_of_pod POD: prints the address at which this machine reaches the pod's metrics.
 metrics_of_pod() {
   if [ "$reach" = pods ]; then
     echo "$(pod_field "$1" '{.status.podIP}'):2381"
@@ -316,7 +317,7 @@ metrics_of_pod() {
     echo "127.0.0.1:$(cat "$run/forward-$1.metrics")"
   fi
 }
-# Members keep their volumes, so Prometheus finds them by name; addresses are written anew when they change.
+# Writes the scrape targets. They are labeled by member name, because pod addresses change.
 write_targets() {
   local pod
   for pod in $(member_pods); do
@@ -324,7 +325,7 @@ write_targets() {
       '{targets: [$target], labels: {member: $pod}}'
   done | jq -s . >"$run/targets.new" && mv "$run/targets.new" "$run/targets.json"
 }
-# Pods that come later, by people who try things, are written down as they come.
+# Updates the scrape targets when the user later adds or replaces pods.
 follow_targets() {
   [ "$reach" = pods ] || return 0
   in_background targets bash -c '
@@ -354,9 +355,9 @@ YAML
   fi
   prometheus_port=$(cat "$run/prometheus.port")
 }
-members_are_scraped() { wait_for 30 "Prometheus to scrape three members" figure 'sum(up{job="fairlead"}) == 3'; }
-# figure QUERY: the value, or an error if there is none.
-figure() {
+members_are_scraped() { wait_for 30 "Prometheus to scrape three members" query_metric 'sum(up{job="fairlead"}) == 3'; }
+# query_metric QUERY: the value, or an error if there is none.
+query_metric() {
   curl -fsS --get "http://127.0.0.1:$prometheus_port/api/v1/query" --data-urlencode "query=$1" |
     jq -er '.data.result[0].value[1]'
 }
@@ -364,11 +365,11 @@ step_figures() {
   local leaders rate memory
   write_targets
   members_are_scraped || return 1
-  leaders=$(figure 'sum(etcd_server_has_leader)') || return 1
-  rate=$(figure 'max_over_time(sum(rate(etcd_mvcc_put_total[5s]))[5m:1s])') || return 1
-  memory=$(figure 'max(process_resident_memory_bytes)') || return 1
+  leaders=$(query_metric 'sum(etcd_server_has_leader)') || return 1
+  rate=$(query_metric 'max_over_time(sum(rate(etcd_mvcc_put_total[5s]))[5m:1s])') || return 1
+  memory=$(query_metric 'max(process_resident_memory_bytes)') || return 1
   note "members with a leader (etcd_server_has_leader):           $leaders of 3"
-  note "puts applied a second, all members (etcd_mvcc_put_total): $(printf '%.0f' "$rate") at most"
+  note "puts per second on all members (etcd_mvcc_put_total):     $(printf '%.0f' "$rate") at peak"
   note "memory of the largest member (process_resident_memory):   $(printf '%.1f' "$(jq -n "$memory / 1048576")") MiB"
   [ "$leaders" = 3 ] && [ "$(printf '%.0f' "$rate")" -gt 0 ]
 }

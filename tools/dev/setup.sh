@@ -1,4 +1,4 @@
-# ./dev setup, and the preparation of every other verb: checks and installs what requirements.sh lists.
+# ./dev setup, and the preparation of every other command: checks and installs what requirements.sh lists.
 
 # shellcheck source=requirements.sh
 . "$root/tools/dev/requirements.sh"
@@ -64,8 +64,8 @@ setup_packages() {
   local missing
   mapfile -t missing < <(missing_packages "$@")
   [ ${#missing[@]} -gt 0 ] || return 0
-  command -v apt-get >/dev/null || fail "this is no Debian: there is no apt-get" \
-    "install what corresponds to: ${missing[*]}"
+  command -v apt-get >/dev/null || fail "apt-get was not found; automatic setup needs Debian" \
+    "install the equivalents of: ${missing[*]}"
   [ "$(id -u)" = 0 ] || fail "Debian packages are missing, and installing them needs root" \
     "sudo apt-get update && sudo apt-get install --no-install-recommends ${missing[*]}"
   locked "$cache_dir/apt" install_packages "${missing[@]}"
@@ -78,9 +78,9 @@ install_packages() {
   say "Installing Debian packages: ${missing[*]}"
   export DEBIAN_FRONTEND=noninteractive
   quietly "package lists" "$log_dir/apt-update.log" apt-get -q -o Acquire::Retries=1 -o Acquire::http::Timeout=10 update ||
-    fail "apt-get update failed" "is there a network?"
-  # Services of these packages (containerd, prometheus) are not wanted as services: the demo starts
-  # its own. Debian asks policy-rc.d before it starts one.
+    fail "apt-get update failed" "check the network connection"
+  # policy-rc.d keeps Debian from starting the services of packages such as containerd and prometheus.
+  # The demo starts its own instances.
   local policy=/usr/sbin/policy-rc.d made_policy=
   if [ ! -e $policy ]; then
     printf '#!/bin/sh\nexit 101\n' >$policy
@@ -99,7 +99,7 @@ install_packages() {
   fail "apt-get install failed" "the reason is above"
 }
 
-# unpack_packages FOLDER PACKAGE...: for packages that would add a service, or much that is not needed.
+# unpack_packages DIRECTORY PACKAGE...: extracts packages whose installation would add a service or many dependencies.
 unpack_packages() { once "$1" "Debian's ${*:2}" unpack_into "$1.new" "${@:2}"; }
 unpack_into() (
   rm -rf "$1" && mkdir -p "$1" && cd "$1" || exit
@@ -135,7 +135,7 @@ download_go() {
     find "$1" -name _go.mod -exec sh -c 'cp "$0" "${0%_go.mod}go.mod"' {} \;
 }
 
-# Linters from PyPI, pinned, in a folder of the cache that changes with their versions: sets lint_python, which has them.
+# Installs pinned linters from PyPI into a cached virtual environment, and sets lint_python to its interpreter.
 setup_lint() {
   local dir requirements=$root/tools/tidy/requirements.txt
   dir=$cache_dir/lint-$({ cat "$requirements"; python3 --version; } | sha256sum | cut -c 1-12)
@@ -149,7 +149,7 @@ verb_setup() {
   case "$*" in
     '')
       setup_lint
-      say "Set up: Debian packages are here, $(go version | cut -d' ' -f3)"
+      say "Setup complete: Debian packages and $(go version | cut -d' ' -f3)"
       ;;
     --build) say "The packages for ./dev build, ./dev demo --local and ./dev test are installed" ;;
     *) fail "'./dev setup $*' is unknown" "./dev setup [--build]" ;;

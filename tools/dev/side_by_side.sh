@@ -1,7 +1,7 @@
-# Work that mostly waits, side by side: each job has its own log, and what it printed is shown when it has ended.
+# Runs jobs in parallel. Each job has a log, which is printed when the job finishes.
 #
-#   job NAME COMMAND...    adds one; its last line is its score, "N passed, N failed"
-#   run_jobs WIDTH         runs them in the order in which they came, so many at a time
+#   job NAME COMMAND...    adds a job, whose last line of output must be "N passed, N failed"
+#   run_jobs WIDTH         starts the jobs in order, at most WIDTH at a time
 
 jobs_side_by_side=$((jobs * 2 + 1))
 job_names=()
@@ -15,7 +15,7 @@ job() {
 # pytest_job NAME [--isolated] [VARIABLE=VALUE...] ARGUMENT...: adds a job that calls run_pytest.
 pytest_job() { job "$1" run_pytest "${@:2}"; }
 
-# counted FUNCTION...: for a job that is a function and counts cases.
+# counted FUNCTION...: runs a function that calls case_passed and case_failed, and prints its score.
 counted() {
   passed=0 failed=0
   "$@"
@@ -26,7 +26,7 @@ run_jobs() {
   local width=$1 i=0 pid code name log begin=$SECONDS last=$SECONDS
   local -A running=() began=()
   mkdir -p "$log_dir"
-  # A group of its own for each, so that a Ctrl-C reaches all that it has started, as in the foreground.
+  # Each job has a process group, so that Ctrl-C can be forwarded to all its processes.
   trap 'for pid in "${!running[@]}"; do kill -INT -- "-$pid" 2>/dev/null; done; wait; exit 130' INT TERM
   while [ "$i" -lt "${#job_names[@]}" ] || [ "${#running[@]}" -gt 0 ]; do
     while [ "$i" -lt "${#job_names[@]}" ] && [ "${#running[@]}" -lt "$width" ]; do

@@ -20,19 +20,19 @@ smoke_steps() {
     smoke_step "put, get, watch" step_use &&
     smoke_step "Prometheus scrapes the members" step_prometheus &&
     smoke_step "the leader's pod is deleted under load, nothing is lost" leader_dies deleted &&
-    smoke_step "figures in Prometheus" step_figures &&
+    smoke_step "metrics in Prometheus" step_figures &&
     smoke_step "the leader is killed under load, nothing is lost" leader_dies killed &&
     smoke_step "helm upgrade replaces all pods under load, nothing is lost" settings_change &&
     smoke_step "a scheduled snapshot is restored" backup_and_restore &&
-    smoke_step "the cluster is deleted, nothing of it stays" step_delete &&
-    smoke_step "the operator is removed, nothing of it stays" step_remove
+    smoke_step "the cluster is deleted, no objects remain" step_delete &&
+    smoke_step "the operator is removed, no objects remain" step_remove
 }
 step_prometheus() { start_prometheus && members_are_scraped; }
 step_delete() {
   remove_backups || return 1
   typed helm uninstall $cluster || return 1
   typed kubectl delete flc/$cluster --timeout=90s || return 1
-  wait_for 60 "members, pods and volumes to go" nothing_left || {
+  wait_for 60 "members, pods and volumes to be deleted" nothing_left || {
     kn get flm,pods,pvc,services,pdb
     return 1
   }
@@ -55,7 +55,7 @@ run_smoke() {
   go_own writer "$writer"
   import_images
   on_own_kubernetes
-  say "Smoke: a cluster, and its leader dies under load"
+  say "Smoke test: installation, failover under load, upgrade and restore"
   check_package_lists --as-installed
   smoke_steps || true
   clean_up

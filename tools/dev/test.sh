@@ -1,4 +1,4 @@
-# ./dev test: the tests of the product, and by name each suite that needs more than the build; one score at the end.
+# ./dev test: runs the default tests or a named suite, and prints the total score.
 
 # shellcheck source=sim.sh
 . "$root/tools/dev/sim.sh"
@@ -29,7 +29,7 @@
 # shellcheck source=side_by_side.sh
 . "$root/tools/dev/side_by_side.sh"
 
-# Scripts of e2e/interop that take longest come first, so that none of them is left alone at the end.
+# The slowest files of e2e/interop start first, which shortens the total time.
 interop_longest=(flags_test.sh ctl_test.py tls_test.sh space_test.sh doctor_test.py debug_test.py etcdctl_test.sh backup_test.py)
 
 test_unit() {
@@ -51,13 +51,13 @@ read_sim_seconds() {
   sim_seconds=${BASH_REMATCH[1]}
 }
 
-# Seeds that once found something, then fresh ones for about sim_seconds.
+# Runs the regression seeds, then random seeds for about sim_seconds.
 test_sim() {
   local seconds=$sim_seconds log=$log_dir/sim.log code=0
-  say "Simulator: known seeds, then fresh ones for about $seconds s"
+  say "Simulator: regression seeds, then random ones for about $seconds s"
   quietly "known seeds" "$log_dir/sim-known.log" \
     "$bin_dir/fairlead-sim" --seed-list "$root/server/sim/seeds.txt" || code=$?
-  case_result $code "simulator, seeds that once found something"
+  case_result $code "simulator, regression seeds"
   code=0
   quietly "fresh seeds" "$log" "$bin_dir/fairlead-sim" --seconds "$seconds" --jobs "$jobs" || code=$?
   case_result $code "simulator, $(head -n 1 "$log"): $(tail -n 1 "$log")"
@@ -84,23 +84,23 @@ interop_scripts() {
 }
 
 test_interop() {
-  say "Interop: other people's clients, and etcd $etcd_version beside us"
+  say "Interop: third-party clients, and comparisons with etcd $etcd_version"
   interop_setup
   interop_jobs "${1:-}"
   run_jobs "$jobs_side_by_side"
 }
 
-# The operator's crash matrix with every fault at every place, not a sample.
+# Runs the operator's complete crash matrix: every fault at every step.
 test_matrix() {
   local code=0
-  say "The operator's whole crash matrix"
-  # Half of its time goes into small blocks of memory, for which jemalloc needs a third less than glibc.
+  say "The operator's complete crash matrix"
+  # Small allocations take half of the time, and jemalloc makes them a third faster than glibc.
   quietly "crash matrix" "$log_dir/matrix.log" env FAIRLEAD_FULL_MATRIX=1 LD_PRELOAD=libjemalloc.so.2 \
     "$root/build/tests/operator_crash_matrix_test" || code=$?
   case_result $code "crash matrix, $(grep -cE '^\[ +OK \] .*/' "$log_dir/matrix.log") scenarios"
 }
 
-# The operator's safety rules, each broken on purpose in a build of its own: its tests must notice.
+# Breaks each of the operator's safety rules in a separate build. The tests must detect every one.
 test_planted_rules() {
   local log=$log_dir/planted-rules.log code=0 line
   say "The operator's rules, broken one at a time"
@@ -110,12 +110,12 @@ test_planted_rules() {
   while read -r line; do
     case $line in *': not caught') case_failed "$line" ;; *) case_passed "$line" ;; esac
   done < <(grep '^rule ' "$log")
-  [ $code = 0 ] || grep -q '^rule .*: not caught$' "$log" || case_failed "planted rules: ended with code $code"
+  [ $code = 0 ] || grep -q '^rule .*: not caught$' "$log" || case_failed "planted rules: exited with code $code"
 }
 
-# Each placed failpoint, on a build of its own.
+# Tests each failpoint, using a separate build.
 test_failpoints() {
-  say "Failpoints: members that die and sleep where they are told"
+  say "Failpoints: members panic or sleep at each one"
   configure failpoints
   compile "$root/build/failpoints" bin/fairlead
   local log=$log_dir/failpoints.log
@@ -207,7 +207,7 @@ dev_jobs() { job dev python3 -B "$root/e2e/dev/dev_test.py" "$@"; }
 test_product() {
   test_unit
   say "End-to-end tests with real processes, and the simulator"
-  job simulator counted in_the_background test_sim
+  job simulator counted at_low_priority test_sim
   local_jobs
   long_running_jobs
   cluster_jobs
@@ -217,7 +217,7 @@ test_product() {
 }
 
 external_setup() {
-  say "Programs of other projects, and the earlier releases"
+  say "Third-party programs and earlier releases"
   interop_setup
   docs_setup
   upgrade_setup
@@ -228,11 +228,11 @@ external_setup() {
   charts_setup
 }
 
-# The tests that need other projects' programs, git history or root. Of a long suite this is a sample; ./dev nightly runs the rest.
+# Runs the tests that need third-party programs, git history or root. Long suites are sampled; ./dev nightly runs them completely.
 test_external() {
-  # No other command needs these, and this one must notice if they no longer compile.
+  # No other CI step builds the benchmarks, so this one checks that they compile.
   build_programs "${user_programs[@]}" fairlead-bench fairlead-bench-grpc fairlead-client-cases mvcc_bench
-  say "Side by side: interop, clients, conformance, documents, charts, releases"
+  say "In parallel: interop, clients, conformance, documents, charts, releases"
   job conformance counted both_conformances
   job v2 v2_differential_run
   interop_jobs ''
@@ -241,7 +241,7 @@ test_external() {
   examples_jobs
   discovery_jobs --short
   upgrade_jobs --short
-  job clients-go counted test_clients go # all six in the night
+  job clients-go counted test_clients go # ./dev nightly runs all six languages
   job clients-python counted test_clients python
   job v2-clients counted test_v2_clients --short
   released_jobs
@@ -253,7 +253,7 @@ both_conformances() {
   test_conformance --short
   test_conformance --short --ctl ours
 }
-in_the_background() {
+at_low_priority() {
   renice -n 15 -p "$BASHPID" >/dev/null
   "$@"
 }
@@ -264,7 +264,7 @@ verb_test() {
       read_sim_seconds 30 "$@"
       build_all
       test_product
-      say "Not run: the tests that need other projects' programs, git history or root. ./dev test all includes them"
+      say "Not run: the tests that need third-party programs, git history or root. ./dev test all includes them"
       ;;
     all)
       read_sim_seconds 150 "${@:2}"

@@ -1,4 +1,4 @@
-# ./dev test v2: generated requests to the v2 API, on our server and on etcd 3.5 and 3.4; e2e/v2 compares the answers.
+# ./dev test v2: generated requests to the v2 API, on Fairlead and on etcd 3.5 and 3.4; e2e/v2 compares the responses.
 
 # shellcheck source=v2_suites.sh
 . "$root/tools/dev/v2_suites.sh"
@@ -19,7 +19,7 @@ v2_differential_run() {
 
 test_v2() {
   local log=$log_dir/v2.log
-  say "The v2 API beside etcd 3.5 and 3.4"
+  say "The v2 API compared with etcd 3.5 and 3.4"
   v2_differential_setup
   v2_differential_run "$@" 2>&1 | tee "$log" | sed -u '/^[0-9]* passed, [0-9]* failed$/d' || true
   add_score "$log"
