@@ -24,8 +24,8 @@
 . "$root/tools/dev/guide.sh"
 # shellcheck source=discovery.sh
 . "$root/tools/dev/discovery.sh"
-# shellcheck source=fresh.sh
-. "$root/tools/dev/fresh.sh"
+# shellcheck source=../../e2e/quickstart/fresh.sh
+. "$root/e2e/quickstart/fresh.sh"
 # shellcheck source=side_by_side.sh
 . "$root/tools/dev/side_by_side.sh"
 

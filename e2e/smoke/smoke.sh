@@ -1,8 +1,8 @@
 # ./dev e2e smoke: the scenario on a Kubernetes of its own, checked step by step, and taken down afterwards.
 
-# shellcheck source=image.sh
+# shellcheck source=../../tools/dev/image.sh
 . "$root/tools/dev/image.sh"
-# shellcheck source=scenario.sh
+# shellcheck source=../../tools/dev/scenario.sh
 . "$root/tools/dev/scenario.sh"
 
 # smoke_step NAME FUNCTION...: the rest makes no sense after a failure.

@@ -1,7 +1,7 @@
 # ./dev test fresh: each command of the README's quickstart, as the first command on a minimal Debian 12 without caches.
 # It tests the commit HEAD, not the working tree.
 
-# shellcheck source=debian.sh
+# shellcheck source=../../tools/dev/debian.sh
 . "$root/tools/dev/debian.sh"
 
 # fresh_machine SOURCE: a new root file system in $machine, with a clone or an archive of HEAD in /src.
