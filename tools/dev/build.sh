@@ -3,7 +3,7 @@
 # shellcheck source=setup.sh
 . "$root/tools/dev/setup.sh"
 
-user_programs=(fairlead fairleadctl fairlead-operator kubectl-fairlead)
+user_programs=(fairlead fairleadctl fairlead-operator fairlead-local kubectl-fairlead)
 
 tree_of() { if [ "$1" = release ]; then echo "$root/build"; else echo "$root/build/$1"; fi; }
 

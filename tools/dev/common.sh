@@ -53,7 +53,7 @@ report_error() {
 }
 
 # Succeeds if another user, usually root, has built the programs.
-has_read_only_build() { [ -x "$bin_dir/fairlead-operator" ] && [ ! -w "$root/build" ]; }
+has_read_only_build() { [ -x "$bin_dir/fairlead-local" ] && [ ! -w "$root/build" ]; }
 
 need_linux() {
   [ "$(uname -s)" = Linux ] || fail "this needs Linux, and this is $(uname -s)" \

@@ -4,10 +4,10 @@
 #   +root  +clone (a git checkout)  +history (with the released commit)  +go  +node  +java  +rust  +conda
 
 declare -gA requirement_groups=(
-  [build]="g++ cmake ninja-build ccache mold pkg-config python3 ca-certificates curl openssl tzdata
+  [build]="g++ cmake ninja-build ccache mold pkg-config python3 python3-pytest python3-pytest-xdist ca-certificates curl openssl tzdata
     libnghttp2-dev libboost1.81-dev libcpp-httplib-dev libabsl-dev libprotobuf-dev protobuf-compiler libgrpc++-dev
     protobuf-compiler-grpc nlohmann-json3-dev libyaml-cpp-dev prometheus-cpp-dev liburing-dev libzstd-dev zlib1g-dev libssl-dev
-    libcrypt-dev libc-ares-dev libcurl4-openssl-dev libcli11-dev libgtest-dev libbenchmark-dev"
+    libcrypt-dev libc-ares-dev libcurl4-openssl-dev libcli11-dev libprotozero-dev libpugixml-dev libgtest-dev libbenchmark-dev"
   [sanitizers]="@build clang-16 libclang-rt-16-dev llvm-16"
   [linters]="@build git clang-format-14 clang-tidy-22 shellcheck python3-venv"
   [package]="@build dpkg-dev patchelf binutils"
@@ -76,7 +76,7 @@ test_requirements() {
     matrix) echo @build libjemalloc2 ;;
     memory) echo +root @build python3-hpack ;;
     released) echo @build iproute2 python3-yaml ;;
-    upgrade) echo +history @build iproute2 ;;
+    upgrade) echo +history @build ;;
     v2-clients) echo @v2_clients ;;
   esac
 }

@@ -63,30 +63,47 @@ test_sim() {
   case_result $code "simulator, $(head -n 1 "$log"): $(tail -n 1 "$log")"
 }
 
-# Every e2e/interop/*_test.sh and *_test.py: each starts its own servers and ends with its score.
 interop_setup() {
   go_programs etcd etcd35 etcd36 versitygw
   unpack_packages "$v2_etcd34" etcd-server etcd-client
   go_own interop/goclient "$root/build/interop-goclient"
 }
-# interop_jobs NAME: a job for each script whose name contains NAME; the longest first.
+# interop_jobs [FILE] [ARGUMENT...]: adds a job for each test file whose name contains FILE. The arguments are for run_pytest.
 interop_jobs() {
-  local script
-  while read -r script; do
-    job "interop-$(basename "$script")" env "ETCD_BIN=$(etcd_bin_dir)" "VERSITYGW_BIN=$(module_dir versitygw)" "FAIRLEAD_BIN=$bin_dir" "GOCLIENT=$root/build/interop-goclient" "$script"
-  done < <(interop_scripts "$1")
+  local file files options variables=("ETCD_BIN=$(etcd_bin_dir)" "ETCD34_BIN=$v2_etcd34/usr/bin" "ETCD35_BIN=$(module_dir etcd35)"
+    "ETCD36_BIN=$(module_dir etcd36)" "VERSITYGW_BIN=$(module_dir versitygw)" "GOCLIENT=$root/build/interop-goclient")
+  mapfile -t files < <(interop_files "${1:-}")
+  if [ ${#files[@]} = 0 ]; then
+    note "no file name contains '$1'; selecting among the Python tests only"
+    pytest_job interop --isolated "${variables[@]}" e2e/interop "$@"
+  elif [ $# -gt 1 ]; then
+    mapfile -t files < <(printf '%s\n' "${files[@]}" | grep '\.py$')
+    [ ${#files[@]} -gt 0 ] || fail "'$1' matches only shell tests, which take no arguments"
+    pytest_job interop --isolated "${variables[@]}" "${files[@]}" "${@:2}"
+  else
+    for file in "${files[@]}"; do
+      if [[ $file == *.sh ]]; then
+        job "interop-${file##*/}" env "FAIRLEAD_BIN=$bin_dir" "${variables[@]}" "$file"
+      else
+        options=("${variables[@]}")
+        ! grep -qE 'private_(network|mounts)' "$file" || options=(--isolated "${options[@]}")
+        [[ $file != */v2_data_test.py ]] || options+=(-n 3) # These tests mostly wait for etcd.
+        pytest_job "interop-${file##*/}" "${options[@]}" "$file"
+      fi
+    done
+  fi
 }
-interop_scripts() {
-  local script name
-  for name in "${interop_longest[@]}"; do printf '%s\n' "$root/e2e/interop/$name"; done |
-    cat - <(printf '%s\n' "$root"/e2e/interop/*_test.sh "$root"/e2e/interop/*_test.py) | awk '!seen[$0]++' |
-    while read -r script; do [ ! -x "$script" ] || [[ $(basename "$script") != *"$1"* ]] || echo "$script"; done
+interop_files() {
+  local file directory=$root/e2e/interop
+  for file in "${interop_longest[@]/#/"$directory"/}" "$directory"/{*_test.sh,*_test.py,test_*.py}; do
+    [ ! -f "$file" ] || [[ ${file##*/} != *"$1"* ]] || echo "$file"
+  done | awk '!seen[$0]++'
 }
 
 test_interop() {
   say "Interop: third-party clients, and comparisons with etcd $etcd_version"
   interop_setup
-  interop_jobs "${1:-}"
+  interop_jobs "$@"
   run_jobs "$jobs_side_by_side"
 }
 
@@ -118,38 +135,10 @@ test_failpoints() {
   say "Failpoints: members panic or sleep at each one"
   configure failpoints
   compile "$root/build/failpoints" bin/fairlead
-  local log=$log_dir/failpoints.log
-  FAIRLEAD_FAILPOINTS_BIN=$root/build/failpoints/bin/fairlead FAIRLEAD_BIN=$bin_dir \
-    "$root/e2e/failpoints/failpoints_test.py" "$@" 2>&1 | tee "$log" | sed '/^[0-9]* passed, [0-9]* failed$/d' || true
-  add_score "$log"
+  pytest_job failpoints e2e/failpoints "$@"
+  run_jobs 1
 }
 
-# What the documents say, and the parts of the demo's script that a demo here does not reach.
-docs_setup() {
-  go_programs etcd
-  guide_setup
-}
-docs_jobs() {
-  local page path
-  path=$(etcd_bin_dir):$PATH # a migration starts from etcd's own programs
-  for page in README.md docs/{install,migrate,recovery,users}.md; do
-    job "docs-$(basename "$page" .md)" env "PATH=$path" python3 -B "$root/e2e/docs/blocks.py" --all "$root/$page"
-  done
-  for page in docs/{backup,configure,security,fairleadctl}.md; do
-    job "docs-$(basename "$page" .md)" python3 -B "$root/e2e/docs/blocks.py" "$root/$page"
-  done
-  guide_jobs
-  job docs-pages "$root/e2e/docs/pages.py"
-  job docs-load "$root/e2e/docs/load_test.sh"
-  job docs-check counted module_tests "$root/e2e/docs/blocks_test.py" "$root/bench/headline.py" "$root/bench/verdicts_test.py"
-}
-# module_tests FILE...: Python's unit tests; a case for each file.
-module_tests() {
-  local file
-  for file in "$@"; do
-    if (cd "$(dirname "$file")" && python3 -B "$(basename "$file")"); then case_passed "$(basename "$file")"; else case_failed "$(basename "$file")"; fi
-  done
-}
 test_docs() {
   say "Documents"
   docs_setup
@@ -157,28 +146,9 @@ test_docs() {
   run_jobs "$jobs_side_by_side"
 }
 
-# Data and promises of earlier releases: e2e/released.
-released_jobs() {
-  job released-data env "FAIRLEAD_BIN=$bin_dir" "$root/e2e/released/data_test.py"
-  job released-promises "$root/e2e/released/promises.py" check "$root" "$bin_dir" "$root"/e2e/released/*/promises.txt
-}
-test_released() {
-  say "What earlier releases wrote and promised"
-  released_jobs
-  run_jobs "$jobs_side_by_side"
-}
-
-# Members of each release become today's, and go back: e2e/upgrade.
 upgrade_setup() {
   local commit
   for commit in "${released_commits[@]}"; do release_programs "$commit" fairlead; done
-}
-upgrade_jobs() {
-  local commit
-  for commit in "${released_commits[@]}"; do
-    job "upgrade-$commit" env "FAIRLEAD_BIN=$bin_dir" "RELEASE_BIN=$(release_bin_dir "$commit")" "$root/e2e/upgrade/upgrade_test.py" "$@"
-  done
-  job upgrade-check counted module_tests "$root/e2e/upgrade/history_test.py"
 }
 test_upgrade() {
   say "Upgrade from the releases ${released_commits[*]} under load"
@@ -187,21 +157,14 @@ test_upgrade() {
   run_jobs 1
 }
 
-# The operator without Kubernetes: e2e/local.
-local_jobs() { job local env "FAIRLEAD_BIN=$bin_dir" python3 -B "$root/e2e/local/local_test.py" "$@"; }
-
-# Three members with TLS, and fairleadctl: e2e/cluster.
-cluster_jobs() { job cluster env "FAIRLEAD_BIN=$bin_dir" python3 -B "$root/e2e/cluster/cluster_test.py" "$@"; }
-long_running_jobs() { job long-running env "FAIRLEAD_BIN=$bin_dir" python3 -B "$root/e2e/cluster/long_running_test.py" "$@"; }
-
-# Backups in a folder: e2e/backup.
-backup_jobs() { job backup env "FAIRLEAD_BIN=$bin_dir" python3 -B "$root/e2e/backup/folder_test.py" "$@"; }
-
-# Members in control groups: e2e/memory.
-memory_jobs() { job memory env "FAIRLEAD_BIN=$bin_dir" /usr/bin/python3 -B "$root/e2e/memory/memory_test.py" "$@"; }
-
-# This script itself: e2e/dev.
-dev_jobs() { job dev python3 -B "$root/e2e/dev/dev_test.py" "$@"; }
+backup_jobs() { pytest_job backup e2e/backup "$@"; }
+cluster_jobs() { pytest_job cluster e2e/cluster/cluster_test.py "$@"; }
+dev_jobs() { pytest_job dev e2e/dev "$@"; }
+local_jobs() { pytest_job local e2e/local "$@"; }
+long_running_jobs() { pytest_job long-running e2e/cluster/long_running_test.py "$@"; }
+memory_jobs() { pytest_job memory e2e/memory "$@"; }
+released_jobs() { pytest_job released --isolated e2e/released "$@"; }
+upgrade_jobs() { pytest_job upgrade e2e/upgrade "$@"; }
 
 # The tests that need only the build. The end-to-end tests mostly wait, so the simulator runs beside them at a low priority.
 test_product() {
@@ -235,11 +198,11 @@ test_external() {
   say "In parallel: interop, clients, conformance, documents, charts, releases"
   job conformance counted both_conformances
   job v2 v2_differential_run
-  interop_jobs ''
+  interop_jobs
   memory_jobs --short
   commands_jobs --short
   examples_jobs
-  discovery_jobs --short
+  discovery_jobs 5
   upgrade_jobs --short
   job clients-go counted test_clients go # ./dev nightly runs all six languages
   job clients-python counted test_clients python
@@ -278,14 +241,10 @@ verb_test() {
       external_setup
       test_external
       ;;
-    backup | cluster | dev | long-running | memory)
+    backup | cluster | dev | long-running | memory | released)
       [ "$1" = dev ] || build_programs fairlead fairleadctl
       "${1//-/_}_jobs" "${@:2}"
       run_jobs 1
-      ;;
-    released)
-      build_programs fairlead fairleadctl
-      test_released
       ;;
     upgrade)
       shift
@@ -293,7 +252,7 @@ verb_test() {
       test_upgrade "$@"
       ;;
     local)
-      build_programs fairlead fairleadctl fairlead-operator
+      build_programs fairlead fairleadctl fairlead-operator fairlead-local
       local_jobs "${@:2}"
       run_jobs 1
       ;;
@@ -319,7 +278,7 @@ verb_test() {
       ;;
     interop)
       build_programs
-      test_interop "${2:-}"
+      test_interop "${@:2}"
       ;;
     clients)
       shift
