@@ -28,7 +28,7 @@ class CallError(Exception):
 
 def wait_for(what: str, condition: Callable[[], Any], seconds: float = TIMEOUT) -> Any:
     """Polls `condition` and returns its first true value. Retries after I/O errors and CallError, but not after a failed assertion."""
-    deadline = time.monotonic() + seconds
+    begin = time.monotonic()
     last: BaseException | None = None
     while True:
         try:
@@ -36,9 +36,10 @@ def wait_for(what: str, condition: Callable[[], Any], seconds: float = TIMEOUT) 
                 return value
         except (OSError, CallError, http.client.HTTPException) as error:
             last = error
-        if time.monotonic() > deadline:
+        elapsed = time.monotonic() - begin
+        if elapsed > seconds:
             raise AssertionError(f"waited {seconds:.0f} s for {what}" + (f": {last}" if last else ""))
-        time.sleep(0.05)
+        time.sleep(min(0.25, max(0.05, elapsed / 20)))
 
 
 def is_listening(port: int, host: str = "127.0.0.1") -> bool:
