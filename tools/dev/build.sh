@@ -3,7 +3,7 @@
 # shellcheck source=setup.sh
 . "$root/tools/dev/setup.sh"
 
-user_programs=(fairlead fairleadctl fairlead-operator fairlead-local kubectl-fairlead)
+user_programs=(fairlead fairleadctl fairlead-operator kubectl-fairlead)
 
 tree_of() { if [ "$1" = release ]; then echo "$root/build"; else echo "$root/build/$1"; fi; }
 
@@ -51,6 +51,7 @@ targets_of() {
 # build_programs [NAME...]: builds the named programs, by default user_programs.
 build_programs() {
   [ $# -gt 0 ] || set -- "${user_programs[@]}"
+  [[ " $* " != *" fairlead-operator "* ]] || set -- "$@" fairlead-local # `fairlead-operator local` starts it.
   say "Building $*"
   configure release
   compile "$root/build" "${@/#/bin/}"

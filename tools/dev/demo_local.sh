@@ -78,7 +78,7 @@ run_local_demo() {
   if has_read_only_build; then
     note "you cannot write to $root/build, so its programs are used as they are"
   else
-    build_programs fairlead fairleadctl fairlead-operator fairlead-local
+    build_programs fairlead fairleadctl fairlead-operator
   fi
   ! local_is_running || fail "the local demo is already running" "./dev demo --local down removes it"
   local_down

@@ -252,7 +252,7 @@ verb_test() {
       test_upgrade "$@"
       ;;
     local)
-      build_programs fairlead fairleadctl fairlead-operator fairlead-local
+      build_programs fairlead fairleadctl fairlead-operator
       local_jobs "${@:2}"
       run_jobs 1
       ;;
