@@ -166,7 +166,9 @@ run_pytest() (
   cd "$root" || exit
   export FAIRLEAD_BIN=$bin_dir
   if [ "$1" = --isolated ]; then
-    unshare --net true 2>/dev/null || command=(unshare --map-root-user --net --mount "${command[@]}")
+    # pytest names its temporary directory after LOGNAME, and must not pick that of the real root.
+    unshare --net true 2>/dev/null ||
+      command=(env "LOGNAME=$(id -un)" unshare --map-root-user --net --mount sh -c 'ip link set lo up && exec "$@"' sh "${command[@]}")
     shift
   fi
   while [[ $1 =~ ^[A-Z_0-9]+= ]]; do export "${1?}" && shift; done
