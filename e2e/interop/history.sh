@@ -1,8 +1,8 @@
-# What the tests of snapshots and data directories write, and what must be there afterwards. Sourced; needs `ctl` (etcdctl with
-# its endpoint) and `work` (a folder).
+# Test data for the tests of snapshots and data directories. Source this file after setting `ctl` (etcdctl with its
+# endpoint) and `work` (a directory).
 
-# A history with everything in it: overwritten and deleted keys, transactions, leases, large and binary values, a
-# compaction in the middle, users and roles.
+# Writes overwritten and deleted keys, transactions, leases, large and binary values, users and roles, with a compaction
+# in the middle.
 fill() {
   local i lease
   for i in 1 2 3 4 5 6; do $ctl put "k$i" "v$i" >/dev/null; done
@@ -30,8 +30,8 @@ fill() {
   $ctl user grant-role you readers >/dev/null
 }
 
-# All that a client can see, without what belongs to the cluster.
-look() {
+# Prints all data that a client can read, except fields that are specific to the cluster.
+dump_data() {
   $ctl get --prefix "" -w json | sed 's/^{"header":{[^}]*},//'
   $ctl get --prefix "" --rev=12 -w json | sed 's/^{"header":{[^}]*},//'
   $ctl get --prefix "" --rev=3 2>&1 | grep -o "required revision has been compacted" || true

@@ -57,7 +57,7 @@ etcd_serves_the_same() {
   "$etcdutl" snapshot restore "$work/ours.db" --data-dir "$work/from-ours.data" --name one \
     --initial-cluster "one=$peer" --initial-advertise-peer-urls "$peer"
   start_one from-ours "$ETCD_BIN/etcd"
-  look >"$work/look.etcd"
+  dump_data >"$work/look.etcd"
   $ctl endpoint hashkv >"$work/hash.etcd"
   $ctl snapshot save "$work/theirs.db"
   stop_one
@@ -68,7 +68,7 @@ etcd_serves_the_same() {
 to_etcd() {
   start_one ours "$server"
   check "a history is written" fill
-  look >"$work/look.ours"
+  dump_data >"$work/look.ours"
   check "etcdctl snapshot save" $ctl snapshot save "$work/ours.db"
   check "twice the same" $ctl snapshot save "$work/again.db"
   check "... byte for byte" cmp "$work/ours.db" "$work/again.db"
@@ -98,7 +98,7 @@ three_members_serve_the_same() {
   start_three "$cluster"
   for i in 1 2 3; do
     ctl="$etcdctl --endpoints=http://127.0.0.1:${clients[i]}"
-    look >"$work/look.three$i"
+    dump_data >"$work/look.three$i"
     diff "$work/look.ours" "$work/look.three$i"
   done
   [ "$($ctl member list | wc -l)" = 3 ]
@@ -141,7 +141,7 @@ raw_copy() {
   # shellcheck disable=SC2046
   "${restore[@]}" "$work/raw.db" --data-dir "$work/raw.data" $(restore_args) --skip-hash-check
   start_one raw "$server"
-  look >"$work/look.raw"
+  dump_data >"$work/look.raw"
   stop_one
   diff "$work/look.ours" "$work/look.raw"
 }
@@ -167,12 +167,12 @@ etcd_directory_is_taken_over() {
   local sums
   start_one taken "$ETCD_BIN/etcd"
   fill
-  look >"$work/look.taken"
+  dump_data >"$work/look.taken"
   $ctl member list >"$work/members.taken"
   stop_one
   sums=$(cd "$work/taken.data/member" && find . -type f -exec sha256sum {} + | sort)
   start_one taken "$server"
-  look >"$work/look.took"
+  dump_data >"$work/look.took"
   diff "$work/look.taken" "$work/look.took"
   $ctl member list | diff "$work/members.taken" -
   [ "$sums" = "$(cd "$work/taken.data/member" && find . -type f -exec sha256sum {} + | sort)" ]

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# takeover_test.sh: our server on the data directories of real etcds of 3.4 to 3.7 that were killed: their log is ahead of
-# their database. Their snapshots are restored. v2_data_test.sh has the v2 store.
-# Needs FAIRLEAD_BIN (folder with fairlead and fairleadctl) and ETCD_BIN (folder with etcd and etcdctl); builds the older etcds.
-# One line a case; the last line is "N passed, N failed".
+# Starts Fairlead on the data directories of etcd 3.4 to 3.7 after etcd was killed, so that the WAL is ahead of the
+# database, and restores snapshots of those versions. Needs FAIRLEAD_BIN (the directory with fairlead and fairleadctl)
+# and ETCD_BIN (the directory with etcd and etcdctl), and builds the older etcd versions. Prints one line per case, then
+# "N passed, N failed".
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 . "$root/tools/dev/common.sh"
@@ -18,10 +18,10 @@ trap 'stop_all; [ -n "${FAIRLEAD_KEEP:-}" ] || rm -rf "$work"' EXIT
 client_port=$(free_port) peer_port=$(free_port)
 url=http://127.0.0.1:$client_port peer=http://127.0.0.1:$peer_port
 ctl="$etcdctl --endpoints=$url"
-# Nothing reaches the database for as long as a test takes.
+# With these flags etcd commits nothing to its database during a test.
 ahead=(--backend-batch-interval=10m --backend-batch-limit=1000000)
 
-check() { # NAME COMMAND...: any command of it that fails, fails it; servers that it starts end with it
+check() { # NAME COMMAND...: runs one case with errexit, then stops the servers that it started
   local name=$1 code=0
   shift
   set +e
@@ -46,8 +46,8 @@ kill_one() {
   wait "$last_pid" 2>/dev/null || true
 }
 
-look_at() { # VERSION: 3.4 has no AuthStatus
-  if [ "$1" = 3.4 ]; then { look || true; } | sed '/^Auth/d'; else look; fi
+dump_data_of() { # VERSION: 3.4 has no AuthStatus
+  if [ "$1" = 3.4 ]; then { dump_data || true; } | sed '/^Auth/d'; else dump_data; fi
 }
 
 killed_is_taken_over() { # VERSION
@@ -58,18 +58,18 @@ killed_is_taken_over() { # VERSION
   start_one "$label" "${etcds[$1]}" "${ahead[@]}"
   fill
   $ctl member add late --learner --peer-urls=http://127.0.0.1:1
-  $ctl user add root:again || true # refused: it is there
+  $ctl user add root:again || true # fails because the user exists
   $ctl auth enable
   $ctl --user root:secret put in-the-name-of root
   $ctl --user root:secret auth disable
-  look_at "$1" >"$work/look.$label"
+  dump_data_of "$1" >"$work/look.$label"
   $ctl member list >"$work/members.$label"
   $ctl endpoint hashkv | cut -d, -f2 >"$work/hash.$label"
   kill_one
   start_one "$label" "$server"
   in_log "$work/$label.log" '"msg":"imported'
   grep -o '"msg":"imported[^}]*' "$work/$label.log"
-  look_at "$1" | diff "$work/look.$label" -
+  dump_data_of "$1" | diff "$work/look.$label" -
   $ctl member list | diff "$work/members.$label" -
   $ctl endpoint hashkv | cut -d, -f2 | diff "$work/hash.$label" -
   [ "$($ctl get before --print-value-only)" = stop ]
@@ -84,19 +84,19 @@ snapshot_is_restored() { # VERSION
   local label=saved-$1
   start_one "$label" "${etcds[$1]}"
   fill
-  { look || [ "$1" = 3.4 ]; } | sed '/^Auth/d' >"$work/look.$label" # 3.4 has no AuthStatus
+  { dump_data || [ "$1" = 3.4 ]; } | sed '/^Auth/d' >"$work/look.$label" # 3.4 has no AuthStatus
   $ctl snapshot save "$work/$label.db"
   $ctl endpoint hashkv | cut -d, -f2 >"$work/hash.$label"
   kill_one
   "$FAIRLEAD_BIN/fairleadctl" snapshot restore "$work/$label.db" --data-dir "$work/$label-restored.data" --name one \
     --initial-cluster "one=$peer" --initial-advertise-peer-urls "$peer" --initial-cluster-token interop
   start_one "$label-restored" "$server"
-  look | sed '/^Auth/d' | diff "$work/look.$label" -
+  dump_data | sed '/^Auth/d' | diff "$work/look.$label" -
   $ctl endpoint hashkv | cut -d, -f2 | diff "$work/hash.$label" -
   stop_server "$last_pid" TERM
 }
 
-three_killed_under_load() { # VERSION: all at once; every put that was answered is there
+three_killed_under_load() { # VERSION: kills all members at once; every acknowledged put must survive
   local i cluster="" all="" answered=0 writer
   for i in 1 2 3; do
     clients[i]=$(free_port) peers[i]=$(free_port)
@@ -126,7 +126,7 @@ three_killed_under_load() { # VERSION: all at once; every put that was answered 
   for i in 1 2 3; do "$etcdctl" --endpoints "http://127.0.0.1:${clients[i]}" endpoint hashkv | cut -d, -f2; done | sort -u | wc -l | has_line -x 1
 }
 
-refused() { # TEXT [FLAG...]: the server does not start on the directory, and says so
+refused() { # TEXT [FLAG...]: the server must reject the data directory with this message
   local text=$1
   if timeout 20 "$server" --name one --data-dir "$work/twice.data" --listen-client-urls "$url" --advertise-client-urls "$url" \
     --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" --initial-cluster "one=$peer" "${@:2}" >"$work/refused.log" 2>&1; then return 1; fi
@@ -134,7 +134,8 @@ refused() { # TEXT [FLAG...]: the server does not start on the directory, and sa
   grep -qF -- "$text" "$work/refused.log"
 }
 
-# There and back, and there again: what etcd was told in between is nowhere else.
+# Migrates to Fairlead, back to etcd, and to Fairlead again. Writes that etcd accepted in between exist only in its
+# files.
 etcd_that_ran_again_is_noticed() {
   start_one twice "${etcds[3.7]}"
   $ctl put greeting first

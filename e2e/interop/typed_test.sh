@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# typed_test.sh: what people, templates and packages give our programs: addresses without brackets, settings that come after the
-# first start, files that Windows has saved, commands written for other images.
-# Needs FAIRLEAD_BIN (folder with fairlead and fairleadctl). One line a case; the last line is "N passed, N failed".
+# Tests input as users, templates and packages produce it: IPv6 addresses without brackets, settings added after the
+# first start, files saved on Windows, and commands written for other container images. Needs FAIRLEAD_BIN (the
+# directory with fairlead and fairleadctl). Prints one line per case, then "N passed, N failed".
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 . "$root/tools/dev/common.sh"
@@ -19,7 +19,7 @@ member() { # N CLUSTER [FLAG...]
   start_server "m$1" "$server" "m$1" "${ports[$1 - 1]}" "${ports[$1 + 2]}" "$2" "${@:3}"
   members[$1]=$last_pid
 }
-check() { # NAME COMMAND...: any command of it that fails, fails it; servers that it starts end with it
+check() { # NAME COMMAND...: runs one case with errexit, then stops the servers that it started
   local name=$1 code=0
   shift
   rm -rf "$work"/m?.data "$work"/m?.log
@@ -51,7 +51,7 @@ no_brackets() {
   ctl member list | grep -F "$(peer 1)"
 }
 
-# Each has started as a cluster of one before anybody filled in the settings; m3 has been written to.
+# Each member first starts as a single-member cluster, before it is configured. Only m3 receives a write.
 settings_after_the_first_start() {
   local i all
   for i in 1 2 3; do
@@ -68,7 +68,7 @@ settings_after_the_first_start() {
   [ "$(ctl member list | grep -c started)" = 2 ]
   ctl put shared yes
   stop_server "${members[1]}"
-  member 1 "m1=$(peer 1)" # from now on the settings are idle
+  member 1 "m1=$(peer 1)" # from now on --initial-cluster is ignored
   up 1
   [ "$(ctl get shared --print-value-only)" = yes ]
   [ "$(grep -c "formed anew" "$work/m1.log")" = 1 ]
@@ -78,7 +78,7 @@ settings_after_the_first_start() {
   ! grep "formed anew" "$work/m3.log"
 }
 
-# config ENCODING: a member starts on the file as saved that way.
+# config_file ENCODING: starts a member with a configuration file in that encoding.
 config_file() {
   # shellcheck disable=SC1111 # typographic quotes, as editors make them
   printf '%s\r\n' $'\ufeffName: m1  ' "data-dir: $work/m1.data" "listen-client-urls: $(client 1), " "advertise-client-urls: $(client 1)" \
@@ -91,7 +91,7 @@ config_file() {
 }
 
 command_of_another_image() {
-  start_server m1 "$server" m1 "${ports[0]}" "${ports[3]}" "m1=$(peer 1)" # what the rest of the command means
+  start_server m1 "$server" m1 "${ports[0]}" "${ports[3]}" "m1=$(peer 1)" # creates the data directory with the same flags
   stop_server "$last_pid" KILL || true
   local name
   for name in /usr/local/bin/etcd etcd; do
@@ -120,7 +120,7 @@ tools() {
   ctl --user root:root auth disable
   (umask 022 && touch "$work/backup.db.part" && ctl snapshot save "$work/backup.db")
   [ "$(stat -c %a "$work/backup.db")" = 600 ]
-  # A member that is there and says nothing.
+  # The member accepts connections but does not respond.
   kill -STOP "$last_pid"
   local begin=$SECONDS
   printf '\nput key lost\n\n\n' | ctl --command-timeout 2s txn 2>"$work/timeout" && return 1
@@ -130,7 +130,7 @@ tools() {
   [ $((SECONDS - begin)) -lt 60 ]
 }
 
-# As in a chroot, or in a container that has no such file.
+# A chroot or a container may have no /etc/hosts.
 localhost_without_a_hosts_file() {
   unshare --mount --net sh -c 'ip link set lo up && mount --bind /dev/null /etc/hosts && mount --bind /dev/null /etc/resolv.conf &&
     exec "$@"' sh "$server" --data-dir "$work/no-hosts" 2>"$work/no-hosts.log" &
@@ -139,11 +139,11 @@ localhost_without_a_hosts_file() {
   stop_server $!
 }
 
-check "a peer URL that cannot be one" no_brackets
+check "an invalid peer URL" no_brackets
 check "localhost without /etc/hosts" localhost_without_a_hosts_file
 check "settings that come after the first start" settings_after_the_first_start
 check "a config file that Windows has saved" config_file UTF-8
 check "... in UTF-16" config_file UTF-16
 check "a command that begins with the program's name" command_of_another_image
-check "the tool's input and files" tools
+check "input and files of fairleadctl" tools
 print_score
