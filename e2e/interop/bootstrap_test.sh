@@ -206,14 +206,9 @@ ignored_afterwards() { # a member that has its data needs no discovery
 
 # A CA, a server's certificate for 127.0.0.1, a client's.
 make_certificates() {
-  local name usage
-  openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=test-ca -days 2 -keyout "$work/ca.key" -out "$work/ca.crt"
-  for name in server client; do
-    usage=$name"Auth"
-    openssl req -newkey rsa:2048 -nodes -subj "/CN=$name" -keyout "$work/$name.key" -out "$work/$name.csr"
-    openssl x509 -req -in "$work/$name.csr" -CA "$work/ca.crt" -CAkey "$work/ca.key" -CAcreateserial -days 2 \
-      -out "$work/$name.crt" -extfile <(printf 'subjectAltName=IP:127.0.0.1\nextendedKeyUsage=%s\n' "$usage")
-  done
+  local name
+  "$root/e2e/lib/pki.py" "$work" ca ca key=rsa
+  for name in server client; do "$root/e2e/lib/pki.py" "$work" issue $name key=rsa names=IP:127.0.0.1 usage=${name}Auth; done
 }
 by_token_over_tls() { # LABEL KIND FLAG...
   local label=$1 kind=$2
@@ -234,7 +229,7 @@ not_trusted() { # the service's authority is none that the system knows: no memb
 
 tokens() {
   local kind
-  make_certificates >"$work/openssl.log" 2>&1
+  make_certificates
   for kind in etcd fairlead; do
     say "v3 discovery, the service is $kind"
     with_service $kind

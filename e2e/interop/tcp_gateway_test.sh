@@ -41,12 +41,9 @@ start_one() { # NUMBER
   members[$1]=$last_pid
 }
 serves() { ctl --endpoints="127.0.0.1:$1" endpoint health; }
-make_certificates() { # a CA; a certificate of example.com; one of other.com
-  local domain
-  openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=test-ca -days 2 -keyout "$work/ca.key" -out "$work/ca.crt"
-  openssl req -newkey rsa:2048 -nodes -subj /CN=server -keyout "$work/server.key" -out "$work/server.csr"
-  openssl x509 -req -in "$work/server.csr" -CA "$work/ca.crt" -CAkey "$work/ca.key" -CAcreateserial -days 2 -out "$work/server.crt" \
-    -extfile <(printf 'subjectAltName=DNS:example.com,DNS:*.example.com,IP:127.0.0.1\nextendedKeyUsage=serverAuth\n')
+make_certificates() {
+  "$root/e2e/lib/pki.py" "$work" ca ca key=rsa
+  "$root/e2e/lib/pki.py" "$work" issue server key=rsa 'names=DNS:example.com,DNS:*.example.com,IP:127.0.0.1' usage=serverAuth
 }
 start_dns() {
   local i records=()
@@ -265,7 +262,7 @@ help_of() {
     "$FAIRLEAD_BIN/fairlead" gateway | has_line '^  start '
 }
 
-make_certificates >"$work/openssl.log" 2>&1
+make_certificates
 start_dns
 for i in 0 1 2; do start_one $i; done
 for i in 0 1 2; do wait_for 60 "member $i" serves "1237$i" >/dev/null; done

@@ -6,25 +6,23 @@ set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 . "$root/tools/dev/common.sh"
 . "$root/e2e/interop/servers.sh"
-. "$root/e2e/interop/pki.sh"
 
 server=$FAIRLEAD_BIN/fairlead
 etcdctl=$ETCD_BIN/etcdctl
 work=$(mktemp -d "${TMPDIR:-/tmp}/fairlead-tls.XXXXXX")
 pki=$work/pki
-mkdir -p "$pki"
 trap 'stop_all; [ -n "${FAIRLEAD_KEEP:-}" ] || rm -rf "$work"' EXIT
 recheck=1.2 # seconds after which a changed file has been seen
 patience=30s # of a call that is to succeed; one that is to fail waits all of it, and gets less
 
-here=DNS:localhost,IP:127.0.0.1
-make_ca ca
-make_ca other
-make_cert server ca server "$here"
-make_cert alice ca alice "$here"
-make_cert bob ca bob DNS:bob.example
-make_cert stranger other alice "$here"
-make_cert expired ca alice "$here" 20200101000000Z 20200102000000Z
+certs() { "$root/e2e/lib/pki.py" "$pki" "$@"; }
+certs ca ca
+certs ca other
+certs issue server
+certs issue alice
+certs issue bob names=DNS:bob.example
+certs issue stranger ca=other cn=alice
+certs issue expired cn=alice start=20200101000000Z end=20200102000000Z
 mtls=(--cert-file "$pki/server.crt" --key-file "$pki/server.key" --trusted-ca-file "$pki/ca.crt" --client-cert-auth)
 
 # one_member LABEL FLAG...: a fresh member with https for clients; sets url, port and member.
@@ -152,7 +150,7 @@ resumption() {
 }
 revoked() {
   as alice put b 1 && as bob get b || return 1
-  revoke bob ca && make_crl ca "$pki/crl" && sleep $recheck || return 1
+  certs revoke bob && certs crl "$pki/crl" && sleep $recheck || return 1
   refused bob get b && logged 'certificate serial .* revoked' && as alice get b
 }
 crl_unreadable() { # nobody is let in while the list is gone
@@ -164,7 +162,7 @@ allowed_hostname() { as alice put c 1 && refused bob get c && logged 'client cer
 # New authority, new certificates, while clients come and go and a watch stays.
 rotation() {
   local served=$pki/rotating watch puts stop=$work/rotation.stop
-  make_ca next && make_cert next_server next server "$here" && make_cert next_alice next alice "$here" || return 1
+  certs ca next && certs issue next_server ca=next cn=server && certs issue next_alice ca=next cn=alice || return 1
   cp "$pki/server.crt" "$served.crt" && cp "$pki/server.key" "$served.key" && cp "$pki/ca.crt" "$served.ca" || return 1
   cp "$pki/alice.crt" "$pki/now.crt" && cp "$pki/alice.key" "$pki/now.key"
   cat "$pki/ca.crt" "$pki/next.crt" >"$pki/trusted.crt"
@@ -381,15 +379,15 @@ three_fresh() {
   rm -rf "$work"/t[012].data "$work"/t[012].log
 }
 health_of() { "$etcdctl" --endpoints="http://127.0.0.1:${client_ports[$1]}" --command-timeout=2s endpoint health; }
-make_ca peers
-make_cert member peers member "$here"
-make_cert intruder peers intruder "$here"
-make_cert elsewhere peers member IP:127.0.0.9
-make_cert retired peers member "$here"
+certs ca peers
+certs issue member ca=peers
+certs issue intruder ca=peers
+certs issue elsewhere ca=peers cn=member names=IP:127.0.0.9
+certs issue retired ca=peers cn=member
 peer_flags=(--peer-cert-file "$pki/member.crt" --peer-key-file "$pki/member.key" --peer-trusted-ca-file "$pki/peers.crt" --peer-client-cert-auth)
 three_tls() { # also a certificate of its own for dialing, and a revocation list
   three_fresh
-  make_crl peers "$pki/peers.crl"
+  certs crl "$pki/peers.crl" ca=peers
   three_flags=("${peer_flags[@]}" --peer-client-cert-file "$pki/member.crt" --peer-client-key-file "$pki/member.key"
     --peer-cert-allowed-cn "other,member" --peer-crl-file "$pki/peers.crl")
   three_start "${three_flags[@]}" || return 1
@@ -413,7 +411,7 @@ three_alone() {
 three_wrong_name() { three_alone intruder 'bad certificate\|client certificate authentication failed'; }
 three_stranger() { three_alone stranger 'failed to verify certificate\|unknown ca'; }
 three_revoked() {
-  revoke retired peers && make_crl peers "$pki/peers.crl" && sleep $recheck && three_alone retired 'revoked\|bad certificate'
+  certs revoke retired ca=peers && certs crl "$pki/peers.crl" ca=peers && sleep $recheck && three_alone retired 'revoked\|bad certificate'
 }
 three_add() { "$etcdctl" --endpoints="$endpoints" member add t3 --peer-urls="https://127.0.0.1:${peer_ports[3]}" >"$work/added"; }
 three_join() { # a fourth member asks the others over TLS who is there
@@ -435,7 +433,7 @@ three_wrong_hostname() {
   three_fresh
   three_flags=("${peer_flags[@]}" --peer-cert-allowed-hostname 127.0.0.1)
   three_start "${three_flags[@]}" || return 1
-  make_cert unnamed peers member DNS:nowhere.example
+  certs issue unnamed ca=peers cn=member names=DNS:nowhere.example
   stop_server "${members[2]}" TERM || true
   three_member 2 "${three_flags[@]}" --peer-cert-file "$pki/unnamed.crt" --peer-key-file "$pki/unnamed.key"
   wait_for 60 "the refusal" three_logged "rejected connection on peer endpoint" || return 1
@@ -478,7 +476,7 @@ check "h2 before HTTP/1.1, pages over either" pages_over_h2
 check "sessions resume, and end with a changed authority" resumption
 check "a flood of handshakes starves nobody" flood
 end_member
-make_crl ca "$pki/crl"
+certs crl "$pki/crl"
 one_member revoked "${mtls[@]}" --client-crl-file "$pki/crl"
 check "a revoked certificate" revoked
 check "a revocation list that cannot be read" crl_unreadable
