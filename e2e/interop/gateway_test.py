@@ -1,21 +1,16 @@
-#!/usr/bin/env python3
 """The JSON gateway beside etcd's: every path with good and bad bodies, equal status and equal JSON."""
 
 import base64
 import http.client
 import json
-import re
 import socket
 
-from pair import fairlead_binary, pair, run_tests, server, tests_of, wait_for
+from harness import b64, wait_for
+from pairs import start_member, start_pair
 
 # What differs between any two clusters: ids, terms, sizes, addresses.
 MASKED = {"cluster_id", "member_id", "raft_term", "raftTerm", "raftIndex", "raftAppliedIndex", "leader", "dbSize",
           "dbSizeInUse", "hash", "peerURLs", "clientURLs", "token"}
-
-
-def b64(text):
-    return base64.b64encode(text.encode()).decode()
 
 
 def mask(value):
@@ -32,7 +27,7 @@ def mask(value):
 
 def post(s, path, body, headers=None, method="POST", stream_seconds=2.0, answer_seconds=60):
     """(status, headers, [JSON values]); of a stream what comes within a while. Without an answer the status is None."""
-    connection = http.client.HTTPConnection("127.0.0.1", s.client_port, timeout=answer_seconds)
+    connection = http.client.HTTPConnection("127.0.0.1", s.port, timeout=answer_seconds)
     connection.request(method, path, body if isinstance(body, (str, bytes)) else json.dumps(body), headers or {})
     try:
         response = connection.getresponse()
@@ -278,95 +273,81 @@ def compare(a, b, path, body, more, seen=None):
     return f"{what}: {difference}" if difference else None
 
 
-def test_every_path_beside_etcd():
-    with pair() as (a, b):
-        seen = set()
-        # A watch says nothing before it has understood a request, and ends only with its client.
-        cases = CASES + [case(path, body, **({"answer_seconds": 3} if path == "/v3/watch" else {}))
-                         for body in ("[1]", "{\"header\":}") for path in sorted(PATHS)]
-        differences = [d for d in (compare(a, b, *c, seen) for c in cases) if d]
-        assert not differences, f"{len(differences)} of {len(cases)} cases differ:\n" + "\n".join(differences)
-        for answer in (True, False):
-            missing = PATHS - {path for path, good in seen if good == answer} - (NO_GOOD_ANSWER if answer else set())
-            assert not missing - {"/v3/maintenance/snapshot"}, (answer, missing)  # its good answer has a test below
+def test_every_path_beside_etcd(servers):
+    a, b = servers
+    seen = set()
+    # A watch says nothing before it has understood a request, and ends only with its client.
+    cases = CASES + [case(path, body, **({"answer_seconds": 3} if path == "/v3/watch" else {}))
+                     for body in ("[1]", "{\"header\":}") for path in sorted(PATHS)]
+    differences = [d for d in (compare(a, b, *c, seen) for c in cases) if d]
+    assert not differences, f"{len(differences)} of {len(cases)} cases differ:\n" + "\n".join(differences)
+    for answer in (True, False):
+        missing = PATHS - {path for path, good in seen if good == answer} - (NO_GOOD_ANSWER if answer else set())
+        assert not missing - {"/v3/maintenance/snapshot"}, (answer, missing)  # its good answer has a test below
 
 
-def test_snapshot_streams():
-    with pair() as (a, b):
-        for s in (a, b):
-            post(s, "/v3/kv/put", {"key": b64("k"), "value": b64("v")})
-            status, _, lines = post(s, "/v3/maintenance/snapshot", {}, stream_seconds=5)
-            assert status == 200, (status, lines)
-            assert int(lines[0]["result"].get("remaining_bytes", 0)) >= 0
-            assert len(base64.b64decode(lines[-1]["result"]["blob"])) == 32, "the last blob is a SHA-256"
+def test_snapshot_streams(work, kind):
+    s = start_member(work, kind=kind)
+    post(s, "/v3/kv/put", {"key": b64("k"), "value": b64("v")})
+    status, _, lines = post(s, "/v3/maintenance/snapshot", {}, stream_seconds=5)
+    assert status == 200, (status, lines)
+    assert int(lines[0]["result"].get("remaining_bytes", 0)) >= 0
+    assert len(base64.b64decode(lines[-1]["result"]["blob"])) == 32, "the last blob is a SHA-256"
 
 
-def test_a_token_of_the_gateway_is_one():
-    with pair() as (a, b):
-        for s in (a, b):
-            post(s, "/v3/auth/user/add", {"name": "root", "password": "pw"})
-            post(s, "/v3/auth/role/add", {"name": "root"})
-            post(s, "/v3/auth/user/grant", {"user": "root", "role": "root"})
-            post(s, "/v3/auth/enable", {})
-            token = post(s, "/v3/auth/authenticate", {"name": "root", "password": "pw"})[2][0]["token"]
-            status, _, values = post(s, "/v3/auth/user/list", {}, headers={"Authorization": token})
-            assert (status, values[0].get("users")) == (200, ["root"]), (s.process.args[0], status, values)
+def test_a_token_of_the_gateway_is_one(work, kind):
+    s = start_member(work, kind=kind)
+    post(s, "/v3/auth/user/add", {"name": "root", "password": "pw"})
+    post(s, "/v3/auth/role/add", {"name": "root"})
+    post(s, "/v3/auth/user/grant", {"user": "root", "role": "root"})
+    post(s, "/v3/auth/enable", {})
+    token = post(s, "/v3/auth/authenticate", {"name": "root", "password": "pw"})[2][0]["token"]
+    status, _, values = post(s, "/v3/auth/user/list", {}, headers={"Authorization": token})
+    assert (status, values[0].get("users")) == (200, ["root"]), (s.program, status, values)
 
 
-def test_cors_and_hosts():
+def test_cors_and_hosts(work):
     flags = ["--cors", "http://one.example:80,http://two.example:80", "--host-whitelist", "127.0.0.1,good.example"]
-    with pair(flags) as (a, b):
-        for headers in ({}, {"Origin": "http://two.example:80"}, {"Origin": "http://evil.example:80"},
-                        {"Host": "evil.example:2379"}, {"Host": "good.example:2379"}):
-            for method in ("POST", "OPTIONS"):
-                status_a, headers_a, values_a = post(a, "/v3/kv/range", {"key": b64("a")}, headers, method)
-                status_b, headers_b, values_b = post(b, "/v3/kv/range", {"key": b64("a")}, headers, method)
-                assert status_a == status_b, (headers, status_a, status_b)
-                name = "Access-Control-Allow-Origin"
-                assert headers_a.get(name) == headers_b.get(name), (headers, headers_a.get(name), headers_b.get(name))
-                if status_a != 421:
-                    assert mask(values_a) == mask(values_b), (headers, values_a, values_b)
+    a, b = start_pair(work, *flags)
+    for headers in ({}, {"Origin": "http://two.example:80"}, {"Origin": "http://evil.example:80"},
+                    {"Host": "evil.example:2379"}, {"Host": "good.example:2379"}):
+        for method in ("POST", "OPTIONS"):
+            status_a, headers_a, values_a = post(a, "/v3/kv/range", {"key": b64("a")}, headers, method)
+            status_b, headers_b, values_b = post(b, "/v3/kv/range", {"key": b64("a")}, headers, method)
+            assert status_a == status_b, (headers, status_a, status_b)
+            name = "Access-Control-Allow-Origin"
+            assert headers_a.get(name) == headers_b.get(name), (headers, headers_a.get(name), headers_b.get(name))
+            if status_a != 421:
+                assert mask(values_a) == mask(values_b), (headers, values_a, values_b)
 
 
-def test_gateway_off():
-    with pair(["--enable-grpc-gateway=false"]) as (a, b):
-        answers = [post(s, "/v3/kv/range", {"key": b64("a")})[::2] for s in (a, b)]
-        assert answers[0] == answers[1], answers
+def test_gateway_off(work):
+    a, b = start_pair(work, "--enable-grpc-gateway=false")
+    answers = [post(s, "/v3/kv/range", {"key": b64("a")})[::2] for s in (a, b)]
+    assert answers[0] == answers[1], answers
 
 
-def test_legacy_errors():
-    with server(fairlead_binary(), ["--fairlead-gateway-legacy-errors"]) as s:
-        text = "etcdserver: key is not provided"
-        assert post(s, "/v3/kv/range", {})[2] == [{"error": text, "code": 3, "message": text}]
+def test_legacy_errors(work):
+    s = start_member(work, "--fairlead-gateway-legacy-errors")
+    text = "etcdserver: key is not provided"
+    assert post(s, "/v3/kv/range", {})[2] == [{"error": text, "code": 3, "message": text}]
 
 
-def test_a_watch_that_is_hardly_read_is_held_back():
+def test_a_watch_that_is_hardly_read_is_held_back(member):
     """Memory stays bounded while a client reads little, and the events are all there when it does read."""
-    with server(fairlead_binary()) as s:
-        reader = socket.create_connection(("127.0.0.1", s.client_port))
-        body = json.dumps({"create_request": {"key": b64("big")}})
-        reader.sendall(f"POST /v3/watch HTTP/1.1\r\nHost: x\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
-        wait_for(lambda: "\netcd_debugging_mvcc_watcher_total 1\n" in metrics(s), what="the watch")
-        value = base64.b64encode(b"x" * 500_000).decode()
-        puts, text = 100, b""
-        for _ in range(puts):
-            assert post(s, "/v3/kv/put", {"key": b64("big"), "value": value})[0] == 200
-            text += reader.recv(1 << 16)  # so little that much waits, but not nothing for a minute
-        resident = float(re.search(r"\nprocess_resident_memory_bytes (\S+)", metrics(s)).group(1))
-        assert resident < 400e6, resident
-        reader.settimeout(60)
-        while text.count(b'"mod_revision"') < puts:
-            chunk = reader.recv(1 << 20)
-            assert chunk, f"the stream ended after {len(text)} bytes"
-            text += chunk
-        reader.close()
-
-
-def metrics(s):
-    connection = http.client.HTTPConnection("127.0.0.1", s.client_port, timeout=60)
-    connection.request("GET", "/metrics")
-    return connection.getresponse().read().decode()
-
-
-if __name__ == "__main__":
-    run_tests(tests_of(globals()))
+    reader = socket.create_connection(("127.0.0.1", member.port))
+    body = json.dumps({"create_request": {"key": b64("big")}})
+    reader.sendall(f"POST /v3/watch HTTP/1.1\r\nHost: x\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+    wait_for("the watch", lambda: member.metrics()["etcd_debugging_mvcc_watcher_total"] == 1)
+    value = base64.b64encode(b"x" * 500_000).decode()
+    puts, text = 100, b""
+    for _ in range(puts):
+        assert post(member, "/v3/kv/put", {"key": b64("big"), "value": value})[0] == 200
+        text += reader.recv(1 << 16)  # so little that much waits, but not nothing for a minute
+    assert member.metrics()["process_resident_memory_bytes"] < 400e6
+    reader.settimeout(60)
+    while text.count(b'"mod_revision"') < puts:
+        chunk = reader.recv(1 << 20)
+        assert chunk, f"the stream ended after {len(text)} bytes"
+        text += chunk
+    reader.close()

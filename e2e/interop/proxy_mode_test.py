@@ -1,395 +1,327 @@
-#!/usr/bin/env python3
-"""proxy_mode_test.py [NAME]: `--proxy`, HTTP through `grpc-proxy start`, and the gateway that follows membership.
+"""Tests --proxy, HTTP requests through `grpc-proxy start`, and how the TCP gateway follows membership changes."""
 
-ETCD_BIN has etcd and etcdctl, FAIRLEAD_BIN has fairlead. One line a case; the last line is "N passed, N failed".
-"""
 import json
-import os
-import pathlib
 import shutil
 import signal
 import socket
-import subprocess
 import time
-import urllib.error
 import urllib.request
 
-from pair import fairlead_binary, free_port, run_tests, tests_of, wait_for
-from proxy_test import CTL, ENV, WAIT, WORK, Cluster, Member, Process, Proxy, ctl, make_pki, metric, pki
+import pytest
+from harness import TIMEOUT, Cluster, Member, Process, free_port, programs, request, run, wait_for
+from pairs import start_member
+from proxies import Gateway, ModeProxy, Proxy, add_member, addresses, ctl, spawn_ctl, try_ctl
 
 
-def http(url, method="GET", body=None):
-    """Status, body and fields."""
-    request = urllib.request.Request(url, data=body and body.encode(), method=method)
-    try:
-        with urllib.request.urlopen(request, timeout=WAIT) as reply:
-            return reply.status, reply.read().decode(), reply.headers
-    except urllib.error.HTTPError as error:
-        return error.code, error.read().decode(), error.headers
-
-
-def sets(url, value):
-    return http(url + "/v2/keys/k", "PUT", "value=" + value)[0] in (200, 201)
+def try_set(url, value):
+    return request("PUT", url + "/v2/keys/k", form={"value": value}).status in (200, 201)
 
 
 def value_at(url):
-    return json.loads(http(url + "/v2/keys/k?quorum=true")[1])["node"]["value"]
+    return request("GET", url + "/v2/keys/k?quorum=true").json()["node"]["value"]
 
 
-class ModeProxy(Process):
-    def __init__(self, name, *flags):
-        self.address = f"127.0.0.1:{free_port()}"
-        self.url = "http://" + self.address
-        self.file = pathlib.Path(f"{WORK}/{name}.data/proxy/cluster")
-        super().__init__(name, [fairlead_binary(), "--data-dir", f"{WORK}/{name}.data", "--listen-client-urls", self.url, *flags])
-        wait_for(lambda: self.alive() and "proxy started listening" in self.log(), WAIT, "the proxy")
-
-    def endpoints(self):
-        return sorted(json.loads(http(self.url + "/v2/config/local/proxy")[1])["endpoints"])
-
-
-class Gateway(Process):
-    def __init__(self, *flags):
-        self.address = f"127.0.0.1:{free_port()}"
-        super().__init__("gateway", [fairlead_binary(), "gateway", "start", "--listen-addr", self.address, *flags])
-        wait_for(lambda: self.alive() and "ready to proxy" in self.log(), WAIT, "the gateway")
-
-
-def refused(text, code, *flags):
-    done = subprocess.run([fairlead_binary(), "--listen-client-urls", f"http://127.0.0.1:{free_port()}", *flags], capture_output=True,
-                          text=True, timeout=WAIT, check=False, env=ENV)
-    assert done.returncode == code and text in done.stderr, (flags, done.returncode, done.stderr[-800:])
-
-
-def add_member(cluster, name):
-    ports = free_port(), free_port()
-    peer = f"http://127.0.0.1:{ports[1]}"
-    live = cluster.members[-1].address
-    said = []
-
-    def added():
-        said.append(ctl(live, "member", "add", name, "--peer-urls", peer, check=False))
-        return said[-1].returncode == 0
-    wait_for(added, WAIT, "the new member")
-    initial = said[-1].stdout.split('ETCD_INITIAL_CLUSTER="')[1].split('"')[0]
-    member = Member(name, ports, initial, "--initial-cluster-state=existing")
-    cluster.members.append(member)
-    wait_for(lambda: ctl(member.address, "endpoint", "health", check=False).returncode == 0, WAIT, name)
-    return member, peer
+def assert_start_fails(text, code, *flags):
+    assert text in run(programs.FAIRLEAD, "--listen-client-urls", f"http://127.0.0.1:{free_port()}", *flags, code=code).stderr
 
 
 def remove_member(cluster, member):
-    live = cluster.members[-1].address
+    live = cluster[-1].address
 
     def removed():
         rows = [line.split(", ") for line in ctl(live, "member", "list").stdout.splitlines()]
         ids = [row[0] for row in rows if row[2] == member.name]
-        return not ids or ctl(live, "member", "remove", ids[0], check=False).returncode == 0
-    wait_for(removed, WAIT, "the removal")
+        return not ids or try_ctl(live, "member", "remove", ids[0])
+    wait_for("the removal", removed)
     member.stop()
 
 
-def test_static():
-    with Cluster("s", 3) as cluster, ModeProxy("static", "--proxy", "on", "--initial-cluster", cluster.cluster, "--max-txn-ops=5") as proxy:
-        status, body, fields = http(proxy.url + "/v2/keys/k", "PUT", "value=1")
-        assert status == 201 and int(fields["X-Etcd-Index"]) == json.loads(body)["node"]["modifiedIndex"], (status, body)
-        assert proxy.endpoints() == sorted(m.url for m in cluster.members)
-        ctl(proxy.address, "put", "a", "b")
-        assert json.loads(http(proxy.url + "/v3/kv/range", "POST", '{"key":"YQ=="}')[1])["kvs"][0]["value"] == "Yg=="
-        assert len(ctl(proxy.address, "member", "list").stdout.splitlines()) == 3, "the proxy is no member"
-        assert json.loads(http(proxy.url + "/health")[1])["health"] == "true"
-        assert metric(proxy.url, "fairlead_proxy_endpoints", "/metrics") == 3
-        assert '"flags":"--max-txn-ops"' in proxy.log()
-        with urllib.request.urlopen(proxy.url + "/v2/keys/k?wait=true&stream=true", timeout=WAIT) as watch:
-            for value in "23":
-                assert sets(cluster.members[0].url, value)
-                assert json.loads(watch.readline())["node"]["value"] == value
-        for i, member in enumerate(cluster.members):
-            member.stop(signal.SIGKILL)
-            wait_for(lambda i=i: sets(proxy.url, f"without{i}"), WAIT, "a write")
-            assert value_at(proxy.url) == f"without{i}"
-            wait_for(lambda: ctl(proxy.address, "put", "a", "c", check=False).returncode == 0, WAIT, "a put")
-            cluster.restart(i)
-        assert proxy.stop() == 0
+def test_static(work, cluster):
+    proxy = ModeProxy(work, "static", "--proxy", "on", "--initial-cluster", cluster.initial_cluster, "--max-txn-ops=5")
+    response = request("PUT", proxy.url + "/v2/keys/k", form={"value": 1})
+    assert response.status == 201 and int(response.headers["X-Etcd-Index"]) == response.json()["node"]["modifiedIndex"]
+    assert proxy.endpoints() == sorted(m.url for m in cluster)
+    ctl(proxy.address, "put", "a", "b")
+    assert request("POST", proxy.url + "/v3/kv/range", '{"key":"YQ=="}').json()["kvs"][0]["value"] == "Yg=="
+    assert len(ctl(proxy.address, "member", "list").stdout.splitlines()) == 3, "the proxy must not be listed as a member"
+    assert request("GET", proxy.url + "/health").json()["health"] == "true"
+    assert proxy.metric("fairlead_proxy_endpoints", "/metrics") == 3
+    assert '"flags":"--max-txn-ops"' in proxy.log()
+    with urllib.request.urlopen(proxy.url + "/v2/keys/k?wait=true&stream=true", timeout=TIMEOUT) as watch:
+        for value in "23":
+            assert try_set(cluster[0].url, value)
+            assert json.loads(watch.readline())["node"]["value"] == value
+    for i, member in enumerate(cluster):
+        member.kill()
+        wait_for("a write", lambda i=i: try_set(proxy.url, f"without{i}"))
+        assert value_at(proxy.url) == f"without{i}"
+        wait_for("a put", lambda: try_ctl(proxy.address, "put", "a", "c"))
+        cluster[i].start()
+    assert proxy.stop() == 0
 
 
-def test_readonly():
-    with Cluster("r", 1) as cluster, ModeProxy("readonly", "--proxy=readonly", "--initial-cluster", cluster.cluster) as proxy:
-        assert sets(cluster.members[0].url, "1")
-        ctl(cluster.endpoints, "put", "a", "b")
-        assert value_at(proxy.url) == "1"
-        assert ctl(proxy.address, "get", "a").stdout == "a\nb\n"
-        assert "SUCCESS" in ctl(proxy.address, "txn", stdin="\nget a\n\n\n").stdout
-        ctl(proxy.address, "alarm", "list")
-        for method, path in (("PUT", "/v2/keys/k"), ("DELETE", "/v2/keys/k"), ("POST", "/v3/kv/put")):
-            assert http(proxy.url + path, method, '{"key":"YQ=="}')[0] == 501
-        for words, stdin in ((["put", "a", "c"], None), (["del", "a"], None), (["txn"], "\nget a\n\ndel a\n\n"),
-                             (["lease", "grant", "5"], None), (["compact", "1"], None), (["defrag"], None),
-                             (["user", "add", "u:p"], None), (["member", "remove", "1"], None)):
-            assert "read-only" in ctl(proxy.address, *words, stdin=stdin, check=False).stderr, words
-        assert ctl(cluster.endpoints, "get", "a").stdout == "a\nb\n" and value_at(proxy.url) == "1"
+def test_readonly(work, member):
+    proxy = ModeProxy(work, "readonly", "--proxy=readonly", "--initial-cluster", member.initial_cluster)
+    assert try_set(member.url, "1")
+    ctl(member.address, "put", "a", "b")
+    assert value_at(proxy.url) == "1"
+    assert ctl(proxy.address, "get", "a").stdout == "a\nb\n"
+    assert "SUCCESS" in ctl(proxy.address, "txn", input="\nget a\n\n\n").stdout
+    ctl(proxy.address, "alarm", "list")
+    for method, path in (("PUT", "/v2/keys/k"), ("DELETE", "/v2/keys/k"), ("POST", "/v3/kv/put")):
+        assert request(method, proxy.url + path, '{"key":"YQ=="}').status == 501
+    for args, stdin in ((["put", "a", "c"], None), (["del", "a"], None), (["txn"], "\nget a\n\ndel a\n\n"),
+                        (["lease", "grant", "5"], None), (["compact", "1"], None), (["defrag"], None),
+                        (["user", "add", "u:p"], None), (["member", "remove", "1"], None)):
+        assert "read-only" in ctl(proxy.address, *args, input=stdin, code=None).stderr, args
+    assert ctl(member.address, "get", "a").stdout == "a\nb\n" and value_at(proxy.url) == "1"
 
 
-def test_follows_membership():
-    with Cluster("f", 1) as cluster:
-        flags = ("--proxy=on", "--initial-cluster", cluster.cluster, "--proxy-refresh-interval=200")
-        with ModeProxy("follow", *flags) as proxy:
-            assert sets(proxy.url, "1")
-            new, peer = add_member(cluster, "f-new")
-            wait_for(lambda: new.url in proxy.endpoints(), WAIT, "the new member")
-            remove_member(cluster, cluster.members[0])
-            wait_for(lambda: json.loads(proxy.file.read_text())["PeerURLs"] == [peer], WAIT, "the file")
-            assert proxy.endpoints() == [new.url] and sets(proxy.url, "2")
-            refused("another process", 1, "--data-dir", f"{WORK}/follow.data", *flags)
-            proxy.stop(signal.SIGKILL)
-        with ModeProxy("follow", *flags) as proxy:
-            assert value_at(proxy.url) == "2"
-        # Yesterday's file, as etcd writes it: its members are gone, and the flag names a new one.
-        proxy.file.write_text(json.dumps({"PeerURLs": [cluster.cluster.split("=")[1]]}))
-        with ModeProxy("follow", "--proxy=on", "--initial-cluster", "x=" + peer) as proxy:
-            assert value_at(proxy.url) == "2"
-        with ModeProxy("follow", "--advertise-client-urls=http://127.0.0.1:1") as proxy:
-            assert value_at(proxy.url) == "2" and "remove the file to start a member" in proxy.log()
+def test_follows_membership(work):
+    cluster = Cluster(work, 1).start()
+    flags = ("--proxy=on", "--initial-cluster", cluster.initial_cluster, "--proxy-refresh-interval=200")
+    with ModeProxy(work, "follow", *flags) as proxy:
+        assert try_set(proxy.url, "1")
+        new = add_member(cluster).ready()
+        wait_for("the new member", lambda: new.url in proxy.endpoints())
+        remove_member(cluster, cluster[0])
+        wait_for("the file", lambda: json.loads(proxy.cluster_file.read_text())["PeerURLs"] == [new.peer_url])
+        assert proxy.endpoints() == [new.url] and try_set(proxy.url, "2")
+        assert_start_fails("another process", 1, "--data-dir", work / "follow.data", *flags)
+        proxy.kill()
+    with ModeProxy(work, "follow", *flags) as proxy:
+        assert value_at(proxy.url) == "2"
+    # This stale file has etcd's format. It lists only a removed member, while the flag lists the current one.
+    proxy.cluster_file.write_text(json.dumps({"PeerURLs": [cluster[0].peer_url]}))
+    with ModeProxy(work, "follow", "--proxy=on", "--initial-cluster", "x=" + new.peer_url) as proxy:
+        assert value_at(proxy.url) == "2"
+    proxy = ModeProxy(work, "follow", "--advertise-client-urls=http://127.0.0.1:1")
+    assert value_at(proxy.url) == "2" and "remove the file to start a member" in proxy.log()
 
 
-def test_members_of_etcd():
-    with Cluster("e", 1, kind="etcd") as cluster, ModeProxy("of-etcd", "--proxy=on", "--initial-cluster", cluster.cluster) as proxy:
-        ctl(proxy.address, "put", "a", "b")
-        assert http(proxy.url + "/version")[1] == http(cluster.members[0].url + "/version")[1]
+def test_members_of_etcd(work):
+    member = start_member(work, kind="etcd")
+    proxy = ModeProxy(work, "of-etcd", "--proxy=on", "--initial-cluster", member.initial_cluster)
+    ctl(proxy.address, "put", "a", "b")
+    assert request("GET", proxy.url + "/version").text == request("GET", member.url + "/version").text
 
 
-def test_started_before_its_cluster():
-    ports = free_port(), free_port()
-    initial = f"late=http://127.0.0.1:{ports[1]}"
-    with ModeProxy("early", "--proxy=on", "--initial-cluster", initial) as proxy:
-        wait_for(lambda: "cannot learn the endpoints" in proxy.log(), WAIT, "a message")
-        with Member("late", ports, initial):
-            wait_for(lambda: sets(proxy.url, "1"), WAIT, "a write")
+def test_started_before_its_cluster(work):
+    member = Member(work)
+    proxy = ModeProxy(work, "early", "--proxy=on", "--initial-cluster", member.initial_cluster)
+    proxy.wait_for_log("cannot learn the endpoints")
+    member.spawn()
+    wait_for("a write", lambda: try_set(proxy.url, "1"))
 
 
-def test_read_timeout():
-    with Cluster("t", 1) as cluster, \
-            ModeProxy("timeout", "--proxy=on", "--initial-cluster", cluster.cluster, "--proxy-read-timeout=300") as proxy:
-        wait_for(lambda: sets(proxy.url, "1"), WAIT, "a write")
-        cluster.members[0].process.send_signal(signal.SIGSTOP)
-        status, body, _ = http(proxy.url + "/v2/keys/k")
-        assert status == 502 and "read timeout" in body, body
+def test_read_timeout(work, member):
+    proxy = ModeProxy(work, "timeout", "--proxy=on", "--initial-cluster", member.initial_cluster, "--proxy-read-timeout=300")
+    wait_for("a write", lambda: try_set(proxy.url, "1"))
+    member.send_signal(signal.SIGSTOP)
+    response = request("GET", proxy.url + "/v2/keys/k")
+    assert response.status == 502 and "read timeout" in response.text
 
 
-def test_a_frozen_member_is_left_out_of_grpc():
-    """The calls give up long before a ping is due."""
-    def all_answer(proxy):
-        return all(ctl(proxy.address, "--command-timeout=1s", "put", "a", "b", check=False).returncode == 0 for _ in range(6))
-    with Cluster("z", 3) as cluster, ModeProxy("frozen", "--proxy=on", "--initial-cluster", cluster.cluster) as proxy:
-        wait_for(lambda: len(proxy.endpoints()) == 3 and all_answer(proxy), WAIT, "all members")
-        cluster.members[0].process.send_signal(signal.SIGSTOP)
-        wait_for(lambda: all_answer(proxy), WAIT, "calls without the frozen member")
+def test_grpc_calls_avoid_a_frozen_member(work, cluster):
+    """The calls time out long before a keepalive ping is due."""
+    def all_calls_succeed(proxy):
+        return all(try_ctl(proxy.address, "--command-timeout=1s", "put", "a", "b") for _ in range(6))
+    proxy = ModeProxy(work, "frozen", "--proxy=on", "--initial-cluster", cluster.initial_cluster)
+    wait_for("all members", lambda: len(proxy.endpoints()) == 3 and all_calls_succeed(proxy))
+    cluster[0].send_signal(signal.SIGSTOP)
+    wait_for("calls without the frozen member", lambda: all_calls_succeed(proxy))
 
 
-def test_fallback():
-    with Cluster("registry", 1) as registry:
-        token = registry.members[0].url + "/v2/keys/discovery/token"
-        assert http(token + "/_config/size", "PUT", "value=1")[0] == 201
-
-        def flags(name):
-            peer = f"http://127.0.0.1:{free_port()}"
-            return ("--name", name, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--discovery", token)
-        url = f"http://127.0.0.1:{free_port()}"
-        with Process("only", [fairlead_binary(), "--data-dir", f"{WORK}/only.data", "--listen-client-urls", url,
-                              "--advertise-client-urls", url, *flags("only")]):
-            wait_for(lambda: sets(url, "1"), WAIT, "the member")
-            second = (*flags("second"), "--advertise-client-urls=http://127.0.0.1:1")
-            refused("full", 1, "--data-dir", f"{WORK}/second.data", *second, "--discovery-fallback=exit")
-            with ModeProxy("second", *second) as proxy, ModeProxy("third", "--proxy=on", "--discovery", token) as third:
-                assert value_at(proxy.url) == value_at(third.url) == "1" and "falling back to proxy" in proxy.log()
-                wait_for(proxy.file.exists, WAIT, "the file")
-            registry.members[0].stop()
-            with ModeProxy("second", *second) as proxy:
-                assert value_at(proxy.url) == "1"
+def test_fallback(work):
+    registry = start_member(work)
+    token = registry.url + "/v2/keys/discovery/token"
+    assert request("PUT", token + "/_config/size", form={"value": 1}).status == 201
+    only = Member(work, "only", omit=["--initial-cluster"]).start("--discovery", token)
+    wait_for("the member", lambda: try_set(only.url, "1"))
+    peer = f"http://127.0.0.1:{free_port()}"
+    second = ("--name", "second", "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--discovery", token,
+              "--advertise-client-urls=http://127.0.0.1:1")
+    assert_start_fails("full", 1, "--data-dir", work / "second.data", *second, "--discovery-fallback=exit")
+    with ModeProxy(work, "second", *second) as proxy, ModeProxy(work, "third", "--proxy=on", "--discovery", token) as third:
+        assert value_at(proxy.url) == value_at(third.url) == "1" and "falling back to proxy" in proxy.log()
+        wait_for("the file", proxy.cluster_file.exists)
+    registry.stop()
+    proxy = ModeProxy(work, "second", *second)
+    assert value_at(proxy.url) == "1"
 
 
-def test_config_file():
+def test_config_file(work, member):
     url = f"http://127.0.0.1:{free_port()}"
-    with Cluster("file", 1) as cluster:
-        pathlib.Path(f"{WORK}/proxy.yaml").write_text(
-            f"proxy: on\nproxy-refresh-interval: 500\ndiscovery-fallback: proxy\nfairlead-scrub-interval: 1h\ndata-dir: {WORK}/file.data\n"
-            f"listen-client-urls: {url}\ninitial-cluster: {cluster.cluster}\n")
-        with Process("file", [fairlead_binary(), "--config-file", f"{WORK}/proxy.yaml"]) as proxy:
-            wait_for(lambda: proxy.alive() and sets(url, "1"), WAIT, "a write")
-            assert value_at(cluster.members[0].url) == "1"
+    (work / "proxy.yaml").write_text(
+        f"proxy: on\nproxy-refresh-interval: 500\ndiscovery-fallback: proxy\nfairlead-scrub-interval: 1h\ndata-dir: {work}/file.data\n"
+        f"listen-client-urls: {url}\ninitial-cluster: {member.initial_cluster}\n")
+    proxy = Process(work / "proxy.log", programs.FAIRLEAD, "--config-file", work / "proxy.yaml").spawn()
+    proxy.wait_until("a write", lambda: try_set(url, "1"))
+    assert value_at(member.url) == "1"
 
 
-def test_mistakes():
-    refused("expected off, readonly or on", 2, "--proxy=yes")
-    refused("--initial-cluster", 1, "--proxy=on", "--data-dir", f"{WORK}/malformed", "--initial-cluster", "a=b")
-    with Cluster("member", 1):
-        pass
-    refused("has the data of a member", 1, "--proxy=on", "--data-dir", f"{WORK}/member0.data")
-    os.makedirs(f"{WORK}/damaged/proxy")
-    for text in ("", "{", "[]", '{"PeerURLs":[]}', '{"PeerURLs":[1]}', '{"PeerURLs":["x"]}', '{"PeerURLs":["http://a:1"],"ClusterID":"z"}'):
-        pathlib.Path(f"{WORK}/damaged/proxy/cluster").write_text(text)
-        refused("remove the file", 1, "--proxy=on", "--data-dir", f"{WORK}/damaged")
-    with Cluster("c", 1) as cluster, ModeProxy("wrong-port", "--proxy=on", "--initial-cluster", "c=" + cluster.members[0].url) as proxy:
-        wait_for(lambda: "is this a peer URL?" in proxy.log(), WAIT, "a message")
+def test_invalid_flags(work):
+    assert_start_fails("expected off, readonly or on", 2, "--proxy=yes")
+    assert_start_fails("--initial-cluster", 1, "--proxy=on", "--data-dir", work / "malformed", "--initial-cluster", "a=b")
 
 
-def secure_member(label):
-    make_pki()
-    url, peer = f"https://127.0.0.1:{free_port()}", f"http://127.0.0.1:{free_port()}"
-    member = Process(label, [fairlead_binary(), "--data-dir", f"{WORK}/{label}.data", "--listen-client-urls", url,
-                             "--advertise-client-urls", url, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-                             "--cert-file", pki("server.crt"), "--key-file", pki("server.key"),
-                             "--trusted-ca-file", pki("ca.crt"), "--client-cert-auth"])
-    wait_for(lambda: member.alive() and socket.create_connection(("127.0.0.1", int(url.rsplit(":", 1)[1]))).close() is None, WAIT, label)
-    return member, url, peer
+def test_data_directory_of_a_member(member):
+    member.kill()
+    assert_start_fails("has the data of a member", 1, "--proxy=on", "--data-dir", member.data)
 
 
-def test_tls():
-    member, url, peer = secure_member("tls")
-    flags = ("--proxy=on", "--initial-cluster", "a=" + peer, "--trusted-ca-file", pki("ca.crt"))
-    named = ("--cert-file", pki("server.crt"), "--key-file", pki("server.key"))
-    nameless = ("--client-cert-file", pki("nameless.crt"), "--client-key-file", pki("client.key"))
-    with member:
-        with ModeProxy("named", *flags, *named) as proxy:
-            assert sets(proxy.url, "1")
-            assert "Common Name (server)" in ctl(proxy.address, "get", "a", check=False).stderr
-        with ModeProxy("nameless", *flags, *named, *nameless) as proxy:
-            assert sets(proxy.url, "2")
-            ctl(proxy.address, "put", "a", "b")
-        with ModeProxy("without", *flags) as proxy:
-            assert http(proxy.url + "/version")[0] == 502
-        with Proxy("fairlead", url, "--cacert", pki("ca.crt"), "--cert", pki("nameless.crt"), "--key", pki("client.key")) as proxy:
-            assert value_at(proxy.url) == "2"
+@pytest.mark.parametrize("text", [
+    "", "{", "[]", '{"PeerURLs":[]}', '{"PeerURLs":[1]}', '{"PeerURLs":["x"]}', '{"PeerURLs":["http://a:1"],"ClusterID":"z"}',
+])
+def test_damaged_cluster_file(work, text):
+    (work / "damaged/proxy").mkdir(parents=True)
+    (work / "damaged/proxy/cluster").write_text(text)
+    assert_start_fails("remove the file", 1, "--proxy=on", "--data-dir", work / "damaged")
 
 
-def test_no_client_becomes_the_certificates_user():
-    member, url, peer = secure_member("names")
-    direct = (url, "--cacert", pki("ca.crt"), "--cert", pki("client.crt"), "--key", pki("client.key"))
-    shutil.copy(pki("client.crt"), pki("changing.crt"))
-    flags = ("--proxy=on", "--initial-cluster", "a=" + peer, "--trusted-ca-file", pki("ca.crt"), "--client-key-file", pki("client.key"))
-    with member:
-        member.process.send_signal(signal.SIGSTOP)
-        with ModeProxy("at-start", *flags, "--client-cert-file", pki("client.crt")) as proxy, \
-                Process("put", [CTL, "--endpoints", proxy.address, "put", "early", "1"]) as put:
-            wait_for(lambda: 'grpc_server_started_total{grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"} 1'
-                     in http(proxy.url + "/metrics")[1], WAIT, "the call")
-            member.process.send_signal(signal.SIGCONT)
-            assert put.process.wait(WAIT) != 0 and ctl(*direct, "get", "early").stdout == ""
-        with ModeProxy("changing", *flags, "--client-cert-file", pki("changing.crt"), "--proxy-refresh-interval=100") as proxy:
-            wait_for(lambda: "Common Name (client)" in ctl(proxy.address, "get", "a", check=False).stderr, WAIT, "the refusal")
-            shutil.copy(pki("nameless.crt"), pki("changing.crt"))
-            wait_for(lambda: ctl(proxy.address, "put", "a", "b", check=False).returncode == 0, WAIT, "a write")
+def test_client_url_in_initial_cluster(work, member):
+    proxy = ModeProxy(work, "wrong-port", "--proxy=on", "--initial-cluster", "c=" + member.url)
+    proxy.wait_for_log(r"is this a peer URL\?")
 
 
-def test_a_certificate_that_gets_a_common_name_is_not_used():
-    member, url, _ = secure_member("rotation")
-    direct = (url, "--cacert", pki("ca.crt"), "--cert", pki("client.crt"), "--key", pki("client.key"))
-    shutil.copy(pki("nameless.crt"), pki("rotated.crt"))
-    with member, Proxy("fairlead", url, "--cacert", pki("ca.crt"), "--cert", pki("rotated.crt"), "--key", pki("client.key")) as proxy:
-        for name in ("root", "client"):
-            ctl(*direct, "user", "add", name, "--no-password")
-            ctl(*direct, "user", "grant-role", name, "root")
-        ctl(*direct, "auth", "enable")
-        assert http(proxy.url + "/metrics")[0] == 200
-        shutil.copy(pki("client.crt"), pki("rotated.crt"))
-
-        def refused_the_file():
-            assert http(proxy.url + "/metrics")[0] == 200, "each of these is a new connection"
-            return "Common Name (client)" in proxy.log()
-        wait_for(refused_the_file, WAIT, "a warning")
-        assert http(proxy.url + "/v3/kv/put", "POST", '{"key":"YQ==","value":"Yg=="}')[0] == 400
-        assert ctl(proxy.address, "put", "a", "b", check=False).returncode != 0
-        assert ctl(*direct, "get", "a").stdout == ""
+@pytest.fixture
+def secure(work, certs):
+    """A member that requires client certificates."""
+    member = Member(work, tls=certs.server, flags=certs.server.client_auth_flags())
+    member.client_tls = certs.client
+    return member.start()
 
 
-def test_proxy_mode_keeps_its_certificate_for_grpc():
-    member, url, peer = secure_member("kept")
-    direct = (url, "--cacert", pki("ca.crt"), "--cert", pki("client.crt"), "--key", pki("client.key"))
-    shutil.copy(pki("nameless.crt"), pki("kept.crt"))
-    with member, ModeProxy("keeping", "--proxy=on", "--initial-cluster", "a=" + peer, "--trusted-ca-file", pki("ca.crt"),
-                           "--client-cert-file", pki("kept.crt"), "--client-key-file", pki("client.key")) as proxy:
+def install(work, cert):
+    """Copies a certificate and its key to the paths that the proxy reads, and returns those paths."""
+    return shutil.copy(cert.cert, work / "proxy.crt"), shutil.copy(cert.key, work / "proxy.key")
+
+
+def enable_auth(member):
+    for name in ("root", "client"):
+        member.ctl("user", "add", name, "--no-password")
+        member.ctl("user", "grant-role", name, "root")
+    member.ctl("auth", "enable")
+
+
+def test_tls(work, certs, secure):
+    flags = ("--proxy=on", "--initial-cluster", "a=" + secure.peer_url, "--trusted-ca-file", certs.ca)
+    named = certs.server.server_flags()
+    nameless = ("--client-cert-file", certs.nameless.cert, "--client-key-file", certs.nameless.key)
+    with ModeProxy(work, "named", *flags, *named) as proxy:
+        assert try_set(proxy.url, "1")
+        assert "Common Name (server)" in ctl(proxy.address, "get", "a", code=None).stderr
+    with ModeProxy(work, "nameless", *flags, *named, *nameless) as proxy:
+        assert try_set(proxy.url, "2")
         ctl(proxy.address, "put", "a", "b")
-        for name in ("root", "client"):
-            ctl(*direct, "user", "add", name, "--no-password")
-            ctl(*direct, "user", "grant-role", name, "root")
-        ctl(*direct, "auth", "enable")
-        shutil.copy(pki("client.crt"), pki("kept.crt"))
-        time.sleep(1.5)  # files are read at most once a second
-        member.stop(signal.SIGKILL)  # only a new connection could show the new file
-        with Process("kept-again", member.process.args):
-            wait_for(lambda: "user name is empty" in ctl(proxy.address, "put", "a", "c", check=False).stderr, WAIT, "the refusal")
-            assert "Common Name (client)" in proxy.log()
-            assert ctl(*direct, "get", "a").stdout == "a\nb\n"
+    with ModeProxy(work, "without", *flags) as proxy:
+        assert request("GET", proxy.url + "/version").status == 502
+    proxy = Proxy(work, secure.url, *certs.nameless.client_flags())
+    assert value_at(proxy.url) == "2"
 
 
-def test_a_cut_response_is_an_error_over_http2():
-    make_pki()
-    url = f"https://127.0.0.1:{free_port()}"
-    with Cluster("cut", 1) as cluster, Proxy("fairlead", cluster.endpoints, "--listen-addr", url[8:], "--cert-file", pki("server.crt"),
-                                             "--key-file", pki("server.key")), \
-            Process("curl", ["curl", "-sv", "--http2", "--cacert", pki("ca.crt"), url + "/v2/keys/k?wait=true"]) as curl:
-        wait_for(lambda: "< HTTP/2 200" in curl.log(), WAIT, "the head")
-        cluster.members[0].stop(signal.SIGKILL)
-        assert curl.process.wait(WAIT) != 0
+def test_clients_do_not_act_as_the_user_of_the_proxy_certificate(work, certs, secure):
+    cert, key = install(work, certs.client)
+    flags = ("--proxy=on", "--initial-cluster", "a=" + secure.peer_url, "--trusted-ca-file", certs.ca, "--client-key-file", key,
+             "--client-cert-file", cert)
+    secure.send_signal(signal.SIGSTOP)
+    with ModeProxy(work, "at-start", *flags) as proxy, spawn_ctl(work, proxy.address, "put", "early", "1") as put:
+        wait_for("the call", lambda: 'grpc_server_started_total{grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"} 1'
+                 in request("GET", proxy.url + "/metrics").text)
+        secure.send_signal(signal.SIGCONT)
+        assert put.wait() != 0 and secure.ctl("get", "early").stdout == ""
+    proxy = ModeProxy(work, "changing", *flags, "--proxy-refresh-interval=100")
+    wait_for("the refusal", lambda: "Common Name (client)" in ctl(proxy.address, "get", "a", code=None).stderr)
+    install(work, certs.nameless)
+    wait_for("a write", lambda: try_ctl(proxy.address, "put", "a", "b"))
 
 
-def test_a_member_advertises_the_proxy():
+def test_a_certificate_that_gets_a_common_name_is_not_used(work, certs, secure):
+    cert, key = install(work, certs.nameless)
+    proxy = Proxy(work, secure.url, "--cacert", certs.ca, "--cert", cert, "--key", key)
+    enable_auth(secure)
+    assert request("GET", proxy.url + "/metrics").status == 200
+    install(work, certs.client)
+
+    def file_was_rejected():
+        assert request("GET", proxy.url + "/metrics").status == 200, "each request opens a new connection"
+        return "Common Name (client)" in proxy.log()
+    wait_for("a warning", file_was_rejected)
+    assert request("POST", proxy.url + "/v3/kv/put", '{"key":"YQ==","value":"Yg=="}').status == 400
+    assert ctl(proxy.address, "put", "a", "b", code=None).returncode != 0
+    assert secure.ctl("get", "a").stdout == ""
+
+
+def test_proxy_mode_keeps_its_certificate_for_grpc(work, certs, secure):
+    cert, key = install(work, certs.nameless)
+    proxy = ModeProxy(work, "proxy", "--proxy=on", "--initial-cluster", "a=" + secure.peer_url, "--trusted-ca-file", certs.ca,
+                      "--client-cert-file", cert, "--client-key-file", key)
+    ctl(proxy.address, "put", "a", "b")
+    enable_auth(secure)
+    install(work, certs.client)
+    time.sleep(1.5)  # files are read at most once a second
+    secure.kill()  # only a new connection could present the new certificate
+    secure.spawn()
+    wait_for("the refusal", lambda: "user name is empty" in ctl(proxy.address, "put", "a", "c", code=None).stderr)
+    assert "Common Name (client)" in proxy.log()
+    assert secure.ctl("get", "a").stdout == "a\nb\n"
+
+
+def test_a_truncated_response_is_an_error_over_http2(work, certs, member):
+    proxy = Proxy(work, member.address, *certs.server.server_flags(), scheme="https")
+    curl = Process(work / "curl.log", "curl", "-sv", "--http2", "--cacert", certs.ca, proxy.url + "/v2/keys/k?wait=true").spawn()
+    curl.wait_for_log("< HTTP/2 200")
+    member.kill()
+    assert curl.wait() != 0
+
+
+def test_a_member_advertises_the_proxy(work):
     port = free_port()
-    with Cluster("loop", 1, f"--advertise-client-urls=http://localhost:{port}") as cluster, \
-            ModeProxy("loop", "--proxy=on", "--initial-cluster", cluster.cluster, f"--listen-client-urls=http://127.0.0.1:{port}",
-                      "--proxy-refresh-interval=20") as proxy:
-        wait_for(lambda: "advertises an address of this proxy" in proxy.log(), WAIT, "a message")
-        assert json.loads(http(f"http://127.0.0.1:{port}/v2/config/local/proxy")[1]) == {"endpoints": []}
-        time.sleep(0.5)
-        assert proxy.log().count("advertises an address of this proxy") == 1
+    member = start_member(work, f"--advertise-client-urls=http://localhost:{port}")
+    proxy = ModeProxy(work, "loop", "--proxy=on", "--initial-cluster", member.initial_cluster,
+                      f"--listen-client-urls=http://127.0.0.1:{port}", "--proxy-refresh-interval=20")
+    proxy.wait_for_log("advertises an address of this proxy")
+    assert request("GET", f"http://127.0.0.1:{port}/v2/config/local/proxy").json() == {"endpoints": []}
+    time.sleep(0.5)
+    assert proxy.log().count("advertises an address of this proxy") == 1
 
 
-def test_grpc_proxy_forwards_http():
-    with Cluster("h", 1) as cluster:
-        with Proxy("fairlead", f"127.0.0.1:{free_port()},{cluster.endpoints}") as proxy:
-            assert sets(proxy.url, "1") and value_at(proxy.url) == "1"
-            assert http(proxy.url + "/v3/kv/put", "POST", '{"key":"YQ==","value":"Yg=="}')[0] == 200
-            assert ctl(proxy.address, "get", "a").stdout == "a\nb\n"
-            assert metric(proxy.url, r'etcd_proxy_requests_total\{method="PUT"\}') == 1
-        for flag, v2_status in (("--namespace=n/", 403), ("--experimental-leasing-prefix=l/", 200)):
-            with Proxy("fairlead", cluster.endpoints, flag) as proxy:
-                assert http(proxy.url + "/v3/kv/range", "POST", '{"key":"YQ=="}')[0] == 403
-                assert "Yg==" not in http(proxy.url + "/v2/../v3/kv/range", "POST", '{"key":"YQ=="}')[1]
-                assert http(proxy.url + "/v2/keys/k")[0] == v2_status
-                assert http(proxy.url + "/version")[0] == 200
+def test_grpc_proxy_forwards_http(work, member):
+    with Proxy(work, f"127.0.0.1:{free_port()},{member.address}") as proxy:
+        assert try_set(proxy.url, "1") and value_at(proxy.url) == "1"
+        assert request("POST", proxy.url + "/v3/kv/put", '{"key":"YQ==","value":"Yg=="}').status == 200
+        assert ctl(proxy.address, "get", "a").stdout == "a\nb\n"
+        assert proxy.metric('etcd_proxy_requests_total{method="PUT"}') == 1
+    for flag, v2_status in (("--namespace=n/", 403), ("--experimental-leasing-prefix=l/", 200)):
+        with Proxy(work, member.address, flag) as proxy:
+            assert request("POST", proxy.url + "/v3/kv/range", '{"key":"YQ=="}').status == 403
+            assert "Yg==" not in request("POST", proxy.url + "/v2/../v3/kv/range", '{"key":"YQ=="}').text
+            assert request("GET", proxy.url + "/v2/keys/k").status == v2_status
+            assert request("GET", proxy.url + "/version").status == 200
 
 
-def test_gateway_follows_membership():
-    with Cluster("g", 1) as cluster, Gateway("--endpoints", cluster.endpoints, "--endpoints-auto-sync-interval=200ms") as gateway, \
-            Gateway("--endpoints", cluster.endpoints, "--endpoints-auto-sync-interval=0") as fixed:
-        def serving():
-            return json.loads(http(f"http://{gateway.address}/v2/stats/self")[1])["name"]
-        new, _ = add_member(cluster, "g-new")
-        wait_for(lambda: any("endpoints found" in line and new.url in line for line in gateway.log().splitlines()), WAIT, "the new member")
-        assert {serving() for _ in range(6)} == {"g0"}, "--endpoints come first"
-        remove_member(cluster, cluster.members[0])
-        assert serving() == "g-new"
-        with socket.create_connection(("127.0.0.1", int(fixed.address.split(":")[1])), WAIT) as connection:
-            assert connection.recv(1) == b""
+def test_gateway_follows_membership(work):
+    cluster = Cluster(work, 1).start()
+    gateway = Gateway(work, addresses(cluster), "--endpoints-auto-sync-interval=200ms")
+    fixed = Gateway(work, addresses(cluster), "--endpoints-auto-sync-interval=0")
+
+    def serving():
+        return request("GET", f"http://{gateway.address}/v2/stats/self").json()["name"]
+    new = add_member(cluster).ready()
+    wait_for("the new member", lambda: any("endpoints found" in line and new.url in line for line in gateway.log().splitlines()))
+    assert {serving() for _ in range(6)} == {cluster[0].name}, "--endpoints come first"
+    remove_member(cluster, cluster[0])
+    assert serving() == new.name
+    with socket.create_connection(("127.0.0.1", fixed.port), TIMEOUT) as connection:
+        assert connection.recv(1) == b""
 
 
-def test_gateway_follows_with_tls():
-    member, url, _ = secure_member("gateway-tls")
-    with member, \
-            Gateway("--endpoints", url[8:], "--cacert", pki("ca.crt"), "--cert", pki("client.crt"),
-                    "--key", pki("client.key")) as gateway, \
-            Gateway("--endpoints", url[8:]) as plain, Gateway("--endpoints", url[8:], "--trusted-ca-file", pki("missing.crt")) as without:
-        assert "does not follow the members" in without.log()
-        with Gateway("--endpoints", url[8:], "--cacert", pki("ca.crt"), "--endpoints-auto-sync-interval=0") as fixed:
-            assert "--cacert, --cert and --key have no effect" in fixed.log()
-        wait_for(lambda: "endpoints found" in gateway.log(), WAIT, "the members")
-        wait_for(lambda: "cannot learn the endpoints" in plain.log(), WAIT, "a message")
-        ctl("https://" + plain.address, "--cacert", pki("ca.crt"), "--cert", pki("client.crt"), "--key", pki("client.key"), "put", "a", "b")
-
-
-if __name__ == "__main__":
-    try:
-        run_tests(tests_of(globals()))
-    finally:
-        if not os.environ.get("FAIRLEAD_KEEP"):
-            shutil.rmtree(WORK, ignore_errors=True)
+def test_gateway_follows_with_tls(work, certs, secure):
+    gateway = Gateway(work, secure.address, *certs.client.client_flags())
+    plain, without = Gateway(work, secure.address), Gateway(work, secure.address, "--trusted-ca-file", work / "missing.crt")
+    assert "does not follow the members" in without.log()
+    with Gateway(work, secure.address, "--cacert", certs.ca, "--endpoints-auto-sync-interval=0") as fixed:
+        assert "--cacert, --cert and --key have no effect" in fixed.log()
+    gateway.wait_for_log("endpoints found")
+    plain.wait_for_log("cannot learn the endpoints")
+    ctl("https://" + plain.address, *certs.client.client_flags(), "put", "a", "b")

@@ -1,36 +1,29 @@
-#!/usr/bin/python3
 """tracing_test.py: --enable-distributed-tracing: the reference etcd and ours hand their traces to a real collector side
 (gRPC's own server), after the same calls; names, kinds, parents and attributes of the spans must be the same.
-
-ETCD_BIN has etcd and etcdctl, FAIRLEAD_BIN has fairlead. One line a case; the last line is "N passed, N failed".
 """
-import functools
-import os
-import shutil
-import signal
-import subprocess
-import sys
-import tempfile
+
+import contextlib
 import threading
 import time
 from concurrent import futures
 
+import grpc
+import pytest
+from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
+from harness import ROOT, TIMEOUT, Member, free_port, run, wait_for
+from pairs import KINDS, server_program
+
 TRACE = "0af7651916cd43dd8448eb211c80319c"
 PARENT = "b7ad6b7169203331"
-WAIT = 60
-
-import grpc  # noqa: E402
-from google.protobuf import descriptor_pb2, descriptor_pool, message_factory  # noqa: E402
-
-from pair import ROOT, free_ports, run_tests, wait_for  # noqa: E402
 
 
-def messages(folder):
+@pytest.fixture(scope="module")
+def message(module_work):
     """The protocol's messages, from proto/: name -> class."""
     files = ["proto/otlp.proto", "proto/kv.proto", "proto/auth.proto", "proto/rpc.proto"]
-    subprocess.run(["protoc", "-I", str(ROOT), "--include_imports", f"--descriptor_set_out={folder}/set", *files], check=True)
+    run("protoc", "-I", ROOT, "--include_imports", f"--descriptor_set_out={module_work}/set", *files)
     pool = descriptor_pool.DescriptorPool()
-    with open(f"{folder}/set", "rb") as f:
+    with open(f"{module_work}/set", "rb") as f:
         for one in descriptor_pb2.FileDescriptorSet.FromString(f.read()).file:
             pool.Add(one)
     make = getattr(message_factory, "GetMessageClass", None) or message_factory.MessageFactory(pool).GetPrototype
@@ -63,7 +56,7 @@ class Collector:
         with self.lock:
             return list(self.spans)
 
-    def stop(self):
+    def close(self):
         self.server.stop(None)
 
 
@@ -75,31 +68,6 @@ def attributes(pairs):
     return out
 
 
-class Member:
-    def __init__(self, program, folder, *flags):
-        self.client, peer = free_ports(2)
-        shutil.rmtree(f"{folder}/data", ignore_errors=True)
-        self.log_path = f"{folder}/{os.path.basename(program)}.log"
-        self.log = open(self.log_path, "w")
-        url, peer_url = f"http://127.0.0.1:{self.client}", f"http://127.0.0.1:{peer}"
-        self.process = subprocess.Popen(
-            [program, "--name", "m", "--data-dir", f"{folder}/data", "--listen-client-urls", url, "--advertise-client-urls", url,
-             "--listen-peer-urls", peer_url, "--initial-advertise-peer-urls", peer_url, "--initial-cluster", f"m={peer_url}", *flags],
-            stdout=self.log, stderr=self.log)
-        self.channel = grpc.insecure_channel(f"127.0.0.1:{self.client}")
-        grpc.channel_ready_future(self.channel).result(WAIT)
-
-    def stop(self):
-        self.channel.close()
-        self.process.terminate()
-        try:
-            self.process.wait(30)
-        except subprocess.TimeoutExpired:
-            self.process.kill()
-            self.process.wait()
-        self.log.close()
-
-
 def calls(channel, message, metadata):
     """What every client does, one call of each that has a span inside; returns the number of spans that are expected."""
     def m(name, **fields):
@@ -108,7 +76,7 @@ def calls(channel, message, metadata):
     def unary(path, request, reply, fails=False):
         call = channel.unary_unary(path, request_serializer=lambda r: r.SerializeToString(), response_deserializer=m(reply).FromString)
         try:
-            answer = call(request, metadata=metadata, timeout=WAIT)
+            answer = call(request, metadata=metadata, timeout=TIMEOUT)
             assert not fails, path
             return answer
         except grpc.RpcError:
@@ -121,8 +89,8 @@ def calls(channel, message, metadata):
 
         def send():
             yield from requests
-            more.wait(WAIT)
-        run = call(send(), metadata=metadata, timeout=WAIT)
+            more.wait(TIMEOUT)
+        run = call(send(), metadata=metadata, timeout=TIMEOUT)
         for _ in range(answers):
             next(run)
         return run, more
@@ -147,7 +115,7 @@ def calls(channel, message, metadata):
     unary(kv + "Compact", m("CompactionRequest", revision=2000), "CompactionResponse", fails=True)
     ranges = channel.unary_stream(kv + "RangeStream", request_serializer=lambda r: r.SerializeToString(),
                                   response_deserializer=lambda b: b)
-    assert list(ranges(m("RangeRequest", key=b"k"), metadata=metadata, timeout=WAIT))
+    assert list(ranges(m("RangeRequest", key=b"k"), metadata=metadata, timeout=TIMEOUT))
     unary(lease + "LeaseGrant", m("LeaseGrantRequest", ID=77, TTL=100), "LeaseGrantResponse")
     keep, done = stream(lease + "LeaseKeepAlive", "LeaseKeepAliveResponse", [m("LeaseKeepAliveRequest", ID=77)] * 2, 2)
     done.set()
@@ -184,28 +152,31 @@ def shape(spans):
     return sorted(out)
 
 
-def traced(program, folder, message, *flags):
-    port = free_ports(1)[0]
-    collector = Collector(port, message)
-    member = Member(program, folder, "--enable-distributed-tracing", "--distributed-tracing-address", f"127.0.0.1:{port}", *flags)
-    return collector, member
+@contextlib.contextmanager
+def traced(work, kind, port, *flags):
+    """Yields a member that exports to `port`, and a channel to it. The graceful stop flushes the remaining spans."""
+    member = Member(work, kind, program=server_program(kind), flags=flags)
+    member.spawn("--enable-distributed-tracing", "--distributed-tracing-address", f"127.0.0.1:{port}")
+    member.wait_for_log("ready to serve client requests")  # A health check would add spans.
+    with grpc.insecure_channel(member.address) as channel:
+        grpc.channel_ready_future(channel).result(TIMEOUT)
+        yield member, channel
+    member.stop()
 
 
-def same_spans(bins, folder, message):
+def test_the_same_spans(work, message):
     """The caller's trace is followed: the same spans from both."""
     seen = {}
-    for name, program in bins.items():
-        collector, member = traced(program, folder, message, "--distributed-tracing-service-name", "svc", "--distributed-tracing-instance-id", "i1")
-        try:
-            calls(member.channel, message, [("traceparent", f"00-{TRACE}-{PARENT}-01")])
+    flags = ("--distributed-tracing-service-name", "svc", "--distributed-tracing-instance-id", "i1")
+    for name in KINDS:
+        port = free_port()
+        with contextlib.closing(Collector(port, message)) as collector, traced(work, name, port, *flags) as (_, channel):
+            calls(channel, message, [("traceparent", f"00-{TRACE}-{PARENT}-01")])
             seen_at, count = time.time(), -1
             while time.time() - seen_at < 12:  # batches leave every 5 seconds
                 if len(collector.all()) != count:
                     count, seen_at = len(collector.all()), time.time()
                 time.sleep(0.2)
-        finally:
-            member.stop()
-            collector.stop()
         seen[name] = shape(collector.all())
         assert all(r == {"service.name": "svc", "service.instance.id": "i1"} for r in collector.resources), collector.resources
     assert len(seen["etcd"]) > 30, seen["etcd"]
@@ -214,64 +185,40 @@ def same_spans(bins, folder, message):
     assert seen["etcd"] == seen["fairlead"], "only etcd:\n  " + "\n  ".join(missing) + "\nonly fairlead:\n  " + "\n  ".join(extra)
 
 
-def sampling(bins, folder, message):
+@pytest.mark.parametrize("rate, low, high", [("0", 0, 0), ("1000000", 400, 400), ("500000", 80, 320)])
+def test_sampling(work, kind, message, rate, low, high):
     """Without a caller's trace: none at rate 0, all at a million, a part between; a caller who does not sample is obeyed."""
-    for name, program in bins.items():
-        for rate, low, high in (("0", 0, 0), ("1000000", 400, 400), ("500000", 80, 320)):
-            collector, member = traced(program, folder, message, "--distributed-tracing-sampling-rate", rate)
-            try:
-                get = member.channel.unary_unary("/etcdserverpb.KV/Range", request_serializer=lambda r: r.SerializeToString(),
-                                                 response_deserializer=lambda b: b)
-                request = message("etcdserverpb.RangeRequest")(key=b"k", serializable=True)
-                for _ in range(200):
-                    get(request, timeout=WAIT)
-                get(request, timeout=WAIT, metadata=[("traceparent", f"00-{TRACE}-{PARENT}-00")])
-            finally:
-                member.stop()  # what waits is sent at the end
-                time.sleep(0.5)
-                collector.stop()
-            spans = collector.all()
-            ours = [s for s in spans if s.trace_id.hex() != TRACE and s.name in ("range", "etcdserverpb.KV/Range")]
-            assert low <= len(ours) <= high, f"{name}: {len(ours)} spans at rate {rate}"
-            assert not [s for s in spans if s.trace_id.hex() == TRACE], f"{name}: an unsampled trace was sent"
+    port = free_port()
+    with contextlib.closing(Collector(port, message)) as collector:
+        with traced(work, kind, port, "--distributed-tracing-sampling-rate", rate) as (_, channel):
+            get = channel.unary_unary("/etcdserverpb.KV/Range", request_serializer=lambda r: r.SerializeToString(),
+                                      response_deserializer=lambda b: b)
+            request = message("etcdserverpb.RangeRequest")(key=b"k", serializable=True)
+            for _ in range(200):
+                get(request, timeout=TIMEOUT)
+            get(request, timeout=TIMEOUT, metadata=[("traceparent", f"00-{TRACE}-{PARENT}-00")])
+        time.sleep(0.5)
+    spans = collector.all()
+    ours = [s for s in spans if s.trace_id.hex() != TRACE and s.name in ("range", "etcdserverpb.KV/Range")]
+    assert low <= len(ours) <= high
+    assert not [s for s in spans if s.trace_id.hex() == TRACE]
 
 
-def collector_away(bins, folder, message):
+def test_unavailable_collector(work, message):
     """Ours: a collector that is not there costs nothing but spans; its return is noticed."""
-    port = free_ports(1)[0]
-    member = Member(bins["fairlead"], folder, "--enable-distributed-tracing", "--distributed-tracing-address", f"127.0.0.1:{port}",
-                    "--distributed-tracing-sampling-rate", "1000000")
-    collector = None
-    try:
-        put = member.channel.unary_unary("/etcdserverpb.KV/Put", request_serializer=lambda r: r.SerializeToString(), response_deserializer=lambda b: b)
+    port = free_port()
+    with traced(work, "fairlead", port, "--distributed-tracing-sampling-rate", "1000000") as (member, channel):
+        put = channel.unary_unary("/etcdserverpb.KV/Put", request_serializer=lambda r: r.SerializeToString(),
+                                  response_deserializer=lambda b: b)
         for i in range(100):
-            put(message("etcdserverpb.PutRequest")(key=b"k%d" % i, value=b"v"), timeout=WAIT)
-        wait_for(lambda: "cannot hand traces to the collector" in open(member.log_path).read(), WAIT, "line in the log")
-        collector = Collector(port, message)
-        wait_for(lambda: len([s for s in collector.all() if s.name == "put"]) == 100, WAIT, "spans")
-    finally:
-        member.stop()
-        if collector:
-            collector.stop()
+            put(message("etcdserverpb.PutRequest")(key=b"k%d" % i, value=b"v"), timeout=TIMEOUT)
+        member.wait_for_log("cannot hand traces to the collector")
+        with contextlib.closing(Collector(port, message)) as collector:
+            wait_for("spans", lambda: len([s for s in collector.all() if s.name == "put"]) == 100)
 
 
-def refused_rates(bins, folder, _):
+@pytest.mark.parametrize("rate", ["-1", "1000001"])
+def test_invalid_sampling_rate(work, kind, rate):
     """A rate that is none stops the start, where tracing is on."""
-    for program in bins.values():
-        for rate in ("-1", "1000001"):
-            run = subprocess.run([program, "--data-dir", f"{folder}/refused", "--enable-distributed-tracing", "--distributed-tracing-sampling-rate", rate],
-                                 capture_output=True, text=True, timeout=WAIT, check=False)
-            assert run.returncode != 0 and "tracing sampling rate must be" in run.stdout + run.stderr, (program, rate, run.stderr[-300:])
-
-
-def main():
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    bins = {name: f"{os.environ[folder]}/{name}" for name, folder in (("etcd", "ETCD_BIN"), ("fairlead", "FAIRLEAD_BIN"))}
-    tests = {"the same spans": same_spans, "sampling": sampling, "a collector that is away": collector_away, "rates that are none": refused_rates}
-    with tempfile.TemporaryDirectory(prefix="fairlead-tracing.") as folder:
-        message = messages(folder)
-        run_tests({name: functools.partial(test, bins, folder, message) for name, test in tests.items()})
-
-
-if __name__ == "__main__":
-    main()
+    member = Member(work, program=server_program(kind)).spawn("--enable-distributed-tracing", "--distributed-tracing-sampling-rate", rate)
+    assert member.wait() != 0 and "tracing sampling rate must be" in member.log()
