@@ -1,285 +1,180 @@
-#!/usr/bin/env python3
-"""fairleadctl's backups: saved to, found in, checked, pruned in and restored from a bucket of a server that speaks S3 and checks
-signatures, and a folder; and what a bad day does to them.
+"""Tests saving, listing, verifying, pruning and restoring backups in an S3 bucket and in a directory, with injected faults.
 
-ETCD_BIN has etcdctl, FAIRLEAD_BIN has fairlead and fairleadctl, VERSITYGW_BIN has versitygw. Needs faketime, openssl. Root, for the
-disk that is full."""
+Requires faketime and root."""
 
 import contextlib
-import functools
 import gzip
-import http.client
-import http.server
 import json
 import os
-import pathlib
 import re
 import secrets
 import shutil
 import socket
 import struct
-import subprocess
-import sys
-import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterator
+from pathlib import Path
 
-from doctor_test import CTL, ENV
-from pair import Server, etcd_binary, fairlead_binary, free_port, run_tests, tests_of, wait_for
+import pytest
+from backup_support import Bucket, fails, save, snapshot
+from ctl_support import CTL, ctl, start_in
+from harness import Process, etcdctl, free_port
 
-GATEWAY = os.path.join(os.environ["VERSITYGW_BIN"], "versitygw")
-CLEAN = {k: v for k, v in ENV.items() if not k.startswith("AWS_") and not k.lower().endswith("_proxy")}
-PATIENT = ("--command-timeout", "60s")  # megabytes on a busy machine
-EXIT_CODES = {"Unreachable": 2, "WrongKey": 3, "Damaged": 3, "ClusterUnavailable": 5, "AccessDenied": 6, "StoreFull": 6, "DiskFull": 6,
-              "InvalidArgument": 128}
-IN_OWN_SPACE = "BACKUP_TEST_MOUNTS"
 ID = "20\\d{6}T\\d{6}Z-r\\d+"
 
 
-class Bucket:
-    """A server with one bucket, and the variables that lead a client to it."""
-
-    def __init__(self, work, *flags, scheme="http"):
-        self.root = pathlib.Path(work, "s3")
-        (self.root / "backups").mkdir(parents=True)
-        self.port, access, secret = free_port(), "A" + secrets.token_hex(8), secrets.token_hex(16)
-        self.url = f"{scheme}://127.0.0.1:{self.port}"
-        self.env = {**CLEAN, "AWS_ACCESS_KEY_ID": access, "AWS_SECRET_ACCESS_KEY": secret, "AWS_ENDPOINT_URL": self.url}
-        self.log = open(os.path.join(work, "s3.log"), "w")  # noqa: SIM115 closed by stop()
-        self.process = subprocess.Popen(
-            [GATEWAY, "--port", f"127.0.0.1:{self.port}", *flags, "posix", str(self.root)], stdin=subprocess.DEVNULL, stdout=self.log,
-            stderr=self.log, env={**CLEAN, "ROOT_ACCESS_KEY": access, "ROOT_SECRET_KEY": secret})
-        wait_for(lambda: socket.create_connection(("127.0.0.1", self.port), 1).close() is None, 30, "the S3 server")
-
-    def files(self):
-        """Objects, without what the server keeps for itself."""
-        every = (self.root / "backups").rglob("*")
-        return sorted(str(f.relative_to(self.root / "backups")) for f in every if f.is_file() and ".sgwtmp" not in f.parts)
-
-    def stop(self):
-        self.process.terminate()
-        self.process.wait(30)
-        self.log.close()
+def contents(member):
+    return ctl(member, "get", "--prefix", "", "-w", "json").stdout.split('"kvs"')[1]
 
 
-@contextlib.contextmanager
-def folder():
-    work = tempfile.mkdtemp(prefix="interop-backup-")
-    try:
-        yield work
-    finally:
-        shutil.rmtree(work, ignore_errors=True)
+def hash_kv(member, revision):
+    response = json.loads(ctl(member, "endpoint", "hashkv", "--rev", revision, "-w", "json").stdout)[0]["HashKV"]
+    return response["hash"], response["compact_revision"]
 
 
-@contextlib.contextmanager
-def bucket(*flags, scheme="http"):
-    with folder() as work:
-        b = Bucket(work, *flags, scheme=scheme)
-        try:
-            yield b, work
-        finally:
-            b.stop()
+def assert_restored(source, directory):
+    """Checks that a member started on DIRECTORY/data serves the same data as `source`."""
+    revision = source.status()["header"]["revision"]
+    with start_in(directory) as restored:
+        same = contents(restored) == contents(source)  # The contents are too large for pytest to diff.
+        assert same
+        assert hash_kv(restored, revision) == hash_kv(source, revision)
 
 
-@contextlib.contextmanager
-def member(work):
-    os.makedirs(work, exist_ok=True)
-    s = Server(fairlead_binary(), work)
-    try:
-        yield s.ready()
-    finally:
-        s.stop()
+def save_fails(work, reason, source, to, **options):
+    fails(work, reason, "save", "--endpoints", source.url, "--to", to, **options)
 
 
-@functools.cache
-def source():
-    """One member for all tests, with 10 MB that no compression shrinks much: more than one part of an upload."""
-    work = tempfile.mkdtemp(prefix="interop-backup-")
-    s = Server(fairlead_binary(), work).ready()
-    for i in range(20):
-        subprocess.run([CTL, *PATIENT, "--endpoints", s.url, "put", f"big{i:02}"], input=secrets.token_hex(500_000), text=True,
-                       check=True, capture_output=True, env=CLEAN, timeout=60)
-    return s, work
+def test_encrypted_backup_round_trip_through_a_bucket(work, bucket, source):
+    key = f"{work}/key"
+    Path(key).write_text(secrets.token_hex(32) + "\n")
+    args = ("--name", "prod", "--encryption-key-file", key, "--result-file", work / "result")
+    for _ in range(2):
+        done = save(source, "s3://backups/nightly", *args, env=bucket.env)
+        result = json.loads((work / "result").read_text())
+        assert re.fullmatch(f"s3://backups/nightly/prod/{ID}\\.db\\.zst\\.enc", result["location"]), result
+        assert result["location"] in done.stdout and result["name"] == "prod" and result["serverVersion"].startswith("3."), (result, done)
+        assert result["object"]["bytes"] > 8 << 20  # This size requires a multipart upload.
+        ctl(source, "put", "again", "x")
+    assert len(bucket.files()) == 4
+    listed = json.loads(snapshot("list", "s3://backups/nightly", "-w", "json", env=bucket.env).stdout)["backups"]
+    assert [x["revision"] for x in listed] == sorted(x["revision"] for x in listed) and len(listed) == 2
+    for form in ("simple", "fields", "table"):
+        assert "prod" in snapshot("list", "s3://backups", "-w", form, env=bucket.env).stdout
+
+    save(source, "s3://backups/nightly", *args, env=bucket.env)  # This backup includes the last put.
+    for url in ("s3://backups/nightly", "s3://backups/nightly/prod", listed[0]["location"]):
+        assert "is whole" in snapshot("verify", url, "--encryption-key-file", key, env=bucket.env).stdout
+    for n in range(2):
+        data = f"{work}/new{n}"
+        restore = ("restore", "s3://backups/nightly", "--backup-name", "prod", "--encryption-key-file", key, "--data-dir", f"{data}/data")
+        snapshot(*restore, env=bucket.env)
+        assert os.listdir(data) == ["data"], os.listdir(data)
+        assert "not empty" in snapshot(*restore, env=bucket.env, code=1).stderr
+    # The second restore does not depend on the first.
+    shutil.rmtree(f"{work}/new0")
+    assert_restored(source, f"{work}/new1")
 
 
-def tool(*words, env=CLEAN, wrapper=(), timeout=120):
-    return subprocess.run([*wrapper, CTL, *PATIENT, *words], capture_output=True, text=True, timeout=timeout, env=env)
+def test_round_trip_through_a_directory(work, source):
+    save(source, f"{work}/store")
+    save(source, f"file://{work}/store", "--name", "other")
+    listed = json.loads(snapshot("list", f"{work}/store", "-w", "json").stdout)["backups"]
+    assert {x["name"] for x in listed} == {listed[0]["clusterID"], "other"}, listed
+    assert "other" in snapshot("restore", f"{work}/store", "--data-dir", f"{work}/new/data", code=128).stderr
+    assert not os.path.exists(f"{work}/new/data")
+    restore = ("restore", f"{work}/store/other", "--name", "default", "--data-dir", f"{work}/new/data")
+    os.makedirs(f"{work}/new/data.part/half")  # A killed restore leaves these files.
+    for name in ("data.snapshot", "data.snapshot.123.part"):
+        Path(work, "new", name).write_text("half")
+    snapshot(*restore)
+    assert os.listdir(f"{work}/new") == ["data"], os.listdir(f"{work}/new")
+    assert_restored(source, f"{work}/new")
+    assert "nothing is restored" in snapshot(*restore, "--skip-existing").stderr
+    snapshot(*restore[:-1], f"{work}/split/data", "--wal-dir", f"{work}/split/wal", "--bump-revision", "1000", "--mark-compacted")
+    assert sorted(os.listdir(f"{work}/split")) == ["data", "wal"]
 
 
-def save(to, *words, env=CLEAN, server=None, **more):
-    return tool("--endpoints", (server or source()[0]).url, "snapshot", "save", "--to", to, *words, env=env, **more)
-
-
-def good(done):
-    assert done.returncode == 0, done
-    return done
-
-
-def refused(done, result, reason, *words):
-    """The command failed, and people and programs are told why."""
-    assert done.returncode == EXIT_CODES.get(reason, 1), done
-    told = json.loads(pathlib.Path(result).read_text())
-    assert told["reason"] == reason, (told, done)
-    assert os.path.getsize(result) <= 4096
-    for word in words:
-        assert re.search(word, done.stderr), (word, done)
-    return done
-
-
-def content(url):
-    return good(tool("--endpoints", url, "get", "--prefix", "", "-w", "json")).stdout.split('"kvs"')[1]
-
-
-def hash_kv(url, revision):
-    answer = json.loads(good(tool("--endpoints", url, "endpoint", "hashkv", "--rev", str(revision), "-w", "json")).stdout)
-    return answer[0]["HashKV"]["hash"], answer[0]["HashKV"]["compact_revision"]
-
-
-def serves_the_same(data_parent):
-    """The member whose data directory is `data` in this folder has what the source has."""
-    revision = json.loads(good(tool("--endpoints", source()[0].url, "get", "x", "-w", "json")).stdout)["header"]["revision"]
-    with member(data_parent) as s:
-        assert content(s.url) == content(source()[0].url)
-        assert hash_kv(s.url, revision) == hash_kv(source()[0].url, revision)
-
-
-def test_a_backup_in_a_bucket_comes_back():
-    with bucket() as (b, work):
-        key = f"{work}/key"
-        pathlib.Path(key).write_text(secrets.token_hex(32) + "\n")
-        result = f"{work}/result"
-        words = ("--name", "prod", "--encryption-key-file", key, "--result-file", result)
-        for _ in range(2):  # doing everything twice
-            done = good(save("s3://backups/nightly", *words, env=b.env))
-            told = json.loads(pathlib.Path(result).read_text())
-            assert re.fullmatch(f"s3://backups/nightly/prod/{ID}\\.db\\.zst\\.enc", told["location"]), told
-            assert told["location"] in done.stdout and told["name"] == "prod" and told["serverVersion"].startswith("3."), (told, done)
-            assert told["object"]["bytes"] > 8 << 20  # it had parts
-            good(tool("--endpoints", source()[0].url, "put", "again", "x"))
-        assert len(b.files()) == 4, b.files()
-        listed = json.loads(good(tool("snapshot", "list", "s3://backups/nightly", "-w", "json", env=b.env)).stdout)["backups"]
-        assert [x["revision"] for x in listed] == sorted(x["revision"] for x in listed) and len(listed) == 2
-        for form in ("simple", "fields", "table"):
-            assert "prod" in good(tool("snapshot", "list", "s3://backups", "-w", form, env=b.env)).stdout
-
-        good(save("s3://backups/nightly", *words, env=b.env))  # with all that was put since
-        for url in ("s3://backups/nightly", "s3://backups/nightly/prod", listed[0]["location"]):
-            assert "is whole" in good(tool("snapshot", "verify", url, "--encryption-key-file", key, env=b.env)).stdout
-        for n in range(2):
-            data = f"{work}/new{n}"
-            restore = ("snapshot", "restore", "s3://backups/nightly", "--backup-name", "prod", "--encryption-key-file", key,
-                       "--data-dir", f"{data}/data")
-            good(tool(*restore, env=b.env))
-            assert os.listdir(data) == ["data"], os.listdir(data)
-            again = tool(*restore, env=b.env)
-            assert again.returncode == 1 and "not empty" in again.stderr, again
-        # A second restore of one backup is as good as the first.
-        shutil.rmtree(f"{work}/new0")
-        serves_the_same(f"{work}/new1")
-
-
-def test_a_folder_is_a_store_too():
-    with folder() as work:
-        good(save(f"{work}/store"))
-        good(save(f"file://{work}/store", "--name", "other"))
-        listed = json.loads(good(tool("snapshot", "list", f"{work}/store", "-w", "json")).stdout)["backups"]
-        assert {x["name"] for x in listed} == {listed[0]["clusterID"], "other"}, listed
-        ambiguous = tool("snapshot", "restore", f"{work}/store", "--data-dir", f"{work}/new/data")
-        assert ambiguous.returncode == 128 and "other" in ambiguous.stderr and not os.path.exists(f"{work}/new/data"), ambiguous
-        restore = ("snapshot", "restore", f"{work}/store/other", "--name", "default", "--data-dir", f"{work}/new/data")
-        os.makedirs(f"{work}/new/data.part/half")  # of a restore that was killed
-        for name in ("data.snapshot", "data.snapshot.123.part"):
-            pathlib.Path(work, "new", name).write_text("half")
-        good(tool(*restore))
-        assert os.listdir(f"{work}/new") == ["data"], os.listdir(f"{work}/new")
-        serves_the_same(f"{work}/new")
-        assert "nothing is restored" in good(tool(*restore, "--skip-existing")).stderr
-        good(tool(*restore[:-1], f"{work}/split/data", "--wal-dir", f"{work}/split/wal", "--bump-revision", "1000", "--mark-compacted"))
-        assert sorted(os.listdir(f"{work}/split")) == ["data", "wal"]
-
-
-def test_a_volume_with_a_folder_of_others():
-    """As a Job sees it: its user owns the volume, and root owns lost+found."""
+def test_volume_with_an_unreadable_directory(work, source):
+    """In a Job, the user owns the volume and root owns lost+found."""
     user = ("setpriv", "--reuid=65532", "--regid=65532", "--clear-groups")
-    with folder() as work:
-        os.chmod(work, 0o755)
-        volume = f"{work}/volume"
-        os.makedirs(f"{volume}/lost+found", 0o700)
-        os.chown(volume, 65532, 65532)
-        good(save(volume, "--name", "prod", wrapper=user))
-        assert "prod" in good(tool("snapshot", "list", volume, wrapper=user)).stdout
-        good(tool("snapshot", "prune", volume, "--name", "prod", "--keep-last", "1", wrapper=user))
-        r = f"{work}/result"
-        pathlib.Path(r).touch()
-        os.chmod(r, 0o666)
-        refused(tool("snapshot", "list", f"{volume}/lost+found", "--result-file", r, wrapper=user), r, "AccessDenied")
+    os.chmod(work, 0o755)
+    volume = f"{work}/volume"
+    os.makedirs(f"{volume}/lost+found", 0o700)
+    os.chown(volume, 65532, 65532)
+    save(source, volume, "--name", "prod", prefix=user)
+    assert "prod" in snapshot("list", volume, prefix=user).stdout
+    snapshot("prune", volume, "--name", "prod", "--keep-last", "1", prefix=user)
+    result = work / "result"  # As with a termination log, the file is writable but its directory is not.
+    result.touch()
+    result.chmod(0o666)
+    snapshot("list", f"{volume}/lost+found", "--result-file", result, prefix=user, code=6)
+    assert json.loads(result.read_text())["reason"] == "AccessDenied" and result.stat().st_size <= 4096
 
 
-def test_snapshots_of_other_tools_restore():
-    with bucket() as (b, work):
-        plain = f"{work}/etcdctl.db"
-        subprocess.run([etcd_binary("etcdctl"), "--endpoints", source()[0].url, "snapshot", "save", plain], check=True, capture_output=True,
-                       env=CLEAN, timeout=60)
-        data = pathlib.Path(plain).read_bytes()
-        store = b.root / "backups/v2/Full-00000000-00002088-1518427675.gz"
-        url = f"s3://backups/v2/{store.name}"
-        store.parent.mkdir()
-        store.write_bytes(gzip.compress(data, 1))
-        shutil.copy(store, f"{work}/etcdctl.db.gz")
-        for n, (file, env) in enumerate([(plain, CLEAN), (f"{work}/etcdctl.db.gz", CLEAN), (url, b.env)]):
-            good(tool("snapshot", "restore", file, "--data-dir", f"{work}/new{n}/data", env=env))
-        serves_the_same(f"{work}/new2")
-        store.write_bytes(store.read_bytes()[:-1000])
-        cut = tool("snapshot", "restore", url, "--data-dir", f"{work}/cut/data", env=b.env)
-        assert cut.returncode != 0 and os.listdir(f"{work}/cut") == [], (cut, os.listdir(f"{work}/cut"))
+def test_snapshots_of_other_tools_restore(work, bucket, source):
+    plain = f"{work}/etcdctl.db"
+    etcdctl("--endpoints", source.url, "snapshot", "save", plain)
+    data = Path(plain).read_bytes()
+    store = bucket.root / "backups/v2/Full-00000000-00002088-1518427675.gz"
+    url = f"s3://backups/v2/{store.name}"
+    store.parent.mkdir()
+    store.write_bytes(gzip.compress(data, 1))
+    shutil.copy(store, f"{work}/etcdctl.db.gz")
+    for n, (file, env) in enumerate([(plain, {}), (f"{work}/etcdctl.db.gz", {}), (url, bucket.env)]):
+        snapshot("restore", file, "--data-dir", f"{work}/new{n}/data", env=env)
+    assert_restored(source, f"{work}/new2")
+    store.write_bytes(store.read_bytes()[:-1000])
+    truncated = snapshot("restore", url, "--data-dir", f"{work}/truncated/data", env=bucket.env, code=None)
+    assert truncated.returncode != 0 and os.listdir(f"{work}/truncated") == [], truncated
 
 
-def test_what_a_store_refuses_is_told_with_its_reason():
-    with bucket() as (b, work):
-        r = f"{work}/result"
-        to = ("s3://backups/a", "--result-file", r)
-        wrong = {**b.env, "AWS_SECRET_ACCESS_KEY": "0" * 32}
-        refused(save(*to, env=wrong), r, "AccessDenied", "AWS_SECRET_ACCESS_KEY")
-        refused(save(*to, env={k: v for k, v in b.env.items() if k != "AWS_ACCESS_KEY_ID"}), r, "AccessDenied", "AWS_ACCESS_KEY_ID")
-        refused(save("s3://nowhere/a", "--result-file", r, env=b.env), r, "NoSuchBucket", "no bucket nowhere")
-        late = ("faketime", "-f", "-20m")
-        refused(tool("snapshot", "verify", *to, env=b.env, wrapper=late), r, "ClockSkewed", r"here it is 20\S+Z, there 20\S+Z")
-        dead = {**b.env, "AWS_ENDPOINT_URL": f"http://127.0.0.1:{free_port()}"}
-        refused(tool("snapshot", "verify", *to, env=dead), r, "Unreachable", "AWS_ENDPOINT_URL")
-        proxied = {**b.env, "http_proxy": dead["AWS_ENDPOINT_URL"]}
-        refused(tool("snapshot", "verify", *to, env=proxied), r, "Unreachable", "proxies")
-        good(tool("snapshot", "list", "s3://backups", env={**proxied, "no_proxy": "127.0.0.1"}))
-        refused(tool("snapshot", "verify", *to, env=b.env), r, "NotFound", "snapshot list")
-        nobody = ("--endpoints", f"http://127.0.0.1:{free_port()}", "--command-timeout", "1s")
-
-        def says_why() -> bool:  # the tool looks for the cause for one second only
-            refused(tool(*nobody, "snapshot", "save", "--to", *to, env=b.env), r, "ClusterUnavailable")
-            return "no server listens there" in json.loads(pathlib.Path(r).read_text())["message"]
-
-        wait_for(says_why, 60, "the cause")
-        assert b.files() == []
+@pytest.mark.parametrize(("variable", "value"), [("AWS_SECRET_ACCESS_KEY", "0" * 32), ("AWS_ACCESS_KEY_ID", None)], ids=["wrong", "unset"])
+def test_invalid_credentials(work, bucket, source, variable, value):
+    save_fails(work, "AccessDenied", source, "s3://backups/a", env={**bucket.env, variable: value}, stderr=variable)
+    assert bucket.files() == []
 
 
-def test_an_authority_of_ones_own():
-    with folder() as tls:
-        make = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2", "-subj",
-                "/CN=s3", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", f"{tls}/key.pem", "-out", f"{tls}/ca.pem"]
-        subprocess.run(make, check=True, capture_output=True, timeout=60)
-        with bucket("--cert", f"{tls}/ca.pem", "--key", f"{tls}/key.pem", scheme="https") as (b, work):
-            r = f"{work}/result"
-            refused(save("s3://backups/a", "--result-file", r, env=b.env), r, "UntrustedCertificate", "AWS_CA_BUNDLE")
-            good(save("s3://backups/a", env={**b.env, "AWS_CA_BUNDLE": f"{tls}/ca.pem"}))
-            good(tool("snapshot", "verify", "s3://backups/a", "--s3-ca-file", f"{tls}/ca.pem", env=b.env))
+def test_missing_bucket_or_backup(work, bucket, source):
+    save_fails(work, "NoSuchBucket", source, "s3://nowhere/a", env=bucket.env, stderr="no bucket nowhere")
+    fails(work, "NotFound", "verify", "s3://backups/a", env=bucket.env, stderr="snapshot list")
+    assert bucket.files() == []
 
 
-class Cutter:
-    """A way to the server on which each connection breaks after so many bytes from the client, `cuts` times in all."""
+def test_clock_skew(work, bucket):
+    fails(work, "ClockSkewed", "verify", "s3://backups/a", env=bucket.env, prefix=("faketime", "-f", "-20m"),
+          stderr=r"here it is 20\S+Z, there 20\S+Z")
 
-    def __init__(self, port, after, cuts):
-        self.target, self.after, self.cuts = port, after, cuts
+
+def test_unreachable_store_or_proxy(work, bucket):
+    closed = f"http://127.0.0.1:{free_port()}"
+    fails(work, "Unreachable", "verify", "s3://backups/a", env={**bucket.env, "AWS_ENDPOINT_URL": closed}, stderr="AWS_ENDPOINT_URL")
+    fails(work, "Unreachable", "verify", "s3://backups/a", env={**bucket.env, "http_proxy": closed}, stderr="proxies")
+    snapshot("list", "s3://backups", env={**bucket.env, "http_proxy": closed, "no_proxy": "127.0.0.1"})
+
+
+def test_unreachable_cluster(work, bucket):
+    args = ("save", "--endpoints", f"http://127.0.0.1:{free_port()}", "--command-timeout", "1s", "--to", "s3://backups/a")
+    # fairleadctl probes for the cause for only one second, which may be too short on a busy machine.
+    assert any("no server listens there" in fails(work, "ClusterUnavailable", *args, env=bucket.env) for _ in range(30))
+    assert bucket.files() == []
+
+
+def test_private_ca(work, pki, source):
+    tls = pki.issue("s3")
+    bucket = Bucket(work, "--cert", tls.cert, "--key", tls.key, scheme="https")
+    save_fails(work, "UntrustedCertificate", source, "s3://backups/a", env=bucket.env, stderr="AWS_CA_BUNDLE")
+    save(source, "s3://backups/a", env={**bucket.env, "AWS_CA_BUNDLE": tls.ca})
+    snapshot("verify", "s3://backups/a", "--s3-ca-file", tls.ca, env=bucket.env)
+
+
+class ResettingProxy:
+    """A TCP proxy that resets a connection once the client has sent 3 MiB, at most `limit` times."""
+
+    def __init__(self, bucket, limit=float("inf")):
+        self.target, self.limit, self.resets = bucket.port, limit, 0
         self.listener = socket.create_server(("127.0.0.1", 0))
-        self.url = f"http://127.0.0.1:{self.listener.getsockname()[1]}"
+        self.env = {**bucket.env, "AWS_ENDPOINT_URL": f"http://127.0.0.1:{self.listener.getsockname()[1]}"}
         threading.Thread(target=self.serve, daemon=True).start()
 
     def serve(self):
@@ -295,8 +190,8 @@ class Cutter:
         with contextlib.suppress(OSError):
             while data := a.recv(65536):
                 passed += len(data)
-                if counted and passed > self.after and self.cuts > 0:
-                    self.cuts -= 1
+                if counted and passed > 3 << 20 and self.resets < self.limit:
+                    self.resets += 1
                     return self.reset(a, b)
                 b.sendall(data)
             b.shutdown(socket.SHUT_WR)
@@ -304,7 +199,7 @@ class Cutter:
 
     @staticmethod
     def reset(*sockets):
-        """After a mere end the client may go on sending, and notices by its deadline."""
+        """Sends RST. After a FIN, the client might keep sending until its deadline."""
         for s in sockets:
             with contextlib.suppress(OSError):
                 s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
@@ -312,247 +207,143 @@ class Cutter:
                 s.close()
 
 
-class Moody(http.server.ThreadingHTTPServer):
-    """A way to the server on which `mood` looks at each request: it returns an error to answer with, "lost" to have the request served
-    and its answer lost, or None. It serves as a proxy too."""
-
-    def __init__(self, port, mood):
-        class Handler(http.server.BaseHTTPRequestHandler):
-            def do_GET(self):
-                # First: to close with unread bytes resets the connection, and the answer may be lost.
-                body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-                mine = mood(self)
-                if isinstance(mine, tuple):
-                    return self.answer(mine[0], {}, f"<Error><Code>{mine[1]}</Code></Error>".encode())
-                server = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
-                server.request(self.command, re.sub("^http://[^/]*", "", self.path), body,
-                               dict(self.headers.items()))  # signed with this Host
-                reply = server.getresponse()
-                content = reply.read()
-                server.close()
-                return self.connection.shutdown(socket.SHUT_RDWR) if mine == "lost" else self.answer(reply.status, reply.headers, content)
-
-            do_PUT = do_POST = do_DELETE = do_GET
-
-            def answer(self, status, headers, body):
-                self.send_response(status)
-                for name, value in headers.items():
-                    if name.lower() not in ("content-length", "connection", "date", "server"):
-                        self.send_header(name, value)
-                self.send_header("Content-Length", str(len(body)))
-                self.end_headers()
-                self.wfile.write(body)
-                self.close_connection = True
-
-            def log_message(self, *_):
-                pass
-
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self.server_address[1]}"
-        threading.Thread(target=self.serve_forever, daemon=True).start()
-
-
-Request = http.server.BaseHTTPRequestHandler
-Answer = tuple[int, str] | str | None
-
-
-@contextlib.contextmanager
-def through(b: Bucket, mood: Callable[[Request], Answer]) -> Iterator[dict[str, str]]:
-    """The variables that lead to the bucket by way of `mood`."""
-    with Moody(b.port, mood) as moody:
-        try:
-            yield {**b.env, "AWS_ENDPOINT_URL": moody.url}
-        finally:
-            moody.shutdown()
-
-
-def test_a_slow_store_that_refuses_checksum_headers() -> None:
+def test_a_slow_store_that_refuses_checksum_headers(bucket, source):
     slow = []
 
-    def mood(request: Request) -> Answer:
+    def inject(request):
         if re.search("x-amz-(sdk-)?checksum|x-amz-trailer|aws-chunked|STREAMING-", str(request.headers), re.I):
             return 400, "InvalidArgument"
         if "partNumber=1&" in request.path:
             slow.append(request.path)
-            time.sleep(12)  # longer than the member's connection goes without a ping
+            time.sleep(12)  # This exceeds the keepalive interval of the connection to the member.
         return None
 
-    with bucket() as (b, _), through(b, mood) as env:
-        good(save("s3://backups/a", env=env))
+    with bucket.proxy(inject) as env:
+        save(source, "s3://backups/a", env=env)
         assert slow
-        good(tool("snapshot", "verify", "s3://backups/a", env=env))
+        snapshot("verify", "s3://backups/a", env=env)
 
 
-def test_the_store_is_asked_through_a_proxy_and_members_are_not() -> None:
+def test_proxy_variables_apply_to_the_store_but_not_to_members(bucket, source):
     seen = []
-    with bucket() as (b, _), through(b, lambda request: seen.append(request.path)) as env:
-        proxy = env["AWS_ENDPOINT_URL"]  # it refuses CONNECT, which gRPC would send
+    with bucket.proxy(lambda request: seen.append(request.path)) as env:
+        proxy = env["AWS_ENDPOINT_URL"]  # It rejects CONNECT, which gRPC would send.
         hidden = f"http://127.0.0.1:{free_port()}"
-        good(save("s3://backups/a", env={**env, "AWS_ENDPOINT_URL": hidden, "http_proxy": proxy, "https_proxy": proxy,
-                                         "no_grpc_proxy": ".svc"}))
+        save(source, "s3://backups/a", env={**env, "AWS_ENDPOINT_URL": hidden, "http_proxy": proxy, "https_proxy": proxy,
+                                         "no_grpc_proxy": ".svc"})
         assert seen and all(path.startswith(hidden + "/backups") for path in seen), seen
-        assert len(b.files()) == 2
+        assert len(bucket.files()) == 2
 
 
-def test_faults_that_pass_have_a_code_to_try_again() -> None:
-    with bucket() as (b, work):
-        r = f"{work}/result"
-        for answer in ((400, "RequestTimeout"), (200, "InternalError")):
-            with through(b, lambda _, answer=answer: answer) as env:
-                refused(save("s3://backups/a", "--result-file", r, env=env), r, "Unreachable", answer[1])
+@pytest.mark.parametrize(("status", "error"), [(400, "RequestTimeout"), (200, "InternalError")])
+def test_transient_errors_have_a_retryable_exit_code(work, bucket, source, status, error):
+    with bucket.proxy(lambda _: (status, error)) as env:
+        save_fails(work, "Unreachable", source, "s3://backups/a", env=env, stderr=error)
 
 
-def test_a_store_with_moods():
-    """One that does not know If-None-Match, is busy now and then, and loses the answers to what it has done."""
-    with bucket() as (b, _):
-        seen = []
+def test_unreliable_store(bucket, source):
+    """The store does not support If-None-Match, throttles some requests, and loses the responses to successful writes."""
+    seen = []
 
-        def mood(request):
-            word = request.command + re.sub("=[^&]*", "", request.path)  # which kind of call
-            if "If-None-Match" in request.headers:
-                return 501, "NotImplemented"
-            seen.append(word)
-            if request.command != "GET" and seen.count(word) == 1:
-                return "lost"
-            return (503, "SlowDown") if len(seen) % 3 == 0 else None
+    def inject(request):
+        operation = request.command + re.sub("=[^&]*", "", request.path)
+        if "If-None-Match" in request.headers:
+            return 501, "NotImplemented"
+        seen.append(operation)
+        if request.command != "GET" and seen.count(operation) == 1:
+            return "lost"
+        return (503, "SlowDown") if len(seen) % 3 == 0 else None
 
-        moody = Moody(b.port, mood)
-        env = {**b.env, "AWS_ENDPOINT_URL": moody.url}
-        good(save("s3://backups/a", "--name", "prod", env=env))
-        good(tool("snapshot", "verify", "s3://backups/a", env=env))
-        moody.shutdown()
-        moody.server_close()
-        assert len(b.files()) == 2, b.files()
+    with bucket.proxy(inject) as env:
+        save(source, "s3://backups/a", "--name", "prod", env=env)
+        snapshot("verify", "s3://backups/a", env=env)
+    assert len(bucket.files()) == 2
 
 
-def test_a_connection_that_breaks_in_an_upload():
-    with bucket() as (b, work):
-        once = Cutter(b.port, 3 << 20, 2)
-        good(save("s3://backups/a", env={**b.env, "AWS_ENDPOINT_URL": once.url}))
-        assert once.cuts == 0
-        good(tool("snapshot", "verify", "s3://backups/a", env=b.env))
-
-        ever, r = Cutter(b.port, 3 << 20, 10**6), f"{work}/result"
-        refused(save("s3://backups/b", "--result-file", r, env={**b.env, "AWS_ENDPOINT_URL": ever.url}), r, "Unreachable")
-        assert len(b.files()) == 2, b.files()
-        for c in (once, ever):
-            c.listener.close()
+def test_connection_reset_during_an_upload(work, bucket, source):
+    twice, always = ResettingProxy(bucket, 2), ResettingProxy(bucket)
+    with twice.listener, always.listener:
+        save(source, "s3://backups/a", env=twice.env)
+        assert twice.resets == 2
+        snapshot("verify", "s3://backups/a", env=bucket.env)
+        save_fails(work, "Unreachable", source, "s3://backups/b", env=always.env)
+    assert len(bucket.files()) == 2
 
 
-def test_a_killed_save_is_no_backup():
-    with bucket() as (b, _):
-        slow = Cutter(b.port, 3 << 20, 10**6)  # it tries again and again
-        process = subprocess.Popen([CTL, "--endpoints", source()[0].url, "snapshot", "save", "--to", "s3://backups/a", "--name", "prod"],
-                                   env={**b.env, "AWS_ENDPOINT_URL": slow.url}, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        wait_for(lambda: slow.cuts < 10**6, 60, "the first cut")
-        process.kill()
-        process.wait()
-        slow.listener.close()
-        assert json.loads(good(tool("snapshot", "list", "s3://backups/a", "-w", "json", env=b.env)).stdout) == {"backups": []}
-        prune = ("snapshot", "prune", "s3://backups/a", "--name", "prod", "--keep-last", "1")
-        assert good(tool(*prune, env=b.env)).stdout == ""  # it may still be at work
-        good(save("s3://backups/a", "--name", "prod", env=b.env))
-        (left,) = (f for f in (b.root / "backups/.sgwtmp/multipart").glob("*/*") if f.is_dir())
-        os.utime(left, (0, 0))
-        assert "no backup" in good(tool(*prune, env=b.env)).stdout and not left.exists()
-        good(tool("snapshot", "verify", "s3://backups/a", env=b.env))
+def test_killed_save_leaves_no_backup(work, bucket, source):
+    proxy = ResettingProxy(bucket)
+    with proxy.listener, Process(work / "save.log", CTL, "--endpoints", source.url, env=proxy.env) as process:
+        process.spawn("snapshot", "save", "--to", "s3://backups/a", "--name", "prod").wait_until("the first reset", lambda: proxy.resets)
+    assert json.loads(snapshot("list", "s3://backups/a", "-w", "json", env=bucket.env).stdout) == {"backups": []}
+    prune = ("prune", "s3://backups/a", "--name", "prod", "--keep-last", "1")
+    assert snapshot(*prune, env=bucket.env).stdout == ""  # A recent upload may still be in progress.
+    save(source, "s3://backups/a", "--name", "prod", env=bucket.env)
+    (left,) = (f for f in (bucket.root / "backups/.sgwtmp/multipart").glob("*/*") if f.is_dir())
+    os.utime(left, (0, 0))
+    assert "no backup" in snapshot(*prune, env=bucket.env).stdout and not left.exists()
+    snapshot("verify", "s3://backups/a", env=bucket.env)
 
 
-def test_a_full_store():
-    with folder() as work:
-        small = f"{work}/small"
-        os.mkdir(small)
-        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=5m", "none", small], check=True)
-        try:
-            r = f"{work}/result"
-            refused(save(f"{small}/a", "--result-file", r), r, "StoreFull", "[Pp]rune")
-            assert not [f for f in pathlib.Path(small).rglob("*") if f.is_file()]
-            b = Bucket(small)
-            try:
-                done = refused(save("s3://backups/a", "--result-file", r, env=b.env), r, "StoreFull")
-                assert b.files() == [], (done, b.files())
-            finally:
-                b.stop()
-        finally:
-            subprocess.run(["umount", "-l", small], check=True)
+def test_full_directory(work, tmpfs, source):
+    disk = tmpfs("disk", "size=5m")
+    save_fails(work, "StoreFull", source, disk / "a", stderr="[Pp]rune")
+    assert not [path for path in disk.rglob("*") if path.is_file()]
 
 
-def test_damage_and_wrong_keys_are_found_before_anything_is_written():
-    with bucket() as (b, work):
-        keys = [f"{work}/key{n}" for n in range(2)]
-        for key in keys:
-            pathlib.Path(key).write_bytes(secrets.token_bytes(32))
-        for name in ("prod", "test"):
-            good(save("s3://backups", "--name", name, "--encryption-key-file", keys[0], env=b.env))
-        prod, other = (b.root / "backups" / f for f in b.files() if f.endswith(".enc"))
-        r, data = f"{work}/result", f"{work}/new/data"
-
-        def restore(key):
-            done = tool("snapshot", "restore", "s3://backups/prod", "--data-dir", data, "--encryption-key-file", key, "--result-file", r,
-                        env=b.env)
-            if done.returncode:
-                assert not os.path.exists(data) and not os.path.exists(data + ".snapshot"), os.listdir(f"{work}/new")
-            return done
-
-        refused(restore(keys[1]), r, "WrongKey", "--encryption-key-file")
-        whole = prod.read_bytes()
-        for bad in (whole[:5000] + bytes([whole[5000] ^ 1]) + whole[5001:], other.read_bytes()):
-            with prod.open("r+b") as file:
-                file.write(bad)
-                file.truncate(len(bad))
-            refused(restore(keys[0]), r, "Damaged" if len(bad) == len(whole) else "NotFound")
-        with prod.open("r+b") as file:
-            file.write(whole[:1000])
-            file.truncate(1000)
-        assert "damaged" in good(tool("snapshot", "list", "s3://backups/prod", env=b.env)).stdout
-        refused(restore(keys[0]), r, "NotFound")
-        with prod.open("r+b") as file:
-            file.write(whole)
-        good(restore(keys[0]))
+def test_full_bucket(work, tmpfs, source):
+    bucket = Bucket(tmpfs("disk", "size=5m"))
+    save_fails(work, "StoreFull", source, "s3://backups/a", env=bucket.env)
+    assert bucket.files() == []
 
 
-def test_pruning_keeps_what_the_rules_say_and_the_newest():
-    with bucket() as (b, _):
-        for _ in range(3):
-            good(save("s3://backups", "--name", "prod", env=b.env))
-            good(tool("--endpoints", source()[0].url, "put", "again", "x"))
-        prune = ("snapshot", "prune", "s3://backups", "--name", "prod")
-        before = sorted(b.files(), key=lambda name: int(re.search(r"-r(\d+)", name)[1]))
-        for name in before[1::2]:  # as if all were of one second: then the revision tells which is newer
-            manifest = b.root / "backups" / name
-            manifest.write_text(re.sub(r"\d{4}-\d\d-\d\dT[0-9:]{8}Z", "2026-01-01T00:00:00Z", manifest.read_text()))
-        assert tool(*prune, env=b.env).returncode == 128  # without a rule
-        dry = good(tool(*prune, "--keep-last", "2", "--dry-run", env=b.env))
-        assert dry.stdout.count("would remove") == 1 and b.files() == sorted(before), dry
-        for _ in range(2):
-            good(tool(*prune, "--keep-last", "2", env=b.env))
-            assert b.files() == sorted(before[2:])
-        good(tool(*prune, "--keep-within", "1ns", "--keep-daily", "1", env=b.env))
-        assert b.files() == before[4:]
-        good(tool("snapshot", "verify", "s3://backups/prod", env=b.env))
+def test_damage_and_wrong_keys_are_found_before_anything_is_written(work, bucket, source):
+    keys = [f"{work}/key{n}" for n in range(2)]
+    for key in keys:
+        Path(key).write_bytes(secrets.token_bytes(32))
+    for name in ("prod", "test"):
+        save(source, "s3://backups", "--name", name, "--encryption-key-file", keys[0], env=bucket.env)
+    prod, other = (bucket.root / "backups" / f for f in bucket.files() if f.endswith(".enc"))
+    data = f"{work}/new/data"
+    restore = ("restore", "s3://backups/prod", "--data-dir", data, "--encryption-key-file")
+
+    def restore_fails(key, reason, stderr=""):
+        fails(work, reason, *restore, key, env=bucket.env, stderr=stderr)
+        assert not os.path.exists(data) and not os.path.exists(data + ".snapshot")
+
+    restore_fails(keys[1], "WrongKey", "--encryption-key-file")
+    intact = prod.read_bytes()
+    for bad in (intact[:5000] + bytes([intact[5000] ^ 1]) + intact[5001:], other.read_bytes(), intact[:1000]):
+        prod.write_bytes(bad)
+        restore_fails(keys[0], "Damaged" if len(bad) == len(intact) else "NotFound")
+    assert "damaged" in snapshot("list", "s3://backups/prod", env=bucket.env).stdout
+    prod.write_bytes(intact)
+    snapshot(*restore, keys[0], env=bucket.env)
 
 
-def test_a_restore_does_not_remove_its_source() -> None:
-    for scheme, name in (("", "data.part"), ("file://", "data.part/etcd.db")):
-        with tempfile.TemporaryDirectory() as work:
-            file = pathlib.Path(work, name)
-            file.parent.mkdir(exist_ok=True)
-            file.write_text("the only copy")
-            done = tool("snapshot", "restore", f"{scheme}{file}", "--data-dir", f"{work}/data", "--skip-existing")
-            assert file.exists() and done.returncode != 0 and "for itself" in done.stderr, done
+def test_prune_applies_the_retention_rules_and_keeps_the_newest(bucket, source):
+    for _ in range(3):
+        save(source, "s3://backups", "--name", "prod", env=bucket.env)
+        ctl(source, "put", "again", "x")
+    prune = ("prune", "s3://backups", "--name", "prod")
+    before = sorted(bucket.files(), key=lambda name: int(re.search(r"-r(\d+)", name)[1]))
+    for name in before[1::2]:  # With equal timestamps, the revision determines the order.
+        manifest = bucket.root / "backups" / name
+        manifest.write_text(re.sub(r"\d{4}-\d\d-\d\dT[0-9:]{8}Z", "2026-01-01T00:00:00Z", manifest.read_text()))
+    snapshot(*prune, env=bucket.env, code=128)  # A retention rule is required.
+    dry = snapshot(*prune, "--keep-last", "2", "--dry-run", env=bucket.env)
+    assert dry.stdout.count("would remove") == 1 and bucket.files() == sorted(before), dry
+    for _ in range(2):
+        snapshot(*prune, "--keep-last", "2", env=bucket.env)
+        assert bucket.files() == sorted(before[2:])
+    snapshot(*prune, "--keep-within", "1ns", "--keep-daily", "1", env=bucket.env)
+    assert bucket.files() == before[4:]
+    snapshot("verify", "s3://backups/prod", env=bucket.env)
 
 
-def main(module: dict[str, object]) -> None:
-    if IN_OWN_SPACE not in os.environ:  # the small disk is nobody else's business
-        os.environ[IN_OWN_SPACE] = "1"
-        os.execvp("unshare", ["unshare", "--mount", sys.executable, "-B", *sys.argv])
-    try:
-        run_tests(tests_of(module))
-    finally:
-        if source.cache_info().currsize:
-            source()[0].stop()
-            shutil.rmtree(source()[1], ignore_errors=True)
-
-
-if __name__ == "__main__":
-    main(globals())
+@pytest.mark.parametrize(("scheme", "name"), [("", "data.part"), ("file://", "data.part/etcd.db")])
+def test_a_restore_does_not_remove_its_source(work, scheme, name):
+    file = Path(work, name)
+    file.parent.mkdir(exist_ok=True)
+    file.write_text("the only copy")
+    done = snapshot("restore", f"{scheme}{file}", "--data-dir", f"{work}/data", "--skip-existing", code=None)
+    assert file.exists() and done.returncode != 0 and "for itself" in done.stderr, done

@@ -1,37 +1,31 @@
-#!/usr/bin/env python3
 """Completion of fairleadctl in the real bash, zsh and fish, at a terminal: the script is sourced, a line is typed and the
-tabulator is pressed. And what it suggests for words that it does not know. FAIRLEAD_BIN has fairleadctl."""
+tabulator is pressed. And what it suggests for words that it does not know."""
 
-import atexit
+import contextlib
 import os
 import pty
 import re
 import select
-import shutil
-import subprocess
-import tempfile
 import time
 
-from pair import free_port, run_tests, tests_of
+import pytest
+from harness import fairleadctl, free_port, run
 
-BIN = os.environ["FAIRLEAD_BIN"]
-WORK = tempfile.mkdtemp(prefix="completion-")
-atexit.register(shutil.rmtree, WORK, ignore_errors=True)
-for name in ("fairleadctl", "etcdctl"):
-    os.symlink(os.path.join(BIN, "fairleadctl"), os.path.join(WORK, name))
 ESCAPES = re.compile(r"\x1b\[[0-9;?]*[a-zA-Z]|\x1b[=>]|\x1b\][^\x07]*\x07|\r|\x07")
-SECONDS = 60
+SHELLS = {"bash": ("--norc --noprofile -i", "source <(fairleadctl completion bash)"),
+          "zsh": ("-f -i", "unsetopt LIST_AMBIGUOUS\nsource <(fairleadctl completion zsh)"),
+          "fish": ("--private --no-config", "fairleadctl completion fish | source")}
 
 
 class Terminal:
     """A shell at a terminal of its own."""
 
-    def __init__(self, *command):
+    def __init__(self, links, *command):
         self.pid, self.fd = pty.fork()
         if self.pid == 0:
-            env = {"PATH": WORK + ":" + os.environ["PATH"], "HOME": WORK, "TERM": "xterm", "PS1": "ready> ", "LANG": "C.UTF-8",
+            env = {"PATH": f"{links}:{os.environ['PATH']}", "HOME": links, "TERM": "xterm", "PS1": "ready> ", "LANG": "C.UTF-8",
                    "COLUMNS": "150", "LINES": "60"}
-            os.chdir(WORK)
+            os.chdir(links)
             os.execvpe(command[0], command, env)
         self.seen = ""
 
@@ -41,7 +35,7 @@ class Terminal:
 
     def shows(self, *parts):
         """Whether all of these come, in any order; what was seen is in self.seen."""
-        end = time.monotonic() + SECONDS
+        end = time.monotonic() + 60
         while time.monotonic() < end:
             if all(p in self.seen for p in parts):
                 return True
@@ -56,26 +50,6 @@ class Terminal:
         os.kill(self.pid, 9)
         os.waitpid(self.pid, 0)
         os.close(self.fd)
-
-
-def complete(shell, setup, cases):
-    """cases: (typed, what must be shown, what must not)."""
-    for typed, wanted, unwanted in cases:
-        t = Terminal(*shell)
-        try:
-            for line in setup:
-                t.send(line + "\n")
-            t.send("echo so''urced\n")
-            assert t.shows("sourced"), f"{shell[0]} does not start: {t.seen}"
-            time.sleep(0.3)  # until the prompt is back
-            t.send(typed + "\t")
-            time.sleep(0.5)
-            os.write(t.fd, b"\t")
-            assert t.shows(*wanted), f"{shell[0]}: {typed!r} shows no {wanted} but {t.seen!r}"
-            for word in unwanted:
-                assert word not in t.seen, f"{shell[0]}: {typed!r} shows {word} in {t.seen!r}"
-        finally:
-            t.close()
 
 
 CASES = [
@@ -98,62 +72,64 @@ CASES = [
 ]
 
 
-def test_bash():
-    complete(["bash", "--norc", "--noprofile", "-i"], ["source <(fairleadctl completion bash)"], CASES + [
-        ("fairleadctl --write-out=pro", ["--write-out=protobuf"], [])])
-
-
-def test_zsh():
-    complete(["zsh", "-f", "-i"], ["unsetopt LIST_AMBIGUOUS", "source <(fairleadctl completion zsh)"], CASES)
-
-
-def test_fish():
-    complete(["fish", "--private", "--no-config"], ["fairleadctl completion fish | source"], CASES[:4])
-
-
-def test_fish_knows_every_verb_and_flag():
-    script = "fairleadctl completion fish | source; for l in $argv; echo '>' $l; complete -C $l; end"
-    env = {"PATH": WORK + ":" + os.environ["PATH"], "HOME": WORK, "TERM": "dumb"}
-    for typed, wanted, unwanted in CASES:
-        shown = subprocess.run(["fish", "--no-config", "-c", script, typed], capture_output=True, text=True, env=env, timeout=SECONDS)
-        assert shown.returncode == 0 and not shown.stderr, shown.stderr
-        words = [line.split("\t")[0] for line in shown.stdout.split("\n")[1:]]
-        for word in wanted:
-            assert word.split(" ")[-1] in words, f"{typed!r}: no {word} in {words}"
+@pytest.mark.parametrize(("shell", "typed", "wanted", "unwanted"), [
+    *(("bash", *case) for case in CASES), ("bash", "fairleadctl --write-out=pro", ["--write-out=protobuf"], []),
+    *(("zsh", *case) for case in CASES), *(("fish", *case) for case in CASES[:4])])
+def test_tab_completion(links, shell, typed, wanted, unwanted):
+    flags, setup = SHELLS[shell]
+    with contextlib.closing(Terminal(links, shell, *flags.split())) as t:
+        t.send(f"{setup}\necho so''urced\n")
+        assert t.shows("sourced"), t.seen
+        time.sleep(0.3)  # until the prompt is back
+        t.send(typed + "\t")
+        time.sleep(0.5)
+        os.write(t.fd, b"\t")
+        assert t.shows(*wanted), t.seen
         for word in unwanted:
-            assert word not in words, f"{typed!r}: {word} in {words}"
+            assert word not in t.seen
 
 
-def test_every_verb_and_flag_of_the_help_is_in_each_script():
+@pytest.mark.parametrize(("typed", "wanted", "unwanted"), CASES)
+def test_fish_knows_every_verb_and_flag(links, typed, wanted, unwanted):
+    script = "fairleadctl completion fish | source; for l in $argv; echo '>' $l; complete -C $l; end"
+    env = {"PATH": f"{links}:{os.environ['PATH']}", "HOME": links, "TERM": "dumb"}
+    shown = run("fish", "--no-config", "-c", script, typed, env=env)
+    assert not shown.stderr
+    words = [line.split("\t")[0] for line in shown.stdout.split("\n")[1:]]
+    for word in wanted:
+        assert word.split(" ")[-1] in words, f"{typed!r}: no {word} in {words}"
+    for word in unwanted:
+        assert word not in words, f"{typed!r}: {word} in {words}"
+
+
+@pytest.mark.parametrize("shell", SHELLS)
+def test_every_verb_and_flag_of_the_help_is_in_each_script(shell):
     def help_of(*path):
-        return subprocess.run([os.path.join(WORK, "fairleadctl"), *path, "--help"], capture_output=True, text=True, timeout=10).stdout
+        return fairleadctl(*path, "--help", code=None).stdout
     verbs = re.findall(r"^  ([a-z][a-z-]+) ", help_of().split("Available Commands:")[1], re.M)
     assert {"status", "top", "doctor", "check"} <= set(verbs), verbs
-    for shell in ("bash", "zsh", "fish"):
-        script = subprocess.run([os.path.join(WORK, "fairleadctl"), "completion", shell], capture_output=True, text=True).stdout
-        for verb in verbs:
-            assert re.search(rf"\b{verb}\b", script), f"{shell}: {verb}"
-            for flag in re.findall(r"--([a-z-]+) ", help_of(verb).split("\nFlags:")[-1]) if "\nFlags:" in help_of(verb) else []:
-                assert re.search(rf"(--| -l ){flag}\b", script), f"{shell}: {verb} --{flag}"
+    script = fairleadctl("completion", shell).stdout
+    for verb in verbs:
+        assert re.search(rf"\b{verb}\b", script), f"{shell}: {verb}"
+        for flag in re.findall(r"--([a-z-]+) ", help_of(verb).split("\nFlags:")[-1]) if "\nFlags:" in help_of(verb) else []:
+            assert re.search(rf"(--| -l ){flag}\b", script), f"{shell}: {verb} --{flag}"
 
 
-def test_what_was_meant():
-    def call(name, line, **variables):
-        return subprocess.run([os.path.join(WORK, name), *line.split()], capture_output=True, text=True, timeout=SECONDS, env={"HOME": WORK, **variables})
-    nobody = f"--endpoints 127.0.0.1:{free_port()}"
-    for line, code, wanted in [("--endpoint x get k", 1, "--endpoint: did you mean --endpoints?"), ("-endpoints x get k", 1, "did you mean --endpoints?"),
-                               ("get k --prefx", 1, "did you mean --prefix?"), ("--debgu get k", 1, "did you mean --debug?"), ("member lst", 0, "\tlist\n"),
-                               ("lease grnt 9", 0, "\tgrant\n"), ("delete k", 1, "\tdel\n"), ("health", 1, "\tendpoint health\n"),
-                               (f"get k {nobody} -w jsn", 4, "simple, fields, json")]:
-        theirs, ours = call("etcdctl", line), call("fairleadctl", line)
-        assert theirs.returncode == ours.returncode == code, (line, theirs, ours)
-        assert wanted in ours.stderr and wanted not in theirs.stderr, (line, ours.stderr, theirs.stderr)
-        if code != 0:  # scripts see the same
-            assert theirs.stderr.split("\n")[0] == ours.stderr.split("\n")[0].replace("fairleadctl", "etcdctl"), (line, ours.stderr)
-    for line, wanted in (("snapshop", "\tsnapshot\n"), ("membre list", "\tmember\n")):
-        assert wanted in call("fairleadctl", line).stderr, line
-    assert "did you mean ETCDCTL_ENDPOINTS?" in call("fairleadctl", f"get k {nobody} --command-timeout=1ms", ETCDCTL_ENDPOINT="x").stderr
+@pytest.mark.parametrize(("line", "code", "wanted"), [
+    ("--endpoint x get k", 1, "--endpoint: did you mean --endpoints?"), ("-endpoints x get k", 1, "did you mean --endpoints?"),
+    ("get k --prefx", 1, "did you mean --prefix?"), ("--debgu get k", 1, "did you mean --debug?"), ("member lst", 0, "\tlist\n"),
+    ("lease grnt 9", 0, "\tgrant\n"), ("delete k", 1, "\tdel\n"), ("health", 1, "\tendpoint health\n"),
+    ("get k --endpoints 127.0.0.1:{port} -w jsn", 4, "simple, fields, json")])
+def test_suggestions_appear_only_under_the_name_fairleadctl(links, line, code, wanted):
+    words = line.format(port=free_port()).split()
+    theirs, ours = (run(links / name, *words, code=code).stderr for name in ("etcdctl", "fairleadctl"))
+    assert wanted in ours and wanted not in theirs
+    if code != 0:  # scripts see the same
+        assert theirs.split("\n")[0] == ours.split("\n")[0].replace("fairleadctl", "etcdctl")
 
 
-if __name__ == "__main__":
-    run_tests(tests_of(globals()))
+def test_suggestions_for_commands_and_variables():
+    assert "\tsnapshot\n" in fairleadctl("snapshop", code=None).stderr
+    assert "\tmember\n" in fairleadctl("membre", "list", code=None).stderr
+    done = fairleadctl("get", "k", f"--endpoints=127.0.0.1:{free_port()}", "--command-timeout=1ms", env={"ETCDCTL_ENDPOINT": "x"}, code=None)
+    assert "did you mean ETCDCTL_ENDPOINTS?" in done.stderr

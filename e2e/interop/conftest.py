@@ -1,10 +1,13 @@
 """Fixtures for the interoperability tests."""
 
+import secrets
+from collections.abc import Callable
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from harness import Cluster, Member, Pki
+from backup_support import Bucket
+from harness import Cluster, Member, Pki, programs, run
 from pairs import KINDS, start_pair
 
 
@@ -41,3 +44,37 @@ def certs(module_pki: Pki) -> SimpleNamespace:
     server = module_pki.issue("server")
     return SimpleNamespace(ca=server.ca, server=server, client=module_pki.issue("client", names=""),
                            nameless=module_pki.issue("nameless", cn="", names="DNS:proxy", usage="clientAuth"))
+
+
+@pytest.fixture(scope="module")
+def links(module_work: Path) -> Path:
+    """A directory with a symbolic link to fairleadctl for each name under which it can be installed."""
+    directory = module_work / "bin"
+    directory.mkdir()
+    for name in ("etcdctl", "etcdutl", "fairleadctl"):
+        (directory / name).symlink_to(programs.FAIRLEADCTL)
+    return directory
+
+
+@pytest.fixture
+def bucket(work: Path) -> Bucket:
+    return Bucket(work)
+
+
+@pytest.fixture(scope="module")
+def source(module_work: Path) -> Member:
+    """A member whose data compresses to about 10 MB, so that a backup needs a multipart upload."""
+    member = Member(module_work, "source").start()
+    for i in range(20):
+        member.put(f"big{i:02}", secrets.token_hex(500_000))
+    return member
+
+
+@pytest.fixture
+def tmpfs(work: Path, private_mounts: None) -> Callable[[str, str], Path]:
+    """A function that mounts a tmpfs with the given name and options in `work`. The test runs in a private mount namespace."""
+    def mount(name: str, options: str) -> Path:
+        (work / name).mkdir()
+        run("mount", "-t", "tmpfs", "-o", options, "none", work / name)
+        return work / name
+    return mount

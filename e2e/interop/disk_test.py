@@ -1,227 +1,178 @@
-#!/usr/bin/env python3
-"""Small disks that fill: by the member's own writes and by another program, by bytes and by inodes, also that of the log.
-The member refuses what adds to the store, lives, and serves by itself when there is room again.
+"""Tests data and log disks that run out of space or inodes, through the member's own writes or another program's.
 
-Disks are tmpfs in a mount name space of the test's own."""
+The member must reject writes that add data, keep running, and recover by itself when space is freed. Requires root."""
 
-import base64
 import contextlib
-import http.client
-import json
 import os
-import pathlib
 import shutil
-import subprocess
-import sys
-import tempfile
+import signal
+from pathlib import Path
 
-from pair import Server, fairlead_binary, run_tests, tests_of, wait_for
+import pytest
+from ctl_support import send_many, shared_library
+from harness import CallError, Member, b64, run, wait_for
 
 MIB = 1 << 20
-BALLAST = 16 * MIB
-IN_OWN_SPACE = "DISK_TEST_MOUNTS"
+RESERVED = 16 * MIB
+NIGHTLY = pytest.mark.skipif("FAIRLEAD_NIGHTLY" not in os.environ, reason="takes minutes on a busy machine; ./dev nightly runs it")
 
 
-@contextlib.contextmanager
-def small_disk(options, flags=(), where="data"):
-    """A member whose data, or log, is on a disk of its own. `options` are those of mount(8)."""
-    work = tempfile.mkdtemp(prefix="disk-")
-    path = os.path.join(work, where)
-    os.mkdir(path)
-    subprocess.run(["mount", "-t", "tmpfs", "-o", options, "none", path], check=True)
-    member = Member(work, path, flags)
+def start(member):
+    """Waits for a successful read, because /health fails while an alarm is active."""
+    member.spawn().wait_until("a read", lambda: member.call("kv/range", {"key": b64("any")}))
+    return member
+
+
+@pytest.fixture
+def member_on_disk(work, tmpfs):
+    """A function that starts a member whose data directory is a tmpfs with the given mount options."""
+    def create(options, *flags):
+        member = Member(work, flags=flags)
+        member.data = tmpfs("data", options)
+        return start(member)
+    return create
+
+
+def put_error(member, key="more", value="1"):
+    """Returns the error message of a put, or "" if it succeeds."""
     try:
-        yield member
-    finally:
-        if member.server.process.poll() is None:
-            member.server.stop()
-        subprocess.run(["umount", "-l", path], check=True)
-        shutil.rmtree(work)
+        member.put(key, value)
+    except CallError as error:
+        return str(error)
+    return ""
 
 
-class Member:
-    def __init__(self, work, disk, flags):
-        self.work, self.disk, self.flags = work, disk, flags
-        self.connection = None
-        self.start()
-
-    def start(self):
-        self.server = Server(fairlead_binary(), self.work, self.flags)
-        wait_for(self.reads, 60, "a read")  # its health is bad while the alarm is on
-
-    def reads(self):
-        self.lives()
-        self.connection = http.client.HTTPConnection("127.0.0.1", self.server.client_port, timeout=30)
-        return not self.ask("kv/range", key=b"any")[1]
-
-    def ask(self, path, **body):
-        """The answer of the JSON gateway, and its error's words ("" for none)."""
-        coded = {k: base64.b64encode(v).decode() if isinstance(v, bytes) else v for k, v in body.items()}
-        self.connection.request("POST", "/v3/" + path, json.dumps(coded))
-        answer = json.loads(self.connection.getresponse().read())
-        return answer, answer.get("message", "")
-
-    def put(self, key, value):
-        return self.ask("kv/put", key=key, value=value)[1]
-
-    def fill(self, bytes_each, bytes_most):
-        """Overwrites one key until that is refused; how much was taken."""
-        value = os.urandom(bytes_each)
-        for taken in range(0, bytes_most, bytes_each):
-            if error := self.put(b"filler", value):
-                assert "database space exceeded" in error, error
-                return taken
-        raise AssertionError(f"{bytes_most} bytes were taken by a disk that has fewer")
-
-    def empty(self):
-        """As an operator would: all keys deleted, and compacted."""
-        answer, error = self.ask("kv/deleterange", key=b"\0", range_end=b"\0")
-        assert not error, error
-        assert not self.ask("kv/compaction", revision=answer["header"]["revision"])[1]
-
-    def alarms(self):
-        return self.ask("maintenance/alarm", action="GET")[0].get("alarms", [])
-
-    def free(self):
-        info = os.statvfs(self.disk)
-        return info.f_bavail * info.f_frsize
-
-    def lives(self):
-        assert self.server.process.poll() is None, self.server.tail()
-
-    def serves_again(self):
-        wait_for(lambda: not self.put(b"after", b"1"), 90, "a write, without anybody's help")
-        assert not self.alarms()
-        self.lives()
+def fill(member, value_size, limit):
+    """Overwrites one key until the write is rejected, and returns the number of bytes accepted."""
+    body, sent = {"key": b64("filler"), "value": b64(os.urandom(value_size))}, iter(range(0, limit, value_size))
+    with pytest.raises(CallError, match="database space exceeded"):
+        send_many(member, "kv/put", (body for _ in sent))
+    return next(sent, limit) - value_size
 
 
-def own_writes(size, bytes_each):
-    with small_disk(f"size={size}") as m:
-        assert not m.put(b"small", b"kept")
-        total = m.free()
-        taken = m.fill(bytes_each, 2 * total)
-        assert taken > total / 3, f"{taken} bytes were taken of {total}"
-        assert m.alarms()
-        m.lives()
-        m.empty()
-        wait_for(lambda: m.free() > total * 3 // 4, 60, "room")
-        m.serves_again()
-        m.server.stop()
-        m.start()
-        assert m.ask("kv/range", key=b"after")[0]["count"] == "1"
+def delete(member, prefix, count):
+    send_many(member, "kv/deleterange", ({"key": b64(f"{prefix}{i}")} for i in range(count)))
 
 
-def test_300_mb_filled_by_large_values():
-    own_writes("300m", 400_000)
+def delete_all_and_compact(member):
+    response = member.call("kv/deleterange", {"key": b64("\0"), "range_end": b64("\0")})
+    member.call("kv/compaction", {"revision": response["header"]["revision"]})
 
 
-def test_300_mb_filled_by_small_values():
-    own_writes("300m", 8_000)
+def alarms(member):
+    return member.call("maintenance/alarm", {"action": "GET"}).get("alarms", [])
 
 
-def test_2_gb_filled_by_large_values():
-    own_writes("2g", 1_000_000)
+def free_bytes(member):
+    return shutil.disk_usage(member.data).free
+
+
+def assert_recovers(member):
+    member.wait_until("a successful write", lambda: member.put("after", "1"), 90)
+    assert not alarms(member)
+    assert member.running()
+
+
+@pytest.mark.parametrize(("size", "value_size"), [("300m", 400_000), ("300m", 8_000), pytest.param("2g", 1_000_000, marks=NIGHTLY)])
+def test_filled_by_writes(member_on_disk, size, value_size):
+    member = member_on_disk(f"size={size}")
+    member.put("small", "kept")
+    total = free_bytes(member)
+    assert fill(member, value_size, 2 * total) > total / 3
+    assert alarms(member)
+    assert member.running()
+    delete_all_and_compact(member)
+    wait_for("free space", lambda: free_bytes(member) > total * 3 // 4, 60)
+    assert_recovers(member)
+    member.stop()
+    assert start(member).get("after") == "1"
 
 
 @contextlib.contextmanager
-def foreign_file(folder):
-    """Another program takes all that is left, at once."""
-    path = os.path.join(folder, "foreign")
-    dd = subprocess.run(["dd", "if=/dev/zero", "of=" + path, "bs=1M"], capture_output=True, text=True, check=False)
-    assert "No space left" in dd.stderr, dd.stderr
+def filled(directory):
+    """Fills all remaining space with a file for the duration of the block."""
+    path = directory / "foreign"
+    assert "No space left" in run("dd", "if=/dev/zero", f"of={path}", "bs=1M", code=1).stderr
     yield
     os.remove(path)
 
 
-def test_a_disarm_measures_the_disk_again():
-    with small_disk("size=300m") as m:
-        def disarm():
-            wait_for(m.alarms, 30, "the alarm")
-            assert not m.ask("maintenance/alarm", action="DEACTIVATE", **m.alarms()[0])[1]
+def test_a_disarm_measures_the_disk_again(member_on_disk):
+    member = member_on_disk("size=300m")
 
-        with foreign_file(m.disk):
-            m.fill(100_000, 100 * MIB)  # the log runs out of space before the next measurement
-            disarm()
-            assert "space exceeded" in m.put(b"more", b"1")
+    def disarm():
+        member.call("maintenance/alarm", {"action": "DEACTIVATE", **wait_for("the alarm", lambda: alarms(member), 30)[0]})
+
+    with filled(member.data):
+        fill(member, 100_000, 100 * MIB)  # The log runs out of space before the next measurement.
         disarm()
-        assert not m.put(b"more", b"1")
-        assert not m.alarms()
+        assert "space exceeded" in put_error(member)
+    disarm()
+    member.put("more", "1")
+    assert not alarms(member)
 
 
-def test_filled_by_another_program():
-    with small_disk("size=300m") as m:
-        for i in range(100):
-            assert not m.put(b"k%d" % i, os.urandom(100_000))
-        with foreign_file(m.disk):
-            wait_for(lambda: "space exceeded" in m.put(b"more", b"1"), 30, "a refusal")
-            for i in range(50):  # what gives room back goes on, and so do reads
-                assert not m.ask("kv/deleterange", key=b"k%d" % i)[1]
-            answer = m.ask("kv/range", key=b"k60")[0]
-            assert answer["count"] == "1"
-            assert not m.ask("kv/compaction", revision=answer["header"]["revision"])[1]
-            wait_for(lambda: m.free() > 2 * MIB, 60, "the room of what was deleted")
-            m.server.stop()  # and a start finds its way on a full disk
-            m.start()
-            assert m.ask("kv/range", key=b"k60")[0]["count"] == "1"
-        m.serves_again()
+def test_filled_by_another_program(member_on_disk):
+    member = member_on_disk("size=300m")
+    for i in range(100):
+        member.put(f"k{i}", os.urandom(100_000))
+    with filled(member.data):
+        wait_for("a rejected write", lambda: "space exceeded" in put_error(member), 30)
+        delete(member, "k", 50)  # Reads and requests that free space still work.
+        response = member.call("kv/range", {"key": b64("k60")})
+        assert response["count"] == "1"
+        member.call("kv/compaction", {"revision": response["header"]["revision"]})
+        wait_for("the deleted keys to be freed", lambda: free_bytes(member) > 2 * MIB, 60)
+        member.stop()
+        assert start(member).call("kv/range", {"key": b64("k60")})["count"] == "1"
+    assert_recovers(member)
 
 
-def test_no_inodes_left():
-    with small_disk("size=300m,nr_inodes=200") as m:
-        assert not m.put(b"k", b"1")
-        wait_for(lambda: os.path.exists(m.disk + "/ballast"), 30, "the ballast")
-        files = []
-        with contextlib.suppress(OSError):
-            for i in range(300):
-                files.append(pathlib.Path(m.disk, f"foreign{i}"))
-                files[-1].touch()
-        wait_for(lambda: "space exceeded" in m.put(b"more", b"1"), 30, "a refusal")
-        for i in range(3000):
-            _, error = m.ask("kv/deleterange", key=b"x%d" % i)
-            assert not error, (i, error)
-        m.lives()
-        for path in files[:-1]:
-            path.unlink()
-        m.serves_again()
+def test_no_inodes_left(member_on_disk):
+    member = member_on_disk("size=300m,nr_inodes=200")
+    member.put("k", "1")
+    wait_for("the reserved space", (member.data / "ballast").exists, 30)
+    files = []
+    with contextlib.suppress(OSError):
+        for i in range(300):
+            files.append(Path(member.data, f"foreign{i}"))
+            files[-1].touch()
+    wait_for("a rejected write", lambda: "space exceeded" in put_error(member), 30)
+    delete(member, "x", 3000)
+    assert member.running()
+    for path in files[:-1]:
+        path.unlink()
+    assert_recovers(member)
 
 
-def test_the_log_has_a_full_disk_of_its_own():
-    with tempfile.TemporaryDirectory(prefix="disk-log-") as folder:
-        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=60m", "none", folder], check=True)
-        try:
-            with small_disk("size=1g", ["--wal-dir", folder + "/log"]) as m:
-                for i in range(200):  # more than the log's disk holds: its segments come back
-                    if m.put(b"k%d" % (i % 10), os.urandom(1_000_000)):
-                        m.serves_again()  # where writes are faster than checkpoints
-                with foreign_file(folder):
-                    wait_for(lambda: "space exceeded" in m.put(b"more", b"1"), 30, "a refusal")
-                    for i in range(300):
-                        _, error = m.ask("kv/deleterange", key=b"x%d" % i)
-                        assert not error, (i, error)
-                    m.lives()
-                m.serves_again()
-        finally:
-            subprocess.run(["umount", "-l", folder], check=True)
+def test_full_wal_disk(tmpfs, member_on_disk):
+    wal_disk = tmpfs("wal", "size=60m")
+    member = member_on_disk("size=1g", "--wal-dir", wal_disk / "log")
+    for i in range(200):  # This exceeds the size of the log's disk, so its segments must be reclaimed.
+        if put_error(member, f"k{i % 10}", os.urandom(1_000_000)):
+            assert_recovers(member)  # Writes can outpace checkpoints.
+    with filled(wal_disk):
+        wait_for("a rejected write", lambda: "space exceeded" in put_error(member), 30)
+        delete(member, "x", 300)
+        assert member.running()
+    assert_recovers(member)
 
 
-def size_of(folder):
-    return sum(f.stat().st_blocks * 512 for f in pathlib.Path(folder).rglob("*") if f.is_file())
+def size_of(directory):
+    return sum(f.stat().st_blocks * 512 for f in Path(directory).rglob("*") if f.is_file())
 
 
-def test_starts_leave_nothing_behind():
-    with small_disk("size=1g") as m:
-        for i in range(10):
-            assert not m.put(b"k%d" % i, b"1")
-            if i % 2:
-                m.server.process.kill()
-            m.server.stop()
-            m.start()
-        wait_for(lambda: os.path.exists(m.disk + "/ballast-7"), 30, "the ballast")
-        taken = size_of(m.disk) - BALLAST
-        assert taken <= 16 * MIB, f"{taken} bytes for ten keys"
+def test_restarts_do_not_leak_space(member_on_disk):
+    member = member_on_disk("size=1g")
+    for i in range(10):
+        member.put(f"k{i}", "1")
+        member.stop(signal.SIGKILL if i % 2 else signal.SIGTERM)
+        start(member)
+    wait_for("the reserved space", (member.data / "ballast-7").exists, 30)
+    assert size_of(member.data) - RESERVED <= 16 * MIB
 
 
-# A process that syncs anything, in whichever way, ends.
+# Aborts the process on any kind of sync.
 NO_SYNC = r"""
 #define _GNU_SOURCE
 #include <stdlib.h>
@@ -236,35 +187,14 @@ ssize_t pwritev2(int fd, const struct iovec *v, int n, off_t at, int flags) {
 """
 
 
-def test_without_syncs():
-    with tempfile.TemporaryDirectory(prefix="disk-") as work:
-        library = work + "/nosync.so"
-        subprocess.run(["cc", "-shared", "-fPIC", "-x", "c", "-o", library, "-"], input=NO_SYNC, text=True, check=True)
-        os.environ["LD_PRELOAD"] = library
-        try:
-            with contextlib.suppress(AssertionError):
-                Server(fairlead_binary(), work).ready()
-                raise SystemExit("a member that syncs was expected to end here")
-            shutil.rmtree(work + "/data")
-            m = Member(work, work, ["--unsafe-no-fsync"])
-            for i in range(100):
-                assert not m.put(b"k%d" % i, os.urandom(100_000))
-            m.empty()
-            m.server.stop()
-            m.start()
-            assert m.ask("kv/range", key=b"k1")[0].get("count", "0") == "0"
-            assert '"log-io":"no-sync"' in (log := m.server.start_log()), log
-            assert "nothing is synced" in log
-            m.server.stop()
-        finally:
-            del os.environ["LD_PRELOAD"]
-
-
-if __name__ == "__main__":
-    if IN_OWN_SPACE not in os.environ:
-        os.environ[IN_OWN_SPACE] = "1"
-        os.execvp("unshare", ["unshare", "--mount", sys.executable, *sys.argv])
-    tests = tests_of(globals())
-    if "FAIRLEAD_NIGHTLY" not in os.environ:
-        del tests["test_2_gb_filled_by_large_values"]  # minutes on a busy machine
-    run_tests(tests)
+def test_without_syncs(work):
+    env = {"LD_PRELOAD": shared_library(work / "nosync.so", NO_SYNC)}
+    assert Member(work, "syncing", env=env).spawn().wait() == -signal.SIGABRT
+    member = Member(work, flags=["--unsafe-no-fsync"], env=env).start()
+    for i in range(100):
+        member.put(f"k{i}", os.urandom(100_000))
+    delete_all_and_compact(member)
+    assert member.restart().get("k1") is None
+    member.wait_for_log("ready to serve client requests")
+    assert '"log-io":"no-sync"' in member.log()
+    assert "nothing is synced" in member.log()

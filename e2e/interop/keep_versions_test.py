@@ -1,236 +1,179 @@
-#!/usr/bin/env python3
-"""`fairleadctl put --keep-versions` on real members, beside stock clients: quota, kills, a joining member, snapshots.
+"""Tests `fairleadctl put --keep-versions` together with etcd's clients: the quota, crashes, a new member and snapshots."""
 
-ETCD_BIN has etcd, etcdctl and etcdutl, FAIRLEAD_BIN has fairlead and fairleadctl."""
-
-import concurrent.futures
 import json
-import re
 import secrets
 import shutil
-import subprocess
-import threading
-import urllib.request
 
-from doctor_test import CTL, ENV, ETCDCTL, b64, cluster, pour
-from pair import etcd_binary, free_port, run_tests, tests_of, wait_for
+from ctl_support import CTL, add_member, ctl, repeating, send_many
+from harness import Cluster, Member, b64, fairleadctl, programs, run, wait_for
 
+ETCDCTL = programs.etcd("etcdctl")
 COMPACTED = "required revision has been compacted"
 
 
-def ok(done):
-    assert done.returncode == 0, (done.args, done.stdout, done.stderr)
-    return done.stdout
+def assert_rejected(message, target, *args, **options):
+    done = ctl(target, *args, code=None, **options)
+    assert done.returncode != 0 and message in done.stderr
 
 
-def refused(done, text):
-    assert done.returncode != 0 and text in done.stderr, (done.args, done.returncode, done.stdout, done.stderr)
+def assert_compacted(member, revision, *args):
+    assert_rejected(COMPACTED, member, "get", *args, f"--rev={revision}", program=ETCDCTL)
 
 
-def metric(c, member, name):
-    with urllib.request.urlopen(c.clients[member] + "/metrics", timeout=60) as reply:
-        return float(re.search(rf"^{name} (\S+)$", reply.read().decode(), re.M)[1])
+def wait_for_level(*members):
+    wait_for("feature level 4", lambda: all(member.metrics()["fairlead_feature_level"] >= 4 for member in members))
 
 
-def wait_for_level(c):
-    wait_for(lambda: all(metric(c, m, "fairlead_feature_level") >= 4 for m in range(len(c.clients))), 60, "feature level 4")
+def put(target, key, value, *flags, **options):
+    """Returns the revision of the write."""
+    return json.loads(ctl(target, "put", key, value, "-w", "json", *flags, **options).stdout)["header"]["revision"]
 
 
-def put(c, key, value, *flags, tool=CTL):
-    """Its revision."""
-    return json.loads(ok(c.run(["put", key, value, "-w", "json", *flags], tool=tool)))["header"]["revision"]
+def get(member, revision, *args):
+    return ctl(member, "get", *args, f"--rev={revision}", "--print-value-only", program=ETCDCTL).stdout
 
 
-def get(c, member, revision, *words):
-    return c.run(["get", *words, f"--rev={revision}", "--print-value-only"], c.clients[member], ETCDCTL)
+def write_hot(member, count, size):
+    send_many(member, "kv/put", ({"key": b64("hot"), "value": b64(f"{i:{size}}")} for i in range(count)))
 
 
-def write_hot(c, count, size):
-    pour(c.clients[0], count, lambda i: json.dumps({"key": b64("hot"), "value": b64(f"{i:{size}}")}))
+def restore(member, program, snapshot):
+    """Replaces the member's data with the snapshot and restarts it."""
+    member.kill()
+    shutil.rmtree(member.data)
+    run(program, "snapshot", "restore", snapshot, "--data-dir", member.data, "--initial-cluster", member.initial_cluster,
+        "--initial-advertise-peer-urls", member.peer_url)
+    member.start("--initial-cluster-state=existing")
 
 
-def kill(c, *members):
-    for m in members:
-        c.processes[m].kill()
-        c.processes[m].wait()
+def test_a_hot_key_fills_neither_the_quota_nor_the_disk(work):
+    member = Member(work).start("--quota-backend-bytes", 8 << 20)
+    wait_for_level(member)
+    cold = put(member, "cold", "old")
+    put(member, "cold", "new")
+    put(member, "hot", "first", "--keep-versions", "3")
+    write_hot(member, 1000, 100_000)  # This is twelve times the quota.
+    assert ctl(member, "alarm", "list").stdout == ""
+    wait_for("the trimming", lambda: member.metrics()["fairlead_keep_versions_dropped_total"] == 998)
+    assert member.metrics()["fairlead_keep_versions_keys"] == 1
+    status = json.loads(ctl(member, "endpoint", "status", "-w", "json").stdout)[0]["Status"]
+    assert status["dbSizeInUse"] < 400_000 and status["dbSize"] < 40 << 20, status
+    newest = status["header"]["revision"]
+    assert get(member, newest - 2, "hot").strip() == "997"
+    assert_compacted(member, newest - 3, "hot")
+    assert_compacted(member, cold, "", "--prefix")
+    assert get(member, cold, "cold") == "old\n"
+    assert_rejected(COMPACTED, member, "watch", "hot", f"--rev={newest - 3}", program=ETCDCTL)
+
+    put(member, "hot", "free", "--keep-versions=0")
+    write_hot(member, 5, 1)
+    assert get(member, newest - 2, "hot").strip() == "997"
 
 
-def restart(c, *members):
-    for m in members:
-        c.start(m, "existing")
-    c.wait_until_healthy()
+def test_members_stay_consistent_through_kills_and_a_join(work):
+    cluster = Cluster(work, flags=["--corrupt-check-time=1s"]).start()
+    wait_for_level(*cluster)
+    put(cluster, "hot", "before the limit")
+    put(cluster, "hot", "first", "--keep-versions=2")
+    cluster[2].kill()
+    write_hot(cluster[0], 50, 1000)
+    cluster.start("--initial-cluster-state=existing")
+
+    def total(metric):
+        return sum(member.metrics()[metric] for member in cluster)
+
+    with repeating(lambda: write_hot(cluster[0], 20, 1000)):
+        before = total("fairlead_hash_checks_total")
+        wait_for("a hash check during writes", lambda: total("fairlead_hash_checks_total") > before)
+    assert total("fairlead_hash_mismatches_total") == 0
+    cluster.kill()
+    cluster.start("--initial-cluster-state=existing")
+    joined = add_member(cluster).start()
+    kept = put(cluster, "hot", "kept", program=ETCDCTL)
+    put(cluster, "hot", "newest", program=ETCDCTL)
+    for member in cluster:
+        assert get(member, kept, "hot") == "kept\n"
+        assert_compacted(member, kept - 1, "hot")
+    wait_for("the trimming", lambda: all(member.metrics()["fairlead_keyspace_revisions"] == 2 for member in cluster))
+    hashes = json.loads(ctl(cluster, "endpoint", "hashkv", "-w", "json", program=ETCDCTL).stdout)
+    assert len(hashes) == 4 and len({h["HashKV"]["hash"] for h in hashes}) == 1, hashes
+    assert ctl(cluster, "alarm", "list").stdout == ""
+    joined.kill()
+    assert json.loads(fairleadctl("hashkv", joined.data, "-w", "json").stdout)["hash"] == hashes[0]["HashKV"]["hash"]
 
 
-def restore(c, tool, snapshot):
-    """In the place of the only member."""
-    kill(c, 0)
-    shutil.rmtree(f"{c.work}/m0")
-    ok(subprocess.run([tool, "snapshot", "restore", snapshot, "--data-dir", f"{c.work}/m0", "--name", "m0",
-                       "--initial-cluster", c.initial(), "--initial-cluster-token", c.token, "--initial-advertise-peer-urls", c.peers[0]],
-                      capture_output=True, text=True, timeout=120, env=ENV))
-    restart(c, 0)
+def test_a_snapshot_has_no_holes_and_carries_the_limit(work, member):
+    wait_for_level(member)
+    put(member, "cold", "1")
+    put(member, "gone", "1", "--keep-versions=1")
+    ctl(member, "del", "gone")
+    revisions = [put(member, "hot", str(i), "--keep-versions=2") for i in range(5)]
+    saved, from_directory = f"{work}/saved.db", f"{work}/directory.db"
+    ctl(member, "snapshot", "save", saved, program=ETCDCTL)
+    member.kill()
+    fairleadctl("snapshot", "save", from_directory, "--data-dir", member.data)
+
+    def assert_restored():
+        assert get(member, revisions[3], "", "--prefix") == "1\n3\n"
+        assert_compacted(member, revisions[2], "hot")
+
+    for snapshot in (saved, from_directory):
+        restore(member, CTL, snapshot)
+        assert_restored()
+        put(member, "hot", "5", program=ETCDCTL)
+        assert_compacted(member, revisions[3], "hot")
+
+    member.program = programs.etcd()
+    restore(member, programs.etcd("etcdutl"), saved)
+    assert_restored()
+    assert_rejected("nothing was written", member, "put", "hot", "no", "--keep-versions=1")
+    assert get(member, 0, "hot") == "4\n"
+    # etcd preserves the limit even after it deletes the key. That stale limit must not apply to a new key.
+    ctl(member, "del", "hot")
+    ctl(member, "snapshot", "save", saved, program=ETCDCTL)
+    member.program = programs.FAIRLEAD
+    restore(member, CTL, saved)
+    revisions = [put(member, "hot", str(i)) for i in range(4)]
+    assert get(member, revisions[0], "hot") == "0\n"
 
 
-def test_a_hot_key_fills_neither_the_quota_nor_the_disk():
-    with cluster(1, flags=["--quota-backend-bytes", str(8 << 20)]) as c:
-        wait_for_level(c)
-        cold = put(c, "cold", "old")
-        put(c, "cold", "new")
-        put(c, "hot", "first", "--keep-versions", "3")
-        write_hot(c, 1000, 100_000)  # twelve times the quota
-        assert ok(c.run(["alarm", "list"])) == ""
-        wait_for(lambda: metric(c, 0, "fairlead_keep_versions_dropped_total") == 998, 60, "the trimming")
-        assert metric(c, 0, "fairlead_keep_versions_keys") == 1
-        status = json.loads(ok(c.run(["endpoint", "status", "-w", "json"])))[0]["Status"]
-        assert status["dbSizeInUse"] < 400_000 and status["dbSize"] < 40 << 20, status
-        newest = status["header"]["revision"]
-        assert ok(get(c, 0, newest - 2, "hot")).strip() == "997"
-        refused(get(c, 0, newest - 3, "hot"), COMPACTED)
-        refused(get(c, 0, cold, "", "--prefix"), COMPACTED)
-        assert ok(get(c, 0, cold, "cold")) == "old\n"
-        refused(c.run(["watch", "hot", f"--rev={newest - 3}"], tool=ETCDCTL), COMPACTED)
-
-        put(c, "hot", "free", "--keep-versions=0")
-        write_hot(c, 5, 1)
-        assert ok(get(c, 0, newest - 2, "hot")).strip() == "997"
+def test_a_backup_with_v3_carries_the_limit(work, member):
+    wait_for_level(member)
+    put(member, "lifted", "0", "--keep-versions=1")
+    put(member, "lifted", "1", "--keep-versions=0")
+    revisions = [put(member, "hot", str(i), "--keep-versions=2") for i in range(5)]
+    fairleadctl("backup", "--data-dir", member.data, "--backup-dir", work / "backup", "--with-v3", env={"ETCDCTL_API": "2"})
+    member.kill()
+    member.data = work / "backup"
+    member.start("--initial-cluster-state=existing")
+    assert get(member, revisions[3], "hot") == "3\n"
+    assert_compacted(member, revisions[2], "hot")
+    put(member, "hot", "5", program=ETCDCTL)
+    assert_compacted(member, revisions[3], "hot")
+    put(member, "lifted", "2")
+    assert get(member, revisions[4], "lifted") == "1\n"
 
 
-def test_members_agree_through_kills_and_a_join():
-    with cluster(3, flags=["--corrupt-check-time=1s"]) as c:
-        wait_for_level(c)
-        put(c, "hot", "before the limit")
-        put(c, "hot", "first", "--keep-versions=2")
-        kill(c, 2)
-        write_hot(c, 50, 1000)
-        restart(c, 2)
-        writing = threading.Event()
-        writing.set()
-
-        def write():
-            while writing.is_set():
-                write_hot(c, 20, 1000)
-
-        def checks():
-            return sum(metric(c, m, "fairlead_hash_checks_total") for m in range(3))
-
-        with concurrent.futures.ThreadPoolExecutor() as pool:
-            writer = pool.submit(write)
-            try:
-                before = checks()
-                wait_for(lambda: checks() > before, 180, "a comparison of hashes under writes")
-            finally:
-                writing.clear()
-            writer.result()
-        assert sum(metric(c, m, "fairlead_hash_mismatches_total") for m in range(3)) == 0
-        kill(c, 0, 1, 2)
-        restart(c, 0, 1, 2)
-        restart(c, c.add())
-        kept = put(c, "hot", "kept", tool=ETCDCTL)
-        put(c, "hot", "newest", tool=ETCDCTL)
-        for m in range(4):
-            assert ok(get(c, m, kept, "hot")) == "kept\n"
-            refused(get(c, m, kept - 1, "hot"), COMPACTED)
-            wait_for(lambda m=m: metric(c, m, "fairlead_keyspace_revisions") == 2, 60, "the trimming")
-        hashes = json.loads(ok(c.run(["endpoint", "hashkv", "-w", "json"], tool=ETCDCTL)))
-        assert len(hashes) == 4 and len({h["HashKV"]["hash"] for h in hashes}) == 1, hashes
-        assert ok(c.run(["alarm", "list"])) == ""
-        kill(c, 3)
-        offline = subprocess.run([CTL, "hashkv", f"{c.work}/m3", "-w", "json"], capture_output=True, text=True, timeout=120, env=ENV)
-        assert json.loads(ok(offline))["hash"] == hashes[0]["HashKV"]["hash"]
+def test_invalid_requests_write_nothing(member):
+    wait_for_level(member)
+    assert_rejected("a number of revisions", member, "put", "k", "v", "--keep-versions=-1")
+    assert_rejected("invalid argument", member, "put", "k", "v", "--keep-versions=many")
+    for many in (10_001, 65_537, 1 << 40):
+        assert_rejected("at most 10000", member, "put", "k", "v", f"--keep-versions={many}")
+    assert_rejected("key not found", member, "put", "k", "--ignore-value", "--keep-versions=1")
+    assert_rejected("keep-versions", member, "txn", input="\nput k v --keep-versions=1\n\n\n")
+    root, writer = f"root:{secrets.token_hex()}", f"writer:{secrets.token_hex()}"
+    for words in (f"user add {root}", "user grant-role root root", f"user add {writer}", "role add writer",
+                  "role grant-permission writer readwrite k", "user grant-role writer writer", "auth enable"):
+        ctl(member, *words.split())
+    assert_rejected("permission denied", member, "put", "k", "v", "--keep-versions=1", f"--user={writer}")
+    assert put(member, "k", "v", "--keep-versions=10000", f"--user={root}") == 2
 
 
-def test_a_snapshot_has_no_holes_and_carries_the_limit():
-    with cluster(1) as c:
-        wait_for_level(c)
-        put(c, "cold", "1")
-        put(c, "gone", "1", "--keep-versions=1")
-        ok(c.run(["del", "gone"]))
-        revisions = [put(c, "hot", str(i), "--keep-versions=2") for i in range(5)]
-        saved, from_directory = f"{c.work}/saved.db", f"{c.work}/directory.db"
-        ok(c.run(["snapshot", "save", saved], tool=ETCDCTL))
-        kill(c, 0)
-        ok(subprocess.run([CTL, "snapshot", "save", from_directory, "--data-dir", f"{c.work}/m0"],
-                          capture_output=True, text=True, timeout=120, env=ENV))
-
-        def has_the_snapshot():
-            assert ok(get(c, 0, revisions[3], "", "--prefix")) == "1\n3\n"
-            refused(get(c, 0, revisions[2], "hot"), COMPACTED)
-
-        for snapshot in (saved, from_directory):
-            restore(c, CTL, snapshot)
-            has_the_snapshot()
-            put(c, "hot", "5", tool=ETCDCTL)
-            refused(get(c, 0, revisions[3], "hot"), COMPACTED)
-
-        ours, c.binary = c.binary, etcd_binary()
-        restore(c, etcd_binary("etcdutl"), saved)
-        has_the_snapshot()
-        refused(c.run(["put", "hot", "no", "--keep-versions=1"]), "nothing was written")
-        assert ok(get(c, 0, 0, "hot")) == "4\n"
-        # etcd carries the limit along, also that of a key which it deletes.
-        ok(c.run(["del", "hot"]))
-        ok(c.run(["snapshot", "save", saved], tool=ETCDCTL))
-        c.binary = ours
-        restore(c, CTL, saved)
-        revisions = [put(c, "hot", str(i)) for i in range(4)]
-        assert ok(get(c, 0, revisions[0], "hot")) == "0\n"
-
-
-def test_a_backup_with_v3_carries_the_limit():
-    with cluster(1) as c:
-        wait_for_level(c)
-        put(c, "lifted", "0", "--keep-versions=1")
-        put(c, "lifted", "1", "--keep-versions=0")
-        revisions = [put(c, "hot", str(i), "--keep-versions=2") for i in range(5)]
-        ok(subprocess.run([CTL, "backup", "--data-dir", f"{c.work}/m0", "--backup-dir", f"{c.work}/backup", "--with-v3"],
-                          capture_output=True, text=True, timeout=120, env={**ENV, "ETCDCTL_API": "2"}))
-        kill(c, 0)
-        shutil.rmtree(f"{c.work}/m0")
-        shutil.move(f"{c.work}/backup", f"{c.work}/m0")
-        restart(c, 0)
-        assert ok(get(c, 0, revisions[3], "hot")) == "3\n"
-        refused(get(c, 0, revisions[2], "hot"), COMPACTED)
-        put(c, "hot", "5", tool=ETCDCTL)
-        refused(get(c, 0, revisions[3], "hot"), COMPACTED)
-        put(c, "lifted", "2")
-        assert ok(get(c, 0, revisions[4], "lifted")) == "1\n"
-
-
-def test_mistakes_are_refused():
-    with cluster(1) as c:
-        wait_for_level(c)
-        refused(c.run(["put", "k", "v", "--keep-versions=-1"]), "a number of revisions")
-        refused(c.run(["put", "k", "v", "--keep-versions=many"]), "invalid argument")
-        for many in (10_001, 65_537, 1 << 40):
-            refused(c.run(["put", "k", "v", f"--keep-versions={many}"]), "at most 10000")
-        refused(c.run(["put", "k", "--ignore-value", "--keep-versions=1"]), "key not found")
-        refused(subprocess.run([CTL, "--endpoints", c.clients[0], "txn"], input="\nput k v --keep-versions=1\n\n\n",
-                               capture_output=True, text=True, timeout=120, env=ENV), "keep-versions")
-        root, writer = f"root:{secrets.token_hex()}", f"writer:{secrets.token_hex()}"
-        for words in (f"user add {root}", "user grant-role root root", f"user add {writer}", "role add writer",
-                      "role grant-permission writer readwrite k", "user grant-role writer writer", "auth enable"):
-            ok(c.run(words.split()))
-        refused(c.run(["put", "k", "v", "--keep-versions=1", f"--user={writer}"]), "permission denied")
-        assert put(c, "k", "v", "--keep-versions=10000", f"--user={root}") == 2
-
-
-def test_it_is_refused_until_all_members_were_seen():
-    with cluster(1) as c:
-        kill(c, 0)
-        shutil.rmtree(f"{c.work}/m0")
-        for _ in range(2):
-            c.clients.append(f"http://127.0.0.1:{free_port()}")
-            c.peers.append(f"http://127.0.0.1:{free_port()}")
-            c.processes.append(None)
-        c.start(0)
-        c.start(1)
-        wait_for(lambda: c.run(["put", "k", "v"], c.clients[0]).returncode == 0, 120, "two members of three")
-        refused(c.run(["put", "k", "v", "--keep-versions=1"], c.clients[0]), "needs feature level 4")
-        c.start(2)
-        c.wait_until_healthy()
-        wait_for_level(c)
-        put(c, "k", "v", "--keep-versions=1")
-
-
-if __name__ == "__main__":
-    run_tests(tests_of(globals()))
+def test_limit_is_rejected_until_all_members_have_started(work):
+    cluster = Cluster(work)
+    cluster[1].spawn()
+    put(cluster[0].start(), "k", "v")
+    assert_rejected("needs feature level 4", cluster[0], "put", "k", "v", "--keep-versions=1")
+    wait_for_level(*cluster.start())
+    put(cluster, "k", "v", "--keep-versions=1")

@@ -1,227 +1,165 @@
-#!/usr/bin/env python3
-"""A cluster lost its majority for good, and what is left is the data directory of a member that is stopped: `snapshot save
---data-dir` saves what was acknowledged, and leaves the directory as it was.
+"""Tests recovery from a stopped member's data directory after a permanent loss of quorum.
 
-ETCD_BIN has etcd, etcdctl and etcdutl, FAIRLEAD_BIN has fairlead and fairleadctl. Root, for the disk that is full."""
+`snapshot save --data-dir` must save all acknowledged writes and leave the directory unchanged. The full disk requires root."""
 
+import contextlib
 import filecmp
 import hashlib
 import os
-import pathlib
 import re
 import shutil
-import signal
-import socket
 import subprocess
-import tempfile
+from pathlib import Path
 
-from doctor_test import CTL, ENV, cluster, put
-from pair import Server, etcd_binary, fairlead_binary, run_tests, tests_of, wait_for
+import pytest
+from ctl_support import CTL, ctl, start_in
+from harness import Member, b64, fairleadctl, is_listening, programs, run
 
 KEYS = 40
 
 
-def tool(*words, program=CTL, stdin=""):
-    return subprocess.run([program, *words], capture_output=True, text=True, timeout=60, env=ENV, input=stdin)
+def save(file, data, *args, **options):
+    return fairleadctl("snapshot", "save", file, "--data-dir", data, *args, **options)
 
 
-def save(file, data, *words):
-    return tool("snapshot", "save", file, "--data-dir", data, *words)
+def restore(source, target, *args, **options):
+    return fairleadctl("snapshot", "restore", source, "--data-dir", target, *args, **options)
 
 
-def content(folder):
-    """Each file below it, with what it holds."""
-    return {str(f): hashlib.sha256(f.read_bytes()).hexdigest() for f in pathlib.Path(folder).rglob("*") if f.is_file()}
+def checksums(directory):
+    return {str(f): hashlib.sha256(f.read_bytes()).hexdigest() for f in Path(directory).rglob("*") if f.is_file()}
 
 
-def answers(url):
-    host, port = url.split("//")[1].split(":")
-    with socket.socket() as s:
-        return s.connect_ex((host, int(port))) == 0
+def test_acknowledged_writes_are_saved(work, cluster):
+    for i in range(KEYS):
+        cluster[i % 3].put(f"k{i}", f"v{i}")
+    revision = cluster[0].call("kv/range", {"key": b64("k0")})["header"]["revision"]
+    cluster.kill()
+    # A service manager restarts the survivor. Without a quorum it does not open its client port.
+    survivor = cluster[2].spawn()
+    data, file = survivor.data, f"{work}/saved.db"
+    survivor.wait_until("the peer port", lambda: is_listening(survivor.peer_port))
+    assert not is_listening(survivor.port)
+    error = save(file, data, "--timeout", "300ms", code=2).stderr
+    assert "is locked" in error and "Leave --data-dir out" in error
+    assert not os.path.exists(file) and not os.path.exists(file + ".part")
+
+    survivor.kill()
+    before = checksums(data)
+    done = save(file, data)
+    assert done.stderr == ""
+    expected = fr"Snapshot saved at {file}\nServer version 3\.7\.0\nRevision {revision}\nLast log entry: term \d+, index \d+\n"
+    assert re.fullmatch(expected, done.stdout), done.stdout
+    assert checksums(data) == before
+    assert os.stat(file).st_mode & 0o777 == 0o600
+
+    save(file + "2", data)
+    assert filecmp.cmp(file, file + "2", shallow=False)
+    for program in (CTL, programs.etcd("etcdutl")):
+        assert f'"revision":{revision},' in run(program, "snapshot", "status", file, "-w", "json").stdout
+
+    restore(file, work / "new/data")
+    assert f"Revision {revision}\n" in save(file + "3", work / "new/data").stdout  # No member has used this directory yet.
+    lines = ctl(start_in(work / "new"), "get", "--prefix", "k").stdout.split()
+    assert dict(zip(lines[::2], lines[1::2], strict=True)) == {f"k{i}": f"v{i}" for i in range(KEYS)}
+    cluster.start()  # The survivor's directory is still usable.
 
 
-def kill(c, *members):
-    for m in members:
-        c.processes[m].kill()
-        c.processes[m].wait()
+def test_repeated_restore_from_a_directory(work, member):
+    member.put("a", "1")
+    member.kill()
+    before, target = checksums(member.data), work / "new/data"
+    os.makedirs(f"{target}.part/log")  # An interrupted restore leaves these files.
+    Path(f"{target}.part/seg-1").write_bytes(b"half a segment")
+    Path(f"{target}.part.snapshot").write_bytes(b"half a snapshot")
+    assert "revision 2, 1 revisions of keys" in restore(member.data, target, "--skip-existing").stderr
+    assert os.listdir(work / "new") == ["data"]
+    assert checksums(member.data) == before
+    restored = checksums(target)
+    assert "is there already" in restore(member.data, target, "--skip-existing").stderr
+    assert checksums(target) == restored
+    assert start_in(work / "new").get("a") == "1"
+    restore(member.data, f"{work}/a/b/")
+    assert os.listdir(work / "a") == ["b"]
+
+    member.start()
+    assert "is locked" in restore(member.data, work / "c", "--timeout", "300ms", code=2).stderr
+    member.stop()
+    (work / "others").mkdir()
+    (work / "others/notes").write_text("kept")
+    assert "not empty" in restore(member.data, work / "others", "--skip-existing", code=1).stderr
+    assert checksums(work / "others").keys() == {f"{work}/others/notes"}
 
 
-def test_what_was_acknowledged_is_saved():
-    with cluster() as c:
-        for i in range(KEYS):
-            assert put(c, f"k{i}", f"v{i}", i % 3).returncode == 0
-        revision = int(re.search(r'"revision":(\d+)', c.run(["get", "k0", "-w", "json"]).stdout)[1])
-        kill(c, 0, 1, 2)
-        # It is started again, as by a service manager: without a quorum it opens no client port.
-        c.start(2)
-        data, file = f"{c.work}/m2", f"{c.work}/saved.db"
-        wait_for(lambda: answers(c.peers[2]), 60, "the peer port")
-        assert not answers(c.clients[2])
-        refused = save(file, data, "--timeout", "300ms")
-        assert refused.returncode == 2 and "is locked" in refused.stderr and "Leave --data-dir out" in refused.stderr, refused
-        assert not os.path.exists(file) and not os.path.exists(file + ".part")
-
-        kill(c, 2)
-        before = content(data)
-        done = save(file, data)
-        assert (done.returncode, done.stderr) == (0, ""), done
-        expected = fr"Snapshot saved at {file}\nServer version 3\.7\.0\nRevision {revision}\nLast log entry: term \d+, index \d+\n"
-        assert re.fullmatch(expected, done.stdout), done.stdout
-        assert content(data) == before
-        assert os.stat(file).st_mode & 0o777 == 0o600
-
-        again = save(file + "2", data)
-        assert again.returncode == 0 and filecmp.cmp(file, file + "2", shallow=False)
-        for program in (CTL, etcd_binary("etcdutl")):
-            status = tool("snapshot", "status", file, "-w", "json", program=program)
-            assert f'"revision":{revision},' in status.stdout, status
-
-        os.mkdir(f"{c.work}/new")
-        restored = tool("snapshot", "restore", file, "--data-dir", f"{c.work}/new/data")
-        assert restored.returncode == 0, restored
-        unused = save(file + "3", f"{c.work}/new/data")  # before its first start
-        assert unused.returncode == 0 and f"Revision {revision}\n" in unused.stdout, unused
-        s = Server(fairlead_binary(), f"{c.work}/new").ready()
-        try:
-            lines = tool("--endpoints", s.url, "get", "--prefix", "k").stdout.split()
-            assert dict(zip(lines[::2], lines[1::2], strict=True)) == {f"k{i}": f"v{i}" for i in range(KEYS)}, lines
-        finally:
-            s.stop()
-        # The member itself is none the worse for it.
-        for m in range(3):
-            c.start(m)
-        c.wait_until_healthy()
+def test_separate_wal_dir(work):
+    file, wal = work / "f", work / "wal"
+    with Member(work).start("--wal-dir", wal) as member:
+        member.put("a", "1")
+    before = checksums(work)
+    assert "--wal-dir" in save(file, member.data, code=1).stderr
+    assert "--data-dir" in save(file, wal, code=1).stderr
+    assert checksums(work) == before
+    assert "Revision 2\n" in save(file, member.data, "--wal-dir", wal).stdout
+    file.unlink()
+    assert checksums(work) == before
 
 
-def test_a_restore_from_a_directory_that_is_repeated():
-    work = tempfile.mkdtemp(prefix="survivor-")
-    try:
-        s = Server(fairlead_binary(), work).ready()
-        assert tool("--endpoints", s.url, "put", "a", "1").returncode == 0
-        s.process.kill()
-        s.stop()
-        before = content(f"{work}/data")
-        os.mkdir(f"{work}/new")
-        target = f"{work}/new/data"
-        restore = ("snapshot", "restore", f"{work}/data", "--data-dir", target, "--skip-existing")
-        os.makedirs(f"{target}.part/log")  # an earlier one was interrupted
-        pathlib.Path(f"{target}.part/seg-1").write_bytes(b"half a segment")
-        pathlib.Path(f"{target}.part.snapshot").write_bytes(b"half a snapshot")
-        done = tool(*restore)
-        assert done.returncode == 0 and "revision 2, 1 revisions of keys" in done.stderr, done
-        assert os.listdir(f"{work}/new") == ["data"]
-        assert content(f"{work}/data").items() ^ before.items() == set()
-        restored = content(target)
-        again = tool(*restore)
-        assert again.returncode == 0 and "is there already" in again.stderr and content(target) == restored, again
-        s = Server(fairlead_binary(), f"{work}/new").ready()
-        assert tool("--endpoints", s.url, "get", "a").stdout == "a\n1\n"
-        s.stop()
-        typed = tool("snapshot", "restore", f"{work}/data", "--data-dir", f"{work}/a/b/")
-        assert typed.returncode == 0 and os.listdir(f"{work}/a") == ["b"], typed
-        s = Server(fairlead_binary(), work).ready()
-        refused = tool("snapshot", "restore", f"{work}/data", "--data-dir", f"{work}/c", "--timeout", "300ms")
-        assert refused.returncode == 2 and "is locked" in refused.stderr, refused
-        s.stop()
-        os.mkdir(f"{work}/others")
-        pathlib.Path(f"{work}/others/notes").write_text("kept")
-        refused = tool(*restore[:-2], f"{work}/others", "--skip-existing")
-        assert refused.returncode == 1 and "not empty" in refused.stderr, refused
-        assert content(f"{work}/others").keys() == {f"{work}/others/notes"}
-    finally:
-        shutil.rmtree(work)
+@pytest.fixture(scope="module")
+def stopped(module_work):
+    """A directory with the data of a stopped Fairlead and a stopped etcd, an empty directory and an empty file."""
+    for program in (programs.FAIRLEAD, programs.etcd()):
+        member = Member(module_work, program.name, program=program).start()
+        member.put("a", "x" * 200_000)
+        member.stop()
+    (module_work / "empty").mkdir()
+    (module_work / "file").touch()
+    return module_work
 
 
-def test_a_member_whose_log_is_elsewhere():
-    work = tempfile.mkdtemp(prefix="survivor-")
-    try:
-        s = Server(fairlead_binary(), work, ["--wal-dir", f"{work}/log-of-it"]).ready()
-        assert tool("--endpoints", s.url, "put", "a", "1").returncode == 0
-        s.process.kill()
-        s.stop()
-        before = content(work)
-        refused = save(f"{work}/f", f"{work}/data")
-        assert refused.returncode == 1 and "--wal-dir" in refused.stderr, refused
-        refused = save(f"{work}/f", f"{work}/log-of-it")
-        assert refused.returncode == 1 and "--data-dir" in refused.stderr, refused
-        assert content(work) == before
-        done = save(f"{work}/f", f"{work}/data", "--wal-dir", f"{work}/log-of-it")
-        assert done.returncode == 0 and "Revision 2\n" in done.stdout, done
-        os.remove(f"{work}/f")
-        assert content(work) == before
-    finally:
-        shutil.rmtree(work)
+@pytest.mark.parametrize(("args", "code", "message"), [
+    ("f --data-dir nowhere", 1, "no such file or directory"),
+    ("f --data-dir file", 1, "Not a directory"),
+    ("f --data-dir empty", 1, "is empty"),
+    ("f --data-dir .", 1, "no member's data directory"),
+    ("f --data-dir etcd.data", 1, "--skip-hash-check"),
+    ("file --data-dir fairlead.data", 5, "exists: name another file"),
+    ("empty --data-dir fairlead.data", 5, "is a directory: name a file"),
+    ("nowhere/f --data-dir fairlead.data", 5, "could not open"),
+    ("f --wal-dir fairlead.data", 128, "--data-dir"),
+])
+def test_invalid_arguments_change_nothing(stopped, args, code, message):
+    before = checksums(stopped)
+    assert message in fairleadctl("snapshot", "save", *args.split(), cwd=stopped, code=code).stderr
+    assert checksums(stopped) == before
 
 
-def test_each_mistake_is_named():
-    work = tempfile.mkdtemp(prefix="survivor-")
-    try:
-        for program, name in ((fairlead_binary(), "ours"), (etcd_binary(), "etcds")):
-            os.mkdir(f"{work}/{name}")
-            s = Server(program, f"{work}/{name}").ready()
-            assert tool("--endpoints", s.url, "put", "a", stdin="x" * 200_000).returncode == 0
-            s.stop()
-        os.mkdir(f"{work}/empty")
-        open(f"{work}/there", "w").close()
-        data = f"{work}/ours/data"
-        before = content(work)
-        for file, folder, code, words in (
-                ("f", f"{work}/nowhere", 1, "no such file or directory"),
-                ("f", f"{work}/there", 1, "Not a directory"),
-                ("f", f"{work}/empty", 1, "is empty"),
-                ("f", work, 1, "no member's data directory"),
-                ("f", f"{work}/etcds/data", 1, "--skip-hash-check"),
-                ("there", data, 5, "exists: name another file"),
-                ("empty", data, 5, "is a directory: name a file"),
-                ("nowhere/f", data, 5, "could not open"),
-        ):
-            refused = save(f"{work}/{file}", folder)
-            assert refused.returncode == code and words in refused.stderr, (file, folder, refused)
-        refused = tool("snapshot", "save", f"{work}/f", "--wal-dir", data)
-        assert refused.returncode == 128 and "--data-dir" in refused.stderr, refused
-        assert content(work) == before, "something was left behind"
-
-        # A disk without room, in a mount name space of its own.
-        script = 'mount -t tmpfs -o size=64k none "$1" && "$2" snapshot save "$1/f" --data-dir "$3"; code=$?; ls -A "$1"; exit $code'
-        full = subprocess.run(["unshare", "-m", "sh", "-c", script, "sh", f"{work}/empty", CTL, data],
-                              capture_output=True, text=True, env=ENV)
-        assert full.returncode == 5 and "No space left" in full.stderr and "another one" in full.stderr and not full.stdout, full
-
-        # Damage: with file and offset, and no snapshot that looks whole.
-        segment = max((os.path.join(data, f) for f in os.listdir(data) if f.startswith("seg-")), key=os.path.getsize)
-        with open(segment, "r+b") as f:
-            f.seek(100_000)
-            f.write(b"rot")
-        refused = save(f"{work}/f", data)
-        assert refused.returncode == 2 and os.path.basename(segment) in refused.stderr, refused
-        assert not os.path.exists(f"{work}/f") and not os.path.exists(f"{work}/f.part")
-    finally:
-        shutil.rmtree(work)
+def test_full_disk(tmpfs, stopped):
+    disk = tmpfs("disk", "size=64k")
+    done = save(disk / "f", stopped / "fairlead.data", code=5)
+    assert "No space left" in done.stderr and "another one" in done.stderr
+    assert not done.stdout and not os.listdir(disk)
 
 
-def test_an_interruption_leaves_at_most_the_part():
-    work = tempfile.mkdtemp(prefix="survivor-")
-    try:
-        s = Server(fairlead_binary(), work).ready()
-        for i in range(30):
-            assert tool("--endpoints", s.url, "put", f"k{i}", stdin="x" * 1_000_000).returncode == 0
-        s.process.send_signal(signal.SIGKILL)
-        s.stop()
-        before = content(work)
-        for delay in ("0.02", "0.05", "0.1", "0.2"):
-            subprocess.run(["timeout", "-s", "KILL", delay, CTL, "snapshot", "save", f"{work}/f", "--data-dir", f"{work}/data"],
-                           stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, env=ENV)
-            left = set(content(work)) - set(before)
-            assert left <= {f"{work}/f.part", f"{work}/f"}, left
-            if os.path.exists(f"{work}/f"):
-                os.remove(f"{work}/f")
-        assert save(f"{work}/f", f"{work}/data").returncode == 0
-        assert not os.path.exists(f"{work}/f.part")
-        os.remove(f"{work}/f")
-        assert content(work) == before
-    finally:
-        shutil.rmtree(work)
+def test_corrupt_segment_is_reported_and_leaves_no_snapshot(work, stopped):
+    data = shutil.copytree(stopped / "fairlead.data", work / "data")
+    segment = max(data.glob("seg-*"), key=os.path.getsize)
+    with segment.open("r+b") as file:
+        file.seek(100_000)
+        file.write(b"rot")
+    assert segment.name in save(work / "f", data, code=2).stderr
+    assert os.listdir(work) == ["data"]
 
 
-if __name__ == "__main__":
-    run_tests(tests_of(globals()))
+def test_killed_save_leaves_at_most_a_partial_file(work, member):
+    for i in range(30):
+        member.put(f"k{i}", "x" * 1_000_000)
+    member.kill()
+    before, file = checksums(work), work / "f"
+    for seconds in (0.02, 0.05, 0.1, 0.2):
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            save(file, member.data, timeout=seconds)
+        assert set(checksums(work)) - set(before) <= {f"{file}.part", str(file)}
+        file.unlink(missing_ok=True)
+    save(file, member.data)
+    file.unlink()
+    assert checksums(work) == before

@@ -1,48 +1,38 @@
-"""The v2 verbs of fairleadctl beside etcdctl 3.5, each at a fresh server of its own; `import v2`; `rollback`.
+"""Compares the v2 commands of fairleadctl with etcdctl 3.5, and tests `import v2` and `rollback`."""
 
-Run by v2ctl_test.sh, which sets ETCDCTL35. Needs FAIRLEAD_BIN, ETCD_BIN and openssl.
-"""
-
-import base64
 import contextlib
 import fcntl
-import http.server
 import json
 import os
-import pathlib
 import re
 import secrets
 import shlex
 import signal
 import socket
 import subprocess
-import tempfile
 import threading
-import urllib.request
 
-from doctor_test import cluster, make_certificates
-from pair import etcd_binary, fairlead_binary, free_port, run_tests, server, tests_of, wait_for
+import pytest
+from ctl_support import CTL, http_server
+from harness import TIMEOUT, Cluster, Member, b64, environment, free_port, programs, run, unb64, wait_for
 
-WAIT = 60
-OURS = os.path.join(os.environ["FAIRLEAD_BIN"], "fairleadctl")
-TOOLS = (os.environ["ETCDCTL35"], OURS)
-ENV = {"PATH": os.environ["PATH"]}
-V2 = {**ENV, "ETCDCTL_API": "2"}
-PATIENT = ["--timeout=60s", "--total-timeout=60s"]
+TOOLS = (programs.etcd("etcdctl", "3.5"), CTL)
+V2, V3 = {"ETCDCTL_API": "2"}, {}
+TIMEOUTS = ["--timeout=60s", "--total-timeout=60s"]
 PASSWORD = secrets.token_hex(8)
 
 
-def argv_of(tool, words, env):
-    """Where the variable tells etcdctl to speak v2, a word tells ours."""
-    return [tool, *(["v2"] if tool == OURS and "ETCDCTL_API" in env else []), *words]
+def argv_of(tool, args, env):
+    """etcdctl selects the v2 API through a variable, and fairleadctl through the `v2` command."""
+    return [tool, *(["v2"] if tool == CTL and "ETCDCTL_API" in env else []), *args]
 
 
-def call(tool, *words, stdin=b"", env=V2):
-    return subprocess.run(argv_of(tool, words, env), input=stdin, capture_output=True, timeout=2 * WAIT, env=env)
+def call(tool, *args, stdin=b"", env=V2):
+    return run(*argv_of(tool, args, env), input=stdin, env=env, code=None, text=False)
 
 
 def v2(tool, url, line, stdin=b""):
-    return call(tool, "--endpoints", url, *PATIENT, *shlex.split(line), stdin=stdin)
+    return call(tool, "--endpoints", url, *TIMEOUTS, *shlex.split(line), stdin=stdin)
 
 
 def masked(text):
@@ -50,32 +40,31 @@ def masked(text):
     text = re.sub(rb'(TTL: |"ttl":)[1-9][0-9]{2,}', rb"\1TTL", text)
     text = re.sub(rb"127\.0\.0\.1:[0-9]+", b"ADDRESS", text)
     text = re.sub(rb"\b(?!0000)[0-9a-f]{13,16}\b", b"ID", text)
-    return re.sub(rb"(?s)(Incorrect Usage[^\n]*\n).*", rb"\1", text)  # the pages of help are each tool's own
+    return re.sub(rb"(?s)(Incorrect Usage[^\n]*\n).*", rb"\1", text)  # The help texts differ.
 
 
 def outcome(done):
-    """What a script sees. Of standard error that is what a server said about a key."""
+    """Returns what scripts depend on: the exit code, standard output, and the server's errors about keys."""
     return done.returncode, masked(done.stdout), re.findall(rb"^Error:  [0-9]+: .*", done.stderr, re.M)
 
 
 def compare(servers, lines, before=""):
-    """Each tool runs each line at its own server. A tuple has standard input besides."""
+    """Runs each line with both tools, each against its own server. A tuple also has standard input."""
     differences = []
     for entry in lines:
         line, stdin = entry if isinstance(entry, tuple) else (entry, b"")
-        theirs, ours = (v2(tool, s.url, f"{before} {line}", stdin) for tool, s in zip(TOOLS, servers, strict=True))
-        if outcome(theirs) != outcome(ours):
-            differences.append(f"{before} {line}\n  etcdctl {outcome(theirs)} {theirs.stderr!r}\n  ours    {outcome(ours)} {ours.stderr!r}")
+        expected, actual = (v2(tool, m.url, f"{before} {line}", stdin) for tool, m in zip(TOOLS, servers, strict=True))
+        if outcome(expected) != outcome(actual):
+            differences.append(f"{before} {line}\n  etcdctl     {expected}\n  fairleadctl {actual}")
     assert not differences, "\n".join(differences)
 
 
-@contextlib.contextmanager
-def two_servers(flags=()):
-    with server(fairlead_binary(), flags) as a, server(fairlead_binary(), flags) as b:
-        yield a, b
+@pytest.fixture
+def two_members(work):
+    return [Member(work / name).start("--bcrypt-cost=4") for name in "ab"]
 
 
-# ---- the v2 verbs
+# ---- v2 commands
 
 IN_EACH_FORMAT = [
     "set /k v", "set k '<a> & \"ü\"' --ttl 900", "get /k", "get -q --sort k", "set --swap-with-value no k x", "update k w",
@@ -113,121 +102,113 @@ AUTH = [
 ]
 
 
-def test_keys():
-    with two_servers() as servers:
-        for output in ("simple", "extended", "json"):
-            compare(servers, IN_EACH_FORMAT, f"-o {output}")
-        compare(servers, IN_ONE_FORMAT)
+def test_keys(two_members):
+    for output in ("simple", "extended", "json"):
+        compare(two_members, IN_EACH_FORMAT, f"-o {output}")
+    compare(two_members, IN_ONE_FORMAT)
 
 
-def test_users_and_roles():
-    with two_servers(["--bcrypt-cost=4"]) as servers:
-        compare(servers, AUTH)
+def test_users_and_roles(two_members):
+    compare(two_members, AUTH)
 
 
-def test_members():
-    with two_servers() as servers:
-        compare(servers, MEMBERS)
-    with cluster(3, flags=["--strict-reconfig-check=false"]) as c:
-        seen = []
-        for tool in TOOLS:
-            steps = [v2(tool, c.clients[0], f"member add new http://127.0.0.1:{free_port()}")]
-            member = re.search(r"with ID (\w+)", steps[0].stdout.decode())[1]
-            lines = [f"member add twice {c.peers[0]}", f"member update {member} http://127.0.0.1:{free_port()}", "member list",
-                     "cluster-health", f"member remove {member}", "cluster-health"]
-            steps += [v2(tool, c.clients[0], "--no-sync " + line) for line in lines]
-            assert [step.returncode for step in steps] == [0, 1, 0, 0, 5, 0, 0], steps
-            # Members are listed by their IDs, and the new one's is random.
-            seen.append([sorted(re.split(rb'[\n,"]', masked(step.stdout))) for step in steps])
-        assert seen[0] == seen[1], seen
-
-        follower = next(i for i in range(3) if b"isLeader=false" in re.search(
-            b"name=m%d .*" % i, v2(OURS, c.clients[0], "member list").stdout)[0])
-        c.processes[follower].kill()
-        c.processes[follower].wait()
-        theirs, ours = (v2(tool, c.endpoints(), "cluster-health") for tool in TOOLS)
-        assert (ours.returncode, ours.stdout) == (5, theirs.stdout), (theirs, ours)
-        for i in range(6):  # in random order of endpoints
-            for line in (f"mk /k{i} v", f"--no-sync rm /k{i}"):
-                assert v2(OURS, c.endpoints(), line).returncode == 0, line
+def test_members(two_members):
+    compare(two_members, MEMBERS)
 
 
-def test_watches():
+def test_membership_changes_and_a_failed_member(work):
+    cluster = Cluster(work).start("--strict-reconfig-check=false")
+    seen = []
+    for tool in TOOLS:
+        steps = [v2(tool, cluster[0].url, f"member add new http://127.0.0.1:{free_port()}")]
+        member = re.search(r"with ID (\w+)", steps[0].stdout.decode())[1]
+        lines = [f"member add twice {cluster[0].peer_url}", f"member update {member} http://127.0.0.1:{free_port()}", "member list",
+                 "cluster-health", f"member remove {member}", "cluster-health"]
+        steps += [v2(tool, cluster[0].url, "--no-sync " + line) for line in lines]
+        assert [step.returncode for step in steps] == [0, 1, 0, 0, 5, 0, 0], steps
+        # Members are listed by their IDs, and the new one's is random.
+        seen.append([sorted(re.split(rb'[\n,"]', masked(step.stdout))) for step in steps])
+    assert seen[0] == seen[1], seen
+
+    cluster.followers()[0].kill()
+    expected, actual = (v2(tool, cluster.endpoints, "cluster-health") for tool in TOOLS)
+    assert (actual.returncode, actual.stdout) == (5, expected.stdout), (expected, actual)
+    for i in range(6):  # Endpoints are tried in random order.
+        for line in (f"mk /k{i} v", f"--no-sync rm /k{i}"):
+            assert v2(CTL, cluster.endpoints, line).returncode == 0, line
+
+
+def test_watches(member):
     show = "echo $ETCD_WATCH_ACTION $ETCD_WATCH_MODIFIED_INDEX $ETCD_WATCH_KEY $ETCD_WATCH_VALUE$ETCDCTL_API"
-    with server(fairlead_binary()) as s:
-        index = json.loads(v2(OURS, s.url, "-o json set /before v").stdout)["node"]["modifiedIndex"]
-        watches = [["watch", "-f", "-r", "--after-index", str(index), "/w"],
-                   ["exec-watch", "-r", "--after-index", str(index), "/w", "--", "sh", "-c", show],
-                   ["exec-watch", "-r", "--after-index", str(index), "--", "sh", "-c", show, "/w"]]
-        with contextlib.ExitStack() as stack:
-            running = [stack.enter_context(background([tool, "--endpoints", s.url, *PATIENT, *words], V2))
-                       for words in watches for tool in TOOLS]
-            for line in ("set /w/a 1", "mkdir /w/d", "set /other 2", "rm /w/a"):
-                assert v2(OURS, s.url, line).returncode == 0
-            shown = [sorted(p.stdout.readline() for _ in range(4 if "watch" in p.args else 2)) for p in running]
-            assert shown[0::2] == shown[1::2] and b"set %d /w/a 1\n" % (index + 1) in shown[3], shown
-            for p in running:
-                p.send_signal(signal.SIGINT)
-                assert (p.wait(WAIT), p.stdout.read()) == (0, b""), p.args
+    index = json.loads(v2(CTL, member.url, "-o json set /before v").stdout)["node"]["modifiedIndex"]
+    watches = [["watch", "-f", "-r", "--after-index", str(index), "/w"],
+               ["exec-watch", "-r", "--after-index", str(index), "/w", "--", "sh", "-c", show],
+               ["exec-watch", "-r", "--after-index", str(index), "--", "sh", "-c", show, "/w"]]
+    with contextlib.ExitStack() as stack:
+        running = [stack.enter_context(background([tool, "--endpoints", member.url, *TIMEOUTS, *args], V2))
+                   for args in watches for tool in TOOLS]
+        for line in ("set /w/a 1", "mkdir /w/d", "set /other 2", "rm /w/a"):
+            assert v2(CTL, member.url, line).returncode == 0
+        shown = [sorted(p.stdout.readline() for _ in range(4 if "watch" in p.args else 2)) for p in running]
+        assert shown[0::2] == shown[1::2] and b"set %d /w/a 1\n" % (index + 1) in shown[3], shown
+        for p in running:
+            p.send_signal(signal.SIGINT)
+            assert (p.wait(TIMEOUT), p.stdout.read()) == (0, b""), p.args
 
 
-def waiting(url):
-    with urllib.request.urlopen(url + "/v2/stats/store", timeout=WAIT) as reply:
-        return json.load(reply)["watchers"]
+def watchers(member):
+    return member.request("GET", "/v2/stats/store").json()["watchers"]
 
 
-def test_a_watch_misses_nothing_when_its_member_stops():
-    def check(writes, wanted):
-        with cluster(3) as c:
-            wait_for(lambda: v2(OURS, c.clients[0], "set /k before").returncode == 0, what="v2 writes")
-            with background([OURS, "--endpoints", c.endpoints(), *PATIENT, "watch", "/k"], V2) as watch:
-                wait_for(lambda: any(map(waiting, c.clients)), what="the wait")
-                first = next(i for i in range(3) if waiting(c.clients[i]))
-                others = [url for url in c.clients if url != c.clients[first]]
-                watch.send_signal(signal.SIGSTOP)
-                c.processes[first].terminate()
-                c.processes[first].wait()
-                wait_for(lambda: v2(OURS, others[0], "set /k missed").returncode == 0, what="a write")
-                for _ in range(writes - 1):
-                    urllib.request.urlopen(urllib.request.Request(others[0] + "/v2/keys/other", method="PUT"), timeout=WAIT).close()
-                assert v2(OURS, others[1], "--no-sync get -q /k").returncode == 0
-                watch.send_signal(signal.SIGCONT)
-                wait_for(lambda: watch.poll() is not None or any(map(waiting, others)), what="the next wait")
-                v2(OURS, others[0], "set /k later")
-                assert (watch.stdout.read(), b"may have missed" in watch.stderr.read()) == (wanted, writes > 1)
-
-    check(1, b"missed\n")
-    check(1001, b"later\n")  # more than the history holds
+def set_key(member, key, value):
+    wait_for("a v2 write", lambda: v2(CTL, member.url, f"set {key} {value}").returncode == 0)
 
 
-def test_a_quiet_watch_outlives_two_members_and_the_history():
-    with cluster(5) as c:
-        wait_for(lambda: v2(OURS, c.clients[0], "set /k before").returncode == 0, what="v2 writes")
-        running = dict(zip(c.clients, c.processes, strict=True))
+def write_other_key(member, count):
+    for _ in range(count):
+        member.request("PUT", "/v2/keys/other").check()
 
-        def stop_its_member():
-            process = running.pop(next(filter(waiting, running)))
-            process.terminate()
-            process.wait()
-            wait_for(lambda: watch.poll() is not None or any(map(waiting, running)), what="the next wait")
 
-        with background([OURS, "--endpoints", c.endpoints(), *PATIENT, "watch", "/k"], V2) as watch:
-            wait_for(lambda: any(map(waiting, running)), what="the wait")
-            stop_its_member()
-            url = next(iter(running))
-            wait_for(lambda: v2(OURS, url, "set /other x").returncode == 0, what="a write")
-            for _ in range(1100):
-                urllib.request.urlopen(urllib.request.Request(url + "/v2/keys/other", method="PUT"), timeout=WAIT).close()
-            stop_its_member()
-            wait_for(lambda: v2(OURS, next(iter(running)), "set /k later").returncode == 0, what="a write")
-            assert watch.stdout.read() == b"later\n"
+def watched_member(cluster):
+    return wait_for("the watch", lambda: next(filter(watchers, cluster.running()), None))
+
+
+@pytest.mark.parametrize(("writes", "wanted"), [(1, b"missed\n"), (1001, b"later\n")], ids=["within_history", "beyond_history"])
+def test_a_watch_resumes_when_its_member_stops(cluster, writes, wanted):
+    set_key(cluster[0], "/k", "before")
+    with background([CTL, "--endpoints", cluster.endpoints, *TIMEOUTS, "watch", "/k"], V2) as watch:
+        first = watched_member(cluster)
+        watch.send_signal(signal.SIGSTOP)
+        first.stop()
+        others = cluster.running()
+        set_key(others[0], "/k", "missed")
+        write_other_key(others[0], writes - 1)
+        assert v2(CTL, others[1].url, "--no-sync get -q /k").returncode == 0
+        watch.send_signal(signal.SIGCONT)
+        wait_for("the watch to resume", lambda: watch.poll() is not None or any(map(watchers, others)))
+        set_key(others[0], "/k", "later")
+        assert (watch.stdout.read(), b"may have missed" in watch.stderr.read()) == (wanted, writes > 1)
+
+
+def test_an_idle_watch_outlives_two_members_and_the_history(work):
+    cluster = Cluster(work, 5).start()
+    set_key(cluster[0], "/k", "before")
+    with background([CTL, "--endpoints", cluster.endpoints, *TIMEOUTS, "watch", "/k"], V2) as watch:
+        watched_member(cluster).stop()
+        second = watched_member(cluster)
+        set_key(second, "/other", "x")
+        write_other_key(second, 1100)
+        watched_member(cluster).stop()
+        set_key(watched_member(cluster), "/k", "later")
+        assert watch.stdout.read() == b"later\n"
 
 
 @contextlib.contextmanager
 def background(argv, env, stdout=subprocess.PIPE):
+    """Yields a process with pipes. It is killed after a timeout, so that reading from it cannot block forever."""
     argv = argv_of(argv[0], argv[1:], env)
-    with subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=stdout, stderr=subprocess.PIPE, env=env) as process:
-        limit = threading.Timer(WAIT, process.kill)
+    with subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=stdout, stderr=subprocess.PIPE, env=environment(env)) as process:
+        limit = threading.Timer(TIMEOUT, process.kill)
         limit.start()
         try:
             yield process
@@ -238,397 +219,359 @@ def background(argv, env, stdout=subprocess.PIPE):
 
 @contextlib.contextmanager
 def mock(status, body=b"", location=None):
-    """(its URL, the methods of the requests that it got)"""
+    """Yields the URL of a server with a fixed response, and the methods of the requests that it received."""
     got = []
 
-    class Handler(http.server.BaseHTTPRequestHandler):
-        def answer(self):
-            self.rfile.read(int(self.headers.get("Content-Length", 0)))
-            got.append(self.command)
-            self.send_response(status)
-            if location:
-                self.send_header("Location", location + self.path)
-            self.end_headers()
-            self.wfile.write(body)
+    def respond(request, _):
+        got.append(request.command)
+        return status, {"Location": location + request.path} if location else {}, body
 
-        do_GET = do_PUT = do_POST = do_DELETE = answer
-
-        def log_message(self, *_):
-            pass
-
-    with http.server.HTTPServer(("127.0.0.1", 0), Handler) as listener:
-        threading.Thread(target=listener.serve_forever, args=(0.01,), daemon=True).start()
-        try:
-            yield f"http://127.0.0.1:{listener.server_port}", got
-        finally:
-            listener.shutdown()
+    with http_server(respond) as url:
+        yield url, got
 
 
-def both_end_with(code, *words, env=V2):
-    theirs, ours = (call(tool, *words, env=env) for tool in TOOLS)
-    assert theirs.returncode == code and outcome(theirs) == outcome(ours), (words, theirs, ours)
-    return ours
+def both_exit_with(code, *args, env=V2):
+    expected, actual = (call(tool, *args, env=env) for tool in TOOLS)
+    assert expected.returncode == code and outcome(expected) == outcome(actual), (args, expected, actual)
+    return actual
 
 
-def test_endpoints_that_fail():
-    nobody = f"http://127.0.0.1:{free_port()}"
-    with server(fairlead_binary()) as s, socket.create_server(("127.0.0.1", 0)) as deaf:
-        silent = f"http://127.0.0.1:{deaf.getsockname()[1]}"
-        both_end_with(0, *PATIENT, "--endpoints", f"{nobody},{s.url}", "set", "k", "v")
-        for code, words in ((2, "get k"), (4, "--no-sync get k"), (4, "cluster-health"), (2, "member list"), (1, "--no-sync user list")):
-            assert b"connection refused" in both_end_with(code, "--endpoints", nobody, *words.split()).stderr
-        assert b"header timeout" in both_end_with(4, "--endpoints", silent, "--timeout=50ms", "--total-timeout=60s", "get", "k").stderr
-        both_end_with(2, "--endpoints", silent, "--timeout=60s", "--total-timeout=50ms", "get", "k")
-        with mock(307, location=s.url) as (url, _):
-            both_end_with(0, *PATIENT, "--endpoints", url, "--no-sync", "set", "k", "redirected")
+def test_endpoints_that_fail(member):
+    closed = f"http://127.0.0.1:{free_port()}"
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        silent = f"http://127.0.0.1:{listener.getsockname()[1]}"
+        both_exit_with(0, *TIMEOUTS, "--endpoints", f"{closed},{member.url}", "set", "k", "v")
+        for code, args in ((2, "get k"), (4, "--no-sync get k"), (4, "cluster-health"), (2, "member list"), (1, "--no-sync user list")):
+            assert b"connection refused" in both_exit_with(code, "--endpoints", closed, *args.split()).stderr
+        assert b"header timeout" in both_exit_with(4, "--endpoints", silent, "--timeout=50ms", "--total-timeout=60s", "get", "k").stderr
+        both_exit_with(2, "--endpoints", silent, "--timeout=60s", "--total-timeout=50ms", "get", "k")
+        with mock(307, location=member.url) as (url, _):
+            both_exit_with(0, *TIMEOUTS, "--endpoints", url, "--no-sync", "set", "k", "redirected")
         with mock(404, b"404 page not found") as (url, _):
-            assert b"--enable-v2" in both_end_with(4, *PATIENT, "--endpoints", url, "ls").stderr
-            for i in range(8):  # in random order of endpoints
-                assert v2(OURS, f"{url},{s.url}", f"--no-sync mk /upgrade{i} v").returncode == 0
+            assert b"--enable-v2" in both_exit_with(4, *TIMEOUTS, "--endpoints", url, "ls").stderr
+            for i in range(8):  # Endpoints are tried in random order.
+                assert v2(CTL, f"{url},{member.url}", f"--no-sync mk /upgrade{i} v").returncode == 0
         with mock(200, b'{"members":[]}') as (url, _):
-            assert b"--no-sync" in both_end_with(4, *PATIENT, "--endpoints", url, "ls").stderr
+            assert b"--no-sync" in both_exit_with(4, *TIMEOUTS, "--endpoints", url, "ls").stderr
         with mock(500, b'{"errorCode":300,"cause":"quota"}') as (url, got):
-            both_end_with(0, *PATIENT, "--endpoints", f"{url},{s.url}", "--no-sync", "set", "k", "v")
+            both_exit_with(0, *TIMEOUTS, "--endpoints", f"{url},{member.url}", "--no-sync", "set", "k", "v")
             for line, requests in (("set k v", 2), ("mk k v", 1), ("mk --in-order q v", 1), ("rm k", 1)):
                 got.clear()
-                done = v2(OURS, f"{url},{url}", "--no-sync " + line)
+                done = v2(CTL, f"{url},{url}", "--no-sync " + line)
                 assert (done.returncode, len(got)) == (4, requests) and b"quota" in done.stderr, (line, got, done)
-        # Each name of the endpoints wins over the older ones, and a flag over its variable.
-        both_end_with(0, *PATIENT, "-C", nobody, "get", "k", env={**V2, "ETCDCTL_ENDPOINTS": s.url, "ETCDCTL_ENDPOINT": nobody})
-        both_end_with(0, *PATIENT, "--endpoint", s.url, "get", "k", env={**V2, "ETCDCTL_ENDPOINT": nobody, "ETCDCTL_PEERS": nobody})
-        assert v2(OURS, s.url.removeprefix("http://"), "get k").stdout == b"v\n"
+        # A newer name for the endpoints takes precedence over an older one, and a flag over its variable.
+        both_exit_with(0, *TIMEOUTS, "-C", closed, "get", "k", env={**V2, "ETCDCTL_ENDPOINTS": member.url, "ETCDCTL_ENDPOINT": closed})
+        both_exit_with(0, *TIMEOUTS, "--endpoint", member.url, "get", "k", env={**V2, "ETCDCTL_ENDPOINT": closed, "ETCDCTL_PEERS": closed})
+        assert v2(CTL, member.url.removeprefix("http://"), "get k").stdout == b"v\n"
 
 
 def test_proxies():
     node = b'{"action":"get","node":{"key":"/k","value":"v"}}'
     with mock(200, node) as (url, direct), mock(200, node) as (proxy, proxied):
-        far = url.replace("127.0.0.1", "0.0.0.0")  # the same mock, by an address that is not exempt as loopback
+        remote = url.replace("127.0.0.1", "0.0.0.0")  # This reaches the same mock, but is not exempt from proxies as loopback is.
         for endpoint, variables, by_proxy in (
-                (far, {"ALL_PROXY": proxy}, False), (far, {"all_proxy": proxy}, False), (far, {"HTTPS_PROXY": proxy}, False),
-                (far, {"HTTP_PROXY": proxy}, True), (far, {"HTTP_PROXY": "", "http_proxy": proxy}, True),
+                (remote, {"ALL_PROXY": proxy}, False), (remote, {"all_proxy": proxy}, False), (remote, {"HTTPS_PROXY": proxy}, False),
+                (remote, {"HTTP_PROXY": proxy}, True), (remote, {"HTTP_PROXY": "", "http_proxy": proxy}, True),
                 (url, {"HTTP_PROXY": proxy}, False),
-                (far, {"HTTP_PROXY": proxy, "NO_PROXY": "0.0.0.0", "no_proxy": "other.invalid"}, False)):
+                (remote, {"HTTP_PROXY": proxy, "NO_PROXY": "0.0.0.0", "no_proxy": "other.invalid"}, False)):
             direct.clear()
             proxied.clear()
-            both_end_with(0, *PATIENT, "--endpoints", endpoint, "--no-sync", "get", "k", env={**V2, **variables})
+            both_exit_with(0, *TIMEOUTS, "--endpoints", endpoint, "--no-sync", "get", "k", env={**V2, **variables})
             assert (len(direct), len(proxied)) == ((0, 2) if by_proxy else (2, 0)), (variables, direct, proxied)
 
 
-def test_tls():
-    with tempfile.TemporaryDirectory() as pki:
-        make_certificates(pki, [2, 2])
-        flags = [f"--cert-file={pki}/m0.crt", f"--key-file={pki}/m0.key", f"--trusted-ca-file={pki}/ca.crt", "--client-cert-auth"]
-        with server(fairlead_binary(), flags, split_tls=True) as s:
-            here = [*PATIENT, "--endpoints", f"https://127.0.0.1:{s.tls_port}", "--no-sync"]
-            ca, me = [f"--ca-file={pki}/ca.crt"], [f"--cert-file={pki}/m1.crt", f"--key-file={pki}/m1.key"]
-            for code, words in ((0, ca + me), (4, ca), (4, me), (1, ca + me[:1])):
-                both_end_with(code, *here, *words, "set", "k", "v")
-            files = {"ETCDCTL_CA_FILE": f"{pki}/ca.crt", "ETCDCTL_CERT_FILE": f"{pki}/m1.crt", "ETCDCTL_KEY_FILE": f"{pki}/m1.key"}
-            assert both_end_with(0, *here, "get", "k", env={**V2, **files}).stdout == b"v\n"
+def test_tls(work, pki):
+    client = pki.issue("client")
+    member = Member(work, tls=pki.issue("server")).start(*client.client_auth_flags())
+    flags = [*TIMEOUTS, "--endpoints", member.url, "--no-sync"]
+    ca, identity = [f"--ca-file={client.ca}"], [f"--cert-file={client.cert}", f"--key-file={client.key}"]
+    for code, args in ((0, ca + identity), (4, ca), (4, identity), (1, ca + identity[:1])):
+        both_exit_with(code, *flags, *args, "set", "k", "v")
+    files = {"ETCDCTL_CA_FILE": client.ca, "ETCDCTL_CERT_FILE": client.cert, "ETCDCTL_KEY_FILE": client.key}
+    assert both_exit_with(0, *flags, "get", "k", env={**V2, **files}).stdout == b"v\n"
 
 
-def test_no_verb_or_flag_is_missing():
+def test_no_command_or_flag_is_missing():
     def offered(tool, *path):
         text = call(tool, *path, "--help").stdout.decode()
         listed = re.search(r"(?is)commands:\n(.*?)\n\n", text)
-        verbs = set(re.findall(r"(?m)^ +([a-z-]+)", listed[1])) - {"help", "completion"} if listed else set()
-        flags = set(re.findall(r"(?<=[ ,])--?([A-Za-z][a-z-]*)", text.partition("OPTIONS:" if tool != OURS else "Flags:")[2]))
-        return verbs, flags - {"h", "help", "v", "version"}
+        commands = set(re.findall(r"(?m)^ +([a-z-]+)", listed[1])) - {"help", "completion"} if listed else set()
+        flags = set(re.findall(r"(?<=[ ,])--?([A-Za-z][a-z-]*)", text.partition("OPTIONS:" if tool != CTL else "Flags:")[2]))
+        return commands, flags - {"h", "help", "v", "version"}
 
     paths = [()]
     for path in paths:
-        (verbs, flags), (our_verbs, our_flags) = (offered(tool, *path) for tool in TOOLS)
-        assert verbs == our_verbs and flags <= our_flags, (path, verbs ^ our_verbs, flags - our_flags)
-        paths += [(*path, verb) for verb in verbs]
+        (commands, flags), (actual_commands, actual_flags) = (offered(tool, *path) for tool in TOOLS)
+        assert commands == actual_commands and flags <= actual_flags, (path, commands ^ actual_commands, flags - actual_flags)
+        paths += [(*path, command) for command in commands]
     assert len(paths) > 30, paths
-    assert call(OURS, "--version").stdout.endswith(b"\nAPI version: 2\n")
-    assert b"cluster-health" in call(OURS, "completion", "bash").stdout
-    assert b"--to-rev" in call(OURS, "completion", "bash", env=ENV).stdout
+    assert call(CTL, "--version").stdout.endswith(b"\nAPI version: 2\n")
+    assert b"cluster-health" in call(CTL, "completion", "bash").stdout
+    assert b"--to-rev" in call(CTL, "completion", "bash", env=V3).stdout
 
 
-def test_verbs_of_the_other_api():
-    with server(fairlead_binary()) as s:
-        done = call(OURS, "--no-sync", "--endpoints", s.url, "ls", "/", env=ENV)
-        assert done.returncode == 1 and b"fairleadctl v2 ls" in done.stderr, done
-        assert b"--no-sync" in v2(OURS, s.url, "set k v --no-sync").stderr
-        assert v3(s, "rol", "list").returncode == 0
+def test_commands_of_the_other_api(member):
+    done = call(CTL, "--no-sync", "--endpoints", member.url, "ls", "/", env=V3)
+    assert done.returncode == 1 and b"fairleadctl v2 ls" in done.stderr, done
+    assert b"--no-sync" in v2(CTL, member.url, "set k v --no-sync").stderr
+    assert v3(member, "rol", "list").returncode == 0
 
 
-def test_which_api_a_line_speaks():
-    with server(fairlead_binary()) as s, tempfile.TemporaryDirectory() as work:
-        own, etcdctl = f"{work}/fairleadctl", f"{work}/etcdctl"
-        for link in (own, etcdctl):
-            os.symlink(OURS, link)
+def test_api_selection(member, links):
+    own, etcdctl = links / "fairleadctl", links / "etcdctl"
 
-        def run(tool, env, line):
-            done = call(tool, "--endpoints", s.url, *line.split(), env=env)
-            assert done.returncode == 0, done
-            return done
+    def run(tool, env, line):
+        done = call(tool, "--endpoints", member.url, *line.split(), env=env)
+        assert done.returncode == 0, done
+        return done
 
-        for tool in (own, etcdctl):
-            assert b"ETCDCTL_API" in run(tool, V2, "put k three --command-timeout=60s").stderr
-            run(tool, V2, "--timeout=60s --total-timeout=60s set k two")
-            assert run(tool, ENV, "--timeout=60s v2 --total-timeout=60s get k").stdout == b"two\n"
-        assert run(etcdctl, V2, "--timeout=60s --total-timeout=60s get k").stdout == b"two\n"
-        # As in the releases that ignored the variable.
-        done = run(own, V2, "get k --command-timeout=60s")
-        assert done.stdout == b"k\nthree\n" and b"fairleadctl v2 get" in done.stderr, done
-        for line in ("member list", "user list", "role list", "auth status", "help", "completion bash"):
-            assert run(own, V2, line).stdout == run(own, ENV, line).stdout, line
-        assert b"fairleadctl v2 get" in call(own, "v2", "get", "--help", env=ENV).stdout
+    for tool in (own, etcdctl):
+        assert b"ETCDCTL_API" in run(tool, V2, "put k three --command-timeout=60s").stderr
+        run(tool, V2, "--timeout=60s --total-timeout=60s set k two")
+        assert run(tool, V3, "--timeout=60s v2 --total-timeout=60s get k").stdout == b"two\n"
+    assert run(etcdctl, V2, "--timeout=60s --total-timeout=60s get k").stdout == b"two\n"
+    # Earlier releases ignored the variable, so a command that exists in both APIs uses v3.
+    done = run(own, V2, "get k --command-timeout=60s")
+    assert done.stdout == b"k\nthree\n" and b"fairleadctl v2 get" in done.stderr, done
+    for line in ("member list", "user list", "role list", "auth status", "help", "completion bash"):
+        assert run(own, V2, line).stdout == run(own, V3, line).stdout, line
+    assert b"fairleadctl v2 get" in call(own, "v2", "get", "--help", env=V3).stdout
 
 
 # ---- import v2 and rollback
 
 
-def v3_words(s, *words):
-    return [OURS, "--endpoints", s.url, "--command-timeout=60s", *map(str, words)]
+def v3_args(member, *args):
+    return [CTL, "--endpoints", member.url, "--command-timeout=60s", *map(str, args)]
 
 
-def v3(s, *words, stdin=b""):
-    return call(*v3_words(s, *words), stdin=stdin, env=ENV)
+def v3(member, *args, stdin=b""):
+    return call(*v3_args(member, *args), stdin=stdin, env=V3)
 
 
-def summary(s, *words, stdin=b""):
-    done = v3(s, *words, "-w", "json", stdin=stdin)
+def summary(member, *args, stdin=b""):
+    done = v3(member, *args, "-w", "json", stdin=stdin)
     assert done.returncode == 0, done
     return json.loads(done.stdout)
 
 
-def post(s, path, **body):
-    with urllib.request.urlopen(urllib.request.Request(f"{s.url}/v3/{path}", json.dumps(body).encode()), timeout=WAIT) as reply:
-        return json.load(reply)
+def post(member, path, **body):
+    return member.call(path, body)
 
 
-def b64(text):
-    return base64.b64encode(text.encode()).decode()
+def put(member, key, value, lease=0):
+    return int(post(member, "kv/put", key=b64(key), value=b64(value), lease=lease)["header"]["revision"])
 
 
-def put(s, key, value, lease=0):
-    return int(post(s, "kv/put", key=b64(key), value=b64(value), lease=lease)["header"]["revision"])
+def delete(member, key):
+    post(member, "kv/deleterange", key=b64(key))
 
 
-def delete(s, key):
-    post(s, "kv/deleterange", key=b64(key))
+def revision(member):
+    return int(post(member, "kv/range", key=b64("k"))["header"]["revision"])
 
 
-def revision(s):
-    return int(post(s, "kv/range", key=b64("k"))["header"]["revision"])
-
-
-def content(s):
-    """Key to (value, lease)."""
-    kvs = post(s, "kv/range", key="AA==", range_end="AA==").get("kvs", [])
-    return {base64.b64decode(kv["key"]).decode(): (base64.b64decode(kv.get("value", "")).decode(), int(kv.get("lease", 0))) for kv in kvs}
+def content(member):
+    """Returns the value and the lease of each key."""
+    kvs = post(member, "kv/range", key="AA==", range_end="AA==").get("kvs", [])
+    return {unb64(kv["key"]): (unb64(kv.get("value", "")), int(kv.get("lease", 0))) for kv in kvs}
 
 
 def dump_of(values):
     return json.dumps({"node": {"dir": True, "nodes": [{"key": k, "value": v} for k, v in values.items()]}}).encode()
 
 
-def test_import():
-    with server(fairlead_binary()) as s, tempfile.TemporaryDirectory() as work:
-        for line in ("set /a 'ü\r\n'", "set /_hidden x", "mkdir /empty", "mkdir /d --ttl 600", "set /d/e/k 1", "set /d/long 2 --ttl 9000",
-                     "set /d/short 3 --ttl 300"):
-            assert v2(OURS, s.url, line).returncode == 0
-        raw = urllib.request.urlopen(s.url + "/v2/keys/?recursive=true", timeout=WAIT).read()
-        file = pathlib.Path(work, "dump.json")
-        file.write_bytes(json.dumps(json.loads(raw), indent=2, sort_keys=True).replace("\n", "\r\n").encode("utf-8-sig"))
+def test_import(work, member):
+    for line in ("set /a 'ü\r\n'", "set /_hidden x", "mkdir /empty", "mkdir /d --ttl 600", "set /d/e/k 1", "set /d/long 2 --ttl 9000",
+                 "set /d/short 3 --ttl 300"):
+        assert v2(CTL, member.url, line).returncode == 0
+    raw = member.request("GET", "/v2/keys/?recursive=true").check().body
+    file = work / "dump.json"
+    file.write_bytes(json.dumps(json.loads(raw), indent=2, sort_keys=True).replace("\n", "\r\n").encode("utf-8-sig"))
 
-        rehearsal = v3(s, "import", "v2", file, "--prefix", "/old/", "--dry-run").stdout
-        assert b'put "/old/a"\n' in rehearsal and b"4 put" in rehearsal and b'"/empty"' in rehearsal, rehearsal
-        assert not content(s) and "leases" not in post(s, "lease/leases")
-        assert summary(s, "import", "v2", file, "--prefix", "/old")["put"] == 4
-        whole = content(s)
-        assert {k: v for k, (v, _) in whole.items()} == {"/old/a": "ü\r\n", "/old/d/e/k": "1", "/old/d/long": "2", "/old/d/short": "3"}
-        assert whole["/old/a"][1] == 0 and whole["/old/d/e/k"][1] == whole["/old/d/long"][1]
-        for key, most in (("/old/d/long", 600), ("/old/d/short", 300)):
-            assert most - 250 < int(post(s, "lease/timetolive", ID=whole[key][1])["grantedTTL"]) <= most
+    dry_run = v3(member, "import", "v2", file, "--prefix", "/old/", "--dry-run").stdout
+    assert b'put "/old/a"\n' in dry_run and b"4 put" in dry_run and b'"/empty"' in dry_run, dry_run
+    assert not content(member) and "leases" not in post(member, "lease/leases")
+    assert summary(member, "import", "v2", file, "--prefix", "/old")["put"] == 4
+    imported = content(member)
+    assert {k: v for k, (v, _) in imported.items()} == {"/old/a": "ü\r\n", "/old/d/e/k": "1", "/old/d/long": "2", "/old/d/short": "3"}
+    assert imported["/old/a"][1] == 0 and imported["/old/d/e/k"][1] == imported["/old/d/long"][1]
+    for key, most in (("/old/d/long", 600), ("/old/d/short", 300)):
+        assert most - 250 < int(post(member, "lease/timetolive", ID=imported[key][1])["grantedTTL"]) <= most
 
-        delete(s, "/old/d/long")  # as if the first run had not got there
-        again = summary(s, "import", "v2", "--prefix", "/old", stdin=raw)
-        assert (again["put"], again["unchanged"]) == (1, 3) and content(s) == whole, again
+    delete(member, "/old/d/long")  # This simulates an interrupted import.
+    again = summary(member, "import", "v2", "--prefix", "/old", stdin=raw)
+    assert (again["put"], again["unchanged"]) == (1, 3) and content(member) == imported, again
 
-        delete(s, "/old/d/long")
-        at = put(s, "/old/a", "newer")
-        refused = v3(s, "import", "v2", file, "--prefix", "/old")
-        assert refused.returncode == 1 and b'"/old/a"' in refused.stderr and revision(s) == at, refused
-        assert summary(s, "import", "v2", file, "--prefix", "/old", "--skip-existing")["put"] == 1 and content(s)["/old/a"][0] == "newer"
-        assert summary(s, "import", "v2", file, "--prefix", "/old", "--overwrite")["put"] == 1 and content(s) == whole
+    delete(member, "/old/d/long")
+    at = put(member, "/old/a", "newer")
+    refused = v3(member, "import", "v2", file, "--prefix", "/old")
+    assert refused.returncode == 1 and b'"/old/a"' in refused.stderr and revision(member) == at, refused
+    assert summary(member, "import", "v2", file, "--prefix", "/old", "--skip-existing")["put"] == 1
+    assert content(member)["/old/a"][0] == "newer"
+    assert summary(member, "import", "v2", file, "--prefix", "/old", "--overwrite")["put"] == 1 and content(member) == imported
 
-        assert summary(s, "import", "v2", "-", stdin=v2(TOOLS[0], s.url, "-o json get /_hidden").stdout)["put"] == 1
-        at = revision(s)
-        for code, words, stdin in ((3, [], raw[:-20]), (3, [], b""), (6, [work], b""), (6, [f"{work}/none"], b""), (128, [file, file], b""),
-                                   (128, [file, "--overwrite", "--skip-existing"], b""), (4, [file, "-w", "table"], b"")):
-            assert v3(s, "import", "v2", *words, stdin=stdin).returncode == code and revision(s) == at, words
+    assert summary(member, "import", "v2", "-", stdin=v2(TOOLS[0], member.url, "-o json get /_hidden").stdout)["put"] == 1
+    at = revision(member)
+    for code, args, stdin in ((3, [], raw[:-20]), (3, [], b""), (6, [work], b""), (6, [f"{work}/none"], b""), (128, [file, file], b""),
+                               (128, [file, "--overwrite", "--skip-existing"], b""), (4, [file, "-w", "table"], b"")):
+        assert v3(member, "import", "v2", *args, stdin=stdin).returncode == code and revision(member) == at, args
 
 
-def roll_back_and_undo(s):
+@pytest.mark.parametrize("program", [programs.FAIRLEAD, programs.etcd()], ids=["fairlead", "etcd"])
+def test_rollback_and_undo(work, program):
+    member = Member(work, program=program).start()
     for lease in (7, 8):
-        post(s, "lease/grant", ID=lease, TTL=600)
+        post(member, "lease/grant", ID=lease, TTL=600)
     for key, lease in (("same", 0), ("rewritten", 0), ("changed", 0), ("deleted", 0), ("leased", 7), ("detached", 7), ("lock", 8)):
-        to = put(s, "/p q/" + key, "old", lease)
-    then = content(s)
+        to = put(member, "/p q/" + key, "old", lease)
+    then = content(member)
     for key, value in (("/p q/rewritten", "old"), ("/p q/changed", "new"), ("/p q/detached", "old"), ("/p q/new", ""), ("/p q0", "other")):
-        put(s, key, value)
-    delete(s, "/p q/deleted")
-    delete(s, "/p q/leased")
-    post(s, "lease/revoke", ID=8)
-    now, at = content(s), revision(s)
-    words = ["rollback", "--prefix", "/p q/", "--to-rev", to, "--include-leased"]
+        put(member, key, value)
+    delete(member, "/p q/deleted")
+    delete(member, "/p q/leased")
+    post(member, "lease/revoke", ID=8)
+    now, at = content(member), revision(member)
+    args = ["rollback", "--prefix", "/p q/", "--to-rev", to, "--include-leased"]
 
-    rehearsal = v3(s, *words, "--dry-run").stdout.decode()
-    assert rehearsal.startswith('put "/p q/changed"\nput "/p q/deleted"\nput "/p q/detached"\nput "/p q/leased"\ndelete "/p q/new"\n')
-    assert revision(s) == at
-    done = v3(s, *words)
+    dry_run = v3(member, *args, "--dry-run").stdout.decode()
+    assert dry_run.startswith('put "/p q/changed"\nput "/p q/deleted"\nput "/p q/detached"\nput "/p q/leased"\ndelete "/p q/new"\n')
+    assert revision(member) == at
+    done = v3(member, *args)
     assert done.returncode == 0 and b"4 put, 1 deleted, 2 unchanged" in done.stdout and b'gone: 1 key: "/p q/lock"' in done.stdout, done
     del then["/p q/lock"]
-    assert content(s) == {**then, "/p q0": ("other", 0)} and revision(s) == at + 1
-    assert summary(s, *words)["put"] == 0 and revision(s) == at + 1
-    assert [summary(s, *words, "--revive")["put"] for _ in range(2)] == [1, 0] and content(s)["/p q/lock"] == ("old", 0)
+    assert content(member) == {**then, "/p q0": ("other", 0)} and revision(member) == at + 1
+    assert summary(member, *args)["put"] == 0 and revision(member) == at + 1
+    assert [summary(member, *args, "--revive")["put"] for _ in range(2)] == [1, 0] and content(member)["/p q/lock"] == ("old", 0)
 
     undo = shlex.split(re.match("To undo: fairleadctl (.*)", done.stdout.decode())[1])
-    assert f"--endpoints={s.url}" in undo, undo
-    assert call(OURS, *undo, "--command-timeout=60s", env=ENV).returncode == 0 and content(s) == now
-    assert summary(s, "rollback", "--all-keys", "--to-rev", 1)["deleted"] == len(now) and not content(s)
+    assert f"--endpoints={member.url}" in undo, undo
+    assert call(CTL, *undo, "--command-timeout=60s", env=V3).returncode == 0 and content(member) == now
+    assert summary(member, "rollback", "--all-keys", "--to-rev", 1)["deleted"] == len(now) and not content(member)
 
-    post(s, "kv/compaction", revision=at)
-    at, oldest = revision(s), at
-    for code, said, line in ((1, f"oldest that is left is {oldest}.", f"--prefix / --to-rev {to}"),
+    post(member, "kv/compaction", revision=at)
+    at, oldest = revision(member), at
+    for code, text, line in ((1, f"oldest that is left is {oldest}.", f"--prefix / --to-rev {to}"),
                              (1, "future", f"--prefix / --to-rev {at + 1}"),
                              (128, "--all-keys", f"--prefix '' --to-rev {oldest}"), (128, "--all-keys", f"--to-rev {oldest}"),
                              (128, "contradict", f"--all-keys --prefix / --to-rev {oldest}"), (128, "--to-rev", "--prefix /"),
                              (128, "--to-rev", "--prefix / --to-rev -1"), (1, "0 arg", f"/p --all-keys --to-rev {oldest}"),
                              (0, "No key has this prefix", f"--prefix /typo --to-rev {oldest}")):
-        done = v3(s, "rollback", *shlex.split(line))
-        assert done.returncode == code and said.encode() in done.stdout + done.stderr and revision(s) == at, done
+        done = v3(member, "rollback", *shlex.split(line))
+        assert done.returncode == code and text.encode() in done.stdout + done.stderr and revision(member) == at, done
 
 
-def test_rollback():
-    for binary in (fairlead_binary(), etcd_binary()):
-        with server(binary) as s:
-            roll_back_and_undo(s)
+@pytest.mark.parametrize(("flags", "values"), [
+    ([], {f"/n/{i:05}": str(i) for i in range(5100)} | {f"/large/{i}": str(i) * 900_000 for i in range(3)}),
+    (["--max-txn-ops=5", "--max-request-bytes=8000"], {f"/n/{i}": "x" * 3000 * (i % 3) for i in range(40)}),
+], ids=["default_limits", "low_limits"])
+def test_more_data_than_fits_in_a_transaction(work, flags, values):
+    member = Member(work).start(*flags)
+    assert summary(member, "import", "v2", stdin=dump_of(values))["put"] == len(values)
+    emptied = summary(member, "rollback", "--prefix", "/", "--to-rev", 1)
+    assert emptied["deleted"] == len(values) and not content(member)
+    assert summary(member, "rollback", "--prefix", "/", "--to-rev", emptied["undoRevision"])["put"] == len(values)
+    assert content(member) == {k: (v, 0) for k, v in values.items()}
+    done = v3(member, "import", "v2", stdin=dump_of({"/a": "", "/huge": "x" * 3_000_000, "/z": ""}))
+    assert done.returncode == 1 and b'"/huge"' in done.stderr and {"/a", "/z"} <= content(member).keys(), done
 
 
-def test_more_than_a_transaction_takes():
-    many = {f"/n/{i:05}": str(i) for i in range(5100)} | {f"/large/{i}": str(i) * 900_000 for i in range(3)}
-    few = {f"/n/{i}": "x" * 3000 * (i % 3) for i in range(40)}
-    for flags, values in (([], many), (["--max-txn-ops=5", "--max-request-bytes=8000"], few)):
-        with server(fairlead_binary(), flags) as s:
-            assert summary(s, "import", "v2", stdin=dump_of(values))["put"] == len(values)
-            emptied = summary(s, "rollback", "--prefix", "/", "--to-rev", 1)
-            assert emptied["deleted"] == len(values) and not content(s)
-            assert summary(s, "rollback", "--prefix", "/", "--to-rev", emptied["undoRevision"])["put"] == len(values)
-            assert content(s) == {k: (v, 0) for k, v in values.items()}
-            done = v3(s, "import", "v2", stdin=dump_of({"/a": "", "/huge": "x" * 3_000_000, "/z": ""}))
-            assert done.returncode == 1 and b'"/huge"' in done.stderr and {"/a", "/z"} <= content(s).keys(), done
-
-
-def calls_of(s, method):
-    page = urllib.request.urlopen(s.url + "/metrics", timeout=WAIT).read().decode()
-    return sum(map(float, re.findall(rf'(?m)^grpc_server_handled_total{{.*grpc_method="{method}".*}} (\S+)$', page)))
+def calls_of(member, method):
+    return sum(n for name, n in member.metrics().items() if re.match(f'grpc_server_handled_total.*grpc_method="{method}"', name))
 
 
 @contextlib.contextmanager
-def held_rollback(s, to, *words):
-    """A full pipe holds it at the line "To undo", before its first write. Its last read must be that of a lease."""
-    words += ("--include-leased",)
+def blocked_rollback(member, to, *args):
+    """Blocks a rollback on a full pipe at the "To undo" line, before its first write. Its last read must be a lease lookup."""
+    args += ("--include-leased",)
     reader, writer = os.pipe()
     os.write(writer, b"\n" * fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ))
-    with background(v3_words(s, "rollback", "--prefix", "/p/", "--to-rev", to, *words), ENV, writer) as p, open(reader, "rb") as output:
+    argv = v3_args(member, "rollback", "--prefix", "/p/", "--to-rev", to, *args)
+    with background(argv, V3, writer) as p, open(reader, "rb") as output:
         os.close(writer)
-        wait_for(lambda: calls_of(s, "LeaseTimeToLive") > 0, WAIT, "the last read")
+        wait_for("the last read", lambda: calls_of(member, "LeaseTimeToLive") > 0)
         yield p, output
 
 
-def test_rollback_that_stops_names_what_others_wrote():
-    with server(fairlead_binary(), ["--max-txn-ops=1"]) as s:
-        post(s, "lease/grant", ID=7, TTL=600)
-        to = put(s, "/p/z", "old", 7)
-        delete(s, "/p/z")
-        put(s, "/p/a", "bad")
-        with held_rollback(s, to) as (p, output):
-            put(s, "/p/a", "theirs")
-            post(s, "maintenance/alarm", action="ACTIVATE", alarm="NOSPACE", memberID=1)  # refuses the put, not the delete
-            output.read()
-            said = p.stderr.read()
-            assert p.wait(WAIT) == 1 and b"space exceeded" in said and b'kept: 1 key: "/p/a"' in said and b"may overwrite" in said, said
-        assert content(s) == {"/p/a": ("theirs", 0)}
+def test_failed_rollback_reports_concurrent_writes(work):
+    member = Member(work).start("--max-txn-ops=1")
+    post(member, "lease/grant", ID=7, TTL=600)
+    to = put(member, "/p/z", "old", 7)
+    delete(member, "/p/z")
+    put(member, "/p/a", "bad")
+    with blocked_rollback(member, to) as (p, output):
+        put(member, "/p/a", "other")
+        post(member, "maintenance/alarm", action="ACTIVATE", alarm="NOSPACE", memberID=1)  # This rejects puts but not deletes.
+        output.read()
+        text = p.stderr.read()
+        assert p.wait(TIMEOUT) == 1 and b"space exceeded" in text and b'kept: 1 key: "/p/a"' in text and b"may overwrite" in text, text
+    assert content(member) == {"/p/a": ("other", 0)}
 
 
-def test_rollback_revives_a_lease_that_ends_meanwhile():
-    with server(fairlead_binary()) as s:
-        post(s, "lease/grant", ID=7, TTL=600)
-        to = put(s, "/p/k", "old", 7)
-        delete(s, "/p/k")
-        with held_rollback(s, to, "--revive") as (p, output):
-            post(s, "lease/revoke", ID=7)
-            said = output.read().strip()
-            assert p.wait(WAIT) == 0 and b"1 put" in said and b"--revive" not in said, said
-        assert content(s) == {"/p/k": ("old", 0)}
+def test_rollback_revives_a_key_whose_lease_is_revoked_concurrently(member):
+    post(member, "lease/grant", ID=7, TTL=600)
+    to = put(member, "/p/k", "old", 7)
+    delete(member, "/p/k")
+    with blocked_rollback(member, to, "--revive") as (p, output):
+        post(member, "lease/revoke", ID=7)
+        text = output.read().strip()
+        assert p.wait(TIMEOUT) == 0 and b"1 put" in text and b"--revive" not in text, text
+    assert content(member) == {"/p/k": ("old", 0)}
 
 
-def test_undo_line_has_the_connection_and_no_secret():
-    with server(fairlead_binary()) as s:
-        with_login = s.url.replace("://", f"://u:{PASSWORD}@")
-        for variables, words, wanted in (
-                ({}, ["--endpoints", with_login, "--user", f"a b:{PASSWORD}", "--insecure-discovery=false"],
-                 f"fairleadctl rollback --endpoints={s.url} --insecure-discovery=false --user='a b'"),
-                ({"ETCDCTL_ENDPOINTS": s.url}, ["--user", "a:b", "--password", PASSWORD],
-                 f"ETCDCTL_ENDPOINTS={s.url} fairleadctl rollback --user=a:b")):
-            at = put(s, "/k", "v")
-            done = call(OURS, *words, "--command-timeout=60s", "rollback", "--all-keys", "--to-rev", "1", env={**ENV, **variables})
-            assert done.stdout.decode().startswith(f"To undo: {wanted} --all-keys --to-rev {at}\n"), done
+def test_undo_line_has_the_connection_and_no_secret(member):
+    with_login = member.url.replace("://", f"://u:{PASSWORD}@")
+    for variables, args, wanted in (
+            ({}, ["--endpoints", with_login, "--user", f"a b:{PASSWORD}", "--insecure-discovery=false"],
+             f"fairleadctl rollback --endpoints={member.url} --insecure-discovery=false --user='a b'"),
+            ({"ETCDCTL_ENDPOINTS": member.url}, ["--user", "a:b", "--password", PASSWORD],
+             f"ETCDCTL_ENDPOINTS={member.url} fairleadctl rollback --user=a:b")):
+        at = put(member, "/k", "v")
+        done = call(CTL, *args, "--command-timeout=60s", "rollback", "--all-keys", "--to-rev", "1", env=variables)
+        assert done.stdout.decode().startswith(f"To undo: {wanted} --all-keys --to-rev {at}\n"), done
 
 
-def test_import_does_not_take_the_dump_for_a_password():
+def test_import_does_not_take_the_dump_for_a_password(work, member):
     dump = dump_of({"/k": "v"})
-    with server(fairlead_binary()) as s, tempfile.NamedTemporaryFile() as file:
-        for variables, words in (({}, ["--user", "root"]), ({"ETCDCTL_USER": "root"}, ["-"]), ({}, ["--user", "root", "/dev/stdin"])):
-            done = call(*v3_words(s, "import", "v2", *words), stdin=dump + b"\n", env={**ENV, **variables})
-            assert done.returncode == 128 and b"ETCDCTL_PASSWORD" in done.stderr and calls_of(s, "Authenticate") == 0, done
-        done = call(*v3_words(s, "import", "v2", "--user", "root"), stdin=dump, env={**ENV, "ETCDCTL_PASSWORD": PASSWORD})
-        assert done.returncode == 0 and content(s) == {"/k": ("v", 0)}, done
-        file.write(dump)
-        file.flush()
-        assert summary(s, "import", "v2", "--user", "root", file.name, stdin=PASSWORD.encode() + b"\n")["unchanged"] == 1
+    file = work / "dump.json"
+    for variables, args in (({}, ["--user", "root"]), ({"ETCDCTL_USER": "root"}, ["-"]), ({}, ["--user", "root", "/dev/stdin"])):
+        done = call(*v3_args(member, "import", "v2", *args), stdin=dump + b"\n", env=variables)
+        assert done.returncode == 128 and b"ETCDCTL_PASSWORD" in done.stderr and calls_of(member, "Authenticate") == 0, done
+    done = call(*v3_args(member, "import", "v2", "--user", "root"), stdin=dump, env={"ETCDCTL_PASSWORD": PASSWORD})
+    assert done.returncode == 0 and content(member) == {"/k": ("v", 0)}, done
+    file.write_bytes(dump)
+    assert summary(member, "import", "v2", "--user", "root", file, stdin=PASSWORD.encode() + b"\n")["unchanged"] == 1
 
 
-def test_rollback_keeps_what_others_write_meanwhile():
-    with server(fairlead_binary()) as s:
-        post(s, "lease/grant", ID=7, TTL=600)
-        for key, lease in (("a", 0), ("b", 0), ("c", 0), ("d", 0), ("e", 7)):
-            to = put(s, "/p/" + key, "old", lease)
-        for key in "abcf":
-            put(s, "/p/" + key, "bad")
-        for key in "de":
-            delete(s, "/p/" + key)
-        with held_rollback(s, to) as (p, output):
-            for key in "bdf":
-                put(s, "/p/" + key, "theirs")
-            delete(s, "/p/c")
-            post(s, "lease/revoke", ID=7)
-            post(s, "kv/compaction", revision=revision(s))
-            assert b'lease is gone: 1 key: "/p/e"' in output.read()
-            assert p.wait(WAIT) == 1 and b'4 keys: "/p/b", "/p/c", "/p/d", "/p/f"' in p.stderr.read()
-        assert content(s) == {"/p/a": ("old", 0), "/p/b": ("theirs", 0), "/p/d": ("theirs", 0), "/p/f": ("theirs", 0)}
+def test_rollback_keeps_concurrent_writes(member):
+    post(member, "lease/grant", ID=7, TTL=600)
+    for key, lease in (("a", 0), ("b", 0), ("c", 0), ("d", 0), ("e", 7)):
+        to = put(member, "/p/" + key, "old", lease)
+    for key in "abcf":
+        put(member, "/p/" + key, "bad")
+    for key in "de":
+        delete(member, "/p/" + key)
+    with blocked_rollback(member, to) as (p, output):
+        for key in "bdf":
+            put(member, "/p/" + key, "other")
+        delete(member, "/p/c")
+        post(member, "lease/revoke", ID=7)
+        post(member, "kv/compaction", revision=revision(member))
+        assert b'lease is gone: 1 key: "/p/e"' in output.read()
+        assert p.wait(TIMEOUT) == 1 and b'4 keys: "/p/b", "/p/c", "/p/d", "/p/f"' in p.stderr.read()
+    assert content(member) == {"/p/a": ("old", 0), "/p/b": ("other", 0), "/p/d": ("other", 0), "/p/f": ("other", 0)}
 
 
-def test_killed_and_run_again():
+def test_killed_and_run_again(work):
     values = {f"/n/{i:03}": "v" for i in range(300)}
-    with server(fairlead_binary(), ["--max-txn-ops=2"]) as s, tempfile.NamedTemporaryFile() as file:
-        file.write(dump_of(values))
-        file.flush()
-        for words, wanted in ((["import", "v2", file.name], values), (["rollback", "--prefix", "/n/", "--to-rev", 1], {})):
-            at = revision(s)
-            with background(v3_words(s, *words), ENV) as p:
-                while revision(s) == at and p.poll() is None:
-                    pass
-                p.kill()
-                said = p.stdout.read()
-            assert v3(s, *words).returncode == 0 and content(s).keys() == wanted.keys()
-        assert said.startswith(f"To undo: fairleadctl rollback --endpoints={s.url} --prefix /n/ --to-rev {at}\n".encode()), said
-
-
-if __name__ == "__main__":
-    run_tests(tests_of(globals()))
+    member, file = Member(work).start("--max-txn-ops=2"), work / "dump.json"
+    file.write_bytes(dump_of(values))
+    for args, wanted in ((["import", "v2", file], values), (["rollback", "--prefix", "/n/", "--to-rev", 1], {})):
+        at = revision(member)
+        with background(v3_args(member, *args), V3) as p:
+            while revision(member) == at and p.poll() is None:
+                pass
+            p.kill()
+            text = p.stdout.read()
+        assert v3(member, *args).returncode == 0 and content(member).keys() == wanted.keys()
+    assert text.startswith(f"To undo: fairleadctl rollback --endpoints={member.url} --prefix /n/ --to-rev {at}\n".encode()), text
