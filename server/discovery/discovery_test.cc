@@ -15,6 +15,8 @@
 namespace fairlead::discovery {
 namespace {
 
+using dns::parse_srv_answer;
+
 // ---- answers of name servers
 
 std::string u16(uint16_t v) { return {static_cast<char>(v >> 8), static_cast<char>(v & 0xFF)}; }

@@ -3,10 +3,10 @@
 #include <string_view>
 
 #include "base/check.h"
-#include "server/discovery/dns.h"
+#include "base/dns/srv.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  using namespace fairlead::discovery;
+  using namespace fairlead::dns;
   auto records = parse_srv_answer({reinterpret_cast<const char*>(data), size});
   if (!records.is_ok()) return 0;
   CHECK(records->size() <= kSrvRecordsMax, "more records than are taken");

@@ -1,0 +1,1 @@
+fairlead_library(fairlead_dns SOURCES srv.cc DEPS fairlead_base resolv)
