@@ -8,7 +8,7 @@
 #include "base/crc32c.h"
 #include "server/bolt/etcd.h"
 #include "server/bolt/inspect.h"
-#include "server/bolt/proto_wire.h"
+#include "server/bolt/proto_message.h"
 
 namespace fairlead::bolt {
 namespace {

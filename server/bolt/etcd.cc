@@ -5,7 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/codec.h"
-#include "server/bolt/proto_wire.h"
+#include "server/bolt/proto_message.h"
 
 namespace fairlead::bolt {
 namespace {

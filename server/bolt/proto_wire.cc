@@ -1,4 +1,4 @@
-#include "server/bolt/proto_wire.h"
+#include "server/bolt/proto_message.h"
 
 namespace fairlead::bolt {
 namespace {

@@ -1,5 +1,5 @@
 find_package(nlohmann_json REQUIRED)
 fairlead_library(fairlead_bootstrap
-  COLD_SOURCES bootstrap.cc form_anew.cc join.cc majority.cc
+  COLD_SOURCES bootstrap.cc rebootstrap.cc join.cc quorum_probe.cc
   DEPS fairlead_config fairlead_discovery fairlead_net fairlead_node nlohmann_json::nlohmann_json)
 fairlead_test(join_test SOURCES join_test.cc DEPS tls_test_pki fairlead_bootstrap fairlead_io)

@@ -181,8 +181,8 @@ void Bootstrap::ask_majority() {
   if (!cluster.is_ok()) return finish(cluster.status());
   if (options_.given.contains("initial-advertise-peer-urls")) config_.peer_urls = advertised_;
   const storage::LocalManifest& own = manifest->local;
-  majority_ = std::make_unique<MajorityQuestion>(world_, tls_of_members_, own.cluster, own.member, cluster->members,
-                                                 [this](Status status) { finish(std::move(status)); });
+  quorum_probe_ = std::make_unique<QuorumProbe>(world_, tls_of_members_, own.cluster, own.member, cluster->members,
+                                                [this](Status status) { finish(std::move(status)); });
 }
 
 void Bootstrap::finish(Status status) {

@@ -8,7 +8,7 @@
 #include <optional>
 
 #include "server/bootstrap/join.h"
-#include "server/bootstrap/majority.h"
+#include "server/bootstrap/quorum_probe.h"
 #include "server/config/options.h"
 #include "server/discovery/rendezvous.h"
 #include "server/discovery/srv.h"
@@ -51,12 +51,12 @@ class Bootstrap {
   std::unique_ptr<discovery::Rendezvous> rendezvous_;
   JoinQuestion::TlsOf tls_of_members_;
   std::unique_ptr<JoinQuestion> question_;
-  std::unique_ptr<MajorityQuestion> majority_;
+  std::unique_ptr<QuorumProbe> quorum_probe_;
   std::vector<std::string> advertised_;
   node::Config config_;
   Done done_;
   bool full_ = false;
-  std::unique_ptr<net::PageClient> founder_page_;
+  std::unique_ptr<net::HttpExchange> founder_page_;
   Lifetime lifetime_;
 };
 

@@ -121,16 +121,16 @@ Status find_self(const JoinRequest& request, node::Config::Join& join, discovery
   return {};
 }
 
-Result<std::unique_ptr<net::PageClient>> ask_member(const io::World& world, const JoinQuestion::TlsOf& tls_of,
-                                                    const std::string& url, io::Nanos timeout,
-                                                    net::PageClient::Done done) {
+Result<std::unique_ptr<net::HttpExchange>> ask_member(const io::World& world, const JoinQuestion::TlsOf& tls_of,
+                                                      const std::string& url, io::Nanos timeout,
+                                                      net::HttpExchange::Done done) {
   const std::string address = state::addresses_of({url})[0];
   tls::DialOptions dial;
   if (address.starts_with(tls::kTlsAddressPrefix)) {
     ASSIGN_OR_RETURN(dial, tls_of());
   }
-  return std::make_unique<net::PageClient>(*world.loop, tls::connect_http1(*world.loop, *world.net, address, dial),
-                                           tls::authority_of(address), "/members", timeout, std::move(done));
+  return std::make_unique<net::HttpExchange>(*world.loop, tls::connect_http1(*world.loop, *world.net, address, dial),
+                                             tls::authority_of(address), "/members", timeout, std::move(done));
 }
 
 JoinQuestion::JoinQuestion(const io::World& world, TlsOf tls, discovery::Asker names, JoinRequest request, Done done)

@@ -13,7 +13,7 @@
 
 #include "base/status.h"
 #include "server/discovery/srv.h"
-#include "server/net/page_client.h"
+#include "server/net/http_exchange.h"
 #include "server/node/config.h"
 #include "server/tls/net.h"
 
@@ -52,7 +52,7 @@ class JoinQuestion {
   std::shared_ptr<const JoinRequest> request_;
   Done done_;
   std::vector<std::string> urls_;  // still to be asked, the next one last
-  std::unique_ptr<net::PageClient> page_;
+  std::unique_ptr<net::HttpExchange> page_;
   std::string reasons_;
   io::Nanos names_end_ = 0;
   io::TimerId timer_ = 0;
@@ -60,9 +60,9 @@ class JoinQuestion {
 };
 
 // Asks a member for its page /members, by one of its peer URLs.
-Result<std::unique_ptr<net::PageClient>> ask_member(const io::World& world, const JoinQuestion::TlsOf& tls,
-                                                    const std::string& url, io::Nanos timeout,
-                                                    net::PageClient::Done done);
+Result<std::unique_ptr<net::HttpExchange>> ask_member(const io::World& world, const JoinQuestion::TlsOf& tls,
+                                                      const std::string& url, io::Nanos timeout,
+                                                      net::HttpExchange::Done done);
 // The answer of one member, parsed and compared with --initial-cluster.
 Result<node::Config::Join> read_members_page(std::string_view body, std::string_view cluster_id_hex);
 // Peer URLs are the same if their texts are, or, with a resolver (which may block), if they mean the same addresses.

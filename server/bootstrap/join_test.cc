@@ -1,4 +1,4 @@
-#include "server/bootstrap/majority.h"
+#include "server/bootstrap/quorum_probe.h"
 
 #include <gtest/gtest.h>
 #include <unistd.h>
@@ -191,7 +191,7 @@ TEST_F(JoinOverNet, AMajorityThatAnswersIsNotLeftBehind) {
       members[id].peer_urls = {url};
     }
     std::optional<Status> outcome;
-    MajorityQuestion question(
+    QuorumProbe question(
         world, [] { return Result<tls::DialOptions>(unavailable("no certificate")); }, ClusterId(cluster), MemberId(1),
         members, [&](Status status) { outcome = std::move(status); });
     while (!outcome) real->loop().run_turn(io::kSecond);

@@ -7,7 +7,7 @@
 
 #include "base/text.h"
 #include "server/net/grpc_wire.h"
-#include "server/net/page_client.h"
+#include "server/net/http_exchange.h"
 
 namespace fairlead::discovery {
 namespace {

@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "server/discovery/claim.h"
-#include "server/discovery/places.h"
 #include "server/discovery/registry.h"
+#include "server/discovery/slots.h"
 #include "server/io/io.h"
 
 namespace fairlead::discovery {

@@ -10,7 +10,7 @@
 #include "server/discovery/http_call.h"
 #include "server/discovery/rendezvous.h"
 #include "server/io/sim/world.h"
-#include "server/net/page_client.h"
+#include "server/net/http_exchange.h"
 #include "server/net/server.h"
 
 namespace fairlead::discovery {

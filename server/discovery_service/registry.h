@@ -17,7 +17,7 @@
 
 #include "base/lifetime.h"
 #include "server/discovery_service/options.h"
-#include "server/discovery_service/refusal.h"
+#include "server/discovery_service/rejection.h"
 #include "server/discovery_service/token.h"
 #include "server/discovery_service/tracker.h"
 #include "server/discovery_service/waits.h"

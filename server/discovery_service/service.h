@@ -4,8 +4,8 @@
 // Threads: the loop. It must outlive the net::Server and die before the Node.
 #pragma once
 
+#include "server/discovery_service/endpoints.h"
 #include "server/discovery_service/options.h"
-#include "server/discovery_service/pages.h"
 #include "server/discovery_service/registry.h"
 #include "server/discovery_service/v2_protocol.h"
 #include "server/discovery_service/v3_protocol.h"

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "proto/rpc.pb.h"
-#include "server/discovery_service/refusal.h"
+#include "server/discovery_service/rejection.h"
 #include "server/discovery_service/token.h"
 #include "server/node/node.h"
 

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "server/discovery_service/options.h"
-#include "server/discovery_service/refusal.h"
+#include "server/discovery_service/rejection.h"
 
 namespace fairlead::discovery_service {
 

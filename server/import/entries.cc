@@ -5,7 +5,7 @@
 #include <functional>
 
 #include "base/text.h"
-#include "server/bolt/proto_wire.h"
+#include "server/bolt/proto_message.h"
 #include "server/import/fields.h"
 #include "server/mvcc/lease.h"
 #include "server/mvcc/proto_decode.h"

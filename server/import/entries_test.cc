@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "base/text.h"
-#include "server/bolt/proto_wire.h"
+#include "server/bolt/proto_message.h"
 #include "server/mvcc/types.h"
 #include "server/state/alarm.h"
 #include "server/state/auth.h"

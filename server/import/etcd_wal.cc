@@ -6,7 +6,7 @@
 
 #include "base/codec.h"
 #include "base/crc32c.h"
-#include "server/bolt/proto_wire.h"
+#include "server/bolt/proto_message.h"
 
 namespace fairlead::import {
 namespace {

@@ -9,7 +9,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "server/bolt/proto_wire.h"
+#include "server/bolt/proto_message.h"
 
 namespace fairlead::import {
 

@@ -8,7 +8,7 @@
 #include "base/crc32c.h"
 #include "base/text.h"
 #include "server/bolt/etcd.h"
-#include "server/bolt/proto_wire.h"
+#include "server/bolt/proto_message.h"
 #include "server/import/etcd_wal.h"
 #include "server/import/limit_list.h"
 #include "server/import/takeover.h"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "server/bolt/proto_wire.h"
+#include "server/bolt/proto_message.h"
 
 namespace fairlead::import {
 

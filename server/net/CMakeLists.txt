@@ -8,7 +8,7 @@ find_package(ZLIB REQUIRED)
 fairlead_library(fairlead_net
   SOURCES client.cc connection.cc deadlines.cc grpc_call.cc grpc_wire.cc gzip.cc h2_memory.cc h2_page.cc h2_session.cc out_queue.cc
     router.cc server.cc ws_frame.cc ws_session.cc
-  SOURCES http1_session.cc http_connection.cc page_client.cc
+  SOURCES http1_session.cc http_connection.cc http_exchange.cc
   DEPS fairlead_base fairlead_tls PkgConfig::NGHTTP2 OpenSSL::SSL OpenSSL::Crypto ZLIB::ZLIB)
 target_include_directories(fairlead_net PRIVATE ${Boost_INCLUDE_DIRS})
 

@@ -1,4 +1,4 @@
-foreach(folder common tcp leasing grpc http commands)
+foreach(folder common tcp leasing grpc http)
   add_subdirectory(${folder})
 endforeach()
 fairlead_test(http_proxy_test SOURCES common/endpoint_sync_test.cc http/http_forward_test.cc http/member_metrics_test.cc

@@ -14,7 +14,7 @@ void MemberMetrics::serve(std::vector<std::string> addresses, net::HttpReplyPtr 
 
 void MemberMetrics::ask(RequestRef request) {
   const std::string& address = request->addresses.at(request->failures);
-  request->page = std::make_unique<net::PageClient>(
+  request->page = std::make_unique<net::HttpExchange>(
       *world_.loop, tls::connect_http1(*world_.loop, *world_.net, address, tls_), tls::authority_of(address),
       "/metrics", kMemberMetricsTimeout,
       [this, request](const Result<net::HttpResponse>& page) {

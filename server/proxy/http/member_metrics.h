@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "server/net/page_client.h"
+#include "server/net/http_exchange.h"
 #include "server/proxy/common/metrics_text.h"
 #include "server/tls/net.h"
 
@@ -34,7 +34,7 @@ class MemberMetrics {
     net::HttpReplyPtr reply;
     std::vector<std::string> addresses;  // in the order in which they are asked
     size_t failures = 0;
-    std::unique_ptr<net::PageClient> page = nullptr;
+    std::unique_ptr<net::HttpExchange> page = nullptr;
   };
   using RequestRef = std::list<Request>::iterator;
 

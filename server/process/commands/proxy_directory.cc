@@ -1,4 +1,4 @@
-#include "server/proxy/commands/proxy_directory.h"
+#include "server/process/commands/proxy_directory.h"
 
 #include <charconv>
 #include <nlohmann/json.hpp>

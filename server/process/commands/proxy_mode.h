@@ -11,7 +11,7 @@
 #include "server/config/options.h"
 #include "server/member/listeners.h"
 #include "server/net/server.h"
-#include "server/process/tls_setup.h"
+#include "server/process/settings/tls_setup.h"
 
 namespace fairlead::server {
 

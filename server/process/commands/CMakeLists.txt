@@ -1,3 +1,3 @@
-fairlead_library(fairlead_proxy_commands
+fairlead_library(fairlead_commands
   COLD_SOURCES gateway_command.cc grpc_proxy_command.cc proxy_directory.cc proxy_mode.cc proxy_process.cc
   DEPS fairlead_proxy_tcp fairlead_proxy_grpc fairlead_proxy_http fairlead_bootstrap fairlead_process fairlead_import)

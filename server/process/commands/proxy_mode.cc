@@ -1,4 +1,4 @@
-#include "server/proxy/commands/proxy_mode.h"
+#include "server/process/commands/proxy_mode.h"
 
 #include <algorithm>
 #include <set>
@@ -7,7 +7,7 @@
 #include "base/url.h"
 #include "server/import/import.h"
 #include "server/net/websocket.h"
-#include "server/proxy/commands/proxy_directory.h"
+#include "server/process/commands/proxy_directory.h"
 #include "server/proxy/grpc/grpc_proxy.h"
 #include "server/proxy/grpc/read_only.h"
 #include "server/proxy/http/http_forward.h"

@@ -1,7 +1,7 @@
 // --force-new-cluster removes all other members. It is for a cluster that has lost its majority for good, and a mistake
 // anywhere else: so the others are asked first whether they are there.
 //
-// All at the same time, by the page /members of their peer ports; kMajorityTimeout for all. Threads: the loop.
+// All at the same time, by the page /members of their peer ports; kQuorumProbeTimeout for all. Threads: the loop.
 #pragma once
 
 #include <functional>
@@ -14,14 +14,14 @@
 
 namespace fairlead::server {
 
-constexpr io::Nanos kMajorityTimeout = 3 * io::kSecond;
+constexpr io::Nanos kQuorumProbeTimeout = 3 * io::kSecond;
 
-class MajorityQuestion {
+class QuorumProbe {
  public:
   // `done` runs once on the loop, not inside this call: ok, or who answers where those make a majority with this member.
-  MajorityQuestion(const io::World& world, const JoinQuestion::TlsOf& tls, ClusterId cluster, MemberId self,
-                   const state::MemberMap& members, std::function<void(Status)> done);
-  ~MajorityQuestion() { *alive_ = false; }
+  QuorumProbe(const io::World& world, const JoinQuestion::TlsOf& tls, ClusterId cluster, MemberId self,
+              const state::MemberMap& members, std::function<void(Status)> done);
+  ~QuorumProbe() { *alive_ = false; }
 
  private:
   struct Peer {
@@ -35,7 +35,7 @@ class MajorityQuestion {
   size_t needed_ = 1;  // of the others
   std::function<void(Status)> done_;
   std::vector<Peer> peers_;
-  std::vector<std::unique_ptr<net::PageClient>> pages_;  // one for each URL
+  std::vector<std::unique_ptr<net::HttpExchange>> pages_;  // one for each URL
   size_t open_ = 0;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

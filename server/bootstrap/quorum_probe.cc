@@ -1,4 +1,4 @@
-#include "server/bootstrap/majority.h"
+#include "server/bootstrap/quorum_probe.h"
 
 #include <algorithm>
 
@@ -6,8 +6,8 @@
 
 namespace fairlead::server {
 
-MajorityQuestion::MajorityQuestion(const io::World& world, const JoinQuestion::TlsOf& tls, ClusterId cluster,
-                                   MemberId self, const state::MemberMap& members, std::function<void(Status)> done)
+QuorumProbe::QuorumProbe(const io::World& world, const JoinQuestion::TlsOf& tls, ClusterId cluster, MemberId self,
+                         const state::MemberMap& members, std::function<void(Status)> done)
     : cluster_(cluster), done_(std::move(done)) {
   auto voters = static_cast<size_t>(
       std::count_if(members.begin(), members.end(), [](const auto& m) { return !m.second.is_learner; }));
@@ -19,7 +19,7 @@ MajorityQuestion::MajorityQuestion(const io::World& world, const JoinQuestion::T
     size_t peer = peers_.size();
     peers_.push_back({(member.name.empty() ? hex(id.value) : member.name), false});
     for (const std::string& url : member.peer_urls) {
-      auto page = ask_member(world, tls, url, kMajorityTimeout,
+      auto page = ask_member(world, tls, url, kQuorumProbeTimeout,
                              [this, peer](const Result<net::HttpResponse>& answer) { answered(peer, answer); });
       if (!page.is_ok()) continue;  // no certificate of its own: then the others would not talk to it either
       pages_.push_back(*std::move(page));
@@ -32,7 +32,7 @@ MajorityQuestion::MajorityQuestion(const io::World& world, const JoinQuestion::T
   });
 }
 
-void MajorityQuestion::answered(size_t peer, const Result<net::HttpResponse>& answer) {
+void QuorumProbe::answered(size_t peer, const Result<net::HttpResponse>& answer) {
   --open_;
   if (answer.is_ok() && answer->status == 200)
     for (const auto& [name, value] : answer->headers)
@@ -41,7 +41,7 @@ void MajorityQuestion::answered(size_t peer, const Result<net::HttpResponse>& an
   if (done_ && (open_ == 0 || (needed_ > 0 && there >= needed_))) finish();
 }
 
-void MajorityQuestion::finish() {
+void QuorumProbe::finish() {
   std::string names;
   size_t there = 0;
   for (const Peer& peer : peers_) {

@@ -13,8 +13,8 @@
 
 #include "server/api/api.h"
 #include "server/bootstrap/bootstrap.h"
-#include "server/bootstrap/form_anew.h"
 #include "server/bootstrap/join.h"
+#include "server/bootstrap/rebootstrap.h"
 #include "server/config/gates.h"
 #include "server/config/options.h"
 #include "server/config/sub_command.h"
@@ -30,15 +30,15 @@
 #include "server/node/node.h"
 #include "server/peer/channel.h"
 #include "server/process/allocator.h"
+#include "server/process/commands/gateway_command.h"
+#include "server/process/commands/grpc_proxy_command.h"
+#include "server/process/commands/proxy_mode.h"
 #include "server/process/discovery_service_settings.h"
 #include "server/process/exit_reason.h"
-#include "server/process/memory_settings.h"
 #include "server/process/notify.h"
-#include "server/process/settings_log.h"
-#include "server/process/tls_setup.h"
-#include "server/proxy/commands/gateway_command.h"
-#include "server/proxy/commands/grpc_proxy_command.h"
-#include "server/proxy/commands/proxy_mode.h"
+#include "server/process/settings/member_settings.h"
+#include "server/process/settings/settings_log.h"
+#include "server/process/settings/tls_setup.h"
 
 namespace fairlead::server {
 namespace {
@@ -233,7 +233,7 @@ class Process {
     check_permission(config.data_dir);
     if (config.quota_bytes < 0) w_.log->info("disabled backend quota", {{"quota-size-bytes", config.quota_bytes}});
     RETURN_IF_ERROR(import_data(config));
-    RETURN_IF_ERROR(form_anew(w_, options_, config).status());
+    RETURN_IF_ERROR(rebootstrap(w_, options_, config).status());
     Status outcome;
     inside_start_ = true;
     bootstrap_->run(std::move(config), [this, &outcome](Result<node::Config> found) {

@@ -1,4 +1,4 @@
-#include "server/bootstrap/form_anew.h"
+#include "server/bootstrap/rebootstrap.h"
 
 #include <algorithm>
 
@@ -84,7 +84,7 @@ Status remove_files(io::Disk& disk, const std::string& dir, bool log_only) {
 
 }  // namespace
 
-Result<bool> form_anew(const io::World& world, const Options& options, const node::Config& config) {
+Result<bool> rebootstrap(const io::World& world, const Options& options, const node::Config& config) {
   io::World w = world;
   const std::string mark = config.data_dir + std::string(kMark);
   if (!w.disk->exists(mark)) {

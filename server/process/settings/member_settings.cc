@@ -1,4 +1,4 @@
-#include "server/process/memory_settings.h"
+#include "server/process/settings/member_settings.h"
 
 #include <algorithm>
 

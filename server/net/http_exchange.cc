@@ -1,5 +1,5 @@
 // Includes Beast, which costs seconds to compile.
-#include "server/net/page_client.h"
+#include "server/net/http_exchange.h"
 
 #include <algorithm>
 #include <boost/asio/buffer.hpp>
@@ -20,8 +20,8 @@ void lower_case_names(HttpHeaders& headers) {
 
 }  // namespace
 
-PageClient::PageClient(io::Loop& loop, std::unique_ptr<io::Stream> stream, const std::string& host,
-                       const std::string& path, io::Nanos timeout, Done done, size_t body_bytes_max)
+HttpExchange::HttpExchange(io::Loop& loop, std::unique_ptr<io::Stream> stream, const std::string& host,
+                           const std::string& path, io::Nanos timeout, Done done, size_t body_bytes_max)
     : loop_(loop),
       connection_(loop, std::move(stream), {.dial = 0, .write = 0, .read = 0}),
       body_bytes_max_(body_bytes_max),
@@ -34,9 +34,9 @@ PageClient::PageClient(io::Loop& loop, std::unique_ptr<io::Stream> stream, const
                    [this](Result<HttpConnection::Part> part) { on_part(std::move(part)); });
 }
 
-PageClient::~PageClient() { loop_.cancel_timer(timer_); }
+HttpExchange::~HttpExchange() { loop_.cancel_timer(timer_); }
 
-void PageClient::on_part(Result<HttpConnection::Part> part) {
+void HttpExchange::on_part(Result<HttpConnection::Part> part) {
   if (!part.is_ok()) return end(part.status());
   if (part->head) response_ = *std::move(part->head);
   if (body_.size() + part->body.size() > body_bytes_max_) return end(invalid_argument("the answer is too large"));
@@ -47,7 +47,7 @@ void PageClient::on_part(Result<HttpConnection::Part> part) {
   end(std::move(response_));
 }
 
-void PageClient::end(Result<HttpResponse> outcome) {
+void HttpExchange::end(Result<HttpResponse> outcome) {
   if (!done_) return;
   connection_.close();
   // Out of the stream's own work first.

@@ -12,6 +12,6 @@
 namespace fairlead::server {
 
 // True: the directory is empty now.
-Result<bool> form_anew(const io::World& world, const Options& options, const node::Config& config);
+Result<bool> rebootstrap(const io::World& world, const Options& options, const node::Config& config);
 
 }  // namespace fairlead::server

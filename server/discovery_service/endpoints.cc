@@ -1,4 +1,4 @@
-#include "server/discovery_service/pages.h"
+#include "server/discovery_service/endpoints.h"
 
 #include <charconv>
 #include <optional>

@@ -1,4 +1,4 @@
-#include "server/proxy/commands/proxy_process.h"
+#include "server/process/commands/proxy_process.h"
 
 #include <signal.h>
 

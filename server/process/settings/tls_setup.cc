@@ -1,4 +1,4 @@
-#include "server/process/tls_setup.h"
+#include "server/process/settings/tls_setup.h"
 
 #include <algorithm>
 #include <sstream>

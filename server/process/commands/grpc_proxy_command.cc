@@ -1,4 +1,4 @@
-#include "server/proxy/commands/grpc_proxy_command.h"
+#include "server/process/commands/grpc_proxy_command.h"
 
 #include <unistd.h>
 
@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "server/net/server.h"
-#include "server/process/tls_setup.h"
-#include "server/proxy/commands/proxy_process.h"
+#include "server/process/commands/proxy_process.h"
+#include "server/process/settings/tls_setup.h"
 #include "server/proxy/common/endpoint_sync.h"
 #include "server/proxy/grpc/grpc_proxy.h"
 #include "server/proxy/http/http_forward.h"

@@ -16,14 +16,14 @@ namespace fairlead::net {
 
 constexpr size_t kPageBytesMax = 4 << 20;
 
-class PageClient {
+class HttpExchange {
  public:
   using Done = std::function<void(Result<HttpResponse>)>;  // header names in lower case
 
   // `host`: for the Host header. `done` runs once, not inside this call, and may destroy this object; not after that.
-  PageClient(io::Loop& loop, std::unique_ptr<io::Stream> stream, const std::string& host, const std::string& path,
-             io::Nanos timeout, Done done, size_t body_bytes_max = kPageBytesMax);
-  ~PageClient();
+  HttpExchange(io::Loop& loop, std::unique_ptr<io::Stream> stream, const std::string& host, const std::string& path,
+               io::Nanos timeout, Done done, size_t body_bytes_max = kPageBytesMax);
+  ~HttpExchange();
 
  private:
   void on_part(Result<HttpConnection::Part> part);

@@ -1,4 +1,4 @@
-#include "server/process/settings_log.h"
+#include "server/process/settings/settings_log.h"
 
 #include <sched.h>
 #include <unistd.h>

@@ -1,4 +1,4 @@
-#include "server/discovery/places.h"
+#include "server/discovery/slots.h"
 
 #include <algorithm>
 #include <charconv>

@@ -1,4 +1,4 @@
-#include "server/discovery_service/refusal.h"
+#include "server/discovery_service/rejection.h"
 
 namespace fairlead::discovery_service {
 

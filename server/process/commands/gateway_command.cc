@@ -1,4 +1,4 @@
-#include "server/proxy/commands/gateway_command.h"
+#include "server/process/commands/gateway_command.h"
 
 #include <cstdio>
 #include <set>
@@ -6,7 +6,7 @@
 
 #include "base/url.h"
 #include "server/io/real/address.h"
-#include "server/proxy/commands/proxy_process.h"
+#include "server/process/commands/proxy_process.h"
 #include "server/proxy/common/endpoint_sync.h"
 #include "server/proxy/tcp/tcp_proxy.h"
 #include "server/tls/net.h"
