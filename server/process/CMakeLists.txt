@@ -1,6 +1,6 @@
 fairlead_library(fairlead_process
-  COLD_SOURCES discovery_service_settings.cc exit_reason.cc memory_settings.cc notify.cc settings_log.cc tls_setup.cc
-  DEPS fairlead_allocator fairlead_config fairlead_server_member fairlead_io)
+  COLD_SOURCES environment.cc exit_reason.cc notify.cc
+  DEPS fairlead_allocator fairlead_config fairlead_io)
 fairlead_test(notify_test SOURCES notify_test.cc DEPS fairlead_process)
 
 # A separate library, because it replaces operator new.
@@ -10,3 +10,6 @@ if(FAIRLEAD_SANITIZE)  # The sanitizers have their own operator new.
 else()
   fairlead_test(allocator_test SOURCES allocator_test.cc DEPS fairlead_allocator)
 endif()
+
+add_subdirectory(settings)
+add_subdirectory(commands)

@@ -1,39 +1,26 @@
-// The server: flags become settings, then a member runs on the real operating system until a signal.
-#include <fcntl.h>
-#include <signal.h>
+#include "server/process/commands/server_command.h"
+
 #include <sys/mman.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cstdio>
-#include <cstdlib>
-#include <tuple>
 
 #include "server/api/api.h"
 #include "server/bootstrap/bootstrap.h"
-#include "server/bootstrap/join.h"
 #include "server/bootstrap/rebootstrap.h"
-#include "server/config/gates.h"
 #include "server/config/options.h"
-#include "server/config/sub_command.h"
 #include "server/failpoints/failpoints.h"
 #include "server/import/takeover.h"
-#include "server/io/real/process_stats.h"
 #include "server/io/real/watchdog.h"
 #include "server/io/real/world.h"
 #include "server/member/member.h"
 #include "server/mvcc/lease.h"
-#include "server/net/server.h"
 #include "server/node/autocompact.h"
 #include "server/node/node.h"
-#include "server/peer/channel.h"
 #include "server/process/allocator.h"
-#include "server/process/commands/gateway_command.h"
-#include "server/process/commands/grpc_proxy_command.h"
 #include "server/process/commands/proxy_mode.h"
-#include "server/process/discovery_service_settings.h"
+#include "server/process/environment.h"
 #include "server/process/exit_reason.h"
 #include "server/process/notify.h"
 #include "server/process/settings/member_settings.h"
@@ -43,37 +30,8 @@
 namespace fairlead::server {
 namespace {
 
-constexpr int64_t kRequestBytesMax = 100 << 20;
-static_assert(kRequestBytesMax < peer::kBodyBytesMax, "what is accepted from clients can be sent to members");
 constexpr io::Nanos kTrimInterval = 10 * io::kSecond;
-constexpr uint64_t kFloorShare = 8;  // of a small disk, one in so many: the free space below which NOSPACE is raised
 constexpr int kExitBadUsage = 2;     // as etcd
-
-std::optional<std::string> environment(const std::string& name) {
-  const char* value = std::getenv(name.c_str());
-  return value ? std::optional<std::string>(value) : std::nullopt;
-}
-
-std::vector<std::string> environment_lines() {
-  std::vector<std::string> lines;
-  for (char** line = environ; *line; ++line) lines.emplace_back(*line);
-  return lines;
-}
-
-void raise_file_limit() {
-  rlimit files{};
-  if (getrlimit(RLIMIT_NOFILE, &files) != 0) return;
-  files.rlim_cur = files.rlim_max;
-  setrlimit(RLIMIT_NOFILE, &files);
-}
-
-void block_stop_signals() {
-  sigset_t set;
-  sigemptyset(&set);
-  sigaddset(&set, SIGTERM);
-  sigaddset(&set, SIGINT);
-  pthread_sigmask(SIG_BLOCK, &set, nullptr);
-}
 
 Result<std::shared_ptr<io::LogSink>> open_log_sink(const Options& o) {
   std::vector<std::string> outputs = split_list(o.log_outputs);
@@ -88,128 +46,10 @@ Result<std::shared_ptr<io::LogSink>> open_log_sink(const Options& o) {
   return std::make_shared<io::LogSink>(std::move(sink));
 }
 
-Result<node::Config> node_config(const Options& o) {
-  node::Config c;
-  c.name = o.name;
-  c.name_given = o.given.contains("name");
-  c.data_dir = o.data_dir;
-  c.log_dir = o.wal_dir;
-  c.force_new_cluster = o.force_new_cluster;
-  c.accept_old_data = o.fairlead_accept_old_data;
-  c.catchup_entries = static_cast<uint64_t>(o.snapshot_catchup_entries);
-  c.downgrade_check_interval = o.downgrade_check_time_ms * io::kMillisecond;
-  ASSIGN_OR_RETURN(c.advertise_client_urls, split_urls("advertise-client-urls", o.advertise_client_urls));
-  if (!o.initial_cluster.empty()) {
-    ASSIGN_OR_RETURN(c.initial_cluster, parse_initial_cluster(o.initial_cluster));
-  }
-  c.initial_cluster_token = o.initial_cluster_token;
-  c.token_given = o.given.contains("initial-cluster-token");
-  c.initial_cluster_new = o.initial_cluster_state == "new";
-  c.strict_reconfig_check = o.strict_reconfig_check;
-  c.learners_max = static_cast<size_t>(std::max<int64_t>(o.max_learners, 0));
-  c.heartbeat_interval = o.heartbeat_interval_ms * io::kMillisecond;
-  c.election_timeout = o.election_timeout_ms * io::kMillisecond;
-  if (o.auth_token_ttl_seconds > 0) c.auth_token_ttl = o.auth_token_ttl_seconds * io::kSecond;
-  c.corrupt_check_interval = o.corrupt_check_time_ms * io::kMillisecond;
-  c.compact_hash_check = gate_enabled(o.feature_gates, "CompactHashCheck");
-  c.compact_hash_check_interval = o.compact_hash_check_time_ms * io::kMillisecond;
-  c.initial_corrupt_check = gate_enabled(o.feature_gates, "InitialCorruptCheck");
-  c.lease_checkpoint = gate_enabled(o.feature_gates, "LeaseCheckpoint");
-  c.lease_checkpoint_interval = o.fairlead_lease_checkpoint_interval_ms * io::kMillisecond;
-  c.free_space_floor_bytes = std::min({static_cast<uint64_t>(o.fairlead_free_space_floor_bytes),
-                                       io::disk_total_bytes(c.data_dir) / kFloorShare,
-                                       io::disk_total_bytes(c.log_dir.empty() ? c.data_dir : c.log_dir) / kFloorShare});
-  c.quota_bytes = o.quota_backend_bytes;
-  c.v2_quota_bytes = static_cast<uint64_t>(o.fairlead_v2_quota_bytes);
-  c.auto_disarm_delay = o.fairlead_auto_disarm_delay_ms * io::kMillisecond;
-  c.txn_ops_max = static_cast<size_t>(o.max_txn_ops);
-  if (o.max_request_bytes < 0 || o.max_request_bytes > kRequestBytesMax)
-    return invalid_argument("--max-request-bytes must be from 0 to " + std::to_string(kRequestBytesMax));
-  c.request_bytes_max = static_cast<size_t>(o.max_request_bytes);
-  c.slow_apply = o.warning_apply_duration_ms * io::kMillisecond;
-  c.watch_progress_interval = o.watch_progress_notify_interval_ms * io::kMillisecond;
-  c.snapshot_bytes_per_second = static_cast<uint64_t>(o.fairlead_snapshot_rate_bytes);
-  c.scrubber.interval = o.fairlead_scrub_interval_ms * io::kMillisecond;
-  c.scrubber.bytes_per_second = static_cast<uint64_t>(o.fairlead_scrub_rate_bytes);
-  c.checkpoint_tail_bytes = static_cast<size_t>(std::max<int64_t>(o.fairlead_checkpoint_tail_bytes, 1 << 20));
-  c.log_segment_bytes = static_cast<size_t>(o.fairlead_log_segment_bytes) / io::kDiskBlockBytes * io::kDiskBlockBytes;
-  if (c.log_segment_bytes < (1 << 20)) return invalid_argument("--fairlead-log-segment must be at least 1MiB");
-  return c;
-}
-
-// As Go's HTTP/2 prints it where GODEBUG asks for it: for finding faults only, so it may wait for stderr. Credentials
-// are left out.
-void print_header(std::string_view name, std::string_view value) {
-  bool secret = name == "token" || name == "authorization";
-  std::string quoted;
-  for (char c : secret ? std::string_view("***") : value) {
-    if (c == '"' || c == '\\') quoted.push_back('\\');
-    quoted.push_back(c);
-  }
-  fprintf(stderr, "http2: decoded hpack field header field \"%s\" = \"%s\"\n", std::string(name).c_str(),
-          quoted.c_str());
-}
-
-std::set<std::string> split_names(const std::string& list) {
-  std::vector<std::string> names = split_list(list);
-  return {names.begin(), names.end()};
-}
-
-api::ApiOptions api_options(const Options& o) {
-  api::ApiOptions a;
-  a.auth = {o.auth_token, static_cast<int>(o.bcrypt_cost)};
-  a.gateway_enabled = o.enable_grpc_gateway;
-  a.gateway.legacy_errors = o.fairlead_gateway_legacy_errors;
-  a.cors = split_names(o.cors);
-  a.host_whitelist = split_names(o.host_whitelist);
-  a.warning_unary_request = o.warning_unary_request_duration_ms * io::kMillisecond;
-  a.debug.enabled = o.enable_pprof || o.log_level == "debug";
-  if (o.enable_distributed_tracing)
-    a.tracing = {{o.distributed_tracing_address, o.distributed_tracing_service_name, o.distributed_tracing_instance_id},
-                 o.distributed_tracing_sampling_rate};
-  return a;
-}
-
-net::ServerOptions client_options(const Options& o) {
-  net::ServerOptions s;
-  s.measure_handling = o.metrics == "extensive";
-  s.message_bytes_max = static_cast<size_t>(o.max_request_bytes) + api::kGrpcOverheadBytes;
-  s.http_body_bytes_max = 2 * s.message_bytes_max;  // as JSON, in base64
-  s.connection_partial_bytes_max = std::max(s.connection_partial_bytes_max, 4 * s.message_bytes_max);
-  s.concurrent_streams_max =
-      static_cast<uint32_t>(std::min<int64_t>(o.max_concurrent_streams, s.concurrent_streams_max));
-  s.ping_min_interval = o.grpc_keepalive_min_time_ms * io::kMillisecond;
-  s.ping_interval = o.grpc_keepalive_interval_ms * io::kMillisecond;
-  s.ping_timeout = o.grpc_keepalive_timeout_ms * io::kMillisecond;
-  if (environment("GODEBUG").value_or("").find("http2debug=2") != std::string::npos) s.trace_header = print_header;
-  return s;
-}
-
-std::vector<api::Api::Feature> features(const Options& o) {
-  std::vector<api::Api::Feature> all;
-  for (const Gate& gate : all_gates()) all.push_back({gate.name, gate.stage, gate_enabled(o.feature_gates, gate.name)});
-  return all;
-}
-
-Result<server_member::Listeners> listeners(const Options& o, TlsSetup& tls) {
-  server_member::Listeners all;
-  for (auto [listener, urls, tls_of] :
-       {std::tuple{&all.peer, &o.listen_peer_urls, &TlsSetup::for_peers},
-        std::tuple{&all.client, &o.listen_client_urls, &TlsSetup::for_clients},
-        std::tuple{&all.client_http, &o.listen_client_http_urls, &TlsSetup::for_clients},
-        std::tuple{&all.metrics, &o.listen_metrics_urls, &TlsSetup::for_metrics}}) {
-    if (urls->empty()) continue;
-    ASSIGN_OR_RETURN(std::vector<ListenAt> list, listen_at(listener->flag, *urls));
-    for (const ListenAt& at : list)
-      listener->endpoints.push_back({at.address, at.tls ? std::optional((tls.*tls_of)(at)) : std::nullopt});
-  }
-  return all;
-}
-
 // The process around a member: certificates, import and discovery before it; signals, systemd and the watchdog beside it.
-class Process {
+class ServerProcess {
  public:
-  Process(std::unique_ptr<io::RealWorld> world, const Options& options, std::vector<std::string> command_line)
+  ServerProcess(std::unique_ptr<io::RealWorld> world, const Options& options, std::vector<std::string> command_line)
       : world_(std::move(world)), w_(world_->world()), options_(options), command_line_(std::move(command_line)) {
     world_->logger().install_check_handler();
   }
@@ -305,13 +145,8 @@ class Process {
     log_settings(*w_.log, options_, quota, known.has_value());
     log_deprecated_flags(*w_.log, options_);
     settings_.node = std::move(config);
-    settings_.api = api_options(options_);
+    complete_settings(options_, settings_);
     add_debug(settings_.api.debug);
-    if (options_.given.contains("enable-v2")) settings_.api_v2.enabled = options_.enable_v2;
-    settings_.features = features(options_);
-    settings_.client_server = client_options(options_);
-    set_memory_limits(options_, settings_);
-    set_discovery_service(options_, settings_);
     member_ = std::make_unique<server_member::Member>(w_, std::move(settings_));
     RETURN_IF_ERROR(member_->start(callbacks()));
     member_->api().set_tls(
@@ -427,20 +262,9 @@ int fail(const Status& status, int code) {
   return code;
 }
 
-int run_sub_command(const std::vector<std::string>& args) {
-  Result<SubCommandLine> line = parse_sub_command(args);
-  if (!line.is_ok()) return fail(line.status(), 1);
-  if (!line->help.empty()) return fputs(line->help.c_str(), stdout), 0;
-  signal(SIGPIPE, SIG_IGN);
-  block_stop_signals();
-  raise_file_limit();
-  tune_allocator();
-  return line->command == "gateway" ? run_gateway(line->options) : run_grpc_proxy(line->options);
-}
+}  // namespace
 
-int main_checked(const std::string& program, const std::vector<std::string>& given) {
-  const std::vector<std::string> args = without_program_name(given);
-  if (!args.empty() && is_sub_command(args[0])) return run_sub_command(args);
+int run_server(const std::string& program, const std::vector<std::string>& args) {
   Result<Options> options = parse_options(args, environment);
   if (!options.is_ok()) return fail(options.status(), exit_code_of(options.status()));
   if (options->show_help) return fputs(help_text(program.substr(program.rfind('/') + 1)).c_str(), stdout), 0;
@@ -454,16 +278,13 @@ int main_checked(const std::string& program, const std::vector<std::string>& giv
   }
   warn_unknown_environment(environment_lines(), *options);
   if (Status s = complete_options(*options); !s.is_ok()) return fail(s, exit_code_of(s));
-  signal(SIGPIPE, SIG_IGN);
-  block_stop_signals();  // before any thread exists: only the loop takes them
+  prepare_process();
 #ifdef FAIRLEAD_FAILPOINTS
   if (Status s =
           start_failpoints(environment("GOFAIL_HTTP").value_or(""), environment("GOFAIL_FAILPOINTS").value_or(""));
       !s.is_ok())
     return fail(s, 1);
 #endif
-  raise_file_limit();
-  tune_allocator();
   if (options->memory_mlock && mlockall(MCL_CURRENT | MCL_FUTURE) != 0)
     return fail(io_error("--memory-mlock: mlockall", errno), 1);
   Result<std::shared_ptr<io::LogSink>> log_sink = open_log_sink(*options);
@@ -491,12 +312,9 @@ int main_checked(const std::string& program, const std::vector<std::string>& giv
                                                 {"data-dir", options->data_dir}});
   std::vector<std::string> command_line = {program};
   command_line.insert(command_line.end(), args.begin(), args.end());
-  Process process(std::move(*world), *options, without_passwords(std::move(command_line)));
+  ServerProcess process(std::move(*world), *options, without_passwords(std::move(command_line)));
   if (Status s = process.start(); !s.is_ok()) return process.fail(s);
   return process.run();
 }
 
-}  // namespace
 }  // namespace fairlead::server
-
-int main(int argc, char** argv) { return fairlead::server::main_checked(argv[0], {argv + 1, argv + argc}); }

@@ -1,11 +1,43 @@
 #include "server/process/settings/member_settings.h"
 
 #include <algorithm>
+#include <cstdio>
+#include <set>
+#include <tuple>
 
+#include "base/url.h"
+#include "server/api/api.h"
+#include "server/config/gates.h"
 #include "server/io/real/process_stats.h"
+#include "server/peer/channel.h"
 #include "server/process/allocator.h"
+#include "server/process/environment.h"
 
 namespace fairlead::server {
+namespace {
+
+constexpr int64_t kRequestBytesMax = 100 << 20;
+static_assert(kRequestBytesMax < peer::kBodyBytesMax, "what is accepted from clients can be sent to members");
+constexpr uint64_t kFloorShare = 8;  // of a small disk, one in so many: the free space below which NOSPACE is raised
+constexpr size_t kPublicRequestBytesMax = 16 << 10;
+constexpr uint32_t kPublicStreamsMax = 128;  // of a connection
+
+// Strangers reach this port, and the protocols' requests are small.
+void limit_public_port(net::ServerOptions& server) {
+  server.message_bytes_max = server.http_body_bytes_max = server.http_header_bytes_max = kPublicRequestBytesMax;
+  server.concurrent_streams_max = std::min(server.concurrent_streams_max, kPublicStreamsMax);
+}
+
+void set_discovery_service(const Options& options, server_member::Settings& settings) {
+  if (!options.fairlead_discovery_service) return;
+  settings.discovery_service =
+      discovery_service::Options{.dedicated = options.discovery_command,
+                                 .url = options.fairlead_discovery_service_url,
+                                 .token_ttl = options.fairlead_discovery_token_ttl_ms * io::kMillisecond,
+                                 .tokens_max = static_cast<size_t>(options.fairlead_discovery_tokens_max),
+                                 .size_max = static_cast<size_t>(options.fairlead_discovery_size_max)};
+  if (options.discovery_command) limit_public_port(settings.client_server);
+}
 
 void set_memory_limits(const Options& options, server_member::Settings& settings) {
   constexpr uint64_t kValueCacheDefaultMax = 64 << 20;
@@ -40,6 +72,130 @@ void set_memory_limits(const Options& options, server_member::Settings& settings
     trim_allocator();
     return io::anonymous_memory_bytes();
   };
+}
+
+// As Go's HTTP/2 prints it where GODEBUG asks for it: for finding faults only, so it may wait for stderr. Credentials
+// are left out.
+void print_header(std::string_view name, std::string_view value) {
+  bool secret = name == "token" || name == "authorization";
+  std::string quoted;
+  for (char c : secret ? std::string_view("***") : value) {
+    if (c == '"' || c == '\\') quoted.push_back('\\');
+    quoted.push_back(c);
+  }
+  fprintf(stderr, "http2: decoded hpack field header field \"%s\" = \"%s\"\n", std::string(name).c_str(),
+          quoted.c_str());
+}
+
+std::set<std::string> split_names(const std::string& list) {
+  std::vector<std::string> names = split_list(list);
+  return {names.begin(), names.end()};
+}
+
+api::ApiOptions api_options(const Options& o) {
+  api::ApiOptions a;
+  a.auth = {o.auth_token, static_cast<int>(o.bcrypt_cost)};
+  a.gateway_enabled = o.enable_grpc_gateway;
+  a.gateway.legacy_errors = o.fairlead_gateway_legacy_errors;
+  a.cors = split_names(o.cors);
+  a.host_whitelist = split_names(o.host_whitelist);
+  a.warning_unary_request = o.warning_unary_request_duration_ms * io::kMillisecond;
+  a.debug.enabled = o.enable_pprof || o.log_level == "debug";
+  if (o.enable_distributed_tracing)
+    a.tracing = {{o.distributed_tracing_address, o.distributed_tracing_service_name, o.distributed_tracing_instance_id},
+                 o.distributed_tracing_sampling_rate};
+  return a;
+}
+
+}  // namespace
+
+Result<node::Config> node_config(const Options& o) {
+  node::Config c;
+  c.name = o.name;
+  c.name_given = o.given.contains("name");
+  c.data_dir = o.data_dir;
+  c.log_dir = o.wal_dir;
+  c.force_new_cluster = o.force_new_cluster;
+  c.accept_old_data = o.fairlead_accept_old_data;
+  c.catchup_entries = static_cast<uint64_t>(o.snapshot_catchup_entries);
+  c.downgrade_check_interval = o.downgrade_check_time_ms * io::kMillisecond;
+  ASSIGN_OR_RETURN(c.advertise_client_urls, split_urls("advertise-client-urls", o.advertise_client_urls));
+  if (!o.initial_cluster.empty()) {
+    ASSIGN_OR_RETURN(c.initial_cluster, parse_initial_cluster(o.initial_cluster));
+  }
+  c.initial_cluster_token = o.initial_cluster_token;
+  c.token_given = o.given.contains("initial-cluster-token");
+  c.initial_cluster_new = o.initial_cluster_state == "new";
+  c.strict_reconfig_check = o.strict_reconfig_check;
+  c.learners_max = static_cast<size_t>(std::max<int64_t>(o.max_learners, 0));
+  c.heartbeat_interval = o.heartbeat_interval_ms * io::kMillisecond;
+  c.election_timeout = o.election_timeout_ms * io::kMillisecond;
+  if (o.auth_token_ttl_seconds > 0) c.auth_token_ttl = o.auth_token_ttl_seconds * io::kSecond;
+  c.corrupt_check_interval = o.corrupt_check_time_ms * io::kMillisecond;
+  c.compact_hash_check = gate_enabled(o.feature_gates, "CompactHashCheck");
+  c.compact_hash_check_interval = o.compact_hash_check_time_ms * io::kMillisecond;
+  c.initial_corrupt_check = gate_enabled(o.feature_gates, "InitialCorruptCheck");
+  c.lease_checkpoint = gate_enabled(o.feature_gates, "LeaseCheckpoint");
+  c.lease_checkpoint_interval = o.fairlead_lease_checkpoint_interval_ms * io::kMillisecond;
+  c.free_space_floor_bytes = std::min({static_cast<uint64_t>(o.fairlead_free_space_floor_bytes),
+                                       io::disk_total_bytes(c.data_dir) / kFloorShare,
+                                       io::disk_total_bytes(c.log_dir.empty() ? c.data_dir : c.log_dir) / kFloorShare});
+  c.quota_bytes = o.quota_backend_bytes;
+  c.v2_quota_bytes = static_cast<uint64_t>(o.fairlead_v2_quota_bytes);
+  c.auto_disarm_delay = o.fairlead_auto_disarm_delay_ms * io::kMillisecond;
+  c.txn_ops_max = static_cast<size_t>(o.max_txn_ops);
+  if (o.max_request_bytes < 0 || o.max_request_bytes > kRequestBytesMax)
+    return invalid_argument("--max-request-bytes must be from 0 to " + std::to_string(kRequestBytesMax));
+  c.request_bytes_max = static_cast<size_t>(o.max_request_bytes);
+  c.slow_apply = o.warning_apply_duration_ms * io::kMillisecond;
+  c.watch_progress_interval = o.watch_progress_notify_interval_ms * io::kMillisecond;
+  c.snapshot_bytes_per_second = static_cast<uint64_t>(o.fairlead_snapshot_rate_bytes);
+  c.scrubber.interval = o.fairlead_scrub_interval_ms * io::kMillisecond;
+  c.scrubber.bytes_per_second = static_cast<uint64_t>(o.fairlead_scrub_rate_bytes);
+  c.checkpoint_tail_bytes = static_cast<size_t>(std::max<int64_t>(o.fairlead_checkpoint_tail_bytes, 1 << 20));
+  c.log_segment_bytes = static_cast<size_t>(o.fairlead_log_segment_bytes) / io::kDiskBlockBytes * io::kDiskBlockBytes;
+  if (c.log_segment_bytes < (1 << 20)) return invalid_argument("--fairlead-log-segment must be at least 1MiB");
+  return c;
+}
+
+net::ServerOptions client_options(const Options& o) {
+  net::ServerOptions s;
+  s.measure_handling = o.metrics == "extensive";
+  s.message_bytes_max = static_cast<size_t>(o.max_request_bytes) + api::kGrpcOverheadBytes;
+  s.http_body_bytes_max = 2 * s.message_bytes_max;  // as JSON, in base64
+  s.connection_partial_bytes_max = std::max(s.connection_partial_bytes_max, 4 * s.message_bytes_max);
+  s.concurrent_streams_max =
+      static_cast<uint32_t>(std::min<int64_t>(o.max_concurrent_streams, s.concurrent_streams_max));
+  s.ping_min_interval = o.grpc_keepalive_min_time_ms * io::kMillisecond;
+  s.ping_interval = o.grpc_keepalive_interval_ms * io::kMillisecond;
+  s.ping_timeout = o.grpc_keepalive_timeout_ms * io::kMillisecond;
+  if (environment("GODEBUG").value_or("").find("http2debug=2") != std::string::npos) s.trace_header = print_header;
+  return s;
+}
+
+Result<server_member::Listeners> listeners(const Options& o, TlsSetup& tls) {
+  server_member::Listeners all;
+  for (auto [listener, urls, tls_of] :
+       {std::tuple{&all.peer, &o.listen_peer_urls, &TlsSetup::for_peers},
+        std::tuple{&all.client, &o.listen_client_urls, &TlsSetup::for_clients},
+        std::tuple{&all.client_http, &o.listen_client_http_urls, &TlsSetup::for_clients},
+        std::tuple{&all.metrics, &o.listen_metrics_urls, &TlsSetup::for_metrics}}) {
+    if (urls->empty()) continue;
+    ASSIGN_OR_RETURN(std::vector<ListenAt> list, listen_at(listener->flag, *urls));
+    for (const ListenAt& at : list)
+      listener->endpoints.push_back({at.address, at.tls ? std::optional((tls.*tls_of)(at)) : std::nullopt});
+  }
+  return all;
+}
+
+void complete_settings(const Options& options, server_member::Settings& settings) {
+  settings.api = api_options(options);
+  if (options.given.contains("enable-v2")) settings.api_v2.enabled = options.enable_v2;
+  for (const Gate& gate : all_gates())
+    settings.features.push_back({gate.name, gate.stage, gate_enabled(options.feature_gates, gate.name)});
+  settings.client_server = client_options(options);
+  set_memory_limits(options, settings);
+  set_discovery_service(options, settings);  // last, because it lowers limits
 }
 
 }  // namespace fairlead::server
