@@ -130,7 +130,8 @@ Result<std::unique_ptr<net::HttpExchange>> ask_member(const io::World& world, co
     ASSIGN_OR_RETURN(dial, tls_of());
   }
   return std::make_unique<net::HttpExchange>(*world.loop, tls::connect_http1(*world.loop, *world.net, address, dial),
-                                             tls::authority_of(address), "/members", timeout, std::move(done));
+                                             net::http_get(tls::authority_of(address), "/members"), timeout,
+                                             std::move(done));
 }
 
 JoinQuestion::JoinQuestion(const io::World& world, TlsOf tls, discovery::Asker names, JoinRequest request, Done done)
@@ -169,9 +170,7 @@ void JoinQuestion::answered(const std::string& url, Result<net::HttpResponse> an
   page_.reset();
   if (!answer.is_ok()) return failed(url, answer.status().message());
   if (answer->status != 200) return failed(url, "status " + std::to_string(answer->status));
-  std::string_view cluster;
-  for (const auto& [name, value] : answer->headers)
-    if (name == "x-etcd-cluster-id") cluster = value;
+  const std::string cluster = net::header_of(*answer, "x-etcd-cluster-id");
   Result<node::Config::Join> join = read_members_page(answer->body.view(), cluster);
   if (!join.is_ok()) return failed(url, join.status().message());
   names_end_ = world_.loop->now() + kAskNamesWaitMax;

@@ -1,18 +1,15 @@
 #include "server/discovery/http_call.h"
 
 #include <algorithm>
-#include <array>
-#include <charconv>
 #include <utility>
 
+#include "base/lifetime.h"
 #include "base/text.h"
 #include "server/net/grpc_wire.h"
-#include "server/net/http_exchange.h"
 
 namespace fairlead::discovery {
 namespace {
 
-constexpr size_t kReadBytes = 16 * 1024;
 constexpr int kProxyAuthenticationRequired = 407;
 
 // A stream that stands already, for a handler that waits to be told so.
@@ -56,50 +53,34 @@ std::string address_of(Url url) {
   return url.host_port();
 }
 
-// Of "HTTP/1.1 200 OK"; 0 for anything else.
-int status_of(std::string_view head) {
-  constexpr size_t kAt = 9, kDigits = 3;
-  int status = 0;
-  if (head.starts_with("HTTP/1.") && head.size() >= kAt + kDigits)
-    std::from_chars(head.data() + kAt, head.data() + kAt + kDigits, status);
-  return status;
-}
-
-Status proxy_wants_credentials() {
-  return failed_precondition(
-      "discovery: the HTTP proxy answered 407 Proxy Authentication Required: set --discovery-proxy to "
-      "http://USER:PASSWORD@HOST:PORT, with a user that it accepts");
-}
-
 }  // namespace
 
-std::string header_of(const net::HttpResponse& response, std::string_view lower_case_name) {
-  for (const auto& [name, value] : response.headers)
-    if (name == lower_case_name) return value;
-  return {};
-}
-
-HttpCall::HttpCall(const io::World& world, HttpRoute route, HttpQuestion question, Done done)
-    : world_(world), route_(std::move(route)), question_(std::move(question)), done_(std::move(done)) {
-  if (question_.timeout > 0)
-    timer_ = world_.loop->add_timer(world_.loop->now() + question_.timeout, [this] {
-      end(unavailable("no answer within " + std::to_string(question_.timeout / io::kMillisecond) + " ms"));
-    });
+HttpCall::HttpCall(const io::World& world, HttpRoute route, HttpQuestion request, Done done)
+    : world_(world), route_(std::move(route)), request_(std::move(request)), done_(std::move(done)) {
   dial();
 }
 
-HttpCall::~HttpCall() { world_.loop->cancel_timer(timer_); }
-
 void HttpCall::dial() {
-  const Url& next = route_.proxy ? *route_.proxy : question_.url;
-  stream_ = secured(world_.net->connect(address_of(next)), next);
-  stream_->set_handler(this);
-  received_.clear();
-  awaits_tunnel_ = route_.proxy && question_.url.secure();
-  const std::string target = address_of(question_.url);
-  unsent_ = awaits_tunnel_
-                ? "CONNECT " + target + " HTTP/1.1\r\nHost: " + target + "\r\n" + proxy_authorization() + "\r\n"
-                : request_text();
+  const Url& next = route_.proxy ? *route_.proxy : request_.url;
+  std::unique_ptr<io::Stream> stream = secured(world_.net->connect(address_of(next)), next);
+  if (!route_.proxy || !request_.url.secure()) return send(std::move(stream), request_text(), &HttpCall::on_response);
+  const std::string target = address_of(request_.url);
+  send(std::move(stream),
+       "CONNECT " + target + " HTTP/1.1\r\nHost: " + target + "\r\n" + proxy_authorization() + "\r\n",
+       &HttpCall::on_connect_response);
+}
+
+void HttpCall::send(std::unique_ptr<io::Stream> stream, std::string text, Handler handler) {
+  auto done = [this, handler](const Result<net::HttpResponse>& response) {
+    if (!response.is_ok()) return fail(response.status());
+    if (response->status != kProxyAuthenticationRequired) return (this->*handler)(*response);
+    finish(failed_precondition(
+        "discovery: the HTTP proxy returned 407 Proxy Authentication Required: set --discovery-proxy to "
+        "http://USER:PASSWORD@HOST:PORT with valid credentials"));
+  };
+  const io::Nanos left = std::max<io::Nanos>(1, started_ + request_.timeout - world_.loop->now());
+  exchange_ = std::make_unique<net::HttpExchange>(*world_.loop, std::move(stream), std::move(text),
+                                                  request_.timeout > 0 ? left : 0, done, kResponseBytesMax);
 }
 
 std::unique_ptr<io::Stream> HttpCall::secured(std::unique_ptr<io::Stream> stream, const Url& url) const {
@@ -116,72 +97,36 @@ std::string HttpCall::proxy_authorization() const {
 }
 
 std::string HttpCall::request_text() const {
-  const Url& url = question_.url;
+  const Url& url = request_.url;
   const bool to_proxy = route_.proxy && !url.secure();
-  std::string text = question_.method + " " + (to_proxy ? url.text() : url.path) + " HTTP/1.1\r\n";
+  std::string text = request_.method + " " + (to_proxy ? url.text() : url.path) + " HTTP/1.1\r\n";
   text += "Host: " + url.host_port() + "\r\nUser-Agent: fairlead\r\nConnection: close\r\n";
   if (to_proxy) text += proxy_authorization();
-  if (!question_.credentials.empty()) text += "Authorization: Basic " + base64(question_.credentials) + "\r\n";
-  if (!question_.form.empty())
+  if (!request_.credentials.empty()) text += "Authorization: Basic " + base64(request_.credentials) + "\r\n";
+  if (!request_.form.empty())
     text +=
-        "Content-Type: application/x-www-form-urlencoded\r\nContent-Length: " + std::to_string(question_.form.size()) +
+        "Content-Type: application/x-www-form-urlencoded\r\nContent-Length: " + std::to_string(request_.form.size()) +
         "\r\n";
-  return text + "\r\n" + question_.form;
+  return text + "\r\n" + request_.form;
 }
 
-void HttpCall::on_writable() {
-  while (!unsent_.empty()) {
-    std::string_view part = unsent_;
-    io::IoResult wrote = stream_->writev({&part, 1});
-    unsent_.erase(0, wrote.bytes);
-    if (wrote.would_block || !wrote.error.is_ok()) return;  // read() tells of an error
-  }
+void HttpCall::on_connect_response(const net::HttpResponse& response) {
+  if (response.status / 100 != 2)
+    return finish(unavailable("the HTTP proxy " + route_.proxy->text() + " rejected CONNECT " +
+                              address_of(request_.url) + " with status " + std::to_string(response.status)));
+  send(secured(std::make_unique<Tunnel>(*world_.loop, exchange_->take_stream()), request_.url), request_text(),
+       &HttpCall::on_response);
 }
 
-void HttpCall::on_readable() {
-  std::array<char, kReadBytes> buffer{};
-  io::IoResult got = stream_->read(buffer);
-  received_.append(buffer.data(), got.bytes);
-  if (received_.size() > kAnswerBytesMax)
-    return end(failed_precondition("discovery: bad discovery endpoint: its answer is larger than " +
-                                   std::to_string(kAnswerBytesMax) + " bytes. Check that --discovery names one token"));
-  if (awaits_tunnel_ && received_.find("\r\n\r\n") != std::string::npos) return later([this] { enter_tunnel(); });
-  if (!awaits_tunnel_ && (got.bytes > 0 || got.eof)) {
-    // An answer that tells its length is whole before the connection ends, which some servers put off.
-    Result<net::HttpResponse> response = net::parse_http_response(received_);
-    if (response.is_ok() && (got.eof || !header_of(*response, "content-length").empty() ||
-                             !header_of(*response, "transfer-encoding").empty()))
-      return answered(*std::move(response));
-  }
-  if (!got.error.is_ok())
-    return end(unavailable((route_.proxy ? "through the HTTP proxy " + route_.proxy->text() + ": " : "") +
-                           std::string(got.error.message())));
-  if (got.eof) end(unavailable("the connection ended without a whole HTTP answer"));
-}
-
-void HttpCall::enter_tunnel() {
-  const int status = status_of(received_);
-  if (status == kProxyAuthenticationRequired) return end(proxy_wants_credentials());
-  if (status / 100 != 2)
-    return end(unavailable("the HTTP proxy " + route_.proxy->text() + " answered CONNECT " + address_of(question_.url) +
-                           " with status " + std::to_string(status)));
-  awaits_tunnel_ = false;
-  received_.clear();
-  unsent_ = request_text();
-  stream_ = secured(std::make_unique<Tunnel>(*world_.loop, std::move(stream_)), question_.url);
-  stream_->set_handler(this);
-}
-
-void HttpCall::answered(net::HttpResponse response) {
-  if (response.status == kProxyAuthenticationRequired) return end(proxy_wants_credentials());
-  const std::string location = header_of(response, "location");
-  if (response.status / 100 != 3 || location.empty()) return end(std::move(response));
-  if (Status s = redirect_to(location); !s.is_ok()) return end(std::move(s));
-  later([this] { dial(); });
+void HttpCall::on_response(const net::HttpResponse& response) {
+  const std::string location = net::header_of(response, "location");
+  if (response.status / 100 != 3 || location.empty()) return finish(response);
+  if (Status s = redirect_to(location); !s.is_ok()) return finish(std::move(s));
+  dial();
 }
 
 Status HttpCall::redirect_to(const std::string& location) {
-  const Url& from = question_.url;
+  const Url& from = request_.url;
   auto refused = [&](const std::string& why) {
     return failed_precondition("discovery: bad discovery endpoint: " + from.text() + " redirects to " +
                                location.substr(0, 200) + ", " + why + ". Check --discovery and the service");
@@ -194,22 +139,20 @@ Status HttpCall::redirect_to(const std::string& location) {
   if (!to.is_ok() || (to->scheme != "http" && to->scheme != "https") || to->host.empty())
     return refused("which is no URL of http or https");
   if (from.secure() && !to->secure()) return refused("which is without TLS");
-  if (to->scheme != from.scheme || address_of(*to) != address_of(from)) question_.credentials.clear();
+  if (to->scheme != from.scheme || address_of(*to) != address_of(from)) request_.credentials.clear();
   if (!to->path.starts_with('/')) to->path.insert(0, "/");
-  question_.url = *std::move(to);
+  request_.url = *std::move(to);
   return {};
 }
 
-// Out of the stream's own work first.
-void HttpCall::later(std::function<void()> action) {
-  stream_->set_handler(nullptr);
-  lifetime_.cancel_callbacks();
-  world_.loop->post(lifetime_.guard(std::move(action)));
+void HttpCall::fail(const Status& error) {
+  const std::string text(error.message());
+  if (error.code() == Code::kOutOfRange)
+    return finish(failed_precondition("discovery: bad discovery endpoint: " + text +
+                                      ". Check that --discovery is the URL of a single token"));
+  finish(unavailable((route_.proxy ? "through the HTTP proxy " + route_.proxy->text() + ": " : "") + text));
 }
 
-void HttpCall::end(Result<net::HttpResponse> outcome) {
-  world_.loop->cancel_timer(timer_);
-  later([done = std::move(done_), outcome = std::move(outcome)] { done(outcome); });
-}
+void HttpCall::finish(Result<net::HttpResponse> outcome) { std::exchange(done_, nullptr)(std::move(outcome)); }
 
 }  // namespace fairlead::discovery

@@ -3,23 +3,21 @@
 // Protocol: RFC 9110 and 9112. A proxy gets the absolute URL for http, and CONNECT for https. Redirects are followed
 // with the same method and body, as etcd's client does. Credentials go to the first origin only, and no redirect leads
 // from https to http.
-// Bounds: kAnswerBytesMax, kRedirectsMax, the timeout. Errors: kUnavailable is worth another try. Threads: the loop.
+// Bounds: kResponseBytesMax, kRedirectsMax, the timeout. Errors: kUnavailable is worth another try. Threads: the loop.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 
-#include "base/lifetime.h"
 #include "base/url.h"
 #include "server/io/io.h"
-#include "server/net/http.h"
+#include "server/net/http_exchange.h"
 #include "server/tls/net.h"
 
 namespace fairlead::discovery {
 
-constexpr size_t kAnswerBytesMax = 1 << 20;
+constexpr size_t kResponseBytesMax = 1 << 20;
 constexpr int kRedirectsMax = 10;
 
 struct HttpRoute {
@@ -35,41 +33,34 @@ struct HttpQuestion {
   io::Nanos timeout = 0;    // for all of it; 0: none
 };
 
-class HttpCall final : private io::StreamHandler {
+class HttpCall {
  public:
-  using Done = std::function<void(Result<net::HttpResponse>)>;  // header names in lower case
+  using Done = net::HttpExchange::Done;
 
   // `done` runs once, not inside this call, and may destroy this object; not after that.
-  HttpCall(const io::World& world, HttpRoute route, HttpQuestion question, Done done);
-  ~HttpCall() override;
+  HttpCall(const io::World& world, HttpRoute route, HttpQuestion request, Done done);
 
  private:
+  using Handler = void (HttpCall::*)(const net::HttpResponse&);
+
   void dial();
+  void send(std::unique_ptr<io::Stream> stream, std::string text, Handler handler);
   std::unique_ptr<io::Stream> secured(std::unique_ptr<io::Stream> stream, const Url& url) const;
   std::string proxy_authorization() const;
   std::string request_text() const;
-  void on_connected() override { on_writable(); }
-  void on_writable() override;
-  void on_readable() override;
-  void enter_tunnel();
-  void answered(net::HttpResponse response);
+  void on_connect_response(const net::HttpResponse& response);
+  void on_response(const net::HttpResponse& response);
   Status redirect_to(const std::string& location);
-  void later(std::function<void()> action);
-  void end(Result<net::HttpResponse> outcome);
+  void fail(const Status& error);
+  void finish(Result<net::HttpResponse> outcome);
 
   io::World world_;
   HttpRoute route_;
-  HttpQuestion question_;
+  HttpQuestion request_;
   Done done_;
-  std::unique_ptr<io::Stream> stream_;
-  std::string unsent_, received_;
-  bool awaits_tunnel_ = false;
+  const io::Nanos started_ = world_.loop->now();
+  std::unique_ptr<net::HttpExchange> exchange_;
   int redirects_ = 0;
-  io::TimerId timer_ = 0;
-  Lifetime lifetime_;
 };
-
-// The first value of a header; empty if there is none.
-std::string header_of(const net::HttpResponse& response, std::string_view lower_case_name);
 
 }  // namespace fairlead::discovery

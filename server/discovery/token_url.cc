@@ -144,7 +144,7 @@ class V2Registry final : public Registry {
 
   static Listing listing_of(const Answer& answer, const net::HttpResponse& response) {
     Listing listing;
-    const std::string index = header_of(response, "x-etcd-index");
+    const std::string index = net::header_of(response, "x-etcd-index");
     std::from_chars(index.data(), index.data() + index.size(), listing.index);
     listing.index = std::max(listing.index, answer.node.modified);  // where a proxy has dropped the header
     for (const Node& child : answer.children) {

@@ -248,7 +248,7 @@ TEST_F(Urls, ARegistrationWhoseAnswerIsLostCounts) {
   };
   start(20 * kSecond);
   EXPECT_EQ(outcome(), "ok");
-  EXPECT_EQ(logged("no answer within 7000 ms"), 1U);
+  EXPECT_EQ(logged("request timed out after 7s"), 1U);
 }
 
 TEST_F(Urls, ConflictsEndItBeforeItRegisters) {
@@ -327,11 +327,36 @@ TEST_F(Urls, NobodyListens) {
   EXPECT_EQ(logged("secret"), 0U);
 }
 
-TEST_F(Urls, AnAnswerMayEndAnywhere) {
-  const std::string whole = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n";
-  EXPECT_TRUE(net::parse_http_response(whole).is_ok());
-  for (size_t n = 0; n < whole.size(); ++n)
-    EXPECT_EQ(net::parse_http_response(whole.substr(0, n)).code(), Code::kUnavailable) << n;
+TEST_F(Urls, TruncatedResponsesAreUnavailable) {
+  // Delivers `data` and then the end of the stream.
+  struct FixedStream : io::Stream {
+    void set_handler(io::StreamHandler* h) override { handler = h; }
+    io::IoResult read(std::span<char> into) override {
+      io::IoResult result;
+      result.bytes = std::exchange(data, {}).copy(into.data(), into.size());
+      result.eof = result.bytes == 0;
+      return result;
+    }
+    io::IoResult writev(std::span<const std::string_view>) override { return {}; }
+    void shutdown_write() override {}
+    void pause_reading(bool) override {}
+    std::string peer_address() const override { return {}; }
+    std::string local_address() const override { return {}; }
+    io::StreamHandler* handler = nullptr;
+    std::string data;
+  };
+  const std::string complete = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n";
+  for (size_t n = 0; n <= complete.size(); ++n) {
+    auto owned = std::make_unique<FixedStream>();
+    FixedStream& stream = *owned;
+    stream.data = complete.substr(0, n);
+    std::optional<Code> code;
+    const net::HttpExchange exchange(*world.loop, std::move(owned), net::http_get("h", "/"), 0,
+                                     [&](const Result<HttpResponse>& response) { code = response.code(); });
+    while (stream.handler) stream.handler->on_readable();
+    sim.run_for(kSecond);
+    EXPECT_EQ(code, n == complete.size() ? Code::kOk : Code::kUnavailable) << n;
+  }
 }
 
 TEST_F(Urls, WaitsThatEndAtOnceAreSpaced) {
@@ -352,8 +377,8 @@ TEST_F(Urls, AnswersOfSomethingElse) {
        {HttpResponse::text(200, "<html>"), HttpResponse::text(404, "404 page not found"),
         HttpResponse::json(200, "[1]"), HttpResponse::json(200, R"({"node":7})"),
         HttpResponse::json(200, R"({"node":{"value":"x","nodes":[1,null]}})"),
-        HttpResponse::json(200, std::string(100'000, '[')), HttpResponse::text(200, std::string(kAnswerBytesMax, 'x')),
-        redirect("ftp://x/"), redirect("/t")}) {
+        HttpResponse::json(200, std::string(100'000, '[')),
+        HttpResponse::text(200, std::string(kResponseBytesMax + 1, 'x')), redirect("ftp://x/"), redirect("/t")}) {
     answer("/t", 100, response);
     start();
     EXPECT_TRUE(says("bad discovery endpoint"));

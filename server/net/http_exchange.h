@@ -1,11 +1,10 @@
-// One page of another server by HTTP/1.1, over a connection of its own.
-//
-// Bounds: `body_bytes_max`, and the time that is given. Threads: the loop.
+// Sends one HTTP/1.1 request on a dedicated HttpConnection and buffers the response. Runs on the event loop.
 #pragma once
 
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "base/lifetime.h"
 #include "server/io/io.h"
@@ -14,20 +13,23 @@
 
 namespace fairlead::net {
 
-constexpr size_t kPageBytesMax = 4 << 20;
-
 class HttpExchange {
  public:
-  using Done = std::function<void(Result<HttpResponse>)>;  // header names in lower case
+  // Header names are in lower case. The error kOutOfRange means that the body exceeds `body_bytes_max`.
+  using Done = std::function<void(Result<HttpResponse>)>;
 
-  // `host`: for the Host header. `done` runs once, not inside this call, and may destroy this object; not after that.
-  HttpExchange(io::Loop& loop, std::unique_ptr<io::Stream> stream, const std::string& host, const std::string& path,
-               io::Nanos timeout, Done done, size_t body_bytes_max = kPageBytesMax);
-  ~HttpExchange();
+  // `request` is the serialized request. `timeout` covers the entire exchange, and 0 disables it. `done` runs once,
+  // never inside this call or after destruction, and may destroy this object.
+  HttpExchange(io::Loop& loop, std::unique_ptr<io::Stream> stream, std::string request, io::Nanos timeout, Done done,
+               size_t body_bytes_max = 4 << 20);
+  ~HttpExchange() { loop_.cancel_timer(timer_); }
+
+  // Returns the tunnel after a successful CONNECT request.
+  std::unique_ptr<io::Stream> take_stream() { return connection_.take_stream().first; }
 
  private:
   void on_part(Result<HttpConnection::Part> part);
-  void end(Result<HttpResponse> outcome);
+  void finish(Result<HttpResponse> outcome);
 
   io::Loop& loop_;
   HttpConnection connection_;
@@ -39,7 +41,10 @@ class HttpExchange {
   Lifetime lifetime_;
 };
 
-// A whole answer, up to the end of its connection.
-Result<HttpResponse> parse_http_response(std::string_view answer);
+// Serializes a GET request.
+std::string http_get(const std::string& host, const std::string& path);
+
+// Returns the first value of a header, or an empty string.
+std::string header_of(const HttpResponse& response, std::string_view lower_case_name);
 
 }  // namespace fairlead::net

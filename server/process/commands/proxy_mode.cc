@@ -40,9 +40,7 @@ Result<proxy::Membership> membership_of(const Result<net::HttpResponse>& answer)
   RETURN_IF_ERROR(answer.status());
   if (answer->status != 200)
     return unavailable("/members has the status " + std::to_string(answer->status) + ": is this a peer URL?");
-  std::string_view cluster;
-  for (const auto& [name, value] : answer->headers)
-    if (name == "x-etcd-cluster-id") cluster = value;
+  const std::string cluster = net::header_of(*answer, "x-etcd-cluster-id");
   ASSIGN_OR_RETURN(const node::Config::Join page, read_members_page(answer->body.view(), cluster));
   proxy::Membership out;
   out.cluster_id = page.cluster.value;

@@ -15,8 +15,8 @@ void MemberMetrics::serve(std::vector<std::string> addresses, net::HttpReplyPtr 
 void MemberMetrics::ask(RequestRef request) {
   const std::string& address = request->addresses.at(request->failures);
   request->page = std::make_unique<net::HttpExchange>(
-      *world_.loop, tls::connect_http1(*world_.loop, *world_.net, address, tls_), tls::authority_of(address),
-      "/metrics", kMemberMetricsTimeout,
+      *world_.loop, tls::connect_http1(*world_.loop, *world_.net, address, tls_),
+      net::http_get(tls::authority_of(address), "/metrics"), kMemberMetricsTimeout,
       [this, request](const Result<net::HttpResponse>& page) {
         if (!page.is_ok()) return failed(request, std::string(page.status().message()));
         if (page->status != 200) return failed(request, "status " + std::to_string(page->status));
