@@ -374,5 +374,19 @@ TEST(Bolt, SummaryAndHash) {
   EXPECT_FALSE(hash_keys(**open_memory(file), 0).is_ok());
 }
 
+TEST(ProtoMessage, RejectsMalformedInputAndToleratesOtherWireTypes) {
+  for (const char* bad :
+       {"\x08", "\x08\x80", "\x09x", "\x0dx", "\x0a\x02x", "\x0b", "\x0f", "\x02\x01x", "\x88\x80\x80\x80\x10\x01",
+        "\x0a\x81\x80\x80\x80\x10x", "\x08\xff\xff\xff\xff\xff\xff\xff\xff\xff\x02"})
+    EXPECT_FALSE(ProtoMessage(bad).valid()) << testing::PrintToString(bad);
+  const ProtoMessage message("\x08\x01\x12\x01x\x08\x07\x1d\x01\x01\x01\x01");
+  EXPECT_TRUE(message.valid());
+  EXPECT_EQ(message.number(1), 7U);
+  EXPECT_EQ(message.bytes(1), "");
+  EXPECT_EQ(message.number(2), 0U);
+  EXPECT_EQ(message.bytes(2), "x");
+  EXPECT_EQ(message.number(3), 0x01010101U);
+}
+
 }  // namespace
 }  // namespace fairlead::bolt

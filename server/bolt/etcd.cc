@@ -192,14 +192,10 @@ Status read_meta(std::string_view key, std::string_view value, EtcdState& s) {
 
 Status read_lease(std::string_view key, std::string_view value, EtcdState& s) {
   if (key.size() != 8) return bad("lease", "an id that is none");
-  EtcdLease lease;
-  ProtoReader in(value);
-  for (ProtoField f; in.next(f);) {
-    if (f.number == 1) lease.id = static_cast<int64_t>(f.varint);
-    if (f.number == 2) lease.ttl = static_cast<int64_t>(f.varint);
-    if (f.number == 3) lease.remaining_ttl = static_cast<int64_t>(f.varint);
-  }
-  if (!in.ok() || static_cast<uint64_t>(lease.id) != load_big(key.data())) return bad("lease", "a lease that is none");
+  const ProtoMessage in(value);
+  const EtcdLease lease{.id = in.integer(1), .ttl = in.integer(2), .remaining_ttl = in.integer(3)};
+  if (!in.valid() || static_cast<uint64_t>(lease.id) != load_big(key.data()))
+    return bad("lease", "a lease that is none");
   if (lease.ttl <= 0 || lease.remaining_ttl < 0) return bad("lease", "a lease without time");
   if (s.leases.size() == kSideItemsMax) return bad("lease", "too many leases");
   s.leases.push_back(lease);
@@ -207,14 +203,9 @@ Status read_lease(std::string_view key, std::string_view value, EtcdState& s) {
 }
 
 Status read_alarm(std::string_view key, EtcdState& s) {
-  EtcdAlarm alarm;
-  ProtoReader in(key);
-  for (ProtoField f; in.next(f);) {
-    if (f.number == 1) alarm.member = f.varint;
-    if (f.number == 2) alarm.type = static_cast<uint32_t>(f.varint);
-  }
-  if (!in.ok()) return bad("alarm", "an alarm that cannot be read");
-  s.alarms.push_back(alarm);
+  const ProtoMessage in(key);
+  if (!in.valid()) return bad("alarm", "an alarm that cannot be read");
+  s.alarms.push_back({.member = in.number(1), .type = static_cast<uint32_t>(in.number(2))});
   return {};
 }
 
@@ -266,16 +257,15 @@ std::optional<RevisionKey> parse_revision_key(std::string_view in) {
 
 std::optional<mvcc::KeyValue> parse_key_value(std::string_view in) {
   mvcc::KeyValue kv;
-  ProtoReader reader(in);
-  for (ProtoField f; reader.next(f);) {
+  const bool valid = for_each_field(in, [&](const ProtoField& f) {
     if (f.number == 1) kv.key = f.bytes;
     if (f.number == 2) kv.create_revision = static_cast<int64_t>(f.varint);
     if (f.number == 3) kv.mod_revision = static_cast<int64_t>(f.varint);
     if (f.number == 4) kv.version = static_cast<int64_t>(f.varint);
     if (f.number == 5) kv.value = f.bytes;
     if (f.number == 6) kv.lease = static_cast<int64_t>(f.varint);
-  }
-  if (!reader.ok()) return std::nullopt;
+  });
+  if (!valid) return std::nullopt;
   return kv;
 }
 

@@ -1,6 +1,7 @@
 #include "server/gateway/json_body.h"
 
 #include <deque>
+#include <protozero/varint.hpp>
 #include <string>
 #include <utility>
 #include <vector>
@@ -41,13 +42,11 @@ class PartReader {
   }
 
   uint64_t varint() {
-    uint64_t value = 0;
-    for (int shift = 0; shift < 64; shift += 7) {
-      auto byte = static_cast<uint8_t>(bytes(1)[0]);
-      value |= static_cast<uint64_t>(byte & 0x7f) << shift;
-      if (byte < 0x80) break;
-    }
-    return value;
+    std::string encoded = bytes(1);  // It may span parts, and protozero needs contiguous input.
+    while (static_cast<uint8_t>(encoded.back()) >= 0x80) encoded += bytes(1);
+    CHECK(encoded.size() <= protozero::max_varint_length, "encoded response has an oversized varint");
+    const char* begin = encoded.data();
+    return protozero::decode_varint(&begin, begin + encoded.size());
   }
 
  private:

@@ -46,12 +46,12 @@ Result<std::string> command_of(std::string_view message) {
 
 Result<std::string> lease_checkpoint_of(std::string_view message) {
   mvcc::LeaseCheckpointRequest request;
-  bolt::ProtoReader in(message);
-  for (bolt::ProtoField f; in.next(f);)
+  bolt::for_each_field(message, [&](const bolt::ProtoField& f) {
     if (f.number == 1) {
       Message one(f.bytes);
       request.items.push_back({one.integer(1), one.integer(2)});
     }
+  });
   return mvcc::encode_command(std::move(request));
 }
 
@@ -185,7 +185,7 @@ Result<raft::Entry> EntryConverter::convert(const WalEntry& entry) {
 
 Result<EntryConverter::Payload> EntryConverter::convert_request(const WalEntry& entry) {
   Message request(entry.data), header(request.bytes(100));
-  if (!request.whole || entry.request == 0) return data_loss("it cannot be read");
+  if (!request.valid() || entry.request == 0) return data_loss("it cannot be read");
   if (only_reads(entry)) return Payload{state::kEntryProbe, ""};
   const Asker asker{header.text(2), header.number(3)};
   const std::string_view bytes = request.bytes(entry.request);
@@ -223,9 +223,9 @@ Result<EntryConverter::Payload> EntryConverter::convert_request(const WalEntry& 
       return Payload{state::kEntryVersion, version_of(m.text(1))};
     case 1301: {
       std::vector<std::string> urls;
-      bolt::ProtoReader attributes(m.bytes(2));
-      for (bolt::ProtoField f; attributes.next(f);)
+      bolt::for_each_field(m.bytes(2), [&](const bolt::ProtoField& f) {
         if (f.number == 2) urls.emplace_back(f.bytes);
+      });
       return Payload{state::kEntryAttributes, attributes_of(m.number(1), Message(m.bytes(2)).text(1), std::move(urls))};
     }
     case 1302: {
@@ -262,7 +262,7 @@ EntryConverter::Payload EntryConverter::convert_v2(const WalEntry& entry) {
 // raftpb.ConfChange: 2 type, 3 member, 4 what it is, as JSON. One that etcd refuses when it applies it does nothing.
 Result<raft::Entry> EntryConverter::convert_members(const WalEntry& entry) {
   const Message m(entry.data);
-  if (entry.type != 1 || !m.whole) return failed_precondition("");
+  if (entry.type != 1 || !m.valid()) return failed_precondition("");
   state::MemberChange change;
   change.id = MemberId(m.number(3));
   nlohmann::json context = nlohmann::json::parse(m.bytes(4), nullptr, /*allow_exceptions=*/false);

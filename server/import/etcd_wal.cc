@@ -90,13 +90,12 @@ class WalReader {
   Result<bool> take_record(std::string_view record) {
     uint64_t type = 0, crc = 0;
     std::string_view data;
-    bolt::ProtoReader in(record);
-    for (bolt::ProtoField f; in.next(f);) {
+    const bool valid = bolt::for_each_field(record, [&](const bolt::ProtoField& f) {
       if (f.number == 1) type = f.varint;
       if (f.number == 2) crc = f.varint;
       if (f.number == 3) data = f.bytes;
-    }
-    if (!in.ok()) return false;
+    });
+    if (!valid) return false;
     if (type == kCrc) {
       if (any_crc_ && crc != crc_) return false;
       crc_ = static_cast<uint32_t>(crc);
@@ -115,25 +114,24 @@ class WalReader {
   // A follower that installs a snapshot leaves its own entries in the file, though the leader had others.
   bool take_snapshot(std::string_view data) {
     uint64_t index = 0, term = 0;
-    bolt::ProtoReader in(data);
-    for (bolt::ProtoField f; in.next(f);) {
+    const bool valid = bolt::for_each_field(data, [&](const bolt::ProtoField& f) {
       if (f.number == 1) index = f.varint;
       if (f.number == 2) term = f.varint;
       if (f.number == 3 && index <= behind_) take_configuration(f.bytes);
-    }
+    });
     last_snapshot_ = index;
     if (index <= out_.commit) out_.snapshot_index = index;
-    if (index > behind_ || held_.empty() || held_.front().index > index) return in.ok();
+    if (index > behind_ || held_.empty() || held_.front().index > index) return valid;
     if (std::ranges::none_of(held_, [&](const WalEntry& e) { return e.index == index && e.term == term; }))
       drop_from(0);
-    return in.ok();
+    return valid;
   }
 
   void take_configuration(std::string_view data) {
     out_.snapshot_members.clear();
-    bolt::ProtoReader in(data);
-    for (bolt::ProtoField f; in.next(f);)
-      if (f.number <= 2 && !f.lengthed) out_.snapshot_members.push_back(f.varint);
+    bolt::for_each_field(data, [&](const bolt::ProtoField& f) {
+      if (f.number <= 2 && !f.is_bytes) out_.snapshot_members.push_back(f.varint);
+    });
   }
 
   void drop_from(uint64_t index) {
@@ -148,41 +146,38 @@ class WalReader {
   }
 
   bool take_metadata(std::string_view data) {
-    bolt::ProtoReader in(data);
-    for (bolt::ProtoField f; in.next(f);) {
+    const bool valid = bolt::for_each_field(data, [&](const bolt::ProtoField& f) {
       if (f.number == 1) out_.member = f.varint;
       if (f.number == 2) out_.cluster = f.varint;
-    }
-    return in.ok();
+    });
+    return valid;
   }
   bool take_state(std::string_view data) {
-    bolt::ProtoReader in(data);
     out_.term = out_.vote = out_.commit = 0;
-    for (bolt::ProtoField f; in.next(f);) {
+    const bool valid = bolt::for_each_field(data, [&](const bolt::ProtoField& f) {
       if (f.number == 1) out_.term = f.varint;
       if (f.number == 2) out_.vote = f.varint;
       if (f.number == 3) out_.commit = f.varint;
-    }
+    });
     if (last_snapshot_ <= out_.commit) out_.snapshot_index = last_snapshot_;
     hand_over(std::min(out_.commit, behind_));
-    return in.ok();
+    return valid;
   }
   Result<bool> take_entry(std::string_view data) {
     WalEntry entry;
     std::string_view request;
-    bolt::ProtoReader in(data);
-    for (bolt::ProtoField f; in.next(f);) {
+    const bool valid = bolt::for_each_field(data, [&](const bolt::ProtoField& f) {
       if (f.number == 1) entry.type = static_cast<uint32_t>(f.varint);
       if (f.number == 2) entry.term = f.varint;
       if (f.number == 3) entry.index = f.varint;
       if (f.number == 4) request = f.bytes;
-    }
-    if (!in.ok()) return false;
+    });
+    if (!valid) return false;
     entry.empty = request.empty();
     entry.v2 = entry.type == 0 && is_v2_request(request);
-    bolt::ProtoReader content(entry.v2 ? std::string_view() : request);
-    for (bolt::ProtoField f; content.next(f);)
-      if (f.lengthed && f.number > 1 && f.number != 100) entry.request = f.number;  // 1: id of old, 100: header
+    bolt::for_each_field(entry.v2 ? std::string_view() : request, [&](const bolt::ProtoField& f) {
+      if (f.is_bytes && f.number > 1 && f.number != 100) entry.request = f.number;  // 1: id of old, 100: header
+    });
     out_.version_test |= entry.request == kVersionTest;
     out_.last_index = entry.index;
     drop_from(entry.index);  // an entry replaces what lies at its index and behind it

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -13,27 +12,7 @@
 
 namespace fairlead::import {
 
-// A message by the numbers of its fields; the last one counts.
-struct Message {
-  explicit Message(std::string_view in) {
-    bolt::ProtoReader reader(in);
-    for (bolt::ProtoField f; reader.next(f);) fields[f.number] = f;
-    whole = reader.ok();
-  }
-  uint64_t number(uint32_t field) const {
-    auto it = fields.find(field);
-    return it == fields.end() || it->second.lengthed ? 0 : it->second.varint;
-  }
-  int64_t integer(uint32_t field) const { return static_cast<int64_t>(number(field)); }
-  std::string_view bytes(uint32_t field) const {
-    auto it = fields.find(field);
-    return it == fields.end() || !it->second.lengthed ? std::string_view() : it->second.bytes;
-  }
-  std::string text(uint32_t field) const { return std::string(bytes(field)); }
-
-  std::map<uint32_t, bolt::ProtoField> fields;
-  bool whole = false;
-};
+using Message = bolt::ProtoMessage;
 
 inline nlohmann::json parse_json(std::string_view text) {
   return nlohmann::json::parse(text, nullptr, /*allow_exceptions=*/false);

@@ -7,18 +7,16 @@
 namespace fairlead::import {
 
 bool is_v2_request(std::string_view data) {
-  bolt::ProtoReader in(data);
-  for (bolt::ProtoField f; in.next(f);)
-    if (f.number == 2)
-      return f.lengthed && !f.bytes.empty() &&
-             std::all_of(f.bytes.begin(), f.bytes.end(), [](char c) { return c >= 'A' && c <= 'Z'; });
-  return false;
+  std::optional<std::string_view> method;
+  bolt::for_each_field(data, [&](const bolt::ProtoField& f) {
+    if (f.number == 2 && !method) method = f.bytes;
+  });
+  return method && !method->empty() && std::ranges::all_of(*method, [](char c) { return c >= 'A' && c <= 'Z'; });
 }
 
 V2Request parse_v2_request(std::string_view data) {
   V2Request r;
-  bolt::ProtoReader in(data);
-  for (bolt::ProtoField f; in.next(f);) {
+  bolt::for_each_field(data, [&](const bolt::ProtoField& f) {
     if (f.number == 2) r.method = f.bytes;
     if (f.number == 3) r.path = f.bytes;
     if (f.number == 4) r.value = f.bytes;
@@ -30,7 +28,7 @@ V2Request parse_v2_request(std::string_view data) {
     if (f.number == 12) r.recursive = f.varint != 0;
     if (f.number == 15) r.time = static_cast<int64_t>(f.varint);
     if (f.number == 17) r.refresh = f.varint != 0;
-  }
+  });
   return r;
 }
 

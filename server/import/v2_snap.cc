@@ -183,10 +183,10 @@ Status read_store(std::string_view text, MangledNodes& mangled, V2Store& out) {
 // snappb.Snapshot around raftpb.Snapshot.
 Status read_snapshot(std::string_view file, MangledNodes& mangled, V2Store& out) {
   const Message outer(file);
-  if (!outer.whole || outer.bytes(2).empty() || crc32c(outer.bytes(2)) != outer.number(1))
+  if (!outer.valid() || outer.bytes(2).empty() || crc32c(outer.bytes(2)) != outer.number(1))
     return data_loss("a snapshot whose checksum is wrong");
   const Message snapshot(outer.bytes(2)), about(snapshot.bytes(2));
-  if (!snapshot.whole || !about.whole) return data_loss("a snapshot that cannot be read");
+  if (!snapshot.valid() || !about.valid()) return data_loss("a snapshot that cannot be read");
   out.entry_index = about.number(2);
   out.entry_term = about.number(3);
   return snapshot.bytes(1).empty() ? Status() : read_store(snapshot.bytes(1), mangled, out);
