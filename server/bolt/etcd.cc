@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/codec.h"
+#include "base/text.h"
 #include "server/bolt/proto_message.h"
 
 namespace fairlead::bolt {
@@ -35,11 +36,6 @@ std::string big(uint64_t v) {
 }
 uint64_t load_big(const char* in) { return __builtin_bswap64(load_fixed<uint64_t>(in)); }
 
-std::string hex(uint64_t v) {
-  char out[20];
-  auto end = std::to_chars(out, out + sizeof(out), v, 16).ptr;
-  return {out, end};
-}
 std::optional<uint64_t> parse_hex(std::string_view in) {
   uint64_t v = 0;
   auto [end, error] = std::from_chars(in.data(), in.data() + in.size(), v, 16);

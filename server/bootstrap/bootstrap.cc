@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "base/url.h"
 #include "server/discovery/token.h"
 #include "server/discovery/token_url.h"
 #include "server/state/membership.h"
@@ -145,7 +146,7 @@ Result<std::unique_ptr<discovery::Registry>> Bootstrap::open_registry() {
                                                request.password, request.dial_timeout + request.request_timeout, dial});
 
   request.token = options_.discovery_token;
-  request.endpoints = split_list(options_.discovery_endpoints);
+  request.endpoints = split_items(options_.discovery_endpoints);
   if (request.endpoints.empty()) return failed_precondition("--discovery-endpoints must not contain empty endpoints");
   request.keepalive_time = options_.discovery_keepalive_time_ms * io::kMillisecond;
   request.keepalive_timeout = options_.discovery_keepalive_timeout_ms * io::kMillisecond;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/join.h"
 #include "base/text.h"
 
 namespace fairlead::server {
@@ -16,45 +17,35 @@ QuorumProbe::QuorumProbe(const io::World& world, const JoinQuestion::TlsOf& tls,
   needed_ = voters / 2 + 1 - (votes ? 1 : 0);
   for (const auto& [id, member] : members) {
     if (id == self || member.is_learner) continue;
-    size_t peer = peers_.size();
-    peers_.push_back({(member.name.empty() ? hex(id.value) : member.name), false});
+    const std::string name = member.name.empty() ? hex(id.value) : member.name;
     for (const std::string& url : member.peer_urls) {
-      auto page = ask_member(world, tls, url, kQuorumProbeTimeout,
-                             [this, peer](const Result<net::HttpResponse>& answer) { answered(peer, answer); });
-      if (!page.is_ok()) continue;  // no certificate of its own: then the others would not talk to it either
-      pages_.push_back(*std::move(page));
+      auto request = ask_member(world, tls, url, kQuorumProbeTimeout,
+                                [this, peer = id, name](const auto& response) { on_response(peer, name, response); });
+      if (!request.is_ok()) continue;  // no certificate of its own: then the others would not talk to it either
+      requests_.push_back(*std::move(request));
       ++open_;
     }
   }
-  if (open_ > 0) return;
-  world.loop->post([this, alive = alive_] {
-    if (*alive) finish();
-  });
+  if (open_ == 0) world.loop->post(lifetime_.guard([this] { finish(); }));
 }
 
-void QuorumProbe::answered(size_t peer, const Result<net::HttpResponse>& answer) {
+void QuorumProbe::on_response(MemberId id, const std::string& name, const Result<net::HttpResponse>& response) {
   --open_;
-  if (answer.is_ok() && answer->status == 200)
-    for (const auto& [name, value] : answer->headers)
-      if (name == "x-etcd-cluster-id" && value == hex(cluster_.value)) peers_[peer].answered = true;
-  auto there = static_cast<size_t>(std::count_if(peers_.begin(), peers_.end(), [](const Peer& p) { return p.answered; }));
-  if (done_ && (open_ == 0 || (needed_ > 0 && there >= needed_))) finish();
+  if (response.is_ok() && response->status == 200 &&
+      net::header_of(*response, "x-etcd-cluster-id") == hex(cluster_.value))
+    reachable_[id] = name;
+  if (done_ && (open_ == 0 || has_quorum())) finish();
 }
 
 void QuorumProbe::finish() {
-  std::string names;
-  size_t there = 0;
-  for (const Peer& peer : peers_) {
-    if (!peer.answered) continue;
-    ++there;
-    names += (names.empty() ? "" : ", ") + peer.text;
-  }
   auto done = std::exchange(done_, nullptr);
-  if (needed_ == 0 || there < needed_) return done({});
+  if (!has_quorum()) return done({});
+  std::vector<std::string> names;
+  for (const auto& [id, name] : reachable_) names.push_back(name);
   done(failed_precondition(
-      "--force-new-cluster is refused: with this member, those that answer (" + names +
-      ") are a majority of the cluster, and the flag would remove them. It is for a cluster that has lost its majority for "
-      "good. Start without it; to take this member out of the cluster, use 'member remove'"));
+      "--force-new-cluster is refused: this member and its reachable peers (" + join(names, ", ") +
+      ") are a majority of the cluster, and the flag would remove them. Use it only after a permanent loss of quorum. "
+      "Start without the flag; to remove this member from the cluster, use 'member remove'"));
 }
 
 }  // namespace fairlead::server

@@ -5,10 +5,12 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "base/lifetime.h"
 #include "server/bootstrap/join.h"
 #include "server/state/membership.h"
 
@@ -21,23 +23,19 @@ class QuorumProbe {
   // `done` runs once on the loop, not inside this call: ok, or who answers where those make a majority with this member.
   QuorumProbe(const io::World& world, const JoinQuestion::TlsOf& tls, ClusterId cluster, MemberId self,
               const state::MemberMap& members, std::function<void(Status)> done);
-  ~QuorumProbe() { *alive_ = false; }
 
  private:
-  struct Peer {
-    std::string text;  // for people
-    bool answered = false;
-  };
-  void answered(size_t peer, const Result<net::HttpResponse>& answer);
+  void on_response(MemberId id, const std::string& name, const Result<net::HttpResponse>& response);
+  bool has_quorum() const { return needed_ > 0 && reachable_.size() >= needed_; }
   void finish();
 
   ClusterId cluster_;
   size_t needed_ = 1;  // of the others
   std::function<void(Status)> done_;
-  std::vector<Peer> peers_;
-  std::vector<std::unique_ptr<net::HttpExchange>> pages_;  // one for each URL
+  std::map<MemberId, std::string> reachable_;
+  std::vector<std::unique_ptr<net::HttpExchange>> requests_;  // one for each URL
   size_t open_ = 0;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Lifetime lifetime_;
 };
 
 }  // namespace fairlead::server

@@ -4,6 +4,7 @@
 #include <map>
 #include <optional>
 
+#include "base/url.h"
 #include "server/config/values.h"
 
 namespace fairlead::server {
@@ -22,12 +23,6 @@ const std::vector<Gate> kGates = {
     {"StopGRPCServiceOnDefrag", false, "ALPHA", "Defragment stops nothing, so there is nothing to announce", false},
     {"TxnModeWriteWithSharedBuffer", true, "BETA", "there are no backend transactions", false},
 };
-
-std::string_view trimmed(std::string_view text) {
-  while (!text.empty() && text.front() == ' ') text.remove_prefix(1);
-  while (!text.empty() && text.back() == ' ') text.remove_suffix(1);
-  return text;
-}
 
 const Gate* find_gate(std::string_view name) {
   auto found = std::find_if(kGates.begin(), kGates.end(), [&](const Gate& g) { return name == g.name; });

@@ -177,8 +177,6 @@ void warn_unknown_environment(const std::vector<std::string>& variables, Options
   }
 }
 
-std::vector<std::string> split_list(const std::string& list) { return split_items(list); }
-
 Result<std::vector<std::string>> split_urls(std::string_view flag, const std::string& urls) {
   Result<std::vector<std::string>> out = parse_member_urls(urls);
   if (!out.is_ok()) return invalid_argument("--" + std::string(flag) + ": " + std::string(out.status().message()));
@@ -202,7 +200,7 @@ Result<std::map<std::string, std::vector<std::string>>> parse_initial_cluster(co
 Status check_log_flags(const Options& o) {
   if (!is_one_of(o.log_format, {"json", "console"}))
     return failed_precondition("unknown log format: " + o.log_format + ", supported values json, console");
-  std::vector<std::string> outputs = split_list(o.log_outputs);
+  std::vector<std::string> outputs = split_items(o.log_outputs);
   for (const std::string& output : outputs) {
     if (output == "default" && outputs.size() > 1)
       return failed_precondition("multi logoutput for \"default\" is not supported yet");

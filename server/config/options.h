@@ -174,8 +174,6 @@ struct LogRotationConfig {
   bool compress = false;
 };
 Result<LogRotationConfig> parse_log_rotation(const std::string& json);
-// A comma-separated list without empty items, and without spaces around them.
-std::vector<std::string> split_list(const std::string& list);
 
 std::string help_text(std::string_view program = "etcd");  // in the shape of etcd's
 std::string flags_markdown();                              // docs/flags.md

@@ -1,4 +1,5 @@
 #include "server/config/options.h"
+#include "base/url.h"
 
 #include <gtest/gtest.h>
 
@@ -220,7 +221,7 @@ TEST(Options, ListsMayHaveSpacesAndACommaTooMany) {
   ASSERT_TRUE(complete_options(*o).is_ok());
   EXPECT_EQ(*split_urls("x", o->listen_client_urls),
             (std::vector<std::string>{"http://127.0.0.1:1", "http://127.0.0.1:2"}));
-  EXPECT_EQ(split_list(o->cors), (std::vector<std::string>{"a", "b"}));
+  EXPECT_EQ(split_items(o->cors), (std::vector<std::string>{"a", "b"}));
 }
 
 TEST(Options, DiscoveryFlagsFitTogether) {

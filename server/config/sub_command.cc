@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/join.h"
+#include "base/url.h"
 #include "server/config/flags.h"
 #include "server/config/values.h"
 
@@ -197,7 +198,7 @@ Status assign(const SubFlag& flag, ProxyOptions& options, std::string_view value
     case ValueKind::kList: {
       auto& list = *static_cast<std::vector<std::string>*>(field);
       if (!again) list.clear();
-      for (std::string& item : split_list(std::string(value))) list.push_back(std::move(item));
+      for (std::string& item : split_items(std::string(value))) list.push_back(std::move(item));
       return {};
     }
     case ValueKind::kBool:

@@ -12,6 +12,8 @@
 namespace fairlead::server {
 namespace {
 
+constexpr int64_t kNanosPerMs = 1'000'000;
+
 // Strips Go's base prefix and underscores; false where an underscore is not between digits.
 bool strip_base(std::string_view text, int& base, std::string& digits) {
   base = 10;
@@ -61,21 +63,14 @@ bool parse_bool(std::string_view text, bool& out) {
 }
 
 bool parse_duration_ms(std::string_view text, int64_t& out) {
-  constexpr int64_t kNanosPerMs = 1'000'000;
   std::optional<int64_t> nanos = parse_duration(text);
   out = nanos.value_or(0) / kNanosPerMs;
   return nanos.has_value();
 }
 
 std::string duration_text(int64_t ms) {
-  if (ms == 0) return "0s";
-  std::string out;
-  if (ms >= 3600'000) out += std::to_string(ms / 3600'000) + "h";
-  if (ms >= 60'000) out += std::to_string(ms / 60'000 % 60) + "m";
-  if (ms < 1000) return std::to_string(ms) + "ms";
-  std::string fraction = std::to_string(1000 + ms % 1000).substr(1);
-  while (!fraction.empty() && fraction.back() == '0') fraction.pop_back();
-  return out + std::to_string(ms / 1000 % 60) + (fraction.empty() ? "" : "." + fraction) + "s";
+  constexpr int64_t kMsMax = INT64_MAX / kNanosPerMs;
+  return format_duration(std::clamp(ms, -kMsMax, kMsMax) * kNanosPerMs);
 }
 
 bool parse_bytes(std::string_view text, int64_t& out) {

@@ -1,10 +1,10 @@
 #include "server/discovery_service/status_page.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 #include <vector>
 
+#include "base/time.h"
 #include "base/version.h"
 
 namespace fairlead::discovery_service {
@@ -15,18 +15,6 @@ constexpr std::string_view kPurpose = "The members of a new etcd or Fairlead clu
 constexpr size_t kNameColumns = 22;
 
 using Rows = std::vector<std::pair<std::string, std::string>>;
-
-// In the largest unit that fits without a rest.
-std::string duration_text(io::Nanos time) {
-  constexpr std::array<std::pair<io::Nanos, const char*>, 5> kUnits = {{{24 * 3600 * io::kSecond, "day"},
-                                                                        {3600 * io::kSecond, "hour"},
-                                                                        {60 * io::kSecond, "minute"},
-                                                                        {io::kSecond, "second"},
-                                                                        {io::kMillisecond, "millisecond"}}};
-  const auto& [unit, name] =
-      *std::find_if(kUnits.begin(), kUnits.end() - 1, [time](const auto& u) { return time % u.first == 0; });
-  return std::to_string(time / unit) + " " + name + (time == unit ? "" : "s");
-}
 
 // What to do, and its command.
 Rows steps(const StatusFacts& facts, const Options& options) {
@@ -44,7 +32,7 @@ Rows figures(const StatusFacts& facts, const Options& options) {
   using std::to_string;
   return {{"tokens in use", to_string(facts.tokens) + " of " + to_string(options.tokens_max)},
           {"waiting requests", to_string(facts.waits) + " of " + to_string(options.waits_max)},
-          {"a token expires after", duration_text(options.token_ttl)},
+          {"a token expires after", format_short_duration(options.token_ttl)},
           {"largest size", to_string(options.size_max)},
           {"entries of a token", "its size and " + to_string(kSpareEntriesMax) + " more"},
           {"bytes of an entry", to_string(kEntryBytesMax)},

@@ -1,13 +1,12 @@
 #include "server/import/v2_snap.h"
 
 #include <algorithm>
-#include <chrono>
-#include <cstdio>
 #include <map>
 #include <optional>
 #include <set>
 
 #include "base/crc32c.h"
+#include "base/time.h"
 #include "server/import/fields.h"
 
 namespace fairlead::import {
@@ -23,24 +22,9 @@ constexpr uint64_t kNanos = 1'000'000'000;
 // "2026-12-18T15:49:00.1+01:00" in Unix nanoseconds. Year 1, or no text, is 0: never.
 std::optional<int64_t> parse_time(const std::string& text) {
   if (text.empty() || text.starts_with("0001-")) return 0;
-  int year = 0, second = 0, hour = 0, minute = 0, read = 0;
-  unsigned month = 0, day = 0;
-  // NOLINTNEXTLINE(cert-err34-c): four digits cannot overflow
-  int fields = sscanf(text.c_str(), "%4d-%2u-%2uT%2d:%2d:%2d%n", &year, &month, &day, &hour, &minute, &second, &read);
-  const std::chrono::year_month_day date{std::chrono::year(year), std::chrono::month(month), std::chrono::day(day)};
-  if (fields != 6 || !date.ok()) return std::nullopt;
-  const char* rest = text.c_str() + read;
-  uint64_t fraction = 0, unit = kNanos;
-  if (*rest == '.')
-    for (++rest; *rest >= '0' && *rest <= '9'; ++rest) fraction += static_cast<uint64_t>(*rest - '0') * (unit /= 10);
-  int hours = 0, minutes = 0;
-  // NOLINTNEXTLINE(cert-err34-c): two digits cannot overflow
-  const bool offset = (*rest == '+' || *rest == '-') && sscanf(rest + 1, "%2d:%2d", &hours, &minutes) == 2;
-  if (!offset && *rest != 'Z') return std::nullopt;
-  const int64_t east = (*rest == '-' ? -1 : 1) * (hours * 3600 + minutes * 60);
-  const int64_t days = std::chrono::sys_days(date).time_since_epoch().count();
-  const int64_t seconds = days * 86400 + hour * 3600 + minute * 60 + second - east;
-  return static_cast<int64_t>(static_cast<uint64_t>(seconds) * kNanos + fraction);
+  const std::optional<Timestamp> time = parse_rfc3339(text);
+  if (!time) return std::nullopt;
+  return static_cast<int64_t>(static_cast<uint64_t>(time->seconds) * kNanos + static_cast<uint64_t>(time->nanos));
 }
 
 bool is_clients(std::string_view path) {

@@ -136,7 +136,7 @@ class ProxyMode::Impl {
     grpc.upstream.client.ping_without_calls = false;
     // With --discovery-fallback the advertised URLs were meant for a member; they are this process's all the same.
     if (options_.given.contains("advertise-client-urls"))
-      grpc.members.advertise_client_url = split_list(options_.advertise_client_urls).at(0);
+      grpc.members.advertise_client_url = split_items(options_.advertise_client_urls).at(0);
     grpc.members.host_name = options_.name;
     grpc_ = std::make_unique<proxy::GrpcProxy>(with_tls, std::move(grpc));
     proxy::HttpForwardOptions http;
@@ -263,7 +263,7 @@ class ProxyMode::Impl {
       return own == url.host ||
              (among(own, {"localhost", "127.0.0.1"}) && among(url.host, {"localhost", "127.0.0.1", "0.0.0.0"}));
     };
-    return std::ranges::any_of(split_list(options_.listen_client_urls), [&](const std::string& text) {
+    return std::ranges::any_of(split_items(options_.listen_client_urls), [&](const std::string& text) {
       const Result<Url> own = parse_url(text);
       return own.is_ok() &&
              (url.is_socket() ? own->address() == url.address() : own->port == url.port && same_host(own->host));

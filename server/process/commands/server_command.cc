@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "base/url.h"
 #include "server/api/api.h"
 #include "server/bootstrap/bootstrap.h"
 #include "server/bootstrap/rebootstrap.h"
@@ -34,7 +35,7 @@ constexpr io::Nanos kTrimInterval = 10 * io::kSecond;
 constexpr int kExitBadUsage = 2;     // as etcd
 
 Result<std::shared_ptr<io::LogSink>> open_log_sink(const Options& o) {
-  std::vector<std::string> outputs = split_list(o.log_outputs);
+  std::vector<std::string> outputs = split_items(o.log_outputs);
   if (outputs.empty()) outputs.push_back("default");
   std::replace(outputs.begin(), outputs.end(), std::string("default"), std::string("stderr"));
   io::LogRotation rotation;

@@ -88,7 +88,7 @@ void print_header(std::string_view name, std::string_view value) {
 }
 
 std::set<std::string> split_names(const std::string& list) {
-  std::vector<std::string> names = split_list(list);
+  std::vector<std::string> names = split_items(list);
   return {names.begin(), names.end()};
 }
 

@@ -1,8 +1,8 @@
 #include "server/process/settings/tls_setup.h"
 
 #include <algorithm>
-#include <sstream>
 
+#include "base/text.h"
 #include "base/url.h"
 #include "server/io/real/address.h"
 #include "server/tls/self_cert.h"
@@ -11,10 +11,8 @@ namespace fairlead::server {
 namespace {
 
 std::vector<std::string> split_list(const std::string& text) {
-  std::vector<std::string> out;
-  std::istringstream in(text);
-  for (std::string one; std::getline(in, one, ',');)
-    if (!one.empty()) out.push_back(one);
+  std::vector<std::string> out = split(text, ',');
+  std::erase(out, "");
   return out;
 }
 
