@@ -126,7 +126,7 @@ Items cluster_items(const EtcdState& s) {
 }
 
 Status bad(std::string_view bucket, std::string_view what) {
-  return data_loss("the bucket " + std::string(bucket) + " holds " + std::string(what));
+  return data_loss("database bucket " + std::string(bucket) + " contains " + std::string(what));
 }
 
 // JSON of a file: nothing unless it is an object.
@@ -166,33 +166,32 @@ bool flag(const json& object, const char* name) {
 
 Status read_meta(std::string_view key, std::string_view value, EtcdState& s) {
   if (key == kConsistentIndex || key == kTerm) {
-    if (value.size() != 8) return bad("meta", "a number that is none");
+    if (value.size() != 8) return bad("meta", "an invalid number");
     (key == kTerm ? s.term : s.consistent_index) = load_big(value.data());
   } else if (key == kScheduledCompact || key == kFinishedCompact) {
     // What was scheduled counts: a start finishes it. Before 3.3 there is only the finished one.
     std::optional<RevisionKey> revision = parse_revision_key(value);
-    if (!revision) return bad("meta", "a compact revision that is none");
+    if (!revision) return bad("meta", "an invalid compact revision");
     s.compact_revision = std::max(s.compact_revision, revision->main);
   } else if (key == kStorageVersion) {
     s.storage_version = value;
   } else if (key == kConfState) {
     std::optional<json> conf = parse_object(value);
     if (!conf || !read_ids(*conf, "voters", s.voters) || !read_ids(*conf, "learners", s.learners))
-      return bad("meta", "a configuration that cannot be read");
+      return bad("meta", "a malformed Raft configuration");
     std::vector<uint64_t> outgoing;
     if (!read_ids(*conf, "voters_outgoing", outgoing) || !outgoing.empty())
-      return bad("meta", "a configuration in the middle of a change");
+      return bad("meta", "a joint Raft configuration (a membership change is in progress)");
   }
   return {};
 }
 
 Status read_lease(std::string_view key, std::string_view value, EtcdState& s) {
-  if (key.size() != 8) return bad("lease", "an id that is none");
+  if (key.size() != 8) return bad("lease", "an invalid lease ID");
   const ProtoMessage in(value);
   const EtcdLease lease{.id = in.integer(1), .ttl = in.integer(2), .remaining_ttl = in.integer(3)};
-  if (!in.valid() || static_cast<uint64_t>(lease.id) != load_big(key.data()))
-    return bad("lease", "a lease that is none");
-  if (lease.ttl <= 0 || lease.remaining_ttl < 0) return bad("lease", "a lease without time");
+  if (!in.valid() || static_cast<uint64_t>(lease.id) != load_big(key.data())) return bad("lease", "a malformed lease");
+  if (lease.ttl <= 0 || lease.remaining_ttl < 0) return bad("lease", "a lease with an invalid TTL");
   if (s.leases.size() == kSideItemsMax) return bad("lease", "too many leases");
   s.leases.push_back(lease);
   return {};
@@ -200,7 +199,7 @@ Status read_lease(std::string_view key, std::string_view value, EtcdState& s) {
 
 Status read_alarm(std::string_view key, EtcdState& s) {
   const ProtoMessage in(key);
-  if (!in.valid()) return bad("alarm", "an alarm that cannot be read");
+  if (!in.valid()) return bad("alarm", "a malformed alarm");
   s.alarms.push_back({.member = in.number(1), .type = static_cast<uint32_t>(in.number(2))});
   return {};
 }
@@ -208,13 +207,13 @@ Status read_alarm(std::string_view key, EtcdState& s) {
 Status read_member(std::string_view key, std::string_view value, EtcdState& s) {
   std::optional<uint64_t> id = parse_hex(key);
   std::optional<json> object = parse_object(value);
-  if (!id || !object) return bad("members", "a member that cannot be read");
+  if (!id || !object) return bad("members", "a malformed member");
   EtcdMember m;
   m.id = *id;
   m.name = text(*object, "name");
   m.learner = flag(*object, "isLearner");
   if (!read_strings(*object, "peerURLs", m.peer_urls) || !read_strings(*object, "clientURLs", m.client_urls))
-    return bad("members", "a member whose URLs cannot be read");
+    return bad("members", "a member with malformed URLs");
   s.members.push_back(std::move(m));
   return {};
 }
@@ -223,7 +222,7 @@ Status read_cluster(std::string_view key, std::string_view value, EtcdState& s) 
   if (key == kClusterVersion) s.cluster_version = value;
   if (key == kDowngrade) {
     std::optional<json> object = parse_object(value);
-    if (!object) return bad("cluster", "a downgrade that cannot be read");
+    if (!object) return bad("cluster", "malformed downgrade information");
     s.downgrade_known = true;
     s.downgrade_enabled = flag(*object, "enabled");
     s.downgrade_target = text(*object, "target-version");
@@ -301,7 +300,7 @@ Result<EtcdState> read_state(const Reader& reader) {
   RETURN_IF_ERROR(reader.for_each("auth", [&](std::string_view key, std::string_view value) -> Status {
     if (key == kAuthEnabled) s.auth_enabled = value == std::string_view("\1", 1);
     if (key == kAuthRevision) {
-      if (value.size() != 8) return bad("auth", "a revision that is none");
+      if (value.size() != 8) return bad("auth", "an invalid revision");
       s.auth_revision = load_big(value.data());
     }
     return {};
@@ -317,7 +316,7 @@ Result<EtcdState> read_state(const Reader& reader) {
   RETURN_IF_ERROR(reader.for_each("members", [&](auto key, auto value) { return read_member(key, value, s); }));
   RETURN_IF_ERROR(reader.for_each("members_removed", [&](std::string_view key, std::string_view) -> Status {
     std::optional<uint64_t> id = parse_hex(key);
-    if (!id) return bad("members_removed", "an id that is none");
+    if (!id) return bad("members_removed", "an invalid member ID");
     s.removed.push_back(*id);
     return {};
   }));

@@ -28,7 +28,7 @@ bool is_version(std::string_view text) {
 
 Result<RevisionKey> revision_of(std::string_view key) {
   std::optional<RevisionKey> revision = parse_revision_key(key);
-  if (!revision) return data_loss("cannot parse revision key: a key of " + std::to_string(key.size()) + " bytes");
+  if (!revision) return data_loss("cannot parse revision key of length " + std::to_string(key.size()));
   return *revision;
 }
 Result<std::string_view> name_of(const RevisionKey& revision, std::string_view value) {

@@ -16,7 +16,8 @@ class FileSource final : public Source {
   Status read(uint64_t offset, std::span<char> into) const override {
     ASSIGN_OR_RETURN(size_t got, file_->read_at(offset, into));
     if (on_read_) on_read_(got);
-    return got == into.size() ? Status() : data_loss(path_ + " ends before offset " + std::to_string(offset + got + 1));
+    return got == into.size() ? Status()
+                              : data_loss(path_ + " is truncated before offset " + std::to_string(offset + got + 1));
   }
   std::string name() const override { return path_; }
 
@@ -32,7 +33,7 @@ class MemorySource final : public Source {
   explicit MemorySource(std::string_view bytes) : bytes_(bytes) {}
   uint64_t size() const override { return bytes_.size(); }
   Status read(uint64_t offset, std::span<char> into) const override {
-    if (offset > bytes_.size() || into.size() > bytes_.size() - offset) return data_loss("the database ends too early");
+    if (offset > bytes_.size() || into.size() > bytes_.size() - offset) return data_loss("the database is truncated");
     std::copy_n(bytes_.data() + offset, into.size(), into.data());
     return {};
   }
@@ -112,20 +113,22 @@ Result<std::unique_ptr<Reader>> Reader::open(std::shared_ptr<const Source> sourc
   };
   look(0);
   for (uint64_t offset = kPageBytesMin; offset <= kPageBytesMax; offset *= 2) look(offset);
-  if (!best) return data_loss(source->name() + ": not a database of etcd's kind: no meta page is whole");
+  if (!best) return data_loss(source->name() + ": not a bbolt database: no valid meta page");
   if (best->pages < kFirstDataPage || best->pages > source->size() / best->page_bytes)
-    return data_loss(source->name() + ": the file has " + std::to_string(source->size()) + " bytes, less than its " +
-                     std::to_string(best->pages) + " pages");
+    return data_loss(source->name() + ": truncated file: it has " + std::to_string(source->size()) +
+                     " bytes, too few for its " + std::to_string(best->pages) + " pages");
   std::unique_ptr<Reader> reader(new Reader(std::move(source), *best));
   RETURN_IF_ERROR(reader->load_buckets());
   return reader;
 }
 
 Status Reader::load_buckets() {
-  Visit none = [](std::string_view, std::string_view) -> Status { return data_loss("an item outside of a bucket"); };
+  Visit none = [](std::string_view, std::string_view) -> Status {
+    return data_loss("found a key outside of any bucket");
+  };
   Walk walk{none, std::vector<bool>(meta_.pages), {}, false, true, {}};
   walk.on_bucket = [this](std::string_view name, std::string_view value) -> Status {
-    if (value.size() < kBucketHeaderBytes) return data_loss("a bucket without a root");
+    if (value.size() < kBucketHeaderBytes) return data_loss("truncated bucket header");
     if (buckets_.size() == kBucketsMax) return data_loss("too many buckets");
     Bucket bucket{std::string(name), load_fixed<uint64_t>(value.data()), {}};
     if (bucket.root == 0) bucket.inline_page.assign(value.substr(kBucketHeaderBytes));
@@ -152,7 +155,8 @@ Status Reader::for_each(std::string_view name, const Visit& f) const {
   if (bucket == nullptr) return {};
   if (bucket->root == 0) {
     Walk walk{f, {}, {}, false, false, {}};
-    if (bucket->inline_page.size() < kPageHeaderBytes) return damaged(0, "the bucket " + bucket->name + " is cut off");
+    if (bucket->inline_page.size() < kPageHeaderBytes)
+      return damaged(0, "the bucket " + bucket->name + " is truncated");
     return visit_leaf(walk, 0, bucket->inline_page);
   }
   Walk walk{f, std::vector<bool>(meta_.pages), {}, false, false, {}};
@@ -166,17 +170,17 @@ Status Reader::for_last(std::string_view name, const Visit& f) const {
   PageId page = bucket->root;
   for (size_t depth = 0; depth < kDepthMax; ++depth) {
     if (page != 0) RETURN_IF_ERROR(read_page(page, node));
-    if (node.size() < kPageHeaderBytes) return damaged(page, "is cut off");
+    if (node.size() < kPageHeaderBytes) return damaged(page, "is truncated");
     PageHeader header = load_page_header(node.data());
     const bool leaf = header.flags == kLeafPage;
     if (!leaf && header.flags != kBranchPage) return damaged(page, "is neither leaf nor branch");
     if (header.count == 0) return leaf ? Status() : damaged(page, "is a branch without children");
     std::optional<Element> e = element(node, leaf, header.count - 1u);
-    if (!e) return damaged(page, "its last item lies outside of it");
+    if (!e) return damaged(page, "last item is out of bounds");
     if (leaf) return f(e->key, e->value);
     page = e->child;
   }
-  return damaged(page, "lies too deep");
+  return damaged(page, "exceeds the maximum tree depth");
 }
 
 // Page and overflow as one piece.
@@ -186,8 +190,8 @@ Status Reader::read_page(PageId page, std::string& out) const {
   uint64_t offset = page * meta_.page_bytes;
   RETURN_IF_ERROR(source_->read(offset, raw));
   PageHeader header = load_page_header(raw);
-  if (header.id != page) return damaged(page, "calls itself page " + std::to_string(header.id));
-  if (header.overflow >= meta_.pages - page) return damaged(page, "goes on behind the end of the file");
+  if (header.id != page) return damaged(page, "header has the wrong page ID " + std::to_string(header.id));
+  if (header.overflow >= meta_.pages - page) return damaged(page, "extends past the end of the file");
   uint64_t bytes = (uint64_t{header.overflow} + 1) * meta_.page_bytes;
   if (bytes > kNodeBytesMax) return damaged(page, "has " + std::to_string(bytes) + " bytes, more than is supported");
   out.resize(bytes);
@@ -196,7 +200,7 @@ Status Reader::read_page(PageId page, std::string& out) const {
 
 Status Reader::mark(std::vector<bool>& seen, PageId page, size_t pages) const {
   for (PageId p = page; p < page + pages; ++p) {
-    if (seen[p]) return damaged(p, "is part of the tree twice");
+    if (seen[p]) return damaged(p, "is referenced more than once");
     seen[p] = true;
   }
   return {};
@@ -222,15 +226,16 @@ Status Reader::check() const {
   std::string list;
   RETURN_IF_ERROR(read_page(meta_.freelist, list));
   PageHeader header = load_page_header(list.data());
-  if (header.flags != kFreelistPage) return damaged(meta_.freelist, "is not the list of free pages");
+  if (header.flags != kFreelistPage) return damaged(meta_.freelist, "is not a freelist page");
   RETURN_IF_ERROR(mark(walk.seen, meta_.freelist, size_t{header.overflow} + 1));
   fairlead::Reader in(std::string_view(list).substr(kPageHeaderBytes));
   uint64_t count = header.count == kFreelistLong ? in.fixed<uint64_t>() : header.count;
   for (uint64_t i = 0; i < count; ++i) {
     PageId page = in.fixed<uint64_t>();
-    if (!in.ok()) return damaged(meta_.freelist, "lists more pages than it has room for");
-    if (page < kFirstDataPage || page >= meta_.pages) return damaged(page, "is free and outside of the file");
-    if (walk.seen[page]) return damaged(page, "is free, and used or free a second time");
+    if (!in.ok()) return damaged(meta_.freelist, "freelist count exceeds the page size");
+    if (page < kFirstDataPage || page >= meta_.pages)
+      return damaged(page, "is in the freelist but outside of the file");
+    if (walk.seen[page]) return damaged(page, "is in the freelist twice, or both free and in use");
     walk.seen[page] = true;
   }
   for (PageId page = kFirstDataPage; page < meta_.pages; ++page)
@@ -239,12 +244,12 @@ Status Reader::check() const {
 }
 
 Status Reader::visit_page(Walk& walk, PageId page, size_t depth, std::string_view low) const {
-  if (depth >= kDepthMax) return damaged(page, "lies too deep");
+  if (depth >= kDepthMax) return damaged(page, "exceeds the maximum tree depth");
   std::string node;
   RETURN_IF_ERROR(read_node(walk, page, node));
   if (depth > 0 && load_page_header(node.data()).count > 0) {
     std::optional<Element> first = element(node, load_page_header(node.data()).flags == kLeafPage, 0);
-    if (first && first->key < low) return damaged(page, "begins before the key that leads to it");
+    if (first && first->key < low) return damaged(page, "first key is smaller than its key in the parent page");
   }
   return load_page_header(node.data()).flags == kLeafPage ? visit_leaf(walk, page, node)
                                                           : visit_branch(walk, page, node, depth);
@@ -254,12 +259,12 @@ Status Reader::visit_leaf(Walk& walk, PageId page, std::string_view node) const 
   PageHeader header = load_page_header(node.data());
   for (size_t i = 0; i < header.count; ++i) {
     std::optional<Element> e = element(node, true, i);
-    if (!e) return damaged(page, "item " + std::to_string(i) + " lies outside of it");
+    if (!e) return damaged(page, "item " + std::to_string(i) + " is out of bounds");
     if (walk.any && e->key <= walk.last_key) return damaged(page, "item " + std::to_string(i) + " is out of order");
     walk.any = true;
     walk.last_key.assign(e->key);
     if (((e->flags & kBucketFlag) != 0) != walk.buckets_wanted)
-      return damaged(page, walk.buckets_wanted ? "an item outside of a bucket" : "a bucket within a bucket");
+      return damaged(page, walk.buckets_wanted ? "has a key outside of any bucket" : "has a nested bucket");
     RETURN_IF_ERROR(walk.buckets_wanted ? walk.on_bucket(e->key, e->value) : walk.visit(e->key, e->value));
   }
   return {};
@@ -270,7 +275,7 @@ Status Reader::visit_branch(Walk& walk, PageId page, std::string_view node, size
   if (header.count == 0) return damaged(page, "is a branch without children");
   for (size_t i = 0; i < header.count; ++i) {
     std::optional<Element> e = element(node, false, i);
-    if (!e) return damaged(page, "child " + std::to_string(i) + " lies outside of it");
+    if (!e) return damaged(page, "child " + std::to_string(i) + " is out of bounds");
     RETURN_IF_ERROR(visit_page(walk, e->child, depth + 1, e->key));
   }
   return {};

@@ -23,7 +23,7 @@ Status check_founded_cluster(const node::Config& config, const std::string& url,
   for (const auto& [id, member] : members) ids.push_back(id);
   if (hex(state::bootstrap_cluster_id(ids).value) == cluster_id) return {};
   return failed_precondition(
-      "discovery: " + url + " founded the cluster " + cluster_id +
+      "discovery: " + url + " bootstrapped the cluster " + cluster_id +
       " before the size of the token was changed. Add this server with `member add`, or use a new token");
 }
 

@@ -61,14 +61,14 @@ Result<node::Config::Join> read_members_page(std::string_view body, std::string_
   node::Config::Join out;
   const char* end = cluster_id_hex.data() + cluster_id_hex.size();
   auto [at, error] = std::from_chars(cluster_id_hex.data(), end, out.cluster.value, 16);
-  if (error != std::errc() || at != end) return invalid_argument("the answer names no cluster");
+  if (error != std::errc() || at != end) return invalid_argument("the response has no valid cluster ID");
   nlohmann::json list = nlohmann::json::parse(body, nullptr, false);
-  if (!list.is_array()) return invalid_argument("the answer is no list of members");
+  if (!list.is_array()) return invalid_argument("the response is not a valid member list");
   for (const nlohmann::json& one : list) {
     auto id = one.is_object() ? one.find("id") : one.end();
     auto urls = one.is_object() ? one.find("peerURLs") : one.end();
     if (!one.is_object() || id == one.end() || urls == one.end() || !id->is_number_unsigned() || !urls->is_array())
-      return invalid_argument("the answer is no list of members");
+      return invalid_argument("the response is not a valid member list");
     state::Member m;
     m.id = MemberId(id->get<uint64_t>());
     for (const nlohmann::json& url : *urls)
@@ -102,7 +102,7 @@ Status find_self(const JoinRequest& request, node::Config::Join& join, discovery
                             "\" in the initial cluster configuration: --name must be one of the names in "
                             "--initial-cluster");
   if (initial_cluster.size() != join.members.size())
-    return bad("member count is unequal: --initial-cluster must name the members that there are, with the new one");
+    return bad("member count is unequal: --initial-cluster must list all current members, including the new one");
   size_t learners = 0;
   for (const auto& [id, member] : join.members) {
     learners += member.is_learner;
@@ -117,7 +117,7 @@ Status find_self(const JoinRequest& request, node::Config::Join& join, discovery
     if (same->first == name) join.member = id;
   }
   if (learners > learners_max) return failed_precondition("membership: too many learner members in cluster");
-  if (join.member.value == 0) return bad("two names of --initial-cluster have the same peer URLs");
+  if (join.member.value == 0) return bad("two members in --initial-cluster have the same peer URLs");
   return {};
 }
 
@@ -157,7 +157,7 @@ void JoinQuestion::ask_next() {
   if (urls_.empty())
     return done_(unavailable(
         "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs" +
-        (reasons_.empty() ? std::string(": --initial-cluster names no other member") : " (" + reasons_ + ")")));
+        (reasons_.empty() ? std::string(": --initial-cluster lists no other member") : " (" + reasons_ + ")")));
   std::string url = std::move(urls_.back());
   urls_.pop_back();
   auto page = ask_member(world_, tls_, url, kAskTimeout,
@@ -197,7 +197,8 @@ void JoinQuestion::compare(node::Config::Join join) {
                         if (job->status.is_ok()) return done_(std::move(job->join));
                         if (job->status.code() != Code::kUnavailable || world_.loop->now() >= names_end_)
                           return done_(job->status);
-                        world_.log->warn("waiting for the names of peer URLs", {{"error", job->status.message()}});
+                        world_.log->warn("waiting for the host names of peer URLs to resolve",
+                                         {{"error", job->status.message()}});
                         timer_ = world_.loop->add_timer(world_.loop->now() + kAskNamesInterval, [this, job] {
                           timer_ = 0;
                           compare(std::move(job->join));

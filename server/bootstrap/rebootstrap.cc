@@ -97,8 +97,8 @@ Result<bool> rebootstrap(const io::World& world, const Options& options, const n
     ASSIGN_OR_RETURN(bool unused, was_never_written_to(w, config));
     if (!unused) return false;
     w.log->warn(
-        "the initial-* settings name another cluster than the one that this member has made for itself, and "
-        "nothing was ever written to it: the cluster is formed anew",
+        "the --initial-* flags describe a different cluster, and the existing single-member cluster was never written "
+        "to; bootstrapping again",
         {{"data-dir", config.data_dir}, {"old-cluster-id", hex(own->cluster.value)}});
     ASSIGN_OR_RETURN(std::unique_ptr<io::File> file, w.disk->open(mark, io::OpenMode::kCreate));
     RETURN_IF_ERROR(file->sync());

@@ -125,7 +125,7 @@ Result<std::string> text_of(const std::string& key, const Flag& flag, const YAML
       return integer_of(key, node, "uint");
     case Kind::kDurationMs: {
       if (key.starts_with("fairlead-") && kind == "string") return string_of(node);
-      ASSIGN_OR_RETURN(std::string nanos, integer_of(key, node, "time.Duration (whole nanoseconds)"));
+      ASSIGN_OR_RETURN(std::string nanos, integer_of(key, node, "time.Duration (integer nanoseconds)"));
       return nanos + "ns";
     }
   }
@@ -134,7 +134,7 @@ Result<std::string> text_of(const std::string& key, const Flag& flag, const YAML
 
 Status set_flag(const std::string& key, const std::string& name, const YAML::Node& node, Options& options) {
   const Flag* flag = find_flag(name);
-  if (!flag) return internal_error("the config file's key " + key + " names no flag");
+  if (!flag) return internal_error("config file key " + key + " has no matching flag");
   if (node.IsNull()) return {};
   ASSIGN_OR_RETURN(std::string text, text_of(key, *flag, node));
   RETURN_IF_ERROR(assign(*flag, options, text));
@@ -155,7 +155,7 @@ Status set_section(const std::string& path, const YAML::Node& node, Options& opt
     else if (path == "discovery-config" && key == "client")
       RETURN_IF_ERROR(set_section(path, entry.second, options));  // where etcd's own type nests them
     else
-      options.warnings.push_back("the config file's key " + path + "." + key + " is unknown and has no effect");
+      options.warnings.push_back("config file key " + path + "." + key + " is unknown and has no effect");
   }
   return {};
 }
@@ -174,7 +174,7 @@ Status set_key(const std::string& name, const YAML::Node& node, Options& options
     options.given["feature-gates"] = "file";
     return {};
   }
-  options.warnings.push_back("the config file's key " + name + " is unknown and has no effect");
+  options.warnings.push_back("config file key " + name + " is unknown and has no effect");
   return {};
 }
 
@@ -189,14 +189,14 @@ Result<Options> options_from_text(std::string_view text) {
   }
   Options options;
   if (root.IsNull()) return options;
-  if (!root.IsMap()) return failed_precondition("the config file must hold keys and values");
+  if (!root.IsMap()) return failed_precondition("the config file must be a mapping of keys to values");
   try {
     for (const auto& entry : root) {
-      if (!entry.first.IsScalar()) return failed_precondition("the config file has a key that is no word");
+      if (!entry.first.IsScalar()) return failed_precondition("the config file has a key that is not a string");
       RETURN_IF_ERROR(set_key(entry.first.Scalar(), entry.second, options));
     }
   } catch (const YAML::Exception& e) {
-    return failed_precondition("the config file cannot be understood: " + std::string(e.what()));
+    return failed_precondition("cannot parse the config file: " + std::string(e.what()));
   }
   return options;
 }
@@ -208,7 +208,8 @@ Result<Options> options_from_file(const std::string& path) {
   std::array<char, 65536> block;
   for (size_t n = 0; (n = fread(block.data(), 1, block.size(), file.get())) > 0;) {
     text.append(block.data(), n);
-    if (text.size() > kConfigFileBytesMax) return failed_precondition(path + " is larger than a config file may be");
+    if (text.size() > kConfigFileBytesMax)
+      return failed_precondition(path + " exceeds the maximum size of a config file");
   }
   if (ferror(file.get())) return io_error("read " + path, errno);
   ASSIGN_OR_RETURN(Options options, options_from_text(text));

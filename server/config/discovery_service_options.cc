@@ -28,7 +28,7 @@ Status check_without_service(const Options& o) {
                            "fairlead-discovery-tokens-max", "fairlead-discovery-size-max"})
     if (o.given.contains(flag))
       return failed_precondition("--" + std::string(flag) +
-                                 " belongs to the discovery service: set --fairlead-discovery-service too, or run "
+                                 " requires the discovery service: set --fairlead-discovery-service too, or run "
                                  "`fairlead discovery`");
   return {};
 }
@@ -48,14 +48,14 @@ void set_command_defaults(Options& o) {
 Status complete_discovery_service_options(Options& o) {
   if (o.discovery_command && o.given.contains("fairlead-discovery-service") && !o.fairlead_discovery_service)
     return failed_precondition(
-        "`fairlead discovery` is the discovery service: drop --fairlead-discovery-service=false");
+        "`fairlead discovery` always runs the discovery service: remove --fairlead-discovery-service=false");
   o.fairlead_discovery_service = o.fairlead_discovery_service || o.discovery_command;
   if (!o.fairlead_discovery_service) return check_without_service(o);
   if (o.proxy != "off")
-    return failed_precondition("the discovery service keeps tokens, and a proxy keeps no data: drop --proxy");
+    return failed_precondition("the discovery service stores tokens, so it cannot run as a proxy: remove --proxy");
   // A proxy would serve another cluster's whole API on the service's port.
   if (o.given.contains("discovery-fallback") && o.discovery_fallback == "proxy")
-    return failed_precondition("the discovery service must not become a proxy: drop --discovery-fallback proxy");
+    return failed_precondition("the discovery service must not become a proxy: remove --discovery-fallback proxy");
   o.discovery_fallback = "exit";
   if (o.fairlead_discovery_token_ttl_ms < kTokenTtlMinMs || o.fairlead_discovery_token_ttl_ms > kTokenTtlMaxMs)
     return invalid_argument("--fairlead-discovery-token-ttl must be from 1s to 87600h");

@@ -11,16 +11,16 @@ namespace fairlead::server {
 namespace {
 
 const std::vector<Gate> kGates = {
-    {"CompactHashCheck", true, "ALPHA", "the leader compares all members' hashes after compactions; with etcd it is off by default", true},
+    {"CompactHashCheck", true, "ALPHA",
+     "the leader compares all members' hashes after compactions; etcd disables it by default", true},
     {"FastLeaseKeepAlive", true, "BETA", "keep-alives never wait for the applied index", false},
     {"InitialCorruptCheck", false, "ALPHA",
-     "a start compares its hash with those of the others, and refuses to serve when one differs", true},
-    {"LeaseCheckpoint", false, "ALPHA", "a new leader starts from what was left of a lease, not from its full TTL",
-     true},
-    {"LeaseCheckpointPersist", false, "ALPHA", "checkpoints of leases are always kept on disk", false},
-    {"PriorityRequest", false, "ALPHA", "overload refuses new requests, whatever they are", false},
+     "at startup, a member compares its hash with those of its peers and does not serve if one differs", true},
+    {"LeaseCheckpoint", false, "ALPHA", "a new leader uses the remaining TTL of a lease instead of its full TTL", true},
+    {"LeaseCheckpointPersist", false, "ALPHA", "lease checkpoints are always persisted", false},
+    {"PriorityRequest", false, "ALPHA", "an overloaded member rejects new requests regardless of their type", false},
     {"SetMemberLocalAddr", false, "ALPHA", "the system chooses the local address of connections to peers", false},
-    {"StopGRPCServiceOnDefrag", false, "ALPHA", "Defragment stops nothing, so there is nothing to announce", false},
+    {"StopGRPCServiceOnDefrag", false, "ALPHA", "Defragment does not block requests", false},
     {"TxnModeWriteWithSharedBuffer", true, "BETA", "there are no backend transactions", false},
 };
 
@@ -76,7 +76,7 @@ Status check_gates(std::string_view settings, std::vector<std::string>& warnings
   for (const auto& [name, on] : *set) {
     const Gate* gate = find_gate(name);
     if (gate && !gate->has_effect && on != gate->on_by_default)
-      warnings.push_back("feature gate " + name + " has no effect here: " + gate->effect);
+      warnings.push_back("feature gate " + name + " has no effect in Fairlead: " + gate->effect);
   }
   return {};
 }

@@ -14,7 +14,7 @@ Status bad(const std::string& why) {
 
 Result<LogRotationConfig> parse_log_rotation(const std::string& json) {
   nlohmann::json parsed = nlohmann::json::parse(json, nullptr, /*allow_exceptions=*/false);
-  if (!parsed.is_object()) return bad("it is no JSON object");
+  if (!parsed.is_object()) return bad("not a JSON object");
   LogRotationConfig out;
   for (const auto& [name, value] : parsed.items()) {
     const std::string key = lower(name);  // --help writes them in small letters, etcd's own documentation in capitals
@@ -28,7 +28,7 @@ Result<LogRotationConfig> parse_log_rotation(const std::string& json) {
     else if (truth && value.is_boolean())
       *truth = value.get<bool>();
     else
-      return bad(number || truth ? key + " has a value of the wrong kind" : "unknown key " + name);
+      return bad(number || truth ? key + " has a value of the wrong type" : "unknown key " + name);
   }
   if (out.size_mb_max <= 0) out.size_mb_max = 100;
   return out;

@@ -39,7 +39,7 @@ Status unknown_flag(std::string_view name) {
   }
   return invalid_argument("flag provided but not defined: -" + std::string(name) +
                           (nearest ? "; the nearest known flag is --" + std::string(nearest->name) : "") +
-                          " (--help lists all)");
+                          " (see --help)");
 }
 
 // What a name of the command line or the environment stands for today.
@@ -51,8 +51,7 @@ struct Target {
 Target target_of(std::string_view name, Options& options) {
   Target target;
   if (std::optional<std::string_view> now = renamed_flag(name)) {
-    options.warnings.push_back("--" + std::string(name) + " is the name of etcd 3.5; it is --" + std::string(*now) +
-                               " now");
+    options.warnings.push_back("--" + std::string(name) + " was renamed to --" + std::string(*now) + " after etcd 3.5");
     size_t equals = std::min(now->find('='), now->size());
     target.flag = find_flag(now->substr(0, equals));
     if (equals < now->size()) target.gate = now->substr(equals + 1);
@@ -104,8 +103,7 @@ Status parse_argument(const std::vector<std::string>& args, size_t& i, Options& 
   std::string_view arg = args[i];
   if (arg.size() < 2 || arg[0] != '-' || arg == "--")
     return failed_precondition("\"" + std::string(arg) +
-                               "\" is not a valid flag; the server takes flags only (--help "
-                               "lists all)");
+                               "\" is not a valid flag; the server accepts no positional arguments (see --help)");
   std::string_view name = arg.substr(arg[1] == '-' ? 2 : 1);
   size_t equals = name.find('=');
   std::string_view value = equals == std::string_view::npos ? std::string_view() : name.substr(equals + 1);
@@ -158,7 +156,8 @@ Result<Options> parse_options(const std::vector<std::string>& args, const Enviro
     ASSIGN_OR_RETURN(Options from_file, options_from_file(options.config_file));
     if (std::string ignored = given_beside_file(options, environment); !ignored.empty())
       from_file.warnings.insert(from_file.warnings.begin(),
-                                "the config file " + options.config_file + " counts alone; ignored: " + ignored);
+                                "the config file " + options.config_file +
+                                    " overrides all flags and environment variables; ignored: " + ignored);
     from_file.discovery_command = options.discovery_command;
     return from_file;
   }
@@ -205,7 +204,8 @@ Status check_log_flags(const Options& o) {
     if (output == "default" && outputs.size() > 1)
       return failed_precondition("multi logoutput for \"default\" is not supported yet");
     if (output == "systemd/journal")
-      return failed_precondition("--log-outputs: systemd/journal is not here; systemd takes stderr into its journal");
+      return failed_precondition(
+          "--log-outputs: systemd/journal is not supported; use stderr, which systemd sends to the journal");
   }
   if (!o.enable_log_rotation) return {};
   auto files = std::count_if(outputs.begin(), outputs.end(), [](const std::string& to) {
@@ -227,12 +227,11 @@ Status check_discovery(const Options& o) {
     return failed_precondition(
         "multiple discovery or bootstrap flags are set. Choose one of \"initial-cluster\", \"discovery\", "
         "\"discovery-endpoints\" or \"discovery-srv\"");
-  if (!o.discovery_proxy.empty() && !by_url)
-    return failed_precondition("--discovery-proxy is the way to the service of --discovery: set --discovery too");
+  if (!o.discovery_proxy.empty() && !by_url) return failed_precondition("--discovery-proxy requires --discovery");
   if (by_token == o.discovery_token.empty())
     return failed_precondition("both --discovery-token and --discovery-endpoints must be set");
   if (o.fairlead_discovery_srv_size != 0 && !by_names)
-    return failed_precondition("--fairlead-discovery-srv-size says how many SRV records to wait for: set --discovery-srv too");
+    return failed_precondition("--fairlead-discovery-srv-size requires --discovery-srv");
   if (("," + o.discovery_endpoints + ",").find(",,") != std::string::npos && by_token)
     return failed_precondition("--discovery-endpoints must not contain empty endpoints");
   return {};
@@ -255,12 +254,12 @@ Status complete_options(Options& o) {
     return invalid_argument("invalid value \"" + o.proxy + "\" for flag -proxy: expected off, readonly or on");
   for (const auto& [flag, from] : o.given)
     if (flag.starts_with("proxy-") && o.proxy == "off" && o.discovery_fallback != "proxy")
-      o.warnings.push_back("--" + flag + " has no effect in a member: it belongs to --proxy");
+      o.warnings.push_back("--" + flag + " has no effect without --proxy");
   RETURN_IF_ERROR(complete_discovery_service_options(o));
   RETURN_IF_ERROR(check_tracing(o));
   RETURN_IF_ERROR(check_gates(o.feature_gates, o.warnings));
   if (o.metrics != "basic" && o.metrics != "extensive")
-    o.warnings.push_back("--metrics is neither basic nor extensive, so it is basic: " + o.metrics);
+    o.warnings.push_back("using --metrics=basic, because the value is neither basic nor extensive: " + o.metrics);
   if (o.name.empty()) return failed_precondition("--name must not be empty");
   if (o.data_dir.empty()) o.data_dir = o.name + ".etcd";
   if (o.wal_dir == o.data_dir) return failed_precondition("--wal-dir must not be the data directory itself");
@@ -299,7 +298,7 @@ Status complete_options(Options& o) {
   RETURN_IF_ERROR(check_log_flags(o));
   if (o.logger != "zap") return failed_precondition("unknown logger option \"" + o.logger + "\" (--logger: zap)");
   if (o.fairlead_snapshot_rate_bytes < (1 << 20))
-    return invalid_argument("--fairlead-snapshot-rate must be at least 1MiB: it is in bytes a second");
+    return invalid_argument("--fairlead-snapshot-rate must be at least 1MiB (bytes per second)");
   if (o.fairlead_scrub_rate_bytes < (1 << 20))
     return invalid_argument(
         "--fairlead-scrub-rate must be at least 1MiB: --fairlead-scrub-interval=0 turns the scrubber off");

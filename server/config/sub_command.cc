@@ -30,108 +30,108 @@ void* proxy_field(ProxyOptions& o) {
 // clang-format off
 const SubFlag kGatewayFlags[] = {
     {"cacert", ValueKind::kString, proxy_field<&ProxyOptions::cacert>,
-     "authority that signs the members' certificates, to ask for the list of members", "e2e/interop/proxy_mode_test.py: test_gateway_follows_with_tls"},
+     "CA bundle that verifies members when fetching the member list", "e2e/interop/proxy_mode_test.py: test_gateway_follows_with_tls"},
     {"cert", ValueKind::kString, proxy_field<&ProxyOptions::cert>,
-     "certificate shown to members, to ask for the list of members", "e2e/interop/proxy_mode_test.py: test_gateway_follows_with_tls"},
+     "client certificate presented when fetching the member list", "e2e/interop/proxy_mode_test.py: test_gateway_follows_with_tls"},
     {"discovery-srv", ValueKind::kString, proxy_field<&ProxyOptions::discovery_srv>,
-     "domain whose SRV records name the endpoints", "e2e/interop/tcp_gateway_test.sh: SRV: priorities"},
+     "domain name to query for SRV records of the cluster endpoints", "e2e/interop/tcp_gateway_test.sh: SRV: priorities"},
     {"discovery-srv-name", ValueKind::kString, proxy_field<&ProxyOptions::discovery_srv_name>,
-     "suffix of the service's name in SRV records", "e2e/interop/tcp_gateway_test.sh: SRV: a suffix"},
+     "service name suffix for SRV queries", "e2e/interop/tcp_gateway_test.sh: SRV: a suffix"},
     {"endpoints", ValueKind::kList, proxy_field<&ProxyOptions::endpoints>,
      "endpoints of the cluster", "e2e/interop/tcp_gateway_test.sh: etcdctl through it"},
     {"endpoints-auto-sync-interval", ValueKind::kDurationMs, proxy_field<&ProxyOptions::gateway_sync_interval_ms>,
-     "how often to learn the members, which serve when none of the endpoints does (0: never)", "e2e/interop/proxy_mode_test.py: test_gateway_follows_membership"},
+     "interval for fetching the member list; members are used when all endpoints fail (0 to disable)", "e2e/interop/proxy_mode_test.py: test_gateway_follows_membership"},
     {"insecure-discovery", ValueKind::kBool, proxy_field<&ProxyOptions::insecure_discovery>,
-     "use discovered endpoints without asking them for a certificate", "e2e/interop/tcp_gateway_test.sh: SRV: priorities"},
+     "use discovered endpoints without verifying their certificates", "e2e/interop/tcp_gateway_test.sh: SRV: priorities"},
     {"key", ValueKind::kString, proxy_field<&ProxyOptions::key>,
-     "key of --cert", "e2e/interop/proxy_mode_test.py: test_gateway_follows_with_tls"},
+     "private key file for --cert", "e2e/interop/proxy_mode_test.py: test_gateway_follows_with_tls"},
     {"listen-addr", ValueKind::kString, proxy_field<&ProxyOptions::listen_addr>,
      "address to listen on", "e2e/interop/tcp_gateway_test.sh: etcdctl through it"},
     {"retry-delay", ValueKind::kDurationMs, proxy_field<&ProxyOptions::retry_delay_ms>,
-     "how long an endpoint that failed is left out (0 is 5m)", "e2e/interop/tcp_gateway_test.sh: an endpoint goes and comes back"},
+     "delay before retrying a failed endpoint (0 means 5m)", "e2e/interop/tcp_gateway_test.sh: an endpoint goes and comes back"},
     {"trusted-ca-file", ValueKind::kString, proxy_field<&ProxyOptions::trusted_ca_file>,
-     "authority that signs the certificates of discovered endpoints", "e2e/interop/tcp_gateway_test.sh: SRV: certificates are verified"},
+     "CA bundle that verifies discovered endpoints", "e2e/interop/tcp_gateway_test.sh: SRV: certificates are verified"},
 };
 
 const SubFlag kGrpcProxyFlags[] = {
     {"advertise-client-url", ValueKind::kString, proxy_field<&ProxyOptions::advertise_client_url>,
-     "address of this proxy as clients reach it; it is what MemberList answers (empty: the cluster's members)", "e2e/interop/proxy_test.py: test_member_list"},
+     "client address of this proxy, returned by MemberList (if empty, the cluster's members are returned)", "e2e/interop/proxy_test.py: test_member_list"},
     {"auto-tls", ValueKind::kBool, proxy_field<&ProxyOptions::auto_tls>,
-     "serve clients over TLS with a certificate made here", "e2e/interop/proxy_test.py: test_auto_tls"},
+     "serve clients over TLS with a self-signed certificate", "e2e/interop/proxy_test.py: test_auto_tls"},
     {"cacert", ValueKind::kString, proxy_field<&ProxyOptions::cacert>,
-     "authority that signs the members' certificates", "e2e/interop/proxy_test.py: test_tls_to_the_cluster"},
+     "CA bundle that verifies the members' certificates", "e2e/interop/proxy_test.py: test_tls_to_the_cluster"},
     {"cert", ValueKind::kString, proxy_field<&ProxyOptions::cert>,
-     "certificate shown to members; without a common name", "e2e/interop/proxy_test.py: test_tls_to_the_cluster"},
+     "client certificate presented to members; must not have a common name", "e2e/interop/proxy_test.py: test_tls_to_the_cluster"},
     {"cert-file", ValueKind::kString, proxy_field<&ProxyOptions::cert_file>,
-     "certificate shown to clients", "e2e/interop/proxy_test.py: test_tls_for_clients"},
+     "server certificate presented to clients", "e2e/interop/proxy_test.py: test_tls_for_clients"},
     {"client-crl-file", ValueKind::kString, proxy_field<&ProxyOptions::client_crl_file>,
-     "list of clients' certificates that are revoked", "e2e/interop/proxy_test.py: test_revoked_client"},
+     "client certificate revocation list file", "e2e/interop/proxy_test.py: test_revoked_client"},
     {"data-dir", ValueKind::kString, proxy_field<&ProxyOptions::data_dir>,
-     "where the certificate of --auto-tls is kept", "e2e/interop/proxy_test.py: test_auto_tls"},
+     "directory for the certificate generated by --auto-tls", "e2e/interop/proxy_test.py: test_auto_tls"},
     {"debug", ValueKind::kBool, proxy_field<&ProxyOptions::debug>,
-     "log at level debug", "e2e/interop/proxy_test.py: test_logging"},
+     "enable debug-level logging", "e2e/interop/proxy_test.py: test_logging"},
     {"dial-keepalive-time", ValueKind::kDurationMs, proxy_field<&ProxyOptions::dial_keepalive_time_ms>,
-     "pings to members when nothing was heard for so long (0: none)", "e2e/interop/proxy_test.py: test_dial_keepalive"},
+     "idle time after which the proxy pings a member (0 to disable)", "e2e/interop/proxy_test.py: test_dial_keepalive"},
     {"dial-keepalive-timeout", ValueKind::kDurationMs, proxy_field<&ProxyOptions::dial_keepalive_timeout_ms>,
-     "a connection to a member without an answer to a ping for so long is given up", "e2e/interop/proxy_test.py: test_dial_keepalive"},
+     "time to wait for a ping response before closing the connection to a member", "e2e/interop/proxy_test.py: test_dial_keepalive"},
     {"discovery-srv", ValueKind::kString, proxy_field<&ProxyOptions::discovery_srv>,
-     "domain whose SRV records name the endpoints", "e2e/interop/tcp_gateway_test.sh: grpc-proxy: SRV"},
+     "domain name to query for SRV records of the cluster endpoints", "e2e/interop/tcp_gateway_test.sh: grpc-proxy: SRV"},
     {"discovery-srv-name", ValueKind::kString, proxy_field<&ProxyOptions::discovery_srv_name>,
-     "suffix of the service's name in SRV records", "e2e/interop/tcp_gateway_test.sh: grpc-proxy: SRV"},
+     "service name suffix for SRV queries", "e2e/interop/tcp_gateway_test.sh: grpc-proxy: SRV"},
     {"enable-pprof", ValueKind::kBool, proxy_field<&ProxyOptions::enable_pprof>,
-     "pages with profiles under /debug/pprof/", "e2e/interop/proxy_test.py: test_what_is_not_there", "the proxy has no profiling pages yet"},
+     "serve profiling data under /debug/pprof/", "e2e/interop/proxy_test.py: test_what_is_not_there", "the proxy has no profiling endpoints yet"},
     {"endpoints", ValueKind::kList, proxy_field<&ProxyOptions::endpoints>,
      "endpoints of the cluster", "e2e/interop/proxy_test.py: test_commands"},
     {"endpoints-auto-sync-interval", ValueKind::kDurationMs, proxy_field<&ProxyOptions::endpoints_auto_sync_interval_ms>,
-     "how often the members' own client URLs take the place of the endpoints (0: never)", "e2e/interop/proxy_test.py: test_endpoints_auto_sync"},
+     "interval for replacing the endpoints with the members' advertised client URLs (0 to disable)", "e2e/interop/proxy_test.py: test_endpoints_auto_sync"},
     {"experimental-enable-grpc-logging", ValueKind::kBool, proxy_field<&ProxyOptions::enable_grpc_logging>,
-     "log every call; not what is in it", "e2e/interop/proxy_test.py: test_logging"},
+     "log every gRPC call, without its payload", "e2e/interop/proxy_test.py: test_logging"},
     {"experimental-leasing-prefix", ValueKind::kString, proxy_field<&ProxyOptions::leasing_prefix>,
-     "prefix of the keys that tell who may keep which key", "e2e/interop/leasing_test.py: test_reads_from_the_cache"},
+     "key prefix for leasing metadata, which lets the proxy serve linearizable reads from its cache", "e2e/interop/leasing_test.py: test_reads_from_the_cache"},
     {"experimental-serializable-ordering", ValueKind::kBool, proxy_field<&ProxyOptions::serializable_ordering>,
-     "no read is older than one before it, whichever endpoint answers", "e2e/interop/proxy_test.py: test_ordering"},
+     "ensure that serializable reads have non-decreasing revisions across endpoints", "e2e/interop/proxy_test.py: test_ordering"},
     {"grpc-keepalive-interval", ValueKind::kDurationMs, proxy_field<&ProxyOptions::grpc_keepalive_interval_ms>,
-     "pings to clients on a silent connection (0: none)", "e2e/interop/proxy_test.py: test_keepalive_to_clients"},
+     "idle time after which the proxy pings a client (0 to disable)", "e2e/interop/proxy_test.py: test_keepalive_to_clients"},
     {"grpc-keepalive-min-time", ValueKind::kDurationMs, proxy_field<&ProxyOptions::grpc_keepalive_min_time_ms>,
-     "a client that pings more often is sent away", "e2e/interop/proxy_test.py: test_too_many_pings"},
+     "minimum interval between client pings; clients that ping more often are disconnected", "e2e/interop/proxy_test.py: test_too_many_pings"},
     {"grpc-keepalive-timeout", ValueKind::kDurationMs, proxy_field<&ProxyOptions::grpc_keepalive_timeout_ms>,
-     "a client without an answer to a ping for so long is given up", "e2e/interop/proxy_test.py: test_keepalive_to_clients"},
+     "time to wait for a ping response before closing a client connection", "e2e/interop/proxy_test.py: test_keepalive_to_clients"},
     {"insecure-discovery", ValueKind::kBool, proxy_field<&ProxyOptions::insecure_discovery>,
-     "use discovered endpoints without asking them for a certificate", "e2e/interop/tcp_gateway_test.sh: grpc-proxy: SRV"},
+     "use discovered endpoints without verifying their certificates", "e2e/interop/tcp_gateway_test.sh: grpc-proxy: SRV"},
     {"insecure-skip-tls-verify", ValueKind::kBool, proxy_field<&ProxyOptions::insecure_skip_tls_verify>,
-     "believe any certificate of a member: for tests", "e2e/interop/proxy_test.py: test_tls_to_the_cluster"},
+     "skip verification of the members' certificates (for testing only)", "e2e/interop/proxy_test.py: test_tls_to_the_cluster"},
     {"key", ValueKind::kString, proxy_field<&ProxyOptions::key>,
-     "key of --cert", "e2e/interop/proxy_test.py: test_tls_to_the_cluster"},
+     "private key file for --cert", "e2e/interop/proxy_test.py: test_tls_to_the_cluster"},
     {"key-file", ValueKind::kString, proxy_field<&ProxyOptions::key_file>,
-     "key of --cert-file", "e2e/interop/proxy_test.py: test_tls_for_clients"},
+     "private key file for --cert-file", "e2e/interop/proxy_test.py: test_tls_for_clients"},
     {"listen-addr", ValueKind::kString, proxy_field<&ProxyOptions::listen_addr>,
      "address to listen on", "e2e/interop/proxy_test.py: test_commands"},
     {"listen-cipher-suites", ValueKind::kList, proxy_field<&ProxyOptions::listen_cipher_suites>,
-     "cipher suites for clients, by Go's names", "e2e/interop/proxy_test.py: test_tls_versions_and_ciphers"},
+     "TLS cipher suites for client connections, named as in Go", "e2e/interop/proxy_test.py: test_tls_versions_and_ciphers"},
     {"max-concurrent-streams", ValueKind::kUint, proxy_field<&ProxyOptions::max_concurrent_streams>,
-     "calls that a connection of a client may have open", "e2e/interop/proxy_test.py: test_max_concurrent_streams"},
+     "maximum number of concurrent streams per client connection", "e2e/interop/proxy_test.py: test_max_concurrent_streams"},
     {"max-recv-bytes", ValueKind::kInt, proxy_field<&ProxyOptions::max_recv_bytes>,
-     "largest message that a member may send", "e2e/interop/proxy_test.py: test_message_limits"},
+     "maximum size in bytes of a message received from a member", "e2e/interop/proxy_test.py: test_message_limits"},
     {"max-send-bytes", ValueKind::kInt, proxy_field<&ProxyOptions::max_send_bytes>,
-     "largest message that is sent to a member", "e2e/interop/proxy_test.py: test_message_limits"},
+     "maximum size in bytes of a message sent to a member", "e2e/interop/proxy_test.py: test_message_limits"},
     {"metrics-addr", ValueKind::kString, proxy_field<&ProxyOptions::metrics_addr>,
-     "URL to serve the pages at besides", "e2e/interop/proxy_test.py: test_pages"},
+     "additional URL on which to serve the metrics and health endpoints", "e2e/interop/proxy_test.py: test_pages"},
     {"namespace", ValueKind::kString, proxy_field<&ProxyOptions::name_space>,
-     "prefix that every key of a client is behind", "e2e/interop/proxy_test.py: test_namespace"},
+     "prefix added to all keys in client requests", "e2e/interop/proxy_test.py: test_namespace"},
     {"permit-without-stream", ValueKind::kBool, proxy_field<&ProxyOptions::permit_without_stream>,
-     "ping members also while no call is open", "e2e/interop/proxy_test.py: test_dial_keepalive"},
+     "ping members even when there are no active calls", "e2e/interop/proxy_test.py: test_dial_keepalive"},
     {"resolver-prefix", ValueKind::kString, proxy_field<&ProxyOptions::resolver_prefix>,
      "prefix under which proxies register", "e2e/interop/proxy_test.py: test_resolver"},
     {"resolver-ttl", ValueKind::kUint, proxy_field<&ProxyOptions::resolver_ttl_seconds>,
-     "seconds that a registration outlives its proxy", "e2e/interop/proxy_test.py: test_resolver"},
+     "TTL in seconds of the proxy's registration", "e2e/interop/proxy_test.py: test_resolver"},
     {"self-signed-cert-validity", ValueKind::kUint, proxy_field<&ProxyOptions::self_signed_cert_validity>,
-     "years that the certificate of --auto-tls is good for", "e2e/interop/proxy_test.py: test_auto_tls"},
+     "validity in years of the certificate generated by --auto-tls", "e2e/interop/proxy_test.py: test_auto_tls"},
     {"tls-max-version", ValueKind::kString, proxy_field<&ProxyOptions::tls_max_version>,
-     "highest version of TLS for clients: TLS1.2 or TLS1.3 (empty: the highest there is)", "e2e/interop/proxy_test.py: test_tls_versions_and_ciphers"},
+     "maximum TLS version for clients: TLS1.2 or TLS1.3 (if empty, the highest supported)", "e2e/interop/proxy_test.py: test_tls_versions_and_ciphers"},
     {"tls-min-version", ValueKind::kString, proxy_field<&ProxyOptions::tls_min_version>,
-     "lowest version of TLS for clients: TLS1.2 or TLS1.3", "e2e/interop/proxy_test.py: test_tls_versions_and_ciphers"},
+     "minimum TLS version for clients: TLS1.2 or TLS1.3", "e2e/interop/proxy_test.py: test_tls_versions_and_ciphers"},
     {"trusted-ca-file", ValueKind::kString, proxy_field<&ProxyOptions::trusted_ca_file>,
-     "authority that signs the certificates that clients must show", "e2e/interop/proxy_test.py: test_tls_for_clients"},
+     "CA bundle that verifies client certificates; clients must present one", "e2e/interop/proxy_test.py: test_tls_for_clients"},
 };
 // clang-format on
 
@@ -144,10 +144,10 @@ struct SubCommand {
 const std::vector<SubCommand>& sub_commands() {
   static const std::vector<SubCommand> all = {
       {"gateway",
-       "Passes connections on to endpoints of a cluster, byte by byte",
+       "Forwards TCP connections to the endpoints of a cluster",
        {std::begin(kGatewayFlags), std::end(kGatewayFlags)}},
       {"grpc-proxy",
-       "Serves etcd's API for a cluster: one watch for many, keys behind a prefix, a cache",
+       "Proxies the etcd API, with watch coalescing, namespaces and a read cache",
        {std::begin(kGrpcProxyFlags), std::end(kGrpcProxyFlags)}},
   };
   return all;
@@ -205,15 +205,15 @@ Status assign(const SubFlag& flag, ProxyOptions& options, std::string_view value
       if (!parse_bool(value, *static_cast<bool*>(field))) return wrong(flag, value, "true or false");
       return {};
     case ValueKind::kInt:
-      if (!parse_integer(value, *static_cast<int64_t*>(field))) return wrong(flag, value, "a whole number");
+      if (!parse_integer(value, *static_cast<int64_t*>(field))) return wrong(flag, value, "an integer");
       return {};
     case ValueKind::kUint:
       if (!parse_integer(value, *static_cast<int64_t*>(field)) || *static_cast<int64_t*>(field) < 0)
-        return wrong(flag, value, "a whole number, zero or above");
+        return wrong(flag, value, "a non-negative integer");
       return {};
     case ValueKind::kDurationMs:
       if (!parse_duration_ms(value, *static_cast<int64_t*>(field)) || *static_cast<int64_t*>(field) < 0)
-        return wrong(flag, value, "a duration such as 500ms or 1h30m, and not below zero");
+        return wrong(flag, value, "a non-negative duration such as 500ms or 1h30m");
       return {};
   }
   return {};
@@ -305,7 +305,7 @@ Result<SubCommandLine> parse_sub_command(const std::vector<std::string>& args) {
     const std::string& word = args[i];
     if (!verb_seen && !word.starts_with("-")) {  // flags may come before it
       if (word != "start")
-        return invalid_argument("unknown command \"" + word + "\" for \"" + out.command + "\": there is 'start'");
+        return invalid_argument("unknown command \"" + word + "\" for \"" + out.command + "\": expected 'start'");
       verb_seen = true;
       continue;
     }
@@ -326,7 +326,7 @@ Result<SubCommandLine> parse_sub_command(const std::vector<std::string>& args) {
     RETURN_IF_ERROR(assign_and_check(*flag, out.options, value, again));
     given.push_back(name);
   }
-  if (!verb_seen) return invalid_argument("\"" + out.command + "\" lacks its command: there is 'start'");
+  if (!verb_seen) return invalid_argument("\"" + out.command + "\" requires a command: expected 'start'");
   return out;
 }
 
@@ -334,8 +334,8 @@ std::string sub_command_markdown() {
   std::string out;
   for (const SubCommand& command : sub_commands()) {
     out += "\n## `" + std::string(command.name) +
-           " start`\n\nNot from the environment. With `--` and no single dash.\n\n"
-           "| flag | default | state | what it says | test |\n|---|---|---|---|---|\n";
+           " start`\n\nThese flags require two dashes and cannot be set by environment variables.\n\n"
+           "| flag | default | state | description | test |\n|---|---|---|---|---|\n";
     for (const SubFlag& flag : command.flags) {
       std::string text = default_of(flag);
       out += "| `--" + std::string(flag.name) + "` | " + (text.empty() ? "" : "`" + text + "`") + " | " +

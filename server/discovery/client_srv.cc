@@ -25,7 +25,7 @@ struct Verification : std::enable_shared_from_this<Verification> {
     }
     Verification* parent = nullptr;
     std::unique_ptr<io::Stream> stream;
-    Status outcome = unavailable("no answer in time");
+    Status outcome = unavailable("connection timed out");
     bool open = false;
   };
 

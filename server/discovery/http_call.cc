@@ -137,8 +137,8 @@ Status HttpCall::redirect_to(const std::string& location) {
                              : location.starts_with('/') ? origin + location
                                                          : location);
   if (!to.is_ok() || (to->scheme != "http" && to->scheme != "https") || to->host.empty())
-    return refused("which is no URL of http or https");
-  if (from.secure() && !to->secure()) return refused("which is without TLS");
+    return refused("which is not an http or https URL");
+  if (from.secure() && !to->secure()) return refused("which does not use TLS");
   if (to->scheme != from.scheme || address_of(*to) != address_of(from)) request_.credentials.clear();
   if (!to->path.starts_with('/')) to->path.insert(0, "/");
   request_.url = *std::move(to);

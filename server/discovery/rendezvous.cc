@@ -20,7 +20,7 @@ void Rendezvous::begin() {
       return finish(failed_precondition("discovery: --name must contain neither ',' nor '='"));
     claim_.emplace(*world_.disk, candidate_->data_dir, candidate_->entry().id);
   }
-  world_.log->info("asking the discovery service", {{"discovery-token", registry_->token()}});
+  world_.log->info("contacting the discovery service", {{"discovery-token", registry_->token()}});
   read();
 }
 
@@ -47,8 +47,8 @@ Status Rendezvous::decide(const Listing& listing) {
     if (!placed) return register_self();
     if (!claimed && !registered_)
       world_.log->warn(
-          "taking over an entry that this data directory has not made; if another server has the same "
-          "--name and --initial-advertise-peer-urls, give each its own",
+          "reusing a registration that was not made from this data directory; make sure that no other server has the "
+          "same --name and --initial-advertise-peer-urls",
           {{"memberInfo", candidate_->entry().contents}});
     if (!std::exchange(registered_, true) || !claimed) RETURN_IF_ERROR(claim_->make());
   }
@@ -68,7 +68,7 @@ Status Rendezvous::register_self() {
   RETURN_IF_ERROR(refusal_);
   if (registered_)
     return failed_precondition("discovery: the entry of this server was removed from " + registry_->token() +
-                               " while it waited for its peers. Start it again if it is to be a member");
+                               " while it waited for its peers. Restart the server to register again");
   const bool first_attempt = !claim_->exists();
   RETURN_IF_ERROR(claim_->make());
   registry_->create(candidate_->entry(),

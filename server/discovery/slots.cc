@@ -28,10 +28,10 @@ Status check_spelling(const Entry& other, const Candidate& candidate, const Regi
   if (other.id.size() < kIdDigitsMin) return {};
   const Result<PeerMap> peers = parse_peers(other.contents);  // members_of() reports what is malformed
   if (!peers.is_ok() || peers->size() != 1 || hex(candidate.id_of(peers->begin()->second).value) == other.id) return {};
-  return failed_precondition(
-      "discovery: " + other.contents + " has registered under the ID " + other.id + ", which does not follow from " +
-      registry.token() + ": give all members the same --discovery, letter for letter, or the same --discovery-token" +
-      if_left_over(other, registry));
+  return failed_precondition("discovery: " + other.contents + " has registered under the ID " + other.id +
+                             ", which was not derived from " + registry.token() +
+                             ": give all members exactly the same --discovery URL or the same --discovery-token" +
+                             if_left_over(other, registry));
 }
 
 Status duplicate_id(const Places& places, const Entry& entry, const Candidate& candidate, const Registry& registry) {
@@ -39,7 +39,7 @@ Status duplicate_id(const Places& places, const Entry& entry, const Candidate& c
   if (entry.contents != candidate.entry().contents)
     return failed_precondition(found +
                                " with the peer URLs of this server: give each server its own "
-                               "--initial-advertise-peer-urls, and keep its --name from one start to the next");
+                               "--initial-advertise-peer-urls, and keep its --name across restarts");
   const std::string elsewhere = found + ", but not from the data directory " + candidate.data_dir;
   if (places.complete())
     return failed_precondition(elsewhere +
@@ -68,14 +68,14 @@ bool Places::has(const std::string& id) const {
 Result<Places> places_of(const Listing& listing, const Registry& registry) {
   if (!listing.size)
     return failed_precondition("discovery: size key not found: the token " + registry.token() +
-                               " is mistyped, has expired or was never made. Get a new one from the service, or make "
-                               "this one with the number of members (" +
+                               " is mistyped, has expired or was never created. Get a new token from the service, or "
+                               "create this one by setting its cluster size (" +
                                registry.command_to_set_size() + ")");
   Places places;
   const std::string& text = *listing.size;
   auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), places.size);
   if (error != std::errc() || end != text.data() + text.size() || places.size < 1 || places.size > kClusterSizeMax)
-    return failed_precondition("discovery: size key is bad: \"" + text.substr(0, 40) + "\" is no number from 1 to " +
+    return failed_precondition("discovery: size key is bad: \"" + text.substr(0, 40) + "\" is not a number from 1 to " +
                                std::to_string(kClusterSizeMax) + ". Set it to the number of members (" +
                                registry.command_to_set_size() + ")");
   places.taken = listing.entries;

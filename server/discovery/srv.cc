@@ -89,8 +89,8 @@ struct Repeat : std::enable_shared_from_this<Repeat> {
 
 Status check_count(const SrvRequest& request, const PeerMap& peers) {
   if (request.size == 0 || peers.size() == request.size) return {};
-  return unavailable("SRV records name " + std::to_string(peers.size()) + " members, and " +
-                     std::to_string(request.size) + " are expected (--fairlead-discovery-srv-size)");
+  return unavailable("SRV records list " + format_count(peers.size(), "member") + ", expected " +
+                     std::to_string(request.size) + " (--fairlead-discovery-srv-size)");
 }
 
 }  // namespace
@@ -112,7 +112,7 @@ SrvPass srv_pass(Resolver& resolver, const SrvRequest& request) {
     pass.out.error = Status(plain.code(), std::string(secure.message()) + "\n" + std::string(plain.message()));
   } else if (!pass.out.unresolved.empty()) {
     pass.out.try_again = true;
-    pass.out.error = unavailable("names of SRV records do not resolve: " + join(pass.out.unresolved, "; "));
+    pass.out.error = unavailable("cannot resolve SRV targets: " + join(pass.out.unresolved, "; "));
   } else if (request.member && !pass.out.peers.contains(request.name)) {
     pass.out.error = failed_precondition("cannot find local etcd member \"" + request.name + "\" in SRV records" +
                                          (pass.mismatch.empty() ? "" : ": " + pass.mismatch));
@@ -141,7 +141,7 @@ void find_srv_peers(const io::World& world, const Asker& asker, SrvRequest reque
       return done(std::move(result->peers)), true;
     }
     if (!result->try_again) return done(result->error), true;
-    world.log->warn("SRV discovery waits for all names",
+    world.log->warn("SRV discovery is waiting for all members to resolve",
                     {{"discovery-srv", asked->domain}, {"error", std::string(result->error.message())}});
     return false;
   };
@@ -163,7 +163,7 @@ Status verify_texts(const VerifyRequest& request) {
   std::vector<std::string> advertised = request.advertise_peer_urls, listed = own->second;
   std::sort(advertised.begin(), advertised.end());
   std::sort(listed.begin(), listed.end());
-  return advertised == listed ? Status() : not_found("the texts differ");
+  return advertised == listed ? Status() : not_found("the advertised peer URLs differ from those in --initial-cluster");
 }
 
 Status verify_addresses(Resolver& resolver, const VerifyRequest& request) {
@@ -214,7 +214,7 @@ void verify_peers(const io::World& world, const Asker& asker, VerifyRequest requ
   repeat->pass = [resolver = asker.resolver, asked, result] { *result = verify_addresses(*resolver, *asked); };
   repeat->is_done = [world, result, done] {
     if (result->code() != Code::kUnavailable) return done(*result), true;
-    world.log->warn("waiting for the names of the own peer URLs", {{"error", std::string(result->message())}});
+    world.log->warn("waiting for this member's peer URLs to resolve", {{"error", std::string(result->message())}});
     return false;
   };
   repeat->give_up = [result, done] { done(*result); };

@@ -23,8 +23,8 @@ Status classified(const Status& status) {
   if (status.is_ok()) return status;
   const std::string text(status.message());
   if (status.code() == Code::kPermissionDenied || text == "etcdserver: user name is empty")
-    return failed_precondition("discovery: the service refuses this server: " + text +
-                               ". Check --discovery-user, --discovery-password and the user's rights");
+    return failed_precondition("discovery: the service rejected this server: " + text +
+                               ". Check --discovery-user, --discovery-password and the user's permissions");
   const bool may_pass = status.code() == Code::kUnavailable || status.code() == Code::kResourceExhausted;
   return !may_pass && text.starts_with("discovery service: ") ? failed_precondition(text) : unavailable(text);
 }
@@ -46,7 +46,7 @@ class V3Registry final : public Registry, private net::ClientCallHandler {
     begin([this, done, bytes = proto::serialize(message)](const Status& status) {
       if (!status.is_ok()) return done(status);
       call<etcdserverpb::PutResponse>("/etcdserverpb.KV/Put", bytes, [done](const Status& put, const auto& reply) {
-        done(put.is_ok() && reply.has_prev_kv() ? Status(Code::kAlreadyExists, "discovery: the entry existed")
+        done(put.is_ok() && reply.has_prev_kv() ? Status(Code::kAlreadyExists, "discovery: the entry already exists")
                                                 : classified(put));
       });
     });
@@ -125,7 +125,7 @@ class V3Registry final : public Registry, private net::ClientCallHandler {
     auto answer = [this, then](const Status& status, Bytes bytes) {
       Reply reply;
       Status outcome = status;
-      if (outcome.is_ok() && !proto::parse(bytes, reply).is_ok()) outcome = internal_error("the reply is malformed");
+      if (outcome.is_ok() && !proto::parse(bytes, reply).is_ok()) outcome = internal_error("malformed response");
       // Out of the client's own work first.
       world_.loop->post(lifetime_.guard([then, outcome, reply = std::move(reply)] { then(outcome, reply); }));
     };
@@ -199,7 +199,7 @@ class V3Registry final : public Registry, private net::ClientCallHandler {
   }
 
   void on_end(net::ClientCall&, const Status& status) override {
-    end_wait(status.is_ok() ? unavailable("the watch ended") : classified(status));
+    end_wait(status.is_ok() ? unavailable("the watch stream was closed") : classified(status));
   }
 
   void end_wait(const Status& status) {

@@ -93,7 +93,7 @@ class V2Registry final : public Registry {
       Result<Answer> answer = judge(response, {kKeyNotFound});
       if (!answer.is_ok()) return done(answer.status());
       if (answer->error == 0 && !answer->node.dir)
-        return done(bad_endpoint("it is a key with a value, and a token is a directory"));
+        return done(bad_endpoint("the URL refers to a key, but a token must be a directory"));
       read_size(listing_of(*answer, *response), done);
     });
   }
@@ -104,7 +104,7 @@ class V2Registry final : public Registry {
           Result<Answer> answer = judge(response, {kNodeExists});
           if (!answer.is_ok() || answer->error == 0) return done(answer.status());
           done({Code::kAlreadyExists, "discovery: found duplicate id: " + token() + "/" + id +
-                                          " exists, and is no entry of a member. Use a new token"});
+                                          " exists but is not a member registration. Use a new token"});
         });
   }
 
@@ -164,16 +164,16 @@ class V2Registry final : public Registry {
     const int status = response->status;
     const std::string said =
         "status " + std::to_string(status) + " " + json_string(trimmed(response->body.view().substr(0, kExcerptBytes)));
-    if (status >= 500 || status == 408 || status == 429) return unavailable("the service answered with " + said);
+    if (status >= 500 || status == 408 || status == 429) return unavailable("the service returned " + said);
     if (status == 401 || status == 403)
-      return failed_precondition("discovery: " + token() + " refuses this server with " + said +
-                                 ". If it needs a user, set --discovery-user and --discovery-password");
-    return bad_endpoint("it answered with " + said);
+      return failed_precondition("discovery: " + token() + " rejected this server with " + said +
+                                 ". If it requires authentication, set --discovery-user and --discovery-password");
+    return bad_endpoint("it returned " + said);
   }
 
   Status bad_endpoint(const std::string& why) const {
     return failed_precondition("discovery: bad discovery endpoint " + token() + ": " + why +
-                               ". --discovery takes the URL that a discovery service has made, or "
+                               ". --discovery must be a URL created by a discovery service, or "
                                "http://HOST:PORT/v2/keys/PATH of a cluster that serves the v2 API");
   }
 
@@ -189,7 +189,7 @@ class V2Registry final : public Registry {
 Result<Url> parse_http_url(const std::string& text, const std::string& what, const char* example) {
   Result<Url> url = parse_url(text);
   if (url.is_ok() && (url->scheme == "http" || url->scheme == "https") && !url->host.empty()) return url;
-  return failed_precondition("discovery: invalid URL: " + what + " must be a URL of http or https, such as " + example);
+  return failed_precondition("discovery: invalid URL: " + what + " must be an http or https URL, such as " + example);
 }
 
 }  // namespace
@@ -203,7 +203,7 @@ Result<std::unique_ptr<Registry>> registry_of_url(const io::World& world, const 
     if (!part.empty()) url.path += "/" + part;
   if (url.path.empty() || url.path == "/new")
     return failed_precondition(
-        "discovery: invalid URL: --discovery names no token. Give all members the one URL that "
+        "discovery: invalid URL: --discovery contains no token. Give all members the same URL that "
         "`curl '" +
         url.scheme + "://" + url.host_port() + "/new?size=3'` prints");
 

@@ -45,18 +45,19 @@ void Pages::serve_new(const net::HttpRequest& request, const api_v2::Reply& repl
         {Reason::kMalformed, "size must be a number from 1 to " + std::to_string(registry_.options().size_max)},
         *reply);
   if (!registry_.options().dedicated && !needs_root() && api_v2::auth_enabled(registry_.tree()))
-    return refuse({Reason::kForbidden,
-                   "v2 authentication is on, and /new knows the users of v3 only: enable v3 authentication too, or run "
-                   "`fairlead discovery`"},
-                  *reply);
+    return refuse(
+        {Reason::kForbidden,
+         "v2 authentication is enabled, but /new supports only v3 users: enable v3 authentication too, or run "
+         "`fairlead discovery`"},
+        *reply);
   const std::string client = request.peer_address.substr(0, request.peer_address.rfind(':'));
   if (!needs_root()) return make_token(*size, client, service_url(request), reply);
   require_root_(request, [this, size = *size, client, url = service_url(request), reply](const Status& allowed) {
     if (allowed.is_ok()) return make_token(size, client, url, reply);
     if (allowed.code() == Code::kUnavailable) return refuse(not_available(allowed.message()), *reply);
     refuse({Reason::kUnauthenticated,
-            "authentication is on: /new needs the header Authorization with an auth token of a user with the role "
-            "root, or that user's certificate (" +
+            "authentication is enabled: /new requires the auth token (in the Authorization header) or the client "
+            "certificate of a user with the root role (" +
                 std::string(allowed.message()) + ")"},
            *reply);
   });

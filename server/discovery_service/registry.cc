@@ -91,7 +91,8 @@ void Registry::make_token(size_t size, const std::string& client, const Made& ma
     return refused({Reason::kTokensLimit, "all " + std::to_string(options_.tokens_max) +
                                               " tokens of this service are in use: try again when some have expired"});
   if (has_its_share(client, options_.tokens_max - tokens() - writing_.count("")))
-    return refused({Reason::kTokensLimit, client + " holds its share of the tokens: try again when some have expired"});
+    return refused(
+        {Reason::kTokensLimit, client + " has reached the per-client token limit: try again when some have expired"});
   if (const std::optional<Refusal> refusal = check_writes_limit()) return refused(*refusal);
 
   const std::string token = random_token();
@@ -123,11 +124,11 @@ void Registry::add_entry(const Entry& entry, const Written& written, const Refus
   if (const std::optional<Refusal> refusal = check_write(entry, token)) return refused(*refusal);
   if (entry.value.size() > kEntryBytesMax)
     return refused({Reason::kEntryBytesLimit,
-                    "the name and peer URLs of a member may have " + std::to_string(kEntryBytesMax) + " bytes"});
+                    "the name and peer URLs of a member must not exceed " + std::to_string(kEntryBytesMax) + " bytes"});
   if (tree().find(entry.path())) return refused(duplicate_id(entry));
   if (const size_t limit = token->size + kSpareEntriesMax; token->entries.size() + writing_.count(entry.token) >= limit)
     return refused({Reason::kEntriesLimit,
-                    "the cluster is full, and its token takes no more than " + std::to_string(limit) + " entries"});
+                    "the cluster is full, and its token accepts at most " + std::to_string(limit) + " entries"});
 
   // Cluster and member IDs depend on the protocol, so members that mix the two would refuse each other.
   if (!token->protocol) {
@@ -158,9 +159,10 @@ void Registry::remove_entry(const Entry& entry, const Written& written, const Re
   const auto place = static_cast<size_t>(found - token->entries.begin());
   const bool full = token->entries.size() + writing_.count(entry.token) >= token->size;
   if (full && place < token->size && !members_conflict(*token))
-    return refused({Reason::kForbidden,
-                    "all members have registered, so their entries stay: change the cluster's members with `member "
-                    "remove` and `member add`, or get a new token"});
+    return refused(
+        {Reason::kForbidden,
+         "all members have registered, so their entries cannot be removed: change the cluster's members with `member "
+         "remove` and `member add`, or get a new token"});
 
   const std::string path = entry.path();
   v2::Command command;
@@ -177,15 +179,18 @@ void Registry::remove_entry(const Entry& entry, const Written& written, const Re
 std::optional<Refusal> Registry::check_write(const Entry& entry, const std::optional<Token>& token) const {
   if (!token) return unknown_token();
   if (!is_member_id(entry.member_id))
-    return Refusal{Reason::kMalformed, "a member ID is a letter or digit, then letters, digits, '-', '_' or '.': " +
-                                           std::to_string(kMemberIdBytesMax) + " at most"};
+    return Refusal{Reason::kMalformed,
+                   "a member ID must start with a letter or digit, contain only letters, digits, '-', '_' or '.', and "
+                   "have at most " +
+                       std::to_string(kMemberIdBytesMax) + " characters"};
   if (token->protocol && *token->protocol != name_of(entry.protocol)) return other_protocol(*token->protocol);
   return check_writes_limit();
 }
 
 std::optional<Refusal> Registry::check_writes_limit() const {
   if (writing_.size() < options_.writes_max) return std::nullopt;
-  return Refusal{Reason::kWritesLimit, std::to_string(options_.writes_max) + " writes are under way: try again"};
+  return Refusal{Reason::kWritesLimit,
+                 "too many pending writes (limit " + std::to_string(options_.writes_max) + "): try again"};
 }
 
 void Registry::write(const v2::Command& command, const std::string& token, Applied applied) {

@@ -67,7 +67,7 @@ void Service::add_public_routes(net::Router& router, net::Router& api) {
 
   auto refuse = [this](net::ServerCall& call) {
     call.finish(registry_.refusals().count_as_status(
-        {Reason::kForbidden, "this port serves discovery only: the whole API is on admin.sock in the data directory"}));
+        {Reason::kForbidden, "this port serves discovery only: the full API is on admin.sock in the data directory"}));
     return std::unique_ptr<net::CallHandler>();
   };
   for (const auto& route : api.routes()) {
@@ -89,19 +89,20 @@ void Service::serve_public(const net::HttpHandler& api, net::HttpRequest request
 
 void Service::add_metrics(telemetry::Page& page) {
   auto number = [](uint64_t value) { return static_cast<double>(value); };
-  page.gauge("fairlead_discovery_tokens", "Tokens in use.", number(registry_.tokens()));
+  page.gauge("fairlead_discovery_tokens", "Number of discovery tokens in use.", number(registry_.tokens()));
   page.gauge("fairlead_discovery_tokens_limit", "--fairlead-discovery-tokens-max.", number(options_.tokens_max));
-  page.gauge("fairlead_discovery_waits", "Long polls and watches that wait for a member to register.",
+  page.gauge("fairlead_discovery_waits", "Number of long polls and watches waiting for a member to register.",
              number(registry_.waits().size()));
-  page.counter("fairlead_discovery_tokens_created_total", "Tokens that /new has made on this member.",
+  page.counter("fairlead_discovery_tokens_created_total", "Total number of tokens created by /new on this member.",
                number(registry_.stats().tokens_made));
   for (const Protocol protocol : {Protocol::kV2, Protocol::kV3})
-    page.counter("fairlead_discovery_registrations_total", "Entries that were added through this member.",
+    page.counter("fairlead_discovery_registrations_total",
+                 "Total number of discovery registrations handled by this member.",
                  number(registry_.stats().registrations.at(static_cast<size_t>(protocol))),
                  {{"protocol", std::string(name_of(protocol))}});
   for (size_t i = 0; i < kReasonCount; ++i) {
     const auto reason = static_cast<Reason>(i);
-    page.counter("fairlead_discovery_refused_total", "Requests that the discovery service has refused.",
+    page.counter("fairlead_discovery_refused_total", "Total number of requests rejected by the discovery service.",
                  number(registry_.refusals().total(reason)), {{"reason", std::string(codes_of(reason).label)}});
   }
 }

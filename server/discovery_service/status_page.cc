@@ -25,7 +25,7 @@ Rows steps(const StatusFacts& facts, const Options& options) {
           {"Start each member with it (Fairlead, or etcd up to 3.6):", "etcd --discovery " + url + "/TOKEN ..."},
           {"Or start each member with its token (Fairlead, or etcd from 3.6 on):",
            "etcd --discovery-token TOKEN --discovery-endpoints " + url + " ..."},
-          {"See who has registered:", "curl " + url + "/TOKEN"}};
+          {"List the registered members:", "curl " + url + "/TOKEN"}};
 }
 
 Rows figures(const StatusFacts& facts, const Options& options) {
@@ -33,9 +33,9 @@ Rows figures(const StatusFacts& facts, const Options& options) {
   return {{"tokens in use", to_string(facts.tokens) + " of " + to_string(options.tokens_max)},
           {"waiting requests", to_string(facts.waits) + " of " + to_string(options.waits_max)},
           {"a token expires after", format_short_duration(options.token_ttl)},
-          {"largest size", to_string(options.size_max)},
-          {"entries of a token", "its size and " + to_string(kSpareEntriesMax) + " more"},
-          {"bytes of an entry", to_string(kEntryBytesMax)},
+          {"maximum cluster size", to_string(options.size_max)},
+          {"entries per token", "cluster size plus " + to_string(kSpareEntriesMax)},
+          {"bytes per entry", to_string(kEntryBytesMax)},
           {"version", std::string(kFairleadVersion)}};
 }
 

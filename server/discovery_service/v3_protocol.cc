@@ -104,7 +104,7 @@ void V3Protocol::put(const net::CallRef& call, const PutRequest& request) {
   if (token.empty()) return refuse(call, unknown_token());
   const std::string key = request.key().substr(kV3Prefix.size() + kTokenDigits);
   if (!key.starts_with(kV3Members))
-    return refuse(call, {Reason::kForbidden, "only members/MEMBERID can be written: /new?size=N makes a token"});
+    return refuse(call, {Reason::kForbidden, "only members/MEMBERID can be written: /new?size=N creates a token"});
   const Entry entry{token, key.substr(kV3Members.size()), request.value(), Protocol::kV3};
   auto succeed = [this, call, request](bool existed) {
     etcdserverpb::PutResponse response;

@@ -149,7 +149,7 @@ class WatchHandler final : public net::CallHandler {
 
   void send(const WatchResponse& response) {
     if (call_->queued_bytes() > kWatchQueueBytesMax)
-      return finish(Refusal{Reason::kWaitsLimit, "the responses of this stream are not read"});
+      return finish(Refusal{Reason::kWaitsLimit, "the client is not reading the responses of this stream"});
     call_->send_message(proto::serialize(response));
   }
 

@@ -10,7 +10,8 @@ Waits::~Waits() {
 
 std::optional<Refusal> Waits::check_room(std::string_view token) const {
   auto refusal = [](size_t limit, const char* what) {
-    return Refusal{Reason::kWaitsLimit, std::to_string(limit) + " requests wait " + what + " already: try again later"};
+    return Refusal{Reason::kWaitsLimit, std::string("too many waiting requests ") + what + " (limit " +
+                                            std::to_string(limit) + "): try again later"};
   };
   if (waits_.size() >= options_.waits_max) return refusal(options_.waits_max, "on this server");
   if (by_token_.count(token) >= options_.waits_per_token_max)

@@ -317,7 +317,7 @@ class GatewayCall final : public net::ServerCall {
     google::protobuf::io::CodedInputStream in(reinterpret_cast<const uint8_t*>(bytes.data()),
                                               static_cast<int>(bytes.size()));
     in.SetRecursionLimit(kReplyDepthMax);
-    CHECK(message->ParseFromCodedStream(&in), "an answer of ours is a message");
+    CHECK(message->ParseFromCodedStream(&in), "cannot parse the server's own response");
     return to_json(*message);
   }
 
@@ -426,7 +426,7 @@ void serve(const io::World& world, net::Router& router, const GatewayOptions& op
   if (request.method != "POST") return refuse({Code::kUnimplemented, "Method Not Allowed"});
   const MethodDescriptor* method =
       google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(std::string(it->second));
-  CHECK(method, "a gateway path names no method");
+  CHECK(method, "gateway path has no matching gRPC method");
   net::Router::Route* route =
       router.find("/" + std::string(method->service()->full_name()) + "/" + std::string(method->name()));
   if (!route)

@@ -28,7 +28,7 @@ class PartReader {
   size_t remaining() const { return held_bytes_ - offset_; }
 
   std::string bytes(size_t size) {
-    CHECK(size <= remaining(), "a response of ours is complete");
+    CHECK(size <= remaining(), "encoded response is truncated");
     std::string out;
     while (out.size() < size) {
       std::string_view some = parts_.front().view().substr(offset_, size - out.size());
@@ -88,7 +88,7 @@ class JsonBody final : public net::BodySource {
 
   void print_field() {
     const FieldDescriptor* field = open_.back().type->FindFieldByNumber(static_cast<int>(in_.varint() >> 3));
-    CHECK(field, "a response of ours has no unknown field");
+    CHECK(field, "encoded response has an unknown field");
     print_name(*field);
     uint64_t number = in_.varint();  // the value, or the size of a message
     const Descriptor* type = field->message_type();
@@ -99,7 +99,7 @@ class JsonBody final : public net::BodySource {
       out_ += number != 0 ? "true" : "false";
       return;
     }
-    CHECK(field->type() == FieldDescriptor::TYPE_INT64, "these responses have no other scalars");
+    CHECK(field->type() == FieldDescriptor::TYPE_INT64, "encoded response has an unsupported scalar type");
     out_.append("\"").append(std::to_string(static_cast<int64_t>(number))).append("\"");
   }
 
@@ -110,7 +110,7 @@ class JsonBody final : public net::BodySource {
   }
 
   void print_whole(google::protobuf::Message& message, size_t size) {
-    CHECK(message.ParseFromString(in_.bytes(size)), "a response of ours is a message");
+    CHECK(message.ParseFromString(in_.bytes(size)), "cannot parse the server's own response");
     out_ += to_json(message);
   }
 

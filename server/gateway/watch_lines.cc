@@ -14,7 +14,7 @@ constexpr size_t kEntryOverheadBytes = 128;  // a node of the map, and its alloc
 etcdserverpb::WatchResponse parse(const Bytes& part, int events) {
   etcdserverpb::WatchResponse response;
   CHECK(response.ParseFromArray(part.data(), static_cast<int>(part.size())) && response.events_size() == events,
-        "a watch response is a head, and a part for each event");
+        "a watch response must consist of a head and one part per event");
   return response;
 }
 

@@ -53,14 +53,14 @@ Status check_versions(const bolt::EtcdState& state) {
   for (const std::string* version : {&state.cluster_version, &state.storage_version}) {
     if (version->empty()) continue;
     std::optional<state::ApiLevel> level = state::parse_level(*version);
-    if (!level) return data_loss("the database names a version that is none: " + *version);
+    if (!level) return data_loss("the database has an invalid version: " + *version);
     if (*level > state::kOwnLevel)
-      return failed_precondition("the database is of version " + *version + "; this program reads up to " +
+      return failed_precondition("the database has version " + *version + "; this program supports versions up to " +
                                  state::to_short(state::kOwnLevel));
   }
   auto format = state.fairlead.find("format");
   if (format != state.fairlead.end() && format->second != kFormatPlain && format->second != kFormatWithV2)
-    return failed_precondition("the database was made by a later version of Fairlead: format " + format->second);
+    return failed_precondition("the database was written by a later version of Fairlead: format " + format->second);
   return {};
 }
 
@@ -125,16 +125,16 @@ Status DirectoryWriter::write_keys() {
 
 Status DirectoryWriter::write_key(std::string_view key, std::string_view value) {
   std::optional<bolt::RevisionKey> revision = bolt::parse_revision_key(key);
-  if (!revision || revision->main < 1) return data_loss("the bucket key holds a revision that is none");
+  if (!revision || revision->main < 1) return data_loss("database bucket key contains an invalid revision");
   std::optional<mvcc::KeyValue> kv = bolt::parse_key_value(value);
-  if (!kv) return bad_key(key, "cannot be read");
+  if (!kv) return bad_key(key, "cannot be decoded");
   if (kv->key.empty()) {  // left by etcdutl's --bump-revision: only says how far revisions have come
     report_.revision = std::max(report_.revision, revision->main);
     return {};
   }
   mvcc::KeyRecord record;
   record.position = {revision->main, revision->sub};
-  if (record.position <= last_) return bad_key(key, "is there twice");
+  if (record.position <= last_) return bad_key(key, "appears twice");
   last_ = record.position;
   record.key = kv->key;
   if (revision->tombstone) {
@@ -142,7 +142,7 @@ Status DirectoryWriter::write_key(std::string_view key, std::string_view value) 
   } else {
     if (kv->mod_revision != revision->main || kv->create_revision < 1 || kv->create_revision > revision->main ||
         kv->version < 1)
-      return bad_key(key, "contradicts itself");
+      return bad_key(key, "has inconsistent fields");
     record.create = kv->create_revision;
     record.version = kv->version;
     record.lease = detach_.contains(record.position) ? 0 : kv->lease;
@@ -150,7 +150,7 @@ Status DirectoryWriter::write_key(std::string_view key, std::string_view value) 
   }
   note_limit(record);
   note_lease(record);
-  if (dangling_.size() > kDanglingMax) return data_loss("too many keys are attached to leases that are not there");
+  if (dangling_.size() > kDanglingMax) return data_loss("too many keys are attached to leases that do not exist");
   record_.clear();
   mvcc::append_key_record(record_, record);
   ++report_.records;
@@ -258,7 +258,8 @@ Status DirectoryWriter::write_log(const Identity& identity, uint64_t log_id) {
   h.sequence = kLogBatch;
   size_t body_bytes = 0;
   for (const raft::Entry& entry : identity.rest) body_bytes += storage::log_entry_size(entry);
-  if (body_bytes > storage::kLogBodyBytesMax) return failed_precondition("the log holds too much behind the database");
+  if (body_bytes > storage::kLogBodyBytesMax)
+    return failed_precondition("the WAL has too much data that is not yet applied to the database");
   h.term = identity.term;
   h.vote = identity.vote;
   h.start = identity.applied + 1;

@@ -57,9 +57,10 @@ Result<std::string> lease_checkpoint_of(std::string_view message) {
 
 // A password that the log has as a hash; before 3.5 it was there in clear, and each member made a hash of its own.
 Result<std::string> password_of(const Message& m, uint32_t clear, uint32_t hashed) {
-  if (!m.bytes(clear).empty()) return failed_precondition("its password has no hash: it is of etcd before 3.5");
+  if (!m.bytes(clear).empty())
+    return failed_precondition("its password is not hashed, because etcd before 3.5 wrote it");
   std::optional<std::string> hash = decode_base64(m.bytes(hashed));
-  if (!hash) return data_loss("the hash of its password cannot be read");
+  if (!hash) return data_loss("its password hash is malformed");
   return *hash;
 }
 
@@ -165,11 +166,11 @@ Result<raft::Entry> EntryConverter::convert(const WalEntry& entry) {
     return out;
   }
   auto refused = [&](const Status& why) {
-    return failed_precondition("entry " + std::to_string(entry.index) + " (" + wal_entry_name(entry) +
-                               ") of the log is not in the database yet, and cannot be taken over" +
-                               (why.message().empty() ? "" : " (" + std::string(why.message()) + ")") +
-                               ": start etcd on this directory once more (3.4: with --snapshot-count=1) and stop "
-                               "it in order, then try again");
+    return failed_precondition(
+        "entry " + std::to_string(entry.index) + " (" + wal_entry_name(entry) +
+        ") of the WAL is not in the database yet, and cannot be imported" +
+        (why.message().empty() ? "" : " (" + std::string(why.message()) + ")") +
+        ": start etcd on this directory again (for 3.4, with --snapshot-count=1), shut it down gracefully, and retry");
   };
   if (entry.type != 0) {
     Result<raft::Entry> change = convert_members(entry);
@@ -185,7 +186,7 @@ Result<raft::Entry> EntryConverter::convert(const WalEntry& entry) {
 
 Result<EntryConverter::Payload> EntryConverter::convert_request(const WalEntry& entry) {
   Message request(entry.data), header(request.bytes(100));
-  if (!request.valid() || entry.request == 0) return data_loss("it cannot be read");
+  if (!request.valid() || entry.request == 0) return data_loss("it cannot be decoded");
   if (only_reads(entry)) return Payload{state::kEntryProbe, ""};
   const Asker asker{header.text(2), header.number(3)};
   const std::string_view bytes = request.bytes(entry.request);

@@ -20,8 +20,8 @@ constexpr state::ApiLevel kOldest{3, 4};
 constexpr state::ApiLevel kWithoutV2{3, 6};
 constexpr std::string_view kBackupMember = "etcdctl-v2-backup";  // the only member in what etcd 3.5's tools back up
 constexpr std::string_view kWayBySnapshot =
-    "Start that etcd on its directory once more, take `etcdctl snapshot save FILE`, and restore the file into an empty "
-    "directory: `fairleadctl snapshot restore FILE`. Keys of the v2 API are not in such a snapshot";
+    "Start etcd on this directory again, run `etcdctl snapshot save FILE`, and restore the file into an empty "
+    "directory: `fairleadctl snapshot restore FILE`. Such a snapshot does not include v2 keys";
 
 using Commands = std::map<uint64_t, std::string>;  // for the v2 tree, by index of the log
 
@@ -58,12 +58,12 @@ Status catch_up(EtcdWal& wal, V2Replay& replay, bolt::EtcdState& state) {
   wal.entries.erase(wal.entries.begin(), entry);
   if (!old) return {};
   if (!replay.is_complete() || state.consistent_index == 0)
-    return failed_precondition("neither database nor log says where the database stands in the log. " +
+    return failed_precondition("cannot determine the applied index from the database or the WAL. " +
                                std::string(kWayBySnapshot));
   state.term = replay.store().entry_term;
   replay.store().cluster.export_to(state);
   if (state::parse_level(state.cluster_version).value_or(kOldest) < kOldest)
-    return failed_precondition("the directory is of etcd before 3.4. " + std::string(kWayBySnapshot));
+    return failed_precondition("the data directory was written by etcd before 3.4. " + std::string(kWayBySnapshot));
   return {};
 }
 
@@ -93,11 +93,13 @@ Result<Identity> same_identity(const bolt::EtcdState& state, const EtcdWal& wal)
   std::sort(out.config.learners.begin(), out.config.learners.end());
   std::sort(out.removed.begin(), out.removed.end());
   if (out.applied.value == 0)
-    return failed_precondition("the database does not say where it stands in the log. " + std::string(kWayBySnapshot));
-  if (!out.members.contains(out.member))
-    return failed_precondition("the database does not know the member that its log belongs to: it was removed. " +
+    return failed_precondition("the database does not record its applied index and term. " +
                                std::string(kWayBySnapshot));
-  if (out.config.voters.empty()) return data_loss("the database knows no voting member");
+  if (!out.members.contains(out.member))
+    return failed_precondition(
+        "the member that owns the WAL is not in the database: it was removed from the cluster. " +
+        std::string(kWayBySnapshot));
+  if (out.config.voters.empty()) return data_loss("the database lists no voting member");
   return out;
 }
 
@@ -120,11 +122,10 @@ Identity backup_identity(const io::World& world, const bolt::EtcdState& state, E
 }
 
 Status cannot_import(const Status& why) {
-  return {why.code(),
-          "the v2 store cannot be imported: " + std::string(why.message()) +
-              ". If other members serve already, remove this one and add it anew. Else start etcd once more "
-              "with --snapshot-count=1, stop it in order and try again. To leave the v2 store behind, give "
-              "all members --fairlead-drop-v2-keys"};
+  return {why.code(), "the v2 store cannot be imported: " + std::string(why.message()) +
+                          ". If other members are already serving, remove this member and add it again. Otherwise "
+                          "start etcd with --snapshot-count=1, shut it down gracefully, and retry. To skip the v2 "
+                          "store, start all members with --fairlead-drop-v2-keys"};
 }
 
 // Says what to do about a v2 store that is in doubt: cannot_import or cannot_back_up.
@@ -164,7 +165,7 @@ void correct_members(const V2Replay& replay, const EtcdWal& wal, bolt::EtcdState
 // etcd records a leader's snapshot in its log before it replaces its database, and finishes that at its next start.
 Status check_snapshot_installed(const bolt::EtcdState& state, const EtcdWal& wal) {
   if (wal.snapshot_index <= std::max(state.consistent_index, wal.last_index)) return {};
-  return failed_precondition("etcd was stopped while it installed a snapshot: its log is at index " +
+  return failed_precondition("etcd was stopped while installing a snapshot: its WAL is at index " +
                              std::to_string(wal.snapshot_index) + " and its database at " +
                              std::to_string(state.consistent_index) +
                              ". Start etcd once more, write a key, stop it, and try again");
@@ -180,7 +181,7 @@ Result<Commands> commands_of(const EtcdWal& wal, const bolt::EtcdState& state, V
     alarm |= entry.type == 0 && entry.request == kAlarmRequest && !only_reads(entry);
     if (step.command.empty() ? used && !step.exact : !used || !step.exact || alarm)
       return refuse(failed_precondition("entry " + std::to_string(entry.index) + " (" + wal_entry_name(entry) +
-                                        ") of the log is not in the database yet"));
+                                        ") of the WAL is not in the database yet"));
     if (!step.command.empty()) out[entry.index] = std::move(step.command);
   }
   return out;
@@ -215,7 +216,7 @@ Result<Commands> import_store(const EtcdWal& wal, V2Replay& replay, Refusal refu
 void leave_store(const io::World& world, const EtcdWal& wal, V2Replay& replay) {
   for (const WalEntry& entry : wal.entries) replay.apply(entry);
   if (replay.store().is_used())
-    world.log->warn("etcd's v2 store is left behind: a cluster of 3.6 or later no longer keeps it", {});
+    world.log->warn("skipped etcd's v2 store, which clusters of version 3.6 or later no longer maintain", {});
 }
 
 // Missing entries may have written keys, also if no other did. etcd 3.5 itself does not start on a purged log without
@@ -225,7 +226,7 @@ Status check_gap(const io::World& world, const TakeOverArgs& args, const V2Repla
   ASSIGN_OR_RETURN(const std::vector<std::string> names, world.disk->list(wal_dir(args)));
   if (std::ranges::none_of(names, [](const std::string& name) { return name.starts_with("0000000000000000-"); }))
     return replay.gap();
-  world.log->warn("keys of the v2 API are left behind, if etcd had any", {{"error", replay.gap().message()}});
+  world.log->warn("skipped importing v2 keys, if etcd had any", {{"error", replay.gap().message()}});
   return {};
 }
 
@@ -242,7 +243,7 @@ Result<Commands> import_v2(const io::World& world, const TakeOverArgs& args, con
   if (!out.v2) {
     ASSIGN_OR_RETURN(out.v2, read_v2_bucket(*out.reader, out.state));
   } else if (out.reader->has(bolt::kV2Bucket)) {
-    world.log->warn("etcd's v2 store is imported, and not the older v2 tree of Fairlead that its database holds", {});
+    world.log->warn("importing etcd's v2 store; ignoring the older Fairlead v2 data in etcd's database", {});
   }
   return commands;
 }
@@ -250,7 +251,7 @@ Result<Commands> import_v2(const io::World& world, const TakeOverArgs& args, con
 void drop_v2(const io::World& world, const EtcdWal& wal, V2Replay& replay, const bolt::Reader& database) {
   for (const WalEntry& entry : wal.entries) replay.apply(entry);
   if (replay.store().is_used() || database.has(bolt::kV2Bucket))
-    world.log->warn("keys of the v2 API are left behind; etcd's own files still have them", {});
+    world.log->warn("skipped importing v2 keys; they remain in etcd's files", {});
 }
 
 // What the state does not hold comes into our log, where it is applied once it is committed.
@@ -310,8 +311,8 @@ Result<std::optional<V2Records>> read_etcd_tree(const io::World& world, const Ta
   RETURN_IF_ERROR(read_wal(*world.disk, wal_dir(args), kAllEntries, apply).status());
   if (!keeps_v2(replay.store().cluster.version()))
     return failed_precondition(
-        "a cluster of etcd 3.6 or later keeps no v2 store, so this backup would hold nothing. Take `fairleadctl "
-        "snapshot save FILE`, or stop etcd and add --with-v3");
+        "etcd 3.6 and later have no v2 store, so this backup would be empty. Run `fairleadctl snapshot save FILE`, or "
+        "stop etcd and add --with-v3");
   if (const Status doubt = replay.doubt(); !doubt.is_ok()) return cannot_back_up(doubt);
   if (const Status gap = check_gap(world, args, replay); !gap.is_ok()) return cannot_back_up(gap);
   return take_tree(replay);

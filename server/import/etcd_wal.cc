@@ -29,10 +29,10 @@ class WalReader {
   Result<EtcdWal> read() {
     ASSIGN_OR_RETURN(std::vector<std::string> names, disk_.list(dir_));
     std::erase_if(names, [](const std::string& name) { return !name.ends_with(".wal"); });
-    if (names.empty()) return data_loss(dir_ + ": no log of etcd's is there");
+    if (names.empty()) return data_loss(dir_ + ": no etcd WAL files found");
     std::sort(names.begin(), names.end());
     for (size_t i = 0; i < names.size(); ++i) RETURN_IF_ERROR(read_file(dir_ + "/" + names[i], i + 1 == names.size()));
-    if (out_.cluster == 0 || out_.member == 0) return data_loss(dir_ + ": the log does not say whose it is");
+    if (out_.cluster == 0 || out_.member == 0) return data_loss(dir_ + ": the WAL has no cluster ID or member ID");
     hand_over(behind_);
     out_.entries.assign(std::make_move_iterator(held_.begin()), std::make_move_iterator(held_.end()));
     return std::move(out_);
@@ -42,7 +42,7 @@ class WalReader {
   Status read_file(const std::string& path, bool last) {
     ASSIGN_OR_RETURN(std::unique_ptr<io::File> file, disk_.open(path, io::OpenMode::kRead));
     ASSIGN_OR_RETURN(uint64_t size, file->size());
-    if (size > kFileBytesMax) return data_loss(path + ": larger than any log file of etcd's");
+    if (size > kFileBytesMax) return data_loss(path + ": too large for an etcd WAL file");
     auto damaged = [&](uint64_t offset, const std::string& what) {
       return data_loss(path + " at offset " + std::to_string(offset) + ": " + what);
     };
@@ -56,14 +56,14 @@ class WalReader {
       uint64_t padding = field >> 63 ? field >> 56 & 7 : 0;
       if (length > kRecordBytesMax || length + padding > size - at - 8) {
         if (last && length <= kRecordBytesMax) break;  // torn
-        return damaged(at, "a record of impossible length");
+        return damaged(at, "invalid record length");
       }
       frame.resize(length);
       RETURN_IF_ERROR(read_all(*file, at + 8, frame));
       Result<bool> whole = take_record(frame);
       if (!whole.is_ok() || !*whole) {
         if (last && torn(frame, at + 8)) break;
-        return damaged(at, whole.is_ok() ? "a record whose checksum is wrong" : std::string(whole.status().message()));
+        return damaged(at, whole.is_ok() ? "record checksum mismatch" : std::string(whole.status().message()));
       }
       at += 8 + length + padding;
     }
@@ -72,7 +72,7 @@ class WalReader {
 
   static Status read_all(io::File& file, uint64_t offset, std::span<char> into) {
     ASSIGN_OR_RETURN(size_t got, file.read_at(offset, into));
-    return got == into.size() ? Status() : data_loss("a log file ends too early");
+    return got == into.size() ? Status() : data_loss("truncated WAL file");
   }
 
   // A sector of zeroes within the record was never written: etcd's own rule for a torn one.
@@ -108,7 +108,7 @@ class WalReader {
     if (type == kState) return take_state(data);
     if (type == kEntry) return take_entry(data);
     if (type == kSnapshot) return take_snapshot(data);
-    return data_loss("a record of unknown type " + std::to_string(type));
+    return data_loss("unknown record type " + std::to_string(type));
   }
 
   // A follower that installs a snapshot leaves its own entries in the file, though the leader had others.
@@ -185,7 +185,7 @@ class WalReader {
     if (entry.index > behind_ || entry.v2 || entry.type != 0 || entry.request >= kClusterRequests) entry.data = request;
     bytes_ += entry.data.size();
     if (held_.size() == kEntriesMax || bytes_ > kEntryBytesMax)
-      return failed_precondition("too many entries that the database does not hold");
+      return failed_precondition("too many WAL entries are not yet applied to the database");
     held_.push_back(std::move(entry));
     return true;
   }

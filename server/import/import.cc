@@ -22,7 +22,7 @@ class Front final : public bolt::Source {
   Front(std::shared_ptr<const bolt::Source> whole, uint64_t size) : whole_(std::move(whole)), size_(size) {}
   uint64_t size() const override { return size_; }
   Status read(uint64_t offset, std::span<char> into) const override {
-    if (offset > size_ || into.size() > size_ - offset) return data_loss(name() + " ends too early");
+    if (offset > size_ || into.size() > size_ - offset) return data_loss(name() + " is truncated");
     return whole_->read(offset, into);
   }
   std::string name() const override { return whole_->name(); }
@@ -130,8 +130,8 @@ Result<Content> read_content(const io::World& world, const RestoreArgs& args) {
     ASSIGN_OR_RETURN(V2Store store, read_snap_file(world, args.snapshot_path));
     if (!store.is_used())
       return failed_precondition(args.snapshot_path +
-                                 " is a snapshot of etcd's v2 store, and has no keys. Those of the v3 API are in the "
-                                 "file db beside it: restore that with --skip-hash-check");
+                                 " is a snapshot of etcd's v2 store and has no v3 keys. They are in the file db in the "
+                                 "same directory: restore that file with --skip-hash-check");
     out.v2 = std::move(store.records);
     return out;
   }

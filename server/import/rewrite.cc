@@ -58,7 +58,7 @@ Result<uint64_t> write_copy(io::Disk& disk, const bolt::Reader& from, const Item
   };
   bolt::Writer writer(layout, &out);
   RETURN_IF_ERROR(copy(from, meta, writer, [&] { return flush(kPieceBytes); }));
-  if (writer.finish() != layout) return internal_error("the database has changed while it was copied");
+  if (writer.finish() != layout) return internal_error("the database changed while it was being copied");
   RETURN_IF_ERROR(flush(0));
   RETURN_IF_ERROR(file->sync());
   return at;

@@ -31,14 +31,14 @@ Status check_survivor(io::Disk& disk, const std::string& dir) {
   if (disk.exists(dir + "/manifest")) return {};
   if (is_etcd_directory(disk, dir))
     return failed_precondition(dir +
-                               " is a data directory of etcd. Its database is a snapshot without a checksum: "
+                               " is an etcd data directory. Restore its database as a snapshot without a checksum: "
                                "snapshot restore --skip-hash-check " +
                                dir + "/member/snap/db");
   if (storage::is_data_directory(disk, dir))
-    return failed_precondition(dir +
-                               " is a member's log: name its data directory with --data-dir, and this with --wal-dir");
-  if (names.empty()) return failed_precondition(dir + " is empty: name the data directory of a member that has run");
-  return failed_precondition(dir + " is no member's data directory, or not whole: it has no file named manifest");
+    return failed_precondition(
+        dir + " is a WAL directory: pass it with --wal-dir, and the member's data directory with --data-dir");
+  if (names.empty()) return failed_precondition(dir + " is empty: specify the data directory of a member that has run");
+  return failed_precondition(dir + " is not a member's data directory, or is incomplete: the manifest file is missing");
 }
 
 Survivor::Survivor(const io::World& world)
@@ -54,7 +54,7 @@ Result<std::unique_ptr<Survivor>> Survivor::open(const io::World& world, const s
   RETURN_IF_ERROR(check_survivor(*world.disk, dir));
   if (wal_dir == dir) return invalid_argument("--wal-dir must not be the data directory itself");
   if (wal_dir.empty() && !world.disk->exists(dir + "/log"))
-    return failed_precondition("the log of " + dir + " is not in it: name its directory with --wal-dir");
+    return failed_precondition(dir + " does not contain the Raft log: specify its directory with --wal-dir");
   std::unique_ptr<Survivor> out(new Survivor(world));
   RETURN_IF_ERROR(out->load(dir, wal_dir));
   return out;
@@ -89,7 +89,7 @@ void Survivor::replay(std::function<void(Status)> done) {
   done_ = std::move(done);
   effects_.response_limit = [](const state::Envelope&) { return std::nullopt; };
   if (state_.joining() || (state_.applied().value == 0 && entries_.empty()))
-    return done_(failed_precondition(store_->dir() + " holds nothing yet of its cluster's data"));
+    return done_(failed_precondition(store_->dir() + " does not contain any cluster data yet"));
   apply_entries();
 }
 
@@ -136,7 +136,7 @@ void Survivor::pin() {
 }
 
 Result<Survivor::Content> Survivor::content() {
-  CHECK(pinned_, "the log is applied first");
+  CHECK(pinned_, "replay() must be called first");
   constexpr size_t kStepBytes = 4 << 20;
   const mvcc::Keyspace& keys = state_.keyspace();
   storage::HashKvJob job(overlay_, store_->dir(), pinned_->pin, keys.compact_revision(), keys.revision());
@@ -145,7 +145,7 @@ Result<Survivor::Content> Survivor::content() {
 }
 
 Status Survivor::write(io::File& file, const OnWrite& on_write) {
-  CHECK(pinned_, "the log is applied first");
+  CHECK(pinned_, "replay() must be called first");
   PublicSnapshot snapshot(overlay_, store_->dir(), *pinned_);
   for (bool ready = false; !ready;) {
     ASSIGN_OR_RETURN(ready, snapshot.prepare());

@@ -24,8 +24,7 @@ Status begin_import(io::Disk& disk, const std::string& dir, const std::string& l
   std::erase_if(logs, [](const std::string& name) { return !storage::parse_log_file_name(name); });  // etcd's own
   if (!disk.exists(mark)) {
     if (!names.empty() || !logs.empty())
-      return data_loss(dir +
-                       " holds files of a Fairlead member without their manifest: restore the directory as a whole");
+      return data_loss(dir + " contains Fairlead data files without their manifest: restore the complete directory");
     ASSIGN_OR_RETURN(std::unique_ptr<io::File> file, disk.open(mark, io::OpenMode::kCreate));
     RETURN_IF_ERROR(file->sync());
     return disk.sync_dir(dir);
@@ -62,7 +61,7 @@ Status check_etcd_is_unchanged(const io::World& world, const std::string& dir, c
   if (recorded == names.end() && !cut_short) return {};  // imported by the first release, which kept no record
   const Result<uint64_t> applied = etcd_progress(*world.disk, {.dir = dir, .wal_dir = wal_dir});
   if (!applied.is_ok()) {
-    world.log->warn("cannot tell whether etcd has run since its data was imported",
+    world.log->warn("cannot determine whether etcd has run since its data was imported",
                     {{"file", database}, {"error", applied.status().message()}});
     return {};
   }
@@ -71,7 +70,7 @@ Status check_etcd_is_unchanged(const io::World& world, const std::string& dir, c
   if (then == now) return {};
   return failed_precondition("etcd has run on " + dir + "/member since its data was imported (applied index " + then +
                              " then, " + now +
-                             " now), and what it wrote is not in Fairlead's data. To go on with Fairlead's data, delete " +
+                             " now), and those writes are not in Fairlead's data. To keep Fairlead's data, delete " +
                              dir + "/member. To import etcd's data again, delete everything else in " + dir +
                              (wal_dir.empty() ? "" : ", and log-* and spare-* in " + wal_dir));
 }
@@ -87,7 +86,7 @@ Result<TakenOver> take_over(const io::World& world, const TakeOverArgs& args) {
     return report.status();
   }
   RETURN_IF_ERROR(end_import(*world.disk, args.dir, etcd.progress));
-  if (etcd.v2) world.log->info("took over the v2 store", {{"nodes", report->v2_nodes}, {"index", report->v2_index}});
+  if (etcd.v2) world.log->info("imported the v2 store", {{"nodes", report->v2_nodes}, {"index", report->v2_index}});
   return TakenOver{*report, etcd.identity.rest.size()};
 }
 

@@ -37,7 +37,7 @@ class Window final : public mvcc::IndexLoader {
 };
 
 Status bad_bucket(std::string_view what) {
-  return data_loss("the bucket " + std::string(bolt::kV2Bucket) + " " + std::string(what));
+  return data_loss("database bucket " + std::string(bolt::kV2Bucket) + " " + std::string(what));
 }
 
 }  // namespace
@@ -51,7 +51,7 @@ Result<bool> V2BucketWriter::write_some(const storage::PinReader& pin, bolt::Wri
       window_first_ = next_;
       Window window(next_, window_bytes_, window_);
       RETURN_IF_ERROR(pin.load(window, /*keys=*/false));
-      CHECK(!window_.empty(), "what is pinned does not change");
+      CHECK(!window_.empty(), "pinned records must not change");
     }
     const std::string& item = window_[next_ - window_first_];
     writer.add(item_key(next_), item);
@@ -79,7 +79,8 @@ Result<std::optional<V2Records>> read_v2_bucket(const bolt::Reader& reader, cons
     return {};
   }));
   if (out.empty()) return bad_bucket("is missing");
-  if (const Status s = out.check(); !s.is_ok()) return bad_bucket("holds no tree: " + std::string(s.message()));
+  if (const Status s = out.check(); !s.is_ok())
+    return bad_bucket("is not a valid v2 store: " + std::string(s.message()));
   return std::optional(std::move(out));
 }
 

@@ -23,7 +23,7 @@ std::string silent_event(uint64_t index) {
 
 V2Records::V2Records() : keyspace_(std::make_unique<mvcc::Keyspace>()) {
   const Status loaded = check();
-  CHECK(loaded.is_ok(), "no records are an empty tree");
+  CHECK(loaded.is_ok(), "loading an empty v2 tree must succeed");
 }
 
 Result<V2Records> V2Records::copy_of(const mvcc::SideTable& table) {
@@ -64,7 +64,7 @@ void V2Records::erase(SideKind kind, std::string_view prefix) {
 
 Status V2Records::check() {
   RETURN_IF_ERROR(tree_.load(*keyspace_));
-  return tree_.index() <= kV2IndexMax ? Status() : data_loss("the index of the v2 tree is out of range");
+  return tree_.index() <= kV2IndexMax ? Status() : data_loss("the index of the v2 store is out of range");
 }
 
 void V2Records::apply(const v2::Command& command, v2::Outcome& out) { tree_.apply(command, Index{++writes_}, out); }

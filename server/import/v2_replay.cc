@@ -114,14 +114,14 @@ V2Replay::Step V2Replay::apply_request(const WalEntry& entry) {
     return {"", false};
   }
   if (v2::is_valid_path(command.path)) return fails_in_etcd(command) ? Step() : write(entry, request, command);
-  note_unknown(entry, "writes outside the keys, to " + json_string(path));
+  note_unknown(entry, "writes outside the v2 keyspace, to " + json_string(path));
   return {};
 }
 
 // etcd tells apart bytes that are all U+FFFD here, until it restarts from a .snap file. The log does not say if it did.
 V2Replay::Step V2Replay::write(const WalEntry& entry, const V2Request& request, const v2::Command& command) {
   if (has_replacement(command.path) && !is_only_spelling(request.path))
-    note_unknown(entry, "may write to one of several paths that differ only in bytes that are no UTF-8: " +
+    note_unknown(entry, "may write to one of several paths that differ only in invalid UTF-8 bytes: " +
                             json_string(command.path));
   const std::optional<v2::Node> node = store_.records.tree().find(command.path);
   const uint64_t modified = node ? node->modified_index : 0;
@@ -130,7 +130,7 @@ V2Replay::Step V2Replay::write(const WalEntry& entry, const V2Request& request, 
   const auto raw = raw_values_.extract(modified);
   if (has_replacement(command.prev_value) && (raw.empty() || raw.mapped() != request.previous_value))
     note_unknown(entry, "has a prevValue that may differ from the value of " + json_string(command.path) +
-                            " in bytes that are no UTF-8");
+                            " in invalid UTF-8 bytes");
   if (has_replacement(command.value)) raw_values_[store_.index] = request.value;
   return step;
 }

@@ -74,7 +74,7 @@ Status read_history(const json& root, V2Store& out) {
   for (const json& event : json_field(queue, "Events")) {
     const json& node = json_field(event, "node");
     const uint64_t index = json_number(node, "modifiedIndex");
-    if (index > out.index) return data_loss("an event lies behind the store's index");
+    if (index > out.index) return data_loss("an event has a higher index than the v2 store");
     events[index] = &event;
     if (is_clients(json_view(node, "key"))) out.client_index = std::max(out.client_index, index);
   }
@@ -156,7 +156,7 @@ Status read_store(std::string_view text, MangledNodes& mangled, V2Store& out) {
     return false;
   };
   const json root = json::parse(text, keep, /*allow_exceptions=*/false);
-  if (!root.is_object()) return data_loss("a v2 store that is no JSON");
+  if (!root.is_object()) return data_loss("the v2 store is not valid JSON");
   RETURN_IF_ERROR(status);
   mangled.copy_to(out.records);
   out.index = json_number(root, "CurrentIndex");
@@ -168,9 +168,9 @@ Status read_store(std::string_view text, MangledNodes& mangled, V2Store& out) {
 Status read_snapshot(std::string_view file, MangledNodes& mangled, V2Store& out) {
   const Message outer(file);
   if (!outer.valid() || outer.bytes(2).empty() || crc32c(outer.bytes(2)) != outer.number(1))
-    return data_loss("a snapshot whose checksum is wrong");
+    return data_loss("snapshot checksum mismatch");
   const Message snapshot(outer.bytes(2)), about(snapshot.bytes(2));
-  if (!snapshot.valid() || !about.valid()) return data_loss("a snapshot that cannot be read");
+  if (!snapshot.valid() || !about.valid()) return data_loss("malformed snapshot");
   out.entry_index = about.number(2);
   out.entry_term = about.number(3);
   return snapshot.bytes(1).empty() ? Status() : read_store(snapshot.bytes(1), mangled, out);
@@ -193,15 +193,15 @@ bool is_snap_file(io::Disk& disk, const std::string& path) {
 Result<V2Store> read_snap_file(const io::World& world, const std::string& path) {
   ASSIGN_OR_RETURN(const std::unique_ptr<io::File> file, world.disk->open(path, io::OpenMode::kRead));
   ASSIGN_OR_RETURN(const uint64_t size, file->size());
-  if (size > kSnapBytesMax) return data_loss(path + ": larger than any snapshot of etcd's v2 store");
+  if (size > kSnapBytesMax) return data_loss(path + ": too large for a snapshot of etcd's v2 store");
   std::string bytes(size, '\0');
   ASSIGN_OR_RETURN(const size_t got, file->read_at(0, bytes));
   V2Store out;
   MangledNodes mangled;
-  const Status read = got == size ? read_snapshot(bytes, mangled, out) : data_loss("it ends too early");
+  const Status read = got == size ? read_snapshot(bytes, mangled, out) : data_loss("truncated file");
   if (!read.is_ok()) return data_loss(path + ": " + std::string(read.message()));
   for (const std::string& twice : mangled.twice())
-    world.log->warn("v2 paths differ only in bytes that are no UTF-8: the last one is kept, as at a start of etcd",
+    world.log->warn("v2 paths differ only in invalid UTF-8 bytes; keeping the last one, as etcd does at startup",
                     {{"path", std::string_view(twice).substr(v2::kKeysRoot.size())}, {"file", path}});
   return out;
 }

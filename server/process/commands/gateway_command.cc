@@ -75,7 +75,7 @@ class Gateway {
     Result<std::shared_ptr<tls::Context>> context = tls::Context::create(world, std::move(config));
     if (!context.is_ok() && (secure || !options_.key.empty())) return context.status();
     if (!context.is_ok()) {  // without SRV records nothing else needs --trusted-ca-file
-      world.log->warn("the gateway does not follow the members", {{"error", context.status().message()}});
+      world.log->warn("endpoint auto-sync is disabled", {{"error", context.status().message()}});
       return {};
     }
     tls::DialOptions dial{*context, std::make_shared<tls::Gate>(world.workers)};

@@ -40,8 +40,8 @@ Status check(const ProxyOptions& o) {
   };
   RETURN_IF_ERROR(version("tls-min-version", o.tls_min_version));
   RETURN_IF_ERROR(version("tls-max-version", o.tls_max_version));
-  if (o.max_recv_bytes <= 0) return invalid_argument("--max-recv-bytes must be above zero");
-  if (o.max_send_bytes <= 0) return invalid_argument("--max-send-bytes must be above zero");
+  if (o.max_recv_bytes <= 0) return invalid_argument("--max-recv-bytes must be positive");
+  if (o.max_send_bytes <= 0) return invalid_argument("--max-send-bytes must be positive");
   return {};
 }
 
@@ -157,7 +157,7 @@ class GrpcProxyProgram {
     if (endpoints.empty()) return process_.fail(invalid_argument("no endpoints found"));
     std::string list;
     for (const std::string& endpoint : endpoints) {
-      world_.log->debug("endpoint of the cluster",
+      world_.log->debug("using cluster endpoint",
                         {{"endpoint", endpoint}, {"address", proxy::dial_address(endpoint, secure_)}});
       list += (list.empty() ? "" : ",") + endpoint;
     }

@@ -21,17 +21,17 @@ std::string encode(const proxy::Membership& members) {
 Result<proxy::Membership> decode(const std::string& text) {
   const nlohmann::json file = nlohmann::json::parse(text, nullptr, false);
   const auto urls = file.find("PeerURLs"), id = file.find("ClusterID");
-  if (urls == file.end() || !urls->is_array() || urls->empty()) return invalid_argument("it has no list PeerURLs");
+  if (urls == file.end() || !urls->is_array() || urls->empty()) return invalid_argument("PeerURLs is missing or empty");
   proxy::Membership out;
   for (const nlohmann::json& url : *urls) {
-    if (!url.is_string()) return invalid_argument("PeerURLs has something that is no URL");
+    if (!url.is_string()) return invalid_argument("PeerURLs contains an invalid URL");
     ASSIGN_OR_RETURN(const Url parts, parse_member_url(url.get<std::string>()));
     out.peer_urls.push_back(parts.text());
   }
   if (id == file.end()) return out;  // etcd writes none
   const std::string digits = id->is_string() ? id->get<std::string>() : "";
   const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), out.cluster_id, 16);
-  if (error != std::errc() || end != digits.data() + digits.size()) return invalid_argument("ClusterID is no ID");
+  if (error != std::errc() || end != digits.data() + digits.size()) return invalid_argument("ClusterID is invalid");
   return out;
 }
 
@@ -65,7 +65,7 @@ Result<std::unique_ptr<ProxyDirectory>> ProxyDirectory::open(const io::World& wo
   Result<proxy::Membership> stored = decode(out->written_);
   if (!stored.is_ok())
     return failed_precondition(path + " is damaged: " + std::string(stored.status().message()) +
-                               "; remove the file, and the proxy finds the members by its flags");
+                               "; remove the file to make the proxy find the members from its flags");
   out->stored_ = *std::move(stored);
   return out;
 }

@@ -39,7 +39,7 @@ std::vector<std::string> peer_urls_of(const discovery::PeerMap& members) {
 Result<proxy::Membership> membership_of(const Result<net::HttpResponse>& answer) {
   RETURN_IF_ERROR(answer.status());
   if (answer->status != 200)
-    return unavailable("/members has the status " + std::to_string(answer->status) + ": is this a peer URL?");
+    return unavailable("/members returned status " + std::to_string(answer->status) + ": is this a peer URL?");
   const std::string cluster = net::header_of(*answer, "x-etcd-cluster-id");
   ASSIGN_OR_RETURN(const node::Config::Join page, read_members_page(answer->body.view(), cluster));
   proxy::Membership out;
@@ -66,11 +66,12 @@ Result<bool> starts_as_proxy(const io::World& world, const Options& o) {
   ASSIGN_OR_RETURN(const std::optional<storage::Identity> member, storage::Store::peek(peeked, o.data_dir));
   if (member || import::is_etcd_directory(*world.disk, o.data_dir))
     return failed_precondition(
-        was_proxy ? "invalid datadir; both a member's data and " + file + " exist: remove the one that is not wanted"
+        was_proxy ? "invalid datadir; both a member's data and " + file + " exist: remove the one that is not needed"
                   : "--proxy: " + o.data_dir + " has the data of a member; give the proxy another --data-dir");
   if (o.proxy == "off")
-    world.log->warn("the data directory is a proxy's, so this server is a proxy; remove the file to start a member",
-                    {{"path", file}});
+    world.log->warn(
+        "starting as a proxy because the data directory has a proxy cluster file; remove the file to start as a member",
+        {{"path", file}});
   return true;
 }
 
@@ -116,7 +117,7 @@ class ProxyMode::Impl {
     std::string idle;
     for (const auto& [flag, from] : options_.given)
       if (!counts_in_a_proxy(flag)) idle += (idle.empty() ? "--" : ", --") + flag;
-    if (!idle.empty()) world_.log->warn("flags of a member have no effect in a proxy", {{"flags", idle}});
+    if (!idle.empty()) world_.log->warn("member flags have no effect in a proxy", {{"flags", idle}});
   }
 
   Status make_proxies(const net::ServerOptions& server_options) {
@@ -183,8 +184,8 @@ class ProxyMode::Impl {
   Status admit(std::string_view method, const Bytes* request) const {
     if (certificate_.code() == Code::kFailedPrecondition)
       return {Code::kFailedPrecondition,
-              "this proxy forwards no gRPC: give it a --client-cert-file without a common name, which members would "
-              "take for the user of all its clients: " +
+              "this proxy cannot forward gRPC: set --client-cert-file to a certificate without a common name, because "
+              "members would authenticate all clients of the proxy as that user: " +
                   std::string(certificate_.message())};
     if (!certificate_.is_ok())
       return unavailable("this proxy cannot load its TLS files: " + std::string(certificate_.message()));
@@ -240,7 +241,7 @@ class ProxyMode::Impl {
         own_urls_.insert(url);
         if (warned.contains(url)) continue;
         world_.log->warn(
-            "a member advertises an address of this proxy and is left out; check its --advertise-client-urls",
+            "ignoring a member that advertises an address of this proxy; check its --advertise-client-urls",
             {{"url", url}});
         continue;
       }

@@ -60,10 +60,9 @@ void ProxyProcess::find_endpoints(const std::string& trusted_ca_file, std::funct
       [&log, given = std::move(given), done = std::move(done)](std::vector<discovery::ClientEndpoint> good,
                                                                const std::string& why_not) {
         Endpoints verified = usable(good);
-        if (!why_not.empty())
-          log.warn("discovered endpoints that cannot be trusted are left out", {{"error", why_not}});
+        if (!why_not.empty()) log.warn("ignoring discovered endpoints that failed verification", {{"error", why_not}});
         if (verified.urls.empty())
-          log.warn("no discovered endpoint is left; using --endpoints", {{"endpoints", join(given.urls, ",")}});
+          log.warn("no usable endpoint was discovered; using --endpoints", {{"endpoints", join(given.urls, ",")}});
         done(verified.urls.empty() ? given : std::move(verified));
       });
 }

@@ -88,7 +88,7 @@ class ServerProcess {
 
   // The last line of a member that cannot go on, in the log as all others.
   int fail(const Status& why) {
-    w_.log->log(io::LogLevel::kFatal, "fairlead ends", {{"error", why.message()}});
+    w_.log->log(io::LogLevel::kFatal, "fatal error; exiting", {{"error", why.message()}});
     write_exit_reason(options_, why);
     return 1;
   }
@@ -116,13 +116,13 @@ class ServerProcess {
     args.drop_v2_keys = options_.fairlead_drop_v2_keys;
     args.lease_ttl_min = mvcc::min_ttl(config.election_timeout / io::kMillisecond);
     ASSIGN_OR_RETURN(import::TakenOver report, import::take_over(w_, args));
-    w_.log->info("imported etcd's data; its own files stay as they are", {{"data-dir", config.data_dir},
-                                                                          {"revision", report.revision},
-                                                                          {"records", report.records},
-                                                                          {"leases", report.leases},
-                                                                          {"users", report.users},
-                                                                          {"keys-detached", report.keys_detached},
-                                                                          {"log-entries", report.entries}});
+    w_.log->info("imported etcd's data; etcd's files are unchanged", {{"data-dir", config.data_dir},
+                                                                      {"revision", report.revision},
+                                                                      {"records", report.records},
+                                                                      {"leases", report.leases},
+                                                                      {"users", report.users},
+                                                                      {"keys-detached", report.keys_detached},
+                                                                      {"log-entries", report.entries}});
     return {};
   }
 
@@ -305,8 +305,8 @@ int run_server(const std::string& program, const std::vector<std::string>& args)
   for (const std::string& warning : options->warnings) (*world)->logger().warn(warning);
   if (options->unsafe_no_fsync)
     (*world)->logger().error(
-        "--unsafe-no-fsync: nothing is synced to the disk: what this member acknowledges is lost when its machine "
-        "fails, and the cluster with it if others run so too; never use it with data that matters");
+        "--unsafe-no-fsync is set: this member loses acknowledged writes if its machine fails, and so does the cluster "
+        "if other members use the flag too; never use it with important data");
   (*world)->logger().info("starting fairlead", {{"fairlead-version", api::kFairleadVersion},
                                                 {"etcd-version", api::kEtcdVersion},
                                                 {"name", options->name},

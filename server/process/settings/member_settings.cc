@@ -17,7 +17,7 @@ namespace fairlead::server {
 namespace {
 
 constexpr int64_t kRequestBytesMax = 100 << 20;
-static_assert(kRequestBytesMax < peer::kBodyBytesMax, "what is accepted from clients can be sent to members");
+static_assert(kRequestBytesMax < peer::kBodyBytesMax, "a client request must fit in a peer message");
 constexpr uint64_t kFloorShare = 8;  // of a small disk, one in so many: the free space below which NOSPACE is raised
 constexpr size_t kPublicRequestBytesMax = 16 << 10;
 constexpr uint32_t kPublicStreamsMax = 128;  // of a connection

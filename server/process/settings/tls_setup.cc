@@ -117,7 +117,7 @@ Status TlsSetup::check_urls(const Options& o) {
                          {{"flag", flag}, {"url", at.url}});
       if (auth)
         world_.log->warn(
-            "scheme is http or unix while client certificates are to be checked; ignoring that for this "
+            "scheme is http or unix while client cert auth is enabled; ignoring it for this "
             "URL",
             {{"flag", flag}, {"url", at.url}});
     }
@@ -185,7 +185,7 @@ Result<std::unique_ptr<TlsSetup>> TlsSetup::create(const io::World& world, io::W
   for (const tls::Config* config : {&client, &peer}) RETURN_IF_ERROR(tls::check_tls_config(*config));
   ASSIGN_OR_RETURN(tls::Ciphers ciphers, tls::tls_ciphers(client.cipher_suites));
   for (const std::string& name : ciphers.unavailable)
-    world.log->warn("a TLS cipher suite is known but too weak to be offered here", {{"cipher-suite", name}});
+    world.log->warn("ignoring a TLS cipher suite that is too weak", {{"cipher-suite", name}});
   if (o.auto_tls && !client.empty())
     world.log->warn("ignoring client auto TLS since certs given");
   else if (o.auto_tls)

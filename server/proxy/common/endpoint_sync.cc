@@ -117,7 +117,7 @@ void EndpointSync::answered(const std::string& url, Result<Membership> answer) {
     if (!found_ && (!options_.ask_peer_urls || contains(known_urls(), url))) found_ = *answer;
     answer =
         failed_precondition("it belongs to cluster " + hex(answer->cluster_id) + ", not " + hex(known_.cluster_id) +
-                            "; to follow that one, start the proxy with an empty data directory");
+                            "; to use that cluster, start the proxy with an empty data directory");
   }
   errors_ += (errors_.empty() ? "" : "; ") + url + ": " + std::string(answer.status().message());
   ask_next();
@@ -126,7 +126,7 @@ void EndpointSync::answered(const std::string& url, Result<Membership> answer) {
 void EndpointSync::accept(Membership found) {
   const bool same = found.cluster_id == known_.cluster_id;
   if (!same && known_.cluster_id != 0)
-    world_.log->warn("the members have another cluster ID now, as after a restore; following them",
+    world_.log->warn("the cluster ID changed, probably after a restore; using the new cluster",
                      {{"from", hex(known_.cluster_id)}, {"to", hex(found.cluster_id)}});
   sort_and_limit(found.peer_urls);
   sort_and_limit(found.client_urls);
@@ -153,7 +153,7 @@ void EndpointSync::verified(const std::string& url, Result<Membership> answer) {
 
 void EndpointSync::end_round() {
   if (errors_ != reported_ && !errors_.empty())
-    world_.log->warn("advertised client URLs are left out until they answer", {{"error", errors_}});
+    world_.log->warn("ignoring advertised client URLs until they respond", {{"error", errors_}});
   if (found_->client_urls != known_.client_urls || (errors_.empty() && !reported_.empty()))
     world_.log->info("endpoints found", {{"endpoints", join(found_->client_urls, ",")}});
   reported_ = errors_;
@@ -166,7 +166,7 @@ void EndpointSync::end_round() {
 void EndpointSync::fail_round() {
   ++failures_;
   if (std::exchange(reported_, errors_) != errors_)
-    world_.log->warn("cannot learn the endpoints of the members; trying again", {{"error", errors_}});
+    world_.log->warn("failed to sync endpoints from the member list; retrying", {{"error", errors_}});
   if (answered_once_ && !options_.ask_peer_urls) {
     Membership all = known_;
     all.client_urls.insert(all.client_urls.end(), options_.given.begin(), options_.given.end());
@@ -185,9 +185,10 @@ void EndpointSync::wait(bool settled) {
 }
 
 void EndpointSync::write_metrics(MetricsText& out) const {
-  out.add("fairlead_proxy_endpoints", "gauge", "Client URLs of the members, as last learned.",
+  out.add("fairlead_proxy_endpoints", "gauge", "Number of member client URLs found by the last endpoint sync.",
           static_cast<double>(known_.client_urls.size()));
-  out.add("fairlead_proxy_endpoint_sync_failures_total", "counter", "Rounds in which no member named the members.",
+  out.add("fairlead_proxy_endpoint_sync_failures_total", "counter",
+          "Total number of endpoint syncs in which no member returned the member list.",
           static_cast<double>(failures_));
 }
 

@@ -90,7 +90,7 @@ struct Upstream::Impl : std::enable_shared_from_this<Upstream::Impl> {
     c->client->on_broken([this, mine, c](const Status& why) {
       if (!mine()) return;
       last_error = c->endpoint + ": " + std::string(why.message());
-      world.log->warn("lost an endpoint", {{"endpoint", c->endpoint}, {"error", why.message()}});
+      world.log->warn("lost connection to endpoint", {{"endpoint", c->endpoint}, {"error", why.message()}});
       retire(std::move(c->client));
       c->role = Role::kUnknown;
       world.loop->cancel_timer(c->timer);
@@ -108,7 +108,7 @@ struct Upstream::Impl : std::enable_shared_from_this<Upstream::Impl> {
       const bool learner = status.message() == kLearnerMessage;
       c->role = learner ? Role::kLearner : status == err_proxy_loop() ? Role::kSelf : Role::kVoter;
       if (c->role == Role::kSelf)
-        world.log->warn("an endpoint is not used", {{"endpoint", c->endpoint}, {"error", status.message()}});
+        world.log->warn("skipping unusable endpoint", {{"endpoint", c->endpoint}, {"error", status.message()}});
       if (learner)
         c->timer =
             world.loop->add_timer(world.loop->now() + kLearnerProbeInterval, [this, c, mine] { probe(c, mine); });
@@ -240,7 +240,7 @@ uint64_t Upstream::unary(UpstreamCall call, Done done) {
         Status(Code::kResourceExhausted, "trying to send message larger than max (" +
                                              std::to_string(call.request.size()) + " vs. " + std::to_string(max) + ")");
   else if (impl_->waiting.size() >= kUpstreamWaitingMax)
-    refused = unavailable("too many calls wait for an endpoint of the cluster");
+    refused = unavailable("too many calls are waiting for a cluster endpoint");
   Impl::Running& running = impl_->running[id];
   running.call = std::move(call);
   running.done = std::move(done);

@@ -178,7 +178,7 @@ class KeepAliveProxy::Group : public std::enable_shared_from_this<Group> {
     auto self = shared_from_this();
     etcdserverpb::LeaseKeepAliveResponse response;
     if (!proto::parse(bytes, response).is_ok() || in_flight_.empty() || in_flight_.front() != response.id())
-      return on_end(unavailable("the endpoint does not answer keep-alives in order"));
+      return on_end(unavailable("the endpoint returned keep-alive responses out of order"));
     attempts_ = 0;
     progress_at_ = loop_.now();
     for (auto [id, times] : take_waiters(response.ttl()))
@@ -275,16 +275,17 @@ void KeepAliveProxy::add_metrics(MetricsText& out) const {
   auto add = [&out](const char* name, const char* type, const char* help, uint64_t value) {
     out.add(name, type, help, static_cast<double>(value));
   };
-  add("fairlead_proxy_keepalive_requests_total", "counter", "Keep-alive requests of clients.", requests_);
+  add("fairlead_proxy_keepalive_requests_total", "counter", "Keep-alive requests received from clients.", requests_);
   add("fairlead_proxy_keepalive_renewals_total", "counter", "Keep-alive requests sent to the cluster.", renewals_);
   add("fairlead_proxy_keepalive_streams", "gauge", "Keep-alive streams to the cluster.", groups_.size());
   add("fairlead_proxy_keepalive_streams_reopened_total", "counter",
       "Keep-alive streams to the cluster that were replaced.", reopened_);
-  add("fairlead_proxy_keepalive_waiting", "gauge", "Clients that wait for a renewal, once for each renewal.", waiters_);
-  add("fairlead_proxy_keepalive_paused_total", "counter", "Times that a client's stream was held back by flow control.",
-      paused_);
-  add("fairlead_proxy_keepalive_refused_total", "counter", "Keep-alive requests refused because too many were waiting.",
-      refused_);
+  add("fairlead_proxy_keepalive_waiting", "gauge", "Clients waiting for a lease renewal, counted once per renewal.",
+      waiters_);
+  add("fairlead_proxy_keepalive_paused_total", "counter",
+      "Number of times that flow control paused a client's keep-alive stream.", paused_);
+  add("fairlead_proxy_keepalive_refused_total", "counter",
+      "Keep-alive requests rejected because too many were waiting.", refused_);
 }
 
 }  // namespace fairlead::proxy

@@ -56,7 +56,7 @@ struct MemberList::Keeper final : net::ClientCallHandler {
     call->send_message(proto::serialize(request));
     io::Nanos third = list.options_.resolver_ttl_seconds * io::kSecond / 3;
     timer = list.world_.loop->add_timer(list.world_.loop->now() + third, [this] {
-      if (!std::exchange(answered, false)) return ended("no answer");
+      if (!std::exchange(answered, false)) return ended("keep-alive timed out");
       if (call) ask();
     });
   }
@@ -162,7 +162,7 @@ void MemberList::put_registration(int64_t lease) {
 }
 
 void MemberList::register_again(const std::string& why) {
-  world_.log->warn("the registration of this proxy is lost and made again", {{"error", why}});
+  world_.log->warn("proxy registration was lost; registering again", {{"error", why}});
   later(kRegisterPause, &MemberList::begin_register);
 }
 
@@ -204,7 +204,7 @@ void MemberList::read_all() {
 void MemberList::put(const std::string& key, const std::string& value) {
   std::string address, name;
   if (registered_.size() >= kRegisteredMax || !read_registration(value, &address, &name))
-    return world_.log->warn("a registration of a proxy cannot be used", {{"key", key}});
+    return world_.log->warn("ignoring an invalid proxy registration", {{"key", key}});
   registered_[key] = {address, name};
 }
 

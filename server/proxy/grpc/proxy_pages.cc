@@ -29,14 +29,16 @@ void add_calls(MetricsText& out, const net::Router& router) {
     uint64_t net::MethodStats::*value;
   };
   for (const Family& f :
-       {Family{"grpc_server_started_total", "Calls begun.", &net::MethodStats::started},
-        Family{"grpc_server_msg_received_total", "Messages from clients.", &net::MethodStats::messages_received},
-        Family{"grpc_server_msg_sent_total", "Messages to clients.", &net::MethodStats::messages_sent}}) {
+       {Family{"grpc_server_started_total", "Total number of RPCs started.", &net::MethodStats::started},
+        Family{"grpc_server_msg_received_total", "Total number of messages received from clients.",
+               &net::MethodStats::messages_received},
+        Family{"grpc_server_msg_sent_total", "Total number of messages sent to clients.",
+               &net::MethodStats::messages_sent}}) {
     out.head(f.name, "counter", f.help);
     for (const auto& route : router.routes())
       out.sample(f.name, "{" + labels_of(*route) + "}", static_cast<double>(route->stats.*f.value));
   }
-  out.head("grpc_server_handled_total", "counter", "Calls ended, by code.");
+  out.head("grpc_server_handled_total", "counter", "Total number of RPCs completed, by status code.");
   const char* codes[] = {"OK",       "Canceled",       "Unknown",          "InvalidArgument",   "DeadlineExceeded",
                          "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
                          "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
@@ -133,30 +135,32 @@ std::string GrpcProxy::own_metrics() const {
   WatchHub::Stats watch = watches_.stats();
   MetricsText out;
   auto number = [](uint64_t n) { return static_cast<double>(n); };
-  out.add("etcd_grpc_proxy_cache_hits_total", "gauge", "Ranges answered from the cache.",
+  out.add("etcd_grpc_proxy_cache_hits_total", "gauge", "Range requests served from the cache.",
           number(kv_.stats().cache_hits));
-  out.add("etcd_grpc_proxy_cache_keys_total", "gauge", "Ranges in the cache.", number(kv_.cache().size()));
-  out.add("etcd_grpc_proxy_cache_misses_total", "gauge", "Serializable ranges that were not in the cache.",
+  out.add("etcd_grpc_proxy_cache_keys_total", "gauge", "Range responses in the cache.", number(kv_.cache().size()));
+  out.add("etcd_grpc_proxy_cache_misses_total", "gauge", "Serializable range requests that missed the cache.",
           number(kv_.stats().cache_misses));
-  out.add("etcd_grpc_proxy_events_coalescing_total", "counter", "Messages of watches that were not asked for again.",
+  out.add("etcd_grpc_proxy_events_coalescing_total", "counter", "Watch responses delivered from a coalesced watch.",
           number(watch.events_coalesced));
-  out.add("etcd_grpc_proxy_watchers_coalescing_total", "gauge", "Watchers that share another one's watch.",
+  out.add("etcd_grpc_proxy_watchers_coalescing_total", "gauge", "Client watchers coalesced onto an existing watch.",
           number(watch.coalescing));
   out.add("etcd_server_health_failures", "counter", "Health checks that failed.", number(health_bad_));
   out.add("etcd_server_health_success", "counter", "Health checks that succeeded.", number(health_good_));
-  out.add("fairlead_proxy_watchers", "gauge", "Watchers of clients.", number(watch.watchers));
-  out.add("fairlead_proxy_watches", "gauge", "Watches in the cluster.", number(watch.watches));
-  out.add("fairlead_proxy_watches_resumed_total", "counter", "Watches made again after a lost connection.",
+  out.add("fairlead_proxy_watchers", "gauge", "Number of client watchers.", number(watch.watchers));
+  out.add("fairlead_proxy_watches", "gauge", "Number of watches that the proxy has open on the cluster.",
+          number(watch.watches));
+  out.add("fairlead_proxy_watches_resumed_total", "counter", "Watches resumed after a lost connection.",
           number(watch.resumed));
   keep_alives_.add_metrics(out);
   if (leasing_) leasing_->add_metrics(out);
   if (more_metrics_) more_metrics_(out);
   if (router_) add_calls(out, *router_);
   io::ProcessStats p = io::process_stats();
-  out.add("process_cpu_seconds_total", "counter", "User and system time.", p.cpu_seconds);
+  out.add("process_cpu_seconds_total", "counter", "Total user and system CPU time in seconds.", p.cpu_seconds);
   out.add("process_open_fds", "gauge", "Open file descriptors.", number(p.files_open));
-  out.add("process_resident_memory_bytes", "gauge", "Resident memory.", number(p.resident_bytes));
-  out.add("process_start_time_seconds", "gauge", "Start, in Unix time.", p.start_unix_seconds);
+  out.add("process_resident_memory_bytes", "gauge", "Resident memory size in bytes.", number(p.resident_bytes));
+  out.add("process_start_time_seconds", "gauge", "Start time of the process in seconds since the Unix epoch.",
+          p.start_unix_seconds);
   return std::move(out.text);
 }
 

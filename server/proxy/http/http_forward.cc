@@ -188,7 +188,7 @@ void HttpForward::try_next(Request& r) {
     r.connection = connection_to(*endpoint);
     if (!r.blocks)
       r.timer = world_.loop->add_timer(world_.loop->now() + kSilenceMax, [this, &r] {
-        mark_failed(r.tried.back(), "no response so far");
+        mark_failed(r.tried.back(), "slow to respond");
         r.reply->alive() ? watch_client(r) : finish(r);
       });
     return r.connection->send(r.wire, r.head_only, [this, &r](Result<net::HttpConnection::Part> part) {
@@ -257,8 +257,8 @@ void HttpForward::relay(Request& r, const net::HttpResponse& head) {
   if (!client) {
     world_.loop->post([gone = std::shared_ptr<io::Stream>(std::move(member))] {});  // this is its callback
     return drop(r, "failed_getting_response", 502,
-                r.handshake ? "the connection cannot become a WebSocket"
-                            : "malformed response: an upgrade that was not requested");
+                r.handshake ? "cannot upgrade the connection to a WebSocket"
+                            : "malformed response: unexpected protocol upgrade");
   }
   r.relay = std::make_unique<WebSocketRelay>(world_, std::move(client), std::move(member), received,
                                              [this, &r] { finish(r); });
@@ -376,7 +376,7 @@ void HttpForward::write_metrics(MetricsText& out) const {
   };
   out.head("etcd_proxy_requests_total", "counter", "HTTP requests to be forwarded.");
   for (const auto& [method, stats] : stats_) sample("requests_total", method, "", stats.requests);
-  out.head("etcd_proxy_handled_total", "counter", "HTTP requests that a member answered.");
+  out.head("etcd_proxy_handled_total", "counter", "Forwarded HTTP requests that received a response.");
   for (const auto& [method, stats] : stats_)
     for (const auto& [code, count] : stats.handled)
       sample("handled_total", method, ",code=\"" + std::to_string(code) + "\"", count);
@@ -384,7 +384,8 @@ void HttpForward::write_metrics(MetricsText& out) const {
   for (const auto& [method, stats] : stats_)
     for (const auto& [reason, count] : stats.dropped)
       sample("dropped_total", method, ",proxying_error=\"" + reason + "\"", count);
-  out.head("etcd_proxy_handling_duration_seconds", "histogram", "From an HTTP request to the head of its response.");
+  out.head("etcd_proxy_handling_duration_seconds", "histogram",
+           "Time from receiving an HTTP request to receiving its response headers.");
   for (const auto& [method, stats] : stats_) {
     uint64_t count = 0;
     for (size_t i = 0; i < stats.durations.size(); ++i) {
@@ -398,7 +399,7 @@ void HttpForward::write_metrics(MetricsText& out) const {
     sample("handling_duration_seconds_count", method, "", count);
   }
   out.add("fairlead_proxy_http_requests", "gauge", "Open HTTP requests.", static_cast<double>(requests_.size()));
-  out.add("fairlead_proxy_http_idle_connections", "gauge", "HTTP connections to a member that wait for a request.",
+  out.add("fairlead_proxy_http_idle_connections", "gauge", "Idle HTTP connections to members.",
           static_cast<double>(idle_.size()));
 }
 

@@ -39,7 +39,8 @@ void MemberMetrics::failed(RequestRef request, const std::string& why) {
   const std::vector<std::string>& addresses = request->addresses;
   ++failures_total_;
   if (!std::exchange(warned_, true))
-    world_.log->warn("cannot get /metrics of a member", {{"address", addresses[request->failures]}, {"error", why}});
+    world_.log->warn("failed to fetch /metrics from a member",
+                     {{"address", addresses[request->failures]}, {"error", why}});
   current_ = addresses[++request->failures % addresses.size()];
   if (request->failures < std::min(addresses.size(), kMemberMetricsAttemptsMax)) return ask(request);
   request->reply->send(net::HttpResponse::text(500, "Internal server error\n"));

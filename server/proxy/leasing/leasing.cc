@@ -90,7 +90,7 @@ void Leasing::on_read(const Miss& miss, const Bytes& bytes) {
   RangeResponse response;
   if (!proto::parse(bytes, response).is_ok()) return;
   if (response.header().revision() < miss.revision) {
-    world_.log->warn("the cluster's revision has gone back, as after a restore; all keys are given up");
+    world_.log->warn("the cluster revision decreased, probably after a restore; releasing all leased keys");
     revision_ = response.header().revision();
     return release_all(nullptr);
   }
@@ -196,23 +196,28 @@ void Leasing::add_metrics(MetricsText& out) const {
     out.add(name, type, help, static_cast<double>(value));
   };
   const OwnedKeys::Stats& keys = keys_.stats();
-  add("fairlead_proxy_leasing_hits_total", "counter", "Linearizable reads answered from memory.", hits_);
-  add("fairlead_proxy_leasing_misses_total", "counter", "Linearizable reads of one key that went to the cluster.",
+  add("fairlead_proxy_leasing_hits_total", "counter", "Linearizable reads served from the leasing cache.", hits_);
+  add("fairlead_proxy_leasing_misses_total", "counter", "Linearizable single-key reads forwarded to the cluster.",
       misses_);
-  add("fairlead_proxy_leasing_keys", "gauge", "Keys that the proxy owns.", keys_.size());
+  add("fairlead_proxy_leasing_keys", "gauge", "Keys that the proxy owns in its leasing cache.", keys_.size());
   add("fairlead_proxy_leasing_bytes", "gauge", "Size of the owned keys and their values.", keys_.bytes());
-  add("fairlead_proxy_leasing_acquired_total", "counter", "Keys acquired.", keys.acquired);
-  add("fairlead_proxy_leasing_revoked_total", "counter", "Keys given up for a writer.", keys.revoked);
-  add("fairlead_proxy_leasing_evicted_total", "counter", "Keys given up for space.", keys.evicted);
-  add("fairlead_proxy_leasing_declined_total", "counter", "Keys, permits and sessions left out because of a limit.",
+  add("fairlead_proxy_leasing_acquired_total", "counter", "Keys acquired for the leasing cache.", keys.acquired);
+  add("fairlead_proxy_leasing_revoked_total", "counter", "Cached keys released at the request of a writer.",
+      keys.revoked);
+  add("fairlead_proxy_leasing_evicted_total", "counter", "Keys evicted because the leasing cache was full.",
+      keys.evicted);
+  add("fairlead_proxy_leasing_declined_total", "counter",
+      "Keys, read permissions and sessions not cached because a limit was reached.",
       keys.declined + sessions_declined_);
-  add("fairlead_proxy_leasing_sessions", "gauge", "Sessions, each with a lease in the cluster.", sessions_.size());
-  add("fairlead_proxy_leasing_sessions_ended_total", "counter", "Sessions that have ended.", sessions_ended_);
-  add("fairlead_proxy_leasing_revocations_total", "counter", "Requests to other owners to give up a key.",
+  add("fairlead_proxy_leasing_sessions", "gauge", "Open leasing sessions, each with a lease in the cluster.",
+      sessions_.size());
+  add("fairlead_proxy_leasing_sessions_ended_total", "counter", "Leasing sessions that have ended.", sessions_ended_);
+  add("fairlead_proxy_leasing_revocations_total", "counter", "Requests sent to other leasing proxies to release a key.",
       writes_.stats().revocations);
-  add("fairlead_proxy_leasing_writes_waiting", "gauge", "Writes that wait for an owner.", writes_.waiting());
+  add("fairlead_proxy_leasing_writes_waiting", "gauge", "Writes waiting for another leasing proxy to release a key.",
+      writes_.waiting());
   add("fairlead_proxy_leasing_writes_refused_total", "counter",
-      "Writes that waited too long, or found too many waiting.", writes_.stats().refused);
+      "Writes rejected because they waited too long or too many were waiting.", writes_.stats().refused);
 }
 
 }  // namespace fairlead::proxy

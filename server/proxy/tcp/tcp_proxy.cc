@@ -97,14 +97,14 @@ class Pair {
     server_.stream = impl_.world.net->connect(endpoint_);
     server_.stream->set_handler(&server_);
     timer_ = impl_.world.loop->add_timer(impl_.world.loop->now() + kTcpDialTimeout,
-                                         [this] { dial_failed(unavailable("connect: no answer in time")); });
+                                         [this] { dial_failed(unavailable("connect: timed out")); });
   }
 
   void connected() {
     if (connected_) return;
     // A member may advertise the gateway's address as its own.
     if (server_.stream->peer_address() == client_.stream->local_address())
-      return dial_failed(unavailable("it is the gateway itself"));
+      return dial_failed(unavailable("the endpoint is the gateway itself"));
     connected_ = true;
     impl_.world.loop->cancel_timer(std::exchange(timer_, 0));
     client_.stream->set_handler(&client_);
@@ -161,7 +161,7 @@ class Pair {
       greeting_timer_ = loop.add_timer(loop.now() + kGreetingTimeout, [this] {
         for (size_t i = 0; i < impl_.endpoints.size(); ++i)
           if (impl_.endpoints.active(i) && impl_.endpoints.at(i).address != endpoint_)
-            return impl_.failed(endpoint_, unavailable("it accepts connections, but does not answer"));
+            return impl_.failed(endpoint_, unavailable("the endpoint accepts connections but does not respond"));
       });
     }
   }
@@ -240,7 +240,8 @@ void TcpProxy::Impl::accept(std::unique_ptr<io::Stream> stream) {
   if (stats.open >= options.connections_max) {
     ++stats.refused;
     if (log_rate.allow(world.loop->now(), 1, 1))
-      world.log->warn("too many connections: one more is closed", {{"connections-max", options.connections_max}});
+      world.log->warn("too many connections; closing the new connection",
+                      {{"connections-max", options.connections_max}});
     return;
   }
   ++stats.open;
@@ -278,7 +279,7 @@ void TcpProxy::Impl::probe(const std::string& endpoint) {
   probe.stream = world.net->connect(endpoint);
   probe.stream->set_handler(&probe);
   probe.timer = world.loop->add_timer(world.loop->now() + kTcpDialTimeout,
-                                      [this, &probe] { probed(probe, unavailable("connect: no answer in time")); });
+                                      [this, &probe] { probed(probe, unavailable("connect: timed out")); });
 }
 
 void TcpProxy::Impl::probed(Probe& probe, const Status& outcome) {
