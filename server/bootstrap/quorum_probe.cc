@@ -21,7 +21,7 @@ QuorumProbe::QuorumProbe(const io::World& world, const JoinQuestion::TlsOf& tls,
     for (const std::string& url : member.peer_urls) {
       auto request = ask_member(world, tls, url, kQuorumProbeTimeout,
                                 [this, peer = id, name](const auto& response) { on_response(peer, name, response); });
-      if (!request.is_ok()) continue;  // no certificate of its own: then the others would not talk to it either
+      if (!request.is_ok()) continue;  // Without a peer certificate, the other members would reject this one anyway.
       requests_.push_back(*std::move(request));
       ++open_;
     }

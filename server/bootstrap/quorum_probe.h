@@ -1,7 +1,5 @@
-// --force-new-cluster removes all other members. It is for a cluster that has lost its majority for good, and a mistake
-// anywhere else: so the others are asked first whether they are there.
-//
-// All at the same time, by the page /members of their peer ports; kQuorumProbeTimeout for all. Threads: the loop.
+// Checks that --force-new-cluster is not used on a cluster that still has a quorum, because the flag removes all other
+// members. It requests /members from all peers in parallel, within kQuorumProbeTimeout. Runs on the event loop.
 #pragma once
 
 #include <functional>
@@ -20,7 +18,7 @@ constexpr io::Nanos kQuorumProbeTimeout = 3 * io::kSecond;
 
 class QuorumProbe {
  public:
-  // `done` runs once on the loop, not inside this call: ok, or who answers where those make a majority with this member.
+  // `done` runs once, never inside this call. It gets an error if this member and the reachable peers form a quorum.
   QuorumProbe(const io::World& world, const JoinQuestion::TlsOf& tls, ClusterId cluster, MemberId self,
               const state::MemberMap& members, std::function<void(Status)> done);
 
@@ -30,7 +28,7 @@ class QuorumProbe {
   void finish();
 
   ClusterId cluster_;
-  size_t needed_ = 1;  // of the others
+  size_t needed_ = 1;  // the number of peers that form a quorum with this member
   std::function<void(Status)> done_;
   std::map<MemberId, std::string> reachable_;
   std::vector<std::unique_ptr<net::HttpExchange>> requests_;  // one for each URL

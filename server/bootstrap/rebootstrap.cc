@@ -13,7 +13,7 @@
 namespace fairlead::server {
 namespace {
 
-constexpr std::string_view kMark = "/forming-anew";  // the files are on their way out
+constexpr std::string_view kMark = "/forming-anew";  // This file exists while the old files are being removed.
 
 Result<bool> names_another_cluster(const Options& options, const node::Config& config, const storage::Identity& own) {
   if (!config.initial_cluster_new) return config.initial_cluster.size() > 1;
@@ -32,7 +32,7 @@ Result<bool> names_another_cluster(const Options& options, const node::Config& c
   return state::bootstrap_cluster_id(ids) != own.cluster;
 }
 
-// What a member writes by itself: who it is, which version the cluster has, that it can write.
+// Returns whether the member proposes this entry by itself: its attributes, the cluster version or a write probe.
 bool is_own_talk(const raft::Entry& entry) {
   if (entry.type == raft::EntryType::kEmpty) return true;
   if (entry.type != raft::EntryType::kNormal) return false;
@@ -43,7 +43,7 @@ bool is_own_talk(const raft::Entry& entry) {
   return std::find(std::begin(kTalk), std::end(kTalk), envelope->kind) != std::end(kTalk);
 }
 
-// The manifest alone tells of most that they were written to; only then the log is read, which takes longer.
+// The manifest usually shows that there were writes. The log is slower to read, so it is checked last.
 Result<bool> was_never_written_to(io::World& world, const node::Config& config) {
   ASSIGN_OR_RETURN(storage::Manifest manifest, storage::read_manifest(world, config.data_dir));
   if (manifest.shared.revision != 1) return false;
@@ -72,7 +72,7 @@ Status remove_files(io::Disk& disk, const std::string& dir, bool log_only) {
   ASSIGN_OR_RETURN(std::vector<std::string> names, disk.list(dir));
   for (const std::string& name : names) {
     const std::string path = dir + "/" + name;
-    // With a mistyped token the member's entry in the right one must stay its own (discovery/claim.h).
+    // Keep the markers of discovery/claim.h, so that a mistyped token does not cost the member its registration.
     if (path.ends_with(kMark) || name == "lost+found" || name.starts_with("registered-") ||
         (log_only && !storage::parse_log_file_name(name) && name != "LOCK"))
       continue;
@@ -88,7 +88,7 @@ Result<bool> rebootstrap(const io::World& world, const Options& options, const n
   io::World w = world;
   const std::string mark = config.data_dir + std::string(kMark);
   if (!w.disk->exists(mark)) {
-    // A directory of etcd's would be taken over again.
+    // An etcd data directory would be imported again.
     if (config.force_new_cluster || w.disk->exists(config.data_dir + "/member")) return false;
     ASSIGN_OR_RETURN(std::optional<storage::Identity> own, storage::Store::peek(w, config.data_dir));
     if (!own) return false;

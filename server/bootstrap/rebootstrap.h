@@ -1,9 +1,8 @@
-// A member that ran before anybody told it its cluster, as a service does that starts when its package is installed: it
-// made a cluster of its own. While nobody ever wrote to it, its initial-* settings still count: where they name another
-// cluster now, its files are removed, and this start is a first one.
+// Resets an unused single-member cluster when the --initial-* flags now describe a different cluster. This happens when
+// a package starts the service with default flags before it is configured.
 //
-// Only a cluster of one, whose own log tells the whole history. Cut short, it goes on at the next start.
-// Blocking, before the node opens the directory.
+// The files are removed only if the member's log holds the complete history and contains no client write. An
+// interrupted reset resumes at the next start. It blocks, and must run before the node opens the data directory.
 #pragma once
 
 #include "server/config/options.h"
@@ -11,7 +10,7 @@
 
 namespace fairlead::server {
 
-// True: the directory is empty now.
+// Returns true if the data directory was reset.
 Result<bool> rebootstrap(const io::World& world, const Options& options, const node::Config& config);
 
 }  // namespace fairlead::server

@@ -9,7 +9,7 @@ namespace {
 
 constexpr int64_t kTokenTtlMinMs = 1000;
 constexpr int64_t kTokenTtlMaxMs = int64_t{87'600} * 3'600'000;
-constexpr int64_t kSizeMax = 1024;  // what the v3 client takes
+constexpr int64_t kSizeMax = 1024;  // the maximum that the v3 discovery client accepts
 
 Status check_service_url(std::string& text) {
   if (text.empty()) return {};
@@ -22,7 +22,7 @@ Status check_service_url(std::string& text) {
   return {};
 }
 
-// The flags of the service would do nothing.
+// Rejects flags that have no effect while the service is disabled.
 Status check_without_service(const Options& o) {
   for (const char* flag : {"fairlead-discovery-service-url", "fairlead-discovery-token-ttl",
                            "fairlead-discovery-tokens-max", "fairlead-discovery-size-max"})
@@ -34,7 +34,7 @@ Status check_without_service(const Options& o) {
 }
 
 void set_command_defaults(Options& o) {
-  // Not NAME.etcd: a service that is started beside a member must not open that member's data.
+  // The default differs from NAME.etcd, so that the service never opens the data of a member in the same directory.
   if (o.data_dir.empty()) o.data_dir = o.name + ".discovery";
   // The service's users never read the advertised URLs.
   if (o.given.contains("listen-client-urls") && !o.given.contains("advertise-client-urls")) {
@@ -53,7 +53,7 @@ Status complete_discovery_service_options(Options& o) {
   if (!o.fairlead_discovery_service) return check_without_service(o);
   if (o.proxy != "off")
     return failed_precondition("the discovery service stores tokens, so it cannot run as a proxy: remove --proxy");
-  // A proxy would serve another cluster's whole API on the service's port.
+  // A proxy would serve another cluster's full API on the service's port.
   if (o.given.contains("discovery-fallback") && o.discovery_fallback == "proxy")
     return failed_precondition("the discovery service must not become a proxy: remove --discovery-fallback proxy");
   o.discovery_fallback = "exit";

@@ -1,4 +1,4 @@
-// The flags of the discovery service: what they must fit, and the defaults of `fairlead discovery`.
+// Validates the flags of the discovery service and applies the defaults of `fairlead discovery`.
 #pragma once
 
 #include "base/status.h"
@@ -6,7 +6,7 @@
 
 namespace fairlead::server {
 
-// Part of complete_options, before it fills in the data directory and the initial cluster.
+// complete_options() calls this before it fills in the data directory and the initial cluster.
 Status complete_discovery_service_options(Options& options);
 
 }  // namespace fairlead::server

@@ -1,10 +1,11 @@
-// The empty file DATA_DIR/registered-ID. It is durable before the server registers under that ID.
+// Manages the empty marker file DATA_DIR/registered-ID, which is synced before the server registers with a discovery
+// service under that ID.
 //
-// A server that finds its own entry, and no data, was either killed during its bootstrap or has lost its data
-// directory. The first may go on. The second must not: it may have voted and acknowledged writes. Only the first has
-// this file.
+// A server that finds its own registration but has no data was either killed during bootstrap or has lost its data
+// directory. It may continue only in the first case, because otherwise it may have voted and acknowledged writes. The
+// marker exists only in the first case.
 //
-// Blocking calls of the disk: for the start only.
+// All calls block on the disk, so use them only at startup.
 #pragma once
 
 #include <string>
@@ -19,7 +20,7 @@ class Claim {
   Claim(io::Disk& disk, std::string data_dir, const std::string& id);
 
   bool exists() const { return disk_.exists(path_); }
-  Status make();  // also where it exists: the process before may have ended before it was durable
+  Status make();  // Also syncs an existing file, because the previous process may have exited before doing so.
   Status remove();
 
  private:

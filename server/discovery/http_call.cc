@@ -12,7 +12,7 @@ namespace {
 
 constexpr int kProxyAuthenticationRequired = 407;
 
-// A stream that stands already, for a handler that waits to be told so.
+// Wraps an established stream and calls on_connected() on its new handler.
 class Tunnel final : public io::Stream {
  public:
   Tunnel(io::Loop& loop, std::unique_ptr<io::Stream> inner) : inner_(std::move(inner)) {
@@ -24,7 +24,7 @@ class Tunnel final : public io::Stream {
     handler_ = handler;
     inner_->set_handler(handler);
   }
-  // Both copy: to an https proxy this is TLS in TLS, and all TLS streams of a thread work in the same buffers.
+  // Reads and writes copy, because an https proxy nests TLS in TLS and all TLS streams of a thread share buffers.
   io::IoResult read(std::span<char> into) override {
     std::string copy(into.size(), '\0');
     io::IoResult got = inner_->read(copy);

@@ -1,9 +1,8 @@
-// One HTTP/1.1 request over a connection of its own, to http or https, directly or through an HTTP proxy.
+// Sends an HTTP request to a v2 discovery service. It adds TLS, HTTP proxies and redirects to net::HttpExchange.
 //
-// Protocol: RFC 9110 and 9112. A proxy gets the absolute URL for http, and CONNECT for https. Redirects are followed
-// with the same method and body, as etcd's client does. Credentials go to the first origin only, and no redirect leads
-// from https to http.
-// Bounds: kResponseBytesMax, kRedirectsMax, the timeout. Errors: kUnavailable is worth another try. Threads: the loop.
+// A proxy receives the absolute URL for http, and CONNECT for https (RFC 9110 and 9112). Redirects keep the method and
+// body, as in etcd's client. Credentials are sent only to the first origin, and redirects from https to http are
+// rejected. The error kUnavailable is retryable. Runs on the event loop.
 #pragma once
 
 #include <memory>
@@ -21,23 +20,23 @@ constexpr size_t kResponseBytesMax = 1 << 20;
 constexpr int kRedirectsMax = 10;
 
 struct HttpRoute {
-  std::optional<Url> proxy;  // its user is for Proxy-Authorization
+  std::optional<Url> proxy;  // Its user info is sent as Proxy-Authorization.
   tls::DialOptions tls;      // for the server and the proxy
 };
 
 struct HttpQuestion {
   std::string method;
-  Url url;                  // the path has the query
+  Url url;                  // The path includes the query.
   std::string form;         // the body, as application/x-www-form-urlencoded
   std::string credentials;  // "user:password" for Basic authentication, or empty
-  io::Nanos timeout = 0;    // for all of it; 0: none
+  io::Nanos timeout = 0;    // Covers all redirects; 0 disables it.
 };
 
 class HttpCall {
  public:
   using Done = net::HttpExchange::Done;
 
-  // `done` runs once, not inside this call, and may destroy this object; not after that.
+  // `done` runs once, never inside this call or after destruction, and may destroy this object.
   HttpCall(const io::World& world, HttpRoute route, HttpQuestion request, Done done);
 
  private:

@@ -1,7 +1,8 @@
-// Where the members of a new cluster meet: one token of a discovery service, by either protocol (token.h, token_url.h).
+// The client interface to one token of a discovery service, where the members of a new cluster register. token.h
+// implements it for the v3 protocol and token_url.h for v2.
 //
-// One operation at a time: beginning one abandons the one before. Its callback runs once, in a later turn of the loop,
-// and may begin the next. kUnavailable: try again; all other errors are final, and say what to do.
+// Starting an operation cancels the previous one. A callback runs once, in a later iteration of the event loop, and may
+// start the next operation. kUnavailable is retryable; all other errors are final and suggest a fix.
 #pragma once
 
 #include <cstdint>
@@ -34,19 +35,19 @@ class Registry {
   using Done = std::function<void(Status)>;
 
   virtual ~Registry() = default;
-  // Linearizable. The size is read after the entries: where it is found, they are not those of a deleted token.
+  // Reads linearizably. The size is read last, so if it exists, the entries do not belong to a deleted token.
   virtual void read(Listed done) = 0;
-  // kAlreadyExists, if the protocol can tell.
+  // Fails with kAlreadyExists if the protocol can detect a duplicate.
   virtual void create(const Entry& entry, Done done) = 0;
-  // Ends when the entries may have changed after `index`. It has no time limit.
+  // Completes when the entries may have changed after `index`. It has no timeout.
   virtual void wait(uint64_t index, Done done) = 0;
-  virtual void close() = 0;  // abandons the operation, and the connection
+  virtual void close() = 0;  // Cancels the operation and closes the connection.
 
-  virtual size_t endpoints() const { return 1; }  // each connection goes to the next one
-  // Whether a server may take over an entry that equals its own, while places are free.
+  virtual size_t endpoints() const { return 1; }  // Connections use the endpoints in round-robin order.
+  // Returns whether a server may reuse an entry identical to its own while the cluster is not full.
   virtual bool overwrites() const { return false; }
 
-  // For messages, without credentials.
+  // These return text for messages, without credentials.
   virtual std::string token() const = 0;
   virtual std::string command_to_set_size() const = 0;
   virtual std::string command_to_remove(const std::string& id) const = 0;

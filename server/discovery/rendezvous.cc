@@ -15,7 +15,7 @@ Rendezvous::~Rendezvous() { world_.loop->cancel_timer(timer_); }
 
 void Rendezvous::begin() {
   if (candidate_) {
-    // Such an entry would spoil the token for all.
+    // Such an entry would make the token unusable for all members.
     if (candidate_->name.find_first_of(",=") != std::string::npos)
       return finish(failed_precondition("discovery: --name must contain neither ',' nor '='"));
     claim_.emplace(*world_.disk, candidate_->data_dir, candidate_->entry().id);
@@ -85,7 +85,7 @@ void Rendezvous::registered(const Status& status, bool first_attempt) {
     const Entry own = candidate_->entry();
     world_.log->info("register member itself successfully", {{"memberKey", own.id}, {"memberInfo", own.contents}});
   } else if (status.code() == Code::kAlreadyExists && first_attempt) {
-    // Another server with the same peer URLs was faster. After an earlier attempt the entry may be our own.
+    // Another server with the same peer URLs registered first. After a retry, the entry may be this server's own.
     if (Status s = claim_->remove(); !s.is_ok()) return finish(std::move(s));
   }
   read();
@@ -114,7 +114,7 @@ void Rendezvous::wait(const Places& places, uint64_t index) {
       read();
     };
     registry_->wait(index, ended);
-    // No event tells of a change of the size, or of a service that has fallen silent.
+    // Poll as well, because no event reports a changed size or an unresponsive service.
     at(*waiting_logged_ + kWaitingInterval, [ended] { ended({}); });
   });
 }
@@ -129,7 +129,7 @@ void Rendezvous::succeeded(Step step) {
   if (step == failed_step_) failures_ = 0;
 }
 
-// The next endpoint at once; a pause after a round over all.
+// Tries the next endpoint immediately, and backs off after all have failed.
 void Rendezvous::failed(Step step, const Status& why) {
   if (why.code() != Code::kUnavailable) return finish(why);
   registry_->close();
@@ -155,7 +155,7 @@ void Rendezvous::at(io::Nanos time, std::function<void()> action) {
   timer_ = world_.loop->add_timer(std::max(time, world_.loop->now()), std::move(action));
 }
 
-// From a timer, so that `done` may destroy this object.
+// Calls `done` from a timer, so that it may destroy this object.
 void Rendezvous::finish(Result<PeerMap> result) {
   registry_->close();
   if (const Status why = result.status(); !why.is_ok())

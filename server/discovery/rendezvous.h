@@ -1,11 +1,10 @@
-// The members of a new cluster meet at a token: a server registers, and waits until all places are taken.
+// Runs token discovery: registers this server and waits until the expected number of members has registered.
 //
-// Every decision follows from a whole, linearizable listing (places.h). A change, a failure and kWaitingInterval of
-// silence all lead to a new one. So a lost answer, a missed event and a restart need no handling of their own.
+// Every decision is based on a complete, linearizable listing (slots.h), which is read again after a change, after a
+// failure, and every kWaitingInterval. Lost responses, missed events and restarts therefore need no special handling.
 //
-// It says that it waits once per kWaitingInterval. A service that does not answer is asked again after 2, 4, ...
-// kBackoffMax seconds, for as long as it takes, with a log line each time.
-// Threads: the loop, before the node starts.
+// It logs once per kWaitingInterval while waiting. Failed requests are logged and retried indefinitely, with
+// exponential backoff from 2 seconds to kBackoffMax. Runs on the event loop before the node starts.
 #pragma once
 
 #include <functional>
@@ -24,20 +23,20 @@ namespace fairlead::discovery {
 constexpr io::Nanos kWaitingInterval = 10 * io::kSecond;
 constexpr io::Nanos kBackoffMin = 2 * io::kSecond;
 constexpr io::Nanos kBackoffMax = 32 * io::kSecond;
-constexpr io::Nanos kIdleWaitMin = io::kSecond;  // for a service that ends waits without a change
+constexpr io::Nanos kIdleWaitMin = io::kSecond;  // Limits the rate of waits that return without a change.
 
 class Rendezvous {
  public:
-  // Without a candidate nothing is registered: for a proxy.
-  // `done` runs once, on the loop, never inside this call; not after the object is gone.
+  // A proxy passes no candidate, and only reads the members. `done` runs once, never inside this call or after
+  // destruction.
   Rendezvous(const io::World& world, std::unique_ptr<Registry> registry, std::optional<Candidate> candidate,
              PeersFound done);
   ~Rendezvous();
   Rendezvous(const Rendezvous&) = delete;
   Rendezvous& operator=(const Rendezvous&) = delete;
 
-  // After `done`: the name of the first server to register, if the size was written again since. It may have founded a
-  // cluster of the earlier size. Otherwise empty.
+  // Valid after `done`. If the size changed after the first registration, returns the name of that first server, which
+  // may have bootstrapped a cluster of the earlier size. Otherwise returns an empty string.
   const std::string& possible_founder() const { return possible_founder_; }
 
  private:
@@ -61,9 +60,9 @@ class Rendezvous {
   std::optional<Claim> claim_;
   PeersFound done_;
   std::string possible_founder_;
-  std::optional<std::vector<Entry>> seen_;  // in the last listing
-  bool registered_ = false;                 // the service has confirmed the own entry
-  Status refusal_;                          // of the registration; the next listing may tell more
+  std::optional<std::vector<Entry>> seen_;  // the entries of the last listing
+  bool registered_ = false;                 // The service has confirmed this server's entry.
+  Status refusal_;                          // the registration error, which the next listing may explain
   Step failed_step_ = Step::kRead;
   size_t failures_ = 0;  // since that step last succeeded
   io::Nanos wait_began_ = 0;

@@ -12,7 +12,7 @@ namespace fairlead::discovery {
 namespace {
 
 constexpr std::string_view kFull = "discovery: cluster is full";
-constexpr size_t kIdDigitsMin = 12;  // of an ID that a server has derived; people write shorter ones
+constexpr size_t kIdDigitsMin = 12;  // Derived IDs are at least this long; manually chosen ones are shorter.
 
 std::string repair(const Entry& entry, const Registry& registry) {
   return "use a new token, or, if no member has started with this one, remove the entry (" +
@@ -23,7 +23,7 @@ std::string if_left_over(const Entry& entry, const Registry& registry) {
   return ". If the entry " + entry.id + " is left from an earlier attempt, " + repair(entry, registry);
 }
 
-// The URL of a token goes into all IDs. Two spellings of it lead to the same entries, and to two cluster IDs.
+// All IDs are derived from the token URL. Two spellings of it reach the same entries but yield two cluster IDs.
 Status check_spelling(const Entry& other, const Candidate& candidate, const Registry& registry) {
   if (other.id.size() < kIdDigitsMin) return {};
   const Result<PeerMap> peers = parse_peers(other.contents);  // members_of() reports what is malformed
@@ -89,7 +89,7 @@ Result<bool> judge_candidate(const Places& places, const Candidate& candidate, b
   const Entry own = candidate.entry();
   std::vector<Entry> entries = places.taken;
   auto place = std::find_if(entries.begin(), entries.end(), [&](const Entry& entry) { return entry.id == own.id; });
-  // A server whose --name was corrected writes its entry anew, where the protocol allows that.
+  // A server whose --name was corrected overwrites its entry, if the protocol allows that.
   if (place != entries.end() && place->contents != own.contents && claimed && registry.overwrites() &&
       !places.complete()) {
     entries.erase(place);
@@ -100,11 +100,11 @@ Result<bool> judge_candidate(const Places& places, const Candidate& candidate, b
     return failed_precondition(std::string(kFull) +
                                "; do not reuse discovery token; generate a new one to bootstrap a cluster. To make "
                                "this server a member of the cluster that has formed, use `member add`");
-  // While places are free no member has started, so nothing can have been lost with a data directory.
+  // No member starts while slots are free, so a lost data directory cannot have held any data.
   const bool may_have_it = claimed || (registry.overwrites() && !places.complete());
   if (listed && (!may_have_it || place->contents != own.contents))
     return duplicate_id(places, *place, candidate, registry);
-  // Of two entries in conflict the later one is at fault. The earlier one may wait for it to be removed.
+  // If two entries conflict, the later one is rejected. The earlier server may wait for its removal.
   if (!listed) entries.push_back(own);
   if (listed && !places.complete()) entries.erase(place + 1, entries.end());
   for (const Entry& entry : entries) RETURN_IF_ERROR(check_spelling(entry, candidate, registry));

@@ -1,7 +1,7 @@
-// What the entries of a token mean for one server. The first `size` entries, in the order of their creation, hold the
-// places of the cluster. So all who see all places taken see the same cluster.
+// Decides which registrations of a discovery token form the cluster. The first `size` entries, in creation order, take
+// the cluster's slots, so all servers that see every slot taken compute the same membership.
 //
-// Pure functions. Errors are final. They begin with etcd's words, and go on with what to do.
+// The functions are pure. Errors are final; they start with etcd's text, followed by a suggested fix.
 #pragma once
 
 #include <functional>
@@ -18,11 +18,11 @@ namespace fairlead::discovery {
 
 constexpr size_t kClusterSizeMax = 1024;
 
-// A server that wants a place.
+// A server that is trying to become a member.
 struct Candidate {
   std::string name;
   std::vector<std::string> peer_urls;                              // sorted
-  std::function<MemberId(const std::vector<std::string>&)> id_of;  // of a member with these peer URLs, under this token
+  std::function<MemberId(const std::vector<std::string>&)> id_of;  // Derives a member ID from peer URLs and the token.
   std::string data_dir;
 
   Entry entry() const;
@@ -35,18 +35,18 @@ struct Places {
   bool has(const std::string& id) const;
 };
 
-// `registry` only lends its words to the errors.
+// `registry` is used only for error messages.
 Result<Places> places_of(const Listing& listing, const Registry& registry);
 
-// Whether the candidate has its place already (true) or may register (false).
-// `claimed`: its data directory says that it has registered, or was about to (claim.h).
+// Returns true if the candidate already has a slot, and false if it may register. `claimed` means that its data
+// directory has the registration marker (claim.h).
 Result<bool> judge_candidate(const Places& places, const Candidate& candidate, bool claimed, const Registry& registry);
-bool means_full(const Status& status);  // of judge_candidate: all places belong to others
+bool means_full(const Status& status);  // Returns whether check_candidate() failed because the cluster is full.
 
-// Refuses a name or a URL that two entries have.
+// Fails if two entries share a name or a URL.
 Result<PeerMap> members_of(const std::vector<Entry>& entries, const Registry& registry);
 
-// "a=http://x:1,a=http://y:1" -> name -> URLs; kInvalidArgument: "discovery: invalid peer URL".
+// Parses "a=http://x:1,a=http://y:1" into the URLs of each name. Fails with kInvalidArgument.
 Result<PeerMap> parse_peers(const std::string& text);
 
 }  // namespace fairlead::discovery

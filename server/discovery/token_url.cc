@@ -146,7 +146,7 @@ class V2Registry final : public Registry {
     Listing listing;
     const std::string index = net::header_of(response, "x-etcd-index");
     std::from_chars(index.data(), index.data() + index.size(), listing.index);
-    listing.index = std::max(listing.index, answer.node.modified);  // where a proxy has dropped the header
+    listing.index = std::max(listing.index, answer.node.modified);  // in case a proxy dropped the header
     for (const Node& child : answer.children) {
       listing.index = std::max(listing.index, child.modified);
       if (!child.dir && !child.name.starts_with('_'))
@@ -155,7 +155,7 @@ class V2Registry final : public Registry {
     return listing;
   }
 
-  // A node, one of the errors that are expected, or why it is neither.
+  // Returns the parsed node or one of the `expected` v2 errors. Any other response becomes a Status.
   Result<Answer> judge(const Result<net::HttpResponse>& response, std::initializer_list<uint64_t> expected) const {
     if (!response.is_ok()) return response.status();
     std::optional<Answer> answer = parse_answer(*response);
@@ -178,7 +178,7 @@ class V2Registry final : public Registry {
   }
 
   io::World world_;
-  Url url_;  // without query and slash at the end
+  Url url_;  // without the query and the trailing slash
   std::string query_, credentials_;
   HttpRoute route_;
   io::Nanos timeout_;

@@ -1,4 +1,4 @@
-// The v2 protocol against answers that a real server seldom gives. Real members answer in server/sim and e2e/interop.
+// Tests the v2 protocol against unusual responses. server/sim and e2e/interop test it against real members.
 #include "server/discovery/token_url.h"
 
 #include <gtest/gtest.h>
@@ -22,10 +22,10 @@ using net::HttpResponse;
 constexpr const char* kToken = "http://10.0.0.100:2379/t";
 constexpr const char* kNotFound = R"({"errorCode":100,"message":"Key not found"})";
 
-// The token /t on the ports 2379 and 2380.
+// Serves the token /t on ports 2379 and 2380.
 class Service {
  public:
-  using Hook = std::function<bool(const net::HttpRequest&, net::HttpReplyPtr&)>;  // true: it has dealt with it
+  using Hook = std::function<bool(const net::HttpRequest&, net::HttpReplyPtr&)>;  // returns true if handled
 
   explicit Service(const io::World& world) : world_(world), server_(world_, net::ServerOptions{}) {
     router_.set_http([this](net::HttpRequest request, net::HttpReplyPtr reply) {
@@ -110,7 +110,7 @@ struct Urls : testing::Test {
     service.reset();
   }
 
-  // A start of the server, also the next one.
+  // Starts or restarts the server.
   void start(io::Nanos time = kSecond) {
     found.reset();
     sim.post(1, [this] {
@@ -126,7 +126,7 @@ struct Urls : testing::Test {
     sim.post(0, [=, this] { service->add(id, contents); });
     sim.run_for(2 * kSecond);
   }
-  // The next requests that have `part` in their target.
+  // Sets the response for the next requests whose target contains `part`.
   void answer(const std::string& part, int times, const HttpResponse& response) {
     service->hook = [=](const net::HttpRequest& r, net::HttpReplyPtr& reply) mutable {
       if (r.target.find(part) == std::string::npos || times-- <= 0) return false;

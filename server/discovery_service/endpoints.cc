@@ -21,13 +21,13 @@ std::optional<size_t> parse_size(const std::string* text) {
   return error == std::errc() && stop == end && size > 0 ? std::optional(size) : std::nullopt;
 }
 
-// The header is the client's, and ends up in a command line.
+// The client controls the Host header, which ends up in a suggested command line.
 bool is_host(std::string_view text) {
   constexpr std::string_view kAllowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:[]";
   return !text.empty() && text.size() <= kHostBytesMax && text.find_first_not_of(kAllowed) == std::string_view::npos;
 }
 
-// A cache that repeated an answer of /new would give two clusters one token.
+// A cache that repeated a response of /new would give two clusters one token.
 net::HttpResponse uncached(net::HttpResponse response) {
   response.headers.emplace_back("Cache-Control", "no-store");
   return response;
@@ -65,7 +65,7 @@ void Pages::serve_new(const net::HttpRequest& request, const api_v2::Reply& repl
 
 void Pages::make_token(size_t size, const std::string& client, const std::string& url, const api_v2::Reply& reply) {
   auto refused = [this, reply](const Refusal& refusal) { refuse(refusal, *reply); };
-  // Without a line feed, as discovery.etcd.io answers.
+  // Like discovery.etcd.io, send no trailing newline.
   auto made = [url, reply](const std::string& token) {
     reply->send(uncached(net::HttpResponse::text(200, url + "/" + token)));
   };
@@ -92,7 +92,7 @@ void Pages::refuse(const Refusal& refusal, net::HttpReply& reply) {
   reply.send(uncached(api_v2::plain_error(codes_of(refusal.reason).http_status, refusal.cause)));
 }
 
-// Strangers must not write to a cluster that its owner has secured. A dedicated service is there for them.
+// Anonymous clients must not write to a cluster with authentication, unless it is a dedicated discovery service.
 bool Pages::needs_root() const { return !registry_.options().dedicated && node_.state().auth().enabled(); }
 
 std::string Pages::service_url(const net::HttpRequest& request) const {

@@ -1,6 +1,5 @@
-// The pages for people: /new and /.
-//
-// Threads: the loop. It must outlive the net::Server.
+// Serves two HTTP endpoints of the discovery service: /new creates a token, and / shows usage and status. Runs on the
+// event loop and must outlive the net::Server.
 #pragma once
 
 #include <functional>
@@ -12,7 +11,7 @@
 
 namespace fairlead::discovery_service {
 
-// Tells whether a request comes from a user with the role root. While authentication is off, each does.
+// Checks that a request comes from a user with the root role. All requests pass while authentication is disabled.
 using RequireRoot = std::function<void(const net::HttpRequest& request, std::function<void(const Status&)> use)>;
 
 class Pages {

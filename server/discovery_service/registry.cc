@@ -27,7 +27,7 @@ Refusal other_protocol(std::string_view used) {
                                       " protocol: start all members with " + flags + ", or get a new token"};
 }
 
-// Clients form no cluster from entries that are malformed, or that share a name or a peer URL.
+// Clients cannot form a cluster from entries that are malformed or share a name or a peer URL.
 bool members_conflict(const Token& token) {
   if (token.entries.size() < token.size) return false;
   std::set<std::string> names, urls;
@@ -83,7 +83,7 @@ bool Registry::has_its_share(const std::string& client, size_t free) {
       std::ranges::count_if(owners_, [&](const auto& one) { return one.second.client == client; }), share);
 }
 
-// The directory comes first: after a crash between the two writes it is no token, and expires.
+// The directory is created first. After a crash between the two writes, it is not a valid token and expires.
 void Registry::make_token(size_t size, const std::string& client, const Made& made, const Refused& refused) {
   if (size > options_.size_max)
     return refused({Reason::kSizeLimit, "size must be at most " + std::to_string(options_.size_max)});
@@ -130,7 +130,7 @@ void Registry::add_entry(const Entry& entry, const Written& written, const Refus
     return refused({Reason::kEntriesLimit,
                     "the cluster is full, and its token accepts at most " + std::to_string(limit) + " entries"});
 
-  // Cluster and member IDs depend on the protocol, so members that mix the two would refuse each other.
+  // Cluster and member IDs depend on the protocol, so members that mix the two would reject each other.
   if (!token->protocol) {
     const std::string path = path_of(entry.token, kProtocolKey);
     return write(creation(path, name_of(entry.protocol)), entry.token,
@@ -155,7 +155,7 @@ void Registry::remove_entry(const Entry& entry, const Written& written, const Re
   if (const std::optional<Refusal> refusal = check_write(entry, token)) return refused(*refusal);
   const auto found = std::ranges::find(token->entries, std::string_view(entry.member_id), member_id_of);
   if (found == token->entries.end()) return refused(unknown_key(entry));
-  // Free places in a full token would let other servers form a second cluster.
+  // Freeing a slot of a full token would let other servers form a second cluster.
   const auto place = static_cast<size_t>(found - token->entries.begin());
   const bool full = token->entries.size() + writing_.count(entry.token) >= token->size;
   if (full && place < token->size && !members_conflict(*token))

@@ -1,9 +1,9 @@
-// Makes tokens, and adds and removes their entries: the rules and limits that hold for both protocols.
+// Creates discovery tokens and adds and removes their entries. It enforces the rules and limits of both protocols.
 //
-// A limit counts what is applied and what this member has proposed. So writes that reach several members at the same
-// moment can exceed it by those of the other members.
+// Limits count applied writes and this member's pending proposals, so concurrent writes through other members can
+// exceed them.
 //
-// Threads: the loop. A callback runs once, maybe inside the call, and not after the Registry is destroyed.
+// Runs on the event loop. A callback runs once, possibly inside the call, and never after the Registry is destroyed.
 #pragma once
 
 #include <array>
@@ -49,13 +49,13 @@ class Registry {
   };
 
   Registry(const io::World& world, node::Node& node, const Options& options);
-  void start() { tracker_.start(); }  // as Tracker::start()
+  void start() { tracker_.start(); }  // See Tracker::start().
 
-  // `ready` runs when tree() has all that any member acknowledged before this call.
+  // `ready` runs once tree() includes every write that any member acknowledged before this call.
   void catch_up(std::function<void()> ready, Refused refused);
-  bool is_fenced() const;  // this member's tree may be damaged
+  bool is_fenced() const;  // Returns whether this member's v2 tree may be corrupt.
 
-  // The caller has caught up.
+  // Call catch_up() first.
   void make_token(size_t size, const std::string& client, const Made& made, const Refused& refused);
   void add_entry(const Entry& entry, const Written& written, const Refused& refused);
   void remove_entry(const Entry& entry, const Written& written, const Refused& refused);
@@ -81,12 +81,12 @@ class Registry {
   const Options& options_;
   Waits waits_;
   Tracker tracker_;
-  std::multiset<std::string, std::less<>> writing_;  // the token of each proposed write; "" while one is made
+  std::multiset<std::string, std::less<>> writing_;  // the token of each pending write; "" for a new token
   struct Owner {
     std::string client;
-    bool pending = true;  // the token is being made
+    bool pending = true;  // The token is being created.
   };
-  std::map<std::string, Owner> owners_;  // of the tokens that this member has made since its start
+  std::map<std::string, Owner> owners_;  // the clients that created tokens since this member started
   Refusals refusals_;
   Stats stats_;
   Lifetime lifetime_;

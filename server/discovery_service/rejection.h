@@ -1,4 +1,4 @@
-// Why the service refuses a request, and the status for it in each protocol.
+// The reasons for which the discovery service rejects a request, and their status codes in each protocol.
 #pragma once
 
 #include <array>
@@ -38,10 +38,10 @@ struct Refusal {
 };
 
 struct ReasonCodes {
-  std::string_view label;  // of the metric
+  std::string_view label;  // the metric label
   int http_status = 0;
   v2::ErrorCode error_code = v2::ErrorCode::kNone;
-  std::string_view message;  // beside the errorCode
+  std::string_view message;  // the "message" field of a v2 error
   Code grpc_code = Code::kInternal;
 };
 const ReasonCodes& codes_of(Reason reason);
@@ -49,7 +49,7 @@ const ReasonCodes& codes_of(Reason reason);
 Refusal unknown_token();
 Refusal not_available(std::string_view why);
 
-// Counts the refusals that clients get.
+// Counts rejected requests by reason.
 class Refusals {
  public:
   void count(Reason reason) { ++counts_.at(static_cast<size_t>(reason)); }

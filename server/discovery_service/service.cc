@@ -60,7 +60,7 @@ void Service::add_public_routes(net::Router& router, net::Router& api) {
   router.add_unary(kRange, v3_.range_method(nullptr));
   router.add_unary(kPut, v3_.put_method(nullptr), net::never_long);
   router.add_stream(kWatch, net::MethodKind::kBidi, v3_.watch_method(nullptr));
-  // With this error clients go on without a user.
+  // After this error, clients continue without authentication.
   router.add_unary("/etcdserverpb.Auth/Authenticate",
                    [](net::CallRef call, Bytes) { call->finish(mvcc::err_auth_not_enabled()); });
   api::add_health_routes(router);
@@ -79,7 +79,7 @@ void Service::add_public_routes(net::Router& router, net::Router& api) {
   }
 }
 
-// The API's handler checks Host and Origin. A mistyped token gets the answer that an expired one gets.
+// The API's handler checks Host and Origin. A mistyped token gets the same response as an expired one.
 void Service::serve_public(const net::HttpHandler& api, net::HttpRequest request, net::HttpReplyPtr reply) {
   if (is_own_page(request.path) || is_monitoring_page(request.path)) return api(std::move(request), std::move(reply));
   v2_.refuse({Reason::kUnknownToken, "this port serves discovery only, and a token has " +

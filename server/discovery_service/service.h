@@ -1,7 +1,5 @@
-// The discovery service of one member (docs/discovery-service.md): it puts its routes beside the member's API, or in
-// the place of it.
-//
-// Threads: the loop. It must outlive the net::Server and die before the Node.
+// The discovery service of one member (docs/discovery-service.md). Its routes either extend or replace the member's
+// API. Runs on the event loop. It must outlive the net::Server and be destroyed before the Node.
 #pragma once
 
 #include "server/discovery_service/endpoints.h"
@@ -20,13 +18,13 @@ namespace fairlead::discovery_service {
 class Service {
  public:
   Service(const io::World& world, node::Node& node, Options options, RequireRoot require_root);
-  void start() { registry_.start(); }  // after the node's start, before the servers are made
+  void start() { registry_.start(); }  // Call it after the node starts and before the servers are created.
 
-  // Takes the reply if the request is for /, /new or a token. The API's HTTP handler asks this before its own pages.
+  // Handles requests for /, /new and tokens, and returns false for others. The API's HTTP handler calls it first.
   bool serve(const net::HttpRequest& request, net::HttpReplyPtr& reply);
-  // Takes the calls for its tokens from a router with the whole API.
+  // Intercepts the calls for discovery tokens in a router that serves the full API.
   void add_routes_beside(net::Router& api);
-  // Fills an empty router with what strangers may use. `api` has the whole API, and must outlive it.
+  // Fills an empty router with the routes for anonymous clients. `api` serves the full API and must outlive it.
   void add_public_routes(net::Router& router, net::Router& api);
 
   void add_metrics(telemetry::Page& page);

@@ -16,7 +16,7 @@ constexpr size_t kNameColumns = 22;
 
 using Rows = std::vector<std::pair<std::string, std::string>>;
 
-// What to do, and its command.
+// Returns pairs of an instruction and its command.
 Rows steps(const StatusFacts& facts, const Options& options) {
   const std::string url(facts.url), size = std::to_string(std::min<size_t>(3, options.size_max));
   const char* credentials = facts.needs_root ? "-H \"Authorization: $ROOT_AUTH_TOKEN\" " : "";
@@ -39,7 +39,7 @@ Rows figures(const StatusFacts& facts, const Options& options) {
           {"version", std::string(kFairleadVersion)}};
 }
 
-// For the content of an element.
+// Escapes text for the content of an HTML element.
 std::string escaped(std::string_view text) {
   std::string out;
   for (const char c : text) out += c == '&' ? "&amp;" : c == '<' ? "&lt;" : c == '>' ? "&gt;" : std::string(1, c);

@@ -1,4 +1,4 @@
-// The page at /: how to use the service, how many tokens are in use, and its limits. It names no token.
+// Renders the discovery service's home page: usage, the number of tokens, and limits. It never reveals a token.
 #pragma once
 
 #include <cstddef>
@@ -10,10 +10,10 @@
 namespace fairlead::discovery_service {
 
 struct StatusFacts {
-  std::string_view url;  // of the service
+  std::string_view url;  // the public URL of the service
   size_t tokens = 0;
   size_t waits = 0;
-  bool needs_root = false;  // for /new
+  bool needs_root = false;  // /new requires the root role.
 };
 
 std::string status_text(const StatusFacts& facts, const Options& options);

@@ -38,7 +38,7 @@ std::optional<Token> read_token(const v2::Tree& tree, std::string_view token) {
   if (!size || size->expiration == 0) return std::nullopt;
   Token out;
   out.size_node = *size;
-  // An administrator may have written anything there. Then the size is 0 here, and clients say that it is bad.
+  // An administrator may have written an invalid size. It then reads as 0 here, and clients report the error.
   std::from_chars(size->value.data(), size->value.data() + size->value.size(), out.size);
   if (const std::optional<v2::Node> protocol = tree.find(path_of(token, kProtocolKey))) out.protocol = protocol->value;
   const std::string directory = path_of(token);

@@ -1,11 +1,11 @@
-// A token as the v2 tree holds it. Both protocols read and write these nodes.
+// Reads discovery tokens from the v2 tree. Both discovery protocols use this layout:
 //
 //   /_etcd/registry/TOKEN                   a directory with a TTL
-//   /_etcd/registry/TOKEN/_config/size      the token exists while this does, with a TTL: one made by hand has none
+//   /_etcd/registry/TOKEN/_config/size      marks the token as valid if it has a TTL (manually created keys do not)
 //   /_etcd/registry/TOKEN/_config/protocol  "v2" or "v3", from the first registration on
 //   /_etcd/registry/TOKEN/MEMBER            an entry; never overwritten, so the order of entries is fixed
 //
-// Functions of their arguments only. Nodes and views are valid until the tree changes.
+// The functions are pure. Returned nodes and views are valid until the tree changes.
 #pragma once
 
 #include <cstddef>
@@ -29,13 +29,13 @@ constexpr size_t kTokenDigits = 32;
 struct Token {
   v2::Node size_node;
   size_t size = 0;
-  std::optional<std::string_view> protocol;  // none: nobody has registered yet
+  std::optional<std::string_view> protocol;  // unset until the first registration
   std::vector<v2::Node> entries;             // in the order of their creation
 };
 
-// The token at the front of `text`, if a slash or the end follows it. Otherwise empty.
+// Returns the first path segment of `text` if it is a token, and otherwise an empty view.
 std::string_view leading_token(std::string_view text);
-// The token whose directory is `path` or holds it. Otherwise empty.
+// Returns the token whose directory is or contains `path`, and otherwise an empty view.
 std::string_view token_of_path(std::string_view path);
 std::string path_of(std::string_view token, std::string_view key = {});
 

@@ -38,7 +38,7 @@ void Tracker::written(const std::string& token) {
   if (!dedicated_ && is_leftover(token)) remove(token, [](bool) {});
 }
 
-// From the history, which also covers a tree that a snapshot has brought.
+// Reads changes from the event history, which also works after a snapshot has replaced the tree.
 void Tracker::follow() {
   const v2::Tree& tree = node_.state().v2();
   if (tree.index() == index_) return;
@@ -68,7 +68,7 @@ void Tracker::read_all() {
     if (const std::string_view token = token_of_path(child->path); !token.empty()) refresh(token);
 }
 
-// One at a time, and the next one at once.
+// Removes leftovers one after another, without a delay.
 void Tracker::sweep() {
   if (leftovers_.empty() || !node_.is_leader()) return sweep_later();
   remove(std::string(*leftovers_.begin()), [this](bool removed) { removed ? sweep() : sweep_later(); });

@@ -1,10 +1,10 @@
-// Follows the changes of the v2 tree: it knows the tokens in use, wakes their waits, and removes leftovers.
+// Follows changes of the v2 tree to track the discovery tokens in use, wake their watchers and remove leftovers.
 //
-// A v2 write creates the directories that it lacks. So a registration that races with the expiry of its token leaves a
-// directory without size and TTL. Nobody can reach that leftover. In a dedicated service the leader removes it.
-// Elsewhere such a directory may be a user's, so only the member that has written a leftover removes it.
+// A v2 write creates missing parent directories, so a registration that races with the expiry of its token leaves an
+// unreachable directory without a size or TTL. In a dedicated service, the leader removes such leftovers. Otherwise the
+// directory could belong to a user, so only the member that created it removes it.
 //
-// Threads: the loop. It must die before the Node.
+// Runs on the event loop and must be destroyed before the Node.
 #pragma once
 
 #include <cstdint>
@@ -29,13 +29,14 @@ class Tracker {
   Tracker(const Tracker&) = delete;
   Tracker& operator=(const Tracker&) = delete;
 
-  // After the node's start and before the servers are made: what an iteration has applied is answered in it.
+  // Call it after the node starts and before the servers are created, so that responses are sent in the same loop
+  // iteration that applied the change.
   void start();
   size_t tokens() const { return tokens_.size(); }
   bool has(std::string_view token) const { return tokens_.contains(token); }
-  // Reads the state of one token now. Otherwise that happens at the end of the turn.
+  // Reads the state of one token now instead of at the end of the loop iteration.
   void refresh(std::string_view token);
-  void written(const std::string& token);  // this member has created a key of that token
+  void written(const std::string& token);  // Records that this member created a key under the token.
 
  private:
   void follow();
@@ -50,7 +51,7 @@ class Tracker {
   Waits& waits_;
   const bool dedicated_;
   std::set<std::string, std::less<>> tokens_, leftovers_;
-  uint64_t index_ = 0;  // of the tree, as far as it was followed
+  uint64_t index_ = 0;  // the last index of the tree that was processed
   uint64_t turn_hook_ = 0;
   Lifetime lifetime_;
 };

@@ -13,7 +13,7 @@ namespace {
 
 using api_v2::KeyRequest;
 
-// The events that a long poll asks for.
+// The events that a long poll waits for.
 struct Interest {
   std::string path;
   bool recursive = false;
@@ -35,7 +35,7 @@ std::optional<v2::Event> find_past_event(const v2::Tree& tree, std::string_view 
       event = tree.find_event(interest.path, interest.recursive, event->index() + 1);
     return event;
   }
-  // Other tokens have filled the history. Error 401 would end etcd, and the entries tell when they were created.
+  // Other tokens have filled the history. etcd would exit on error 401, so rebuild the event from the entries.
   const std::optional<Token> state = read_token(tree, token);
   for (const v2::Node& entry : state->entries) {
     const v2::Event event{v2::Action::kCreate, false, 0, entry, std::nullopt};
@@ -44,7 +44,7 @@ std::optional<v2::Event> find_past_event(const v2::Tree& tree, std::string_view 
   return std::nullopt;
 }
 
-// Of a parameter that /v2/keys has, and a token has not.
+// Returns the name of a parameter that /v2/keys supports but discovery does not.
 const char* unsupported_parameter(const KeyRequest& request) {
   if (request.stream) return "stream";
   if (!request.method) return nullptr;
@@ -60,7 +60,7 @@ const char* unsupported_parameter(const KeyRequest& request) {
 void V2Protocol::serve(const net::HttpRequest& request, const Reply& reply) {
   if (!api_v2::allow_method(request, *reply, {"HEAD", "GET", "PUT", "DELETE"})) return;
   const std::string token(leading_token(std::string_view(request.path).substr(1)));
-  // Cleaned before the token goes in front: dots cannot leave it.
+  // Clean the path before prepending the token, so that ".." cannot escape it.
   const std::string key = api_v2::clean_path(std::string_view(request.path).substr(1 + token.size()));
   net::HttpRequest as_key = request;
   as_key.path = std::string(api_v2::kKeysPrefix).append(path_of(token, key), v2::kKeysRoot.size());
@@ -72,7 +72,7 @@ void V2Protocol::serve(const net::HttpRequest& request, const Reply& reply) {
   if (const char* name = unsupported_parameter(parsed))
     return refuse({Reason::kMalformed, std::string(name) + " is not part of the discovery protocol"}, *reply);
 
-  // A wait from an index needs no quorum. etcd ends if its wait for its own entry fails.
+  // A wait from an index needs no quorum. etcd exits if the wait for its own entry fails.
   if (parsed.wait && parsed.wait_index != 0 && !registry_.is_fenced() && has_token(registry_.tree(), token))
     return wait(token, parsed, reply);
   registry_.catch_up([this, token, parsed = std::move(parsed), reply] { execute(token, parsed, reply); },
@@ -104,7 +104,7 @@ void V2Protocol::wait(const std::string& token, const KeyRequest& request, const
   if (!reply->alive()) return;
 
   const auto id = std::make_shared<Waits::Id>();
-  // After an empty body the client asks again, and so learns that its token has expired.
+  // After an empty body, the client retries and finds that its token has expired.
   auto end = [&waits, id, reply] {
     waits.remove(*id);
     reply->on_gone(nullptr);

@@ -1,6 +1,5 @@
-// The v2 discovery protocol: /TOKEN and what is below it, answered as /v2/keys/_etcd/registry/TOKEN would be.
-//
-// Threads: the loop. It must outlive the net::Server.
+// Serves the v2 discovery protocol. Requests under /TOKEN behave like those under /v2/keys/_etcd/registry/TOKEN. Runs
+// on the event loop and must outlive the net::Server.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +17,7 @@ class V2Protocol {
  public:
   V2Protocol(io::Loop& loop, node::Node& node, Registry& registry) : loop_(loop), node_(node), registry_(registry) {}
 
-  // The request's path begins with a token.
+  // The request's path must begin with a token.
   void serve(const net::HttpRequest& request, const Reply& reply);
   void refuse(const Refusal& refusal, net::HttpReply& reply);
 

@@ -1,9 +1,9 @@
-// A token as the keys that the v3 discovery protocol reads. They are a view of the v2 tree, and not in the keyspace.
+// Presents a token as the keys of the v3 discovery protocol. They are a view of the v2 tree, not real v3 keys.
 //
 //   /_etcd/registry/TOKEN/_config/size
 //   /_etcd/registry/TOKEN/members/MEMBER
 //
-// A revision is an index of the tree. Functions of their arguments only, but for the header.
+// Revisions are indexes of the v2 tree. All functions except fill_header() are pure.
 #pragma once
 
 #include <optional>
@@ -21,19 +21,19 @@ namespace fairlead::discovery_service {
 constexpr std::string_view kV3Prefix = "/_etcd/registry/";
 constexpr std::string_view kV3Members = "/members/";
 
-// As etcd's requests give one: an empty `end` means `key` alone.
+// A key range as in etcd's requests: an empty `end` selects only `key`.
 struct KeyRange {
   std::string key, end;
 
-  // NAME, if /_etcd/registry/NAME holds the whole range. Otherwise empty.
+  // Returns NAME if the entire range is under /_etcd/registry/NAME, and otherwise an empty view.
   std::string_view name() const;
   std::string_view token() const { return leading_token(name()); }
   bool contains(std::string_view other) const { return end.empty() ? other == key : key <= other && other < end; }
 };
 
-// The key that a file of a token stands for, if any.
+// Returns the v3 key that represents a v2 node of a token, if there is one.
 std::optional<mvccpb::KeyValue> key_value_of(const v2::Node& node);
-// In the order of their creation.
+// Returns the keys in creation order.
 std::vector<mvccpb::KeyValue> key_values_in(const Token& token, const KeyRange& range);
 
 void fill_header(const node::Node& node, etcdserverpb::ResponseHeader& header);

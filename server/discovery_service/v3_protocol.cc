@@ -56,7 +56,7 @@ net::UnaryMethod V3Protocol::unary_method(Handler<Request> handler, net::UnaryMe
     if (const Status status = proto::parse(bytes, request); !status.is_ok()) return call->finish(status);
     const std::string token(range_of(request).token());
     if (token.empty() && others) return others(std::move(call), std::move(bytes));
-    // A mistyped token gets the answer that an expired one gets.
+    // A mistyped token gets the same response as an expired one.
     if (range_of(request).name().empty()) return refuse(call, outside_a_token());
     auto answer = [this, handler, &others, call, bytes, token, request = std::move(request)] {
       if (call->done()) return;
@@ -69,14 +69,14 @@ net::UnaryMethod V3Protocol::unary_method(Handler<Request> handler, net::UnaryMe
   };
 }
 
-// Without credentials a call gets nothing from the keyspace. It learns more from the service: that its token is unknown.
+// The keyspace would reject a call without credentials. The service's "unknown token" error is more useful.
 bool V3Protocol::is_for_service(const net::ServerCall& call, std::string_view token) const {
   if (has_token(registry_.tree(), token)) return true;
   return node_.state().auth().enabled() && call.metadata("token").empty() && call.metadata("authorization").empty() &&
          call.peer_common_name().empty();
 }
 
-// An unknown token has no keys. That ends etcd with "size key not found", while it would retry an error for ever.
+// An unknown token has no keys. etcd then exits with "size key not found", whereas it would retry an error forever.
 void V3Protocol::range(const net::CallRef& call, const RangeRequest& request) {
   const KeyRange range = range_of(request);
   std::vector<mvccpb::KeyValue> found;

@@ -1,9 +1,9 @@
-// The v3 discovery protocol: Range, Put and Watch on the keys of a token (v3_keys.h).
+// Serves the v3 discovery protocol: Range, Put and Watch on the keys of a token (v3_keys.h).
 //
-// Each method takes the cluster's own method, which gets the calls that are not for a token of this service. Where that
-// is empty, such calls are refused.
+// Each method wraps the cluster's regular handler, which receives the calls that are not for a discovery token. If that
+// handler is empty, such calls are rejected.
 //
-// Threads: the loop. It must outlive the net::Server.
+// Runs on the event loop and must outlive the net::Server.
 #pragma once
 
 #include <functional>

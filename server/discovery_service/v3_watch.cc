@@ -170,10 +170,10 @@ class WatchHandler final : public net::CallHandler {
   Registry& registry_;
   const net::StreamMethod& others_;
   IsForService is_for_service_;
-  net::ServerCall* call_ = nullptr;  // from the first request on
-  bool undecided_;                   // the keyspace may still get the stream
+  net::ServerCall* call_ = nullptr;  // set by the first request
+  bool undecided_;                   // The stream may still be handed to the regular handler.
   std::unique_ptr<net::CallHandler> keyspace_;
-  std::optional<Bytes> held_;  // the first request, on its way there
+  std::optional<Bytes> held_;  // the first request, held during that handover
   std::map<int64_t, Waits::Id> watches_;
   int64_t next_id_ = 0;
   io::TimerId timer_ = 0;

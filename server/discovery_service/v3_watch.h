@@ -1,8 +1,7 @@
-// A Watch stream on the keys of tokens. It has events for registrations only.
+// Serves Watch streams on the keys of discovery tokens. Only registrations produce events.
 //
-// Beside a cluster's keyspace, the stream's first request decides whether the service or the keyspace serves it.
-//
-// Bounds: those of Waits, one request at a time, and kWatchQueueBytesMax. Threads: the loop.
+// If the member also serves the regular API, the first request of a stream selects the handler. Requests are processed
+// one at a time, within the limits of Waits. Runs on the event loop.
 #pragma once
 
 #include <functional>
@@ -14,13 +13,14 @@
 
 namespace fairlead::discovery_service {
 
-constexpr size_t kWatchQueueBytesMax = 256 << 10;  // unread, beside the last response; then the stream ends
-// etcd opens a canceled watch again at once, and for ever.
+// A stream is closed if more than this is unread, not counting the last response.
+constexpr size_t kWatchQueueBytesMax = 256 << 10;
+// Delays the cancellation, because etcd reopens a canceled watch immediately and indefinitely.
 constexpr io::Nanos kUnknownTokenPause = 5 * io::kSecond;
 
 using IsForService = std::function<bool(const net::ServerCall& call, std::string_view token)>;
 
-// `others` is the keyspace's method, or empty. It must outlive the call.
+// `others` is the regular Watch handler, or empty. It must outlive the call.
 std::unique_ptr<net::CallHandler> make_watch_handler(io::Loop& loop, node::Node& node, Registry& registry,
                                                      const net::StreamMethod& others, IsForService is_for_service);
 

@@ -1,6 +1,5 @@
-// The long polls and watches of one member, by token.
-//
-// Bounds: waits_max, waits_per_token_max and wait_time_max of the Options. Threads: the loop.
+// Tracks the long polls and watches on each discovery token, limited by waits_max, waits_per_token_max and
+// wait_time_max in Options. Runs on the event loop.
 #pragma once
 
 #include <cstdint>
@@ -21,8 +20,8 @@ class Waits {
   using Id = uint64_t;
   // A callback may remove any wait.
   struct Callbacks {
-    std::function<void(const v2::Event& event)> on_event;  // below the token's directory
-    // The wait has been removed: its token is gone, its time is up, or events were missed. The client must ask again.
+    std::function<void(const v2::Event& event)> on_event;  // for changes under the token's directory
+    // Runs after the wait was removed because of a deleted token, a timeout or missed events. The client must retry.
     std::function<void()> on_end;
   };
 
@@ -32,8 +31,8 @@ class Waits {
   Waits& operator=(const Waits&) = delete;
 
   std::optional<Refusal> check_room(std::string_view token) const;
-  Id add(std::string_view token, Callbacks callbacks);  // after check_room()
-  void remove(Id id);                                   // an unknown one: no effect
+  Id add(std::string_view token, Callbacks callbacks);  // Call check_capacity() first.
+  void remove(Id id);                                   // Ignores an unknown ID.
   size_t size() const { return waits_.size(); }
 
   void notify(std::string_view token, const v2::Event& event);

@@ -62,7 +62,7 @@ class JsonBody final : public net::BodySource {
   Bytes next() override {
     while (!open_.empty() && out_.size() < kJsonPieceBytes)
       in_.remaining() == open_.back().end ? close() : print_field();
-    // Nothing of the size of a value stays behind: it would not be counted.
+    // Release the value's buffer, which held_bytes() does not count.
     key_value_ = mvccpb::KeyValue();
     return Bytes::copy(std::exchange(out_, {}));
   }
@@ -71,7 +71,7 @@ class JsonBody final : public net::BodySource {
  private:
   struct OpenMessage {
     const Descriptor* type = nullptr;
-    size_t end = 0;  // what remains of the input behind it
+    size_t end = 0;  // the number of input bytes that follow this message
     const FieldDescriptor* last = nullptr;
   };
 

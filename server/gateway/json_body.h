@@ -1,5 +1,5 @@
-// A large response with keys and values, printed piece by piece as its client reads. The text is that of to_json().
-// Neither the parsed message nor its JSON is ever whole in memory, and each part is released once it is printed.
+// Converts a large key-value response to JSON incrementally, as the client reads it. The output equals to_json().
+// Neither the parsed message nor its JSON is ever fully in memory, and each input part is released after conversion.
 #pragma once
 
 #include <google/protobuf/descriptor.h>
@@ -12,11 +12,11 @@
 
 namespace fairlead::gateway {
 
-constexpr size_t kJsonPieceBytes = 48 << 10;     // and at most one key with its value
-constexpr size_t kJsonWholeBytesMax = 64 << 10;  // encoded
+constexpr size_t kJsonPieceBytes = 48 << 10;     // A piece may exceed this by one key and value.
+constexpr size_t kJsonWholeBytesMax = 64 << 10;  // Encoded responses up to this size are not streamed.
 
-// `parts` are one encoded message of ours, cut anywhere, with its fields in order. Null if it is small, or is not the
-// response of Range, DeleteRange or Txn.
+// `parts` is one response encoded by this server, split anywhere, with its fields in order. Returns null if it is
+// small, or is not a Range, DeleteRange or Txn response.
 std::shared_ptr<net::BodySource> json_body(const google::protobuf::Descriptor& type, std::span<const Bytes> parts);
 
 }  // namespace fairlead::gateway

@@ -60,7 +60,7 @@ Bytes WatchLines::event_text(const Bytes& event) {
   std::string key = key_of({&event, 1});
   if (auto it = events_.texts.find(key); it != events_.texts.end()) return it->second;
   ++events_printed_;
-  Bytes text = Bytes::copy(to_json(parse(event, 1).events(0)));  // the string may have twice the room it needs
+  Bytes text = Bytes::copy(to_json(parse(event, 1).events(0)));  // Copying drops the string's spare capacity.
   keep(events_, key, {&event, 1}, text);
   return text;
 }
@@ -70,7 +70,7 @@ void WatchLines::keep(Table& table, const std::string& key, std::span<const Byte
   for (const Bytes& source : sources) bytes += sizeof(Bytes) + source.block_size();
   if (bytes > kWatchTableBytesMax) return;
   if (table.bytes + bytes > kWatchTableBytesMax) {
-    // Watchers go through a batch one after the other. If its end displaced its beginning, none would find anything.
+    // Watchers read a batch one after another. If its last events evicted its first, every lookup would miss.
     if (table.begun == loop_.now()) return;
     table = Table();
   }

@@ -1,10 +1,10 @@
-// The lines of watch streams, printed once for all watchers of a member.
+// Caches the JSON lines of watch responses, so that each event is converted once for all watchers of a member.
 //
-// An event is recognized by the address of its shared bytes. Watchers whose responses are equal share the whole line.
+// An event is recognized by the address of its shared bytes. Watchers whose responses are equal share the entire line.
 // Another watch ID, or another selection of events, costs a copy of the events' text. A line is never sent in parts: a
 // WebSocket message is one piece, and clients such as etcd3gw parse each HTTP chunk as one JSON value.
 //
-// Threads: the loop. Bounds: kWatchTableBytesMax each for events and for lines, kept for at most kWatchLinesKept.
+// Runs on the event loop. Events and lines each use at most kWatchTableBytesMax and expire after kWatchLinesKept.
 #pragma once
 
 #include <functional>
@@ -24,12 +24,12 @@ constexpr io::Nanos kWatchLinesKept = 100 * io::kMillisecond;
 
 class WatchLines {
  public:
-  // `has_room` is asked whether so many bytes of new lines fit into memory in one iteration of the loop.
+  // `has_space` returns whether that many bytes of new lines fit in memory in one iteration of the loop.
   explicit WatchLines(io::Loop& loop, std::function<bool(size_t)> has_room = nullptr)
       : loop_(loop), has_room_(std::move(has_room)) {}
 
-  // {"result":...} and a newline. `head` is a WatchResponse without events. Each of `events` is one whole field 11.
-  // Empty if there is no room for it.
+  // Returns {"result":...} and a newline, or nothing if memory is short. `head` is an encoded WatchResponse without
+  // events, and each of `events` is one complete `events` field (number 11).
   Bytes line(const Bytes& head, std::span<const Bytes> events);
 
   uint64_t events_printed() const { return events_printed_; }
@@ -38,7 +38,7 @@ class WatchLines {
  private:
   struct Table {
     std::unordered_map<std::string, Bytes> texts;
-    std::vector<Bytes> sources;  // held, so that no other event gets an address that is in a key
+    std::vector<Bytes> sources;  // Keeps the addresses in cache keys from being reused by other events.
     size_t bytes = 0;
     io::Nanos begun = 0;
   };
@@ -50,7 +50,7 @@ class WatchLines {
   std::function<bool(size_t)> has_room_;
   io::Nanos iteration_ = 0;
   size_t iteration_bytes_ = 0;
-  Table events_, lines_;  // apart, so that the lines of many watch IDs do not displace the events
+  Table events_, lines_;  // separate, so that the lines of many watch IDs do not evict the events
   uint64_t events_printed_ = 0;
   bool release_due_ = false;
   Lifetime lifetime_;

@@ -13,7 +13,7 @@ Result<Report> write_tree(const io::World& world, const BackupArgs& args, const 
       .write(lone_identity(*world.random), {}, 0);
 }
 
-// By way of a snapshot file in the new directory.
+// Copies the data through a snapshot file in the new directory.
 Result<Report> write_all(const io::World& world, const BackupArgs& args, Survivor& member,
                          const std::optional<V2Records>& v2) {
   const std::string path = args.backup_dir + "/snapshot.tmp";
@@ -31,7 +31,7 @@ Result<Report> write_all(const io::World& world, const BackupArgs& args, Survivo
 
 }  // namespace
 
-// A member refuses a dead list without a manifest, and removes one that its manifest does not name.
+// A member rejects a dead list file without a manifest, and removes one that its manifest does not list.
 std::string unfinished_mark(const BackupArgs& args) { return args.backup_dir + "/" + storage::dead_file_name(1); }
 
 Result<Report> back_up_etcd(const io::World& world, const BackupArgs& args) {

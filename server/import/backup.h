@@ -1,5 +1,5 @@
-// `etcdctl backup`: a data directory becomes that of a new cluster with one member. It has the v2 tree, and with
-// `with_v3` all the rest. The source is not changed. Blocking.
+// Implements `etcdctl backup`: copies a data directory into that of a new single-member cluster. The copy has the v2
+// store, and with `with_v3` all other data. The source is not modified. All functions block.
 #pragma once
 
 #include <string>
@@ -11,18 +11,18 @@ namespace fairlead::import {
 
 struct BackupArgs {
   std::string data_dir;
-  std::string wal_dir;         // empty: the log is in data_dir
-  std::string backup_dir;      // exists and is empty
-  std::string backup_wal_dir;  // empty: the log goes into backup_dir
+  std::string wal_dir;         // If empty, the log is in data_dir.
+  std::string backup_dir;      // Must exist and be empty.
+  std::string backup_wal_dir;  // If empty, the log is written to backup_dir.
   bool with_v3 = false;
 };
 
-// The path of an empty file that makes a member refuse the directory until the backup is whole.
+// Returns the path of a marker file that makes a member reject the directory until the backup is complete.
 std::string unfinished_mark(const BackupArgs& args);
 
-// Of etcd's directory. With `with_v3` etcd must be stopped.
+// Backs up an etcd data directory. With `with_v3`, etcd must be stopped.
 Result<Report> back_up_etcd(const io::World& world, const BackupArgs& args);
-// Of ours, after its replay().
+// Backs up a Fairlead data directory. Call member.replay() first.
 Result<Report> back_up_member(const io::World& world, const BackupArgs& args, Survivor& member);
 
 }  // namespace fairlead::import

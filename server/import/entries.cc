@@ -21,10 +21,10 @@ namespace {
 using AuthKind = state::AuthChange::Kind;
 using ChangeKind = state::ChangeKind;
 
-constexpr MemberId kNobody;   // no member proposed it in our numbers of requests
-constexpr uint8_t kUser = 1;  // of kEntryAs: in a user's name
+constexpr MemberId kNobody;   // Imported entries have no proposer that waits for them.
+constexpr uint8_t kUser = 1;  // In kEntryAs, the request runs on behalf of a user.
 
-// Who asked, and at which revision of the users.
+// The user who sent a request, and the auth revision at that time.
 struct Asker {
   std::string user;
   uint64_t auth_revision = 0;
@@ -55,7 +55,7 @@ Result<std::string> lease_checkpoint_of(std::string_view message) {
   return mvcc::encode_command(std::move(request));
 }
 
-// A password that the log has as a hash; before 3.5 it was there in clear, and each member made a hash of its own.
+// Returns the password hash. Before 3.5 the WAL had the plaintext, and each member computed its own hash.
 Result<std::string> password_of(const Message& m, uint32_t clear, uint32_t hashed) {
   if (!m.bytes(clear).empty())
     return failed_precondition("its password is not hashed, because etcd before 3.5 wrote it");
@@ -116,14 +116,14 @@ Result<state::AuthChange> auth_change_of(uint32_t request, std::string_view byte
   return c;
 }
 
-// Reads, log-ins (whose tokens end with the process) and probes: they leave nothing behind.
+// Reads, logins (whose tokens expire with the process) and probes change no persistent state.
 bool leaves_nothing(uint32_t request) {
   constexpr uint32_t kAll[] = {3, 1012, 1013, 1102, 1106, 1107, 1202, 9900};
   return std::find(std::begin(kAll), std::end(kAll), request) != std::end(kAll);
 }
 
 std::string attributes_of(uint64_t id, std::string name, std::vector<std::string> client_urls) {
-  state::Member member;  // without a store: it has not started as a member of ours
+  state::Member member;  // It has no store ID, because it has not run Fairlead yet.
   member.id = MemberId(id);
   member.name = std::move(name);
   member.client_urls = std::move(client_urls);
@@ -244,7 +244,7 @@ Result<EntryConverter::Payload> EntryConverter::convert_request(const WalEntry& 
   return Payload{state::kEntryAs, std::string(1, static_cast<char>(kUser)) + asker.prefix() + *command};
 }
 
-// Up to 3.5 members say so who they are, and the leader which version the cluster has. The rest is the replay's.
+// Up to 3.5, member attributes and the cluster version are v2 requests. V2Replay handles all other v2 requests.
 EntryConverter::Payload EntryConverter::convert_v2(const WalEntry& entry) {
   constexpr std::string_view kMembers = "/0/members/", kAttributes = "/attributes";
   V2Request request = parse_v2_request(entry.data);
@@ -260,7 +260,7 @@ EntryConverter::Payload EntryConverter::convert_v2(const WalEntry& entry) {
   return {state::kEntryProbe, ""};
 }
 
-// raftpb.ConfChange: 2 type, 3 member, 4 what it is, as JSON. One that etcd refuses when it applies it does nothing.
+// Converts a raftpb.ConfChange (2: type, 3: member ID, 4: JSON context). A change that etcd rejects becomes a no-op.
 Result<raft::Entry> EntryConverter::convert_members(const WalEntry& entry) {
   const Message m(entry.data);
   if (entry.type != 1 || !m.valid()) return failed_precondition("");

@@ -1,9 +1,9 @@
-// Entries of etcd's log as entries of ours: same index, same term, same effect once they are applied. For a member
-// whose log is ahead of its database, as a killed one leaves it. Whether an entry is committed is not asked: it goes
-// into our log, where Raft finds out as after any start.
+// Converts etcd WAL entries into Fairlead log entries with the same index, term and effect. This is needed when the WAL
+// is ahead of the database, for example after etcd was killed. Uncommitted entries are converted too, and Raft resolves
+// them as after any restart.
 //
-// Every member of a cluster makes the same entry of the same one, so that their logs agree.
-// Errors: kFailedPrecondition for what is not understood, by index and type.
+// The conversion is deterministic, so the logs of all members stay consistent. An unsupported entry fails with
+// kFailedPrecondition, which includes its index and type.
 #pragma once
 
 #include <string>
@@ -15,22 +15,22 @@
 
 namespace fairlead::import {
 
-// A request of the v3 API that only reads, or logs in.
+// Returns whether the entry is a v3 read or login.
 bool only_reads(const WalEntry& entry);
 
-// What a v2 request does depends on etcd's store: V2Replay makes the command, and the converter an entry without effect.
+// Wraps a command from V2Replay. The effect of a v2 request depends on the store, so EntryConverter emits a no-op.
 raft::Entry v2_command_entry(const WalEntry& entry, std::string_view command);
 
 class EntryConverter {
  public:
-  // The members as the database has them; `lease_ttl_min`: as the member grants them (mvcc::min_ttl).
+  // `members` and `removed` come from the database. `lease_ttl_min` is the minimum lease TTL (mvcc::min_ttl).
   EntryConverter(state::MemberMap members, std::vector<MemberId> removed, int64_t lease_ttl_min);
 
-  Result<raft::Entry> convert(const WalEntry& entry);  // in order
+  Result<raft::Entry> convert(const WalEntry& entry);  // Call it in log order.
 
  private:
   struct Payload {
-    uint8_t kind = 0;  // of the envelope
+    uint8_t kind = 0;  // one of the state::kEntry constants
     std::string bytes;
   };
   Result<Payload> convert_request(const WalEntry& entry);

@@ -1,5 +1,4 @@
-// Entries of etcd's log as ours. Bytes as etcd 3.5 and 3.7 write them; whole logs of real ones are
-// e2e/interop/takeover_test.sh's.
+// Tests the conversion of entries as etcd 3.5 and 3.7 encode them. e2e/interop/takeover_test.sh covers real WALs.
 #include "server/import/entries.h"
 
 #include <gtest/gtest.h>
@@ -66,7 +65,7 @@ state::MemberMap members() {
 
 class Entries : public ::testing::Test {
  protected:
-  // Kind and payload of what it becomes.
+  // Returns the kind and payload of the converted entry.
   std::pair<int, std::string> convert(const WalEntry& entry) {
     Result<raft::Entry> out = converter.convert(entry);
     if (!out.is_ok()) return {-1, std::string(out.status().message())};
@@ -182,7 +181,7 @@ TEST_F(Entries, ChangesOfTheMembersFollowEachOther) {
   auto [kind, payload] = convert(change_of(2, 0xB, R"({"id":11,"peerURLs":["http://b:2"]})"));
   EXPECT_EQ(state::decode_change(payload)->peer_urls, std::vector<std::string>{"http://b:2"});
   EXPECT_EQ(last.type, raft::EntryType::kNormal);
-  // etcd refuses it when it applies it: there is such a member.
+  // etcd rejects this change when applying it, because the member exists.
   EXPECT_EQ(convert(change_of(0, 0xB, R"({"id":11,"peerURLs":["http://b:3"]})")).first, state::kEntryProbe);
   EXPECT_EQ(convert(change_of(1, 0xB, "")).first, state::kEntryMembers);
   EXPECT_EQ(raft::ConfigEntry::decode(last.data)->config.voters, std::vector<MemberId>{MemberId(0xA)});

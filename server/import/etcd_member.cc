@@ -18,7 +18,7 @@ namespace {
 constexpr uint64_t kAllEntries = std::numeric_limits<uint64_t>::max();
 constexpr state::ApiLevel kOldest{3, 4};
 constexpr state::ApiLevel kWithoutV2{3, 6};
-constexpr std::string_view kBackupMember = "etcdctl-v2-backup";  // the only member in what etcd 3.5's tools back up
+constexpr std::string_view kBackupMember = "etcdctl-v2-backup";  // the only member in a backup made by etcd 3.5
 constexpr std::string_view kWayBySnapshot =
     "Start etcd on this directory again, run `etcdctl snapshot save FILE`, and restore the file into an empty "
     "directory: `fairleadctl snapshot restore FILE`. Such a snapshot does not include v2 keys";
@@ -28,7 +28,7 @@ using Commands = std::map<uint64_t, std::string>;  // for the v2 tree, by index 
 std::string snap_dir(const TakeOverArgs& args) { return args.dir + "/member/snap"; }
 std::string wal_dir(const TakeOverArgs& args) { return args.wal_dir.empty() ? args.dir + "/member/wal" : args.wal_dir; }
 
-// Before 3.5 the database names no term, and its index moves with keys and users of the v3 API only.
+// Before 3.5 the database has no term, and only changes to v3 keys and users advance its index.
 bool is_before_3_5(const bolt::EtcdState& state) { return state.term == 0; }
 
 uint64_t progress_of(const bolt::EtcdState& state, const EtcdWal& wal) {
@@ -43,8 +43,8 @@ Status open_database(io::Disk& disk, const TakeOverArgs& args, EtcdMemberData& o
   return {};
 }
 
-// A database does not count the entries that leave it alone, so after a kill it may be far behind. The state moves on
-// over those that are committed. Before 3.5 term and members come from the log too.
+// The database's index ignores entries that do not modify it, so it may lag after a kill. This advances the state over
+// such entries if they are committed. Before 3.5, the term and the members also come from the WAL.
 Status catch_up(EtcdWal& wal, V2Replay& replay, bolt::EtcdState& state) {
   const bool old = is_before_3_5(state);
   auto entry = wal.entries.begin();
@@ -67,8 +67,8 @@ Status catch_up(EtcdWal& wal, V2Replay& replay, bolt::EtcdState& state) {
   return {};
 }
 
-// The configuration in `meta` does not decide who is a member: etcdutl's restore leaves the one of the cluster that the
-// snapshot was taken of.
+// The configuration in `meta` does not determine membership, because etcdutl's restore keeps that of the source
+// cluster.
 Result<Identity> same_identity(const bolt::EtcdState& state, const EtcdWal& wal) {
   Identity out;
   out.cluster = ClusterId{wal.cluster};
@@ -107,7 +107,7 @@ bool is_backup(const bolt::EtcdState& state, const EtcdWal& wal) {
   return state.members.size() == 1 && state.members[0].name == kBackupMember && state.members[0].id != wal.member;
 }
 
-// Nobody else knows this log, so its terms may all be the first. The members of before change nothing any more.
+// No other member has this log, so all its terms can be reset to 1. Changes of the old membership no longer apply.
 Identity backup_identity(const io::World& world, const bolt::EtcdState& state, EtcdWal& wal) {
   Identity out = lone_identity(*world.random);
   out.applied = Index{std::max<uint64_t>(state.consistent_index, 1)};
@@ -128,7 +128,7 @@ Status cannot_import(const Status& why) {
                           "store, start all members with --fairlead-drop-v2-keys"};
 }
 
-// Says what to do about a v2 store that is in doubt: cannot_import or cannot_back_up.
+// Adds advice to an error about the v2 store: cannot_import or cannot_back_up.
 using Refusal = Status (*)(const Status& why);
 
 Status cannot_back_up(const Status& why) {
@@ -154,7 +154,8 @@ void correct_members(const V2Replay& replay, const EtcdWal& wal, bolt::EtcdState
   // A voter never becomes a learner again, so even an outdated Raft configuration proves a promotion.
   for (bolt::EtcdMember& member : state.members)
     if (std::ranges::find(state.voters, member.id) != state.voters.end()) member.learner = false;
-  // Raft's configuration is in the database after a change, and in the log after a restore. Who is in neither has left.
+  // The Raft configuration is in the database after a change, and in the WAL after a restore. A member that is in
+  // neither was removed.
   std::set<uint64_t> in_raft(wal.snapshot_members.begin(), wal.snapshot_members.end());
   if (!in_raft.contains(wal.member) || state.voters.empty()) return;
   in_raft.insert(state.voters.begin(), state.voters.end());
@@ -171,10 +172,10 @@ Status check_snapshot_installed(const bolt::EtcdState& state, const EtcdWal& wal
                              ". Start etcd once more, write a key, stop it, and try again");
 }
 
-// Of a member that has others: what the entries behind the state do to the tree.
+// For a multi-member cluster, converts the unapplied entries into commands for the v2 tree.
 Result<Commands> commands_of(const EtcdWal& wal, const bolt::EtcdState& state, V2Replay& replay, Refusal refuse) {
   const bool used = replay.store().is_used();  // if not, the tree and its index are left out
-  bool alarm = !state.alarms.empty();          // would stop our v2 writes, and did not stop etcd's
+  bool alarm = !state.alarms.empty();          // An alarm blocks v2 writes in Fairlead, but not in etcd.
   Commands out;
   for (const WalEntry& entry : wal.entries) {
     V2Replay::Step step = replay.apply(entry);
@@ -193,7 +194,7 @@ Result<std::optional<V2Records>> take_tree(V2Replay& replay) {
   return std::optional(std::move(*records));
 }
 
-// A member that is alone will commit all of its log, so its tree may be ahead.
+// A single member will commit its entire log, so its tree may be ahead of the database.
 Result<Commands> import_store(const EtcdWal& wal, V2Replay& replay, Refusal refuse, EtcdMemberData& out) {
   const bool alone =
       out.identity.members.size() == 1 && std::ranges::all_of(wal.entries, [](const auto& e) { return e.type == 0; });
@@ -212,7 +213,7 @@ Result<Commands> import_store(const EtcdWal& wal, V2Replay& replay, Refusal refu
   return commands;
 }
 
-// From 3.6 on a .snap file holds the members only. What is left of 3.5 depends on the age of a member's last such file.
+// Since 3.6 a .snap file holds only the members. Whether data from 3.5 remains depends on the age of the last file.
 void leave_store(const io::World& world, const EtcdWal& wal, V2Replay& replay) {
   for (const WalEntry& entry : wal.entries) replay.apply(entry);
   if (replay.store().is_used())
@@ -230,7 +231,7 @@ Status check_gap(const io::World& world, const TakeOverArgs& args, const V2Repla
   return {};
 }
 
-// A directory that etcdutl restored from a snapshot of ours has the tree in its database, where etcd does not see it.
+// If etcdutl restored a Fairlead snapshot, the v2 tree is in the database, where etcd ignores it.
 Result<Commands> import_v2(const io::World& world, const TakeOverArgs& args, const EtcdWal& wal, V2Replay& replay,
                            Refusal refuse, EtcdMemberData& out) {
   Commands commands;
@@ -254,7 +255,7 @@ void drop_v2(const io::World& world, const EtcdWal& wal, V2Replay& replay, const
     world.log->warn("skipped importing v2 keys; they remain in etcd's files", {});
 }
 
-// What the state does not hold comes into our log, where it is applied once it is committed.
+// Converts the unapplied entries for Fairlead's log, from which they are applied once committed.
 Status convert_rest(const EtcdWal& wal, const Commands& commands, int64_t lease_ttl_min, Identity& identity) {
   EntryConverter converter(identity.members, identity.removed, lease_ttl_min);
   for (const WalEntry& entry : wal.entries) {
@@ -292,7 +293,7 @@ Result<EtcdMemberData> read_etcd_member(const io::World& world, const TakeOverAr
   if (!as_backup) RETURN_IF_ERROR(check_snapshot_installed(out.state, wal));
   if (!as_backup) correct_members(replay, wal, out.state);
   Commands commands;
-  // A backup is alone whatever its log says, but the changes of members in it still take indexes of the store.
+  // A backup always has one member, but the membership changes in its log still consume v2 indexes.
   if (as_backup)
     for (const WalEntry& entry : wal.entries) replay.apply(entry);
   ASSIGN_OR_RETURN(out.identity, as_backup ? backup_identity(world, out.state, wal) : same_identity(out.state, wal));

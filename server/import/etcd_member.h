@@ -1,10 +1,11 @@
-// What the directory of an etcd member of 3.4 to 3.7 holds, ready to be written as a directory of ours.
+// Reads the data directory of an etcd 3.4 to 3.7 member for conversion into a Fairlead data directory.
 //
-// The state is that at one index of the log, and the entries behind it become entries of ours. The members of a cluster
-// stand at different indexes, and each is read by itself. So an entry of ours must do exactly what etcd's did, also to
-// the v2 tree and its index. Where none can, the directory is refused, unless its member is alone.
+// The result is the state at one log index, plus the later entries in Fairlead's format. Each member is converted
+// independently and at a different index, so a converted entry must have exactly the effect of the original, including
+// on the v2 tree and its index. If that is impossible, the directory is rejected, unless the cluster has a single
+// member.
 //
-// Blocking. Nothing is written.
+// All functions block and write nothing.
 #pragma once
 
 #include <memory>
@@ -19,21 +20,21 @@
 namespace fairlead::import {
 
 struct EtcdMemberData {
-  std::unique_ptr<io::File> lock;  // bbolt's own
+  std::unique_ptr<io::File> lock;  // bbolt's file lock
   std::unique_ptr<bolt::Reader> reader;
   bolt::EtcdState state;
   Identity identity;
   std::optional<V2Records> v2;
-  uint64_t progress = 0;  // as etcd_progress()
+  uint64_t progress = 0;  // See etcd_progress().
 };
 
-// `as_backup`: for a new cluster of one member, as is always done with a directory that `etcdctl backup` made.
+// `as_backup` prepares a new single-member cluster. It is implied for a directory created by `etcdctl backup`.
 Result<EtcdMemberData> read_etcd_member(const io::World& world, const TakeOverArgs& args, bool as_backup);
 
-// The v2 tree alone, with all of the log. etcd may be running. A cluster of 3.6 or later is refused: it has none.
+// Reads only the v2 tree, with the entire WAL applied. etcd may be running. Fails for 3.6 and later, which have none.
 Result<std::optional<V2Records>> read_etcd_tree(const io::World& world, const TakeOverArgs& args);
 
-// A number that rises whenever etcd runs on the directory.
+// Returns a number that increases whenever etcd runs on the directory.
 Result<uint64_t> etcd_progress(io::Disk& disk, const TakeOverArgs& args);
 
 }  // namespace fairlead::import

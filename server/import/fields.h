@@ -1,4 +1,4 @@
-// Fields of etcd's messages and JSON objects. One that is missing, or of another type, reads as zero or empty.
+// Accessors for etcd's protobuf messages and JSON objects. A missing or wrongly typed field reads as zero or empty.
 #pragma once
 
 #include <cstdint>
@@ -24,7 +24,7 @@ inline const nlohmann::json& json_field(const nlohmann::json& object, const char
   return it == object.end() ? kNull : *it;
 }
 
-// A view into `object`.
+// Returns a view into `object`.
 inline std::string_view json_view(const nlohmann::json& object, const char* key) {
   const nlohmann::json& field = json_field(object, key);
   return field.is_string() ? std::string_view(field.get_ref<const std::string&>()) : std::string_view();

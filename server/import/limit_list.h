@@ -1,4 +1,5 @@
-// History limits in a snapshot: the key `keep_versions` of the bucket `fairlead` (docs/formats/bbolt.md).
+// Reads and writes the per-key limits on retained versions in a snapshot. They are stored under `keep_versions` in the
+// bucket `fairlead` (docs/formats/bbolt.md).
 #pragma once
 
 #include <cstdint>
@@ -12,12 +13,13 @@ namespace fairlead::import {
 
 struct ListedLimit {
   uint16_t keep = 0;
-  int64_t create = 0;  // the key's create revision: etcd keeps the list, also if the key is deleted and made again
+  // The key's create revision, because etcd keeps the list even if the key is deleted and recreated.
+  int64_t create = 0;
   bool operator==(const ListedLimit&) const = default;
 };
 using LimitList = std::map<std::string, ListedLimit, std::less<>>;  // by key
 
-void add_limit_list(const LimitList& limits, bolt::EtcdState& state);  // nothing for an empty one
+void add_limit_list(const LimitList& limits, bolt::EtcdState& state);  // Adds nothing if the list is empty.
 Result<LimitList> read_limit_list(const bolt::EtcdState& state);
 
 }  // namespace fairlead::import

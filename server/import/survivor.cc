@@ -19,7 +19,7 @@ Status check_supported(const state::State& state, const std::string& dir) {
 
 }  // namespace
 
-// What a member has to say at its start is not said: this is no start of it.
+// Discards startup log messages, because the member is not actually starting.
 class Survivor::Silence final : public io::Logger {
  public:
   void log(io::LogLevel, std::string_view, std::initializer_list<io::Field>) override {}
@@ -99,7 +99,7 @@ void Survivor::apply_entries() {
     const state::State::Progress progress = state_.apply(entries_.front(), cold_, kKeysPerStep, effects_);
     if (progress == state::State::Progress::kNeedsRecords) return fetch_missing();
     if (progress == state::State::Progress::kUnfinished) continue;
-    // What follows an entry of a later release may be of an unknown kind.
+    // Entries after one from a later release may be of an unknown kind.
     if (!effects_.is_command()) {
       if (Status s = check_supported(state_, store_->dir()); !s.is_ok()) return done_(s);
     }

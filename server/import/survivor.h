@@ -1,10 +1,10 @@
-// What a member that is stopped has on its disk, as a snapshot file: for a cluster whose majority is lost. Its whole
-// log counts, as no quorum is there to say which of it was committed. The directory stays as it is (overlay.h); its
-// lock is held as long as this lives, so that the member cannot start meanwhile.
+// Creates a snapshot file from the data directory of a stopped member, to recover from a loss of quorum. The entire log
+// is applied, because without a quorum it is unknown which entries were committed. The directory is not modified
+// (overlay.h), and stays locked while this object exists so that the member cannot start.
 //
-// Threads: one, which runs the loop too. Memory: that of a member with these keys, and once more what its log holds
-// behind the last checkpoint. Errors: kDataLoss for damage, with file and offset; kFailedPrecondition for a directory
-// of which nothing can be saved, with what to do.
+// Use it on the thread that runs the event loop. It needs as much memory as the member, plus the size of the log after
+// the last checkpoint. Corruption fails with kDataLoss, including the file and offset. An unusable directory fails with
+// kFailedPrecondition and a suggested fix.
 #pragma once
 
 #include <deque>
@@ -21,39 +21,39 @@
 
 namespace fairlead::import {
 
-// Why this is no member's data directory. Writes nothing, not even LOCK.
+// Checks that `dir` is a member's data directory. Writes nothing, not even LOCK.
 Status check_survivor(io::Disk& disk, const std::string& dir);
 
 class Survivor {
  public:
-  // Blocking. wal_dir: where the member has its log; empty: in its data directory.
+  // Blocks. If `wal_dir` is empty, the log is in the data directory.
   static Result<std::unique_ptr<Survivor>> open(const io::World& world, const std::string& dir,
                                                 const std::string& wal_dir = {});
   ~Survivor();
 
-  // Once, and first: applies the log. The caller runs the loop until `done`, which may also run inside the call.
+  // Applies the log. Call it first and only once, and run the loop until `done`, which may run inside the call.
   void replay(std::function<void(Status)> done);
-  // Blocking. The snapshot with its checksum behind it; durable when it returns.
+  // Writing the snapshot blocks until the file and its trailing checksum are synced.
   using OnWrite = std::function<void(uint64_t done, uint64_t total)>;
   Status write(io::File& file, const OnWrite& on_write = {});
 
-  // Blocking, after replay(): what the member would answer. Every record is read for the hash.
+  // A summary of the data after replay(). Computing it blocks, because the hash covers every record.
   struct Content {
-    uint64_t keys = 0;   // live
+    uint64_t keys = 0;   // excluding deleted keys
     uint32_t hash = 0;   // HashKV at the newest revision
-    uint64_t bytes = 0;  // that count against the quota
+    uint64_t bytes = 0;  // the size that counts against the quota
     bool auth_enabled = false;
   };
   Result<Content> content();
 
   int64_t revision() const { return state_.keyspace().revision(); }
   const mvcc::SideTable& metadata_records() const { return state_.keyspace().side(); }
-  // Of several survivors, the one whose log ends with the highest term, then index, has all that the others know to be
-  // acknowledged. After replay().
+  // Valid after replay(). Among several surviving members, the one with the highest last term, then index, has every
+  // entry that any of them recorded as committed.
   Index last_index() const { return state_.applied(); }
   Term last_term() const { return state_.applied_term(); }
-  const std::string& storage_version() const { return storage_version_; }  // once it is written
-  // Others once knew a later state of this directory: it is an older copy of it.
+  const std::string& storage_version() const { return storage_version_; }  // valid after writing the snapshot
+  // Returns whether the directory is stale, meaning that peers have seen a later state of this member.
   bool is_older_copy() const { return older_copy_; }
 
  private:

@@ -1,5 +1,5 @@
-// What is saved of a member that is stopped, beside what the cluster had acknowledged; and that its disk stays as it
-// is. With real processes: e2e/interop/survivor_test.py.
+// Checks that the snapshot of a stopped member has the acknowledged writes, and that its files do not change.
+// e2e/interop/survivor_test.py does the same with real processes.
 #include "server/import/survivor.h"
 
 #include <gtest/gtest.h>
@@ -26,7 +26,7 @@ struct Saved {
 
 class SurvivorTest : public ::testing::Test {
  protected:
-  // As a tool would, on the machine of a member whose process is over.
+  // Saves a snapshot on the host of a stopped member.
   Saved save(size_t member, const std::string& log_dir = {}) {
     Saved out;
     bool over = false;
@@ -116,7 +116,7 @@ TEST_F(SurvivorTest, HasWhatWasAcknowledgedAndIsNotKnownToBeCommitted) {
   const Index checkpoint = cluster.node(0).store().state().applied;
   ASSERT_GT(checkpoint.value, 0u);
   cluster.kill(2);
-  // From now on member 0 takes entries and is never told that they are committed.
+  // From now on, member 0 receives entries but not their commit index.
   const Index known = cluster.node(0).applied();
   cluster.disturb(0, [known](raft::Message message, const peer::MessageTap::Deliver& deliver) {
     if (auto* append = std::get_if<raft::Append>(&message.body)) append->commit = std::min(append->commit, known);
@@ -137,17 +137,17 @@ TEST_F(SurvivorTest, HasWhatWasAcknowledgedAndIsNotKnownToBeCommitted) {
   for (int i = 0; i < 20; ++i) EXPECT_TRUE(keys.contains("k" + std::to_string(i))) << i;
   EXPECT_EQ(first.revision, revision);
 
-  // Nothing of it is left in the directory, so that it comes out the same again.
+  // Saving leaves the directory unchanged, so it is repeatable.
   auto after = files(0);
   EXPECT_EQ(before, after);
   EXPECT_EQ(save(0).bytes, first.bytes);
   auto state = bolt::read_state(*reader_of(first));
   ASSERT_TRUE(state.is_ok());
-  EXPECT_EQ(state->members.size(), 3u);  // as from a member that runs
+  EXPECT_EQ(state->members.size(), 3u);  // as in the snapshot of a running member
   EXPECT_TRUE(state->removed.empty());
 }
 
-// No time passes for them: their keys are the last that should be missing.
+// Leases must not expire during the replay, or their keys would be lost.
 TEST_F(SurvivorTest, LeasesDoNotRunOut) {
   cluster.form();
   bool granted = false;

@@ -9,10 +9,10 @@ namespace fairlead::import {
 namespace {
 
 constexpr std::string_view kMark = "import.tmp";
-constexpr std::string_view kImported = "imported-etcd-index-";  // an empty file; the applied index of etcd follows
+constexpr std::string_view kImported = "imported-etcd-index-";  // an empty file whose name ends in etcd's applied index
 
-// The mark says that files of ours without a manifest are those of an import that was cut short, which nobody has used.
-// Without it they are a member's data that lost its manifest: not ours to remove.
+// With the marker, Fairlead files without a manifest are left from an interrupted import and can be removed. Without
+// it, they are member data that lost its manifest and must be kept.
 Status begin_import(io::Disk& disk, const std::string& dir, const std::string& log) {
   const std::string mark = dir + "/" + std::string(kMark);
   ASSIGN_OR_RETURN(std::vector<std::string> names, disk.list(dir));
@@ -21,7 +21,8 @@ Status begin_import(io::Disk& disk, const std::string& dir, const std::string& l
   if (disk.exists(log)) {
     ASSIGN_OR_RETURN(logs, disk.list(log));
   }
-  std::erase_if(logs, [](const std::string& name) { return !storage::parse_log_file_name(name); });  // etcd's own
+  // keep etcd's files
+  std::erase_if(logs, [](const std::string& name) { return !storage::parse_log_file_name(name); });
   if (!disk.exists(mark)) {
     if (!names.empty() || !logs.empty())
       return data_loss(dir + " contains Fairlead data files without their manifest: restore the complete directory");
@@ -34,7 +35,7 @@ Status begin_import(io::Disk& disk, const std::string& dir, const std::string& l
   return {};
 }
 
-// An import that failed leaves etcd's files alone behind. Where that cannot be done either, the mark stays.
+// Removes Fairlead's files after a failed import. If that fails too, the marker stays.
 void undo_import(io::Disk& disk, const std::string& dir, const std::string& log) {
   if (disk.exists(dir + "/manifest") || !begin_import(disk, dir, log).is_ok()) return;
   if (disk.exists(dir + "/manifest.tmp")) (void)disk.remove(dir + "/manifest.tmp");
@@ -42,7 +43,7 @@ void undo_import(io::Disk& disk, const std::string& dir, const std::string& log)
   (void)disk.remove(dir + "/" + std::string(kMark));
 }
 
-// The import is complete: the mark becomes the record of where etcd stood.
+// Completes the import by replacing the marker with a record of etcd's applied index.
 Status end_import(io::Disk& disk, const std::string& dir, uint64_t etcd_index) {
   RETURN_IF_ERROR(
       disk.rename(dir + "/" + std::string(kMark), dir + "/" + std::string(kImported) + std::to_string(etcd_index)));
@@ -57,7 +58,8 @@ Status check_etcd_is_unchanged(const io::World& world, const std::string& dir, c
   ASSIGN_OR_RETURN(const std::vector<std::string> names, world.disk->list(dir));
   const auto recorded =
       std::find_if(names.begin(), names.end(), [](const std::string& name) { return name.starts_with(kImported); });
-  const bool cut_short = world.disk->exists(dir + "/" + std::string(kMark));  // just before its end
+  // The import stopped just before end_import().
+  const bool cut_short = world.disk->exists(dir + "/" + std::string(kMark));
   if (recorded == names.end() && !cut_short) return {};  // imported by the first release, which kept no record
   const Result<uint64_t> applied = etcd_progress(*world.disk, {.dir = dir, .wal_dir = wal_dir});
   if (!applied.is_ok()) {

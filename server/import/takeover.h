@@ -1,10 +1,9 @@
-// The data directory of an etcd member of 3.4 to 3.7 becomes one of ours, for the same member of the same cluster.
-// etcd's own files (dir/member) stay as they are, and ours come beside them.
+// Imports the data directory of an etcd 3.4 to 3.7 member in place, keeping its member ID and cluster ID. etcd's files
+// in dir/member are not modified, and Fairlead's files are written next to them.
 //
-// Also of a member that was killed: what of its log the database lacks goes into our log (etcd_member.h). The v2 store
-// comes along. Refused while an etcd uses it, and for what is not understood.
-// Blocking, at a member's start. What is written counts with its manifest, which comes last: a directory that was cut
-// short is taken over anew.
+// The import includes the v2 store and unapplied WAL entries (etcd_member.h), so etcd need not have shut down
+// gracefully. It fails while etcd is running, and on unsupported data. It blocks, and runs at startup. The manifest is
+// written last, so an interrupted import starts over.
 #pragma once
 
 #include <string>
@@ -15,18 +14,17 @@ namespace fairlead::import {
 
 struct TakeOverArgs {
   std::string dir;
-  std::string wal_dir;        // where etcd has its log, and ours will be; empty: dir/member/wal, and dir/log
-  bool drop_v2_keys = false;  // leaves the v2 store behind
+  std::string wal_dir;        // Holds both logs. If empty, they are in dir/member/wal and dir/log.
+  bool drop_v2_keys = false;  // Skips the v2 store.
   int64_t lease_ttl_min = 2;  // seconds: mvcc::min_ttl
 };
 struct TakenOver : Report {
-  uint64_t entries = 0;  // of the log that the database lacked
+  uint64_t entries = 0;  // WAL entries that were not yet applied to the database
 };
 Result<TakenOver> take_over(const io::World& world, const TakeOverArgs& args);
 
-// Of a directory that was taken over: an error if an etcd has run on its old files since. What it was told then is not
-// in ours, and nobody but the user knows which of the two is wanted. Old files that cannot be read are only logged: the
-// member does not need them.
+// Fails if etcd has run on its old files since the import. The two copies have then diverged, and the user must choose
+// one. Unreadable etcd files only cause a warning, because the member does not need them.
 Status check_etcd_is_unchanged(const io::World& world, const std::string& dir, const std::string& wal_dir = "");
 
 }  // namespace fairlead::import

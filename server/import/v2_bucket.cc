@@ -11,7 +11,7 @@ std::string item_key(uint64_t number) {
   return key;
 }
 
-// The items from one number on, until they have `bytes_max`.
+// Collects consecutive items from a given number, up to `bytes_max`.
 class Window final : public mvcc::IndexLoader {
  public:
   Window(uint64_t first, size_t bytes_max, std::vector<std::string>& items)

@@ -1,5 +1,5 @@
-// The bucket of a public snapshot that holds the v2 tree and its history (docs/formats/bbolt.md). Its keys are serial
-// numbers, because a path may be longer than a key of bbolt.
+// Reads and writes the snapshot bucket that holds the v2 tree and its event history (docs/formats/bbolt.md). Its keys
+// are serial numbers, because a v2 path may exceed bbolt's maximum key size.
 #pragma once
 
 #include <cstdint>
@@ -14,20 +14,20 @@
 
 namespace fairlead::import {
 
-// Values of `format` in the bucket `fairlead`. A release that knows only the first refuses the second.
+// Values of `format` in the bucket `fairlead`. A release that supports only the first rejects the second.
 constexpr std::string_view kFormatPlain = "1";
 constexpr std::string_view kFormatWithV2 = "2";
 
 constexpr size_t kV2WindowBytes = 32 << 20;
 
-// Holds one window of records at a time, and reads the pin's metadata segments anew for each.
+// Holds one window of records in memory at a time, and rereads the pinned metadata segments for each window.
 class V2BucketWriter {
  public:
-  // `records`: how many v2 records the pin has.
+  // `records` is the number of v2 records in the pinned state.
   explicit V2BucketWriter(uint64_t records, size_t window_bytes = kV2WindowBytes)
       : records_(records), window_bytes_(window_bytes) {}
 
-  // Gives the writer about `bytes`. True: the bucket is complete, and the next call begins it anew.
+  // Writes about `bytes`. Returns true when the bucket is complete; the next call then starts over.
   Result<bool> write_some(const storage::PinReader& pin, bolt::Writer& writer, size_t bytes);
 
  private:
@@ -38,7 +38,7 @@ class V2BucketWriter {
   std::vector<std::string> window_;
 };
 
-// Checked. Nothing if the database has no tree.
+// Returns the validated records, or nullopt if the database has no v2 tree.
 Result<std::optional<V2Records>> read_v2_bucket(const bolt::Reader& reader, const bolt::EtcdState& state);
 
 }  // namespace fairlead::import

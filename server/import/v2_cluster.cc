@@ -56,7 +56,7 @@ uint64_t V2Cluster::apply(const WalEntry& entry) {
     load(request.path, request.value);
     return 1;
   }
-  // etcd 3.4 has neither of these, so nobody asks for the attributes.
+  // etcd 3.4 has neither of these requests, so the attributes are not needed.
   const Message request(Message(entry.data).bytes(entry.request));
   if (entry.request == kAttributesSet) return members_.count(request.number(1));
   version_ = request.text(1);
@@ -83,7 +83,7 @@ uint64_t V2Cluster::change_members(std::string_view change) {
     member->second.peer_urls = urls;
     return 1;
   }
-  const bool learner = json_flag(context, "isLearner");  // etcd up to 3.5 takes one
+  const bool learner = json_flag(context, "isLearner");  // etcd up to 3.5 allows one learner
   if (learner && std::ranges::any_of(members_, [](const auto& m) { return m.second.learner; })) return 0;
   members_[id] = {id, json_text(context, "name"), urls, {}, learner};
   return 1;

@@ -1,7 +1,7 @@
-// What etcd keeps about its cluster below /0 of its v2 store: members, removed members and the cluster's version.
+// Tracks the cluster metadata under /0 in etcd's v2 store: members, removed members and the cluster version.
 //
-// Each write there takes an index of the store, so a replay must know which entries write how often. For etcd 3.4 it is
-// also the only record of the members at a known index of the log.
+// Each write there consumes a v2 index, so a replay must count the writes of each entry. For etcd 3.4, it is also the
+// only record of the membership at a known log index.
 #pragma once
 
 #include <cstdint>
@@ -18,11 +18,11 @@ namespace fairlead::import {
 
 class V2Cluster {
  public:
-  void load(std::string_view path, std::string_view value);  // a file below /0
-  static bool is_changed_by(const WalEntry& entry);          // or may be
-  uint64_t apply(const WalEntry& entry);                     // of those. Returns the number of writes
+  void load(std::string_view path, std::string_view value);  // Loads one key under /0.
+  static bool is_changed_by(const WalEntry& entry);          // May return false positives.
+  uint64_t apply(const WalEntry& entry);                     // Applies such an entry; returns the number of writes.
 
-  const std::string& version() const { return version_; }  // empty: not decided yet
+  const std::string& version() const { return version_; }  // empty until the cluster version is set
   void export_to(bolt::EtcdState& state) const;
 
  private:

@@ -1,5 +1,4 @@
-// The records of a v2 tree and its history on their way into a data directory. All of them are in memory, as they will
-// be in the member.
+// Holds the records of a v2 tree and its event history during an import. All are in memory, as in a running member.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +12,7 @@
 
 namespace fairlead::import {
 
-constexpr uint64_t kV2IndexMax = uint64_t{1} << 62;  // of an import: the index must not wrap around later
+constexpr uint64_t kV2IndexMax = uint64_t{1} << 62;  // Leaves headroom, so an imported index never overflows.
 
 constexpr bool is_v2_record(mvcc::SideKind kind) {
   return kind == mvcc::SideKind::kV2Node || kind == mvcc::SideKind::kV2Event;
@@ -24,17 +23,17 @@ class V2Records {
   V2Records();
   static Result<V2Records> copy_of(const mvcc::SideTable& table);
 
-  // These change records only. check() must follow before tree() or apply(). Of two records with one id the later counts.
+  // These modify only the records, so call check() before tree() or apply(). A record replaces one with the same ID.
   void add(mvcc::SideKind kind, std::string_view id, std::string_view payload);
   void add_silent_event(
-      uint64_t index);                   // one that no watcher sees, for a write to a part of etcd's store that we lack
-  void restart_history(uint64_t index);  // no events, and this index
-  void drop_users();                     // and roles, and the auth setting
-  Status check();                        // kDataLoss unless they are a tree. Walks all of it
+      uint64_t index);  // The event is hidden from watchers. It represents a write to etcd's internal keys.
+  void restart_history(uint64_t index);  // Drops all events and sets the index.
+  void drop_users();                     // Also drops roles and the auth setting.
+  Status check();                        // Walks all records; fails with kDataLoss unless they form a tree.
 
   const state::v2::Tree& tree() const { return tree_; }
   void apply(const state::v2::Command& command, state::v2::Outcome& out);
-  Status skip_to(uint64_t index);  // by silent events
+  Status skip_to(uint64_t index);  // Advances the index with hidden events.
 
   const mvcc::SideTable& table() const { return keyspace_->side(); }
   bool empty() const { return table().size() == 0; }
@@ -42,12 +41,12 @@ class V2Records {
  private:
   void erase(mvcc::SideKind kind, std::string_view prefix);
 
-  std::unique_ptr<mvcc::Keyspace> keyspace_;  // keeps its address for the tree
+  std::unique_ptr<mvcc::Keyspace> keyspace_;  // on the heap, because the tree points to it
   state::v2::Tree tree_;
-  uint64_t writes_ = 0;  // stands in for the index of the log: a table wants rising positions
+  uint64_t writes_ = 0;  // Replaces the log index, because a table requires increasing positions.
 };
 
-// Nodes first, then events, until `f` fails.
+// Visits the nodes, then the events, and stops if `f` fails.
 Status for_each_v2_record(
     const mvcc::SideTable& table,
     const std::function<Status(mvcc::SideKind, std::string_view id, std::string_view payload)>& f);

@@ -16,7 +16,7 @@ namespace v2 = state::v2;
 
 constexpr state::ApiLevel k35{3, 5};
 
-// Of "TERM-INDEX.snap", so that a file is not read for nothing.
+// Parses the index from "TERM-INDEX.snap", to skip files without reading them.
 uint64_t index_in_name(std::string_view name) {
   uint64_t index = 0;
   std::from_chars(name.data() + name.find('-') + 1, name.data() + name.size(), index, 16);
@@ -43,7 +43,7 @@ v2::Command command_at(v2::Method method, int64_t time) {
   return command;
 }
 
-// The log has no time for a write. The TTLs in its event count from `now`, as after a restart of etcd.
+// The WAL has no timestamps for writes, so the TTLs in an event count from `now`, as after a restart of etcd.
 v2::Command command_of(const V2Request& request, int64_t now) {
   const v2::Method method = request.method == "PUT"    ? v2::Method::kPut
                             : request.method == "POST" ? v2::Method::kPost
@@ -108,7 +108,7 @@ V2Replay::Step V2Replay::apply_request(const WalEntry& entry) {
   if (command.path.ends_with('/')) command.path.remove_suffix(1);  // "/2/users/"
   command.value = value;
   command.prev_value = previous;
-  if (command.path == v2::kAuthRoot && command.dir && command.prev_exist == false) {  // in our tree it always exists
+  if (command.path == v2::kAuthRoot && command.dir && command.prev_exist == false) {  // always exists in Fairlead
     if (std::exchange(store_.has_auth_root, true)) return {};
     ++store_.index;
     return {"", false};
@@ -118,7 +118,8 @@ V2Replay::Step V2Replay::apply_request(const WalEntry& entry) {
   return {};
 }
 
-// etcd tells apart bytes that are all U+FFFD here, until it restarts from a .snap file. The log does not say if it did.
+// etcd distinguishes invalid UTF-8 bytes, which are all U+FFFD here, until it restarts from a .snap file. The WAL does
+// not record whether it has.
 V2Replay::Step V2Replay::write(const WalEntry& entry, const V2Request& request, const v2::Command& command) {
   if (has_replacement(command.path) && !is_only_spelling(request.path))
     note_unknown(entry, "may write to one of several paths that differ only in invalid UTF-8 bytes: " +
@@ -135,8 +136,8 @@ V2Replay::Step V2Replay::write(const WalEntry& entry, const V2Request& request, 
   return step;
 }
 
-// Whether the log has had no other bytes for this path, nor for a directory above it. The bytes of a node from the
-// .snap file are not known.
+// Returns whether the WAL has always used the same raw bytes for this path and its parents. The raw bytes of a node
+// from the .snap file are unknown.
 bool V2Replay::is_only_spelling(std::string_view path) {
   for (size_t begin = 0; begin < path.size();) {
     const size_t end = std::min(path.find('/', begin + 1), path.size());

@@ -1,5 +1,5 @@
-// etcd's v2 store, rebuilt as etcd does at its start: from a .snap file and the entries of the log behind it. Requests
-// of clients go through our own tree, which gives them the same effect and the same indexes.
+// Rebuilds etcd's v2 store as etcd does at startup, from a .snap file and the WAL entries after it. Client requests are
+// applied to Fairlead's v2 tree, where they have the same effects and indexes.
 #pragma once
 
 #include <cstdint>
@@ -17,24 +17,24 @@ namespace fairlead::import {
 
 class V2Replay {
  public:
-  // Begins at the newest readable file of `snap_dir` that is not behind the entry `entry_max`, else with an empty store.
-  // `by_3_5`: etcd 3.5 or later was the last to apply this log. If false, the cluster's version tells.
+  // Starts from the newest readable file in `snap_dir` whose index is at most `entry_max`, or from an empty store.
+  // `by_3_5` means that etcd 3.5 or later last applied this WAL; if false, the cluster version decides.
   static Result<V2Replay> open(const io::World& world, const std::string& snap_dir, uint64_t entry_max, bool by_3_5);
 
   struct Step {
-    std::string command;  // v2::encode_command of what the entry did to the tree; empty: nothing
-    bool exact = true;    // false: the entry did more to the store than `command` does
+    std::string command;  // the entry's effect as a v2::encode_command; empty if it had none
+    bool exact = true;    // false if the entry changed more than `command` does
   };
-  // In order. An entry that the .snap file covers does nothing.
+  // Call it in log order. Entries that the .snap file covers are ignored.
   Step apply(const WalEntry& entry);
-  void expect(uint64_t entry_index);  // the log should have come so far
+  void expect(uint64_t entry_index);  // Records a gap unless the WAL has reached this index.
 
   const V2Store& store() const { return store_; }
   bool is_complete() const { return gap_.is_ok(); }  // no entry was missing
-  const Status& gap() const { return gap_; }         // names the first that was
-  // Why the tree may differ from etcd's. OK also where nothing suggests that clients have used the store.
+  const Status& gap() const { return gap_; }         // reports the first missing entry
+  // Returns an error if the tree may differ from etcd's, unless there is no sign that clients used the store.
   Status doubt() const;
-  // With the index brought up to etcd's.
+  // Returns the records, with their index advanced to etcd's.
   Result<V2Records*> records();
 
  private:
@@ -48,12 +48,12 @@ class V2Replay {
   V2Store store_;
   int64_t now_ = 0;
   bool by_3_5_ = false;
-  Status damage_;  // of a newer .snap file
+  Status damage_;  // the error from a newer, unreadable .snap file
   Status gap_;
   Status unknown_;  // the first entry whose effect is not known
-  // The bytes that the log has where our tree has U+FFFD.
+  // The raw bytes from the WAL for text in which the tree has U+FFFD.
   std::map<uint64_t, std::string> raw_values_;  // by modified index
-  std::map<size_t, std::string> raw_names_;     // the last name of a path, by the hash of our path
+  std::map<size_t, std::string> raw_names_;     // the last path segment, by the hash of the path in the tree
 };
 
 }  // namespace fairlead::import

@@ -1,4 +1,4 @@
-// A request of the v2 API as etcd's log holds it: etcdserverpb.Request of etcd 3.5 and older, without an envelope.
+// Decodes v2 API requests from etcd's WAL, where etcd 3.5 and earlier store them as a bare etcdserverpb.Request.
 #pragma once
 
 #include <cstdint>
@@ -14,8 +14,8 @@ struct V2Request {
   uint64_t previous_index = 0;
   std::optional<bool> previous_exists;
   bool dir = false, recursive = false, refresh = false;
-  int64_t expiration = 0;  // Unix nanoseconds; 0: never
-  int64_t time = 0;        // of SYNC: what has expired by then goes
+  int64_t expiration = 0;  // Unix nanoseconds, or 0 if the key does not expire
+  int64_t time = 0;        // A SYNC request deletes the keys that have expired by this time.
 };
 V2Request parse_v2_request(std::string_view data);
 

@@ -19,7 +19,7 @@ constexpr uint64_t kSnapBytesMax = uint64_t{2} << 30;
 constexpr char kFirstByte = 0x08;  // the tag of the checksum; a database of bbolt begins with zeroes
 constexpr uint64_t kNanos = 1'000'000'000;
 
-// "2026-12-18T15:49:00.1+01:00" in Unix nanoseconds. Year 1, or no text, is 0: never.
+// Converts an RFC 3339 time to Unix nanoseconds. Go's zero time and an empty string yield 0, meaning no expiration.
 std::optional<int64_t> parse_time(const std::string& text) {
   if (text.empty() || text.starts_with("0001-")) return 0;
   const std::optional<Timestamp> time = parse_rfc3339(text);
@@ -31,7 +31,7 @@ bool is_clients(std::string_view path) {
   return v2::is_below(path, v2::kKeysRoot) || v2::is_below(path, v2::kAuthRoot);
 }
 
-// A node of an event. Its views are into `said`.
+// Parses the node of an event. The result points into `object`.
 std::optional<v2::Node> event_node(const json& said) {
   const std::optional<int64_t> expiration = parse_time(json_text(said, "expiration"));
   if (!expiration) return std::nullopt;
@@ -43,7 +43,7 @@ std::optional<v2::Node> event_node(const json& said) {
                   json_number(said, "modifiedIndex")};
 }
 
-// etcd keeps the TTLs of an event, and we its time. Each TTL was rounded up, so the latest of these times fits all.
+// etcd stores an event's TTLs, and Fairlead its time. TTLs are rounded up, so the latest derived time fits all.
 int64_t time_of(const v2::Node& node, const json& said) {
   if (node.expiration == 0) return 0;
   return static_cast<int64_t>(static_cast<uint64_t>(node.expiration) - json_number(said, "ttl") * kNanos);
@@ -67,7 +67,7 @@ std::optional<std::string> event_record(const json& said) {
   return v2::encode_event(event);
 }
 
-// The newest events, as far back as there is no gap and our history has room.
+// Reads the newest consecutive events, up to the capacity of the history.
 Status read_history(const json& root, V2Store& out) {
   const json& queue = json_field(json_field(json_field(root, "WatcherHub"), "EventHistory"), "Queue");
   std::map<uint64_t, const json*> events;
@@ -93,8 +93,8 @@ Status read_history(const json& root, V2Store& out) {
   return {};
 }
 
-// Nodes with U+FFFD in their path. A file has such a path twice if two paths differed only in bytes that are no UTF-8.
-// etcd reads the later node in the place of the earlier one and all below it. A member that did must get the same tree.
+// Collects nodes with U+FFFD in their path. Paths that differed only in invalid UTF-8 bytes appear twice in the file.
+// On loading, etcd replaces the earlier node and its subtree with the later one, and the import must do the same.
 class MangledNodes {
  public:
   // A directory comes after its children.
@@ -147,7 +147,7 @@ Status read_node(const json& said, MangledNodes& mangled, V2Store& out) {
   return {};
 }
 
-// Each node is taken out of the document as soon as it is parsed, which would else be several times the tree.
+// Removes each node from the JSON document once parsed. The document would otherwise be much larger than the tree.
 Status read_store(std::string_view text, MangledNodes& mangled, V2Store& out) {
   Status status;
   const auto keep = [&](int, json::parse_event_t event, json& parsed) {

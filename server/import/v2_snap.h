@@ -1,6 +1,5 @@
-// A file member/snap/TERM-INDEX.snap of etcd: its whole v2 store as JSON, with the last events (docs/formats/bbolt.md).
-//
-// Memory: the file and the tree. Errors: kDataLoss with the file's name.
+// Reads etcd's member/snap/TERM-INDEX.snap files, which hold the v2 store and its recent events as JSON
+// (docs/formats/bbolt.md). Both the file and the tree are held in memory. Errors are kDataLoss and include the path.
 #pragma once
 
 #include <cstdint>
@@ -16,7 +15,7 @@ namespace fairlead::import {
 
 constexpr std::string_view kSnapSuffix = ".snap";
 
-// etcd's JSON has U+FFFD for each byte that is no UTF-8, in answers and in .snap files.
+// etcd's JSON replaces each invalid UTF-8 byte with U+FFFD, both in responses and in .snap files.
 constexpr std::string_view kReplacement = "\xEF\xBF\xBD";
 inline bool has_replacement(std::string_view text) { return text.find(kReplacement) != std::string_view::npos; }
 
@@ -24,19 +23,19 @@ inline bool has_replacement(std::string_view text) { return text.find(kReplaceme
 struct V2Store {
   uint64_t entry_index = 0;
   uint64_t entry_term = 0;
-  uint64_t index = 0;         // etcd's own; that of `records` may lag
-  uint64_t client_index = 0;  // of the last known write below /1 or /2; 0: none
+  uint64_t index = 0;         // etcd's v2 index; the index of `records` may lag
+  uint64_t client_index = 0;  // the index of the last known write under /1 or /2, or 0
   bool has_auth_root = false;
   V2Cluster cluster;
   V2Records records;
 
-  // Whether clients have left nodes or events in it.
+  // Returns whether the store has nodes or events from clients.
   bool is_used() const;
 };
 
-// By its content: people rename such files, and give their suffix to snapshots of the v3 API.
+// Checks the content, because users rename these files and also give v3 snapshots the .snap suffix.
 bool is_snap_file(io::Disk& disk, const std::string& path);
-// Of paths that became one in the file the last counts, as in etcd. A warning names the path.
+// If a path appears twice in the file, the last node wins, as in etcd, and a warning is logged.
 Result<V2Store> read_snap_file(const io::World& world, const std::string& path);
 
 }  // namespace fairlead::import

@@ -20,12 +20,12 @@ class HttpConnection::Parser final : public beast::http::basic_parser<false> {
     skip(head_only);
   }
 
-  // Beast asserts that it is not asked twice about a last chunk that is shorter than this.
+  // Beast fails an assertion if it is given an incomplete last chunk twice.
   bool wants_more_than(size_t bytes) const {
     return is_header_done() && chunked() && !in_chunk_ && bytes < std::string_view("0\r\n\r\n").size();
   }
 
-  // None: there is nothing new.
+  // Returns nullopt if nothing new was parsed.
   std::optional<Part> take() {
     if (!is_header_done() || (!head_ && body_.empty() && !is_done())) return std::nullopt;
     return Part{std::exchange(head_, std::nullopt), Bytes::take(std::exchange(body_, {})), is_done()};
@@ -37,7 +37,7 @@ class HttpConnection::Parser final : public beast::http::basic_parser<false> {
 
   void on_request_impl(beast::http::verb, Text, Text, int, Error&) override {}
   void on_response_impl(int code, Text, int, Error& error) override {
-    if (code < 200 && code != 101) error = beast::http::error::bad_status;  // no request asks for an interim response
+    if (code < 200 && code != 101) error = beast::http::error::bad_status;  // interim responses are never requested
     head_.emplace().status = code;
   }
   void on_field_impl(beast::http::field, Text name, Text value, Error&) override {
@@ -99,7 +99,7 @@ void HttpConnection::on_connected() {
 void HttpConnection::on_writable() {
   if (!connected_ || request_.empty()) return;
   std::string_view rest = request_.view().substr(written_);
-  // read() reports an error too, after a response that refuses the request early.
+  // Write errors are left to read(), so that an early error response is delivered first.
   written_ += stream_->writev({&rest, 1}).bytes;
   if (written_ < request_.size()) return set_timer(timeouts_.write, "write timeout");
   request_ = {};

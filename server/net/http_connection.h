@@ -1,7 +1,7 @@
-// The client side of HTTP/1.1 on one connection: one request at a time, its response in parts as they arrive.
+// An HTTP/1.1 client connection. It sends one request at a time and delivers the response in parts as they arrive.
 //
-// Bounds: kResponseHeadBytesMax; a body has none, because no part of it is kept. Errors: kUnavailable; the connection
-// is of no use after one. Threads: the loop. The object must not be destroyed inside its callback.
+// Headers are limited to kResponseHeadBytesMax. Bodies are not buffered and have no limit. Errors are kUnavailable and
+// make the connection unusable. Runs on the event loop and must not be destroyed inside its own callback.
 #pragma once
 
 #include <functional>
@@ -18,7 +18,7 @@ namespace fairlead::net {
 
 constexpr size_t kResponseHeadBytesMax = 64 * 1024;
 
-// How long nothing may happen; 0: for ever.
+// Inactivity timeouts. 0 disables a timeout.
 struct HttpTimeouts {
   io::Nanos dial = io::kSecond;
   io::Nanos write = 5 * io::kSecond;
@@ -27,9 +27,9 @@ struct HttpTimeouts {
 
 class HttpConnection final : private io::StreamHandler {
  public:
-  // What one read has brought.
+  // The data from one read.
   struct Part {
-    std::optional<HttpResponse> head;  // in the first part; all fields are in `headers`, as they were spelled
+    std::optional<HttpResponse> head;  // Set in the first part. Header names keep their case.
     Bytes body;
     bool last = false;
   };
@@ -38,18 +38,18 @@ class HttpConnection final : private io::StreamHandler {
   HttpConnection(io::Loop& loop, std::unique_ptr<io::Stream> stream, HttpTimeouts timeouts);
   ~HttpConnection() override;
 
-  // request: as it goes on the wire. `on_part` never runs inside this call, and not after the last part or an error.
+  // `request` is already serialized. `on_part` never runs inside this call, or after the last part or an error.
   void send(Bytes request, bool head_only, OnPart on_part);
-  void pause(bool paused);  // the read timeout stands still too
-  void close();             // no callback any more
+  void pause(bool paused);  // Also suspends the read timeout.
+  void close();             // No callback runs afterwards.
 
-  // After a response with status 101: the stream, and what was read behind the response.
+  // After an upgrade or CONNECT, returns the stream and any bytes that were read after the response.
   std::pair<std::unique_ptr<io::Stream>, std::string> take_stream() {
     close();
     return {std::move(stream_), std::move(input_)};
   }
 
-  bool request_began() const { return written_ > 0; }  // else the server knows nothing of the request
+  bool request_began() const { return written_ > 0; }  // If false, the request is safe to retry.
   bool reusable() const { return !closed_ && !on_part_; }
 
  private:

@@ -17,7 +17,7 @@ struct Block {
 };
 struct FreeList {
   Block* first = nullptr;
-  size_t room = 0;  // stays 0 on other threads, whose lists nobody would empty
+  size_t room = 0;  // Stays 0 on other threads, whose lists would never be emptied.
 };
 constinit thread_local FreeList free_lists[kClasses];
 
@@ -48,11 +48,11 @@ void release(void* memory, size_t size_class) {
 
 }  // namespace
 
-// Chunks of records come and go in hundreds of KiB: mapped one by one they go back to the system when they are freed,
-// instead of staying behind as holes in the heap. Setting the threshold also stops glibc from raising it by itself.
+// Record chunks are hundreds of KiB. Mapping each one separately returns it to the system when freed, instead of
+// fragmenting the heap. Setting the threshold also disables glibc's dynamic adjustment.
 void tune_allocator() {
   mallopt(M_MMAP_THRESHOLD, 128 * 1024);
-  mallopt(M_TRIM_THRESHOLD, 4 * 1024 * 1024);  // more than a page of a list takes and gives back
+  mallopt(M_TRIM_THRESHOLD, 4 * 1024 * 1024);  // more than one page of a paginated Range allocates and frees
   mallopt(M_ARENA_MAX, 2);
   for (FreeList& list : free_lists)
     if (list.first == nullptr) list.room = kCachedBlocksMax;
@@ -76,8 +76,8 @@ size_t cached_blocks() {
 
 }  // namespace fairlead::server
 
-// The forms for arrays and alignments stay. A preloaded allocator has its own, so each form of new whose blocks come to
-// these forms of delete is here.
+// The array and aligned overloads are not replaced. A preloaded allocator has its own operators, so every overload of
+// new whose blocks reach these overloads of delete must be defined here.
 #ifndef FAIRLEAD_SANITIZED
 void* operator new(size_t bytes) {
   if (void* memory = fairlead::server::allocate(bytes)) return memory;

@@ -1,10 +1,8 @@
-// How the server uses glibc's malloc.
+// Tunes glibc's malloc and adds a cache of small blocks for the event loop.
 //
-// An iteration of the event loop allocates and frees the same small blocks for hundreds of requests. glibc keeps seven
-// of each size at hand; it merges the others whenever a large block is allocated, and splits them again. So operator
-// new and delete are replaced here, and keep more of them for the loop's thread. Builds with sanitizers keep none.
-//
-// Bounds: kCachedBlocksMax of each size up to 520 bytes, 8.5 MiB in all.
+// One loop iteration allocates and frees the same small blocks for hundreds of requests. glibc caches only seven per
+// size, and repeatedly merges and splits the rest. This library replaces operator new and delete to cache up to
+// kCachedBlocksMax blocks of each size up to 520 bytes (8.5 MiB in total). Sanitizer builds cache nothing.
 #pragma once
 
 #include <cstddef>
@@ -13,10 +11,10 @@ namespace fairlead::server {
 
 constexpr size_t kCachedBlocksMax = 1024;
 
-// On the thread that will run the event loop.
+// Call it on the thread that will run the event loop.
 void tune_allocator();
-// On that thread: free memory goes back to the system.
+// Returns free memory to the system. Call it on the same thread.
 void trim_allocator();
-size_t cached_blocks();  // of this thread
+size_t cached_blocks();  // Counts the blocks that the calling thread has cached.
 
 }  // namespace fairlead::server

@@ -1,4 +1,4 @@
-// --fairlead-termination-log: why the server failed, in a form that programs read (docs/formats/exit-reason.md).
+// Writes the reason for a fatal error to --fairlead-termination-log as JSON (docs/formats/exit-reason.md).
 #pragma once
 
 #include "base/status.h"

@@ -28,7 +28,7 @@ Result<proxy::Membership> decode(const std::string& text) {
     ASSIGN_OR_RETURN(const Url parts, parse_member_url(url.get<std::string>()));
     out.peer_urls.push_back(parts.text());
   }
-  if (id == file.end()) return out;  // etcd writes none
+  if (id == file.end()) return out;  // etcd does not write this field.
   const std::string digits = id->is_string() ? id->get<std::string>() : "";
   const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), out.cluster_id, 16);
   if (error != std::errc() || end != digits.data() + digits.size()) return invalid_argument("ClusterID is invalid");

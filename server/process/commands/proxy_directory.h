@@ -1,7 +1,7 @@
-// What `--proxy` keeps in its data directory: the file proxy/cluster with the peer URLs of the members, so that it
-// finds its cluster after all first members have been replaced. The format is etcd's (docs/formats/proxy.md).
+// Stores the members' peer URLs in the file proxy/cluster, so that `--proxy` still finds its cluster after all initial
+// members have been replaced. The format is etcd's (docs/formats/proxy.md).
 //
-// Threads: the loop; open() blocks, save() writes on a worker.
+// Runs on the event loop. open() blocks, and save() writes on a worker thread.
 #pragma once
 
 #include <memory>
@@ -17,12 +17,12 @@ namespace fairlead::server {
 class ProxyDirectory {
  public:
   static std::string file_in(const std::string& data_dir) { return data_dir + "/proxy/cluster"; }
-  // Makes the directory, and locks it.
+  // Creates and locks the directory.
   static Result<std::unique_ptr<ProxyDirectory>> open(const io::World& world, const std::string& data_dir);
 
-  // As it was at open(): cluster ID and peer URLs. No URL: there was no file.
+  // Returns the cluster ID and peer URLs that open() read. There are no URLs if the file did not exist.
   const proxy::Membership& stored() const { return stored_; }
-  // Writes only what differs. A failure is logged, and the next call tries again.
+  // Writes the file if its content has changed. A failure is logged, and the next call retries.
   void save(const proxy::Membership& members);
 
  private:
@@ -33,7 +33,7 @@ class ProxyDirectory {
   const std::string data_dir_;
   std::unique_ptr<io::File> lock_;
   proxy::Membership stored_;
-  std::string written_, wanted_;  // texts of the file
+  std::string written_, wanted_;  // the current and the desired content of the file
   bool writing_ = false;
   Lifetime lifetime_;
 };

@@ -103,7 +103,7 @@ class ProxyMode::Impl {
       const bool use = given.is_ok() && options_.given.contains("initial-cluster");
       return follow(use ? peer_urls_of(*given) : std::vector<std::string>());
     }
-    // Not inside a callback of the bootstrap, from which a fallback comes.
+    // Deferred, because a discovery fallback calls this from inside a bootstrap callback.
     world_.loop->post(lifetime_.guard([this, &bootstrap, on_fatal = std::move(on_fatal)] {
       bootstrap.find_members(lifetime_.guard([this, on_fatal](const Result<discovery::PeerMap>& found) {
         if (!found.is_ok()) return on_fatal(found.status());
@@ -131,11 +131,11 @@ class ProxyMode::Impl {
     proxy::GrpcProxyOptions grpc;
     grpc.upstream.send_bytes_max = server_options.message_bytes_max;
     grpc.upstream.client.message_bytes_max = INT32_MAX;
-    // A frozen member is noticed. Members send away who pings more often than every 5 s, or without a call.
+    // Pings detect a frozen member. Members disconnect clients that ping more often than every 5 s or without a call.
     grpc.upstream.client.ping_interval = 10 * io::kSecond;
     grpc.upstream.client.ping_timeout = 5 * io::kSecond;
     grpc.upstream.client.ping_without_calls = false;
-    // With --discovery-fallback the advertised URLs were meant for a member; they are this process's all the same.
+    // With --discovery-fallback, the advertised URLs were meant for a member, but they still reach this process.
     if (options_.given.contains("advertise-client-urls"))
       grpc.members.advertise_client_url = split_items(options_.advertise_client_urls).at(0);
     grpc.members.host_name = options_.name;
@@ -151,7 +151,8 @@ class ProxyMode::Impl {
     return {};
   }
 
-  // As with etcd's v2 proxy, forwarded HTTP may show a common name. gRPC must not: it would be the user of all clients.
+  // As in etcd's v2 proxy, the certificate for HTTP may have a common name. The one for gRPC must not, because all
+  // clients would be authenticated as that user.
   Status load_grpc_certificate() {
     if (grpc_tls_) return {};
     tls::Config config = http_tls_.context->config();
@@ -192,7 +193,7 @@ class ProxyMode::Impl {
     return options_.proxy == "readonly" ? proxy::check_read_only(method, request) : Status();
   }
 
-  // As in etcd's v2 proxy, /metrics is about the proxy, and /health is a member's.
+  // As in etcd's v2 proxy, /metrics describes the proxy, and /health is forwarded to a member.
   void serve(net::HttpRequest request, net::HttpReplyPtr reply) {
     if (request.path == "/metrics" || request.path == "/proxy/metrics") {
       request.path = "/proxy/metrics";
@@ -254,7 +255,7 @@ class ProxyMode::Impl {
     http_->set_endpoints(urls);
   }
 
-  // By its text: a name may take seconds to resolve.
+  // Compares the text only, because a name may take seconds to resolve.
   bool is_own(const Url& url) const {
     auto same_host = [&url](const std::string& own) {
       auto among = [](const std::string& host, std::initializer_list<const char*> hosts) {
@@ -277,7 +278,7 @@ class ProxyMode::Impl {
   tls::DialOptions http_tls_;
   std::shared_ptr<tls::Context> grpc_tls_;  // null until a member uses TLS
   Status certificate_;                      // why gRPC is not forwarded
-  std::set<std::string> own_urls_;          // that members advertised at the last refresh
+  std::set<std::string> own_urls_;          // URLs of this proxy that members advertised at the last refresh
   // Each uses those above it, and so is destroyed before them.
   std::unique_ptr<ProxyDirectory> directory_;
   std::unique_ptr<tls::Net> tls_net_;

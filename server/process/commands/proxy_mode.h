@@ -1,7 +1,5 @@
-// `--proxy on|readonly`, and a server that discovery has no place for: the gRPC proxy and the forwarding of HTTP on the
-// client URLs, for the members that the cluster's peer ports name. It is never a member.
-//
-// Threads: the loop.
+// Runs the server as a proxy, for `--proxy on|readonly` or when discovery finds the cluster full. It forwards gRPC and
+// HTTP from the client URLs to the members, which it finds through their peer URLs. Runs on the event loop.
 #pragma once
 
 #include <functional>
@@ -15,16 +13,16 @@
 
 namespace fairlead::server {
 
-// By --proxy, or because the data directory is a proxy's. An error where it is a member's too.
+// Returns true if --proxy is set or the data directory belongs to a proxy. Fails if a proxy would find member data.
 Result<bool> starts_as_proxy(const io::World& world, const Options& options);
 
 class ProxyMode {
  public:
-  // world.net: without TLS.
+  // `world.net` must be the plain network, without TLS.
   ProxyMode(const io::World& world, const Options& options, TlsSetup& tls);
   ~ProxyMode();
 
-  // Serves when it returns. `on_fatal` runs on the loop if the flags lead to no members.
+  // The proxy is listening when this returns. `on_fatal` runs on the loop if the flags yield no members.
   Status start(const server_member::Listeners& listeners, const net::ServerOptions& server_options,
                Bootstrap& bootstrap, std::function<void(const Status&)> on_fatal);
 

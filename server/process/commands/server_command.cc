@@ -47,7 +47,7 @@ Result<std::shared_ptr<io::LogSink>> open_log_sink(const Options& o) {
   return std::make_shared<io::LogSink>(std::move(sink));
 }
 
-// The process around a member: certificates, import and discovery before it; signals, systemd and the watchdog beside it.
+// Runs a member: sets up TLS, imports data and runs discovery, then handles signals, systemd and the watchdog.
 class ServerProcess {
  public:
   ServerProcess(std::unique_ptr<io::RealWorld> world, const Options& options, std::vector<std::string> command_line)
@@ -55,13 +55,13 @@ class ServerProcess {
     world_->logger().install_check_handler();
   }
 
-  // The member starts inside this call, or later on the loop where discovery has to look something up first.
+  // The member starts inside this call, or later on the loop if discovery needs the network first.
   Status start() {
     ASSIGN_OR_RETURN(tls_, TlsSetup::create(w_, world_->look_ups(), options_));
     tls_net_ = std::make_unique<tls::Net>(*w_.loop, *w_.net, [this] { return tls_->dial(); });
     w_.net = tls_net_.get();
     ASSIGN_OR_RETURN(node::Config config, node_config(options_));
-    // Nothing is made on the disk before all that can be wrong with flags and addresses was looked at.
+    // Validate all flags and addresses before writing to the disk.
     ASSIGN_OR_RETURN(settings_.auto_compaction,
                      node::parse_auto_compaction(options_.auto_compaction_mode, options_.auto_compaction_retention));
     if (Status s = api::check_auth_token(*w_.disk, options_.auth_token); !s.is_ok())
@@ -86,7 +86,7 @@ class ServerProcess {
     return outcome;
   }
 
-  // The last line of a member that cannot go on, in the log as all others.
+  // Logs a fatal error, writes the exit reason and returns the exit code.
   int fail(const Status& why) {
     w_.log->log(io::LogLevel::kFatal, "fatal error; exiting", {{"error", why.message()}});
     write_exit_reason(options_, why);
@@ -103,12 +103,12 @@ class ServerProcess {
   }
 
  private:
-  // A directory that etcd has left behind becomes ours, beside etcd's own files.
+  // Imports an etcd data directory in place.
   Status import_data(node::Config& config) {
     if (!import::is_etcd_directory(*w_.disk, config.data_dir))
       return import::check_etcd_is_unchanged(w_, config.data_dir, config.log_dir);
     w_.log->info("importing etcd's data", {{"data-dir", config.data_dir}});
-    // Several releases of etcd let the databases of members diverge, which one directory does not show.
+    // Bugs in several etcd releases let members diverge, which cannot be detected from a single directory.
     if (!options_.given.contains("corrupt-check-time")) config.corrupt_check_interval = 10 * io::kSecond;
     import::TakeOverArgs args;
     args.dir = config.data_dir;
@@ -153,7 +153,7 @@ class ServerProcess {
     member_->api().set_tls(
         {{"client", &member_->client_server(), tls_->client()}, {"peer", &member_->peer_server(), tls_->peer()}});
     RETURN_IF_ERROR(start_watchdog());
-    trim_allocator();  // what the start has used
+    trim_allocator();  // Release the memory used during startup.
     trim_later();
     return {};
   }
@@ -184,7 +184,7 @@ class ServerProcess {
     };
   }
 
-  // Where probes ask, somebody answers also when the loop stands: on the plain listeners of --listen-metrics-urls.
+  // The watchdog responds to probes on the plaintext --listen-metrics-urls while the event loop is blocked.
   Status start_watchdog() {
     watchdog_ = std::make_unique<io::Watchdog>(*w_.loop, world_->logger(), api::answer_while_stalled);
     member_->api().set_watchdog(watchdog_.get());
@@ -201,7 +201,7 @@ class ServerProcess {
     world_->loop().stop();
   }
 
-  // As etcd warns.
+  // Logs the same warning as etcd.
   void check_permission(const std::string& dir) {
     struct stat info {};
     constexpr mode_t kPrivate = 0700;
@@ -214,7 +214,7 @@ class ServerProcess {
                                 "data"}});
   }
 
-  // What a checkpoint has freed goes back to the system.
+  // Returns the memory that checkpoints have freed to the system.
   void trim_later() {
     world_->loop().add_timer(world_->loop().now() + kTrimInterval, [this] {
       const uint64_t checkpoints = member_->node().stats().checkpoints;
@@ -225,7 +225,7 @@ class ServerProcess {
 
   void stop(std::string_view reason) {
     if (member_) return member_->stop(reason);
-    report_stopping(reason);  // a proxy, or discovery was still looking
+    report_stopping(reason);  // This is a proxy, or discovery has not finished.
     world_->loop().stop();
   }
 
@@ -249,7 +249,7 @@ class ServerProcess {
   std::unique_ptr<ProxyMode> proxy_;
   server_member::Settings settings_;  // until the member takes them
   std::unique_ptr<server_member::Member> member_;
-  std::unique_ptr<io::Watchdog> watchdog_;      // goes before the listeners that it shares
+  std::unique_ptr<io::Watchdog> watchdog_;  // destroyed before the listeners that it shares
   uint64_t checkpoints_seen_ = 0;
   bool inside_start_ = false;
   bool stopping_ = false;

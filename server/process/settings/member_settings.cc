@@ -18,11 +18,11 @@ namespace {
 
 constexpr int64_t kRequestBytesMax = 100 << 20;
 static_assert(kRequestBytesMax < peer::kBodyBytesMax, "a client request must fit in a peer message");
-constexpr uint64_t kFloorShare = 8;  // of a small disk, one in so many: the free space below which NOSPACE is raised
+constexpr uint64_t kFloorShare = 8;  // The free space threshold for NOSPACE is at most 1/8 of the disk.
 constexpr size_t kPublicRequestBytesMax = 16 << 10;
-constexpr uint32_t kPublicStreamsMax = 128;  // of a connection
+constexpr uint32_t kPublicStreamsMax = 128;  // per connection
 
-// Strangers reach this port, and the protocols' requests are small.
+// Anonymous clients can reach this port, and discovery requests are small.
 void limit_public_port(net::ServerOptions& server) {
   server.message_bytes_max = server.http_body_bytes_max = server.http_header_bytes_max = kPublicRequestBytesMax;
   server.concurrent_streams_max = std::min(server.concurrent_streams_max, kPublicStreamsMax);
@@ -56,7 +56,7 @@ void set_memory_limits(const Options& options, server_member::Settings& settings
   constexpr uint64_t kHistoryReadBytes = 4 << 20;
   size_t& history_reads = node.watch_limits.reads_in_flight_max;
   history_reads = std::max<size_t>(1, plan.share(16, history_reads * kHistoryReadBytes) / kHistoryReadBytes);
-  // A start reads the whole log into memory.
+  // The entire log is read into memory at startup.
   node.checkpoint_log_bytes = plan.share(32, node.checkpoint_log_bytes);
   node.log_keep_bytes = plan.share(32, node.log_keep_bytes);
   if (!options.given.contains("fairlead-log-segment"))
@@ -74,8 +74,7 @@ void set_memory_limits(const Options& options, server_member::Settings& settings
   };
 }
 
-// As Go's HTTP/2 prints it where GODEBUG asks for it: for finding faults only, so it may wait for stderr. Credentials
-// are left out.
+// Prints a header as Go does with GODEBUG=http2debug=2, with credentials redacted. It may block on stderr.
 void print_header(std::string_view name, std::string_view value) {
   bool secret = name == "token" || name == "authorization";
   std::string quoted;

@@ -26,7 +26,7 @@ int processors() {
   return sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) : 1;
 }
 
-// A number alone means hours, or revisions.
+// A number without a unit means hours in periodic mode, and otherwise revisions.
 std::string retention_of(const Options& o) {
   int64_t number = 0;
   bool plain = parse_integer(o.auto_compaction_retention, number);

@@ -1,5 +1,4 @@
-// The lines of a start that tell with which settings the member runs: under etcd's names for them, so that what reads
-// etcd's log finds them here.
+// Logs the member's settings at startup. It uses etcd's field names, so that tools that parse etcd's log still work.
 #pragma once
 
 #include "server/config/options.h"
@@ -7,11 +6,11 @@
 
 namespace fairlead::server {
 
-// "starting an etcd server" with what is in force, defaults included. No secrets. quota_bytes: negative: none.
+// Logs "starting an etcd server" with the effective settings, except secrets. A negative quota means no limit.
 void log_settings(io::Logger& log, const Options& options, int64_t quota_bytes, bool initialized);
-// A warning for each flag that was given and that etcd is about to drop, in etcd's words.
+// Logs etcd's warning for each deprecated flag that is set.
 void log_deprecated_flags(io::Logger& log, const Options& options);
-// For /debug/vars, which anybody may read: without the passwords of the flags for discovery.
+// Removes discovery passwords from a command line, because /debug/vars shows it without authentication.
 std::vector<std::string> without_passwords(std::vector<std::string> command_line);
 
 }  // namespace fairlead::server

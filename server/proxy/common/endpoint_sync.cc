@@ -40,7 +40,7 @@ Result<Membership> membership_of(const Status& status, const Bytes& bytes) {
 AskMembers ask_by_member_list(const io::World& world, bool secure_by_default) {
   struct Question {
     std::unique_ptr<net::Client> client;
-    Lifetime lifetime;  // last: a client ends its calls when it is destroyed
+    Lifetime lifetime;  // declared last, because destroying the client completes its calls
   };
   return [world, secure_by_default](const std::string& url, MembersDone done) {
     auto question = std::make_shared<Question>();
@@ -79,7 +79,7 @@ const std::vector<std::string>& EndpointSync::known_urls() const {
 
 void EndpointSync::begin_round() {
   std::vector<std::string> first = known_urls(), then = options_.given;
-  // Not always the same one: a member that is cut off from the others has an old list.
+  // Start at a random member, because a partitioned member has a stale list.
   if (!first.empty()) std::ranges::rotate(first, first.begin() + world_.random->next() % first.size());
   if (options_.given_decide) first.swap(then);
   queue_.assign(first.begin(), first.end());
@@ -90,12 +90,12 @@ void EndpointSync::begin_round() {
   ask_next();
 }
 
-// Asks the first URL of the queue.
+// Queries the first URL in the queue.
 void EndpointSync::ask(void (EndpointSync::*then)(const std::string&, Result<Membership>)) {
   const std::string url = std::move(queue_.front());
   queue_.pop_front();
   question_ = ask_(url, [this, then, url](Result<Membership> answer) {
-    // Out of the question's own work first.
+    // Deferred, so that the request is not destroyed inside its own callback.
     world_.loop->post(lifetime_.guard([this, then, url, answer = std::move(answer)] {
       question_.reset();
       (this->*then)(url, answer);

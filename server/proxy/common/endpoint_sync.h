@@ -1,12 +1,13 @@
-// Follows the membership of a cluster: asks one member after another for the list of members, at an interval.
+// Keeps a proxy's endpoints current by periodically fetching the member list, trying one member after another.
 //
-// It stays with its cluster, because the address of a removed member may belong to another cluster by now. It accepts
-// a new cluster ID only if nobody answers with the old one: that is a restore. Peer URLs outlive the flags, so there
-// the new ID must also come from a current member's address. Where client URLs are asked, a new one counts once it has answered for the same cluster itself: a member may
-// advertise an address that means something else here.
+// Responses from other clusters are ignored, because the address of a removed member may have been reused. A new
+// cluster ID is accepted only if no member responds with the old one, which indicates a restore. Peer URLs persist
+// across flag changes, so with them the new ID must also come from a current member's address. When client URLs are
+// queried, a new one is used only after it has returned the same cluster ID, because an advertised address may reach a
+// different server from here.
 //
-// After a round without an answer, or with a member that cannot be used yet, the pause doubles from kSyncPauseMin up to
-// the interval. Bounds: kUpstreamEndpointsMax URLs of each kind, kSyncAskTimeout for an answer. Threads: the loop.
+// After a round without a response, or with a member that is not usable yet, the retry delay doubles from kSyncPauseMin
+// up to the interval. At most kUpstreamEndpointsMax URLs of each kind are kept. Runs on the event loop.
 #pragma once
 
 #include <cstdint>
@@ -30,31 +31,31 @@ constexpr io::Nanos kSyncAskTimeout = 5 * io::kSecond;
 struct Membership {
   uint64_t cluster_id = 0;
   std::vector<std::string> peer_urls;
-  std::vector<std::string> client_urls;  // of voting members: a learner refuses most requests
-  bool complete = true;                  // no voting member lacks a client URL
+  std::vector<std::string> client_urls;  // voting members only, because learners reject most requests
+  bool complete = true;                  // Every voting member has a client URL.
 };
 
-// Asks one URL. `done` runs once, not inside the call, and not after the returned object is destroyed.
+// Queries one URL. `done` runs once, never inside the call or after the returned object is destroyed.
 using MembersDone = std::function<void(Result<Membership>)>;
 using AskMembers = std::function<std::shared_ptr<void>(const std::string& url, MembersDone done)>;
 
-// By the RPC MemberList, or Endpoints if that needs a user, over a connection of its own.
-// world.net must dial "tls:" addresses.
+// Calls MemberList on a new connection, or the Endpoints RPC if MemberList requires authentication. `world.net` must be
+// able to dial "tls:" addresses.
 AskMembers ask_by_member_list(const io::World& world, bool secure_by_default);
 
 struct EndpointSyncOptions {
-  std::vector<std::string> given;  // by flags; asked when no known member answers
-  bool given_decide = false;       // instead they are asked first, and their cluster is the one to follow
-  bool ask_peer_urls = false;      // else client URLs
+  std::vector<std::string> given;  // URLs from flags, queried when no known member responds
+  bool given_decide = false;       // Query `given` first, and follow the cluster that they belong to.
+  bool ask_peer_urls = false;      // Query peer URLs instead of client URLs.
   Membership known;                // from an earlier run
   io::Nanos interval = 30 * io::kSecond;
-  io::Nanos pause_max_before_answer = 0;  // in place of the interval, until any member has answered once
+  io::Nanos pause_max_before_answer = 0;  // Caps the retry delay until the first response.
 };
 
 class EndpointSync {
  public:
-  // Runs after each round that had an answer. URLs are sorted. Members that refuse the question, as with authentication,
-  // may be replaced unseen: so after a round without an answer it runs with the given client URLs added.
+  // Runs with sorted URLs after each successful round. Members that reject the request, for example with
+  // authentication, may be replaced unnoticed, so after a failed round it runs with the `given` client URLs added.
   using OnMembers = std::function<void(const Membership&)>;
 
   EndpointSync(const io::World& world, EndpointSyncOptions options, AskMembers ask, OnMembers on_members);
@@ -81,8 +82,8 @@ class EndpointSync {
   bool answered_once_ = false;
   io::Nanos pause_ = 0;
   uint64_t failures_ = 0;
-  std::string reported_;  // the errors in the log, which are not repeated
-  // Of the round:
+  std::string reported_;  // the errors last logged, to avoid repeating them
+  // The state of the current round.
   std::deque<std::string> queue_;
   std::shared_ptr<void> question_;
   std::optional<Membership> found_;

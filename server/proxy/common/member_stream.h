@@ -1,6 +1,5 @@
-// A stream that the proxy itself has with a member. Destroying it cancels it.
-//
-// Threads: the loop. It may be destroyed inside its own callbacks.
+// A gRPC stream that the proxy opens to a member for its own use. Destroying it cancels the stream, and is allowed
+// inside its callbacks. Runs on the event loop.
 #pragma once
 
 #include <functional>
@@ -25,7 +24,7 @@ class MemberStream final : private net::ClientCallHandler {
         call_(&client_->open(path, this, {.metadata = &metadata})) {}
   ~MemberStream() override {
     if (call_) call_->cancel();
-    loop_.post([client = std::move(client_)] {});  // a client must not be destroyed inside its own work
+    loop_.post([client = std::move(client_)] {});  // A client must not be destroyed inside its own callback.
   }
   MemberStream(const MemberStream&) = delete;
   MemberStream& operator=(const MemberStream&) = delete;

@@ -1,4 +1,4 @@
-// The text format of Prometheus, as far as /proxy/metrics needs it.
+// Writes the subset of the Prometheus text format that /proxy/metrics needs.
 #pragma once
 
 #include <array>

@@ -59,7 +59,7 @@ class KeepAliveProxy::Client final : public net::CallHandler {
   KeepAliveProxy& proxy_;
   net::ServerCall& call_;
   const uint64_t id_;
-  std::shared_ptr<Group> group_;  // null: it has left
+  std::shared_ptr<Group> group_;  // null after the client has left the group
   size_t unanswered_ = 0;
   bool half_closed_ = false, paused_ = false;
 };
@@ -72,7 +72,7 @@ class KeepAliveProxy::Group : public std::enable_shared_from_this<Group> {
 
   void join(uint64_t id, Client* client) {
     clients_[id] = client;
-    if (clients_.size() == 1) open();  // before any request: a member without a leader ends idle streams too
+    if (clients_.size() == 1) open();  // Open it early, because a member without a leader also closes idle streams.
   }
 
   void leave(uint64_t id) {
@@ -99,7 +99,7 @@ class KeepAliveProxy::Group : public std::enable_shared_from_this<Group> {
  private:
   using Waiters = std::map<uint64_t, size_t>;  // client -> its requests
   struct Lease {
-    Waiters sent;  // for the renewal that is under way; empty: there is none
+    Waiters sent;  // the clients waiting for the renewal in flight, if there is one
     Waiters next;
     io::Nanos sent_at = 0;
     io::Nanos gap_end = 0;
@@ -126,7 +126,7 @@ class KeepAliveProxy::Group : public std::enable_shared_from_this<Group> {
     loop_.cancel_timer(std::exchange(timer_, 0));
   }
 
-  // Sends the lease's next renewal, waits for the end of its gap, or forgets it.
+  // Sends the lease's next renewal, waits until its minimum gap has passed, or drops the lease.
   void advance(int64_t id) {
     Lease& lease = leases_.at(id);
     if (!lease.sent.empty()) return;
@@ -162,7 +162,7 @@ class KeepAliveProxy::Group : public std::enable_shared_from_this<Group> {
     });
   }
 
-  // Of the oldest renewal: a member answers in order.
+  // Returns the waiters of the oldest renewal, because a member responds in order.
   Waiters take_waiters(int64_t ttl) {
     int64_t id = in_flight_.front();
     in_flight_.pop_front();
@@ -195,7 +195,7 @@ class KeepAliveProxy::Group : public std::enable_shared_from_this<Group> {
     } else if (in_flight_.empty() || why.code() == Code::kUnauthenticated) {
       return fail_all(why);
     } else {
-      refused = take_waiters(0);  // a member ends the stream at the first lease that it refuses
+      refused = take_waiters(0);  // A member closes the stream at the first lease that it rejects.
     }
     for (int64_t id : std::exchange(in_flight_, {})) {
       Lease& lease = leases_.at(id);
@@ -205,7 +205,7 @@ class KeepAliveProxy::Group : public std::enable_shared_from_this<Group> {
       }
     }
     ++proxy_.reopened_;
-    // A refusal costs the other leases no pause, however many refusals there are.
+    // Reopen immediately after a rejection, so that rejected leases never delay the others.
     timer_ = loop_.add_timer(loop_.now() + (refused.empty() ? kKeepAliveReopenPause : 0), [this] {
       timer_ = 0;
       open();
@@ -228,9 +228,9 @@ class KeepAliveProxy::Group : public std::enable_shared_from_this<Group> {
   std::deque<int64_t> in_flight_;
   std::unique_ptr<MemberStream> stream_;
   uint64_t waiting_ = 0;   // for a connection
-  io::TimerId timer_ = 0;  // with a stream: for its next answer; without: to open one
+  io::TimerId timer_ = 0;  // the response timeout, or the delay before reopening the stream
   io::Nanos progress_at_ = 0;
-  int attempts_ = 0;  // since the last answer
+  int attempts_ = 0;  // since the last response
 };
 
 KeepAliveProxy::Client::Client(KeepAliveProxy& proxy, net::ServerCall& call)

@@ -1,19 +1,19 @@
-// LeaseKeepAlive of the grpc-proxy: the streams of many clients become one, and so do their renewals of one lease.
+// Implements LeaseKeepAlive in the gRPC proxy. It coalesces client streams, and their renewals of the same lease.
 //
 // Clients with the same credentials and the same require-leader option are a group. A group has one stream to the
 // cluster, and on it at most one renewal of each lease.
 //
 // Invariants:
-// - A request is answered by a renewal that was sent after it arrived. One that is under way may be too old for it.
-// - An answer is never held back: a client counts the TTL from its arrival. So answers for different leases may come
-//   in another order than their requests.
-// - A lease that several clients renew waits for a twentieth of its TTL, at most kKeepAliveGapMax, between renewals.
-//   That is where requests meet. A lease of one client never waits.
-// - If the stream breaks or is silent, the renewals go to another member. Clients are told after
+// - A response comes from a renewal sent after the request arrived, because one already in flight may be too old.
+// - Responses are never delayed, because a client counts the TTL from their arrival. Responses for different leases
+//   may therefore be out of request order.
+// - Renewals of a lease shared by several clients are spaced by 1/20 of its TTL, at most kKeepAliveGapMax. Requests
+//   in that gap are coalesced. A lease with a single client is never delayed.
+// - If the stream breaks or times out, the renewals move to another member. Clients get an error after
 //   kKeepAliveAttemptsMax attempts.
 //
-// Bounds: kKeepAlivesPerClientMax unanswered requests, then flow control; kKeepAliveWaitersMax in all.
-// Threads: the loop.
+// Flow control pauses a client at kKeepAlivesPerClientMax pending requests, and kKeepAliveWaitersMax limits the total.
+// Runs on the event loop.
 #pragma once
 
 #include <cstdint>
@@ -27,7 +27,7 @@
 namespace fairlead::proxy {
 
 constexpr io::Nanos kKeepAliveGapMax = 500 * io::kMillisecond;
-constexpr io::Nanos kKeepAlivePatienceMin = io::kSecond;  // for an answer; doubles with each attempt
+constexpr io::Nanos kKeepAlivePatienceMin = io::kSecond;  // The response timeout doubles with each attempt.
 constexpr io::Nanos kKeepAlivePatienceMax = 4 * io::kSecond;
 constexpr io::Nanos kKeepAliveReopenPause = 50 * io::kMillisecond;
 constexpr int kKeepAliveAttemptsMax = 6;

@@ -10,7 +10,7 @@
 namespace fairlead::proxy {
 namespace {
 
-// Authenticate is among them: nobody reads without it once authentication is on.
+// Authenticate is included, because reads require it when authentication is enabled.
 constexpr auto kReads = std::to_array<std::string_view>(
     {"Range", "RangeStream", "Watch", "LeaseTimeToLive", "LeaseLeases", "MemberList", "Status", "Hash", "HashKV",
      "Snapshot", "AuthStatus", "Authenticate", "UserGet", "UserList", "RoleGet", "RoleList", "Leader", "Observe"});

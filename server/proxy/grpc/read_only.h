@@ -1,7 +1,5 @@
-// Which gRPC calls `--proxy readonly` forwards: those that change nothing in the cluster. A method that is not known
-// to be one of them is refused.
-//
-// Pure. Errors: kUnimplemented, the counterpart of the 501 that HTTP requests get.
+// Restricts `--proxy readonly` to the gRPC calls that are known not to modify the cluster. All other calls fail with
+// kUnimplemented, which corresponds to the status 501 for HTTP requests.
 #pragma once
 
 #include <string_view>
@@ -11,7 +9,7 @@
 
 namespace fairlead::proxy {
 
-// method: without its service. request: null for a stream.
+// `method` excludes the service name. `request` is null for a stream.
 Status check_read_only(std::string_view method, const Bytes* request);
 
 }  // namespace fairlead::proxy

@@ -14,9 +14,9 @@
 namespace fairlead::proxy {
 namespace {
 
-constexpr io::Nanos kClientPoll = 10 * io::kMillisecond;  // HttpReply does not tell when its queue has drained
+constexpr io::Nanos kClientPoll = 10 * io::kMillisecond;  // HttpReply has no callback for a drained queue.
 constexpr io::Nanos kEndpointsPoll = 50 * io::kMillisecond;
-constexpr double kFirstBucketSeconds = 0.0005;  // each further one is twice that before it, as etcd's
+constexpr double kFirstBucketSeconds = 0.0005;  // Each further bucket doubles, as in etcd.
 constexpr int kSwitchingProtocols = 101, kLoopDetected = 508;
 
 bool is_one_of(std::string_view word, std::initializer_list<std::string_view> words) {
@@ -33,7 +33,7 @@ std::string lower_case(std::string text) {
   return text;
 }
 
-// Without the fields that concern one connection (RFC 9110, 7.6.1), and without the length, which the sender writes.
+// Removes the hop-by-hop headers (RFC 9110, 7.6.1) and Content-Length, which the sender sets.
 net::HttpHeaders end_to_end(net::HttpHeaders headers) {
   std::vector<std::string> named;
   for (const auto& [name, value] : headers)
@@ -48,7 +48,7 @@ net::HttpHeaders end_to_end(net::HttpHeaders headers) {
   return headers;
 }
 
-// The client's Host stays, so that a member's --host-whitelist judges it.
+// Keeps the client's Host header, so that the member's --host-whitelist applies to it.
 Bytes wire_request(net::HttpRequest request, const std::string& via) {
   std::string out = request.method + " " + request.target + " HTTP/1.1\r\n";
   if (net::wants_websocket(request)) out += "connection: upgrade\r\nupgrade: websocket\r\n";
@@ -97,7 +97,7 @@ bool has_length(const net::HttpResponse& head) {
                              [](const auto& field) { return lower_case(field.first) == "content-length"; });
 }
 
-// The label of a metric has few values, whatever clients send.
+// Limits the cardinality of the method label.
 std::string method_label(const std::string& method) {
   return is_one_of(method, {"GET", "HEAD", "PUT", "POST", "DELETE", "OPTIONS"}) ? method : "other";
 }
@@ -109,18 +109,18 @@ net::HttpResponse proxy_error(int status, std::string_view message) {
 }
 
 struct HttpForward::Request {
-  Bytes wire;  // until the response begins
+  Bytes wire;  // the serialized request, kept until the response begins
   bool repeatable = false;
   bool head_only = false;
-  bool blocks = false;  // until a lock is free or an election is won
+  bool blocks = false;  // The request waits for a lock or an election.
   bool is_v2 = false;
   net::HttpReplyPtr reply;
   MethodStats* stats = nullptr;
   io::Nanos began = 0;
-  std::vector<std::string> tried;  // the last one has the request
+  std::vector<std::string> tried;  // The last one is the current endpoint.
   std::string last_error;
   std::unique_ptr<net::HttpConnection> connection;
-  std::optional<net::HttpRequest> handshake;  // of a WebSocket
+  std::optional<net::HttpRequest> handshake;  // set for a WebSocket upgrade
   std::unique_ptr<WebSocketRelay> relay;
   bool responding = false;
   io::TimerId timer = 0;
@@ -162,12 +162,12 @@ void HttpForward::handle(net::HttpRequest request, net::HttpReplyPtr reply) {
   try_next(r);
 }
 
-// Only for a response that may take for ever: it makes a client that has closed just its sending side count as gone.
+// Use it only for responses that may take indefinitely, because it treats a half-closed client as disconnected.
 void HttpForward::watch_client(Request& r) {
   r.reply->on_gone([this, &r] { finish(r); });
 }
 
-// As etcd's v2 proxy.
+// Responds in the format of etcd's v2 proxy.
 void HttpForward::list_endpoints(const net::HttpRequest& request, net::HttpReply& reply) const {
   if (request.method != "GET") {
     net::HttpResponse no = net::HttpResponse::text(405, "Method Not Allowed\n");
@@ -206,7 +206,7 @@ void HttpForward::try_next(Request& r) {
 
 void HttpForward::on_part(Request& r, net::HttpConnection::Part part) {
   if (!r.reply->alive()) return finish(r);
-  const bool whole = part.head && part.last && !r.head_only;  // else no length is promised
+  const bool whole = part.head && part.last && !r.head_only;  // Otherwise no Content-Length is sent.
   if (part.head) {
     const int status = part.head->status;
     if (status == kLoopDetected) {
@@ -221,7 +221,7 @@ void HttpForward::on_part(Request& r, net::HttpConnection::Part part) {
     }
     world_.loop->cancel_timer(r.timer);
     if (!part.last && !has_length(*part.head)) watch_client(r);
-    // The JSON gateway has 500 for mistakes of the client too.
+    // The JSON gateway also returns 500 for client errors.
     if ((status == 500 && r.is_v2) || status == 503 || status == 504)
       mark_failed(r.tried.back(), "HTTP status " + std::to_string(status));
     const double seconds = static_cast<double>(world_.loop->now() - r.began) / io::kSecond;
@@ -255,7 +255,7 @@ void HttpForward::relay(Request& r, const net::HttpResponse& head) {
   r.reply->on_gone(nullptr);  // a failed upgrade would call it
   std::unique_ptr<net::WebSocket> client = r.handshake ? r.reply->upgrade(*r.handshake, headers) : nullptr;
   if (!client) {
-    world_.loop->post([gone = std::shared_ptr<io::Stream>(std::move(member))] {});  // this is its callback
+    world_.loop->post([gone = std::shared_ptr<io::Stream>(std::move(member))] {});  // deferred: this is its callback
     return drop(r, "failed_getting_response", 502,
                 r.handshake ? "cannot upgrade the connection to a WebSocket"
                             : "malformed response: unexpected protocol upgrade");
@@ -274,7 +274,7 @@ void HttpForward::wait_for_client(Request& r) {
 void HttpForward::on_error(Request& r, const Status& why) {
   const std::string endpoint = r.tried.back();
   mark_failed(endpoint, why.message());
-  if (r.responding) return finish(r);  // the response has no end, which tells the client
+  if (r.responding) return finish(r);  // The client detects the truncated response.
   ++r.stats->dropped["failed_sending_request"];
   r.last_error = endpoint + ": " + std::string(why.message());
   if (!r.repeatable && r.connection->request_began())

@@ -1,14 +1,15 @@
-// Forwards HTTP requests to a member: the v2 API, the JSON gateway, /version. A reverse proxy as in RFC 9110, 7.6.
+// A reverse proxy (RFC 9110, 7.6) that forwards HTTP requests to a member: the v2 API, the JSON gateway and /version.
 //
-// All requests go to one endpoint until it fails, so a client's plain v2 read sees its own write. An endpoint has
-// failed when its connection breaks, a response has not begun after kSilenceMax, or it answers 503, 504, or 500 in the
-// v2 API. For `failure_wait` it is tried after all others.
-// A request goes to the next endpoint if none of it was sent, or if it is a GET or HEAD that has no response yet.
-// No other request is sent twice: its outcome is unknown, and the client gets 502.
+// All requests go to one endpoint until it fails, so that a non-quorum v2 read sees the client's own writes. An
+// endpoint fails if its connection breaks, no response begins within kSilenceMax, or it returns 503, 504, or 500 from
+// the v2 API. It is then tried last for `failure_wait`.
 //
-// Bounds: requests_max open requests, kIdleConnectionsMax idle connections, kResponseQueueBytesMax of a response that
-// the client has not read, kUpstreamWaitMax for the first endpoint to be known.
-// Threads: the loop. The servers that hand requests in must be gone before this is.
+// A request is retried on the next endpoint if none of it was sent, or if it is a GET or HEAD without a response yet.
+// Any other request has an unknown outcome, and the client gets 502.
+//
+// The limits are requests_max open requests, kIdleConnectionsMax idle connections, kResponseQueueBytesMax unread bytes
+// per response, and a wait of kUpstreamWaitMax for the first endpoint. Runs on the event loop and must outlive the
+// servers that call it.
 #pragma once
 
 #include <array>
@@ -28,7 +29,8 @@ namespace fairlead::proxy {
 
 constexpr size_t kHttpRequestsMax = 32 * 1024;
 constexpr size_t kIdleConnectionsMax = 128;
-constexpr io::Nanos kIdleConnectionTime = 60 * io::kSecond;  // shorter than a member's, which would race with a request
+// This is shorter than a member's idle timeout, which could race with a request.
+constexpr io::Nanos kIdleConnectionTime = 60 * io::kSecond;
 constexpr io::Nanos kSilenceMax = 3 * io::kSecond;
 constexpr size_t kResponseQueueBytesMax = 1 << 20;
 
@@ -40,12 +42,12 @@ struct HttpForwardOptions {
   tls::DialOptions tls;
 };
 
-// An error of the proxy itself, in the form that clients of the v2 API read: {"message":"httpproxy: ..."}.
+// Returns an error of the proxy itself in the format that v2 clients expect: {"message":"httpproxy: ..."}.
 net::HttpResponse proxy_error(int status, std::string_view message);
 
 class HttpForward {
  public:
-  // world.net: without TLS.
+  // `world.net` must be the plain network, without TLS.
   HttpForward(const io::World& world, HttpForwardOptions options);
   ~HttpForward();
 
@@ -77,7 +79,7 @@ class HttpForward {
   void drop(Request& request, const char* reason, int status, const std::string& message);
   void finish(Request& request);
 
-  const std::string* pick(const std::vector<std::string>& tried);  // null: none is left
+  const std::string* pick(const std::vector<std::string>& tried);  // Returns null if all endpoints were tried.
   bool has_failed(const std::string& endpoint) const;
   void mark_failed(const std::string& endpoint, std::string_view why);
   std::unique_ptr<net::HttpConnection> connection_to(const std::string& endpoint);
@@ -88,11 +90,11 @@ class HttpForward {
 
   const io::World world_;
   const HttpForwardOptions options_;
-  const std::string via_;  // names this process in the Via field
+  const std::string via_;  // identifies this process in the Via header
   std::vector<std::string> endpoints_;
   std::string current_;
   std::map<std::string, io::Nanos> failed_until_;
-  std::deque<Idle> idle_;  // to current_, the oldest first
+  std::deque<Idle> idle_;  // connections to current_, oldest first
   std::map<Request*, std::unique_ptr<Request>> requests_;
   std::map<std::string, MethodStats> stats_;
   Lifetime lifetime_;

@@ -1,4 +1,4 @@
-// For tests: a simulated proxy with two members and clients whose HTTP is written by hand.
+// A test fixture with a simulated proxy, two fake members, and clients that send raw HTTP.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -22,7 +22,7 @@ constexpr std::string_view kPut = "PUT /v2/keys/a HTTP/1.1\r\nHost: h\r\nContent
 constexpr std::string_view kOk = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
 constexpr std::string_view kStreamHead = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n";
 
-// An end of a connection whose bytes a test writes by hand.
+// One end of a connection, on which a test reads and writes raw bytes.
 struct End final : io::StreamHandler {
   explicit End(std::unique_ptr<io::Stream> s) : stream(std::move(s)) { stream->set_handler(this); }
   void on_connected() override { send(""); }

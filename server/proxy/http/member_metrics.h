@@ -1,8 +1,7 @@
-// /metrics of `grpc-proxy start`: the page of a member, as with etcd's proxy. Nothing of the client's request is sent.
-// The same member is asked until it fails, so that counters do not jump from one scrape to the next.
+// Serves /metrics in `grpc-proxy start` by fetching a member's metrics, as etcd's proxy does. No part of the client's
+// request is forwarded. The same member is used until it fails, so that counters do not jump between scrapes.
 //
-// Bounds: kMemberMetricsBytesMax, kMemberMetricsTimeout, kMemberMetricsAttemptsMax, kMemberMetricsRequestsMax.
-// Threads: the loop. The servers that hand requests in must be gone before this is.
+// Runs on the event loop and must outlive the servers that call it.
 #pragma once
 
 #include <list>
@@ -24,15 +23,15 @@ class MemberMetrics {
  public:
   MemberMetrics(const io::World& world, tls::DialOptions tls) : world_(world), tls_(std::move(tls)) {}
 
-  // addresses: at least one, as dial_address() makes them. 500 if no member that is asked answers with 200.
-  // 503 above the limit of requests.
+  // `addresses` holds at least one result of dial_address(). Responds with 500 if no attempt succeeds, and with 503 if
+  // too many requests are open.
   void serve(std::vector<std::string> addresses, net::HttpReplyPtr reply);
   void write_metrics(MetricsText& out) const;
 
  private:
   struct Request {
     net::HttpReplyPtr reply;
-    std::vector<std::string> addresses;  // in the order in which they are asked
+    std::vector<std::string> addresses;  // in the order in which they are tried
     size_t failures = 0;
     std::unique_ptr<net::HttpExchange> page = nullptr;
   };
@@ -46,7 +45,7 @@ class MemberMetrics {
   const tls::DialOptions tls_;
   std::list<Request> requests_;
   std::string current_;  // the address that the next request begins with
-  bool warned_ = false;  // since the last page
+  bool warned_ = false;  // A failure was logged since the last success.
   uint64_t failures_total_ = 0;
 };
 

@@ -49,7 +49,7 @@ void WebSocketRelay::send_to_client(std::string_view frames) {
   }
 }
 
-// A WebSocket does not tell when its queue has drained.
+// Polls, because a WebSocket has no callback for a drained queue.
 void WebSocketRelay::wait_for_client() {
   const bool full = client_->queued_bytes() > kRelayQueueBytesMax / 2;
   member_->pause_reading(full);

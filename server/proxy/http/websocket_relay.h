@@ -1,7 +1,6 @@
 // Passes messages between a client's WebSocket and the one that the proxy has opened to a member.
 //
-// Bounds: kRelayQueueBytesMax and one message in each direction; then the sender is held back.
-// Threads: the loop.
+// Each direction buffers kRelayQueueBytesMax plus one message, and then pauses the sender. Runs on the event loop.
 #pragma once
 
 #include <functional>
@@ -19,7 +18,7 @@ constexpr size_t kRelayQueueBytesMax = 1 << 20;
 
 class WebSocketRelay final : private io::StreamHandler {
  public:
-  // `received`: from the member, behind its handshake. `on_end` runs once, later, and may destroy this object.
+  // `received` holds the member's bytes after the handshake. `on_end` runs once, later, and may destroy this object.
   WebSocketRelay(const io::World& world, std::unique_ptr<net::WebSocket> client, std::unique_ptr<io::Stream> member,
                  std::string_view received, std::function<void()> on_end);
 

@@ -1,6 +1,4 @@
-// Strings that are members of a set until a given time. Pure.
-//
-// Bounds: `bytes_max`; a string that does not fit is not added.
+// A set of strings that each expire at a given time. A string is not added if the set would exceed `bytes_max`.
 #pragma once
 
 #include <algorithm>
@@ -29,7 +27,7 @@ class ExpiringSet {
     return at != until_.end() && now < at->second;
   }
   bool has_room(std::string_view name) const { return bytes_ + cost(name) <= bytes_max_; }
-  // Frees the memory of expired members. Looks at every member.
+  // Frees expired strings. It scans the entire set.
   void expire(io::Nanos now) {
     std::erase_if(until_, [&](const auto& member) {
       if (now < member.second) return false;
@@ -43,7 +41,7 @@ class ExpiringSet {
   }
 
  private:
-  static size_t cost(std::string_view name) { return name.size() + 96; }  // with its node
+  static size_t cost(std::string_view name) { return name.size() + 96; }  // including the map node
 
   const size_t bytes_max_;
   size_t bytes_ = 0;

@@ -68,7 +68,7 @@ std::optional<RangeResponse> Leasing::read(const net::ServerCall& call, const Ra
   if (!is_linearizable_get(request) || protocol_.is_owner_key(request.key())) return std::nullopt;
   net::Metadata who = credentials(call);
   std::string reader = reader_of(who);
-  // Not the time of this turn: the process may have stood still since it began.
+  // The loop's cached time is unsafe here, because the process may have been suspended during this iteration.
   OwnedKeys::Hit hit = keys_.find(request.key(), reader, world_.loop->now_precise());
   if (!hit.value) {
     ++misses_;

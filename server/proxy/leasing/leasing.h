@@ -1,14 +1,12 @@
-// --experimental-leasing-prefix: linearizable reads of single keys from the proxy's memory (docs/leasing.md).
+// Implements --experimental-leasing-prefix, which serves linearizable single-key reads from the proxy's cache
+// (docs/leasing.md).
 //
-// This joins the parts: leasing_protocol.h (the requests), owned_keys.h (the decisions), leasing_session.h and
-// leasing_writes.h. A read that is not answered from memory goes to the cluster as it is. Its key is acquired
-// afterwards, so a read never waits for a write and never fails because of leasing.
+// It combines leasing_protocol.h (requests), owned_keys.h (the cache), leasing_session.h and leasing_writes.h. A cache
+// miss is forwarded unchanged and its key is acquired afterwards, so a read never waits for a write or fails because of
+// leasing.
 //
-// There is a session for each set of credentials that reads repeatedly. Keys are those of the cluster, with the
-// namespace.
-//
-// Bounds: LeasingLimits.
-// Threads: the loop.
+// Each set of credentials that reads repeatedly gets a session. All keys include the namespace prefix. LeasingLimits
+// bounds memory use. Runs on the event loop.
 #pragma once
 
 #include <functional>
@@ -26,7 +24,8 @@ namespace fairlead::proxy {
 
 constexpr io::Nanos kSessionPause = io::kSecond;  // between two sessions of the same credentials
 constexpr io::Nanos kRefusedSessionPause = 10 * io::kSecond;
-constexpr io::Nanos kReaderMemory = 60 * io::kSecond;  // a token gets a session with its second read in this time
+// An auth token gets a session if it reads twice within this time.
+constexpr io::Nanos kReaderMemory = 60 * io::kSecond;
 constexpr size_t kReadersBytesMax = 1 << 20;
 constexpr io::Nanos kSessionRevokeTimeout = 2 * io::kSecond;
 constexpr io::Nanos kSessionRevokePause = 200 * io::kMillisecond;
@@ -40,31 +39,32 @@ struct LeasingLimits {
 
 class Leasing {
  public:
-  // A read on its way to the cluster.
+  // A read that is forwarded to the cluster.
   struct Miss {
     OwnedKeys::Read read;
     net::Metadata credentials;
-    bool whole = false;    // its response has all that is known of the key
-    int64_t revision = 0;  // that the cluster had reached before
+    bool whole = false;    // The response has the key's value and all its metadata.
+    int64_t revision = 0;  // the latest cluster revision seen before the read
   };
 
   Leasing(const io::World& world, Upstream& upstream, const std::string& name_space, const std::string& prefix,
           LeasingLimits limits);
 
-  // The response, if it is known here; its key has the namespace. Else `miss` is set if on_read() wants the cluster's.
+  // Returns the cached response, whose key includes the namespace. On a miss, sets `miss` if the caller should pass the
+  // cluster's response to on_read().
   std::optional<etcdserverpb::RangeResponse> read(const net::ServerCall& call,
                                                   const etcdserverpb::RangeRequest& request, std::optional<Miss>* miss);
-  // With or without the namespace.
+  // The keys in `response` may or may not include the namespace.
   void on_read(const Miss& miss, const Bytes& response);
   void write(net::CallRef call, etcdserverpb::RequestOp op, Answer then) {
     writes_.run(std::move(call), std::move(op), std::move(then));
   }
-  // The cluster has reached this revision. Responses from memory carry the newest one.
+  // Records a cluster revision. Cached responses carry the highest one.
   void seen_revision(int64_t revision) { revision_ = std::max(revision_, revision); }
   // Ends all sessions and permits. `done` runs on the loop when the leases are revoked, or after
   // kSessionRevokeTimeout.
   void release_all(std::function<void()> done);
-  void stop(std::function<void()> done);  // the same, and no session follows
+  void stop(std::function<void()> done);  // Like release_all(), but also prevents new sessions.
   void add_metrics(MetricsText& out) const;
 
  private:
@@ -83,7 +83,7 @@ class Leasing {
   LeasingWrites writes_;
   std::map<std::string, std::unique_ptr<LeasingSession>> sessions_;  // by reader
   ExpiringSet known_readers_{kReadersBytesMax}, paused_readers_{kReadersBytesMax};
-  std::map<uint64_t, std::function<void()>> waiters_;  // of release_all()
+  std::map<uint64_t, std::function<void()>> waiters_;  // callbacks of release_all()
   uint64_t last_waiter_ = 0;
   size_t revoking_ = 0;
   int64_t revision_ = 0;

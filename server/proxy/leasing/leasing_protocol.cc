@@ -37,7 +37,7 @@ void if_without_lease(TxnRequest& txn, const std::string& key, const std::string
   compare.set_lease(0);
 }
 
-// Such a transaction needs no level of its own, which would count against --max-txn-ops.
+// Such a transaction needs no extra nesting level, which would count against --max-txn-ops.
 bool is_batch(const RequestOp& op) {
   return op.has_request_txn() && op.request_txn().compare().empty() && op.request_txn().failure().empty();
 }
@@ -101,7 +101,7 @@ void LeasingProtocol::add_guards(const RequestOp& op, std::vector<Guard>& out) c
   if (end.empty()) return out.push_back({owner_key(key), ""});
   bool open_end = end == kOpenEnd || !end.starts_with(name_space_);
   out.push_back({owner_key(key), open_end ? end_ : owner_key(end)});
-  // Owner keys in the range itself would vanish before their owners know.
+  // Owner keys inside the range would be deleted before their owners are notified.
   if (ranges_meet(key, end, begin_, end_)) out.push_back({std::max(key, begin_), ends_before(end, end_) ? end : end_});
 }
 
@@ -128,7 +128,7 @@ Guard LeasingProtocol::covering(const std::vector<Guard>& guards) {
 TxnRequest LeasingProtocol::guarded(const RequestOp& op, const std::vector<Guard>& guards) {
   TxnRequest txn;
   for (const Guard& guard : guards) {
-    // A key under the prefix that has no lease has no owner either: nobody would ever delete it.
+    // A key under the prefix without a lease has no owner, and would never be deleted.
     if (guard.own_revision == 0)
       if_without_lease(txn, guard.key, guard.range_end);
     else

@@ -1,13 +1,14 @@
-// The requests of the leasing protocol, which is that of etcd's package client/v3/leasing. Pure.
+// Builds the requests of the leasing protocol of etcd's client/v3/leasing package. It does no I/O.
 //
-// Whoever has created the *owner key* PREFIX+KEY, attached to the lease of its session, may answer reads of KEY from
-// memory. A write is a transaction whose *guards* fail while somebody else owns one of its keys. The writer then sets
-// the owner key to "REVOKE". The owner stops answering and deletes the owner key, or its lease expires.
+// The proxy that creates the *owner key* PREFIX+KEY, attached to its session lease, may serve reads of KEY from its
+// cache. A write is a transaction whose comparisons (*guards*) fail while another proxy owns one of its keys. The
+// writer then sets the owner key to "REVOKE", and the owner evicts the key and deletes the owner key, or its lease
+// expires.
 //
-// An ownership is known by the create revision of its owner key. Every request that ends one names that revision, so it
-// can be repeated and can arrive late.
+// An ownership is identified by the create revision of its owner key. Every request that ends one includes that
+// revision, so it is safe to repeat or delay.
 //
-// Keys here are those of the cluster. With a namespace the owner key of NAMESPACE+KEY is NAMESPACE+PREFIX+KEY.
+// All keys include the namespace: the owner key of NAMESPACE+KEY is NAMESPACE+PREFIX+KEY.
 #pragma once
 
 #include <cstdint>
@@ -23,35 +24,36 @@ namespace fairlead::proxy {
 
 constexpr const char* kTxnPath = "/etcdserverpb.KV/Txn";
 constexpr std::string_view kRevoke = "REVOKE";
-constexpr int64_t kOwnersPerAttemptMax = 1024;  // that a failed write learns of
+constexpr int64_t kOwnersPerAttemptMax = 1024;  // owner keys returned by one failed write
 
-// A range of owner keys in which a write needs that there is no other owner.
+// A range of owner keys that must have no other owner for a write to succeed.
 struct Guard {
   std::string key, range_end;
-  int64_t own_revision = 0;  // of a single key that this proxy owns
+  int64_t own_revision = 0;  // set if the range is a single key that this proxy owns
 };
 
 class LeasingProtocol {
  public:
   LeasingProtocol(const std::string& name_space, const std::string& prefix);
 
-  const std::string& begin() const { return begin_; }  // of all owner keys
+  const std::string& begin() const { return begin_; }  // the start of the range of all owner keys
   const std::string& end() const { return end_; }
   bool is_owner_key(std::string_view key) const { return key.starts_with(begin_); }
   std::string owner_key(std::string_view key) const;
   std::string key_of(std::string_view owner_key) const;
 
-  // Succeeds if the key has no owner and no lease, whose expiry would ask nobody. Its first response has the key.
+  // The transaction succeeds if the key has no owner and no lease, whose expiry would bypass the protocol. Its first
+  // response contains the key.
   etcdserverpb::TxnRequest acquire(const std::string& key, int64_t lease) const;
   etcdserverpb::TxnRequest release(const std::string& key, int64_t revision) const;
   static etcdserverpb::TxnRequest revoke(const mvccpb::KeyValue& owner);
 
-  // For all that the operation may write, in either branch and on every level. Empty: it only reads.
+  // Returns guards for every key that `op` may write, in any branch or nested transaction. A read needs none.
   std::vector<Guard> guards(const etcdserverpb::RequestOp& op) const;
   static Guard covering(const std::vector<Guard>& guards);
-  // If it fails, its responses are ranges of owner keys.
+  // Wraps `op` in a transaction. If the guards fail, its responses list the owner keys.
   static etcdserverpb::TxnRequest guarded(const etcdserverpb::RequestOp& op, const std::vector<Guard>& guards);
-  // What the operation alone would have returned, from a guarded() that has succeeded.
+  // Extracts the response to `op` from that of a successful guarded() transaction.
   static Result<Bytes> unwrap(const etcdserverpb::RequestOp& op, etcdserverpb::TxnResponse& response);
 
  private:
@@ -60,7 +62,7 @@ class LeasingProtocol {
   const std::string name_space_, begin_, end_;
 };
 
-// The cluster has answered that it did not and will not apply the request.
+// Returns whether the error guarantees that the request was not and will not be applied.
 bool is_refusal(const Status& status);
 
 }  // namespace fairlead::proxy

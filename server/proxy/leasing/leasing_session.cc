@@ -93,7 +93,7 @@ void LeasingSession::on_renewed(const Bytes& bytes) {
   callbacks_.on_revision(response.header().revision());
 }
 
-// Older releases of etcd renew a lease for anybody, and keep a watch that was made before authentication was enabled.
+// Older etcd releases renew leases without authentication, and keep watches created before it was enabled.
 void LeasingSession::check_authentication() {
   if (std::exchange(checking_, true)) return;
   etcdserverpb::RangeRequest request;
@@ -127,7 +127,7 @@ void LeasingSession::on_event(const mvccpb::Event& event) {
   }
   if (owner.version() == 1) return;  // an acquisition
   keys_.lost(key, owner.create_revision());
-  keys_.pause(key, world_.loop->now() + kRevokedPause);  // whoever owned it: the writer comes first
+  keys_.pause(key, world_.loop->now() + kRevokedPause);  // The writer has priority over any owner.
   if (owner.lease() == lease_) release(key, owner.create_revision());
 }
 

@@ -1,12 +1,12 @@
-// A session of a leasing proxy: a lease, the watch that brings revocations, and the requests that acquire and release
-// keys. It uses the credentials of the client that it was opened for, because the proxy has none.
+// A session of a leasing proxy. It holds a lease, watches for revocations, and acquires and releases keys. It uses the
+// credentials of the client that it was opened for, because the proxy has none.
 //
-// Keep-alives and the watch share one connection, so the lease cannot outlive the watch unnoticed. A session does not
-// recover: after a broken stream or an acquisition of unknown outcome it ends. Its owner then revokes the lease, which
-// deletes all its owner keys, also those that the session never heard of.
+// Keep-alives and the watch share one connection, so the lease cannot outlive the watch unnoticed. A broken stream or
+// an acquisition with an unknown outcome ends the session. The caller then revokes the lease, which deletes all its
+// owner keys, including unconfirmed ones.
 //
-// Bounds: no key is acquired while kReleasesMax releases are under way.
-// Threads: the loop. It may be destroyed inside on_end.
+// No key is acquired while kReleasesMax releases are in flight. Runs on the event loop and may be destroyed inside
+// on_end.
 #pragma once
 
 #include <functional>
@@ -21,8 +21,8 @@
 
 namespace fairlead::proxy {
 
-constexpr int64_t kSessionTtlSeconds = 10;    // what writers wait for a proxy that has died
-constexpr int64_t kSessionTrustPercent = 90;  // of the TTL; the rest is for clocks of different speed
+constexpr int64_t kSessionTtlSeconds = 10;    // how long writers wait for a crashed proxy
+constexpr int64_t kSessionTrustPercent = 90;  // The rest of the TTL is a margin for clock drift.
 constexpr io::Nanos kSessionCallTimeout = 5 * io::kSecond;
 constexpr io::Nanos kSessionIdleMax = 300 * io::kSecond;
 constexpr size_t kReleasesMax = 1024;
@@ -31,21 +31,21 @@ constexpr int kReleaseAttemptsMax = 3;
 class LeasingSession {
  public:
   struct Callbacks {
-    std::function<void(int64_t revision)> on_revision;              // the cluster has reached it
+    std::function<void(int64_t revision)> on_revision;              // reports a cluster revision
     std::function<void(const std::string& owner_key)> on_released;  // by any owner
-    std::function<void(const Status& why)> on_end;                  // OK: it was idle
+    std::function<void(const Status& why)> on_end;                  // The status is OK if the session was idle.
   };
 
   LeasingSession(const io::World& world, Upstream& upstream, const LeasingProtocol& protocol, OwnedKeys& keys,
                  net::Metadata credentials, Callbacks callbacks);
-  ~LeasingSession();  // its keys are forgotten
+  ~LeasingSession();  // Drops the session's keys from the cache.
 
-  int64_t lease() const { return lease_; }  // 0: not granted yet
+  int64_t lease() const { return lease_; }  // 0 until the lease is granted
   const net::Metadata& credentials() const { return credentials_; }
   void acquire(const std::string& key);
   void release(const std::string& key, int64_t revision);
   void used() { used_at_ = world_.loop->now(); }
-  void tick();  // once a second
+  void tick();  // Call it once per second.
 
  private:
   void call(const char* path, Bytes request, bool repeatable, Upstream::Done done);
@@ -72,7 +72,7 @@ class LeasingSession {
   std::unique_ptr<MemberStream> keep_alive_, watch_;
   bool watching_ = false;
   bool checking_ = false;
-  std::string first_key_;        // acquired once the watch stands
+  std::string first_key_;        // acquired once the watch is established
   std::set<int64_t> releasing_;  // revisions
   Lifetime lifetime_;
 };

@@ -17,7 +17,7 @@ struct LeasingWrites::Write {
   std::vector<Guard> guards;
   io::Nanos give_up_at = 0;
   Status cannot_revoke;
-  // Between attempts:
+  // The state between attempts.
   std::string awaited_key;
   int64_t awaited_revision = 0;
   io::Nanos pause = 0;
@@ -38,7 +38,7 @@ void LeasingWrites::run(net::CallRef call, etcdserverpb::RequestOp op, Answer th
   attempt(write);
 }
 
-// It goes on if its client leaves: to cancel it would make its outcome unknown.
+// An attempt continues if its client disconnects, because canceling it would make its outcome unknown.
 void LeasingWrites::attempt(const WritePtr& write) {
   for (Guard& guard : write->guards)
     if (guard.range_end.empty()) guard.own_revision = keys_.begin_write(protocol_.key_of(guard.key));
@@ -90,7 +90,7 @@ void LeasingWrites::wait(const WritePtr& write, const etcdserverpb::TxnResponse&
         continue;
       }
       revoke(write, owner);
-      write->awaited_key = owner.key();  // the last that is asked is likely the last to go
+      write->awaited_key = owner.key();  // The last key revoked is probably the last to be released.
       write->awaited_revision = owner.create_revision();
     }
   }
@@ -105,7 +105,8 @@ void LeasingWrites::revoke(const WritePtr& write, const mvccpb::KeyValue& owner)
   std::string key = protocol_.key_of(owner.key());
   keys_.pause(key, world_.loop->now() + kRevokedPause);
   if (keys_.give_up(key, owner.create_revision())) return;
-  // After a long wait it is asked again: etcd's proxy misses a request that came while it repeated its acquisition.
+  // Revoke again after a long wait, because etcd's proxy misses a revocation that arrives while it retries an
+  // acquisition.
   if (owner.value() == kRevoke && write->pause < kWritePauseMax) return;
   if (revoking_.size() >= limits_.revocations || !revoking_.insert(owner.key()).second) return;
   ++stats_.revocations;

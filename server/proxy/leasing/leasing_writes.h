@@ -1,10 +1,8 @@
-// Writes through a leasing proxy: each is tried under its guards, and waits while others own its keys.
+// Runs writes through a leasing proxy. A write waits while other proxies own its keys (see leasing_protocol.h).
 //
-// An attempt whose guards fail has changed nothing, so it is repeated. Any other attempt is the last one. A write needs
-// no session. With one it hears of a release at once; without one it tries again after a pause that doubles.
-//
-// Bounds: LeasingWritesLimits.
-// Threads: the loop.
+// An attempt whose guards fail has changed nothing and is retried; any other outcome is final. If the proxy has a
+// session, its watch triggers the retry as soon as the key is released. Otherwise the write retries with exponential
+// backoff. Runs on the event loop.
 #pragma once
 
 #include <map>
@@ -26,7 +24,7 @@ constexpr io::Nanos kRevocationTimeout = 5 * io::kSecond;
 
 struct LeasingWritesLimits {
   size_t waiting = 4096;
-  size_t revocations = 4096;          // requests under way; the others follow with a later attempt
+  size_t revocations = 4096;          // requests in flight; the rest are sent by a later attempt
   io::Nanos wait = 90 * io::kSecond;  // the session of etcd's proxy lasts 60 s
 };
 
@@ -44,7 +42,7 @@ class LeasingWrites {
   // `then` gets the response of the operation itself, unless the client is gone.
   void run(net::CallRef call, etcdserverpb::RequestOp op, Answer then);
   void on_released(const std::string& owner_key);
-  // A write of a range waits for this key's range to have no owners.
+  // Returns whether a waiting range write covers this key.
   bool waits_for(const std::string& key) const;
   size_t waiting() const { return waiting_.size(); }
   const Stats& stats() const { return stats_; }

@@ -89,7 +89,8 @@ void OwnedKeys::end_read(const Read& read, const RangeResponse* value) {
     permits_.add(permit, read.sent_at + kPermitTime);
   }
   if (!value || place->writes > 0 || place->changed_at > read.changes) return;
-  if (!value->kvs().empty() && value->kvs(0).lease() != 0) return release(place);  // its expiry would ask nobody
+  // Lease expiry bypasses the protocol.
+  if (!value->kvs().empty() && value->kvs(0).lease() != 0) return release(place);
   set_value(*place, *value);
   evict();
 }

@@ -1,16 +1,15 @@
-// The keys that a leasing proxy owns, and the decision whether a read may be answered from memory.
-//
-// Pure: times are passed in, and an ownership that is given up goes out through `release`.
+// The cache of a leasing proxy. It holds the keys that the proxy owns (see leasing_protocol.h), and decides whether a
+// read may be served from memory. It does no I/O: times are arguments, and keys are released through a callback.
 //
 // Invariants:
 // - A value is returned only while the lease of its session certainly exists in the cluster.
-// - A key is forgotten before the deletion of its owner key is requested.
+// - A key is evicted before the deletion of its owner key is requested.
 // - A key has no value from the start of a write through this proxy until a read that began after its end.
 // - A write of unknown outcome may still be applied, so it ends the ownership. Its guard fails on any later one.
-// - A reader needs a *permit*: the cluster has answered its own read of the key within kPermitTime. Keys of a session
+// - A reader needs a *permit*: the cluster has allowed its own read of the key within kPermitTime. Keys of a session
 //   without credentials need none for readers without credentials: that session ends when authentication is enabled.
 //
-// Bounds: OwnedKeysLimits. The key that was not read for the longest time is released first.
+// When OwnedKeysLimits is reached, the least recently read key is released.
 #pragma once
 
 #include <cstdint>
@@ -27,8 +26,8 @@
 namespace fairlead::proxy {
 
 constexpr io::Nanos kPermitTime = io::kSecond;
-constexpr io::Nanos kRevokedPause = 2 * io::kSecond;       // before a revoked key is acquired again; as etcd
-constexpr io::Nanos kNotAcquiredPause = 10 * io::kSecond;  // an attempt costs an entry in the cluster's log
+constexpr io::Nanos kRevokedPause = 2 * io::kSecond;       // the delay before reacquiring a revoked key, as in etcd
+constexpr io::Nanos kNotAcquiredPause = 10 * io::kSecond;  // Each attempt costs a Raft log entry.
 constexpr size_t kOwnedKeyBytesMax = 1024;
 
 struct OwnedKeysLimits {
@@ -41,13 +40,13 @@ struct OwnedKeysLimits {
 
 class OwnedKeys {
  public:
-  // Must not call back.
+  // The callback must not call into this object.
   using Release = std::function<void(const std::string& key, int64_t lease, int64_t revision)>;
   struct Stats {
     uint64_t acquired = 0;
     uint64_t revoked = 0;
-    uint64_t evicted = 0;   // for space
-    uint64_t declined = 0;  // acquisitions and permits, because of a limit
+    uint64_t evicted = 0;   // keys released because the cache was full
+    uint64_t declined = 0;  // acquisitions and permits skipped because of a limit
   };
   // A linearizable read that goes to the cluster. `reader` is empty without credentials.
   struct Read {
@@ -58,11 +57,11 @@ class OwnedKeys {
 
   OwnedKeys(OwnedKeysLimits limits, Release release);
 
-  // The lease exists in the cluster at least until then.
+  // Records that the lease exists in the cluster at least until `until`.
   void session_renewed(int64_t lease, io::Nanos until, bool anonymous);
   void session_ended(int64_t lease);
 
-  // False: not now. Else acquired() or not_acquired() follows, unless the session ends.
+  // If it returns true, the caller must call acquired() or not_acquired(), unless the session ends first.
   bool begin_acquire(const std::string& key, int64_t lease, io::Nanos now);
   void acquired(const std::string& key, int64_t revision, etcdserverpb::RangeResponse value);
   void not_acquired(const std::string& key, io::Nanos now);
@@ -73,18 +72,18 @@ class OwnedKeys {
   };
   Hit find(const std::string& key, const std::string& reader, io::Nanos now);
   Read begin_read(std::string key, std::string reader, io::Nanos now) const;
-  // The read has succeeded. `value` is null if it asked for less than the whole key.
+  // Records a successful read. `value` is null if the read did not return the complete key and value.
   void end_read(const Read& read, const etcdserverpb::RangeResponse* value);
   bool lacks_value(const std::string& key) const;
   void forget_permits();
 
-  // The revision of the ownership, for the guard and for end_write(); 0: not owned.
+  // Returns the revision of the ownership, for the guard and for end_write(), or 0 if the key is not owned.
   int64_t begin_write(const std::string& key);
   void end_write(const std::string& key, int64_t revision, bool outcome_known);
 
   // The owner key was changed or deleted: an ownership that began at `revision` or before is over.
   void lost(const std::string& key, int64_t revision);
-  // Releases the ownership of that revision. False: this proxy does not have it.
+  // Releases the ownership with that revision. Returns false if this proxy does not hold it.
   bool give_up(const std::string& key, int64_t revision);
   void pause(const std::string& key, io::Nanos until) { paused_.add(key, until); }
   void expire(io::Nanos now);
@@ -100,7 +99,7 @@ class OwnedKeys {
   };
   struct Acquiring {
     int64_t lease = 0;
-    int64_t lost_at = 0;  // the watch can be faster than the response
+    int64_t lost_at = 0;  // The watch event can arrive before the response.
   };
   struct Owned {
     std::string key;
@@ -108,8 +107,8 @@ class OwnedKeys {
     int64_t revision = 0;
     std::optional<etcdserverpb::RangeResponse> value = {};
     size_t bytes = 0;
-    size_t writes = 0;        // under way
-    uint64_t changed_at = 0;  // in changes_
+    size_t writes = 0;        // writes in flight
+    uint64_t changed_at = 0;  // a value of changes_
   };
   using Place = std::list<Owned>::iterator;
 
@@ -123,11 +122,11 @@ class OwnedKeys {
   const Release release_;
   std::map<int64_t, Session> sessions_;
   std::map<std::string, Acquiring> acquiring_;
-  std::list<Owned> order_;  // latest read first
+  std::list<Owned> order_;  // most recently read first
   std::map<std::string_view, Place> owned_;
   ExpiringSet permits_, paused_;
   size_t bytes_ = 0;
-  uint64_t changes_ = 0;  // orders reads against what makes their answers useless
+  uint64_t changes_ = 0;  // a logical clock that orders reads against invalidations
   uint64_t permits_forgotten_at_ = 0;
   Stats stats_;
 };
