@@ -109,9 +109,9 @@ void Bootstrap::ask_founder(const std::vector<std::string>& urls, size_t attempt
     world_.loop->add_timer(world_.loop->now() + io::kSecond,
                            lifetime_.guard([this, urls, attempt] { ask_founder(urls, attempt + 1); }));
   };
-  auto asked = ask_member(world_, tls_of_members_, url, 5 * io::kSecond, answered);
+  auto asked = request_members(world_, tls_of_members_, url, 5 * io::kSecond, answered);
   if (!asked.is_ok()) return finish(asked.status());
-  founder_page_ = *std::move(asked);
+  founder_request_ = *std::move(asked);
 }
 
 void Bootstrap::meet(std::optional<discovery::Candidate> candidate, Found found) {

@@ -56,7 +56,7 @@ class Bootstrap {
   node::Config config_;
   Done done_;
   bool full_ = false;
-  std::unique_ptr<net::HttpExchange> founder_page_;
+  std::unique_ptr<net::HttpExchange> founder_request_;
   Lifetime lifetime_;
 };
 

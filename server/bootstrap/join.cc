@@ -121,9 +121,9 @@ Status find_self(const JoinRequest& request, node::Config::Join& join, discovery
   return {};
 }
 
-Result<std::unique_ptr<net::HttpExchange>> ask_member(const io::World& world, const JoinQuestion::TlsOf& tls_of,
-                                                      const std::string& url, io::Nanos timeout,
-                                                      net::HttpExchange::Done done) {
+Result<std::unique_ptr<net::HttpExchange>> request_members(const io::World& world, const JoinQuestion::TlsOf& tls_of,
+                                                           const std::string& url, io::Nanos timeout,
+                                                           net::HttpExchange::Done done) {
   const std::string address = state::addresses_of({url})[0];
   tls::DialOptions dial;
   if (address.starts_with(tls::kTlsAddressPrefix)) {
@@ -160,8 +160,8 @@ void JoinQuestion::ask_next() {
         (reasons_.empty() ? std::string(": --initial-cluster lists no other member") : " (" + reasons_ + ")")));
   std::string url = std::move(urls_.back());
   urls_.pop_back();
-  auto page = ask_member(world_, tls_, url, kAskTimeout,
-                         [this, url](Result<net::HttpResponse> answer) { answered(url, std::move(answer)); });
+  auto page = request_members(world_, tls_, url, kAskTimeout,
+                              [this, url](Result<net::HttpResponse> answer) { answered(url, std::move(answer)); });
   if (!page.is_ok()) return failed(url, page.status().message());
   page_ = *std::move(page);
 }

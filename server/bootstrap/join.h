@@ -60,9 +60,9 @@ class JoinQuestion {
 };
 
 // Asks a member for its page /members, by one of its peer URLs.
-Result<std::unique_ptr<net::HttpExchange>> ask_member(const io::World& world, const JoinQuestion::TlsOf& tls,
-                                                      const std::string& url, io::Nanos timeout,
-                                                      net::HttpExchange::Done done);
+Result<std::unique_ptr<net::HttpExchange>> request_members(const io::World& world, const JoinQuestion::TlsOf& tls,
+                                                           const std::string& url, io::Nanos timeout,
+                                                           net::HttpExchange::Done done);
 // The answer of one member, parsed and compared with --initial-cluster.
 Result<node::Config::Join> read_members_page(std::string_view body, std::string_view cluster_id_hex);
 // Peer URLs are the same if their texts are, or, with a resolver (which may block), if they mean the same addresses.

@@ -19,8 +19,9 @@ QuorumProbe::QuorumProbe(const io::World& world, const JoinQuestion::TlsOf& tls,
     if (id == self || member.is_learner) continue;
     const std::string name = member.name.empty() ? hex(id.value) : member.name;
     for (const std::string& url : member.peer_urls) {
-      auto request = ask_member(world, tls, url, kQuorumProbeTimeout,
-                                [this, peer = id, name](const auto& response) { on_response(peer, name, response); });
+      auto request =
+          request_members(world, tls, url, kQuorumProbeTimeout,
+                          [this, peer = id, name](const auto& response) { on_response(peer, name, response); });
       if (!request.is_ok()) continue;  // Without a peer certificate, the other members would reject this one anyway.
       requests_.push_back(*std::move(request));
       ++open_;

@@ -33,14 +33,14 @@ Result<bool> names_another_cluster(const Options& options, const node::Config& c
 }
 
 // Returns whether the member proposes this entry by itself: its attributes, the cluster version or a write probe.
-bool is_own_talk(const raft::Entry& entry) {
+bool is_internal_entry(const raft::Entry& entry) {
   if (entry.type == raft::EntryType::kEmpty) return true;
   if (entry.type != raft::EntryType::kNormal) return false;
   Result<state::Envelope> envelope = state::decode_envelope(entry.data.view());
   if (!envelope.is_ok()) return false;
-  constexpr uint8_t kTalk[] = {state::kEntryAttributes,   state::kEntryVersion, state::kEntryProbe,
-                               state::kEntryFeatureLevel, state::kEntryTerm,    state::kEntryMemory};
-  return std::find(std::begin(kTalk), std::end(kTalk), envelope->kind) != std::end(kTalk);
+  constexpr uint8_t kInternalKinds[] = {state::kEntryAttributes,   state::kEntryVersion, state::kEntryProbe,
+                                        state::kEntryFeatureLevel, state::kEntryTerm,    state::kEntryMemory};
+  return std::find(std::begin(kInternalKinds), std::end(kInternalKinds), envelope->kind) != std::end(kInternalKinds);
 }
 
 // The manifest usually shows that there were writes. The log is slower to read, so it is checked last.
@@ -55,7 +55,7 @@ Result<bool> was_never_written_to(io::World& world, const node::Config& config) 
   args.may_create = false;
   ASSIGN_OR_RETURN(storage::Store::Opened opened, storage::Store::open(world, args));
   const storage::StoreState& state = opened.store->state();
-  if (!std::all_of(opened.log.entries.begin(), opened.log.entries.end(), is_own_talk)) return false;
+  if (!std::all_of(opened.log.entries.begin(), opened.log.entries.end(), is_internal_entry)) return false;
   mvcc::Keyspace keyspace;
   auto loader = keyspace.load(state.revision, state.compact_revision);
   RETURN_IF_ERROR(opened.store->load(*loader));

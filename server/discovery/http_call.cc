@@ -34,8 +34,8 @@ class Tunnel final : public io::Stream {
   io::IoResult writev(std::span<const std::string_view> parts) override {
     std::string copy;
     for (const std::string_view part : parts) copy += part;
-    const std::string_view whole = copy;
-    return inner_->writev({&whole, 1});
+    const std::string_view joined = copy;
+    return inner_->writev({&joined, 1});
   }
   void shutdown_write() override { inner_->shutdown_write(); }
   void pause_reading(bool paused) override { inner_->pause_reading(paused); }

@@ -38,12 +38,12 @@ Status Rendezvous::decide(const Listing& listing) {
     return failed_precondition("discovery: token not found: " + registry_->token() +
                                " has expired or was deleted while this server waited for its peers. Start all "
                                "members with a new token");
-  ASSIGN_OR_RETURN(const Places places, places_of(listing, *registry_));
-  log_new_entries(places);
-  if (std::exchange(seen_, places.taken) != places.taken) waiting_logged_.reset();
+  ASSIGN_OR_RETURN(const Slots slots, slots_of(listing, *registry_));
+  log_new_entries(slots);
+  if (std::exchange(seen_, slots.taken) != slots.taken) waiting_logged_.reset();
   if (candidate_) {
     const bool claimed = claim_->exists();
-    ASSIGN_OR_RETURN(const bool placed, judge_candidate(places, *candidate_, claimed, *registry_));
+    ASSIGN_OR_RETURN(const bool placed, check_candidate(slots, *candidate_, claimed, *registry_));
     if (!placed) return register_self();
     if (!claimed && !registered_)
       world_.log->warn(
@@ -52,12 +52,12 @@ Status Rendezvous::decide(const Listing& listing) {
           {{"memberInfo", candidate_->entry().contents}});
     if (!std::exchange(registered_, true) || !claimed) RETURN_IF_ERROR(claim_->make());
   }
-  if (!places.complete()) return wait(places, listing.index), Status();
-  ASSIGN_OR_RETURN(PeerMap members, members_of(places.taken, *registry_));
-  if (const Entry& first = places.taken.front(); first.created < listing.size_written)
+  if (!slots.complete()) return wait(slots, listing.index), Status();
+  ASSIGN_OR_RETURN(PeerMap members, members_of(slots.taken, *registry_));
+  if (const Entry& first = slots.taken.front(); first.created < listing.size_written)
     possible_founder_ = first.contents.substr(0, first.contents.find('='));
   std::string text;
-  for (const Entry& entry : places.taken) text += (text.empty() ? "" : ",") + entry.contents;
+  for (const Entry& entry : slots.taken) text += (text.empty() ? "" : ",") + entry.contents;
   world_.log->info(candidate_ ? "discovery joined cluster successfully" : "discovery found the cluster",
                    {{"cluster", text}});
   finish(std::move(members));
@@ -65,7 +65,7 @@ Status Rendezvous::decide(const Listing& listing) {
 }
 
 Status Rendezvous::register_self() {
-  RETURN_IF_ERROR(refusal_);
+  RETURN_IF_ERROR(register_error_);
   if (registered_)
     return failed_precondition("discovery: the entry of this server was removed from " + registry_->token() +
                                " while it waited for its peers. Restart the server to register again");
@@ -79,7 +79,7 @@ Status Rendezvous::register_self() {
 void Rendezvous::registered(const Status& status, bool first_attempt) {
   if (status.code() == Code::kUnavailable) return failed(Step::kRegister, status);
   succeeded(Step::kRegister);
-  refusal_ = status;
+  register_error_ = status;
   if (status.is_ok()) {
     registered_ = true;
     const Entry own = candidate_->entry();
@@ -91,19 +91,19 @@ void Rendezvous::registered(const Status& status, bool first_attempt) {
   read();
 }
 
-void Rendezvous::wait(const Places& places, uint64_t index) {
+void Rendezvous::wait(const Slots& slots, uint64_t index) {
   const io::Nanos now = world_.loop->now();
   const bool changed = !waiting_logged_;
   if (changed || now - *waiting_logged_ >= kWaitingInterval) {
     waiting_logged_ = now;
     std::string names;
-    for (const Entry& entry : places.taken)
+    for (const Entry& entry : slots.taken)
       names += (names.empty() ? "" : ",") + entry.contents.substr(0, entry.contents.find('='));
     world_.log->info("waiting for peers from discovery service",
                      {{"discovery-token", registry_->token()},
-                      {"clusterSize", uint64_t{places.size}},
-                      {"found-peers", uint64_t{places.taken.size()}},
-                      {"needed-peers", uint64_t{places.size - places.taken.size()}},
+                      {"clusterSize", uint64_t{slots.size}},
+                      {"found-peers", uint64_t{slots.taken.size()}},
+                      {"needed-peers", uint64_t{slots.size - slots.taken.size()}},
                       {"names", names}});
   }
   wait_began_ = changed ? now : std::max(now, wait_began_ + kIdleWaitMin);
@@ -119,8 +119,8 @@ void Rendezvous::wait(const Places& places, uint64_t index) {
   });
 }
 
-void Rendezvous::log_new_entries(const Places& places) {
-  for (const Entry& entry : places.taken)
+void Rendezvous::log_new_entries(const Slots& slots) {
+  for (const Entry& entry : slots.taken)
     if (!seen_ || std::find(seen_->begin(), seen_->end(), entry) == seen_->end())
       world_.log->info("found peer from discovery service", {{"memberKey", entry.id}, {"memberInfo", entry.contents}});
 }

@@ -47,8 +47,8 @@ class Rendezvous {
   Status decide(const Listing& listing);
   Status register_self();
   void registered(const Status& status, bool first_attempt);
-  void wait(const Places& places, uint64_t index);
-  void log_new_entries(const Places& places);
+  void wait(const Slots& slots, uint64_t index);
+  void log_new_entries(const Slots& slots);
   void succeeded(Step step);
   void failed(Step step, const Status& why);
   void at(io::Nanos time, std::function<void()> action);
@@ -62,7 +62,7 @@ class Rendezvous {
   std::string possible_founder_;
   std::optional<std::vector<Entry>> seen_;  // the entries of the last listing
   bool registered_ = false;                 // The service has confirmed this server's entry.
-  Status refusal_;                          // the registration error, which the next listing may explain
+  Status register_error_;                   // the registration error, which the next listing may explain
   Step failed_step_ = Step::kRead;
   size_t failures_ = 0;  // since that step last succeeded
   io::Nanos wait_began_ = 0;

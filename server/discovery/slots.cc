@@ -34,14 +34,14 @@ Status check_spelling(const Entry& other, const Candidate& candidate, const Regi
                              if_left_over(other, registry));
 }
 
-Status duplicate_id(const Places& places, const Entry& entry, const Candidate& candidate, const Registry& registry) {
+Status duplicate_id(const Slots& slots, const Entry& entry, const Candidate& candidate, const Registry& registry) {
   const std::string found = "discovery: found duplicate id: " + entry.id + " (" + entry.contents + ") has registered";
   if (entry.contents != candidate.entry().contents)
     return failed_precondition(found +
                                " with the peer URLs of this server: give each server its own "
                                "--initial-advertise-peer-urls, and keep its --name across restarts");
   const std::string elsewhere = found + ", but not from the data directory " + candidate.data_dir;
-  if (places.complete())
+  if (slots.complete())
     return failed_precondition(elsewhere +
                                ", and the cluster of this token has formed: check --data-dir. If the member has lost "
                                "its data, remove it from the cluster, add it again, and start it with the settings "
@@ -61,52 +61,52 @@ Entry Candidate::entry() const {
   return out;
 }
 
-bool Places::has(const std::string& id) const {
+bool Slots::has(const std::string& id) const {
   return std::any_of(taken.begin(), taken.end(), [&](const Entry& entry) { return entry.id == id; });
 }
 
-Result<Places> places_of(const Listing& listing, const Registry& registry) {
+Result<Slots> slots_of(const Listing& listing, const Registry& registry) {
   if (!listing.size)
     return failed_precondition("discovery: size key not found: the token " + registry.token() +
                                " is mistyped, has expired or was never created. Get a new token from the service, or "
                                "create this one by setting its cluster size (" +
                                registry.command_to_set_size() + ")");
-  Places places;
+  Slots slots;
   const std::string& text = *listing.size;
-  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), places.size);
-  if (error != std::errc() || end != text.data() + text.size() || places.size < 1 || places.size > kClusterSizeMax)
+  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), slots.size);
+  if (error != std::errc() || end != text.data() + text.size() || slots.size < 1 || slots.size > kClusterSizeMax)
     return failed_precondition("discovery: size key is bad: \"" + text.substr(0, 40) + "\" is not a number from 1 to " +
                                std::to_string(kClusterSizeMax) + ". Set it to the number of members (" +
                                registry.command_to_set_size() + ")");
-  places.taken = listing.entries;
-  std::stable_sort(places.taken.begin(), places.taken.end(),
+  slots.taken = listing.entries;
+  std::stable_sort(slots.taken.begin(), slots.taken.end(),
                    [](const Entry& a, const Entry& b) { return a.created < b.created; });
-  if (places.taken.size() > places.size) places.taken.resize(places.size);
-  return places;
+  if (slots.taken.size() > slots.size) slots.taken.resize(slots.size);
+  return slots;
 }
 
-Result<bool> judge_candidate(const Places& places, const Candidate& candidate, bool claimed, const Registry& registry) {
+Result<bool> check_candidate(const Slots& slots, const Candidate& candidate, bool claimed, const Registry& registry) {
   const Entry own = candidate.entry();
-  std::vector<Entry> entries = places.taken;
-  auto place = std::find_if(entries.begin(), entries.end(), [&](const Entry& entry) { return entry.id == own.id; });
+  std::vector<Entry> entries = slots.taken;
+  auto slot = std::find_if(entries.begin(), entries.end(), [&](const Entry& entry) { return entry.id == own.id; });
   // A server whose --name was corrected overwrites its entry, if the protocol allows that.
-  if (place != entries.end() && place->contents != own.contents && claimed && registry.overwrites() &&
-      !places.complete()) {
-    entries.erase(place);
-    place = entries.end();
+  if (slot != entries.end() && slot->contents != own.contents && claimed && registry.overwrites() &&
+      !slots.complete()) {
+    entries.erase(slot);
+    slot = entries.end();
   }
-  const bool listed = place != entries.end();
-  if (!listed && places.complete())
+  const bool listed = slot != entries.end();
+  if (!listed && slots.complete())
     return failed_precondition(std::string(kFull) +
                                "; do not reuse discovery token; generate a new one to bootstrap a cluster. To make "
                                "this server a member of the cluster that has formed, use `member add`");
   // No member starts while slots are free, so a lost data directory cannot have held any data.
-  const bool may_have_it = claimed || (registry.overwrites() && !places.complete());
-  if (listed && (!may_have_it || place->contents != own.contents))
-    return duplicate_id(places, *place, candidate, registry);
+  const bool may_have_it = claimed || (registry.overwrites() && !slots.complete());
+  if (listed && (!may_have_it || slot->contents != own.contents))
+    return duplicate_id(slots, *slot, candidate, registry);
   // If two entries conflict, the later one is rejected. The earlier server may wait for its removal.
   if (!listed) entries.push_back(own);
-  if (listed && !places.complete()) entries.erase(place + 1, entries.end());
+  if (listed && !slots.complete()) entries.erase(slot + 1, entries.end());
   for (const Entry& entry : entries) RETURN_IF_ERROR(check_spelling(entry, candidate, registry));
   if (Result<PeerMap> members = members_of(entries, registry); !members.is_ok()) return members.status();
   return listed;

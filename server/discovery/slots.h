@@ -28,7 +28,7 @@ struct Candidate {
   Entry entry() const;
 };
 
-struct Places {
+struct Slots {
   size_t size = 0;
   std::vector<Entry> taken;  // oldest first; at most `size`
   bool complete() const { return taken.size() == size; }
@@ -36,11 +36,11 @@ struct Places {
 };
 
 // `registry` is used only for error messages.
-Result<Places> places_of(const Listing& listing, const Registry& registry);
+Result<Slots> slots_of(const Listing& listing, const Registry& registry);
 
 // Returns true if the candidate already has a slot, and false if it may register. `claimed` means that its data
 // directory has the registration marker (claim.h).
-Result<bool> judge_candidate(const Places& places, const Candidate& candidate, bool claimed, const Registry& registry);
+Result<bool> check_candidate(const Slots& slots, const Candidate& candidate, bool claimed, const Registry& registry);
 bool means_full(const Status& status);  // Returns whether check_candidate() failed because the cluster is full.
 
 // Fails if two entries share a name or a URL.

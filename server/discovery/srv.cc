@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/join.h"
+#include "base/units.h"
 #include "base/url.h"
 
 namespace fairlead::discovery {

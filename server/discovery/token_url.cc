@@ -28,7 +28,7 @@ struct Node {
 };
 
 // A body of the v2 API: an error, or a node with its children.
-struct Answer {
+struct V2Response {
   uint64_t error = 0;
   Node node;
   std::vector<Node> children;
@@ -52,17 +52,17 @@ Node node_of(const Json& object) {
           number_at(object, "modifiedIndex")};
 }
 
-std::optional<Answer> parse_answer(const net::HttpResponse& response) {
+std::optional<V2Response> parse_response(const net::HttpResponse& response) {
   const Json body = Json::parse(response.body.view(), nullptr, false);
-  Answer answer;
-  answer.error = number_at(body, "errorCode");
-  if (answer.error != 0) return answer;
+  V2Response parsed;
+  parsed.error = number_at(body, "errorCode");
+  if (parsed.error != 0) return parsed;
   auto node = body.find("node");
   if (response.status / 100 != 2 || node == body.end() || !node->is_object()) return std::nullopt;
-  answer.node = node_of(*node);
+  parsed.node = node_of(*node);
   if (auto nodes = node->find("nodes"); nodes != node->end() && nodes->is_array())
-    for (const Json& child : *nodes) answer.children.push_back(node_of(child));
-  return answer;
+    for (const Json& child : *nodes) parsed.children.push_back(node_of(child));
+  return parsed;
 }
 
 std::string form_encoded(std::string_view text) {
@@ -89,32 +89,33 @@ class V2Registry final : public Registry {
         timeout_(timeout) {}
 
   void read(Listed done) override {
-    ask("GET", "?quorum=true", "", timeout_, [this, done](const Result<net::HttpResponse>& response) {
-      Result<Answer> answer = judge(response, {kKeyNotFound});
-      if (!answer.is_ok()) return done(answer.status());
-      if (answer->error == 0 && !answer->node.dir)
+    send("GET", "?quorum=true", "", timeout_, [this, done](const Result<net::HttpResponse>& response) {
+      Result<V2Response> parsed = check_response(response, {kKeyNotFound});
+      if (!parsed.is_ok()) return done(parsed.status());
+      if (parsed->error == 0 && !parsed->node.dir)
         return done(bad_endpoint("the URL refers to a key, but a token must be a directory"));
-      read_size(listing_of(*answer, *response), done);
+      read_size(listing_of(*parsed, *response), done);
     });
   }
 
   void create(const Entry& entry, Done done) override {
-    ask("PUT", "/" + entry.id + "?prevExist=false", "value=" + form_encoded(entry.contents), timeout_,
+    send(
+        "PUT", "/" + entry.id + "?prevExist=false", "value=" + form_encoded(entry.contents), timeout_,
         [this, done, id = entry.id](const Result<net::HttpResponse>& response) {
-          Result<Answer> answer = judge(response, {kNodeExists});
-          if (!answer.is_ok() || answer->error == 0) return done(answer.status());
+          Result<V2Response> parsed = check_response(response, {kNodeExists});
+          if (!parsed.is_ok() || parsed->error == 0) return done(parsed.status());
           done({Code::kAlreadyExists, "discovery: found duplicate id: " + token() + "/" + id +
                                           " exists but is not a member registration. Use a new token"});
         });
   }
 
   void wait(uint64_t index, Done done) override {
-    ask("GET", "?recursive=true&wait=true&waitIndex=" + std::to_string(index + 1), "", 0,
-        [this, done](const Result<net::HttpResponse>& response) {
-          // A server may end a long poll without an event.
-          if (response.is_ok() && response->status == 200) return done({});
-          done(judge(response, {kIndexCleared, kWatcherCleared, kKeyNotFound}).status());
-        });
+    send("GET", "?recursive=true&wait=true&waitIndex=" + std::to_string(index + 1), "", 0,
+         [this, done](const Result<net::HttpResponse>& response) {
+           // A server may end a long poll without an event.
+           if (response.is_ok() && response->status == 200) return done({});
+           done(check_response(response, {kIndexCleared, kWatcherCleared, kKeyNotFound}).status());
+         });
   }
 
   void close() override { call_.reset(); }
@@ -124,30 +125,30 @@ class V2Registry final : public Registry {
   std::string command_to_remove(const std::string& id) const override { return "curl -X DELETE " + token() + "/" + id; }
 
  private:
-  void ask(const char* method, const std::string& suffix, std::string form, io::Nanos timeout, HttpCall::Done done) {
-    HttpQuestion question{method, url_, std::move(form), credentials_, timeout};
-    question.url.path += suffix + (query_.empty() ? "" : "&" + query_);
-    call_ = std::make_unique<HttpCall>(world_, route_, std::move(question), std::move(done));
+  void send(const char* method, const std::string& suffix, std::string form, io::Nanos timeout, HttpCall::Done done) {
+    HttpQuestion request{method, url_, std::move(form), credentials_, timeout};
+    request.url.path += suffix + (query_.empty() ? "" : "&" + query_);
+    call_ = std::make_unique<HttpCall>(world_, route_, std::move(request), std::move(done));
   }
 
   void read_size(const Listing& members, const Listed& done) {
-    ask("GET", "/_config/size?quorum=true", "", timeout_,
-        [this, members, done](const Result<net::HttpResponse>& response) {
-          Result<Answer> answer = judge(response, {kKeyNotFound});
-          if (!answer.is_ok()) return done(answer.status());
-          Listing listing = members;
-          if (answer->error == 0) listing.size = answer->node.value;
-          listing.size_written = answer->node.modified;
-          done(std::move(listing));
-        });
+    send("GET", "/_config/size?quorum=true", "", timeout_,
+         [this, members, done](const Result<net::HttpResponse>& response) {
+           Result<V2Response> parsed = check_response(response, {kKeyNotFound});
+           if (!parsed.is_ok()) return done(parsed.status());
+           Listing listing = members;
+           if (parsed->error == 0) listing.size = parsed->node.value;
+           listing.size_written = parsed->node.modified;
+           done(std::move(listing));
+         });
   }
 
-  static Listing listing_of(const Answer& answer, const net::HttpResponse& response) {
+  static Listing listing_of(const V2Response& parsed, const net::HttpResponse& response) {
     Listing listing;
     const std::string index = net::header_of(response, "x-etcd-index");
     std::from_chars(index.data(), index.data() + index.size(), listing.index);
-    listing.index = std::max(listing.index, answer.node.modified);  // in case a proxy dropped the header
-    for (const Node& child : answer.children) {
+    listing.index = std::max(listing.index, parsed.node.modified);  // in case a proxy dropped the header
+    for (const Node& child : parsed.children) {
       listing.index = std::max(listing.index, child.modified);
       if (!child.dir && !child.name.starts_with('_'))
         listing.entries.push_back({child.name, child.value, child.created});
@@ -156,19 +157,20 @@ class V2Registry final : public Registry {
   }
 
   // Returns the parsed node or one of the `expected` v2 errors. Any other response becomes a Status.
-  Result<Answer> judge(const Result<net::HttpResponse>& response, std::initializer_list<uint64_t> expected) const {
+  Result<V2Response> check_response(const Result<net::HttpResponse>& response,
+                                    std::initializer_list<uint64_t> expected) const {
     if (!response.is_ok()) return response.status();
-    std::optional<Answer> answer = parse_answer(*response);
-    if (answer && (answer->error == 0 || std::find(expected.begin(), expected.end(), answer->error) != expected.end()))
-      return *std::move(answer);
+    std::optional<V2Response> parsed = parse_response(*response);
+    if (parsed && (parsed->error == 0 || std::find(expected.begin(), expected.end(), parsed->error) != expected.end()))
+      return *std::move(parsed);
     const int status = response->status;
-    const std::string said =
+    const std::string summary =
         "status " + std::to_string(status) + " " + json_string(trimmed(response->body.view().substr(0, kExcerptBytes)));
-    if (status >= 500 || status == 408 || status == 429) return unavailable("the service returned " + said);
+    if (status >= 500 || status == 408 || status == 429) return unavailable("the service returned " + summary);
     if (status == 401 || status == 403)
-      return failed_precondition("discovery: " + token() + " rejected this server with " + said +
+      return failed_precondition("discovery: " + token() + " rejected this server with " + summary +
                                  ". If it requires authentication, set --discovery-user and --discovery-password");
-    return bad_endpoint("it returned " + said);
+    return bad_endpoint("it returned " + summary);
   }
 
   Status bad_endpoint(const std::string& why) const {

@@ -147,7 +147,7 @@ struct Urls : testing::Test {
   std::string outcome() const {
     return !found ? "waits" : found->is_ok() ? "ok" : std::string(found->status().message());
   }
-  testing::AssertionResult says(const std::string& part) const {
+  testing::AssertionResult outcome_contains(const std::string& part) const {
     if (outcome().find(part) != std::string::npos) return testing::AssertionSuccess();
     return testing::AssertionFailure() << outcome();
   }
@@ -175,7 +175,7 @@ TEST_F(Urls, RegistersAndWaitsFromTheNextIndex) {
   EXPECT_EQ(**found, (PeerMap{{"a &", {"http://a:1", "http://a:2"}}, {"b", {"http://b:1"}}}));
 }
 
-TEST_F(Urls, SaysThatItWaits) {
+TEST_F(Urls, LogsWhileWaiting) {
   start(6 * kWaitingInterval + kSecond);
   EXPECT_EQ(logged("waiting for peers"), 7U);
   EXPECT_EQ(logged("retry"), 0U);
@@ -196,7 +196,7 @@ TEST_F(Urls, TheOldestEntriesAreTheMembers) {
   EXPECT_EQ(service->count("PUT"), 0U);
 }
 
-TEST_F(Urls, WhoLosesTheRaceForTheLastPlaceFindsItFull) {
+TEST_F(Urls, LosingTheRaceForTheLastSlotReportsFull) {
   another_registers();
   service->hook = [this](const net::HttpRequest& r, net::HttpReplyPtr&) {
     if (r.method == "PUT") service->add("c", "c=http://c:1");
@@ -206,38 +206,38 @@ TEST_F(Urls, WhoLosesTheRaceForTheLastPlaceFindsItFull) {
   EXPECT_TRUE(found && means_full(found->status())) << outcome();
 }
 
-TEST_F(Urls, ARestartGoesOnAndALostDirectoryDoesNot) {
+TEST_F(Urls, ResumesAfterRestartButNotAfterDataLoss) {
   start();
   start();
   EXPECT_EQ(outcome(), "waits");
   candidate->data_dir = "/other";
   start();
-  EXPECT_TRUE(says("curl -X DELETE http://10.0.0.100:2379/t/a"));
+  EXPECT_TRUE(outcome_contains("curl -X DELETE http://10.0.0.100:2379/t/a"));
   another_registers();
   start();
-  EXPECT_TRUE(says("the cluster of this token has formed"));
+  EXPECT_TRUE(outcome_contains("the cluster of this token has formed"));
   EXPECT_FALSE(means_full(found->status()));
   candidate->data_dir = "/data";
   start();
   EXPECT_EQ(outcome(), "ok");
   candidate->name = "renamed";
   start();
-  EXPECT_TRUE(says("keep its --name"));
+  EXPECT_TRUE(outcome_contains("keep its --name"));
   EXPECT_EQ(service->count("PUT"), 1U);
 }
 
-TEST_F(Urls, ATwinThatIsFasterKeepsItsEntry) {
+TEST_F(Urls, FirstOfTwoIdenticalServersKeepsItsEntry) {
   service->hook = [this](const net::HttpRequest& r, net::HttpReplyPtr&) {
     if (r.method == "PUT") service->add("a", candidate->entry().contents);
     return false;
   };
   for (int i = 0; i < 2; ++i) {
     start();
-    EXPECT_TRUE(says("found duplicate id"));
+    EXPECT_TRUE(outcome_contains("found duplicate id"));
   }
 }
 
-TEST_F(Urls, ARegistrationWhoseAnswerIsLostCounts) {
+TEST_F(Urls, RegistrationSurvivesALostResponse) {
   service->size = "1";
   net::HttpReplyPtr unanswered;
   service->hook = [&](const net::HttpRequest& r, net::HttpReplyPtr& reply) {
@@ -251,55 +251,56 @@ TEST_F(Urls, ARegistrationWhoseAnswerIsLostCounts) {
   EXPECT_EQ(logged("request timed out after 7s"), 1U);
 }
 
-TEST_F(Urls, ConflictsEndItBeforeItRegisters) {
-  const std::vector<std::array<std::string, 3>> cases = {{"b", "a &=http://b:1", "found duplicate name"},
-                                                         {"b", "b=http://a:2", "has duplicate url"},
-                                                         {"b", "nonsense", "invalid peer URL"},
-                                                         {"b", "b=http://b:1,c=http://c:1", "invalid peer URL"},
-                                                         {"82672cfad2787db5", "b=http://b:1", "letter for letter"}};
+TEST_F(Urls, ConflictsFailBeforeRegistration) {
+  const std::vector<std::array<std::string, 3>> cases = {
+      {"b", "a &=http://b:1", "found duplicate name"},
+      {"b", "b=http://a:2", "has duplicate url"},
+      {"b", "nonsense", "invalid peer URL"},
+      {"b", "b=http://b:1,c=http://c:1", "invalid peer URL"},
+      {"82672cfad2787db5", "b=http://b:1", "exactly the same --discovery"}};
   for (const auto& [id, contents, error] : cases) {
     service->entries = {{id, contents, 1}};
     start();
-    EXPECT_TRUE(says(error));
+    EXPECT_TRUE(outcome_contains(error));
   }
   service->entries.clear();
   candidate->name = "a=b";
   start();
-  EXPECT_TRUE(says("--name must contain neither"));
+  EXPECT_TRUE(outcome_contains("--name must contain neither"));
   EXPECT_EQ(service->count("PUT"), 0U);
 }
 
-TEST_F(Urls, ANamesakeThatCameLaterIsNamed) {
+TEST_F(Urls, ReportsALaterDuplicateName) {
   service->size = "3";
   start();
   another_registers("b", "a &=http://b:1");
   EXPECT_EQ(outcome(), "waits");
   another_registers("c", "c=http://c:1");
-  EXPECT_TRUE(says("found duplicate name"));
-  EXPECT_TRUE(says("curl -X DELETE http://10.0.0.100:2379/t/b"));
+  EXPECT_TRUE(outcome_contains("found duplicate name"));
+  EXPECT_TRUE(outcome_contains("curl -X DELETE http://10.0.0.100:2379/t/b"));
 }
 
 TEST_F(Urls, Sizes) {
   for (const char* bad : {"0", "-1", "three", "", "3 ", "1025"}) {
     service->size = bad;
     start();
-    EXPECT_TRUE(says("size key is bad")) << bad;
+    EXPECT_TRUE(outcome_contains("size key is bad")) << bad;
   }
   service->size.reset();
   start();
-  EXPECT_TRUE(says("size key not found"));
-  EXPECT_TRUE(says("curl -X PUT http://10.0.0.100:2379/t/_config/size -d value=3"));
+  EXPECT_TRUE(outcome_contains("size key not found"));
+  EXPECT_TRUE(outcome_contains("curl -X PUT http://10.0.0.100:2379/t/_config/size -d value=3"));
 }
 
 TEST_F(Urls, TokenOrEntryVanishes) {
   start();
   service->entries.clear();
   sim.run_for(kWaitingInterval);
-  EXPECT_TRUE(says("the entry of this server was removed"));
+  EXPECT_TRUE(outcome_contains("the entry of this server was removed"));
   start();
   service->size.reset();
   sim.run_for(kWaitingInterval);
-  EXPECT_TRUE(says("has expired or was deleted"));
+  EXPECT_TRUE(outcome_contains("has expired or was deleted"));
 }
 
 TEST_F(Urls, BacksOffUpToALimit) {
@@ -320,7 +321,7 @@ TEST_F(Urls, BacksOffFromARegistrationThatKeepsFailing) {
   EXPECT_EQ(service->count("PUT"), 5U);
 }
 
-TEST_F(Urls, NobodyListens) {
+TEST_F(Urls, RetriesRefusedConnections) {
   request.url = "http://user:secret@10.0.0.100:1/t";
   start(10 * kSecond);
   EXPECT_EQ(logged("retry connecting"), 3U);
@@ -372,7 +373,7 @@ TEST_F(Urls, WaitsThatEndAtOnceAreSpaced) {
   EXPECT_EQ(logged("retry"), 0U);
 }
 
-TEST_F(Urls, AnswersOfSomethingElse) {
+TEST_F(Urls, RejectsResponsesOfOtherServices) {
   for (const HttpResponse& response :
        {HttpResponse::text(200, "<html>"), HttpResponse::text(404, "404 page not found"),
         HttpResponse::json(200, "[1]"), HttpResponse::json(200, R"({"node":7})"),
@@ -381,11 +382,11 @@ TEST_F(Urls, AnswersOfSomethingElse) {
         HttpResponse::text(200, std::string(kResponseBytesMax + 1, 'x')), redirect("ftp://x/"), redirect("/t")}) {
     answer("/t", 100, response);
     start();
-    EXPECT_TRUE(says("bad discovery endpoint"));
+    EXPECT_TRUE(outcome_contains("bad discovery endpoint"));
   }
   answer("prevExist", 1, HttpResponse::json(401, R"({"errorCode":110})"));
   start();
-  EXPECT_TRUE(says("--discovery-user"));
+  EXPECT_TRUE(outcome_contains("--discovery-user"));
 }
 
 TEST_F(Urls, RedirectsKeepTheBodyAndCredentialsStayAtTheirOrigin) {
@@ -408,18 +409,18 @@ TEST_F(Urls, UrlsThatCannotWork) {
                           "http://x/", "https://x/new?size=3"}) {
     request.url = url;
     start();
-    EXPECT_TRUE(says("invalid URL: --discovery ")) << url;
+    EXPECT_TRUE(outcome_contains("invalid URL: --discovery ")) << url;
   }
   request.url = kToken;
   request.proxy = "socks5://x:1080";
   start();
-  EXPECT_TRUE(says("invalid URL: --discovery-proxy"));
+  EXPECT_TRUE(outcome_contains("invalid URL: --discovery-proxy"));
 }
 
 TEST_F(Urls, NothingIsRegisteredWithoutItsClaim) {
   sim.disk(1).fail_next_sync(1);
   start();
-  EXPECT_TRUE(says("cannot write to the data directory"));
+  EXPECT_TRUE(outcome_contains("cannot write to the data directory"));
   EXPECT_EQ(service->count("PUT"), 0U);
 }
 

@@ -35,17 +35,17 @@ net::HttpResponse uncached(net::HttpResponse response) {
 
 }  // namespace
 
-void Pages::serve_new(const net::HttpRequest& request, const api_v2::Reply& reply) {
+void Endpoints::serve_new(const net::HttpRequest& request, const api_v2::Reply& reply) {
   if (!api_v2::allow_method(request, *reply, {"GET", "PUT", "POST"})) return;
   Result<api_v2::Form> form = api_v2::Form::parse(request);
-  if (!form.is_ok()) return refuse({Reason::kMalformed, std::string(form.status().message())}, *reply);
+  if (!form.is_ok()) return reject({Reason::kMalformed, std::string(form.status().message())}, *reply);
   const std::optional<size_t> size = parse_size(form->find("size"));
   if (!size)
-    return refuse(
+    return reject(
         {Reason::kMalformed, "size must be a number from 1 to " + std::to_string(registry_.options().size_max)},
         *reply);
   if (!registry_.options().dedicated && !needs_root() && api_v2::auth_enabled(registry_.tree()))
-    return refuse(
+    return reject(
         {Reason::kForbidden,
          "v2 authentication is enabled, but /new supports only v3 users: enable v3 authentication too, or run "
          "`fairlead discovery`"},
@@ -54,8 +54,8 @@ void Pages::serve_new(const net::HttpRequest& request, const api_v2::Reply& repl
   if (!needs_root()) return make_token(*size, client, service_url(request), reply);
   require_root_(request, [this, size = *size, client, url = service_url(request), reply](const Status& allowed) {
     if (allowed.is_ok()) return make_token(size, client, url, reply);
-    if (allowed.code() == Code::kUnavailable) return refuse(not_available(allowed.message()), *reply);
-    refuse({Reason::kUnauthenticated,
+    if (allowed.code() == Code::kUnavailable) return reject(not_available(allowed.message()), *reply);
+    reject({Reason::kUnauthenticated,
             "authentication is enabled: /new requires the auth token (in the Authorization header) or the client "
             "certificate of a user with the root role (" +
                 std::string(allowed.message()) + ")"},
@@ -63,39 +63,39 @@ void Pages::serve_new(const net::HttpRequest& request, const api_v2::Reply& repl
   });
 }
 
-void Pages::make_token(size_t size, const std::string& client, const std::string& url, const api_v2::Reply& reply) {
-  auto refused = [this, reply](const Refusal& refusal) { refuse(refusal, *reply); };
+void Endpoints::make_token(size_t size, const std::string& client, const std::string& url, const api_v2::Reply& reply) {
+  auto rejected = [this, reply](const Rejection& rejection) { reject(rejection, *reply); };
   // Like discovery.etcd.io, send no trailing newline.
   auto made = [url, reply](const std::string& token) {
     reply->send(uncached(net::HttpResponse::text(200, url + "/" + token)));
   };
   registry_.catch_up(
-      [this, size, client, made, refused, reply] {
-        if (reply->alive()) registry_.make_token(size, client, made, refused);
+      [this, size, client, made, rejected, reply] {
+        if (reply->alive()) registry_.make_token(size, client, made, rejected);
       },
-      refused);
+      rejected);
 }
 
-void Pages::serve_status(const net::HttpRequest& request, const api_v2::Reply& reply) {
+void Endpoints::serve_status(const net::HttpRequest& request, const api_v2::Reply& reply) {
   if (!api_v2::allow_method(request, *reply, {"GET", "HEAD"})) return;
   const std::string url = service_url(request);
-  const StatusFacts facts{url, registry_.tokens(), registry_.waits().size(), needs_root()};
+  const StatusInfo info{url, registry_.tokens(), registry_.waits().size(), needs_root()};
   const bool html = request.header("accept").find("text/html") != std::string_view::npos;
   net::HttpResponse response =
-      net::HttpResponse::text(200, (html ? status_html : status_text)(facts, registry_.options()));
+      net::HttpResponse::text(200, (html ? status_html : status_text)(info, registry_.options()));
   if (html) response.content_type = "text/html; charset=utf-8";
   reply->send(uncached(std::move(response)));
 }
 
-void Pages::refuse(const Refusal& refusal, net::HttpReply& reply) {
-  registry_.refusals().count(refusal.reason);
-  reply.send(uncached(api_v2::plain_error(codes_of(refusal.reason).http_status, refusal.cause)));
+void Endpoints::reject(const Rejection& rejection, net::HttpReply& reply) {
+  registry_.rejections().count(rejection.reason);
+  reply.send(uncached(api_v2::plain_error(codes_of(rejection.reason).http_status, rejection.cause)));
 }
 
 // Anonymous clients must not write to a cluster with authentication, unless it is a dedicated discovery service.
-bool Pages::needs_root() const { return !registry_.options().dedicated && node_.state().auth().enabled(); }
+bool Endpoints::needs_root() const { return !registry_.options().dedicated && node_.state().auth().enabled(); }
 
-std::string Pages::service_url(const net::HttpRequest& request) const {
+std::string Endpoints::service_url(const net::HttpRequest& request) const {
   if (!registry_.options().url.empty()) return registry_.options().url;
   const std::string_view host = request.header("host");
   if (is_host(host)) return (request.secure ? "https://" : "http://") + std::string(host);

@@ -14,9 +14,9 @@ namespace fairlead::discovery_service {
 // Checks that a request comes from a user with the root role. All requests pass while authentication is disabled.
 using RequireRoot = std::function<void(const net::HttpRequest& request, std::function<void(const Status&)> use)>;
 
-class Pages {
+class Endpoints {
  public:
-  Pages(const node::Node& node, Registry& registry, RequireRoot require_root)
+  Endpoints(const node::Node& node, Registry& registry, RequireRoot require_root)
       : node_(node), registry_(registry), require_root_(std::move(require_root)) {}
 
   void serve_new(const net::HttpRequest& request, const api_v2::Reply& reply);
@@ -24,7 +24,7 @@ class Pages {
 
  private:
   void make_token(size_t size, const std::string& client, const std::string& url, const api_v2::Reply& reply);
-  void refuse(const Refusal& refusal, net::HttpReply& reply);
+  void reject(const Rejection& rejection, net::HttpReply& reply);
   bool needs_root() const;
   std::string service_url(const net::HttpRequest& request) const;
 

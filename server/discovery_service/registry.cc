@@ -18,10 +18,10 @@ v2::Command creation(std::string_view path, std::string_view value) {
   return command;
 }
 
-Refusal duplicate_id(const Entry& entry) { return {Reason::kDuplicateId, entry.path().substr(v2::kKeysRoot.size())}; }
-Refusal unknown_key(const Entry& entry) { return {Reason::kUnknownKey, entry.path().substr(v2::kKeysRoot.size())}; }
+Rejection duplicate_id(const Entry& entry) { return {Reason::kDuplicateId, entry.path().substr(v2::kKeysRoot.size())}; }
+Rejection unknown_key(const Entry& entry) { return {Reason::kUnknownKey, entry.path().substr(v2::kKeysRoot.size())}; }
 
-Refusal other_protocol(std::string_view used) {
+Rejection other_protocol(std::string_view used) {
   const char* flags = used == name_of(Protocol::kV2) ? "--discovery" : "--discovery-token and --discovery-endpoints";
   return {Reason::kOtherProtocol, "this token is used with the " + std::string(used) +
                                       " protocol: start all members with " + flags + ", or get a new token"};
@@ -55,11 +55,12 @@ Registry::Registry(const io::World& world, node::Node& node, const Options& opti
 
 bool Registry::is_fenced() const { return api::is_fenced(node_); }
 
-void Registry::catch_up(std::function<void()> ready, Refused refused) {
-  if (is_fenced()) return refused(not_available(state::err_fenced().message()));
-  node_.barrier().wait(lifetime_.guard([ready = std::move(ready), refused = std::move(refused)](const Status& status) {
-    status.is_ok() ? ready() : refused(not_available(status.message()));
-  }));
+void Registry::catch_up(std::function<void()> ready, Rejected rejected) {
+  if (is_fenced()) return rejected(not_available(state::err_fenced().message()));
+  node_.barrier().wait(
+      lifetime_.guard([ready = std::move(ready), rejected = std::move(rejected)](const Status& status) {
+        status.is_ok() ? ready() : rejected(not_available(status.message()));
+      }));
 }
 
 // ---- tokens
@@ -74,7 +75,7 @@ std::string Registry::random_token() {
 }
 
 // A client may hold as many tokens as are still free, so it always leaves some for others.
-bool Registry::has_its_share(const std::string& client, size_t free) {
+bool Registry::at_client_limit(const std::string& client, size_t free) {
   constexpr size_t kShareMin = 16;
   const size_t share = std::max(kShareMin, free);
   if (owners_.size() < share) return false;
@@ -84,22 +85,22 @@ bool Registry::has_its_share(const std::string& client, size_t free) {
 }
 
 // The directory is created first. After a crash between the two writes, it is not a valid token and expires.
-void Registry::make_token(size_t size, const std::string& client, const Made& made, const Refused& refused) {
+void Registry::make_token(size_t size, const std::string& client, const Made& made, const Rejected& rejected) {
   if (size > options_.size_max)
-    return refused({Reason::kSizeLimit, "size must be at most " + std::to_string(options_.size_max)});
+    return rejected({Reason::kSizeLimit, "size must be at most " + std::to_string(options_.size_max)});
   if (tokens() + writing_.count("") >= options_.tokens_max)
-    return refused({Reason::kTokensLimit, "all " + std::to_string(options_.tokens_max) +
-                                              " tokens of this service are in use: try again when some have expired"});
-  if (has_its_share(client, options_.tokens_max - tokens() - writing_.count("")))
-    return refused(
+    return rejected({Reason::kTokensLimit, "all " + std::to_string(options_.tokens_max) +
+                                               " tokens of this service are in use: try again when some have expired"});
+  if (at_client_limit(client, options_.tokens_max - tokens() - writing_.count("")))
+    return rejected(
         {Reason::kTokensLimit, client + " has reached the per-client token limit: try again when some have expired"});
-  if (const std::optional<Refusal> refusal = check_writes_limit()) return refused(*refusal);
+  if (const std::optional<Rejection> rejection = check_writes_limit()) return rejected(*rejection);
 
   const std::string token = random_token();
   owners_[token].client = client;
-  auto finish = [this, token, made, refused](const v2::Outcome& outcome) {
+  auto finish = [this, token, made, rejected](const v2::Outcome& outcome) {
     owners_[token].pending = false;
-    if (outcome.error) return refused(not_available(outcome.error.cause));
+    if (outcome.error) return rejected(not_available(outcome.error.cause));
     tracker_.refresh(token);
     ++stats_.tokens_made;
     made(token);
@@ -119,47 +120,47 @@ void Registry::make_token(size_t size, const std::string& client, const Made& ma
 
 // ---- entries
 
-void Registry::add_entry(const Entry& entry, const Written& written, const Refused& refused) {
+void Registry::add_entry(const Entry& entry, const Written& written, const Rejected& rejected) {
   const std::optional<Token> token = read_token(tree(), entry.token);
-  if (const std::optional<Refusal> refusal = check_write(entry, token)) return refused(*refusal);
+  if (const std::optional<Rejection> rejection = check_write(entry, token)) return rejected(*rejection);
   if (entry.value.size() > kEntryBytesMax)
-    return refused({Reason::kEntryBytesLimit,
-                    "the name and peer URLs of a member must not exceed " + std::to_string(kEntryBytesMax) + " bytes"});
-  if (tree().find(entry.path())) return refused(duplicate_id(entry));
+    return rejected({Reason::kEntryBytesLimit, "the name and peer URLs of a member must not exceed " +
+                                                   std::to_string(kEntryBytesMax) + " bytes"});
+  if (tree().find(entry.path())) return rejected(duplicate_id(entry));
   if (const size_t limit = token->size + kSpareEntriesMax; token->entries.size() + writing_.count(entry.token) >= limit)
-    return refused({Reason::kEntriesLimit,
-                    "the cluster is full, and its token accepts at most " + std::to_string(limit) + " entries"});
+    return rejected({Reason::kEntriesLimit,
+                     "the cluster is full, and its token accepts at most " + std::to_string(limit) + " entries"});
 
   // Cluster and member IDs depend on the protocol, so members that mix the two would reject each other.
   if (!token->protocol) {
     const std::string path = path_of(entry.token, kProtocolKey);
     return write(creation(path, name_of(entry.protocol)), entry.token,
-                 [this, entry, written, refused](const v2::Outcome& outcome) {
+                 [this, entry, written, rejected](const v2::Outcome& outcome) {
                    if (outcome.error && outcome.error.code != v2::ErrorCode::kNodeExists)
-                     return refused(not_available(outcome.error.cause));
-                   add_entry(entry, written, refused);
+                     return rejected(not_available(outcome.error.cause));
+                   add_entry(entry, written, rejected);
                  });
   }
   const std::string path = entry.path();
-  write(creation(path, entry.value), entry.token, [this, entry, written, refused](const v2::Outcome& outcome) {
-    if (outcome.error.code == v2::ErrorCode::kNodeExists) return refused(duplicate_id(entry));
-    if (outcome.error) return refused(not_available(outcome.error.cause));
-    if (!has_token(tree(), entry.token)) return refused(unknown_token());
+  write(creation(path, entry.value), entry.token, [this, entry, written, rejected](const v2::Outcome& outcome) {
+    if (outcome.error.code == v2::ErrorCode::kNodeExists) return rejected(duplicate_id(entry));
+    if (outcome.error) return rejected(not_available(outcome.error.cause));
+    if (!has_token(tree(), entry.token)) return rejected(unknown_token());
     ++stats_.registrations.at(static_cast<size_t>(entry.protocol));
     written(outcome.changes.front().event());
   });
 }
 
-void Registry::remove_entry(const Entry& entry, const Written& written, const Refused& refused) {
+void Registry::remove_entry(const Entry& entry, const Written& written, const Rejected& rejected) {
   const std::optional<Token> token = read_token(tree(), entry.token);
-  if (const std::optional<Refusal> refusal = check_write(entry, token)) return refused(*refusal);
+  if (const std::optional<Rejection> rejection = check_write(entry, token)) return rejected(*rejection);
   const auto found = std::ranges::find(token->entries, std::string_view(entry.member_id), member_id_of);
-  if (found == token->entries.end()) return refused(unknown_key(entry));
+  if (found == token->entries.end()) return rejected(unknown_key(entry));
   // Freeing a slot of a full token would let other servers form a second cluster.
-  const auto place = static_cast<size_t>(found - token->entries.begin());
+  const auto slot = static_cast<size_t>(found - token->entries.begin());
   const bool full = token->entries.size() + writing_.count(entry.token) >= token->size;
-  if (full && place < token->size && !members_conflict(*token))
-    return refused(
+  if (full && slot < token->size && !members_conflict(*token))
+    return rejected(
         {Reason::kForbidden,
          "all members have registered, so their entries cannot be removed: change the cluster's members with `member "
          "remove` and `member add`, or get a new token"});
@@ -168,29 +169,30 @@ void Registry::remove_entry(const Entry& entry, const Written& written, const Re
   v2::Command command;
   command.method = v2::Method::kDelete;
   command.path = path;
-  write(command, entry.token, [entry, written, refused](const v2::Outcome& outcome) {
-    if (outcome.error.code == v2::ErrorCode::kKeyNotFound) return refused(unknown_key(entry));
-    outcome.error ? refused(not_available(outcome.error.cause)) : written(outcome.changes.front().event());
+  write(command, entry.token, [entry, written, rejected](const v2::Outcome& outcome) {
+    if (outcome.error.code == v2::ErrorCode::kKeyNotFound) return rejected(unknown_key(entry));
+    outcome.error ? rejected(not_available(outcome.error.cause)) : written(outcome.changes.front().event());
   });
 }
 
 // ---- writes
 
-std::optional<Refusal> Registry::check_write(const Entry& entry, const std::optional<Token>& token) const {
+std::optional<Rejection> Registry::check_write(const Entry& entry, const std::optional<Token>& token) const {
   if (!token) return unknown_token();
   if (!is_member_id(entry.member_id))
-    return Refusal{Reason::kMalformed,
-                   "a member ID must start with a letter or digit, contain only letters, digits, '-', '_' or '.', and "
-                   "have at most " +
-                       std::to_string(kMemberIdBytesMax) + " characters"};
+    return Rejection{
+        Reason::kMalformed,
+        "a member ID must start with a letter or digit, contain only letters, digits, '-', '_' or '.', and "
+        "have at most " +
+            std::to_string(kMemberIdBytesMax) + " characters"};
   if (token->protocol && *token->protocol != name_of(entry.protocol)) return other_protocol(*token->protocol);
   return check_writes_limit();
 }
 
-std::optional<Refusal> Registry::check_writes_limit() const {
+std::optional<Rejection> Registry::check_writes_limit() const {
   if (writing_.size() < options_.writes_max) return std::nullopt;
-  return Refusal{Reason::kWritesLimit,
-                 "too many pending writes (limit " + std::to_string(options_.writes_max) + "): try again"};
+  return Rejection{Reason::kWritesLimit,
+                   "too many pending writes (limit " + std::to_string(options_.writes_max) + "): try again"};
 }
 
 void Registry::write(const v2::Command& command, const std::string& token, Applied applied) {

@@ -39,7 +39,7 @@ struct Entry {
 
 class Registry {
  public:
-  using Refused = std::function<void(const Refusal& refusal)>;
+  using Rejected = std::function<void(const Rejection& rejection)>;
   using Written = std::function<void(const v2::Event& event)>;
   using Made = std::function<void(const std::string& token)>;
 
@@ -52,28 +52,28 @@ class Registry {
   void start() { tracker_.start(); }  // See Tracker::start().
 
   // `ready` runs once tree() includes every write that any member acknowledged before this call.
-  void catch_up(std::function<void()> ready, Refused refused);
+  void catch_up(std::function<void()> ready, Rejected rejected);
   bool is_fenced() const;  // Returns whether this member's v2 tree may be corrupt.
 
   // Call catch_up() first.
-  void make_token(size_t size, const std::string& client, const Made& made, const Refused& refused);
-  void add_entry(const Entry& entry, const Written& written, const Refused& refused);
-  void remove_entry(const Entry& entry, const Written& written, const Refused& refused);
+  void make_token(size_t size, const std::string& client, const Made& made, const Rejected& rejected);
+  void add_entry(const Entry& entry, const Written& written, const Rejected& rejected);
+  void remove_entry(const Entry& entry, const Written& written, const Rejected& rejected);
 
   const v2::Tree& tree() const { return node_.state().v2(); }
   size_t tokens() const { return tracker_.tokens(); }
   const Options& options() const { return options_; }
   const Stats& stats() const { return stats_; }
   Waits& waits() { return waits_; }
-  Refusals& refusals() { return refusals_; }
+  Rejections& rejections() { return rejections_; }
 
  private:
   using Applied = std::function<void(const v2::Outcome& outcome)>;
 
   std::string random_token();
-  bool has_its_share(const std::string& client, size_t free);
-  std::optional<Refusal> check_write(const Entry& entry, const std::optional<Token>& token) const;
-  std::optional<Refusal> check_writes_limit() const;
+  bool at_client_limit(const std::string& client, size_t free);
+  std::optional<Rejection> check_write(const Entry& entry, const std::optional<Token>& token) const;
+  std::optional<Rejection> check_writes_limit() const;
   void write(const v2::Command& command, const std::string& token, Applied applied);
 
   io::Random& random_;
@@ -87,7 +87,7 @@ class Registry {
     bool pending = true;  // The token is being created.
   };
   std::map<std::string, Owner> owners_;  // the clients that created tokens since this member started
-  Refusals refusals_;
+  Rejections rejections_;
   Stats stats_;
   Lifetime lifetime_;
 };

@@ -24,15 +24,15 @@ const ReasonCodes& codes_of(Reason reason) {
   return kCodes.at(static_cast<size_t>(reason));
 }
 
-Refusal unknown_token() {
+Rejection unknown_token() {
   return {Reason::kUnknownToken, "the discovery token is unknown or has expired: get a new one from /new?size=N"};
 }
 
-Refusal not_available(std::string_view why) { return {Reason::kUnavailable, std::string(why)}; }
+Rejection not_available(std::string_view why) { return {Reason::kUnavailable, std::string(why)}; }
 
-Status Refusals::count_as_status(const Refusal& refusal) {
-  count(refusal.reason);
-  return {codes_of(refusal.reason).grpc_code, "discovery service: " + refusal.cause};
+Status Rejections::count_as_status(const Rejection& rejection) {
+  count(rejection.reason);
+  return {codes_of(rejection.reason).grpc_code, "discovery service: " + rejection.cause};
 }
 
 }  // namespace fairlead::discovery_service

@@ -32,7 +32,7 @@ enum class Reason : uint8_t {
 };
 constexpr size_t kReasonCount = static_cast<size_t>(Reason::kWaitsLimit) + 1;
 
-struct Refusal {
+struct Rejection {
   Reason reason = Reason::kUnavailable;
   std::string cause;
 };
@@ -46,15 +46,15 @@ struct ReasonCodes {
 };
 const ReasonCodes& codes_of(Reason reason);
 
-Refusal unknown_token();
-Refusal not_available(std::string_view why);
+Rejection unknown_token();
+Rejection not_available(std::string_view why);
 
 // Counts rejected requests by reason.
-class Refusals {
+class Rejections {
  public:
   void count(Reason reason) { ++counts_.at(static_cast<size_t>(reason)); }
   uint64_t total(Reason reason) const { return counts_.at(static_cast<size_t>(reason)); }
-  Status count_as_status(const Refusal& refusal);
+  Status count_as_status(const Rejection& rejection);
 
  private:
   std::array<uint64_t, kReasonCount> counts_{};

@@ -15,11 +15,11 @@ constexpr const char* kRange = "/etcdserverpb.KV/Range";
 constexpr const char* kPut = "/etcdserverpb.KV/Put";
 constexpr const char* kWatch = "/etcdserverpb.Watch/Watch";
 
-bool is_own_page(std::string_view path) {
+bool is_service_path(std::string_view path) {
   return path == "/" || path == "/new" || (path.starts_with('/') && !leading_token(path.substr(1)).empty());
 }
 
-bool is_monitoring_page(std::string_view path) {
+bool is_monitoring_path(std::string_view path) {
   if (path == "/health" || path == "/version" || path == "/metrics") return true;
   const std::string_view probe = path.substr(0, path.find('/', 1));
   return (probe == "/livez" || probe == "/readyz") &&
@@ -31,17 +31,17 @@ bool is_monitoring_page(std::string_view path) {
 Service::Service(const io::World& world, node::Node& node, Options options, RequireRoot require_root)
     : options_(std::move(options)),
       registry_(world, node, options_),
-      pages_(node, registry_, std::move(require_root)),
+      endpoints_(node, registry_, std::move(require_root)),
       v2_(*world.loop, node, registry_),
       v3_(*world.loop, node, registry_) {}
 
 bool Service::serve(const net::HttpRequest& request, net::HttpReplyPtr& reply) {
-  if (!is_own_page(request.path)) return false;
+  if (!is_service_path(request.path)) return false;
   const Reply taken = std::move(reply);
   if (request.path == "/")
-    pages_.serve_status(request, taken);
+    endpoints_.serve_status(request, taken);
   else if (request.path == "/new")
-    pages_.serve_new(request, taken);
+    endpoints_.serve_new(request, taken);
   else
     v2_.serve(request, taken);
   return true;
@@ -65,24 +65,25 @@ void Service::add_public_routes(net::Router& router, net::Router& api) {
                    [](net::CallRef call, Bytes) { call->finish(mvcc::err_auth_not_enabled()); });
   api::add_health_routes(router);
 
-  auto refuse = [this](net::ServerCall& call) {
-    call.finish(registry_.refusals().count_as_status(
+  auto reject = [this](net::ServerCall& call) {
+    call.finish(registry_.rejections().count_as_status(
         {Reason::kForbidden, "this port serves discovery only: the full API is on admin.sock in the data directory"}));
     return std::unique_ptr<net::CallHandler>();
   };
   for (const auto& route : api.routes()) {
     if (router.find(route->path) != nullptr) continue;
     if (route->kind == net::MethodKind::kUnary)
-      router.add_unary(route->path, [refuse](net::CallRef call, Bytes) { refuse(*call); });
+      router.add_unary(route->path, [reject](net::CallRef call, Bytes) { reject(*call); });
     else
-      router.add_stream(route->path, route->kind, refuse);
+      router.add_stream(route->path, route->kind, reject);
   }
 }
 
 // The API's handler checks Host and Origin. A mistyped token gets the same response as an expired one.
 void Service::serve_public(const net::HttpHandler& api, net::HttpRequest request, net::HttpReplyPtr reply) {
-  if (is_own_page(request.path) || is_monitoring_page(request.path)) return api(std::move(request), std::move(reply));
-  v2_.refuse({Reason::kUnknownToken, "this port serves discovery only, and a token has " +
+  if (is_service_path(request.path) || is_monitoring_path(request.path))
+    return api(std::move(request), std::move(reply));
+  v2_.reject({Reason::kUnknownToken, "this port serves discovery only, and a token has " +
                                          std::to_string(kTokenDigits) + " hex digits: get one from /new?size=N"},
              *reply);
 }
@@ -103,7 +104,7 @@ void Service::add_metrics(telemetry::Page& page) {
   for (size_t i = 0; i < kReasonCount; ++i) {
     const auto reason = static_cast<Reason>(i);
     page.counter("fairlead_discovery_refused_total", "Total number of requests rejected by the discovery service.",
-                 number(registry_.refusals().total(reason)), {{"reason", std::string(codes_of(reason).label)}});
+                 number(registry_.rejections().total(reason)), {{"reason", std::string(codes_of(reason).label)}});
   }
 }
 

@@ -34,7 +34,7 @@ class Service {
 
   Options options_;
   Registry registry_;
-  Pages pages_;
+  Endpoints endpoints_;
   V2Protocol v2_;
   V3Protocol v3_;
 };

@@ -17,9 +17,9 @@ constexpr size_t kNameColumns = 22;
 using Rows = std::vector<std::pair<std::string, std::string>>;
 
 // Returns pairs of an instruction and its command.
-Rows steps(const StatusFacts& facts, const Options& options) {
-  const std::string url(facts.url), size = std::to_string(std::min<size_t>(3, options.size_max));
-  const char* credentials = facts.needs_root ? "-H \"Authorization: $ROOT_AUTH_TOKEN\" " : "";
+Rows steps(const StatusInfo& info, const Options& options) {
+  const std::string url(info.url), size = std::to_string(std::min<size_t>(3, options.size_max));
+  const char* credentials = info.needs_root ? "-H \"Authorization: $ROOT_AUTH_TOKEN\" " : "";
   return {{"Get a discovery URL for a cluster of " + size + ". Use it for one cluster only.",
            "curl " + (credentials + ("'" + url)) + "/new?size=" + size + "'"},
           {"Start each member with it (Fairlead, or etcd up to 3.6):", "etcd --discovery " + url + "/TOKEN ..."},
@@ -28,10 +28,10 @@ Rows steps(const StatusFacts& facts, const Options& options) {
           {"List the registered members:", "curl " + url + "/TOKEN"}};
 }
 
-Rows figures(const StatusFacts& facts, const Options& options) {
+Rows figures(const StatusInfo& info, const Options& options) {
   using std::to_string;
-  return {{"tokens in use", to_string(facts.tokens) + " of " + to_string(options.tokens_max)},
-          {"waiting requests", to_string(facts.waits) + " of " + to_string(options.waits_max)},
+  return {{"tokens in use", to_string(info.tokens) + " of " + to_string(options.tokens_max)},
+          {"waiting requests", to_string(info.waits) + " of " + to_string(options.waits_max)},
           {"a token expires after", format_short_duration(options.token_ttl)},
           {"maximum cluster size", to_string(options.size_max)},
           {"entries per token", "cluster size plus " + to_string(kSpareEntriesMax)},
@@ -48,15 +48,15 @@ std::string escaped(std::string_view text) {
 
 }  // namespace
 
-std::string status_text(const StatusFacts& facts, const Options& options) {
+std::string status_text(const StatusInfo& info, const Options& options) {
   std::string out = std::string(kTitle).append("\n\n").append(kPurpose).append("\n\n");
-  for (const auto& [what, command] : steps(facts, options)) out += what + "\n    " + command + "\n\n";
-  for (const auto& [name, value] : figures(facts, options))
+  for (const auto& [what, command] : steps(info, options)) out += what + "\n    " + command + "\n\n";
+  for (const auto& [name, value] : figures(info, options))
     out += name + ":" + std::string(kNameColumns - name.size(), ' ') + value + "\n";
   return out;
 }
 
-std::string status_html(const StatusFacts& facts, const Options& options) {
+std::string status_html(const StatusInfo& info, const Options& options) {
   std::string out =
       "<!DOCTYPE html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n"
       "<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n"
@@ -64,10 +64,10 @@ std::string status_html(const StatusFacts& facts, const Options& options) {
       "pre{background:#8882;padding:.6em;overflow-x:auto}th{text-align:left;padding-right:2em}</style>\n";
   out.append("<title>").append(kTitle).append("</title>\n<h1>").append(kTitle).append("</h1>\n");
   out.append("<p>").append(kPurpose).append("</p>\n");
-  for (const auto& [what, command] : steps(facts, options))
+  for (const auto& [what, command] : steps(info, options))
     out += "<p>" + escaped(what) + "</p>\n<pre>" + escaped(command) + "</pre>\n";
   out += "<table>\n";
-  for (const auto& [name, value] : figures(facts, options))
+  for (const auto& [name, value] : figures(info, options))
     out += "<tr><th>" + escaped(name) + "</th><td>" + escaped(value) + "</td></tr>\n";
   return out + "</table>\n</html>\n";
 }

@@ -9,14 +9,14 @@
 
 namespace fairlead::discovery_service {
 
-struct StatusFacts {
+struct StatusInfo {
   std::string_view url;  // the public URL of the service
   size_t tokens = 0;
   size_t waits = 0;
   bool needs_root = false;  // /new requires the root role.
 };
 
-std::string status_text(const StatusFacts& facts, const Options& options);
-std::string status_html(const StatusFacts& facts, const Options& options);
+std::string status_text(const StatusInfo& info, const Options& options);
+std::string status_html(const StatusInfo& info, const Options& options);
 
 }  // namespace fairlead::discovery_service

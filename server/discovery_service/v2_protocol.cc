@@ -66,21 +66,21 @@ void V2Protocol::serve(const net::HttpRequest& request, const Reply& reply) {
   as_key.path = std::string(api_v2::kKeysPrefix).append(path_of(token, key), v2::kKeysRoot.size());
   KeyRequest parsed;
   if (const v2::Error error = parsed.parse(as_key)) {
-    registry_.refusals().count(Reason::kMalformed);
+    registry_.rejections().count(Reason::kMalformed);
     return reply->send(api_v2::key_error(error, 0));
   }
   if (const char* name = unsupported_parameter(parsed))
-    return refuse({Reason::kMalformed, std::string(name) + " is not part of the discovery protocol"}, *reply);
+    return reject({Reason::kMalformed, std::string(name) + " is not part of the discovery protocol"}, *reply);
 
   // A wait from an index needs no quorum. etcd exits if the wait for its own entry fails.
   if (parsed.wait && parsed.wait_index != 0 && !registry_.is_fenced() && has_token(registry_.tree(), token))
     return wait(token, parsed, reply);
   registry_.catch_up([this, token, parsed = std::move(parsed), reply] { execute(token, parsed, reply); },
-                     [this, reply](const Refusal& refusal) { refuse(refusal, *reply); });
+                     [this, reply](const Rejection& rejection) { reject(rejection, *reply); });
 }
 
 void V2Protocol::execute(const std::string& token, const KeyRequest& request, const Reply& reply) {
-  if (!has_token(registry_.tree(), token)) return refuse(unknown_token(), *reply);
+  if (!has_token(registry_.tree(), token)) return reject(unknown_token(), *reply);
   if (request.method) return write(token, request, reply);
   request.wait ? wait(token, request, reply) : read(request, *reply);
 }
@@ -88,7 +88,7 @@ void V2Protocol::execute(const std::string& token, const KeyRequest& request, co
 void V2Protocol::read(const KeyRequest& request, net::HttpReply& reply) {
   const v2::Tree& tree = registry_.tree();
   const std::optional<v2::Node> node = tree.find(request.path);
-  if (!node) return refuse({Reason::kUnknownKey, request.path.substr(v2::kKeysRoot.size())}, reply);
+  if (!node) return reject({Reason::kUnknownKey, request.path.substr(v2::kKeysRoot.size())}, reply);
   reply.send(answer(200, *api_v2::listing_json(tree, *node, request.recursive, node::v2_time(loop_), SIZE_MAX)));
 }
 
@@ -99,7 +99,7 @@ void V2Protocol::wait(const std::string& token, const KeyRequest& request, const
   if (const std::optional<v2::Event> event = find_past_event(tree, token, interest))
     return reply->send(answer(200, api_v2::event_json(*event)));
   Waits& waits = registry_.waits();
-  if (const std::optional<Refusal> refusal = waits.check_room(token)) return refuse(*refusal, *reply);
+  if (const std::optional<Rejection> rejection = waits.check_capacity(token)) return reject(*rejection, *reply);
   reply->send_head(answer(200, {}));
   if (!reply->alive()) return;
 
@@ -122,24 +122,24 @@ void V2Protocol::wait(const std::string& token, const KeyRequest& request, const
 void V2Protocol::write(const std::string& token, const KeyRequest& request, const Reply& reply) {
   const std::string directory = path_of(token);
   if (v2::parent_of(request.path) != directory || request.path.ends_with("/_config"))
-    return refuse({Reason::kForbidden, "only /TOKEN/MEMBERID can be written: for another size get a new token"},
+    return reject({Reason::kForbidden, "only /TOKEN/MEMBERID can be written: for another size get a new token"},
                   *reply);
   const Entry entry{token, request.path.substr(directory.size() + 1), request.value, Protocol::kV2};
-  auto refused = [this, reply](const Refusal& refusal) { refuse(refusal, *reply); };
+  auto rejected = [this, reply](const Rejection& rejection) { reject(rejection, *reply); };
   auto written = [this, reply, bare = request.no_value_on_success](const v2::Event& event) {
     if (v2::removes(event.action)) return reply->send(answer(200, api_v2::event_json(event)));
     reply->send(answer(201, bare ? api_v2::action_json(event.action) : api_v2::event_json(event)));
   };
-  if (request.method == v2::Method::kDelete) return registry_.remove_entry(entry, written, refused);
-  registry_.add_entry(entry, written, refused);
+  if (request.method == v2::Method::kDelete) return registry_.remove_entry(entry, written, rejected);
+  registry_.add_entry(entry, written, rejected);
 }
 
-void V2Protocol::refuse(const Refusal& refusal, net::HttpReply& reply) {
-  registry_.refusals().count(refusal.reason);
-  const ReasonCodes& codes = codes_of(refusal.reason);
+void V2Protocol::reject(const Rejection& rejection, net::HttpReply& reply) {
+  registry_.rejections().count(rejection.reason);
+  const ReasonCodes& codes = codes_of(rejection.reason);
   reply.send(answer(codes.http_status, "{\"errorCode\":" + std::to_string(static_cast<int>(codes.error_code)) +
                                            ",\"message\":" + json_string(codes.message) +
-                                           ",\"cause\":" + json_string(refusal.cause, JsonEscapes::kHtml) +
+                                           ",\"cause\":" + json_string(rejection.cause, JsonEscapes::kHtml) +
                                            ",\"index\":" + std::to_string(registry_.tree().index()) + "}\n"));
 }
 

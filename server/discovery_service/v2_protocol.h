@@ -19,7 +19,7 @@ class V2Protocol {
 
   // The request's path must begin with a token.
   void serve(const net::HttpRequest& request, const Reply& reply);
-  void refuse(const Refusal& refusal, net::HttpReply& reply);
+  void reject(const Rejection& rejection, net::HttpReply& reply);
 
  private:
   void execute(const std::string& token, const api_v2::KeyRequest& request, const Reply& reply);

@@ -57,15 +57,15 @@ net::UnaryMethod V3Protocol::unary_method(Handler<Request> handler, net::UnaryMe
     const std::string token(range_of(request).token());
     if (token.empty() && others) return others(std::move(call), std::move(bytes));
     // A mistyped token gets the same response as an expired one.
-    if (range_of(request).name().empty()) return refuse(call, outside_a_token());
+    if (range_of(request).name().empty()) return reject(call, outside_a_token());
     auto answer = [this, handler, &others, call, bytes, token, request = std::move(request)] {
       if (call->done()) return;
       if (others && !is_for_service(*call, token)) return others(call, bytes);
       if (!is_plain(request))
-        return refuse(call, {Reason::kMalformed, "the request has options that are not part of the protocol"});
+        return reject(call, {Reason::kMalformed, "the request has options that are not part of the protocol"});
       (this->*handler)(call, request);
     };
-    registry_.catch_up(std::move(answer), [this, call](const Refusal& refusal) { refuse(call, refusal); });
+    registry_.catch_up(std::move(answer), [this, call](const Rejection& rejection) { reject(call, rejection); });
   };
 }
 
@@ -83,7 +83,7 @@ void V3Protocol::range(const net::CallRef& call, const RangeRequest& request) {
   if (const std::optional<Token> token = read_token(registry_.tree(), range.token()))
     found = key_values_in(*token, range);
   else
-    registry_.refusals().count(Reason::kUnknownToken);
+    registry_.rejections().count(Reason::kUnknownToken);
   std::ranges::sort(found, [](const auto& a, const auto& b) { return a.key() < b.key(); });
 
   etcdserverpb::RangeResponse response;
@@ -101,10 +101,10 @@ void V3Protocol::range(const net::CallRef& call, const RangeRequest& request) {
 
 void V3Protocol::put(const net::CallRef& call, const PutRequest& request) {
   const std::string token(range_of(request).token());
-  if (token.empty()) return refuse(call, unknown_token());
+  if (token.empty()) return reject(call, unknown_token());
   const std::string key = request.key().substr(kV3Prefix.size() + kTokenDigits);
   if (!key.starts_with(kV3Members))
-    return refuse(call, {Reason::kForbidden, "only members/MEMBERID can be written: /new?size=N creates a token"});
+    return reject(call, {Reason::kForbidden, "only members/MEMBERID can be written: /new?size=N creates a token"});
   const Entry entry{token, key.substr(kV3Members.size()), request.value(), Protocol::kV3};
   auto succeed = [this, call, request](bool existed) {
     etcdserverpb::PutResponse response;
@@ -116,18 +116,18 @@ void V3Protocol::put(const net::CallRef& call, const PutRequest& request) {
     call->reply(proto::serialize(response));
   };
   // A client repeats its Put after an error or a restart.
-  auto refused = [this, call, entry, succeed](const Refusal& refusal) {
-    if (refusal.reason != Reason::kDuplicateId) return refuse(call, refusal);
+  auto rejected = [this, call, entry, succeed](const Rejection& rejection) {
+    if (rejection.reason != Reason::kDuplicateId) return reject(call, rejection);
     const std::optional<v2::Node> old = registry_.tree().find(entry.path());
     if (old && old->value == entry.value) return succeed(true);
-    refuse(call, {Reason::kDuplicateId, "member " + entry.member_id + " has registered with another name or peer URL"});
+    reject(call, {Reason::kDuplicateId, "member " + entry.member_id + " has registered with another name or peer URL"});
   };
   registry_.add_entry(
-      entry, [succeed](const v2::Event&) { succeed(false); }, refused);
+      entry, [succeed](const v2::Event&) { succeed(false); }, rejected);
 }
 
-void V3Protocol::refuse(const net::CallRef& call, const Refusal& refusal) {
-  call->finish(registry_.refusals().count_as_status(refusal));
+void V3Protocol::reject(const net::CallRef& call, const Rejection& rejection) {
+  call->finish(registry_.rejections().count_as_status(rejection));
 }
 
 }  // namespace fairlead::discovery_service

@@ -33,7 +33,7 @@ class V3Protocol {
   void range(const net::CallRef& call, const etcdserverpb::RangeRequest& request);
   void put(const net::CallRef& call, const etcdserverpb::PutRequest& request);
   bool is_for_service(const net::ServerCall& call, std::string_view token) const;
-  void refuse(const net::CallRef& call, const Refusal& refusal);
+  void reject(const net::CallRef& call, const Rejection& rejection);
 
   io::Loop& loop_;
   node::Node& node_;

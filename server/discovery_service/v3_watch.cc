@@ -45,19 +45,19 @@ class WatchHandler final : public net::CallHandler {
     if (request.has_cancel_request()) return cancel(request.cancel_request().watch_id());
     if (request.has_progress_request()) return send(response_for(kNoWatchId));
     if (!request.has_create_request()) return;
-    if (token.empty()) return refuse_create(outside_a_token());
+    if (token.empty()) return reject_create(outside_a_token());
 
     call.pause_input(true);
     auto caught_up = [this, bytes, token, asked = request.create_request()] {
       if (call_->done()) return;
       if (undecided_ && !is_for_service_(*call_, token)) return hand_over(bytes);
       undecided_ = false;
-      if (!has_token(registry_.tree(), token)) return refuse_unknown_token_later();
+      if (!has_token(registry_.tree(), token)) return reject_unknown_token_later();
       create(asked);
       call_->pause_input(false);
     };
     registry_.catch_up(lifetime_.guard(std::move(caught_up)),
-                       lifetime_.guard([this](const Refusal& refusal) { finish(refusal); }));
+                       lifetime_.guard([this](const Rejection& rejection) { finish(rejection); }));
   }
 
   // Neither kind of stream ends when the client has no more requests.
@@ -87,10 +87,11 @@ class WatchHandler final : public net::CallHandler {
 
   void create(const WatchCreateRequest& request) {
     const KeyRange range = range_of(request);
-    if (request.filters_size() != 0) return refuse_create({Reason::kMalformed, "filters are not part of the protocol"});
+    if (request.filters_size() != 0) return reject_create({Reason::kMalformed, "filters are not part of the protocol"});
     if (request.watch_id() < 0 || (request.watch_id() != 0 && watches_.contains(request.watch_id())))
-      return refuse_create({Reason::kMalformed, "the watch ID is negative or in use"});
-    if (const std::optional<Refusal> refusal = registry_.waits().check_room(range.token())) return finish(*refusal);
+      return reject_create({Reason::kMalformed, "the watch ID is negative or in use"});
+    if (const std::optional<Rejection> rejection = registry_.waits().check_capacity(range.token()))
+      return finish(*rejection);
     while (watches_.contains(next_id_)) ++next_id_;
     const int64_t id = request.watch_id() != 0 ? request.watch_id() : next_id_++;
 
@@ -118,17 +119,17 @@ class WatchHandler final : public net::CallHandler {
     send(response);
   }
 
-  void refuse_create(const Refusal& refusal) {
+  void reject_create(const Rejection& rejection) {
     WatchResponse response = response_for(kNoWatchId);
     response.set_created(true);
     response.set_canceled(true);
-    response.set_cancel_reason(std::string(registry_.refusals().count_as_status(refusal).message()));
+    response.set_cancel_reason(std::string(registry_.rejections().count_as_status(rejection).message()));
     send(response);
   }
 
-  void refuse_unknown_token_later() {
+  void reject_unknown_token_later() {
     timer_ = loop_.add_timer(loop_.now() + kUnknownTokenPause, [this] {
-      refuse_create(unknown_token());
+      reject_create(unknown_token());
       call_->pause_input(false);
     });
   }
@@ -149,11 +150,11 @@ class WatchHandler final : public net::CallHandler {
 
   void send(const WatchResponse& response) {
     if (call_->queued_bytes() > kWatchQueueBytesMax)
-      return finish(Refusal{Reason::kWaitsLimit, "the client is not reading the responses of this stream"});
+      return finish(Rejection{Reason::kWaitsLimit, "the client is not reading the responses of this stream"});
     call_->send_message(proto::serialize(response));
   }
 
-  void finish(const Refusal& refusal) { finish(registry_.refusals().count_as_status(refusal)); }
+  void finish(const Rejection& rejection) { finish(registry_.rejections().count_as_status(rejection)); }
   void finish(const Status& status) {
     leave();
     call_->finish(status);

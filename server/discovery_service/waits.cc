@@ -8,14 +8,14 @@ Waits::~Waits() {
   for (const auto& [id, wait] : waits_) loop_.cancel_timer(wait.timer);
 }
 
-std::optional<Refusal> Waits::check_room(std::string_view token) const {
-  auto refusal = [](size_t limit, const char* what) {
-    return Refusal{Reason::kWaitsLimit, std::string("too many waiting requests ") + what + " (limit " +
-                                            std::to_string(limit) + "): try again later"};
+std::optional<Rejection> Waits::check_capacity(std::string_view token) const {
+  auto rejection = [](size_t limit, const char* what) {
+    return Rejection{Reason::kWaitsLimit, std::string("too many waiting requests ") + what + " (limit " +
+                                              std::to_string(limit) + "): try again later"};
   };
-  if (waits_.size() >= options_.waits_max) return refusal(options_.waits_max, "on this server");
+  if (waits_.size() >= options_.waits_max) return rejection(options_.waits_max, "on this server");
   if (by_token_.count(token) >= options_.waits_per_token_max)
-    return refusal(options_.waits_per_token_max, "for this token");
+    return rejection(options_.waits_per_token_max, "for this token");
   return std::nullopt;
 }
 

@@ -30,7 +30,7 @@ class Waits {
   Waits(const Waits&) = delete;
   Waits& operator=(const Waits&) = delete;
 
-  std::optional<Refusal> check_room(std::string_view token) const;
+  std::optional<Rejection> check_capacity(std::string_view token) const;
   Id add(std::string_view token, Callbacks callbacks);  // Call check_capacity() first.
   void remove(Id id);                                   // Ignores an unknown ID.
   size_t size() const { return waits_.size(); }

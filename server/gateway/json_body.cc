@@ -92,8 +92,8 @@ class JsonBody final : public net::BodySource {
     print_name(*field);
     uint64_t number = in_.varint();  // the value, or the size of a message
     const Descriptor* type = field->message_type();
-    if (type == mvccpb::KeyValue::descriptor()) return print_whole(key_value_, number);
-    if (type == etcdserverpb::ResponseHeader::descriptor()) return print_whole(header_, number);
+    if (type == mvccpb::KeyValue::descriptor()) return print_message(key_value_, number);
+    if (type == etcdserverpb::ResponseHeader::descriptor()) return print_message(header_, number);
     if (type) return open(*type, number);
     if (field->type() == FieldDescriptor::TYPE_BOOL) {
       out_ += number != 0 ? "true" : "false";
@@ -109,7 +109,7 @@ class JsonBody final : public net::BodySource {
     if (last != &field) out_.append("\"").append(field.name()).append(field.is_repeated() ? "\":[" : "\":");
   }
 
-  void print_whole(google::protobuf::Message& message, size_t size) {
+  void print_message(google::protobuf::Message& message, size_t size) {
     CHECK(message.ParseFromString(in_.bytes(size)), "cannot parse the server's own response");
     out_ += to_json(message);
   }
@@ -126,7 +126,7 @@ class JsonBody final : public net::BodySource {
 std::shared_ptr<net::BodySource> json_body(const Descriptor& type, std::span<const Bytes> parts) {
   size_t size = 0;
   for (const Bytes& part : parts) size += part.size();
-  if (size <= kJsonWholeBytesMax) return nullptr;
+  if (size <= kJsonBufferedBytesMax) return nullptr;
   bool has_keys = &type == etcdserverpb::RangeResponse::descriptor() ||
                   &type == etcdserverpb::TxnResponse::descriptor() ||
                   &type == etcdserverpb::DeleteRangeResponse::descriptor();

@@ -13,7 +13,7 @@
 namespace fairlead::gateway {
 
 constexpr size_t kJsonPieceBytes = 48 << 10;     // A piece may exceed this by one key and value.
-constexpr size_t kJsonWholeBytesMax = 64 << 10;  // Encoded responses up to this size are not streamed.
+constexpr size_t kJsonBufferedBytesMax = 64 << 10;  // Encoded responses up to this size are not streamed.
 
 // `parts` is one response encoded by this server, split anywhere, with its fields in order. Returns null if it is
 // small, or is not a Range, DeleteRange or Txn response.

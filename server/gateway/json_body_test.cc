@@ -76,7 +76,7 @@ TEST(JsonBody, ReleasesWhatItHasPrinted) {
 TEST(JsonBody, LeavesSmallAndOtherResponses) {
   EXPECT_FALSE(body_of(range_of(10), 4096));
   pb::LeaseTimeToLiveResponse lease;
-  lease.add_keys(std::string(2 * kJsonWholeBytesMax, 'k'));
+  lease.add_keys(std::string(2 * kJsonBufferedBytesMax, 'k'));
   EXPECT_FALSE(body_of(lease, 4096));
 }
 

@@ -32,7 +32,7 @@ Bytes WatchLines::line(const Bytes& head, std::span<const Bytes> events) {
   key += head.view();
   if (auto it = lines_.texts.find(key); it != lines_.texts.end()) return it->second;
   if (std::exchange(iteration_, loop_.now()) != loop_.now()) iteration_bytes_ = 0;
-  if (has_room_ && !has_room_(iteration_bytes_)) return {};
+  if (has_space_ && !has_space_(iteration_bytes_)) return {};
   Bytes text = print_line(head, events);
   iteration_bytes_ += text.size();
   if (!events.empty()) keep(lines_, key, events, text);

@@ -25,8 +25,8 @@ constexpr io::Nanos kWatchLinesKept = 100 * io::kMillisecond;
 class WatchLines {
  public:
   // `has_space` returns whether that many bytes of new lines fit in memory in one iteration of the loop.
-  explicit WatchLines(io::Loop& loop, std::function<bool(size_t)> has_room = nullptr)
-      : loop_(loop), has_room_(std::move(has_room)) {}
+  explicit WatchLines(io::Loop& loop, std::function<bool(size_t)> has_space = nullptr)
+      : loop_(loop), has_space_(std::move(has_space)) {}
 
   // Returns {"result":...} and a newline, or nothing if memory is short. `head` is an encoded WatchResponse without
   // events, and each of `events` is one complete `events` field (number 11).
@@ -47,7 +47,7 @@ class WatchLines {
   void keep(Table& table, const std::string& key, std::span<const Bytes> sources, const Bytes& text);
 
   io::Loop& loop_;
-  std::function<bool(size_t)> has_room_;
+  std::function<bool(size_t)> has_space_;
   io::Nanos iteration_ = 0;
   size_t iteration_bytes_ = 0;
   Table events_, lines_;  // separate, so that the lines of many watch IDs do not evict the events

@@ -21,11 +21,11 @@ namespace {
 using AuthKind = state::AuthChange::Kind;
 using ChangeKind = state::ChangeKind;
 
-constexpr MemberId kNobody;   // Imported entries have no proposer that waits for them.
+constexpr MemberId kNoProposer;  // Imported entries have no proposer that waits for them.
 constexpr uint8_t kUser = 1;  // In kEntryAs, the request runs on behalf of a user.
 
 // The user who sent a request, and the auth revision at that time.
-struct Asker {
+struct Requester {
   std::string user;
   uint64_t auth_revision = 0;
 
@@ -117,7 +117,7 @@ Result<state::AuthChange> auth_change_of(uint32_t request, std::string_view byte
 }
 
 // Reads, logins (whose tokens expire with the process) and probes change no persistent state.
-bool leaves_nothing(uint32_t request) {
+bool has_no_effect(uint32_t request) {
   constexpr uint32_t kAll[] = {3, 1012, 1013, 1102, 1106, 1107, 1202, 9900};
   return std::find(std::begin(kAll), std::end(kAll), request) != std::end(kAll);
 }
@@ -140,7 +140,7 @@ bool only_reads(const WalEntry& entry) {
   if (entry.type != 0) return false;
   const bool lists_alarms =
       entry.request == kAlarmRequest && Message(Message(entry.data).bytes(kAlarmRequest)).number(1) == 0;
-  return lists_alarms || leaves_nothing(entry.request);
+  return lists_alarms || has_no_effect(entry.request);
 }
 
 raft::Entry v2_command_entry(const WalEntry& entry, std::string_view command) {
@@ -148,7 +148,7 @@ raft::Entry v2_command_entry(const WalEntry& entry, std::string_view command) {
   out.term = Term(entry.term);
   out.index = Index(entry.index);
   std::string data;
-  state::append_envelope(data, state::kEntryV2, kNobody, entry.index);
+  state::append_envelope(data, state::kEntryV2, kNoProposer, entry.index);
   data.append(command);
   out.data = Bytes::take(std::move(data));
   return out;
@@ -179,7 +179,7 @@ Result<raft::Entry> EntryConverter::convert(const WalEntry& entry) {
   Result<Payload> payload = entry.v2 ? convert_v2(entry) : convert_request(entry);
   if (!payload.is_ok()) return refused(payload.status());
   std::string data;
-  state::append_envelope(data, payload->kind, kNobody, entry.index);
+  state::append_envelope(data, payload->kind, kNoProposer, entry.index);
   out.data = Bytes::take(data + payload->bytes);
   return out;
 }
@@ -188,7 +188,7 @@ Result<EntryConverter::Payload> EntryConverter::convert_request(const WalEntry& 
   Message request(entry.data), header(request.bytes(100));
   if (!request.valid() || entry.request == 0) return data_loss("it cannot be decoded");
   if (only_reads(entry)) return Payload{state::kEntryProbe, ""};
-  const Asker asker{header.text(2), header.number(3)};
+  const Requester requester{header.text(2), header.number(3)};
   const std::string_view bytes = request.bytes(entry.request);
   const Message m(bytes);
   Result<std::string> command = std::string();
@@ -236,12 +236,12 @@ Result<EntryConverter::Payload> EntryConverter::convert_request(const WalEntry& 
     }
     default: {
       ASSIGN_OR_RETURN(state::AuthChange change, auth_change_of(entry.request, bytes));
-      return Payload{state::kEntryAuth, asker.prefix() + state::encode_auth_change(change)};
+      return Payload{state::kEntryAuth, requester.prefix() + state::encode_auth_change(change)};
     }
   }
   if (!command.is_ok()) return command.status();
-  if (asker.user.empty()) return Payload{state::kEntryCommand, *std::move(command)};
-  return Payload{state::kEntryAs, std::string(1, static_cast<char>(kUser)) + asker.prefix() + *command};
+  if (requester.user.empty()) return Payload{state::kEntryCommand, *std::move(command)};
+  return Payload{state::kEntryAs, std::string(1, static_cast<char>(kUser)) + requester.prefix() + *command};
 }
 
 // Up to 3.5, member attributes and the cluster version are v2 requests. V2Replay handles all other v2 requests.
@@ -285,11 +285,11 @@ Result<raft::Entry> EntryConverter::convert_members(const WalEntry& entry) {
   out.index = Index(entry.index);
   std::string data;
   if (!state::check_change(members_, removed_, change, SIZE_MAX).is_ok()) {
-    state::append_envelope(data, state::kEntryProbe, kNobody, entry.index);
+    state::append_envelope(data, state::kEntryProbe, kNoProposer, entry.index);
     out.data = Bytes::take(std::move(data));
     return out;
   }
-  state::append_envelope(data, state::kEntryMembers, kNobody, entry.index);
+  state::append_envelope(data, state::kEntryMembers, kNoProposer, entry.index);
   data += state::encode_change(change);
   state::ChangeLog log;
   state::apply_change({members_, removed_, log}, change);

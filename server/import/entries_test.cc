@@ -144,7 +144,7 @@ TEST_F(Entries, UsersAndRoles) {
             std::string::npos);
 }
 
-TEST_F(Entries, WhatTheClusterSaysOfItself) {
+TEST_F(Entries, ClusterMetadata) {
   auto [kind, payload] = convert(entry_of(10, message({{1, 1}, {2, 0xA}, {3, 1}})));
   EXPECT_EQ(kind, state::kEntryAlarm);
   EXPECT_EQ(state::decode_alarm(payload)->alarm, (state::Alarm{MemberId(0xA), state::AlarmType::kNoSpace}));
@@ -187,7 +187,7 @@ TEST_F(Entries, ChangesOfTheMembersFollowEachOther) {
   EXPECT_EQ(raft::ConfigEntry::decode(last.data)->config.voters, std::vector<MemberId>{MemberId(0xA)});
 }
 
-TEST_F(Entries, WhatIsNotUnderstoodIsNamed) {
+TEST_F(Entries, ReportsUnsupportedEntries) {
   WalEntry newer = entry_of(77, message({{1, "k"}}));
   EXPECT_NE(convert(newer).second.find("entry 41 (request 77) of the log is not in the database yet"),
             std::string::npos);

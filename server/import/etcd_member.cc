@@ -19,7 +19,7 @@ constexpr uint64_t kAllEntries = std::numeric_limits<uint64_t>::max();
 constexpr state::ApiLevel kOldest{3, 4};
 constexpr state::ApiLevel kWithoutV2{3, 6};
 constexpr std::string_view kBackupMember = "etcdctl-v2-backup";  // the only member in a backup made by etcd 3.5
-constexpr std::string_view kWayBySnapshot =
+constexpr std::string_view kSnapshotAdvice =
     "Start etcd on this directory again, run `etcdctl snapshot save FILE`, and restore the file into an empty "
     "directory: `fairleadctl snapshot restore FILE`. Such a snapshot does not include v2 keys";
 
@@ -59,11 +59,11 @@ Status catch_up(EtcdWal& wal, V2Replay& replay, bolt::EtcdState& state) {
   if (!old) return {};
   if (!replay.is_complete() || state.consistent_index == 0)
     return failed_precondition("cannot determine the applied index from the database or the WAL. " +
-                               std::string(kWayBySnapshot));
+                               std::string(kSnapshotAdvice));
   state.term = replay.store().entry_term;
   replay.store().cluster.export_to(state);
   if (state::parse_level(state.cluster_version).value_or(kOldest) < kOldest)
-    return failed_precondition("the data directory was written by etcd before 3.4. " + std::string(kWayBySnapshot));
+    return failed_precondition("the data directory was written by etcd before 3.4. " + std::string(kSnapshotAdvice));
   return {};
 }
 
@@ -94,11 +94,11 @@ Result<Identity> same_identity(const bolt::EtcdState& state, const EtcdWal& wal)
   std::sort(out.removed.begin(), out.removed.end());
   if (out.applied.value == 0)
     return failed_precondition("the database does not record its applied index and term. " +
-                               std::string(kWayBySnapshot));
+                               std::string(kSnapshotAdvice));
   if (!out.members.contains(out.member))
     return failed_precondition(
         "the member that owns the WAL is not in the database: it was removed from the cluster. " +
-        std::string(kWayBySnapshot));
+        std::string(kSnapshotAdvice));
   if (out.config.voters.empty()) return data_loss("the database lists no voting member");
   return out;
 }
@@ -129,7 +129,7 @@ Status cannot_import(const Status& why) {
 }
 
 // Adds advice to an error about the v2 store: cannot_import or cannot_back_up.
-using Refusal = Status (*)(const Status& why);
+using AddAdvice = Status (*)(const Status& why);
 
 Status cannot_back_up(const Status& why) {
   return {why.code(), "the v2 store cannot be backed up: " + std::string(why.message()) +
@@ -173,7 +173,8 @@ Status check_snapshot_installed(const bolt::EtcdState& state, const EtcdWal& wal
 }
 
 // For a multi-member cluster, converts the unapplied entries into commands for the v2 tree.
-Result<Commands> commands_of(const EtcdWal& wal, const bolt::EtcdState& state, V2Replay& replay, Refusal refuse) {
+Result<Commands> commands_of(const EtcdWal& wal, const bolt::EtcdState& state, V2Replay& replay,
+                             AddAdvice with_advice) {
   const bool used = replay.store().is_used();  // if not, the tree and its index are left out
   bool alarm = !state.alarms.empty();          // An alarm blocks v2 writes in Fairlead, but not in etcd.
   Commands out;
@@ -181,8 +182,8 @@ Result<Commands> commands_of(const EtcdWal& wal, const bolt::EtcdState& state, V
     V2Replay::Step step = replay.apply(entry);
     alarm |= entry.type == 0 && entry.request == kAlarmRequest && !only_reads(entry);
     if (step.command.empty() ? used && !step.exact : !used || !step.exact || alarm)
-      return refuse(failed_precondition("entry " + std::to_string(entry.index) + " (" + wal_entry_name(entry) +
-                                        ") of the WAL is not in the database yet"));
+      return with_advice(failed_precondition("entry " + std::to_string(entry.index) + " (" + wal_entry_name(entry) +
+                                             ") of the WAL is not in the database yet"));
     if (!step.command.empty()) out[entry.index] = std::move(step.command);
   }
   return out;
@@ -195,12 +196,12 @@ Result<std::optional<V2Records>> take_tree(V2Replay& replay) {
 }
 
 // A single member will commit its entire log, so its tree may be ahead of the database.
-Result<Commands> import_store(const EtcdWal& wal, V2Replay& replay, Refusal refuse, EtcdMemberData& out) {
+Result<Commands> import_store(const EtcdWal& wal, V2Replay& replay, AddAdvice with_advice, EtcdMemberData& out) {
   const bool alone =
       out.identity.members.size() == 1 && std::ranges::all_of(wal.entries, [](const auto& e) { return e.type == 0; });
   if (alone || wal.entries.empty()) {
     for (const WalEntry& entry : wal.entries) replay.apply(entry);
-    if (const Status doubt = replay.doubt(); !doubt.is_ok()) return refuse(doubt);
+    if (const Status check_exact = replay.check_exact(); !check_exact.is_ok()) return with_advice(check_exact);
     ASSIGN_OR_RETURN(out.v2, take_tree(replay));
     return Commands();
   }
@@ -208,13 +209,13 @@ Result<Commands> import_store(const EtcdWal& wal, V2Replay& replay, Refusal refu
     ASSIGN_OR_RETURN(const V2Records* records, replay.records());
     ASSIGN_OR_RETURN(out.v2, V2Records::copy_of(records->table()));
   }
-  ASSIGN_OR_RETURN(Commands commands, commands_of(wal, out.state, replay, refuse));
-  if (const Status doubt = replay.doubt(); !doubt.is_ok()) return refuse(doubt);
+  ASSIGN_OR_RETURN(Commands commands, commands_of(wal, out.state, replay, with_advice));
+  if (const Status check_exact = replay.check_exact(); !check_exact.is_ok()) return with_advice(check_exact);
   return commands;
 }
 
 // Since 3.6 a .snap file holds only the members. Whether data from 3.5 remains depends on the age of the last file.
-void leave_store(const io::World& world, const EtcdWal& wal, V2Replay& replay) {
+void skip_store(const io::World& world, const EtcdWal& wal, V2Replay& replay) {
   for (const WalEntry& entry : wal.entries) replay.apply(entry);
   if (replay.store().is_used())
     world.log->warn("skipped etcd's v2 store, which clusters of version 3.6 or later no longer maintain", {});
@@ -233,13 +234,13 @@ Status check_gap(const io::World& world, const TakeOverArgs& args, const V2Repla
 
 // If etcdutl restored a Fairlead snapshot, the v2 tree is in the database, where etcd ignores it.
 Result<Commands> import_v2(const io::World& world, const TakeOverArgs& args, const EtcdWal& wal, V2Replay& replay,
-                           Refusal refuse, EtcdMemberData& out) {
+                           AddAdvice with_advice, EtcdMemberData& out) {
   Commands commands;
   if (!keeps_v2(out.state.cluster_version)) {
-    leave_store(world, wal, replay);
+    skip_store(world, wal, replay);
   } else {
-    ASSIGN_OR_RETURN(commands, import_store(wal, replay, refuse, out));
-    if (const Status gap = check_gap(world, args, replay); !gap.is_ok()) return refuse(gap);
+    ASSIGN_OR_RETURN(commands, import_store(wal, replay, with_advice, out));
+    if (const Status gap = check_gap(world, args, replay); !gap.is_ok()) return with_advice(gap);
   }
   if (!out.v2) {
     ASSIGN_OR_RETURN(out.v2, read_v2_bucket(*out.reader, out.state));
@@ -288,7 +289,7 @@ Result<EtcdMemberData> read_etcd_member(const io::World& world, const TakeOverAr
   replay.expect(applied);
   out.progress = progress_of(out.state, wal);
   RETURN_IF_ERROR(catch_up(wal, replay, out.state));
-  const Refusal refuse = as_backup ? cannot_back_up : cannot_import;
+  const AddAdvice with_advice = as_backup ? cannot_back_up : cannot_import;
   as_backup = as_backup || is_backup(out.state, wal);
   if (!as_backup) RETURN_IF_ERROR(check_snapshot_installed(out.state, wal));
   if (!as_backup) correct_members(replay, wal, out.state);
@@ -300,7 +301,7 @@ Result<EtcdMemberData> read_etcd_member(const io::World& world, const TakeOverAr
   if (args.drop_v2_keys) {
     drop_v2(world, wal, replay, *out.reader);
   } else {
-    ASSIGN_OR_RETURN(commands, import_v2(world, args, wal, replay, refuse, out));
+    ASSIGN_OR_RETURN(commands, import_v2(world, args, wal, replay, with_advice, out));
   }
   RETURN_IF_ERROR(convert_rest(wal, commands, args.lease_ttl_min, out.identity));
   return out;
@@ -314,7 +315,7 @@ Result<std::optional<V2Records>> read_etcd_tree(const io::World& world, const Ta
     return failed_precondition(
         "etcd 3.6 and later have no v2 store, so this backup would be empty. Run `fairleadctl snapshot save FILE`, or "
         "stop etcd and add --with-v3");
-  if (const Status doubt = replay.doubt(); !doubt.is_ok()) return cannot_back_up(doubt);
+  if (const Status check_exact = replay.check_exact(); !check_exact.is_ok()) return cannot_back_up(check_exact);
   if (const Status gap = check_gap(world, args, replay); !gap.is_ok()) return cannot_back_up(gap);
   return take_tree(replay);
 }

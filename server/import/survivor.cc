@@ -20,7 +20,7 @@ Status check_supported(const state::State& state, const std::string& dir) {
 }  // namespace
 
 // Discards startup log messages, because the member is not actually starting.
-class Survivor::Silence final : public io::Logger {
+class Survivor::NullLogger final : public io::Logger {
  public:
   void log(io::LogLevel, std::string_view, std::initializer_list<io::Field>) override {}
   bool enabled(io::LogLevel) const override { return false; }
@@ -42,7 +42,7 @@ Status check_survivor(io::Disk& disk, const std::string& dir) {
 }
 
 Survivor::Survivor(const io::World& world)
-    : silence_(std::make_unique<Silence>()), overlay_(*world.disk, *world.loop), world_(world) {
+    : silence_(std::make_unique<NullLogger>()), overlay_(*world.disk, *world.loop), world_(world) {
   world_.disk = &overlay_;
   world_.log = silence_.get();
   world_.net = nullptr;

@@ -58,13 +58,13 @@ class Survivor {
 
  private:
   explicit Survivor(const io::World& world);
-  class Silence;
+  class NullLogger;
   Status load(const std::string& dir, const std::string& wal_dir);
   void apply_entries();
   void fetch_missing();
   void pin();
 
-  std::unique_ptr<Silence> silence_;
+  std::unique_ptr<NullLogger> silence_;
   storage::Overlay overlay_;
   io::World world_;
   std::unique_ptr<storage::Store> store_;

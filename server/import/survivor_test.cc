@@ -170,7 +170,7 @@ TEST_F(SurvivorTest, LeasesDoNotRunOut) {
   EXPECT_EQ(state->leases.size(), 1u);
 }
 
-TEST_F(SurvivorTest, AMemberThatWasRemovedIsOfUseToo) {
+TEST_F(SurvivorTest, SavesARemovedMember) {
   cluster.form();
   ASSERT_TRUE(cluster.put(0, "k", "v").is_ok());
   bool removed = false;
@@ -187,7 +187,7 @@ TEST_F(SurvivorTest, AMemberThatWasRemovedIsOfUseToo) {
   for (size_t m : {0, 2}) EXPECT_EQ(keys_of(save(m)).size(), 1u) << m;
 }
 
-TEST_F(SurvivorTest, DamageIsNamedAndNothingElseIsSaid) {
+TEST_F(SurvivorTest, ReportsCorruptionAndNothingElse) {
   cluster.form();
   ASSERT_TRUE(cluster.put(0, "k", std::string(100'000, 'x')).is_ok());
   cluster.in_turn(0, [](node::Node& n) { n.checkpointer().request(); });
@@ -206,7 +206,7 @@ TEST_F(SurvivorTest, DamageIsNamedAndNothingElseIsSaid) {
   EXPECT_NE(saved.status.message().find(segment->first), std::string::npos) << saved.status.message();
 }
 
-TEST_F(SurvivorTest, WhoHasNothingSaysSo) {
+TEST_F(SurvivorTest, ReportsAMemberWithoutData) {
   cluster.form();
   node::Config config;
   config.data_dir = "/vol/joined";

@@ -59,8 +59,8 @@ Status check_etcd_is_unchanged(const io::World& world, const std::string& dir, c
   const auto recorded =
       std::find_if(names.begin(), names.end(), [](const std::string& name) { return name.starts_with(kImported); });
   // The import stopped just before end_import().
-  const bool cut_short = world.disk->exists(dir + "/" + std::string(kMark));
-  if (recorded == names.end() && !cut_short) return {};  // imported by the first release, which kept no record
+  const bool interrupted = world.disk->exists(dir + "/" + std::string(kMark));
+  if (recorded == names.end() && !interrupted) return {};  // imported by the first release, which kept no record
   const Result<uint64_t> applied = etcd_progress(*world.disk, {.dir = dir, .wal_dir = wal_dir});
   if (!applied.is_ok()) {
     world.log->warn("cannot determine whether etcd has run since its data was imported",

@@ -14,7 +14,7 @@ constexpr std::string_view kAttributes = "/attributes", kRaftAttributes = "/raft
 constexpr uint32_t kVersionSet = 1300, kAttributesSet = 1301;  // the same writes as requests of the v3 API
 enum ChangeType : uint64_t { kAdd = 0, kRemove = 1, kUpdate = 2, kAddLearner = 3 };
 
-uint64_t id_behind(std::string_view prefix, std::string_view path) {
+uint64_t id_after(std::string_view prefix, std::string_view path) {
   uint64_t id = 0;
   std::from_chars(path.data() + prefix.size(), path.data() + path.size(), id, 16);
   return id;
@@ -26,10 +26,10 @@ bool is_attributes(std::string_view path) { return path.starts_with(kMembers) &&
 
 void V2Cluster::load(std::string_view path, std::string_view value) {
   if (path == kVersion) version_ = value;
-  if (path.starts_with(kRemoved)) removed_.insert(id_behind(kRemoved, path));
+  if (path.starts_with(kRemoved)) removed_.insert(id_after(kRemoved, path));
   if (!path.starts_with(kMembers)) return;
   const nlohmann::json said = parse_json(value);
-  const uint64_t id = id_behind(kMembers, path);
+  const uint64_t id = id_after(kMembers, path);
   bolt::EtcdMember& member = members_[id];
   member.id = id;
   if (path.ends_with(kRaftAttributes)) {
@@ -52,7 +52,7 @@ uint64_t V2Cluster::apply(const WalEntry& entry) {
   if (entry.type != 0) return entry.type == 1 ? change_members(entry.data) : 0;
   if (entry.v2) {
     const V2Request request = parse_v2_request(entry.data);
-    if (request.path != kVersion && !members_.contains(id_behind(kMembers, request.path))) return 0;
+    if (request.path != kVersion && !members_.contains(id_after(kMembers, request.path))) return 0;
     load(request.path, request.value);
     return 1;
   }

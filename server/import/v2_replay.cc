@@ -177,7 +177,7 @@ V2Replay::Step V2Replay::run(const v2::Command& command) {
   return step;
 }
 
-Status V2Replay::doubt() const {
+Status V2Replay::check_exact() const {
   if (!gap_.is_ok() && !damage_.is_ok()) return damage_;
   if (!store_.is_used()) return {};
   return gap_.is_ok() ? unknown_ : gap_;

@@ -33,7 +33,7 @@ class V2Replay {
   bool is_complete() const { return gap_.is_ok(); }  // no entry was missing
   const Status& gap() const { return gap_; }         // reports the first missing entry
   // Returns an error if the tree may differ from etcd's, unless there is no sign that clients used the store.
-  Status doubt() const;
+  Status check_exact() const;
   // Returns the records, with their index advanced to etcd's.
   Result<V2Records*> records();
 

@@ -32,34 +32,34 @@ bool is_clients(std::string_view path) {
 }
 
 // Parses the node of an event. The result points into `object`.
-std::optional<v2::Node> event_node(const json& said) {
-  const std::optional<int64_t> expiration = parse_time(json_text(said, "expiration"));
+std::optional<v2::Node> event_node(const json& object) {
+  const std::optional<int64_t> expiration = parse_time(json_text(object, "expiration"));
   if (!expiration) return std::nullopt;
-  return v2::Node{json_view(said, "key"),
-                  json_view(said, "value"),
-                  json_flag(said, "dir"),
+  return v2::Node{json_view(object, "key"),
+                  json_view(object, "value"),
+                  json_flag(object, "dir"),
                   *expiration,
-                  json_number(said, "createdIndex"),
-                  json_number(said, "modifiedIndex")};
+                  json_number(object, "createdIndex"),
+                  json_number(object, "modifiedIndex")};
 }
 
 // etcd stores an event's TTLs, and Fairlead its time. TTLs are rounded up, so the latest derived time fits all.
-int64_t time_of(const v2::Node& node, const json& said) {
+int64_t time_of(const v2::Node& node, const json& object) {
   if (node.expiration == 0) return 0;
-  return static_cast<int64_t>(static_cast<uint64_t>(node.expiration) - json_number(said, "ttl") * kNanos);
+  return static_cast<int64_t>(static_cast<uint64_t>(node.expiration) - json_number(object, "ttl") * kNanos);
 }
 
-std::optional<std::string> event_record(const json& said) {
+std::optional<std::string> event_record(const json& object) {
   v2::Event event;
   for (size_t i = 0; i < v2::kActionCount; ++i)
-    if (const auto action = static_cast<v2::Action>(i); v2::action_name(action) == json_view(said, "action"))
+    if (const auto action = static_cast<v2::Action>(i); v2::action_name(action) == json_view(object, "action"))
       event.action = action;
-  event.refresh = json_flag(said, "refresh");
-  const std::optional<v2::Node> node = event_node(json_field(said, "node"));
+  event.refresh = json_flag(object, "refresh");
+  const std::optional<v2::Node> node = event_node(json_field(object, "node"));
   if (!node) return std::nullopt;
   event.node = *node;
-  event.time = time_of(*node, json_field(said, "node"));
-  if (const json& previous = json_field(said, "prevNode"); previous.is_object()) {
+  event.time = time_of(*node, json_field(object, "node"));
+  if (const json& previous = json_field(object, "prevNode"); previous.is_object()) {
     event.previous = event_node(previous);
     if (!event.previous) return std::nullopt;
     event.time = std::max(event.time, time_of(*event.previous, previous));
@@ -127,19 +127,19 @@ class MangledNodes {
   size_t count_ = 0;
 };
 
-Status read_node(const json& said, MangledNodes& mangled, V2Store& out) {
+Status read_node(const json& object, MangledNodes& mangled, V2Store& out) {
   v2::Node node;
-  node.path = json_view(said, "Path");
-  node.value = json_view(said, "Value");
-  node.dir = json_field(said, "Children").is_object();
+  node.path = json_view(object, "Path");
+  node.value = json_view(object, "Value");
+  node.dir = json_field(object, "Children").is_object();
   out.has_auth_root |= node.path == v2::kAuthRoot;
   if (!node.dir && v2::is_below(node.path, "/0")) out.cluster.load(node.path, node.value);
   if (!is_clients(node.path)) return {};
-  const std::optional<int64_t> expiration = parse_time(json_text(said, "ExpireTime"));
+  const std::optional<int64_t> expiration = parse_time(json_text(object, "ExpireTime"));
   if (!expiration) return data_loss("the node " + std::string(node.path) + " has a malformed expiration");
   node.expiration = *expiration;
-  node.created_index = json_number(said, "CreatedIndex");
-  node.modified_index = json_number(said, "ModifiedIndex");
+  node.created_index = json_number(object, "CreatedIndex");
+  node.modified_index = json_number(object, "ModifiedIndex");
   if (has_replacement(node.path))
     mangled.add(std::string(node.path), v2::encode_node(node));
   else

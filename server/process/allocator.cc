@@ -17,7 +17,7 @@ struct Block {
 };
 struct FreeList {
   Block* first = nullptr;
-  size_t room = 0;  // Stays 0 on other threads, whose lists would never be emptied.
+  size_t capacity_left = 0;  // Stays 0 on other threads, whose lists would never be emptied.
 };
 constinit thread_local FreeList free_lists[kClasses];
 
@@ -30,7 +30,7 @@ void* allocate(size_t bytes) {
     if (Block* block = list.first) {
       list.first = block->next;
       __builtin_prefetch(list.first);  // it was freed an iteration ago
-      ++list.room;
+      ++list.capacity_left;
       return block;
     }
     bytes = class_bytes(class_for(bytes));
@@ -39,10 +39,11 @@ void* allocate(size_t bytes) {
 }
 
 void release(void* memory, size_t size_class) {
-  if (memory == nullptr || size_class >= kClasses || free_lists[size_class].room == 0) return std::free(memory);
+  if (memory == nullptr || size_class >= kClasses || free_lists[size_class].capacity_left == 0)
+    return std::free(memory);
   FreeList& list = free_lists[size_class];
   list.first = new (memory) Block{list.first};
-  --list.room;
+  --list.capacity_left;
 }
 #endif
 
@@ -55,12 +56,12 @@ void tune_allocator() {
   mallopt(M_TRIM_THRESHOLD, 4 * 1024 * 1024);  // more than one page of a paginated Range allocates and frees
   mallopt(M_ARENA_MAX, 2);
   for (FreeList& list : free_lists)
-    if (list.first == nullptr) list.room = kCachedBlocksMax;
+    if (list.first == nullptr) list.capacity_left = kCachedBlocksMax;
 }
 
 void trim_allocator() {
   for (FreeList& list : free_lists) {
-    for (; Block* block = list.first; ++list.room) {
+    for (; Block* block = list.first; ++list.capacity_left) {
       list.first = block->next;
       std::free(block);
     }
@@ -70,7 +71,7 @@ void trim_allocator() {
 
 size_t cached_blocks() {
   size_t count = 0;
-  for (const FreeList& list : free_lists) count += list.first ? kCachedBlocksMax - list.room : 0;
+  for (const FreeList& list : free_lists) count += list.first ? kCachedBlocksMax - list.capacity_left : 0;
   return count;
 }
 

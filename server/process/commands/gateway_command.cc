@@ -83,10 +83,10 @@ class Gateway {
     world.net = tls_net_.get();
     proxy::EndpointSyncOptions sync;
     sync.given = given;
-    sync.given_decide = true;
+    sync.prefer_given = true;
     sync.interval = options_.gateway_sync_interval_ms * io::kMillisecond;
-    sync.pause_max_before_answer = kUnansweredIntervalsMax * sync.interval;
-    sync_ = std::make_unique<proxy::EndpointSync>(world, std::move(sync), proxy::ask_by_member_list(world, secure),
+    sync.initial_pause_max = kUnansweredIntervalsMax * sync.interval;
+    sync_ = std::make_unique<proxy::EndpointSync>(world, std::move(sync), proxy::member_list_fetcher(world, secure),
                                                   [this](const proxy::Membership& members) {
                                                     std::vector<std::string> addresses;
                                                     // Servers with default flags all advertise localhost, and all have the same cluster ID.

@@ -211,7 +211,7 @@ class GrpcProxyProgram {
     proxy::EndpointSyncOptions sync;
     sync.given = given;
     sync.interval = options_.endpoints_auto_sync_interval_ms * io::kMillisecond;
-    sync_ = std::make_unique<proxy::EndpointSync>(world_, std::move(sync), proxy::ask_by_member_list(world_, secure_),
+    sync_ = std::make_unique<proxy::EndpointSync>(world_, std::move(sync), proxy::member_list_fetcher(world_, secure_),
                                                   [this, given](const proxy::Membership& members) {
                                                     const std::vector<std::string>& endpoints =
                                                         members.client_urls.empty() ? given : members.client_urls;

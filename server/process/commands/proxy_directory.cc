@@ -72,20 +72,20 @@ Result<std::unique_ptr<ProxyDirectory>> ProxyDirectory::open(const io::World& wo
 
 void ProxyDirectory::save(const proxy::Membership& members) {
   if (members.peer_urls.empty()) return;
-  wanted_ = encode(members);
-  write_wanted();
+  desired_ = encode(members);
+  write_desired();
 }
 
-void ProxyDirectory::write_wanted() {
-  if (writing_ || wanted_ == written_) return;
+void ProxyDirectory::write_desired() {
+  if (writing_ || desired_ == written_) return;
   writing_ = true;
   auto status = std::make_shared<Status>();
   world_.workers->run(
-      [status, disk = world_.disk, dir = data_dir_, text = wanted_] { *status = replace_file(*disk, dir, text); },
-      lifetime_.guard([this, status, text = wanted_] {
+      [status, disk = world_.disk, dir = data_dir_, text = desired_] { *status = replace_file(*disk, dir, text); },
+      lifetime_.guard([this, status, text = desired_] {
         writing_ = false;
         written_ = status->is_ok() ? text : "";
-        if (status->is_ok()) return write_wanted();
+        if (status->is_ok()) return write_desired();
         world_.log->warn("proxy failed to write the cluster file; after a restart it may not find the members",
                          {{"path", file_in(data_dir_)}, {"error", status->message()}});
       }));

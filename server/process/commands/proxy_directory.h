@@ -27,13 +27,13 @@ class ProxyDirectory {
 
  private:
   ProxyDirectory(const io::World& world, std::string data_dir) : world_(world), data_dir_(std::move(data_dir)) {}
-  void write_wanted();
+  void write_desired();
 
   const io::World world_;
   const std::string data_dir_;
   std::unique_ptr<io::File> lock_;
   proxy::Membership stored_;
-  std::string written_, wanted_;  // the current and the desired content of the file
+  std::string written_, desired_;  // the current and the desired content of the file
   bool writing_ = false;
   Lifetime lifetime_;
 };

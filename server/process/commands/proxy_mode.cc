@@ -168,7 +168,7 @@ class ProxyMode::Impl {
           RETURN_IF_ERROR(grpc_->check_loop(call));
           return admit(route.method, request);
         });
-    grpc_->add_pages(grpc_pages_);
+    grpc_->add_pages(grpc_http_handler_);
     grpc_->add_metrics([this](proxy::MetricsText& out) {
       http_->write_metrics(out);
       if (sync_) sync_->write_metrics(out);
@@ -197,7 +197,7 @@ class ProxyMode::Impl {
   void serve(net::HttpRequest request, net::HttpReplyPtr reply) {
     if (request.path == "/metrics" || request.path == "/proxy/metrics") {
       request.path = "/proxy/metrics";
-      return grpc_pages_.http()(std::move(request), std::move(reply));
+      return grpc_http_handler_.http()(std::move(request), std::move(reply));
     }
     const bool reads = (request.method == "GET" || request.method == "HEAD") && !net::wants_websocket(request);
     if (options_.proxy == "readonly" && !reads)
@@ -213,9 +213,9 @@ class ProxyMode::Impl {
     proxy::EndpointSyncOptions sync;
     sync.given = std::move(given);
     sync.known = directory_->stored();
-    sync.ask_peer_urls = true;
+    sync.use_peer_urls = true;
     sync.interval = options_.proxy_refresh_interval_ms * io::kMillisecond;
-    sync.pause_max_before_answer = std::min(sync.interval, kRetryMaxWithoutEndpoints);
+    sync.initial_pause_max = std::min(sync.interval, kRetryMaxWithoutEndpoints);
     sync_ = std::make_unique<proxy::EndpointSync>(
         world_, std::move(sync),
         [this](const std::string& url, proxy::MembersDone done) { return ask(url, std::move(done)); },
@@ -223,8 +223,8 @@ class ProxyMode::Impl {
   }
 
   std::shared_ptr<void> ask(const std::string& url, proxy::MembersDone done) {
-    auto page = ask_member(
-        world_, [this] { return tls_.dial(); }, url, proxy::kSyncAskTimeout,
+    auto page = request_members(
+        world_, [this] { return tls_.dial(); }, url, proxy::kSyncRequestTimeout,
         [done](const Result<net::HttpResponse>& answer) { done(membership_of(answer)); });
     if (page.is_ok()) return *std::move(page);
     world_.loop->post(lifetime_.guard([done, why = page.status()] { done(why); }));
@@ -285,7 +285,7 @@ class ProxyMode::Impl {
   std::unique_ptr<proxy::GrpcProxy> grpc_;
   std::unique_ptr<proxy::HttpForward> http_;
   std::unique_ptr<proxy::EndpointSync> sync_;
-  net::Router grpc_router_, grpc_pages_, http_router_, metrics_router_;
+  net::Router grpc_router_, grpc_http_handler_, http_router_, metrics_router_;
   std::unique_ptr<net::Server> server_;
   Lifetime lifetime_;
 };

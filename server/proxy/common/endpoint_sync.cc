@@ -37,90 +37,91 @@ Result<Membership> membership_of(const Status& status, const Bytes& bytes) {
 
 }  // namespace
 
-AskMembers ask_by_member_list(const io::World& world, bool secure_by_default) {
-  struct Question {
+FetchMembers member_list_fetcher(const io::World& world, bool secure_by_default) {
+  struct Query {
     std::unique_ptr<net::Client> client;
     Lifetime lifetime;  // declared last, because destroying the client completes its calls
   };
   return [world, secure_by_default](const std::string& url, MembersDone done) {
-    auto question = std::make_shared<Question>();
+    auto pending = std::make_shared<Query>();
     const std::string address = dial_address(url, secure_by_default);
     net::ClientOptions options;
     options.authority = tls::authority_of(address);
-    question->client = std::make_unique<net::Client>(*world.loop, world.net->connect(address), options);
-    auto answered = [loop = world.loop, q = question.get(), done = std::move(done)](const Status& status,
-                                                                                    const Bytes& reply) {
+    pending->client = std::make_unique<net::Client>(*world.loop, world.net->connect(address), options);
+    auto answered = [loop = world.loop, q = pending.get(), done = std::move(done)](const Status& status,
+                                                                                   const Bytes& reply) {
       if (!status.message().ends_with("user name is empty")) return done(membership_of(status, reply));
       auto answered_again = q->lifetime.guard([done, status](const Status& second, const Bytes& endpoints) {
         done(membership_of(second.code() == Code::kUnimplemented ? status : second, endpoints));
       });
       loop->post(q->lifetime.guard([q, answered_again] {
-        q->client->unary("/fairleadpb.Cluster/Endpoints", Bytes(), answered_again, {.timeout = kSyncAskTimeout});
+        q->client->unary("/fairleadpb.Cluster/Endpoints", Bytes(), answered_again, {.timeout = kSyncRequestTimeout});
       }));
     };
-    question->client->unary("/etcdserverpb.Cluster/MemberList", Bytes(), question->lifetime.guard(std::move(answered)),
-                            {.timeout = kSyncAskTimeout});
-    return std::shared_ptr<void>(question);
+    pending->client->unary("/etcdserverpb.Cluster/MemberList", Bytes(), pending->lifetime.guard(std::move(answered)),
+                           {.timeout = kSyncRequestTimeout});
+    return std::shared_ptr<void>(pending);
   };
 }
 
-EndpointSync::EndpointSync(const io::World& world, EndpointSyncOptions options, AskMembers ask, OnMembers on_members)
+EndpointSync::EndpointSync(const io::World& world, EndpointSyncOptions options, FetchMembers fetch,
+                           OnMembers on_members)
     : world_(world),
       options_(std::move(options)),
-      ask_(std::move(ask)),
+      fetch_(std::move(fetch)),
       on_members_(std::move(on_members)),
       known_(options_.known) {
   world_.loop->post(lifetime_.guard([this] { begin_round(); }));
 }
 
 const std::vector<std::string>& EndpointSync::known_urls() const {
-  return options_.ask_peer_urls ? known_.peer_urls : known_.client_urls;
+  return options_.use_peer_urls ? known_.peer_urls : known_.client_urls;
 }
 
 void EndpointSync::begin_round() {
   std::vector<std::string> first = known_urls(), then = options_.given;
   // Start at a random member, because a partitioned member has a stale list.
   if (!first.empty()) std::ranges::rotate(first, first.begin() + world_.random->next() % first.size());
-  if (options_.given_decide) first.swap(then);
+  if (options_.prefer_given) first.swap(then);
   queue_.assign(first.begin(), first.end());
   for (const std::string& url : then)
     if (!contains(queue_, url)) queue_.push_back(url);
   found_.reset();
   errors_.clear();
-  ask_next();
+  query_next();
 }
 
 // Queries the first URL in the queue.
-void EndpointSync::ask(void (EndpointSync::*then)(const std::string&, Result<Membership>)) {
+void EndpointSync::query(void (EndpointSync::*then)(const std::string&, Result<Membership>)) {
   const std::string url = std::move(queue_.front());
   queue_.pop_front();
-  question_ = ask_(url, [this, then, url](Result<Membership> answer) {
+  pending_ = fetch_(url, [this, then, url](Result<Membership> result) {
     // Deferred, so that the request is not destroyed inside its own callback.
-    world_.loop->post(lifetime_.guard([this, then, url, answer = std::move(answer)] {
-      question_.reset();
-      (this->*then)(url, answer);
+    world_.loop->post(lifetime_.guard([this, then, url, result = std::move(result)] {
+      pending_.reset();
+      (this->*then)(url, result);
     }));
   });
 }
 
-void EndpointSync::ask_next() {
-  if (!queue_.empty()) return ask(&EndpointSync::answered);
+void EndpointSync::query_next() {
+  if (!queue_.empty()) return query(&EndpointSync::answered);
   if (found_) return accept(*found_);
   fail_round();
 }
 
-void EndpointSync::answered(const std::string& url, Result<Membership> answer) {
-  if (answer.is_ok()) {
-    if (known_.cluster_id == 0 || answer->cluster_id == known_.cluster_id ||
-        (options_.given_decide && contains(options_.given, url)))
-      return accept(*std::move(answer));
-    if (!found_ && (!options_.ask_peer_urls || contains(known_urls(), url))) found_ = *answer;
-    answer =
-        failed_precondition("it belongs to cluster " + hex(answer->cluster_id) + ", not " + hex(known_.cluster_id) +
+void EndpointSync::answered(const std::string& url, Result<Membership> result) {
+  if (result.is_ok()) {
+    if (known_.cluster_id == 0 || result->cluster_id == known_.cluster_id ||
+        (options_.prefer_given && contains(options_.given, url)))
+      return accept(*std::move(result));
+    if (!found_ && (!options_.use_peer_urls || contains(known_urls(), url))) found_ = *result;
+    result =
+        failed_precondition("it belongs to cluster " + hex(result->cluster_id) + ", not " + hex(known_.cluster_id) +
                             "; to use that cluster, start the proxy with an empty data directory");
   }
-  errors_ += (errors_.empty() ? "" : "; ") + url + ": " + std::string(answer.status().message());
-  ask_next();
+  errors_ += (errors_.empty() ? "" : "; ") + url + ": " + std::string(result.status().message());
+  query_next();
 }
 
 void EndpointSync::accept(Membership found) {
@@ -132,19 +133,19 @@ void EndpointSync::accept(Membership found) {
   sort_and_limit(found.client_urls);
   queue_.clear();
   errors_.clear();
-  if (!options_.ask_peer_urls)
+  if (!options_.use_peer_urls)
     for (const std::string& url : found.client_urls)
       if (!same || !contains(known_.client_urls, url)) queue_.push_back(url);
   found_ = std::move(found);
   verify_next();
 }
 
-void EndpointSync::verify_next() { queue_.empty() ? end_round() : ask(&EndpointSync::verified); }
+void EndpointSync::verify_next() { queue_.empty() ? end_round() : query(&EndpointSync::verified); }
 
-void EndpointSync::verified(const std::string& url, Result<Membership> answer) {
-  if (!answer.is_ok() || answer->cluster_id != found_->cluster_id) {
+void EndpointSync::verified(const std::string& url, Result<Membership> result) {
+  if (!result.is_ok() || result->cluster_id != found_->cluster_id) {
     errors_ += (errors_.empty() ? "" : "; ") + url + ": " +
-               std::string(answer.is_ok() ? "it belongs to another cluster" : answer.status().message());
+               std::string(result.is_ok() ? "it belongs to another cluster" : result.status().message());
     std::erase(found_->client_urls, url);
     found_->complete = false;
   }
@@ -157,7 +158,7 @@ void EndpointSync::end_round() {
   if (found_->client_urls != known_.client_urls || (errors_.empty() && !reported_.empty()))
     world_.log->info("endpoints found", {{"endpoints", join(found_->client_urls, ",")}});
   reported_ = errors_;
-  if (!std::exchange(answered_once_, true) || found_->client_urls != known_.client_urls) pause_ = 0;
+  if (!std::exchange(synced_once_, true) || found_->client_urls != known_.client_urls) pause_ = 0;
   known_ = *found_;
   on_members_(known_);
   wait(known_.complete);
@@ -167,7 +168,7 @@ void EndpointSync::fail_round() {
   ++failures_;
   if (std::exchange(reported_, errors_) != errors_)
     world_.log->warn("failed to sync endpoints from the member list; retrying", {{"error", errors_}});
-  if (answered_once_ && !options_.ask_peer_urls) {
+  if (synced_once_ && !options_.use_peer_urls) {
     Membership all = known_;
     all.client_urls.insert(all.client_urls.end(), options_.given.begin(), options_.given.end());
     sort_and_limit(all.client_urls);
@@ -177,8 +178,8 @@ void EndpointSync::fail_round() {
 }
 
 void EndpointSync::wait(bool settled) {
-  const bool early = !answered_once_ && options_.pause_max_before_answer > 0;
-  const io::Nanos most = early ? options_.pause_max_before_answer : options_.interval;
+  const bool early = !synced_once_ && options_.initial_pause_max > 0;
+  const io::Nanos most = early ? options_.initial_pause_max : options_.interval;
   pause_ = settled ? 0 : std::min(std::max(2 * pause_, kSyncPauseMin), most);
   world_.loop->add_timer(world_.loop->now() + (settled ? options_.interval : pause_),
                          lifetime_.guard([this] { begin_round(); }));

@@ -26,7 +26,7 @@
 namespace fairlead::proxy {
 
 constexpr io::Nanos kSyncPauseMin = 100 * io::kMillisecond;
-constexpr io::Nanos kSyncAskTimeout = 5 * io::kSecond;
+constexpr io::Nanos kSyncRequestTimeout = 5 * io::kSecond;
 
 struct Membership {
   uint64_t cluster_id = 0;
@@ -37,19 +37,19 @@ struct Membership {
 
 // Queries one URL. `done` runs once, never inside the call or after the returned object is destroyed.
 using MembersDone = std::function<void(Result<Membership>)>;
-using AskMembers = std::function<std::shared_ptr<void>(const std::string& url, MembersDone done)>;
+using FetchMembers = std::function<std::shared_ptr<void>(const std::string& url, MembersDone done)>;
 
 // Calls MemberList on a new connection, or the Endpoints RPC if MemberList requires authentication. `world.net` must be
 // able to dial "tls:" addresses.
-AskMembers ask_by_member_list(const io::World& world, bool secure_by_default);
+FetchMembers member_list_fetcher(const io::World& world, bool secure_by_default);
 
 struct EndpointSyncOptions {
   std::vector<std::string> given;  // URLs from flags, queried when no known member responds
-  bool given_decide = false;       // Query `given` first, and follow the cluster that they belong to.
-  bool ask_peer_urls = false;      // Query peer URLs instead of client URLs.
+  bool prefer_given = false;       // Query `given` first, and follow the cluster that they belong to.
+  bool use_peer_urls = false;      // Query peer URLs instead of client URLs.
   Membership known;                // from an earlier run
   io::Nanos interval = 30 * io::kSecond;
-  io::Nanos pause_max_before_answer = 0;  // Caps the retry delay until the first response.
+  io::Nanos initial_pause_max = 0;  // Caps the retry delay until the first response.
 };
 
 class EndpointSync {
@@ -58,34 +58,34 @@ class EndpointSync {
   // authentication, may be replaced unnoticed, so after a failed round it runs with the `given` client URLs added.
   using OnMembers = std::function<void(const Membership&)>;
 
-  EndpointSync(const io::World& world, EndpointSyncOptions options, AskMembers ask, OnMembers on_members);
+  EndpointSync(const io::World& world, EndpointSyncOptions options, FetchMembers fetch, OnMembers on_members);
   void write_metrics(MetricsText& out) const;
 
  private:
   const std::vector<std::string>& known_urls() const;
   void begin_round();
-  void ask_next();
-  void answered(const std::string& url, Result<Membership> answer);
+  void query_next();
+  void answered(const std::string& url, Result<Membership> result);
   void accept(Membership found);
   void verify_next();
-  void ask(void (EndpointSync::*then)(const std::string&, Result<Membership>));
-  void verified(const std::string& url, Result<Membership> answer);
+  void query(void (EndpointSync::*then)(const std::string&, Result<Membership>));
+  void verified(const std::string& url, Result<Membership> result);
   void end_round();
   void fail_round();
   void wait(bool settled);
 
   const io::World world_;
   const EndpointSyncOptions options_;
-  const AskMembers ask_;
+  const FetchMembers fetch_;
   const OnMembers on_members_;
   Membership known_;
-  bool answered_once_ = false;
+  bool synced_once_ = false;
   io::Nanos pause_ = 0;
   uint64_t failures_ = 0;
   std::string reported_;  // the errors last logged, to avoid repeating them
   // The state of the current round.
   std::deque<std::string> queue_;
-  std::shared_ptr<void> question_;
+  std::shared_ptr<void> pending_;
   std::optional<Membership> found_;
   std::string errors_;
   Lifetime lifetime_;

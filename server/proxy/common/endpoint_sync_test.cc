@@ -62,8 +62,8 @@ class EndpointSyncTest : public testing::Test {
     }
   }
   void start(EndpointSyncOptions options) {
-    AskMembers by_rpc = ask_by_member_list(proxy_world, false);
-    auto ask = [this, by_rpc, peers = options.ask_peer_urls](const std::string& asked, const MembersDone& done) {
+    FetchMembers by_rpc = member_list_fetcher(proxy_world, false);
+    auto ask = [this, by_rpc, peers = options.use_peer_urls](const std::string& asked, const MembersDone& done) {
       ++questions;
       return by_rpc(asked, [done, peers](Result<Membership> answer) {
         if (peers && answer.is_ok()) answer->peer_urls = answer->client_urls;
@@ -104,7 +104,7 @@ TEST_F(EndpointSyncTest, FollowsUntilNoFirstMemberIsLeft) {
   EXPECT_EQ(questions, 10) << "one for each interval";
 }
 
-TEST_F(EndpointSyncTest, AMemberThatHasNotStartedIsAskedForSooner) {
+TEST_F(EndpointSyncTest, RetriesSoonerForAnUnstartedMember) {
   run_cluster(7, {1, 0});
   start(given(1));
   run_cluster(7, {1, 2});
@@ -150,7 +150,7 @@ TEST_F(EndpointSyncTest, ARestoredClusterIsFollowed) {
   EXPECT_EQ(found.client_urls, urls({1, 5})) << "at the address of the flag";
 }
 
-TEST_F(EndpointSyncTest, GivenEndpointsCountAgainWhileNobodyAnswers) {
+TEST_F(EndpointSyncTest, FallsBackToGivenEndpoints) {
   run_cluster(7, {1, 2});
   start(given(1));
   members.erase(1);
@@ -168,7 +168,7 @@ TEST_F(EndpointSyncTest, GivenEndpointsCountAgainWhileNobodyAnswers) {
 TEST_F(EndpointSyncTest, StoredMembersAreNotLeftForAnotherClusterOfTheFlags) {
   run_cluster(8, {1});
   EndpointSyncOptions options = given(1);
-  options.ask_peer_urls = true;
+  options.use_peer_urls = true;
   options.known = {7, urls({2}), {}};
   start(options);
   sim.run_for(kInterval);
@@ -178,19 +178,19 @@ TEST_F(EndpointSyncTest, StoredMembersAreNotLeftForAnotherClusterOfTheFlags) {
   EXPECT_EQ(found.peer_urls, urls({1}));
 }
 
-TEST_F(EndpointSyncTest, GivenEndpointsMayDecide) {
+TEST_F(EndpointSyncTest, PrefersGivenEndpoints) {
   run_cluster(7, {1, 2});
   EndpointSyncOptions options = given(1);
-  options.given_decide = true;
+  options.prefer_given = true;
   start(options);
   run_cluster(8, {1, 3});
   sim.run_for(kInterval);
   EXPECT_EQ(found.client_urls, urls({1, 3}));
 }
 
-TEST_F(EndpointSyncTest, PausesGrowWhileNobodyAnswers) {
+TEST_F(EndpointSyncTest, BacksOffWithoutResponses) {
   EndpointSyncOptions options = given(1);
-  options.pause_max_before_answer = 600 * kSecond;
+  options.initial_pause_max = 600 * kSecond;
   start(options);
   sim.run_for(3600 * kSecond);
   EXPECT_LE(questions, 20);
@@ -211,7 +211,7 @@ TEST_F(EndpointSyncTest, ASilentMemberAndTooManyMembers) {
   EndpointSyncOptions options;
   options.given = {"http://10.0.9.9:1", url(100)};
   start(options);
-  sim.run_for(kSyncAskTimeout + kSecond);
+  sim.run_for(kSyncRequestTimeout + kSecond);
   EXPECT_EQ(found.client_urls.size(), kUpstreamEndpointsMax);
 }
 

@@ -153,8 +153,8 @@ class KeepAliveProxy::Group : public std::enable_shared_from_this<Group> {
   }
 
   void expect_progress() {
-    io::Nanos patience = std::min(kKeepAlivePatienceMin << attempts_, kKeepAlivePatienceMax);
-    timer_ = loop_.add_timer(progress_at_ + patience, [this, since = progress_at_] {
+    io::Nanos response_timeout = std::min(kKeepAliveTimeoutMin << attempts_, kKeepAliveTimeoutMax);
+    timer_ = loop_.add_timer(progress_at_ + response_timeout, [this, since = progress_at_] {
       timer_ = 0;
       if (in_flight_.empty()) return;
       if (progress_at_ != since) return expect_progress();

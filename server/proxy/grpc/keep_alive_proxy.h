@@ -27,8 +27,8 @@
 namespace fairlead::proxy {
 
 constexpr io::Nanos kKeepAliveGapMax = 500 * io::kMillisecond;
-constexpr io::Nanos kKeepAlivePatienceMin = io::kSecond;  // The response timeout doubles with each attempt.
-constexpr io::Nanos kKeepAlivePatienceMax = 4 * io::kSecond;
+constexpr io::Nanos kKeepAliveTimeoutMin = io::kSecond;  // The response timeout doubles with each attempt.
+constexpr io::Nanos kKeepAliveTimeoutMax = 4 * io::kSecond;
 constexpr io::Nanos kKeepAliveReopenPause = 50 * io::kMillisecond;
 constexpr int kKeepAliveAttemptsMax = 6;
 constexpr size_t kKeepAlivesPerClientMax = 1024;

@@ -206,7 +206,7 @@ void HttpForward::try_next(Request& r) {
 
 void HttpForward::on_part(Request& r, net::HttpConnection::Part part) {
   if (!r.reply->alive()) return finish(r);
-  const bool whole = part.head && part.last && !r.head_only;  // Otherwise no Content-Length is sent.
+  const bool complete = part.head && part.last && !r.head_only;  // Otherwise no Content-Length is sent.
   if (part.head) {
     const int status = part.head->status;
     if (status == kLoopDetected) {
@@ -234,7 +234,7 @@ void HttpForward::on_part(Request& r, net::HttpConnection::Part part) {
     r.wire = {};
     if (status == kSwitchingProtocols) return relay(r, *part.head);
     net::HttpResponse response = for_client(*std::move(part.head), std::move(part.body));
-    whole ? r.reply->send(std::move(response)) : r.reply->send_head(std::move(response));
+    complete ? r.reply->send(std::move(response)) : r.reply->send_head(std::move(response));
   } else {
     r.reply->send_chunk(std::move(part.body));
   }
@@ -243,7 +243,7 @@ void HttpForward::on_part(Request& r, net::HttpConnection::Part part) {
     r.connection->pause(true);
     return wait_for_client(r);
   }
-  if (!whole) r.reply->end();
+  if (!complete) r.reply->end();
   finish(r);
 }
 

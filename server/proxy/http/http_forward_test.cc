@@ -9,7 +9,7 @@
 namespace fairlead::proxy {
 namespace {
 
-TEST_F(HttpForwardTest, FieldsOfOneConnectionStayBehind) {
+TEST_F(HttpForwardTest, DropsHopByHopHeaders) {
   start();
   End& client = ask(
       "PUT /v2/keys/a%2Fb?ttl=5 HTTP/1.1\r\nHost: h\r\nAuthorization: Basic eA==\r\nConnection: keep-alive, X-Hop\r\n"

@@ -9,28 +9,28 @@ void MemberMetrics::serve(std::vector<std::string> addresses, net::HttpReplyPtr 
   if (requests_.size() >= kMemberMetricsRequestsMax)
     return reply->send(net::HttpResponse::text(503, "too many open requests for /metrics\n"));
   std::rotate(addresses.begin(), std::ranges::find(addresses, current_), addresses.end());
-  ask(requests_.insert(requests_.end(), {std::move(reply), std::move(addresses)}));
+  fetch(requests_.insert(requests_.end(), {std::move(reply), std::move(addresses)}));
 }
 
-void MemberMetrics::ask(RequestRef request) {
+void MemberMetrics::fetch(RequestRef request) {
   const std::string& address = request->addresses.at(request->failures);
-  request->page = std::make_unique<net::HttpExchange>(
+  request->exchange = std::make_unique<net::HttpExchange>(
       *world_.loop, tls::connect_http1(*world_.loop, *world_.net, address, tls_),
       net::http_get(tls::authority_of(address), "/metrics"), kMemberMetricsTimeout,
-      [this, request](const Result<net::HttpResponse>& page) {
-        if (!page.is_ok()) return failed(request, std::string(page.status().message()));
-        if (page->status != 200) return failed(request, "status " + std::to_string(page->status));
-        succeeded(request, page->body);
+      [this, request](const Result<net::HttpResponse>& result) {
+        if (!result.is_ok()) return failed(request, std::string(result.status().message()));
+        if (result->status != 200) return failed(request, "status " + std::to_string(result->status));
+        succeeded(request, result->body);
       },
       kMemberMetricsBytesMax);
 }
 
-void MemberMetrics::succeeded(RequestRef request, Bytes page) {
+void MemberMetrics::succeeded(RequestRef request, Bytes body) {
   current_ = request->addresses[request->failures];
   warned_ = false;
   net::HttpResponse response;
   response.content_type = kMetricsType;
-  response.body = std::move(page);
+  response.body = std::move(body);
   request->reply->send(std::move(response));
   requests_.erase(request);
 }
@@ -42,7 +42,7 @@ void MemberMetrics::failed(RequestRef request, const std::string& why) {
     world_.log->warn("failed to fetch /metrics from a member",
                      {{"address", addresses[request->failures]}, {"error", why}});
   current_ = addresses[++request->failures % addresses.size()];
-  if (request->failures < std::min(addresses.size(), kMemberMetricsAttemptsMax)) return ask(request);
+  if (request->failures < std::min(addresses.size(), kMemberMetricsAttemptsMax)) return fetch(request);
   request->reply->send(net::HttpResponse::text(500, "Internal server error\n"));
   requests_.erase(request);
 }

@@ -33,12 +33,12 @@ class MemberMetrics {
     net::HttpReplyPtr reply;
     std::vector<std::string> addresses;  // in the order in which they are tried
     size_t failures = 0;
-    std::unique_ptr<net::HttpExchange> page = nullptr;
+    std::unique_ptr<net::HttpExchange> exchange = nullptr;
   };
   using RequestRef = std::list<Request>::iterator;
 
-  void ask(RequestRef request);
-  void succeeded(RequestRef request, Bytes page);
+  void fetch(RequestRef request);
+  void succeeded(RequestRef request, Bytes body);
   void failed(RequestRef request, const std::string& why);
 
   const io::World world_;

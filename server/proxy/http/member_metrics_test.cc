@@ -34,7 +34,7 @@ class MemberMetricsTest : public HttpForwardTest {
   std::unique_ptr<MemberMetrics> metrics;
 };
 
-TEST_F(MemberMetricsTest, APageInPartsIsSentWhole) {
+TEST_F(MemberMetricsTest, BuffersAResponseSentInParts) {
   End& client = ask("GET /metrics HTTP/1.1\r\nHost: h\r\nAuthorization: x\r\n\r\n");
   EXPECT_EQ(members[0].at(0)->got, "GET /metrics HTTP/1.1\r\nHost: 10.0.1.0:2379\r\nConnection: close\r\n\r\n");
   answer(0, std::string(kStreamHead) + "2\r\nup\r\n");
@@ -44,14 +44,14 @@ TEST_F(MemberMetricsTest, APageInPartsIsSentWhole) {
   EXPECT_TRUE(has_requests(0));
 }
 
-TEST_F(MemberMetricsTest, APageMayEndWithItsConnection) {
+TEST_F(MemberMetricsTest, AResponseMayEndWithItsConnection) {
   End& client = ask(kGet);
   answer(0, "HTTP/1.0 200 OK\r\nA: b\r\n\r\nbody\r\n\r\nmore");
   hang_up(0);
   EXPECT_TRUE(client.has("200 OK") && client.got.ends_with("\r\n\r\nbody\r\n\r\nmore")) << client.got;
 }
 
-TEST_F(MemberMetricsTest, WhatIsNoWholePageIsAnError) {
+TEST_F(MemberMetricsTest, AnIncompleteResponseIsAnError) {
   for (const char* bytes : {"", "SSH-2.0\r\n\r\n", "HTTP/1.1 503 No\r\n\r\n", "HTTP/1.1 200 OK\r\n",
                             "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nup", "HTTP/1.0", "HTTP/1.0\r\n\r\n 200 x"}) {
     End& client = ask(kGet);
@@ -61,7 +61,7 @@ TEST_F(MemberMetricsTest, WhatIsNoWholePageIsAnError) {
   }
 }
 
-TEST_F(MemberMetricsTest, APageHasALimit) {
+TEST_F(MemberMetricsTest, LimitsTheResponseSize) {
   End& client = ask(kGet);
   answer(0, "HTTP/1.1 200 OK\r\n\r\n");
   for (size_t sent = 0; sent <= kMemberMetricsBytesMax; sent += 1 << 20) answer(0, std::string(1 << 20, 'x'));
@@ -101,7 +101,7 @@ TEST_F(MemberMetricsTest, ASilentMemberDelaysOnlyOneScrape) {
   EXPECT_TRUE(client.got.starts_with("HTTP/1.1 200")) << client.got;
 }
 
-TEST_F(MemberMetricsTest, AttemptsHaveALimitAndTheNextRequestGoesOn) {
+TEST_F(MemberMetricsTest, LimitsAttemptsAndContinuesOnTheNextRequest) {
   for (size_t i = 1; i < kMemberMetricsAttemptsMax; ++i) addresses.push_back("10.0.1.0:" + std::to_string(i));
   addresses.emplace_back("10.0.1.1:2379");
   listeners[0].reset();
@@ -115,7 +115,7 @@ TEST_F(MemberMetricsTest, AttemptsHaveALimitAndTheNextRequestGoesOn) {
   EXPECT_TRUE(client.got.starts_with("HTTP/1.1 200")) << client.got;
 }
 
-TEST_F(MemberMetricsTest, AMemberThatHasLeftTheListIsNotAsked) {
+TEST_F(MemberMetricsTest, SkipsRemovedMembers) {
   ask(kGet);
   answer(0, kOk);
   addresses = {"10.0.1.1:2379"};

@@ -17,7 +17,7 @@ class ExpiringSet {
   void add(const std::string& name, io::Nanos until) {
     if (auto at = until_.find(name); at != until_.end()) {
       at->second = std::max(at->second, until);
-    } else if (has_room(name)) {
+    } else if (has_space(name)) {
       until_.emplace(name, until);
       bytes_ += cost(name);
     }
@@ -26,7 +26,7 @@ class ExpiringSet {
     auto at = until_.find(name);
     return at != until_.end() && now < at->second;
   }
-  bool has_room(std::string_view name) const { return bytes_ + cost(name) <= bytes_max_; }
+  bool has_space(std::string_view name) const { return bytes_ + cost(name) <= bytes_max_; }
   // Frees expired strings. It scans the entire set.
   void expire(io::Nanos now) {
     std::erase_if(until_, [&](const auto& member) {

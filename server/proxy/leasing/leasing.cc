@@ -29,13 +29,13 @@ bool passes_filters(const RangeRequest& r, const mvccpb::KeyValue& kv) {
          within(kv.create_revision(), r.min_create_revision(), r.max_create_revision());
 }
 
-RangeResponse response_to(const RangeRequest& request, const RangeResponse& whole) {
+RangeResponse response_to(const RangeRequest& request, const RangeResponse& complete) {
   RangeResponse out;
-  *out.mutable_header() = whole.header();
-  out.set_count(whole.count());
-  if (whole.kvs().empty() || request.count_only() || !passes_filters(request, whole.kvs(0))) return out;
+  *out.mutable_header() = complete.header();
+  out.set_count(complete.count());
+  if (complete.kvs().empty() || request.count_only() || !passes_filters(request, complete.kvs(0))) return out;
   mvccpb::KeyValue& kv = *out.add_kvs();
-  kv = whole.kvs(0);
+  kv = complete.kvs(0);
   kv.set_key(request.key());
   if (request.keys_only()) kv.clear_value();
   return out;
@@ -66,13 +66,13 @@ Leasing::Leasing(const io::World& world, Upstream& upstream, const std::string& 
 std::optional<RangeResponse> Leasing::read(const net::ServerCall& call, const RangeRequest& request,
                                            std::optional<Miss>* miss) {
   if (!is_linearizable_get(request) || protocol_.is_owner_key(request.key())) return std::nullopt;
-  net::Metadata who = credentials(call);
-  std::string reader = reader_of(who);
+  net::Metadata credentials = credentials(call);
+  std::string reader = reader_of(credentials);
   // The loop's cached time is unsafe here, because the process may have been suspended during this iteration.
   OwnedKeys::Hit hit = keys_.find(request.key(), reader, world_.loop->now_precise());
   if (!hit.value) {
     ++misses_;
-    *miss = Miss{keys_.begin_read(request.key(), std::move(reader), world_.loop->now()), std::move(who),
+    *miss = Miss{keys_.begin_read(request.key(), std::move(reader), world_.loop->now()), std::move(credentials),
                  !request.keys_only() && !request.count_only() && !has_filter(request), revision_};
     return std::nullopt;
   }
@@ -94,7 +94,7 @@ void Leasing::on_read(const Miss& miss, const Bytes& bytes) {
     revision_ = response.header().revision();
     return release_all(nullptr);
   }
-  keys_.end_read(miss.read, miss.whole && keys_.lacks_value(key) ? &response : nullptr);
+  keys_.end_read(miss.read, miss.complete && keys_.lacks_value(key) ? &response : nullptr);
   if ((!response.kvs().empty() && response.kvs(0).lease() != 0) || writes_.waits_for(key)) return;
   if (LeasingSession* session = session_for(miss)) session->acquire(key);
 }
@@ -111,7 +111,7 @@ LeasingSession* Leasing::session_for(const Miss& miss) {
     known_readers_.add(reader, now + kReaderMemory);
     return nullptr;
   }
-  if (sessions_.size() >= sessions_max_ || !paused_readers_.has_room(reader)) {
+  if (sessions_.size() >= sessions_max_ || !paused_readers_.has_space(reader)) {
     ++sessions_declined_;
     return nullptr;
   }
@@ -135,33 +135,35 @@ LeasingSession* Leasing::session_of(int64_t lease) {
 void Leasing::end_session(const std::string& reader, const Status& why) {
   auto node = sessions_.extract(reader);
   int64_t lease = node.mapped()->lease();
-  net::Metadata who = node.mapped()->credentials();
+  net::Metadata credentials = node.mapped()->credentials();
   if (!why.is_ok())
     world_.log->warn("a leasing session has ended; its keys are read from the cluster", {{"error", why.message()}});
-  bool refused = is_refusal(why) || why.code() == Code::kResourceExhausted;
+  bool refused = is_rejection(why) || why.code() == Code::kResourceExhausted;
   paused_readers_.add(node.key(), world_.loop->now() + (refused ? kRefusedSessionPause : kSessionPause));
   node.mapped().reset();
   ++sessions_ended_;
   if (lease == 0) return;
   ++revoking_;
-  revoke(lease, who, 1);
+  revoke(lease, credentials, 1);
 }
 
 // If this fails, writers wait until the lease has expired.
-void Leasing::revoke(int64_t lease, const net::Metadata& who, int attempt) {
+void Leasing::revoke(int64_t lease, const net::Metadata& credentials, int attempt) {
   etcdserverpb::LeaseRevokeRequest request;
   request.set_id(lease);
-  UpstreamCall call{"/etcdserverpb.Lease/LeaseRevoke", proto::serialize(request), who,
+  UpstreamCall call{"/etcdserverpb.Lease/LeaseRevoke", proto::serialize(request), credentials,
                     world_.loop->now() + kSessionRevokeTimeout, true};
-  upstream_.unary(std::move(call), lifetime_.guard([this, lease, who, attempt](const Status& status, const Bytes&) {
-    if (!status.is_ok() && !is_refusal(status) && attempt < kSessionRevokeAttemptsMax) {
-      world_.loop->add_timer(world_.loop->now() + kSessionRevokePause,
-                             lifetime_.guard([this, lease, who, attempt] { revoke(lease, who, attempt + 1); }));
-      return;
-    }
-    --revoking_;
-    while (revoking_ == 0 && !waiters_.empty()) run_waiter(waiters_.begin()->first);
-  }));
+  upstream_.unary(
+      std::move(call), lifetime_.guard([this, lease, credentials, attempt](const Status& status, const Bytes&) {
+        if (!status.is_ok() && !is_rejection(status) && attempt < kSessionRevokeAttemptsMax) {
+          world_.loop->add_timer(
+              world_.loop->now() + kSessionRevokePause,
+              lifetime_.guard([this, lease, credentials, attempt] { revoke(lease, credentials, attempt + 1); }));
+          return;
+        }
+        --revoking_;
+        while (revoking_ == 0 && !waiters_.empty()) run_waiter(waiters_.begin()->first);
+      }));
 }
 
 void Leasing::release_all(std::function<void()> done) {

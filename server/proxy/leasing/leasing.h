@@ -43,7 +43,7 @@ class Leasing {
   struct Miss {
     OwnedKeys::Read read;
     net::Metadata credentials;
-    bool whole = false;    // The response has the key's value and all its metadata.
+    bool complete = false;  // The response has the key's value and all its metadata.
     int64_t revision = 0;  // the latest cluster revision seen before the read
   };
 

@@ -154,7 +154,7 @@ Result<Bytes> LeasingProtocol::unwrap(const RequestOp& op, TxnResponse& response
   return with_header(*inner.mutable_response_delete_range(), response.header());
 }
 
-bool is_refusal(const Status& status) {
+bool is_rejection(const Status& status) {
   switch (status.code()) {
     case Code::kInvalidArgument:
     case Code::kNotFound:

@@ -63,6 +63,6 @@ class LeasingProtocol {
 };
 
 // Returns whether the error guarantees that the request was not and will not be applied.
-bool is_refusal(const Status& status);
+bool is_rejection(const Status& status);
 
 }  // namespace fairlead::proxy

@@ -101,7 +101,7 @@ void LeasingSession::check_authentication() {
   request.set_count_only(true);
   call("/etcdserverpb.KV/Range", proto::serialize(request), true, [this](const Status& status, const Bytes&) {
     checking_ = false;
-    if (is_refusal(status)) end(status);
+    if (is_rejection(status)) end(status);
   });
 }
 
@@ -155,7 +155,7 @@ void LeasingSession::send_release(const std::string& key, int64_t revision, int 
   call(kTxnPath, proto::serialize(protocol_.release(key, revision)), true,
        [this, key, revision, attempt](const Status& status, const Bytes&) {
          if (status.is_ok()) return void(releasing_.erase(revision));
-         if (is_refusal(status) || attempt >= kReleaseAttemptsMax) return end(status);
+         if (is_rejection(status) || attempt >= kReleaseAttemptsMax) return end(status);
          send_release(key, revision, attempt + 1);
        });
 }

@@ -54,7 +54,7 @@ void LeasingWrites::attempt(const WritePtr& write) {
 void LeasingWrites::on_attempt(const WritePtr& write, Status status, const Bytes& bytes) {
   for (const Guard& guard : write->guards)
     if (guard.own_revision > 0)
-      keys_.end_write(protocol_.key_of(guard.key), guard.own_revision, status.is_ok() || is_refusal(status));
+      keys_.end_write(protocol_.key_of(guard.key), guard.own_revision, status.is_ok() || is_rejection(status));
   if (write->call->done()) return finish(write, status);
   if (status.message() == "etcdserver: too many operations in txn request" && write->guards.size() > 1) {
     write->guards = {LeasingProtocol::covering(write->guards)};  // the guards count as operations
@@ -115,7 +115,8 @@ void LeasingWrites::revoke(const WritePtr& write, const mvccpb::KeyValue& owner)
   upstream_.unary(std::move(call),
                   lifetime_.guard([this, write, owner_key = owner.key()](const Status& status, const Bytes&) {
                     revoking_.erase(owner_key);
-                    if (is_refusal(status) || status.code() == Code::kResourceExhausted) write->cannot_revoke = status;
+                    if (is_rejection(status) || status.code() == Code::kResourceExhausted)
+                      write->cannot_revoke = status;
                   }));
 }
 

@@ -26,7 +26,7 @@ void OwnedKeys::session_ended(int64_t lease) {
   sessions_.erase(lease);
   std::erase_if(acquiring_, [lease](const auto& one) { return one.second.lease == lease; });
   for (auto at = order_.begin(); at != order_.end();)
-    if (Place place = at++; place->lease == lease) erase(place);
+    if (Position position = at++; position->lease == lease) erase(position);
 }
 
 // ---- acquisition
@@ -35,7 +35,7 @@ bool OwnedKeys::begin_acquire(const std::string& key, int64_t lease, io::Nanos n
   if (!sessions_.contains(lease) || owned_.contains(key) || acquiring_.contains(key) || paused_.contains(key, now))
     return false;
   // A failed attempt that cannot be remembered would be repeated with every read.
-  if (key.size() > kOwnedKeyBytesMax || acquiring_.size() >= limits_.acquiring || !paused_.has_room(key)) {
+  if (key.size() > kOwnedKeyBytesMax || acquiring_.size() >= limits_.acquiring || !paused_.has_space(key)) {
     ++stats_.declined;
     return false;
   }
@@ -62,13 +62,13 @@ void OwnedKeys::not_acquired(const std::string& key, io::Nanos now) {
 // ---- reads
 
 OwnedKeys::Hit OwnedKeys::find(const std::string& key, const std::string& reader, io::Nanos now) {
-  Place place = place_of(key);
-  if (place == order_.end()) return {};
-  order_.splice(order_.begin(), order_, place);
-  const Session& session = sessions_.at(place->lease);
-  if (!place->value || now >= session.until) return {};
+  Position position = place_of(key);
+  if (position == order_.end()) return {};
+  order_.splice(order_.begin(), order_, position);
+  const Session& session = sessions_.at(position->lease);
+  if (!position->value || now >= session.until) return {};
   bool permitted = (reader.empty() && session.anonymous) || permits_.contains(permit_name(reader, key), now);
-  return permitted ? Hit{&*place->value, place->lease} : Hit();
+  return permitted ? Hit{&*position->value, position->lease} : Hit();
 }
 
 OwnedKeys::Read OwnedKeys::begin_read(std::string key, std::string reader, io::Nanos now) const {
@@ -81,17 +81,17 @@ bool OwnedKeys::lacks_value(const std::string& key) const {
 }
 
 void OwnedKeys::end_read(const Read& read, const RangeResponse* value) {
-  Place place = place_of(read.key);
-  if (place == order_.end()) return;
+  Position position = place_of(read.key);
+  if (position == order_.end()) return;
   if (read.changes >= permits_forgotten_at_) {
     std::string permit = permit_name(read.reader, read.key);
-    stats_.declined += !permits_.has_room(permit);
+    stats_.declined += !permits_.has_space(permit);
     permits_.add(permit, read.sent_at + kPermitTime);
   }
-  if (!value || place->writes > 0 || place->changed_at > read.changes) return;
+  if (!value || position->writes > 0 || position->changed_at > read.changes) return;
   // Lease expiry bypasses the protocol.
-  if (!value->kvs().empty() && value->kvs(0).lease() != 0) return release(place);
-  set_value(*place, *value);
+  if (!value->kvs().empty() && value->kvs(0).lease() != 0) return release(position);
+  set_value(*position, *value);
   evict();
 }
 
@@ -103,19 +103,19 @@ void OwnedKeys::forget_permits() {
 // ---- writes
 
 int64_t OwnedKeys::begin_write(const std::string& key) {
-  Place place = place_of(key);
-  if (place == order_.end()) return 0;
-  ++place->writes;
-  set_value(*place, std::nullopt);
-  return place->revision;
+  Position position = place_of(key);
+  if (position == order_.end()) return 0;
+  ++position->writes;
+  set_value(*position, std::nullopt);
+  return position->revision;
 }
 
 void OwnedKeys::end_write(const std::string& key, int64_t revision, bool outcome_known) {
-  Place place = place_of(key);
-  if (place == order_.end() || place->revision != revision) return;
-  if (!outcome_known) return release(place);
-  --place->writes;
-  place->changed_at = ++changes_;
+  Position position = place_of(key);
+  if (position == order_.end() || position->revision != revision) return;
+  if (!outcome_known) return release(position);
+  --position->writes;
+  position->changed_at = ++changes_;
 }
 
 // ---- the end of an ownership
@@ -123,17 +123,17 @@ void OwnedKeys::end_write(const std::string& key, int64_t revision, bool outcome
 void OwnedKeys::lost(const std::string& key, int64_t revision) {
   if (auto at = acquiring_.find(key); at != acquiring_.end())
     at->second.lost_at = std::max(at->second.lost_at, revision);
-  Place place = place_of(key);
-  if (place == order_.end() || place->revision > revision) return;
+  Position position = place_of(key);
+  if (position == order_.end() || position->revision > revision) return;
   ++stats_.revoked;
-  erase(place);
+  erase(position);
 }
 
 bool OwnedKeys::give_up(const std::string& key, int64_t revision) {
-  Place place = place_of(key);
-  if (place == order_.end() || place->revision != revision) return false;
+  Position position = place_of(key);
+  if (position == order_.end() || position->revision != revision) return false;
   ++stats_.revoked;
-  release(place);
+  release(position);
   return true;
 }
 
@@ -142,7 +142,7 @@ void OwnedKeys::expire(io::Nanos now) {
   paused_.expire(now);
 }
 
-OwnedKeys::Place OwnedKeys::place_of(const std::string& key) {
+OwnedKeys::Position OwnedKeys::place_of(const std::string& key) {
   auto at = owned_.find(key);
   return at == owned_.end() ? order_.end() : at->second;
 }
@@ -161,17 +161,17 @@ void OwnedKeys::evict() {
   }
 }
 
-void OwnedKeys::release(Place place) {
-  std::string key = place->key;
-  int64_t lease = place->lease, revision = place->revision;
-  erase(place);
+void OwnedKeys::release(Position position) {
+  std::string key = position->key;
+  int64_t lease = position->lease, revision = position->revision;
+  erase(position);
   release_(key, lease, revision);
 }
 
-void OwnedKeys::erase(Place place) {
-  bytes_ -= place->bytes;
-  owned_.erase(place->key);
-  order_.erase(place);
+void OwnedKeys::erase(Position position) {
+  bytes_ -= position->bytes;
+  owned_.erase(position->key);
+  order_.erase(position);
 }
 
 }  // namespace fairlead::proxy

@@ -110,20 +110,20 @@ class OwnedKeys {
     size_t writes = 0;        // writes in flight
     uint64_t changed_at = 0;  // a value of changes_
   };
-  using Place = std::list<Owned>::iterator;
+  using Position = std::list<Owned>::iterator;
 
-  Place place_of(const std::string& key);
+  Position place_of(const std::string& key);
   void set_value(Owned& owned, std::optional<etcdserverpb::RangeResponse> value);
   void evict();
-  void release(Place place);
-  void erase(Place place);
+  void release(Position position);
+  void erase(Position position);
 
   const OwnedKeysLimits limits_;
   const Release release_;
   std::map<int64_t, Session> sessions_;
   std::map<std::string, Acquiring> acquiring_;
   std::list<Owned> order_;  // most recently read first
-  std::map<std::string_view, Place> owned_;
+  std::map<std::string_view, Position> owned_;
   ExpiringSet permits_, paused_;
   size_t bytes_ = 0;
   uint64_t changes_ = 0;  // a logical clock that orders reads against invalidations

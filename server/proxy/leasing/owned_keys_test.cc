@@ -83,7 +83,7 @@ TEST(OwnedKeys, AWriteOfUnknownOutcomeAndALeaseEndTheOwnership) {
   EXPECT_EQ(keys.size(), 0u);
 }
 
-TEST(OwnedKeys, NewsOfAnEarlierOwnershipChangeNothing) {
+TEST(OwnedKeys, IgnoresEventsOfAnEarlierOwnership) {
   Keys keys;
   keys.own("a", 5);
   keys.lost("a", 4);
@@ -102,7 +102,7 @@ TEST(OwnedKeys, ARevocationCanOvertakeTheAcquisition) {
   EXPECT_EQ(keys.get("a"), "miss");
 }
 
-TEST(OwnedKeys, AReaderNeedsARecentAnswerOfItsOwn) {
+TEST(OwnedKeys, AReaderNeedsARecentPermit) {
   Keys keys;
   keys.own("a", 5);
   keys.own("b", 6);
