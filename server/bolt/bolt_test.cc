@@ -190,7 +190,7 @@ TEST(BoltDamage, ATreeThatBitesItsTail) {
     store_fixed(copy.data() + page * kPageBytes + kPageHeaderBytes + 8, page);
     Result<Content> got = content_of(copy);
     ASSERT_FALSE(got.is_ok());
-    EXPECT_NE(got.status().message().find("twice"), std::string_view::npos) << got.status().to_string();
+    EXPECT_NE(got.status().message().find("more than once"), std::string_view::npos) << got.status().to_string();
   }
   EXPECT_GT(branches, 0u);
 }

@@ -199,7 +199,7 @@ TEST_F(JoinOverNet, AMajorityThatAnswersIsNotLeftBehind) {
   };
   const std::string there = "http://" + *address, gone = "http://127.0.0.1:1";
   constexpr uint64_t kCluster = 0x10fd0d884e1302c7;
-  EXPECT_NE(outcome_of(kCluster, {there, gone}).find("those that answer (m2) are a majority"), std::string::npos);
+  EXPECT_NE(outcome_of(kCluster, {there, gone}).find("reachable peers (m2) are a majority"), std::string::npos);
   EXPECT_EQ(outcome_of(kCluster, {gone, gone}), "") << "they are lost";
   EXPECT_EQ(outcome_of(kCluster + 1, {there, there}), "") << "the addresses belong to another cluster now";
   EXPECT_EQ(outcome_of(kCluster, {there, gone, gone, gone}), "") << "two of five";

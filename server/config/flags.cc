@@ -324,7 +324,7 @@ const Flag kFlags[] = {
      "server/discovery/discovery_test.cc: WaitsUntilTheRecordsNameAllMembers"},
     {"Fairlead", "fairlead-drop-v2-keys", Kind::kBool, field<&Options::fairlead_drop_v2_keys>,
      "Skip the v2 store (v2 keys, users and roles) when importing an etcd data directory.",
-     "e2e/interop/test_v2_data.py: test_takeover_without_the_store"},
+     "e2e/interop/v2_data_test.py: test_takeover_without_the_store"},
     {"Fairlead", "fairlead-free-space-floor", Kind::kBytes, field<&Options::fairlead_free_space_floor_bytes>,
      "Raise the NOSPACE alarm when free disk space falls below this size or an eighth of the disk, whichever is smaller (0 to disable).",
      "server/node/space_test.cc: AFullDiskIsAnAlarmBeforeItIsAFailure"},

@@ -169,15 +169,15 @@ TEST(Options, SaysWhatIsWrong) {
     return std::string(s.message());
   };
   EXPECT_EQ(text({"--data-dri=/x"}),
-            "flag provided but not defined: -data-dri; the nearest known flag is --data-dir (--help lists all)");
-  EXPECT_EQ(text({"--experimental-foo"}), "flag provided but not defined: -experimental-foo (--help lists all)");
+            "flag provided but not defined: -data-dri; the nearest known flag is --data-dir (see --help)");
+  EXPECT_EQ(text({"--experimental-foo"}), "flag provided but not defined: -experimental-foo (see --help)");
   EXPECT_EQ(text({"--experimental-max-learner"}),
             "flag provided but not defined: -experimental-max-learner; the nearest known flag is --max-learners "
-            "(--help lists all)");
+            "(see --help)");
   EXPECT_EQ(text({"--name"}), "flag needs an argument: -name");
   EXPECT_EQ(text({"--heartbeat-interval=soon"}),
-            "invalid value \"soon\" for flag -heartbeat-interval: expected a whole number, zero or above");
-  EXPECT_EQ(text({"serve"}), "\"serve\" is not a valid flag; the server takes flags only (--help lists all)");
+            "invalid value \"soon\" for flag -heartbeat-interval: expected a non-negative integer");
+  EXPECT_EQ(text({"serve"}), "\"serve\" is not a valid flag; the server accepts no positional arguments (see --help)");
   EXPECT_NE(text({"--election-timeout=200"}).find("at least as 5 times"), std::string::npos);
   EXPECT_EQ(text({"--listen-peer-urls=localhost:1"}),
             "--listen-peer-urls: URL scheme must be http, https, unix, or unixs: localhost:1");
@@ -233,7 +233,7 @@ TEST(Options, DiscoveryFlagsFitTogether) {
   EXPECT_EQ(text({"--discovery-token=t", "--discovery-endpoints=http://x:1"}), "");
   EXPECT_EQ(text({"--discovery-srv=example.com"}), "");
   EXPECT_EQ(text({"--discovery-srv=example.com", "--fairlead-discovery-srv-size=3"}), "");
-  EXPECT_NE(text({"--fairlead-discovery-srv-size=3"}).find("set --discovery-srv too"), std::string::npos);
+  EXPECT_NE(text({"--fairlead-discovery-srv-size=3"}).find("requires --discovery-srv"), std::string::npos);
   EXPECT_EQ(text({"--discovery-token=t"}), "both --discovery-token and --discovery-endpoints must be set");
   EXPECT_EQ(text({"--discovery-endpoints=http://x:1"}), "both --discovery-token and --discovery-endpoints must be set");
   EXPECT_NE(text({"--discovery-token=t", "--discovery-endpoints=a,,b"}).find("must not contain empty"),
@@ -242,7 +242,7 @@ TEST(Options, DiscoveryFlagsFitTogether) {
             std::string::npos);
   EXPECT_NE(text({"--discovery-fallback=wait"}).find("expected exit or proxy"), std::string::npos);
   EXPECT_NE(text({"--discovery=http://x/t", "--discovery-srv=x"}).find("Choose one of"), std::string::npos);
-  EXPECT_NE(text({"--discovery-proxy=http://x:1"}).find("set --discovery too"), std::string::npos);
+  EXPECT_NE(text({"--discovery-proxy=http://x:1"}).find("requires --discovery"), std::string::npos);
 }
 
 TEST(Options, FeatureGates) {
@@ -320,10 +320,10 @@ TEST(ConfigFile, AWrongKindEndsTheStart) {
   for (auto [text, why] : std::map<std::string, std::string>{
            {"name: 5", "cannot unmarshal number into field name of type string"},
            {"heartbeat-interval: \"50\"", "cannot unmarshal string into field heartbeat-interval of type uint"},
-           {"watch-progress-notify-interval: 10m", "whole nanoseconds"},
+           {"watch-progress-notify-interval: 10m", "integer nanoseconds"},
            {"pre-vote: 1", "cannot unmarshal number into field pre-vote of type bool"},
            {"peer-transport-security: yes", "invalid peer-transport-security"},
-           {"- a", "must hold keys and values"},
+           {"- a", "must be a mapping"},
            {"{", "neither YAML nor JSON"}}) {
     auto o = options_from_text(text);
     EXPECT_NE(o.status().message().find(why), std::string::npos) << text << ": " << o.status().to_string();

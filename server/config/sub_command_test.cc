@@ -44,8 +44,8 @@ TEST(SubCommand, FlagsMayComeBeforeTheVerb) {
     ASSERT_TRUE(line.is_ok()) << line.status().to_string();
     EXPECT_EQ(line->options.endpoints, (std::vector<std::string>{"a:1", "b:2"}));
   }
-  EXPECT_EQ(error_of({"gateway", "--endpoints=a:1"}), "\"gateway\" lacks its command: there is 'start'");
-  EXPECT_EQ(error_of({"gateway", "--endpoints", "start"}), "\"gateway\" lacks its command: there is 'start'");
+  EXPECT_EQ(error_of({"gateway", "--endpoints=a:1"}), "\"gateway\" requires a command: expected 'start'");
+  EXPECT_EQ(error_of({"gateway", "--endpoints", "start"}), "\"gateway\" requires a command: expected 'start'");
   EXPECT_NE(error_of({"gateway", "--endpoints=a:1", "stop"}).find("unknown command \"stop\""), std::string::npos);
   EXPECT_EQ(error_of({"gateway", "start", "start"}), "unexpected argument \"start\"");
 }
@@ -58,7 +58,7 @@ TEST(SubCommand, Mistakes) {
   EXPECT_EQ(error_of({"gateway", "start", "--insecure-discovery", "false"}), "unexpected argument \"false\"");
   EXPECT_NE(error_of({"gateway", "start", "--retry-delay=1"}).find("invalid argument \"1\" for \"--retry-delay\""),
             std::string::npos);
-  EXPECT_NE(error_of({"gateway", "start", "--retry-delay=-1s"}).find("not below zero"), std::string::npos);
+  EXPECT_NE(error_of({"gateway", "start", "--retry-delay=-1s"}).find("non-negative duration"), std::string::npos);
   EXPECT_NE(error_of({"gateway", "start", "--insecure-discovery=maybe"}).find("true or false"), std::string::npos);
   EXPECT_NE(error_of({"gateway", "stop"}).find("unknown command \"stop\""), std::string::npos);
 }
@@ -74,12 +74,12 @@ TEST(SubCommand, GrpcProxyTakesItsFlags) {
   EXPECT_TRUE(line->options.auto_tls);
   EXPECT_EQ(line->options.listen_cipher_suites, (std::vector<std::string>{"A", "B"}));
   EXPECT_EQ(error_of({"grpc-proxy", "start", "--retry-delay=1s"}), "unknown flag: --retry-delay");
-  EXPECT_NE(error_of({"grpc-proxy", "start", "--resolver-ttl=-1"}).find("zero or above"), std::string::npos);
+  EXPECT_NE(error_of({"grpc-proxy", "start", "--resolver-ttl=-1"}).find("non-negative integer"), std::string::npos);
 }
 
 TEST(SubCommand, WhatIsNotHereIsRefusedByName) {
   EXPECT_EQ(error_of({"grpc-proxy", "start", "--enable-pprof"}),
-            "--enable-pprof: the proxy has no profiling pages yet");
+            "--enable-pprof: the proxy has no profiling endpoints yet");
 }
 
 TEST(SubCommand, Help) {

@@ -193,8 +193,7 @@ TEST_F(Srv, SaysHowManyRecordsAreMissing) {
   find();
   sim.run_for(kNamesWaitMax + 2 * io::kSecond);
   ASSERT_TRUE(found && !found->is_ok());
-  EXPECT_EQ(found->status().message(),
-            "SRV records name 3 members, and 4 are expected (--fairlead-discovery-srv-size)");
+  EXPECT_EQ(found->status().message(), "SRV records list 3 members, expected 4 (--fairlead-discovery-srv-size)");
 }
 
 TEST_F(Srv, ErrorsAreEtcds) {

@@ -189,7 +189,7 @@ TEST_F(Entries, ChangesOfTheMembersFollowEachOther) {
 
 TEST_F(Entries, ReportsUnsupportedEntries) {
   WalEntry newer = entry_of(77, message({{1, "k"}}));
-  EXPECT_NE(convert(newer).second.find("entry 41 (request 77) of the log is not in the database yet"),
+  EXPECT_NE(convert(newer).second.find("entry 41 (request 77) of the WAL is not in the database yet"),
             std::string::npos);
   WalEntry joint = change_of(0, 0xB, "");
   joint.type = 2;

@@ -589,7 +589,7 @@ TEST(ImportDirectory, AMembersDataWithoutItsManifestIsNotRemoved) {
   EXPECT_EQ(disk.files(), files);
 }
 
-// ---- etcd's v2 store. Real ones are e2e/interop/test_v2_data.py's
+// ---- etcd's v2 store. Real ones are e2e/interop/v2_data_test.py's
 
 std::string v2_request(const std::string& method, const std::string& path, const std::string& more = "") {
   return message({{1, 7}}, method, 2) + message({}, path, 3) + more;
@@ -746,7 +746,7 @@ TEST_F(ImportV2, EntriesThatASnapshotReplacedDoNotStandInForIt) {
   log.entry(39, 2, v2_put("/1/replaced"));
   log.add(5, message({{1, 39}, {2, 3}}));
   log.entry(40, 3, "");
-  expect_refusal("checksum is wrong");
+  expect_refusal("checksum mismatch");
 }
 
 TEST_F(ImportV2, TheStoreOfAClusterOf36IsLeftBehind) {
@@ -819,7 +819,7 @@ TEST_F(ImportMembers, ADatabaseThatIsOlderThanAnInstalledSnapshotIsRefused) {
   log.entry(40, 3, "");
   log.add(5, message({{1, 90}, {2, 3}}));
   log.add(3, message({{1, 3}, {3, 90}}));
-  EXPECT_NE(take().message().find("installed a snapshot"), std::string::npos);
+  EXPECT_NE(take().message().find("installing a snapshot"), std::string::npos);
 }
 
 TEST_F(ImportV2, AGapIsRefused) {
@@ -831,7 +831,7 @@ TEST_F(ImportV2, AGapIsRefused) {
 TEST_F(ImportV2, AWriteOutsideTheKeysIsRefused) {
   snap(39);
   log.entry(40, 3, v2_put("/elsewhere"));
-  expect_refusal("entry 40 writes outside the keys");
+  expect_refusal("entry 40 writes outside the v2 keyspace");
 }
 
 TEST_F(ImportV2, EtcdsOwnStoreComesBeforeATreeInItsDatabase) {
@@ -847,7 +847,7 @@ TEST_F(ImportV2, ASnapFileWithoutKeysIsNotRestored) {
   snap(40, "{}");
   RestoreArgs a = args();
   a.snapshot_path = snap_path(40);
-  EXPECT_NE(restore_snapshot(process.world, a).status().message().find("has no keys"), std::string_view::npos);
+  EXPECT_NE(restore_snapshot(process.world, a).status().message().find("has no v3 keys"), std::string_view::npos);
 }
 
 }  // namespace

@@ -222,7 +222,7 @@ TEST_F(SurvivorTest, ReportsAMemberWithoutData) {
   ASSERT_TRUE(survivor.is_ok()) << survivor.status().to_string();
   cluster.world().post(cluster.host(0), [&] { (*survivor)->replay([&](const Status& s) { status = s; }); });
   ASSERT_TRUE(cluster.wait([&] { return !status.is_ok(); }));
-  EXPECT_NE(status.message().find("holds nothing yet"), std::string::npos) << status.message();
+  EXPECT_NE(status.message().find("does not contain any cluster data yet"), std::string::npos) << status.message();
   *survivor = nullptr;
 
   const std::string data = cluster.data_dir(0);
@@ -230,7 +230,7 @@ TEST_F(SurvivorTest, ReportsAMemberWithoutData) {
     return std::string(Survivor::open(world, dir, wal_dir).status().message());
   };
   EXPECT_NE(refused(data + "/log").find("--wal-dir"), std::string::npos);
-  EXPECT_NE(refused("/vol").find("no member's data directory"), std::string::npos) << refused("/vol");
+  EXPECT_NE(refused("/vol").find("not a member's data directory"), std::string::npos) << refused("/vol");
   EXPECT_NE(refused(data, data).find("--wal-dir"), std::string::npos);
   EXPECT_NE(refused(data, "/vol/elsewhere").find("--wal-dir"), std::string::npos) << refused(data, "/vol/elsewhere");
   ASSERT_TRUE(world.disk->make_dirs("/vol/empty").is_ok());

@@ -8,6 +8,7 @@
 #include "base/url.h"
 #include "server/api/api.h"
 #include "server/config/gates.h"
+#include "server/io/real/disk.h"
 #include "server/io/real/process_stats.h"
 #include "server/peer/channel.h"
 #include "server/process/allocator.h"

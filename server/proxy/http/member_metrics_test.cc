@@ -26,7 +26,7 @@ class MemberMetricsTest : public HttpForwardTest {
   }
   size_t warnings() const {
     return std::ranges::count_if(sim.log_lines(), [](const std::string& line) {
-      return line.find("cannot get /metrics of a member") != std::string::npos;
+      return line.find("failed to fetch /metrics from a member") != std::string::npos;
     });
   }
 

@@ -41,9 +41,9 @@ RangeResponse response_to(const RangeRequest& request, const RangeResponse& comp
   return out;
 }
 
-std::string reader_of(const net::Metadata& credentials) {
+std::string reader_of(const net::Metadata& metadata) {
   std::string out;
-  for (const auto& [name, value] : credentials) out += name + '\0' + value + '\0';
+  for (const auto& [name, value] : metadata) out += name + '\0' + value + '\0';
   return out;
 }
 
@@ -66,13 +66,13 @@ Leasing::Leasing(const io::World& world, Upstream& upstream, const std::string& 
 std::optional<RangeResponse> Leasing::read(const net::ServerCall& call, const RangeRequest& request,
                                            std::optional<Miss>* miss) {
   if (!is_linearizable_get(request) || protocol_.is_owner_key(request.key())) return std::nullopt;
-  net::Metadata credentials = credentials(call);
-  std::string reader = reader_of(credentials);
+  net::Metadata metadata = credentials(call);
+  std::string reader = reader_of(metadata);
   // The loop's cached time is unsafe here, because the process may have been suspended during this iteration.
   OwnedKeys::Hit hit = keys_.find(request.key(), reader, world_.loop->now_precise());
   if (!hit.value) {
     ++misses_;
-    *miss = Miss{keys_.begin_read(request.key(), std::move(reader), world_.loop->now()), std::move(credentials),
+    *miss = Miss{keys_.begin_read(request.key(), std::move(reader), world_.loop->now()), std::move(metadata),
                  !request.keys_only() && !request.count_only() && !has_filter(request), revision_};
     return std::nullopt;
   }
@@ -135,7 +135,7 @@ LeasingSession* Leasing::session_of(int64_t lease) {
 void Leasing::end_session(const std::string& reader, const Status& why) {
   auto node = sessions_.extract(reader);
   int64_t lease = node.mapped()->lease();
-  net::Metadata credentials = node.mapped()->credentials();
+  net::Metadata metadata = node.mapped()->credentials();
   if (!why.is_ok())
     world_.log->warn("a leasing session has ended; its keys are read from the cluster", {{"error", why.message()}});
   bool refused = is_rejection(why) || why.code() == Code::kResourceExhausted;
@@ -144,26 +144,26 @@ void Leasing::end_session(const std::string& reader, const Status& why) {
   ++sessions_ended_;
   if (lease == 0) return;
   ++revoking_;
-  revoke(lease, credentials, 1);
+  revoke(lease, metadata, 1);
 }
 
 // If this fails, writers wait until the lease has expired.
-void Leasing::revoke(int64_t lease, const net::Metadata& credentials, int attempt) {
+void Leasing::revoke(int64_t lease, const net::Metadata& metadata, int attempt) {
   etcdserverpb::LeaseRevokeRequest request;
   request.set_id(lease);
-  UpstreamCall call{"/etcdserverpb.Lease/LeaseRevoke", proto::serialize(request), credentials,
+  UpstreamCall call{"/etcdserverpb.Lease/LeaseRevoke", proto::serialize(request), metadata,
                     world_.loop->now() + kSessionRevokeTimeout, true};
-  upstream_.unary(
-      std::move(call), lifetime_.guard([this, lease, credentials, attempt](const Status& status, const Bytes&) {
-        if (!status.is_ok() && !is_rejection(status) && attempt < kSessionRevokeAttemptsMax) {
-          world_.loop->add_timer(
-              world_.loop->now() + kSessionRevokePause,
-              lifetime_.guard([this, lease, credentials, attempt] { revoke(lease, credentials, attempt + 1); }));
-          return;
-        }
-        --revoking_;
-        while (revoking_ == 0 && !waiters_.empty()) run_waiter(waiters_.begin()->first);
-      }));
+  upstream_.unary(std::move(call),
+                  lifetime_.guard([this, lease, metadata, attempt](const Status& status, const Bytes&) {
+                    if (!status.is_ok() && !is_rejection(status) && attempt < kSessionRevokeAttemptsMax) {
+                      world_.loop->add_timer(
+                          world_.loop->now() + kSessionRevokePause,
+                          lifetime_.guard([this, lease, metadata, attempt] { revoke(lease, metadata, attempt + 1); }));
+                      return;
+                    }
+                    --revoking_;
+                    while (revoking_ == 0 && !waiters_.empty()) run_waiter(waiters_.begin()->first);
+                  }));
 }
 
 void Leasing::release_all(std::function<void()> done) {
