@@ -105,7 +105,7 @@ class WatchHandler final : public net::CallHandler {
     };
     // After kUnavailable a client resumes its watches where they were.
     watches_[id] = registry_.waits().add(
-        range.token(), {on_event, [this] { finish(unavailable("discovery service: the watch was closed: retry")); }});
+        range.token(), {on_event, [this] { finish(unavailable("discovery service: the wait has ended: ask again")); }});
     send(created);
     send_events(id, key_values_in(*read_token(registry_.tree(), range.token()), range), start);
   }
