@@ -3,18 +3,17 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
-#include <chrono>
-#include <cstdio>
 #include <vector>
 
 #include "base/text.h"
+#include "base/time.h"
 
 namespace fairlead::api_v2 {
 namespace {
 
 namespace v2 = state::v2;
 
-constexpr int64_t kSecond = 1'000'000'000, kDaySeconds = 86'400;
+constexpr int64_t kSecond = 1'000'000'000;
 constexpr size_t kLineBytes = 256;  // beside paths and values, for most events
 
 void append_name(std::string& out, std::string_view name) {
@@ -79,20 +78,7 @@ std::optional<v2::Node> next_visible(const v2::Tree& tree, std::string_view dire
 
 }  // namespace
 
-std::string format_time(int64_t unix_ns) {
-  const int64_t nanos = (unix_ns % kSecond + kSecond) % kSecond;
-  const int64_t seconds = unix_ns / kSecond - (unix_ns % kSecond < 0 ? 1 : 0);
-  const int64_t of_day = (seconds % kDaySeconds + kDaySeconds) % kDaySeconds;
-  const std::chrono::year_month_day date{std::chrono::sys_days(std::chrono::days((seconds - of_day) / kDaySeconds))};
-  std::array<char, 64> buffer{};
-  const int size =
-      std::snprintf(buffer.data(), buffer.size(), "%04d-%02u-%02uT%02d:%02d:%02d.%09d", int{date.year()},
-                    unsigned{date.month()}, unsigned{date.day()}, static_cast<int>(of_day / 3600),
-                    static_cast<int>(of_day / 60 % 60), static_cast<int>(of_day % 60), static_cast<int>(nanos));
-  std::string text(buffer.data(), static_cast<size_t>(size));
-  text.resize(nanos == 0 ? text.find('.') : text.find_last_not_of('0') + 1);
-  return text + 'Z';
-}
+std::string format_time(int64_t unix_ns) { return format_rfc3339(Timestamp::from_ns(unix_ns), kSignificantDigits); }
 
 std::string event_json(const v2::Event& event) {
   std::string out = open_event(event.action, kLineBytes + 3 * (event.node.path.size() + event.node.value.size()));

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "base/time.h"
 #include "server/api_v2/json.h"
 
 namespace fairlead::api_v2 {
@@ -30,25 +31,7 @@ std::string number(double value) {
   return {digits.data(), std::to_chars(digits.data(), digits.data() + digits.size(), value).ptr};
 }
 
-// `unit` is a power of ten.
-std::string decimal(io::Nanos value, io::Nanos unit) {
-  std::string fraction = std::to_string(unit + value % unit).substr(1);
-  fraction.erase(fraction.find_last_not_of('0') + 1);
-  return std::to_string(value / unit) + (fraction.empty() ? "" : "." + fraction);
-}
-
 }  // namespace
-
-std::string format_duration(io::Nanos duration) {
-  constexpr io::Nanos kMicro = io::kMillisecond / 1000, kMinute = 60 * io::kSecond, kHour = 60 * kMinute;
-  if (duration <= 0) return "0s";
-  if (duration < kMicro) return std::to_string(duration) + "ns";
-  if (duration < io::kMillisecond) return decimal(duration, kMicro) + "µs";
-  if (duration < io::kSecond) return decimal(duration, io::kMillisecond) + "ms";
-  std::string out = duration >= kHour ? std::to_string(duration / kHour) + "h" : "";
-  if (duration >= kMinute) out += std::to_string(duration % kHour / kMinute) + "m";
-  return out + decimal(duration % kMinute, io::kSecond) + "s";
-}
 
 Stats::Stats(const io::World& world, node::Node& node)
     : loop_(*world.loop),

@@ -13,9 +13,6 @@
 
 namespace fairlead::api_v2 {
 
-// As Go's Duration.String(), for a duration that is not negative.
-std::string format_duration(io::Nanos duration);
-
 class Stats {
  public:
   Stats(const io::World& world, node::Node& node);

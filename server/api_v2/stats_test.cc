@@ -1,5 +1,3 @@
-#include "server/api_v2/stats.h"
-
 #include <gtest/gtest.h>
 
 #include "base/time.h"

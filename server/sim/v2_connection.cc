@@ -2,8 +2,9 @@
 
 #include <array>
 #include <charconv>
-#include <chrono>
 #include <utility>
+
+#include "base/time.h"
 
 namespace fairlead::sim::v2 {
 namespace {
@@ -18,16 +19,10 @@ Int number_in(std::string_view text, int base = 10) {
   return value;
 }
 
-// "2027-01-15T08:00:03.120000001Z"; -1 if it is too short.
+// Returns -1 if the timestamp is malformed.
 int64_t unix_ns_of(const std::string& text) {
-  constexpr size_t kFraction = 20, kFractionDigits = 9;
-  if (text.size() < kFraction) return -1;
-  auto field = [&text](size_t at) { return number_in<int>(std::string_view(text).substr(at)); };
-  const std::chrono::sys_days day = std::chrono::year(field(0)) / field(5) / field(8);
-  const int64_t seconds = ((day.time_since_epoch().count() * 24 + field(11)) * 60 + field(14)) * 60 + field(17);
-  std::string fraction = text.substr(kFraction, text.size() - kFraction - 1);
-  fraction.resize(kFractionDigits, '0');
-  return seconds * io::kSecond + number_in<int64_t>(fraction);
+  const std::optional<Timestamp> time = parse_rfc3339(text);
+  return time ? time->seconds * io::kSecond + time->nanos : -1;
 }
 
 // JSON without spaces and escapes: the clients' paths and values need none.

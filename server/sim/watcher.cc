@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <protozero/pbf_reader.hpp>
 
 #include "base/check.h"
 #include "base/codec.h"
@@ -9,87 +10,67 @@
 namespace fairlead::sim {
 namespace {
 
-// The few fields of mvccpb.Event, read by code that shares nothing with what wrote them.
-struct Proto {
-  std::string_view in;
-  bool bad = false;
+// Events are decoded with protozero, which shares no code with the server's encoder.
+constexpr uint32_t varint_field(uint32_t number) {
+  return protozero::tag_and_type(number, protozero::pbf_wire_type::varint);
+}
+constexpr uint32_t bytes_field(uint32_t number) {
+  return protozero::tag_and_type(number, protozero::pbf_wire_type::length_delimited);
+}
 
-  uint64_t varint() {
-    uint64_t v = 0;
-    for (int shift = 0; shift < 64; shift += 7) {
-      if (in.empty()) break;
-      auto byte = static_cast<uint8_t>(in[0]);
-      in.remove_prefix(1);
-      v |= static_cast<uint64_t>(byte & 0x7F) << shift;
-      if (byte < 0x80) return v;
-    }
-    bad = true;
-    return 0;
-  }
-  std::string_view bytes() {
-    uint64_t n = varint();
-    if (n > in.size()) {
-      bad = true;
-      return {};
-    }
-    std::string_view out = in.substr(0, n);
-    in.remove_prefix(n);
-    return out;
-  }
-};
-
-bool read_kv(std::string_view in, Kv& kv) {
-  Proto p{in};
-  while (!p.in.empty() && !p.bad) {
-    switch (p.varint()) {
-      case (1 << 3) | 2:
-        kv.key = p.bytes();
+bool read_kv(protozero::pbf_reader p, Kv& kv) {
+  while (p.next()) {
+    switch (p.tag_and_type()) {
+      case bytes_field(1):
+        kv.key = p.get_bytes();
         break;
-      case (2 << 3):
-        kv.create_revision = static_cast<int64_t>(p.varint());
+      case varint_field(2):
+        kv.create_revision = p.get_int64();
         break;
-      case (3 << 3):
-        kv.mod_revision = static_cast<int64_t>(p.varint());
+      case varint_field(3):
+        kv.mod_revision = p.get_int64();
         break;
-      case (4 << 3):
-        kv.version = static_cast<int64_t>(p.varint());
+      case varint_field(4):
+        kv.version = p.get_int64();
         break;
-      case (5 << 3) | 2:
-        kv.value = p.bytes();
+      case bytes_field(5):
+        kv.value = p.get_bytes();
         break;
-      case (6 << 3):
-        kv.lease = static_cast<int64_t>(p.varint());
+      case varint_field(6):
+        kv.lease = p.get_int64();
         break;
       default:
         return false;
     }
   }
-  return !p.bad;
+  return true;
 }
 
 // `field`: tag of field 11, length, mvccpb.Event.
-bool read_event(std::string_view field, SeenEvent& event) {
-  Proto outer{field};
-  if (outer.varint() != ((11 << 3) | 2)) return false;
-  Proto p{outer.bytes()};
-  if (outer.bad || !outer.in.empty()) return false;
-  while (!p.in.empty() && !p.bad) {
-    switch (p.varint()) {
-      case (1 << 3):
-        event.put = p.varint() == 0;
+bool read_event(std::string_view field, SeenEvent& event) try {
+  protozero::pbf_reader outer(field.data(), field.size());
+  if (!outer.next() || outer.tag_and_type() != bytes_field(11)) return false;
+  protozero::pbf_reader p = outer.get_message();
+  if (outer.next()) return false;
+  while (p.next()) {
+    switch (p.tag_and_type()) {
+      case varint_field(1):
+        event.put = p.get_uint64() == 0;
         break;
-      case (2 << 3) | 2:
-        if (!read_kv(p.bytes(), event.kv)) return false;
+      case bytes_field(2):
+        if (!read_kv(p.get_message(), event.kv)) return false;
         break;
-      case (3 << 3) | 2:
+      case bytes_field(3):
         event.has_prev = true;
-        if (!read_kv(p.bytes(), event.prev)) return false;
+        if (!read_kv(p.get_message(), event.prev)) return false;
         break;
       default:
         return false;
     }
   }
-  return !p.bad;
+  return true;
+} catch (const protozero::exception&) {
+  return false;
 }
 
 }  // namespace

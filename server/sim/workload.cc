@@ -128,12 +128,12 @@ Workload::Workload(Cluster* cluster, History* history, Counters* counters, Workl
     : cluster_(cluster), history_(history), counters_(counters), config_(config), prng_(cluster->prng().fork(17)) {
   CHECK(config_.keys <= 64, "each key has a place in last_mod_");
   for (uint32_t i = 0; i < config_.clients; ++i) {
-    clients_.push_back(std::make_unique<Client>(Client{i + 1, i % kMembers, 0, i < config_.byte_clients}));
+    clients_.push_back(std::make_unique<Client>(Client{i + 1, i % kMembers, i < config_.byte_clients}));
   }
   if (config_.byte_clients > 0) bytes_ = std::make_unique<ByteClients>(cluster);
   if (config_.users) users_ = std::make_unique<Users>(cluster, counters, config_.keys);
-  compactor_ = std::make_unique<Client>(Client{90, 0, 0, config_.byte_clients > 0});
-  prober_ = std::make_unique<Client>(Client{91, 0, 0, config_.byte_clients > 0});
+  compactor_ = std::make_unique<Client>(Client{90, 0, config_.byte_clients > 0});
+  prober_ = std::make_unique<Client>(Client{91, 0, config_.byte_clients > 0});
 }
 
 Workload::~Workload() = default;

@@ -50,7 +50,6 @@ class Workload {
   struct Client {
     uint32_t id = 0;
     size_t member = 0;
-    uint64_t waiting_for = 0;  // op id; 0 = none
     bool through_bytes = false;
   };
   struct Lease {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "base/time.h"
 #include "server/node/node.h"
 #include "server/telemetry/request_text.h"
 #include "server/telemetry/tracer.h"
@@ -17,38 +18,7 @@ bool waits_on_purpose(const net::Router::Route& route) {
 
 bool faster(const SlowRequest& a, const SlowRequest& b) { return a.took > b.took; }
 
-// As Go prints durations: "1.234567ms".
-std::string duration_text(io::Nanos t) {
-  char out[32];
-  if (t < io::kMicrosecond)
-    snprintf(out, sizeof out, "%lldns", static_cast<long long>(t));
-  else if (t < io::kMillisecond)
-    snprintf(out, sizeof out, "%.3fµs", static_cast<double>(t) / 1e3);
-  else if (t < io::kSecond)
-    snprintf(out, sizeof out, "%.6fms", static_cast<double>(t) / 1e6);
-  else
-    snprintf(out, sizeof out, "%.9fs", static_cast<double>(t) / 1e9);
-  std::string text(out);
-  size_t unit = text.find_first_not_of("0123456789.");
-  size_t dot = text.find('.');
-  if (dot == std::string::npos) return text;
-  size_t last = unit;
-  while (last > dot && (text[last - 1] == '0' || text[last - 1] == '.')) {
-    --last;
-    if (text[last] == '.') break;
-  }
-  return text.substr(0, last) + text.substr(unit);
-}
-
-std::string time_text(int64_t unix_ms) {
-  time_t seconds = unix_ms / 1000;
-  tm parts{};
-  gmtime_r(&seconds, &parts);
-  char date[32], out[48];
-  strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%S", &parts);
-  snprintf(out, sizeof out, "%s.%03dZ", date, static_cast<int>(unix_ms % 1000));
-  return out;
-}
+std::string time_text(int64_t unix_ms) { return format_rfc3339(Timestamp::from_ms(unix_ms), 3); }
 
 std::string html_escape(std::string_view in) {
   std::string out;
@@ -136,7 +106,7 @@ void RequestLog::warn(const End& end, io::LogLevel level) {
   std::string peer(end.call.peer_address());
   world_.log->log(level, "request stats",
                   {{"start time", began},
-                   {"time spent", duration_text(end.took)},
+                   {"time spent", format_duration(end.took)},
                    {"remote", peer},
                    {"response type", end.route.path},
                    {"request count", s.request_count},

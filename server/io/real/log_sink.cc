@@ -13,6 +13,8 @@
 #include <cstdio>
 #include <memory>
 
+#include "base/time.h"
+
 namespace fairlead::io {
 namespace {
 
@@ -43,12 +45,12 @@ NameParts split(const std::string& path) {
 std::string time_text(bool local) {
   timespec now;
   clock_gettime(CLOCK_REALTIME, &now);
-  tm parts;
-  local ? localtime_r(&now.tv_sec, &parts) : gmtime_r(&now.tv_sec, &parts);
-  char text[40], millis[8];
-  strftime(text, sizeof text, "%Y-%m-%dT%H-%M-%S", &parts);
-  snprintf(millis, sizeof millis, ".%03d", static_cast<int>(now.tv_nsec / 1'000'000));
-  return std::string(text) + millis;
+  tm parts{};
+  if (local) localtime_r(&now.tv_sec, &parts);
+  std::string text = format_rfc3339({now.tv_sec + parts.tm_gmtoff, now.tv_nsec}, 3);
+  text.pop_back();  // etcd's file names have no time zone and no colons
+  std::ranges::replace(text, ':', '-');
+  return text;
 }
 
 void compress_file(const std::string& path) {

@@ -15,24 +15,13 @@
 #include <thread>
 
 #include "server/io/io.h"
+#include "server/io/log_format.h"
 #include "server/io/real/log_sink.h"
 
 namespace fairlead::io {
 
 constexpr size_t kLogQueueBytesMax = 1 << 20;
 constexpr size_t kLogQueueErrorReserveBytes = 256 << 10;
-
-// "2026-11-21T15:04:05.000000Z"; microseconds since the Unix epoch.
-std::string format_log_time(int64_t unix_micros);
-// One line without the newline. A field named "caller" takes the place of the default caller.
-std::string format_log_line(LogLevel level, std::string_view time, std::string_view caller, std::string_view message,
-                            std::initializer_list<Field> fields);
-// The same for people: time, level, caller, message and the fields as JSON, with tabs between.
-std::string format_console_line(LogLevel level, std::string_view time, std::string_view caller,
-                                std::string_view message, std::initializer_list<Field> fields);
-// "debug", "info", "warn", "error", "panic", "fatal" as etcd's --log-level takes them.
-Result<LogLevel> parse_log_level(std::string_view name);
-std::string_view log_level_name(LogLevel level);
 
 class RealLogger final : public Logger {
  public:

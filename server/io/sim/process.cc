@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "server/io/real/logger.h"
+#include "server/io/log_format.h"
 #include "server/io/sim/disk.h"
 
 namespace fairlead::io::sim {

@@ -39,7 +39,6 @@ class Scheduler {
   void mix(std::string_view bytes);
   uint64_t trace_hash() const { return hash_; }
   uint64_t events_run() const { return events_run_; }
-  size_t events_waiting() const { return queue_.size(); }
 
  private:
   struct Event {

@@ -42,7 +42,6 @@ struct NetStats {
 
 enum class End { kKill, kPowerCut };
 
-class SimHost;
 class SimNetwork;
 
 class SimWorld {
