@@ -2,12 +2,18 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <array>
 
 #include "server/node/cluster_for_test.h"
 
 namespace fairlead::node {
 namespace {
+
+auto count_log_lines(TestCluster& cluster, std::string_view text) {
+  return std::ranges::count_if(cluster.world().log_lines(),
+                               [text](const std::string& line) { return line.find(text) != std::string::npos; });
+}
 
 // Which program each member runs can be changed between its starts.
 struct Releases {
@@ -54,8 +60,10 @@ TEST(FeatureLevel, AnUpgradeOneByOneAndBackAndForth) {
   r.replace(0, 0);  // it goes back
   r.replace(0, 1);
   ASSERT_TRUE(r.cluster.put(2, "b", "2").is_ok());
+  r.cluster.world().set_log(io::LogLevel::kInfo, false);
   r.replace(2, 1);
   EXPECT_TRUE(r.all_at(1));
+  EXPECT_EQ(count_log_lines(r.cluster, "can no longer be downgraded"), 3);
   EXPECT_EQ(r.cluster.get_local(2, "a"), "1");
 
   // The older program is refused by the data, and says why.
@@ -71,6 +79,19 @@ TEST(FeatureLevel, ANewClusterBeginsAtTheNewest) {
   TestCluster cluster(1);
   cluster.form();
   EXPECT_TRUE(cluster.wait([&] { return cluster.node(0).state().feature_level() == state::kLevelNewest; }));
+}
+
+TEST(FeatureLevel, FirstStartLogsTheLeaderNameAndNoDowngradeNotice) {
+  for (int size : {1, 3}) {
+    TestCluster cluster(static_cast<size_t>(size));
+    cluster.world().set_log(io::LogLevel::kInfo, false);
+    cluster.form();
+    ASSERT_TRUE(cluster.wait([&] { return count_log_lines(cluster, "raised the feature level") == size; }));
+    EXPECT_EQ(count_log_lines(cluster, "downgrade"), 0);
+    EXPECT_EQ(count_log_lines(cluster, R"("leader-name":"")"), 0);
+    const std::string leader = cluster.node(cluster.wait_for_leader()).config().name;
+    EXPECT_EQ(count_log_lines(cluster, R"("leader-name":")" + leader + '"'), size);
+  }
 }
 
 // A member that comes with an older program after the level has risen: its peers tell it, and go on.

@@ -12,17 +12,22 @@ namespace {
 constexpr io::Nanos kLeaderlessFirst = 3 * io::kSecond;  // an ordinary election is over by then
 constexpr io::Nanos kLeaderlessPause = 5 * io::kSecond;
 
+std::string name_or_id(const Replica& replica, MemberId id) {
+  const std::string name = replica.name_of(id);
+  return name.empty() ? hex(id.value) : name;
+}
+
 }  // namespace
 
 void Leadership::on_soft_state(const raft::SoftState& state) {
   if (state.leader != soft_.leader && state.leader.value != 0) {
     ++replica_.stats.leader_changes_seen;
     replica_.logger().info("the cluster has a leader", {{"leader-id", hex(state.leader.value)},
-                                                        {"leader-name", replica_.name_of(state.leader)},
+                                                        {"leader-name", name_or_id(replica_, state.leader)},
                                                         {"term", state.term.value}});
   } else if (state.leader.value == 0 && soft_.leader.value != 0) {
     replica_.logger().warn("lost the leader", {{"leader-id", hex(soft_.leader.value)},
-                                               {"leader-name", replica_.name_of(soft_.leader)},
+                                               {"leader-name", name_or_id(replica_, soft_.leader)},
                                                {"term", state.term.value}});
   }
   soft_ = state;
@@ -57,7 +62,7 @@ void Leadership::finish_moves(MemberId leader) {
 bool Leadership::hand_over() {
   const MemberId to = replica_.raft->is_leader() ? replica_.raft->transfer_candidate() : MemberId();
   if (to.value == 0 || !replica_.raft->transfer_leader(to).is_ok()) return false;
-  replica_.logger().info("handing leadership over before stopping",
+  replica_.logger().info("transferring leadership before shutdown",
                          {{"to", hex(to.value)}, {"to-name", replica_.name_of(to)}});
   return true;
 }
@@ -76,7 +81,7 @@ std::string Leadership::unreachable_voters(const state::MemberMap& members, size
     out += (out.empty() ? "" : "; ") + (member.name.empty() ? std::string("unnamed") : member.name) + " (" +
            hex(id.value) + ")";
     for (const std::string& url : member.peer_urls) out += " " + url;
-    out += ": " + (error.empty() ? "it has not connected" : error);
+    out += ": " + (error.empty() ? "not connected yet" : error);
   }
   return out;
 }
@@ -103,7 +108,7 @@ void Leadership::log_no_leader(io::Nanos now) {
   for (MemberId id : replica_.start_guard->peers_in_doubt())
     in_doubt += (in_doubt.empty() ? "" : "; ") + replica_.name_of(id) + " (" + hex(id.value) + ")";
   replica_.logger().warn(
-      connected < needed ? "there is no leader: too few members answer, so nothing can be written"
+      connected < needed ? "there is no leader: too few members are reachable for a quorum; writes are unavailable"
                          : "there is no leader: enough members are connected, but none has won an election",
       {{"local-member-id", hex(replica_.id().value)},
        {"seconds-without-leader", (now - leaderless_since_) / io::kSecond},
@@ -114,9 +119,9 @@ void Leadership::log_no_leader(io::Nanos now) {
        {"in-doubt", in_doubt},
        {"hint", in_doubt.empty()
                     ? ""
-                    : "members in doubt run on an older copy of their data and count again when a leader has "
-                      "brought them up to date; if no majority can be had without them, start them once "
-                      "with --fairlead-accept-old-data: what only the missing members have is lost then"}});
+                    : "the members listed in in-doubt have stale data and are excluded from the quorum until they "
+                      "catch up with a leader; if no quorum is possible without them, start them once with "
+                      "--fairlead-accept-old-data, which loses any writes that only the unreachable members have"}});
 }
 
 }  // namespace fairlead::node

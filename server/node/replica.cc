@@ -1,13 +1,18 @@
 #include "server/node/replica.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace fairlead::node {
 
-// Empty where it is not known.
+// Falls back to --initial-cluster until the member has published its name. Returns "" if neither has a name.
 std::string Replica::name_of(MemberId id) const {
   auto it = state().members().find(id);
-  return it == state().members().end() ? std::string() : it->second.name;
+  if (it == state().members().end()) return {};
+  if (!it->second.name.empty()) return it->second.name;
+  for (const auto& [name, urls] : config.initial_cluster)
+    if (std::ranges::is_permutation(urls, it->second.peer_urls)) return name;
+  return {};
 }
 
 void Replica::post(std::function<void()> closure) { world.loop->post(lifetime_.guard(std::move(closure))); }
@@ -34,7 +39,7 @@ void Replica::schedule_iteration() {
 void Replica::fatal(const Status& why) {
   if (failed_) return;
   failed_ = true;
-  logger().log(io::LogLevel::kFatal, "this member cannot go on", {{"error", why.message()}});
+  logger().log(io::LogLevel::kFatal, "fatal error; exiting", {{"error", why.message()}});
   stopping = true;
   stopped = true;
   if (on_fatal_) on_fatal_(why);

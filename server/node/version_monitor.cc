@@ -46,8 +46,9 @@ void VersionMonitor::on_version_changed(const state::VersionChanged& change) {
     replica_.logger().info(change.before.empty() ? "set initial cluster version" : "updated cluster version",
                            {{"from", change.before}, {"cluster-version", now.version}});
   if (change.kind != state::VersionChange::Kind::kSet)
-    replica_.logger().info(now.downgrade_enabled() ? "a downgrade was enabled" : "the downgrade is over",
-                           {{"target-version", now.downgrade_target}});
+    replica_.logger().info(
+        now.downgrade_enabled() ? "cluster downgrade enabled" : "cluster downgrade finished or canceled",
+        {{"target-version", now.downgrade_target}});
   if (Status s = replica_.state().check_version(replica_.config.level); !s.is_ok()) replica_.fatal(s);
 }
 
@@ -80,10 +81,12 @@ void VersionMonitor::on_appended(const raft::Entry& entry) {
 
 void VersionMonitor::on_feature_level_raised() {
   const uint32_t level = replica_.state().feature_level();
-  CHECK(level <= replica_.config.feature_level,
-        "a later release raised the feature level while this program was not asked");
+  CHECK(level <= replica_.config.feature_level, "the cluster's feature level is higher than this release supports");
   checkpointer_.request();  // from now on the manifest tells an older program
-  replica_.logger().info("raised the feature level: members cannot go back to an older release",
+  // A new member has no earlier release to return to.
+  replica_.logger().info(replica_.is_first_start()
+                             ? "raised the feature level"
+                             : "raised the feature level; members can no longer be downgraded to an older release",
                          {{"feature-level", level}});
 }
 
