@@ -77,11 +77,11 @@ void log_auth_change(io::Logger& log, const Requester& requester, const state::A
 void log_member_change(io::Logger& log, const Requester& requester, const state::MemberChange& change) {
   std::string urls;
   for (const std::string& url : change.peer_urls) urls += (urls.empty() ? "" : ",") + url;
-  log.info("a client changed the members", {{"change", change.replaces ? "replace" : change_name(change.kind)},
-                                            {"member-id", hex(change.id.value)},
-                                            {"peer-urls", urls},
-                                            {"by-user", requester.user},
-                                            {"remote-address", requester.address}});
+  log.info("client changed the cluster membership", {{"change", change.replaces ? "replace" : change_name(change.kind)},
+                                                     {"member-id", hex(change.id.value)},
+                                                     {"peer-urls", urls},
+                                                     {"by-user", requester.user},
+                                                     {"remote-address", requester.address}});
 }
 
 }  // namespace fairlead::api

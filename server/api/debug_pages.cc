@@ -31,11 +31,11 @@ net::HttpResponse only(const std::string& methods) {
 
 constexpr std::string_view kIndex =
     "<html><head><title>/debug/pprof/</title></head><body>/debug/pprof/<ul>"
-    "<li><a href=\"profile?seconds=30\">profile</a>: where CPU time goes, for <code>go tool pprof</code> "
+    "<li><a href=\"profile?seconds=30\">profile</a>: CPU profile for <code>go tool pprof</code> "
     "(?seconds=, at most 300)</li>"
     "<li><a href=\"cmdline\">cmdline</a>: the command line of this process</li>"
-    "<li><a href=\"symbol\">symbol</a>: the names of addresses, for the tools</li></ul>"
-    "goroutine, heap, block, mutex, threadcreate and trace are Go's; this server has none of it. Memory: "
+    "<li><a href=\"symbol\">symbol</a>: maps addresses to symbol names</li></ul>"
+    "goroutine, heap, block, mutex, threadcreate and trace are specific to Go and not available. Memory: "
     "<code>process_resident_memory_bytes</code> of <a href=\"/metrics\">/metrics</a>; slow requests: <a "
     "href=\"/debug/requests\">/debug/requests</a>.</body></html>\n";
 
@@ -79,7 +79,7 @@ void DebugPages::log_level_page(const net::HttpRequest& request, net::HttpReplyP
         if (!allowed.is_ok()) return shared->send(plain(401, std::string(allowed.message()) + "\n"));
         auto json = nlohmann::json::parse(body, nullptr, false);
         if (!json.is_object() || !json.contains("Level") || !json["Level"].is_string())
-          return shared->send(plain(400, "the body is to be {\"Level\":\"debug\"}, or another level\n"));
+          return shared->send(plain(400, "expected a body such as {\"Level\":\"debug\"}\n"));
         std::string level = json["Level"];
         std::transform(level.begin(), level.end(), level.begin(), [](unsigned char c) { return std::tolower(c); });
         if (level == "warning") level = "warn";

@@ -58,7 +58,8 @@ class ObserveCall final : public net::CallHandler, public node::WatchSink {
   void on_message(net::ServerCall& call, Bytes in) override {
     LeaderRequest request;
     Status status = parse(in, request);
-    if (status.is_ok() && !prefix_.empty()) status = {Code::kInternal, "a server stream has one request message"};
+    if (status.is_ok() && !prefix_.empty())
+      status = {Code::kInternal, "a server-streaming RPC accepts only one request message"};
     if (!status.is_ok()) return call.finish(status);
     prefix_ = request.name() + "/";
     end_ = prefix_end(prefix_);

@@ -22,7 +22,7 @@ bool is_cluster_corrupt(const node::Node& node) {
 }  // namespace
 
 std::string answer_while_stalled(std::string_view path, io::Nanos stalled) {
-  std::string why = "the server's loop has not turned for " + std::to_string(stalled / io::kSecond) + "s";
+  std::string why = "event loop has been blocked for " + std::to_string(stalled / io::kSecond) + "s";
   std::string body;
   for (std::string_view root : {"/livez", "/readyz"})
     if (path == root || path.starts_with(std::string(root) + "/"))

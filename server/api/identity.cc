@@ -16,7 +16,7 @@ Result<std::string> read_file(io::Disk& disk, const std::string& path) {
   if (path.empty()) return std::string();
   ASSIGN_OR_RETURN(std::unique_ptr<io::File> file, disk.open(path, io::OpenMode::kRead));
   ASSIGN_OR_RETURN(uint64_t size, file->size());
-  if (size > identity::kKeyFileBytesMax) return invalid_argument(path + " is too large for a key");
+  if (size > identity::kKeyFileBytesMax) return invalid_argument(path + " is too large to be a key file");
   std::string out(size, '\0');
   ASSIGN_OR_RETURN(size_t got, file->read_at(0, out));
   out.resize(got);
@@ -177,14 +177,13 @@ void Identities::look_at_keys() {
         looking_ = false;
         keys_seen_ = world_.loop->now();
         Status status = read->is_ok() ? fresh->status() : read->status();
-        if (!status.is_ok())
-          return world_.log->warn("the token keys cannot be read again", {{"error", status.message()}});
+        if (!status.is_ok()) return world_.log->warn("failed to reload the JWT keys", {{"error", status.message()}});
         if (!**fresh) return;
         keys_ = std::move(**read);
         signer_ = std::move(**fresh);
         known_.clear();
         order_.clear();
-        world_.log->info("new token keys are in use");
+        world_.log->info("reloaded the JWT keys");
       }));
 }
 

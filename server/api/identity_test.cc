@@ -116,7 +116,7 @@ TEST_F(IdentityTest, KeyFilesAreBounded) {
   EXPECT_EQ(check_auth_token(*cluster_.io(0).disk, kAuthToken), Status());
   write_key(std::string(identity::kKeyFileBytesMax + 1, 'k'));
   EXPECT_EQ(check_auth_token(*cluster_.io(0).disk, kAuthToken),
-            invalid_argument(std::string(kKeyFile) + " is too large for a key"));
+            invalid_argument(std::string(kKeyFile) + " is too large to be a key file"));
 }
 
 }  // namespace

@@ -101,7 +101,7 @@ class RangeStreamCall final : public net::CallHandler, public node::RangeSink {
   ~RangeStreamCall() override { close(); }
 
   void on_message(net::ServerCall& call, Bytes in) override {
-    if (have_request_) return call.finish({Code::kInternal, "a server stream has one request message"});
+    if (have_request_) return call.finish({Code::kInternal, "a server-streaming RPC accepts only one request message"});
     have_request_ = true;
     mvcc::RangeRequest request;
     Status status = decode(in.view(), request);
@@ -233,12 +233,12 @@ void KvService::put_keeping(net::CallRef call, const Bytes& in) {
   if (Status s = proto::parse(in, request); !s.is_ok()) return call->finish(s);
   if (request.keep_versions() > mvcc::kKeepVersionsMax)
     return call->finish(
-        invalid_argument("fairlead: keep-versions is at most " + std::to_string(mvcc::kKeepVersionsMax)));
+        invalid_argument("fairlead: keep-versions must be at most " + std::to_string(mvcc::kKeepVersionsMax)));
   if (node_.state().feature_level() < state::kLevelKeep)
     return call->finish(failed_precondition("fairlead: keep-versions needs feature level " +
                                             std::to_string(state::kLevelKeep) + ", and the cluster is at " +
                                             std::to_string(node_.state().feature_level()) +
-                                            ": upgrade all members, and have all of them running once"));
+                                            ": upgrade all members; the level rises once all of them are connected"));
   const auto& put = request.put();
   propose_put(std::move(call), {put.key(), put.value(), put.lease(), put.prev_kv(), put.ignore_value(),
                                 put.ignore_lease(), static_cast<uint16_t>(request.keep_versions())});
@@ -299,10 +299,10 @@ void KvService::compact(net::CallRef call, const Bytes& in) {
   auto done = [this, call, requester = access_.requester(call), physical = request.physical,
                revision = request.revision](const Status& status, const mvcc::ApplyResult* result) {
     if (!status.is_ok()) return call->finish(status);
-    world_.log->info("compacted for a client", {{"compact-revision", revision},
-                                                {"physical", physical},
-                                                {"by-user", requester.user},
-                                                {"remote-address", requester.address}});
+    world_.log->info("compacted at a client's request", {{"compact-revision", revision},
+                                                         {"physical", physical},
+                                                         {"by-user", requester.user},
+                                                         {"remote-address", requester.address}});
     if (physical) return reply_when_compacted(call);
     call->reply(encode_header_only(header(result->revision)));
   };

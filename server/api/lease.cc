@@ -71,7 +71,7 @@ class KeepAliveCall final : public net::CallHandler {
 };
 
 Status err_list_too_large() {
-  return {Code::kResourceExhausted, "fairlead: the list does not fit into the member's memory"};
+  return {Code::kResourceExhausted, "fairlead: the lease response does not fit into the member's memory"};
 }
 
 // The keys are copied twice before they are encoded.

@@ -31,7 +31,7 @@ Status read_guards(const net::CallRef& call, MemberChange& change) {
   if (fence.empty()) return {};
   auto [end, error] = std::from_chars(fence.data(), fence.data() + fence.size(), change.fence);
   if (error != std::errc() || end != fence.data() + fence.size() || change.fence == 0)
-    return invalid_argument("fairlead: fairlead-fence must be a whole number above zero");
+    return invalid_argument("fairlead: fairlead-fence must be a positive integer");
   return {};
 }
 
@@ -60,7 +60,7 @@ void ClusterService::replace_member(const net::CallRef& call, const Bytes& in) {
   if (request.id() == 0) return call->finish(state::err_member_not_found());
   const bool adds = !request.peer_urls().empty();
   if (adds == (request.learner_id() != 0))
-    return call->finish(invalid_argument("fairlead: name the new member by either peer_urls or learner_id"));
+    return call->finish(invalid_argument("fairlead: specify the new member with either peer_urls or learner_id"));
   MemberChange change;
   change.kind = adds ? MemberChange::Kind::kAdd : MemberChange::Kind::kPromote;
   change.id = MemberId(request.learner_id());
@@ -143,9 +143,9 @@ void ClusterService::add_routes(net::Router& router) {
     MemberId to(request.targetid());
     node_.leadership().move_leader(to, [this, call, to, requester = access_.requester(call)](const Status& status) {
       if (!status.is_ok()) return call->finish(status);
-      world_.log->info("moved the leader for a client", {{"transferee-member-id", hex(to.value)},
-                                                         {"by-user", requester.user},
-                                                         {"remote-address", requester.address}});
+      world_.log->info("transferred leadership at a client's request", {{"transferee-member-id", hex(to.value)},
+                                                                        {"by-user", requester.user},
+                                                                        {"remote-address", requester.address}});
       call->reply(serialize(MoveLeaderResponse()));  // without a header, as etcd
     });
   });

@@ -30,7 +30,7 @@ void add_server(telemetry::Page& page, const node::Node& node) {
                node.state().cluster_version().level() == level, {{"cluster_version", state::to_short(level)}});
   page.gauge("fairlead_feature_level", "The feature level that all members have agreed on.",
              node.state().feature_level());
-  page.gauge("fairlead_fenced", "Whether the alarm CORRUPT names this member, so that it serves no client.",
+  page.gauge("fairlead_fenced", "1 if a CORRUPT alarm is active for this member, which then rejects client requests.",
              is_fenced(node));
   page.gauge("etcd_server_proposals_committed_total", "The total number of consensus proposals committed.",
              static_cast<double>(s.proposals_committed));
@@ -73,7 +73,7 @@ void add_operations(telemetry::Page& page, const node::Stats& s) {
       }
     }
   };
-  each("etcd_server_apply_duration_seconds", "The latency distributions of applied entries, the mean of each batch.",
+  each("etcd_server_apply_duration_seconds", "The latency distributions of applying entries, averaged over each batch.",
        s.apply, {{"version", "v3"}});
   each("etcd_server_request_duration_seconds", "Response latency distribution in seconds for each type.", s.request,
        {});
@@ -117,13 +117,14 @@ void add_leases(telemetry::Page& page, const node::Stats& s) {
 
 void add_alarms(telemetry::Page& page, const node::Node& node) {
   const node::Stats& s = node.stats();
-  page.counter("fairlead_proposals_repeated_total", "Proposals found in the log once more, or too late, and left out.",
+  page.counter("fairlead_proposals_repeated_total",
+               "Proposals that were skipped because they were duplicates or were committed too late.",
                static_cast<double>(s.proposals_repeated));
-  page.counter("fairlead_hash_checks_total", "Comparisons of the members' data, led by this member.",
+  page.counter("fairlead_hash_checks_total", "Corruption checks that this member ran as leader.",
                static_cast<double>(s.hash_checks));
-  page.counter("fairlead_hash_mismatches_total", "Comparisons that found a difference.",
+  page.counter("fairlead_hash_mismatches_total", "Corruption checks that found a hash mismatch.",
                static_cast<double>(s.hash_mismatches));
-  page.gauge("fairlead_disk_free_bytes", "Free space on the disk of the data directory, when it was last looked at.",
+  page.gauge("fairlead_disk_free_bytes", "Free space on the disk of the data directory at the last measurement.",
              static_cast<double>(s.free_bytes));
   page.gauge("etcd_server_quota_backend_bytes", "Current backend storage quota size in bytes.",
              static_cast<double>(node.status().db_quota_bytes));
@@ -146,9 +147,9 @@ void add_store(telemetry::Page& page, const node::Node& node) {
   page.counter("etcd_debugging_mvcc_db_compaction_keys_total", "Total number of db keys compacted.",
                static_cast<double>(k.compact_keys_dropped_total));
   page.gauge("fairlead_keep_versions_keys",
-             "Keys with a history limit, or with one that ended and awaits a compaction.",
+             "Keys with a keep-versions limit, including removed limits that await compaction.",
              static_cast<double>(k.keys_limited));
-  page.counter("fairlead_keep_versions_dropped_total", "Revisions dropped by history limits.",
+  page.counter("fairlead_keep_versions_dropped_total", "Revisions dropped by keep-versions limits.",
                static_cast<double>(k.versions_dropped_total));
   page.counter("etcd_debugging_mvcc_events_total", "Total number of events sent by this member.",
                static_cast<double>(w.events_total));
@@ -172,15 +173,15 @@ void add_store(telemetry::Page& page, const node::Node& node) {
   page.gauge("etcd_mvcc_db_total_size_in_use_in_bytes",
              "Total size of the underlying database logically in use in bytes.",
              static_cast<double>(status.db_size_in_use_bytes));
-  page.gauge("fairlead_keyspace_index_bytes", "Memory of the index, keys included.",
+  page.gauge("fairlead_keyspace_index_bytes", "Memory used by the key index, including the keys.",
              static_cast<double>(k.bytes_index + k.bytes_keys));
-  page.gauge("fairlead_keyspace_tail_bytes", "Applied records that no checkpoint has made durable yet.",
+  page.gauge("fairlead_keyspace_tail_bytes", "Size of the applied records that have not been checkpointed yet.",
              static_cast<double>(k.bytes_tail));
-  page.gauge("fairlead_keyspace_cache_bytes", "Records in memory, the tail included.",
+  page.gauge("fairlead_keyspace_cache_bytes", "Size of the records in memory, including those not checkpointed yet.",
              static_cast<double>(k.bytes_cached));
   page.gauge("fairlead_keyspace_revisions", "Revisions in the index, tombstones included.",
              static_cast<double>(k.revisions));
-  page.gauge("fairlead_leases", "Leases that exist.", static_cast<double>(k.leases));
+  page.gauge("fairlead_leases", "Current number of leases.", static_cast<double>(k.leases));
 }
 
 void add_v2(telemetry::Page& page, const node::Node& node) {
@@ -210,27 +211,30 @@ void add_v2(telemetry::Page& page, const node::Node& node) {
   page.counter("etcd_debugging_store_watch_requests_total",
                "Total number of incoming watch requests (new or reestablished).", s.watch_requests);
   page.gauge("etcd_debugging_store_watchers", "Count of currently active watchers.", s.watchers);
-  page.gauge("fairlead_v2_bytes", "Size of the v2 tree, as its quota counts it.", tree.bytes());
+  page.gauge("fairlead_v2_bytes", "Size of the v2 store that counts against its quota.", tree.bytes());
   page.gauge("fairlead_v2_history_bytes", "Size of the v2 events that are kept for waitIndex.", tree.history().bytes());
-  page.gauge("fairlead_v2_nodes", "Files and directories in the v2 tree.", tree.nodes());
-  page.gauge("fairlead_v2_quota_bytes", "The quota of the v2 tree.", node.config().v2_quota_bytes);
-  page.counter("fairlead_v2_watchers_dropped_total", "v2 watchers that fell behind the history, and were ended.",
-               s.watchers_dropped);
-  page.counter("fairlead_v2_writes_refused_total", "v2 writes refused for their size, quota, NOSPACE or feature level.",
-               s.writes_refused);
-  page.counter("fairlead_v2_auth_refused_total", "v2 requests refused because a queue of authentication was full.",
+  page.gauge("fairlead_v2_nodes", "Keys and directories in the v2 store.", tree.nodes());
+  page.gauge("fairlead_v2_quota_bytes", "Quota of the v2 store.", node.config().v2_quota_bytes);
+  page.counter("fairlead_v2_watchers_dropped_total",
+               "v2 watchers that were closed because they fell behind the event history.", s.watchers_dropped);
+  page.counter("fairlead_v2_writes_refused_total",
+               "v2 writes rejected because of their size, the quota, NOSPACE or the feature level.", s.writes_refused);
+  page.counter("fairlead_v2_auth_refused_total", "v2 requests rejected because an authentication queue was full.",
                s.auth_refused);
 }
 
 void add_watch_sends(telemetry::Page& page, const node::WatchSendStats& s) {
   const std::string name = "etcd_debugging_server_watch_send_loop_";
   page.histogram(name + "control_stream_duration_seconds",
-                 "Time to send a created or canceled response, mean of an iteration.",
+                 "Time to send a created or canceled response, averaged per event loop iteration.",
                  s.seconds[node::WatchSendStats::kControl]);
-  page.histogram(name + "watch_stream_duration_seconds", "Time to send a response with events, mean of an iteration.",
+  page.histogram(name + "watch_stream_duration_seconds",
+                 "Time to send a response with events, averaged per event loop iteration.",
                  s.seconds[node::WatchSendStats::kEvents]);
-  page.histogram(name + "watch_stream_duration_per_event_seconds", "The same for each event.", s.per_event);
-  page.histogram(name + "progress_duration_seconds", "Time to send a progress notification, mean of an iteration.",
+  page.histogram(name + "watch_stream_duration_per_event_seconds",
+                 "Time to send one watch event, averaged per event loop iteration.", s.per_event);
+  page.histogram(name + "progress_duration_seconds",
+                 "Time to send a progress notification, averaged per event loop iteration.",
                  s.seconds[node::WatchSendStats::kProgress]);
 }
 
@@ -246,66 +250,72 @@ void add_disk(telemetry::Page& page, const node::Node& node, std::string_view lo
   page.gauge("etcd_disk_wal_write_bytes_total", "Total number of bytes written in WAL.",
              static_cast<double>(log.bytes));
   page.histogram("etcd_disk_backend_commit_duration_seconds",
-                 "The latency distributions of checkpoints, which take the place of etcd's backend commits.",
-                 s.checkpoint);
+                 "The latency distributions of checkpoints, the equivalent of etcd's backend commits.", s.checkpoint);
   page.histogram("etcd_snap_fsync_duration_seconds",
-                 "The latency distributions of making the manifest durable, which names the files of a state.",
+                 "The latency distributions of syncing the manifest, which lists the data files.",
                  store.manifest_syncs);
   page.histogram("etcd_snap_db_fsync_duration_seconds",
                  "The latency distributions of fsyncing the files of a received snapshot.", store.received_syncs);
   page.gauge("etcd_mvcc_db_open_read_transactions",
-             "Reads under way that hold a state on disk: snapshots, backups, history for watchers, hashes.",
+             "Open reads that pin data files: snapshots, backups, watch history and hashes.",
              static_cast<double>(store.readers));
-  page.gauge("fairlead_log_mode", "How the log is written.", 1, {{"mode", std::string(log_mode)}});
-  page.counter("fairlead_log_syncs_total", "Batches made durable.", static_cast<double>(log.syncs));
-  page.counter("fairlead_log_entries_total", "Entries written.", static_cast<double>(log.entries));
-  page.gauge("fairlead_log_segments", "Log segments in use.", static_cast<double>(log.segments));
-  page.counter("fairlead_log_torn_tails_cut_total", "Torn tails cut at this start.",
+  page.gauge("fairlead_log_mode", "I/O method used to write the WAL, in the 'mode' label.", 1,
+             {{"mode", std::string(log_mode)}});
+  page.counter("fairlead_log_syncs_total", "Batches synced to the WAL.", static_cast<double>(log.syncs));
+  page.counter("fairlead_log_entries_total", "Entries written to the WAL.", static_cast<double>(log.entries));
+  page.gauge("fairlead_log_segments", "WAL segment files in use.", static_cast<double>(log.segments));
+  page.counter("fairlead_log_torn_tails_cut_total", "Torn writes truncated from the end of the WAL at startup.",
                static_cast<double>(log.torn_tails_cut));
-  page.gauge("fairlead_damaged_files", "Segments and dead lists in use that are known to be damaged.",
+  page.gauge("fairlead_damaged_files", "Data files in use that are known to be damaged.",
              static_cast<double>(store.damage_found));
   page.counter("fairlead_snapshot_throttled_seconds_total",
                "Time that snapshots to other members waited for --fairlead-snapshot-rate.",
                static_cast<double>(s.snapshot_throttled_ns) / 1e9);
-  page.counter("fairlead_scrub_passes_total", "Passes of the scrubber that were completed.",
+  page.counter("fairlead_scrub_passes_total",
+               "Completed passes of the scrubber, which verifies the checksums of the data files.",
                static_cast<double>(node.scrubber().stats().passes));
   page.counter("fairlead_scrub_read_bytes_total", "Bytes that the scrubber has read.",
                static_cast<double>(node.scrubber().stats().bytes_read));
-  page.gauge("fairlead_scrub_remaining_bytes", "Bytes left of the scrubber's pass; 0 between passes.",
+  page.gauge("fairlead_scrub_remaining_bytes", "Bytes left to verify in the current scrubber pass; 0 between passes.",
              static_cast<double>(node.scrubber().stats().bytes_remaining));
-  page.gauge("fairlead_segments", "Record segments in use.", static_cast<double>(store.segments));
-  page.gauge("fairlead_segments_dead_bytes", "Bytes of dead records in segments, estimated.",
+  page.gauge("fairlead_segments", "Data segment files in use.", static_cast<double>(store.segments));
+  page.gauge("fairlead_segments_dead_bytes", "Estimated size of the obsolete records in data segments.",
              static_cast<double>(store.dead_bytes));
-  page.gauge("fairlead_segments_dead_files", "Files that list the dead records of segments.",
+  page.gauge("fairlead_segments_dead_files", "Files that list the obsolete records of data segments.",
              static_cast<double>(store.dead_files));
   const storage::CleanerStats& clean = node.checkpointer().cleaner_stats();
-  page.gauge("etcd_disk_defrag_inflight", "Whether or not a round of the cleaner that Defragment began is under way.",
+  page.gauge("etcd_disk_defrag_inflight", "Whether or not a defragmentation requested by a client is in progress.",
              clean.round_running);
   page.histogram("etcd_disk_backend_defrag_duration_seconds",
-                 "How long the rounds of the cleaner took that Defragment began.", s.defragment);
-  page.gauge("fairlead_cleaner_running", "Whether a run of segments is being rewritten.", clean.running);
-  page.counter("fairlead_cleaner_runs_total", "Runs of segments rewritten.", static_cast<double>(clean.runs));
-  page.counter("fairlead_cleaner_runs_failed_total", "Runs given up: a failed write, damage, or segments that went.",
+                 "The latency distribution of defragmentations requested by clients.", s.defragment);
+  page.gauge("fairlead_cleaner_running", "1 while background defragmentation is rewriting data segments.",
+             clean.running);
+  page.counter("fairlead_cleaner_runs_total", "Completed background defragmentation runs.",
+               static_cast<double>(clean.runs));
+  page.counter("fairlead_cleaner_runs_failed_total",
+               "Defragmentation runs aborted by a write error, damaged data or replaced segments.",
                static_cast<double>(clean.runs_failed));
-  page.counter("fairlead_cleaner_segments_in_total", "Segments that were rewritten or dropped.",
+  page.counter("fairlead_cleaner_segments_in_total", "Data segments rewritten or deleted by defragmentation.",
                static_cast<double>(clean.segments_in));
-  page.counter("fairlead_cleaner_segments_out_total", "Segments that took their place.",
+  page.counter("fairlead_cleaner_segments_out_total", "Data segments created by defragmentation.",
                static_cast<double>(clean.segments_out));
-  page.counter("fairlead_cleaner_read_bytes_total", "Bytes read by the cleaner.",
+  page.counter("fairlead_cleaner_read_bytes_total", "Bytes read by defragmentation.",
                static_cast<double>(clean.bytes_read));
-  page.counter("fairlead_cleaner_written_bytes_total", "Bytes written by the cleaner.",
+  page.counter("fairlead_cleaner_written_bytes_total", "Bytes written by defragmentation.",
                static_cast<double>(clean.bytes_written));
-  page.counter("fairlead_cleaner_freed_bytes_total", "Bytes of files given back to the file system.",
+  page.counter("fairlead_cleaner_freed_bytes_total", "Disk space freed by defragmentation.",
                static_cast<double>(clean.bytes_freed));
-  page.counter("fairlead_cleaner_records_dropped_total", "Dead records left out.",
+  page.counter("fairlead_cleaner_records_dropped_total", "Obsolete records removed by defragmentation.",
                static_cast<double>(clean.records_dropped));
-  page.counter("fairlead_cleaner_pauses_total", "Pieces put off because the log was slow.",
+  page.counter("fairlead_cleaner_pauses_total", "Times that defragmentation paused because WAL writes were slow.",
                static_cast<double>(clean.pauses));
-  page.counter("fairlead_checkpoints_total", "Checkpoints written.", static_cast<double>(s.checkpoints));
-  page.counter("fairlead_cold_reads_total", "Values read from segments.", static_cast<double>(s.cold_reads));
-  page.gauge("fairlead_cold_reads_waiting", "Reads that wait for a worker to fetch their values.",
+  page.counter("fairlead_checkpoints_total", "Checkpoints of the applied state written to disk.",
+               static_cast<double>(s.checkpoints));
+  page.counter("fairlead_cold_reads_total", "Values read from disk because they were not cached.",
+               static_cast<double>(s.cold_reads));
+  page.gauge("fairlead_cold_reads_waiting", "Reads waiting for their values to be loaded from disk.",
              static_cast<double>(node.reads().fetches_waiting()));
-  page.counter("fairlead_apply_parks_total", "Entries that waited for a value from a segment.",
+  page.counter("fairlead_apply_parks_total", "Entries whose apply had to wait for a value from disk.",
                static_cast<double>(s.apply_parks));
   page.counter("fairlead_snapshots_sent_total", "Snapshots sent to other members.",
                static_cast<double>(s.snapshots_sent));
@@ -314,19 +324,19 @@ void add_disk(telemetry::Page& page, const node::Node& node, std::string_view lo
 }
 
 void add_response_budget(telemetry::Page& page, const node::ReadBudget::Stats& s) {
-  page.gauge("fairlead_response_budget_bytes", "Memory for responses at which large reads wait.",
+  page.gauge("fairlead_response_budget_bytes", "Memory budget for responses; large reads wait while it is exhausted.",
              static_cast<double>(s.bytes_max));
-  page.gauge("fairlead_response_bytes", "Memory of responses that are being built or are unread.",
+  page.gauge("fairlead_response_bytes",
+             "Memory used by responses that are being built or that clients have not read yet.",
              static_cast<double>(s.bytes));
-  page.gauge("fairlead_large_reads_waiting", "Reads that wait for the response budget.",
-             static_cast<double>(s.waiting));
-  page.counter("fairlead_large_read_waits_total", "Times that a read had to wait for the response budget.",
+  page.gauge("fairlead_large_reads_waiting", "Reads waiting for response memory.", static_cast<double>(s.waiting));
+  page.counter("fairlead_large_read_waits_total", "Times that a read had to wait for response memory.",
                static_cast<double>(s.waits));
   page.counter("fairlead_large_reads_refused_total",
-               "Reads that waited too long for the response budget, or found its queue full.",
+               "Reads rejected because the wait for response memory timed out or its queue was full.",
                static_cast<double>(s.refused));
   page.counter("fairlead_slow_readers_dropped_total",
-               "Connections closed because other reads waited for the memory of their responses.",
+               "Connections of slow clients that were closed to free response memory.",
                static_cast<double>(s.readers_dropped));
 }
 
@@ -339,26 +349,26 @@ void add_tls(telemetry::Page& page, const std::vector<TlsSide>& all) {
     for (auto [result, count] :
          {std::pair{"ok", s.ok}, std::pair{"failed", s.failed}, std::pair{"timeout", s.timed_out},
           std::pair{"pushed_out", s.pushed_out}, std::pair{"not_tls", s.not_tls}})
-      page.counter("fairlead_tls_handshakes_total", "TLS handshakes of accepted connections, by how they ended.",
+      page.counter("fairlead_tls_handshakes_total", "TLS handshakes of accepted connections, by result.",
                    static_cast<double>(count), {{"side", side.name}, {"result", result}});
   }
   for (const TlsSide& side : sides)
     page.counter("fairlead_tls_resumed_total", "TLS handshakes that resumed a session.",
                  static_cast<double>(side.server->tls_stats().resumed), {{"side", side.name}});
   for (const TlsSide& side : sides)
-    page.counter("fairlead_tls_handshake_seconds_total", "Seconds of the TLS handshakes that ended well.",
+    page.counter("fairlead_tls_handshake_seconds_total", "Total duration of successful TLS handshakes.",
                  side.server->tls_stats().seconds, {{"side", side.name}});
   for (const TlsSide& side : sides)
-    page.gauge("fairlead_tls_handshakes_open", "TLS handshakes that have not ended.",
+    page.gauge("fairlead_tls_handshakes_open", "TLS handshakes in progress.",
                static_cast<double>(side.server->tls_stats().open), {{"side", side.name}});
   for (const TlsSide& side : sides)
-    page.counter("fairlead_tls_reloads_total", "Times that changed TLS files were taken.",
+    page.counter("fairlead_tls_reloads_total", "Successful reloads of changed TLS files.",
                  static_cast<double>(side.context->reloads()), {{"side", side.name}});
   for (const TlsSide& side : sides)
-    page.counter("fairlead_tls_reload_failures_total", "Times that changed TLS files could not be used.",
+    page.counter("fairlead_tls_reload_failures_total", "Failed reloads of changed TLS files.",
                  static_cast<double>(side.context->reload_failures()), {{"side", side.name}});
   for (const TlsSide& side : sides)
-    page.gauge("fairlead_tls_certificate_not_after_seconds", "When this member's certificate ends, in Unix time.",
+    page.gauge("fairlead_tls_certificate_not_after_seconds", "Expiry of this member's certificate, in Unix time.",
                static_cast<double>(side.context->not_after_seconds()), {{"side", side.name}});
 }
 
@@ -379,7 +389,7 @@ std::string Metrics::text() {
   add_operations(page, node_.stats());
   add_promotions(page, node_.stats());
   page.gauge("fairlead_member_replacement_in_progress",
-             "1 from ReplaceMember until the old member has left and the new one votes.",
+             "1 from a ReplaceMember call until the old member is removed and the new one is a voter.",
              node_.state().change_log().replacement.has_value());
   add_store(page, node_);
   add_v2(page, node_);
@@ -410,22 +420,23 @@ std::string Metrics::text() {
     page.gauge("etcd_server_feature_enabled", "Whether or not a feature is enabled. 1 is enabled, 0 is not.", f.enabled,
                {{"name", f.name}, {"stage", f.stage}});
   page.gauge("fairlead_gateway_watch_cache_bytes",
-             "JSON of watch events that the gateway keeps for its other watchers.",
+             "Size of the JSON watch events that the gateway caches to share between watchers.",
              watch_lines_ ? static_cast<double>(watch_lines_->held_bytes()) : 0);
-  page.gauge("fairlead_watch_backlog_full", "1 while writes wait for events to reach very many watchers.",
+  page.gauge("fairlead_watch_backlog_full", "1 while writes are delayed because the backlog of watch events is full.",
              node_.watches().hub().backlog_full());
   page.gauge("fairlead_turn_longest_seconds",
-             "The longest time since the last scrape that one iteration spent on Raft, apply and watches.",
+             "The longest time that one event loop iteration spent on Raft, apply and watches since the last scrape.",
              static_cast<double>(node_.take_iteration_longest_ns()) / 1e9);
-  page.gauge("fairlead_unix_time_seconds", "This member's clock, in Unix time, when the page was made.",
+  page.gauge("fairlead_unix_time_seconds", "This member's clock at the time of the scrape, in Unix time.",
              static_cast<double>(world_.loop->wall_ms()) / 1e3);
-  page.gauge("fairlead_build_info", "Which Fairlead is running.", 1, {{"version", std::string(kFairleadVersion)}});
+  page.gauge("fairlead_build_info", "The running Fairlead version, in the 'version' label.", 1,
+             {{"version", std::string(kFairleadVersion)}});
   page.gauge("fairlead_uptime_seconds", "Seconds since this process began to serve.",
              static_cast<double>(world_.loop->now() - started_at_) / 1e9);
   add_requests(page);
   if (add_more_) add_more_(page);
   telemetry::add_process_metrics(page, io::process_stats());
-  page.gauge("fairlead_metrics_page_seconds", "How long the last page of metrics took the loop.", page_seconds_);
+  page.gauge("fairlead_metrics_page_seconds", "Event loop time spent on the previous metrics scrape.", page_seconds_);
   page_seconds_ = static_cast<double>(world_.loop->now_precise() - began) / 1e9;
   return page.text();
 }
@@ -434,13 +445,14 @@ void Metrics::add_requests(telemetry::Page& page) const {
   page.counter("fairlead_slow_requests_total", "Calls that took longer than --warning-unary-request-duration.",
                static_cast<double>(sources_.requests.slow_total()));
   if (watchdog_)
-    page.counter("fairlead_loop_stalls_total", "Times that the loop stood for so long that probes were told.",
+    page.counter("fairlead_loop_stalls_total",
+                 "Times that the event loop was blocked long enough for probes to return 503.",
                  static_cast<double>(watchdog_->stalls()));
   if (!sources_.tracer) return;
   const telemetry::ExportStats& s = sources_.tracer->exporter().stats();
-  page.counter("fairlead_trace_spans_exported_total", "Spans that the trace collector took.",
+  page.counter("fairlead_trace_spans_exported_total", "Spans accepted by the trace collector.",
                static_cast<double>(s.exported));
-  const char* help = "Spans that were not sent: the queue was full, the collector failed, or too many calls at a time.";
+  const char* help = "Spans dropped because of a full queue, a collector error or too many concurrent requests.";
   page.counter("fairlead_trace_spans_dropped_total", help, static_cast<double>(s.dropped_full), {{"reason", "queue"}});
   page.counter("fairlead_trace_spans_dropped_total", help, static_cast<double>(s.dropped_failed),
                {{"reason", "collector"}});
@@ -448,7 +460,7 @@ void Metrics::add_requests(telemetry::Page& page) const {
                {{"reason", "calls"}});
   page.counter("fairlead_trace_export_failures_total", "Calls to the trace collector that failed.",
                static_cast<double>(s.failures));
-  page.gauge("fairlead_trace_spans_queued", "Spans that wait to be sent.",
+  page.gauge("fairlead_trace_spans_queued", "Spans waiting to be exported.",
              static_cast<double>(sources_.tracer->exporter().queued()));
 }
 

@@ -137,7 +137,8 @@ class SnapshotCall final : public net::CallHandler {
 
   void end(Status status) {  // a copy: it may be the job's, which goes here
     ended_ = true;
-    if (!status.is_ok()) service_.world().log->warn("a snapshot for a client failed", {{"error", status.message()}});
+    if (!status.is_ok())
+      service_.world().log->warn("failed to send database snapshot to client", {{"error", status.message()}});
     net::ServerCall* call = call_;
     leave();
     call->finish(status);

@@ -57,7 +57,8 @@ v2::Error Api::why_closed(std::string_view section) const {
   // Nobody who has secured v3 expects a second, open door.
   if (state.auth().enabled() && !options_.enabled && !auth_.enabled())
     return {v2::ErrorCode::kUnauthorized,
-            "v3 authentication is on and v2 authentication is off: --enable-v2=true opens the v2 API"};
+            "the v2 API is disabled because v3 authentication is on and v2 authentication is off; set --enable-v2=true "
+            "to serve it anyway"};
   if ((section == "keys" || section == "auth") &&
       state::is_fenced(state.alarms(), state.members(), state.feature_level(), node_.member_id()))
     return {v2::ErrorCode::kRaftInternal, std::string(state::err_fenced().message())};

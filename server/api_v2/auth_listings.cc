@@ -19,8 +19,8 @@ std::set<std::string_view> names_in(const v2::Tree& tree, std::string_view direc
 
 Status append_item(std::string& list, std::string_view item) {
   if (list.size() + item.size() > kAuthListingBytesMax)
-    return {Code::kOutOfRange, "a listing of v2 users or roles has more than " + std::to_string(kAuthListingBytesMax) +
-                                   " bytes: ask for them by name"};
+    return {Code::kOutOfRange, "the list of v2 users or roles exceeds " + std::to_string(kAuthListingBytesMax) +
+                                   " bytes; request them by name"};
   list.append(list.empty() ? "" : ",").append(item);
   return {};
 }

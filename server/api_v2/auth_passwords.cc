@@ -18,7 +18,7 @@ VerifiedPasswords::Digest VerifiedPasswords::digest_of(const std::string& user, 
   text += password;
   Digest digest{};
   const int made = EVP_Digest(text.data(), text.size(), digest.data(), nullptr, EVP_sha256(), nullptr);
-  CHECK(made == 1, "OpenSSL has SHA-256");
+  CHECK(made == 1, "OpenSSL must support SHA-256");
   OPENSSL_cleanse(text.data(), text.size());
   return digest;
 }

@@ -107,9 +107,10 @@ void Members::change(const net::HttpRequest& request, const std::string& user, c
     return send(*reply, *std::move(refusal));
   // The members are v3's too, and v2's root is not v3's.
   if (node_.state().auth().enabled())
-    return send(*reply, message_error(403,
-                                      "v3 authentication is on: change the members through the v3 API, as a user "
-                                      "with its role root"));
+    return send(
+        *reply,
+        message_error(
+            403, "v3 authentication is on: change the membership through the v3 API, as a user with the root role"));
   // A v2 client tries its next endpoint after a status of 500 or more.
   if (node_.is_learner()) return send(*reply, message_error(503, node::err_not_for_learner().message()));
   auto done = [this, wanted, user, address = request.peer_address, reply](const Status& status,
@@ -124,11 +125,11 @@ void Members::change(const net::HttpRequest& request, const std::string& user, c
 // The same line as for a change through the v3 API.
 void Members::audit(const MemberChange& change, const std::string& user, const std::string& address) const {
   const char* kind = change.kind == Kind::kAdd ? "add" : change.kind == Kind::kUpdate ? "update" : "remove";
-  log_.info("a client changed the members", {{"change", kind},
-                                             {"member-id", hex(change.id.value)},
-                                             {"peer-urls", join(change.peer_urls, ",")},
-                                             {"by-user", user},
-                                             {"remote-address", address}});
+  log_.info("client changed the cluster membership", {{"change", kind},
+                                                      {"member-id", hex(change.id.value)},
+                                                      {"peer-urls", join(change.peer_urls, ",")},
+                                                      {"by-user", user},
+                                                      {"remote-address", address}});
 }
 
 net::HttpResponse Members::failure(const MemberChange& change, const Status& status) const {

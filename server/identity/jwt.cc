@@ -149,12 +149,12 @@ Result<std::shared_ptr<const Jwt>> Jwt::create(std::string_view method, std::str
   if (!private_key.empty()) {
     priv = read_private(private_key);
     if (!priv || !fits(*known, priv.get()))
-      return invalid_argument("auth: the private key cannot be read, or is not one for " + std::string(method));
+      return invalid_argument("auth: the private key is malformed or not valid for " + std::string(method));
   }
   if (!public_key.empty()) {
     pub = read_public(public_key);
     if (!pub || !fits(*known, pub.get()))
-      return invalid_argument("auth: the public key cannot be read, or is not one for " + std::string(method));
+      return invalid_argument("auth: the public key is malformed or not valid for " + std::string(method));
   }
   if (priv && pub && EVP_PKEY_eq(priv.get(), pub.get()) != 1)
     return invalid_argument("auth: public and private keys don't match");

@@ -27,7 +27,7 @@ std::string new_setting(int cost, const std::array<char, kSaltRandomBytes>& rand
   char out[CRYPT_GENSALT_OUTPUT_SIZE];
   const char* setting =
       crypt_gensalt_rn("$2b$", static_cast<unsigned long>(cost), random.data(), random.size(), out, sizeof out);
-  CHECK(setting != nullptr, "libcrypt has bcrypt");
+  CHECK(setting != nullptr, "libcrypt must support bcrypt");
   return setting;
 }
 
@@ -67,7 +67,7 @@ void Passwords::hash(std::string password, std::function<void(Result<std::string
   if (password.size() > kPasswordBytesMax)
     return done(Status(Code::kUnknown, "bcrypt: password length exceeds 72 bytes"));
   if (password.find('\0') != std::string::npos)
-    return done(Status(Code::kInvalidArgument, "etcdserver: a password must not hold a NUL byte"));
+    return done(Status(Code::kInvalidArgument, "etcdserver: a password must not contain a NUL byte"));
   std::array<char, kSaltRandomBytes> random;
   for (size_t i = 0; i < random.size(); i += sizeof(uint64_t)) {
     uint64_t bits = world_.random->next();

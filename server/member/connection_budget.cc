@@ -13,7 +13,7 @@ ConnectionBudget::ConnectionBudget(const io::World& world, node::Node& node, net
 bool ConnectionBudget::admits_connection() {
   if (server_.stats().connection_bytes < node_.memory().connection_bytes_max()) return true;
   if (log_.allow(world_.loop->now(), 1, 1))
-    world_.log->warn("refused a client connection: connections and watchers have used up their share of the memory",
+    world_.log->warn("refused a client connection: the memory limit for connections and watchers is reached",
                      {{"connections", server_.stats().connections_open}});
   return false;
 }

@@ -16,7 +16,7 @@ Member::~Member() = default;
 // ---- start
 
 Status Member::start(Callbacks callbacks) {
-  CHECK(phase_ == Phase::kNew && !node_, "a member starts once");
+  CHECK(phase_ == Phase::kNew && !node_, "member started twice");
   callbacks_ = std::move(callbacks);
   RETURN_IF_ERROR(open_node());
   RETURN_IF_ERROR(open_api());
@@ -118,8 +118,8 @@ Status Member::serve_clients() {
 void Member::serve_admins() {
   const std::string address = "unix:" + settings_.node.data_dir + "/" + std::string(kAdminSocketName);
   const Status status = peer_server_->listen(address, admin_router_).status();
-  if (status.is_ok()) return world_.log->info("serving administrators", {{"address", address}});
-  world_.log->error("cannot serve administrators: if the socket's path is too long, give a relative --data-dir",
+  if (status.is_ok()) return world_.log->info("serving the admin socket", {{"address", address}});
+  world_.log->error("failed to listen on the admin socket; if its path is too long, use a relative --data-dir",
                     {{"address", address}, {"error", status.message()}});
 }
 

@@ -289,13 +289,13 @@ void KeyspaceImpl::run_put(Txn& txn, const PutRequest& r, PutResult& out) {
       std::vector<Position> missing;
       Reading reading{txn.values, missing, &out.prev};
       read_newest(id, reading);
-      CHECK(missing.empty(), "needs() names what apply() must be given");
+      CHECK(missing.empty(), "a record required by apply() was not loaded");
     }
     bool in_record = slot.version == kVersionInRecord || (r.ignore_value && slot.value_size > 0);
     if (in_record) {
       KeyRecord old;
       const Bytes* hold = nullptr;
-      CHECK(newest_record(slot, txn.values, old, &hold), "needs() names what apply() must be given");
+      CHECK(newest_record(slot, txn.values, old, &hold), "a record required by apply() was not loaded");
       old_bytes = *hold;
       record.version = old.version + 1;
       if (r.ignore_value) record.value = old.value;
@@ -308,7 +308,7 @@ void KeyspaceImpl::run_put(Txn& txn, const PutRequest& r, PutResult& out) {
 void KeyspaceImpl::remove(Txn& txn, SlotId id) {
   KeyTree::Path path;
   bool found = tree_.find(slots_.key(id), path);
-  CHECK(found, "a slot in use is in the tree");
+  CHECK(found, "a live key is missing from the index");
   write(txn, path, id, false, tombstone_record({txn.main, txn.sub}, slots_.key(id)));
   if (slots_[id].limited) limit_history(slots_[id], 0);
 }
@@ -335,7 +335,7 @@ bool KeyspaceImpl::run_delete(Txn& txn, const DeleteRangeRequest& r, size_t keys
     if (r.prev_kv) read_newest(id, reading);
     remove(txn, id);
   }
-  CHECK(missing.empty(), "needs() names what apply() must be given");
+  CHECK(missing.empty(), "a record required by apply() was not loaded");
   if (!whole) {
     running_next_ = slots_.key(ids.back());
     running_next_.push_back('\0');
@@ -349,8 +349,8 @@ RangeResult KeyspaceImpl::run_range(const Txn& txn, const RangeRequest& request)
   ++counters_.ranges_total;
   RangeResult out;
   std::vector<Position> missing;
-  CHECK(range_at(request, txn.values, out, missing).is_ok(), "revisions were checked before");
-  CHECK(missing.empty(), "needs() names what apply() must be given");
+  CHECK(range_at(request, txn.values, out, missing).is_ok(), "a range failed after its revision was validated");
+  CHECK(missing.empty(), "a record required by apply() was not loaded");
   return out;
 }
 
@@ -391,7 +391,7 @@ void KeyspaceImpl::run_txn(Txn& txn, const TxnRequest& request, const Path& path
 
 Status KeyspaceImpl::read_txn(const TxnRequest& request, const ColdRecords& values, TxnResult& out,
                               std::vector<Position>& missing) const {
-  CHECK(is_read_only(request), "a txn with writes is applied");
+  CHECK(is_read_only(request), "the transaction must be read-only");
   ++counters_.txns_total;
   out = {};
   Path path;
@@ -546,8 +546,8 @@ void KeyspaceImpl::run_lease_checkpoint(const LeaseCheckpointRequest& r, Index a
 bool KeyspaceImpl::apply_some(const Command& command, Index applied, const ColdRecords& values, size_t keys,
                               ApplyResult& out) {
   if (!running_) {
-    CHECK(applied > applied_, "entries are applied once and in order");
-    CHECK(revision_ < kRevisionMax, "the revision does not fit the index any more");
+    CHECK(applied > applied_, "entries must be applied once and in order");
+    CHECK(revision_ < kRevisionMax, "the revision exceeds the maximum of the index");
     applied_ = applied;
     out.status = {};
     out.events.clear();
@@ -555,7 +555,7 @@ bool KeyspaceImpl::apply_some(const Command& command, Index applied, const ColdR
     running_sub_ = 0;
     deferred_.entry_bytes = 0;
   }
-  CHECK(applied == applied_, "an entry is applied whole before the next one");
+  CHECK(applied == applied_, "the previous entry is only partly applied");
   Txn txn{values, out, revision_ + 1, running_sub_};
   bool done = true;
   if (const auto* put = std::get_if<PutRequest>(&command)) {
@@ -598,7 +598,7 @@ void KeyspaceImpl::apply_txn(Txn& txn, const TxnRequest& request, ApplyResult& o
   Path path;
   std::vector<Position> missing;
   evaluate(request, txn.values, missing, path);
-  CHECK(missing.empty(), "needs() names what apply() must be given");
+  CHECK(missing.empty(), "a record required by apply() was not loaded");
   size_t at = 0;
   out.status = check_ops(request, path, at);
   auto& reply = out.reply.emplace<TxnResult>();

@@ -45,10 +45,10 @@ char* Chunks::reserve(uint32_t& open, std::deque<uint32_t>& queue, size_t& total
 
 Place Chunks::add(SlotId slot, const KeyRecord& record) {
   size_t size = key_record_size(record);
-  CHECK(size < kUsedBit, "a record beyond 2 GiB passed the request limit");
+  CHECK(size < kUsedBit, "a record exceeds 2 GiB");
   uint32_t chunk;
   char* at = reserve(open_tail_, tail_, tail_bytes_, size, chunk);
-  CHECK(at, "the unflushed tail has outgrown every limit");
+  CHECK(at, "too many records await a checkpoint");
   tail_used_bytes_ += (kHeader + size + kAlign - 1) / kAlign * kAlign;
   store_fixed(at, slot);
   store_fixed(at + 4, static_cast<uint32_t>(size));

@@ -34,7 +34,7 @@ int64_t Deadlines::deadline_ms(Handle handle) const {
 
 Deadlines::Handle Deadlines::allocate() {
   if (free_.empty()) {
-    CHECK(nodes_.size() < std::numeric_limits<Handle>::max(), "more deadlines than handles");
+    CHECK(nodes_.size() < std::numeric_limits<Handle>::max(), "too many lease deadlines");
     nodes_.emplace_back();
     return static_cast<Handle>(nodes_.size());
   }

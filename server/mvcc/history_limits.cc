@@ -21,13 +21,13 @@ Result<HistoryLimit> decode_history_limit(std::string_view payload) {
   Reader in(payload);
   const uint64_t keep = in.varint(), floor = in.varint(), since = in.varint();
   if (!in.ok() || !in.at_end() || keep > kKeepVersionsMax || std::max(floor, since) > kRevisionMax)
-    return data_loss("a history limit cannot be read");
+    return data_loss("malformed keep-versions record");
   return HistoryLimit{static_cast<uint16_t>(keep), static_cast<int64_t>(floor), static_cast<int64_t>(since)};
 }
 
 Status err_too_many_limits() {
   return failed_precondition("fairlead: keep-versions is set on " + std::to_string(kLimitedKeysMax) +
-                             " keys already: delete some or set theirs to 0, then compact");
+                             " keys already: delete some or set their keep-versions to 0, then compact");
 }
 
 const HistoryLimit* HistoryLimits::find(std::string_view key) const {

@@ -20,7 +20,7 @@ std::vector<Position> Keyspace::needs(const Command& command, const ColdRecords&
 }
 void Keyspace::apply(const Command& command, Index applied, const ColdRecords& values, ApplyResult& out) {
   bool done = impl_->apply_some(command, applied, values, kNoLimit, out);
-  CHECK(done, "without a limit it is one step");
+  CHECK(done, "an apply without a key limit must finish in one step");
 }
 bool Keyspace::apply_some(const Command& command, Index applied, const ColdRecords& values, size_t keys,
                           ApplyResult& out) {
@@ -49,7 +49,7 @@ uint64_t Keyspace::count(std::string_view key, std::string_view range_end) const
 Status Keyspace::check_revision(int64_t revision) const { return impl_->check_revision(revision); }
 
 Keyspace::Pin Keyspace::pin(int64_t revision) {
-  CHECK(revision >= impl_->compact_revision_, "what is compacted cannot be pinned");
+  CHECK(revision >= impl_->compact_revision_, "cannot pin a compacted revision");
   CHECK(!unloaded());
   impl_->pinned_.insert(revision);
   impl_->pins_[impl_->next_pin_] = revision;
@@ -57,7 +57,7 @@ Keyspace::Pin Keyspace::pin(int64_t revision) {
 }
 void Keyspace::unpin(Pin pin) {
   auto it = impl_->pins_.find(pin);
-  CHECK(it != impl_->pins_.end(), "a pin is released once");
+  CHECK(it != impl_->pins_.end(), "revision is not pinned");
   impl_->pinned_.erase(impl_->pinned_.find(it->second));
   impl_->pins_.erase(it);
 }
@@ -95,7 +95,7 @@ std::unique_ptr<BulkLoader> Keyspace::load(int64_t revision, int64_t compact_rev
 }
 
 Keyspace Keyspace::unload() {
-  CHECK(impl_->pins_.empty(), "readers end before the index goes");
+  CHECK(impl_->pins_.empty(), "cannot unload the index while reads are open");
   unloaded_stats_ = stats();
   Keyspace old(impl_->options_);
   std::swap(impl_, old.impl_);

@@ -23,7 +23,7 @@ void BulkLoader::add_key(std::string_view key, std::span<const RecordMeta> revis
   s.last_key = key;
   s.any = true;
   for (size_t i = 0; i < revisions.size(); ++i) {
-    if (revisions[i].position.main > impl.revision_) s.error = "a record lies past the revision";
+    if (revisions[i].position.main > impl.revision_) s.error = "a record is newer than the current revision";
     if (revisions[i].position.main < 1) s.error = "a record has no revision";
     if (i > 0 && revisions[i].position <= revisions[i - 1].position) s.error = "revisions are not in order";
   }
@@ -81,7 +81,7 @@ Status BulkLoader::finish() {
     return data_loss("index: " + s.error + " (at a key of " + std::to_string(s.last_key.size()) + " bytes)");
   impl.side_.for_each(SideKind::kLease, [&](std::string_view key, std::string_view payload) {
     if (key.size() != sizeof(int64_t)) {
-      s.error = "a lease with a bad id";
+      s.error = "invalid lease ID";
       return;
     }
     auto id = static_cast<int64_t>(__builtin_bswap64(load_fixed<uint64_t>(key.data())));
@@ -89,7 +89,7 @@ Status BulkLoader::finish() {
     KeyspaceImpl::Lease& lease = impl.leases_[id];
     lease.ttl = unzigzag(reader.varint());
     lease.remaining_ttl = unzigzag(reader.varint());
-    if (!reader.ok()) s.error = "a lease cannot be read";
+    if (!reader.ok()) s.error = "malformed lease record";
   });
   for (const auto& [id, lease] : impl.leases_) {
     if (lease.ttl == 0) s.error = "keys are attached to a lease that does not exist";

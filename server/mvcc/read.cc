@@ -421,7 +421,7 @@ RangeCursor::~RangeCursor() {
 RangePage RangeCursor::step(const RangeBudget& budget, const ColdRecords& values) {
   constexpr size_t kLeafKeys = KeyTree::kLeafMax / 2;  // what a leaf holds at least, roughly
   RangePage page;
-  CHECK(!done_, "a cursor that is done was stepped");
+  CHECK(!done_, "cannot advance a finished range cursor");
   const KeyspaceImpl& impl = *keyspace_->impl_;
   Interval interval(key_, end_);
   if (counting_) {

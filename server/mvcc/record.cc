@@ -34,10 +34,10 @@ Result<std::string_view> take_body(std::string_view& in, uint8_t type) {
   Reader header(in);
   auto crc = header.fixed<uint32_t>();
   std::string_view body = header.lengthed();
-  if (!header.ok()) return damaged("cut short");
+  if (!header.ok()) return damaged("truncated");
   size_t size = static_cast<size_t>(header.position() - in.data());
   if (!PLANTED(kServeDamaged) && crc32c(in.substr(kCrcSize, size - kCrcSize)) != crc) return damaged("wrong checksum");
-  if (body.size() < 2 || static_cast<uint8_t>(body[0]) != type) return damaged("of another type");
+  if (body.size() < 2 || static_cast<uint8_t>(body[0]) != type) return damaged("unexpected type");
   in.remove_prefix(size);
   return body;
 }
@@ -107,7 +107,7 @@ Result<KeyRecord> decode_key_record(std::string_view& in) {
   ASSIGN_OR_RETURN(std::string_view body, take_body(rest, kTypeKey));
   Reader reader(body.substr(1));
   KeyRecord r = read_key_fields(reader);
-  if (!reader.ok() || !reader.at_end()) return damaged("fields do not fill it");
+  if (!reader.ok() || !reader.at_end()) return damaged("length mismatch");
   in = rest;
   return r;
 }
@@ -130,7 +130,7 @@ Result<SideRecord> decode_side_record(std::string_view& in) {
   r.kind = static_cast<SideKind>(reader.fixed<uint8_t>());
   r.id = reader.lengthed();
   r.payload = reader.lengthed();
-  if (!reader.ok() || !reader.at_end()) return damaged("fields do not fill it");
+  if (!reader.ok() || !reader.at_end()) return damaged("length mismatch");
   in = rest;
   return r;
 }

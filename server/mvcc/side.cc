@@ -49,7 +49,7 @@ auto block_of(std::deque<FrozenTail::Side>& blocks, SidePosition position) {
 }  // namespace
 
 void SideTable::set(SideKind kind, std::string_view id, std::string_view payload, SidePosition position) {
-  CHECK(!frozen_to_ || *frozen_to_ < position, "a side record lies behind the last checkpoint");
+  CHECK(!frozen_to_ || *frozen_to_ < position, "a metadata record must be newer than the last checkpoint");
   if (kind == queued_kind_) set_queued();
   Entries::value_type* known = recent(kind, id);
   bool fresh = false;
@@ -114,7 +114,7 @@ SideTable::Entries::value_type*& SideTable::recent_slot(std::string_view id) {
 
 void SideTable::enqueue(SideKind kind, std::string id, std::string payload, SidePosition position) {
   if (kind != queued_kind_) set_queued();
-  CHECK(queue_.empty() || queue_.back().first < id, "a queue's ids rise");
+  CHECK(queue_.empty() || queue_.back().first < id, "queued metadata IDs must increase");
   queued_kind_ = kind;
   queued_bytes_ += payload.size();
   totals_.add(kind, id, payload);
@@ -162,7 +162,7 @@ void SideTable::retire(SidePosition position) {
   }
   auto block = block_of(changed_, position);
   const Found found = block == changed_.end() ? Found() : find_in_block(block->records, position);
-  CHECK(found.size > 0 && found.position == position, "a side record is frozen or among the changes");
+  CHECK(found.size > 0 && found.position == position, "metadata record not found");
   changed_bytes_ -= found.size;
   block->records.erase(found.offset, found.size);
   shrink_below(block->records, block->records.capacity() / 4);

@@ -16,7 +16,7 @@ SlotId SlotTable::allocate(std::string_view key) {
   if (id != kNoSlot) {
     free_ = (*this)[id].lease_next;
   } else {
-    CHECK(next_ < kNoSlot, "more keys than slot ids");
+    CHECK(next_ < kNoSlot, "too many keys for the index");
     if (next_ / kBlock == blocks_.size()) blocks_.push_back({std::make_unique<Block>()});
     id = next_++;
   }
@@ -76,7 +76,7 @@ uint32_t HistoryPool::new_block(uint32_t units) {
     index = free_blocks_.back();
     free_blocks_.pop_back();
   } else {
-    CHECK(blocks_.size() < (1u << (32 - kOffsetBits)), "more older revisions than places");
+    CHECK(blocks_.size() < (1u << (32 - kOffsetBits)), "too many revisions for the index");
     index = static_cast<uint32_t>(blocks_.size());
     blocks_.emplace_back();
   }

@@ -235,7 +235,7 @@ void KeyTree::split(const Path& path, std::string_view key) {
     root->sum[0].newest = newest_;
     root_ = root;
     ++height_;
-    CHECK(height_ < kDepthMax, "64^9 leaves do not fit in memory");
+    CHECK(height_ < kDepthMax, "the key index is too deep");
   } else if (level == height_) {
     split_leaf(path, key);
   } else {

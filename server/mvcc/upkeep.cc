@@ -58,7 +58,7 @@ void KeyspaceImpl::bury(Position position) {
   }
   auto it = std::lower_bound(tail_.begin(), tail_.end(), position,
                              [](const TailEntry& e, Position p) { return e.position() < p; });
-  CHECK(it != tail_.end() && it->position() == position, "what no checkpoint has is in the tail");
+  CHECK(it != tail_.end() && it->position() == position, "a record is neither checkpointed nor in memory");
   it->place = 0;
 }
 
@@ -106,12 +106,12 @@ size_t KeyspaceImpl::compact_key(SlotId id, size_t revisions_max) {
 
 void KeyspaceImpl::erase_key(SlotId id) {
   Slot& slot = slots_[id];
-  CHECK(slot.history_count == 0, "what is older than a dead tombstone is dead");
+  CHECK(slot.history_count == 0, "a compacted tombstone still has older revisions");
   died(slot.position());
   bytes_logical_ -= logical_size(slot);
   drop_place(slot);
   KeyTree::Path path;
-  CHECK(tree_.find(slot.key_view(), path), "a slot in use is in the tree");
+  CHECK(tree_.find(slot.key_view(), path), "a live key is missing from the index");
   tree_.erase(path);
   slots_.free(id);
 }
@@ -135,7 +135,7 @@ bool KeyspaceImpl::trim_histories(size_t revisions) {
   while (const std::optional<HistoryLimits::Trim> trim = limits_.next_trim(lowest_pin)) {
     if (budget == 0) return true;
     const SlotId id = find(trim->key);
-    CHECK(id != kNoSlot, "a floor goes with the compaction that takes its key");
+    CHECK(id != kNoSlot, "a keep-versions limit refers to a compacted key");
     const Dropped dropped = drop_older(id, trim->revision, budget);
     counters_.versions_dropped_total += dropped.revisions;
     if (!dropped.all) return true;
@@ -185,8 +185,8 @@ void KeyspaceImpl::cache(Position position, const ColdRecords::Entry& entry) {
 // ---- Checkpoint ----
 
 FrozenTail KeyspaceImpl::freeze() {
-  CHECK(!checkpoint_open_, "one checkpoint at a time");
-  CHECK(!running_, "a checkpoint holds whole entries only");
+  CHECK(!checkpoint_open_, "a checkpoint is already in progress");
+  CHECK(!running_, "cannot checkpoint a partly applied entry");
   checkpoint_open_ = true;
   FrozenTail out;
   out.revision = revision_;
@@ -245,7 +245,7 @@ void KeyspaceImpl::thaw(FrozenTail tail) {
 // ---- Hash and numbers ----
 
 uint64_t KeyspaceImpl::state_hash() const {
-  CHECK(!running_, "only whole entries can be compared");
+  CHECK(!running_, "cannot hash a partly applied entry");
   uint64_t h =
       mix(mix(mix(side_.hash(), static_cast<uint64_t>(revision_)), static_cast<uint64_t>(compact_revision_)), chain_);
   auto add_revision = [&h](Position position, bool tombstone) {

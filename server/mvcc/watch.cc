@@ -45,7 +45,7 @@ StreamId WatchHub::open_stream() {
 
 void WatchHub::close_stream(StreamId id) {
   auto it = impl_->streams.find(id);
-  CHECK(it != impl_->streams.end(), "a stream is closed once");
+  CHECK(it != impl_->streams.end(), "watch stream closed twice");
   Stream& s = *it->second;
   for (auto& [watch_id, w] : s.watchers) impl_->forget(*w);
   impl_->pending_events -= s.out.events.size();
@@ -296,7 +296,7 @@ void WatchHub::Impl::cancel_as_compacted(Watcher& w, int64_t compacted, std::str
 void WatchHub::applied(const ApplyResult& result) { impl_->applied(result); }
 
 void WatchHub::continue_on(const Keyspace* later) {
-  CHECK(later->revision() >= impl_->keyspace->revision(), "history goes on, it does not begin anew");
+  CHECK(later->revision() >= impl_->keyspace->revision(), "a snapshot must not lower the revision");
   impl_->step_fan_out(SIZE_MAX);
   int64_t seen = impl_->keyspace->revision();  // by every live watcher
   if (PLANTED(kWatchJump)) seen = later->revision();

@@ -142,7 +142,7 @@ struct WatchHub::Impl {
     w.read = 0;
     bool seam_lost = PLANTED(kWatchGap) && w.partial.empty() && w.cursor.main == keyspace->revision();
     if (w.cursor.main > keyspace->revision() || seam_lost) {
-      CHECK(w.partial.empty(), "a watcher joins at a revision boundary");
+      CHECK(w.partial.empty(), "a watcher must become synced at a revision boundary");
       set_state(w, State::kLive);
     } else {
       set_state(w, w.stream->ready ? State::kRunnable : State::kParked);

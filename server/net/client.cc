@@ -340,7 +340,7 @@ WireCall& Client::Impl::start(std::string_view path, const CallOptions& call_opt
   called_since_read = true;
   if (!broken) submit(*call, path, call_options);
   if (call->stream_id <= 0) {
-    failed.emplace_back(call, broken ? broken_status : unavailable("no more streams on this connection"));
+    failed.emplace_back(call, broken ? broken_status : unavailable("cannot open another stream on this connection"));
     if (!std::exchange(failing_posted, true)) {
       loop.post([alive = self] {
         if (!*alive) return;
@@ -463,7 +463,7 @@ void Client::Impl::on_data(WireCall& call, std::string_view bytes) {
       bool large = step == MessageReader::Step::kTooLarge;
       reset(call, NGHTTP2_CANCEL);
       end(call, large ? Status(Code::kResourceExhausted, "received a message larger than the limit")
-                      : internal_error("broken message framing by the server"));
+                      : internal_error("received invalid gRPC framing from the server"));
       return;
     }
     if (call.unary) {
@@ -480,7 +480,7 @@ Status Client::Impl::final_status(const WireCall& call) const {
   if (call.grpc_status > 0) return Status(static_cast<Code>(call.grpc_status), call.grpc_message);
   if (call.http_status != 200 && call.http_status != 0) return status_of_http(call.http_status);
   if (call.grpc_status < 0) return internal_error("the server ended the stream without a status");
-  if (call.unary && !call.have_reply) return internal_error("an answer without a message");
+  if (call.unary && !call.have_reply) return internal_error("received a unary response without a message");
   return Status();
 }
 
@@ -532,7 +532,7 @@ void Client::Impl::lost(const Status& reason) {
   }
 }
 
-void Client::Impl::go_away_seen() { tell_broken(unavailable("the server said to go away")); }
+void Client::Impl::go_away_seen() { tell_broken(unavailable("received GOAWAY from the server")); }
 
 void Client::Impl::tell_broken(const Status& reason) {
   if (std::exchange(broken, true)) return;
@@ -593,7 +593,7 @@ void Client::Impl::flush() {
   }
   // Nothing to say and nothing to hear any more: a broken protocol, or the end after a GOAWAY.
   if (!gone && out.empty() && !nghttp2_session_want_read(h2) && !nghttp2_session_want_write(h2)) {
-    lost(broken ? broken_status : unavailable("the server does not speak HTTP/2 as it should"));
+    lost(broken ? broken_status : unavailable("HTTP/2 protocol error from the server"));
   }
   for (WireCall* call : std::exchange(drained, {})) {
     if (!call->ended && call->handler) call->handler->on_drained(*call);
@@ -606,7 +606,7 @@ void Client::Impl::keepalive() {
   if (gone) return;
   if (ping_sent != 0 && last_read > ping_sent) ping_sent = 0;
   if (ping_sent != 0) {
-    if (now - ping_sent >= options.ping_timeout) lost(unavailable("no answer to a keepalive ping"));
+    if (now - ping_sent >= options.ping_timeout) lost(unavailable("keepalive ping timed out"));
   } else if (now - last_read >= options.ping_interval &&
              (options.ping_without_calls || calls_open > 0 || called_since_read)) {
     ping_sent = now;

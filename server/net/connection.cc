@@ -121,7 +121,7 @@ void Connection::sniff() {
       core_.world.log->warn("rejected connection: a TLS handshake on an address that is served without TLS",
                             {{"remote-addr", peer_address_}, {"local-addr", stream_->local_address()}});
     ++core_.stats.connections_dropped;
-    return abort(unavailable("TLS where none is spoken"));
+    return abort(unavailable("received a TLS handshake on a plaintext port"));
   }
   if (may_become(first_, kHttp2Preface)) {
     if (first_.size() < kHttp2PrefixBytes) return;
@@ -240,14 +240,14 @@ void Connection::sweep(io::Nanos now) {
   if (state_ == State::kSniffing) {
     if (now - opened_ >= options.first_bytes_timeout) {
       ++core_.stats.connections_dropped;
-      abort(unavailable("nothing was said"));
+      abort(unavailable("timed out waiting for the first request"));
     }
     return;
   }
   bool stuck = blocked_ && now - last_write_ >= options.write_stall_timeout;
   if (stuck || session_->stalled(now)) {
     ++core_.stats.connections_dropped;
-    abort(unavailable("the client does not read"));
+    abort(unavailable("timed out waiting for the client to read"));
     return;
   }
   measure_pace(now);

@@ -64,7 +64,7 @@ void GrpcCall::detach() {
 
 // Back to the pool, as new. Containers keep their capacity while it is small.
 void GrpcCall::release() {
-  CHECK(!session_, "an attached call is referenced by its session");
+  CHECK(!session_, "RPC destroyed while attached to its connection");
   CallPool* mine = pool;
   if (headers_.capacity() > kHeadersKept) headers_ = {};
   route_ = nullptr;
@@ -185,7 +185,7 @@ bool GrpcCall::check_request() {
     return false;
   }
   if (!is_post_) {
-    refuse_http("405", Status(Code::kInternal, "a gRPC call is a POST request"));
+    refuse_http("405", Status(Code::kInternal, "gRPC requests must use POST"));
     return false;
   }
   if (bad_timeout_) {
@@ -234,7 +234,7 @@ void GrpcCall::start() {
     if (Status s = guard(*this, *route_, nullptr); !s.is_ok()) return finish(s);
   }
   std::unique_ptr<CallHandler> handler = route_->stream(*this);
-  CHECK(handler || done_, "a stream method returns a handler or finishes the call");
+  CHECK(handler || done_, "a streaming method must return a handler or finish the call");
   if (done_) {
     if (handler) core.graveyard.push_back(std::move(handler));
   } else {
@@ -303,7 +303,7 @@ void GrpcCall::take_message(Bytes message) {
     if (observed_) observer()->on_request(*this, *route_, message);
     if (handler_) handler_->on_message(*this, std::move(message));
   } else if (have_request_) {
-    finish(Status(Code::kInternal, "a unary call has one request message"));
+    finish(Status(Code::kInternal, "a unary RPC accepts only one request message"));
   } else {
     have_request_ = true;
     request_ = std::move(message);
@@ -334,12 +334,12 @@ void GrpcCall::on_end_of_input() {
   if (!reader_.between_messages()) {
     finish(Status(Code::kInternal, "the client ended the stream in the middle of a message"));
   } else if (!have_request_ && route_->kind == MethodKind::kServerStream) {
-    finish(Status(Code::kInternal, "a server streaming call without a request message"));
+    finish(Status(Code::kInternal, "missing request message in a server-streaming RPC"));
   } else if (route_->kind != MethodKind::kUnary) {
     CallRef keep(this);
     if (handler_) handler_->on_half_close(*this);
   } else if (!have_request_) {
-    finish(Status(Code::kInternal, "a unary call without a request message"));
+    finish(Status(Code::kInternal, "missing request message in a unary RPC"));
   } else if (session_->over_queue(*this)) {
     session_->wait_for_room(*this);
   } else {

@@ -142,7 +142,7 @@ MessageReader::Step MessageReader::next(std::string_view& in, size_t size_max, B
 void MessageQueue::push(std::span<const Bytes> parts, bool compressed) {
   size_t size = 0;
   for (const Bytes& part : parts) size += part.size();
-  CHECK(size <= UINT32_MAX, "a gRPC message has a 32-bit length");
+  CHECK(size <= UINT32_MAX, "gRPC message exceeds 4 GiB");
   if (parts_.capacity() == 0) parts_.reserve(kPartsFirst);
   Part& first = parts_.emplace_back();
   write_header(first.header, size, compressed);

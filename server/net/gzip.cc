@@ -71,9 +71,9 @@ Bytes gzip(std::span<const Bytes> parts) {
   for (const Bytes& part : parts) {
     z.next_in = bytes_of(part.data());
     z.avail_in = static_cast<uInt>(part.size());
-    CHECK(part.empty() || deflate(&z, Z_NO_FLUSH) == Z_OK, "there is room for all of it");
+    CHECK(part.empty() || deflate(&z, Z_NO_FLUSH) == Z_OK, "gzip output buffer is too small");
   }
-  CHECK(deflate(&z, Z_FINISH) == Z_STREAM_END, "there is room for all of it");
+  CHECK(deflate(&z, Z_FINISH) == Z_STREAM_END, "gzip output buffer is too small");
   out.erase(out.size() - z.avail_out);
   return Bytes::take(std::move(out));
 }

@@ -126,7 +126,7 @@ struct H2Callbacks {
                        nghttp2_data_source* source, void* user) {
     constexpr size_t kFrameHeadBytes = 9;
     H2Session& s = self(user);
-    CHECK(s.filling_, "DATA is sent by fill() only");
+    CHECK(s.filling_, "DATA frames must be sent from fill()");
     if (s.filling_->size() >= kFillBytes) {
       s.fill_stopped_ = true;
       return NGHTTP2_ERR_WOULDBLOCK;
@@ -225,7 +225,7 @@ bool H2Session::fill(OutQueue& out) {
 // The first bytes that leave are our SETTINGS frame.
 std::string H2Session::with_streams_max(std::string_view frames) const {
   std::string out(frames);
-  CHECK(out.size() >= kStreamsMaxOffset + 4 && out[3] == NGHTTP2_SETTINGS, "a server begins with its settings");
+  CHECK(out.size() >= kStreamsMaxOffset + 4 && out[3] == NGHTTP2_SETTINGS, "the first HTTP/2 frame must be SETTINGS");
   for (int i = 0; i < 4; ++i)
     out[kStreamsMaxOffset + static_cast<size_t>(i)] =
         static_cast<char>(core_.options.concurrent_streams_max >> (24 - 8 * i));
@@ -284,7 +284,7 @@ Status H2Session::sweep(io::Nanos now) {
     if (connection_.last_read() > ping_sent_) {
       ping_sent_ = 0;
     } else if (now - ping_sent_ >= o.ping_timeout) {
-      return unavailable("no answer to a keepalive ping");
+      return unavailable("keepalive ping timed out");
     }
   } else if (o.ping_interval > 0 && now - connection_.last_read() >= o.ping_interval) {
     ping_sent_ = now;

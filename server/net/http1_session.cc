@@ -355,7 +355,7 @@ void Http1Session::serve() {
   if (connection_.router().http()) {
     connection_.router().http()(std::move(request), std::move(reply));
   } else {
-    reply->send(HttpResponse::text(404, "nothing is served over HTTP/1.1 on this port\n"));
+    reply->send(HttpResponse::text(404, "this port does not serve HTTP/1.1\n"));
   }
 }
 

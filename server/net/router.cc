@@ -6,13 +6,14 @@ namespace fairlead::net {
 
 Router::Route& Router::add(std::string path, MethodKind kind) {
   size_t slash = path.rfind('/');
-  CHECK(path.size() > 2 && path[0] == '/' && slash > 0 && slash != std::string::npos, "a gRPC path is /service/method");
+  CHECK(path.size() > 2 && path[0] == '/' && slash > 0 && slash != std::string::npos,
+        "a gRPC path must be /service/method");
   auto route = std::make_unique<Route>();
   route->service = path.substr(1, slash - 1);
   route->method = path.substr(slash + 1);
   route->path = std::move(path);
   route->kind = kind;
-  CHECK(by_path_.emplace(route->path, route.get()).second, "a path is served once");
+  CHECK(by_path_.emplace(route->path, route.get()).second, "gRPC method registered twice");
   routes_.push_back(std::move(route));
   return *routes_.back();
 }

@@ -188,7 +188,7 @@ void Server::Impl::check_memory() {
     largest[closed++]->shed();
   core.stats.connections_shed += closed;
   if (core.world.log)
-    core.world.log->warn("the memory is almost used up: closed the client connections with the largest buffers",
+    core.world.log->warn("memory is almost exhausted: closed the client connections with the largest buffers",
                          {{"connections", closed},
                           {"buffer-bytes", before - core.stats.buffer_bytes},
                           {"remote-addr", largest.front()->peer_address()}});
@@ -303,7 +303,7 @@ size_t Server::drop_slow_readers(size_t bytes) {
     Connection& connection = *slow[dropped];
     slow_bytes -= connection.unread_bytes();
     if (core.world.log)
-      core.world.log->warn("closed the connection of a slow reader: other reads wait for the memory of its responses",
+      core.world.log->warn("closed the connection of a slow reader to free response memory for other reads",
                            {{"remote-addr", connection.peer_address()}, {"unread-bytes", connection.unread_bytes()}});
     connection.abort(unavailable("the client reads too slowly"));
   }

@@ -317,7 +317,7 @@ TEST_F(Fixture, AServerStreamWithoutARequestEnds) {
   Collector got;
   client->open("/t.S/List", &got).half_close();
   loop.settle();
-  EXPECT_EQ(got.status, Status(Code::kInternal, "a server streaming call without a request message"));
+  EXPECT_EQ(got.status, Status(Code::kInternal, "missing request message in a server-streaming RPC"));
   EXPECT_EQ(server->stats().calls_open, 0u);
 }
 

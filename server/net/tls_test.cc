@@ -742,7 +742,7 @@ TEST_F(Tls, LookUpsOfMembersNamesAreBounded) {
   EXPECT_EQ(server->tls_stats().failed, 0u);
   add(tls::kTlsHostChecksMax);
   EXPECT_EQ(server->tls_stats().failed, 1u);
-  EXPECT_NE(last_line().find("too many names are being looked up"), std::string::npos) << last_line();
+  EXPECT_NE(last_line().find("too many concurrent DNS lookups"), std::string::npos) << last_line();
   add(0);  // dials again, and waits for the answer that is on its way
   EXPECT_EQ(server->tls_stats().failed, 1u);
   EXPECT_EQ(resolvers.jobs, tls::kTlsHostChecksMax);

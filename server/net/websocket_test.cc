@@ -312,7 +312,7 @@ TEST_F(WsConnection, FramesThatCarryNothingAreLimited) {
     EXPECT_FALSE(peer_->closed);
     peer_->received.clear();
     say(bytes);
-    EXPECT_EQ(peer_->received, closed_with(kWsPolicyViolation, "too many frames that carry nothing"));
+    EXPECT_EQ(peer_->received, closed_with(kWsPolicyViolation, "too many frames without data"));
     EXPECT_TRUE(peer_->closed);
     socket_.reset();
   }

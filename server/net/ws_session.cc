@@ -168,7 +168,7 @@ bool WsSession::allow_idle_frame() {
   const ServerOptions& o = core_.options;
   if (idle_frames_.allow(core_.loop.now(), o.control_frames_per_second_max, o.control_frames_burst_max)) return true;
   ++core_.stats.connections_dropped;
-  fail(kWsPolicyViolation, "too many frames that carry nothing");
+  fail(kWsPolicyViolation, "too many frames without data");
   lost(Status());
   return false;
 }
@@ -244,7 +244,7 @@ Status WsSession::sweep(io::Nanos now) {
     if (connection_.last_read() > ping_sent_) {
       ping_sent_ = 0;
     } else if (now - ping_sent_ >= o.ping_timeout) {
-      return unavailable("no answer to a ping");
+      return unavailable("ping timed out");
     }
   } else if (o.ping_interval > 0 && now - connection_.last_read() >= o.ping_interval) {
     ping_sent_ = now;

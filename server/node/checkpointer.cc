@@ -10,7 +10,7 @@
 namespace fairlead::node {
 namespace {
 constexpr size_t kLogSegmentsMax = 64;  // each is a file, and an open descriptor
-static_assert(storage::kLevelDeadParts == state::kLevelReplace, "storage cannot include the list of levels");
+static_assert(storage::kLevelDeadParts == state::kLevelReplace, "the feature levels in storage and state must match");
 }
 
 void Checkpointer::start(io::Nanos now) {
@@ -92,7 +92,7 @@ void Checkpointer::on_checkpoint(const Status& status, const storage::Checkpoint
   if (last_failed_) {
     // What dies until the next one need not be written then: a full disk may have no room for it.
     replica_.keyspace().thaw(std::move(*args.tail));
-    return replica_.logger().error("a checkpoint failed; it will be tried again", {{"error", status.message()}});
+    return replica_.logger().error("failed to write a checkpoint; retrying", {{"error", status.message()}});
   }
   FAILPOINT(afterCommit);
   ++replica_.stats.checkpoints;

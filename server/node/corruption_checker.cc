@@ -120,7 +120,7 @@ void CorruptionChecker::initial_check(io::Nanos deadline, std::function<void()> 
                                         std::to_string(own.kv.hash_revision) +
                                         " the data of this member differs from that of "
                                         "member " +
-                                        std::to_string(p.id.value) + ": remove the damaged one and add it again"));
+                                        std::to_string(p.id.value) + ": remove the corrupt member and add it again"));
       }
       replica_.logger().info("initial corruption checking passed", {{"peers-compared", compared}});
       passed();
@@ -140,13 +140,13 @@ void CorruptionChecker::ask_hashes(int64_t revision, PeerHashesDone done) {
     if (id == replica_.id() || member.is_learner) continue;
     ++*left;
     size_t at = all->size();
-    all->push_back({id, unavailable("no answer"), {}});
+    all->push_back({id, unavailable("no response"), {}});
     peer_calls_.call(id, kCallHashKv, payload, kHashTimeout,
                      [all, at, finish](const Status& status, std::string_view reply) {
                        PeerHash& p = (*all)[at];
                        p.status = status;
                        if (status.is_ok() && !decode_hash(reply, p.reply))
-                         p.status = internal_error("a malformed answer");
+                         p.status = internal_error("malformed response");
                        finish();
                      });
   }
@@ -165,11 +165,11 @@ void CorruptionChecker::compare_hashes(const storage::HashKv& own, const std::ve
   if (groups.size() == 1) return;
   for (const auto& [hash, ids] : groups)
     for (MemberId id : ids)
-      replica_.logger().error("members hold different data", {{"member-id", hex(id.value)},
-                                                              {"name", replica_.name_of(id)},
-                                                              {"hash", hash},
-                                                              {"revision", own.hash_revision},
-                                                              {"compact-revision", own.compact_revision}});
+      replica_.logger().error("found a hash mismatch between members", {{"member-id", hex(id.value)},
+                                                                        {"name", replica_.name_of(id)},
+                                                                        {"hash", hash},
+                                                                        {"revision", own.hash_revision},
+                                                                        {"compact-revision", own.compact_revision}});
   raise_for_minority(groups, members);
 }
 
@@ -184,7 +184,7 @@ void CorruptionChecker::v2_check(std::function<void()> over) {
       if (groups->size() == 1) return over();
       for (const auto& [hash, ids] : *groups)
         for (MemberId id : ids)
-          replica_.logger().error("members hold different v2 trees",
+          replica_.logger().error("found a v2 store hash mismatch between members",
                                   {{"member-id", hex(id.value)}, {"name", replica_.name_of(id)}, {"hash", hex(hash)}});
       raise_for_minority(*groups, members);
       over();

@@ -41,7 +41,7 @@ bool HistoryGuard::contradicts(const raft::Message& message) {
     if (!at && differs(entry.index, entry.term)) at = entry.index;
   if (!at) return false;
   if (append->commit >= at)
-    end_by_history(message.from, "entry " + std::to_string(at.value) + " is of another term there");
+    end_by_history(message.from, "entry " + std::to_string(at.value) + " has a different term on the leader");
   return true;
 }
 
@@ -83,7 +83,7 @@ void HistoryGuard::tick() {
   if (contradictions_.empty() || !leads_for_certain()) return;
   for (const auto& [id, difference] : contradictions_) {
     if (!replica_.transport->connected(id)) continue;
-    replica_.logger().error("a member's history contradicts this cluster's: it is told to end",
+    replica_.logger().error("a member's Raft history contradicts the cluster's; requesting that it exit",
                             {{"remote-peer-id", hex(id.value)}, {"difference", difference}});
     peer_calls_.notify(id, kCallOtherHistory, difference);
   }
@@ -91,12 +91,11 @@ void HistoryGuard::tick() {
 
 void HistoryGuard::end_by_history(MemberId by, const std::string& difference) {
   replica_.fatal(failed_precondition(
-      "the data of member " + hex(replica_.id().value) + " contradicts that of the cluster, which follows leader " +
-      hex(by.value) + " (" + difference + "): an older copy of a data directory took part in a majority while this " +
-      "member was away. " + replica_.config.data_dir +
-      " stays as it is, with what only this member has. To read that, start a " +
-      "copy of it with --force-new-cluster away from the cluster; then remove this member and add it anew with an " +
-      "empty directory"));
+      "the data of member " + hex(replica_.id().value) + " contradicts that of the cluster led by " + hex(by.value) +
+      " (" + difference + "): a member with a stale data directory was part of a quorum while this member was down. " +
+      replica_.config.data_dir +
+      " is unchanged and may contain writes that no other member has. To read them, start an isolated copy with "
+      "--force-new-cluster; then remove this member and add it again with an empty directory"));
 }
 
 }  // namespace fairlead::node

@@ -13,7 +13,7 @@ void LogWriter::submit(const raft::Ready& ready) {
   if (ready.log_reset) {
     FAILPOINT(raftBeforeWALSaveSnaphot);
     replica_.log->restart_at(ready.log_reset->index, ready.log_reset->term, ready.hard_state, seq);
-    CHECK(ready.to_append.empty(), "a log that starts anew has no entries yet");
+    CHECK(ready.to_append.empty(), "cannot append entries while resetting the WAL");
     return;
   }
   FAILPOINT(raftBeforeSave);

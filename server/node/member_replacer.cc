@@ -67,9 +67,9 @@ void MemberReplacer::log_wait(std::string_view reason) {
   const std::optional<state::Replacement>& replacement = replica_.state().change_log().replacement;
   if (!replacement || replica_.now() < next_log_) return;
   next_log_ = replica_.now() + kLogInterval;
-  replica_.logger().info("the replacement of a member waits", {{"member-id", hex(replacement->replaced.value)},
-                                                               {"new-member-id", hex(replacement->successor.value)},
-                                                               {"reason", reason}});
+  replica_.logger().info("member replacement is waiting", {{"member-id", hex(replacement->replaced.value)},
+                                                           {"new-member-id", hex(replacement->successor.value)},
+                                                           {"reason", reason}});
 }
 
 }  // namespace fairlead::node

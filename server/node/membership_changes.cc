@@ -81,8 +81,8 @@ void MembershipChanges::change(state::MemberChange change, io::Nanos deadline, C
     change.peer_urls = state::tidy_peer_urls(std::move(change.peer_urls));
   if (has_urls) refused = state::check_peer_urls(change.peer_urls);
   if (change.request_id.size() > state::kRequestIdBytesMax)
-    refused =
-        invalid_argument("fairlead: a request id has at most " + std::to_string(state::kRequestIdBytesMax) + " bytes");
+    refused = invalid_argument("fairlead: a request id must be at most " + std::to_string(state::kRequestIdBytesMax) +
+                               " bytes");
   if (change.replaces && replica_.state().feature_level() < state::kLevelReplace)
     refused = {Code::kUnimplemented,
                "fairlead: not all members have run a release with ReplaceMember yet: use member remove and member add"};
@@ -144,7 +144,7 @@ void MembershipChanges::on_applied(const state::Envelope& envelope, const state:
                                                     {"members", replica_.state().members().size()},
                                                     {"index", replica_.state().applied().value}});
   if (change.replaces)
-    replica_.logger().info("began to replace a member",
+    replica_.logger().info("started replacing a member",
                            {{"member-id", hex(change.replaces.value)}, {"new-member-id", hex(change.id.value)}});
   const uint64_t id = envelope.request;
   if (envelope.proposer != replica_.id() || !calls_.contains(id)) return;
@@ -310,7 +310,8 @@ bool MembershipChanges::append(const Task& task) {
   state::apply_change({next, removed, log}, task.change);
   Result<raft::Proposed> proposed =
       replica_.raft->propose_config(state::configuration_of(next), Bytes::take(std::move(entry)));
-  CHECK(proposed.is_ok() || proposed.code() == Code::kFailedPrecondition, "a checked change is one step");
+  CHECK(proposed.is_ok() || proposed.code() == Code::kFailedPrecondition,
+        "Raft rejected a validated membership change");
   return proposed.is_ok();
 }
 

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "base/units.h"
 #include "server/node/memory_plan.h"
 
 namespace fairlead::node {
@@ -64,9 +65,10 @@ Status check_data_fits(const Config& config, const state::DataMemory& data) {
   if (data_fits(config, data)) return {};
   MemoryPlan needed;
   while (needed.data_max() / 5 * 4 < data.total()) needed.total += 32 * MemoryPlan::kMiB;  // below the warning at 80 %
-  const auto mib = [](uint64_t bytes) { return std::to_string(bytes / MemoryPlan::kMiB) + " MiB"; };
+  // The requirement is exact, so that it can be used as a memory limit. format_bytes() could round it down.
   return failed_precondition("not enough memory for the data in " + config.data_dir + ": this member needs " +
-                             mib(needed.total) + ", and its control group or machine has " + mib(config.memory_bytes) +
+                             std::to_string(needed.total / MemoryPlan::kMiB) + " MiB, but its cgroup or machine has " +
+                             format_bytes(config.memory_bytes) +
                              "; give it more memory, or set --fairlead-skip-memory-check to start anyway");
 }
 

@@ -174,7 +174,7 @@ void Node::tick() {
   io::Nanos late = now - replica_->last_tick - replica_->config.heartbeat_interval;
   if (late > replica_->config.election_timeout) {
     ++replica_->stats.stalls;
-    replica_->logger().warn("the process did not run for longer than an election timeout",
+    replica_->logger().warn("the process was paused for longer than an election timeout",
                             {{"took-ms", (now - last_iteration_) / io::kMillisecond}});
   }
   log_writer_.tick();
@@ -310,7 +310,7 @@ Status Node::restore(storage::RecoveredLog recovered) {
 }
 
 void Node::start() {
-  CHECK(iteration_hook_ == 0, "a node is started once");
+  CHECK(iteration_hook_ == 0, "node started twice");
   replica_->last_tick = last_iteration_ = replica_->now_precise();  // recovery may have taken long
   peer_calls_.set_handler(kCallHashKv, [this](const PeerCall& call, std::string_view payload) {
     Repair::asks_for_state(payload) ? repair_.on_asked_for_state(call) : corruption_.on_peer_call(call, payload);

@@ -44,8 +44,7 @@ void PeerCalls::reply(const PeerCall& call, const Status& status, std::string_vi
   put_lengthed(frame, status.message());
   frame += payload;
   if (frame.size() > peer::kHeadBytesMax)
-    return reply(call, {Code::kResourceExhausted, "etcdserver: the answer is too large for a call between members"},
-                 {});
+    return reply(call, {Code::kResourceExhausted, "etcdserver: the response is too large to send between members"}, {});
   replica_.transport->send_app(call.from, frame);
 }
 

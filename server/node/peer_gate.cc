@@ -119,7 +119,7 @@ peer::Verdict PeerGate::validate(const peer::Hello& theirs) {
     if (id == replica_.id()) {
       removal_.on_own_removal_reported(
           "peer " + hex(theirs.from.value) +
-          " says that the member has been permanently removed from the cluster: its data directory cannot "
+          " reports that the member has been permanently removed from the cluster: its data directory cannot "
           "be used again");
       return {Refusal::kRemoved, "this member was removed"};
     }
@@ -209,17 +209,17 @@ void PeerGate::on_refused(MemberId by, const peer::Verdict& verdict) {
   logged = verdict.text;
   when = now;
   bool alone = replica_.raft->leader().value == 0 && verdict.refusal == Refusal::kCluster;
-  replica_.logger().warn("a peer refused this member",
-                         {{"peer", hex(by.value)},
-                          {"peer-name", replica_.name_of(by)},
-                          {"reason", refusal_name(verdict.refusal)},
-                          {"error", verdict.text},
-                          {"hint", alone ? "the data directory " + replica_.config.data_dir + " belongs to cluster " +
-                                               hex(replica_.cluster_id().value) +
-                                               ": if this member is to join the peer's cluster, stop it, remove the "
-                                               "directory (a first start with --initial-cluster-state new made it) and "
-                                               "start again with --initial-cluster-state existing"
-                                         : std::string()}});
+  replica_.logger().warn(
+      "a peer rejected the connection from this member",
+      {{"peer", hex(by.value)},
+       {"peer-name", replica_.name_of(by)},
+       {"reason", refusal_name(verdict.refusal)},
+       {"error", verdict.text},
+       {"hint", alone ? "the data directory " + replica_.config.data_dir + " belongs to cluster " +
+                            hex(replica_.cluster_id().value) +
+                            ": to join the peer's cluster, stop this member, remove the directory (created by a first "
+                            "start with --initial-cluster-state new) and restart with --initial-cluster-state existing"
+                      : std::string()}});
 }
 
 // Two processes of one member: the peers keep the one that they know. The other one may only be early, behind a
@@ -230,14 +230,13 @@ void PeerGate::refused_as_twin(const std::string& why, MemberId by) {
   const io::Nanos began = now - started_at_ < kTwinTimeout ? started_at_ : now;
   auto [since, first] = refused_as_twin_since_.emplace(by, began);
   if (first)
-    replica_.logger().warn("a peer knows another process of this member that is running", {{"peer", hex(by.value)}});
+    replica_.logger().warn("a peer is connected to another process with this member's ID", {{"peer", hex(by.value)}});
   if (now - since->second < std::max(kTwinTimeout, 2 * replica_.config.election_timeout)) return;
   std::string own;
   for (const std::string& address : replica_.config.peer_listen_addresses) own += (own.empty() ? "" : ", ") + address;
-  replica_.fatal(
-      failed_precondition(why + (own.empty() ? "" : "; this one listens for peers at " + own) +
-                          ". Two processes must not run as one member, nor may a copy of a data directory come "
-                          "beside its original: stop one of them"));
+  replica_.fatal(failed_precondition(why + (own.empty() ? "" : "; this process listens for peers at " + own) +
+                                     ". Two processes must not run as the same member, even on separate copies of its "
+                                     "data directory: stop one of them"));
 }
 
 }  // namespace fairlead::node

@@ -17,15 +17,16 @@ namespace {
 // Into a cluster that runs: with an identity, the addresses of the others, and no state but what they send.
 Status join_args(const Config& config, storage::OpenArgs& args) {
   if (!config.join)
-    return failed_precondition("the data directory " + config.data_dir +
-                               " is empty and --initial-cluster-state is existing, but the cluster was not asked");
+    return failed_precondition(
+        "the data directory " + config.data_dir +
+        " is empty and --initial-cluster-state is existing, but the member list was not fetched from the cluster");
   const Config::Join& join = *config.join;
   auto own = join.members.find(join.member);
-  CHECK(own != join.members.end(), "who joins is one of the members");
+  CHECK(own != join.members.end(), "a joining member must be in the member list");
   if (!own->second.name.empty() || !own->second.client_urls.empty())
     return failed_precondition(
         "the data directory " + config.data_dir +
-        " is empty and --initial-cluster-state is existing: a member that lost its data must not come back under its "
+        " is empty and --initial-cluster-state is existing: a member that lost its data cannot rejoin under its "
         "old identity; remove it and add a new one, or restore the directory");
   args.member = join.member;
   args.cluster = join.cluster;
@@ -73,7 +74,7 @@ Status check_identity(const Config& config, const state::ClusterConfig& cluster,
                                  hex(owner->first.value) + ": point --data-dir at this member's own directory");
     if (!it->second.name.empty())
       logger.info(
-          "this member takes another name",
+          "member name changed",
           {{"local-member-id", hex(identity.member.value)}, {"old-name", it->second.name}, {"name", config.name}});
   }
   // IDs are made from the token at bootstrap only: a member that joined later, or a cluster that changed, tells
@@ -88,7 +89,7 @@ Status check_identity(const Config& config, const state::ClusterConfig& cluster,
     if (wanted.is_ok() && !known && it->second.peer_urls == wanted->at(own).peer_urls)
       return failed_precondition(
           "the data directory " + config.data_dir + " belongs to cluster " + hex(identity.cluster.value) +
-          " which was made with another --initial-cluster-token; use an empty directory for the new cluster");
+          " which was created with a different --initial-cluster-token; use an empty directory for the new cluster");
   }
   return {};
 }

@@ -33,7 +33,8 @@ void Removal::verify_removal(const std::string& why, io::Nanos since) {
     verifying_ = false;
     if (std::exchange(denial_logged_, true)) return;
     return replica_.logger().warn(
-        "a peer says that this member was removed; it goes on, as a quorum is connected to it", {{"reason", why}});
+        "ignoring a peer's report that this member was removed, because a quorum is still connected",
+        {{"reason", why}});
   }
   if (replica_.now() - since < kTimeoutsWithoutQuorum * replica_.config.election_timeout &&
       !PLANTED(kForcedEndsOthers)) {
@@ -44,7 +45,7 @@ void Removal::verify_removal(const std::string& why, io::Nanos since) {
   }
   if (!publisher_.published() || !on_removed_) return replica_.fatal(failed_precondition(why));
   replica_.leaving = true;
-  replica_.logger().warn("this member was removed from the cluster: it stops", {{"reason", why}});
+  replica_.logger().warn("this member was removed from the cluster; shutting down", {{"reason", why}});
   replica_.post([this] {
     if (!replica_.stopped) on_removed_();
   });
@@ -55,7 +56,8 @@ void Removal::leave_if_removed() {
   if (replica_.leaving || PLANTED(kRemovedCounts)) return;
   if (!replica_.state().is_removed(replica_.id())) return;
   replica_.leaving = true;
-  replica_.logger().warn("this member was removed from the cluster: it stops, and its data cannot be used again");
+  replica_.logger().warn(
+      "this member was removed from the cluster; shutting down; its data directory cannot be reused");
   replica_.after(replica_.config.election_timeout, [this] {
     if (replica_.stopped) return;
     if (on_removed_) return on_removed_();
@@ -84,21 +86,23 @@ std::vector<MemberId> Removal::removed_by_majority() const {
 Result<Bytes> Removal::force_new_cluster() {
   if (replica_.state().joining())
     return failed_precondition("--force-new-cluster: the data directory " + replica_.config.data_dir +
-                               " has joined a cluster and received nothing of its data yet");
+                               " belongs to a new member that has not received the cluster's data yet");
   for (const auto& [index, change] : roster_.pending())
     if (state::removed_by(replica_.state().members(), change) == replica_.id())
-      return failed_precondition("--force-new-cluster: the log of " + replica_.config.data_dir +
-                                 " removes this member");
+      return failed_precondition("--force-new-cluster: the WAL of " + replica_.config.data_dir +
+                                 " contains the removal of this member");
   state::MemberMap all = roster_.members_to_come();
   auto self = all.find(replica_.id());
   if (self == all.end())
-    return failed_precondition("--force-new-cluster: " + replica_.config.data_dir + " does not know its own member");
+    return failed_precondition("--force-new-cluster: " + replica_.config.data_dir +
+                               " does not have this member in its member list");
   if (all.size() == 1 && !self->second.is_learner) return Bytes();
   for (const auto& [id, member] : all)
     if (id != self->first) reported_.insert(id);
   forced_ = true;
   publisher_.on_published([this] { update_own_urls(); });
-  replica_.logger().warn("forced to go on alone: every other member is removed", {{"members-removed", all.size() - 1}});
+  replica_.logger().warn("started with --force-new-cluster; removing all other members",
+                         {{"members-removed", all.size() - 1}});
   state::MemberChange change;
   change.kind = state::MemberChange::Kind::kAlone;
   change.id = self->first;
@@ -120,7 +124,7 @@ void Removal::update_own_urls() {
   changes_.change(std::move(change), 0, [this](const Status& status, const state::MemberChange*) {
     if (status.is_ok()) return;
     replica_.logger().warn(
-        "the peer URLs of this member are still those of the cluster before: change them by member update",
+        "this member still has its peer URLs from the previous cluster; change them with member update",
         {{"error", status.message()}});
   });
 }

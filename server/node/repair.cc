@@ -77,7 +77,7 @@ void Repair::hand_leadership_over() {
   if (to.value == 0 || !replica_.raft->transfer_leader(to).is_ok()) return;
   hand_over_at_ = now + hand_over_pause_;
   hand_over_pause_ = std::min(2 * hand_over_pause_, kRepairPauseMax);
-  replica_.logger().warn("this leader's data is damaged: handing leadership over",
+  replica_.logger().warn("this leader's data is damaged; transferring leadership",
                          {{"to", hex(to.value)}, {"to-name", replica_.name_of(to)}});
 }
 
@@ -101,7 +101,7 @@ void Repair::ask() {
   if (to.value == 0) return tell_alone();
   asked_ = last_asked_ = to;
   answered_ = false;
-  replica_.logger().warn("asking another member for its data in the place of damaged files",
+  replica_.logger().warn("requesting a snapshot from another member to repair damaged files",
                          {{"member-id", hex(to.value)}, {"name", replica_.name_of(to)}, {"files", damages_.size()}});
   std::string payload;
   put_fixed<int64_t>(payload, 0);
@@ -113,7 +113,7 @@ void Repair::ask() {
     if (status.is_ok()) return;
     asked_ = {};
     hold(false);
-    replica_.logger().warn("another member cannot send its data",
+    replica_.logger().warn("failed to get a snapshot for repair from another member",
                            {{"member-id", hex(to.value)}, {"name", replica_.name_of(to)}, {"error", status.message()}});
   });
 }
@@ -129,14 +129,14 @@ void Repair::tell_alone() {
   logged_alone_at_ = now;
   bool alone = replica_.state().members().size() <= 1;
   replica_.logger().error(
-      "damaged data cannot be replaced",
+      "cannot repair damaged data",
       {{"files", damages_.size()},
        {"first-file", damages_.front().file},
        {"offset", damages_.front().offset},
        {"error", alone ? "this cluster has no other member: restore the last good backup into a new data directory "
                          "(snapshot restore)"
-                       : "no member that could send its data is connected: see that the others run, and in this "
-                         "release"}});
+                       : "no member that can send a snapshot is connected: check that the other members are running "
+                         "and on this release"}});
 }
 
 bool Repair::takes(Index applied) const {
@@ -156,7 +156,7 @@ void Repair::overtaken() {
 // It is fetched again when applying goes on; and not at all where another member's state brings it.
 bool Repair::apply_waits(const Status& why) {
   if (replica_.state().members().size() <= 1) return false;
-  replica_.logger().error("an entry needs data that is damaged: it waits for another member's",
+  replica_.logger().error("cannot apply an entry because data is damaged; waiting for a snapshot from another member",
                           {{"error", why.message()}});
   return true;
 }
@@ -173,7 +173,7 @@ void Repair::installed() {
   hold_until_ = 0;
   if (std::exchange(asked_, MemberId()).value == 0) return;
   for (const storage::Damage& damage : damages_)
-    replica_.logger().warn("a damaged file was replaced by another member's data",
+    replica_.logger().warn("repaired a damaged file from another member's snapshot",
                            {{"file", damage.file},
                             {"offset", damage.offset},
                             {"member-id", hex(last_asked_.value)},

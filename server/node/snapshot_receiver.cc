@@ -31,7 +31,7 @@ void SnapshotReceiver::on_closed(peer::Channel& c, const Status&) {
 }
 
 void SnapshotReceiver::refuse(const std::string& why, Index there) {
-  replica_.logger().warn("refused or gave up a snapshot", {{"reason", why}});
+  replica_.logger().warn("rejected or aborted an incoming snapshot", {{"reason", why}});
   if (std::exchange(began_, -1) >= 0) end_of_receiving(false);
   if (!channel_) return;
   std::string head;
@@ -50,7 +50,7 @@ void SnapshotReceiver::on_frame(peer::Channel& c, uint8_t type, std::string_view
 void SnapshotReceiver::on_offer(std::string_view head, const Bytes& manifest) {
   Reader in(head);
   Index applied(in.fixed<uint64_t>());
-  if (!in.ok()) return refuse("malformed offer");
+  if (!in.ok()) return refuse("malformed snapshot offer");
   if (installing_ || writing_ || replica_.stopping) return refuse("busy with another snapshot");
   if (!replica_.raft->wants_snapshot(applied) && !repair_.wants_state()) {
     return refuse("not needed: this member has that state already", replica_.raft->commit());
@@ -112,7 +112,7 @@ void SnapshotReceiver::on_piece(std::string_view head, const Bytes& piece) {
   if (!in.ok() || !files_ || wanted_.empty() || file != wanted_.front().file || offset != wanted_.front().offset)
     return;
   if (piece.size() != std::min<uint64_t>(files_->file_size(file) - offset, kPieceBytes))
-    return refuse("a piece of another length");
+    return refuse("snapshot chunk has an unexpected length");
   wanted_.pop_front();
   arrived_.emplace_back(file, piece);
   write_next();

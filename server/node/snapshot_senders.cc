@@ -61,7 +61,7 @@ void SnapshotSenders::Sender::start() {
   channel_ = replica_.transport->dial_snapshot(to_, this);
   // Never an outcome inside the iteration that asked for the snapshot.
   if (!channel_) {
-    replica_.post(lifetime_.guard([this] { finish(false, "no address is known"); }));
+    replica_.post(lifetime_.guard([this] { finish(false, "the peer has no known address"); }));
     return;
   }
   replica_.logger().info("sending a snapshot", {{"to", hex(to_.value)},
@@ -105,8 +105,8 @@ void SnapshotSenders::Sender::on_frame(peer::Channel&, uint8_t type, std::string
     auto file = in.fixed<uint64_t>();
     auto offset = in.fixed<uint64_t>();
     if (!in.ok() || file >= info_.files.size() || offset >= info_.files[file].size_bytes)
-      return finish(false, "the receiver asked for what is not there");
-    if (wanted_.size() >= 4 * kPiecesInFlight) return finish(false, "the receiver asks for too much at once");
+      return finish(false, "the receiver requested an invalid file or offset");
+    if (wanted_.size() >= 4 * kPiecesInFlight) return finish(false, "the receiver requested too many chunks at once");
     wanted_.emplace_back(file, offset);
     send_pieces();
   } else if (type == kDone) {
@@ -164,7 +164,7 @@ void SnapshotSenders::Sender::finish(bool sent, const std::string& why, Index th
         {{"peer", hex(to_.value)}, {"peer-name", replica_.name_of(to_)}, {"applied-index", info_.applied.value}});
     replica_.raft->snapshot_sent(to_, info_.applied);
   } else {
-    replica_.logger().warn("a snapshot could not be sent",
+    replica_.logger().warn("failed to send a snapshot",
                            {{"to", hex(to_.value)}, {"to-name", replica_.name_of(to_)}, {"error", why}});
     if (there >= info_.applied && there)
       replica_.raft->snapshot_sent(to_, there);

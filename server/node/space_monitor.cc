@@ -185,7 +185,7 @@ void SpaceMonitor::check_space() {
   if (!room_.judge(taken_space(), log_was_short_ && replica_.now() >= log_outdated_until_)) return;
   was_low_ = true;
   if (!before)
-    replica_.logger().error("the disk is almost full, or has no inodes left: free some of it",
+    replica_.logger().error("the disk is almost full or out of inodes; free up disk space",
                             {{"free-bytes", replica_.stats.free_bytes}, {"floor-bytes", room_.floor()}});
   raise_alarm();
   // What is dead goes without waiting for the share at which it usually does.
@@ -215,7 +215,7 @@ void SpaceMonitor::purge_tombstones() {
   const mvcc::KeyspaceStats index = keyspace.stats();
   const uint64_t tombstones = index.keys_indexed - index.keys;
   if (memory_.data().keys < kIndexBytesMin || tombstones <= index.keys / kKeysPerTombstoneMax) return;
-  replica_.logger().info("adding an empty revision and compacting there, to free the deleted keys",
+  replica_.logger().info("compacting at a new, empty revision to free the space of deleted keys",
                          {{"revision", keyspace.revision() + 1}, {"deleted-keys", tombstones}});
   std::string payload;
   put_fixed(payload, keyspace.revision());

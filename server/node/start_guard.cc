@@ -65,25 +65,25 @@ Status StartGuard::begin(uint64_t start_counter, bool accept_old_data) {
     if (records.is_ok())
       records_ = *std::move(records);
     else
-      world_.log->error("the record of this member's starts is damaged; it begins anew",
+      world_.log->error("the file with this member's start history is damaged; recreating it",
                         {{"path", path}, {"error", records.status().message()}});
   }
   uint64_t last = records_.own.empty() ? 0 : records_.own.back().counter;
   accept_old_data_ = accept_old_data && !records_.accepted_old_data;
   if (accept_old_data && !accept_old_data_)
-    world_.log->warn("--fairlead-accept-old-data was given to the last start too and is good for one: it is ignored",
-                     {{"hint", "take it away, start once without it, and then give it again if it is still needed"}});
+    world_.log->warn("ignoring --fairlead-accept-old-data because it was also set at the previous start",
+                     {{"hint", "start once without the flag, then set it again if it is still needed"}});
   if (accept_old_data_ && in_doubt()) {
     for (const peer::Start& doubt : std::exchange(records_.doubts, {})) peer::add_start(records_.own, doubt);
-    world_.log->warn("the data of this member is older than what it once said: it is accepted as it is, as asked");
+    world_.log->warn("data directory is stale; accepted because of --fairlead-accept-old-data");
   }
   records_.accepted_old_data = accept_old_data;
   process_ = world_.random->next() | 1;
   peer::add_start(records_.own, {std::max(start_counter, last + 1), process_});
   if (in_doubt())
-    world_.log->warn("this member is in doubt: its data was older than what it once said, and no leader has brought it up "
-                     "to date yet",
-                     {{"local-member-id", hex(self_.value)}});
+    world_.log->warn(
+        "data directory is still stale; this member is excluded from the quorum until it catches up with a leader",
+        {{"local-member-id", hex(self_.value)}});
   return write_file(*world_.disk, dir_, encode(records_));
 }
 
@@ -161,11 +161,10 @@ void StartGuard::hear_of_self(const std::vector<peer::KnownStart>& known, bool t
     if (k.member != self_ || PLANTED(kOldCopyCounts) || peer::follows(records_.own, k.start)) continue;
     if (std::find(records_.doubts.begin(), records_.doubts.end(), k.start) != records_.doubts.end()) continue;
     bool accept = took_part || accept_old_data_;
-    world_.log->warn(
-        accept ? "a peer knows a later start of this member than its data directory: accepted"
-               : "the data of this member is older than what it once said: an older copy of the data directory was put "
-                 "back; it does not count for a majority until a leader has brought it up to date",
-        {{"local-member-id", hex(self_.value)}, {"known-start", name(k.start)}, {"data-dir", dir_}});
+    world_.log->warn(accept ? "accepted a stale data directory: a peer has recorded a later start of this member"
+                            : "data directory is stale: it was replaced by an older copy; this member is excluded from "
+                              "the quorum until it catches up with a leader",
+                     {{"local-member-id", hex(self_.value)}, {"known-start", name(k.start)}, {"data-dir", dir_}});
     // Above all that the later start may have used: its requests must not be taken for repeated ones.
     uint64_t above = std::max(k.start.counter, counter()) + 1;
     if (accept)
@@ -196,7 +195,8 @@ void StartGuard::judge(MemberId id, Peer& peer) {
   bool before = std::exchange(peer.in_doubt, is_doubted(id, peer));
   // Also while it is being started again, and others have heard of that before us.
   if (peer.in_doubt != before) {
-    world_.log->info(peer.in_doubt ? "a peer does not count: others know a later start of it" : "a peer counts again",
+    world_.log->info(peer.in_doubt ? "peer has stale data; excluded from the quorum"
+                                   : "peer is no longer stale; included in the quorum",
                      {{"remote-peer-id", hex(id.value)}, {"start", name(peer.starts.back())}});
     if (peer.in_doubt && hooks_.changed) hooks_.changed();
   }
@@ -223,7 +223,7 @@ void StartGuard::forget(MemberId id) {
 void StartGuard::caught_up() {
   if (!in_doubt()) return;
   for (const peer::Start& doubt : std::exchange(records_.doubts, {})) peer::add_start(records_.own, doubt);
-  world_.log->info("a leader has brought this member up to date: it counts again",
+  world_.log->info("caught up with the leader; this member is included in the quorum again",
                    {{"local-member-id", hex(self_.value)}});
   change();
   if (hooks_.changed) hooks_.changed();
@@ -273,7 +273,7 @@ void StartGuard::write() {
 void StartGuard::written(const Status& status, uint64_t upto) {
   writing_ = false;
   if (!status.is_ok()) {
-    world_.log->error("cannot write down the starts of this member and its peers; trying again",
+    world_.log->error("failed to save the start history of this member and its peers; retrying",
                       {{"data-dir", dir_}, {"error", status.message()}});
     retry_timer_ = world_.loop->add_timer(world_.loop->now() + kWriteRetry, [this] {
       retry_timer_ = 0;

@@ -40,7 +40,7 @@ void stamp_v2_commands(raft::Propose& forwarded, int64_t time) {
 // ---- writes
 
 void V2Store::write(v2::Command command, WriteDone done) {
-  CHECK(v2::is_valid_path(command.path), "the API cleans a path");
+  CHECK(v2::is_valid_path(command.path), "a v2 path must be normalized");
   command.time = v2_time(*replica_.world.loop);
   // A deep path creates far more than its length. The margin lets ordinary writes go on until NOSPACE.
   const uint64_t margin = 2 * replica_.config.request_bytes_max;

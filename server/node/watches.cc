@@ -134,12 +134,12 @@ void Watches::scan_records(const mvcc::HistoryRead& read) {
 // a pause, so that it does not keep the loop busy.
 void Watches::history_failed(uint64_t read, const Status& why) {
   if (why.code() == Code::kDataLoss) {
-    replica_.logger().error("history is damaged; its watchers are cancelled", {{"error", why.message()}});
+    replica_.logger().error("watch history is damaged; canceling the affected watchers", {{"error", why.message()}});
     hub_.feed_damaged(read);
     replica_.schedule_iteration();
     return;
   }
-  replica_.logger().error("cannot read history for a watcher; it waits", {{"error", why.message()}});
+  replica_.logger().error("failed to read history for a watcher; retrying", {{"error", why.message()}});
   replica_.after(kHistoryRetry, history_reads_.guard([this, read] { hub_.feed_failed(read); }));
 }
 

@@ -32,7 +32,7 @@ Channel::~Channel() {
 void Channel::start() {
   handshake_timer_ = loop_.add_timer(loop_.now() + kHandshakeTimeout, [this] {
     handshake_timer_ = 0;
-    if (!established_) close(unavailable("the handshake took too long"));
+    if (!established_) close(unavailable("peer handshake timed out"));
   });
   stream_->set_handler(this);
   // What came with the stream may be all there is to read for now.
@@ -141,7 +141,7 @@ void Channel::on_readable() {
       end = r.error;
       ended = true;
     } else if (r.eof) {
-      end = unavailable("the connection was closed by the other side");
+      end = unavailable("connection closed by the peer");
       ended = true;
     }
     if (ended || r.would_block || r.bytes < room) break;
@@ -168,7 +168,7 @@ void Channel::parse() {
   if (!magic_seen_) {
     if (in_end_ < kMagic.size()) return;
     if (std::string_view(in_).substr(0, kMagic.size()) != kMagic)
-      return close(invalid_argument("not a member's connection"));
+      return close(invalid_argument("the remote side does not use the Fairlead peer protocol"));
     magic_seen_ = true;
     in_offset_ = kMagic.size();
   }
@@ -186,15 +186,15 @@ bool Channel::parse_frame() {
   auto body_size = load_fixed<uint32_t>(rest.data() + 4);
   auto type = load_fixed<uint32_t>(rest.data() + 12);
   if (head_size > kHeadBytesMax || body_size > kBodyBytesMax || type > 255 || (!established_ && body_size != 0))
-    return close(invalid_argument("a frame from a peer breaks the limits")), false;
+    return close(invalid_argument("a frame from a peer exceeds the size limits")), false;
   if (rest.size() < kPrefixBytes + head_size) return false;
   std::string_view head = rest.substr(kPrefixBytes, head_size);
   if (crc32c_extend(crc32c(rest.substr(0, 16)), head) != load_fixed<uint32_t>(rest.data() + 16))
-    return close(data_loss("a frame from a peer has a wrong checksum")), false;
+    return close(data_loss("checksum mismatch in a frame header from a peer")), false;
   if (rest.size() < kPrefixBytes + head_size + body_size) return false;
   Bytes body = Bytes::copy(rest.substr(kPrefixBytes + head_size, body_size));
   if (!body.empty() && crc32c(body.view()) != load_fixed<uint32_t>(rest.data() + 8))
-    return close(data_loss("a frame's body from a peer has a wrong checksum")), false;
+    return close(data_loss("checksum mismatch in a frame body from a peer")), false;
   in_offset_ += kPrefixBytes + head_size + body_size;
   dispatch(static_cast<uint8_t>(type), head, body);
   return true;

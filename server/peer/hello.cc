@@ -37,7 +37,7 @@ Result<Starts> decode_starts(std::string_view bytes) {
     s.known.push_back({member, {counter, in.fixed<uint64_t>()}});
   }
   if (!in.ok() || own > kStartsMax || known > kKnownStartsMax)
-    return invalid_argument("what a peer says of its starts is malformed");
+    return invalid_argument("malformed start history from a peer");
   return s;
 }
 
@@ -73,7 +73,7 @@ Result<Hello> decode_hello(std::string_view bytes) {
   h.start_counter = in.fixed<uint64_t>();
   h.features = in.fixed<uint64_t>();
   uint64_t count = in.varint();
-  if (count > kRemovedInHelloMax) return invalid_argument("a peer's hello is malformed");
+  if (count > kRemovedInHelloMax) return invalid_argument("malformed handshake from a peer");
   for (uint64_t i = 0; i < count; ++i) h.removed.push_back(MemberId(in.fixed<uint64_t>()));
   if (in.ok() && !in.at_end()) {
     ASSIGN_OR_RETURN(h.starts, decode_starts(in.lengthed()));
@@ -81,7 +81,7 @@ Result<Hello> decode_hello(std::string_view bytes) {
   }
   // Later releases may add fields behind these.
   if (!in.ok() || (h.kind != ChannelKind::kMessages && h.kind != ChannelKind::kSnapshot))
-    return invalid_argument("a peer's hello is malformed");
+    return invalid_argument("malformed handshake from a peer");
   return h;
 }
 
@@ -119,7 +119,7 @@ Result<Verdict> decode_verdict(std::string_view bytes) {
   Verdict v;
   v.refusal = static_cast<Refusal>(in.fixed<uint8_t>());
   v.text = in.lengthed();
-  if (!in.ok()) return invalid_argument("a peer's verdict is malformed");
+  if (!in.ok()) return invalid_argument("malformed handshake response from a peer");
   return v;
 }
 

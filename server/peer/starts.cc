@@ -57,7 +57,7 @@ Result<StartRecords> decode_start_records(std::string_view file) {
   Reader in(file);
   bool known = in.bytes(kFileMagic.size()) == kFileMagic;
   auto crc = in.fixed<uint32_t>();
-  if (!known || !in.ok() || crc32c(in.rest()) != crc) return data_loss("it does not pass its checksum");
+  if (!known || !in.ok() || crc32c(in.rest()) != crc) return data_loss("checksum mismatch");
   StartRecords r;
   r.own = take_starts(in);
   r.doubts = take_starts(in);
@@ -67,7 +67,7 @@ Result<StartRecords> decode_start_records(std::string_view file) {
     r.peers[id] = {counter, in.fixed<uint64_t>()};
   }
   r.accepted_old_data = in.fixed<uint8_t>() != 0;
-  if (!in.ok()) return data_loss("it does not parse");
+  if (!in.ok()) return data_loss("malformed start history");
   return r;
 }
 

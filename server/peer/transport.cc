@@ -117,7 +117,8 @@ struct Transport::Pending final : ChannelHandler {
     transport.callbacks_.on_refused(c.theirs().from, verdict);
   }
   void on_closed(Channel&, const Status& why) override {
-    transport.world_.log->debug("an incoming peer connection ended in its handshake", {{"error", why.message()}});
+    transport.world_.log->debug("an incoming peer connection was closed during the handshake",
+                                {{"error", why.message()}});
     if (channel) transport.bury(std::move(channel));
     transport.bury_pending(this);
   }
@@ -293,7 +294,7 @@ void Transport::ping() {
     }
   }
   // TCP would wait for minutes on a cut network, and then go on with what is long out of date.
-  for (Channel* channel : silent) channel->close(unavailable("nothing was heard on the connection"));
+  for (Channel* channel : silent) channel->close(unavailable("timed out waiting for data from the peer"));
   flush();
   io::Nanos due = world_.loop->now() + kPingInterval;
   ping_timer_ = world_.loop->add_timer(due, [this, due] {

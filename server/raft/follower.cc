@@ -56,7 +56,7 @@ void Raft::take_entries(const Entries& entries) {
   if (same == entries.size()) return;
   for (size_t i = same; i < entries.size(); ++i) {
     bool malformed = entries[i].type == EntryType::kConfig && !ConfigEntry::decode(entries[i].data).is_ok();
-    CHECK(!malformed, "the transport lets no damaged entry through");
+    CHECK(!malformed, "received a malformed entry");
   }
   if (entries[same].index <= log_.last_index()) truncate(entries[same].index);
   append_to_log(entries.slice(same, entries.size() - same));
@@ -127,13 +127,13 @@ void Raft::send_due_replies() {
 }
 
 void Raft::installed_snapshot(Index index, Term term, const Configuration& config) {
-  CHECK(index >= applied_, "a snapshot does not take the state machine back");
+  CHECK(index >= applied_, "a snapshot must not lower the applied index");
   dirty_ = true;
   needs_snapshot_ = false;
   // It came on a connection of its own, perhaps before any message of its term.
   if (term > hard_.term) become_follower(term, MemberId());
   if (!log_.matches(index, term)) {
-    CHECK(!is_leader(), "a leader's log has all that is committed");
+    CHECK(!is_leader(), "a leader must not install a snapshot");
     log_.reset(index, term);
     for (WriteInFlight& write : writes_) write.last = Index();
     log_reset_ = LogReset{index, term};

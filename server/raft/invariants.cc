@@ -46,8 +46,8 @@ std::string Invariants::said(const Message& m) {
 
 std::string Invariants::check_alone(const Raft& m) {
   if (m.applied_index() > m.commit()) return at(m.id(), "applied more than is committed");
-  if (m.commit() > m.last_index()) return at(m.id(), "committed more than the log holds");
-  if (m.durable_index() > m.last_index()) return at(m.id(), "more durable than the log holds");
+  if (m.commit() > m.last_index()) return at(m.id(), "commit index is beyond the last index");
+  if (m.durable_index() > m.last_index()) return at(m.id(), "durable index is beyond the last index");
   if (!seen_.contains(m.id())) {
     if (std::string broken = check_memory(m); !broken.empty()) return broken;
   }

@@ -32,7 +32,7 @@ Status check_one_step(const Configuration& from, const Configuration& to) {
   };
   if (to.voters.empty()) return invalid_argument("raft: a configuration needs a voter");
   if (!strictly_sorted(to.voters) || !strictly_sorted(to.learners)) {
-    return invalid_argument("raft: members of a configuration are sorted");
+    return invalid_argument("raft: members of a configuration must be sorted");
   }
   std::vector<MemberId> all;
   for (const auto* ids : {&from.voters, &from.learners, &to.voters, &to.learners})
@@ -42,21 +42,22 @@ Status check_one_step(const Configuration& from, const Configuration& to) {
   int steps = 0;
   bool voter_leaves = false, learner_joins = false;
   for (MemberId id : all) {
-    if (to.is_voter(id) && to.is_learner(id)) return invalid_argument("raft: a member is voter or learner, not both");
+    if (to.is_voter(id) && to.is_learner(id))
+      return invalid_argument("raft: a member cannot be both voter and learner");
     steps += standing(from, id) != standing(to, id);
     voter_leaves |= from.is_voter(id) && standing(to, id) == 0;
     learner_joins |= to.is_learner(id) && standing(from, id) == 0;
   }
   // A learner may take a voter's place in one entry: it is part of no quorum.
   if (voter_leaves && learner_joins) --steps;
-  if (steps != 1) return invalid_argument("raft: a configuration changes by one member at a time");
+  if (steps != 1) return invalid_argument("raft: a configuration must change by one member at a time");
   return Status::ok();
 }
 
 }  // namespace
 
 void Raft::become_leader() {
-  CHECK(hard_durable(), "a leader remembers its term");
+  CHECK(hard_durable(), "a leader's term must be durable");
   Leader& self = state_.emplace<Leader>();
   leader_ = id();
   election_elapsed_ = 0;
@@ -100,7 +101,7 @@ void Raft::sync_peers() {
 // -----------------------------------------------------------------------------------------------------------
 
 Proposed Raft::propose(std::vector<Bytes> data) {
-  CHECK(!data.empty(), "a batch has entries");
+  CHECK(!data.empty(), "empty proposal batch");
   auto* self = std::get_if<Leader>(&state_);
   if (!self) return {.error = ProposeError::kNotLeader};
   if (self->transferee) return {.error = ProposeError::kTransferring};
@@ -159,7 +160,7 @@ void Raft::tick_leader() {
     // so handing over gains nothing, until what waits for the disk takes too much memory.
     bool behind = durable_ < commit_ && log_.bytes_between(durable_ + 1, commit_) > options_.memory_bytes_max;
     MemberId successor = behind && !self.transferee ? transfer_candidate() : MemberId();
-    if (successor) CHECK(transfer_leader(successor).is_ok(), "a candidate is another voter");
+    if (successor) CHECK(transfer_leader(successor).is_ok(), "failed to transfer leadership to the chosen voter");
     if (!quorum_active()) return become_follower(hard_.term, MemberId());
   }
   if (++self.heartbeat_elapsed < options_.heartbeat_ticks) return;
@@ -341,9 +342,9 @@ MemberId Raft::transfer_candidate() const {
 Status Raft::transfer_leader(MemberId to) {
   auto* self = std::get_if<Leader>(&state_);
   if (!self) return failed_precondition("raft: not leader");
-  if (self->transferee) return failed_precondition("raft: another transfer is under way");
+  if (self->transferee) return failed_precondition("raft: another leadership transfer is in progress");
   Progress* peer = find_peer(to);
-  if (!peer || peer->learner) return failed_precondition("raft: the target of a transfer is another voter");
+  if (!peer || peer->learner) return failed_precondition("raft: the transfer target must be another voter");
   dirty_ = true;
   self->transferee = to;
   self->transfer_elapsed = 0;

@@ -38,15 +38,15 @@ Index LogView::last_with_term_at_most(Index index, Term term) const {
 
 void LogView::append(const Entries& entries) {
   if (entries.empty()) return;
-  CHECK(entries.front().index == last_index_ + 1, "the log has no holes");
-  CHECK(entries.front().term >= last_term(), "terms never fall along the log");
+  CHECK(entries.front().index == last_index_ + 1, "log entries must be contiguous");
+  CHECK(entries.front().term >= last_term(), "terms in the log must not decrease");
   if (entries.front().term == entries.back().term) {
     if (entries.front().term != last_term() || terms_.empty()) {
       terms_.push_back({entries.front().term, entries.front().index});
     }
   } else {
     for (const Entry& e : entries) {
-      CHECK(e.term >= last_term(), "terms never fall along the log");
+      CHECK(e.term >= last_term(), "terms in the log must not decrease");
       if (e.term != last_term() || terms_.empty()) terms_.push_back({e.term, e.index});
     }
   }
@@ -58,7 +58,7 @@ void LogView::append(const Entries& entries) {
 }
 
 void LogView::truncate(Index from) {
-  CHECK(from > start_index_ && from <= last_index_, "truncation within the log");
+  CHECK(from > start_index_ && from <= last_index_, "truncation index is outside the log");
   while (!runs_.empty() && runs_.back().back().index >= from) {
     Entries run = std::move(runs_.back());
     memory_bytes_ -= run_bytes_.back();
@@ -76,7 +76,7 @@ void LogView::truncate(Index from) {
 
 void LogView::compact(Index index) {
   if (index <= start_index_) return;
-  CHECK(index <= last_index_, "only what exists can be compacted");
+  CHECK(index <= last_index_, "cannot compact beyond the last index");
   start_term_ = *term_at(index);
   start_index_ = index;
   while (!runs_.empty() && runs_.front().back().index <= index) {
@@ -128,7 +128,7 @@ size_t fitting(const Entries& run, size_t offset, size_t count, size_t bytes_max
 }  // namespace
 
 size_t LogView::runs(Index from, Index to, size_t bytes_max, std::vector<Entries>& out) const {
-  CHECK(from >= memory_first() && from <= to && to <= last_index_, "entries asked for must be in memory");
+  CHECK(from >= memory_first() && from <= to && to <= last_index_, "requested entries must be in memory");
   size_t bytes = 0;
   for (size_t r = run_of(from); r < runs_.size() && from <= to; ++r) {
     const Entries& run = runs_[r];
@@ -161,7 +161,7 @@ Entries LogView::slice(Index from, Index to, size_t bytes_max) const {
 
 size_t LogView::bytes_between(Index from, Index to) const {
   if (from > to) return 0;
-  CHECK(from >= memory_first() && to <= last_index_, "entries asked for must be in memory");
+  CHECK(from >= memory_first() && to <= last_index_, "requested entries must be in memory");
   size_t bytes = 0;
   for (size_t r = run_of(from); r < runs_.size() && from <= to; ++r) {
     const Entries& run = runs_[r];

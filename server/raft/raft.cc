@@ -20,7 +20,7 @@ void for_each_config(const Entries& entries, Index applied, Push push) {
   for (const Entry& e : entries) {
     if (e.type != EntryType::kConfig || e.index <= applied) continue;
     auto decoded = ConfigEntry::decode(e.data);
-    CHECK(decoded.is_ok(), "a configuration entry in the log is well formed");
+    CHECK(decoded.is_ok(), "malformed configuration entry in the log");
     push(e.index, decoded->config);
   }
 }
@@ -49,15 +49,16 @@ Raft::Raft(const Options& options, Restored restored)
       read_sent_(read_requested_),
       read_done_(read_requested_),
       forward_last_(unique_base()) {
-  CHECK(options.id, "a member has an ID");
+  CHECK(options.id, "member ID must not be zero");
   CHECK(options.heartbeat_ticks > 0 && options.heartbeat_ticks < options.election_ticks,
-        "heartbeats come faster than elections");
-  CHECK(restored.log_start <= restored.applied, "the log reaches down to the checkpoint");
-  CHECK(!needs_snapshot_ || (restored.entries.empty() && restored.config == Configuration()), "it has nothing yet");
+        "the heartbeat interval must be shorter than the election timeout");
+  CHECK(restored.log_start <= restored.applied, "the log starts after the applied index");
+  CHECK(!needs_snapshot_ || (restored.entries.empty() && restored.config == Configuration()),
+        "a member that awaits its first snapshot must have no state");
   configs_.push_back({restored.applied, std::move(restored.config)});
   if (!restored.entries.empty()) append_to_log(Entries(std::move(restored.entries)));
-  CHECK(log_.last_index() >= applied_, "the log reaches up to the checkpoint");
-  CHECK(hard_.term >= log_.last_term(), "the term is as new as the log");
+  CHECK(log_.last_index() >= applied_, "the log ends before the applied index");
+  CHECK(hard_.term >= log_.last_term(), "the current term is lower than the last term in the log");
   submitted_ = durable_ = log_.last_index();
   soft_reported_.term = hard_.term;
   reset_election_timer();
@@ -67,7 +68,7 @@ Raft::Raft(const Options& options, Restored restored)
 }
 
 void Raft::take_over(Bytes context) {
-  CHECK(!needs_snapshot_, "who has nothing cannot go on with it");
+  CHECK(!needs_snapshot_, "cannot force a new cluster before the first snapshot");
   set_term(hard_.term + 1, id());
   ConfigEntry alone{Configuration{{id()}, {}}, std::move(context)};
   append_to_log(Entries({Entry{hard_.term, log_.last_index() + 1, EntryType::kConfig, alone.encode()}}));
@@ -80,7 +81,7 @@ SoftState Raft::soft_state() const { return {role(), leader_, hard_.term}; }
 
 void Raft::set_term(Term term, MemberId vote) {
   CHECK(term > hard_.term || (term == hard_.term && (!hard_.vote || hard_.vote == vote)),
-        "terms rise, and one vote is given in each");
+        "the term must not decrease, and the vote must not change within a term");
   hard_ = {term, vote};
   vote_reply_due_ = MemberId();
 }
@@ -292,7 +293,7 @@ void Raft::append_to_log(const Entries& entries) {
 
 // A suffix is replaced: nothing of it is durable any more, and no write in flight can prove more than what is below.
 void Raft::truncate(Index from) {
-  CHECK(from > commit_, "committed entries stay");
+  CHECK(from > commit_, "cannot truncate committed entries");
   log_.truncate(from);
   Index last = from - 1;
   durable_ = std::min(durable_, last);
@@ -306,17 +307,17 @@ void Raft::truncate(Index from) {
     submitted_ = last;
   }
   while (configs_.back().index >= from) configs_.pop_back();
-  CHECK(!configs_.empty(), "the applied configuration stays");
+  CHECK(!configs_.empty(), "cannot truncate the applied configuration");
 }
 
 void Raft::log_durable(WriteSeq seq) {
-  CHECK(seq <= write_seq_, "only what was handed out can become durable");
+  CHECK(seq <= write_seq_, "a write was reported durable before it was submitted");
   dirty_ = true;
   while (!writes_.empty() && writes_.front().seq <= seq) {
     const WriteInFlight& write = writes_.front();
     durable_hard_ = write.hard;
     if (write.last > durable_) {
-      CHECK(log_.matches(write.last, write.last_term), "truncation lowers the writes in flight");
+      CHECK(log_.matches(write.last, write.last_term), "a durable write does not match the log");
       durable_ = write.last;
     }
     writes_.pop_front();
@@ -333,7 +334,7 @@ void Raft::after_durable() {
 }
 
 void Raft::applied(Index index) {
-  CHECK(index >= applied_ && index <= handed_, "applied in order, and only what was handed out");
+  CHECK(index >= applied_ && index <= handed_, "applied index is out of range");
   dirty_ = true;
   applied_ = index;
   while (!handed_out_.empty() && handed_out_.front().last <= index) {
@@ -345,13 +346,13 @@ void Raft::applied(Index index) {
 }
 
 void Raft::compacted(Index first) {
-  CHECK(first <= applied_ + 1, "the log reaches down to the applied index");
+  CHECK(first <= applied_ + 1, "cannot compact the log beyond the applied index");
   if (first.value > 0) log_.compact(first - 1);
 }
 
 void Raft::commit_to(Index index) {
   if (index <= commit_) return;
-  CHECK(index <= log_.last_index(), "only what is here can be committed here");
+  CHECK(index <= log_.last_index(), "commit index is beyond the last index");
   commit_ = index;
 }
 
@@ -365,7 +366,7 @@ ReadId Raft::read() {
 }
 
 Result<ForwardId> Raft::forward(std::vector<Bytes> data) {
-  CHECK(!is_leader(), "a leader proposes");
+  CHECK(!is_leader(), "a leader must not forward proposals");
   if (!leader_) return unavailable("raft: no leader");
   dirty_ = true;
   ++forward_last_;

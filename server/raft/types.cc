@@ -8,7 +8,7 @@
 namespace fairlead::raft {
 
 Entries Entries::slice(size_t offset, size_t count) const {
-  CHECK(offset <= count_ && count <= count_ - offset, "slice within the run");
+  CHECK(offset <= count_ && count <= count_ - offset, "entry slice is out of range");
   Entries out;
   if (count == 0) return out;
   out.offset_ = offset_ + static_cast<uint32_t>(offset);

@@ -443,7 +443,8 @@ class Run {
 
   void check_members(const Machine& m, const std::set<std::string>& urls) {
     if (urls.size() != size_ || member_urls_.value_or(urls) != urls)
-      found_wrong("two clusters: " + m.name + " has other members than another server, or than the size says");
+      found_wrong("two clusters: " + m.name +
+                  " has a different member list than another server, or the wrong cluster size");
     member_urls_ = urls;
   }
 
@@ -466,7 +467,7 @@ class Run {
     for (const Machine& m : machines_) members += !m.keeper && m.member ? 1 : 0;
     for (const Machine& m : machines_)
       if (!m.keeper && m.phase == Phase::kStarting && (!m.member || members > size_ / 2))
-        found_wrong(m.name + " does not come to an end");
+        found_wrong(m.name + " neither serves nor exits");
     note("left without a majority");
   }
 

@@ -190,7 +190,7 @@ void KeptVersions::settle() {
       if (prng_.chance(0.2)) put(key, keep);
       return false;
     });
-    if (!trimmed) return wrong(key + " does not come to " + std::to_string(keep) + " revisions on all members");
+    if (!trimmed) return wrong(key + " does not converge to " + std::to_string(keep) + " revisions on all members");
   }
 }
 
@@ -235,7 +235,7 @@ void KeptVersions::judge(const WatchLog& watch) {
     if (!in_range(key, watch.key, watch.range_end)) continue;
     for (const auto& [revision, value] : values)
       if (revision < watch.next && !accounted.contains(revision))
-        return wrong(who + " missed revision " + std::to_string(revision) + " and was not told");
+        return wrong(who + " missed revision " + std::to_string(revision) + " and was not canceled");
   }
 }
 

@@ -226,7 +226,7 @@ void Mishap::clone_beside_its_original() {
   if (!wait(kSoon, [this] { return !gave_up_[kCloneMachine].empty(); }))
     return wrong("a copy of " + Cluster::name(member) + " runs beside its original");
   if (gave_up_[kCloneMachine].find("another process") == std::string::npos)
-    return wrong("a copy does not say why it ends: " + gave_up_[kCloneMachine]);
+    return wrong("a duplicate process exited with an unexpected error: " + gave_up_[kCloneMachine]);
   write(5);
   for (size_t m = 0; m < kMembers; ++m) must_serve(m, "after a copy was started beside its original");
 }
@@ -259,9 +259,9 @@ void Mishap::other_history(size_t member) {
   write(1 + prng_.below(10));
   cluster_.start(member);
   if (!wait(kSoon, [&] { return !gave_up_[member].empty(); }))
-    return wrong(Cluster::name(member) + " goes on with a history that the others do not have");
+    return wrong(Cluster::name(member) + " keeps running with a diverged history");
   if (gave_up_[member].find("contradicts") == std::string::npos)
-    wrong(Cluster::name(member) + " does not say why it ends: " + gave_up_[member]);
+    wrong(Cluster::name(member) + " exited with an unexpected error: " + gave_up_[member]);
 }
 
 void Mishap::forced_alone() {
@@ -279,20 +279,21 @@ void Mishap::forced_alone() {
     const node::Node* node = cluster_.node(member);
     return node != nullptr && node->published() && node->is_leader() && node->members().size() == 1;
   };
-  if (!wait(kSoon, alone)) return wrong(Cluster::name(member) + " does not go on alone; " + gave_up_[member]);
+  if (!wait(kSoon, alone))
+    return wrong(Cluster::name(member) + " did not form a single-member cluster; " + gave_up_[member]);
   cluster_.world().heal_all_links();
   wait(30 * kSecond, [] { return false; });
   const std::map<std::string, std::string> now = kept_;
   for (size_t m = 0; m < kMembers; ++m) {
     if (m == member) kept_ = then;
-    must_serve(m, "after one was forced to go on alone");
+    must_serve(m, "after a member was started with --force-new-cluster");
     if (m == member) kept_ = now;
   }
-  if (!alone()) wrong(Cluster::name(member) + " did not stay alone");
+  if (!alone()) wrong(Cluster::name(member) + " did not remain a single-member cluster");
 }
 
 void Mishap::rotten_leader() {
-  if (!wait(kSoon, [this] { return cluster_.leader() >= 0; })) return wrong("nobody leads");
+  if (!wait(kSoon, [this] { return cluster_.leader() >= 0; })) return wrong("no leader was elected");
   const auto leader = static_cast<size_t>(cluster_.leader());
   const uint64_t before = cluster_.node(leader)->stats().checkpoints;
   cluster_.in_turn(leader, [](node::Node& node) { node.checkpointer().request(); });
@@ -307,12 +308,13 @@ void Mishap::rotten_leader() {
   std::map<std::string, std::string> found;
   auto damaged = [&] { return cluster_.node(leader) != nullptr && !cluster_.node(leader)->store().damages().empty(); };
   const bool seen = wait(kSoon, [&] { return !read(leader, true, found) && damaged(); });
-  if (!seen) return wrong("damage of " + Cluster::name(leader) + " is not seen; " + gave_up_[leader]);
+  if (!seen) return wrong("damage of " + Cluster::name(leader) + " was not detected; " + gave_up_[leader]);
   if (!wait(kSoon, [&] { return cluster_.leader() != static_cast<int>(leader); }))
-    return wrong(Cluster::name(leader) + " leads on with damaged data");
+    return wrong(Cluster::name(leader) + " remains leader with damaged data");
   if (!wait(kRepaired, [&] { return cluster_.node(leader) != nullptr && !damaged(); }))
     return wrong("the damaged data of " + Cluster::name(leader) + " is not replaced; " + gave_up_[leader]);
-  if (!gave_up_[leader].empty()) return wrong("damage ends " + Cluster::name(leader) + ": " + gave_up_[leader]);
+  if (!gave_up_[leader].empty())
+    return wrong("damaged data caused the exit of " + Cluster::name(leader) + ": " + gave_up_[leader]);
   for (size_t m = 0; m < kMembers; ++m) must_serve(m, "after the leader's data was damaged");
 }
 

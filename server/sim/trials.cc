@@ -118,18 +118,18 @@ void Trials::standstill() {
       starts() != before)
     return;  // a member has ended: damage that was there before
   auto ms = [](io::Nanos t) { return std::to_string(t / kMillisecond) + " ms"; };
-  if (!ended) return world_.wrong("after " + what + " a lease does not end");
+  if (!ended) return world_.wrong("after " + what + " a lease did not expire");
 
   bool other = cluster_->node(leader_)->raft().term() != term;
-  if (other && !may_change) return world_.wrong(what + " costs a term");
+  if (other && !may_change) return world_.wrong(what + " caused an election");
   io::Nanos latest = promised + drifted(granted->ttl, 1);
   if (other) latest = over + kElectionsMax * election + drifted(granted->ttl + election, 1);
   latest = std::max(latest, over) + kEndsWithin;
   if (end > latest)
-    return world_.wrong("after " + what + " a lease of " + ms(granted->ttl) + " ended after " + ms(end - promised) +
+    return world_.wrong("after " + what + " a lease of " + ms(granted->ttl) + " expired after " + ms(end - promised) +
                         "; at most " + ms(latest - promised));
   if (end < asked + drifted(granted->ttl, -1))
-    world_.wrong("after " + what + " a lease of " + ms(granted->ttl) + " ended after " + ms(end - asked));
+    world_.wrong("after " + what + " a lease of " + ms(granted->ttl) + " expired after " + ms(end - asked));
 }
 
 // The leader answers the second call first: it validates changes later in an iteration.
@@ -160,7 +160,7 @@ void Trials::move_leader() {
         to, [to, truthful, &node](const Status& status) { *truthful = !status.is_ok() || node.raft().leader() == to; });
   });
   if (!world_.wait(20 * kSecond, [&] { return truthful->has_value() || starts() != before; }))
-    return world_.wrong("MoveLeader is not answered");
+    return world_.wrong("MoveLeader did not complete");
   if (!truthful->value_or(true)) world_.wrong("MoveLeader succeeds, but another member leads");
 }
 

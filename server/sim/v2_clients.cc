@@ -165,7 +165,7 @@ void Clients::take(Op& op, const Response& response) const {
         "status " + std::to_string(response.status) + " " + response.body.substr(0, response.body.find('\n'));
     const bool older_program = response.status == 404 && op.invoked < scene_.evidence->level_proposed;
     if (older_program) op.outcome = Op::Outcome::kRefused;
-    if (!older_program) scene_.wrong("no answer of the v2 API: " + describe(op));
+    if (!older_program) scene_.wrong("invalid v2 API response: " + describe(op));
     return;
   }
   op.answer = *std::move(answer);

@@ -90,7 +90,7 @@ void Witness::note_stamp(MemberId sender, const raft::Entry& entry, std::string_
   if (!entries_.emplace(entry.term, entry.index).second) return;
   const std::optional<state::v2::Command> command = state::v2::decode_command(payload);
   const auto machine = machines_.find(sender);
-  if (!command || machine == machines_.end()) return wrong_("a v2 entry is malformed, or comes from nobody");
+  if (!command || machine == machines_.end()) return wrong_("a v2 entry is malformed, or comes from an unknown member");
   if (command->method == state::v2::Method::kHash) return;
   evidence_->stamps.emplace(command->time, cluster_->wall_clock(machine->second).world_when(command->time - 1));
 }

@@ -50,7 +50,7 @@ std::string auth_payload(const Caller& caller, const AuthChange& change) {
 }
 
 State::Progress State::apply(const raft::Entry& entry, const mvcc::ColdRecords& cold, size_t keys_max, Effects& out) {
-  CHECK(entry.index == applied_ + 1, "entries are applied in order, each once");
+  CHECK(entry.index == applied_ + 1, "entries must be applied once and in order");
   out.operation = kOpUnknown;
   out.repeated = false;
   out.change = std::monostate();
@@ -123,9 +123,7 @@ State::Progress State::apply_proposal(const raft::Entry& entry, const mvcc::Cold
     case kEntryProbe:
       break;
     default:
-      CHECK(
-          false,
-          "a committed entry is of a kind that this version does not know: a later version was running; go back to it");
+      CHECK(false, "a committed entry has an unknown type: it was written by a newer release; run that release");
   }
   cluster_.requests.note(out.envelope.proposer, out.envelope.request);
   return Progress::kApplied;
@@ -138,7 +136,7 @@ State::Progress State::apply_command(Index index, const mvcc::ColdRecords& cold,
   if (out.envelope.kind == kEntryAs) {
     who = in.fixed<uint8_t>();
     user = read_caller(in);
-    CHECK(in.ok() && (who == kUser || who == kCluster), "a committed command in a user's name is malformed");
+    CHECK(in.ok() && (who == kUser || who == kCluster), "a committed authenticated command is malformed");
   }
   Result<mvcc::Command> command = mvcc::decode_command(in.rest());
   CHECK(command.is_ok(), "a committed command is malformed");
@@ -214,7 +212,7 @@ void State::apply_purge(Index index, Effects& out) {
 void State::apply_memory(Index index, const Envelope& envelope) {
   Reader in(envelope.payload);
   const auto bytes = in.fixed<uint64_t>();
-  CHECK(in.ok(), "a committed entry with a member's memory is malformed");
+  CHECK(in.ok(), "a committed entry with a member's memory limit is malformed");
   memory_.set(envelope.proposer, bytes, members());
   keyspace_->side().set(mvcc::SideKind::kNode, kMemoryRecordId, memory_.encode(), {index.value, 0});
 }
@@ -223,16 +221,16 @@ void State::apply_configuration(const raft::Entry& entry, Effects& out) {
   Result<raft::ConfigEntry> config = raft::ConfigEntry::decode(entry.data);
   CHECK(config.is_ok(), "a committed configuration is malformed");
   out.envelope = envelope_of(config->context.view());
-  CHECK(out.envelope.kind == kEntryMembers, "a configuration comes with a change of the members");
+  CHECK(out.envelope.kind == kEntryMembers, "a configuration entry must contain a membership change");
   apply_members(out);
   out.envelope.payload = {};  // a view of `config`
-  CHECK(config->config == configuration_of(members()), "Raft's members are the members");
+  CHECK(config->config == configuration_of(members()), "the Raft configuration differs from the member list");
 }
 
 void State::apply_members(Effects& out) {
   Result<MemberChange> change = decode_change(out.envelope.payload);
   CHECK(change.is_ok(), "a committed member change is malformed");
-  CHECK(check_change(members(), removed(), *change, SIZE_MAX).is_ok(), "a change is checked before it is appended");
+  CHECK(check_change(members(), removed(), *change, SIZE_MAX).is_ok(), "a committed membership change is invalid");
   apply_change({cluster_.members, cluster_.removed, cluster_.changes}, *change);
   cluster_.raft = configuration_of(members());
   for (MemberId id : removed()) cluster_.requests.forget(id);
@@ -302,7 +300,7 @@ void State::apply_v2(Index index, Effects& out) {
 void State::apply_term(const raft::Entry& entry, const Envelope& envelope) {
   Reader in(envelope.payload);
   auto start = in.fixed<uint64_t>();
-  CHECK(in.ok(), "a committed entry that names a leader is malformed");
+  CHECK(in.ok(), "a committed entry with the leader of a term is malformed");
   if (!terms_.add({entry.term, entry.index, envelope.proposer, start})) return;
   keyspace_->side().set(mvcc::SideKind::kNode, kTermsRecordId, terms_.encode(), {entry.index.value, 0});
 }

@@ -83,7 +83,7 @@ bool urls_taken(const MemberMap& members, MemberId but, const std::vector<std::s
 }
 
 void remove_member(Membership m, MemberId id) {
-  CHECK(m.members.erase(id) == 1, "a removed member was one");
+  CHECK(m.members.erase(id) == 1, "the member to remove does not exist");
   m.removed.insert(std::upper_bound(m.removed.begin(), m.removed.end(), id), id);
 }
 
@@ -231,7 +231,7 @@ void apply_change(Membership m, const MemberChange& change) {
       fresh.id = change.id;
       fresh.peer_urls = change.peer_urls;
       fresh.is_learner = change.is_learner;
-      CHECK(m.members.emplace(change.id, std::move(fresh)).second, "an added member is new");
+      CHECK(m.members.emplace(change.id, std::move(fresh)).second, "the member to add already exists");
       break;
     }
     case Kind::kRemove:

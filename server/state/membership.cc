@@ -120,7 +120,7 @@ Result<ClusterConfig> decode_cluster_config(std::string_view bytes) {
   if (format == kConfigFormatReplacing) {
     out.changes.replacement = {MemberId(in.fixed<uint64_t>()), MemberId(in.fixed<uint64_t>())};
     if (!out.members.contains(out.changes.replacement->successor))
-      return data_loss("the manifest's configuration names a successor that is no member");
+      return data_loss("the manifest's configuration has a replacement that is not a member");
   }
   if (!in.ok()) return data_loss("the manifest's configuration is malformed");
   return out;

@@ -29,7 +29,8 @@ DataMemory data_memory(const mvcc::KeyspaceStats& index, const mvcc::SideTotals&
 }
 
 Status MemberMemory::load(std::string_view record) {
-  if (record.size() % (2 * sizeof(uint64_t)) != 0) return data_loss("the record of the members' memory is malformed");
+  if (record.size() % (2 * sizeof(uint64_t)) != 0)
+    return data_loss("the record of the members' memory limits is malformed");
   for (Reader in(record); !in.at_end();) {
     const MemberId member(in.fixed<uint64_t>());
     bytes_[member] = in.fixed<uint64_t>();

@@ -50,7 +50,7 @@ Status check_replacement(const MemberMap& members, const ChangeLog& log, const M
 
 ReplacementStep next_step(const MemberMap& members, const Replacement& replacement, const LeaderView& view) {
   const Member& successor = members.at(replacement.successor);
-  if (!successor.started()) return wait_because("the new member has not started, or still receives the data");
+  if (!successor.started()) return wait_because("the new member has not started, or is still receiving data");
   if (successor.id != view.self && !view.in_sync(successor.id))
     return wait_because("the new member is not in sync with the leader");
 

@@ -52,8 +52,8 @@ Status State::check_version(ApiLevel program) const {
 Status State::check_feature_level(uint32_t program, const std::string& data_dir) const {
   if (feature_level_ <= program) return {};
   return failed_precondition("the data directory " + data_dir + " is at feature level " +
-                             std::to_string(feature_level_) + ", and this program knows levels up to " +
-                             std::to_string(program) + ": start the later release that was running here");
+                             std::to_string(feature_level_) + ", but this release supports levels up to " +
+                             std::to_string(program) + ": run the newer release that last used this directory");
 }
 
 // An identity of a moment ago counts as one of now if it would be given again: then no right of then is used.

@@ -62,7 +62,7 @@ std::optional<Command> decode_command(std::string_view payload) {
 
 Event Change::event() const {
   const std::optional<Event> event = decode_event(record);
-  CHECK(event, "a change holds an encoded event");
+  CHECK(event, "failed to decode a v2 event");
   return *event;
 }
 

@@ -61,7 +61,7 @@ std::optional<Event> History::find(const mvcc::SideTable& records, std::string_v
   std::optional<Event> found;
   records.scan(mvcc::SideKind::kV2Event, event_record_id(from), [&](std::string_view, std::string_view payload) {
     const std::optional<Event> event = decode_event(payload);
-    CHECK(event, "the v2 history was checked when it was loaded");
+    CHECK(event, "failed to decode an event in the v2 history");
     if (concerns(*event, path, recursive)) found = event;
     return !found;
   });

@@ -24,7 +24,7 @@ uint64_t hash_of(std::string_view path, std::string_view payload) {
 
 Node trusted_node(std::string_view path, std::string_view payload) {
   const std::optional<Node> node = decode_node(path, payload);
-  CHECK(node, "the v2 tree was checked when it was loaded");
+  CHECK(node, "failed to decode a v2 node");
   return *node;
 }
 
@@ -83,7 +83,8 @@ Status Tree::load(mvcc::Keyspace& keyspace) {
     // A parent sorts before its children, so it has been checked.
     const std::optional<Node> parent = node && is_valid_path(path) ? find(parent_of(path)) : std::nullopt;
     if (!node || !parent || !parent->dir || node->modified_index > index()) {
-      status = data_loss("the record of the v2 node " + std::string(path) + " is malformed, or has no directory");
+      status =
+          data_loss("the record of the v2 node " + std::string(path) + " is malformed, or has no parent directory");
       return false;
     }
     count(*node, payload);
@@ -106,7 +107,7 @@ std::optional<Node> Tree::find(std::string_view path) const {
 Node Tree::deepest_ancestor(std::string_view path) const {
   for (;;) {
     path = parent_of(path);
-    CHECK(!path.empty(), "a v2 path lies below a root");
+    CHECK(!path.empty(), "a v2 path must be under a root directory");
     if (const std::optional<Node> node = node_at(keyspace_->side(), path)) return *node;
   }
 }
@@ -208,7 +209,8 @@ Error Tree::create(const Command& command, std::string_view path, const std::opt
   for (auto dir = step_down(ancestor.path, path); dir.size() < path.size(); dir = step_down(dir, path))
     directories += cost_of(directory_at(dir, next));
   if (directories > kNewDirectoriesBytesMax)
-    return {ErrorCode::kRaftInternal, "the path creates too many directories at once: create its upper part first"};
+    return {ErrorCode::kRaftInternal,
+            "the path creates too many directories at once: create its parent directories first"};
   if (Error error = check_quota(command, directories + cost_of(node), old ? cost_of(*old) : 0)) return error;
 
   publish({out.action, refresh, command.time, node, old}, out);
@@ -257,7 +259,7 @@ void Tree::expire(const Command& command, Outcome& out) {
          out.changes.size() < kExpiriesPerCommandMax) {
     const std::string path = expirations_.begin()->second;
     const std::optional<Node> node = node_at(keyspace_->side(), path);
-    CHECK(node, "an expiration belongs to a node");
+    CHECK(node, "an expiring v2 node does not exist");
     remove_subtree(command, *node, out);
   }
 }

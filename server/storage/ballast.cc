@@ -39,8 +39,7 @@ Status make_room(const io::World& world, const std::string& dir, uint64_t bytes)
     given_up = true;
   }
   if (given_up)
-    world.log->warn("the disk is almost full: some of the ballast was given up",
-                    {{"dir", dir}, {"needed-bytes", bytes}});
+    world.log->warn("the disk is almost full; released reserved disk space", {{"dir", dir}, {"needed-bytes", bytes}});
   return {};
 }
 

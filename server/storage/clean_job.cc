@@ -21,7 +21,7 @@ CleanJob::CleanJob(std::shared_ptr<Store::Core> core, Pin list, const std::vecto
     kind_ = s.info.kind;
     inputs_.push_back(std::move(in));
   }
-  CHECK(inputs_.size() == segments.size(), "a plan names segments of the manifest it was made from");
+  CHECK(inputs_.size() == segments.size(), "a segment to defragment is not in the manifest");
 }
 
 // --- copy
@@ -136,7 +136,7 @@ Status CleanJob::build(const Pin& list) {
     now.push_back(*it);
   }
   // A checkpoint has dropped one of them as wholly dead, or an installed snapshot replaced them all.
-  if (now.size() != numbers_.size()) return {Code::kAborted, "the segments are not in use any more"};
+  if (now.size() != numbers_.size()) return {Code::kAborted, "the segments are no longer in use"};
   ASSIGN_OR_RETURN(std::vector<SegmentInfo> outputs, with_new_deaths(now));
   from = m.segments.erase(from, from + static_cast<ptrdiff_t>(now.size()));
   m.segments.insert(from, outputs.begin(), outputs.end());

@@ -120,7 +120,7 @@ void Cleaner::piece() {
   world_.workers->run([job, status, bytes = options_.piece_bytes] { *status = job->copy(bytes); },
                       [this, alive = alive_, job, status] {
                         if (!*alive) return;
-                        if (stopped_) return end_job({Code::kAborted, "this member stops"});
+                        if (stopped_) return end_job({Code::kAborted, "the member is shutting down"});
                         if (!status->is_ok()) return end_job(*status);
                         next_piece();
                       });
@@ -148,7 +148,7 @@ void Cleaner::next_piece() {
 }
 
 void Cleaner::swap() {
-  if (stopped_) return end_job({Code::kAborted, "this member stops"});
+  if (stopped_) return end_job({Code::kAborted, "the member is shutting down"});
   Store::Core& core = *store_.core_;
   if (core.busy_ || !hooks_.may_swap()) {
     timer_ = world_.loop->add_timer(world_.loop->now() + kBusyStep, [this] {
@@ -197,7 +197,7 @@ void Cleaner::end_job(const Status& status) {
     no_room_.insert(job->segments().begin(), job->segments().end());
     return look_later(0);
   }
-  world_.log->error("cleaning was given up; it will be tried again", {{"error", status.message()}});
+  world_.log->error("background defragmentation failed; retrying later", {{"error", status.message()}});
   retry_at_ = world_.loop->now() + retry_after_;
   retry_after_ = std::min(2 * retry_after_, kCleanRetryMax);
   look_later(options_.look_interval);

@@ -36,14 +36,14 @@ Result<DeadList> read_dead_part(io::Disk& disk, const std::string& dir, const De
   auto file = disk.open(path, io::OpenMode::kRead);
   if (!file.is_ok() && disk.exists(path)) return file.status();  // a lack of descriptors is no damage
   if (!file.is_ok()) return damage("cannot be opened (" + std::string(file.status().message()) + ")");
-  if (ref.length > kDeadListBytesMax) return damage("is impossibly long");
+  if (ref.length > kDeadListBytesMax) return damage("is too long");
   std::string raw(ref.length, '\0');
   auto got = (*file)->read_at(ref.offset, raw);
   if (!got.is_ok()) return damage("cannot be read (" + std::string(got.status().message()) + ")");
   if (*got != raw.size() || crc32c(raw) != ref.crc) return damage("is damaged");
   Reader in(raw);
   const uint64_t count = in.varint();
-  if (count != ref.count || count > raw.size()) return damage("has another length");
+  if (count != ref.count || count > raw.size()) return damage("has an unexpected length");
   out.reserve(count);
   Place place;
   for (uint64_t i = 0; i < count && in.ok(); ++i) {
@@ -52,7 +52,7 @@ Result<DeadList> read_dead_part(io::Disk& disk, const std::string& dir, const De
     place.major += step;
     out.push_back(place);
   }
-  if (!in.ok() || !in.at_end()) return damage("does not parse");
+  if (!in.ok() || !in.at_end()) return damage("is malformed");
   return out;
 }
 

@@ -41,7 +41,7 @@ HashKvJob::HashKvJob(io::Disk& disk, std::string dir, Pin list, int64_t compact_
       unhashed_(std::move(unhashed)),
       rule_(compact_revision, revision),
       hash_(crc32c("key")) {
-  CHECK(list_->shared.revision >= revision, "what is hashed is on disk");
+  CHECK(list_->shared.revision >= revision, "the revision to hash must be on disk");
 }
 HashKvJob::~HashKvJob() = default;
 

@@ -18,14 +18,13 @@ Result<RecoveredLog> Log::recover(io::World& world, const std::string& dir, uint
   if (may_create) RETURN_IF_ERROR(world.disk->make_dirs(dir));
   if (!world.disk->exists(dir))
     return data_loss(dir +
-                     ": the log is missing, or is elsewhere (--wal-dir); restore the directory as a whole, or remove "
-                     "the member and add it "
-                     "again with an empty data directory");
+                     ": the WAL is missing; check --wal-dir, restore the complete directory, or remove the member and "
+                     "add it again with an empty data directory");
   ASSIGN_OR_RETURN(LogScan scan, scan_log(world, dir, log_id));
   if (!scan.found_files && !may_create)
     return data_loss(dir +
-                     ": no segment of the log is there; restore the directory as a whole, or remove the member and "
-                     "add it again with an empty data directory");
+                     ": no WAL segment found; restore the complete directory, or remove the member and add it again "
+                     "with an empty data directory");
   RecoveredLog out;
   out.hard_state = scan.hard_state;
   out.start = scan.start;
@@ -34,7 +33,7 @@ Result<RecoveredLog> Log::recover(io::World& world, const std::string& dir, uint
   out.batches_cut = scan.batches_cut;
   if (scan.batches_cut > 0)
     world.log->warn(
-        "cut a torn tail off the log: these batches were never acknowledged",
+        "truncated a torn write at the end of the WAL; it was never acknowledged",
         {{"dir", dir}, {"batches", scan.batches_cut}, {"bytes", scan.bytes_cut}, {"last-good-batch", scan.sequence}});
   auto core = std::make_shared<Core>(world, dir, log_id, options);
   RETURN_IF_ERROR(core->adopt(std::move(scan)));
@@ -79,7 +78,7 @@ const std::string& Log::dir() const { return core_->dir_; }
 Log::Core::Core(io::World& world, std::string dir, uint64_t log_id, const LogOptions& options)
     : world_(world), dir_(std::move(dir)), log_id_(log_id), options_(options) {
   CHECK(options_.first_segment_bytes >= 2 * io::kDiskBlockBytes && options_.segment_bytes >= 2 * io::kDiskBlockBytes,
-        "a segment holds at least a batch and the one that links to its successor");
+        "the WAL segment size is too small");
   CHECK(options_.first_segment_bytes % io::kDiskBlockBytes == 0 && options_.segment_bytes % io::kDiskBlockBytes == 0);
 }
 
@@ -226,7 +225,7 @@ std::optional<Term> Log::Core::term_at(Index index) const {
   if (index + 1 == start_) return term_before_start_;
   if (index < start_ || index > last_) return std::nullopt;
   auto it = terms_.upper_bound(index);
-  CHECK(it != terms_.begin(), "every entry has a term");
+  CHECK(it != terms_.begin(), "no term is recorded for the entry");
   return std::prev(it)->second;
 }
 
@@ -254,20 +253,20 @@ void Log::Core::cut_suffix(Index first) {
 }
 
 void Log::Core::append(std::optional<raft::HardState> hard_state, std::span<const raft::Entry> entries, WriteSeq seq) {
-  CHECK(!stopping_, "nothing is appended after stop()");
-  CHECK(waiting_.empty() || seq > waiting_.back().seq, "write sequences rise");
+  CHECK(!stopping_, "append after stop()");
+  CHECK(waiting_.empty() || seq > waiting_.back().seq, "write sequence numbers must increase");
   if (failed_) return;
   if (hard_state) {
-    CHECK(hard_state->term >= hard_state_.term, "the term never falls");
+    CHECK(hard_state->term >= hard_state_.term, "the term must not decrease");
     hard_state_ = *hard_state;
     header_dirty_ = true;
   }
   if (!entries.empty()) {
-    CHECK(entries.front().index <= last_ + 1, "the log has no gaps");
-    CHECK(entries.front().index >= start_, "what lies before the log's start is decided");
+    CHECK(entries.front().index <= last_ + 1, "an append must not leave a gap in the WAL");
+    CHECK(entries.front().index >= start_, "cannot overwrite compacted entries");
     if (entries.front().index <= last_) cut_suffix(entries.front().index);
     for (const raft::Entry& e : entries) {
-      CHECK(e.index == last_ + 1, "entries are contiguous");
+      CHECK(e.index == last_ + 1, "entries must be contiguous");
       note_term(e.index, e.term);
       recent_bytes_ += e.size_bytes();
       recent_.push_back(e);
@@ -280,7 +279,7 @@ void Log::Core::append(std::optional<raft::HardState> hard_state, std::span<cons
 
 void Log::Core::release(Index start) {
   if (failed_ || stopping_) return;
-  CHECK(start >= start_ && start <= durable_index_ + 1, "only what is durable and applied is released");
+  CHECK(start >= start_ && start <= durable_index_ + 1, "only durable entries can be compacted");
   if (start == start_) return;
   term_before_start_ = *term_at(start - 1);
   if (auto it = terms_.upper_bound(start); it != terms_.begin()) {  // the run that start lies in begins at start now
@@ -295,7 +294,7 @@ void Log::Core::release(Index start) {
 }
 
 void Log::Core::restart_at(Index index, Term term, std::optional<raft::HardState> hard_state, WriteSeq seq) {
-  CHECK(!stopping_, "nothing is appended after stop()");
+  CHECK(!stopping_, "append after stop()");
   if (failed_) return;
   if (hard_state) hard_state_ = *hard_state;
   ++truncations_;
@@ -314,7 +313,7 @@ void Log::Core::restart_at(Index index, Term term, std::optional<raft::HardState
 }
 
 void Log::Core::stop(std::function<void()> done) {
-  CHECK(!stopping_, "stopped once");
+  CHECK(!stopping_, "WAL stopped twice");
   stopping_ = true;
   stopped_ = std::move(done);
   kick();
@@ -364,7 +363,7 @@ uint64_t Log::Core::next_body_bytes(uint32_t& entries) const {
     bytes += n;
     ++entries;
   }
-  CHECK(bytes <= kLogBodyBytesMax, "an entry larger than a batch can be is refused when it is proposed");
+  CHECK(bytes <= kLogBodyBytesMax, "entry exceeds the maximum batch size");
   return bytes;
 }
 
@@ -428,7 +427,7 @@ void Log::Core::write_batch(uint16_t flags, uint32_t entries, uint64_t body_byte
   char* p = body;
   const size_t first = entries > 0 ? unwritten_ - recent_.front().index : 0;
   for (size_t i = 0; i < entries; ++i) p = store_log_entry(p, recent_[first + i]);
-  CHECK(p == body + body_bytes, "the batch is as long as was computed");
+  CHECK(p == body + body_bytes, "encoded batch has an unexpected size");
   h.body_crc = crc32c({body, body_bytes});
   encode_batch_header(buffer->data(), h);
 
@@ -658,7 +657,8 @@ void Log::Core::prepared(const Status& status) {
     return world_.loop->post(std::exchange(stopped_, nullptr));
   }
   if (!full || !sizing_.short_of_room)
-    world_.log->warn("cannot prepare the next segment of the log yet", {{"dir", dir_}, {"error", status.message()}});
+    world_.log->warn("failed to preallocate the next WAL segment; retrying",
+                     {{"dir", dir_}, {"error", status.message()}});
   sizing_.short_of_room |= full;
   prepare_later();
 }
@@ -828,14 +828,14 @@ void Log::Core::shrink_files() {
 // -----------------------------------------------------------------------------------------------------
 
 void Log::Core::read(Index from, Index to, size_t bytes_max, std::function<void(Result<Entries>)> done) {
-  CHECK(from < to && to <= last_ + 1, "only what the log holds is asked for");
+  CHECK(from < to && to <= last_ + 1, "requested entries are outside the WAL");
   auto answer = [this, &done](Result<Entries> result) {
     world_.loop->post([self = shared_from_this(), done = std::move(done), result = std::move(result)]() mutable {
       if (!self->failed_) done(std::move(result));
     });
   };
   if (from < start_)
-    return answer(Status(Code::kOutOfRange, "entry " + std::to_string(from.value) + " was released from the log"));
+    return answer(Status(Code::kOutOfRange, "entry " + std::to_string(from.value) + " was compacted from the WAL"));
   if (!recent_.empty() && from >= recent_.front().index) {
     Entries out;
     size_t bytes = 0;
@@ -862,7 +862,7 @@ void Log::Core::read_files(Index from, Index to, size_t bytes_max, std::function
     job->refs.push_back(*ref);
     ++ref->segment->reads_in_flight;
   }
-  CHECK(!job->refs.empty() && job->refs.front().first <= from, "what is not in memory lies in a segment");
+  CHECK(!job->refs.empty() && job->refs.front().first <= from, "an entry is neither in memory nor in a WAL segment");
   auto work = [job, from, to, bytes_max, log_id = log_id_] {
     job->result = read_entries(job->refs, log_id, from, to, bytes_max);
   };
@@ -871,10 +871,9 @@ void Log::Core::read_files(Index from, Index to, size_t bytes_max, std::function
         for (const BatchRef& r : job->refs) --r.segment->reads_in_flight;
         if (self->failed_) return;
         self->release_files();
-        if (truncations != self->truncations_)
-          return done(Status(Code::kAborted, "the log was changed while it was read"));
+        if (truncations != self->truncations_) return done(Status(Code::kAborted, "the WAL changed during the read"));
         if (from < self->start_)
-          return done(Status(Code::kOutOfRange, "entry " + std::to_string(from.value) + " was released from the log"));
+          return done(Status(Code::kOutOfRange, "entry " + std::to_string(from.value) + " was compacted from the WAL"));
         done(std::move(job->result));
       });
 }

@@ -20,7 +20,7 @@ Result<std::vector<std::string>> log_files(io::Disk& disk, const std::string& di
 Status copy_file(io::Disk& disk, const std::string& from, const std::string& to) {
   ASSIGN_OR_RETURN(auto source, disk.open(from, io::OpenMode::kRead));
   ASSIGN_OR_RETURN(uint64_t size, source->size());
-  if (size > kBytesMax) return failed_precondition(from + " is no log that was just restored");
+  if (size > kBytesMax) return failed_precondition(from + " is too large to be the WAL of a newly restored member");
   std::string content(size, '\0');
   ASSIGN_OR_RETURN(size_t got, source->read_at(0, content));
   if (got != size) return data_loss(from + ": cannot read at offset " + std::to_string(got));
@@ -38,7 +38,7 @@ Status move_unused_log(io::Disk& disk, const std::string& from, const std::strin
   ASSIGN_OR_RETURN(std::vector<std::string> there, log_files(disk, to));
   std::erase_if(there,
                 [&](const std::string& name) { return std::find(names.begin(), names.end(), name) != names.end(); });
-  if (!there.empty()) return failed_precondition(to + " holds the log of another member: " + there.front());
+  if (!there.empty()) return failed_precondition(to + " contains the WAL of another member: " + there.front());
   for (const std::string& name : names) RETURN_IF_ERROR(copy_file(disk, from + "/" + name, to + "/" + name));
   RETURN_IF_ERROR(disk.sync_dir(to));
   for (const std::string& name : names) RETURN_IF_ERROR(disk.remove(from + "/" + name));

@@ -18,7 +18,7 @@ void drop_ref(BatchRef& ref, uint64_t sequence) {
 }
 
 std::string advice() {
-  return "; this member's log cannot be trusted: remove the member from the cluster and add it again with an empty "
+  return "; this member's WAL is corrupt: remove the member from the cluster and add it again with an empty "
          "data directory, or restore a copy of the directory";
 }
 
@@ -55,10 +55,10 @@ class Walk {
         continue;
       }
       if (parsed->log_id != log_id_)
-        return data_loss(dir_ + "/" + name +
-                         " belongs to another log than the manifest names: this directory "
-                         "was put together from two; restore it as a whole, or remove the member and add it "
-                         "again with an empty data directory");
+        return data_loss(
+            dir_ + "/" + name +
+            " does not belong to the WAL in the manifest: files of two data directories were mixed; restore the "
+            "complete directory, or remove the member and add it again with an empty data directory");
       out_.found_files = true;
       Candidate c;
       c.segment = std::make_shared<LogSegment>();
@@ -85,7 +85,7 @@ class Walk {
         if (!h) continue;
         if (h->format != kLogFormat || (h->flags & ~kLogFlagsKnown) != 0)
           return failed_precondition(s.path + ": format " + std::to_string(h->format) + " at offset " +
-                                     std::to_string(at + i) + " is unknown to this version: start a newer one");
+                                     std::to_string(at + i) + " is not supported by this release; run a newer one");
         c.headers.emplace(at + i, *h);
       }
     }
@@ -109,7 +109,7 @@ class Walk {
     auto entries = decode_log_body(h, *body);
     if (!entries)
       return data_loss(c.segment->path + ": batch at offset " + std::to_string(h.offset) +
-                       " has a good checksum and cannot be parsed" + advice());
+                       " has a valid checksum but cannot be parsed" + advice());
     return Out(std::move(*entries));
   }
 
@@ -216,7 +216,7 @@ class Walk {
   Status follow_link(const BatchHeader& h) {
     auto next = candidates_.find(h.successor);
     if (next == candidates_.end())
-      return data_loss(current_->segment->path + " ends at offset " + std::to_string(h.offset) + " and goes on in " +
+      return data_loss(current_->segment->path + " ends at offset " + std::to_string(h.offset) + " and continues in " +
                        log_segment_name(log_id_, h.successor) + ", which is missing" + advice());
     current_ = &next->second;
     offset_ = 0;
@@ -235,7 +235,7 @@ class Walk {
         if (&c == &at && offset < offset_) continue;
         if (h.durable > out_.sequence)
           return data_loss(at.segment->path + ": the batch at offset " + std::to_string(offset_) +
-                           " is damaged: it was durable, says " + c.segment->path + " at offset " +
+                           " is damaged, although it was synced according to " + c.segment->path + " at offset " +
                            std::to_string(offset) + advice());
         ++out_.batches_cut;
         out_.bytes_cut += h.size();
@@ -259,12 +259,12 @@ class Walk {
     if (!all.empty() && all.front().index > out_.start)
       return data_loss(dir_ + ": entries " + std::to_string(out_.start.value) + " to " +
                        std::to_string(all.front().index.value - 1) + " are missing: the segments before " +
-                       out_.chain.front()->path + " are gone" + advice());
+                       out_.chain.front()->path + " were not found" + advice());
     const Index last = all.empty() ? out_.start - 1 : all.back().index;
     if (out_.sequence > 0 && last != last_said_)
-      return data_loss(dir_ + ": the log should end with entry " + std::to_string(last_said_.value) +
-                       " and ends with " + std::to_string(last.value) + ": a segment before " +
-                       out_.chain.back()->path + " is gone or damaged" + advice());
+      return data_loss(dir_ + ": the WAL should end with entry " + std::to_string(last_said_.value) +
+                       " but ends with " + std::to_string(last.value) + ": a segment before " +
+                       out_.chain.back()->path + " is missing or damaged" + advice());
     return {};
   }
 

@@ -40,7 +40,7 @@ uint16_t format_at(uint32_t feature_level) {
 
 void put_dead(std::string& out, const DeadRefs& dead, uint16_t format) {
   if (format < kManifestFormatDeadParts) {
-    CHECK(dead.parts.size() <= 1, "the feature level of a store does not fall");
+    CHECK(dead.parts.size() <= 1, "the feature level must not decrease");
     const DeadRef ref = dead.parts.empty() ? DeadRef() : dead.parts.front();
     for (uint64_t v : {ref.file, ref.offset, ref.length, ref.count}) put_fixed<uint64_t>(out, v);
     put_fixed<uint32_t>(out, ref.crc);
@@ -95,7 +95,7 @@ Status impossible(const std::string& what) { return data_loss("manifest: " + wha
 Status check_rules(const SharedManifest& m) {
   std::set<uint64_t> dead_files, numbers;
   for (const auto& f : m.dead_files)
-    if (!dead_files.insert(f.number).second) return impossible("dead file listed twice");
+    if (!dead_files.insert(f.number).second) return impossible("file of obsolete records listed twice");
   const SegmentInfo* last = nullptr;
   for (const SegmentInfo& s : m.segments) {
     if (s.kind != SegmentKind::kKeys && s.kind != SegmentKind::kSide) return impossible("segment of unknown kind");
@@ -105,8 +105,8 @@ Status check_rules(const SharedManifest& m) {
       return impossible("segments that overlap or are out of order");
     uint64_t alive = s.records;
     for (const DeadRef& part : s.dead.parts) {
-      if (part.count > alive) return impossible("more dead records than records");
-      if (!dead_files.count(part.file)) return impossible("dead list in a file that is not listed");
+      if (part.count > alive) return impossible("a segment has more obsolete records than records");
+      if (!dead_files.count(part.file)) return impossible("reference to an unlisted file of obsolete records");
       alive -= part.count;
     }
     last = &s;
@@ -153,7 +153,7 @@ Result<SharedManifest> SharedManifest::decode(std::string_view raw) {
   auto format = in.fixed<uint16_t>();
   if (in.ok() && (format < kManifestFormat || format > kManifestFormatDeadParts))
     return failed_precondition("manifest: format " + std::to_string(format) +
-                               " is unknown to this version: start a newer one");
+                               " is not supported by this release; run a newer one");
   m.feature_level = in.fixed<uint32_t>();
   m.applied = Index{in.fixed<uint64_t>()};
   m.applied_term = Term{in.fixed<uint64_t>()};
@@ -165,7 +165,7 @@ Result<SharedManifest> SharedManifest::decode(std::string_view raw) {
   if (n > kSegmentsMax) return impossible("too many segments");
   for (uint64_t i = 0; i < n && in.ok(); ++i) m.segments.push_back(take_segment(in, format));
   n = in.varint();
-  if (n > kSegmentsMax) return impossible("too many dead files");
+  if (n > kSegmentsMax) return impossible("too many files of obsolete records");
   for (uint64_t i = 0; i < n && in.ok(); ++i) {
     DeadFileInfo f;
     f.number = in.fixed<uint64_t>();
@@ -173,8 +173,8 @@ Result<SharedManifest> SharedManifest::decode(std::string_view raw) {
     f.hash = take_hash(in);
     m.dead_files.push_back(f);
   }
-  if (!in.ok() || !in.at_end()) return impossible("does not parse");
-  if (format > format_at(m.feature_level)) return impossible("format that its feature level does not allow");
+  if (!in.ok() || !in.at_end()) return impossible("malformed content");
+  if (format > format_at(m.feature_level)) return impossible("format is too new for its feature level");
   RETURN_IF_ERROR(check_rules(m));
   return m;
 }
@@ -202,11 +202,11 @@ namespace {
 
 Result<Manifest> decode_copy(std::string_view copy) {
   Reader in(copy);
-  if (in.fixed<uint64_t>() != kManifestMagic) return impossible("not one");
+  if (in.fixed<uint64_t>() != kManifestMagic) return impossible("invalid magic number");
   const uint64_t size = in.fixed<uint64_t>();
   in.fixed<uint32_t>();
   const auto crc = in.fixed<uint32_t>();
-  if (!in.ok() || size > in.remaining()) return impossible("cut short");
+  if (!in.ok() || size > in.remaining()) return impossible("truncated");
   std::string_view body = in.bytes(size);
   if (crc32c(body) != crc) return impossible("wrong checksum");
   Reader b(body);
@@ -217,7 +217,7 @@ Result<Manifest> decode_copy(std::string_view copy) {
     *v = b.fixed<uint64_t>();
   l.reason = static_cast<ManifestReason>(b.fixed<uint8_t>());
   for (uint64_t* v : {&l.term.value, &l.vote.value, &l.next_file}) *v = b.fixed<uint64_t>();
-  if (!b.ok() || !b.at_end()) return impossible("does not parse");
+  if (!b.ok() || !b.at_end()) return impossible("malformed content");
   return m;
 }
 
@@ -232,7 +232,7 @@ Result<Manifest> Manifest::decode(std::string_view file) {
 
 Result<Manifest> read_manifest(io::World& world, const std::string& dir) {
   const std::string path = dir + "/manifest";
-  if (!world.disk->exists(path)) return not_found(path + " is not there");
+  if (!world.disk->exists(path)) return not_found(path + " does not exist");
   ASSIGN_OR_RETURN(auto file, world.disk->open(path, io::OpenMode::kRead));
   ASSIGN_OR_RETURN(uint64_t size, file->size());
   std::string raw(size, '\0');

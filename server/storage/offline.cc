@@ -26,8 +26,7 @@ bool is_log_directory(io::Disk& disk, const std::string& dir) {
 // Nothing is touched before: a LOCK in the wrong directory would keep a member out.
 Status check_not_a_log(io::Disk& disk, const std::string& dir) {
   if (!is_log_directory(disk, dir)) return {};
-  return failed_precondition(dir +
-                             " is a member's log (--wal-dir), not its data directory: name that one (--data-dir)");
+  return failed_precondition(dir + " is a WAL directory (--wal-dir); specify the member's data directory (--data-dir)");
 }
 
 }  // namespace
@@ -81,11 +80,12 @@ void OfflineClean::look() {
   if (!fatal_.is_ok()) return end(fatal_);
   const StoreStats stats = store_->stats();
   if (cleaner_->stats().runs_failed >= kFailuresMax)
-    return end(stats.damage_found > 0 ? data_loss("a segment is damaged") : internal_error("cleaning was given up"));
+    return end(stats.damage_found > 0 ? data_loss("a segment is damaged")
+                                      : internal_error("defragmentation was aborted"));
   if (round_over_ && over_at_ == 0) over_at_ = world_.loop->now();
   const bool waited = over_at_ != 0 && world_.loop->now() - over_at_ > kRemoveWaitMax;
   if (round_over_ && !store_->busy() && log_->idle() && (waited || !orphans_left()))
-    return end(stats.damage_found > 0 ? data_loss("a segment is damaged and was left as it is") : Status());
+    return end(stats.damage_found > 0 ? data_loss("a segment is damaged and was left unchanged") : Status());
   world_.loop->add_timer(world_.loop->now() + kLookEvery, [this] { look(); });
 }
 

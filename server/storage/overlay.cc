@@ -89,7 +89,7 @@ Result<std::unique_ptr<io::File>> Overlay::open(const std::string& path, io::Ope
   const bool creates = mode == io::OpenMode::kCreate || mode == io::OpenMode::kLog;
   auto known = files_.find(path);
   const bool there = known != files_.end() ? known->second != nullptr : below_.exists(path);
-  if (there && mode == io::OpenMode::kCreate) return Status(Code::kAlreadyExists, "open " + path + ": exists already");
+  if (there && mode == io::OpenMode::kCreate) return Status(Code::kAlreadyExists, "open " + path + ": file exists");
   if (!there && creates) files_[path] = std::make_shared<Content>();
   ASSIGN_OR_RETURN(std::shared_ptr<Content> content, find(path));
   return std::unique_ptr<io::File>(new Handle(std::move(content), loop_));

@@ -27,7 +27,7 @@ struct Scrubber::File {
       return read_dead_lists(disk, dir + "/" + dead_file_name(number), dead.info.hash, bytes,
                              *list.segments.front().reader->damages());
     }
-    return {Code::kAborted, "not in use any more"};
+    return {Code::kAborted, "the file is no longer in use"};
   }
 
   Status read_dead_lists(io::Disk& disk, const std::string& path, const Sha256& hash, uint64_t bytes,
@@ -43,10 +43,10 @@ struct Scrubber::File {
     std::string piece(std::min(bytes, size - progress.offset), '\0');
     const Result<size_t> got = file->read_at(progress.offset, piece);
     if (!got.is_ok()) return damage(progress.offset, "cannot read (" + std::string(got.status().message()) + ")");
-    if (*got != piece.size()) return damage(progress.offset + *got, "the file ends too early");
+    if (*got != piece.size()) return damage(progress.offset + *got, "unexpected end of file");
     progress.hash.add(piece);
     progress.offset += piece.size();
-    if (progress.offset == size && progress.hash.finish() != hash) return damage(0, "the hash over the file differs");
+    if (progress.offset == size && progress.hash.finish() != hash) return damage(0, "file hash mismatch");
     return {};
   }
 
@@ -94,7 +94,8 @@ void Scrubber::on_piece(uint64_t from) {
   stats_.bytes_remaining -= code == Code::kOk ? read : file->size - from;
   if (code != Code::kOk || file->progress.offset == file->size) files_.pop_front();
   if (code != Code::kOk && code != Code::kDataLoss && code != Code::kAborted)
-    world_.log->warn("the scrubber skips a file until its next pass", {{"error", file->status.message()}});
+    world_.log->warn("failed to verify a data file; skipping it until the next scrubber pass",
+                     {{"error", file->status.message()}});
   after(static_cast<io::Nanos>(read * io::kSecond / options_.bytes_per_second), &Scrubber::read_piece);
 }
 

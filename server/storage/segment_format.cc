@@ -89,7 +89,7 @@ uint32_t placed_crc(uint64_t random_id, uint64_t offset, std::string_view data) 
 }
 
 Sha256Hasher::Sha256Hasher() : context_(EVP_MD_CTX_new()) {
-  CHECK(context_ != nullptr && EVP_DigestInit_ex(context_, EVP_sha256(), nullptr) == 1, "OpenSSL has SHA-256");
+  CHECK(context_ != nullptr && EVP_DigestInit_ex(context_, EVP_sha256(), nullptr) == 1, "OpenSSL must support SHA-256");
 }
 Sha256Hasher::~Sha256Hasher() { EVP_MD_CTX_free(context_); }
 void Sha256Hasher::add(std::string_view data) { CHECK(EVP_DigestUpdate(context_, data.data(), data.size()) == 1); }

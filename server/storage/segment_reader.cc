@@ -41,7 +41,7 @@ struct SegmentReader::State {
     std::string out(size, '\0');
     auto got = file->read_at(offset, out);
     if (!got.is_ok()) return damage(offset, "cannot read (" + std::string(got.status().message()) + ")");
-    if (*got != size) return damage(offset, "the file ends too early");
+    if (*got != size) return damage(offset, "unexpected end of file");
     return out;
   }
   // A piece that ends in its CRC.
@@ -67,8 +67,8 @@ Result<std::shared_ptr<const SegmentReader>> SegmentReader::open(io::Disk& disk,
   state->damages = std::move(damages);
   auto file = disk.open(state->path, io::OpenMode::kRead);
   if (!file.is_ok())
-    return state->damage(
-        0, "the manifest names it and it cannot be opened (" + std::string(file.status().message()) + "),");
+    return state->damage(0,
+                         "cannot open a file listed in the manifest (" + std::string(file.status().message()) + "),");
   state->file = std::move(*file);
   RETURN_IF_ERROR(state->open());
   return std::shared_ptr<const SegmentReader>(new SegmentReader(std::move(state)));
@@ -86,13 +86,13 @@ Status SegmentReader::State::open() {
   ASSIGN_OR_RETURN(uint64_t size, file->size());
   if (size != info.size_bytes || size < kSegmentHeaderBytes + kSegmentFooterBytes)
     return damage(size, "the file has " + std::to_string(size) + " bytes instead of " +
-                            std::to_string(info.size_bytes) + ", ends");
+                            std::to_string(info.size_bytes) + " and ends");
   ASSIGN_OR_RETURN(raw_header, read(0, kSegmentHeaderBytes));
   auto h = decode_segment_header(raw_header);
   if (!h) return damage(0, "damaged header");
   if (h->format != kSegmentFormat)
     return failed_precondition(path + ": format " + std::to_string(h->format) +
-                               " is unknown to this version: start a newer one");
+                               " is not supported by this release; run a newer one");
   if (h->kind != info.kind || h->random_id != info.random_id) return damage(0, "header of another segment");
   header = *h;
   const uint64_t at = size - kSegmentFooterBytes;
@@ -101,11 +101,11 @@ Status SegmentReader::State::open() {
   if (!f) return damage(at, "damaged footer");
   if (f->random_id != info.random_id || f->records != info.records || f->hash != info.hash || f->first != info.first ||
       f->last != info.last)
-    return damage(at, "footer that the manifest does not describe");
+    return damage(at, "footer does not match the manifest");
   footer = *f;
   if (footer.table < kSegmentHeaderBytes || footer.directory < footer.table || footer.index < footer.directory ||
       at < footer.index)
-    return damage(at, "impossible footer");
+    return damage(at, "invalid footer");
   return parse_table();
 }
 
@@ -124,23 +124,23 @@ Status SegmentReader::State::parse_table() {
   }
   bool good = in.ok() && in.at_end() && !blocks.empty() && blocks[0].offset == kSegmentHeaderBytes;
   for (const Block& b : blocks) good = good && b.offset < b.end && b.end <= footer.table;
-  if (!good) return damage(footer.table, "impossible block table");
+  if (!good) return damage(footer.table, "invalid block table");
   return {};
 }
 
 Result<Bytes> SegmentReader::State::raw_block(const Block& b) const {
   const uint64_t size = b.end - b.offset;
-  if (size < kBlockHeaderBytes + kCrcBytes || size > kBlockBytesMax) return damage(b.offset, "impossible block");
+  if (size < kBlockHeaderBytes + kCrcBytes || size > kBlockBytesMax) return damage(b.offset, "invalid block size");
   BytesBuilder builder(size);
   auto got = file->read_at(b.offset, {builder.data(), builder.capacity()});
   if (!got.is_ok()) return damage(b.offset, "cannot read (" + std::string(got.status().message()) + ")");
   std::string_view raw(builder.data(), *got);
   if (*got != size || !whole(b.offset, raw)) return damage(b.offset, "damaged block");
   if (load_fixed<uint32_t>(raw.data()) != size - kBlockHeaderBytes - kCrcBytes)
-    return damage(b.offset, "block of another length");
+    return damage(b.offset, "block length mismatch");
   if (raw[8] != 0 || raw[9] != 0)
     return failed_precondition(path + ": block at offset " + std::to_string(b.offset) +
-                               " is compressed or encrypted in a way that this version does not know");
+                               " uses compression or encryption that this release does not support");
   return std::move(builder).finish(size);
 }
 
@@ -171,9 +171,9 @@ class Cursor final : public SegmentReader::DirectoryCursor {
 
   Result<bool> next() override {
     while (left_ == 0) {
-      if (!in_.at_end()) return damage_(block_, "directory block with an impossible count");
+      if (!in_.at_end()) return damage_(block_, "invalid count in a key index block");
       if (at_ == end_) {
-        if (seen_ != records_) return damage_(at_, "directory that is too short");
+        if (seen_ != records_) return damage_(at_, "truncated key index");
         return false;
       }
       RETURN_IF_ERROR(next_block());
@@ -189,7 +189,7 @@ class Cursor final : public SegmentReader::DirectoryCursor {
     meta_.version = static_cast<int64_t>(in_.varint());
     meta_.lease = unzigzag(in_.varint());
     meta_.value_size = static_cast<uint32_t>(in_.varint());
-    if (!in_.ok() || shared > key_.size()) return damage_(block_, "directory block that does not parse");
+    if (!in_.ok() || shared > key_.size()) return damage_(block_, "malformed key index block");
     key_.resize(shared);
     key_.append(rest);
     return true;
@@ -204,17 +204,17 @@ class Cursor final : public SegmentReader::DirectoryCursor {
       const uint64_t have = buffer_.size() - taken_;
       if (have >= kDirectoryHeaderBytes) {
         size = kDirectoryHeaderBytes + load_fixed<uint32_t>(buffer_.data() + taken_) + kCrcBytes;
-        if (size > end_ - at_) return damage_(at_, "directory block of an impossible length");
+        if (size > end_ - at_) return damage_(at_, "invalid length of a key index block");
         if (have >= size) break;
         want = std::max(want, size);
       } else if (have >= end_ - at_) {
-        return damage_(at_, "directory block that is too short");
+        return damage_(at_, "truncated key index block");
       }
       ASSIGN_OR_RETURN(buffer_, read_(at_, std::min(want, end_ - at_)));
       taken_ = 0;
     }
     std::string_view raw = std::string_view(buffer_).substr(taken_, size);
-    if (!whole_(at_, raw)) return damage_(at_, "damaged directory block");
+    if (!whole_(at_, raw)) return damage_(at_, "damaged key index block");
     left_ = load_fixed<uint32_t>(raw.data() + 4);
     in_ = Reader(raw.substr(kDirectoryHeaderBytes, size - kDirectoryHeaderBytes - kCrcBytes));
     key_.clear();
@@ -281,7 +281,7 @@ Result<uint64_t> SegmentReader::State::verify_part(Verification& progress, uint6
   ASSIGN_OR_RETURN(const std::string raw, read(at, kSegmentFooterBytes));
   const auto decoded = decode_segment_footer(raw);
   if (!decoded || decoded->hash != info.hash) return damage(at, "damaged footer");
-  if (progress.hash.finish() != info.hash) return damage(0, "the hash over the segment differs, which starts");
+  if (progress.hash.finish() != info.hash) return damage(0, "hash mismatch in the segment starting");
   return raw.size();
 }
 
@@ -314,7 +314,7 @@ Result<RecordFrame> record_frame(std::string_view in) {
   b.bytes(2);
   frame.place.major = b.varint();
   frame.place.minor = b.varint();
-  if (!r.ok() || !b.ok()) return data_loss("a record that does not parse");
+  if (!r.ok() || !b.ok()) return data_loss("malformed record");
   return frame;
 }
 

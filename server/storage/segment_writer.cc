@@ -97,7 +97,7 @@ Status SegmentWriter::add(std::string_view record) {
     ASSIGN_OR_RETURN(mvcc::SideRecord r, mvcc::decode_side_record(rest));
     place = place_of(r.position);
   }
-  if (!rest.empty()) return internal_error(s.path + ": more than one record at once");
+  if (!rest.empty()) return internal_error(s.path + ": unexpected bytes after a record");
   if (s.records > 0 && place <= s.last) return internal_error(s.path + ": records out of order");
   if (s.records == 0) {
     RETURN_IF_ERROR(s.begin(place.major));
@@ -207,7 +207,7 @@ Status SegmentWriter::State::put_directory(SegmentFooter& footer) {
 
 Result<SegmentInfo> SegmentWriter::finish() {
   State& s = *state_;
-  if (s.records == 0) return internal_error(s.path + ": a segment without records");
+  if (s.records == 0) return internal_error(s.path + ": cannot write a segment without records");
   RETURN_IF_ERROR(s.close_block());
   SegmentFooter footer;
   RETURN_IF_ERROR(s.put_table(footer));

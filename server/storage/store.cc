@@ -58,7 +58,7 @@ void Reaper::remove_step() {
       if (size.is_ok() && *size > step_bytes_ && (*file)->truncate(*size - step_bytes_).is_ok()) return;
     }
     if (Status s = world_.disk->remove(path); !s.is_ok() && world_.disk->exists(path))
-      world_.log->warn("cannot remove a file that is not needed any more", {{"path", path}, {"error", s.message()}});
+      world_.log->warn("failed to remove an obsolete file", {{"path", path}, {"error", s.message()}});
     removing_.pop_back();
   }
 }
@@ -126,7 +126,7 @@ Result<std::optional<Identity>> Store::peek(io::World& world, const std::string&
 }
 
 void Store::confirm_log(uint64_t log_position, std::function<void(Status)> done) {
-  CHECK(!core_->busy_, "one checkpoint or install at a time");
+  CHECK(!core_->busy_, "a checkpoint or snapshot install is already in progress");
   core_->busy_ = true;
   Manifest m = core_->manifest_;
   m.local.reason = ManifestReason::kStart;
@@ -184,7 +184,7 @@ Result<Store::Opened> Store::open(io::World& world, const OpenArgs& args) {
 
 Status Store::Core::begin(const OpenArgs& args, bool& first_start) {
   if (!world_.disk->exists(dir_)) {
-    if (!args.may_create) return not_found(dir_ + " is not there");
+    if (!args.may_create) return not_found(dir_ + " does not exist");
     RETURN_IF_ERROR(world_.disk->make_dirs(dir_));
   }
   ASSIGN_OR_RETURN(lock_, world_.disk->lock(dir_ + "/LOCK"));
@@ -205,8 +205,8 @@ Status Store::Core::begin(const OpenArgs& args, bool& first_start) {
 Status Store::Core::lock_log(bool first_start) {
   if (!world_.disk->exists(log_dir_)) {
     if (!first_start)
-      return failed_precondition("the log of " + dir_ + " is not in " + log_dir_ +
-                                 ", which is not there: is --wal-dir what it was?");
+      return failed_precondition("the WAL of " + dir_ + " is not in " + log_dir_ +
+                                 ", which does not exist; check whether --wal-dir has changed");
     RETURN_IF_ERROR(world_.disk->make_dirs(log_dir_));
     RETURN_IF_ERROR(world_.disk->sync_dir(parent_of(log_dir_)));
   }
@@ -216,12 +216,12 @@ Status Store::Core::lock_log(bool first_start) {
 
 // A directory without a manifest: nothing in it was ever acknowledged, or it is not whole.
 Status Store::Core::make_first(const OpenArgs& args) {
-  if (!args.may_create) return not_found(dir_ + " holds no data");
+  if (!args.may_create) return not_found(dir_ + " contains no data");
   if (args.cluster.value == 0 || args.member.value == 0)
-    return invalid_argument(dir_ + ": a first start needs the cluster's and the member's ID");
+    return invalid_argument(dir_ + ": a cluster ID and a member ID are required at the first start");
   const std::string lost = dir_ +
-                           "/manifest is missing and data is there: restore the directory as a whole, or remove "
-                           "the member and add it again with an empty data directory";
+                           "/manifest is missing but data files exist: restore the complete directory, or remove the "
+                           "member and add it again with an empty data directory";
   ASSIGN_OR_RETURN(auto names, world_.disk->list(dir_));
   for (const std::string& name : names)
     if (state_file_number(name) != 0) return data_loss(lost);
@@ -280,7 +280,8 @@ Status Store::Core::remove_orphans() {
     RETURN_IF_ERROR(world_.disk->remove(dir_ + "/" + name));
     ++removed;
   }
-  if (removed > 0) world_.log->info("removed files that no manifest names", {{"dir", dir_}, {"files", removed}});
+  if (removed > 0)
+    world_.log->info("removed files that are not listed in the manifest", {{"dir", dir_}, {"files", removed}});
   return {};
 }
 
@@ -290,17 +291,17 @@ Status Store::Core::check_log(const RecoveredLog& recovered, bool& restart) cons
   const auto& local = manifest_.local;
   const auto& shared = manifest_.shared;
   const std::string advice =
-      ": the log was lost, is older than the state, or is elsewhere (--wal-dir); restore the directory as a whole, or "
-      "remove "
-      "the member and add it again with an empty data directory";
+      ": the WAL is missing or older than the data; check --wal-dir, restore the complete directory, or remove the "
+      "member and add it again with an empty data directory";
   if (log.durable_position() < local.log_position)
-    return data_loss(log.dir() + " ends with batch " + std::to_string(log.durable_position()) + ", and batch " +
+    return data_loss(log.dir() + " ends with batch " + std::to_string(log.durable_position()) + ", but batch " +
                      std::to_string(local.log_position) + " was durable" + advice);
   restart = log.term_at(shared.applied) != shared.applied_term;
   if (!restart || local.reason == ManifestReason::kInstall) return {};
   return data_loss(log.dir() + " holds entries " + std::to_string(log.first_index().value) + " to " +
                    std::to_string(log.last_index().value) + ", not entry " + std::to_string(shared.applied.value) +
-                   " of term " + std::to_string(shared.applied_term.value) + " that the state stands for" + advice);
+                   " of term " + std::to_string(shared.applied_term.value) + ", which is the last applied entry" +
+                   advice);
 }
 
 Status Store::Core::join_log(RecoveredLog& recovered, bool first_start) {
@@ -316,7 +317,7 @@ Status Store::Core::join_log(RecoveredLog& recovered, bool first_start) {
     recovered.start = manifest_.shared.applied + 1;
     recovered.term_before_start = manifest_.shared.applied_term;
     recovered.entries.clear();
-    world_.log->info("the log starts anew behind an installed snapshot",
+    world_.log->info("reset the WAL after installing a snapshot",
                      {{"dir", dir_}, {"index", manifest_.shared.applied.value}});
   }
   auto& local = manifest_.local;
@@ -365,8 +366,8 @@ Result<std::shared_ptr<SegmentList>> Store::Core::open_list(const SharedManifest
     if (!f.guard) {
       const std::string path = dir_ + "/" + dead_file_name(info.number);
       if (!world_.disk->exists(path)) {
-        damages_->note(path, 0, "the manifest names it and it is missing");
-        return data_loss(path + ": the manifest names it and it is missing: replace the member");
+        damages_->note(path, 0, "a file listed in the manifest is missing");
+        return data_loss(path + ": a file listed in the manifest is missing: replace the member");
       }
       f.guard = std::make_shared<FileGuard>(reaper_, path);
     }

@@ -99,7 +99,7 @@ class CheckpointJob {
         RETURN_IF_ERROR(close(writer, out));
       if (!writer) {
         if (!out.empty() && place_of(position) <= out.back().last)
-          return internal_error("a checkpoint goes back to revision " + std::to_string(position.main));
+          return internal_error("a checkpoint contains the out-of-order revision " + std::to_string(position.main));
         ASSIGN_OR_RETURN(writer, new_segment(SegmentKind::kKeys));
       }
       return writer->add(record);
@@ -125,7 +125,8 @@ class CheckpointJob {
     const Place before = out.empty() ? Place() : out.back().last;
     RETURN_IF_ERROR(close(writer, out));
     if (out.size() > 1 && out.back().first <= before)
-      return internal_error("side state of a checkpoint goes back to entry " + std::to_string(out.back().first.major));
+      return internal_error("a checkpoint contains out-of-order metadata of entry " +
+                            std::to_string(out.back().first.major));
     return {};
   }
 
@@ -154,8 +155,8 @@ class CheckpointJob {
           if (all) continue;
         }
         if (merged.size() > s.records)
-          return internal_error(segment_file_name(s.number) + " has " + std::to_string(s.records) + " records, and " +
-                                std::to_string(merged.size()) + " of them are said to be dead");
+          return internal_error(segment_file_name(s.number) + " has " + std::to_string(s.records) + " records, but " +
+                                std::to_string(merged.size()) + " are marked obsolete");
         s.dead_bytes = s.size_bytes / s.records * merged.size();
         if (lists_in_parts()) {
           DeadList fresh;
@@ -250,8 +251,8 @@ void drop_unused_dead_files(SharedManifest& m) {
 }
 
 void Store::Core::checkpoint(CheckpointArgs args, std::function<void(Status)> done) {
-  CHECK(!busy_, "one checkpoint or install at a time");
-  CHECK(args.applied >= manifest_.shared.applied, "a checkpoint does not go back");
+  CHECK(!busy_, "a checkpoint or snapshot install is already in progress");
+  CHECK(args.applied >= manifest_.shared.applied, "a checkpoint must not lower the applied index");
   CHECK(args.tail != nullptr);
   busy_ = true;
   auto job = std::make_shared<CheckpointJob>(shared_from_this(), std::move(args), world_.random->next());

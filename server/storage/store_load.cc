@@ -79,7 +79,7 @@ Result<Store::Records> read_records(const SegmentList& list, const std::vector<m
       return not_found("revision " + std::to_string(positions[i].main) + "/" + std::to_string(positions[i].sub) + how);
     };
     const size_t s = list.find(place);
-    if (s == list.key_segments || place < list.segments[s].info.first) return absent(" lies in no segment");
+    if (s == list.key_segments || place < list.segments[s].info.first) return absent(" is not in any segment");
     const SegmentReader& reader = *list.segments[s].reader;
     const size_t b = reader.block_of(place);
     if (s != segment || b != block_number) {
@@ -104,7 +104,7 @@ Result<Store::Records> read_records(const SegmentList& list, const std::vector<m
 }
 
 void Store::read(Pin pin, std::vector<mvcc::Position> positions, std::function<void(Result<Records>)> done) {
-  auto result = std::make_shared<Result<Records>>(internal_error("not run"));
+  auto result = std::make_shared<Result<Records>>(internal_error("the disk read did not run"));
   core_->world_.workers->run(
       [core = core_, pin = std::move(pin), positions = std::move(positions), result]() mutable {
         *result = read_records(*pin, positions, core->block_reads_);
@@ -154,7 +154,7 @@ Result<ScanResult> scan_records(io::Disk& disk, const std::string& dir, const Se
 
 void Store::scan(Pin pin, mvcc::Position from, mvcc::Position to, size_t bytes_max,
                  std::function<void(Result<ScanResult>)> done) {
-  auto result = std::make_shared<Result<ScanResult>>(internal_error("not run"));
+  auto result = std::make_shared<Result<ScanResult>>(internal_error("the disk read did not run"));
   core_->world_.workers->run(
       [core = core_, pin = std::move(pin), from, to, bytes_max, result]() mutable {
         *result = scan_records(*core->world_.disk, core->dir_, *pin, from, to, bytes_max, core->block_reads_);

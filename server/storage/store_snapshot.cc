@@ -58,10 +58,10 @@ SnapshotInfo Store::snapshot() const {
 void Store::read_file(const SnapshotInfo& snapshot, size_t index, uint64_t offset, size_t bytes,
                       std::function<void(Result<Bytes>)> done) {
   const SharedManifest& m = snapshot.pin->shared;
-  CHECK(index < m.segments.size() + m.dead_files.size(), "the snapshot has that file");
+  CHECK(index < m.segments.size() + m.dead_files.size(), "snapshot file index is out of range");
   const bool segment = index < m.segments.size();
   const uint64_t number = segment ? m.segments[index].number : m.dead_files[index - m.segments.size()].number;
-  auto result = std::make_shared<Result<Bytes>>(internal_error("not run"));
+  auto result = std::make_shared<Result<Bytes>>(internal_error("the disk read did not run"));
   core_->world_.workers->run(
       [core = core_, path = file_path(core_->dir_, segment, number), pin = snapshot.pin, offset, bytes, result] {
         auto read = [&]() -> Result<Bytes> {
@@ -142,9 +142,9 @@ void Receiver::Core::start_over(File& f) {
 }
 
 void Receiver::write(size_t index, Bytes piece, std::function<void(Status)> done) {
-  CHECK(!core_->writing, "one write at a time");
+  CHECK(!core_->writing, "a snapshot write is already in progress");
   Core::File& f = core_->files.at(index);
-  CHECK(!f.done && piece.size() <= f.size_bytes - f.received, "a piece lies within its file");
+  CHECK(!f.done && piece.size() <= f.size_bytes - f.received, "a snapshot chunk exceeds its file");
   core_->writing = true;
   struct Job {
     std::shared_ptr<io::File> file;
@@ -216,8 +216,8 @@ SharedManifest Receiver::Core::renumbered() const {
 
 void Store::install(std::unique_ptr<Receiver> received, const raft::HardState& hard_state, uint64_t log_position,
                     std::function<void(Status)> done) {
-  CHECK(!core_->busy_, "one checkpoint or install at a time");
-  CHECK(received->complete(), "only a whole snapshot is installed");
+  CHECK(!core_->busy_, "a checkpoint or snapshot install is already in progress");
+  CHECK(received->complete(), "cannot install an incomplete snapshot");
   core_->busy_ = true;
   struct Job {
     std::shared_ptr<Receiver::Core> receiver;

@@ -23,9 +23,11 @@ void add_memory_metrics(Page& page, const node::Node& node, const net::Server* s
   for (const auto& [kind, bytes] : usage)
     page.gauge("fairlead_memory_usage_bytes", "Estimated memory in use, by kind.", static_cast<double>(bytes),
                {{"kind", kind}});
-  page.gauge("fairlead_data_memory_bytes", "Memory for the replicated data, with the reserve for deleting it.",
+  page.gauge("fairlead_data_memory_bytes",
+             "Memory needed for the replicated data, including a reserve for deleting it.",
              static_cast<double>(data.total()));
-  page.gauge("fairlead_data_memory_limit_bytes", "Memory for the replicated data at which the cluster raises NOSPACE.",
+  page.gauge("fairlead_data_memory_limit_bytes",
+             "Value of fairlead_data_memory_bytes at which the cluster raises NOSPACE.",
              static_cast<double>(node.memory().data_max()));
   const ByLabel refusals = {{"response", node.stats().responses_too_large},
                             {"new_watch", watches.refused_total},
@@ -34,7 +36,7 @@ void add_memory_metrics(Page& page, const node::Node& node, const net::Server* s
                             {"connection", clients.connections_shed}};
   for (const auto& [kind, count] : refusals)
     page.counter("fairlead_memory_refusals_total",
-                 "Responses, watches and connections that were refused or ended to limit memory.",
+                 "Responses, watches and connections that were rejected or closed to limit memory use.",
                  static_cast<double>(count), {{"kind", kind}});
 }
 

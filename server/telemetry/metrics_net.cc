@@ -70,7 +70,7 @@ void add_snapshots(Page& page, const std::string& way, const char* label,
   for (const auto& [id, s] : snapshots)
     page.counter(name + "_failures", "Total number of failed snapshots.", number(s.failed), labels(id));
   for (const auto& [id, s] : snapshots)
-    page.gauge(name + "_inflights_total", "Number of snapshots on their way.", number(s.in_flight), labels(id));
+    page.gauge(name + "_inflights_total", "Number of snapshot transfers in progress.", number(s.in_flight), labels(id));
   for (const auto& [id, s] : snapshots)
     page.histogram(name + "_total_duration_seconds", "Total latency distributions of snapshots.", s.seconds,
                    labels(id));
@@ -94,9 +94,10 @@ void add_clients(Page& page, const net::ServerStats& s) {
                number(s.sent_bytes));
   page.gauge("fairlead_connections", "Open client connections.", number(s.connections_open));
   page.gauge("fairlead_websockets", "Open WebSockets of the gateway.", number(s.websockets_open));
-  page.counter("fairlead_connections_dropped_total", "Client connections closed for a broken limit or a bad frame.",
+  page.counter("fairlead_connections_dropped_total",
+               "Client connections closed for exceeding a limit or sending an invalid frame.",
                number(s.connections_dropped));
-  page.gauge("fairlead_send_queue_bytes", "Answers not yet handed to a socket.", number(s.queued_bytes));
+  page.gauge("fairlead_send_queue_bytes", "Response bytes not yet written to a socket.", number(s.queued_bytes));
 }
 
 }  // namespace
@@ -146,7 +147,7 @@ void add_process_metrics(Page& page, const io::ProcessStats& p) {
   page.gauge("process_open_fds", "Number of open file descriptors.", number(p.files_open));
   page.gauge("process_max_fds", "Maximum number of open file descriptors.", number(p.files_max));
   page.gauge("process_resident_memory_bytes", "Resident memory size in bytes.", number(p.resident_bytes));
-  page.gauge("fairlead_memory_limit_bytes", "Memory that the control group, or the machine, has for this process.",
+  page.gauge("fairlead_memory_limit_bytes", "Memory limit of this process's cgroup, or the machine's memory.",
              number(p.memory_max_bytes));
   page.gauge("process_virtual_memory_bytes", "Virtual memory size in bytes.", number(p.virtual_bytes));
   page.gauge("process_virtual_memory_max_bytes", "Maximum amount of virtual memory available in bytes.",

@@ -170,11 +170,11 @@ std::string slow_requests_html(const std::vector<SlowRequest>& calls) {
   std::string out =
       "<!doctype html><html><head><meta charset=\"utf-8\"><title>slow requests</title><style>"
       "body{font:14px sans-serif}td,th{padding:2px 8px;text-align:right;border-bottom:1px solid #ddd}"
-      ".l{text-align:left}</style></head><body><h1>The slowest requests of the last minutes</h1><p>Times in ms. Log "
-      "sync is part of Raft; a call without stages was answered by this member alone, or failed before it was "
+      ".l{text-align:left}</style></head><body><h1>Slowest recent requests</h1><p>Times in ms. Log "
+      "sync is part of Raft; a request without stages was served locally, or failed before it was "
       "proposed. <a href=\"?format=json\">JSON</a></p><table><tr><th class=l>began</th><th class=l>method</th>"
       "<th>total</th><th>receive</th><th>check</th><th>queue</th><th>raft</th><th>log sync</th><th>apply wait</th>"
-      "<th>apply</th><th>answer</th><th class=l>code</th><th class=l>from</th><th class=l>request</th></tr>\n";
+      "<th>apply</th><th>respond</th><th class=l>code</th><th class=l>from</th><th class=l>request</th></tr>\n";
   auto cell = [&](io::Nanos t) {
     char text[32];
     snprintf(text, sizeof text, "<td>%.3f", static_cast<double>(t) / 1e6);

@@ -171,7 +171,7 @@ void SpanExporter::ended(const Status& status, const Bytes& reply) {
           batch_.size(), static_cast<uint64_t>(std::max<int64_t>(0, response.partial_success().rejected_spans())));
     stats_.exported += batch_.size() - rejected;
     stats_.dropped_failed += rejected;
-    if (std::exchange(failure_logged_, false)) world_.log->info("the trace collector takes spans again");
+    if (std::exchange(failure_logged_, false)) world_.log->info("resumed exporting traces to the collector");
     batch_.clear();
     backoff_ = 0;
     if (queue_.size() >= kSpansPerExport || flushed_) return start();
@@ -180,7 +180,7 @@ void SpanExporter::ended(const Status& status, const Bytes& reply) {
   }
   ++stats_.failures;
   if (!std::exchange(failure_logged_, true))
-    world_.log->warn("cannot hand traces to the collector",
+    world_.log->warn("failed to export traces to the collector",
                      {{"address", options_.address}, {"error", status.message()}});
   if (!may_be_tried_again(status.code()) || world_.loop->now() - batch_since_ > kExportGiveUp) drop_batch();
   if (flushed_) return finish_flush();

@@ -93,7 +93,7 @@ Status check_tls_config(const Config& c) {
     return invalid_argument("cipher suites cannot be configured when only TLS1.3 is enabled");
   ASSIGN_OR_RETURN(Ciphers ciphers, tls_ciphers(c.cipher_suites));
   if (version_max == 0x0303 && ciphers.tls12.empty())
-    return invalid_argument("--cipher-suites leaves no suite that can be used with TLS1.2");
+    return invalid_argument("--cipher-suites contains no suite that can be used with TLS1.2");
   if (c.empty()) return {};
   if (c.key_file.empty() || c.cert_file.empty())
     return invalid_argument("KeyFile and CertFile must both be present[key: " + c.key_file + ", cert: " + c.cert_file +

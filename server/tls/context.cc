@@ -36,7 +36,7 @@ int no_password(char*, int, int, void*) { return 0; }
 Result<std::string> read_file(io::Disk& disk, const std::string& path) {
   ASSIGN_OR_RETURN(std::unique_ptr<io::File> file, disk.open(path, io::OpenMode::kRead));
   ASSIGN_OR_RETURN(uint64_t size, file->size());
-  if (size > kTlsFileBytesMax) return invalid_argument(path + " is too large for a file of certificates");
+  if (size > kTlsFileBytesMax) return invalid_argument(path + " is too large to be a certificate file");
   std::string out(size, '\0');
   ASSIGN_OR_RETURN(size_t got, file->read_at(0, out));
   out.resize(got);
@@ -187,7 +187,7 @@ Result<std::set<std::string>> revoked_in(std::string_view file, const std::strin
     crl.reset(PEM_read_bio_X509_CRL(bio.get(), nullptr, no_password, nullptr));
   }
   ERR_clear_error();
-  if (!crl) return invalid_argument("tls: " + path + " holds no certificate revocation list");
+  if (!crl) return invalid_argument("tls: " + path + " contains no certificate revocation list");
   std::set<std::string> out;
   STACK_OF(X509_REVOKED)* list = X509_CRL_get_REVOKED(crl.get());
   for (int i = 0; i < sk_X509_REVOKED_num(list); ++i)
@@ -347,7 +347,7 @@ Result<std::shared_ptr<Context>> Context::create(const io::World& world, Config 
   return context;
 }
 
-static_assert(kTlsStepsAtOnceMax == 1, "steps at the same time would need a lock here");
+static_assert(kTlsStepsAtOnceMax == 1, "concurrent handshake steps would need a lock here");
 
 std::shared_ptr<const Material> Context::current(io::Nanos now) {
   if (now - checked_at_ < kTlsRecheckInterval) return material_;
@@ -359,7 +359,7 @@ std::shared_ptr<const Material> Context::current(io::Nanos now) {
   if (!status.is_ok()) {
     ++reload_failures_;
     if (last_error_ != status.message())
-      world_.log->warn("changed TLS files cannot be used; the ones before them stay in use",
+      world_.log->warn("failed to reload TLS files; keeping the previous ones",
                        {{"cert-file", config_.cert_file}, {"error", status.message()}});
     last_error_ = status.message();
     Files mixed = *files_;
@@ -372,7 +372,7 @@ std::shared_ptr<const Material> Context::current(io::Nanos now) {
   if (!changed) return material_;
   ++reloads_;
   world_.log->info(
-      "read TLS files anew",
+      "reloaded TLS files",
       {{"cert-file", config_.cert_file}, {"trusted-ca-file", config_.trusted_ca_file}, {"crl-file", config_.crl_file}});
   return material_;
 }

@@ -105,7 +105,7 @@ void Handshakes::check_address(Place place) {
   auto asked = host_checks_.find(question);
   if (asked == host_checks_.end() && host_checks_.size() >= kTlsHostChecksMax) {
     ++stats_.failed;
-    return reject(place, mismatch("too many names are being looked up"));
+    return reject(place, mismatch("too many concurrent DNS lookups"));
   }
   place->checking_host = true;
   if (asked != host_checks_.end()) return asked->second.push_back(place->number);
@@ -194,7 +194,7 @@ void Handshakes::sweep(std::list<Pending>& list) {
       if (now >= at->linger_until) erase(at);
     } else if (now - at->since >= kTlsHandshakeTimeout) {
       ++stats_.timed_out;
-      log_rejected(*at, unavailable("tls: the handshake took too long"));
+      log_rejected(*at, unavailable("tls: handshake timed out"));
       erase(at);
     }
   }

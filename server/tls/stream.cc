@@ -85,7 +85,7 @@ std::unique_ptr<Stream> Stream::client(io::Loop& loop, std::unique_ptr<io::Strea
   out->job_->protocol = protocol;
   out->timer_ = loop.add_timer(loop.now() + kTlsHandshakeTimeout, [stream = out.get()] {
     stream->timer_ = 0;
-    stream->fail(unavailable("tls: the handshake took too long"));
+    stream->fail(unavailable("tls: handshake timed out"));
   });
   return out;
 }
@@ -124,7 +124,7 @@ void Stream::read_handshake() {
     inner_ended_ = true;
     return fail(got.eof ? unavailable("EOF") : got.error);
   }
-  if (input_.size() > kTlsHandshakeInputMax) return fail(invalid_argument("tls: too much was said in the handshake"));
+  if (input_.size() > kTlsHandshakeInputMax) return fail(invalid_argument("tls: handshake exceeds the size limit"));
   if (server_ && steps_ == 0 && !has_whole_record(input_)) return;
   submit_step();
 }
@@ -214,7 +214,7 @@ io::IoResult Stream::writev(std::span<const std::string_view> parts) {
   std::string_view rest = ciphertext;
   if (rest.empty()) {
     bool nothing = std::all_of(parts.begin(), parts.end(), [](std::string_view part) { return part.empty(); });
-    if (!nothing) result.error = unavailable("tls: cannot write");
+    if (!nothing) result.error = unavailable("tls: write failed");
     return result;
   }
   io::IoResult wrote = inner_->writev({&rest, 1});

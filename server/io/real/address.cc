@@ -20,7 +20,7 @@ Result<std::vector<SocketAddress>> look_up(const HostPort& host_port, int flags)
   addrinfo* list = nullptr;
   const char* host = host_port.host.empty() ? nullptr : host_port.host.c_str();
   int error = getaddrinfo(host, host_port.port.c_str(), &hints, &list);
-  if (error == EAI_NONAME && (flags & AI_NUMERICHOST)) return not_found("not a number: " + host_port.host);
+  if (error == EAI_NONAME && (flags & AI_NUMERICHOST)) return not_found("not an IP address: " + host_port.host);
   if (error != 0) return unavailable("resolve " + host_port.host + ": " + gai_strerror(error));
   std::vector<SocketAddress> out;
   for (addrinfo* a = list; a != nullptr; a = a->ai_next) {

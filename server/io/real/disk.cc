@@ -116,7 +116,7 @@ class RealFile final : public File {
                      std::function<void(Status)> done) override {
     CHECK(writer_ != nullptr, "write_durable needs a file opened with OpenMode::kLog");
     CHECK(offset % kDiskBlockBytes == 0 && size % kDiskBlockBytes == 0 && size > 0 && size <= data->size(),
-          "durable writes are whole blocks");
+          "durable writes must be block-aligned");
     writer_->write(direct_ ? direct_.get() : fd_.get(), path_, offset, std::move(data), size, std::move(done));
   }
 
@@ -160,7 +160,7 @@ int open_flags(OpenMode mode) {
 
 Status open_error(const std::string& path, int error) {
   if (error == ENOENT) return not_found("open " + path + ": no such file");
-  if (error == EEXIST) return {Code::kAlreadyExists, "open " + path + ": exists already"};
+  if (error == EEXIST) return {Code::kAlreadyExists, "open " + path + ": file exists"};
   return io_error("open " + path, error);
 }
 
@@ -170,7 +170,7 @@ Result<LogIo> parse_log_io(std::string_view name) {
   if (name == "auto") return LogIo::kAuto;
   if (name == "uring") return LogIo::kUring;
   if (name == "pwrite") return LogIo::kPwrite;
-  return invalid_argument("log io must be auto, uring or pwrite, not \"" + std::string(name) + "\"");
+  return invalid_argument("the WAL I/O mode must be auto, uring or pwrite, not \"" + std::string(name) + "\"");
 }
 
 RealDisk::RealDisk(std::unique_ptr<LogWriter> writer, bool syncs) : writer_(std::move(writer)), syncs_(syncs) {}

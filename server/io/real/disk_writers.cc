@@ -57,7 +57,7 @@ class ThreadWriter final : public LogWriter {
              std::function<void(Status)> done) override {
     {
       std::lock_guard lock(mutex_);
-      CHECK(waiting_.size() < kDurableWritesWaitingMax, "too many log writes wait");
+      CHECK(waiting_.size() < kDurableWritesWaitingMax, "too many pending WAL writes");
       waiting_.push_back({fd, path, offset, std::move(data), size, std::move(done), 0, false, {}});
     }
     wake_.notify_one();
@@ -154,7 +154,7 @@ class UringWriter final : public LogWriter, private RealLoop::Pollable {
 
   void write(int fd, const std::string& path, uint64_t offset, std::shared_ptr<AlignedBuffer> data, size_t size,
              std::function<void(Status)> done) override {
-    CHECK(writes_.size() < kDurableWritesWaitingMax, "too many log writes wait");
+    CHECK(writes_.size() < kDurableWritesWaitingMax, "too many pending WAL writes");
     writes_.push_back(
         std::make_unique<LogWrite>(LogWrite{fd, path, offset, std::move(data), size, std::move(done), 0, false, {}}));
     submit_waiting();
@@ -185,7 +185,7 @@ class UringWriter final : public LogWriter, private RealLoop::Pollable {
 
   void submit(LogWrite* write) {
     io_uring_sqe* sqe = io_uring_get_sqe(&ring_);
-    CHECK(sqe != nullptr, "the ring is as deep as what is at the kernel at most");
+    CHECK(sqe != nullptr, "the io_uring submission queue is full");
     io_uring_prep_write(sqe, write->fd, write->data->data() + write->written,
                         static_cast<unsigned>(write->size - write->written), write->offset + write->written);
     sqe->rw_flags = RWF_DSYNC;
@@ -195,7 +195,7 @@ class UringWriter final : public LogWriter, private RealLoop::Pollable {
     do {
       n = io_uring_submit(&ring_);
     } while (n == -EINTR || n == -EAGAIN);
-    CHECK(n == 1, "io_uring takes no write any more");
+    CHECK(n == 1, "failed to submit a write to io_uring");
   }
 
   void submit_waiting() {

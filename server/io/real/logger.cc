@@ -83,7 +83,7 @@ void RealLogger::write_loop() {
     lock.unlock();
     uint64_t dropped = dropped_lines();
     if (dropped > dropped_reported_) {
-      batch += line(LogLevel::kWarn, "log lines dropped: the sink was blocked",
+      batch += line(LogLevel::kWarn, "log lines dropped: the log output was blocked",
                     {{"dropped", dropped - dropped_reported_}, {"dropped-total", dropped}});
       dropped_reported_ = dropped;
     }
@@ -100,7 +100,7 @@ void RealLogger::install_check_handler() {
   set_check_handler([](const char* file, int line, const char* condition, const char* message) {
     RealLogger* logger = check_logger.load();
     if (logger == nullptr) return;
-    logger->log(LogLevel::kFatal, "a check failed: this is a bug; the process ends to keep its data safe",
+    logger->log(LogLevel::kFatal, "assertion failed; this is a bug; exiting to protect the data",
                 {{"file", file}, {"line", line}, {"condition", condition}, {"reason", message}});
     logger->flush(std::chrono::nanoseconds(kFinalFlush).count());
   });

@@ -86,7 +86,7 @@ bool LookUpWorkers::Shared::start_thread(const std::shared_ptr<Shared>& shared, 
 LookUpWorkers::LookUpWorkers(Loop* loop) : shared_(std::make_shared<Shared>()) {
   shared_->loop = loop;
   shared_->threads = 1;
-  CHECK(Shared::start_thread(shared_, true), "no thread for looking up names");
+  CHECK(Shared::start_thread(shared_, true), "failed to start a DNS lookup thread");
 }
 
 LookUpWorkers::~LookUpWorkers() {
@@ -104,7 +104,7 @@ LookUpWorkers::~LookUpWorkers() {
 void LookUpWorkers::run(std::function<void()> work, std::function<void()> done) {
   {
     std::lock_guard lock(shared_->mutex);
-    CHECK(shared_->waiting.size() < kWorkersQueueMax, "too many names wait to be looked up");
+    CHECK(shared_->waiting.size() < kWorkersQueueMax, "too many pending DNS lookups");
     uint64_t number = ++shared_->last_number;
     shared_->waiting.push_back({number, std::move(work)});
     shared_->done.emplace(number, std::move(done));

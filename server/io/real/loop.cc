@@ -32,7 +32,7 @@ Nanos read_clock(clockid_t id) {
 class RealLoop::Waker final : public Pollable {
  public:
   explicit Waker(RealLoop* loop) : fd_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {
-    CHECK(fd_ >= 0, "no eventfd");
+    CHECK(fd_ >= 0, "failed to create an eventfd");
     loop->poll_add(fd_, EPOLLIN, this);
   }
   ~Waker() override { close(fd_); }
@@ -54,7 +54,7 @@ class RealLoop::Signals final : public Pollable {
   explicit Signals(RealLoop* loop) : loop_(loop) {
     sigemptyset(&set_);
     fd_ = signalfd(-1, &set_, SFD_NONBLOCK | SFD_CLOEXEC);
-    CHECK(fd_ >= 0, "no signalfd");
+    CHECK(fd_ >= 0, "failed to create a signalfd");
     loop_->poll_add(fd_, EPOLLIN, this);
   }
   ~Signals() override { close(fd_); }
@@ -80,7 +80,7 @@ class RealLoop::Signals final : public Pollable {
 };
 
 RealLoop::RealLoop() : epoll_(epoll_create1(EPOLL_CLOEXEC)), owner_(std::this_thread::get_id()) {
-  CHECK(epoll_ >= 0, "no epoll");
+  CHECK(epoll_ >= 0, "failed to create an epoll instance");
   now_ = now_precise();
   waker_ = std::make_unique<Waker>(this);
 }
@@ -252,13 +252,13 @@ uint64_t RealLoop::poll_add(int fd, uint32_t events, Pollable* pollable) {
   epoll_event event{};
   event.events = events;
   event.data.u64 = handle;
-  CHECK(epoll_ctl(epoll_, EPOLL_CTL_ADD, fd, &event) == 0, "epoll refuses a descriptor");
+  CHECK(epoll_ctl(epoll_, EPOLL_CTL_ADD, fd, &event) == 0, "failed to add a file descriptor to epoll");
   return handle;
 }
 
 void RealLoop::poll_change(uint64_t handle, uint32_t events) {
   const Slot& slot = slots_[handle & 0xFFFFFFFF];
-  CHECK(slot.generation == handle >> 32 && slot.pollable != nullptr, "a pollable that was removed");
+  CHECK(slot.generation == handle >> 32 && slot.pollable != nullptr, "use of a removed poll handle");
   epoll_event event{};
   event.events = events;
   event.data.u64 = handle;
@@ -267,7 +267,7 @@ void RealLoop::poll_change(uint64_t handle, uint32_t events) {
 
 void RealLoop::poll_remove(uint64_t handle) {
   Slot& slot = slots_[handle & 0xFFFFFFFF];
-  CHECK(slot.generation == handle >> 32 && slot.pollable != nullptr, "a pollable that was removed");
+  CHECK(slot.generation == handle >> 32 && slot.pollable != nullptr, "use of a removed poll handle");
   epoll_ctl(epoll_, EPOLL_CTL_DEL, slot.fd, nullptr);
   slot.pollable = nullptr;
   ++slot.generation;

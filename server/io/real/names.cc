@@ -20,7 +20,7 @@ Names::Ticket Names::find(const std::string& host, Found found) {
   }
   if (names_.size() >= kNamesMax) {
     loop_->post([this, alive = alive_, ticket] {
-      if (*alive) tell(ticket, unavailable("resolve " + ticket.first + ": too many other names are being looked up"));
+      if (*alive) tell(ticket, unavailable("resolve " + ticket.first + ": too many concurrent DNS lookups"));
     });
     return ticket;
   }

@@ -297,10 +297,10 @@ void RealListener::on_poll(uint32_t) {
 
 void RealListener::pause(int error) {
   if (log_ != nullptr) {
-    log_->warn("cannot accept connections for now", {{"caller", "io/net"},
-                                                     {"address", address_},
-                                                     {"error", std::strerror(error)},
-                                                     {"retry-in-ms", kAcceptPause / kMillisecond}});
+    log_->warn("failed to accept a connection; retrying", {{"caller", "io/net"},
+                                                           {"address", address_},
+                                                           {"error", std::strerror(error)},
+                                                           {"retry-in-ms", kAcceptPause / kMillisecond}});
   }
   loop_->poll_remove(handle_);
   resume_timer_ = loop_->add_timer(loop_->now() + kAcceptPause, [this] {
@@ -326,7 +326,8 @@ Status remove_stale_unix_socket(const std::string& path, const SocketAddress& ad
 // A socket that listens there. kUnimplemented: the machine does not have that family.
 Result<int> listen_on(const SocketAddress& where, const std::string& address, bool reuse_port) {
   int fd = socket(where.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (fd < 0 && errno == EAFNOSUPPORT) return Status(Code::kUnimplemented, "listen " + address + ": no such protocol");
+  if (fd < 0 && errno == EAFNOSUPPORT)
+    return Status(Code::kUnimplemented, "listen " + address + ": address family not supported");
   if (fd < 0) return io_error("socket for " + address, errno);
   int on = 1, off = 0;
   setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
@@ -387,7 +388,7 @@ Result<std::unique_ptr<Listener>> RealNet::listen(const std::string& address,
 
 Result<int> RealNet::share_listener(const std::string& address) const {
   auto it = listeners_->find(address);
-  if (it == listeners_->end()) return not_found("nobody listens on " + address);
+  if (it == listeners_->end()) return not_found("no listener on " + address);
   int fd = fcntl(it->second, F_DUPFD_CLOEXEC, 0);
   if (fd < 0) return io_error("dup", errno);
   return fd;

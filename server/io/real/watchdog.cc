@@ -64,7 +64,7 @@ void Watchdog::run() {
   std::unique_lock lock(mutex_);
   while (!stop_) {
     if (iterated_.exchange(false)) {
-      if (stalled) log_.warn("the loop turns again", {{"stood-ms", stood / kMillisecond}});
+      if (stalled) log_.warn("event loop is no longer blocked", {{"stood-ms", stood / kMillisecond}});
       stalled = woken = false;
       stood = 0;
     } else if (!std::exchange(woken, true)) {
@@ -83,7 +83,7 @@ void Watchdog::run() {
     if (iterated_.load() || stalled || stood < options_.stall) continue;
     stalled = true;
     stalls_.fetch_add(1, std::memory_order_relaxed);
-    log_.error("the loop does not turn: nothing is served; probes are told so", {{"stood-ms", stood / kMillisecond}});
+    log_.error("event loop is blocked; probes return 503", {{"stood-ms", stood / kMillisecond}});
   }
 }
 

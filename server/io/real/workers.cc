@@ -21,7 +21,7 @@ RealWorkers::~RealWorkers() {
 void RealWorkers::run(std::function<void()> work, std::function<void()> done) {
   {
     std::lock_guard lock(mutex_);
-    CHECK(jobs_.size() < kWorkersQueueMax, "too many jobs wait for workers");
+    CHECK(jobs_.size() < kWorkersQueueMax, "the worker queue is full");
     jobs_.push_back({std::move(work), std::move(done)});
   }
   wake_.notify_one();

@@ -13,7 +13,7 @@ uint64_t RealRandom::next() {
     do {
       n = getrandom(block_, sizeof block_, 0);
     } while (n < 0 && errno == EINTR);
-    CHECK(n == static_cast<ssize_t>(sizeof block_), "the kernel gives no random bytes");
+    CHECK(n == static_cast<ssize_t>(sizeof block_), "failed to get random bytes from the kernel");
     left_ = static_cast<int>(sizeof block_ / sizeof block_[0]);
   }
   return block_[--left_];

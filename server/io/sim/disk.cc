@@ -429,7 +429,7 @@ void SimFile::write_durable(uint64_t offset, std::shared_ptr<AlignedBuffer> data
                             std::function<void(Status)> done) {
   CHECK(mode_ == OpenMode::kLog, "write_durable needs a file opened with OpenMode::kLog");
   CHECK(offset % kDiskBlockBytes == 0 && size % kDiskBlockBytes == 0 && size > 0 && size <= data->size(),
-        "durable writes are whole blocks");
+        "durable writes must be block-aligned");
   DiskImage* image = image_;
   uint64_t id = image->next_write_++;
   Status submitted = disk_->changing([&] {
@@ -480,7 +480,7 @@ Result<std::unique_ptr<File>> SimDisk::open(const std::string& raw_path, OpenMod
   bool present = it != image_->seen_.end();
   if (!life_->alive) return gone();
   if (present && it->second->directory) return io_error("open " + path, EISDIR);
-  if (present && mode == OpenMode::kCreate) return Status(Code::kAlreadyExists, "open " + path + ": exists already");
+  if (present && mode == OpenMode::kCreate) return Status(Code::kAlreadyExists, "open " + path + ": file exists");
   if (!present && (mode == OpenMode::kRead || mode == OpenMode::kReadWrite)) {
     return not_found("open " + path + ": no such file");
   }

@@ -159,7 +159,7 @@ void SimLoop::run_hooks() {
 // --- workers ---------------------------------------------------------------------------------------------------------
 
 void SimWorkers::run(std::function<void()> work, std::function<void()> done) {
-  CHECK(waiting_.size() < kWorkersQueueMax, "too many jobs wait for workers");
+  CHECK(waiting_.size() < kWorkersQueueMax, "the worker queue is full");
   waiting_.push_back({std::move(work), std::move(done)});
   start_next();
 }
