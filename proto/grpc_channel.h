@@ -1,4 +1,4 @@
-// Makes gRPC C++ reach the servers that Go's clients reach.
+// Configures gRPC C++ to resolve and connect to servers as Go clients do.
 #pragma once
 
 #include <arpa/inet.h>
@@ -11,8 +11,8 @@
 
 namespace fairlead::proto {
 
-// Before any other use of gRPC. Its default resolver, c-ares, waits for a name server even if /etc/hosts has the name.
-// gRPC has no other way to choose the system's resolver than this variable, which child processes must not inherit.
+// Call this before any other use of gRPC. Its default resolver, c-ares, waits for a DNS server even if /etc/hosts has
+// the name. Only an environment variable selects the system resolver, and child processes must not inherit it.
 inline void start_grpc() {
   [[maybe_unused]] static const bool started = [] {
     constexpr const char* kVariable = "GRPC_DNS_RESOLVER";
@@ -25,14 +25,14 @@ inline void start_grpc() {
   }();
 }
 
-// The default policy waits 20 s for a silent address of a name before it tries the next. This one tries all at once.
+// The default policy waits 20 s for an unresponsive address before it tries the next. This one tries all at once.
 inline grpc::ChannelArguments channel_arguments(const std::string& host) {
   start_grpc();
   grpc::ChannelArguments arguments;
   in_addr ignored{};
   const bool is_address = host.find(':') != std::string::npos || inet_pton(AF_INET, host.c_str(), &ignored) == 1;
   if (!host.empty() && host != "localhost" && !is_address) arguments.SetLoadBalancingPolicyName("round_robin");
-  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);  // a proxy of the environment is not meant for members
+  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);  // ignore proxy variables when connecting to members
   return arguments;
 }
 

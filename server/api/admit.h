@@ -1,6 +1,6 @@
-// What holds for every call, whatever its method. A learner or a fenced member serves only some methods. Versions of
-// clients are counted. Who asked for a leader gets an error where there is none (metadata "hasleader", clientv3's
-// WithRequireLeader). Open streams are checked again once in each election timeout.
+// Admission checks that apply to every RPC. A learner, or a member with a CORRUPT alarm, serves only some methods. A
+// request that requires a leader (metadata "hasleader", clientv3's WithRequireLeader) fails if there is none. Open
+// streams are checked again once per election timeout. Requests are also counted by client version.
 #pragma once
 
 #include <functional>
@@ -14,17 +14,17 @@
 
 namespace fairlead::api {
 
-constexpr size_t kClientVersionsMax = 64;  // of each kind of call; further and longer ones count as "other"
+constexpr size_t kClientVersionsMax = 64;  // per call type; additional or overlong versions count as "other"
 constexpr size_t kClientVersionBytesMax = 64;
 
-// Calls by kind and the version that clients say they speak (etcd_server_client_requests_total).
+// Counts calls by type and client API version (etcd_server_client_requests_total).
 struct ClientVersion {
   bool unary = false;
   std::string version;
   uint64_t calls = 0;
 };
 
-// Whether the alarm CORRUPT names this member (state/alarm.h).
+// Returns whether a CORRUPT alarm is active for this member (state/alarm.h).
 bool is_fenced(const node::Node& node);
 
 class Admission {
@@ -34,14 +34,14 @@ class Admission {
   Admission& operator=(const Admission&) = delete;
   ~Admission();
 
-  // Asked by the router before each call. `request` is null for a stream.
+  // The router calls this before each RPC. `request` is null for a stream.
   Status admit(net::ServerCall& call, const Bytes* request);
   const std::vector<ClientVersion>& client_versions() const { return client_versions_; }
 
  private:
   struct OpenStream {
     net::CallRef call;
-    bool needs_leader = false;  // ended where there is none
+    bool needs_leader = false;  // the stream is closed when the leader is lost
   };
 
   // A learner serves Range (serializable), Status and Snapshot only.
@@ -53,7 +53,7 @@ class Admission {
   io::World world_;
   const node::Node& node_;
   std::vector<ClientVersion> client_versions_;
-  std::vector<OpenStream> streams_;  // ended ones are dropped at the next check
+  std::vector<OpenStream> streams_;  // closed streams are removed at the next check
   size_t streams_prune_at_ = 0;
   int checks_without_leader_ = 0;
   io::TimerId timer_ = 0;

@@ -67,7 +67,7 @@ void Api::add_client_routes(net::Router& router) {
   add_health_routes(router);
   add_reflection_routes(router);
   auth_.add_routes(router);
-  access_.guard(router);  // after the last method
+  access_.guard(router);  // must follow the registration of all methods
   router.set_observer(&requests_);
   add_client_pages(router, router);
 }

@@ -1,4 +1,4 @@
-// The Auth service: users, roles, permissions, log-in. Who may call what is in access.cc; the rules are state::Auth's.
+// The Auth service: users, roles, permissions and authentication. access.cc authorizes the calls, using state::Auth.
 #pragma once
 
 #include <memory>

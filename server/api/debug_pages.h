@@ -1,4 +1,4 @@
-// Pages for finding faults: /debug/requests, /debug/vars, /debug/pprof/, /config/local/log.
+// The debugging endpoints: /debug/requests, /debug/vars, /debug/pprof/ and /config/local/log.
 #pragma once
 
 #include <functional>
@@ -15,9 +15,9 @@
 
 namespace fairlead::api {
 
-// What the debug pages look at and change outside of the node; empty where a program has none of it.
+// Gives the debug endpoints access to the process. A field is empty if the program lacks that feature.
 struct DebugOptions {
-  bool enabled = false;  // --enable-pprof, or the level debug from the start
+  bool enabled = false;  // set by --enable-pprof or --log-level=debug
   std::vector<std::string> command_line;
   std::function<std::string()> log_level;
   std::function<Status(std::string_view)> set_log_level;
@@ -29,7 +29,7 @@ class DebugPages {
              DebugOptions options)
       : world_(world), node_(node), access_(access), requests_(requests), options_(std::move(options)) {}
 
-  // False: not one of these pages, or not served on this port. The reply is then left to the caller.
+  // Returns false, and leaves the reply to the caller, if the path is not a debug endpoint on this port.
   bool serve(const net::HttpRequest& request, net::HttpReplyPtr& reply, bool client_port);
 
  private:
@@ -44,7 +44,7 @@ class DebugPages {
   AccessControl& access_;
   telemetry::RequestLog& requests_;
   DebugOptions options_;
-  size_t symbol_pages_ = 0;  // being made
+  size_t symbol_pages_ = 0;  // symbol requests in progress
   Lifetime lifetime_;
 };
 

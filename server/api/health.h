@@ -1,5 +1,5 @@
-// grpc.health.v1.Health, the probe of gRPC's own balancers. As in etcd there is one service, "": the server as a whole.
-// It serves from the moment it listens until it stops.
+// The grpc.health.v1.Health service, which gRPC load balancers probe. As in etcd, the only service name is "", the
+// entire server. It reports SERVING from the time the server listens until it shuts down.
 #pragma once
 
 #include "server/net/router.h"

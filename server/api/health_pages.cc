@@ -54,27 +54,27 @@ void HealthPages::health(const net::HttpRequest& request, net::HttpReplyPtr repl
       [answer](const Status& status) { answer(status.is_ok() ? "" : "RANGE ERROR:" + std::string(status.message())); });
 }
 
-// The first active alarm that is not excluded, as etcd's /health words it.
+// Returns the first active alarm that is not excluded, in the format of etcd's /health.
 std::string HealthPages::alarm_reason(const std::vector<std::string>& excluded) const {
   for (const state::Alarm& alarm : node_.state().alarms().all()) {
     std::string name = state::alarm_name(alarm.type);
     if (std::find(excluded.begin(), excluded.end(), name) != excluded.end()) continue;
     if (alarm.type == state::AlarmType::kCorrupt && !is_cluster_corrupt(node_) && !is_fenced(node_))
-      continue;  // another's
+      continue;  // the alarm is for another member
     bool known = alarm.type == state::AlarmType::kNoSpace || alarm.type == state::AlarmType::kCorrupt;
     return "ALARM " + (known ? name : "UNKNOWN");
   }
   return "";
 }
 
-// Why clients should ask another member. One whose files are damaged goes on where there is no other.
+// Returns why clients should use another member. A member with damaged files stays ready if it is the only one.
 std::string HealthPages::corruption_reason() const {
   if (is_cluster_corrupt(node_) || is_fenced(node_)) return "alarm activated: CORRUPT";
   const std::vector<storage::Damage>& damages = node_.store().damages();
   return damages.empty() || node_.members().size() < 2 ? "" : storage::damage_text(damages.front());
 }
 
-// /readyz and /livez, with one check per path, ?exclude and ?verbose.
+// Serves /readyz and /livez, including the per-check paths, ?exclude and ?verbose.
 void HealthPages::checks(const net::HttpRequest& request, net::HttpReplyPtr reply, bool ready) {
   std::string_view root = ready ? "/readyz" : "/livez";
   std::string_view only =

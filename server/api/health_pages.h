@@ -1,4 +1,4 @@
-// /health, /livez and /readyz. Bodies are etcd's, byte for byte, where probes and scripts look at them.
+// Serves /health, /livez and /readyz. The response bodies that probes and scripts parse are identical to etcd's.
 #pragma once
 
 #include <map>
@@ -13,7 +13,7 @@
 
 namespace fairlead::api {
 
-// The answer to a probe while the event loop has been blocked for so long; a whole HTTP response. Any thread.
+// Returns the complete HTTP response to a probe while the event loop is blocked. Thread-safe.
 std::string answer_while_stalled(std::string_view path, io::Nanos stalled);
 
 class HealthPages {
@@ -21,7 +21,7 @@ class HealthPages {
   explicit HealthPages(node::Node& node) : node_(node) {}
 
   void health(const net::HttpRequest& request, net::HttpReplyPtr reply);
-  // `ready`: /readyz, else /livez.
+  // Serves /readyz if `ready` is set, and /livez otherwise.
   void checks(const net::HttpRequest& request, net::HttpReplyPtr reply, bool ready);
   void add_metrics(telemetry::Page& page) const;
 

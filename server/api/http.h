@@ -1,4 +1,5 @@
-// HTTP on the client and metrics ports: checks Host and Origin, and hands a request to the gateway, the v2 API or its page.
+// Serves HTTP on the client and metrics ports. It checks Host and Origin, then routes the request to the gateway, the
+// v2 API or another endpoint.
 #pragma once
 
 #include <functional>
@@ -14,10 +15,10 @@
 
 namespace fairlead::api {
 
-// Takes the reply, and returns true, if the request is for it.
+// If the handler serves the request, it takes ownership of the reply and returns true.
 using PageServer = std::function<bool(const net::HttpRequest& request, net::HttpReplyPtr& reply)>;
 
-// As in ApiOptions.
+// ApiOptions documents these fields.
 struct HttpOptions {
   bool gateway_enabled = true;
   gateway::GatewayOptions gateway;

@@ -25,7 +25,7 @@ class KvService final : public Service {
   void compact(net::CallRef call, const Bytes& in);
   void reply_when_compacted(net::CallRef call);
 
-  mvcc::RangeResult point_read_;  // while range() runs
+  mvcc::RangeResult point_read_;  // only used during range()
   telemetry::HotKeys hot_keys_;
   Lifetime lifetime_;
 };

@@ -5,7 +5,7 @@
 
 namespace fairlead::api {
 
-constexpr size_t kKeepAlivesInFlightMax = 1000;  // of one stream; then its input waits
+constexpr size_t kKeepAlivesInFlightMax = 1000;  // per stream; at the limit, reading pauses
 
 class LeaseService final : public Service {
  public:

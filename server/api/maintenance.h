@@ -1,5 +1,5 @@
-// The Maintenance service: status, alarms, hashes, cleaning, downgrades. Snapshot is in snapshot.h, MoveLeader in
-// members.h.
+// The Maintenance service: status, alarms, hashes, defragmentation and downgrades. Snapshot is in snapshot.h, and
+// MoveLeader is in members.h.
 #pragma once
 
 #include <deque>
@@ -14,7 +14,7 @@ class MaintenanceService final : public Service {
   using Service::Service;
 
   void add_routes(net::Router& router);
-  // How long finished calls took.
+  // These return the durations of completed calls.
   const Histogram<15>& hash_seconds() const { return hash_seconds_; }
   const Histogram<15>& hash_kv_seconds() const { return hash_kv_seconds_; }
 
@@ -25,11 +25,11 @@ class MaintenanceService final : public Service {
   void remember_hash(const storage::HashKv& kv);
   void hash(net::CallRef call);
 
-  // downgrade.cc
+  // Defined in downgrade.cc.
   void add_downgrade(net::Router& router);
   void reply_downgrade(const net::CallRef& call);
 
-  std::deque<storage::HashKv> reported_hashes_;  // to clients, newest last
+  std::deque<storage::HashKv> reported_hashes_;  // hashes returned to clients, newest last
   Histogram<15> hash_seconds_{.first_bound = 0.01};
   Histogram<15> hash_kv_seconds_{.first_bound = 0.01};
 };

@@ -1,5 +1,6 @@
-// /metrics: etcd's names with etcd's meaning, so that its dashboards and alerts work, and our own under fairlead_.
-// Numbers are plain counters of the loop, collected when the page is asked for. docs/metrics.md has what differs.
+// Serves /metrics. etcd's metrics keep their names and meaning, so that its dashboards and alerts work. Additional
+// metrics start with fairlead_. Values are read on the event loop at each scrape. docs/metrics.md lists the differences
+// from etcd.
 #pragma once
 
 #include <functional>
@@ -20,11 +21,11 @@
 
 namespace fairlead::api {
 
-// One of the sides that may speak TLS: "client", "peer".
+// The TLS state of either the client or the peer listeners.
 struct TlsSide {
   const char* name = "";
   const net::Server* server = nullptr;
-  const tls::Context* context = nullptr;  // null: no TLS
+  const tls::Context* context = nullptr;  // null without TLS
 };
 
 // A feature gate as --feature-gates sets it.
@@ -35,20 +36,20 @@ struct Feature {
 
 class Metrics {
  public:
-  // What counts beside the node.
+  // The sources of metrics other than the node.
   struct Sources {
     const Admission& admission;
     const HealthPages& health;
     const MaintenanceService& maintenance;
     const SnapshotStats& snapshots;
     const telemetry::RequestLog& requests;
-    telemetry::Tracer* tracer = nullptr;  // null: no tracing
+    telemetry::Tracer* tracer = nullptr;  // null without tracing
   };
 
   Metrics(const io::World& world, node::Node& node, const Sources& sources)
       : world_(world), node_(node), sources_(sources), started_at_(world.loop->now()) {}
 
-  // Sources that the program makes later, or not at all.
+  // These sources are optional, and are created after this object.
   void set_servers(const net::Server* client, const net::Router* client_router) {
     server_ = client;
     client_router_ = client_router;
@@ -74,9 +75,9 @@ class Metrics {
   const gateway::WatchLines* watch_lines_ = nullptr;
   std::vector<TlsSide> tls_sides_;
   std::vector<Feature> features_;
-  std::function<void(telemetry::Page&)> add_more_;  // of a part above the Api; may be empty
+  std::function<void(telemetry::Page&)> add_more_;  // adds the metrics of a higher layer; may be empty
   io::Nanos started_at_;
-  double page_seconds_ = 0;  // of the last page
+  double page_seconds_ = 0;  // duration of the last scrape
 };
 
 }  // namespace fairlead::api

@@ -1,5 +1,5 @@
-// What the peer port serves: members' connections, /version, /members, /members/hashkv, /downgrade/enabled, and the
-// promotion of a learner, which etcd's members ask of their leader there.
+// The HTTP endpoints of the peer port: peer connections, /version, /members, /members/hashkv, /downgrade/enabled, and
+// learner promotion, which etcd members forward to their leader on this port.
 #pragma once
 
 #include "server/api/access.h"

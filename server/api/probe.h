@@ -1,4 +1,4 @@
-// fairleadpb.Probe: whether the cluster takes writes, asked without writing anything that a client could see.
+// The fairleadpb.Probe service checks that the cluster accepts writes, without changing any data that clients see.
 #pragma once
 
 #include "server/api/services.h"

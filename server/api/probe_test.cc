@@ -1,4 +1,4 @@
-// fairleadpb.Probe as the operator calls it: it answers with the fence that membership changes have reached.
+// Tests fairleadpb.Probe as the operator calls it. It returns the current fencing token of membership changes.
 #include <gtest/gtest.h>
 
 #include "proto/fairlead.pb.h"

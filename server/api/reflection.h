@@ -1,5 +1,5 @@
-// gRPC server reflection, so that tools such as grpcurl need no files of ours. etcd has none; it gives away nothing but
-// the public protocol.
+// gRPC server reflection, so that tools such as grpcurl work without .proto files. etcd does not offer it. It exposes
+// only the public protocol.
 #pragma once
 
 #include "server/net/router.h"

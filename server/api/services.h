@@ -1,7 +1,7 @@
-// What all gRPC services share: the node, the access check and the header of a reply. Each stage of a call is one step:
-// decode, check, then propose, read or stream; the error is etcd's at each place.
+// The base of all gRPC services. It provides the node, access control and the response header. A handler decodes the
+// request, validates it, and then proposes, reads or streams. Each step returns the same errors as etcd.
 //
-// Threads: the loop. Routes and calls point to their service, so it must outlive the net::Server.
+// Threads: event loop only. Routes and calls point to their service, so it must outlive the net::Server.
 #pragma once
 
 #include "server/api/access.h"
@@ -12,7 +12,7 @@
 
 namespace fairlead::api {
 
-constexpr size_t kGrpcOverheadBytes = 512 * 1024;  // as etcd: room beside --max-request-bytes
+constexpr size_t kGrpcOverheadBytes = 512 * 1024;  // added to --max-request-bytes, as in etcd
 
 class Service {
  public:
@@ -21,13 +21,13 @@ class Service {
   Service(const Service&) = delete;
   Service& operator=(const Service&) = delete;
 
-  // Cluster id, member id and term of now, with the revision that a reply speaks of.
+  // Returns the current cluster ID, member ID and term, with the given revision.
   Header header(int64_t revision) const {
     return {node_.cluster_id().value, node_.member_id().value, revision, node_.raft().term().value};
   }
   Header header() const { return header(node_.keyspace().revision()); }
 
-  // For the handlers of streams.
+  // Stream handlers use these accessors.
   const io::World& world() const { return world_; }
   node::Node& node() const { return node_; }
   AccessControl& access() const { return access_; }
@@ -35,7 +35,7 @@ class Service {
  protected:
   ~Service() = default;
 
-  // AccessControl::caller(). The test is repeated here so that a put without authentication follows no further pointer.
+  // Wraps AccessControl::caller() with an inline fast path for when authentication is disabled.
   Result<state::Caller> caller(const net::CallRef& call) const {
     if (!node_.state().auth().enabled()) return state::Caller();
     return access_.caller(call);

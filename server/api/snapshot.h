@@ -1,6 +1,5 @@
-// Maintenance.Snapshot: the member's state as etcd's database file, in blobs of 32 KiB, then its SHA-256. Made on
-// workers piece by piece, each asked for when the client has taken most of what it was sent: memory is bounded by the
-// queue.
+// Maintenance.Snapshot streams the member's state as an etcd database file in 32 KiB blobs, followed by its SHA-256.
+// Worker threads produce the next chunk only when the client has read most of the send queue, which bounds memory.
 #pragma once
 
 #include "base/histogram.h"
@@ -9,8 +8,8 @@
 namespace fairlead::api {
 
 struct SnapshotStats {
-  size_t open = 0;                             // on their way to clients
-  Histogram<17> seconds{.first_bound = 0.01};  // of finished ones, to the last byte
+  size_t open = 0;                             // snapshots being sent to clients
+  Histogram<17> seconds{.first_bound = 0.01};  // total duration of completed snapshots
 };
 
 class SnapshotService final : public Service {

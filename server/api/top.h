@@ -1,4 +1,4 @@
-// fairleadpb.Top: which keys are asked for most and whose watches are slow, on this member.
+// The fairleadpb.Top service reports this member's most requested keys and slowest watchers.
 #pragma once
 
 #include "server/api/services.h"

@@ -7,7 +7,7 @@
 namespace fairlead::api {
 namespace {
 
-constexpr int64_t kSessionTtlSeconds = 60;  // of a lease that the server grants, as etcd
+constexpr int64_t kSessionTtlSeconds = 60;  // for a lease that the server grants, as in etcd
 
 mvcc::Compare created_at(std::string_view key, int64_t revision) {
   mvcc::Compare c;
@@ -29,7 +29,7 @@ class WaiterCall final : public net::CallHandler {
 
 }  // namespace
 
-// A negative number prints as one, as Go's %x does.
+// Prints a negative number with a minus sign, as Go's %x does.
 std::string lease_text(int64_t lease) {
   return lease < 0 ? "-" + hex(0 - static_cast<uint64_t>(lease)) : hex(static_cast<uint64_t>(lease));
 }
@@ -63,7 +63,7 @@ void Waiter::acquire(Done done) {
   });
 }
 
-// Writes the key unless it is there already, and learns who owns.
+// Creates the key if it does not exist, and reads the current owner.
 void Waiter::enter() {
   key_ = prefix_ + lease_text(lease_);
   mvcc::RangeRequest mine, owner;
@@ -101,7 +101,7 @@ void Waiter::entered(const mvcc::ApplyResult& applied) {
     create_revision_ = mine.create_revision;
     other_value = mine.value != value_;
   }
-  if (over_) return leave();  // given up while it was on its way
+  if (over_) return leave();                                // canceled while the write was in flight
   if (applied.response_omitted) return wait_for_earlier();  // an empty list does not mean that there is no owner
   const auto& owner = std::get<mvcc::RangeResult>(result.results[1].result).kvs.items;
   if (kind_ == Kind::kElection && other_value) return proclaim();
@@ -109,7 +109,7 @@ void Waiter::entered(const mvcc::ApplyResult& applied) {
   wait_for_earlier();
 }
 
-// The key was there with another value.
+// Updates the key, which already existed with a different value.
 void Waiter::proclaim() {
   mvcc::TxnRequest txn;
   txn.compares.push_back(created_at(key_, create_revision_));
@@ -164,7 +164,7 @@ void Waiter::watch(std::string key, int64_t revision) {
 
 void Waiter::on_batch(const mvcc::WatchBatch& batch) {
   for (const mvcc::WatchMessage& m : batch.messages) {
-    if (m.created && m.canceled) {  // refused, and another attempt would be too
+    if (m.created && m.canceled) {  // rejected; a retry would fail too
       leave();
       finish(node::err_too_many_requests(), 0);
     }
@@ -172,7 +172,7 @@ void Waiter::on_batch(const mvcc::WatchBatch& batch) {
   }
 }
 
-// The key was deleted, or the watch could not go on: look again. Not from inside the delivery.
+// Checks again after the key was deleted or the watch failed. The check is deferred until delivery has finished.
 void Waiter::watch_over() {
   if (stream_ == 0) return;
   mvcc::StreamId stream = std::exchange(stream_, 0);
@@ -182,7 +182,7 @@ void Waiter::watch_over() {
   });
 }
 
-// The lease may have ended while others were waited for.
+// The lease may have expired during the wait.
 void Waiter::check_still_there() {
   mvcc::RangeRequest mine;
   mine.key = key_;
@@ -230,9 +230,9 @@ void Waiter::finish(const Status& status, int64_t revision) {
 void run_waiter(net::CallRef call, std::shared_ptr<Waiter> waiter,
                 std::function<Bytes(const Waiter& waiter, int64_t revision)> reply) {
   call->set_handler(std::make_unique<WaiterCall>(waiter));
-  Waiter* owner = waiter.get();  // alive while it answers
+  Waiter* owner = waiter.get();  // alive during its callback
   waiter->acquire([call, owner, reply = std::move(reply)](const Status& status, int64_t revision) {
-    // Errors of the recipe reach clients as its library words them, without etcd's codes.
+    // Errors have the messages of etcd's concurrency package, and no specific status code.
     if (!status.is_ok()) return call->finish({Code::kUnknown, std::string(status.message())});
     call->reply(reply(*owner, revision));
   });

@@ -1,4 +1,4 @@
-// The Watch service: one handler per stream. Events come encoded from the hub; here each message only gets its header.
+// The Watch service, with one handler per stream. mvcc::WatchHub encodes the events; this adds the response header.
 #pragma once
 
 #include <map>

@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::string_view kPrefix = "/v2/";
 
-// "keys" of /v2/keys/a. An encoded slash does not end a name here.
+// Returns "keys" for /v2/keys/a. An encoded slash is not a separator here.
 std::string section_of(std::string_view raw) {
   const size_t second = raw.find('/', 1);
   if (second == std::string_view::npos) return {};
@@ -54,7 +54,7 @@ void Api::route(const net::HttpRequest& request, std::string_view section, Reply
 
 v2::Error Api::why_closed(std::string_view section) const {
   const state::State& state = node_.state();
-  // Nobody who has secured v3 expects a second, open door.
+  // An administrator who enabled v3 authentication does not expect an unauthenticated v2 API.
   if (state.auth().enabled() && !options_.enabled && !auth_.enabled())
     return {v2::ErrorCode::kUnauthorized,
             "the v2 API is disabled because v3 authentication is on and v2 authentication is off; set --enable-v2=true "

@@ -1,6 +1,6 @@
-// etcd's v2 HTTP API, at the level of etcd 3.5: it routes a request to keys, members, stats or auth.
+// The v2 HTTP API, compatible with etcd 3.5. It routes requests to the keys, members, stats and auth handlers.
 //
-// Threads: the loop. It must outlive the net::Server and die before the Node.
+// Threads: event loop only. It must outlive the net::Server and be destroyed before the Node.
 #pragma once
 
 #include <string_view>
@@ -19,7 +19,7 @@ class Api {
  public:
   Api(const io::World& world, node::Node& node, const Options& options, int bcrypt_cost);
 
-  // Takes the reply if the request is one of the v2 API.
+  // Takes ownership of the reply and returns true if the request is for the v2 API.
   bool serve(const net::HttpRequest& request, net::HttpReplyPtr& reply);
 
  private:

@@ -14,7 +14,7 @@ bool is_at_or_below(std::string_view path, std::string_view directory) {
   return path == directory || v2::is_below(path, directory);
 }
 
-// A password that was not checked is not a wrong one. After a 503 a v2 client tries its next endpoint.
+// A password that could not be checked gets 503 instead of 401, so that the client tries its next endpoint.
 net::HttpResponse key_refusal(const Status& status) {
   const bool wrong = status.code() == Code::kUnauthenticated;
   net::HttpResponse response = key_error(
@@ -77,7 +77,7 @@ void Auth::serve(const net::HttpRequest& request, Reply reply) {
   answer(reply, std::string(enabled() ? R"({"enabled":true})" : R"({"enabled":false})"));
 }
 
-// The list, or the one record that the path names.
+// Serves the list of users or roles, or the single record in the path.
 void Auth::serve_records(const net::HttpRequest& request, Page page, Reply reply) {
   const std::string path = clean_path(std::string_view(request.path).substr(kPrefix.size()));
   const size_t slash = path.find('/', 1);
@@ -97,7 +97,7 @@ void Auth::admit(const net::HttpRequest& request, std::string name, Page page, R
   });
 }
 
-// ---- pages
+// ---- endpoints
 
 void Auth::serve_switch(const Call& call) { change(call, call.method == "PUT" ? plan_enable : plan_disable); }
 
@@ -140,7 +140,7 @@ void Auth::change(const Call& call, AuthWriter::Planner planner) {
   });
 }
 
-// ---- answers
+// ---- responses
 
 void Auth::answer(const Reply& reply, const Result<std::string>& body, int status) const {
   net::HttpResponse response =

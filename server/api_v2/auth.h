@@ -1,6 +1,6 @@
-// /v2/auth, and the checks that the other pages ask for (docs/v2-auth.md).
+// Serves /v2/auth, and authorizes requests to the other v2 endpoints (docs/v2-auth.md).
 //
-// Threads: the loop. No callback runs after it is destroyed.
+// Threads: event loop only. No callback runs after it is destroyed.
 #pragma once
 
 #include <functional>
@@ -16,7 +16,7 @@
 
 namespace fairlead::api_v2 {
 
-// etcd's answer to whatever it has no words for. The cause goes to the log.
+// Logs the cause and returns etcd's generic 500 response.
 net::HttpResponse server_error(io::Logger& log, const Status& cause);
 
 class Auth {
@@ -26,20 +26,20 @@ class Auth {
   void serve(const net::HttpRequest& request, Reply reply);
 
   bool enabled() const { return auth_enabled(node_.state().v2()); }
-  // Runs `admitted` if the key is permitted. Otherwise it answers the request: 401, or 503 while bcrypt's queue is full.
-  // GET and HEAD read, all other methods write. `admitted` may run inside the call.
+  // Runs `admitted`, possibly synchronously, if access to the key is permitted. Otherwise it responds with 401, or with
+  // 503 if the bcrypt queue is full. GET and HEAD need read permission; other methods need write permission.
   void require_key(const net::HttpRequest& request, std::string key, bool recursive, Reply reply,
                    std::function<void()> admitted);
-  // Runs `admitted` for a user with the role root, or while authentication is off. Otherwise it answers the request.
-  // All but a GET waits for the read barrier first.
+  // Runs `admitted` if the user has the root role or authentication is disabled. Otherwise it responds with an error.
+  // Methods other than GET wait for the read barrier first.
   void require_root(const net::HttpRequest& request, Reply reply,
                     std::function<void(const std::string& user)> admitted);
 
  private:
-  // A request that was admitted.
+  // An authorized request.
   struct Call {
     std::string method;
-    std::string name;  // of the user or role in the path
+    std::string name;  // the user or role name in the path
     std::string body;
     std::string address;
     std::string by_user;

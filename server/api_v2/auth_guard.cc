@@ -23,7 +23,7 @@ void AuthGuard::check(Credentials credentials, Rule rule, Done done) {
       Check{std::move(credentials), std::move(rule), std::move(done), std::nullopt, false, false}));
 }
 
-// Runs again after each wait, so the decision is by the records as they are at its end.
+// Runs again after each wait, so that the decision uses the current records.
 void AuthGuard::decide(const CheckRef& check) {
   const v2::Tree& tree = node_.state().v2();
   if (!auth_enabled(tree)) return check->done(std::string());
@@ -63,7 +63,7 @@ void AuthGuard::conclude(const CheckRef& check, const User* user) {
   check->done(user == nullptr ? std::string() : user->name);
 }
 
-// Without a quorum the barrier fails, and this member's records decide.
+// Without a quorum the barrier fails, and the local records are used.
 void AuthGuard::refuse(const CheckRef& check) {
   if (std::exchange(check->caught_up, true))
     return check->done(Status(Code::kUnauthenticated, "Insufficient credentials"));

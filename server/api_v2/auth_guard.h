@@ -1,8 +1,8 @@
-// From a request's credentials to its user, and whether a rule admits that user.
+// Authenticates a v2 request and checks its user against an authorization rule.
 //
-// It decides by this member's tree. A refusal is final only behind the read barrier, because a user or a permission
-// that was added through another member may not be applied here yet.
-// Threads: the loop.
+// It uses this member's copy of the v2 tree. Before rejecting a request it waits for the read barrier and checks again,
+// because a user or permission added through another member may not be applied locally yet.
+// Threads: event loop only.
 #pragma once
 
 #include <functional>
@@ -24,19 +24,19 @@ struct Credentials {
   std::string user;
   std::string password;
 
-  // An Authorization header wins over a client certificate.
+  // An Authorization header takes precedence over a client certificate.
   static Credentials of(const net::HttpRequest& request);
 };
 
 class AuthGuard {
  public:
-  using Rule = std::function<bool(const User* user)>;  // null: a guest
-  // The user's name: empty for a guest, and while authentication is off. A refusal is kUnauthenticated.
+  using Rule = std::function<bool(const User* user)>;  // `user` is null for a guest
+  // Receives the user name, or kUnauthenticated. The name is empty for a guest, or if authentication is disabled.
   using Done = std::function<void(const Result<std::string>& user)>;
 
   AuthGuard(node::Node& node, VerifiedPasswords& passwords) : node_(node), passwords_(passwords) {}
 
-  // `done` may run inside the call.
+  // `done` may run synchronously.
   void check(Credentials credentials, Rule rule, Done done);
 
  private:
@@ -44,8 +44,8 @@ class AuthGuard {
     Credentials credentials;
     Rule rule;
     Done done;
-    std::optional<std::string> tried_hash;  // bcrypt has held the password against it
-    bool fits = false;                      // what came of that
+    std::optional<std::string> tried_hash;  // the hash that the password was last compared with
+    bool fits = false;                      // whether that comparison succeeded
     bool caught_up = false;
   };
   using CheckRef = std::shared_ptr<Check>;

@@ -1,4 +1,4 @@
-// The bodies of GET /v2/auth/users and /v2/auth/roles. They hold no password. Functions of their arguments only.
+// Pure functions that build the responses to GET /v2/auth/users and /v2/auth/roles. Passwords are omitted.
 //
 // Errors: those of auth_rules.h, and kOutOfRange above kAuthListingBytesMax.
 #pragma once

@@ -9,7 +9,7 @@
 
 namespace fairlead::api_v2 {
 
-// The hash brings its salt along.
+// The bcrypt hash includes a salt, so the digest is salted too.
 VerifiedPasswords::Digest VerifiedPasswords::digest_of(const std::string& user, const std::string& hash,
                                                        const std::string& password) {
   std::string text;

@@ -1,8 +1,8 @@
-// A v2 client sends its password with every request. This remembers which ones bcrypt has verified.
+// Caches successful bcrypt verifications, because a v2 client sends its password with every request.
 //
-// An entry is a SHA-256 digest under the stored hash, so a new password makes it worthless. Requests with the same
-// credentials share one run of bcrypt.
-// Bounds: kVerifiedPasswordsMax, the oldest goes first; those of identity::Passwords. Threads: the loop.
+// An entry is a SHA-256 digest keyed by the stored hash, so a password change invalidates it. Concurrent requests with
+// the same credentials share one bcrypt run.
+// Bounds: kVerifiedPasswordsMax entries, oldest evicted first; the limits of identity::Passwords. Threads: event loop only.
 #pragma once
 
 #include <array>
@@ -27,7 +27,7 @@ class VerifiedPasswords {
 
   identity::Passwords& bcrypt() { return passwords_; }
   bool remembers(const std::string& user, const std::string& hash, const std::string& password) const;
-  // By bcrypt. The hash of an unknown user is empty. `done` may run inside the call.
+  // Verifies the password with bcrypt. Pass an empty hash for an unknown user. `done` may run synchronously.
   void verify(const std::string& user, const std::string& hash, const std::string& password, Done done);
 
  private:
@@ -35,10 +35,10 @@ class VerifiedPasswords {
   static Digest digest_of(const std::string& user, const std::string& hash, const std::string& password);
   void remember(const std::string& hash, const Digest& digest);
 
-  identity::Passwords passwords_;  // its callbacks end with it
+  identity::Passwords passwords_;  // cancels its callbacks when destroyed
   size_t entries_max_;
   std::map<std::string, Digest> verified_;  // by hash
-  std::deque<std::string> order_;           // of verified_, oldest first
+  std::deque<std::string> order_;           // keys of verified_, oldest first
   std::map<Digest, std::vector<Done>> verifying_;
 };
 

@@ -63,7 +63,7 @@ Result<AuthPlan> update_user(const v2::Tree& tree, const std::string& path, cons
   return plan_of(write_at(tree, path, user_json(user)), "updated a v2 user", 200, without_password(user));
 }
 
-// To revoke a pattern that was not granted is no error.
+// Revoking a pattern that was not granted is not an error.
 Result<StringList> merge_patterns(const StringList& old, const StringList& grant, const StringList& revoke,
                                   const std::string& kind) {
   Set patterns = set_of(old);
@@ -120,8 +120,8 @@ Result<AuthPlan> plan_put_user(const v2::Tree& tree, const User& request) {
   return update ? update_user(tree, path, request) : create_user(tree, path, request);
 }
 
-// Authentication must never be on without root. So whoever deletes root first rewrites the switch, and whoever enables
-// first rewrites root. Of two such changes at the same time, one then fails a condition.
+// Authentication must never be enabled without a root user. Deleting root therefore rewrites the auth-enabled flag
+// first, and enabling rewrites root first. If both run concurrently, one fails its condition.
 Result<AuthPlan> plan_delete_user(const v2::Tree& tree, std::string_view name) {
   if (name == kRootName && auth_enabled(tree)) return forbidden("Cannot delete root user while auth is enabled.");
   ASSIGN_OR_RETURN(const std::string path, path_of(kUsersPath, name));

@@ -1,7 +1,7 @@
-// What a change of users, roles or the switch writes and answers. Functions of their arguments only.
+// Pure functions that compute the writes and the response for a change to v2 users, roles or the auth-enabled flag.
 //
 // Each write is conditional on the node as it was read. If one fails, the change is planned again.
-// Errors have etcd's words: kInvalidArgument is 400, kPermissionDenied 403, kNotFound 404, kAlreadyExists 409.
+// Errors use etcd's messages: kInvalidArgument is 400, kPermissionDenied 403, kNotFound 404, kAlreadyExists 409.
 #pragma once
 
 #include <cstdint>
@@ -16,24 +16,24 @@ namespace fairlead::api_v2 {
 
 struct AuthWrite {
   std::string path;
-  std::optional<std::string> value;        // none: delete
-  std::optional<uint64_t> modified_index;  // none: the node must not exist
+  std::optional<std::string> value;        // nullopt deletes the node
+  std::optional<uint64_t> modified_index;  // nullopt requires that the node does not exist
 
-  v2::Command command() const;  // it holds views of this
+  v2::Command command() const;  // the result points into this object
 };
 
 struct AuthPlan {
   std::vector<AuthWrite> writes;  // in order; at least one
-  std::string_view event;         // for the log
+  std::string_view event;         // the log message
   int status = 200;
   std::string body;
 };
 
-// The body of a PUT to the user or role `name`.
+// Parses the body of a PUT request for the user or role `name`.
 Result<User> read_user_request(std::string_view name, std::string_view body);
 Result<Role> read_role_request(std::string_view name, std::string_view body);
 
-// The request's password has been replaced by its hash.
+// The caller must first replace the request's password with its hash.
 Result<AuthPlan> plan_put_user(const v2::Tree& tree, const User& request);
 Result<AuthPlan> plan_delete_user(const v2::Tree& tree, std::string_view name);
 Result<AuthPlan> plan_put_role(const v2::Tree& tree, const Role& request);

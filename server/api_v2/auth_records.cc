@@ -47,7 +47,7 @@ bool take(const json& value, Permissions& out) {
 
 bool take(const json& value, std::optional<Permissions>& out) { return value.is_null() || take(value, out.emplace()); }
 
-// A discarded value if it is no JSON.
+// Returns a discarded value if the text is not valid JSON.
 json parse(std::string_view text, JsonSource source) {
   if (source == JsonSource::kTree) return json::parse(text, nullptr, false);
   std::istringstream in{std::string(text)};

@@ -1,4 +1,4 @@
-// Users and roles of the v2 API, and their JSON: the same in requests, in responses and in the tree, as in etcd.
+// Users and roles of the v2 API. As in etcd, requests, responses and the v2 tree use the same JSON format.
 #pragma once
 
 #include <optional>
@@ -8,19 +8,19 @@
 
 namespace fairlead::api_v2 {
 
-// None is JSON's null. etcd keeps it apart from an empty list, and clients see the difference.
+// nullopt represents JSON null, which etcd and its clients distinguish from an empty list.
 using StringList = std::optional<std::vector<std::string>>;
 const std::vector<std::string>& items(const StringList& list);
 
 struct User {
   std::string name;
-  std::string password;  // in a request the password, in the tree its bcrypt hash
+  std::string password;  // plain text in a request, a bcrypt hash in the tree
   StringList roles;
-  StringList grant;  // of a request
+  StringList grant;  // requests only
   StringList revoke;
 };
 
-// Patterns of keys.
+// The key patterns that may be read and written.
 struct Permissions {
   StringList read;
   StringList write;
@@ -32,16 +32,16 @@ struct Permissions {
 struct Role {
   std::string name;
   Permissions permissions;
-  std::optional<Permissions> grant;  // of a request
+  std::optional<Permissions> grant;  // requests only
   std::optional<Permissions> revoke;
 
   bool operator==(const Role&) const = default;
 };
 
-// Of a request etcd reads the first JSON value and ignores the rest.
+// In a request, etcd parses the first JSON value and ignores the rest.
 enum class JsonSource { kRequest, kTree };
 
-// As Go reads JSON: the case of a field's name does not count, and unknown fields are ignored.
+// As in Go, field names are case-insensitive and unknown fields are ignored.
 std::optional<User> parse_user(std::string_view text, JsonSource source);
 std::optional<Role> parse_role(std::string_view text, JsonSource source);
 

@@ -15,7 +15,7 @@ Status malformed(const v2::Node& node) {
   return data_loss("the v2 record " + std::string(node.path) + " is malformed: delete it and create it again");
 }
 
-// Only a pattern that ends with '*' covers what lies below a key.
+// Only a pattern that ends with '*' covers a key's descendants.
 bool matches(std::string_view pattern, std::string_view key, bool recursive) {
   if (pattern.ends_with('*')) return key.starts_with(pattern.substr(0, pattern.size() - 1));
   return !recursive && !pattern.empty() && key == pattern;
@@ -72,7 +72,7 @@ void attach_root_role(User& user) {
 }
 
 bool may_access(const v2::Tree& tree, const User* user, const KeyAccess& access) {
-  // etcd does not ask whether a guest's request is recursive, and guests rely on that.
+  // etcd ignores whether a guest's request is recursive, and clients rely on that.
   if (user == nullptr) return role_permits(tree, kGuestRole, access, false);
   const std::vector<std::string>& roles = items(user->roles);
   const std::set<std::string_view> distinct(roles.begin(), roles.end());

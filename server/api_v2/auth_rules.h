@@ -1,6 +1,6 @@
-// Reads users, roles and the switch from the tree, and says who may do what. Functions of their arguments only.
+// Pure functions that read users, roles and the auth-enabled flag from the v2 tree and evaluate permissions.
 //
-// A malformed record permits nothing. Errors: kNotFound in etcd's words, and kDataLoss for a malformed record.
+// A malformed record grants no access. Errors: kNotFound with etcd's message, and kDataLoss for a malformed record.
 #pragma once
 
 #include <optional>
@@ -20,21 +20,21 @@ constexpr std::string_view kUsersPath = "/2/users";
 constexpr std::string_view kRolesPath = "/2/roles";
 static_assert(v2::parent_of(kEnabledPath) == v2::kAuthRoot);
 
-constexpr std::string_view kRootName = "root";  // of a user and of a role
+constexpr std::string_view kRootName = "root";  // both a user name and a role name
 constexpr std::string_view kGuestRole = "guest";
 
-// Nothing for a name that would address another node.
+// Returns nullopt if the name would resolve to a different node.
 std::optional<std::string> record_path(std::string_view directory, std::string_view name);
 
-// A malformed switch counts as on.
+// Returns true if the flag is set or malformed.
 bool auth_enabled(const v2::Tree& tree);
 Result<User> find_user(const v2::Tree& tree, std::string_view name);
 Result<Role> find_role(const v2::Tree& tree, std::string_view name);
 Role role_for_all_keys(std::string_view name);
-void attach_root_role(User& user);  // if the user is root
+void attach_root_role(User& user);  // does nothing unless the user is root
 
 struct KeyAccess {
-  std::string key;  // as the client names it
+  std::string key;  // without the namespace prefix
   bool write = false;
   bool recursive = false;
 };

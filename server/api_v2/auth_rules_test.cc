@@ -126,7 +126,7 @@ TEST(V2AuthPlans, AnOvertakenPlanWritesNothing) {
   EXPECT_EQ(find_user(r.tree, "u")->roles, Strings{});
 }
 
-// Each bit of `order` says which of two members takes the next step. The first step is the plan.
+// Each bit of `order` selects which of two members takes the next step. The first step is the plan.
 TEST(V2AuthPlans, NoOrderOfEnablingAndDeletingRootLocksEverybodyOut) {
   constexpr unsigned kSteps = 7;
   size_t enabled = 0, deleted = 0;

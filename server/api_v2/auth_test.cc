@@ -82,7 +82,7 @@ class V2Auth : public ::testing::Test {
     EXPECT_TRUE(cluster_.wait([&] { return std::ranges::none_of(answers, &Answer::alive); }));
     return static_cast<size_t>(std::ranges::count(answers, status, &Answer::status));
   }
-  // How many of them were permitted.
+  // Returns the number of permitted requests.
   size_t check_at_once(size_t count) {
     std::vector<std::shared_ptr<Answer>> answers(count);
     cluster_.in_turn(0, [&](node::Node&) { std::ranges::generate(answers, [&] { return read_key(); }); });
@@ -105,7 +105,7 @@ TEST_F(V2Auth, BcryptRunsOnceForAPasswordUntilItChanges) {
   ASSERT_EQ(call(put_root(password_ + "2")), 200);
   workers_.jobs = 0;
   EXPECT_EQ(check_at_once(1), 0U);
-  EXPECT_EQ(workers_.jobs, 1U) << "not again behind the barrier";
+  EXPECT_EQ(workers_.jobs, 1U) << "not again after the barrier";
 }
 
 TEST_F(V2Auth, AFullQueueOfBcryptIsNoWrongPassword) {

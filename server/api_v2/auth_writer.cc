@@ -20,7 +20,7 @@ void AuthWriter::change(Planner planner, Done done) {
   if (changes_.size() == 1) plan_next();
 }
 
-// Answers changes until one has something to write.
+// Completes queued changes until one needs a write.
 void AuthWriter::plan_next() {
   while (!changes_.empty()) {
     const Change& change = changes_.front();
@@ -39,7 +39,7 @@ void AuthWriter::write(size_t step) {
                    lifetime_.guard([this, step](const v2::Outcome& outcome) { on_written(step, outcome.error); }));
 }
 
-// What overtook a write was applied here before it, so the next plan sees it.
+// A conflicting write was applied locally before this one, so the next plan sees it.
 void AuthWriter::on_written(size_t step, const v2::Error& error) {
   if (!error && step + 1 < plan_.writes.size()) return write(step + 1);
   if (!error)

@@ -1,7 +1,7 @@
-// Takes changes of users, roles and the switch through the log, one at a time. A change that another member's has
-// overtaken is planned again, until the request's timeout.
+// Proposes changes to v2 users, roles and the auth-enabled flag, one at a time. A change that conflicts with one from
+// another member is recomputed and retried until the request times out.
 //
-// Bounds: kAuthChangesMax wait, then kResourceExhausted. Threads: the loop.
+// Bounds: at most kAuthChangesMax changes are queued; more fail with kResourceExhausted. Threads: event loop only.
 #pragma once
 
 #include <deque>
@@ -18,12 +18,12 @@ constexpr size_t kAuthChangesMax = 256;
 class AuthWriter {
  public:
   using Planner = std::function<Result<AuthPlan>(const v2::Tree& tree)>;
-  // The plan that was carried out. kAborted: the tree refused a write, or its outcome is not known.
+  // Receives the executed plan, or kAborted if a write was rejected or its outcome is unknown.
   using Done = std::function<void(const Result<AuthPlan>& plan)>;
 
   AuthWriter(io::Loop& loop, node::Node& node) : loop_(loop), node_(node) {}
 
-  // The caller has waited for the read barrier. `done` may run inside the call.
+  // The caller must wait for the read barrier first. `done` may run synchronously.
   void change(Planner planner, Done done);
 
  private:
@@ -40,7 +40,7 @@ class AuthWriter {
   io::Loop& loop_;
   node::Node& node_;
   std::deque<Change> changes_;
-  AuthPlan plan_;  // of the first change
+  AuthPlan plan_;  // for the change at the front of the queue
   Lifetime lifetime_;
 };
 

@@ -17,7 +17,7 @@ int hex_digit(char c) {
   return small >= 'a' && small <= 'f' ? small - 'a' + 10 : -1;
 }
 
-// As Go's strconv.Quote(), for the three bytes of an escape.
+// Quotes the three bytes of an escape sequence like Go's strconv.Quote().
 std::string quoted(std::string_view text) {
   constexpr std::string_view kSpecial = "\a\b\f\n\r\t\v\"\\", kLetters = "abfnrtv\"\\", kHex = "0123456789abcdef";
   constexpr uint32_t kFirstPrintable = 0xa1;  // beyond ASCII
@@ -66,7 +66,7 @@ bool take_value(std::string_view& text) {
   return true;
 }
 
-// Whether a body of this Content-Type is a form.
+// Returns whether a body of this Content-Type is a form.
 Result<bool> is_form(std::string_view content_type) {
   if (content_type.empty() || content_type == kFormType) return !content_type.empty();
   const size_t semicolon = std::min(content_type.find(';'), content_type.size());

@@ -1,5 +1,5 @@
-// The parameters of a request: those of a form in its body, then those of its query, as Go's Request.ParseForm() reads
-// them. Errors are kInvalidArgument, in Go's words: they are the cause of error 210.
+// Parses request parameters like Go's Request.ParseForm(): first a form in the body, then the query string. Errors are
+// kInvalidArgument with Go's messages, which clients see as the cause of v2 error 210.
 #pragma once
 
 #include <string>
@@ -12,12 +12,12 @@
 
 namespace fairlead::api_v2 {
 
-constexpr size_t kParametersMax = 10'000;  // of the body, and of the query; as in Go
+constexpr size_t kParametersMax = 10'000;  // for the body and the query separately, as in Go
 
 class Form {
  public:
   static Result<Form> parse(const net::HttpRequest& request);
-  // The first of that name; null if there is none.
+  // Returns the first parameter with this name, or null.
   std::string* find(std::string_view name);
 
  private:

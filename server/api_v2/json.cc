@@ -14,7 +14,7 @@ namespace {
 namespace v2 = state::v2;
 
 constexpr int64_t kSecond = 1'000'000'000;
-constexpr size_t kLineBytes = 256;  // beside paths and values, for most events
+constexpr size_t kLineBytes = 256;  // typical event size without paths and values
 
 void append_name(std::string& out, std::string_view name) {
   out.append(out.back() == '{' ? "\"" : ",\"").append(name).append("\":");
@@ -25,7 +25,7 @@ void append_text(std::string& out, std::string_view name, std::string_view text)
   append_json_string(out, text, JsonEscapes::kHtml);
 }
 
-// Zero is left out.
+// Omits the field if it is zero.
 template <typename Int>
 void append_number(std::string& out, std::string_view name, Int value) {
   if (value == 0) return;
@@ -34,14 +34,14 @@ void append_number(std::string& out, std::string_view name, Int value) {
   out.append(digits.begin(), std::to_chars(digits.begin(), digits.end(), value).ptr);
 }
 
-// Rounded up; negative while an expired node is not yet removed.
+// Rounds up. The result is negative for an expired node that has not been removed yet.
 int64_t ttl_seconds(int64_t expiration, int64_t now) {
   int64_t left = 0;
   if (__builtin_sub_overflow(expiration, now, &left)) left = expiration < now ? INT64_MIN : INT64_MAX;
   return left / kSecond + (left % kSecond > 0 ? 1 : 0);
 }
 
-// Up to where its children go.
+// Writes the fields that precede the node's children.
 void open_node(std::string& out, const v2::Node& node, bool with_value, int64_t now) {
   out += '{';
   if (!v2::is_root(node.path)) append_text(out, "key", node.path.substr(v2::kKeysRoot.size()));
@@ -96,14 +96,14 @@ std::string event_json(const v2::Event& event) {
 
 std::string action_json(v2::Action action) { return open_event(action, 0) + "}\n"; }
 
-// Without recursion: a tree may be thousands of levels deep.
+// This is iterative, because a tree may be thousands of levels deep.
 std::optional<std::string> listing_json(const v2::Tree& tree, const v2::Node& top, bool recursive, int64_t now,
                                         size_t bytes_max) {
   std::string out = open_event(v2::Action::kGet, kLineBytes + top.path.size() + top.value.size());
   append_name(out, "node");
   open_node(out, top, true, now);
   std::vector<v2::Node> open{top};
-  std::string_view last_child;  // of open.back()
+  std::string_view last_child;  // the last visited child of open.back()
   while (!open.empty()) {
     if (out.size() > bytes_max) return std::nullopt;
     const v2::Node node = open.back();

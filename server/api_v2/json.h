@@ -1,4 +1,4 @@
-// Nodes and events as JSON, with etcd's order of fields. Each result is one line, with its line feed.
+// Encodes v2 nodes and events as JSON in etcd's field order. Each result is one line that ends with a newline.
 #pragma once
 
 #include <cstdint>
@@ -9,14 +9,14 @@
 
 namespace fairlead::api_v2 {
 
-// As Go's time.RFC3339Nano, in UTC, without quotes.
+// Formats like Go's time.RFC3339Nano, in UTC and without quotes.
 std::string format_time(int64_t unix_ns);
 
-// TTLs are those at the time of the event.
+// TTLs are relative to the time of the event.
 std::string event_json(const state::v2::Event& event);
-// Of noValueOnSuccess.
+// Returns the response for a request with noValueOnSuccess.
 std::string action_json(state::v2::Action action);
-// The answer to a GET: the node, and what is visible in it. Nothing once that takes more than `bytes_max`.
+// Returns the response to a GET, with the node and its non-hidden children, or nullopt if it exceeds `bytes_max`.
 std::optional<std::string> listing_json(const state::v2::Tree& tree, const state::v2::Node& top, bool recursive,
                                         int64_t now, size_t bytes_max);
 

@@ -14,7 +14,7 @@ namespace {
 namespace v2 = state::v2;
 using v2::ErrorCode;
 
-// An absent parameter leaves `out` as it is. False: it is there, and malformed.
+// Returns false if the parameter is malformed. An absent parameter leaves `out` unchanged.
 bool read(const std::string* text, uint64_t& out) {
   if (text == nullptr) return true;
   const char* end = text->data() + text->size();
@@ -22,7 +22,7 @@ bool read(const std::string* text, uint64_t& out) {
   return error == std::errc() && stop == end;
 }
 
-// As Go's strconv.ParseBool().
+// Accepts the same values as Go's strconv.ParseBool().
 bool read(const std::string* text, bool& out) {
   static constexpr std::array<std::string_view, 6> kTrue = {"true", "1", "t", "T", "TRUE", "True"};
   static constexpr std::array<std::string_view, 6> kFalse = {"false", "0", "f", "F", "FALSE", "False"};
@@ -45,7 +45,7 @@ std::optional<v2::Method> write_method(std::string_view method) {
 v2::Error parse_read_parameters(Form& form, std::string_view method, KeyRequest& out) {
   if (!read(form.find("prevIndex"), out.prev_index)) return invalid(ErrorCode::kIndexNotANumber, "prevIndex");
   if (!read(form.find("waitIndex"), out.wait_index)) return invalid(ErrorCode::kIndexNotANumber, "waitIndex");
-  bool sorted = false;  // listings always are
+  bool sorted = false;  // ignored: listings are always sorted
   const std::array<std::pair<std::string_view, bool*>, 6> switches = {{{"recursive", &out.recursive},
                                                                        {"sorted", &sorted},
                                                                        {"wait", &out.wait},
@@ -82,7 +82,7 @@ v2::Error KeyRequest::parse(const net::HttpRequest& request) {
   Result<Form> form = Form::parse(request);
   if (!form.is_ok()) return {ErrorCode::kInvalidForm, std::string(form.status().message())};
   method = write_method(request.method);
-  // Cleaned before the namespace goes in front: encoded dots cannot leave it.
+  // Normalize before adding the namespace prefix, so that an encoded ".." cannot escape it.
   path = clean_path(std::string_view(request.path).substr(kKeysPrefix.size())).insert(0, v2::kKeysRoot);
   if (v2::Error error = parse_read_parameters(*form, request.method, *this)) return error;
   return parse_write_parameters(*form, *this);

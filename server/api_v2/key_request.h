@@ -1,4 +1,4 @@
-// A request to /v2/keys, parsed and checked. Of several faults the same one is reported as in etcd.
+// Parses and validates a request to /v2/keys. If it has several errors, the same one is reported as in etcd.
 #pragma once
 
 #include <cstdint>
@@ -14,8 +14,8 @@ namespace fairlead::api_v2 {
 constexpr std::string_view kKeysPrefix = "/v2/keys";
 
 struct KeyRequest {
-  std::optional<state::v2::Method> method;  // none: GET or HEAD
-  std::string path;                         // in the tree
+  std::optional<state::v2::Method> method;  // nullopt for GET and HEAD
+  std::string path;                         // includes the namespace prefix
   std::string value;
   std::string prev_value;
   uint64_t prev_index = 0;
@@ -30,9 +30,9 @@ struct KeyRequest {
   bool quorum = false;
   bool no_value_on_success = false;
 
-  // The request's path begins with kKeysPrefix.
+  // The request's path must begin with kKeysPrefix.
   state::v2::Error parse(const net::HttpRequest& request);
-  // Of a write. It holds views of this.
+  // Returns the command for a write request. It points into this object.
   state::v2::Command command() const;
 };
 

@@ -13,7 +13,7 @@ void Keys::serve(const net::HttpRequest& request, Reply reply) {
   if (const v2::Error error = parsed.parse(request)) return reply->send(failure(error, 0));
   parsed.quorum = parsed.quorum && request.method == "GET";
   if (!auth_.enabled()) return execute(std::move(parsed), std::move(reply));
-  // The permission is for the key that is meant, however its path was spelled.
+  // Permissions apply to the normalized key.
   std::string key = parsed.path.substr(v2::kKeysRoot.size());
   if (request.path.ends_with('/')) key += '/';
   const bool recursive = parsed.recursive;
@@ -24,7 +24,7 @@ void Keys::serve(const net::HttpRequest& request, Reply reply) {
 void Keys::execute(KeyRequest request, Reply reply) {
   if (request.method) return write(request, std::move(reply));
   if (!request.quorum) return request.wait ? wait(request, std::move(reply)) : read(std::move(request), reply);
-  // As in etcd, quorum wins over wait.
+  // As in etcd, quorum takes precedence over wait.
   if (PLANTED(kV2StaleRead)) return read(std::move(request), std::move(reply));
   node_.barrier().wait([this, request = std::move(request), reply = std::move(reply)](const Status& status) {
     status.is_ok() ? read(request, reply) : reply->send(failure(status));
@@ -54,7 +54,7 @@ void Keys::wait(const KeyRequest& request, Reply reply) {
   watchers_.add(request, std::move(reply));
 }
 
-// A large listing needs room in the budget of responses, as a large range does. Once it is sent, it counts as unread.
+// A large listing reserves memory in the response budget, like a large range. Once sent, it counts as unread data.
 void Keys::read(KeyRequest request, Reply reply) {
   node::ReadBudget* budget = node_.reads().budget();
   if (try_read(request, *reply, budget == nullptr ? SIZE_MAX : budget->small_bytes())) return;
@@ -74,7 +74,7 @@ void Keys::read(KeyRequest request, Reply reply) {
   budget->wait({reservation.get(), bytes, false, [reply] { return reply->alive(); }, std::move(resume)});
 }
 
-// False, and nothing is sent, if the answer has more than `bytes_max`.
+// Returns false and sends nothing if the response exceeds `bytes_max`.
 bool Keys::try_read(const KeyRequest& request, net::HttpReply& reply, size_t bytes_max) {
   const v2::Tree& tree = node_.state().v2();
   const std::optional<v2::Node> node = tree.find(request.path);
@@ -93,7 +93,7 @@ bool Keys::try_read(const KeyRequest& request, net::HttpReply& reply, size_t byt
 
 net::HttpResponse Keys::answer(int status, uint64_t index, std::string body) const {
   net::HttpResponse response{status, "application/json", {}, Bytes::take(std::move(body))};
-  response.headers.reserve(8);  // with those of CORS
+  response.headers.reserve(8);  // includes the CORS headers
   response.headers.emplace_back("X-Etcd-Index", std::to_string(index));
   response.headers.emplace_back("X-Raft-Index", std::to_string(node_.raft().commit().value));
   response.headers.emplace_back("X-Raft-Term", std::to_string(node_.raft().term().value));

@@ -1,4 +1,4 @@
-// /v2/keys: parse, authorize, then read, wait or propose.
+// Serves /v2/keys. It parses and authorizes a request, and then reads, watches or proposes a write.
 #pragma once
 
 #include <memory>

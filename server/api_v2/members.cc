@@ -20,7 +20,7 @@ using Kind = MemberChange::Kind;
 
 constexpr std::string_view kMembersPath = "/v2/members";
 
-// What follows /v2/members/.
+// Returns the part of the path after /v2/members/.
 std::string_view name_in(std::string_view path) { return path.substr(std::min(path.size(), kMembersPath.size() + 1)); }
 
 std::string member_json(const state::Member& member) {
@@ -32,7 +32,7 @@ net::HttpResponse no_such_member(std::string_view id) {
   return message_error(404, "No such member: " + std::string(id));
 }
 
-// As in etcd, case and spaces are forgiven only before parameters.
+// As in etcd, case and spaces are normalized only if the header has parameters.
 std::string media_type(std::string_view header) {
   const size_t semicolon = header.find(';');
   if (semicolon == std::string_view::npos) return std::string(header);
@@ -42,7 +42,7 @@ std::string media_type(std::string_view header) {
   return type;
 }
 
-// The answer, if the request is no change.
+// Returns an error response if the request is not a valid change.
 std::optional<net::HttpResponse> parse_change(const net::HttpRequest& request, MemberChange& change) {
   change.kind = request.method == "POST" ? Kind::kAdd : request.method == "PUT" ? Kind::kUpdate : Kind::kRemove;
   if (change.kind != Kind::kAdd) {
@@ -105,7 +105,7 @@ void Members::change(const net::HttpRequest& request, const std::string& user, c
   MemberChange wanted;
   if (std::optional<net::HttpResponse> refusal = parse_change(request, wanted))
     return send(*reply, *std::move(refusal));
-  // The members are v3's too, and v2's root is not v3's.
+  // Membership is shared with v3, and the v2 root user has no v3 permissions.
   if (node_.state().auth().enabled())
     return send(
         *reply,
@@ -122,7 +122,7 @@ void Members::change(const net::HttpRequest& request, const std::string& user, c
   node_.membership().change(std::move(wanted), 0, lifetime_.guard(std::move(done)));
 }
 
-// The same line as for a change through the v3 API.
+// Logs the same line as a change through the v3 API.
 void Members::audit(const MemberChange& change, const std::string& user, const std::string& address) const {
   const char* kind = change.kind == Kind::kAdd ? "add" : change.kind == Kind::kUpdate ? "update" : "remove";
   log_.info("client changed the cluster membership", {{"change", kind},

@@ -1,6 +1,6 @@
-// /v2/members and /v2/machines (docs/v2-members.md). Changes follow the same rules as those of the v3 API.
+// Serves /v2/members and /v2/machines (docs/v2-members.md). Changes follow the same rules as in the v3 API.
 //
-// Threads: the loop. No callback runs after it is destroyed.
+// Threads: event loop only. No callback runs after it is destroyed.
 #pragma once
 
 #include <string>

@@ -13,7 +13,7 @@ namespace {
 
 using nlohmann::json;
 
-// Where a syntax error is: in the words of our parser, and in Go's.
+// Maps nlohmann::json's description of where a syntax error occurred to Go's.
 constexpr std::array<std::pair<std::string_view, std::string_view>, 5> kPlaces{{
     {"while parsing object key", "looking for beginning of object key string"},
     {"while parsing object separator", "after object key"},

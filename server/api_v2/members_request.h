@@ -1,4 +1,4 @@
-// The body of POST and PUT /v2/members. Errors are kInvalidArgument, in the words of Go's JSON and of etcd's URLs.
+// Parses the body of POST and PUT /v2/members. Errors are kInvalidArgument, with the same messages as in etcd.
 #pragma once
 
 #include <string>
@@ -9,7 +9,7 @@
 
 namespace fairlead::api_v2 {
 
-// Sorted; at least one.
+// Returns a sorted, non-empty list.
 Result<std::vector<std::string>> parse_peer_urls(std::string_view body);
 
 }  // namespace fairlead::api_v2

@@ -6,7 +6,7 @@
 namespace fairlead::api_v2 {
 
 struct Options {
-  // --enable-v2. Not given: on, but closed while v3 authentication is on and v2 authentication is off.
+  // --enable-v2. If unset, the API is served unless v3 authentication is enabled and v2 authentication is not.
   std::optional<bool> enabled;
 };
 

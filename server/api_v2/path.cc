@@ -7,7 +7,7 @@ namespace {
 
 constexpr int kTemporaryRedirect = 307;
 
-// Escapes that are there already stay, so that the location names the same key.
+// Keeps existing escapes, so that the redirect refers to the same key.
 std::string escaped(std::string_view text, std::string_view also) {
   constexpr std::string_view kHex = "0123456789ABCDEF";
   std::string out;

@@ -1,4 +1,4 @@
-// The path of a request, as Go's ServeMux treats it before etcd's handlers see it.
+// Normalizes request paths as Go's ServeMux does before it calls etcd's handlers.
 #pragma once
 
 #include <optional>
@@ -9,13 +9,13 @@
 
 namespace fairlead::api_v2 {
 
-// Absolute, without empty names, "." and "..", and without a slash at the end. The root is the empty string.
+// Returns an absolute path without empty, "." or ".." components and without a trailing slash. The root is "".
 std::string clean_path(std::string_view path);
 
-// The path as it was sent: not decoded, without scheme, host and query.
+// Returns the undecoded path, without scheme, host and query.
 std::string_view raw_path(const net::HttpRequest& request);
 
-// The redirect to the clean path, if the request's is not.
+// Returns a redirect to the normalized path if the request's path differs from it.
 std::optional<net::HttpResponse> redirect_if_unclean(const net::HttpRequest& request);
 
 }  // namespace fairlead::api_v2

@@ -1,4 +1,4 @@
-// The answers that the pages of the v2 API have in common, as etcd words them.
+// Builds the responses that the v2 endpoints share, with the same text as etcd.
 #pragma once
 
 #include <initializer_list>
@@ -16,15 +16,15 @@ namespace v2 = state::v2;
 
 using Reply = std::shared_ptr<net::HttpReply>;  // shared, because callbacks must be copyable
 
-// As Go's http.Error(), which ends the line.
+// Appends a newline, like Go's http.Error().
 net::HttpResponse plain_error(int status, std::string_view text);
-// {"message":...}: of /v2/members, /v2/stats and /v2/auth.
+// Returns {"message":...}, the error format of /v2/members, /v2/stats and /v2/auth.
 net::HttpResponse message_error(int status, std::string_view message);
-// {"errorCode":...}: of /v2/keys.
+// Returns {"errorCode":...}, the error format of /v2/keys.
 net::HttpResponse key_error(const v2::Error& error, uint64_t index);
 net::HttpResponse with_cluster_id(net::HttpResponse response, ClusterId cluster);
 
-// False after it has answered 405.
+// Responds with 405 and returns false if the method is not allowed.
 bool allow_method(const net::HttpRequest& request, net::HttpReply& reply,
                   std::initializer_list<std::string_view> methods);
 

@@ -13,9 +13,9 @@
 namespace fairlead::api_v2 {
 namespace {
 
-constexpr io::Nanos kSampleInterval = peer::kPingInterval / 2;  // so that each ping is seen on its own
+constexpr io::Nanos kSampleInterval = peer::kPingInterval / 2;  // so that each ping is sampled separately
 
-// In etcd's order.
+// The order matches etcd's output.
 constexpr std::array<std::pair<std::string_view, v2::Action>, 7> kCounters{{
     {"gets", v2::Action::kGet},
     {"sets", v2::Action::kSet},
@@ -59,7 +59,7 @@ void Stats::serve(const net::HttpRequest& request, Reply reply) {
 
 // ---- measuring
 
-// Runs in every turn of the loop.
+// Runs in every event loop iteration.
 void Stats::observe() {
   const raft::Raft& raft = node_.raft();
   const io::Nanos now = loop_.now();
@@ -89,10 +89,10 @@ void Stats::measure() {
   }
 }
 
-// Pings that were answered since the last look count with their mean.
+// Adds the pings since the last sample, using their mean.
 void Stats::Latency::advance(const peer::PeerStats& peer) {
   const auto& pings = peer.round_trip_seconds;
-  if (pings.count < count) *this = {};  // the transport has forgotten the peer in between
+  if (pings.count < count) *this = {};  // the transport has reset this peer's counters
   if (pings.count == count) return;
   const auto added = static_cast<double>(pings.count - count);
   const double new_sum = pings.sum * 1000;
@@ -104,7 +104,7 @@ void Stats::Latency::advance(const peer::PeerStats& peer) {
   count = pings.count;
 }
 
-// ---- pages
+// ---- endpoints
 
 std::string Stats::self_json() const {
   std::string out = R"({"name":)" + json_string(node_.config().name, JsonEscapes::kHtml);
@@ -125,7 +125,7 @@ std::string Stats::flow_json(std::string_view direction, const Flow& now, const 
   if (now.entries == before.entries || total_.at == older_.at) return out;
   const double seconds = static_cast<double>(total_.at - older_.at) / io::kSecond;
   out += field + "PkgRate\":" + number(static_cast<double>(now.entries - before.entries) / seconds);
-  if (now.bytes > before.bytes)  // a removed peer takes its bytes along
+  if (now.bytes > before.bytes)  // the total drops when a peer is removed
     out += field + "BandwidthRate\":" + number(static_cast<double>(now.bytes - before.bytes) / seconds);
   return out;
 }

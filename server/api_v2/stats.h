@@ -1,7 +1,7 @@
-// /v2/stats/self, /v2/stats/leader and /v2/stats/store. docs/v2-members.md says what each figure measures.
+// Serves /v2/stats/self, /v2/stats/leader and /v2/stats/store. docs/v2-members.md describes each field.
 //
-// It has no timer: it looks at Raft and the transport in turns of the loop that happen anyway.
-// Threads: the loop.
+// It needs no timer, because it samples Raft and the transport whenever the event loop runs.
+// Threads: event loop only.
 #pragma once
 
 #include <cstdint>
@@ -32,7 +32,7 @@ class Stats {
     Flow received;
     Flow sent;
   };
-  // Of the pings to one peer, in milliseconds.
+  // Round-trip times of the pings to one peer, in milliseconds.
   struct Latency {
     uint64_t count = 0;
     double sum = 0;
@@ -59,8 +59,8 @@ class Stats {
   int64_t leader_start_time_;
   io::Nanos leader_since_;  // loop time
   Index last_index_;
-  Traffic total_;  // its bytes as of the last measure()
-  Traffic newer_;  // rates are those since older_
+  Traffic total_;  // byte counts are updated by measure()
+  Traffic newer_;  // rates are computed since older_
   Traffic older_;
   std::map<MemberId, Latency> latencies_;
   uint64_t hook_;

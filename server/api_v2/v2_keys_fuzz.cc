@@ -1,5 +1,5 @@
-// Lines of the form METHOD PATH?QUERY as requests to /v2/keys on one tree. Every answer must be JSON, and the tree's
-// records must load as the same tree.
+// Fuzzes /v2/keys with input lines of the form METHOD PATH?QUERY. Every response must be valid JSON, and reloading the
+// records must produce the same tree.
 #include <algorithm>
 #include <cstdint>
 #include <nlohmann/json.hpp>

@@ -11,7 +11,7 @@ namespace {
 constexpr io::Nanos kLaggingPoll = 20 * io::kMillisecond;
 constexpr size_t kLargeLineBytes = 16 << 10;
 
-// Whether a watcher of `path` would have got this event from history as a new one, too.
+// Returns whether a watcher of `path` would also have received this historical event live.
 bool is_visible(const v2::Event& event, std::string_view path) {
   if (v2::is_below(event.node.path, path)) return event.node.path.find("/_", path.size()) == std::string_view::npos;
   return event.node.path == path || v2::is_below(path, event.node.path);
@@ -45,7 +45,7 @@ void Watchers::on_change(const v2::Change& change) {
   std::string_view path = event.node.path;
   notify(path, false, event, line);
   for (const std::string& removed : change.removed) notify(removed, false, event, line);
-  // Up to the root, or to the first hidden name.
+  // Walk up to the root, or to the first hidden name.
   while (!v2::is_root(path) && path[path.rfind('/') + 1] != '_') {
     path = v2::parent_of(path);
     notify(path, true, event, line);

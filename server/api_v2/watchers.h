@@ -1,4 +1,4 @@
-// Long polls and streams of /v2/keys?wait=true. An event is encoded once for all of them.
+// Serves the long polls and streams of /v2/keys?wait=true. Each event is encoded once for all watchers.
 //
 // Events are not buffered for a stream whose client is slow: it catches up from the tree's history. If that has been
 // cleared meanwhile, the response ends, and the client's next waitIndex gets error 401.
@@ -16,7 +16,7 @@
 
 namespace fairlead::api_v2 {
 
-constexpr size_t kStreamQueueBytesMax = 1 << 20;  // and one event
+constexpr size_t kStreamQueueBytesMax = 1 << 20;  // may be exceeded by one event
 
 class Watchers final : public node::V2Listener {
  public:
@@ -25,7 +25,7 @@ class Watchers final : public node::V2Listener {
   Watchers(const Watchers&) = delete;
   Watchers& operator=(const Watchers&) = delete;
 
-  // The head of the response has been sent. The request's waitIndex has not been cleared.
+  // The response headers must have been sent, and the request's waitIndex must still be in the history.
   void add(const KeyRequest& request, Reply reply);
 
   void on_change(const v2::Change& change) override;
@@ -35,7 +35,7 @@ class Watchers final : public node::V2Listener {
   struct Watcher {
     uint64_t id = 0;
     Reply reply;
-    uint64_t next_index = 0;  // it wants no event before
+    uint64_t next_index = 0;  // earlier events are skipped
     bool recursive = false;
     bool stream = false;
     bool lagging = false;
@@ -43,7 +43,7 @@ class Watchers final : public node::V2Listener {
   using Map = std::multimap<std::string, Watcher, std::less<>>;
 
   void notify(std::string_view path, bool only_recursive, const v2::Event& event, Bytes& line);
-  // False if the watcher has ended.
+  // Returns false if the watcher was closed.
   bool deliver(Map::iterator at, uint64_t index, const Bytes& line);
   Bytes line_from_history(const v2::Event& event);
   void catch_up(Map::iterator at);
@@ -56,7 +56,7 @@ class Watchers final : public node::V2Listener {
   node::Node& node_;
   Map by_path_;
   std::map<uint64_t, Map::iterator> lagging_;  // by id
-  std::map<uint64_t, Bytes> large_lines_;      // by index, of events in the history: their watchers share one copy
+  std::map<uint64_t, Bytes> large_lines_;      // large encoded history events by index, shared by watchers
   uint64_t next_id_ = 1;
   bool poll_scheduled_ = false;
   Lifetime lifetime_;

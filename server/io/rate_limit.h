@@ -1,4 +1,4 @@
-// A token bucket: events above the rate are a reason to end a connection, or to leave out a line in the log.
+// A token bucket, used to close abusive connections and to rate-limit log lines.
 #pragma once
 
 #include <algorithm>

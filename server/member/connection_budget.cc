@@ -24,7 +24,7 @@ bool ConnectionBudget::exhausted() {
   const node::MemoryPlan plan{node_.config().memory_bytes};
   node_.memory().set_connection_bytes(stats.connection_bytes);
   measured_max_ = UINT64_MAX;
-  // Responses within their budget are no reason to measure.
+  // Responses within their budget do not trigger a measurement.
   const uint64_t budgeted = std::min(stats.unread_bytes, node_.memory().buffer_bytes_max());
   if (!measure_ || stats.buffer_bytes < budgeted + plan.total / 64) return false;
   const uint64_t limit = node::saturating_sub(plan.usable(), stats.connections_open * kSocketBytes);

@@ -3,7 +3,7 @@
 // Their number is limited by an estimate. Their buffers are limited by a measurement of the process, because many
 // connections may queue the same bytes, such as an event for a thousand watchers.
 //
-// Threads: the loop.
+// Threads: event loop only.
 #pragma once
 
 #include <cstdint>
@@ -20,13 +20,13 @@ using MeasureMemory = std::function<uint64_t(uint64_t trim_above)>;
 
 class ConnectionBudget final : public net::MemoryGuard {
  public:
-  // It guards `server` as long as it lives. Without `measure` buffers are not limited.
+  // Limits `server` until this object is destroyed. If `measure` is empty, buffers are not limited.
   ConnectionBudget(const io::World& world, node::Node& node, net::Server& server, MeasureMemory measure);
   ~ConnectionBudget() override { server_.set_memory_guard(nullptr); }
 
   bool admits_connection() override;
   bool exhausted() override;
-  // The memory for responses, those that are unread included.
+  // Returns the memory limit for responses, including those that clients have not read yet.
   uint64_t response_bytes_max() const { return std::min(node_.memory().buffer_bytes_max(), measured_max_); }
 
  private:

@@ -1,4 +1,4 @@
-// The discovery service on three whole members, asked over the simulated network.
+// Tests the discovery service on three members over the simulated network.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -145,7 +145,7 @@ class DiscoveryServiceTest : public testing::Test {
     return i;
   }
 
-  // As an administrator would, through /v2/keys.
+  // Writes to the v2 tree as an administrator would through /v2/keys.
   void write_v2(v2::Method method, const std::string& path, size_t times = 1) {
     const size_t at = leader();
     size_t written = 0;
@@ -196,7 +196,7 @@ class DiscoveryServiceTest : public testing::Test {
     return finish(begin_entry(member, token, id, peer(id))).status();
   }
 
-  // Until the head of its response has come.
+  // Starts a long poll and waits for the response headers.
   Http& poll(size_t member, const std::string& token, uint64_t index) {
     Http& http = begin(member, "GET", "/" + token + "?wait=true&recursive=true&waitIndex=" + std::to_string(index));
     EXPECT_TRUE(wait([&] { return has(http.text, "\r\n\r\n"); }));
@@ -538,7 +538,7 @@ TEST_F(DiscoveryServiceTest, AWatchThatIsNotReadEnds) {
   EXPECT_EQ(metric(0, "waits"), 0);
 }
 
-// ---- limits under requests that come at once
+// ---- limits under concurrent requests
 
 TEST_F(DiscoveryServiceTest, TokensAreLimited) {
   options_.tokens_max = 4;
@@ -608,7 +608,7 @@ TEST_F(DiscoveryServiceTest, InAClusterOtherKeysBelongToTheKeyspace) {
   options_.dedicated = false;
   start_all();
   const std::string token = new_token();
-  // Made by hand, as etcd's manual describes it.
+  // This token is created manually, as etcd's documentation describes.
   Call& by_hand = open(1, "Watch/Watch", {watch_request(v3_key(kUnknown, "/members"), 0), watch_request("k", 0)});
   Call& plain = open(1, "Watch/Watch", {watch_request("k", 0)});
   Call& of_service = watch(1, token);

@@ -14,7 +14,7 @@ Status cannot_listen(const Listener& listener, const Endpoint& at, const Status&
 }  // namespace
 
 Status check_addresses(io::Net& net, const Listeners& listeners) {
-  std::vector<std::unique_ptr<io::Listener>> bound;  // together, so that an address in two flags is found
+  std::vector<std::unique_ptr<io::Listener>> bound;  // held together, to detect duplicate addresses
   for (const Listener* listener : {&listeners.peer, &listeners.client, &listeners.client_http, &listeners.metrics}) {
     for (const Endpoint& at : listener->endpoints) {
       Result<std::unique_ptr<io::Listener>> one = net.listen(at.address, [](auto) {});

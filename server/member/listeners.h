@@ -14,7 +14,7 @@
 namespace fairlead::server_member {
 
 struct Endpoint {
-  std::string address;  // as io::Net takes it
+  std::string address;  // in the format of io::Net
   std::optional<tls::ListenOptions> tls = std::nullopt;
 };
 
@@ -31,7 +31,7 @@ struct Listeners {
   Listener metrics{"listen-metrics-urls"};
 };
 
-// Binds all addresses and releases them: clients must find nobody there before there is service.
+// Checks that all addresses can be bound, then releases them so that clients cannot connect too early.
 Status check_addresses(io::Net& net, const Listeners& listeners);
 
 // Returns the addresses without TLS, with the ports that were bound.

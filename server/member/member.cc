@@ -20,7 +20,7 @@ Status Member::start(Callbacks callbacks) {
   callbacks_ = std::move(callbacks);
   RETURN_IF_ERROR(open_node());
   RETURN_IF_ERROR(open_api());
-  node_->start();  // its hook runs before the servers', so that an iteration's responses leave in it
+  node_->start();  // its hook runs before the servers' hooks, so responses are sent in the same iteration
   if (discovery_service_) discovery_service_->start();
   RETURN_IF_ERROR(start_servers());
   start_compactor();
@@ -114,7 +114,7 @@ Status Member::serve_clients() {
   return {};
 }
 
-// On the peers' server, which has the usual limits. Discovery works without the socket, so a failure is only logged.
+// Uses the peer server, which has the default limits. Discovery works without the socket, so a failure is only logged.
 void Member::serve_admins() {
   const std::string address = "unix:" + settings_.node.data_dir + "/" + std::string(kAdminSocketName);
   const Status status = peer_server_->listen(address, admin_router_).status();
@@ -132,7 +132,7 @@ void Member::stop(std::string_view reason) {
   node_->stop(lifetime_.guard([this] { drain(); }));
 }
 
-// The node has answered all requests. The responses still have to reach their clients.
+// The node has completed all requests. The responses still have to reach their clients.
 void Member::drain() {
   client_server_->drain(lifetime_.guard([this] { flush_traces(); }));
   world_.loop->add_timer(world_.loop->now() + kDrainMax, lifetime_.guard([this] {
@@ -141,7 +141,7 @@ void Member::drain() {
   }));
 }
 
-// The last spans leave too, if their collector is quick.
+// Exports the remaining spans, if the collector responds quickly.
 void Member::flush_traces() {
   if (phase_ != Phase::kStopping) return;
   phase_ = Phase::kFlushing;

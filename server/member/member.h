@@ -1,10 +1,10 @@
 // One running member: its node, services, listeners and auto-compaction. The program and the simulator both run this.
 //
-// Start: recover the node, add the services, listen for peers and metrics. Listen for clients once the member has
-// published itself in its cluster, as etcd does: a connection then means service.
+// Start: recover the node, add the services, listen for peers and metrics. As in etcd, client listeners open only after
+// the member has published itself to the cluster, so an accepted connection can be served.
 // Stop: stop the node, drain the clients, flush the traces. Peers and metrics are served until destruction.
 //
-// Threads: the loop of its World. It may be destroyed in any state, but not inside one of its callbacks.
+// Threads: the event loop of its World. It may be destroyed in any state, but not inside one of its callbacks.
 #pragma once
 
 #include <functional>
@@ -36,10 +36,10 @@ class Service;
 
 namespace fairlead::server_member {
 
-constexpr io::Nanos kDrainMax = 200 * io::kMillisecond;  // then streams that stay open, as watches do, are ended
+constexpr io::Nanos kDrainMax = 200 * io::kMillisecond;  // open streams, such as watches, are then closed
 constexpr io::Nanos kTraceFlushMax = 2 * io::kSecond;
-constexpr std::string_view kReasonRemoved = "removed from the cluster";  // of the stop that a member begins by itself
-// In the data directory of a dedicated discovery service: it has the API that the client port has not.
+constexpr std::string_view kReasonRemoved = "removed from the cluster";  // the stop reason after a removal
+// A dedicated discovery service serves the etcd API on this socket in its data directory, not on the client port.
 constexpr std::string_view kAdminSocketName = "admin.sock";
 
 struct Settings {
@@ -55,11 +55,11 @@ struct Settings {
   Listeners listeners;
 };
 
-// Each runs at most once. After an error or on_stopped the owner destroys the member.
+// Each callback runs at most once. After an error or on_stopped the owner destroys the member.
 struct Callbacks {
-  // Clients are served, or why their addresses cannot be bound.
+  // Called when clients are being served, or with an error if a client address cannot be bound.
   std::function<void(const Status&)> on_ready = [](const Status&) {};
-  // The node cannot continue. It has logged why.
+  // Called after the node has logged a fatal error.
   std::function<void(const Status&)> on_fatal = [](const Status&) {};
   std::function<void(std::string_view reason)> on_stopping = [](std::string_view) {};
   std::function<void()> on_stopped = [] {};
@@ -72,9 +72,9 @@ class Member {
   Member(const Member&) = delete;
   Member& operator=(const Member&) = delete;
 
-  // Once. Blocks while the data directory is recovered.
+  // Call this only once. It blocks while the data directory is recovered.
   Status start(Callbacks callbacks);
-  // Graceful. A second call gives up waiting: on_stopped runs inside it. So it does after a failed start.
+  // Shuts down gracefully. On a second call, or after a failed start, on_stopped runs immediately.
   void stop(std::string_view reason);
 
   // --- after a successful start
@@ -104,7 +104,7 @@ class Member {
   Settings settings_;
   Callbacks callbacks_;
   Phase phase_ = Phase::kNew;
-  // Each uses those above it, and so is destroyed before them.
+  // Each field depends on those above it, and is destroyed before them.
   std::unique_ptr<node::Node> node_;
   std::unique_ptr<node::AutoCompactor> compactor_;
   std::unique_ptr<api_v2::Api> api_v2_;

@@ -9,7 +9,7 @@
 namespace fairlead::server_member {
 namespace {
 
-// The account is polled while reads wait, so that sending a response has nobody to notify.
+// Usage is polled while reads wait, so that the send path needs no notification.
 constexpr io::Nanos kPollInterval = 2 * io::kMillisecond;
 constexpr io::Nanos kSweepInterval = 250 * io::kMillisecond;
 constexpr size_t kPollBytesMax = 4 << 20;  // a read may be served inside the poll, which blocks the event loop
@@ -36,7 +36,7 @@ mvcc::ResponseLimit ResponseBudget::room() const {
           limits_.txn_extra_bytes_max};
 }
 
-// What large reads can still reserve. Small responses come and go all the time, and must not hold up the largest read.
+// Returns the bytes that large reads can still reserve. Constant small responses must not starve the largest read.
 size_t ResponseBudget::free_bytes() const {
   const uint64_t unread = node::saturating_sub(server_.stats().unread_bytes, kResponseBudgetMin);
   return node::saturating_sub(largest().bytes_max, reserved_bytes_ + unread / 2);
@@ -103,7 +103,7 @@ void ResponseBudget::poll() {
     resize(*waiter.reservation, waiter.bytes);
     waiter.resume(Status());
   }
-  // Last, because a dropped connection frees its memory only at the end of the iteration.
+  // Sweep last, because a dropped connection frees its memory only at the end of the iteration.
   if (loop_.now() - last_sweep_ >= kSweepInterval) sweep();
   schedule_poll();
 }

@@ -1,10 +1,10 @@
-// A member's account of the memory in responses: what large reads have reserved, and what clients have not read yet.
+// Limits the memory used by responses: reservations of large reads, plus data that clients have not read yet.
 //
-// A read is admitted while the account is below its limit, if the member has the memory for it. Otherwise reads wait
-// in the order of their arrival, and slow readers lose their connections. A paged range that finds no cursor waits here too, and may be
-// overtaken until one is free.
+// A read is admitted if usage is below the limit and the member has enough memory. Otherwise reads wait in arrival
+// order, and the connections of slow readers are closed. A paged range also waits here for a free cursor, and other
+// reads may pass it meanwhile.
 //
-// Threads: the loop.
+// Threads: event loop only.
 #pragma once
 
 #include <cstddef>
@@ -23,7 +23,7 @@ constexpr size_t kResponseBudgetMin = 4 << 20;  // small responses alone should 
 
 struct ResponseLimits {
   size_t bytes_max = SIZE_MAX;
-  size_t txn_extra_bytes_max = SIZE_MAX;  // mvcc::ResponseLimit
+  size_t txn_extra_bytes_max = SIZE_MAX;  // see mvcc::ResponseLimit
   size_t small_bytes = 256 << 10;
   size_t waiting_max = 4096;
   io::Nanos wait_max = 60 * io::kSecond;
@@ -31,7 +31,7 @@ struct ResponseLimits {
 
 class ResponseBudget final : public node::ReadBudget {
  public:
-  // It is the budget of `reads` as long as it lives.
+  // Registers itself as the budget of `reads` until it is destroyed.
   ResponseBudget(io::Loop& loop, node::Reads& reads, net::Server& server, const ConnectionBudget& connections,
                  const ResponseLimits& limits);
   ~ResponseBudget() override;

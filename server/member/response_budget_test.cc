@@ -92,7 +92,7 @@ class ResponseBudgetTest : public testing::TestWithParam<Shape> {
     sim_.run_for(time);
   }
 
-  // On the loop.
+  // Must be called on the event loop.
   Call& open(const std::string& method, std::string_view request, io::Nanos timeout = 0) {
     Call& c = calls_.emplace_back();
     c.client = std::make_unique<net::Client>(*world_.loop, world_.net->connect(kAddress), net::ClientOptions());
@@ -109,14 +109,14 @@ class ResponseBudgetTest : public testing::TestWithParam<Shape> {
 
   void send(io::Stream& stream, std::string_view bytes) {
     run([&] {
-      // The simulated socket may take a part.
+      // The simulated socket may accept a partial write.
       for (size_t taken = 1; taken > 0 && !bytes.empty(); bytes.remove_prefix(taken))
         taken = stream.writev({&bytes, 1}).bytes;
     });
     EXPECT_EQ(bytes, "");
   }
 
-  // Nothing is read from it but by take().
+  // Only take() reads from the returned stream.
   io::Stream& http(std::string_view request) {
     run([&] { streams_.push_back(world_.net->connect(kAddress)); }, 50 * io::kMillisecond);
     send(*streams_.back(), request);

@@ -12,7 +12,7 @@ void CompactionWalk::find_keys(const KeyTree& tree, const SlotTable& slots, int6
   size_t visited = 0;
   found_all_ = tree.walk(
       next_key_, nullptr,
-      // A key whose newest revision is older than what was compacted before has nothing to lose.
+      // Skip keys that have not changed since the previous compaction.
       [&](uint32_t, int64_t newest) { return newest < compacted_to_; },
       [&](const KeyTree::Leaf& leaf, uint32_t begin, uint32_t end, int64_t newest) {
         if (newest >= compacted_to_) {

@@ -1,6 +1,6 @@
-// How far a compaction has got: which keys are next.
+// Tracks the progress of an incremental compaction and queues the keys to compact next.
 //
-// Only compaction frees slots, so the ids in the queue stay valid between slices.
+// Only compaction frees index slots, so the queued slot IDs stay valid between steps.
 #pragma once
 
 #include <deque>
@@ -15,7 +15,7 @@ class CompactionWalk {
   explicit CompactionWalk(int64_t compacted_to = -1) : compacted_to_(compacted_to), target_(compacted_to) {}
 
   bool pending(int64_t target) const { return walking() || target > compacted_to_; }
-  // Looks at about `keys` more keys, unless as many are queued. A walk that has begun keeps its own target.
+  // Scans about `keys` more keys, unless that many are queued. A scan in progress keeps its original target.
   void find_keys(const KeyTree& tree, const SlotTable& slots, int64_t target, size_t keys);
   int64_t target() const { return target_; }
 
@@ -26,7 +26,7 @@ class CompactionWalk {
   bool walking() const { return target_ > compacted_to_; }
   void end_if_done();
 
-  int64_t compacted_to_;  // every key has been brought to this
+  int64_t compacted_to_;  // all keys are compacted up to this revision
   int64_t target_;
   std::string next_key_;
   bool found_all_ = false;

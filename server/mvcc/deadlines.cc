@@ -43,7 +43,7 @@ Deadlines::Handle Deadlines::allocate() {
   return handle;
 }
 
-// Recomputes a node from its children. False if its ancestors are not affected.
+// Recomputes a node from its children. Returns false if its ancestors are not affected.
 bool Deadlines::update(size_t at) {
   ++updates_total_;
   Node& node = nodes_[at - 1];

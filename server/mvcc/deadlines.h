@@ -1,10 +1,10 @@
 // A priority queue of deadlines that can all be restarted in constant time, as a new leader does with leases.
 //
 // Each entry has a deadline, and a duration for which it runs after a restart. Entries are the nodes of a binary tree
-// and never move. A node knows the earliest deadline and the shortest duration in its subtree. A restart only begins a
+// and never move. A node stores the earliest deadline and the shortest duration in its subtree. A restart just starts a
 // new epoch: in a subtree of an older epoch every deadline is the time of the restart plus the duration.
 //
-// Memory: 64 bytes an entry. Erased entries are reused, not freed.
+// Memory: 64 bytes per entry. Erased entries are reused, not freed.
 #pragma once
 
 #include <compare>
@@ -18,7 +18,7 @@ namespace fairlead::mvcc {
 class Deadlines {
  public:
   static constexpr int64_t kNever = std::numeric_limits<int64_t>::max();
-  using Handle = uint32_t;  // 0: no entry
+  using Handle = uint32_t;  // 0 means no entry
 
   struct Entry {
     int64_t ms = kNever;
@@ -32,14 +32,14 @@ class Deadlines {
   void restart(int64_t now_ms);
 
   int64_t deadline_ms(Handle handle) const;
-  Entry first() const { return earliest(1); }                // ties: by id
-  uint64_t updates_total() const { return updates_total_; }  // of nodes
+  Entry first() const { return earliest(1); }                // ties are broken by ID
+  uint64_t updates_total() const { return updates_total_; }  // number of tree node updates
 
  private:
   struct Node {
     Entry own;
     int64_t duration_ms = kNever;
-    uint64_t epoch = 0;  // of own.ms and earliest; never above the parent's
+    uint64_t epoch = 0;  // the epoch of own.ms and earliest; never above the parent's
     Entry earliest;
     Entry shortest;
   };

@@ -63,7 +63,7 @@ std::vector<std::string> HistoryLimits::remove_ended(int64_t compact_revision) {
   return removed;
 }
 
-// Two searches in step, through the range and down from the highest floor. The shorter one answers.
+// Interleaves two searches, through the key range and down from the highest floor, and uses the first to finish.
 int64_t HistoryLimits::floor_above(std::string_view key, std::string_view range_end, int64_t revision) const {
   auto top = by_floor_.rbegin();
   if (top == by_floor_.rend() || top->first <= revision) return 0;

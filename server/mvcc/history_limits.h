@@ -1,12 +1,12 @@
-// Keys whose history is limited (put with keep-versions), and their floors. docs/decisions/0021 has the reasons.
+// Tracks the keys whose history is limited by a put with keep-versions (docs/decisions/0021).
 //
-// A key's floor is a compact revision of its own: what a compaction at the floor would drop of this key is unreadable.
-// Limits and floors are replicated, one metadata record a key. How far a history is trimmed to its floor is not.
+// Each such key has a floor, which is a per-key compact revision: revisions that a compaction at the floor would drop
+// cannot be read. Limits and floors are replicated as one metadata record per key. Trimming progress is local.
 //
-// A limit ends with a put that lifts it, or with the key. Its entry stays until a compaction reaches its floor.
-// Only a compaction removes entries: members at one compact revision then leave the same keys out of HashKV.
+// A limit is removed by a put that clears it or by deleting the key. Its entry remains until a compaction reaches its
+// floor, so members with the same compact revision exclude the same keys from HashKV.
 //
-// Pure. Threads: the keyspace's.
+// It does no I/O and is not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -22,12 +22,12 @@
 
 namespace fairlead::mvcc {
 
-constexpr size_t kLimitedKeysMax = 10'000;  // entries; applying depends on it, so a change needs a feature level
+constexpr size_t kLimitedKeysMax = 10'000;  // affects apply results, so changing it needs a feature level
 
 struct HistoryLimit {
-  uint16_t keep = 0;  // revisions; 0: the limit has ended
-  int64_t floor = 0;  // 0: nothing is dropped yet
-  int64_t since = 0;  // the revision that made the entry; 0 if the key had no history then
+  uint16_t keep = 0;  // number of revisions, or 0 if the limit was removed
+  int64_t floor = 0;  // 0 until a revision is dropped
+  int64_t since = 0;  // the revision that created the entry; 0 if the key had no history then
   bool operator==(const HistoryLimit&) const = default;
 };
 // The payload of a metadata record of kind kHistoryLimit.
@@ -45,19 +45,19 @@ class HistoryLimits {
   size_t size() const { return entries_.size(); }
   const HistoryLimit* find(std::string_view key) const;
   void set(std::string_view key, const HistoryLimit& limit);
-  // Removes the limits that have ended and whose floor is not above the compact revision. Returns their keys.
+  // Erases the entries of removed limits whose floor is at or below the compact revision. Returns their keys.
   std::vector<std::string> remove_ended(int64_t compact_revision);
 
-  // The highest floor in a range, if that is above `revision`; else 0.
+  // Returns the highest floor in the range if it is above `revision`, and 0 otherwise.
   int64_t floor_above(std::string_view key, std::string_view range_end, int64_t revision) const;
-  // The keys that HashKV leaves out, sorted. Compacted for a revision before a key with history got its limit.
+  // Returns the sorted keys that HashKV excludes. Fails as compacted if `revision` is before the `since` of any limit.
   Result<std::vector<std::string>> unhashed_keys(int64_t revision) const;
 
   struct Trim {
     std::string_view key;
     int64_t revision = 0;
   };
-  // A history that can be trimmed further without passing the pin.
+  // Returns a key whose history can be trimmed without dropping a pinned revision.
   std::optional<Trim> next_trim(int64_t lowest_pin) const;
   void trimmed(const Trim& trim);
 

@@ -1,4 +1,4 @@
-// Keys with a history limit. model_test.cc has them among random commands, crashes and housekeeping.
+// Tests keys with a history limit. model_test.cc also covers them with random commands, crashes and compactions.
 #include "server/mvcc/history_limits.h"
 #include "server/mvcc/watch_test_util.h"
 

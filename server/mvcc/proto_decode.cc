@@ -16,7 +16,7 @@ class Fields {
  public:
   explicit Fields(std::string_view in) : in_(in) {}
 
-  // The next field's number, 0 at the end or on malformed input (then ok() tells).
+  // Returns the next field number, or 0 at the end or on malformed input. ok() distinguishes the two.
   uint32_t next() {
     if (in_.at_end()) return 0;
     uint64_t tag = in_.varint();
@@ -44,7 +44,7 @@ class Fields {
   }
   bool ok() const { return !bad_; }
 
-  // False: of another type, as if it were unknown.
+  // Returns false for the wrong wire type, which is treated as an unknown field.
   bool take(std::string_view& out) const {
     if (type_ == kLengthed) out = bytes_;
     return type_ == kLengthed;
@@ -170,7 +170,7 @@ Status decode_delete(std::string_view in, DeleteRangeRequest& out) {
   return f.ok() ? Status() : malformed("cannot parse DeleteRangeRequest");
 }
 
-// The union's members share storage in meaning: the last one present wins, and its number must fit the target.
+// The last field of the oneof wins, and is used only if it matches the compare's target.
 Status decode_compare(std::string_view in, Compare& out) {
   Fields f(in);
   int64_t numbers[4] = {0, 0, 0, 0};  // version, create, mod, lease
@@ -206,7 +206,7 @@ Status decode_compare(std::string_view in, Compare& out) {
   }
   if (!f.ok()) return malformed("cannot parse Compare");
   if (given != 7) out.value = {};
-  switch (out.target) {  // a value given for another target counts as not given
+  switch (out.target) {  // a value for a different target is ignored
     case CompareTarget::kVersion:
       out.number = given == 4 ? numbers[0] : 0;
       break;
@@ -227,7 +227,7 @@ Status decode_compare(std::string_view in, Compare& out) {
 
 Status decode_txn(std::string_view in, TxnRequest& out, int depth);
 
-// A message that is given in parts is one message, as for every decoder of Protocol Buffers.
+// Multiple occurrences of a message field are merged, as in every protobuf decoder.
 template <typename T>
 T& op_of(RequestOp& out) {
   T* there = std::get_if<T>(&out.op);

@@ -1,8 +1,8 @@
-// Requests as clients and etcd's log hold them, decoded by hand: they are the hot path, and decoded requests are views
-// into the message, so that a put copies its key and value once, into the log entry.
+// Decodes protobuf KV requests from clients and from etcd's WAL. It is hand-written because this is the hot path:
+// decoded requests point into the message, so a put copies its key and value only once, into the log entry.
 //
-// Fields and numbers: proto/rpc.proto. Rules as Protocol Buffers has them: unknown fields are skipped, the last value
-// of a repeated scalar wins, a known field with another wire type counts as unknown, nesting is limited.
+// proto/rpc.proto defines the fields. The usual protobuf rules apply: unknown fields are skipped, the last value of a
+// duplicated scalar wins, a field with the wrong wire type is treated as unknown, and nesting is limited.
 #pragma once
 
 #include <string_view>
@@ -12,10 +12,10 @@
 
 namespace fairlead::mvcc {
 
-// Txns in each other: above what --max-txn-ops allows unless that is raised, below what is damage in the log.
+// The nesting limit for transactions. It is above the default --max-txn-ops and below the log decoder's limit.
 constexpr int kNestingMax = 500;
 
-// kInternal "grpc: error unmarshalling request: ..." on malformed bytes, as grpc-go says it.
+// Malformed input returns kInternal with grpc-go's message, "grpc: error unmarshalling request: ...".
 Status decode(std::string_view in, RangeRequest& out);
 Status decode(std::string_view in, PutRequest& out);
 Status decode(std::string_view in, DeleteRangeRequest& out);

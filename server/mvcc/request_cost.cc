@@ -41,7 +41,7 @@ void omit_keys(PutRequest& r) { r.prev_kv = false; }
 void omit_keys(DeleteRangeRequest& r) { r.prev_kv = false; }
 void omit_keys(RangeRequest& r) { r.count_only = true; }
 
-// No version is negative.
+// Builds a compare with a constant result, using the fact that versions are never negative.
 Compare constant_compare(std::string_view key, bool holds) {
   return {holds ? CompareResult::kNotEqual : CompareResult::kEqual, CompareTarget::kVersion, key, {}, -1, {}};
 }
@@ -138,7 +138,7 @@ class ResponseEstimate {
     });
   }
 
-  // 0 if the key does not exist at the revision. An older revision is always read with its value.
+  // Returns 0 if the key does not exist at the revision. An older revision is always read with its value.
   uint64_t size_at(const Slot& slot, int64_t revision, bool with_value) const {
     const std::optional<Position> position = index_.position_at(slot, revision);
     if (!position) return 0;
@@ -151,7 +151,7 @@ class ResponseEstimate {
   KeyspaceImpl::Path path_;
   size_t path_at_ = 0;
   uint64_t bytes_ = 0, largest_ = 0;
-  uint64_t written_ = 0;  // what the puts so far may add to a range
+  uint64_t written_ = 0;  // bytes that earlier puts may add to a range
   uint64_t deleted_ = 0;  // keys
 };
 

@@ -1,7 +1,7 @@
-// A request of a few bytes can read the whole store many times. These functions tell from the index how much memory it
-// will need, and rewrite it into one with the same effect that needs little.
+// Estimates from the index how much memory a request needs, and rewrites expensive requests into cheap ones with the
+// same effect. This is needed because a request of a few bytes can read the entire store many times.
 //
-// Pure. Threads: the keyspace's.
+// It does no I/O and is not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -19,21 +19,21 @@ struct ResponseLimit {
 };
 
 enum class ReadScope : uint8_t { kNothing, kFewKeys, kManyKeys };
-// How many stored values the request may load, in any branch.
+// Returns how many stored values the request may load, in any branch.
 ReadScope read_scope(const TxnRequest& txn);
 ReadScope read_scope(const Command& command);
 
-// The bytes of the keys and values that the request loads, or nothing if they exceed the limit. While a compare lacks
-// its record in `values`, only the compares count.
+// Returns the size of the keys and values that the request loads, or nullopt if it exceeds the limit. If `values` lacks
+// a record that a compare needs, only the compares are counted.
 std::optional<uint64_t> response_bytes(const Keyspace& keyspace, const TxnRequest& txn, const ColdRecords& values,
                                        const ResponseLimit& limit);
-// The bytes of values that puts with ignore_value write again, in the larger branch. Equal on all members.
+// Returns the bytes that puts with ignore_value rewrite in the larger branch. The result is equal on all members.
 uint64_t rewritten_bytes(const Keyspace& keyspace, const TxnRequest& txn);
 
-// Afterwards the command has the same effect and the same errors, but its result holds no keys.
+// Rewrites the command so that its result contains no keys. Its effect and errors do not change.
 void omit_response(Command& command);
 
-// Decides the value compares of one transaction, with a few MiB of records in memory at a time.
+// Evaluates the value compares of one transaction, with a few MiB of records in memory at a time.
 class CompareScan {
  public:
   // Returns the records that it needs next; those in `values` are then no longer needed. Call it again with the
@@ -44,7 +44,7 @@ class CompareScan {
   std::vector<Position> scan(const KeyspaceImpl& index, const Compare& compare, const ColdRecords& values);
 
   std::vector<bool> results_;
-  std::string next_key_;  // of the first undecided compare; empty: it has not begun
+  std::string next_key_;  // where the first unevaluated compare resumes; empty at its start
 };
 
 }  // namespace fairlead::mvcc

@@ -11,8 +11,8 @@ constexpr std::string_view kRevisionTooLarge =
     "there";
 
 constexpr int64_t kNearbyRevisions = 10'000;  // cursors this close share a scan of storage
-constexpr size_t kRecordsAtOnce = 8;          // between two looks at their bytes
-constexpr size_t kRecordsAgain = 1000;        // looked at again when previous values have arrived
+constexpr size_t kRecordsAtOnce = 8;          // records read between size checks
+constexpr size_t kRecordsAgain = 1000;        // records rescanned once previous values are loaded
 
 }  // namespace
 
@@ -30,7 +30,7 @@ WatchHub::Impl::Prev WatchHub::Impl::previous(const KeyRecord& r, const ColdReco
   return Prev::kHere;
 }
 
-// One record of history, for all riders that match.
+// Delivers one historical record to all matching watchers that share the scan.
 template <typename Match>
 void WatchHub::Impl::see(Step& step, const KeyRecord& record, Match&& match) {
   Encoded encoded{record, std::nullopt, {}, {}};
@@ -135,7 +135,7 @@ uint64_t WatchHub::Impl::start_job(Job job, HistoryRead read) {
   return id;
 }
 
-// Sends what is whole; those that lack a record wait for it, with what their step was made of.
+// Sends the complete revisions. Watchers that lack a record wait for it, and the job keeps the step's input.
 void WatchHub::Impl::finish_step(Step& step, const std::vector<Watcher*>& riders, Job job) {
   for (Watcher* w : riders) {
     send_whole(*w);
@@ -149,7 +149,7 @@ void WatchHub::Impl::finish_step(Step& step, const std::vector<Watcher*>& riders
     start_job(std::move(job), std::move(read));
   }
   if (partial_memory <= event_bytes_max) return;
-  // Clients know how to recover from a compaction.
+  // Report this as a compaction, from which clients can recover.
   for (Watcher* w : riders) {
     if (w->partial.empty()) continue;
     ++canceled_total;
@@ -201,7 +201,7 @@ void WatchHub::Impl::continue_job(uint64_t id) {
   finish_step(step, riders, std::move(next));
 }
 
-// Range watchers behind what memory holds: neighbours share a scan.
+// Starts disk scans for range watchers whose history is not in memory. Watchers at nearby revisions share a scan.
 void WatchHub::Impl::start_scans(std::vector<Watcher*>& behind) {
   std::sort(behind.begin(), behind.end(), [](const Watcher* a, const Watcher* b) {
     return a->cursor != b->cursor ? a->cursor < b->cursor : a->sequence < b->sequence;

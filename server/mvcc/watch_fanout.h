@@ -1,8 +1,8 @@
-// Fan-out in bounded steps, for keys and ranges with very many live watchers.
+// Delivers events in bounded steps for keys and ranges that have very many synced watchers.
 //
-// The watchers of one range are a group. Apply only appends a revision's encoded events to the group's backlog. Steps
-// then visit the watchers in rounds, and a visit serves all revisions that the watcher lacks. The end of a round drops
-// the revisions that were there at its start. The backlog owns its bytes, so a compaction takes nothing from it.
+// The watchers of one range form a group. Apply only appends a revision's encoded events to the group's backlog. Later
+// steps visit the watchers in rounds, sending each one all revisions that it lacks. After a round, the revisions queued
+// before it began are dropped. The backlog owns its data, so compaction does not affect it.
 #pragma once
 
 #include <algorithm>
@@ -23,7 +23,7 @@ namespace fairlead::mvcc {
 struct BacklogEvent {
   bool tombstone = false;
   Bytes plain;
-  Bytes with_prev;  // empty: the previous value is not in memory
+  Bytes with_prev;  // empty if the previous value is not in memory
 };
 
 struct BacklogRevision {
@@ -32,7 +32,7 @@ struct BacklogRevision {
   size_t bytes = 0;
 };
 
-// T needs what WatchMatcher needs, and: stream->id; uint64_t sequence; Group* group (owned by the fan-out).
+// T must meet WatchMatcher's requirements and have stream->id, uint64_t sequence and Group* group (set by this class).
 template <typename T>
 class WatchFanOut {
  public:
@@ -43,7 +43,7 @@ class WatchFanOut {
     size_t at = 0;
     std::map<Order, T*> watchers;
     std::deque<BacklogRevision> backlog;
-    size_t round_revisions = 0;  // of the backlog when the round began; 0: no round
+    size_t round_revisions = 0;  // backlog length at the start of the round; 0 between rounds
     Order round_next;
 
     auto backlog_from(int64_t revision) const {
@@ -53,7 +53,7 @@ class WatchFanOut {
 
   bool has_group(const T& w) const { return groups_.contains(range_of(w)); }
   bool pending() const { return !pending_.empty(); }
-  // Of all backlogs.
+  // These are totals over all backlogs.
   size_t revisions() const { return revisions_; }
   size_t bytes() const { return bytes_; }
 
@@ -69,7 +69,7 @@ class WatchFanOut {
     erase_if_unused(group);
   }
 
-  // For an event of the keyspace's last apply().
+  // Queues an event from the keyspace's most recent apply().
   void append(const Keyspace& keyspace, const Event& event) {
     if (groups_.empty()) return;
     BacklogEvent encoded;
@@ -148,7 +148,7 @@ class WatchFanOut {
 
   std::map<Range, std::unique_ptr<Group>> groups_;  // a range points into its group
   WatchMatcher<Group> matcher_;
-  std::deque<Group*> pending_;  // the groups with a backlog, which take turns
+  std::deque<Group*> pending_;  // groups with a backlog, served round-robin
   size_t revisions_ = 0;
   size_t bytes_ = 0;
 };

@@ -15,12 +15,12 @@
 namespace fairlead::mvcc {
 namespace watch_internal {
 
-constexpr size_t kQueuedEventBytes = 128;  // references to an event, for each watcher, on the way to the socket
+constexpr size_t kQueuedEventBytes = 128;  // per-watcher overhead of an event in a send queue
 constexpr size_t kEventBlockBytes = 64;
-// With its entries in the stream and the matcher, which has a copy of the range.
+// Estimates a watcher's memory, including its entries in the stream and in the matcher, which copies the range.
 inline size_t watcher_memory(std::string_view key, std::string_view end) { return 640 + 2 * (key.size() + end.size()); }
 
-// A watcher keeps no room for the largest revision that it has seen.
+// Releases excess capacity, so that one large revision does not permanently increase a watcher's memory.
 inline void clear_events(std::vector<Bytes>& events) {
   constexpr size_t kKeptMax = 4;
   events.clear();
@@ -29,13 +29,13 @@ inline void clear_events(std::vector<Bytes>& events) {
 
 struct Job {
   std::vector<Watcher*> watchers;
-  bool scanned = false;  // records and next are there
+  bool scanned = false;  // `records` and `next` are valid
   std::vector<ColdRecords::Entry> records;
   Position next;
   ColdRecords values;
 };
 
-// The two encodings of one event, made when first wanted.
+// Lazily encodes one event with and without its previous value.
 struct Encoded {
   const KeyRecord& record;
   std::optional<KeyRecord> prev;
@@ -70,7 +70,7 @@ struct WatchHub::Impl {
   uint64_t next_sequence = 1;
   uint64_t next_read = 1;
   WatchMatcher<Watcher> live;
-  WatchFanOut<Watcher> fan_out;           // has the live watchers that `live` has not
+  WatchFanOut<Watcher> fan_out;           // the synced watchers that are not in `live`
   std::map<uint64_t, Watcher*> runnable;  // by sequence
   std::map<uint64_t, Job> jobs;
   std::vector<HistoryRead> reads;  // to be returned by the next catch_up
@@ -83,8 +83,8 @@ struct WatchHub::Impl {
   uint64_t events_total = 0;
   uint64_t pending_events = 0;
   size_t watcher_bytes = 0, watcher_bytes_max = SIZE_MAX;
-  size_t partial_memory = 0;  // of all cursors
-  size_t live_memory = 0;     // of the events for live watchers since the last take()
+  size_t partial_memory = 0;  // total over all unsynced watchers
+  size_t live_memory = 0;     // event memory of synced watchers since the last take()
   size_t event_bytes_max = SIZE_MAX;
   uint64_t refused_total = 0, canceled_total = 0;
 
@@ -137,7 +137,7 @@ struct WatchHub::Impl {
     }
     if (state == State::kRunnable) runnable.emplace(w.sequence, &w);
   }
-  // A cursor, wherever it belongs now.
+  // Moves an unsynced watcher to the state that matches its position and its stream.
   void settle(Watcher& w) {
     w.read = 0;
     bool seam_lost = PLANTED(kWatchGap) && w.partial.empty() && w.cursor.main == keyspace->revision();
@@ -152,7 +152,7 @@ struct WatchHub::Impl {
     w.cursor = cursor;
     settle(w);
   }
-  void forget(Watcher& w) {  // before it is destroyed
+  void forget(Watcher& w) {  // call before destroying the watcher
     if (w.state == State::kLive) {
       remove_live(w);
     } else {
@@ -183,7 +183,7 @@ struct WatchHub::Impl {
     w.partial_memory += memory;
     partial_memory += memory;
   }
-  // A revision is complete. Clients refuse messages above their limit, and would ask for the same one again.
+  // Called at the end of a revision. Limits the message size, because clients reject oversized messages and retry.
   void flush_partial(Watcher& w) {
     if (w.whole_bytes + w.partial_bytes > limits.message_bytes) send_whole(w);
     w.whole.insert(w.whole.end(), std::make_move_iterator(w.partial.begin()), std::make_move_iterator(w.partial.end()));

@@ -13,9 +13,9 @@ namespace fairlead::mvcc::watch_internal {
 
 enum class State : uint8_t {
   kLive,
-  kRunnable,  // a cursor that could go on
-  kParked,    // a cursor whose stream is not ready
-  kReading,   // a cursor that waits for storage
+  kRunnable,  // unsynced and able to make progress
+  kParked,    // unsynced and blocked by its stream's flow control
+  kReading,   // unsynced and waiting for a disk read
 };
 
 struct Stream;
@@ -26,25 +26,25 @@ struct Watcher {
   std::string key, end;
   bool one_key = false, open = false;
   bool prev_kv = false, no_put = false, no_delete = false, progress_notify = false, fragment = false;
-  int64_t start = 0;        // no event before it
-  int64_t asked_start = 0;  // as the client gave it
+  int64_t start = 0;        // earlier events are skipped
+  int64_t asked_start = 0;  // the start revision in the request
   State state = State::kLive;
-  size_t at = 0;      // in its group of a matcher
-  Position cursor;    // not live, or in the fan-out: the next position it needs
-  uint64_t read = 0;  // kReading: the job
+  size_t at = 0;      // index in its matcher group
+  Position cursor;    // the next position to send, if unsynced or in the fan-out
+  uint64_t read = 0;  // the job ID in state kReading
   // Set for a live watcher that is served from a backlog.
   WatchFanOut<Watcher>::Group* group = nullptr;
   bool sent_since_tick = false;
-  // of the entry or step at work
+  // These fields are scratch state for the current entry or step.
   bool listed = false, blocked = false;
   int64_t partial_main = 0;
-  std::vector<Bytes> partial;  // events of a revision that is not yet whole
+  std::vector<Bytes> partial;  // events of an incomplete revision
   std::vector<Bytes> whole;    // events ready to be sent, in one message
   size_t partial_bytes = 0, whole_bytes = 0;
-  size_t partial_memory = 0;  // an event that several watchers share counts for the first
+  size_t partial_memory = 0;  // a shared event is charged to its first watcher
 
   bool holds(std::string_view k) const { return one_key ? k == key : k >= key && (open || k < end); }
-  bool overlaps(std::string_view first, std::string_view last) const {  // both included
+  bool overlaps(std::string_view first, std::string_view last) const {  // inclusive bounds
     return key <= last && (key >= first || holds(first));
   }
   std::string_view range_end() const { return open ? std::string_view("\0", 1) : end; }
@@ -59,8 +59,8 @@ struct Stream {
   int64_t next_id = 0;
   std::map<int64_t, std::unique_ptr<Watcher>> watchers;
   size_t not_live = 0;
-  int64_t ready_until = 0;  // not ready: the revision at which it last was
-  size_t excess_bytes = 0;  // taken from backlogs since it is full, without each watcher's last revision
+  int64_t ready_until = 0;  // while not ready, the last revision at which the stream was ready
+  size_t excess_bytes = 0;  // backlog bytes sent since the stream filled, excluding each watcher's last revision
   WatchBatch out;
 };
 

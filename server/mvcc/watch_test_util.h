@@ -1,4 +1,4 @@
-// A hub for tests of watchers.
+// A test fixture for WatchHub.
 #pragma once
 
 #include "base/codec.h"
@@ -7,7 +7,7 @@
 
 namespace fairlead::mvcc::test {
 
-// A hub on a Store; storage answers reads when told to.
+// A WatchHub on a test Store. The test decides when disk reads complete.
 struct Watched {
   explicit Watched(KeyspaceOptions options = {}, WatchLimits limits = {})
       : owned(std::make_unique<Store>(options)), hub(&owned->keyspace, limits) {
@@ -51,7 +51,7 @@ struct Watched {
     }
     FAIL() << "catching up does not end";
   }
-  // All messages since the last call, in words.
+  // Returns all messages since the last call as text.
   std::string said() {
     std::string out;
     for (WatchBatch& batch : hub.take()) {
@@ -67,7 +67,7 @@ struct Watched {
     }
     return out;
   }
-  // key=value or key! for a delete, [previous]
+  // Formats an event as key=value, or key! for a delete, followed by [previous value].
   static std::string words(std::string_view field) {
     EXPECT_EQ(field[0], 0x5a);
     Reader r(field.substr(1));

@@ -1,4 +1,4 @@
-// One gRPC call on an HTTP/2 stream, from its headers to its trailers. Inside of net.
+// One gRPC call on an HTTP/2 stream, from its headers to its trailers. Internal to server/net.
 #pragma once
 
 #include <memory>
@@ -39,23 +39,22 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
 
   // --- for the session
   void attach(H2Session& session, int32_t stream_id);
-  void detach();  // the stream is closed
+  void detach();  // called when the stream is closed
   void on_header(nghttp2_rcbuf* name, nghttp2_rcbuf* value);
-  // Once the headers are complete: an H2Page takes the stream over, or the call starts.
+  // Once the headers are complete, either an H2Page takes over the stream or the gRPC call starts.
   bool asks_for_page() const {
     return !is_grpc_ && header_bytes_ <= session_->core().options.header_bytes_max && may_be_page();
   }
   void start();
   void on_data(std::string_view bytes, bool last_frame);
   void on_end_of_input();
-  void dispatch();  // the unary call, once its request is complete
+  void dispatch();  // runs a unary call once its request is complete
   void cancel(const Status& reason, bool tell_client);
   ssize_t read_data(size_t length, uint32_t* flags);
   void on_sent(size_t bytes);
   void drained();
   size_t held_bytes() const { return reader_.held_bytes() + held_.size() + request_.size(); }
-  // Answered once, and as a whole: what such answers make wait is bounded by the session (over_queue()). A stream's
-  // handler looks after itself.
+  // The session bounds the queued responses of unary calls (over_queue()). Stream handlers do their own flow control.
   bool unary() const { return route_ && route_->kind == MethodKind::kUnary; }
   bool may_be_long() const { return !route_->may_be_long || route_->may_be_long(request_); }
 
@@ -76,27 +75,27 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   void count_handling();
   bool check_request();
   bool may_be_page() const;
-  void end(const Status& status);  // counts, frees what an open call holds
+  void end(const Status& status);  // updates the metrics and frees the call's resources
   CallObserver* observer() const;
 
   CallRef self_;  // the session's reference
   Router::Route* route_ = nullptr;
   std::unique_ptr<CallHandler> handler_;
   MessageReader reader_;
-  std::string held_;  // input that came while paused
-  Bytes request_;     // unary: until the client half-closes
+  std::string held_;  // input received while paused
+  Bytes request_;     // buffers a unary request until the client half-closes
   Status status_;
-  std::span<const Bytes> reply_;  // while it is given to the observer
+  std::span<const Bytes> reply_;  // only valid during the observer callback
   size_t drain_mark_ = kDrainMarkDefaultBytes;
   uint32_t header_bytes_ = 0;
-  io::Nanos began_ = -1;  // where handling is measured
+  io::Nanos began_ = -1;  // set only if handling time is measured
   bool done_ = false;
   bool paused_ = false, delivering_ = false, half_close_told_ = false, have_request_ = false;
   bool is_post_ = false, is_grpc_ = false, bad_timeout_ = false, in_drained_ = false;
   bool observed_ = false;
-  bool gzip_ = false;              // the request's encoding, and so the answer's
-  bool unknown_encoding_ = false;  // then the client is told which ones there are
-  size_t packing_bytes_ = 0;       // of an answer that a worker packs
+  bool gzip_ = false;              // the request is compressed, so the response is too
+  bool unknown_encoding_ = false;  // the response then lists the supported encodings
+  size_t packing_bytes_ = 0;       // size of the response that a worker is compressing
 };
 
 }  // namespace fairlead::net

@@ -10,17 +10,17 @@
 namespace fairlead::net {
 namespace {
 
-constexpr int kGzipWindow = 15 + 16;  // zlib's way to say gzip
+constexpr int kGzipWindow = 15 + 16;  // adding 16 selects the gzip format
 constexpr size_t kFirstBytes = 4096;
 
-// The memory of a stream costs more than a small message, so a thread makes it once.
+// Allocating a zlib stream costs more than processing a small message, so each thread reuses one.
 struct Inflater {
   Inflater() { CHECK(inflateInit2(&z, kGzipWindow) == Z_OK, "out of memory"); }
   ~Inflater() { inflateEnd(&z); }
   z_stream z{};
 };
 struct Deflater {
-  // The fastest level: the loop waits for it.
+  // Use the fastest level, because this may run on the event loop.
   Deflater() {
     CHECK(deflateInit2(&z, Z_BEST_SPEED, Z_DEFLATED, kGzipWindow, 8, Z_DEFAULT_STRATEGY) == Z_OK, "out of memory");
   }

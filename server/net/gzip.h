@@ -1,4 +1,4 @@
-// gzip (RFC 1952) for messages of gRPC. Pure but for the memory that each thread keeps for it.
+// Compresses and decompresses gRPC messages with gzip (RFC 1952). The only state is a per-thread zlib stream.
 #pragma once
 
 #include <span>
@@ -11,8 +11,8 @@ namespace fairlead::net {
 
 constexpr std::string_view kGzip = "gzip";
 
-// Never makes more than `bytes_max` bytes, however small `packed` is. kResourceExhausted: there would be more;
-// kInternal: it is no gzip. The texts are grpc-go's.
+// Returns kResourceExhausted if the output would exceed `bytes_max`, and kInternal if the input is not valid gzip. The
+// error messages match grpc-go.
 Result<Bytes> gunzip(std::string_view packed, size_t bytes_max);
 Bytes gzip(std::span<const Bytes> parts);
 

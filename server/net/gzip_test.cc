@@ -1,4 +1,4 @@
-// Compressed calls, as a client sends them that has set one option of its gRPC library.
+// Tests gRPC calls from a client that has enabled gzip compression.
 #include "server/net/gzip.h"
 
 #include <gtest/gtest.h>
@@ -31,11 +31,11 @@ std::string packed(std::string_view text) {
   return gzip({&part, 1}).to_string();
 }
 
-// All that came on one stream.
+// The data received on one stream.
 struct Answer {
   std::map<std::string, std::string> headers;
   std::string data;
-  Result<std::string> text(size_t* wire_bytes = nullptr) const {  // of the first message
+  Result<std::string> text(size_t* wire_bytes = nullptr) const {  // decodes the first message
     if (data.size() < 5) return not_found("no message");
     if (wire_bytes) *wire_bytes = data.size();
     if (data[0] == 0) return data.substr(5);
@@ -129,11 +129,11 @@ struct CompressedCalls : testing::Test {
   io::World world;
   Router router;
   std::optional<Server> server;
-  bool leaves = false;  // the client, before it is answered
+  bool leaves = false;  // the client disconnects before the response
   int packed_by_workers = 0;
 };
 
-// As grpc-go: the answer is packed as the request was.
+// As in grpc-go, the response uses the request's compression.
 TEST_F(CompressedCalls, AreAnsweredInKind) {
   for (const char* path : {"/t.S/Echo", "/t.S/Stream"}) {
     Answer answer = call(path, "gzip", message(packed("hello"), true));

@@ -1,9 +1,8 @@
-// Pages over HTTP/2: what is no gRPC call on a TLS connection goes to the port's HTTP handler, as with etcd, whose
-// clients agree on h2 wherever they offer it (curl, browsers, scrapers). Without TLS HTTP/2 is gRPC's alone, also as
-// with etcd. Inside of net.
+// A non-gRPC request over HTTP/2, which is passed to the port's HTTP handler. Clients such as curl, browsers and
+// scrapers negotiate h2 over TLS. As in etcd, plaintext HTTP/2 serves only gRPC. Internal to server/net.
 //
-// Bounds: the body (ServerOptions::http_body_bytes_max), what is unfinished on the connection (over_held()), and what
-// waits there for its client to take it (over_queue(): then further pages wait as unary calls do).
+// Bounds: the body size (ServerOptions::http_body_bytes_max), the connection's incomplete requests (over_held()), and
+// its unsent responses (over_queue()). At the last limit, further requests wait, as unary calls do.
 #pragma once
 
 #include <memory>
@@ -20,12 +19,12 @@ class H2Page final : public H2Stream {
  public:
   H2Page() : H2Stream(Kind::kPage) {}
 
-  // A new page with the stream and the headers of `from`. It lives at least until detach().
+  // Creates a request that takes over the stream and headers of `from`. It lives at least until detach().
   static H2Page& attach(H2Stream& from);
-  void detach();  // the stream is closed
+  void detach();  // called when the stream is closed
   void on_data(std::string_view bytes, bool last_frame);
   void on_end_of_input();
-  void dispatch();  // once the request is complete
+  void dispatch();  // runs the handler once the request is complete
   ssize_t read_data(size_t length, uint32_t* flags);
   void on_sent(size_t bytes);
   bool done() const { return finished_ || !session_; }
@@ -46,10 +45,10 @@ class H2Page final : public H2Stream {
   void finish();
 
   std::shared_ptr<H2Page> self_;  // the session's reference
-  Reply* reply_ = nullptr;        // while the handler answers
-  std::string body_;              // of the request
+  Reply* reply_ = nullptr;        // set while the handler is responding
+  std::string body_;              // the request body
   size_t discarded_bytes_ = 0;
-  std::shared_ptr<BodySource> source_;  // the rest of the response, behind `out`
+  std::shared_ptr<BodySource> source_;  // produces the rest of the response, after `out`
   bool head_only_ = false;
 };
 

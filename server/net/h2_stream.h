@@ -1,7 +1,8 @@
-// What a gRPC call and a page share: an HTTP/2 stream with its request headers, send queue and flow control. Inside of net.
+// An HTTP/2 stream with its request headers, send queue and flow control. It is the base of GrpcCall and H2Page, and is
+// internal to server/net.
 //
-// A stream begins as a pooled GrpcCall. An H2Page takes it over if the headers ask for a page.
-// Nothing is virtual and all is inline, so that calls pay nothing for pages.
+// A stream starts as a pooled GrpcCall. An H2Page takes it over if the request is not gRPC. All methods are inline and
+// non-virtual, so that sharing this code does not slow down gRPC.
 #pragma once
 
 #include <nghttp2/nghttp2.h>
@@ -31,7 +32,7 @@ class H2Stream {
   bool reset_after_end() const { return reset_after_end_; }
 
   MessageQueue out;
-  H2Stream* previous = nullptr;  // the session's open streams
+  H2Stream* previous = nullptr;  // links the session's open streams
   H2Stream* next = nullptr;
 
  protected:
@@ -62,7 +63,7 @@ class H2Stream {
     path_ = nullptr;
   }
 
-  // `from` has received nothing but headers.
+  // `from` must not have received any body data yet.
   void take_request(H2Stream& from) {
     session_ = from.session_;
     stream_id_ = from.stream_id_;
@@ -73,7 +74,7 @@ class H2Stream {
   void consume(size_t bytes) { nghttp2_session_consume_stream(session_->h2(), stream_id_, bytes); }
 
   // --- response
-  // The head of a response whose body comes from Derived::read_data().
+  // Submits the headers of a response whose body comes from Derived::read_data().
   template <typename Derived>
   void submit_response(const nghttp2_nv* fields, size_t count) {
     head_sent_ = true;
@@ -87,7 +88,7 @@ class H2Stream {
     (void)nghttp2_submit_response(session_->h2(), stream_id_, fields, count, &provider);
   }
 
-  // nghttp2 asks how much of the queue fits into the next DATA frame; the bytes are moved when it is sent.
+  // Reports to nghttp2 how many queued bytes fit into the next DATA frame. They are moved when the frame is sent.
   ssize_t read_data(size_t length, uint32_t* flags) {
     if (out.empty() && !finished_) {
       deferred_ = true;
@@ -105,10 +106,10 @@ class H2Stream {
     (void)nghttp2_session_resume_data(session_->h2(), stream_id_);
   }
 
-  // What fits into one frame goes first: events and small answers do not wait for lists. What is larger takes turns,
-  // frame by frame. A stream whose events pile up is large itself, so it does not keep the others waiting for long.
+  // Prioritizes streams whose queue fits into one frame, so that events and small responses do not wait for large
+  // lists. Larger queues, including backlogs of events, are served round-robin, one frame at a time.
   void rank() {
-    constexpr size_t kFrameBytes = 16 * 1024;  // a DATA frame, unless the client takes larger ones (RFC 9113, 4.2)
+    constexpr size_t kFrameBytes = 16 * 1024;  // the default maximum DATA frame size (RFC 9113, 4.2)
     bool large = out.bytes() > kFrameBytes;
     if (large == ranked_large_) return;
     ranked_large_ = large;
@@ -122,9 +123,9 @@ class H2Stream {
   const Kind kind_;
   bool half_closed_ = false;  // by the client
   bool head_sent_ = false;
-  bool finished_ = false;      // the whole response is queued
+  bool finished_ = false;      // the entire response is queued
   bool deferred_ = false;      // nghttp2 waits for resume()
-  bool ranked_large_ = false;  // as nghttp2 knows it
+  bool ranked_large_ = false;  // the priority last given to nghttp2
   bool reset_after_end_ = false;
 };
 

@@ -6,7 +6,7 @@
 namespace fairlead::node {
 
 void AlarmChanges::change(state::AlarmAction action, state::Alarm alarm, AlarmDone done) {
-  if (alarm.type == state::AlarmType::kNone) {  // changes nothing, in etcd too
+  if (alarm.type == state::AlarmType::kNone) {  // a no-op, as in etcd
     replica_.post([done = std::move(done)] { done(Status(), {}); });
     return;
   }

@@ -1,4 +1,4 @@
-// Raises, disarms and lists alarms. What an alarm stops is in state/alarm.h.
+// Raises, disarms and lists alarms. state/alarm.h describes the effect of each alarm.
 #pragma once
 
 #include <functional>
@@ -18,7 +18,7 @@ class AlarmChanges {
       : replica_(replica), proposals_(proposals), barrier_(barrier) {}
 
   void change(state::AlarmAction action, state::Alarm alarm,
-              AlarmDone done);                       // answers with what changed, as etcd reports it
+              AlarmDone done);                       // reports the changed alarms, as etcd does
   void list(state::AlarmType type, AlarmDone done);  // linearizable
   void on_applied(const state::AlarmCommand& command);
 

@@ -7,7 +7,7 @@
 
 namespace fairlead::node {
 namespace {
-constexpr size_t kClockEveryEntries = 64;  // reading the clock for each would cost more than some of them
+constexpr size_t kClockEveryEntries = 64;  // reading the clock can cost more than applying an entry
 }
 
 void Applier::on_committed(raft::Entries entries) {
@@ -16,7 +16,7 @@ void Applier::on_committed(raft::Entries entries) {
   queue_.push_back({std::move(entries), replica_.now()});
 }
 
-// For a heartbeat interval at most: Raft goes on committing, and reads and lease renewals wait for each entry.
+// Yields for at most a heartbeat interval, because Raft keeps committing and reads and lease renewals wait for apply.
 bool Applier::yields_to_watchers() const {
   return hooks_.backlog_full() && replica_.now() - queue_.front().at < replica_.config.heartbeat_interval;
 }
@@ -98,7 +98,7 @@ void Applier::count_batch(size_t entries, io::Nanos took) {
                           {"expected-duration-ms", replica_.config.slow_apply / io::kMillisecond}});
 }
 
-// A slice of a compaction, if one is due; true if more is left.
+// Runs one step of a pending compaction. Returns true if more work remains.
 bool Applier::compact_some() {
   if (!replica_.keyspace().compaction_pending()) return false;
   io::Nanos began = replica_.now_precise();

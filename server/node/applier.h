@@ -1,5 +1,5 @@
-// Applies committed entries in order, for a bounded time in each iteration. An entry that needs a value which is not in
-// memory pauses the queue while a worker reads it; the loop goes on.
+// Applies committed entries in order, for a bounded time per event loop iteration. If an entry needs a value that is
+// not in memory, applying pauses while a worker reads it. The event loop is not blocked.
 #pragma once
 
 #include <array>
@@ -12,18 +12,18 @@
 namespace fairlead::node {
 
 constexpr io::Nanos kApplyTimePerIteration = 5 * io::kMillisecond;
-constexpr size_t kApplyKeysPerIteration = 2000;  // of one entry, a delete of very many keys
+constexpr size_t kApplyKeysPerIteration = 2000;  // splits an entry that deletes very many keys
 constexpr size_t kCompactKeysPerIteration = 2000;
 
 class Applier {
  public:
   struct Hooks {
     std::function<void(const state::Effects& effects, io::Nanos batch_began)> on_applied;
-    // An entry needs a damaged record. True: another member's state will replace it.
+    // Called when an entry needs a damaged record. Returns true if a snapshot from another member will repair it.
     std::function<bool(const Status& why)> awaits_repair;
-    // Watchers have to be served before more events come.
+    // Returns true if queued watch events must be sent before more are produced.
     std::function<bool()> backlog_full;
-    // A checkpoint is being written, and the next one is due already.
+    // Returns true if a checkpoint is being written and the next one is already due.
     std::function<bool()> checkpoint_behind = [] { return false; };
     decltype(state::Effects::response_limit) response_limit = {};
   };
@@ -32,14 +32,14 @@ class Applier {
   }
 
   void on_committed(raft::Entries entries);
-  void apply_committed();  // once an iteration
-  bool compact_some();     // likewise
+  void apply_committed();  // called once per loop iteration
+  bool compact_some();     // called once per loop iteration
   bool has_work() const { return !queue_.empty() && !paused_ && !hooks_.checkpoint_behind(); }
   io::Nanos last_applied_at() const { return last_applied_at_; }
 
   bool paused() const { return paused_; }
   void set_paused(bool paused) { paused_ = paused; }
-  // Entries that wait are dropped: Raft hands out those behind `next`.
+  // Drops the queued entries. Raft delivers the entries after `next` again.
   void replace_state(state::State next);
 
  private:
@@ -48,21 +48,21 @@ class Applier {
     io::Nanos at = 0;
   };
   bool yields_to_watchers() const;
-  bool apply_entry(const raft::Entry& entry);  // false: not yet
+  bool apply_entry(const raft::Entry& entry);  // returns false if the entry must be retried later
   void fetch_missing();
   void count_batch(size_t entries, io::Nanos took);
 
   Replica& replica_;
   const Hooks hooks_;
   std::deque<Committed> queue_;
-  size_t offset_ = 0;  // in the front run
+  size_t offset_ = 0;  // position in the first queued batch
   bool paused_ = false;
   mvcc::ColdRecords cold_;
   state::Effects effects_;
   std::array<std::array<uint64_t, 2>, state::kOperationCount> batch_operations_{};  // failed, succeeded
   io::Nanos last_applied_at_ = 0;
   io::Nanos compaction_since_ = 0;
-  Lifetime fetches_;  // cancelled with their state
+  Lifetime fetches_;  // canceled when the state is replaced
 };
 
 }  // namespace fairlead::node

@@ -8,12 +8,12 @@ namespace {
 constexpr uint64_t kLogWorthLeast = 8 << 20;
 constexpr uint64_t kLogHeavyGrowth = 4 << 20;
 constexpr io::Nanos kLogHeavyAfter = 30 * io::kSecond;  // since the last checkpoint
-constexpr io::Nanos kLogWaitsPause = io::kSecond;       // between two that give a log without room some of its own back
+constexpr io::Nanos kLogWaitsPause = io::kSecond;       // between checkpoints while the WAL is out of space
 
 }  // namespace
 
 bool checkpoint_due(const Config& config, const Backlog& backlog) {
-  // The first one comes early: a member that joins starts from one.
+  // The first checkpoint is written early, because a joining member needs one as its snapshot.
   if (!backlog.has_checkpoint && backlog.since_start >= kFirstCheckpoint) return true;
   if (backlog.tail_bytes >= kIdleCheckpointTailBytes && backlog.since_apply >= kIdleCheckpoint) return true;
   if (backlog.log_short_of_room && backlog.since_checkpoint >= kLogWaitsPause) return true;
@@ -34,8 +34,8 @@ bool log_needs_checkpoint(const Config& config, const LogUsage& log, uint64_t gr
   return since_checkpoint >= kLogHeavyAfter && grown >= kLogHeavyGrowth && log.bytes > log_bytes_worth(log);
 }
 
-// The log keeps what came after the previous checkpoint, unless that is too much. So a member that was away for a
-// moment gets entries, not a snapshot.
+// Keeps the entries after the previous checkpoint unless they are too large, so that a member that was briefly down can
+// catch up without a snapshot.
 Index first_index_to_keep(const Config& config, const LogUsage& log, bool short_of_room, const LogReaders& readers) {
   const Index needed = readers.checkpoint + 1, slowest = readers.slowest_follower + 1;
   Index first = short_of_room || log.bytes > log.bytes_max ? needed : readers.previous_checkpoint + 1;
@@ -43,7 +43,7 @@ Index first_index_to_keep(const Config& config, const LogUsage& log, bool short_
   const bool room = !short_of_room && log.bytes <= kSnapshotLogFactorMax * log.bytes_max;
   if (room) first = std::min(first, needed - std::min(config.catchup_entries, readers.checkpoint.value));
   first = std::max(first, std::min({readers.first_worth_keeping, slowest, needed}));
-  // Without the entries behind its snapshot a member would need another.
+  // Without the entries after its snapshot, the member would need another snapshot.
   if (room && readers.oldest_snapshot) first = std::min(first, *readers.oldest_snapshot + 1);
   return first;
 }

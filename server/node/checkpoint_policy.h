@@ -1,4 +1,4 @@
-// When a checkpoint is due, and how much of the log stays after it. Functions of their arguments.
+// Pure functions that decide when to write the applied state to disk (a checkpoint), and how much Raft log to keep.
 #pragma once
 
 #include <optional>
@@ -7,15 +7,15 @@
 
 namespace fairlead::node {
 
-constexpr io::Nanos kIdleCheckpoint = 5 * io::kSecond;   // without a new entry: the tail goes to disk, its memory back
-constexpr io::Nanos kFirstCheckpoint = 1 * io::kSecond;  // after the start of a member that has none
-constexpr io::Nanos kCheckpointRetry = 1 * io::kSecond;  // after a failed one
+constexpr io::Nanos kIdleCheckpoint = 5 * io::kSecond;   // idle time before flushing records to free memory
+constexpr io::Nanos kFirstCheckpoint = 1 * io::kSecond;  // delay after startup if no checkpoint exists
+constexpr io::Nanos kCheckpointRetry = 1 * io::kSecond;  // delay after a failed checkpoint
 constexpr size_t kIdleCheckpointTailBytes = 1 << 20;
-constexpr size_t kSnapshotLogFactorMax = 4;  // times its usual limit, the log may grow while a snapshot is on its way
+constexpr size_t kSnapshotLogFactorMax = 4;  // multiplies the log size limit while a snapshot is being sent
 
 struct Backlog {
   bool has_checkpoint = true;
-  uint64_t tail_bytes = 0;  // of records that no checkpoint has
+  uint64_t tail_bytes = 0;  // size of the records not yet checkpointed
   bool log_short_of_room = false;
   io::Nanos since_start = 0;
   io::Nanos since_checkpoint = 0;
@@ -25,21 +25,21 @@ bool checkpoint_due(const Config& config, const Backlog& backlog);
 
 struct LogUsage {
   uint64_t bytes = 0;
-  uint64_t bytes_max = 0;    // above this a checkpoint gives the log's space back
-  uint64_t store_bytes = 0;  // of the segments
+  uint64_t bytes_max = 0;    // above this size a checkpoint compacts the log
+  uint64_t store_bytes = 0;  // total size of the data segments
 };
-// What the log may keep for members that lag: sending them the state costs no more than that.
+// Returns how much log to keep for lagging members. Beyond this size, sending a snapshot is cheaper.
 uint64_t log_bytes_worth(const LogUsage& log);
-// A log that is kept long for a slow member must not cause a checkpoint for every entry. `grown`: since the last one.
+// Prevents a checkpoint per entry while a long log is kept for a slow member. `grown` counts from the last checkpoint.
 bool log_has_grown(const Config& config, uint64_t grown);
 bool log_needs_checkpoint(const Config& config, const LogUsage& log, uint64_t grown, io::Nanos since_checkpoint);
 
 struct LogReaders {
-  Index checkpoint;  // applied index of the one that was just written
+  Index checkpoint;  // applied index of the checkpoint just written
   Index previous_checkpoint;
-  Index slowest_follower;                // its match index
-  Index first_worth_keeping;             // from here on the log has log_bytes_worth()
-  std::optional<Index> oldest_snapshot;  // of those on their way to followers
+  Index slowest_follower;                // the lowest match index
+  Index first_worth_keeping;             // the entries from here on total log_bytes_worth()
+  std::optional<Index> oldest_snapshot;  // index of the oldest snapshot being sent
 };
 Index first_index_to_keep(const Config& config, const LogUsage& log, bool short_of_room, const LogReaders& readers);
 

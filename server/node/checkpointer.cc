@@ -34,7 +34,7 @@ bool Checkpointer::due() const {
   if (replica_.keyspace().checkpoint_memory() >= memory_max() / 4 * 3) return true;
   const Index stored = replica_.store->state().applied;
   if (replica_.state().applied() == stored) {
-    // What compaction freed since is worth a checkpoint too, when somebody waits for it or after a while.
+    // Space freed by compaction also justifies a checkpoint, after the interval or if defragmentation is waiting.
     if (since < replica_.config.checkpoint_interval && defragment_ != Defragment::kWanted) return false;
     if (replica_.keyspace().stats().deaths_unwritten == 0) return false;
   }
@@ -66,7 +66,7 @@ void Checkpointer::maybe_checkpoint() {
   if (running_ || replica_.install.switching || replica_.install.log_reset.value != 0 || replica_.store->busy() ||
       replica_.failed())
     return;
-  // A checkpoint never runs ahead of the own durable log.
+  // A checkpoint must not be ahead of the local durable log.
   if (!due() || applier_.paused() || replica_.keyspace().applying() ||
       replica_.state().applied() > replica_.raft->durable_index())
     return;
@@ -90,7 +90,7 @@ void Checkpointer::on_checkpoint(const Status& status, const storage::Checkpoint
   if (defragment_ == Defragment::kFrozen) defragment_ = last_failed_ ? Defragment::kWanted : Defragment::kWritten;
   if (status.code() == storage::kFatal) return replica_.fatal(status);
   if (last_failed_) {
-    // What dies until the next one need not be written then: a full disk may have no room for it.
+    // Records that become obsolete before the retry then need not be written, which matters on a full disk.
     replica_.keyspace().thaw(std::move(*args.tail));
     return replica_.logger().error("failed to write a checkpoint; retrying", {{"error", status.message()}});
   }
@@ -126,7 +126,7 @@ void Checkpointer::pin_applied(std::function<void(Result<storage::PinnedState>)>
   serve_pins();
 }
 
-// Whoever waits for a state that the last checkpoint has reached gets it; for the others another one is made.
+// Completes the requests that the last checkpoint covers, and requests another checkpoint for the rest.
 void Checkpointer::serve_pins() {
   if (pin_waits_.empty()) return;
   std::vector<PinWait> ready, late;
@@ -147,8 +147,8 @@ void Checkpointer::serve_pins() {
 
 storage::Cleaner::Hooks Checkpointer::cleaner_hooks() {
   storage::Cleaner::Hooks hooks;
-  // An installed snapshot has the store to itself until its log stands and the sender knows.
-  // And no manifest may speak of a log that is not durable up to its state.
+  // A snapshot install has exclusive use of the store until its log is durable and it is acknowledged. A manifest must
+  // also never be ahead of the durable log.
   hooks.may_swap = [this] {
     return !replica_.install.switching && replica_.install.acknowledged && replica_.install.log_reset.value == 0 &&
            !replica_.failed() && replica_.store->state().applied <= replica_.raft->durable_index();
@@ -163,8 +163,8 @@ void Checkpointer::defragment() {
   replica_.schedule_iteration();
 }
 
-// Only what a durable manifest lists as dead can be cleaned: first compaction has to be through, then a checkpoint.
-// What dies after that checkpoint is not waited for: under steady writes there is always some.
+// Only records that a durable manifest lists as obsolete can be removed, so this waits for compaction and then for one
+// checkpoint. Waiting for later obsolete records would never finish under steady writes.
 void Checkpointer::maybe_defragment() {
   if (defragment_ == Defragment::kNone || replica_.stopping) return;
   if (defragment_ != Defragment::kWritten) {  // no checkpoint is needed if there is nothing to write

@@ -1,4 +1,4 @@
-// Collaborators without a Node: on a Replica whose peers never come, so that whatever is asked stays waiting.
+// Tests the node's components without a Node, on a Replica whose peers never connect, so that requests stay pending.
 
 #include <gtest/gtest.h>
 

@@ -13,8 +13,8 @@
 namespace fairlead::node {
 namespace {
 
-constexpr int64_t kPausePerHash = 200;  // between two checks, times what the last one took: half a percent of one core
-constexpr io::Nanos kHashTimeout = 600 * io::kSecond;  // a large store is hashed for a while
+constexpr int64_t kPausePerHash = 200;  // pause as a multiple of the last check's duration: 0.5% of a core
+constexpr io::Nanos kHashTimeout = 600 * io::kSecond;  // hashing a large store is slow
 
 std::string encode_hash(const HashReply& reply) {
   std::string out;
@@ -43,7 +43,7 @@ void CorruptionChecker::start() {
     schedule(replica_.config.compact_hash_check_interval, &CorruptionChecker::compact_check);
 }
 
-// One check of each kind at a time. The pause grows with the data, so that the checks cost no more than their share.
+// Runs one check of each kind at a time. The pause grows with the data size, to bound CPU use.
 void CorruptionChecker::schedule(io::Nanos interval, Check check) {
   if (interval <= 0 || replica_.stopping) return;
   const io::Nanos took = std::exchange(replica_.stats.hash_check_time, 0);
@@ -63,7 +63,7 @@ void CorruptionChecker::on_peer_call(const PeerCall& call, std::string_view payl
                   });
 }
 
-// At the leader's newest revision: a follower that has not got there yet waits for a later check.
+// Compares at the leader's current revision. A follower that has not reached it is skipped until a later check.
 void CorruptionChecker::periodic_check(std::function<void()> over) {
   if (!replica_.raft->is_leader()) return over();
   hasher_.hash_kv(0, [this, over](const Status& status, const HashReply& own) {
@@ -76,7 +76,7 @@ void CorruptionChecker::periodic_check(std::function<void()> over) {
   });
 }
 
-// At the compact revision: every member has it, and at it nothing depends on how far anybody is.
+// Compares at the compact revision, which every member has regardless of replication lag.
 void CorruptionChecker::compact_check(std::function<void()> over) {
   int64_t revision = replica_.keyspace().compact_revision();
   if (!replica_.raft->is_leader() || revision <= 0 || revision == compact_hash_checked_) return over();
@@ -205,7 +205,7 @@ void CorruptionChecker::v2_check(std::function<void()> over) {
   });
 }
 
-// Behind the barrier the hash command has been applied, unless a snapshot took its place.
+// After the barrier the hash command has been applied, unless a snapshot skipped it.
 void CorruptionChecker::on_asked_for_v2_hash(const PeerCall& call, std::string_view payload) {
   if (payload.size() != sizeof(uint64_t)) return;
   barrier_.wait([this, call, entry = Index(load_fixed<uint64_t>(payload.data()))](const Status&) {
@@ -226,9 +226,8 @@ void CorruptionChecker::raise_for_minority(const Groups& groups, size_t members)
       for (MemberId id : ids) raise_corrupt(id);
 }
 
-// What a leader has not got, nobody may have. A leader may have in its log what it has not applied yet, and others have
-// applied (it was just elected, or its iteration is a long one): it compares behind a barrier, once it has applied all
-// that anybody had when they answered.
+// No member may be ahead of the leader. However, followers can apply entries before a new or busy leader does. The
+// leader therefore compares after a read barrier, when it has applied everything that the responses reflect.
 void CorruptionChecker::compare_compactions(std::vector<PeerHash> peers, std::function<void()> over) {
   barrier_.wait([this, peers = std::move(peers), over = std::move(over)](const Status& status) {
     for (const PeerHash& p : peers)

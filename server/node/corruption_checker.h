@@ -1,8 +1,8 @@
-// Members compare their data, by etcd's three checks: at the start, every --corrupt-check-time, and after compactions.
-// The leader asks the others for HashKV at one revision. Hashes are compared only at equal compact revision.
-// The periodic check also compares the v2 trees, which every member hashes at one entry of the log.
-// A member whose hash differs from that of a majority gets the alarm CORRUPT. Without a majority member 0 gets it,
-// which stands for the cluster. state/alarm.h says whom that stops.
+// Runs etcd's three corruption checks: at startup, every --corrupt-check-time, and after compactions. The leader
+// requests HashKV at one revision from the other members, and compares hashes that have the same compact revision. The
+// periodic check also compares the v2 trees, which all members hash at the same log index.
+// A member whose hash differs from the majority's gets a CORRUPT alarm. Without a majority, the alarm is raised for
+// member ID 0, meaning the entire cluster. state/alarm.h describes the effects.
 #pragma once
 
 #include <functional>
@@ -26,7 +26,7 @@ class CorruptionChecker {
       : replica_(replica), barrier_(barrier), peer_calls_(peer_calls), hasher_(hasher), v2_(v2), alarms_(alarms) {}
 
   void start();
-  // Gate InitialCorruptCheck. Waits for the peers until `deadline`. A difference ends the member.
+  // Implements the InitialCorruptCheck feature gate. Waits for peers until `deadline`. A mismatch is a fatal error.
   void initial_check(io::Nanos deadline, std::function<void()> passed);
   void on_peer_call(const PeerCall& call, std::string_view payload);
 
@@ -42,12 +42,12 @@ class CorruptionChecker {
   void schedule(io::Nanos interval, Check check);
   void periodic_check(std::function<void()> over);
   void compact_check(std::function<void()> over);
-  void ask_hashes(int64_t revision, PeerHashesDone done);  // of all other voters
+  void ask_hashes(int64_t revision, PeerHashesDone done);  // queries all other voters
   void compare_hashes(const storage::HashKv& own, const std::vector<PeerHash>& peers);
   void compare_compactions(std::vector<PeerHash> peers, std::function<void()> over);
   void v2_check(std::function<void()> over);
   void on_asked_for_v2_hash(const PeerCall& call, std::string_view payload);
-  // Of the members that could be compared, by their hash; `members` were asked.
+  // Groups the comparable members by hash. `members` is the number of members in the check.
   using Groups = std::map<uint64_t, std::vector<MemberId>>;
   void raise_for_minority(const Groups& groups, size_t members);
   void raise_corrupt(MemberId member);

@@ -1,5 +1,4 @@
-// Members at three sites far from each other: what docs/network.md says of --heartbeat-interval and
-// --election-timeout.
+// Tests the --heartbeat-interval and --election-timeout advice in docs/network.md with members at three distant sites.
 #include <gtest/gtest.h>
 
 #include "server/node/cluster_for_test.h"
@@ -26,8 +25,8 @@ class Distance : public testing::TestWithParam<Sites> {
           c.heartbeat_interval = GetParam().heartbeat;
           c.election_timeout = GetParam().election;
         }) {
-    // Half of the way is distance, and a little is chance: every fiftieth piece takes ten times as long, every
-    // thousandth a hundred times, as with lost packets.
+    // The one-way delay is half the round trip, plus jitter that models packet loss: one in 50 chunks takes ten times
+    // as long, and one in 1,000 a hundred times.
     cluster.world().net_faults.distance = GetParam().round_trip / 2;
     cluster.world().net_faults.delay = 3 * kMillisecond;
     cluster.form();
@@ -36,7 +35,7 @@ class Distance : public testing::TestWithParam<Sites> {
   TestCluster cluster;
 };
 
-// Nobody is voted out while all is well, and when the leader's site is lost, writes go on.
+// A healthy cluster keeps its leader, and writes continue after the leader's site is lost.
 TEST_P(Distance, TheLeaderStaysAndTheLossOfASiteIsSurvived) {
   uint64_t before = term();
   for (int i = 0; i < 600; ++i) {

@@ -15,7 +15,7 @@ auto count_log_lines(TestCluster& cluster, std::string_view text) {
                                [text](const std::string& line) { return line.find(text) != std::string::npos; });
 }
 
-// Which program each member runs can be changed between its starts.
+// A cluster in which each member's release can be changed between starts.
 struct Releases {
   std::array<uint32_t, 3> known;
   TestCluster cluster{3, [this](size_t m, Config& c) { c.feature_level = known[m]; }};
@@ -57,7 +57,7 @@ TEST(FeatureLevel, AnUpgradeOneByOneAndBackAndForth) {
   r.replace(1, 1);
   r.cluster.run_for(10 * io::kSecond);
   EXPECT_TRUE(r.all_at(0)) << "one member runs the older release";
-  r.replace(0, 0);  // it goes back
+  r.replace(0, 0);  // downgrade
   r.replace(0, 1);
   ASSERT_TRUE(r.cluster.put(2, "b", "2").is_ok());
   r.cluster.world().set_log(io::LogLevel::kInfo, false);
@@ -66,7 +66,7 @@ TEST(FeatureLevel, AnUpgradeOneByOneAndBackAndForth) {
   EXPECT_EQ(count_log_lines(r.cluster, "can no longer be downgraded"), 3);
   EXPECT_EQ(r.cluster.get_local(2, "a"), "1");
 
-  // The older program is refused by the data, and says why.
+  // The older release rejects the data directory with an explanation.
   ASSERT_TRUE(r.cluster.wait([&] { return r.cluster.node(2).store().state().feature_level == 1; }));
   r.cluster.kill(2);
   r.known[2] = 0;
@@ -94,7 +94,7 @@ TEST(FeatureLevel, FirstStartLogsTheLeaderNameAndNoDowngradeNotice) {
   }
 }
 
-// A member that comes with an older program after the level has risen: its peers tell it, and go on.
+// If a member starts on an older release after the level has risen, its peers reject it and keep serving.
 TEST(FeatureLevel, WhoKnowsLessIsRefusedByItsPeers) {
   Releases r{{1, 1, 1}};
   r.cluster.form();
@@ -102,7 +102,7 @@ TEST(FeatureLevel, WhoKnowsLessIsRefusedByItsPeers) {
   r.cluster.world().end_process(r.cluster.host(2), io::sim::End::kKill);
   r.known[2] = 0;
   Status opened = r.open(2);
-  // Its manifest may be older than the entry: then the peers are the ones who tell.
+  // Its manifest may predate the level change, in which case only the peers can reject it.
   if (opened.is_ok()) {
     r.cluster.kill(2);
     r.cluster.start(2);

@@ -9,18 +9,18 @@
 
 namespace fairlead::node {
 
-constexpr size_t kFetchesAtOnceMax = 64;          // workers have other work too
-constexpr size_t kFetchesWaitingMax = 32 * 1024;  // behind those
-constexpr size_t kScanRecords = 64;               // fetched at once: a list, which pushes nothing out of the cache
+constexpr size_t kFetchesAtOnceMax = 64;          // leaves worker capacity for other jobs
+constexpr size_t kFetchesWaitingMax = 32 * 1024;  // queued in addition to the running fetches
+constexpr size_t kScanRecords = 64;               // a fetch this large is a scan, and evicts nothing from the cache
 
 class Fetcher {
  public:
   explicit Fetcher(Replica& replica) : replica_(replica) {}
 
-  // `scan`: the records are, or are a part of, at least kScanRecords.
+  // Set `scan` if the records are part of a read of at least kScanRecords.
   void fetch(const storage::Pin& pin, std::vector<mvcc::Position> missing, std::shared_ptr<mvcc::ColdRecords> into,
              bool scan, Done done);
-  // No fetch so far is answered: its keyspace is replaced.
+  // Drops the callbacks of all pending fetches. Called when the keyspace is replaced.
   void cancel_all();
   size_t waiting() const { return queue_.size(); }
 
@@ -38,7 +38,7 @@ class Fetcher {
   Replica& replica_;
   std::deque<Fetch> queue_;
   size_t running_ = 0;
-  uint64_t generation_ = 0;  // raised by cancel_all()
+  uint64_t generation_ = 0;  // incremented by cancel_all()
 };
 
 }  // namespace fairlead::node

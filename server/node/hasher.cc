@@ -48,8 +48,8 @@ void Hasher::hash_kv(int64_t revision, HashDone done) {
   replica_.schedule_iteration();
 }
 
-// Those whose revision is on disk now begin; those that have waited too long end. While a snapshot is switched in, the
-// disk is ahead of the keyspace and may be compacted further than it knows: nobody begins.
+// Starts the jobs whose revision is on disk, and fails those that timed out. No job starts during a snapshot install,
+// because the disk is then ahead of the keyspace and may be compacted further.
 void Hasher::serve_waiting() {
   if (waiting_.empty() || replica_.install.switching) return;
   io::Nanos now = replica_.now();
@@ -93,7 +93,7 @@ void Hasher::finish(Job& job, const Status& status) {
   job.done(status, job.reply);
 }
 
-// At an end or before another state is switched in: pins belong to the keyspace that goes.
+// Called at shutdown and before the state is replaced, because the pins belong to the old keyspace.
 void Hasher::fail_waiting(const Status& why) {
   for (auto& job : std::exchange(waiting_, {})) finish(*job, why);
 }

@@ -1,6 +1,6 @@
-// HashKV of this member's data. What is hashed must be on disk, so a checkpoint comes first if it is not; then a worker
-// reads a pinned list of segments in steps. While the checkpoint is waited for, the keyspace is pinned at the compact
-// revision of the call, so that no dead list names what that revision still shows.
+// Computes HashKV over this member's data. It waits for a checkpoint if the revision is not on disk yet, and then a
+// worker reads a pinned list of segments in steps. During the wait the keyspace is pinned at the current compact
+// revision, so that records visible at that revision are not marked obsolete.
 #pragma once
 
 #include <functional>
@@ -17,7 +17,7 @@ constexpr size_t kHashesMax = 16;  // running or waiting for a checkpoint
 
 struct HashReply {
   storage::HashKv kv;
-  int64_t revision = 0;  // the member's newest when it was asked
+  int64_t revision = 0;  // the member's current revision at the time of the request
 };
 using HashDone = std::function<void(const Status& status, const HashReply& reply)>;
 
@@ -25,11 +25,11 @@ class Hasher {
  public:
   Hasher(Replica& replica, Checkpointer& checkpointer) : replica_(replica), checkpointer_(checkpointer) {}
 
-  // 0: the newest revision. etcd's errors for a revision that is compacted or not there yet.
+  // Revision 0 means the current revision. Returns etcd's errors for a compacted or future revision.
   void hash_kv(int64_t revision, HashDone done);
-  uint32_t metadata_hash() const;  // of the state that has no revision: leases, alarms, users
+  uint32_t metadata_hash() const;  // covers the unversioned state: leases, alarms and users
 
-  void serve_waiting();  // once an iteration
+  void serve_waiting();  // called once per loop iteration
   void fail_waiting(const Status& why);
 
  private:
@@ -41,7 +41,7 @@ class Hasher {
   Replica& replica_;
   Checkpointer& checkpointer_;
   size_t hashes_ = 0;
-  std::vector<std::shared_ptr<Job>> waiting_;  // for a checkpoint
+  std::vector<std::shared_ptr<Job>> waiting_;  // jobs waiting for a checkpoint
 };
 
 }  // namespace fairlead::node

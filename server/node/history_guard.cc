@@ -9,7 +9,7 @@
 
 namespace fairlead::node {
 namespace {
-constexpr uint64_t kNamedWithin = 16;  // a leader's name is among so many first entries of its term
+constexpr uint64_t kNamedWithin = 16;  // kEntryTerm is among this many first entries of a term
 }
 
 void HistoryGuard::start() {
@@ -26,7 +26,7 @@ void HistoryGuard::set_difference(MemberId peer, const std::optional<std::string
     contradictions_.erase(peer);
 }
 
-// Raft skips what both sides know to be committed. Where that differs, a majority has forgotten something.
+// Raft does not compare entries that both sides have committed. If they differ, a majority has lost data.
 bool HistoryGuard::contradicts(const raft::Message& message) {
   const auto* append = std::get_if<raft::Append>(&message.body);
   if (!append || append->prev_index >= replica_.raft->commit() || message.term < replica_.raft->term()) return false;
@@ -45,7 +45,7 @@ bool HistoryGuard::contradicts(const raft::Message& message) {
   return true;
 }
 
-// A new leader's first proposal.
+// Proposes the entry that identifies a new leader, ahead of all other proposals.
 void HistoryGuard::name_term() {
   if (replica_.state().feature_level() < state::kLevelIdentity || replica_.stopping) return;
   std::string payload;
@@ -53,7 +53,7 @@ void HistoryGuard::name_term() {
   proposals_.propose_first(state::kEntryTerm, payload);
 }
 
-// With the terms of entries that are not applied yet: after a start that is most of the log.
+// Includes the terms of unapplied entries, which make up most of the log after a restart.
 state::History HistoryGuard::history() const {
   state::History history{replica_.state().applied(), replica_.state().terms().terms()};
   const raft::LogView& log = replica_.raft->log();
@@ -73,12 +73,12 @@ state::History HistoryGuard::history() const {
   return history;
 }
 
-// It has committed in its own term: a majority follows it.
+// A leader that has committed an entry in its own term has the support of a majority.
 bool HistoryGuard::leads_for_certain() const {
   return replica_.raft->is_leader() && replica_.state().applied_term() == replica_.raft->term();
 }
 
-// The word of one follower ends no leader; a leader that a majority follows ends who contradicts it.
+// A single follower cannot make a leader exit. A leader with a majority makes diverged members exit.
 void HistoryGuard::tick() {
   if (contradictions_.empty() || !leads_for_certain()) return;
   for (const auto& [id, difference] : contradictions_) {

@@ -1,5 +1,5 @@
-// Finds a peer whose committed history contradicts this member's, and ends one of the two. The rules are in
-// state/term_history.h.
+// Detects a peer whose committed Raft history contradicts this member's, and makes one of the two exit. The rules are
+// in state/term_history.h.
 #pragma once
 
 #include <map>
@@ -17,12 +17,12 @@ class HistoryGuard {
   HistoryGuard(Replica& replica, Proposals& proposals, PeerCalls& peer_calls)
       : replica_(replica), proposals_(proposals), peer_calls_(peer_calls) {}
 
-  state::History history() const;  // for a hello
-  // What the comparison at a handshake has found.
+  state::History history() const;  // sent in the peer handshake
+  // Records the result of comparing histories during a handshake.
   void set_difference(MemberId peer, const std::optional<std::string>& difference);
-  // No message goes to such a peer or is taken from it: both logs stay as they are until one member ends.
+  // No Raft messages are exchanged with such a peer, so both logs stay unchanged until one of the members exits.
   bool contradicts(MemberId peer) const { return contradictions_.contains(peer); }
-  // May end this member.
+  // Checks a message against the committed log. A contradiction may be a fatal error.
   bool contradicts(const raft::Message& message);
 
   void start();
@@ -36,7 +36,7 @@ class HistoryGuard {
   Replica& replica_;
   Proposals& proposals_;
   PeerCalls& peer_calls_;
-  std::map<MemberId, std::string> contradictions_;  // where the history of each differs
+  std::map<MemberId, std::string> contradictions_;  // describes each peer's difference
 };
 
 }  // namespace fairlead::node

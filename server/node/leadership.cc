@@ -41,7 +41,7 @@ void Leadership::move_leader(MemberId to, Done done) {
   else if (it == replica_.state().members().end() || it->second.is_learner)
     refused = {Code::kFailedPrecondition, "etcdserver: bad leader transferee"};
   else if (to != replica_.id())
-    refused = replica_.raft->transfer_leader(to);  // another one is under way
+    refused = replica_.raft->transfer_leader(to);  // fails if another transfer is in progress
   bool wait = refused.is_ok() && to != replica_.id();
   if (wait && !PLANTED(kMoveAnsweredEarly)) {
     moves_.emplace_back(to, std::move(done));
@@ -50,7 +50,7 @@ void Leadership::move_leader(MemberId to, Done done) {
   replica_.post([done = std::move(done), refused] { done(refused); });
 }
 
-// A leader is known again, or the transfer was given up (0).
+// Called when a leader is elected, or with 0 when the transfer is aborted.
 void Leadership::finish_moves(MemberId leader) {
   std::vector<std::pair<MemberId, Done>> over = std::move(moves_);
   moves_.clear();

@@ -1,4 +1,4 @@
-// Who leads: logs each change, answers MoveLeader, and says why there is no leader when that lasts.
+// Tracks leadership. It logs leader changes, implements MoveLeader, and logs the cause of a prolonged loss of leader.
 #pragma once
 
 #include <string>
@@ -14,15 +14,15 @@ class Leadership {
  public:
   Leadership(Replica& replica, const Roster& roster) : replica_(replica), roster_(roster) {}
 
-  // etcd's MoveLeader: answered when the other member leads.
+  // Implements etcd's MoveLeader. It completes when the target has become leader.
   void move_leader(MemberId to, Done done);
-  // Before a stop. False: this member does not lead, or has no successor.
+  // Transfers leadership before shutdown. Returns false if this member is not the leader or has no successor.
   bool hand_over();
 
-  const raft::SoftState& soft_state() const { return soft_; }  // of Raft's last Ready
+  const raft::SoftState& soft_state() const { return soft_; }  // from Raft's last Ready
   void on_soft_state(const raft::SoftState& state);
   void finish_moves(MemberId leader);
-  void log_no_leader(io::Nanos now);  // at each tick
+  void log_no_leader(io::Nanos now);  // called on every tick
 
  private:
   std::string unreachable_voters(const state::MemberMap& members, size_t& connected) const;
@@ -31,7 +31,7 @@ class Leadership {
   const Roster& roster_;
   raft::SoftState soft_;
   std::vector<std::pair<MemberId, Done>> moves_;
-  io::Nanos leaderless_since_ = 0;  // 0: there is a leader
+  io::Nanos leaderless_since_ = 0;  // 0 while there is a leader
   io::Nanos logged_at_ = 0;
 };
 

@@ -12,12 +12,12 @@
 namespace fairlead::node {
 namespace {
 
-constexpr io::Nanos kLeaseTick = 500 * io::kMillisecond;  // etcd's scan
+constexpr io::Nanos kLeaseTick = 500 * io::kMillisecond;  // etcd's expiry scan interval
 constexpr size_t kRevokesPerTick = mvcc::kRevokesDueMax / 2;
 constexpr io::Nanos kRevokingRetry = 50 * io::kMillisecond;
 constexpr io::Nanos kLeaderRetry = 50 * io::kMillisecond;
-constexpr size_t kCheckpointsPerEntryMax = 1000;  // etcd's; one entry a tick
-constexpr size_t kCheckpointBytesMax = 32;        // of one, encoded
+constexpr size_t kCheckpointsPerEntryMax = 1000;  // as in etcd; one entry per tick
+constexpr size_t kCheckpointBytesMax = 32;        // encoded size of one lease checkpoint
 constexpr std::string_view kFirstKey("\0", 1);
 constexpr std::string_view kToTheEnd("\0", 1);
 
@@ -49,10 +49,10 @@ void Lessor::grant(int64_t id, int64_t ttl, ApplyDone done) {
   space_.admit(state::Caller(), request, std::move(done));
 }
 
-// The leader's clock beside the replicated leases.
+// Keeps the leader's lease timers in sync with the replicated leases.
 void Lessor::on_applied(const mvcc::Command& command, const mvcc::ApplyResult& result) {
   if (!result.status.is_ok()) {
-    // A revoke of a lease that is gone already: nothing to keep time for.
+    // Drop the timer even if the revoked lease no longer exists.
     if (const auto* revoke = std::get_if<mvcc::LeaseRevokeRequest>(&command)) clock_.revoked(revoke->id);
     return;
   }
@@ -78,8 +78,8 @@ void Lessor::on_state_loaded() {
   }
 }
 
-// A new leader's clock begins when an entry of its own term is applied: only then has it seen every promise of those
-// before it, a checkpoint that a renewal took back above all. Until then nothing expires and renewals wait.
+// A new leader starts its lease timers once an entry of its own term is applied. Only then has it seen all entries of
+// earlier leaders, especially renewals that cleared a lease checkpoint. Until then nothing expires and renewals wait.
 void Lessor::maybe_promote(const raft::SoftState& soft) {
   if (clock_.is_primary() || soft.role != raft::Role::kLeader || replica_.state().applied_term() != soft.term) return;
   clock_.promote(now_ms(), replica_.config.election_timeout / io::kMillisecond);
@@ -90,17 +90,17 @@ void Lessor::tick() {
   replica_.after_about(kLeaseTick, [this] { tick(); });
   if (!replica_.raft->is_leader() || !clock_.is_primary() || replica_.stopping) return;
   if (int64_t next = clock_.next_due_ms(); next >= 0 && next <= now_ms()) {
-    // A pause may have been what let them run out: renewals that waited at the door meanwhile are served with the same
-    // round, and who leads no more ends nothing. The clock itself goes on over a pause: else the dead would hold their
-    // locks for longer.
+    // The leases may have expired only because this process was paused. Renewals that queued up meanwhile are served in
+    // the same read barrier round, and a deposed leader revokes nothing. The timers keep running during a pause,
+    // because otherwise dead clients would hold their locks for longer.
     auto end_leases = [this] {
       if (!replica_.raft->is_leader() || replica_.stopping) return;
       for (int64_t id : clock_.due(now_ms(), kRevokesPerTick)) {
         ++replica_.stats.leases_expired;
         proposals_.propose_command(state::Caller::cluster(), mvcc::LeaseRevokeRequest{id}, OnFollower::kFail,
                                    [this, id](const Status& status, const mvcc::ApplyResult*) {
-                                     // Of unknown outcome it may be committed yet: the lease stays revoking, and is
-                                     // named again after a while.
+                                     // After a timeout the revocation may still commit. The lease stays in the revoking
+                                     // state and is retried later.
                                      if (!status.is_ok() && status != err_timeout()) clock_.revoke_failed(id, now_ms());
                                    });
       }
@@ -114,13 +114,13 @@ void Lessor::tick() {
              {});
 }
 
-// Remaining TTLs of leases, through the log; 0 takes one back.
+// Replicates the remaining TTLs of leases. A value of 0 clears a lease's checkpoint.
 void Lessor::checkpoint(const std::vector<std::pair<int64_t, int64_t>>& remaining, Done done) {
   if (remaining.empty()) return;
   mvcc::LeaseCheckpointRequest request;
   for (const auto& [id, left] : remaining) request.items.push_back({id, left});
-  // Only the order of the log tells that a checkpoint cannot come any more: a failure may be of unknown outcome, and a
-  // later checkpoint may be behind this entry.
+  // Only log order proves that no checkpoint is outstanding: a failed proposal may still commit, and a later checkpoint
+  // may follow this entry.
   auto applied = [this, total = clock_.checkpoints_total(), done = std::move(done)](const Status& status,
                                                                                     const mvcc::ApplyResult*) {
     if (status.is_ok()) clock_.settle_checkpoints(total);
@@ -136,7 +136,7 @@ void Lessor::keep_alive(const state::Caller& caller, int64_t id, KeepAliveDone d
     if (!replica_.state().auth().enabled()) return {};
     if (caller.anonymous()) return mvcc::err_user_empty();
     const state::Identity who = replica_.state().identity(caller);
-    // Only an admin's permission does not depend on the lease's keys. Others are checked again behind the barrier.
+    // Only an admin's permission does not depend on the lease's keys. Others are checked again after the barrier.
     if (replica_.keyspace().unloaded() && !replica_.state().auth().check_admin(who).is_ok())
       return err_leader_changed();
     return replica_.state().auth().check_lease_write(who, id, replica_.keyspace());
@@ -151,8 +151,7 @@ void Lessor::keep_alive(int64_t id, KeepAliveDone done) {
   keep_alive_until(id, replica_.now() + replica_.config.request_timeout(), std::move(done));
 }
 
-// A renewal may be asked for twice, so a leader that goes away is waited out: its successor is asked as soon as it is
-// known, and a lease outlives a failover.
+// Renewals are idempotent, so they are retried as soon as a new leader is known. This lets a lease survive a failover.
 void Lessor::keep_alive_until(int64_t id, io::Nanos deadline, KeepAliveDone answer) {
   auto done = [this, id, deadline, answer = std::move(answer)](const Status& status, int64_t ttl) {
     bool gone = status == err_no_leader() || status == err_leader_changed() || status == err_connection_lost();
@@ -172,9 +171,9 @@ void Lessor::keep_alive_until(int64_t id, io::Nanos deadline, KeepAliveDone answ
                           });
 }
 
-// A renewal counts only while this member certainly leads: one barrier serves all keepalives of an iteration. A quorum
-// that answered it after `asked` elects nobody for an election timeout. An answer that is read later than that (behind
-// a pause, over a clogged network) proves nothing about now: whoever asked asks again.
+// A renewal is valid only while this member is definitely the leader. One read barrier serves all keepalives of an
+// iteration. A quorum that confirmed it after `asked` elects no other leader for an election timeout. A confirmation
+// that is processed later than that, after a pause or network delay, is stale, so the caller must retry.
 void Lessor::keep_alive_here(int64_t id, KeepAliveDone done) {
   barrier_.wait([this, id, asked = replica_.now(), done = std::move(done)](const Status& status) {
     if (!status.is_ok()) return done(status, 0);
@@ -197,13 +196,13 @@ void Lessor::keep_alive_here(int64_t id, KeepAliveDone done) {
       case mvcc::LeaseClock::Renewal::State::kRevoking:
         break;
     }
-    // Its end has been proposed: the answer waits for the outcome, which comes or is given up within seconds.
+    // The revocation has been proposed. Wait for its outcome, which takes a few seconds at most.
     replica_.after(kRevokingRetry, [this, id, done] { keep_alive_here(id, done); });
   });
 }
 
-// Whoever asks for a lease's keys must be allowed to read all of them. The answer itself is checked: it may hold keys
-// that this member has not applied yet.
+// The caller needs read permission for all of the lease's keys. The response itself is checked, because it may contain
+// keys that this member has not applied yet.
 void Lessor::time_to_live(const state::Caller& caller, int64_t id, bool keys, TimeToLiveDone done) {
   if (!keys) return time_to_live(id, keys, std::move(done));
   time_to_live(id, keys, [this, caller, done = std::move(done)](const Status& status, const LeaseTimeToLive* t) {
@@ -218,8 +217,8 @@ void Lessor::time_to_live(const state::Caller& caller, int64_t id, bool keys, Ti
   });
 }
 
-// The time is the leader's to tell. The keys are replicated, and may be more than a call between members carries: they
-// are this member's own, as of after the leader's answer.
+// The TTL comes from the leader. The keys could exceed the size limit of a peer call, so they are read locally after
+// the leader responds.
 void Lessor::time_to_live(int64_t id, bool keys, TimeToLiveDone done) {
   if (replica_.raft->is_leader()) return time_to_live_here(id, keys, std::move(done));
   std::string payload;

@@ -1,5 +1,5 @@
-// Leases are granted and revoked through the log. Their time is kept by the leader (mvcc/lease.h), which other members
-// ask. The permission for a lease is that for its keys.
+// Manages leases. Grants and revocations go through the Raft log. The leader tracks expiry (mvcc/lease.h), so other
+// members forward renewals and TTL queries to it. Access to a lease requires access to its keys.
 #pragma once
 
 #include <functional>
@@ -19,14 +19,14 @@ namespace fairlead::node {
 
 struct LeaseTimeToLive {
   int64_t id = 0;
-  int64_t ttl = -1;  // seconds left; -1: no such lease
+  int64_t ttl = -1;  // remaining seconds, or -1 if the lease does not exist
   int64_t granted_ttl = 0;
   std::vector<std::string> keys;
 };
 
 class Lessor {
  public:
-  using KeepAliveDone = std::function<void(const Status&, int64_t ttl)>;  // ttl 0: no such lease
+  using KeepAliveDone = std::function<void(const Status&, int64_t ttl)>;  // ttl is 0 for an unknown lease
   using TimeToLiveDone = std::function<void(const Status&, const LeaseTimeToLive*)>;
   using ListDone = std::function<void(const Status&, const std::vector<int64_t>*)>;
 
@@ -37,7 +37,7 @@ class Lessor {
   void keep_alive(const state::Caller& caller, int64_t id, KeepAliveDone done);
   void time_to_live(const state::Caller& caller, int64_t id, bool keys, TimeToLiveDone done);
   void list(const state::Caller& caller, ListDone done);
-  // Without a check of permissions.
+  // These overloads do not check permissions.
   void keep_alive(int64_t id, KeepAliveDone done);
   void time_to_live(int64_t id, bool keys, TimeToLiveDone done);
 

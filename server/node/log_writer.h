@@ -1,4 +1,4 @@
-// Between Raft and the log on disk: submits writes, reports them durable, and reads entries for followers that lag.
+// Connects Raft to the WAL. It submits writes, reports when they are durable, and reads entries for lagging followers.
 #pragma once
 
 #include <deque>

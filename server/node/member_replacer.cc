@@ -53,7 +53,7 @@ void MemberReplacer::transfer_leader() {
                          {{"to", hex(to.value)}, {"to-name", replica_.name_of(to)}});
 }
 
-// The short deadline keeps a decision from being carried out when its reasons are stale.
+// The short deadline prevents acting on an outdated decision.
 void MemberReplacer::submit(state::MemberChange change) {
   submitted_ = true;
   changes_.change(std::move(change), replica_.now() + replica_.config.election_timeout,

@@ -1,4 +1,4 @@
-// While this member leads, takes the steps of a replacement that is in progress (state/replacement.h).
+// Runs on the leader and executes the steps of a member replacement in progress (state/replacement.h).
 #pragma once
 
 #include <string_view>

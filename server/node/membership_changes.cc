@@ -13,14 +13,14 @@ namespace fairlead::node {
 namespace {
 
 constexpr io::Nanos kChangeRetry = 50 * io::kMillisecond;
-constexpr io::Nanos kHealthInterval = 5 * io::kSecond;  // etcd's: how long a connection must have held
-constexpr double kLearnerReady = 0.9;                   // of the leader's log, as etcd asks
+constexpr io::Nanos kHealthInterval = 5 * io::kSecond;  // how long a connection must have been up, as in etcd
+constexpr double kLearnerReady = 0.9;                   // required fraction of the leader's log, as in etcd
 
-// What a leader says to a change.
+// The leader's response to a forwarded change.
 enum Outcome : uint8_t {
-  kAppended = 0,  // its entry is in the log: apply answers
-  kRefused = 1,   // for good; a status follows
-  kAgain = 2,     // not appended: ask again
+  kAppended = 0,  // the call completes when the entry is applied
+  kRefused = 1,   // rejected permanently; a status follows
+  kAgain = 2,     // not appended; retry
   kDone = 3,      // it was done before, under the same request id; the change follows
 };
 
@@ -70,12 +70,12 @@ void MembershipChanges::start() {
   peer_calls_.set_handler(kCallMemberChange, std::bind_front(&MembershipChanges::on_peer_call, this));
 }
 
-// ---- the member that was asked
+// ---- the member that received the request
 
 void MembershipChanges::change(state::MemberChange change, io::Nanos deadline, ChangeDone done) {
   Status refused;
   bool has_urls = change.kind == state::MemberChange::Kind::kAdd || change.kind == state::MemberChange::Kind::kUpdate;
-  // Those of an update stay in their order, as in etcd.
+  // The URLs of an update keep their order, as in etcd.
   for (std::string& url : change.peer_urls) url = state::tidy_peer_urls({url}).front();
   if (change.kind == state::MemberChange::Kind::kAdd)
     change.peer_urls = state::tidy_peer_urls(std::move(change.peer_urls));
@@ -108,7 +108,7 @@ void MembershipChanges::ask_leader(uint64_t id) {
   if (!replica_.transport->connected(replica_.raft->leader())) return ask_again(id);
   peer_calls_.call_leader(kCallMemberChange, ask_for(id, call.deadline - replica_.now(), call.change),
                           [this, id](const Status& status, std::string_view reply) {
-                            // A broken call says nothing about the change: the log tells, or the deadline.
+                            // If the call fails, the outcome is unknown. Wait for the entry or the deadline.
                             if (status.is_ok()) on_outcome(id, reply);
                           });
 }
@@ -127,7 +127,7 @@ void MembershipChanges::on_outcome(uint64_t id, std::string_view reply) {
     case kDone: {
       Result<state::MemberChange> change = state::decode_change(in.lengthed());
       if (!in.ok() || !change.is_ok()) return;
-      // The answer speaks of members that this one may not have applied yet.
+      // The response may refer to a change that is not applied locally yet.
       return barrier_.wait([this, id, change = *change](const Status& status) { finish(id, status, &change); });
     }
     default: {
@@ -150,7 +150,7 @@ void MembershipChanges::on_applied(const state::Envelope& envelope, const state:
   if (envelope.proposer != replica_.id() || !calls_.contains(id)) return;
   if (change.kind != state::MemberChange::Kind::kPromote || change.id == replica_.id())
     return finish(id, Status(), &change);
-  // A client that was told of a promotion may go to the promoted member next, which has to know of it by then.
+  // The client may contact the promoted member next, so wait until that member has applied the promotion.
   peer_calls_.call(change.id, kCallMemberChange, ask_for(id, 0, change), replica_.config.election_timeout,
                    [this, id, change](const Status&, std::string_view) { finish(id, Status(), &change); });
 }
@@ -185,7 +185,7 @@ void MembershipChanges::on_peer_call(const PeerCall& call, std::string_view payl
   if (!in.ok() || !change.is_ok() || change->kind == state::MemberChange::Kind::kAlone) return;
   if (change->kind == state::MemberChange::Kind::kPromote && change->id == replica_.id() &&
       !replica_.raft->is_leader()) {
-    // Its own promotion, by whom it was proposed: answered when it is applied here. (Release 0aa57c2 answers at once.)
+    // The proposer is waiting for this member to apply its own promotion. (Release 0aa57c2 replies immediately.)
     return barrier_.wait([this, call](const Status&) { peer_calls_.reply(call, Status(), outcome(kAgain)); });
   }
   if (!replica_.raft->is_leader()) return peer_calls_.reply(call, Status(), outcome(kAgain));
@@ -204,13 +204,13 @@ void MembershipChanges::add_task(const PeerCall& requester, uint64_t request, st
   });
 }
 
-// Never inside the call that asked.
+// The reply is always asynchronous.
 void MembershipChanges::answer_task(const Task& task, std::string reply) {
   if (task.requester.from != replica_.id()) return peer_calls_.reply(task.requester, Status(), reply);
   replica_.post([this, id = task.request, reply = std::move(reply)] { on_outcome(id, reply); });
 }
 
-// One at a time, in the order in which they were asked.
+// Runs the tasks one at a time, in arrival order.
 void MembershipChanges::run_tasks() {
   while (!tasks_.empty()) {
     std::shared_ptr<Task> task = tasks_.front();
@@ -225,14 +225,14 @@ void MembershipChanges::run_tasks() {
       reply = refusal(task->failed);
     } else {
       reply = try_task(*task);
-      if (reply.empty()) return;  // later
+      if (reply.empty()) return;  // retry later
     }
     tasks_.pop_front();
     answer_task(*task, std::move(reply));
   }
 }
 
-// Empty: not now.
+// Returns the reply, or "" if the task has to wait.
 std::string MembershipChanges::try_task(Task& task) {
   if (!roster_.pending().empty() || replica_.raft->config_index() > replica_.state().applied()) return {};
   state::MemberChange& change = task.change;
@@ -251,7 +251,8 @@ std::string MembershipChanges::try_task(Task& task) {
     return refusal(refused);
   }
   if (change.kind == state::MemberChange::Kind::kAdd) {
-    // A newcomer starts from a checkpoint; without it nothing might be applied any more that one could be made of.
+    // A new member needs a checkpoint as its snapshot. Write one first, because after the change there may be no
+    // quorum.
     if (replica_.store->state().applied.value == 0) {
       checkpointer_.request();
       return {};

@@ -1,10 +1,10 @@
-// Changes of the members: requested on any member, checked and appended by the leader, applied by all.
+// Handles membership changes. Any member accepts a request, the leader validates and appends it, and all apply it.
 //
-// The member that was asked keeps the Call and hands the change to the leader. The leader makes a Task of it, confirms
-// by a read barrier that a quorum is there, and appends it when no other change is unapplied. So nothing is written
-// without a quorum. The call is answered when its entry is applied on the member that was asked.
-// What the leader certainly did not append is asked of the next leader. What may have been appended is not: then the
-// log answers, or the deadline does.
+// The receiving member keeps a Call and forwards the change to the leader. The leader queues a Task, confirms with a
+// read barrier that it has a quorum, and appends the change once all earlier changes are applied. The call completes
+// when the receiving member applies the entry.
+// A change is retried with the next leader only if it was definitely not appended. Otherwise the call waits until the
+// entry is applied or the deadline passes.
 #pragma once
 
 #include <deque>
@@ -23,9 +23,9 @@
 
 namespace fairlead::node {
 
-constexpr size_t kMemberCallsMax = 256;  // at a time, of clients here and of other members each
+constexpr size_t kMemberCallsMax = 256;  // concurrent calls; local and forwarded ones are counted separately
 
-// What was done, with the ID that the leader chose; null with an error.
+// `change` is the applied change, with the member ID that the leader chose. It is null on error.
 using ChangeDone = std::function<void(const Status& status, const state::MemberChange* change)>;
 
 class MembershipChanges {
@@ -39,12 +39,12 @@ class MembershipChanges {
         roster_(roster),
         checkpointer_(checkpointer) {}
 
-  // Answered once the change is applied here, or certainly was not appended; a timeout says that it is not known.
-  // deadline (loop time, 0 = none): after it nothing is written.
+  // Completes when the change is applied locally or was definitely not appended. After a timeout the outcome is
+  // unknown. Nothing is appended after `deadline`, which is in loop time; 0 means no deadline.
   void change(state::MemberChange change, io::Nanos deadline, ChangeDone done);
 
   void start();
-  void run_tasks();  // once an iteration
+  void run_tasks();  // called once per loop iteration
   void on_applied(const state::Envelope& envelope, const state::MemberChange& change);
   void tick();
   void fail_all(const Status& why);
@@ -60,15 +60,15 @@ class MembershipChanges {
     uint64_t request = 0;
     state::MemberChange change;
     io::Nanos deadline = 0;
-    bool confirmed = false;  // the barrier is through
+    bool confirmed = false;  // the read barrier has completed
     Status failed;
   };
-  // The member that was asked.
+  // These run on the member that received the request.
   void ask_leader(uint64_t id);
   void ask_again(uint64_t id);
   void on_outcome(uint64_t id, std::string_view reply);
   void finish(uint64_t id, const Status& status, const state::MemberChange* change);
-  // The leader.
+  // These run on the leader.
   void on_peer_call(const PeerCall& call, std::string_view payload);
   void add_task(const PeerCall& requester, uint64_t request, state::MemberChange change, io::Nanos deadline);
   void answer_task(const Task& task, std::string reply);

@@ -40,7 +40,7 @@ class MeasuringLoader final : public mvcc::IndexLoader {
 
  private:
   // The log, which may have been written with more memory, is in memory too. So loading up to the limit could get the
-  // process killed before it can explain. Halfway there, a second pass measures all of the data.
+  // process killed before it can report it. Halfway there, a second pass measures all of the data.
   bool may_load() {
     if (target_ == nullptr) return false;
     if (measured_all_ || data().resident() <= MemoryPlan{config_.memory_bytes}.loadable() / 2) return true;

@@ -1,4 +1,4 @@
-// Refuses data that does not fit into the member's memory, so that the member exits with a message and is not killed.
+// Checks that the data fits into the member's memory, so that the member exits with an error and is not OOM-killed.
 #pragma once
 
 #include <memory>
@@ -9,9 +9,9 @@
 
 namespace fairlead::node {
 
-// The error names the memory that the data needs.
+// The error message includes the amount of memory required.
 Status check_data_fits(const Config& config, const state::DataMemory& data);
-// Blocking. Once the memory is used up it only measures the rest.
+// Blocks while loading. If the data does not fit, the rest is only measured, for the error message.
 Result<std::unique_ptr<mvcc::Keyspace>> load_keyspace(const Config& config, const storage::PinReader& reader);
 
 }  // namespace fairlead::node

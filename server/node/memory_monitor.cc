@@ -16,7 +16,7 @@ void MemoryMonitor::update(uint64_t watcher_bytes) {
   watcher_bytes_ = watcher_bytes;
   const uint64_t clients = connection_bytes_ + watcher_bytes_;
 
-  // Clients may borrow a part of what the data does not use yet. The data cannot have that until they leave.
+  // Clients may borrow part of the memory that the data does not use yet, and keep it until they disconnect.
   client_bytes_max_ = own.clients_min() + saturating_sub(own.data_max(), data_.total()) / 4 * 3;
   const uint64_t own_max = saturating_sub(own.data_max(), saturating_sub(clients, own.clients_min()));
   limiting_member_ = state.member_memory().smallest_voter(state.members());

@@ -1,5 +1,5 @@
-// Measures the replicated data once an iteration, and divides the memory that it leaves (memory_plan.h). It also
-// publishes this member's memory, so that the others respect it while the member is down.
+// Measures the replicated data once per loop iteration and divides the remaining memory (memory_plan.h). It also
+// publishes this member's memory limit, so that the other members respect it even while this one is down.
 #pragma once
 
 #include <cstdint>
@@ -16,14 +16,14 @@ class MemoryMonitor {
 
   void update(uint64_t watcher_bytes);
   void set_connection_bytes(uint64_t bytes) { connection_bytes_ = bytes; }
-  void publish();  // does nothing if the cluster knows it already
+  void publish();  // does nothing if the published limit is current
 
   const state::DataMemory& data() const { return data_; }
-  uint64_t data_max() const { return data_max_; }  // what fits into every voter
+  uint64_t data_max() const { return data_max_; }  // the largest data size that fits on every voter
   MemberId limiting_member() const { return limiting_member_; }
 
   uint64_t connection_bytes_max() const { return saturating_sub(client_bytes_max_, watcher_bytes_); }
-  // Watchers leave room for connections, so that an administrator can still connect.
+  // Watchers leave memory for connections, so that an administrator can still connect.
   uint64_t watcher_bytes_max() const { return saturating_sub(client_bytes_max_, connection_bytes_) / 4 * 3; }
   uint64_t buffer_bytes_max() const { return buffer_bytes_max_; }  // for responses and events
 

@@ -1,4 +1,4 @@
-// How a member divides the memory of its control group or machine. docs/sizing.md shows the result.
+// Divides the memory of a member's cgroup or machine among its uses. docs/sizing.md shows the result.
 #pragma once
 
 #include <algorithm>
@@ -12,12 +12,12 @@ struct MemoryPlan {
   static constexpr uint64_t kMiB = 1 << 20;
   uint64_t total = 0;
 
-  // A buffer's size: this fraction of the memory, but no more than is useful.
+  // Returns a buffer size of 1/divisor of the memory, at least 1 MiB and at most `most`.
   uint64_t share(uint64_t divisor, uint64_t most) const { return std::min(most, std::max(kMiB, total / divisor)); }
 
-  // Code, stacks, the kernel's structures, the page cache and fragmentation.
+  // Covers code, stacks, kernel structures, the page cache and fragmentation.
   uint64_t program() const { return 16 * kMiB + total / 32; }
-  // Recent log entries, the checkpoint that is being written, the next one, and the cleaner.
+  // Covers recent log entries, the current and the next checkpoint, and defragmentation.
   uint64_t write_path() const { return std::min(total / 32 * 3, 1024 * kMiB); }
   uint64_t checkpoint() const { return share(40, 256 * kMiB); }
   // The rest is for the data, connections and watchers, the value cache, and requests and responses.
@@ -26,7 +26,7 @@ struct MemoryPlan {
   uint64_t data_max() const { return std::max(total / 8, saturating_sub(usable(), total / 8)); }
   // With more data than this a member cannot run at all.
   uint64_t loadable() const { return std::max(4 * kMiB, usable() + write_path() / 2); }
-  // What connections and watchers get however large the data is.
+  // Connections and watchers get at least this much, regardless of the data size.
   uint64_t clients_min() const { return std::max(4 * kMiB, total / 32); }
 };
 

@@ -1,4 +1,4 @@
-// The memory limit and the quota of whole nodes, on simulated members. e2e/memory tests real control groups.
+// Tests the memory limit and the quota on simulated members. e2e/memory tests real cgroups.
 #include <gtest/gtest.h>
 
 #include "server/node/cluster_for_test.h"

@@ -55,7 +55,7 @@ void PeerCalls::on_frame(MemberId from, std::string_view frame) {
   if (!in.ok()) return;
   if (auto handler = handlers_.find(kind); handler != handlers_.end())
     return handler->second({from, kind, id}, in.rest());
-  if (!is_reply(kind)) return;  // of a later release
+  if (!is_reply(kind)) return;  // a call type from a newer release
   auto code = static_cast<Code>(in.fixed<uint8_t>());
   std::string message(in.lengthed());
   auto it = PLANTED(kPeerRepliesMixedUp) ? waiting_.begin() : waiting_.find(id);

@@ -1,7 +1,7 @@
-// Requests between members, beside Raft's messages: kind u8 | call id u64 | payload. A reply's kind is one more than
-// its call's: code u8, message | payload.
+// RPCs between members, separate from Raft messages. A request is: kind u8 | call id u64 | payload. A reply uses the
+// request's kind plus one, and carries: status code u8, message | payload.
 //
-// Bounds: kPeerCallsMax wait for a reply, each until its timeout.
+// Bounds: at most kPeerCallsMax outstanding calls, each with a timeout.
 #pragma once
 
 #include <functional>
@@ -14,19 +14,19 @@ namespace fairlead::node {
 
 constexpr size_t kPeerCallsMax = 100'000;
 
-// The numbers are format.
+// These values are part of the wire format.
 enum CallKind : uint8_t {
   kCallKeepAlive = 1,
   kCallTimeToLive = 3,
   kCallHashKv = 5,
   kCallMemberChange = 7,
-  kCallV2Hash = 9,  // payload: u64 index of a v2 hash command; reply: u64 hash. Level 3
-  // Notifications have no reply. Release 0aa57c2 takes them for replies to calls that it never made.
+  kCallV2Hash = 9,  // payload: u64 index of a v2 hash command; reply: u64 hash; needs feature level 3
+  // Notifications have no reply. Release 0aa57c2 ignores them as replies to unknown calls.
   kCallStarts = 32,        // payload: peer::Starts
-  kCallOtherHistory = 34,  // a leader ends who contradicts it; payload: where the histories differ
+  kCallOtherHistory = 34,  // the leader makes a diverged member exit; payload: where the histories differ
 };
 
-// A call that has arrived.
+// An incoming call.
 struct PeerCall {
   MemberId from;
   uint8_t kind = 0;

@@ -11,8 +11,8 @@
 namespace fairlead::node {
 namespace {
 
-constexpr io::Nanos kRefusalPause = 10 * io::kSecond;  // between two warnings of the same refusal
-constexpr io::Nanos kTwinTimeout = 6 * io::kSecond;    // a dead connection is given up before that
+constexpr io::Nanos kRefusalPause = 10 * io::kSecond;  // between identical rejection warnings
+constexpr io::Nanos kTwinTimeout = 6 * io::kSecond;    // longer than it takes to detect a dead connection
 
 }  // namespace
 
@@ -71,7 +71,7 @@ void PeerGate::on_connected(MemberId id, bool up) {
   replica_.start_guard->connected(id, up);
   if (!up) return peer_calls_.on_disconnected(id);
   refused_as_twin_since_.erase(id);
-  // The hello of whoever dialed left before it heard what may put one of them in doubt.
+  // The dialer sent its handshake before receiving the information that may mark a member as stale.
   if (replica_.start_guard->in_doubt() || !replica_.start_guard->peers_in_doubt().empty()) send_starts(id);
 }
 
@@ -80,8 +80,8 @@ void PeerGate::send_starts(MemberId to) {
     peer_calls_.notify(to, kCallStarts, peer::encode(replica_.start_guard->told()));
 }
 
-// After a start, what was committed long ago may not be applied yet. A member that lost its data must find nobody who
-// has forgotten it.
+// After a restart, entries committed long ago may not be applied yet. They must still be used to recognize a member
+// that lost its data.
 void PeerGate::on_appended(const raft::Entry& entry) {
   std::optional<state::Envelope> envelope = state::envelope_if(state::kEntryAttributes, entry);
   if (!envelope) return;
@@ -106,7 +106,7 @@ peer::Hello PeerGate::own_hello(MemberId to, peer::ChannelKind kind) const {
   return hello;
 }
 
-// Who may count here. The texts are for the refused member's log.
+// Decides whether to accept a peer. The rejected member logs the returned text.
 peer::Verdict PeerGate::validate(const peer::Hello& theirs) {
   using peer::Refusal;
   if (theirs.cluster != replica_.cluster_id())
@@ -125,7 +125,7 @@ peer::Verdict PeerGate::validate(const peer::Hello& theirs) {
     }
     if (replica_.state().members().contains(id)) removal_.on_removal_reported(id);
   }
-  // Release 0aa57c2 would end at the word that it was removed, with others that are well.
+  // Release 0aa57c2 would exit on a report of its removal, even as part of a healthy majority.
   if (removal_.forced_out(theirs.from) && theirs.features < state::kLevelIdentity)
     return {Refusal::kCluster, "this member was forced to go on alone: it is a cluster of its own now"};
   if (removal_.is_removed(theirs.from))
@@ -142,14 +142,14 @@ peer::Verdict PeerGate::validate(const peer::Hello& theirs) {
                                   std::to_string(theirs.features) + ": start it with the release of the other members"};
   if (PLANTED(kAmnesiacVoter)) return {};
   if (it != all.end()) return validate_incarnation(theirs, it->second);
-  // It may be left over from a former cluster with the same IDs, so its word puts no member in doubt.
+  // The peer may be left over from a former cluster with the same IDs, so it must not mark any member as stale.
   peer::Hello unknown = theirs;
   unknown.starts.known.clear();
   return validate_incarnation(unknown, state::Member());
 }
 
-// A member that was added while this one was away may be its only leader, or need its vote (Raft thesis, 4.1). The
-// histories tell it from a member of the cluster that a --force-new-cluster has left behind.
+// A member that was added while this one was down may be the leader, or need this member's vote (Raft thesis, 4.1). The
+// term histories distinguish it from a member of the cluster that existed before --force-new-cluster.
 bool PeerGate::needs_unknown_peer(const peer::Hello& theirs, const state::MemberMap& known) const {
   if (known.contains(replica_.raft->leader()) || removal_.forced()) return false;
   const state::History ours = histories_.history();
@@ -165,13 +165,13 @@ peer::Verdict PeerGate::validate_incarnation(const peer::Hello& theirs, const st
     return {Refusal::kAmnesia, "member " + hex(theirs.from.value) +
                                    " has already been bootstrapped: it was known with another data directory, so it "
                                    "lost what it acknowledged; remove it and add it again as a new member"};
-  // The start that is known stays for as long as it answers.
+  // The connected process keeps its place for as long as it responds.
   if (replica_.start_guard->is_twin(theirs.from, theirs.starts) && !PLANTED(kTwinsRun))
     return {Refusal::kOldStart, "another process of member " + hex(theirs.from.value) + " is running and connected"};
   const state::History ours = histories_.history();
   std::optional<std::string> difference = state::TermHistory::contradiction(ours, theirs.history);
-  // This member went on from an older copy, in a majority that knew of no later one: what the peer's log has besides
-  // may have been acknowledged. The start that was forgotten is not accepted, so that both sides can tell.
+  // This member continued from a stale copy, in a majority that could not detect it. The peer's additional entries may
+  // have been acknowledged. The missing start is not adopted, so that both sides detect the divergence.
   const bool forgotten = !difference && publisher_.published() && replica_.start_guard->has_forgotten(theirs.starts);
   if (forgotten) difference = state::TermHistory::overruled(ours, theirs.history);
   if (!forgotten || !difference)
@@ -202,7 +202,7 @@ void PeerGate::on_refused(MemberId by, const peer::Verdict& verdict) {
     default:
       break;
   }
-  // Both dial again twice a second: the same is said once in a while.
+  // Both sides redial twice a second, so identical warnings are rate-limited.
   auto& [logged, when] = refusals_logged_[by];
   io::Nanos now = replica_.now();
   if (logged == verdict.text && now - when < kRefusalPause) return;
@@ -222,8 +222,8 @@ void PeerGate::on_refused(MemberId by, const peer::Verdict& verdict) {
                       : std::string()}});
 }
 
-// Two processes of one member: the peers keep the one that they know. The other one may only be early, behind a
-// connection that is dead and not yet given up.
+// If two processes run as one member, the peers keep the connected one. This process may merely have restarted before
+// its predecessor's dead connection timed out.
 void PeerGate::refused_as_twin(const std::string& why, MemberId by) {
   io::Nanos now = replica_.now();
   // A member may wait for some seconds before it dials. Its predecessor's connections were dead by its start.

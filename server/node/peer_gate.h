@@ -1,5 +1,5 @@
-// Which peers are let in at the handshake, and which of their messages reach Raft. Refused are members of another
-// cluster, removed ones, older releases, members that lost their data, and second processes of one member.
+// Validates peers during the handshake and filters their Raft messages. It rejects members of another cluster, removed
+// members, releases that are too old, members that lost their data, and duplicate processes of one member.
 #pragma once
 
 #include <functional>
@@ -30,10 +30,10 @@ class PeerGate {
         removal_(removal),
         histories_(histories) {}
 
-  // Makes the transport. `on_new_incarnation`: StartGuard::Hooks::renewed.
+  // Creates the transport. `on_new_incarnation` is used as StartGuard::Hooks::renewed.
   void start(std::function<void(std::unique_ptr<peer::Channel>)> on_snapshot_channel,
              std::function<void()> on_new_incarnation);
-  // False: it was meant to go out, and certainly did not.
+  // Returns false if the message passed the filters but definitely could not be sent.
   bool send(raft::Message& message);
   void on_appended(const raft::Entry& entry);
 
@@ -57,10 +57,10 @@ class PeerGate {
   Removal& removal_;
   HistoryGuard& histories_;
   io::Nanos started_at_ = replica_.now();
-  std::map<MemberId, StoreId> logged_stores_;            // from attributes in the own log, applied or not
-  std::map<MemberId, uint64_t> incarnations_;            // the newest of each peer of release 0aa57c2
-  std::map<MemberId, io::Nanos> refused_as_twin_since_;  // by these peers
-  std::map<MemberId, std::pair<std::string, io::Nanos>> refusals_logged_;  // by peer: what, and when
+  std::map<MemberId, StoreId> logged_stores_;            // from attribute entries in the local log, applied or not
+  std::map<MemberId, uint64_t> incarnations_;            // latest start counter of each peer on release 0aa57c2
+  std::map<MemberId, io::Nanos> refused_as_twin_since_;  // keyed by the rejecting peer
+  std::map<MemberId, std::pair<std::string, io::Nanos>> refusals_logged_;  // last message and time per peer
 };
 
 }  // namespace fairlead::node

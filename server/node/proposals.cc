@@ -64,7 +64,7 @@ void Proposals::probe_write(Done done) {
                 [done = std::move(done)](const Status& status, const mvcc::ApplyResult*) { done(status); });
 }
 
-// What finds no leader, or a leader that cannot take more, waits for a later iteration or for its deadline.
+// Without a leader, or if the leader is at its limit, proposals wait for a later iteration or their deadline.
 void Proposals::submit() {
   has_new_ = false;
   if (queue_.empty()) return;
@@ -79,7 +79,7 @@ void Proposals::submit() {
     for (uint64_t id : dropped) fail(id, err_leader_changed());
     if (queue_.empty() || replica_.raft->leader().value == 0) return;
   }
-  // Half of what a leader keeps uncommitted, so that smaller batches cannot starve this one.
+  // Use half of the leader's limit for uncommitted data, so that smaller batches cannot starve this one.
   const size_t batch_bytes_max = MemoryPlan{replica_.config.memory_bytes}.share(64, kProposeBatchBytesMax);
   std::vector<Bytes> data;
   size_t bytes = 0;
@@ -102,7 +102,7 @@ void Proposals::submit() {
   if (!queue_.empty()) replica_.schedule_iteration();
 }
 
-// A refusal promises that nothing was appended: then, and only then, the batch may be proposed again.
+// A rejection guarantees that nothing was appended. Only then may the batch be proposed again.
 void Proposals::on_forwarded(const raft::ProposeReply& reply) {
   auto it = forwarded_.find(reply.id);
   if (it == forwarded_.end()) return;
@@ -116,10 +116,10 @@ void Proposals::on_forwarded(const raft::ProposeReply& reply) {
 void Proposals::on_applied(const state::Effects& effects, io::Nanos batch_began) {
   if (effects.envelope.proposer != replica_.id()) return;
   const uint64_t id = effects.envelope.request;
-  // Its outcome is not known: it came too late, or its first copy came with a snapshot.
+  // The outcome is unknown: the entry was committed too late, or its first copy was part of a snapshot.
   if (effects.repeated) return fail(id, err_timeout());
   auto it = pending_.find(id);
-  if (it == pending_.end()) return;  // timed out, or of an earlier incarnation
+  if (it == pending_.end()) return;  // timed out, or proposed by an earlier process
   ApplyDone done = std::move(it->second.done);
   replica_.observe_request(effects.operation, effects.result.status.is_ok(), it->second.since);
   replica_.answering = {it->second.since, id, replica_.state().applied(), 0, 0, batch_began};
@@ -142,19 +142,19 @@ void Proposals::fail(uint64_t id, const Status& why) {
   replica_.answering = {};
 }
 
-// Oldest first. What the callbacks propose stays.
+// Fails the proposals oldest first. New proposals made by the callbacks are kept.
 void Proposals::fail_all(const Status& why) {
   for (const auto& [deadline, id] : std::exchange(deadlines_, {})) fail(id, why);
 }
 
-// What waits has the numbers of an incarnation that was forgotten. The log may hold other requests under these numbers.
+// Pending proposals were numbered from a stale start counter. The log may contain other requests with the same IDs.
 void Proposals::on_new_incarnation() {
   request_base_ = replica_.request_id_base();
   queue_.clear();
   fail_all(err_timeout());
 }
 
-// Proposals whose outcome did not come in time: unknown to the client, never retried here.
+// Times out proposals. Their outcome is unknown, so they are never retried.
 void Proposals::tick() {
   io::Nanos now = replica_.now();
   while (!deadlines_.empty() && deadlines_.front().first <= now) {
@@ -162,7 +162,7 @@ void Proposals::tick() {
     deadlines_.pop_front();
     fail(id, err_timeout());
   }
-  // Answered ones in front cost nothing to drop.
+  // Drop the deadlines of completed proposals from the front.
   while (!deadlines_.empty() && !pending_.contains(deadlines_.front().second)) deadlines_.pop_front();
   std::erase_if(queue_, [this](const Queued& p) { return !pending_.contains(p.id); });
   std::erase_if(forwarded_, [this](const auto& f) {

@@ -1,5 +1,5 @@
-// Calls that wait for their log entry. Those of an iteration go to Raft as one batch, on a follower by way of the
-// leader. Each is answered when its entry is applied here, or when it times out.
+// Tracks proposals until they are applied locally or time out. The proposals of one event loop iteration are submitted
+// to Raft as one batch, which a follower forwards to the leader.
 #pragma once
 
 #include <deque>
@@ -15,14 +15,14 @@
 
 namespace fairlead::node {
 
-constexpr size_t kProposalsMax = 50'000;  // accepted and not yet answered
+constexpr size_t kProposalsMax = 50'000;  // accepted and not yet completed
 constexpr size_t kProposalBytesMax = 256 << 20;
-constexpr size_t kProposeBatchBytesMax = 8 << 20;  // of one iteration; the rest goes in the next
+constexpr size_t kProposeBatchBytesMax = 8 << 20;  // per iteration; the rest waits for the next
 
 // The result lives until the callback returns. It is null unless a command was applied.
 using ApplyDone = std::function<void(const Status& status, const mvcc::ApplyResult* result)>;
 
-// What becomes of a proposal while this member does not lead.
+// Selects how a proposal is handled if this member is not the leader.
 enum class OnFollower : uint8_t { kForward, kFail };
 
 class Proposals {
@@ -31,17 +31,17 @@ class Proposals {
 
   void propose_command(const state::Caller& caller, const mvcc::Command& command, OnFollower on_follower,
                        ApplyDone done);
-  // `growth`: the memory that applying it may add.
+  // `growth` is the memory that applying the entry may add.
   void propose_entry(state::EntryKind kind, std::string_view payload, OnFollower on_follower, ApplyDone done,
                      size_t growth = 0);
-  // A leader's entry that goes before all that wait.
+  // Proposes an entry ahead of all queued proposals. Only the leader uses this.
   void propose_first(state::EntryKind kind, std::string_view payload);
-  // Proves that the cluster takes writes: an entry that changes nothing.
+  // Proposes a no-op entry to check that the cluster accepts writes.
   void probe_write(Done done);
   uint64_t next_request_id();
 
-  void submit();                             // once an iteration
-  bool has_new() const { return has_new_; }  // since submit()
+  void submit();                             // called once per loop iteration
+  bool has_new() const { return has_new_; }  // whether anything was proposed since submit()
   void on_forwarded(const raft::ProposeReply& reply);
   void on_applied(const state::Effects& effects, io::Nanos batch_began);
   void on_new_incarnation();
@@ -49,7 +49,7 @@ class Proposals {
   void fail_all(const Status& why);
   size_t pending() const { return pending_.size(); }
   size_t pending_bytes() const { return pending_bytes_; }
-  // Above it only small entries that add nothing are accepted, such as deletes and alarms.
+  // Above this limit, only small entries that add no data are accepted, such as deletes and alarms.
   void set_client_bytes_max(size_t bytes) { client_bytes_max_ = bytes; }
   bool awaits(const state::Envelope& entry) const {
     return entry.proposer == replica_.id() && pending_.contains(entry.request);
@@ -79,7 +79,7 @@ class Proposals {
   std::deque<Queued> queue_;  // not yet given to Raft
   bool has_new_ = false;
   std::map<raft::ForwardId, std::vector<Queued>> forwarded_;
-  std::string payload_;  // keeps its capacity: a put then costs one allocation, for the entry
+  std::string payload_;  // reused, so that a put allocates only its entry
 };
 
 }  // namespace fairlead::node

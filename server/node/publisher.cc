@@ -14,7 +14,7 @@ constexpr io::Nanos kPublishRetry = 100 * io::kMillisecond;
 void Publisher::publish() {
   if (replica_.stopping || published_ || replica_.leaving) return;
   auto known = replica_.state().members().find(replica_.id());
-  if (known == replica_.state().members().end()) {  // a newcomer that has not applied its own addition
+  if (known == replica_.state().members().end()) {  // a new member that has not applied its own addition
     replica_.after(kPublishRetry, [this] { publish(); });
     return;
   }
@@ -34,7 +34,7 @@ void Publisher::publish() {
                                return;
                              }
                              check_published();
-                             if (!published_) publish();  // under the number of another start: see StartGuard
+                             if (!published_) publish();  // the start counter changed meanwhile; see StartGuard
                            });
 }
 
@@ -45,7 +45,7 @@ void Publisher::on_applied(const state::Member& member) {
   if (member.id == replica_.id()) check_published();
 }
 
-// Once it is in the applied state, whether this start's proposal came back or a snapshot brought it.
+// The member is published once its attributes are in the applied state, through either the log or a snapshot.
 void Publisher::check_published() {
   auto self = replica_.state().members().find(replica_.id());
   if (published_ || replica_.stopping || self == replica_.state().members().end() ||

@@ -1,5 +1,5 @@
-// Publishes this member's attributes through the log: name, client URLs, data directory and incarnation. Clients are
-// let in once that is applied.
+// Publishes this member's attributes through the Raft log: name, client URLs, data directory ID and incarnation (start
+// counter). The member serves clients once that entry is applied.
 #pragma once
 
 #include <functional>
@@ -14,7 +14,7 @@ class Publisher {
  public:
   Publisher(Replica& replica, Proposals& proposals) : replica_(replica), proposals_(proposals) {}
 
-  void publish();  // tries until it is done
+  void publish();  // retries until it succeeds
   bool published() const { return published_; }
   // Callbacks run in the order in which they were added.
   void on_published(std::function<void()> callback) { callbacks_.push_back(std::move(callback)); }

@@ -7,7 +7,7 @@
 
 namespace fairlead::node {
 namespace {
-constexpr io::Nanos kSlowReadIndex = 500 * io::kMillisecond;  // etcd asks its peers again then
+constexpr io::Nanos kSlowReadIndex = 500 * io::kMillisecond;  // etcd retries a read index after this time
 constexpr size_t kCapacityKept = 1024;
 }  // namespace
 
@@ -54,7 +54,7 @@ void ReadBarrier::on_read_index(const raft::ReadReady& ready) {
 }
 
 void ReadBarrier::release() {
-  if (replica_.install.switching) return;  // the index and the segments on disk do not belong together now
+  if (replica_.install.switching) return;  // the index does not match the segments on disk
   while (!batches_.empty() && batches_.front().index && replica_.state().applied() >= *batches_.front().index) {
     io::Nanos asked = batches_.front().deadline - replica_.config.request_timeout();
     if (replica_.now() - asked > kSlowReadIndex) ++replica_.stats.slow_read_indexes;
@@ -65,13 +65,13 @@ void ReadBarrier::release() {
     replica_.answering = {asked, 0, Index(), asked, through, replica_.now()};
     for (Done& done : waiting) done(Status());
     replica_.answering = {};
-    // Its room serves the next batch: growing a vector makes malloc merge the small blocks that it keeps at hand.
+    // Reuse the capacity for the next batch. Growing a vector makes malloc consolidate its cache of small blocks.
     waiting.clear();
     if (new_reads_.empty() && waiting.capacity() <= kCapacityKept) new_reads_.swap(waiting);
   }
 }
 
-// Also those time out that know their index and wait for it to be applied.
+// Reads that already have their index and are waiting for apply can also time out.
 void ReadBarrier::tick() {
   std::vector<Done> late;
   while (!batches_.empty() && batches_.front().deadline <= replica_.now()) {

@@ -1,4 +1,4 @@
-// Linearizable reads by ReadIndex (the Raft thesis, 6.4). All reads of an iteration share one round.
+// Implements linearizable reads with ReadIndex (Raft thesis, 6.4). All reads of a loop iteration share one round.
 #pragma once
 
 #include <deque>
@@ -10,22 +10,22 @@
 
 namespace fairlead::node {
 
-constexpr size_t kReadsMax = 200'000;  // that wait
+constexpr size_t kReadsMax = 200'000;  // limits waiting reads
 
 class ReadBarrier {
  public:
   explicit ReadBarrier(Replica& replica) : replica_(replica) {}
 
-  // `ready` runs when all that was acknowledged anywhere before this call is applied here.
+  // `ready` runs once every write that any member acknowledged before this call is applied locally.
   void wait(Done ready);
-  // Runs `check` now, and if it refuses, once more behind the barrier: a permission that was granted may not be applied
-  // here yet. `done` may run inside the call.
+  // Runs `check`, and if it fails, runs it again after the barrier, because a granted permission may not be applied
+  // locally yet. `done` may run synchronously.
   void authorize(std::function<Status()> check, Done done);
 
-  void submit();  // once an iteration
+  void submit();  // called once per loop iteration
   bool has_new() const { return !new_reads_.empty(); }
   void on_read_index(const raft::ReadReady& ready);
-  void release();  // after applying
+  void release();  // called after entries are applied
   void tick();
   void fail_all(const Status& why);
 
@@ -33,14 +33,14 @@ class ReadBarrier {
   struct Batch {
     ReadId id;
     io::Nanos deadline = 0;
-    io::Nanos through = 0;  // when the index was known
+    io::Nanos through = 0;  // when the read index arrived
     std::optional<Index> index;
     std::vector<Done> waiting;
   };
 
   Replica& replica_;
   std::vector<Done> new_reads_;
-  std::deque<Batch> batches_;  // deadlines rise
+  std::deque<Batch> batches_;  // ordered by deadline
   size_t waiting_ = 0;
 };
 

@@ -9,7 +9,7 @@
 namespace fairlead::node {
 namespace {
 constexpr uint32_t kReadsPerTiming = 16;
-constexpr size_t kNeverFits = SIZE_MAX;  // as Job::refused_bytes
+constexpr size_t kNeverFits = SIZE_MAX;  // a special value of Job::refused_bytes
 constexpr size_t kSampleRecords = 8;
 constexpr size_t kFetchBatchBytes = 4 << 20;
 
@@ -19,7 +19,7 @@ size_t memory_of(const mvcc::KeyValues& kvs) {
   return bytes;
 }
 
-// What a result needs of the budget. One key needs nothing, whatever its size.
+// Returns the budget that a result needs. A single key is free, regardless of its size.
 size_t cost_of(const mvcc::RangeResult& result) { return result.kvs.items.size() > 1 ? memory_of(result.kvs) : 0; }
 
 size_t cost_of(const mvcc::TxnResult& result) {
@@ -48,7 +48,7 @@ struct Reads::TxnJob : Job {
   mvcc::TxnRequest request;
   TxnReadDone done;
   std::function<bool()> wanted;
-  io::Nanos since = 0;  // the call
+  io::Nanos since = 0;  // start of the call
 };
 
 // Cursors hold pins of the keyspace, and closures that outlive it hold their jobs.
@@ -79,9 +79,9 @@ std::optional<Status> Reads::range_now(const state::Caller& caller, const mvcc::
   return status;
 }
 
-// One key, from memory. Nothing when its value is elsewhere: point_missing_ says where; or while a snapshot is switched
-// in. The clock is looked at for the first read of an iteration and then for each kReadsPerTiming-th: two looks would
-// cost more than some of them. The others count as long as the one before.
+// Reads one key from memory. Returns nullopt during a snapshot install, or if the value is on disk (see
+// point_missing_). Reading the clock can cost more than the lookup, so only the first and every kReadsPerTiming-th read
+// of an iteration is timed. The others reuse the last measurement.
 std::optional<Status> Reads::read_point(const state::Caller& caller, const mvcc::RangeRequest& request,
                                         mvcc::RangeResult& result) {
   point_missing_.clear();
@@ -137,11 +137,11 @@ std::shared_ptr<Reads::RangeJob> Reads::job_of(RangeCall* call) {
   return job;
 }
 
-// Behind its barrier. A single key that is in memory needs no job.
+// Runs after the read barrier. A single key that is in memory needs no job.
 void Reads::serve_range(RangeCall* call, const Status& status) {
   if (status.is_ok() && !call->request.range_end.empty()) return run_range(job_of(call));
   std::optional<Status> answer = status;
-  mvcc::RangeResult result = std::move(point_result_);  // with its room
+  mvcc::RangeResult result = std::move(point_result_);  // reuses its capacity
   if (status.is_ok()) answer = read_point(call->caller, call->request, result);
   if (!answer) return start_range(job_of(call));
   RangeCall over = give_range_call(call);
@@ -151,7 +151,7 @@ void Reads::serve_range(RangeCall* call, const Status& status) {
   point_result_ = std::move(result);
 }
 
-// What read_point() has found out just now is not looked for again.
+// Reuses the result of a preceding read_point().
 void Reads::start_range(std::shared_ptr<RangeJob> job) {
   if (point_missing_.empty()) return run_range(std::move(job));
   fetch_range(std::move(job), std::exchange(point_missing_, {}));
@@ -174,7 +174,7 @@ void Reads::run_range(std::shared_ptr<RangeJob> job) {
   job->looked_up = job->looked_up.value_or(0) + replica_.now_precise() - began;
   if (!status.is_ok()) return finish_range_job(std::move(job), status);
   if (job->budgeted && missing.size() >= kScanRecords && job->record_bytes == 0) {
-    // No sample is needed where the index knows the sizes. They are no estimate, so the budget decides on them at once.
+    // If the index has the exact sizes, no sample is needed and the budget is checked immediately.
     job->record_bytes = mvcc::RangeCursor::missing_record_bytes(replica_.keyspace(), r, job->cold);
     const size_t bytes = job->record_bytes * missing.size();
     if (!admit(*job, bytes, bytes)) return defer_range(std::move(job));
@@ -184,7 +184,7 @@ void Reads::run_range(std::shared_ptr<RangeJob> job) {
   finish_range_job(std::move(job), status);
 }
 
-// Without a cursor it is asked again for the state as it is then: still one instant after the request came.
+// Without a cursor, the range is then repeated on the newer state, which is still linearizable.
 void Reads::fetch_range(std::shared_ptr<RangeJob> job, std::vector<mvcc::Position> missing) {
   if (job->id == 0) range_jobs_.emplace(job->id = next_job_++, job);
   fetch(job, std::move(missing), [this, job](const Status& s) {
@@ -205,7 +205,7 @@ void Reads::page_range(std::shared_ptr<RangeJob> job) {
     Result<mvcc::RangeCursor> cursor = mvcc::RangeCursor::open(replica_.keyspace(), job->request);
     if (!cursor.is_ok()) return finish_range_job(std::move(job), cursor.status());
     job->cursor.emplace(std::move(*cursor));
-    job->result = {};  // of a direct lookup, if the range has grown since
+    job->result = {};  // discards a direct lookup if the range has grown since
     ++paged_ranges_;
     const mvcc::RangeRequest& r = job->request;
     job->keys_expected = replica_.keyspace().count(r.key, r.range_end);
@@ -218,7 +218,7 @@ void Reads::page_range(std::shared_ptr<RangeJob> job) {
   mvcc::RangePage page = job->cursor->step(job->budget(), job->cold);
   job->looked_up = job->looked_up.value_or(0) + replica_.now_precise() - began;
   if (!page.missing.empty()) {
-    // What is not flushed yet is in memory, so what is missing lies in the segments of now.
+    // Unflushed records are in memory, so the missing ones are in the current segments.
     job->pin = replica_.store->pin();
     return fetch_range(std::move(job), std::move(page.missing));
   }
@@ -237,14 +237,14 @@ void Reads::page_range(std::shared_ptr<RangeJob> job) {
     replica_.post([this, job] { page_range(job); });
     return;
   }
-  // Rights may have changed since the first page.
+  // Permissions may have changed since the first page.
   Status still = replica_.state().check_read(job->caller, job->request.key, job->request.range_end);
   if (!still.is_ok()) return finish_range_job(std::move(job), still);
   job->result.revision = job->cursor->revision();
   job->result.count = job->cursor->count();
   job->result.more = job->cursor->more();
   if (!mvcc::needs_whole(job->request)) return finish_range_job(std::move(job), Status());
-  // Sorting very many keys takes long: not here.
+  // Sorting very many keys is too slow for the event loop.
   replica_.run_on_worker([job] { mvcc::finish_range(job->request, job->result); },
                          [this, job] { finish_range_job(job, Status()); });
 }
@@ -275,7 +275,7 @@ void Reads::read_txn(const state::Caller& caller, Bytes owner, mvcc::TxnRequest 
   job->done = std::move(done);
   job->wanted = std::move(wanted);
   job->budgeted = job->wanted != nullptr;
-  // etcd answers an empty transaction without asking the others, too.
+  // Like etcd, serve an empty transaction locally.
   bool local = (mvcc::is_serializable(job->request) || PLANTED(kTxnWithoutBarrier)) && !replica_.install.switching;
   if (local) {
     return replica_.stopping ? finish_txn(std::move(job), err_stopped(), nullptr) : run_txn(std::move(job));
@@ -319,15 +319,15 @@ void Reads::finish_txn(std::shared_ptr<TxnJob> job, const Status& status, const 
 
 // ---- the budget
 
-// `done` does not run for a job that is over. It runs early if the budget refuses the job (refused_bytes).
+// `done` does not run for a finished job. It runs early if the budget rejects the job (refused_bytes).
 void Reads::fetch(std::shared_ptr<Job> job, std::vector<mvcc::Position> missing, Done done) {
   bool scan = missing.size() >= kScanRecords;
   job->unfetched = std::move(missing);
   fetch_batch(std::move(job), replica_.store->pin(), scan, std::move(done));
 }
 
-// A position does not tell its record's size. So unless the job knows their mean, a sample is fetched first, and the
-// rest in batches that are reserved by the mean so far.
+// Record sizes are unknown in advance. Unless the job has their mean, it fetches a sample first, and reserves memory
+// for each later batch based on the mean so far.
 void Reads::fetch_batch(std::shared_ptr<Job> job, storage::Pin pin, bool scan, Done done) {
   std::vector<mvcc::Position>& rest = job->unfetched;
   size_t count = rest.size();
@@ -341,7 +341,7 @@ void Reads::fetch_batch(std::shared_ptr<Job> job, storage::Pin pin, bool scan, D
       size_t bytes = job->reservation.bytes >= expected ? kFetchBatchBytes : budget_->small_bytes();
       // Each batch costs a pass over `cold`, so batches grow with it.
       count = std::max({count, bytes / job->record_bytes, job->cold.size()});
-      // Neighbours on disk go together, so that their block is read once.
+      // Fetch adjacent records together, so that their block is read once.
       if (count < rest.size()) std::nth_element(rest.begin(), rest.end() - static_cast<ptrdiff_t>(count), rest.end());
     }
   }
@@ -363,7 +363,7 @@ void Reads::fetch_batch(std::shared_ptr<Job> job, storage::Pin pin, bool scan, D
   fetcher_.fetch(pin, std::move(batch), std::shared_ptr<mvcc::ColdRecords>(job, &job->cold), scan, std::move(fetched));
 }
 
-// Whether the job may go on. An estimate alone stops none, so that a small read never waits.
+// Returns whether the job may continue. An estimate alone never stops a job, so a small read never waits.
 bool Reads::admit(Job& job, size_t held_bytes, size_t expected_bytes) {
   if (!job.budgeted || !budget_) return true;
   const size_t small = budget_->small_bytes(), largest = budget_->largest().bytes_max;

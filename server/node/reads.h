@@ -1,11 +1,12 @@
-// Ranges and read-only transactions. Permissions are checked where a read is served. A large range goes page by page at
-// a pinned revision, one page an iteration.
+// Serves ranges and read-only transactions, and checks their permissions. A large range is read at a pinned revision,
+// one page per event loop iteration.
 //
-// The caller has checked a request (mvcc::check). `owner` keeps its views alive. A serializable request may be answered
-// inside the call.
+// The caller must validate the request (mvcc::check). `owner` keeps the request's string views alive. A serializable
+// request may complete synchronously.
 //
-// A read with `wanted` is a client's, and needs room in the ReadBudget once it proves large. Without room it drops what
-// it has read, waits, and starts over. So a waiting read holds no values and no pin, and cannot block another one.
+// A client's read passes a `wanted` callback, and must reserve memory in the ReadBudget if it turns out to be large. If
+// that fails, it discards its results, waits and restarts. A waiting read therefore holds no values and no pin, and
+// cannot block other reads.
 #pragma once
 
 #include <deque>
@@ -23,30 +24,30 @@
 namespace fairlead::node {
 
 constexpr size_t kPagedRangesMax = 64;
-constexpr size_t kStreamChunkBytes = 512 << 10;  // of a range stream, about
+constexpr size_t kStreamChunkBytes = 512 << 10;  // approximate chunk size of a range stream
 constexpr size_t kStreamChunkKeysMax = 2000;
-constexpr size_t kRangeDirectKeys = 1000;  // larger ranges go page by page
-constexpr size_t kRangeCallsKept = 4096;   // of those that are over
+constexpr size_t kRangeDirectKeys = 1000;  // larger ranges are read in pages
+constexpr size_t kRangeCallsKept = 4096;   // finished RangeCall objects kept for reuse
 
 using RangeDone = std::function<void(const Status& status, const mvcc::RangeResult* result)>;
 using TxnReadDone = std::function<void(const Status& status, const mvcc::TxnResult* result)>;
 
-// Reader of open_range(). Never called inside it.
+// Receives the results of open_range(). It is never called synchronously.
 class RangeSink {
  public:
   virtual ~RangeSink() = default;
-  // Keys in order; revision, count and more are not set. False: no more until resume_range().
+  // Receives keys in order, without revision, count and more. Return false to pause until resume_range().
   virtual bool on_chunk(const mvcc::RangeResult& chunk) = 0;
-  // The last chunk, with revision, count and more; or null and why.
+  // Receives the last chunk, with revision, count and more. On error `last` is null.
   virtual void on_end(const Status& status, const mvcc::RangeResult* last) = 0;
 };
 
-// The memory that large reads may take.
+// Limits the memory that large reads may use.
 class ReadBudget {
  public:
   struct Reservation {
     size_t bytes = 0;
-    size_t admitted_bytes = 0;  // when the budget last had room for it
+    size_t admitted_bytes = 0;  // the size that the budget last approved
     std::optional<io::Nanos> waiting_since;
   };
   struct Waiter {
@@ -54,7 +55,7 @@ class ReadBudget {
     size_t bytes = 0;
     bool paged = false;  // it needs a cursor too
     std::function<bool()> wanted;
-    Done resume;  // OK: the bytes are reserved. A refusal may come inside wait().
+    Done resume;  // receives OK once the bytes are reserved; may receive an error inside wait()
   };
   struct Stats {
     uint64_t bytes_max = 0, bytes = 0;
@@ -63,9 +64,9 @@ class ReadBudget {
 
   virtual ~ReadBudget() = default;
   virtual size_t small_bytes() const = 0;  // a read up to this size needs no reservation
-  virtual mvcc::ResponseLimit largest() const = 0;  // the largest response, if there is no other
+  virtual mvcc::ResponseLimit largest() const = 0;  // the largest response on an otherwise idle member
   virtual mvcc::ResponseLimit room() const = 0;     // the largest response that can be built right now
-  // Raises the reservation to `bytes`, if there is room.
+  // Increases the reservation to `bytes`. Returns false if not enough memory is free.
   virtual bool reserve(Reservation& reservation, size_t bytes) = 0;
   virtual void release(Reservation& reservation) = 0;
   virtual void wait(Waiter waiter) = 0;
@@ -77,14 +78,13 @@ class Reads {
   Reads(Replica& replica, ReadBarrier& barrier) : replica_(replica), barrier_(barrier) {}
   ~Reads();
 
-  // The read of one key that this member may answer by itself and has in memory: the common read by far, at once.
-  // Nothing where it takes more: then range_later(), in the same iteration, goes on from there.
+  // The fast path for a single key that is in memory and needs no read barrier. If it returns nullopt, call
+  // range_later() in the same loop iteration.
   std::optional<Status> range_now(const state::Caller& caller, const mvcc::RangeRequest& request,
                                   mvcc::RangeResult& result);
   void range_later(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeDone done,
                    std::function<bool()> wanted = {});
-  // Both.
-  // `wanted`, if given, is asked between pages: a reader that has gone away costs no more.
+  // Combines range_now() and range_later(). `wanted`, if set, is checked between pages to stop a canceled read.
   void range(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeDone done,
              std::function<bool()> wanted = {});
   void range(Bytes owner, const mvcc::RangeRequest& request, RangeDone done, std::function<bool()> wanted = {}) {
@@ -92,12 +92,12 @@ class Reads {
   }
   void read_txn(const state::Caller& caller, Bytes owner, mvcc::TxnRequest request, TxnReadDone done,
                 std::function<bool()> wanted = {});
-  // A range in chunks at one revision. The sink must stay until on_end() came or close_range() was called.
+  // Streams a range in chunks at one revision. The sink must live until on_end() or close_range() is called.
   uint64_t open_range(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeSink* sink);
   void resume_range(uint64_t id);
   void close_range(uint64_t id);
 
-  void set_budget(ReadBudget* budget) { budget_ = budget; }  // null: no read waits
+  void set_budget(ReadBudget* budget) { budget_ = budget; }  // with null, reads never wait
   ReadBudget* budget() const { return budget_; }
   mvcc::ResponseLimit response_room() const { return budget_ ? budget_->room() : mvcc::ResponseLimit(); }
   void count_too_large() { ++replica_.stats.responses_too_large; }
@@ -109,14 +109,14 @@ class Reads {
   size_t fetches_waiting() const { return fetcher_.waiting(); }
 
  private:
-  // A range that waits for its barrier; RangeJob if it takes more than one look.
+  // A range that is waiting for its read barrier. It becomes a RangeJob if one lookup is not enough.
   struct RangeCall {
     state::Caller caller;
     Bytes owner;  // keeps the request's views alive
     mvcc::RangeRequest request;
     RangeDone done;
     std::function<bool()> wanted;
-    io::Nanos since = 0;  // the call; of no meaning for a stream, whose time is its client's
+    io::Nanos since = 0;  // start of the call; unused for streams, whose duration depends on the client
   };
   struct Job;
   struct RangeJob;
@@ -151,13 +151,13 @@ class Reads {
   Fetcher fetcher_{replica_};
   size_t paged_ranges_ = 0;
   std::map<uint64_t, std::shared_ptr<RangeJob>> range_jobs_;
-  // Those that wait, and used ones: thousands come and go at a time, more than malloc keeps at hand.
+  // A pool of active and reusable calls. Thousands are allocated and freed at once, more than malloc caches.
   std::deque<RangeCall> range_calls_;
   std::vector<RangeCall*> range_calls_free_;
   mvcc::RangeResult point_result_;
-  std::vector<mvcc::Position> point_missing_;  // what the last look at one key has not found in memory
+  std::vector<mvcc::Position> point_missing_;  // records that the last single-key lookup did not find in memory
   uint32_t reads_of_iteration_ = 0;
-  double range_seconds_ = 0;  // of the last read that was timed
+  double range_seconds_ = 0;  // duration of the last timed read
   std::map<uint64_t, std::shared_ptr<TxnJob>> txn_jobs_;
   uint64_t next_job_ = 1;
 };

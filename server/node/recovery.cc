@@ -1,4 +1,4 @@
-// The start of a Replica: whose data directory this is, and what it holds.
+// Starts a Replica: verifies the identity of the data directory and loads its contents.
 
 #include <algorithm>
 #include <memory>
@@ -14,7 +14,7 @@
 namespace fairlead::node {
 namespace {
 
-// Into a cluster that runs: with an identity, the addresses of the others, and no state but what they send.
+// A member that joins a running cluster starts with only its identity and the other members' addresses.
 Status join_args(const Config& config, storage::OpenArgs& args) {
   if (!config.join)
     return failed_precondition(
@@ -51,7 +51,7 @@ Status first_start_args(const Config& config, storage::OpenArgs& args) {
   return {};
 }
 
-// A directory of another member or cluster is refused by name.
+// Rejects a data directory that belongs to another member or cluster.
 Status check_identity(const Config& config, const state::ClusterConfig& cluster, const storage::Identity& identity,
                       io::Logger& logger) {
   const state::MemberMap& members = cluster.members;
@@ -61,8 +61,8 @@ Status check_identity(const Config& config, const state::ClusterConfig& cluster,
                                ", which is not part of its own cluster any more: it was removed; start with an empty "
                                "directory as a new member");
   auto it = members.find(identity.member);
-  if (it == members.end()) return {};  // it joined, and has not yet applied that
-  // Another name is published, as with etcd; the name of another member means that directories were mixed up.
+  if (it == members.end()) return {};  // a new member that has not applied its own addition
+  // As in etcd, a member may change its name. Another member's name means that the directories were mixed up.
   if (config.name_given && it->second.name != config.name) {
     auto owner = std::find_if(members.begin(), members.end(), [&](const auto& m) {
       return m.first != identity.member && m.second.name == config.name;
@@ -77,8 +77,7 @@ Status check_identity(const Config& config, const state::ClusterConfig& cluster,
           "member name changed",
           {{"local-member-id", hex(identity.member.value)}, {"old-name", it->second.name}, {"name", config.name}});
   }
-  // IDs are made from the token at bootstrap only: a member that joined later, or a cluster that changed, tells
-  // nothing.
+  // IDs are derived from the token only at bootstrap, so it cannot be checked after a join or a membership change.
   bool as_bootstrapped = config.initial_cluster_new && cluster.removed.empty();
   if (as_bootstrapped && config.token_given && config.initial_cluster.contains(config.name)) {
     Result<state::MemberMap> wanted = state::bootstrap_members(config.initial_cluster, config.initial_cluster_token);
@@ -105,7 +104,7 @@ Result<storage::RecoveredLog> Replica::recover() {
   args.options.log.cache_bytes_max = config.recent_entries_bytes;
   const MemoryPlan plan{config.memory_bytes};
   args.options.log.batch_bytes_max = plan.share(128, args.options.log.batch_bytes_max);
-  // A segment's directory is built in memory, and is several times larger than small records.
+  // A segment's key index is built in memory, and is several times larger than small records.
   args.options.segment_bytes_max = plan.share(128, args.options.segment_bytes_max);
   ASSIGN_OR_RETURN(std::optional<storage::Identity> known, storage::Store::peek(world, config.data_dir));
   first_start_ = args.may_create = !known;
@@ -113,7 +112,7 @@ Result<storage::RecoveredLog> Replica::recover() {
   ASSIGN_OR_RETURN(storage::Store::Opened opened, storage::Store::open(world, args));
   store = std::move(opened.store);
   log = std::move(opened.log.log);
-  // Before the index is loaded, which may take long.
+  // Check this before loading the index, which can be slow.
   ASSIGN_OR_RETURN(state::ClusterConfig cluster, state::decode_cluster_config(store->state().config));
   RETURN_IF_ERROR(check_identity(config, cluster, store->identity(), logger()));
 

@@ -10,7 +10,7 @@ namespace {
 constexpr int kTimeoutsWithoutQuorum = 2;  // election timeouts
 }
 
-// Itself included.
+// The count includes this member.
 bool Removal::meets_quorum() const {
   const std::vector<MemberId> voters = state::configuration_of(replica_.state().members()).voters;
   const auto met = std::count_if(voters.begin(), voters.end(), [this](MemberId id) {
@@ -19,15 +19,15 @@ bool Removal::meets_quorum() const {
   return static_cast<size_t>(met) > voters.size() / 2;
 }
 
-// By a peer: a member that was removed while it was away never gets the entry that says so. Those that are left do not
-// let it in, so that it is without a quorum for good.
+// Handles a peer's report. A member that was removed while it was down never receives the removal entry. The remaining
+// members reject it, so it never regains a quorum.
 void Removal::on_own_removal_reported(const std::string& why) {
   if (replica_.leaving || verifying_) return;
   verifying_ = true;
   verify_removal(why, replica_.now());
 }
 
-// A member in service stops as if it had applied its removal; one that starts on such data refuses to.
+// A serving member shuts down as if it had applied its removal. A member that is still starting fails.
 void Removal::verify_removal(const std::string& why, io::Nanos since) {
   if (meets_quorum() && !PLANTED(kForcedEndsOthers)) {
     verifying_ = false;
@@ -51,7 +51,7 @@ void Removal::verify_removal(const std::string& why, io::Nanos since) {
   });
 }
 
-// What this member still has to say goes out first: as leader, that its removal is committed and who leads next.
+// Pending messages are sent first. A leader must announce that its removal is committed, and transfer leadership.
 void Removal::leave_if_removed() {
   if (replica_.leaving || PLANTED(kRemovedCounts)) return;
   if (!replica_.state().is_removed(replica_.id())) return;
@@ -65,7 +65,7 @@ void Removal::leave_if_removed() {
   });
 }
 
-// Removed by force, not by a majority.
+// Returns whether the member was removed by --force-new-cluster and not by a majority.
 bool Removal::forced_out(MemberId id) const {
   if (forced_ && reported_.contains(id)) return true;
   return std::any_of(
@@ -73,7 +73,7 @@ bool Removal::forced_out(MemberId id) const {
       [id](const state::ChangeLog::Done& done) { return done.kind == state::ChangeKind::kAlone && done.member == id; });
 }
 
-// For a hello. Release 0aa57c2 ends at once when it finds itself here.
+// This list is sent in the handshake. Release 0aa57c2 exits immediately if it finds itself in it.
 std::vector<MemberId> Removal::removed_by_majority() const {
   std::vector<MemberId> out;
   std::copy_if(replica_.state().removed().begin(), replica_.state().removed().end(), std::back_inserter(out),
@@ -81,8 +81,8 @@ std::vector<MemberId> Removal::removed_by_majority() const {
   return out;
 }
 
-// The change that makes this member its cluster; empty if it is already. All that is in its log counts, also what may
-// not have been committed: what was acknowledged may be among it. (etcd drops what it does not know to be committed.)
+// Returns the change that removes all other members, or empty bytes if there are none. The entire log is kept, because
+// entries that are not known to be committed may have been acknowledged. (etcd discards them.)
 Result<Bytes> Removal::force_new_cluster() {
   if (replica_.state().joining())
     return failed_precondition("--force-new-cluster: the data directory " + replica_.config.data_dir +
@@ -112,7 +112,7 @@ Result<Bytes> Removal::force_new_cluster() {
   return Bytes::take(std::move(entry));
 }
 
-// Others join a forced member at the address of its flags: that of the cluster before may belong to another by now.
+// After --force-new-cluster, use the peer URLs from the flags. The previous ones may belong to another member by now.
 void Removal::update_own_urls() {
   auto self = replica_.state().members().find(replica_.id());
   if (replica_.config.peer_urls.empty() || self == replica_.state().members().end()) return;

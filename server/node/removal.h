@@ -1,5 +1,5 @@
-// What a member does that was removed, and what one says to the others after --force-new-cluster. To the forced member
-// the others are removed. Among themselves they may be a healthy majority, which a word from outside must not end.
+// Handles the removal of this member, and --force-new-cluster. A member started with that flag treats all others as
+// removed. They may still form a healthy majority, so its report alone must not make them exit.
 #pragma once
 
 #include <functional>
@@ -19,18 +19,18 @@ class Removal {
   Removal(Replica& replica, const Roster& roster, Publisher& publisher, MembershipChanges& changes)
       : replica_(replica), roster_(roster), publisher_(publisher), changes_(changes) {}
 
-  // This member was removed, and has sent what it had to: it is to be stopped for good.
+  // The callback runs once this member is removed and has sent its final messages. It must then shut down.
   void set_on_removed(std::function<void()> on_removed) { on_removed_ = std::move(on_removed); }
   void leave_if_removed();
   void on_own_removal_reported(const std::string& why);
 
-  // A peer has applied the removal of another member before this one.
+  // Records that a peer has applied the removal of `id`, which is not applied locally yet.
   void on_removal_reported(MemberId id) { reported_.insert(id); }
   bool is_removed(MemberId id) const { return replica_.state().is_removed(id) || reported_.contains(id); }
   std::vector<MemberId> removed_by_majority() const;
 
-  Result<Bytes> force_new_cluster();       // before Raft is restored
-  bool forced() const { return forced_; }  // by this start
+  Result<Bytes> force_new_cluster();       // call before Raft is restored
+  bool forced() const { return forced_; }  // whether this process forced a new cluster
   bool forced_out(MemberId id) const;
 
  private:

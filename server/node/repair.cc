@@ -13,7 +13,7 @@ namespace fairlead::node {
 namespace {
 
 constexpr io::Nanos kDamageLogInterval = 600 * io::kSecond;
-// Behind the revision of a call for a hash: not the hash is asked for, but the state.
+// Appended to the revision in a kCallHashKv payload to request a snapshot instead of a hash.
 constexpr std::string_view kWantsState = "\x01";
 
 }  // namespace
@@ -26,7 +26,7 @@ bool Repair::asks_for_state(std::string_view payload) {
   return payload.size() > sizeof(int64_t) && payload.substr(sizeof(int64_t)) == kWantsState;
 }
 
-// All that the requester has applied is applied here behind a barrier, and in the checkpoint after it.
+// After a read barrier and a checkpoint, the snapshot includes everything that the requester has applied.
 void Repair::on_asked_for_state(const PeerCall& call) {
   if (doubted(replica_.id()) || !replica_.store->damages().empty())
     return peer_calls_.reply(call, data_loss("the data of this member is damaged too"), {});
@@ -49,7 +49,7 @@ void Repair::look() {
   if (replica_.stopping) return hold(false);
   damages_ = replica_.store->damages();
   if (damages_.empty()) {
-    asked_ = {};  // compaction may have done it
+    asked_ = {};  // compaction may have removed the damaged files
     hold(false);
   }
   bool fit = damages_.empty() && !doubted(replica_.id());
@@ -63,8 +63,8 @@ void Repair::look() {
   if (now >= ask_at_ && !arriving && (asked_.value == 0 || answered_)) ask();
 }
 
-// To the voter that has most of the log, whose data nobody doubts. Should the others be no better off, leadership comes
-// back and stays longer each time.
+// Transfers leadership to the most up-to-date voter whose data is not suspect. If the others are damaged too,
+// leadership returns, so the delay grows with each attempt.
 void Repair::hand_leadership_over() {
   io::Nanos now = replica_.now();
   if (!replica_.raft->is_leader() || now < hand_over_at_) return;
@@ -81,7 +81,7 @@ void Repair::hand_leadership_over() {
                          {{"to", hex(to.value)}, {"to-name", replica_.name_of(to)}});
 }
 
-// One after the other, so that a damaged one is not asked for ever.
+// Rotates through the members, so that a damaged one is not retried forever.
 MemberId Repair::next_to_ask() const {
   MemberId first;
   for (const auto& [id, member] : replica_.state().members()) {
@@ -95,7 +95,7 @@ MemberId Repair::next_to_ask() const {
 }
 
 void Repair::ask() {
-  // Who leads has to be rid of that first: its state is what the others follow.
+  // A leader must step down first, because the other members replicate from it.
   if (replica_.raft->is_leader() && replica_.state().members().size() > 1) return;
   MemberId to = next_to_ask();
   if (to.value == 0) return tell_alone();
@@ -109,7 +109,7 @@ void Repair::ask() {
   peer_calls_.call(to, kCallHashKv, payload, kRepairAnswerMax, [this, to](const Status& status, std::string_view) {
     if (asked_ != to) return;
     answered_ = true;
-    ask_later();  // should nothing come of it
+    ask_later();  // retry if no snapshot arrives
     if (status.is_ok()) return;
     asked_ = {};
     hold(false);
@@ -144,16 +144,16 @@ bool Repair::takes(Index applied) const {
          !replica_.raft->is_leader();
 }
 
-// The next offer is of the state as of after the question: nothing is applied here until it has come.
+// Pauses applying and requests again, so that the next snapshot is not older than the local state.
 void Repair::overtaken() {
   if (asked_.value == 0 || replica_.stopping) return;
-  last_asked_ = MemberId(asked_.value - 1);  // the same one: what has come of its files is not sent again
+  last_asked_ = MemberId(asked_.value - 1);  // use the same member, so that received files are reused
   if (next_to_ask().value == 0) return;
   hold(true);
   ask();
 }
 
-// It is fetched again when applying goes on; and not at all where another member's state brings it.
+// The record is fetched again when applying resumes, unless the snapshot already covers the entry.
 bool Repair::apply_waits(const Status& why) {
   if (replica_.state().members().size() <= 1) return false;
   replica_.logger().error("cannot apply an entry because data is damaged; waiting for a snapshot from another member",
@@ -164,7 +164,7 @@ bool Repair::apply_waits(const Status& why) {
 void Repair::hold(bool on) {
   if (on == (hold_until_ != 0)) return;
   hold_until_ = on ? replica_.now() + kRepairHoldMax : 0;
-  if (hooks_.installing()) return;  // its end sees to it
+  if (hooks_.installing()) return;  // applying resumes when the install finishes
   install_.set_paused(on);
   replica_.schedule_iteration();
 }

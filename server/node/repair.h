@@ -1,16 +1,15 @@
-// What a member does about damage on its disk, and about its own name under the alarm CORRUPT: it does not lead, and it
-// takes the state of another member in the place of files that cannot be read.
+// Handles damaged data files, and a CORRUPT alarm for this member. The member gives up leadership, and replaces
+// unreadable files with a snapshot from another member.
 //
-// The state travels as a snapshot does (snapshot_protocol.h), and only segments are replaced: log,
-// term and vote stay, so nothing that was acknowledged is given up. What is taken stands at or above the own applied
-// index. While it is on its way this member goes on applying; if it was overtaken, applying pauses and the difference
-// alone is sent once more.
+// The transfer uses snapshot_protocol.h and replaces only data segments. The log, term and vote are kept, so no
+// acknowledged write is lost. The snapshot must be at or above the local applied index. The member keeps applying
+// during the transfer; if it passes the snapshot, applying pauses and only the difference is sent again.
 //
-// Only members that know such a question are asked (feature_level.h). A cluster of one has nobody to ask: the log names
-// the way by a backup.
+// Only members whose feature level supports repair are contacted (feature_level.h). A single-member cluster logs that
+// it must be restored from a backup.
 //
-// Threads: the loop. Bounds: one question at a time, pauses between two that grow to kRepairPauseMax; applying pauses
-// for kRepairHoldMax at most.
+// Threads: event loop only. Bounds: one request at a time, with a backoff of up to kRepairPauseMax. Applying pauses for at
+// most kRepairHoldMax.
 #pragma once
 
 #include <functional>
@@ -32,12 +31,12 @@ constexpr io::Nanos kRepairLook = 1 * io::kSecond;
 constexpr io::Nanos kRepairPauseMin = 2 * io::kSecond;
 constexpr io::Nanos kRepairPauseMax = 60 * io::kSecond;
 constexpr io::Nanos kRepairHoldMax = 30 * io::kSecond;
-constexpr io::Nanos kRepairAnswerMax = 90 * io::kSecond;  // the other one may have to write a checkpoint first
+constexpr io::Nanos kRepairAnswerMax = 90 * io::kSecond;  // the peer may have to write a checkpoint first
 
 class Repair {
  public:
   struct Hooks {
-    std::function<bool()> receiving;  // a snapshot, its install included
+    std::function<bool()> receiving;  // whether a snapshot is being received or installed
     std::function<bool()> installing;
   };
   Repair(Replica& replica, ReadBarrier& barrier, PeerCalls& peer_calls, const VersionMonitor& versions,
@@ -53,16 +52,16 @@ class Repair {
 
   void start();
   void stop() { replica_.world.loop->cancel_timer(timer_); }
-  // Whether a call of kCallHashKv asks for this member's state, in the place of damaged files.
+  // Returns whether a kCallHashKv payload requests a repair snapshot instead of a hash.
   static bool asks_for_state(std::string_view payload);
   void on_asked_for_state(const PeerCall& call);
 
-  // An entry needs what cannot be read. True: it waits for another member's state; false: there is none to wait for.
+  // Called when an entry needs unreadable data. Returns true if it waits for a repair, false if none is possible.
   bool apply_waits(const Status& why);
 
   bool wants_state() const { return asked_.value != 0; }
-  bool takes(Index applied) const;  // now, in the place of the own state
-  void overtaken();                 // what has arrived stands below the own applied index
+  bool takes(Index applied) const;  // whether a snapshot at this index can replace the local state now
+  void overtaken();                 // called when the received snapshot is older than the applied index
   void installed();
 
  private:
@@ -84,17 +83,17 @@ class Repair {
   SnapshotInstall& install_;
   const Hooks hooks_;
   io::TimerId timer_ = 0;
-  std::vector<storage::Damage> damages_;  // as of the last look
+  std::vector<storage::Damage> damages_;  // as of the last check
 
-  MemberId asked_;  // whose state is on its way, or asked for; 0: nobody's
+  MemberId asked_;  // the member that a snapshot was requested from, or 0
   MemberId last_asked_;
   bool answered_ = false;
   io::Nanos ask_at_ = 0;
   io::Nanos pause_ = kRepairPauseMin;
-  io::Nanos hold_until_ = 0;  // 0: applying does not wait
+  io::Nanos hold_until_ = 0;  // 0 unless applying is paused
   io::Nanos hand_over_at_ = 0;
   io::Nanos hand_over_pause_ = kRepairPauseMin;
-  io::Nanos logged_alone_at_ = 0;  // 0: never
+  io::Nanos logged_alone_at_ = 0;  // 0 if never logged
 };
 
 }  // namespace fairlead::node

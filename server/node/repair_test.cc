@@ -1,4 +1,4 @@
-// Damage on the disks of whole nodes: who says so, who leads, and what comes in its place.
+// Tests how nodes report disk damage, transfer leadership and repair their files.
 #include "server/node/repair.h"
 
 #include <gtest/gtest.h>
@@ -37,7 +37,7 @@ class RepairTest : public ::testing::Test {
     ASSERT_TRUE(cluster->wait([&] { return cluster->node(m).store().state().applied >= upto; }));
     cluster->run_for(kSecond);
   }
-  // A bit in the middle of the largest segment; its name.
+  // Flips a bit in the middle of the largest segment, and returns the file name.
   std::string rot(size_t m) {
     io::sim::DiskImage& disk = cluster->world().disk(cluster->host(m));
     std::pair<uint64_t, std::string> largest;
@@ -47,7 +47,7 @@ class RepairTest : public ::testing::Test {
     EXPECT_TRUE(disk.flip_bit(largest.second, largest.first / 2, 5).is_ok());
     return largest.second.substr(largest.second.rfind('/') + 1);
   }
-  // How many of the keys the member itself cannot read.
+  // Returns the number of keys that the member cannot read locally.
   int unreadable(size_t m) {
     int failed = 0;
     for (int i = 0; i < kKeys; ++i) {
@@ -90,7 +90,7 @@ TEST_F(RepairTest, AFollowersDamagedFilesAreReplacedAndItsLogStays) {
   EXPECT_EQ(unreadable(m), 0);
   EXPECT_EQ(cluster->node(m).log().first_index(), first) << "segments are replaced, not the log";
   ASSERT_TRUE(cluster->put(m, "after", "v").is_ok());
-  // It is a member like the others, also after a restart.
+  // The repaired member also works after a restart.
   cluster->kill(m);
   ASSERT_TRUE(cluster->wait([&] { return !cluster->running(m); }));
   cluster->start(m);
@@ -150,7 +150,7 @@ TEST_F(RepairTest, TheScrubberSkipsFilesThatWereCleanedAway) {
   EXPECT_TRUE(cluster->node(0).store().damages().empty());
 }
 
-// Header, blocks, table, directory and footer of segments, and dead lists.
+// Covers each segment's header, blocks, table, key index and footer, and the lists of obsolete records.
 TEST_F(RepairTest, TheScrubberFindsAFlippedBitInAnyByte) {
   std::set<char> kinds;
   for (uint64_t offset = 0, flipped = 1; flipped > 0; ++offset) {
@@ -199,7 +199,7 @@ TEST_F(RepairTest, ADamagedLeaderHandsLeadershipOver) {
   EXPECT_EQ(unreadable(m), 0);
 }
 
-// Writes go on all the time: what arrives is always a little behind, until applying pauses for the difference.
+// Under constant writes each snapshot arrives slightly outdated, until applying pauses for the difference.
 TEST_F(RepairTest, UnderLoad) {
   make(3);
   size_t m = (cluster->wait_for_leader() + 1) % 3, other = (m + 1) % 3;
@@ -232,7 +232,7 @@ TEST_F(RepairTest, UnderLoad) {
   EXPECT_EQ(cluster->node(m).state().hash(), cluster->node(other).state().hash());
 }
 
-// An entry that needs the damaged value waits for another member's, and then has the same outcome as everywhere.
+// An entry that needs the damaged value waits for the repair, and then has the same outcome as on other members.
 TEST_F(RepairTest, ApplyWaitsForWhatItNeeds) {
   make(3);
   size_t m = (cluster->wait_for_leader() + 1) % 3, other = (m + 1) % 3;
@@ -257,7 +257,7 @@ TEST_F(RepairTest, ApplyWaitsForWhatItNeeds) {
   EXPECT_EQ(cluster->get_local(m, key(3)), cluster->get_local(other, key(3)));
 }
 
-// Members of an older release do not know the question: none of them is asked, and one that knows it is found.
+// Members on an older release do not support repair requests, and are skipped.
 TEST_F(RepairTest, AnOlderMemberIsNotAsked) {
   make(3, 2);
   ASSERT_TRUE(cluster->make_leader(2));
@@ -268,7 +268,7 @@ TEST_F(RepairTest, AnOlderMemberIsNotAsked) {
   EXPECT_EQ(cluster->node(1).stats().snapshots_sent, 1u);
 }
 
-// One that is alone goes on with what it can read, and says what it cannot.
+// A single member keeps serving the readable data and reports the damage.
 TEST_F(RepairTest, AClusterOfOneGoesOn) {
   make(1);
   std::string file = rot(0);
@@ -281,7 +281,7 @@ TEST_F(RepairTest, AClusterOfOneGoesOn) {
   EXPECT_TRUE(cluster->put(0, "after", "v").is_ok());
 }
 
-// Damaged on both sides: leadership stays somewhere, and the third one helps both.
+// With two damaged members, the cluster keeps a leader and the third member repairs both.
 TEST_F(RepairTest, TwoOfThree) {
   make(3);
   size_t m = cluster->wait_for_leader(), other = (m + 1) % 3;
@@ -294,16 +294,16 @@ TEST_F(RepairTest, TwoOfThree) {
   EXPECT_EQ(unreadable(m) + unreadable(other), 0);
 }
 
-// ---- an end in the middle
+// ---- exit during an install
 
-// A second signal ends the process at once. A worker that builds the index of an installed snapshot then finishes what
-// it has begun, while the member is gone already.
+// A second signal stops the member immediately. A worker that is building a snapshot's index then finishes after the
+// member has been destroyed.
 TEST_F(RepairTest, AnEndWhileASnapshotIsInstalled) {
   make(3);
   size_t m = (cluster->wait_for_leader() + 1) % 3;
   rot(m);
   EXPECT_GT(unreadable(m), 0);
-  // From job to job, to the one behind the new manifest.
+  // Step through the jobs until the first one after the manifest switch.
   Index before = cluster->node(m).store().state().applied;
   ASSERT_TRUE(cluster->put(m, "one", "more").is_ok());
   for (int jobs = 0;
@@ -360,13 +360,13 @@ TEST(Fence, TheNamedMemberAloneIsOutAndDoesNotLead) {
   EXPECT_TRUE(cluster.wait([&] { return cluster.get_local(m, "k") == "later"; })) << "it goes on applying";
   cluster.run_for(10 * kSecond);
   EXPECT_FALSE(cluster.node(m).is_leader());
-  // Two of three that are doubted leave nobody to believe.
+  // With alarms for two of three members, no trusted majority remains.
   ASSERT_TRUE(raise_corrupt(cluster, other, cluster.node(other).member_id()));
   EXPECT_EQ(cluster.put((m + 2) % 3, "k", "v"), state::err_corrupt());
   for (size_t i = 0; i < 3; ++i) EXPECT_TRUE(cluster.wait([&] { return stopped(cluster, i); }));
 }
 
-// A member of an older release refuses every entry while the alarm is on: then all have to.
+// A member on an older release rejects every entry while the alarm is active, so all members must do the same.
 TEST(Fence, BesideAnOlderMemberAllStop) {
   TestCluster cluster(3, [](size_t member, Config& c) {
     if (member == 2) c.feature_level = state::kLevelFirst;

@@ -1,8 +1,8 @@
-// What all collaborators of a node stand on: this member's copy of the state, its disk, Raft, the connections to its
-// peers, and the event loop. It knows none of the collaborators.
+// The state that all components of a node share: the replicated state machine, storage, Raft, the peer transport and
+// the event loop. It does not depend on any of the components.
 //
-// What is given to guard(), post(), after() and run_on_worker() is dropped with the Replica, as are the results of
-// store and log. The collaborators are destroyed with it, so their callbacks may capture `this`.
+// Callbacks passed to guard(), post(), after() and run_on_worker(), and those of the store and the log, are dropped
+// when the Replica is destroyed. The components are destroyed with it, so their callbacks may capture `this`.
 #pragma once
 
 #include <functional>
@@ -25,23 +25,23 @@ namespace fairlead::node {
 
 using Done = std::function<void(const Status& status)>;
 
-// Written by SnapshotInstall alone.
+// Only SnapshotInstall modifies this.
 struct InstallProgress {
-  bool switching = false;    // the index in memory and the segments on disk may not belong together
-  raft::WriteSeq log_reset;  // the write that restarts the log behind the snapshot, until the manifest confirms it
-  bool acknowledged = true;  // the sender knows that the last snapshot is installed
+  bool switching = false;    // the in-memory index may not match the segments on disk
+  raft::WriteSeq log_reset;  // the write that resets the log after the snapshot, until the manifest confirms it
+  bool acknowledged = true;  // the last install was acknowledged to the sender
 };
 
 class Replica {
  public:
   Replica(const io::World& given, Config settings) : world(given), config(std::move(settings)) {}
 
-  // Blocking, at the start (recovery.cc). Opens the data directory, or makes it, and loads the state.
+  // Opens or creates the data directory and loads the state (recovery.cc). It blocks, and is called at startup.
   Result<storage::RecoveredLog> recover();
-  // After recover(). `forced_change`: the entry of --force-new-cluster, or empty.
+  // Call this after recover(). `forced_change` is the entry for --force-new-cluster, or empty.
   void restore_raft(storage::RecoveredLog recovered, Bytes forced_change);
   bool is_first_start() const { return first_start_; }
-  // The state of the store's manifest, if this program may serve it.
+  // Loads the state in the store's manifest. Fails if this release is too old for it.
   Result<state::State> load_state(std::unique_ptr<mvcc::Keyspace> loaded) const;
 
   const state::State& state() const { return state_; }
@@ -50,7 +50,7 @@ class Replica {
   ClusterId cluster_id() const { return store->identity().cluster; }
   std::string name_of(MemberId id) const;
   bool has_leader() const { return raft->leader().value != 0; }
-  // The incarnation is in the high bits, so that an answer to an earlier process never matches.
+  // The start counter is in the high bits, so that a response to an earlier process never matches.
   uint64_t request_id_base() const { return start_guard->counter() << 40; }
 
   io::Nanos now() const { return world.loop->now(); }
@@ -59,10 +59,10 @@ class Replica {
   std::function<void()> guard(std::function<void()> closure) const { return lifetime_.guard(std::move(closure)); }
   void post(std::function<void()> closure);
   io::TimerId after(io::Nanos delay, std::function<void()> closure);
-  // For periodic work: up to a fifth earlier, if it then shares the wakeup of a tick. Wakeups are an idle member's CPU.
+  // Schedules periodic work up to 20% early if it can then share a tick's wakeup. Wakeups dominate idle CPU use.
   io::TimerId after_about(io::Nanos delay, std::function<void()> closure);
   void run_on_worker(std::function<void()> work, std::function<void()> done);
-  // Work is left over: the loop does not sleep before the next iteration.
+  // Makes the event loop run another iteration without sleeping.
   void schedule_iteration();
   void begin_iteration() { iteration_scheduled_ = false; }
 
@@ -70,7 +70,7 @@ class Replica {
     stats.request.observe(operation, succeeded, static_cast<double>(now() - since) / 1e9);
   }
 
-  // Ends the member. Only the first reason is reported.
+  // Stops the member with a fatal error. Only the first error is reported.
   void fatal(const Status& why);
   bool failed() const { return failed_; }
   void set_on_fatal(Done on_fatal) { on_fatal_ = std::move(on_fatal); }
@@ -80,21 +80,21 @@ class Replica {
   std::unique_ptr<storage::Store> store;
   std::unique_ptr<storage::Log> log;
   std::unique_ptr<raft::Raft> raft;
-  std::unique_ptr<peer::Transport> transport;  // from the start on
+  std::unique_ptr<peer::Transport> transport;  // null until the node starts
   std::unique_ptr<StartGuard> start_guard;
 
   Stats stats;
   StageMarks marks;
-  Answering answering;  // since is 0 outside of a request's callback
+  Answering answering;  // `since` is 0 outside a request's callback
   InstallProgress install;
-  io::Nanos last_tick = 0;  // when it was due
+  io::Nanos last_tick = 0;  // the scheduled time of the last tick
 
   bool leaving = false;   // removed from the cluster
   bool stopping = false;  // new requests are refused
   bool stopped = false;   // no more iterations
 
  private:
-  friend class Applier;  // alone applies entries and replaces the state
+  friend class Applier;  // the only class that applies entries and replaces the state
 
   state::State state_;
   Done on_fatal_;

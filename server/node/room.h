@@ -1,8 +1,8 @@
-// Whether there is room on a member's disks: what was free when it was last looked at, less what the member has taken
-// since, less what waits in memory and has to be written yet. So its own writes are counted at once, however fast they
-// come; another process's are seen by the next look.
+// Estimates the free space on a member's disks: the last measurement, minus the member's writes since then, minus data
+// in memory that is still to be written. The member's own writes therefore count immediately. Those of other processes
+// show up in the next measurement.
 //
-// The floor is what deletes, compaction, checkpoints and the cleaner need.
+// The floor is the space reserved for deletes, compaction, checkpoints and defragmentation.
 #pragma once
 
 #include <algorithm>
@@ -10,8 +10,8 @@
 
 namespace fairlead::node {
 
-constexpr uint64_t kLogShareOfDisk = 8;                 // of the disk, one in so many
-constexpr uint64_t kLogShareLeast = uint64_t{4} << 20;  // below that the log is not worth a checkpoint
+constexpr uint64_t kLogShareOfDisk = 8;                 // the log may use 1/N of the available space
+constexpr uint64_t kLogShareLeast = uint64_t{4} << 20;  // a smaller log does not justify a checkpoint
 constexpr uint64_t kTightFloors = 4;
 
 class Room {
@@ -19,12 +19,12 @@ class Room {
   struct Free {  // bytes
     uint64_t data = 0;
     uint64_t log = 0;
-    bool apart = false;  // the log has a disk of its own; else both are the same
+    bool apart = false;  // the log is on a separate disk; otherwise both values are equal
   };
   struct Taken {            // bytes
-    uint64_t segments = 0;  // of record segments
-    uint64_t log = 0;       // of the log's files
-    uint64_t waiting = 0;   // of records that no checkpoint has
+    uint64_t segments = 0;  // data segment files
+    uint64_t log = 0;       // WAL files
+    uint64_t waiting = 0;   // records not yet checkpointed
   };
 
   explicit Room(uint64_t floor_bytes) : floor_(floor_bytes) {}
@@ -35,12 +35,13 @@ class Room {
   uint64_t for_log(const Taken& now) const;
   uint64_t floor() const { return floor_; }
 
-  // Low from the floor down, and until twice as much is free again. `log_waits`: it has found no room already.
+  // Space is low from when it drops below the floor until twice the floor is free. It is also low if `log_waits`, which
+  // means that a WAL allocation has failed.
   bool judge(const Taken& now, bool log_waits);
   bool low() const { return low_; }
-  // Not much is left: worth a look every second.
+  // Returns whether space is scarce enough to measure it every second.
   bool tight(const Taken& now) const;
-  // What the log may take: a share of the disk, so that a small one is not filled by what only followers that lag need.
+  // Returns the log size limit, so that entries kept for lagging followers do not fill a small disk.
   uint64_t log_share(const Taken& now, uint64_t most) const;
 
  private:
@@ -59,10 +60,10 @@ inline void Room::looked(const Free& free, const Taken& then) {
   known_ = true;
 }
 
-// Files that went since are not counted: the next look finds what they have given back.
+// Space freed by deleting files is not counted until the next measurement.
 inline uint64_t Room::for_data(const Taken& now) const {
   const uint64_t taken = left_of(now.segments, then_.segments) + (free_.apart ? 0 : left_of(now.log, then_.log));
-  return left_of(free_.data, taken + now.waiting + now.waiting / 8);  // with the directories of what is written
+  return left_of(free_.data, taken + now.waiting + now.waiting / 8);  // includes the segments' key indexes
 }
 
 inline uint64_t Room::for_log(const Taken& now) const {

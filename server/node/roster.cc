@@ -7,7 +7,7 @@
 namespace fairlead::node {
 namespace {
 
-// The change in an entry, if it is one.
+// Returns the membership change in an entry, if it has one.
 std::optional<state::MemberChange> change_in(const raft::Entry& entry) {
   Bytes envelope_bytes = entry.data;
   if (entry.type == raft::EntryType::kConfig) {
@@ -27,8 +27,8 @@ std::optional<state::MemberChange> change_in(const raft::Entry& entry) {
 
 }  // namespace
 
-// From the moment it is in the log a new member counts for Raft: it must be let in, and be found, before the change is
-// applied. After a start nobody may know that it was committed before it has voted.
+// Raft counts a new member as soon as the change is in the log, so it must be connected before the change is applied.
+// After a restart, its vote may be needed to establish that the change was committed.
 void Roster::on_appended(const raft::Entry& entry) {
   std::optional<state::MemberChange> change = change_in(entry);
   if (!change) return;
@@ -63,7 +63,7 @@ state::MemberMap Roster::members_to_come() const {
   return out;
 }
 
-// Connections to all members, and to no other peer. A remote that is still needed connects again.
+// Connects to all members and disconnects other peers. A peer that is still needed reconnects.
 void Roster::connect() {
   if (!replica_.transport) return;
   state::MemberMap all = members_to_come();

@@ -1,4 +1,4 @@
-// The members with the changes that are in the own log and not yet applied. Keeps a connection to each of them.
+// Tracks the member list, including changes that are logged but not yet applied, and keeps a connection to each member.
 #pragma once
 
 #include <map>
@@ -11,7 +11,7 @@ class Roster {
  public:
   explicit Roster(Replica& replica) : replica_(replica) {}
 
-  // Also those whose addition is not yet known to be committed: what a new member must find.
+  // Includes members whose addition may not be committed yet, so that a joining member finds itself in the list.
   state::MemberMap members_to_come() const;
   const std::map<Index, state::MemberChange>& pending() const { return pending_; }
 

@@ -9,9 +9,9 @@
 namespace fairlead::node {
 namespace {
 
-constexpr io::Nanos kConfirmRetry = io::kSecond;  // while the disk has no room for a manifest
+constexpr io::Nanos kConfirmRetry = io::kSecond;  // while the disk has no space for a manifest
 
-// Has a pin of its own and nothing of the node, which a second signal or a fatal error may destroy meanwhile.
+// Holds its own pin and no reference to the node, which a second signal or a fatal error may destroy meanwhile.
 struct LoadJob {
   storage::PinReader reader;
   std::unique_ptr<mvcc::Keyspace> keyspace;  // the old one, then the new one
@@ -53,7 +53,7 @@ void SnapshotInstall::load(Done done) {
                                                std::make_unique<mvcc::Keyspace>(replica_.keyspace().unload()),
                                                {}});
   auto replace = [this, job, done = std::move(done)] {
-    // The manifest is switched already: without its state this member cannot go on.
+    // The manifest has already been switched, so a failure to load it is fatal.
     if (!job->status.is_ok()) return replica_.fatal(job->status);
     FAILPOINT(applyAfterOpenSnapshot);
     Result<state::State> next = replica_.load_state(std::move(job->keyspace));
@@ -75,7 +75,7 @@ void SnapshotInstall::on_log_durable(raft::WriteSeq upto) {
   if (replica_.install.log_reset.value != 0 && upto >= replica_.install.log_reset && !confirming_log_) confirm_log();
 }
 
-// The log that belongs to the installed state stands: from now on its loss is an error, and the sender may know.
+// Records that the reset log is durable. From then on a missing log is an error, and the snapshot can be acknowledged.
 void SnapshotInstall::confirm_log() {
   confirming_log_ = true;
   replica_.store->confirm_log(replica_.log->durable_position(), [this](Status status) {

@@ -1,8 +1,8 @@
-// The only way to replace the state of a running member. In this order:
+// Installs a received snapshot, which is the only way to replace the state of a running member. The steps are:
 //   1. Applying, reads and checkpoints pause.
-//   2. The manifest names the received files.
-//   3. A worker frees the old index, then builds theirs. The new State takes the place of the old one.
-//   4. Raft restarts the log behind it, unless the log already holds its last entry.
+//   2. The manifest is switched to the received files.
+//   3. A worker frees the old index, then builds the new one. The new State replaces the old one.
+//   4. Raft resets the log to start after the snapshot, unless the log already contains its last entry.
 //   5. The manifest confirms that log. Only then is the snapshot acknowledged.
 #pragma once
 
@@ -25,14 +25,14 @@ class SnapshotInstall {
       : replica_(replica), applier_(applier), hooks_(std::move(hooks)) {}
 
   void set_paused(bool paused);
-  // With a checkpoint, or with the install before.
+  // Returns whether a checkpoint or the previous install is still in progress.
   bool store_busy() const { return replica_.store->busy() || replica_.install.log_reset.value != 0; }
-  // While paused, and the store is not busy. `done` runs after step 3; after an error nothing has changed.
+  // Requires that applying is paused and the store is idle. `done` runs after step 3. An error changes nothing.
   void run(std::unique_ptr<storage::Receiver> files, Done done);
 
   void on_log_reset(raft::WriteSeq seq) { replica_.install.log_reset = seq; }
   void on_log_durable(raft::WriteSeq upto);
-  // Once an iteration, when Raft's writes are submitted.
+  // Called once per loop iteration, after Raft's writes are submitted.
   void acknowledge_if_log_stays() {
     if (!replica_.install.acknowledged && !store_busy()) acknowledge();
   }

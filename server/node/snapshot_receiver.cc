@@ -104,7 +104,7 @@ void SnapshotReceiver::want_more() {
   channel_->flush();
 }
 
-// What was asked for before a file turned out to be damaged may still come: only the next in order counts.
+// Pieces requested before a file failed verification may still arrive. Only the next expected piece is accepted.
 void SnapshotReceiver::on_piece(std::string_view head, const Bytes& piece) {
   Reader in(head);
   auto file = in.fixed<uint64_t>();
@@ -128,7 +128,7 @@ void SnapshotReceiver::write_next() {
     if (status.code() == Code::kDataLoss) {
       if (++damaged_files_ >= kDamagedFilesMax)
         return refuse("what arrives is damaged, again and again; is the sender's disk? " + status.to_string());
-      return want_from_start();  // the damaged file once more, from its beginning
+      return want_from_start();  // download the damaged file again
     }
     if (!status.is_ok()) {
       files_.reset();
@@ -140,7 +140,7 @@ void SnapshotReceiver::write_next() {
   }));
 }
 
-// Behind the log of a member that lags; or, the log staying as it is, in the place of damaged segments.
+// A snapshot is useful if it is ahead of this member's log, or if it can replace damaged segments.
 bool SnapshotReceiver::of_use(Index applied) const {
   return !replica_.stopping && (replica_.raft->wants_snapshot(applied) || repair_.takes(applied));
 }
@@ -149,7 +149,7 @@ void SnapshotReceiver::install() {
   if (!of_use(applied_)) {
     if (repair_.wants_state() && !installing_) {
       refuse("this member has gone on meanwhile", replica_.raft->commit());
-      return repair_.overtaken();  // the next offer's files are mostly these
+      return repair_.overtaken();  // the next offer can reuse most of these files
     }
     files_.reset();
     if (std::exchange(installing_, false)) {  // it waited for a checkpoint; nothing was switched yet

@@ -1,4 +1,4 @@
-// Fetches the files of a snapshot (snapshot_protocol.h), and has them installed.
+// Downloads the files of a snapshot (snapshot_protocol.h) and passes them to SnapshotInstall.
 #pragma once
 
 #include <deque>
@@ -22,9 +22,9 @@ class SnapshotReceiver final : public peer::ChannelHandler {
       : replica_(replica), install_(install), space_(space), repair_(repair) {}
   ~SnapshotReceiver() override { close(); }
 
-  // A new connection takes the place of the one before.
+  // A new connection replaces the previous one.
   void take(std::unique_ptr<peer::Channel> channel);
-  // The installed state and the log behind it are durable: the sender is told.
+  // Acknowledges the snapshot to the sender, once the installed state and the log are durable.
   void installed();
   bool installing() const { return installing_; }
   bool receiving() const { return installing_ || (channel_ && files_); }
@@ -39,7 +39,7 @@ class SnapshotReceiver final : public peer::ChannelHandler {
   void on_closed(peer::Channel&, const Status& why) override;
   void on_offer(std::string_view head, const Bytes& manifest);
   void on_piece(std::string_view head, const Bytes& piece);
-  void want_from_start();  // of what is not there yet
+  void want_from_start();  // restarts the requests at the first missing piece
   void want_more();
   void write_next();
   bool of_use(Index applied) const;
@@ -53,10 +53,10 @@ class SnapshotReceiver final : public peer::ChannelHandler {
   Repair& repair_;
   std::unique_ptr<peer::Channel> channel_;
   std::unique_ptr<storage::Receiver> files_;
-  std::string manifest_;  // of files_: the same offer goes on where it was
+  std::string manifest_;  // describes files_; an identical offer resumes the transfer
   Index applied_;
   int damaged_files_ = 0;  // since the offer
-  io::Nanos began_ = -1;   // of what is received now, interruptions included; -1: nothing is
+  io::Nanos began_ = -1;   // start of the current transfer, across reconnects; -1 if idle
   MemberId sender_;
   bool writing_ = false;
   bool installing_ = false;
@@ -64,9 +64,9 @@ class SnapshotReceiver final : public peer::ChannelHandler {
     size_t file = 0;
     uint64_t offset = 0;
   };
-  Want next_want_;                                // what is asked for next
-  std::deque<Want> wanted_;                       // asked for, in order
-  std::deque<std::pair<size_t, Bytes>> arrived_;  // file, piece: to be written, in order
+  Want next_want_;                                // the next piece to request
+  std::deque<Want> wanted_;                       // outstanding requests, in order
+  std::deque<std::pair<size_t, Bytes>> arrived_;  // file and piece, in the order to write them
   Lifetime transfer_;                             // cancelled by close()
 };
 

@@ -20,7 +20,7 @@ class SnapshotSenders::Sender final : public peer::ChannelHandler {
   ~Sender() override;
   void start();
   bool over() const { return over_; }
-  Index applied() const { return info_.applied; }  // what it brings the receiver to
+  Index applied() const { return info_.applied; }  // the snapshot's index
 
  private:
   peer::Hello own_hello(peer::Channel&) override;
@@ -47,7 +47,7 @@ class SnapshotSenders::Sender final : public peer::ChannelHandler {
   bool over_ = false;
 };
 
-// One that is over may outlive the node: it holds nothing of it any more.
+// A finished sender may outlive the node, and must not access it.
 SnapshotSenders::Sender::~Sender() {
   if (over_) return;
   replica_.world.loop->cancel_timer(idle_timer_);
@@ -59,7 +59,7 @@ void SnapshotSenders::Sender::start() {
   began_ = replica_.now();
   ++replica_.stats.snapshots_to[to_].in_flight;
   channel_ = replica_.transport->dial_snapshot(to_, this);
-  // Never an outcome inside the iteration that asked for the snapshot.
+  // The outcome must not be reported in the iteration that requested the snapshot.
   if (!channel_) {
     replica_.post(lifetime_.guard([this] { finish(false, "the peer has no known address"); }));
     return;
@@ -118,7 +118,7 @@ void SnapshotSenders::Sender::on_frame(peer::Channel&, uint8_t type, std::string
   }
 }
 
-// One read at a time, so that answers leave in the order of the questions.
+// Reads one piece at a time, so that responses are sent in request order.
 void SnapshotSenders::Sender::send_pieces() {
   if (reading_ || wanted_.empty()) return;
   reading_ = true;
@@ -145,8 +145,8 @@ void SnapshotSenders::Sender::read_piece() {
 
 void SnapshotSenders::Sender::on_closed(peer::Channel&, const Status& why) { finish(false, why.to_string()); }
 
-// One that the receiver has no need of says where to go on, as if it had been installed: the leader may have forgotten,
-// or never heard, how far a member is that died behind an install.
+// A receiver that does not need the snapshot reports its commit index, which is treated like a completed install. The
+// leader may lack the progress of a member that crashed just after an install.
 void SnapshotSenders::Sender::finish(bool sent, const std::string& why, Index there) {
   if (over_) return;
   over_ = true;
@@ -171,12 +171,12 @@ void SnapshotSenders::Sender::finish(bool sent, const std::string& why, Index th
     else if (!PLANTED(kSendFailureUntold))
       replica_.raft->snapshot_failed(to_);
   }
-  info_ = {};  // the pin
+  info_ = {};  // releases the pin
 }
 
 void SnapshotSenders::send(MemberId to) {
-  // A checkpoint from before the last change of the members would not do: who starts from it would look for members
-  // that have left, and take nothing from those that are there. It asks again, and there is a newer one then.
+  // A checkpoint from before the last membership change is unusable: the receiver would dial removed members and reject
+  // current ones. A newer checkpoint will exist when the snapshot is retried.
   const Index applied = replica_.store->state().applied;
   const bool outdated =
       applied < replica_.raft->config_index() && replica_.raft->config_index() <= replica_.state().applied();

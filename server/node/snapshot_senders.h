@@ -1,4 +1,4 @@
-// Snapshots on their way to other members, one to each at most (snapshot_protocol.h).
+// Sends snapshots to other members, at most one per member at a time (snapshot_protocol.h).
 #pragma once
 
 #include <map>
@@ -14,14 +14,14 @@ class SnapshotSenders {
  public:
   SnapshotSenders(Replica& replica, Checkpointer& checkpointer) : replica_(replica), checkpointer_(checkpointer) {}
 
-  // Raft hears the outcome, never inside the call.
+  // The outcome is reported to Raft asynchronously.
   void send(MemberId to);
-  std::optional<Index> oldest_in_flight() const;  // its applied index
+  std::optional<Index> oldest_in_flight() const;  // the applied index of the oldest snapshot being sent
   void close() { senders_.clear(); }
 
  private:
   class Sender;
-  // Takes the bytes from the rate that all senders share. Returns how long they have to wait.
+  // Charges the bytes to the rate limit that all senders share. Returns how long to wait before sending them.
   io::Nanos throttle(uint64_t bytes);
 
   Replica& replica_;

@@ -13,11 +13,11 @@ namespace fairlead::node {
 namespace {
 
 constexpr io::Nanos kAlarmTick = 1 * io::kSecond;
-constexpr io::Nanos kDiskDisarmDelay = 10 * io::kSecond;  // after a disk was full: its room is measured, not guessed
-constexpr uint64_t kDisarmNumerator = 9, kDisarmDenominator = 10;  // of the quota
+constexpr io::Nanos kDiskDisarmDelay = 10 * io::kSecond;  // after a full disk, whose free space is measured directly
+constexpr uint64_t kDisarmNumerator = 9, kDisarmDenominator = 10;  // fraction of the quota
 constexpr io::Nanos kMeasureSoon = io::kSecond;
 constexpr io::Nanos kDefragmentInterval = 5 * io::kSecond;
-constexpr uint64_t kCheckShare = 16;      // of the floor, written since the last check
+constexpr uint64_t kCheckShare = 16;      // check again after writing 1/N of the floor
 constexpr uint64_t kCheckStep = 1 << 20;  // before the first measurement
 
 struct Measurement {
@@ -25,7 +25,7 @@ struct Measurement {
   Status status;
 };
 
-// On a worker.
+// Runs on a worker.
 void measure_free_space(io::Disk& disk, const std::string& dir, const std::string& log_dir, uint64_t ballast_bytes,
                         uint64_t ballast_from, Measurement& out) {
   Result<uint64_t> data = disk.free_bytes(dir);
@@ -91,7 +91,7 @@ void SpaceMonitor::check_memory() {
   if (raise_alarm()) log_cause();
 }
 
-// Whoever disarms the alarm may have freed the disk since the last measurement.
+// An administrator who disarms the alarm may have freed disk space since the last measurement.
 void SpaceMonitor::on_alarms_changed(const state::AlarmCommand& command) {
   below_quota_since_ = 0;
   if (command.action != state::AlarmAction::kDeactivate || !room_.low()) return;
@@ -107,7 +107,7 @@ void SpaceMonitor::after_measurement(std::function<void()> done) {
   after_measurement_.push_back(std::move(done));
 }
 
-// As etcd: the alarm is on by the time the client reads the error.
+// As in etcd, the alarm is active by the time the client receives the error.
 void SpaceMonitor::refuse(ApplyDone done) {
   ++replica_.stats.proposals_failed;
   state::Alarm own{replica_.id(), state::AlarmType::kNoSpace};
@@ -116,7 +116,7 @@ void SpaceMonitor::refuse(ApplyDone done) {
     return;
   }
   refused_.push_back(std::move(done));
-  if (refused_.size() > 1) return;  // it is on its way
+  if (refused_.size() > 1) return;  // the alarm has already been proposed
   log_cause();
   alarms_.change(state::AlarmAction::kActivate, own, [this](const Status&, const std::vector<state::Alarm>&) {
     for (ApplyDone& refused : std::exchange(refused_, {})) refused(state::err_no_space(), nullptr);
@@ -133,7 +133,7 @@ Status SpaceMonitor::room_for(uint64_t bytes) const {
   return free >= bytes ? Status() : storage::no_room(replica_.config.data_dir, bytes, free);
 }
 
-// Above this a checkpoint gives the log's space back.
+// Above this size a checkpoint compacts the log.
 uint64_t SpaceMonitor::log_bytes_max() const {
   return room_.log_share(taken_space(), replica_.config.checkpoint_log_bytes + replica_.config.log_keep_bytes);
 }
@@ -168,7 +168,7 @@ void SpaceMonitor::measure() {
                          });
 }
 
-// Every iteration: cheap while little was written.
+// Runs in every iteration, and is cheap unless much was written.
 void SpaceMonitor::count_own_writes() {
   const uint64_t written = replica_.log->stats().bytes;
   const uint64_t step = room_.known() ? room_.floor() / kCheckShare : kCheckStep;
@@ -188,7 +188,7 @@ void SpaceMonitor::check_space() {
     replica_.logger().error("the disk is almost full or out of inodes; free up disk space",
                             {{"free-bytes", replica_.stats.free_bytes}, {"floor-bytes", room_.floor()}});
   raise_alarm();
-  // What is dead goes without waiting for the share at which it usually does.
+  // Reclaim obsolete records without waiting for the usual threshold.
   const io::Nanos now = replica_.now();
   const bool dead = replica_.keyspace().stats().deaths_unwritten > 0 || replica_.store->stats().dead_records > 0;
   if (!dead || checkpointer_.defragmenting() || now - defragmented_at_ < kDefragmentInterval) return;
@@ -196,7 +196,7 @@ void SpaceMonitor::check_space() {
   checkpointer_.defragment();
 }
 
-// Its own, which only the member itself can judge; and the leader those of members that cannot speak for themselves.
+// Each member disarms its own alarm. The leader also disarms those of members that cannot do so themselves.
 bool SpaceMonitor::ends_alarm_of(MemberId member) const {
   if (member == replica_.id()) return true;
   if (!replica_.raft->is_leader()) return false;
@@ -224,7 +224,7 @@ void SpaceMonitor::purge_tombstones() {
                            [this](const Status&, const mvcc::ApplyResult*) { purge_proposed_ = false; });
 }
 
-// NOSPACE ends by itself once there has been room for a while.
+// Disarms NOSPACE once enough space has been free for a while.
 void SpaceMonitor::alarm_tick() {
   if (replica_.stopped) return;
   replica_.after_about(kAlarmTick, [this] { alarm_tick(); });

@@ -1,9 +1,9 @@
-// The quota, the memory for data (memory_monitor.h), and the free space on the disks (room.h). When one runs out, this
-// member refuses what adds to the store and raises NOSPACE for itself, while there is still room for deletes,
-// compaction and cleaning. The alarm ends by itself soon after there is room again.
+// Enforces the quota, the memory limit for data (memory_monitor.h) and the free disk space (room.h). When one runs out,
+// this member rejects writes that add data and raises NOSPACE, while enough space remains for deletes, compaction and
+// defragmentation. The alarm is disarmed automatically soon after space is freed.
 //
-// Free space is measured every few seconds, every second when there is little, and at once when the member's own writes
-// say so.
+// Free space is measured every few seconds, every second when it is scarce, and immediately when the member's own
+// writes suggest that it is low.
 #pragma once
 
 #include <vector>
@@ -25,9 +25,9 @@ class SpaceMonitor {
 
   // Proposes a client's command if there is space for it.
   void admit(const state::Caller& caller, const mvcc::Command& command, ApplyDone done);
-  bool exceeded_by(uint64_t cost) const;  // the quota or the memory
+  bool exceeded_by(uint64_t cost) const;  // checks the quota and the memory limit
   void refuse(ApplyDone done);
-  uint64_t quota_bytes() const;  // 0: none
+  uint64_t quota_bytes() const;  // 0 means no quota
   Status room_for(uint64_t bytes) const;
   uint64_t log_bytes_max() const;
 
@@ -35,7 +35,7 @@ class SpaceMonitor {
   void count_own_writes();
   void check_memory();
   void on_alarms_changed(const state::AlarmCommand& command);
-  // Runs `done` when no measurement of the disks is under way, which may be inside the call.
+  // Runs `done`, possibly synchronously, once no disk measurement is in progress.
   void after_measurement(std::function<void()> done);
 
  private:
@@ -55,17 +55,17 @@ class SpaceMonitor {
   Checkpointer& checkpointer_;
   const MemoryMonitor& memory_;
   Room room_{replica_.config.free_space_floor_bytes};
-  std::vector<ApplyDone> refused_;   // answered when the alarm is on
-  io::Nanos below_quota_since_ = 0;  // 0: not
-  bool was_low_ = false;             // since the alarm ended last
+  std::vector<ApplyDone> refused_;   // rejected writes, completed once the alarm is active
+  io::Nanos below_quota_since_ = 0;  // 0 while usage is too high
+  bool was_low_ = false;             // disk space was low since the alarm was last disarmed
   bool measuring_ = false;
   bool measurement_outdated_ = false;
   std::vector<std::function<void()>> after_measurement_;
   io::TimerId measure_timer_ = 0;
   bool alarm_proposed_ = false;
   bool purge_proposed_ = false;
-  bool log_was_short_ = false;      // of room, at the last check
-  uint64_t log_bytes_checked_ = 0;  // written until the last check
+  bool log_was_short_ = false;      // the WAL was out of space at the last check
+  uint64_t log_bytes_checked_ = 0;  // WAL bytes written as of the last check
   io::Nanos log_outdated_until_ = 0;
   io::Nanos defragmented_at_ = 0;
 };

@@ -10,12 +10,12 @@ namespace {
 
 constexpr io::Nanos kWriteRetry = 1 * io::kSecond;
 
-// Messages that make their sender count for a majority.
+// Returns whether the message makes its sender count toward a quorum.
 bool counts(const raft::Message& m) {
   return m.is<raft::AppendReply>() || m.is<raft::VoteReply>() || m.is<raft::HeartbeatReply>();
 }
 
-// What is left of a message whose sender is in doubt. False: nothing.
+// Strips the quorum effect from a stale member's message. Returns false if the message must be dropped.
 bool weaken(raft::Message& m) {
   if (auto* reply = std::get_if<raft::VoteReply>(&m.body)) return !reply->granted;
   if (m.is<raft::Vote>()) return false;
@@ -61,7 +61,7 @@ Status StartGuard::begin(uint64_t start_counter, bool accept_old_data) {
   if (world_.disk->exists(path)) {
     ASSIGN_OR_RETURN(const std::string bytes, peer::read_starts_file(*world_.disk, path));
     Result<peer::StartRecords> records = peer::decode_start_records(bytes);
-    // Without it the peers put this member in doubt, and it is cleared in the ordinary way.
+    // Without the history, the peers mark this member as stale, and it recovers in the usual way.
     if (records.is_ok())
       records_ = *std::move(records);
     else
@@ -112,7 +112,7 @@ bool StartGuard::has_recorded(MemberId id, const peer::Start& start) const {
          peer->second.recorded_by <= durable_;
 }
 
-// Of a peer in doubt also what others know of it, so that it learns that even if it cannot reach them.
+// Includes what other members have recorded about a stale peer, in case that peer cannot reach them.
 peer::Starts StartGuard::told() const {
   peer::Starts out;
   out.process = process_;
@@ -133,7 +133,7 @@ bool StartGuard::is_twin(MemberId id, const peer::Starts& theirs) const {
   if (it == peers_.end() || !it->second.connected || it->second.process == 0 || theirs.process == 0 ||
       it->second.process == theirs.process)
     return false;
-  // A copy that came first, and is in doubt, gives way to the original.
+  // A stale copy that connected first yields to the original.
   auto recorded = records_.peers.find(id);
   bool original = recorded != records_.peers.end() && peer::follows(theirs.own, recorded->second);
   return !it->second.in_doubt || !original;
@@ -141,7 +141,7 @@ bool StartGuard::is_twin(MemberId id, const peer::Starts& theirs) const {
 
 void StartGuard::heard(MemberId id, uint64_t counter, peer::Starts theirs, bool took_part) {
   Peer& peer = peers_[id];
-  // A process only adds to its starts. The hello of another connection may have been overtaken by what it said since.
+  // A process only adds to its starts. A handshake on another connection may arrive after a newer update.
   const bool nothing_new =
       theirs.process != 0 && theirs.process == peer.process &&
       std::ranges::all_of(theirs.own, [&](const peer::Start& start) { return peer::follows(peer.starts, start); });
@@ -149,7 +149,7 @@ void StartGuard::heard(MemberId id, uint64_t counter, peer::Starts theirs, bool 
   if (!nothing_new) peer.starts = theirs.own.empty() ? std::vector<peer::Start>{{counter, 0}} : std::move(theirs.own);
   peer.known = std::move(theirs.known);
   hear_of_self(peer.known, took_part);
-  // What it knows may concern the others too.
+  // The peer's records may show that other members are stale.
   for (auto& [other, state] : peers_)
     if (other == id || state.connected) judge(other, state);
   note_who_counts();
@@ -165,7 +165,7 @@ void StartGuard::hear_of_self(const std::vector<peer::KnownStart>& known, bool t
                             : "data directory is stale: it was replaced by an older copy; this member is excluded from "
                               "the quorum until it catches up with a leader",
                      {{"local-member-id", hex(self_.value)}, {"known-start", name(k.start)}, {"data-dir", dir_}});
-    // Above all that the later start may have used: its requests must not be taken for repeated ones.
+    // Skip every counter that the later start may have used, so that new requests are not treated as duplicates.
     uint64_t above = std::max(k.start.counter, counter()) + 1;
     if (accept)
       peer::add_start(records_.own, k.start);
@@ -180,7 +180,7 @@ void StartGuard::hear_of_self(const std::vector<peer::KnownStart>& known, bool t
   if (hooks_.changed) hooks_.changed();
 }
 
-// If anybody who is known to us knows a start that it does not go on from.
+// Returns whether any member has recorded a start that the peer's history lacks.
 bool StartGuard::is_doubted(MemberId id, const Peer& peer) const {
   if (PLANTED(kOldCopyCounts)) return false;
   if (auto it = records_.peers.find(id); it != records_.peers.end() && !peer::follows(peer.starts, it->second))
@@ -193,7 +193,7 @@ bool StartGuard::is_doubted(MemberId id, const Peer& peer) const {
 
 void StartGuard::judge(MemberId id, Peer& peer) {
   bool before = std::exchange(peer.in_doubt, is_doubted(id, peer));
-  // Also while it is being started again, and others have heard of that before us.
+  // This also happens briefly during a peer's restart, if other members see the new start first.
   if (peer.in_doubt != before) {
     world_.log->info(peer.in_doubt ? "peer has stale data; excluded from the quorum"
                                    : "peer is no longer stale; included in the quorum",
@@ -245,7 +245,7 @@ bool StartGuard::receive(raft::Message& m) {
 
 bool StartGuard::send(raft::Message& m) const {
   if (!in_doubt()) return true;
-  // Whoever leads in doubt stops: it is not heard, and a quorum that does not answer ends its term.
+  // A stale leader's messages are dropped, so it loses its quorum and steps down.
   if (m.is<raft::Append>() || m.is<raft::Heartbeat>() || m.is<raft::TimeoutNow>()) return false;
   return weaken(m);
 }
@@ -257,7 +257,7 @@ void StartGuard::change() {
   write();
 }
 
-// One write at a time; it holds all changes so far.
+// Only one write runs at a time, and it includes all changes so far.
 void StartGuard::write() {
   if (writing_ || retry_timer_ != 0) return;
   writing_ = true;

@@ -1,22 +1,22 @@
-// Who may speak for a member. It keeps this member, and its peers, from counting where Raft's assumption does not hold:
-// that a member never forgets what it said (the Raft thesis, 3.8).
+// Detects members whose data directory was replaced by an older copy, and excludes them from the quorum. Such a member
+// breaks Raft's assumption that votes and acknowledged entries are never lost (Raft thesis, 3.8).
 //
-// Each start of the process is written down before the member speaks, and told to the peers; they write the last one
-// down before they count the member. A start that does not follow the one they know is in doubt: an older copy of the
-// directory was put back. Such a member goes on as a follower that takes entries. It votes for nobody, asks for no
-// vote, and what it acknowledges proves nothing. It is cleared when its own attributes, proposed by this start, are
-// applied here: the leader appended them after it had connected, and they were committed without it. (Whoever could
-// have relied on a forgotten vote for a later term is then unable to lead: any quorum for it meets the one that
-// committed this.) A member that took part in a commit before a peer raised the doubt is not put in doubt any more:
-// then the histories decide (term_history.h).
+// A member persists a record of each process start before it sends any message, and advertises its starts to its peers.
+// A peer persists the latest start before it counts the member toward a quorum. A member is stale if its history lacks
+// the start that a peer has recorded.
 //
-// Who is in doubt keeps to this by itself; peers that know of the doubt do not count it either, as its own knowledge
-// may come later than its vote.
+// A stale member still receives entries as a follower, but it does not vote or campaign, and its acknowledgments do not
+// count. It stops being stale when it applies the attributes that its current process proposed, because that entry was
+// appended after it connected and was committed without it. (A candidate that relied on a lost vote for a later term
+// can then no longer win: any quorum intersects the one that committed the entry.) A member that has already taken part
+// in a commit is not marked stale. The term histories are compared instead (term_history.h).
 //
-// Not covered: an older copy of which no member that takes part knows a later start; peers of release 0aa57c2, which
-// remember counters only.
+// Both the stale member and its peers enforce this, because the member may vote before it detects that it is stale.
 //
-// Threads: the loop; files are written by workers. Bounds: messages held per peer, kHeldMax.
+// A stale copy is not detected if no reachable member has recorded a later start. Peers on release 0aa57c2 record only
+// start counters.
+//
+// Threads: the event loop; workers write the file. Bounds: kHeldMax buffered messages per peer.
 #pragma once
 
 #include <deque>
@@ -32,17 +32,17 @@
 
 namespace fairlead::node {
 
-constexpr size_t kHeldMax = 1024;  // then the oldest is dropped, which Raft allows
+constexpr size_t kHeldMax = 1024;  // beyond this the oldest message is dropped, which Raft tolerates
 
 class StartGuard {
  public:
   struct Hooks {
-    std::function<void(raft::Message)> deliver;  // one that was held
-    std::function<void()> changed;               // tell the connected peers told() anew
-    std::function<void()> renewed;               // counter() has risen: requests of this start are numbered anew
+    std::function<void(raft::Message)> deliver;  // delivers a buffered message
+    std::function<void()> changed;               // resends told() to the connected peers
+    std::function<void()> renewed;               // counter() has increased, so request IDs must be renumbered
   };
 
-  // Blocking: this start is durable when it returns. start_counter: the data directory's.
+  // Blocks until this start is durable. `start_counter` comes from the data directory.
   static Result<std::unique_ptr<StartGuard>> open(const io::World& world, const std::string& dir, MemberId self,
                                                   uint64_t start_counter, bool accept_old_data);
   ~StartGuard();
@@ -53,29 +53,29 @@ class StartGuard {
   bool in_doubt() const { return !records_.doubts.empty(); }
   std::vector<MemberId> peers_in_doubt() const;
   bool in_doubt(MemberId peer) const;
-  // A peer knows a start of this member that its data directory does not go on from.
+  // Returns whether a peer has recorded a start of this member that the local data directory lacks.
   bool has_forgotten(const peer::Starts& theirs) const;
   bool has_recorded(MemberId peer, const peer::Start& start) const;  // durably
   peer::Starts told() const;
 
-  // Another process of the peer is connected.
+  // Returns whether a different process with the peer's member ID is connected.
   bool is_twin(MemberId peer, const peer::Starts& theirs) const;
-  // A peer says which start it is (counter alone: release 0aa57c2), and what it knows. took_part: something of this
-  // start is committed.
+  // Processes the starts that a peer advertises; release 0aa57c2 sends only the counter. `took_part` means that a
+  // proposal of this process has been committed.
   void heard(MemberId peer, uint64_t counter, peer::Starts theirs, bool took_part);
-  void connected(MemberId peer, bool up);  // behind heard(); while it is down, which start of it runs is not known
-  void forget(MemberId peer);              // it was removed
-  void caught_up();                        // see above: the doubt is over
+  void connected(MemberId peer, bool up);  // call after heard(); a disconnected peer's current start is unknown
+  void forget(MemberId peer);              // called when the peer is removed
+  void caught_up();                        // clears this member's stale state
 
-  // False: the message is held, or of no account.
+  // Returns false if the message was buffered or must be ignored.
   bool receive(raft::Message& message);
-  bool send(raft::Message& message) const;  // false: it must not go out
+  bool send(raft::Message& message) const;  // returns false if the message must be dropped
 
  private:
   struct Peer {
     uint64_t process = 0;
     std::vector<peer::Start> starts;
-    std::vector<peer::KnownStart> known;  // what it says of others
+    std::vector<peer::KnownStart> known;  // the starts of other members that this peer has recorded
     bool connected = false;
     bool in_doubt = false;
     uint64_t recorded_by = 0;  // the write that makes its start durable
@@ -88,7 +88,7 @@ class StartGuard {
   void hear_of_self(const std::vector<peer::KnownStart>& known, bool took_part);
   bool is_doubted(MemberId id, const Peer& peer) const;
   void judge(MemberId id, Peer& peer);
-  void change();  // records_ has changed: it is to be written
+  void change();  // schedules a write of records_
   void write();
   void note_who_counts();
   void written(const Status& status, uint64_t upto);
@@ -102,8 +102,8 @@ class StartGuard {
   peer::StartRecords records_;
   bool accept_old_data_ = false;  // for this start
   std::map<MemberId, Peer> peers_;
-  bool all_count_ = true;  // every peer's start is durable and none is in doubt: the usual case costs nothing
-  uint64_t changes_ = 0;   // of records_
+  bool all_count_ = true;  // fast path: every peer's start is durable and no peer is stale
+  uint64_t changes_ = 0;   // number of changes to records_
   uint64_t durable_ = 0;
   bool writing_ = false;
   io::TimerId retry_timer_ = 0;

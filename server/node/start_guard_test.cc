@@ -1,4 +1,4 @@
-// Old copies, clones and copies made together, on simulated machines. Chance is server/sim's.
+// Tests stale and cloned data directories on simulated hosts. server/sim has the randomized tests.
 #include "server/node/start_guard.h"
 
 #include <gtest/gtest.h>
@@ -73,13 +73,13 @@ TEST(Starts, AnOvertakenHelloDoesNotRenewADoubt) {
   };
   sim.post(host, [&] {
     guard = *StartGuard::open(world, "/vol", MemberId(1), 1, false);
-    peer::Starts third;  // it knows the start that the copy lacks
+    peer::Starts third;  // has recorded the start that the copy lacks
     third.known = {{other, {2, 22}}};
     guard->heard(MemberId(3), 1, third, true);
     hear(22, {{1, 11}, {2, 22}});
     hear(33, {{1, 11}, {3, 33}});           // an older copy
     hear(33, {{1, 11}, {2, 22}, {3, 33}});  // brought up to date
-    hear(33, {{1, 11}, {3, 33}});           // overtaken
+    hear(33, {{1, 11}, {3, 33}});           // delivered out of order
     hear(44, {{1, 11}, {4, 44}});           // the older copy once more
   });
   sim.run_for(kSecond);
@@ -107,7 +107,7 @@ class OldCopies : public ::testing::Test {
       return true;
     });
   }
-  // A cold copy, after which the member goes on.
+  // Copies the data of the stopped member, and then restarts it.
   io::sim::DiskCopy copy(size_t member) {
     cluster.kill(member);
     io::sim::DiskCopy out = io::sim::copy_files(cluster.world().disk(cluster.host(member)));
@@ -126,7 +126,7 @@ class OldCopies : public ::testing::Test {
   TestCluster cluster{kMachines, [this](size_t m, Config& c) { tweak(m, c); }};
 };
 
-// The copy lacks what it once helped to acknowledge; the only other member that has it is away.
+// The copy lacks a write that it acknowledged, and the only other member with that write is down.
 TEST_F(OldCopies, DoNotVoteBeforeALeaderHasBroughtThemUpToDate) {
   io::sim::DiskCopy old = copy(2);
   ASSERT_TRUE(serve({0, 1, 2}));
@@ -143,17 +143,17 @@ TEST_F(OldCopies, DoNotVoteBeforeALeaderHasBroughtThemUpToDate) {
   cluster.start(0);
   ASSERT_TRUE(serve({0, 1, 2}));
   EXPECT_TRUE(cluster.wait([&] { return !cluster.node(2).start_guard().in_doubt(); }));
-  put(2, "after", 3);  // its requests are not taken for repeated ones
+  put(2, "after", 3);  // its requests are not treated as duplicates
   for (size_t m = 0; m < 3; ++m)
     for (int i = 0; i < 5; ++i)
       EXPECT_TRUE(cluster.wait([&] { return cluster.get_local(m, "key" + std::to_string(i)) == "x"; })) << m << i;
-  // It counts again: the member that was always there may go.
+  // It counts toward the quorum again, so another member can stop.
   cluster.kill(0);
   EXPECT_TRUE(cluster.wait([&] { return cluster.node(1).is_leader() || cluster.node(2).is_leader(); }));
   put(1, "last", 1);
 }
 
-// A request that waits at the older copy has the number of one that the log holds already.
+// A request pending on the stale member has the same ID as one that is already in the log.
 TEST_F(OldCopies, AnswerNobodyWithWhatTheySaidBefore) {
   io::sim::DiskCopy old = copy(2);
   ASSERT_TRUE(serve({0, 1, 2}));
@@ -181,7 +181,7 @@ TEST_F(OldCopies, AnswerNobodyWithWhatTheySaidBefore) {
     EXPECT_TRUE(!answers[i].is_ok() || cluster.get_local(2, "waits" + std::to_string(i)) == "x") << i;
 }
 
-// In doubt is written down: another end and start does not clear it.
+// The stale state is persistent, so a restart does not clear it.
 TEST_F(OldCopies, StayInDoubtOverAStart) {
   io::sim::DiskCopy old = copy(2);
   ASSERT_TRUE(serve({0, 1, 2}));
@@ -233,7 +233,7 @@ TEST_F(OldCopies, EndAsSoonWhenTheyWaitToBeDialed) {
   EXPECT_TRUE(cluster.wait([&] { return !cluster.fatal(3).empty(); }, 7500 * io::kMillisecond));
 }
 
-// The copy came while its original was down for a moment: the original gets its place back.
+// The copy connected while the original was briefly down. The original then replaces it.
 TEST_F(OldCopies, ThatAreStillInDoubtGiveWay) {
   cluster.kill(2);
   io::sim::DiskCopy clone = io::sim::copy_files(cluster.world().disk(cluster.host(2)));
@@ -250,8 +250,8 @@ TEST_F(OldCopies, ThatAreStillInDoubtGiveWay) {
   EXPECT_EQ(cluster.fatal(2), "");
 }
 
-// Two copies made together make a majority that knows nothing of what came after: that cannot be told. The third member
-// can, when it comes back: it must not mix its history with theirs.
+// Two copies made together form a majority that cannot detect that it is stale. The third member detects this when it
+// returns, and must not mix the two histories.
 TEST_F(OldCopies, MadeTogetherGoOnAndWhoKnowsMoreEnds) {
   cluster.kill(1);
   cluster.kill(2);
@@ -261,7 +261,7 @@ TEST_F(OldCopies, MadeTogetherGoOnAndWhoKnowsMoreEnds) {
   cluster.start(2);
   ASSERT_TRUE(serve({0, 1, 2}));
   put(0, "lost", 5);
-  // After a start a member knows what was committed up to its last checkpoint.
+  // After a restart, a member's commit index is that of its last checkpoint.
   cluster.in_turn(0, [](Node& node) { node.checkpointer().request(); });
   ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).store().state().applied == cluster.node(0).applied(); }));
   cluster.kill(0);

@@ -1,4 +1,4 @@
-// Changes of users and roles through the log, and the simple tokens that follow from them.
+// Proposes changes to users and roles, and maintains the simple auth tokens that depend on them.
 #pragma once
 
 #include <functional>
@@ -17,12 +17,12 @@ class Users {
   Users(Replica& replica, Proposals& proposals, SpaceMonitor& space)
       : replica_(replica), proposals_(proposals), space_(space) {}
 
-  // Authorized when it is applied. `entry`: where the change is in the log.
+  // Permissions are checked when the change is applied. `done` receives its log index.
   void change(const state::Caller& caller, const state::AuthChange& change, AuthDone done);
   identity::SimpleTokens& tokens() { return tokens_; }
 
   void on_applied(const state::AuthChange& change);
-  // Their users may have changed in entries that were never seen here.
+  // Invalidates all tokens, because the entries that a snapshot skipped may have changed their users.
   void on_state_loaded() { tokens_.clear(); }
   void tick() { tokens_.expire(replica_.now()); }
 

@@ -42,7 +42,7 @@ void stamp_v2_commands(raft::Propose& forwarded, int64_t time) {
 void V2Store::write(v2::Command command, WriteDone done) {
   CHECK(v2::is_valid_path(command.path), "a v2 path must be normalized");
   command.time = v2_time(*replica_.world.loop);
-  // A deep path creates far more than its length. The margin lets ordinary writes go on until NOSPACE.
+  // A deep path creates far more data than its length. The margin lets ordinary writes continue until NOSPACE.
   const uint64_t margin = 2 * replica_.config.request_bytes_max;
   command.quota_bytes =
       std::min(replica_.config.v2_quota_bytes, replica_.state().v2().bytes() + memory_left_ / 2 + margin);
@@ -99,7 +99,7 @@ void V2Store::tick() {
   expire();
 }
 
-// One command at a time, and the next one at once if more is due.
+// Proposes one expiry command at a time, and the next one immediately if more nodes have expired.
 void V2Store::expire() {
   const std::optional<int64_t> due = replica_.state().v2().next_expiration();
   if (!due || expiring_ || !replica_.raft->is_leader() || replica_.stopping || !level_reached()) return;

@@ -15,18 +15,18 @@
 
 namespace fairlead::node {
 
-constexpr size_t kV2WritesHeldMax = 1024;  // while the feature level may be about to rise
+constexpr size_t kV2WritesHeldMax = 1024;  // writes queued while waiting for the feature level to rise
 constexpr size_t kV2HashesKept = 16;
 
-// Since the start. The API adds those of reads and watchers.
+// Counters since process start. The API layer updates those for reads and watchers.
 struct V2Stats {
   std::array<std::array<uint64_t, 2>, state::v2::kActionCount>
       actions{};                             // by action, then failed (0) or succeeded (1)
-  std::array<uint64_t, 2> recursive_gets{};  // among those of kGet
+  std::array<uint64_t, 2> recursive_gets{};  // a subset of the kGet actions
   uint64_t watch_requests = 0;
   uint64_t watchers = 0;
   uint64_t watchers_dropped = 0;  // streams that were not read, or whose history was cleared
-  uint64_t writes_refused = 0;    // by quota, alarm, size or feature level
+  uint64_t writes_refused = 0;    // because of the quota, an alarm, their size or the feature level
   uint64_t auth_refused = 0;      // a queue of v2 authentication was full
 };
 
@@ -34,19 +34,19 @@ class V2Listener {
  public:
   virtual ~V2Listener() = default;
   virtual void on_change(const state::v2::Change& change) = 0;
-  // A snapshot has brought another tree. The changes up to `index_before` were reported.
+  // Called when a snapshot replaces the tree. Changes up to `index_before` have been reported.
   virtual void on_tree_replaced(uint64_t index_before) = 0;
 };
 
-// Unix nanoseconds. Never a whole second, because some clients cannot parse an expiration without a fraction.
+// Returns Unix nanoseconds with a nonzero fraction, because some clients cannot parse an expiration without one.
 inline int64_t v2_time(const io::Loop& loop) { return loop.wall_ms() * io::kMillisecond + 1; }
-// A leader stamps the v2 commands that a follower forwards. So expirations depend on one clock only.
+// The leader sets the time of forwarded v2 commands, so that expirations depend on only one clock.
 void stamp_v2_commands(raft::Propose& forwarded, int64_t time);
 
 class V2Store {
  public:
-  // The outcome lives until the callback returns. Its error is kRaftInternal where the command was not applied, or
-  // where that is not known.
+  // The outcome is valid until the callback returns. Its error is kRaftInternal if the command was not applied or its
+  // outcome is unknown.
   using WriteDone = std::function<void(const state::v2::Outcome& outcome)>;
   struct Hash {
     Index entry;
@@ -62,13 +62,13 @@ class V2Store {
   V2Stats& stats() { return stats_; }
   const V2Stats& stats() const { return stats_; }
 
-  // Has every member hash its tree at one entry. Nothing if that fails, or if the tree was never written.
+  // Makes every member hash its tree at the same entry. Yields nullopt on failure, or if the tree was never written.
   void propose_hash(std::function<void(std::optional<Hash>)> done);
   std::optional<uint64_t> hash_at(Index entry) const;
 
   void tick();
   void fail_held(const Status& why);
-  void on_applied(const state::v2::Outcome& outcome);  // before the proposal is answered
+  void on_applied(const state::v2::Outcome& outcome);  // called before the proposal completes
   void on_feature_level_raised();
   void on_state_replaced(uint64_t index_before);
 
@@ -89,7 +89,7 @@ class V2Store {
   uint64_t memory_left_ = state::kUnlimitedMemory;
   V2Listener* listener_ = nullptr;
   V2Stats stats_;
-  const state::v2::Outcome* applied_ = nullptr;  // of the last v2 entry
+  const state::v2::Outcome* applied_ = nullptr;  // the outcome of the last v2 entry
   std::deque<Held> held_;
   size_t held_bytes_ = 0;
   std::deque<Hash> hashes_;

@@ -11,7 +11,7 @@ void VersionMonitor::change_version(const state::VersionChange& change, Done don
                            [done = std::move(done)](const Status& status, const mvcc::ApplyResult*) { done(status); });
 }
 
-// The leader's duty: at once while nothing is decided, later every few seconds.
+// Runs on the leader: immediately while the cluster has no version, and then every few seconds.
 void VersionMonitor::decide_version() {
   if (!replica_.raft->is_leader() || replica_.stopping || version_proposed_) return;
   io::Nanos now = replica_.now();
@@ -27,7 +27,7 @@ void VersionMonitor::decide_version() {
   if (!change) return;
   version_proposed_ = true;
   change_version(*change, [this](const Status&) {
-    version_proposed_ = false;  // if it failed, the next leader, or the next round, sees to it
+    version_proposed_ = false;  // a failure is retried in the next round or by the next leader
   });
 }
 
@@ -35,7 +35,7 @@ void VersionMonitor::note_version() {
   std::optional<state::ApiLevel> level = replica_.state().cluster_version().level();
   if (!level || std::ranges::binary_search(versions_seen_, *level) || versions_seen_.size() >= kVersionsSeenMax) return;
   versions_seen_.insert(std::upper_bound(versions_seen_.begin(), versions_seen_.end(), *level), *level);
-  // etcd's line: scripts wait for it.
+  // Scripts wait for this etcd log line.
   replica_.logger().info("enabled capabilities for version", {{"cluster-version", state::to_short(*level)}});
 }
 
@@ -82,7 +82,7 @@ void VersionMonitor::on_appended(const raft::Entry& entry) {
 void VersionMonitor::on_feature_level_raised() {
   const uint32_t level = replica_.state().feature_level();
   CHECK(level <= replica_.config.feature_level, "the cluster's feature level is higher than this release supports");
-  checkpointer_.request();  // from now on the manifest tells an older program
+  checkpointer_.request();  // the new manifest makes older releases reject the directory
   // A new member has no earlier release to return to.
   replica_.logger().info(replica_.is_first_start()
                              ? "raised the feature level"

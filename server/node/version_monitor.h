@@ -1,5 +1,4 @@
-// The leader's duty to set the cluster's version (state/version.h) and to raise its feature level
-// (state/feature_level.h).
+// On the leader, sets the cluster version (state/version.h) and raises the feature level (state/feature_level.h).
 #pragma once
 
 #include <algorithm>
@@ -13,7 +12,7 @@
 
 namespace fairlead::node {
 
-constexpr io::Nanos kVersionInterval = 4 * io::kSecond;  // as etcd's
+constexpr io::Nanos kVersionInterval = 4 * io::kSecond;  // the same as in etcd
 constexpr size_t kVersionsSeenMax = 8;
 
 class VersionMonitor {
@@ -22,15 +21,15 @@ class VersionMonitor {
       : replica_(replica), proposals_(proposals), roster_(roster), checkpointer_(checkpointer) {}
 
   void change_version(const state::VersionChange& change, Done done);
-  const std::vector<state::ApiLevel>& versions_seen() const { return versions_seen_; }  // since this start, rising
+  const std::vector<state::ApiLevel>& versions_seen() const { return versions_seen_; }  // since startup, ascending
 
-  // The feature level that a peer's program knows. 0 also for a peer that was never heard.
+  // Returns the highest feature level that a peer supports, or 0 if it has never connected.
   uint32_t level_of(MemberId peer) const;
   void on_hello(MemberId peer, uint32_t level) { peer_levels_[peer] = level; }
-  // A level counts for admission from the moment its entry is in the own log.
+  // Peers must support a level as soon as its entry is in the local log.
   uint32_t required_level() const { return std::max(replica_.state().feature_level(), appended_level_); }
 
-  // Each once an iteration.
+  // Each of these is called once per loop iteration.
   void decide_version();
   void raise_feature_level();
   void on_appended(const raft::Entry& entry);

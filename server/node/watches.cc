@@ -32,7 +32,7 @@ void Watches::close(mvcc::StreamId stream) {
 }
 
 Status Watches::check(const state::Caller& caller, const mvcc::WatchCreateRequest& request) const {
-  if (request.start_revision < 0) return {};  // the hub refuses it; etcd names that fault first
+  if (request.start_revision < 0) return {};  // the hub rejects it, and etcd reports that error first
   return replica_.state().check_read(caller, request.key.empty() ? kFirstKey : request.key, request.range_end);
 }
 
@@ -130,8 +130,8 @@ void Watches::scan_records(const mvcc::HistoryRead& read) {
   replica_.store->scan(replica_.store->pin(), read.from, last, read.bytes_max, history_reads_.guard(feed));
 }
 
-// What is damaged stays so: whoever needs it is told, and watches on another member. Anything else is tried again after
-// a pause, so that it does not keep the loop busy.
+// Damage is permanent, so the affected watchers are canceled and can move to another member. Other errors are retried
+// after a delay, to avoid a busy loop.
 void Watches::history_failed(uint64_t read, const Status& why) {
   if (why.code() == Code::kDataLoss) {
     replica_.logger().error("watch history is damaged; canceling the affected watchers", {{"error", why.message()}});

@@ -1,5 +1,5 @@
-// Watch streams. mvcc::WatchHub matches events with watchers; this checks permissions, hands the hub's batches to their
-// sinks, and reads the history that is no longer in memory.
+// Manages watch streams. mvcc::WatchHub matches events to watchers. This class checks permissions, passes the hub's
+// batches to their sinks, and reads history that is no longer in memory.
 #pragma once
 
 #include <array>
@@ -15,7 +15,7 @@ namespace fairlead::node {
 
 constexpr size_t kHistoryRecordsPerIteration = 4000;
 
-// A client's watch stream. Batches come once an iteration. Only its client, or the end of the member, ends a stream.
+// Receives a watch stream's batches, once per loop iteration. Only the client or a shutdown closes a stream.
 class WatchSink {
  public:
   virtual ~WatchSink() = default;
@@ -28,10 +28,10 @@ class Watches {
 
   mvcc::StreamId open(WatchSink* sink);
   void close(mvcc::StreamId stream);
-  // The only way to a watcher: it is made if the caller may read its range. `done` gets the outcome of that check,
-  // inside the call or later, but not once the stream is closed. Nothing is sent for a refusal.
+  // Creates a watcher if the caller may read its range. `done` receives the result of that check, possibly
+  // synchronously, unless the stream is closed first. Nothing is sent to the client if the check fails.
   void create(const state::Caller& caller, mvcc::StreamId stream, const mvcc::WatchCreateRequest& request, Done done);
-  // As those of the hub.
+  // These forward to WatchHub.
   void refuse(mvcc::StreamId stream, std::string_view reason) { hub_.refuse(stream, reason); }
   void cancel(mvcc::StreamId stream, int64_t watch_id) { hub_.cancel(stream, watch_id); }
   void request_progress(mvcc::StreamId stream) { hub_.request_progress(stream); }
@@ -40,10 +40,10 @@ class Watches {
 
   void schedule_progress();
   void on_applied(const mvcc::ApplyResult& result) { hub_.applied(result); }
-  void read_history();  // once an iteration
-  void deliver();       // likewise
+  void read_history();  // called once per loop iteration
+  void deliver();       // called once per loop iteration
   void set_memory_limits(size_t watchers, size_t events) { hub_.set_memory_limits(watchers, events); }
-  // Watchers read what they have not seen from the history of `next`.
+  // When the keyspace is replaced, watchers read the events that they missed from the history of `next`.
   void end_history_reads() { history_reads_.cancel_callbacks(); }
   void before_state_replaced(const state::State& next);
 
@@ -58,7 +58,7 @@ class Watches {
   ReadBarrier& barrier_;
   mvcc::WatchHub hub_{&replica_.keyspace(), replica_.config.watch_limits};
   std::map<mvcc::StreamId, WatchSink*> sinks_;
-  Lifetime history_reads_;  // cancelled with their keyspace
+  Lifetime history_reads_;  // canceled when the keyspace is replaced
 };
 
 }  // namespace fairlead::node

@@ -75,7 +75,7 @@ bool follows(const std::vector<Start>& own, const Start& known) {
   if (own.empty()) return false;
   if (known.random == 0 || own.back().random == 0) return own.back().counter >= known.counter;
   if (std::find(own.begin(), own.end(), known) != own.end()) return true;
-  // So many starts ago that neither side remembers.
+  // The start is older than the retained history.
   return own.size() >= kStartsMax && known.counter < own.front().counter;
 }
 

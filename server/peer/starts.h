@@ -1,8 +1,8 @@
-// The starts of a member's process, as it remembers them itself and as its peers do. Raft assumes that a member never
-// forgets what it said; yesterday's copy of a data directory, put back, has. The starts tell: a peer remembers the last
-// one that it accepted, and a directory that does not know that one is older than what its member once said.
+// The history of process starts that a member records for itself and its peers. Raft assumes that a member never loses
+// its persistent state, which restoring an old copy of a data directory violates. Each peer records the last start that
+// it accepted, so a data directory that lacks that start is stale.
 //
-// File DIR/starts: docs/formats/starts.md.
+// docs/formats/starts.md describes the file DATA_DIR/starts.
 #pragma once
 
 #include <map>
@@ -20,20 +20,20 @@ namespace fairlead::peer {
 constexpr std::string_view kStartsFile = "/starts";
 
 struct StartRecords {
-  std::vector<Start> own;  // by counter; the last one is the process that runs
-  // Starts of this member that a peer knows and this directory did not. Not empty: the member is in doubt.
+  std::vector<Start> own;  // sorted by counter; the last one is the running process
+  // Starts of this member that a peer has recorded but this directory lacks. If there are any, the member is stale.
   std::vector<Start> doubts;
-  std::map<MemberId, Start> peers;        // the last start of each that was accepted
+  std::map<MemberId, Start> peers;        // the last accepted start of each peer
   bool accepted_old_data = false;         // the last start was given --fairlead-accept-old-data
 };
 std::string encode(const StartRecords& records);
 Result<std::string> read_starts_file(io::Disk& disk, const std::string& path);  // blocking
 Result<StartRecords> decode_start_records(std::string_view file);
 
-// Whether a directory with these starts goes on from the one that a peer knows. Crash loops and offline tools raise the
-// counter unseen, so "follows" does not mean "is the next one".
+// Returns whether the history `own` continues from the start that a peer has recorded. Crash loops and offline tools
+// add starts that peers never see, so there may be others in between.
 bool follows(const std::vector<Start>& own, const Start& known);
-// Keeps the order, and at most kStartsMax.
+// Inserts a start in order, and keeps at most kStartsMax.
 void add_start(std::vector<Start>& own, const Start& start);
 
 }  // namespace fairlead::peer

@@ -39,7 +39,7 @@ enum class Way : uint8_t { kUrlOfKeys, kTokenOfKeys, kUrlOfService, kTokenOfServ
 constexpr std::array<const char*, 6> kWayNames = {
     "URL in v2 keys", "token in v3 keys", "URL of the service", "token of the service", "SRV", "static"};
 
-// Knows when its process has last said something.
+// A logger that records when its process last logged.
 class Voice final : public io::Logger {
  public:
   void log(io::LogLevel level, std::string_view message, std::initializer_list<io::Field> fields) override {
@@ -218,7 +218,7 @@ class Run {
                R"({"key":")" + base64(prefix) + R"(","range_end":")" + base64(prefix_end(prefix)) + "\"}", ignore);
   }
 
-  // Until it succeeds.
+  // Retries the request until it succeeds.
   void administer(const std::string& method, const std::string& url, const std::string& body,
                   const std::function<void(std::string)>& done) {
     auto answered = [=, this](const Result<net::HttpResponse>& response) {
@@ -411,7 +411,7 @@ class Run {
     }
   }
 
-  // One way: what it sends arrives, and the answers are lost with their connections.
+  // In a one-way partition, requests arrive but responses are lost with their connections.
   void cut_off(Machine& m, bool both_ways, io::Nanos time) {
     for (const Machine& other : machines_) {
       if (&other == &m) continue;
@@ -461,7 +461,7 @@ class Run {
     return true;
   }
 
-  // Only a member whose majority has ended may still wait, and run_until() has heard it say so.
+  // A member may still be waiting only if a majority has exited. run_until() has checked that it keeps logging.
   void check_those_left() {
     size_t members = 0;
     for (const Machine& m : machines_) members += !m.keeper && m.member ? 1 : 0;

@@ -1,11 +1,11 @@
-// The bootstrap of a new cluster, from one seed: one, three or five servers and a surplus one find each other with the
-// code of server/discovery, and start real members. A token is kept by three other real members.
+// Simulates the bootstrap of a new cluster for one seed. One, three or five servers, plus a surplus one, find each
+// other using server/discovery and start real members. Three other members host the discovery token.
 //
-// Faults: kills, power cuts, crashes inside disk calls, pauses, partitions, lost answers; in some seeds also lost data
-// directories and a token that vanishes.
-// Checks: all who start, and all proxies, agree on one cluster. No member starts a second time with other data. No
-// process is silent while it does not serve. When the faults are over, each server serves, is a proxy, or has ended for
-// a reason that it was given.
+// Faults: kills, power failures, crashes during disk calls, pauses, partitions and lost responses. Some seeds also lose
+// data directories or delete the token.
+// Checks: all started members and proxies agree on one cluster. No member restarts with different data. A process that
+// is not serving logs regularly. After the faults stop, each server is serving, is a proxy, or has exited because of an
+// injected fault.
 #pragma once
 
 #include <cstdint>
@@ -14,17 +14,17 @@
 
 namespace fairlead::sim {
 
-// For showing that the checks find it.
+// Deliberate bugs, used to verify that the checks detect them.
 enum class DiscoveryBug : uint8_t {
   kNone,
-  kOwnEntryFirst,   // a server takes its own entry for the oldest
-  kClaimNotNeeded,  // a server takes any entry with its ID for its own
-  kNoTimeout,       // a request that fails is never heard of again
+  kOwnEntryFirst,   // a server treats its own entry as the oldest
+  kClaimNotNeeded,  // a server treats any entry with its ID as its own
+  kNoTimeout,       // a failed request never completes
 };
 
 struct DiscoveryOutcome {
-  std::string wrong;                       // empty: all checks hold
-  std::map<std::string, uint64_t> counts;  // what has happened
+  std::string wrong;                       // empty if all checks passed
+  std::map<std::string, uint64_t> counts;  // occurrences of each kind of event
   uint64_t trace_hash = 0;
 };
 

@@ -13,10 +13,10 @@ using io::kMillisecond;
 using io::kSecond;
 
 constexpr Nanos kTrouble = 20 * kSecond;
-constexpr Nanos kSoon = 90 * kSecond;  // a cluster that is well has settled by then
+constexpr Nanos kSoon = 90 * kSecond;  // a healthy cluster settles within this time
 constexpr uint64_t kLimitedKeys = 3;
 constexpr uint64_t kKeepMax = 6;
-constexpr int64_t kHashEvery = 100;  // revisions: each is asked for several times
+constexpr int64_t kHashEvery = 100;  // in revisions, so that each hash is requested several times
 constexpr const char* kFreeKey = "free";
 
 std::string limited_key(uint64_t n) { return "limited" + std::to_string(n); }

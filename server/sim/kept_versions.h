@@ -1,11 +1,11 @@
-// Puts with keep-versions, under the nemesis. They have a cluster of their own: the main judge learns the past from
-// watchers, which a floor may cancel.
+// Simulates puts with keep-versions under fault injection. It uses a separate cluster, because the main checker
+// reconstructs history from watchers, which keep-versions may cancel.
 //
-// What is judged:
-//   - a read of the past is right, or answered as compacted; a watcher sees each put, or is told what it has lost;
-//   - a key without a limit loses nothing but by compaction;
-//   - members hold the same state, and HashKV of a revision is the same whenever and wherever it is asked for;
-//   - in the end each member has exactly as many revisions of a key as its limit says.
+// It checks that:
+//   - a historical read is correct or fails as compacted; a watcher sees each put or is canceled as compacted;
+//   - a key without a limit loses revisions only through compaction;
+//   - members hold the same state, and HashKV of a revision is the same on every member at all times;
+//   - in the end each member has exactly as many revisions of a key as its limit specifies.
 #pragma once
 
 #include <functional>
@@ -25,7 +25,7 @@ class KeptVersions {
   static bool runs_in(uint64_t seed);
   KeptVersions(uint64_t seed, bool trace, Counters* counters);
 
-  std::string run();  // what is wrong; empty: nothing
+  std::string run();  // returns the failure, or "" on success
   uint64_t hash() { return cluster_.world().scheduler().trace_hash(); }
   uint64_t events() { return cluster_.world().scheduler().events_run(); }
 
@@ -61,7 +61,7 @@ class KeptVersions {
   std::map<std::pair<int64_t, int64_t>, uint32_t> hashes_;  // by revision and compact revision
   int64_t newest_ = 1;
   uint64_t puts_ = 0;
-  // For their compact_asked, up to which watchers may be canceled: of the key without a limit, and of the others.
+  // These hold compact_asked, up to which watchers may be canceled, for the unlimited key and for the limited keys.
   History free_, limited_;
   std::vector<std::unique_ptr<Watcher>> watchers_;
   Cluster cluster_;

@@ -12,8 +12,8 @@ using io::kMillisecond;
 using io::kSecond;
 
 constexpr const char* kVolume = "/vol";
-constexpr io::Nanos kSoon = 60 * kSecond;       // a cluster that is well serves by then
-constexpr io::Nanos kRepaired = 300 * kSecond;  // pauses between two questions grow to a minute
+constexpr io::Nanos kSoon = 60 * kSecond;       // a healthy cluster serves within this time
+constexpr io::Nanos kRepaired = 300 * kSecond;  // the repair backoff grows to a minute
 constexpr size_t kCloneMachine = kMembers;      // has no member of its own here
 
 }  // namespace
@@ -202,7 +202,7 @@ void Mishap::must_serve(size_t member, const char* when) {
     if (found[name] != value) return wrong(Cluster::name(member) + " has lost " + name + " " + when);
 }
 
-// The others know of a later start than the copy's, and the original answers.
+// The other members have recorded a later start than the copy's, and the original is running.
 void Mishap::clone_beside_its_original() {
   const size_t member = any();
   ++counters_->clones;
@@ -239,7 +239,7 @@ void Mishap::copies_put_back_together() {
   const std::map<std::string, std::string> then = kept_;
   for (size_t m = 0; m < kMembers; ++m) cluster_.start(m);
   write(1 + prng_.below(20));
-  const size_t kept_newer = prng_.below(2) == 0 ? any() : kMembers;  // was away when the others were put back
+  const size_t kept_newer = prng_.below(2) == 0 ? any() : kMembers;  // this member's data is not restored
   if (kept_newer < kMembers) catch_up(kept_newer);
   stop_all();
   say("put copies back, but not that of " + (kept_newer < kMembers ? Cluster::name(kept_newer) : "nobody"));
@@ -254,7 +254,7 @@ void Mishap::copies_put_back_together() {
     if (m != kept_newer) must_serve(m, "after all copies were put back together");
 }
 
-// The others have gone on from an earlier state, a majority without it.
+// The other members have formed a majority and continued from an earlier state.
 void Mishap::other_history(size_t member) {
   write(1 + prng_.below(10));
   cluster_.start(member);

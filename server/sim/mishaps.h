@@ -1,10 +1,10 @@
-// What operators do to a cluster, and what disks do to its leader: one such mishap a seed, in a small cluster of its
-// own, where it can be said exactly what is right afterwards.
+// Simulates one administrator mistake or disk failure per seed. It uses a small separate cluster, so that the expected
+// outcome is exact.
 //
-//   - a copy of a member's directory is started beside the original: the original stays, the copy ends and says why;
-//   - all directories are copied together, and put back together later: they serve as of then, without questions;
-//   - a member out of sight is forced to go on alone: the others stay a cluster, and it becomes one of its own;
-//   - a leader's segments rot: another one leads, and the leader's segments become whole again.
+//   - A copy of a member's directory is started while the original runs. The copy must exit with an explanation.
+//   - All directories are copied together and later restored together. The cluster must serve the earlier state.
+//   - An isolated member is started with --force-new-cluster. It and the others must form two separate clusters.
+//   - The leader's segments are corrupted. Leadership must move, and the segments must be repaired.
 //
 // In the seeds that use the v2 API, every other key is a file of the v2 tree.
 #pragma once
@@ -27,7 +27,7 @@ class Mishap {
   Mishap(uint64_t seed, bool trace, Counters* counters);
   ~Mishap();
 
-  std::string run();  // what is wrong; empty: nothing
+  std::string run();  // returns the failure, or "" on success
   uint64_t hash() { return cluster_.world().scheduler().trace_hash(); }
   uint64_t events() { return cluster_.world().scheduler().events_run(); }
 
@@ -39,13 +39,13 @@ class Mishap {
   void rotten_leader();
 
   void form();
-  void write(size_t keys);  // each by any member that serves; what is acknowledged is noted
+  void write(size_t keys);  // writes through any serving member and records acknowledged keys
   bool put(size_t member, const std::string& key);
   bool read(size_t member, bool serializable, std::map<std::string, std::string>& found);
   bool put_v2(size_t member, const std::string& key, const std::string& value);
   bool read_v2(size_t member, bool serializable, std::map<std::string, std::string>& found);
-  std::optional<v2::Answer> ask_v2(size_t member, const v2::Request& request);  // nothing, unless it succeeded
-  void must_serve(size_t member, const char* when);  // writes, and reads all that was acknowledged
+  std::optional<v2::Answer> ask_v2(size_t member, const v2::Request& request);  // nullopt on failure
+  void must_serve(size_t member, const char* when);  // writes, then reads all acknowledged keys
   void stop_all();
   void catch_up(size_t member);
   void cut_off(size_t member);
@@ -60,7 +60,7 @@ class Mishap {
   Counters* counters_;
   io::sim::Prng prng_;
   std::string wrong_;
-  std::map<std::string, std::string> kept_;  // acknowledged
+  std::map<std::string, std::string> kept_;  // acknowledged writes
   std::array<std::string, kMachines> gave_up_;
   uint64_t next_key_ = 1;
   Cluster cluster_;

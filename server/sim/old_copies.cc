@@ -44,7 +44,7 @@ void OldCopies::make_copy() {
   wait_until_known();
 }
 
-// A later start of it is known to all others, and durable there.
+// Returns whether all other members have durably recorded a later start.
 bool OldCopies::everybody_knows() const {
   auto* cluster = const_cast<Cluster*>(cluster_);
   const node::Node* node = cluster->node(member_);
@@ -68,7 +68,7 @@ void OldCopies::put_back() {
   ++counters_->old_copies;
   cluster_->hold(member_, true);
   cluster_->end(member_, io::sim::End::kKill);
-  // What it said is not under way any more when the copy is in its place.
+  // Wait until none of the member's messages are in flight before restoring the copy.
   later(kSecond, 2 * kSecond, [this] {
     say("put the older copy of " + Cluster::name(member_) + " back");
     if (on_put_back) on_put_back(member_);

@@ -1,8 +1,8 @@
-// Operators who put an older copy of a data directory back: of one member while the others know of its later starts. What
-// the cluster has acknowledged must stay, and the member must serve again.
+// Simulates an administrator who restores an older copy of one member's data directory, after the other members have
+// recorded a later start. No acknowledged write may be lost, and the member must serve again.
 //
-// Left out, as docs/recovery.md says: a copy of which no member that takes part knows a later start; clusters whose
-// majority needs the copy (members that come and go make such); members of an older release.
+// The unsupported cases in docs/recovery.md are not simulated: no reachable member has recorded a later start, the
+// quorum needs the stale member (which membership changes can cause), or members run an older release.
 #pragma once
 
 #include <functional>
@@ -19,7 +19,7 @@ class OldCopies {
 
   void start();
   void calm();
-  // Its disk goes back in time now: what it said before does not bind it.
+  // Called when the copy is restored, so that invariant checks discard the member's earlier messages.
   std::function<void(size_t member)> on_put_back;
   bool trace = false;
 
@@ -38,7 +38,7 @@ class OldCopies {
   bool calm_ = false;
   size_t member_ = 0;
   io::sim::DiskCopy copy_;
-  uint64_t counter_ = 0;  // of the member's starts when the copy was made
+  uint64_t counter_ = 0;  // the member's start counter when the copy was made
 };
 
 }  // namespace fairlead::sim

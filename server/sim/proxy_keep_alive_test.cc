@@ -1,4 +1,4 @@
-// Merged keep-alives of the grpc-proxy, before real members.
+// Tests keepalive coalescing in the gRPC proxy, in front of real members.
 #include <deque>
 #include <vector>
 

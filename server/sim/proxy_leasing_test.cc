@@ -1,4 +1,4 @@
-// Leasing proxies before real members: single cases, and seeded faults with a check of every read.
+// Tests leasing proxies in front of real members, with individual cases and with seeded faults that check every read.
 #include <cinttypes>
 #include <cstdio>
 #include <cstdlib>
@@ -256,7 +256,7 @@ TEST(ProxyLeasing, OnlyThoseWhoMayReadAKeyGetItFromMemory) {
   EXPECT_EQ(w.get(0, "k", {{"token", "made.1"}}), "etcdserver: invalid auth token");
   EXPECT_TRUE(w.cached(0, "k", reader));
   EXPECT_EQ(w.put(1, "k", "new", 0, bob).message(), denied);
-  EXPECT_EQ(w.put(1, "k", "new", 0, reader).message(), denied);  // it cannot ask the owner
+  EXPECT_EQ(w.put(1, "k", "new", 0, reader).message(), denied);  // it cannot contact the owner
   ASSERT_TRUE(w.put(1, "k", "new", 0, ann).is_ok());
   EXPECT_EQ(w.get(0, "k", reader), "new");
 
@@ -278,8 +278,8 @@ TEST(ProxyLeasing, OnlyThoseWhoMayReadAKeyGetItFromMemory) {
   EXPECT_EQ(w.get(kDirect, "own/k", root), "none");
 }
 
-// Clients use all proxies while things fail. Afterwards the cluster's history judges each read: it must show its key
-// as it was at a revision that no member had passed when the read began.
+// Clients use all proxies during fault injection. Each read is then checked against the cluster's history: it must
+// return the key's value at a revision that no member had passed when the read began.
 class Trial final : private net::ClientCallHandler {
  public:
   explicit Trial(uint64_t seed)
@@ -305,7 +305,7 @@ class Trial final : private net::ClientCallHandler {
     check();
   }
 
-  int64_t hits = 0;  // of the proxies that run at the end
+  int64_t hits = 0;  // summed over the proxies still running at the end
   size_t writes() const { return acknowledged_.size(); }
 
  private:

@@ -1,4 +1,4 @@
-// For tests: three members, grpc-proxies before them, and a machine of clients, on the simulated network.
+// A test fixture on the simulated network: three members, gRPC proxies in front of them, and a client host.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -20,7 +20,7 @@ namespace fairlead::sim {
 class ProxyWorld {
  public:
   static constexpr size_t kProxies = 3;
-  static constexpr size_t kDirect = kProxies;  // as a target: the first member; kDirect + 1: the second
+  static constexpr size_t kDirect = kProxies;  // target kDirect + N connects directly to member N
 
   explicit ProxyWorld(uint64_t seed, proxy::GrpcProxyOptions options = {}, const ClusterConfig& config = {})
       : options_(std::move(options)), cluster(seed, config, &counters_) {
@@ -77,7 +77,7 @@ class ProxyWorld {
       world().set_link(cluster.host(m), proxy_host(p), up);
     }
   }
-  // fairlead_proxy_NAME; 0 if the proxy does not run.
+  // Returns the metric fairlead_proxy_NAME, or 0 if the proxy is not running.
   int64_t metric(size_t p, const std::string& name) {
     if (!proxies_[p].process) return 0;
     std::string text = proxies_[p].process->proxy.own_metrics(), line = "\nfairlead_proxy_" + name + " ";
@@ -90,7 +90,7 @@ class ProxyWorld {
 
   io::Loop& clients_loop() const { return *clients_world_.loop; }
   void as_client(std::function<void()> action) { world().post(clients_host_, std::move(action)); }
-  net::Client& client(size_t target) {  // within as_client()
+  net::Client& client(size_t target) {  // call only within as_client()
     std::shared_ptr<net::Client>& client = clients_[target];
     if (client && client->broken()) clients_loop().post([old = std::exchange(client, nullptr)] {});
     if (!client)
@@ -123,7 +123,7 @@ class ProxyWorld {
   }
   template <typename Request>
   Status run(size_t target, const std::string& method, const Request& request, const net::Metadata& metadata = {}) {
-    return call<etcdserverpb::AuthEnableResponse>(target, method, request, metadata).status();  // a header
+    return call<etcdserverpb::AuthEnableResponse>(target, method, request, metadata).status();  // header only
   }
 
   Status put(size_t target, const std::string& key, const std::string& value, int64_t lease = 0,
@@ -140,7 +140,7 @@ class ProxyWorld {
     return call<etcdserverpb::LeaseGrantResponse>(kDirect, "Lease/LeaseGrant", request)->id();
   }
 
-  // The user has a role of its name, which may read and write the prefixes. The password is the name.
+  // Adds a user, and a role of the same name that may read and write the prefixes. The password is the name.
   void add_user(const std::string& name, std::initializer_list<std::string> prefixes) {
     etcdserverpb::AuthUserAddRequest user;
     user.set_name(name);
@@ -202,7 +202,7 @@ class ProxyWorld {
   bool over_ = false;
 
  public:
-  Cluster cluster;  // last: the end of its processes uses the members above
+  Cluster cluster;  // declared last, because stopping its processes uses the fields above
 };
 
 }  // namespace fairlead::sim

@@ -9,7 +9,7 @@ namespace {
 using io::kMillisecond;
 using io::kSecond;
 
-constexpr io::Nanos kEndsWithin = 1500 * kMillisecond;  // a look at the leases every 500 ms, a quorum round, a commit
+constexpr io::Nanos kEndsWithin = 1500 * kMillisecond;  // the 500 ms expiry scan, a quorum round and a commit
 constexpr int kElectionsMax = 8;                        // election timeouts that a change of leader may take
 
 io::Nanos drifted(io::Nanos time, int sign) { return time + sign * time / 1'000'000 * kDriftPpmMax; }
@@ -58,7 +58,7 @@ void Trials::begin(const Standstill& s) {
   ++counters_->pauses_tried;
 }
 
-// Those that run on elect another leader, or the leader misses them.
+// Returns whether the running members can elect another leader, or the leader can lose its quorum.
 bool Trials::may_elect(const Standstill& s) const {
   bool leader_pauses = std::find(s.who.begin(), s.who.end(), leader_) != s.who.end();
   size_t running = members_.size() - s.who.size();
@@ -83,7 +83,7 @@ std::vector<uint64_t> Trials::starts() const {
 }
 
 void Trials::standstill() {
-  if (!world_.wait(20 * kSecond, [this] { return settled(); })) return;  // a member is out, or a guest could not leave
+  if (!world_.wait(20 * kSecond, [this] { return settled(); })) return;  // a member is down or was not removed
   std::vector<uint64_t> before = starts();
   Term term = cluster_->node(leader_)->raft().term();
   io::Nanos election = cluster_->node(leader_)->config().election_timeout;
@@ -107,16 +107,16 @@ void Trials::standstill() {
 
   Standstill s = choose();
   std::string what = describe(s);
-  bool may_change = may_elect(s);  // by who leads now
+  bool may_change = may_elect(s);  // based on the current leader
   if (trace) std::fprintf(stderr, "%.6f trial: %s\n", static_cast<double>(cluster_->now()) / 1e9, what.c_str());
   begin(s);
   io::Nanos over = cluster_->now() + s.length;
   bool ended = world_.wait(60 * kSecond, [&] { return lease_is_gone(granted->id); });
   io::Nanos end = cluster_->now();
-  // The other leader is known to all when everybody runs again.
+  // All members recognize the new leader once they are running again.
   if (!world_.wait(std::max<io::Nanos>(0, over - end) + 20 * kSecond, [this] { return settled(); }) ||
       starts() != before)
-    return;  // a member has ended: damage that was there before
+    return;  // a member exited because of earlier damage
   auto ms = [](io::Nanos t) { return std::to_string(t / kMillisecond) + " ms"; };
   if (!ended) return world_.wrong("after " + what + " a lease did not expire");
 

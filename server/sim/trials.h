@@ -1,8 +1,8 @@
-// Single faults in a cluster that is well again, with limits that would be wrong in the middle of everything else.
+// Injects single faults into a healthy cluster, and checks time limits that would not hold under concurrent faults.
 //
-// A pause of one, two or all members, with a lease in play that nobody renews:
-//   - it never ends before its time, and late by no more than the limit below;
-//   - the leader stays, in its term, unless enough others ran on to elect another or to miss it.
+// One trial pauses one, two or all members while a lease is not being renewed. It checks that:
+//   - the lease never expires early, and expires with a bounded delay;
+//   - the leader and term do not change, unless the running members could hold an election or lose the quorum.
 #pragma once
 
 #include <functional>
@@ -16,14 +16,14 @@ namespace fairlead::sim {
 class Trials {
  public:
   struct World {
-    std::function<bool(io::Nanos limit, std::function<bool()> condition)> wait;  // false: not within the limit
+    std::function<bool(io::Nanos limit, std::function<bool()> condition)> wait;  // returns false on timeout
     std::function<void(std::string)> wrong;
   };
   Trials(Cluster* cluster, Counters* counters, World world);
 
   void standstill();
-  void move_leader();  // is answered, and with success only when the other member leads
-  void replies_out_of_order();  // each call to the leader gets its own
+  void move_leader();           // MoveLeader must complete, and succeed only if the target is leader
+  void replies_out_of_order();  // each call to the leader must get its own reply
   bool trace = false;
 
  private:
@@ -32,7 +32,7 @@ class Trials {
     io::Nanos length = 0;
   };
 
-  bool settled();  // one leader that all know, and the founders alone are the members
+  bool settled();  // all members agree on a leader, and only the initial members exist
   Standstill choose();
   void begin(const Standstill& s);
   bool may_elect(const Standstill& s) const;
@@ -44,7 +44,7 @@ class Trials {
   Counters* counters_;
   World world_;
   io::sim::Prng prng_;
-  std::vector<size_t> members_;  // that run
+  std::vector<size_t> members_;  // the running members
   size_t leader_ = 0;
 };
 

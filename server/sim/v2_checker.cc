@@ -64,7 +64,7 @@ class Judge {
       wrong("not refused by name below the feature level: " + describe(op));
   }
 
-  // Who knows an index knows that all before it have happened.
+  // Observing an index implies that all earlier changes have happened.
   void find_when_known() {
     for (uint64_t index = last_; index > kEmptyIndex; --index) {
       known_at_[index] = std::min(known_at_[index + 1], applied(index).first_seen);
@@ -72,7 +72,7 @@ class Judge {
     }
   }
 
-  // Answers that changed nothing, at the model's index.
+  // Checks the responses at the model's current index that changed nothing.
   void check_answers() {
     for (const Op* op : answered_[model_.index()]) {
       if (op->answer.change) continue;
@@ -128,8 +128,8 @@ class Judge {
     if (!assign(index, tried)) wrong("no operation is left to explain " + what);
   }
 
-  // Deletes and refreshes have no value that names them, and one may fit several changes. So this is a matching: an
-  // earlier change gives its operation up if another one fits there.
+  // Deletes and refreshes have no unique value, so one operation may explain several changes. This is a bipartite
+  // matching: an earlier change releases its operation if another one also explains it.
   bool assign(uint64_t index, std::set<uint64_t>& tried) {
     for (const uint64_t op : candidates_[index]) {
       if (!tried.insert(op).second) continue;

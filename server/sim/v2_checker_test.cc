@@ -1,4 +1,4 @@
-// The judge of the v2 API must find what is wrong: each test takes evidence that is right and breaks one thing in it.
+// Tests that the v2 checker detects violations. Each test introduces one error into a valid history.
 #include "server/sim/v2_checker.h"
 
 #include <gtest/gtest.h>
@@ -20,7 +20,7 @@ Request request(const char* method, const char* path, const char* value = "") {
   return r;
 }
 
-// Evidence that is right: one operation a second, through the model.
+// Builds a valid history with the model, one operation per second.
 class V2Judge : public testing::Test {
  public:
   V2Judge() { evidence.level_proposed = 0; }

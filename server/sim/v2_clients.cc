@@ -12,15 +12,15 @@ using io::kMillisecond;
 
 constexpr size_t kClients = 4;
 constexpr uint64_t kBurstChanges = kEventsKept + 20;
-constexpr Nanos kBurstTimeout = 200 * kMillisecond;  // a member that is cut off must not hold a burst up
+constexpr Nanos kBurstTimeout = 200 * kMillisecond;  // a partitioned member must not delay a burst
 constexpr Nanos kProbeTimeout = 10 * io::kSecond;
 
-// No name begins with another one: etcd's history would take the two for related.
+// No name is a prefix of another, because etcd's history matching would treat them as related.
 constexpr std::array<const char*, 6> kFiles = {"/k0", "/k1", "/a/k0", "/a/k1", "/b/k0", "/a/s/k0"};
 constexpr std::array<const char*, 3> kDirectories = {"/a", "/b", "/a/s"};
 constexpr const char* kBurstFile = "/k2";  // never becomes a directory
 
-// Error 300 leaves the outcome open, except with these causes.
+// After error 300 the outcome is unknown, except with these causes.
 bool is_refusal(const std::string& cause) {
   return cause.starts_with(kLevelRefusal) || cause == state::err_no_space().message();
 }
@@ -56,7 +56,7 @@ void Clients::next(Client& client, bool at_once) {
     if (!running_ && !bursting()) return;
     if (prng_.chance(0.02)) client.member = prng_.below(kMembers);
     const Nanos timeout = bursting() ? kBurstTimeout : timeout_;
-    // Some give up about when the answer is due: their outcome is unknown, though nothing has failed.
+    // Some requests time out just as the response is due, so their outcome is unknown without any fault.
     ask(client, choose(), prng_.chance(0.03) ? prng_.delay(kMillisecond) : timeout);
   });
 }
@@ -121,7 +121,7 @@ void Clients::choose_directory_write(Request& request) {
   }
 }
 
-// By value, by index or by both. Each is mostly what was seen last.
+// Adds a condition on the value, the index or both, usually with the last values seen.
 void Clients::add_condition(Request& request) {
   const Node& seen = last_seen_[request.path];
   const uint64_t dice = prng_.below(5);
@@ -133,7 +133,7 @@ std::string Clients::new_value() { return "v" + std::to_string(scene_.evidence->
 
 Op& Clients::probe(size_t member, Request request) {
   prober_.member = member;
-  prober_.connection.close();  // its member may have gone without a word
+  prober_.connection.close();  // the member may have died without closing it
   return ask(prober_, std::move(request), kProbeTimeout);
 }
 

@@ -1,5 +1,5 @@
-// Clients of the v2 API that read and write a small tree. Each asks one thing at a time, over a connection of its own,
-// and writes down the request and the answer. Every value is written once ("v<op id>").
+// Simulated v2 clients that read and write a small tree. Each sends one request at a time on its own connection, and
+// records the request and the response. Every written value is unique ("v<op id>").
 #pragma once
 
 #include <deque>
@@ -15,12 +15,12 @@ namespace fairlead::sim::v2 {
 
 constexpr int64_t kTtlMax = 8;  // seconds
 
-// What clients and watchers share.
+// The state that clients and watchers share.
 struct Scene {
   Cluster* cluster = nullptr;
   Counters* counters = nullptr;
   Evidence* evidence = nullptr;
-  io::Net* net = nullptr;  // of their machine
+  io::Net* net = nullptr;  // the client host's network
   Wrong wrong;
   bool trace = false;
 };
@@ -34,9 +34,9 @@ class Clients {
 
   void start();
   void stop() { running_ = false; }  // no new operations, except those of a burst
-  void burst();                      // of more changes than the history keeps, as fast as they are answered
+  void burst();                      // quickly writes more changes than the history keeps
   bool idle() const;
-  // By a client of the last phase, one at a time. The operation is over when it has returned.
+  // Sends one request in the final phase. Wait for the operation to return before sending another.
   Op& probe(size_t member, Request request);
 
  private:
@@ -44,7 +44,7 @@ class Clients {
     explicit Client(io::Net* net) : connection(net) {}
     Connection connection;
     size_t member = 0;
-    Op* op = nullptr;  // that it waits for
+    Op* op = nullptr;  // the operation in flight
   };
 
   bool bursting() const { return scene_.evidence->last_index() < burst_until_; }
@@ -64,8 +64,8 @@ class Clients {
   Nanos timeout_;
   std::deque<Client> clients_;
   Client prober_;
-  std::map<std::string, Node> last_seen_;  // by any client: what conditions compare with
-  uint64_t burst_until_ = 0;               // index
+  std::map<std::string, Node> last_seen_;  // nodes last seen by any client, used for conditions
+  uint64_t burst_until_ = 0;               // the index at which the burst stops
   bool running_ = false;
 };
 

@@ -11,7 +11,7 @@ namespace {
 
 constexpr size_t kReadBytes = 4096;
 
-// Of the digits that the text begins with; 0 without any.
+// Parses the leading digits. Returns 0 if there are none.
 template <typename Int>
 Int number_in(std::string_view text, int base = 10) {
   Int value = 0;
@@ -25,7 +25,7 @@ int64_t unix_ns_of(const std::string& text) {
   return time ? time->seconds * io::kSecond + time->nanos : -1;
 }
 
-// JSON without spaces and escapes: the clients' paths and values need none.
+// Parses JSON without spaces and escapes: the clients' paths and values need none.
 class JsonReader {
  public:
   explicit JsonReader(std::string_view text) : rest_(text) {}
@@ -76,7 +76,7 @@ class JsonReader {
     expect('}');
   }
 
-  // Appends the node, then what is below it.
+  // Appends the node and then its descendants.
   void node(std::vector<Node>& out) {
     const size_t at = out.size();
     out.emplace_back();
@@ -104,7 +104,7 @@ class JsonReader {
   bool ok_ = true;
 };
 
-// From the header's value to the end of the head; empty without that header.
+// Returns the text from the header's value to the end of the headers, or "" if the header is missing.
 std::string_view header(std::string_view head, const std::string& name) {
   const std::string start = "\r\n" + name + ": ";
   const size_t at = head.find(start);
@@ -136,7 +136,7 @@ void Connection::close() {
 void Connection::on_writable() {
   if (unsent_.empty()) return;
   const std::string_view part = unsent_;
-  const io::IoResult wrote = stream_->writev({&part, 1});  // read() tells of an error
+  const io::IoResult wrote = stream_->writev({&part, 1});  // read() reports errors
   heard_ = heard_ || wrote.bytes > 0;
   unsent_.erase(0, wrote.bytes);
 }

@@ -1,5 +1,5 @@
-// A client's connection to the v2 API of a member: HTTP/1.1 over a simulated stream, one request at a time. It reads
-// heads, chunks and JSON with code of its own.
+// A v2 client connection to a member: HTTP/1.1 over a simulated stream, one request at a time. It parses headers,
+// chunks and JSON independently of the server's code.
 #pragma once
 
 #include <functional>
@@ -13,26 +13,26 @@
 namespace fairlead::sim::v2 {
 
 struct Response {
-  int status = 0;      // 0: the head has not come
+  int status = 0;      // 0 until the headers arrive
   uint64_t index = 0;  // X-Etcd-Index
-  std::string body;    // so far, without what the caller has taken
+  std::string body;    // received and not yet consumed by the caller
   bool whole = false;
 };
 
-// Nothing if the text is no error, event or listing.
+// Returns nullopt if the text is not a valid error, event or listing.
 std::optional<Answer> parse_answer(std::string_view json);
 
 class Connection final : private io::StreamHandler {
  public:
-  // Runs whenever more has come, and a last time with `over`. It must not call the connection.
+  // Called whenever data arrives, and finally with `over` set. It must not call into the connection.
   using Progress = std::function<void(Response& response, bool over)>;
 
   explicit Connection(io::Net* net) : net_(net) {}
 
-  // Keeps the stream of the last request if that went to the same address and ended well.
+  // Reuses the stream if the previous request went to the same address and completed normally.
   void ask(const std::string& address, const Request& request, Progress progress);
-  void close();                          // no more progress is told
-  bool heard() const { return heard_; }  // some of the last request has left
+  void close();                          // no callback runs afterwards
+  bool heard() const { return heard_; }  // whether any of the last request was sent
 
  private:
   void on_connected() override { on_writable(); }
@@ -48,7 +48,7 @@ class Connection final : private io::StreamHandler {
   bool heard_ = false;
   std::string input_;
   Response response_;
-  std::optional<size_t> length_;  // of the body; nothing: it comes in chunks
+  std::optional<size_t> length_;  // the body length, or nullopt for chunked encoding
   bool keep_alive_ = false;
   Progress progress_;
 };

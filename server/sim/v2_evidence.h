@@ -1,7 +1,7 @@
-// What clients of the v2 API asked and were told, what its watchers saw, and what the members applied. Values only.
+// The recorded history of a v2 simulation: requests, responses, watch events and applied changes. It is plain data.
 //
-// A path is as a client spells it after /v2/keys: "" is the root. Nanos are the judge's global time, which no member
-// sees. Stamps and expirations are Unix nanoseconds by the wall clock of some member.
+// Paths are relative to /v2/keys, and "" is the root. Nanos values are the simulator's global time, which members
+// cannot see. Timestamps and expirations are Unix nanoseconds from a member's wall clock.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@ namespace fairlead::sim::v2 {
 
 using io::Nanos;
 
-constexpr uint64_t kEmptyIndex = 1;  // of a tree that was never changed
+constexpr uint64_t kEmptyIndex = 1;  // the index of a tree that was never changed
 constexpr uint64_t kEventsKept = 1000;
 constexpr Nanos kNever = INT64_MAX;
 
@@ -30,7 +30,7 @@ struct Node {
   std::string path;
   std::string value;
   bool dir = false;
-  int64_t expiration = 0;  // 0: never
+  int64_t expiration = 0;  // 0 means no expiration
   uint64_t created = 0;
   uint64_t modified = 0;
   bool operator==(const Node&) const = default;
@@ -78,14 +78,14 @@ struct Answer {
 struct Op {
   enum class Outcome {
     kUnknown,   // it may take effect once, now or later, or never
-    kAnswered,  // by the tree, at `index`
+    kAnswered,  // the tree executed it at `index`
     kRefused,   // it never reaches the tree
   };
   uint64_t id = 0;
   size_t member = 0;
   Request request;
-  bool member_had_level = false;  // when it was asked
-  bool last_read = false;         // asked when nothing changes any more
+  bool member_had_level = false;  // the member supported v2 writes when the request was sent
+  bool last_read = false;         // sent after the last change
 
   Nanos invoked = 0;
   Nanos returned = kNever;
@@ -98,13 +98,13 @@ struct Op {
 struct Watch {
   size_t member = 0;
   Request request;
-  uint64_t from = 0;  // its waitIndex; without one, the index after the one in the response's head
+  uint64_t from = 0;  // its waitIndex, or else the response's X-Etcd-Index plus one
   std::vector<Change> seen;
   uint64_t cleared_at = 0;  // the index of an error 401
   bool to_the_end = false;  // it was still open long after the last change
 };
 
-// A change as the members have it in their history.
+// A change as recorded in the members' event history.
 struct Applied {
   Change change;
   bool refresh = false;
@@ -116,7 +116,7 @@ struct Evidence {
   std::deque<Op> ops;
   std::deque<Watch> watches;
   std::vector<Applied> applied;  // in the order of their indexes, from kEmptyIndex + 1
-  // The stamps of v2 entries, each with the moment at which the clock of the leader that appended it first showed it.
+  // Maps the timestamp of each v2 entry to the global time at which its leader's clock first showed that value.
   std::multimap<int64_t, Nanos> stamps;
   Nanos level_proposed = kNever;  // when an entry that allows v2 first reached a member
 

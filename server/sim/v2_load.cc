@@ -67,7 +67,7 @@ void Load::look() {
   }
 }
 
-// Not below the feature level, which a wiped member can keep from rising: the burst would never end.
+// Requires the v2 feature level, which a wiped member can block. Without it the burst would never finish.
 void Load::burst_once() {
   if (evidence_.last_index() > kEmptyIndex && std::exchange(burst_due_, false)) clients_.burst();
 }
@@ -78,7 +78,7 @@ void Load::calm() {
   watchers_.calm();
 }
 
-// Null if the tree never answers.
+// Retries the request. Returns null if it is never executed.
 Op* Load::insist(size_t member, const Request& request) {
   for (int tries = 1;; ++tries) {
     Op& op = clients_.probe(member, request);
@@ -92,7 +92,7 @@ Op* Load::insist(size_t member, const Request& request) {
   }
 }
 
-// By the nodes themselves: a member may have lost track of an expiration.
+// Inspects the nodes directly, because a member may have lost track of an expiration.
 bool Load::all_expired() const {
   for (size_t m = 0; m < kMembers; ++m) {
     if (!world_.in_service(m)) continue;
@@ -122,7 +122,7 @@ void Load::settle() {
   read.recursive = true;
   for (size_t m = 0; m < kMembers; ++m)
     if (Op* op = world_.in_service(m) ? insist(m, read) : nullptr) op->last_read = true;
-  world_.wait(200 * kMillisecond, [] { return false; });  // for events that are under way
+  world_.wait(200 * kMillisecond, [] { return false; });  // for events in flight
   if (!world_.wait(60 * kSecond, [this] { return watchers_.quiet_since(scene_.cluster->now() - 200 * kMillisecond); }))
     return world_.wrong("v2 watchers are not served, long after faults have stopped");
   watchers_.note_the_end();

@@ -1,4 +1,4 @@
-// The v2 API's part in a seed: clients and watchers on a machine of their own, the witness, the last phase, the judge.
+// Runs the v2 workload of a simulation: clients and watchers on a separate host, the observer, and the final checks.
 #pragma once
 
 #include <functional>
@@ -10,12 +10,12 @@
 
 namespace fairlead::sim::v2 {
 
-// By the seed's number and not by chance: any 15 seeds in a row have one of each kind with v2.
+// The kind is derived from the seed number, so that any 15 consecutive seeds cover every v2 kind.
 enum class Kind {
   kNone,
   kPlain,
-  kUpgrade,  // the founders begin with a program that has no v2 API
-  kBurst,    // once, more changes than the history keeps: while a member is cut off, or else when faults stop
+  kUpgrade,  // the initial members start on a release without the v2 API
+  kBurst,    // one burst overflows the history, while a member is partitioned or after the faults stop
 };
 Kind kind_of(uint64_t seed);
 void configure(uint64_t seed, ClusterConfig& config);
@@ -24,17 +24,17 @@ io::Net* add_client_machine(Cluster& cluster);
 class Load {
  public:
   struct World {
-    std::function<bool(Nanos limit, std::function<bool()> condition)> wait;  // false: not within the limit
+    std::function<bool(Nanos limit, std::function<bool()> condition)> wait;  // returns false on timeout
     std::function<bool(size_t member)> in_service;
     Wrong wrong;
   };
   Load(uint64_t seed, Cluster* cluster, Counters* counters, World world, bool trace);
 
   void start();
-  void look();  // every few milliseconds
+  void look();  // called every few milliseconds
   void calm();
   void stop() { clients_.stop(); }
-  // In a cluster that is well: every member takes a write, all TTLs end, and readers and watchers see the end.
+  // Checks in a healthy cluster that every member accepts a write, all TTLs expire, and clients see the final state.
   void settle();
   std::string judge();
 

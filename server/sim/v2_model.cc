@@ -12,7 +12,7 @@ Answer changed(Change change) { return {0, {}, std::move(change), {}}; }
 
 bool compares(const Request& request) { return !request.prev_value.empty() || request.prev_index != 0; }
 
-// Nothing if the conditions hold.
+// Returns an error, or nullopt if the conditions hold.
 std::optional<Answer> compare(const Request& request, const Node& node) {
   if (node.dir) return error(kNotFile, node.path);
   std::string cause;
@@ -24,7 +24,7 @@ std::optional<Answer> compare(const Request& request, const Node& node) {
   return error(kCompareFailed, cause.substr(1));
 }
 
-// From the top down, without the root.
+// Returns the ancestors from the top down, excluding the root.
 std::vector<std::string> ancestors(const std::string& path) {
   std::vector<std::string> out;
   for (size_t end = path.find('/', 1); end != std::string::npos; end = path.find('/', end + 1))

@@ -1,6 +1,6 @@
-// The v2 tree in a few lines, for the judge. It shares no code with server/state.
+// A minimal reference model of the v2 tree for the checker. It shares no code with server/state.
 //
-// It knows what the simulator's clients ask: no hidden names, no writes to the root, names of letters and digits.
+// It supports only what the simulated clients use: alphanumeric names, no hidden nodes and no writes to the root.
 #pragma once
 
 #include <map>
@@ -18,10 +18,10 @@ inline bool is_below(const std::string& path, const std::string& directory) {
 
 class Model {
  public:
-  // What the request would be told now, if its entry had this stamp.
+  // Returns the response that the request would get now, if its entry had this timestamp.
   Answer preview(const Request& request, int64_t stamp) const;
-  std::optional<Change> expiry(const std::string& path, int64_t stamp) const;  // nothing unless it is due
-  std::vector<std::string> commit(const Change& change);                       // returns the paths that went
+  std::optional<Change> expiry(const std::string& path, int64_t stamp) const;  // nullopt unless the node has expired
+  std::vector<std::string> commit(const Change& change);                       // returns the removed paths
 
   uint64_t index() const { return index_; }
   const std::map<std::string, Node>& nodes() const { return nodes_; }

@@ -96,7 +96,7 @@ void Watchers::leave(Watcher& watcher) {
   open_later(watcher, true);
 }
 
-// A machine without power does not end its connections. This stands for TCP's keepalive.
+// Models TCP keepalive, because a host that loses power does not close its connections.
 void Watchers::tend() {
   for (Watcher& watcher : watchers_) {
     if (watcher.watch == nullptr) continue;

@@ -1,6 +1,6 @@
-// Watchers of the v2 API, over HTTP. One stream of the whole tree stays with each member, also while that is cut off
-// and gets a snapshot. The others poll or stream a part of the tree and move between members. Each goes on with
-// waitIndex after the last event that it saw.
+// Simulated v2 watchers over HTTP. Each member has one streaming watcher of the entire tree, which stays connected
+// while the member is partitioned or receives a snapshot. The others poll or stream a subtree and move between members.
+// Each resumes with the waitIndex after its last event.
 #pragma once
 
 #include <deque>
@@ -14,20 +14,20 @@ class Watchers {
   Watchers(const Scene& scene, io::sim::Prng prng);
 
   void start();
-  void calm() { calm_ = true; }        // nobody leaves a member that serves, and nobody insists on one that does not
-  void go_back();                      // the last watcher begins anew, at the first index
-  bool quiet_since(Nanos time) const;  // all are waiting, and have heard nothing since then
+  void calm() { calm_ = true; }        // from now on, watchers switch members only if theirs is not serving
+  void go_back();                      // restarts the last watcher at the first index
+  bool quiet_since(Nanos time) const;  // all watchers are waiting and have received nothing since `time`
   void note_the_end();
 
  private:
   struct Watcher {
     explicit Watcher(io::Net* net) : connection(net) {}
     Connection connection;
-    Request request;  // the next one
+    Request request;  // the next request
     size_t member = 0;
     bool stays = false;
-    Watch* watch = nullptr;  // that is open
-    io::sim::Life life;      // of the process that it asked
+    Watch* watch = nullptr;  // the open watch
+    io::sim::Life life;      // identifies the server process that it connected to
     Nanos heard_at = kNever;
   };
 

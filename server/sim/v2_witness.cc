@@ -42,11 +42,11 @@ void Witness::look() {
     if (index > kEmptyIndex) check_may_see_v2(*node);
     const uint64_t cleared = index > kEventsKept ? index - kEventsKept : kEmptyIndex;
     for (uint64_t next = std::max(read_upto_[m], cleared) + 1; next <= index; ++next) read_event(m, *node, next);
-    read_upto_[m] = index;  // lower than before after a restart: what it applies again is read again
+    read_upto_[m] = index;  // decreases after a restart, so replayed events are checked again
   }
 }
 
-// From the record, because no watcher is told of a refresh or of a stamp.
+// Reads the stored record, because watchers see neither refreshes nor timestamps.
 void Witness::read_event(size_t machine, const node::Node& node, uint64_t index) {
   auto wrong = [&](const char* what) { wrong_(Cluster::name(machine) + what + std::to_string(index)); };
   const std::string* record = node.keyspace().side().find(mvcc::SideKind::kV2Event, state::v2::event_record_id(index));
@@ -79,7 +79,7 @@ void Witness::received(const node::Node& by, const raft::Message& message) {
   }
 }
 
-// The simulator's older programs are today's code at a lower level: they would not stumble by themselves.
+// Simulated older releases are the current code at a lower feature level, so they would not fail on v2 data.
 void Witness::check_may_see_v2(const node::Node& by) {
   if (by.config().feature_level < state::kLevelV2) wrong_("v2 data reaches the older program of " + by.config().name);
   if (evidence_->level_proposed == kNever) wrong_("v2 data reaches " + by.config().name + " below the feature level");

@@ -1,8 +1,8 @@
-// Looks into the members and at their messages, for the judge of the v2 API: which change has which index, whose clock
-// a stamp is from, and when the feature level could rise.
+// Observes the members and their messages for the v2 checker. It records the index of each change, the clock that each
+// timestamp came from, and the earliest time at which the feature level could rise.
 //
 // Invariants: all members record the same event for an index. No v2 entry is sent before an entry that raises the
-// level, and none reaches an older program.
+// level, and none reaches an older release.
 #pragma once
 
 #include <array>
@@ -24,7 +24,7 @@ class Witness {
  public:
   Witness(Cluster* cluster, Evidence* evidence, Wrong wrong);
 
-  void look();  // far more often than the history fills
+  void look();  // must be called long before the event history overflows
 
  private:
   void read_event(size_t machine, const node::Node& node, uint64_t index);
@@ -35,10 +35,10 @@ class Witness {
   Cluster* cluster_;
   Evidence* evidence_;
   Wrong wrong_;
-  std::vector<std::string> records_;             // of evidence_->applied
-  std::array<uint64_t, kMachines> read_upto_{};  // index
+  std::vector<std::string> records_;             // the encoded form of evidence_->applied
+  std::array<uint64_t, kMachines> read_upto_{};  // the last index read from each member
   std::map<MemberId, size_t> machines_;
-  std::set<std::pair<Term, Index>> entries_;  // of v2, that have reached a member
+  std::set<std::pair<Term, Index>> entries_;  // v2 entries that have reached a member
 };
 
 }  // namespace fairlead::sim::v2

@@ -1,5 +1,5 @@
-// Wall clocks that are set well enough for TTLs. Those of the simulated hosts differ by up to an hour, so a v2 node
-// would outlive its seed whenever the leader changes.
+// Provides roughly synchronized wall clocks for testing TTLs. The default simulated clocks differ by up to an hour, so
+// after a leader change a v2 node might not expire before the simulation finishes.
 #pragma once
 
 #include <functional>
@@ -22,7 +22,7 @@ struct WallClock {
   }
 };
 
-// A process's loop with another wall clock.
+// Wraps a process's event loop and replaces its wall clock.
 class WallClockLoop final : public io::Loop {
  public:
   WallClockLoop(io::Loop* loop, std::function<int64_t()> unix_ns) : loop_(loop), unix_ns_(std::move(unix_ns)) {}

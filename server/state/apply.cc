@@ -1,4 +1,5 @@
-// What each kind of entry does to the State. A malformed entry was checked before it was committed, so it is a bug.
+// Applies each kind of entry to the State. Entries are validated before they are committed, so a malformed one is a
+// bug.
 
 #include <optional>
 #include <string>
@@ -74,8 +75,8 @@ State::Progress State::apply(const raft::Entry& entry, const mvcc::ColdRecords& 
   return Progress::kApplied;
 }
 
-// The log may hold a proposal more than once (requests.h). Those of a removed member all count as repeated, since it is
-// forgotten which of them were applied.
+// The log may contain a proposal more than once (requests.h). All proposals of a removed member are treated as
+// duplicates, because its applied request IDs are no longer stored.
 bool State::is_repeated(const Envelope& envelope) const {
   if (PLANTED(kRepeatedProposal)) return false;
   if (cluster_.requests.knows(envelope.proposer)) return !cluster_.requests.fresh(envelope.proposer, envelope.request);
@@ -168,7 +169,7 @@ State::Progress State::apply_command(Index index, const mvcc::ColdRecords& cold,
   return Progress::kApplied;
 }
 
-// A put with ignore_value is a few bytes in the log, and writes a whole value. No memory is published below
+// A put with ignore_value is a few bytes in the log, and writes a full value. No memory is published below
 // kLevelMemory, so nothing is refused there.
 Status State::check_rewrites(const mvcc::Command& command) const {
   constexpr uint64_t kMemoryShare = 32;  // part of the log's format
@@ -237,7 +238,7 @@ void State::apply_members(Effects& out) {
   out.change = *std::move(change);
 }
 
-// A member says who it is. Replicated, so that every other one can tell it from an impostor with an empty disk.
+// Member attributes are replicated, so that every peer can detect a member that returns with an empty disk.
 void State::apply_attributes(Effects& out) {
   Result<Member> member = decode_member(out.envelope.payload);
   CHECK(member.is_ok(), "a committed member record is malformed");

@@ -1,12 +1,12 @@
-// The feature level: which kinds of log entries, records and messages every member of the cluster can read.
+// The feature level defines which kinds of log entries, records and messages every member of the cluster can read.
 //
-// Releases mix while a cluster is upgraded. What a newer release writes must not reach an older one, so it is written
-// only from the level on that brought it. The leader raises the level, by an entry in the log, once every member is
-// connected and its program knows the next one. Until then each member may go back to the older release; from then on
-// an older program refuses the data directory (the manifest's format tells it) and its peers refuse it.
+// Releases are mixed during a rolling upgrade, so a new format is written only once the cluster is at the level that
+// introduced it. The leader raises the level with a log entry once every member is connected and supports it. Until
+// then, members can be downgraded. Afterwards, an older release rejects the data directory because of its manifest
+// format, and is rejected by its peers.
 //
-// Replicated: the level is part of every manifest. A program also says in its hello which level it knows; peers of
-// release 0aa57c2 say 0. Pure. Threads: the loop.
+// The level is replicated and stored in every manifest. Each member reports its highest supported level in the peer
+// handshake; release 0aa57c2 reports 0. No I/O. Threads: event loop only.
 #pragma once
 
 #include <cstdint>
@@ -17,11 +17,11 @@
 namespace fairlead::state {
 
 constexpr uint32_t kLevelFirst = 0;     // release 0aa57c2
-constexpr uint32_t kLevelIdentity = 1;  // terms name their leader; peers tell their starts, and ask for state
-constexpr uint32_t kLevelReplace = 2;   // ReplaceMember; dead lists in parts
+constexpr uint32_t kLevelIdentity = 1;  // term history, start history and repair snapshots
+constexpr uint32_t kLevelReplace = 2;   // ReplaceMember; multi-part lists of obsolete records
 constexpr uint32_t kLevelV2 = 3;        // the v2 tree
 constexpr uint32_t kLevelKeep = 4;      // put with keep-versions
-constexpr uint32_t kLevelMemory = 5;    // members publish their memory; purge; a limit on ignore_value
+constexpr uint32_t kLevelMemory = 5;    // published memory limits; tombstone purge; a limit on ignore_value
 constexpr uint32_t kLevelNewest = kLevelMemory;
 
 // Payload of kEntryFeatureLevel.

@@ -1,6 +1,6 @@
-// The memory that the replicated state takes, and the memory that the members have for it.
+// Estimates the memory that the replicated state uses, and records the memory limit of each member.
 //
-// Pure. Threads: one.
+// It does no I/O and is not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -21,19 +21,20 @@ constexpr std::string_view kMemoryRecordId = "memory";
 // Estimates in bytes, with the allocator's overhead. They differ between members, so applying must not depend on them.
 struct DataMemory {
   uint64_t keys = 0, revisions = 0, leases = 0, auth = 0, v2 = 0;
-  uint64_t reserved = 0;  // not in use yet: above all for deleting and compacting everything
+  uint64_t reserved = 0;  // headroom, mainly for deleting and compacting all keys
 
   uint64_t resident() const { return keys + revisions + leases + auth + v2; }
   uint64_t total() const { return resident() + reserved; }
 };
 DataMemory data_memory(const mvcc::KeyspaceStats& index, const mvcc::SideTotals& metadata);
 
-// What each member published last (kEntryMemory). One metadata record (kNode, "memory"): pairs of u64 ID and u64 bytes.
+// The memory limit that each member last published (kEntryMemory). It is stored in the metadata record (kNode,
+// "memory") as pairs of u64 member ID and u64 bytes.
 class MemberMemory {
  public:
   Status load(std::string_view record);
   std::string encode() const;
-  void set(MemberId member, uint64_t bytes, const MemberMap& members);  // also forgets removed members
+  void set(MemberId member, uint64_t bytes, const MemberMap& members);  // also drops removed members
 
   uint64_t of(MemberId member) const;  // kUnlimitedMemory if it is not known
   MemberId smallest_voter(const MemberMap& members) const;

@@ -1,4 +1,4 @@
-// The kinds of requests, as metrics name them.
+// The request types that are used as metric labels.
 #pragma once
 
 #include <array>
@@ -16,8 +16,8 @@ enum Operation : uint8_t {
   kOpLeaseCheckpoint,
   kOpMemberAttributes,
   kOpUnknown,
-  kOpRange,        // reads: never applied
-  kOpReadonlyTxn,  // likewise
+  kOpRange,        // read-only, never applied
+  kOpReadonlyTxn,  // read-only, never applied
   kOpV2,
   kOperationCount,
 };

@@ -54,7 +54,7 @@ ReplacementStep next_step(const MemberMap& members, const Replacement& replaceme
   if (successor.id != view.self && !view.in_sync(successor.id))
     return wait_because("the new member is not in sync with the leader");
 
-  // A member that is down leaves first. Else the promotion would make the quorum depend on the new member.
+  // A member that is down is removed first. Otherwise the promotion would make the quorum depend on the new member.
   const bool leads = replacement.replaced == view.self;
   const bool down = members.contains(replacement.replaced) && !leads && !view.connected(replacement.replaced);
   const bool remove = down || !successor.is_learner;

@@ -1,7 +1,7 @@
-// ReplaceMember: when a replacement may begin, and what its next step is (docs/decisions/0017).
+// The rules of ReplaceMember: when a replacement may start, and which step comes next (docs/decisions/0017).
 //
-// Its first change records it in the ChangeLog. Whoever leads derives each further step from that record and the
-// members, so there is no progress that a crash could lose. Pure.
+// The first membership change records the replacement in the ChangeLog. The current leader derives each later step from
+// that record and the member list, so a crash cannot lose progress. No I/O.
 #pragma once
 
 #include <cstdint>
@@ -13,26 +13,26 @@
 
 namespace fairlead::state {
 
-// What the leader knows of the other members.
+// The leader's view of the other members.
 struct LeaderView {
   MemberId self;
   std::function<bool(MemberId)> connected;
   std::function<bool(MemberId)> in_sync;
 };
 
-// The successor, if the replacement that `change` asks for is in progress or complete. Else 0.
+// Returns the new member if the requested replacement is in progress or complete, and 0 otherwise.
 MemberId find_successor(const MemberMap& members, const std::vector<MemberId>& removed, const ChangeLog& log,
                         const MemberChange& change);
 
-// For a change with `replaces`, besides check_change().
+// Validates a change that sets `replaces`. Call it in addition to check_change().
 Status check_replacement(const MemberMap& members, const ChangeLog& log, const MemberChange& change,
                          const Connections& connections);
 
 struct ReplacementStep {
   enum class Kind : uint8_t { kWait, kTransferLeader, kChange };
   Kind kind = Kind::kWait;
-  std::string_view reason;  // kWait
-  MemberChange change;      // kChange; refused if the members change before it is appended
+  std::string_view reason;  // set for kWait
+  MemberChange change;      // set for kChange; rejected if the membership changes before it is appended
 };
 ReplacementStep next_step(const MemberMap& members, const Replacement& replacement, const LeaderView& view);
 

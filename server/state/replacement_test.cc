@@ -27,7 +27,7 @@ struct ReplacementTest : ::testing::Test {
     apply(*decode_change(encode_change(change)));
     return {};
   }
-  // Through a manifest, as after a restart.
+  // Applies the change with a round trip through the manifest encoding, as in a restart.
   void apply(const MemberChange& change) {
     apply_change({members, removed, log}, change);
     log = decode_cluster_config(encode_cluster_config(configuration_of(members), members, removed, log))->changes;

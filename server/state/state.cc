@@ -41,7 +41,7 @@ uint64_t State::hash() const {
 
 bool State::is_removed(MemberId id) const { return std::binary_search(removed().begin(), removed().end(), id); }
 
-// etcd's rule: a program that is older than what the cluster has agreed on must not serve its data.
+// As in etcd, a server that is older than the cluster version must not serve the data.
 Status State::check_version(ApiLevel program) const {
   std::optional<ApiLevel> level = version_.level();
   if (!level || *level <= program) return {};
@@ -56,7 +56,7 @@ Status State::check_feature_level(uint32_t program, const std::string& data_dir)
                              std::to_string(program) + ": run the newer release that last used this directory");
 }
 
-// An identity of a moment ago counts as one of now if it would be given again: then no right of then is used.
+// An identity from an earlier auth revision is accepted if it would still be issued. Current permissions always apply.
 Identity State::identity(const Caller& caller) const {
   bool renewable = caller.kind == Caller::Kind::kSimpleToken || caller.kind == Caller::Kind::kCertificate;
   uint64_t revision = caller.auth_revision;
@@ -66,7 +66,7 @@ Identity State::identity(const Caller& caller) const {
 }
 
 Status State::check_fresh(const Caller& caller) const {
-  // A token that was signed at another revision speaks of other rights.
+  // A token signed at another auth revision refers to different permissions.
   if (caller.kind == Caller::Kind::kJwt && caller.auth_revision != auth_.revision())
     return mvcc::err_auth_old_revision();
   return {};

@@ -1,8 +1,8 @@
-// All that is replicated: the keyspace, the v2 tree, users and roles, alarms, the members, the cluster's version and
-// feature level, the leaders of terms, and which proposals were applied. It is a function of the committed entries alone.
+// The replicated state machine: the keyspace, the v2 tree, users and roles, alarms, members, the cluster version and
+// feature level, the leader of each term, and the applied proposal IDs. It depends only on the committed entries.
 //
-// apply() is the only change. A start and an installed snapshot make a new State with load().
-// Pure: no clock, no I/O. Threads: one.
+// Only apply() modifies it. At startup and after a snapshot, load() creates a new State.
+// It uses no clock or I/O and is not thread-safe.
 #pragma once
 
 #include <functional>
@@ -29,7 +29,7 @@
 
 namespace fairlead::state {
 
-// What a manifest records beside the keyspace.
+// The state that a manifest stores in addition to the keyspace.
 struct Metadata {
   Index applied;
   Term applied_term;
@@ -42,22 +42,23 @@ struct VersionChanged {
   std::string before;
 };
 struct FeatureLevelRaised {};
-struct V2Applied {};  // Effects::v2 tells more
+struct V2Applied {};  // the details are in Effects::v2
 
-// What an entry did. One object serves all entries and keeps its buffers. Its views live as long as the entry.
+// The result of applying an entry. One object is reused for all entries. Its views live as long as the entry.
 struct Effects {
-  Envelope envelope;  // of kind 0 for Raft's empty entry
+  Envelope envelope;  // has kind 0 for Raft's no-op entry
   Operation operation = kOpUnknown;
-  bool repeated = false;     // left out: requests.h
-  mvcc::ApplyResult result;  // of an entry that is no command, only the status counts
-  // A command that the keyspace has executed, with or without an error; or what else has changed.
+  bool repeated = false;     // skipped as a duplicate (requests.h)
+  mvcc::ApplyResult result;  // only the status is valid unless the entry is a command
+  // Holds the command that the keyspace executed, even if it failed, or another kind of change.
   std::variant<std::monostate, mvcc::Command, AuthChange, AlarmCommand, Member, MemberChange, VersionChanged,
                FeatureLevelRaised, V2Applied>
       change;
   v2::Outcome v2;
-  std::vector<mvcc::Position> missing;  // of Progress::kNeedsRecords
-  bool drop_records = false;            // likewise: those that were fetched so far are no longer needed
-  // Set by the owner: how large the response to an entry may be, or nothing if no client waits for it. Unset: no limit.
+  std::vector<mvcc::Position> missing;  // set for Progress::kNeedsRecords
+  bool drop_records = false;            // with kNeedsRecords, the records fetched so far can be freed
+  // Set by the caller. Returns an entry's response size limit, or nullopt if no client is waiting. If it is unset,
+  // responses are unlimited.
   std::function<std::optional<mvcc::ResponseLimit>(const Envelope&)> response_limit;
 
   bool is_command() const { return envelope.kind == kEntryCommand || envelope.kind == kEntryAs; }
@@ -67,9 +68,9 @@ class State {
  public:
   // `keyspace` is loaded from the same manifest.
   static Result<State> load(std::unique_ptr<mvcc::Keyspace> keyspace, const Metadata& metadata);
-  // For a checkpoint, with keyspace().freeze().
+  // A checkpoint stores this together with the result of keyspace().freeze().
   Metadata metadata() const;
-  // Equal on members at the same applied index. Walks the whole index.
+  // The hash is equal on members at the same applied index. Computing it scans the entire index.
   uint64_t hash() const;
 
   enum class Progress : uint8_t {
@@ -83,7 +84,7 @@ class State {
   Index applied() const { return applied_; }
   Term applied_term() const { return applied_term_; }
   const mvcc::Keyspace& keyspace() const { return *keyspace_; }
-  // For what no reader can tell: cache, pins, slices of a compaction, checkpoints.
+  // Use mutable access only for changes that readers cannot observe: cache, pins, compaction steps and checkpoints.
   mvcc::Keyspace& keyspace() { return *keyspace_; }
   const v2::Tree& v2() const { return v2_; }
   const Auth& auth() const { return auth_; }
@@ -98,14 +99,14 @@ class State {
   const std::vector<MemberId>& removed() const { return cluster_.removed; }   // sorted
   bool is_removed(MemberId id) const;
   const ChangeLog& change_log() const { return cluster_.changes; }
-  // A new member knows only the addresses of the others until it has their snapshot.
+  // A joining member has only the other members' addresses until it receives a snapshot.
   bool joining() const { return cluster_.raft.voters.empty(); }
 
-  // Whether a program of these levels may serve this state.
+  // These check whether a release with the given version or feature level may serve this state.
   Status check_version(ApiLevel program) const;
   Status check_feature_level(uint32_t program, const std::string& data_dir) const;
 
-  // Permissions of reads, as of now. OK while authentication is off.
+  // These check reads against the current permissions. They return OK if authentication is disabled.
   Status check_read(const Caller& caller, std::string_view key, std::string_view range_end) const;
   Status check_txn(const Caller& caller, const mvcc::TxnRequest& request) const;
   Status check_admin(const Caller& caller) const;
@@ -142,7 +143,7 @@ class State {
   TermHistory terms_;
   v2::Tree v2_;
   MemberMemory memory_;
-  mvcc::CompareScan compares_;  // of the entry that waits for records
+  mvcc::CompareScan compares_;  // progress of the entry that is waiting for records
 };
 
 // The payloads of entries that apply() reads:

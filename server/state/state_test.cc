@@ -1,4 +1,4 @@
-// apply() without a cluster.
+// Tests State::apply() without a cluster.
 #include "server/state/state.h"
 
 #include <gtest/gtest.h>

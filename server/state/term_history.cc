@@ -13,7 +13,7 @@ std::string text(const TermLeader& t) {
          hex(t.leader.value);
 }
 
-// Below it a full list has forgotten.
+// Returns the index below which a full history has dropped its terms.
 Index floor_of(const History& h) { return h.terms.size() >= kTermsMax ? h.terms.front().index : Index(); }
 
 }  // namespace

@@ -1,10 +1,10 @@
-// Who led which term, from which entry on. Raft skips the comparison of entries that both sides know to be committed,
-// which is sound only as long as no majority has forgotten any. Two members whose histories differ at or below what both
-// have applied are of two clusters that were one: one of them must not go on. Terms alone do not show it, as after the
-// loss of a vote one term can have had two leaders: that alone is a contradiction, whether its entries were applied or not.
+// Records the leader and first index of each term, to detect diverged members. Raft does not compare entries that both
+// sides have committed, which is safe only if no majority has lost data. If two histories differ at an index that both
+// members have applied, the cluster has split, and one of them must exit. Term numbers alone cannot show this, because
+// a lost vote allows two leaders in one term. That is a contradiction even if no entry was applied.
 //
-// Replicated: from feature level 1 on a new leader's first proposal names it (kEntryTerm). One metadata record (kNode,
-// "terms") with the last kTermsMax terms; members send it when they connect. Pure.
+// From feature level 1, a new leader's first proposal identifies it (kEntryTerm). The last kTermsMax terms are stored
+// in the metadata record (kNode, "terms"), and members exchange them when they connect. No I/O.
 #pragma once
 
 #include <optional>
@@ -18,18 +18,18 @@
 namespace fairlead::state {
 
 constexpr std::string_view kTermsRecordId = "terms";
-constexpr size_t kTermsMax = 256;  // newest terms of a history that are kept and sent
+constexpr size_t kTermsMax = 256;  // number of recent terms that are kept and sent
 
-// Who led a term, from which entry on.
+// The leader of a term, and the index at which it was recorded.
 struct TermLeader {
   Term term;
   Index index;
   MemberId leader;
-  uint64_t start = 0;  // peer::Start::random of the process that led
+  uint64_t start = 0;  // peer::Start::random of the leader's process
   bool operator==(const TermLeader&) const = default;
 };
 struct History {
-  Index applied;  // up to here the terms are complete
+  Index applied;  // the list of terms is complete up to this index
   std::vector<TermLeader> terms;
 };
 std::string encode_history(const History& history);
@@ -37,18 +37,18 @@ Result<History> decode_history(std::string_view bytes);
 
 class TermHistory {
  public:
-  // Apply. False: the term is known already.
+  // Called during apply. Returns false if the term is already recorded.
   bool add(const TermLeader& term);
   const std::vector<TermLeader>& terms() const { return terms_; }
 
   std::string encode() const { return encode_history(History{Index(), terms_}); }
-  Status load(std::string_view record);  // empty: none yet
+  Status load(std::string_view record);  // an empty record means no history
 
-  // The first term in which two members that have applied so much differ; nothing if they agree as far as both know.
-  // What stands behind `applied` is what the log names besides.
+  // Describes the first term in which the histories differ, or returns nullopt if their common part agrees. Terms after
+  // `applied` come from unapplied log entries.
   static std::optional<std::string> contradiction(const History& ours, const History& theirs);
-  // A term of their log that is none here, where other entries were committed in its place. Raft drops such entries, as
-  // they were never committed: which holds unless a majority has forgotten what it acknowledged.
+  // Describes a term in the remote log whose indexes were committed locally with other entries. Raft would discard it
+  // as uncommitted, which is wrong if a majority has lost acknowledged entries.
   static std::optional<std::string> overruled(const History& ours, const History& theirs);
 
  private:

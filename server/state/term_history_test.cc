@@ -22,7 +22,7 @@ TEST(TermHistory, OneTermWithTwoLeadersIsAContradiction) {
   History b{Index(30), {led(1, 2, 1), led(3, 10, 3)}};
   ASSERT_TRUE(TermHistory::contradiction(a, b));
   EXPECT_NE(TermHistory::contradiction(a, b)->find("term 3 from entry 10 on, led by 2"), std::string::npos);
-  b.terms.back() = led(3, 10, 2, 9);  // the same member, after its vote was forgotten
+  b.terms.back() = led(3, 10, 2, 9);  // the same member, after its vote was lost
   EXPECT_TRUE(TermHistory::contradiction(a, b));
   b.terms.pop_back();  // committed there without it
   EXPECT_TRUE(TermHistory::contradiction(a, b));
@@ -38,7 +38,7 @@ TEST(TermHistory, TwoLeadersOfATermContradictBeforeTheyAreApplied) {
   EXPECT_NE(TermHistory::contradiction(a, b)->find("another start"), std::string::npos);
   b.terms.back() = led(2, 10, 3, 7);
   EXPECT_FALSE(TermHistory::contradiction(a, b));
-  b.terms.back() = led(3, 9, 2);  // entries that were never committed have given way
+  b.terms.back() = led(3, 9, 2);  // entries that were never committed were overwritten
   EXPECT_FALSE(TermHistory::contradiction(a, b));
 }
 
@@ -52,7 +52,7 @@ TEST(TermHistory, OtherEntriesWereCommittedInThePlaceOfATerm) {
   EXPECT_FALSE(TermHistory::overruled(here, there));
 }
 
-// A full list has forgotten what was before.
+// A full history drops its oldest terms.
 TEST(TermHistory, IsBounded) {
   TermHistory long_one;
   for (uint64_t t = 1; t <= kTermsMax + 50; ++t) EXPECT_TRUE(long_one.add(led(t, t * 10, t % 3)));

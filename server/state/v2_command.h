@@ -1,4 +1,5 @@
-// What changes the v2 tree, as the payload of a log entry of kind kEntryV2 (docs/formats/v2.md), and what comes of it.
+// Commands that modify the v2 tree, and their results. A command is the payload of a kEntryV2 log entry
+// (docs/formats/v2.md).
 #pragma once
 
 #include <cstdint>
@@ -13,34 +14,34 @@ namespace fairlead::state::v2 {
 
 constexpr uint64_t kQuotaDefaultBytes = uint64_t{256} << 20;
 
-// The numbers are format.
+// These values are part of the log format.
 enum class Method : uint8_t {
   kPut = 1,
   kPost = 2,
   kDelete = 3,
-  kExpire = 4,  // removes what has expired by `time`, kExpiriesPerCommandMax at most
-  kHash = 5,    // changes nothing: the point of the log at which members compare their trees
+  kExpire = 4,  // removes up to kExpiriesPerCommandMax nodes that have expired at `time`
+  kHash = 5,    // a no-op that marks the index at which members hash their trees
 };
 
 // The fields are the parameters of etcd's /v2/keys, and mean the same.
 struct Command {
   Method method = Method::kPut;
-  int64_t time = 0;  // by the leader's clock
+  int64_t time = 0;  // from the leader's clock
   std::string_view path;
   std::string_view value;
-  std::string_view prev_value;  // empty: no condition
-  uint64_t prev_index = 0;      // 0: no condition
+  std::string_view prev_value;  // empty means no condition
+  uint64_t prev_index = 0;      // 0 means no condition
   std::optional<bool> prev_exist;
-  std::optional<int64_t> ttl_ns;  // from `time` on; the sum wraps around, as etcd's does
+  std::optional<int64_t> ttl_ns;  // relative to `time`; the sum wraps around, as in etcd
   bool dir = false;
   bool recursive = false;
   bool refresh = false;
-  uint64_t quota_bytes = kQuotaDefaultBytes;  // of the member that proposes: so all members refuse the same commands
+  uint64_t quota_bytes = kQuotaDefaultBytes;  // the proposer's quota, so that all members reject the same commands
 };
 
 std::string encode_command(const Command& command);
 std::optional<Command> decode_command(std::string_view payload);
-constexpr size_t kCommandTimeOffset = 0;  // in the payload, 8 bytes: a leader overwrites them in what is forwarded
+constexpr size_t kCommandTimeOffset = 0;  // the leader overwrites these 8 bytes in a forwarded payload
 
 // etcd's errorCode.
 enum class ErrorCode : uint16_t {
@@ -66,24 +67,24 @@ enum class ErrorCode : uint16_t {
 
 struct Error {
   ErrorCode code = ErrorCode::kNone;
-  std::string cause;  // a path in it has its namespace
+  std::string cause;  // paths include their namespace prefix
 
   explicit operator bool() const { return code != ErrorCode::kNone; }
 };
 
-// One event, with what watchers need beside it.
+// One event, with the additional data that watchers need.
 struct Change {
   std::string record;                // encode_event()
-  std::vector<std::string> removed;  // the paths that went with a directory
+  std::vector<std::string> removed;  // the paths removed together with a directory
 
   Event event() const;
 };
 
 struct Outcome {
   Method method = Method::kPut;
-  Action action = Action::kGet;  // what was tried
+  Action action = Action::kGet;  // the attempted action
   Error error;
-  uint64_t index = 0;           // of the tree, afterwards
+  uint64_t index = 0;           // the tree's index after the command
   std::vector<Change> changes;  // one, unless it failed or the method is kExpire or kHash
 };
 

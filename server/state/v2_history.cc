@@ -9,8 +9,8 @@
 namespace fairlead::state::v2 {
 namespace {
 
-// etcd's rule for history, which is not the one for new events: it hides nothing, and a removed directory concerns
-// every path that begins with its bytes.
+// etcd matches historical events differently from live ones: hidden nodes are included, and a removed directory matches
+// every path that has it as a string prefix.
 bool concerns(const Event& event, std::string_view path, bool recursive) {
   if (event.refresh) return false;
   if (event.node.path == path || (recursive && is_below(event.node.path, path))) return true;

@@ -1,5 +1,5 @@
-// The last events of the v2 tree, one metadata record each, for waitIndex. Every change of the tree is one event with
-// the next index, so the history also tells the tree's index.
+// Keeps the most recent events of the v2 tree for waitIndex, one metadata record each. Every change is one event with
+// the next index, so the history also determines the tree's current index.
 //
 // Bounds: kHistoryEventsMax and kHistoryBytesMax. The newest event always stays.
 #pragma once
@@ -17,7 +17,7 @@ namespace fairlead::state::v2 {
 
 constexpr size_t kHistoryEventsMax = 1000;  // as in etcd
 constexpr size_t kHistoryBytesMax = 32 << 20;
-// Of an empty tree. Clients take an index of 0 for "from now on", and would miss a first event.
+// The index of an empty tree. Clients treat index 0 as "from now on", and would miss the first event.
 constexpr uint64_t kFirstIndex = 1;
 
 class History {
@@ -32,7 +32,7 @@ class History {
   size_t size() const { return sizes_.size(); }
   size_t bytes() const { return bytes_; }
 
-  // The first event at or after `from` that a watcher of `path` gets from history.
+  // Returns the first event at or after `from` that matches a watcher of `path`.
   static std::optional<Event> find(const mvcc::SideTable& records, std::string_view path, bool recursive,
                                    uint64_t from);
 
@@ -40,7 +40,7 @@ class History {
   uint64_t oldest() const { return index_ + 1 - sizes_.size(); }
 
   uint64_t index_ = kFirstIndex;
-  std::deque<size_t> sizes_;  // of the records, oldest first
+  std::deque<size_t> sizes_;  // record sizes, oldest first
   size_t bytes_ = 0;
 };
 

@@ -20,21 +20,21 @@ constexpr std::string_view parent_of(std::string_view path) { return path.substr
 constexpr bool is_below(std::string_view path, std::string_view directory) {
   return path.size() > directory.size() && path.starts_with(directory) && path[directory.size()] == '/';
 }
-// A root or below one, without an empty name, "." or "..".
+// Returns whether the path is in a namespace and has no empty, "." or ".." component.
 bool is_valid_path(std::string_view path);
 
 struct Node {
   std::string_view path;
-  std::string_view value;  // of a file
+  std::string_view value;  // files only
   bool dir = false;
-  int64_t expiration = 0;  // 0: never
+  int64_t expiration = 0;  // 0 means no expiration
   uint64_t created_index = 0;
   uint64_t modified_index = 0;
 };
 
-// The numbers are format.
+// These values are part of the on-disk format.
 enum class Action : uint8_t {
-  kGet = 0,  // in no record
+  kGet = 0,  // never stored
   kSet = 1,
   kCreate = 2,
   kUpdate = 3,
@@ -51,9 +51,9 @@ constexpr bool removes(Action action) {
 
 struct Event {
   Action action = Action::kGet;
-  bool refresh = false;  // no watcher sees it
-  int64_t time = 0;      // of its command
-  Node node;             // of a removal: without value and expiration
+  bool refresh = false;  // refreshes are not sent to watchers
+  int64_t time = 0;      // the command's timestamp
+  Node node;             // has no value or expiration for a removal
   std::optional<Node> previous;
 
   uint64_t index() const { return node.modified_index; }
@@ -68,7 +68,7 @@ std::string event_record_id(uint64_t index);
 std::string encode_event(const Event& event);
 std::optional<Event> decode_event(std::string_view payload);
 
-// A record of kind kV2Event that only an import writes: the tree's index while it has no events. Payload: a varint.
+// Only an import writes this kV2Event record. It stores the index of a tree without events, as a varint.
 constexpr std::string_view kIndexRecordId;
 
 }  // namespace fairlead::state::v2

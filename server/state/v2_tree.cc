@@ -1,4 +1,4 @@
-// Which error comes first, and its cause, are etcd's: e2e/v2 compares them.
+// The precedence and causes of errors match etcd. The end-to-end tests compare them.
 #include "server/state/v2_tree.h"
 
 #include <algorithm>
@@ -12,9 +12,9 @@ namespace {
 
 constexpr mvcc::SideKind kKind = mvcc::SideKind::kV2Node;
 constexpr size_t kInOrderNameDigits = 20;
-// Each directory holds its whole path, so their bytes grow with the square of a path's length.
+// Each directory holds its full path, so their bytes grow with the square of a path's length.
 constexpr uint64_t kNewDirectoriesBytesMax = 32 << 20;
-constexpr int64_t kYear2000 = 946'684'800'000'000'000;  // etcd creates a node that would expire before as permanent
+constexpr int64_t kYear2000 = 946'684'800'000'000'000;  // etcd treats an earlier expiration as none
 
 uint64_t cost_of(const Node& node) { return kNodeOverheadBytes + node.path.size() + node.value.size(); }
 
@@ -30,7 +30,7 @@ Node trusted_node(std::string_view path, std::string_view payload) {
 
 Node directory_at(std::string_view path, uint64_t index) { return {path, {}, true, 0, index, index}; }
 
-// Tree::find() for commands: faster, and the node's path is the argument, which outlives the node's record.
+// A faster Tree::find() for commands. The node's path points to the argument, which outlives the node's record.
 std::optional<Node> node_at(const mvcc::SideTable& records, std::string_view path) {
   if (is_root(path)) return directory_at(path, 0);
   const std::string* payload = records.find(kKind, path);
@@ -59,7 +59,7 @@ Error compare(const Command& command, const Node& node) {
   return cause.empty() ? Error() : Error{ErrorCode::kCompareFailed, std::move(cause)};
 }
 
-// The next longer prefix of `path` that is a path.
+// Extends `ancestor` by the next component of `path`.
 std::string_view step_down(std::string_view ancestor, std::string_view path) {
   return path.substr(0, path.find('/', ancestor.size() + 1));
 }
@@ -127,7 +127,7 @@ std::optional<Node> Tree::next_child(std::string_view directory, std::string_vie
       const std::string_view top = step_down(directory, path);
       again = top.size() != path.size();
       if (again)
-        from.assign(top).push_back('/' + 1);  // behind all that lies below `top`
+        from.assign(top).push_back('/' + 1);  // skips all descendants of `top`
       else
         child = trusted_node(path, payload);
       return false;
@@ -193,7 +193,7 @@ Error Tree::set(const Command& command, Outcome& out) {
   return create(command, command.path, old, out);
 }
 
-// A new node, with the directories that it lacks. Only a set replaces `old`.
+// Creates a node and its missing parent directories. Only a set replaces `old`.
 Error Tree::create(const Command& command, std::string_view path, const std::optional<Node>& old, Outcome& out) {
   if (old && out.action != Action::kSet) return error_at(ErrorCode::kNodeExists, path);
   if (old && old->dir) return error_at(ErrorCode::kNotFile, path);
@@ -220,7 +220,7 @@ Error Tree::create(const Command& command, std::string_view path, const std::opt
   return {};
 }
 
-// An update or a compare-and-swap.
+// Applies an update or a compare-and-swap.
 Error Tree::update(const Command& command, Outcome& out) {
   const std::optional<Node> old = node_at(keyspace_->side(), command.path);
   if (!old) return why_missing(command.path);
@@ -264,7 +264,7 @@ void Tree::expire(const Command& command, Outcome& out) {
   }
 }
 
-// What does not grow passes, so that a full tree can be cleaned up.
+// Commands that do not grow the tree always pass, so that a full tree can be cleaned up.
 Error Tree::check_quota(const Command& command, uint64_t added, uint64_t freed) const {
   if (added <= freed || bytes_ + added - freed <= command.quota_bytes) return {};
   return {ErrorCode::kRaftInternal, "the v2 tree would exceed its quota of " + std::to_string(command.quota_bytes) +
@@ -273,7 +273,7 @@ Error Tree::check_quota(const Command& command, uint64_t added, uint64_t freed) 
 
 // ---- records
 
-// Before the nodes change: the event's views point into their records.
+// Call this before changing the nodes, because the event points into their records.
 void Tree::publish(const Event& event, Outcome& out) {
   out.changes.push_back({encode_event(event), {}});
   history_.add(keyspace_->side(), out.changes.back().record, next_position());

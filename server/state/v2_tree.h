@@ -1,9 +1,9 @@
 // The tree of the v2 API: files and directories, their expirations, and the history of their changes.
 //
-// Each node is one metadata record of the keyspace, by its path. So checkpoints, snapshots and repair carry the tree
-// without knowing it, and its bytes are in memory once. Revisions, v3 watches and HashKV do not see it.
+// Each node is a metadata record of the keyspace, keyed by path. Checkpoints, snapshots and repair therefore include
+// the tree without special handling, and it is in memory only once. It does not affect revisions, v3 watches or HashKV.
 //
-// A Node or Event that it returns is valid until the next apply(). Pure. Threads: one.
+// A Node or Event that it returns is valid until the next apply(). It does no I/O and is not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -22,19 +22,19 @@
 
 namespace fairlead::state::v2 {
 
-constexpr uint64_t kNodeOverheadBytes = 192;  // what the quota counts for a node beside its path and value
+constexpr uint64_t kNodeOverheadBytes = 192;  // charged to the quota per node, in addition to path and value
 constexpr size_t kExpiriesPerCommandMax = 100;
 
 class Tree {
  public:
   // Checks every record: they may come from a snapshot file. The keyspace must outlive the tree.
   Status load(mvcc::Keyspace& keyspace);
-  // `entry` is the command's place in the log. A command that fails changes nothing.
+  // `entry` is the command's log index. A command that fails changes nothing.
   void apply(const Command& command, Index entry, Outcome& out);
 
   std::optional<Node> find(std::string_view path) const;
-  Error why_missing(std::string_view path) const;  // of a path that find() does not know
-  // The first child of `directory` whose path sorts after `after`, hidden or not. Empty `after`: the first of all.
+  Error why_missing(std::string_view path) const;  // the error for a path that find() did not find
+  // Returns the first child of `directory`, hidden or not, whose path sorts after `after`, which may be empty.
   std::optional<Node> next_child(std::string_view directory, std::string_view after) const;
   std::optional<Event> find_event(std::string_view path, bool recursive, uint64_t from) const {
     return History::find(keyspace_->side(), path, recursive, from);
@@ -44,8 +44,8 @@ class Tree {
   const History& history() const { return history_; }
   std::optional<int64_t> next_expiration() const;
   uint64_t nodes() const { return nodes_; }
-  uint64_t bytes() const { return bytes_; }  // as the quota counts them
-  uint64_t hash() const;                     // of the nodes and the index
+  uint64_t bytes() const { return bytes_; }  // the size that counts against the quota
+  uint64_t hash() const;                     // covers the nodes and the index
 
  private:
   Error put(const Command& command, Outcome& out);
@@ -70,7 +70,7 @@ class Tree {
   std::set<std::pair<int64_t, std::string>> expirations_;  // time and path
   uint64_t nodes_ = 0;
   uint64_t bytes_ = 0;
-  uint64_t node_hashes_ = 0;  // their sum, so that a change updates it
+  uint64_t node_hashes_ = 0;  // a sum, so that it can be updated incrementally
   mvcc::SidePosition position_;
 };
 

@@ -25,7 +25,7 @@ class V2Tree : public ::testing::Test {
     c.value = value;
     return c;
   }
-  // Through its encoding, as from the log. "set", or the error as "100 /1/a".
+  // Encodes, decodes and applies the command. Returns the action, such as "set", or an error, such as "100 /1/a".
   std::string run(const Command& c) {
     const std::string payload = encode_command(c);
     tree_.apply(decode_command(payload).value(), Index(++entries_), out_);
@@ -102,7 +102,7 @@ TEST_F(V2Tree, ErrorsNameTheirPlaceAndChangeNothing) {
   EXPECT_EQ(tree_.hash(), hash);
 }
 
-// '-' and '.' sort before '/', and '0' right behind it.
+// '-' and '.' sort before '/', and '0' right after it.
 TEST_F(V2Tree, ChildrenAreFoundBetweenOtherSubtrees) {
   for (const char* path : {"/1/a/x/y", "/1/a-b/x", "/1/a.c", "/1/a0", "/1/b", "/2/z"}) put(path);
   EXPECT_EQ(children("/1"), (std::vector<std::string>{"/1/a", "/1/a-b", "/1/a.c", "/1/a0", "/1/b"}));

@@ -1,8 +1,8 @@
-// Room kept for an emergency: files that hold nothing, made while there is enough, each with blocks and an inode of its
-// own. They are given up only by who is about to write what gives more room back (a checkpoint, the cleaner, a start),
-// and only as many as that takes: another process that fills the disk would have eaten them otherwise.
+// Reserves disk blocks and inodes for emergencies in placeholder ("ballast") files. They are deleted only just before a
+// write that frees more space (a checkpoint, defragmentation or startup), and only as many as needed. Otherwise another
+// process that is filling the disk could consume the reserve.
 //
-// Threads: any; blocking. Errors: none; without ballast there is only less room in an emergency.
+// Threads: any; all calls block. Failing to create the files is not an error.
 #pragma once
 
 #include <cstdint>
@@ -13,14 +13,15 @@
 
 namespace fairlead::storage {
 
-Status no_room(const std::string& dir, uint64_t needed, uint64_t free);  // kResourceExhausted, in words
+Status no_room(const std::string& dir, uint64_t needed, uint64_t free);  // returns kResourceExhausted
 
-// In `dir`, `bytes` in all. What is there already stays.
+// Reserves `bytes` in total in `dir`. Existing ballast files are kept.
 void make_ballast(io::Disk& disk, const std::string& dir, uint64_t bytes);
 
-constexpr uint64_t kRoomBesides = 64 << 10;  // for a manifest and what else is small
+constexpr uint64_t kRoomBesides = 64 << 10;  // for a manifest and other small files
 
-// So many bytes can be written to new files in `dir`, if need be without ballast; else kResourceExhausted.
+// Ensures that `bytes` can be written to new files in `dir`, releasing ballast if needed. Returns kResourceExhausted if
+// that is not enough.
 Status make_room(const io::World& world, const std::string& dir, uint64_t bytes);
 
 }  // namespace fairlead::storage

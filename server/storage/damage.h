@@ -1,8 +1,7 @@
-// What is known to be damaged in the files of a store. Every reader of segments and dead lists notes here what it could
-// not read or what failed its checksum, so that no damage is known to one read alone; the first time that a place is
-// found, the log says which. The owner asks which files in use are concerned.
+// Tracks the damaged files of a store. Every reader of data files reports read errors and checksum mismatches here, and
+// each location is logged when it is first found. The store's owner queries which files in use are affected.
 //
-// Threads: any. Bounds: kDamagesMax files; of each the first place, and kDamageLinesMax lines of log.
+// Threads: any. Bounds: kDamagesMax files, each with its first damaged location and kDamageLinesMax log lines.
 #pragma once
 
 #include <cstdint>
@@ -24,10 +23,10 @@ struct Damage {
   std::string file;  // its name in the data directory
   uint64_t offset = 0;
   std::string what;
-  uint64_t places = 1;  // that were found, at most kDamageLinesMax
+  uint64_t places = 1;  // damaged locations found, at most kDamageLinesMax
 };
 
-// As people are told: "damaged data: seg-... at offset N: damaged block".
+// The prefix of messages such as "damaged data: seg-... at offset N: damaged block".
 constexpr std::string_view kDamagedData = "damaged data: ";
 std::string damage_text(const Damage& damage);
 
@@ -35,7 +34,8 @@ class Damages {
  public:
   explicit Damages(io::Logger* log) : log_(log) {}
   void note(const std::string& path, uint64_t offset, const std::string& what);
-  // Of the given files (names), in their order of name; the others are forgotten: they are not in use any more.
+  // Returns the damage in the given files, sorted by name. Drops the entries of other files, which are no longer in
+  // use.
   std::vector<Damage> among(const std::set<std::string>& files);
   bool none() const;
 
@@ -46,7 +46,7 @@ class Damages {
   };
   io::Logger* log_;
   mutable std::mutex mutex_;
-  std::map<std::string, Known> known_;  // by name of file; guarded by mutex_
+  std::map<std::string, Known> known_;  // by file name; guarded by mutex_
 };
 
 }  // namespace fairlead::storage

@@ -1,4 +1,4 @@
-// Dead lists in parts: what checkpoints write of them. Crash points and snapshots: store_test.cc.
+// Tests how checkpoints write multi-part lists of obsolete records. store_test.cc covers crashes and snapshots.
 #include "server/storage/dead_list.h"
 
 #include <gtest/gtest.h>
@@ -22,7 +22,7 @@ OpenArgs large_segments() {
 
 class DeadParts : public ::testing::Test {
  protected:
-  // Every other record is dead, in whole lists as an older program leaves them.
+  // Marks every other record obsolete, in single-part lists as an older release writes them.
   void fill(size_t segments, size_t records_each) {
     model_.feature_level = kLevelDeadParts - 1;
     for (size_t s = 0; s < segments; ++s) {
@@ -76,7 +76,7 @@ TEST_F(DeadParts, CheckpointsWriteInProportionToWhatDied) {
 
 TEST_F(DeadParts, FilesStayFewUntilAllIsDead) {
   fill(8, 500);
-  // Ever smaller checkpoints: none outweighs the one before.
+  // Each checkpoint is smaller than the previous one.
   while (!model_.key_at.empty()) {
     kill(model_.key_at.size() / 20 + 1);
     const StoreStats stats = member_.store->stats();

@@ -8,7 +8,7 @@ namespace fairlead::storage {
 
 namespace {
 
-constexpr uint64_t kBytesMax = 1 << 20;  // it is a block
+constexpr uint64_t kBytesMax = 1 << 20;  // an unused WAL is only one block
 
 Result<std::vector<std::string>> log_files(io::Disk& disk, const std::string& dir) {
   if (!disk.exists(dir)) return std::vector<std::string>();
@@ -24,7 +24,7 @@ Status copy_file(io::Disk& disk, const std::string& from, const std::string& to)
   std::string content(size, '\0');
   ASSIGN_OR_RETURN(size_t got, source->read_at(0, content));
   if (got != size) return data_loss(from + ": cannot read at offset " + std::to_string(got));
-  if (disk.exists(to)) RETURN_IF_ERROR(disk.remove(to));  // of a move that was cut short
+  if (disk.exists(to)) RETURN_IF_ERROR(disk.remove(to));  // left by an interrupted move
   ASSIGN_OR_RETURN(auto copy, disk.open(to, io::OpenMode::kCreate));
   RETURN_IF_ERROR(copy->write_at(0, content));
   return copy->sync();
@@ -43,7 +43,7 @@ Status move_unused_log(io::Disk& disk, const std::string& from, const std::strin
   RETURN_IF_ERROR(disk.sync_dir(to));
   for (const std::string& name : names) RETURN_IF_ERROR(disk.remove(from + "/" + name));
   RETURN_IF_ERROR(disk.sync_dir(from));
-  [[maybe_unused]] Status empty = disk.remove(from);  // it may hold what is not ours
+  [[maybe_unused]] Status empty = disk.remove(from);  // fails if it contains unrelated files
   return {};
 }
 

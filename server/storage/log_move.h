@@ -1,4 +1,4 @@
-// A restored directory has its log inside. If its member is started with --wal-dir, the log follows.
+// Moves the WAL out of a restored data directory when the member is started with --wal-dir.
 #pragma once
 
 #include <string>
@@ -8,8 +8,8 @@
 
 namespace fairlead::storage {
 
-// Blocking; both directories are the caller's alone. Only for a log that no member has used: it is small. Nothing
-// happens where `from` has none. A crash leaves the log in `from`, or whole in `to`.
+// Blocks, and requires exclusive access to both directories. The WAL must be unused, and therefore small. Does nothing
+// if `from` has no WAL. After a crash the complete WAL is in either `from` or `to`.
 Status move_unused_log(io::Disk& disk, const std::string& from, const std::string& to);
 
 }  // namespace fairlead::storage

@@ -5,7 +5,7 @@
 
 namespace fairlead::storage {
 
-// Of a file, under whatever name: the file below up to size_, or what was made of it.
+// A file's content, independent of its name: the first size_ bytes of the underlying file, or a modified copy.
 class Overlay::Content {
  public:
   explicit Content(std::unique_ptr<io::File> below = nullptr, uint64_t size = 0)

@@ -1,8 +1,7 @@
-// A disk that is only looked at. What is written stays in memory and goes with this object: on top of the directory of
-// a member that is stopped, a start leaves no trace. Only locks are real.
+// A copy-on-write view of a disk. Writes stay in memory and are discarded with this object, so a stopped member's data
+// directory can be opened without modifying it. Only file locks reach the real disk.
 //
-// Threads: any. Bounds: none but what is written; a file that is there is copied when its content changes, and not
-// before.
+// Threads: any. Memory use is unbounded: an existing file is copied into memory when it is first modified.
 #pragma once
 
 #include <map>
@@ -34,13 +33,13 @@ class Overlay final : public io::Disk {
  private:
   class Content;
   class Handle;
-  Result<std::shared_ptr<Content>> find(const std::string& path);  // under mutex_
+  Result<std::shared_ptr<Content>> find(const std::string& path);  // requires mutex_
 
   io::Disk& below_;
   io::Loop& loop_;
   std::mutex mutex_;
-  std::map<std::string, std::shared_ptr<Content>> files_;  // opened or changed; null: removed. Guarded by mutex_
-  std::set<std::string> dirs_;                             // made here. Guarded by mutex_
+  std::map<std::string, std::shared_ptr<Content>> files_;  // opened or changed, null if removed; guarded by mutex_
+  std::set<std::string> dirs_;                             // created in the overlay; guarded by mutex_
 };
 
 }  // namespace fairlead::storage

@@ -10,11 +10,11 @@ namespace fairlead::storage {
 struct Scrubber::File {
   File(uint64_t its_number, uint64_t its_size) : number(its_number), size(its_size) {}
 
-  // On a worker. kAborted: the list does not name this file.
+  // Runs on a worker. Returns kAborted if the file is no longer in the list.
   Status read_piece(io::Disk& disk, const std::string& dir, const SegmentList& list, uint64_t bytes) {
     for (const SegmentList::Segment& segment : list.segments) {
       if (segment.info.number != number) continue;
-      // The reader's descriptor outlives the file's name, which the next start needs.
+      // An open descriptor still works after the file is deleted, but the next start would fail.
       if (const std::string path = dir + "/" + segment_file_name(number); !disk.exists(path)) {
         segment.reader->damages()->note(path, 0, "the file is missing");
         return data_loss("the file is missing");
@@ -36,7 +36,7 @@ struct Scrubber::File {
       damages.note(path, offset, what);
       return data_loss(what);
     };
-    // A lack of descriptors is no damage.
+    // Running out of file descriptors must not be reported as damage.
     if (!disk.exists(path)) return damage(0, "the file is missing");
     ASSIGN_OR_RETURN(const auto file, disk.open(path, io::OpenMode::kRead));
     if (progress.offset == 0) file->drop_cache();
@@ -52,7 +52,7 @@ struct Scrubber::File {
 
   const uint64_t number, size;
   SegmentReader::Verification progress;
-  Status status;  // of the last piece
+  Status status;  // result of the last read
 };
 
 void Scrubber::start() {

@@ -1,10 +1,10 @@
-// Reads every byte of the segments and dead lists in use from time to time, so that damage is found while other members
-// still have the data. What it finds is noted in Store::damages(), as by any other reader.
+// Periodically verifies every byte of the data files in use, so that damage is found while other members still have the
+// data. Like every reader, it reports damage to Store::damages().
 //
-// A pass takes the files that are there when it begins. It pins nothing between two pieces, so it keeps no space from
-// being freed: a file that is gone meanwhile is skipped.
+// A pass covers the files that exist when it starts. It holds no pin between reads, so it never prevents space from
+// being freed. Files deleted meanwhile are skipped.
 //
-// Threads: the loop; one piece at a time is read by a worker.
+// Threads: the event loop; one piece at a time is read by a worker.
 #pragma once
 
 #include <deque>
@@ -19,15 +19,15 @@ namespace fairlead::storage {
 constexpr io::Nanos kFirstScrub = 600 * io::kSecond;  // after a start, unless the interval is shorter
 
 struct ScrubberOptions {
-  io::Nanos interval = 0;  // from the end of a pass to the next; 0: no passes
+  io::Nanos interval = 0;  // delay between passes; 0 disables scrubbing
   uint64_t bytes_per_second = 8 << 20;
-  uint64_t piece_bytes = 256 << 10;  // about: a block is read whole
+  uint64_t piece_bytes = 256 << 10;  // approximate, because blocks are not split
 };
 
 struct ScrubberStats {
   uint64_t passes = 0;  // completed
   uint64_t bytes_read = 0;
-  uint64_t bytes_remaining = 0;  // of the pass that runs
+  uint64_t bytes_remaining = 0;  // in the current pass
 };
 
 class Scrubber {
@@ -49,7 +49,7 @@ class Scrubber {
   const io::World world_;
   const Store& store_;
   const ScrubberOptions options_;
-  std::deque<std::shared_ptr<File>> files_;  // of this pass; the first is being read
+  std::deque<std::shared_ptr<File>> files_;  // remaining in this pass; the first is being read
   ScrubberStats stats_;
   Lifetime lifetime_;
 };

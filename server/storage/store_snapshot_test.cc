@@ -1,4 +1,4 @@
-// A snapshot that is received in several attempts. Whole transfers and their crash points: store_test.cc.
+// Tests receiving a snapshot in several attempts. store_test.cc covers complete transfers and crashes.
 #include <gtest/gtest.h>
 
 #include "server/storage/testing/store_model.h"

@@ -5,7 +5,7 @@ namespace fairlead::tls {
 std::unique_ptr<io::Stream> Net::connect(const std::string& address) {
   if (!address.starts_with(kTlsAddressPrefix)) return below_.connect(address);
   Result<DialOptions> dial = dial_();
-  if (!dial.is_ok()) return below_.connect(address);  // no address that it knows: the stream fails
+  if (!dial.is_ok()) return below_.connect(address);  // an invalid address yields a failed stream
   std::string below = address.substr(kTlsAddressPrefix.size());
   return Stream::client(loop_, below_.connect(below), dial->context, dial->gate, host_of_address(below));
 }

@@ -60,7 +60,7 @@ void Dial::start(std::vector<SocketAddress> addresses, Done done) {
   next();
 }
 
-// The next address that can be tried at all. Its success is told by epoll, also where it is there at once.
+// Starts connecting to the next usable address. epoll reports success, even if it is immediate.
 void Dial::next() {
   loop_->cancel_timer(std::exchange(timer_, 0));
   while (next_address_ < addresses_.size()) {
@@ -93,7 +93,7 @@ void Dial::answered(Attempt* attempt, int error) {
   std::unique_ptr<Attempt> own = std::move(*place);
   attempts_.erase(place);
   int connected = error == 0 ? std::exchange(own->socket, -1) : -1;
-  own.reset();  // before somebody else polls the socket
+  own.reset();  // unregister before the new owner polls the socket
   if (error == 0) return end(connected);
   last_error_ = io_error("connect " + target_, error);
   next();

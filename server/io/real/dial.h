@@ -1,7 +1,7 @@
-// One TCP connection to whichever address of a name answers first (RFC 8305, "Happy Eyeballs"): the families take
-// turns, and the next address is tried when one has failed, or has said nothing for kNextAddressDelay, beside it.
+// Opens a TCP connection to the first address of a host that responds (RFC 8305, "Happy Eyeballs"). Address families
+// alternate. The next attempt starts when one fails, or in parallel after kNextAddressDelay.
 //
-// Bounds: kDialsAtOnceMax sockets; the oldest gives its place up.
+// Bounds: kDialsAtOnceMax sockets; at the limit the oldest attempt is closed.
 #pragma once
 
 #include <deque>
@@ -16,18 +16,18 @@
 
 namespace fairlead::io {
 
-constexpr Nanos kNextAddressDelay = 300 * kMillisecond;  // as Go's
+constexpr Nanos kNextAddressDelay = 300 * kMillisecond;  // the same as in Go
 constexpr size_t kDialsAtOnceMax = 8;
 
-// Keep-alive probes as etcd's: a load balancer on the way that forgets quiet connections sees this one live, and a
-// machine that went without a word is noticed. What a listener has, its connections have too (tcp(7)).
+// These are etcd's TCP keepalive settings. They stop load balancers from dropping idle connections, and detect dead
+// hosts. Accepted connections inherit them from the listener (tcp(7)).
 constexpr int kKeepAliveIdleSeconds = 30;
 constexpr int kKeepAliveIntervalSeconds = 15;
-// What the kernel takes before it can be sent. More would lie in front of every later event on a slow connection.
+// Limits unsent data in the kernel, which would delay every later watch event on a slow connection.
 constexpr int kUnsentBytesMax = 128 * 1024;
 void set_tcp_options(int fd);
 
-// The order of RFC 8305, 4: families in turns, each in the resolver's order, the first one's first.
+// Alternates between address families, starting with that of the first address (RFC 8305, section 4).
 std::vector<SocketAddress> in_turns(std::vector<SocketAddress> addresses);
 
 class Dial {
@@ -46,7 +46,7 @@ class Dial {
   void end(Result<int> outcome);
 
   RealLoop* loop_;
-  std::string target_;  // for messages
+  std::string target_;  // for error messages
   std::vector<SocketAddress> addresses_;
   size_t next_address_ = 0;
   std::deque<std::unique_ptr<Attempt>> attempts_;  // oldest first

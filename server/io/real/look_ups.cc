@@ -12,7 +12,7 @@
 
 namespace fairlead::io {
 namespace {
-// Enough for the C library's resolver and its modules, and little where --memory-mlock makes all of it real.
+// This is enough for the libc resolver and its modules. It is small because --memory-mlock makes it all resident.
 constexpr size_t kStackBytes = 1 << 20;
 }  // namespace
 
@@ -23,9 +23,9 @@ struct LookUpWorkers::Shared {
   };
   std::mutex mutex;
   std::condition_variable wake;
-  Loop* loop = nullptr;  // null: over
+  Loop* loop = nullptr;  // null after shutdown
   std::deque<Job> waiting;
-  std::map<uint64_t, std::function<void()>> done;  // of waiting and running jobs: destroyed on the loop's thread alone
+  std::map<uint64_t, std::function<void()>> done;  // callbacks of pending jobs; destroyed only on the loop thread
   uint64_t last_number = 0;
   size_t threads = 0, idle = 0;
 
@@ -33,7 +33,7 @@ struct LookUpWorkers::Shared {
   static bool start_thread(const std::shared_ptr<Shared>& shared, bool first);
 };
 
-// The first thread stays.
+// The first thread does not exit when idle.
 void LookUpWorkers::Shared::work_loop(bool first) {
   std::unique_lock lock(mutex);
   while (true) {
@@ -79,7 +79,7 @@ bool LookUpWorkers::Shared::start_thread(const std::shared_ptr<Shared>& shared, 
   int error = pthread_create(&thread, &attributes, body, start.get());
   pthread_attr_destroy(&attributes);
   if (error != 0) return false;
-  (void)start.release();  // the thread has it
+  (void)start.release();  // the thread owns it now
   return true;
 }
 
@@ -110,7 +110,7 @@ void LookUpWorkers::run(std::function<void()> work, std::function<void()> done) 
     shared_->done.emplace(number, std::move(done));
     if (shared_->idle < shared_->waiting.size() && shared_->threads < kLookUpThreadsMax) {
       ++shared_->threads;
-      if (!Shared::start_thread(shared_, false)) --shared_->threads;  // those that there are do it
+      if (!Shared::start_thread(shared_, false)) --shared_->threads;  // an existing thread will run the job
     }
   }
   shared_->wake.notify_one();

@@ -1,9 +1,9 @@
-// Workers for what asks name servers. Such a question may take a minute when they are silent, so it has threads of its
-// own: storage does not wait behind it, one dead name does not hold up the others, and nobody waits for it at the end:
-// a thread that is still at a question when this goes ends by itself, and no `done` runs any more.
+// A thread pool for DNS lookups. A lookup can block for a minute if the DNS servers do not respond, and must not delay
+// storage, other lookups or shutdown. If the pool is destroyed during a lookup, that thread exits later and `done` is
+// not called.
 //
-// What `work` uses must therefore live as long as `work` itself does. Bounds: kLookUpThreadsMax; those beyond the first
-// come when they are needed and go after kLookUpThreadIdle.
+// `work` must therefore own everything that it uses. Bounds: kLookUpThreadsMax threads. All but the first start on
+// demand and exit after kLookUpThreadIdleSeconds without work.
 #pragma once
 
 #include <memory>

@@ -11,7 +11,7 @@ Names::Ticket Names::find(const std::string& host, Found found) {
   forget_old();
   auto known = names_.find(host);
   if (known != names_.end()) {
-    // Its answer is on the way, or here.
+    // The lookup is in progress or its result is cached.
     if (known->second.unheard)
       loop_->post([this, alive = alive_, host, answer = *std::exchange(known->second.unheard, std::nullopt)] {
         if (*alive) answered(host, answer);
@@ -48,7 +48,7 @@ void Names::answered(const std::string& host, const Addresses& answer) {
 
 void Names::tell(const Ticket& ticket, const Addresses& answer) {
   auto it = waiting_.find(ticket);
-  if (it == waiting_.end()) return;  // given back
+  if (it == waiting_.end()) return;  // canceled
   Found found = std::move(it->second);
   waiting_.erase(it);
   found(answer);

@@ -1,8 +1,7 @@
-// Host names into addresses, for whoever dials: one question at a time for a name, whose answer all get who have asked
-// meanwhile. A peer that is dialed again and again while name servers are silent costs one thread, not one for each
-// try.
+// Resolves host names for outgoing connections. Concurrent requests for a name share one lookup, so repeated dials of a
+// peer during a DNS outage occupy only one thread.
 //
-// Bounds: kNamesMax names; more are refused. Threads: the loop.
+// Bounds: kNamesMax concurrent names; more are rejected. Threads: event loop only.
 #pragma once
 
 #include <functional>
@@ -19,22 +18,22 @@
 namespace fairlead::io {
 
 constexpr size_t kNamesMax = 1024;
-// Name servers may answer later than a dialer waits. So an answer that nobody hears is kept for his next try.
+// A result may arrive after the dial has timed out. It is then cached this long for the next attempt.
 constexpr Nanos kUnheardAnswerKept = 10 * kSecond;
 
 class Names {
  public:
   using Addresses = Result<std::vector<SocketAddress>>;
   using Found = std::function<void(const Addresses&)>;
-  using Resolve = std::function<Addresses(const std::string& host)>;  // blocks; on a worker
+  using Resolve = std::function<Addresses(const std::string& host)>;  // blocking; runs on a worker
   using Ticket = std::pair<std::string, uint64_t>;
 
   Names(Loop* loop, Workers* workers, Resolve resolve);
   ~Names() { *alive_ = false; }
-  // `found` runs on the loop, not inside this call, unless the ticket is given back before. Addresses have port 0.
+  // `found` runs later on the event loop, unless the ticket is canceled first. The addresses have port 0.
   Ticket find(const std::string& host, Found found);
   void give_back(const Ticket& ticket) { waiting_.erase(ticket); }
-  size_t looked_up() const { return names_.size(); }  // and not forgotten
+  size_t looked_up() const { return names_.size(); }  // names being resolved or cached
 
  private:
   struct Name {

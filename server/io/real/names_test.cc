@@ -15,7 +15,7 @@
 namespace fairlead::io {
 namespace {
 
-// Name servers that say nothing until they are told to.
+// Fake DNS servers that block until the test releases them.
 class SilentServers {
  public:
   Names::Addresses resolve(const std::string& host) {
@@ -59,7 +59,7 @@ class NamesTest : public testing::Test {
 
 TEST_F(NamesTest, RedialsShareOneQuestion) {
   int found = 0, given_up = 0;
-  for (int i = 0; i < 10000; ++i) {  // more than any queue of workers takes
+  for (int i = 0; i < 10000; ++i) {  // more than a worker queue can hold
     Names::Ticket ticket = names.find("gone.example", [&](const auto&) { ++given_up; });
     names.give_back(ticket);
   }
@@ -112,12 +112,12 @@ TEST(LookUpWorkers, NobodyWaitsForASilentServerAtTheEnd) {
     LookUpWorkers workers(&loop);
     workers.run([servers] { (void)servers->resolve("x"); }, [told = std::move(told)] { *told = true; });
     while (servers->asked() == 0) usleep(1000);
-  }  // returns
+  }  // must not block
   EXPECT_TRUE(in_done.expired()) << "what waits on the loop's side goes with the loop";
   servers->answer();
 }
 
-// Neither waits for the other: storage's jobs, and what asks name servers.
+// Storage jobs and DNS lookups do not block each other.
 TEST(RealWorldNames, AreFoundWhileStoragesWorkersAreBusy) {
   std::atomic<bool> over = false;
   auto world = RealWorld::create({});
@@ -146,7 +146,7 @@ SocketAddress local(uint16_t port) {
   return out;
 }
 
-// Listens, and never takes anybody in: its queue is full, and the kernel drops who else knocks.
+// A listener that never accepts. Its backlog is full, so the kernel drops new connection attempts.
 class DeafPort {
  public:
   DeafPort() : listener_(socket(AF_INET, SOCK_STREAM, 0)) {
@@ -156,7 +156,7 @@ class DeafPort {
     address = local(static_cast<uint16_t>(std::stoi(local_address_of(listener_).substr(10))));
     for (int& one : knocking_) {
       one = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
-      (void)connect(one, address.get(), address.length);  // goes on by itself
+      (void)connect(one, address.get(), address.length);  // completes asynchronously
     }
   }
   ~DeafPort() {
@@ -194,13 +194,13 @@ TEST_F(DialTest, TheNextAddressIsTriedBesideASilentOne) {
   EXPECT_EQ(peer_address_of(*got), to_string(good));
   EXPECT_GE(loop.now_precise() - start, kNextAddressDelay);
   close(*got);
-  // More silent ones than there are places, and the good one last.
+  // Use more unresponsive addresses than concurrent attempts, followed by the working one.
   std::vector<SocketAddress> many(kDialsAtOnceMax + 2, deaf.address);
   many.push_back(good);
   got = dial(many);
   ASSERT_TRUE(got.is_ok()) << got.status().to_string();
   close(*got);
-  // One that refuses costs no time: it was the listener's before.
+  // An address that refuses connections, here the closed listener's, fails without delay.
   close(open);
   EXPECT_NE(dial({good, good}).status().message().find("refused"), std::string::npos);
 }

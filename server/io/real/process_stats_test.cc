@@ -22,7 +22,7 @@ class MemoryMax : public testing::Test {
   std::string top = testing::TempDir() + "cgroup-" + std::to_string(getpid());
 };
 
-// MemoryMax= of a unit, and of the slice around it.
+// Covers MemoryMax= on a systemd unit and on its parent slice.
 TEST_F(MemoryMax, OfAUnitAndOfWhatIsAroundIt) {
   limit("/system.slice/fairlead.service", "memory.max", std::to_string(kGroup));
   limit("/system.slice", "memory.max", "max");

@@ -1,4 +1,4 @@
-// System calls that a container's profile or SystemCallFilter= of a unit does not allow: EPERM, as they are told.
+// Tests system calls that a container's seccomp profile or systemd's SystemCallFilter= rejects with EPERM.
 #include <gtest/gtest.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>

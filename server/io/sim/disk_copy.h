@@ -1,5 +1,5 @@
-// Copies of a simulated machine's files, as an operator makes and puts back: backups by hand, moved volumes, clones.
-// Both calls are for machines on which no process runs.
+// Copies and restores the files of a simulated host, to model manual backups, moved volumes and clones. No process may
+// be running on the host.
 #pragma once
 
 #include <map>
@@ -31,10 +31,10 @@ inline Status write_back(Disk& disk, const std::string& path, const std::string&
   return {};
 }
 
-// What was on the disk goes; the copy is durable when this returns.
+// Replaces the disk's contents with the copy, which is durable on return.
 inline void put_back(SimWorld& world, HostId host, const DiskCopy& copy, const std::string& volume) {
   DiskImage& disk = world.disk(host);
-  disk.crash_at_operation(0, false);  // whatever was planned for the process before
+  disk.crash_at_operation(0, false);  // cancel any crash scheduled for the previous process
   disk.fail_next_sync(0);
   disk.fail_next_write(0);
   disk.faults.capacity_bytes = DiskFaults().capacity_bytes;

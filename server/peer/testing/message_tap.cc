@@ -37,7 +37,7 @@ class MessageTap::Tapped final : public io::Stream {
     result.bytes = out_.copy(into.data(), into.size());
     out_.erase(0, result.bytes);
     if (!out_.empty()) wake();
-    // The inner stream reports its end again when all before it is read.
+    // The inner stream reports EOF again once the buffered data has been read.
     if (result.bytes > 0) return {result.bytes};
     result.would_block = !result.eof;
     return result;
@@ -87,8 +87,8 @@ class MessageTap::Tapped final : public io::Stream {
   std::unique_ptr<io::Stream> inner_;
   io::StreamHandler* handler_ = nullptr;
   size_t magic_left_;  // only the dialer sends it
-  std::string in_;     // less than a frame
-  std::string out_;    // for the member
+  std::string in_;     // an incomplete frame
+  std::string out_;    // bytes for the member to read
   bool reading_ = false;
   // A closed connection is destroyed by the loop, which may outlive the tap.
   const std::function<void()> forget_ = tap_.lifetime_.guard(

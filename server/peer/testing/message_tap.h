@@ -1,5 +1,5 @@
-// A member's network that shows each Raft message to a test before the member reads it. The test may deliver it at
-// once, late, twice, changed or never. Other frames pass unchanged.
+// A network wrapper that lets a test intercept each Raft message before the member reads it. The test may deliver,
+// delay, duplicate, modify or drop the message. Other frames pass unchanged.
 #pragma once
 
 #include <functional>
@@ -34,7 +34,7 @@ class MessageTap final : public io::Net {
   io::World world_;
   std::string suffix_;
   Filter filter_;
-  std::map<MemberId, Tapped*> newest_;  // on which each sender's last message came
+  std::map<MemberId, Tapped*> newest_;  // the connection of each sender's last message
   Lifetime lifetime_;
   const Deliver deliver_ = lifetime_.guard([this](const raft::Message& message) { deliver(message); });
 };
