@@ -7,8 +7,8 @@
 #include <string>
 #include <utility>
 
-#include "server/api/debug_pages.h"
-#include "server/api/health_pages.h"
+#include "server/api/debug_endpoints.h"
+#include "server/api/health_endpoints.h"
 #include "server/api/metrics.h"
 #include "server/gateway/gateway.h"
 #include "server/net/router.h"

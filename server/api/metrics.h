@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "server/api/admit.h"
-#include "server/api/health_pages.h"
+#include "server/api/health_endpoints.h"
 #include "server/api/maintenance.h"
 #include "server/api/snapshot.h"
 #include "server/gateway/watch_lines.h"

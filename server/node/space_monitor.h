@@ -1,4 +1,4 @@
-// Enforces the quota, the memory limit for data (memory_monitor.h) and the free disk space (room.h). When one runs out,
+// Enforces the quota, the memory limit for data (memory_monitor.h) and the free disk space (free_space.h). When one runs out,
 // this member rejects writes that add data and raises NOSPACE, while enough space remains for deletes, compaction and
 // defragmentation. The alarm is disarmed automatically soon after space is freed.
 //
@@ -10,10 +10,10 @@
 
 #include "server/node/alarm_changes.h"
 #include "server/node/checkpointer.h"
+#include "server/node/free_space.h"
 #include "server/node/memory_monitor.h"
 #include "server/node/proposals.h"
 #include "server/node/replica.h"
-#include "server/node/room.h"
 
 namespace fairlead::node {
 

@@ -9,7 +9,7 @@
 #include <mutex>
 
 #include "server/io/real/dial.h"
-#include "server/io/real/look_ups.h"
+#include "server/io/real/lookup_workers.h"
 #include "server/io/real/world.h"
 
 namespace fairlead::io {

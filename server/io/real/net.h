@@ -23,7 +23,7 @@ constexpr size_t kGatherPartsMax = 1024;  // parts of one writev that reach the 
 
 class RealNet final : public Net {
  public:
-  // `workers` look names up: best some that do nothing else (look_ups.h). `log` may be null.
+  // `workers` look names up: best some that do nothing else (lookup_workers.h). `log` may be null.
   // `reuse_port`: listeners share their port with those of other processes that want it so, too.
   RealNet(RealLoop* loop, Workers* workers, Logger* log, bool reuse_port = false)
       : loop_(loop), log_(log), reuse_port_(reuse_port), names_(std::make_shared<Names>(loop, workers, resolve_host)) {}

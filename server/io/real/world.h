@@ -6,7 +6,7 @@
 #include "server/io/io.h"
 #include "server/io/real/disk.h"
 #include "server/io/real/logger.h"
-#include "server/io/real/look_ups.h"
+#include "server/io/real/lookup_workers.h"
 #include "server/io/real/loop.h"
 #include "server/io/real/net.h"
 #include "server/io/real/workers.h"

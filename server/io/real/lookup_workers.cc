@@ -1,4 +1,4 @@
-#include "server/io/real/look_ups.h"
+#include "server/io/real/lookup_workers.h"
 
 #include <pthread.h>
 

@@ -1,4 +1,4 @@
-#include "server/api/health_pages.h"
+#include "server/api/health_endpoints.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "server/api/debug_pages.h"
+#include "server/api/debug_endpoints.h"
 
 #include <algorithm>
 #include <charconv>

@@ -1,4 +1,4 @@
-#include "server/api/peer_pages.h"
+#include "server/api/peer_endpoints.h"
 
 #include <charconv>
 #include <nlohmann/json.hpp>
