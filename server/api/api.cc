@@ -42,11 +42,11 @@ Api::Api(const io::World& world, node::Node& node, ApiOptions options)
       election_(world, node, access_),
       auth_(world, node, access_, options.auth.bcrypt_cost),
       admission_(world, node),
-      health_pages_(node),
-      metrics_(world, node, {admission_, health_pages_, maintenance_, snapshot_.stats(), requests_, tracer_.get()}),
-      debug_pages_(world, node, access_, requests_, options.debug),
-      http_(world, node, health_pages_, metrics_, debug_pages_, http_options(options, node)),
-      peer_pages_(node, access_) {}
+      health_endpoints_(node),
+      metrics_(world, node, {admission_, health_endpoints_, maintenance_, snapshot_.stats(), requests_, tracer_.get()}),
+      debug_endpoints_(world, node, access_, requests_, options.debug),
+      http_(world, node, health_endpoints_, metrics_, debug_endpoints_, http_options(options, node)),
+      peer_endpoints_(node, access_) {}
 
 Api::~Api() = default;
 
@@ -69,7 +69,7 @@ void Api::add_client_routes(net::Router& router) {
   auth_.add_routes(router);
   access_.guard(router);  // must follow the registration of all methods
   router.set_observer(&requests_);
-  add_client_pages(router, router);
+  add_client_endpoints(router, router);
 }
 
 void Api::flush_traces(std::function<void()> done) {

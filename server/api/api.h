@@ -58,7 +58,7 @@ struct ApiOptions {
   gateway::GatewayOptions gateway;
   std::set<std::string> cors = {"*"};            // origins; "*" or none: all
   std::set<std::string> host_whitelist = {"*"};  // hosts of plain HTTP requests; "*" or none: all
-  PageServer serve_v2;                           // may be empty
+  EndpointHandler serve_v2;                      // may be empty
 };
 
 class Api {
@@ -75,11 +75,11 @@ class Api {
   // gRPC services and HTTP pages of the client port.
   void add_client_routes(net::Router& router);
   // Only the HTTP pages of the client port, the gateway to these methods among them.
-  void add_client_pages(net::Router& pages, net::Router& methods) { http_.add_client_pages(pages, methods); }
+  void add_client_endpoints(net::Router& pages, net::Router& methods) { http_.add_client_endpoints(pages, methods); }
   // Only /metrics, /health, /livez, /readyz, /version: --listen-metrics-urls.
-  void add_metrics_routes(net::Router& router) { http_.add_metrics_pages(router); }
+  void add_metrics_routes(net::Router& router) { http_.add_metrics_endpoints(router); }
   // Members' connections, and the pages that other members and tools ask for.
-  void add_peer_routes(net::Router& router) { peer_pages_.add_routes(router); }
+  void add_peer_routes(net::Router& router) { peer_endpoints_.add_routes(router); }
 
   // For the metrics page.
   void set_servers(const net::Server* client, const net::Router* client_router) {
@@ -122,11 +122,11 @@ class Api {
   AuthService auth_;
   Admission admission_;  // after the services: it holds streams, whose handlers point to them
 
-  HealthPages health_pages_;
+  HealthEndpoints health_endpoints_;
   Metrics metrics_;
-  DebugPages debug_pages_;
-  HttpPages http_;
-  PeerPages peer_pages_;
+  DebugEndpoints debug_endpoints_;
+  HttpEndpoints http_;
+  PeerEndpoints peer_endpoints_;
 };
 
 }  // namespace fairlead::api

@@ -15,7 +15,7 @@ namespace {
 constexpr int64_t kProfileSecondsDefault = 30;  // as Go's
 constexpr int64_t kProfileSecondsMax = 300;
 constexpr size_t kSymbolsMax = 100'000;  // asked for at once
-constexpr size_t kSymbolPagesMax = 8;    // being made, each by a worker
+constexpr size_t kSymbolRequestsMax = 8;  // being made, each by a worker
 
 net::HttpResponse plain(int status, const std::string& text) {
   net::HttpResponse r = net::HttpResponse::text(status, text);
@@ -41,11 +41,11 @@ constexpr std::string_view kIndex =
 
 }  // namespace
 
-bool DebugPages::serve(const net::HttpRequest& request, net::HttpReplyPtr& reply, bool client_port) {
+bool DebugEndpoints::serve(const net::HttpRequest& request, net::HttpReplyPtr& reply, bool client_port) {
   const std::string& path = request.path;
   if (path == "/config/local/log" && options_.log_level)
-    return log_level_page(request, std::move(reply), client_port), true;
-  if (path == "/debug/requests") return slow_requests_page(request, std::move(reply)), true;
+    return serve_log_level(request, std::move(reply), client_port), true;
+  if (path == "/debug/requests") return serve_slow_requests(request, std::move(reply)), true;
   if (!client_port) return false;
   if (path == "/debug/vars") {
     if (request.method != "GET") return reply->send(only("GET")), true;
@@ -54,8 +54,8 @@ bool DebugPages::serve(const net::HttpRequest& request, net::HttpReplyPtr& reply
     return reply->send(std::move(r)), true;
   }
   if (!options_.enabled || !path.starts_with("/debug/pprof")) return false;
-  if (path == "/debug/pprof/profile") return profile_page(request, std::move(reply)), true;
-  if (path == "/debug/pprof/symbol") return symbol_page(request, std::move(reply)), true;
+  if (path == "/debug/pprof/profile") return serve_profile(request, std::move(reply)), true;
+  if (path == "/debug/pprof/symbol") return serve_symbols(request, std::move(reply)), true;
   if (path == "/debug/pprof/cmdline") {
     std::string line;
     for (const std::string& word : options_.command_line) line += (line.empty() ? "" : std::string(1, '\0')) + word;
@@ -69,7 +69,7 @@ bool DebugPages::serve(const net::HttpRequest& request, net::HttpReplyPtr& reply
 
 // The level of now, and another one until the next start: {"Level":"debug"}, as etcd's 3.4 took it. Who may change it:
 // on the client port anybody while authentication is off, else root by its token; on a metrics port nobody.
-void DebugPages::log_level_page(const net::HttpRequest& request, net::HttpReplyPtr reply, bool client_port) {
+void DebugEndpoints::serve_log_level(const net::HttpRequest& request, net::HttpReplyPtr reply, bool client_port) {
   if (request.method == "GET")
     return reply->send(net::HttpResponse::json(200, nlohmann::json{{"Level", options_.log_level()}}.dump() + "\n"));
   if (request.method != "PUT" || !client_port) return reply->send(only(client_port ? "GET, PUT" : "GET"));
@@ -92,7 +92,7 @@ void DebugPages::log_level_page(const net::HttpRequest& request, net::HttpReplyP
 }
 
 // Keys and addresses are shown where the debug pages are asked for; times always.
-void DebugPages::slow_requests_page(const net::HttpRequest& request, net::HttpReplyPtr reply) {
+void DebugEndpoints::serve_slow_requests(const net::HttpRequest& request, net::HttpReplyPtr reply) {
   if (request.method != "GET" && request.method != "HEAD") return reply->send(only("GET"));
   std::vector<telemetry::SlowRequest> calls = requests_.slowest();
   if (!options_.enabled && !world_.log->enabled(io::LogLevel::kDebug))
@@ -106,7 +106,7 @@ void DebugPages::slow_requests_page(const net::HttpRequest& request, net::HttpRe
   reply->send(std::move(page));
 }
 
-std::string DebugPages::vars_body() const {
+std::string DebugEndpoints::vars_body() const {
   node::NodeStatus s = node_.status();
   const char* state = node_.is_leader() ? "StateLeader" : node_.has_leader() ? "StateFollower" : "StateCandidate";
   nlohmann::ordered_json vars = {{"cmdline", options_.command_line},
@@ -120,7 +120,7 @@ std::string DebugPages::vars_body() const {
   return vars.dump(1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
 }
 
-void DebugPages::profile_page(const net::HttpRequest& request, net::HttpReplyPtr reply) {
+void DebugEndpoints::serve_profile(const net::HttpRequest& request, net::HttpReplyPtr reply) {
   int64_t seconds = kProfileSecondsDefault;
   if (std::vector<std::string> asked = request.query_values("seconds"); !asked.empty()) {
     auto [end, error] = std::from_chars(asked[0].data(), asked[0].data() + asked[0].size(), seconds);
@@ -146,10 +146,10 @@ void DebugPages::profile_page(const net::HttpRequest& request, net::HttpReplyPtr
 
 // "0x1234+0x5678" in the body or the query -> a line "0x1234 name" for each that is known; without one: how many
 // symbols there are, as pprof's tools ask first.
-void DebugPages::symbol_page(const net::HttpRequest& request, net::HttpReplyPtr reply) {
+void DebugEndpoints::serve_symbols(const net::HttpRequest& request, net::HttpReplyPtr reply) {
   std::string asked = request.method == "POST" ? request.body : request.query;
-  if (symbol_pages_ >= kSymbolPagesMax) return reply->send(plain(503, "too many requests\n"));
-  ++symbol_pages_;
+  if (symbol_requests_ >= kSymbolRequestsMax) return reply->send(plain(503, "too many requests\n"));
+  ++symbol_requests_;
   std::shared_ptr<net::HttpReply> shared(std::move(reply));
   auto answer = std::make_shared<std::string>("num_symbols: 1\n");
   world_.workers->run(
@@ -166,7 +166,7 @@ void DebugPages::symbol_page(const net::HttpRequest& request, net::HttpReplyPtr 
             *answer += std::string(word) + " " + name + "\n";
         }
       },
-      [shared, answer, release = lifetime_.guard([this] { --symbol_pages_; })] {
+      [shared, answer, release = lifetime_.guard([this] { --symbol_requests_; })] {
         release();
         shared->send(plain(200, *answer));
       });

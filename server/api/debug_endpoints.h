@@ -23,20 +23,20 @@ struct DebugOptions {
   std::function<Status(std::string_view)> set_log_level;
 };
 
-class DebugPages {
+class DebugEndpoints {
  public:
-  DebugPages(const io::World& world, const node::Node& node, AccessControl& access, telemetry::RequestLog& requests,
-             DebugOptions options)
+  DebugEndpoints(const io::World& world, const node::Node& node, AccessControl& access, telemetry::RequestLog& requests,
+                 DebugOptions options)
       : world_(world), node_(node), access_(access), requests_(requests), options_(std::move(options)) {}
 
   // Returns false, and leaves the reply to the caller, if the path is not a debug endpoint on this port.
   bool serve(const net::HttpRequest& request, net::HttpReplyPtr& reply, bool client_port);
 
  private:
-  void log_level_page(const net::HttpRequest& request, net::HttpReplyPtr reply, bool client_port);
-  void slow_requests_page(const net::HttpRequest& request, net::HttpReplyPtr reply);
-  void profile_page(const net::HttpRequest& request, net::HttpReplyPtr reply);
-  void symbol_page(const net::HttpRequest& request, net::HttpReplyPtr reply);
+  void serve_log_level(const net::HttpRequest& request, net::HttpReplyPtr reply, bool client_port);
+  void serve_slow_requests(const net::HttpRequest& request, net::HttpReplyPtr reply);
+  void serve_profile(const net::HttpRequest& request, net::HttpReplyPtr reply);
+  void serve_symbols(const net::HttpRequest& request, net::HttpReplyPtr reply);
   std::string vars_body() const;
 
   io::World world_;
@@ -44,7 +44,7 @@ class DebugPages {
   AccessControl& access_;
   telemetry::RequestLog& requests_;
   DebugOptions options_;
-  size_t symbol_pages_ = 0;  // symbol requests in progress
+  size_t symbol_requests_ = 0;  // symbol requests in progress
   Lifetime lifetime_;
 };
 

@@ -34,7 +34,7 @@ std::string answer_while_stalled(std::string_view path, io::Nanos stalled) {
          std::to_string(body.size()) + "\r\n\r\n" + body;
 }
 
-void HealthPages::health(const net::HttpRequest& request, net::HttpReplyPtr reply) {
+void HealthEndpoints::health(const net::HttpRequest& request, net::HttpReplyPtr reply) {
   std::vector<std::string> serializable = request.query_values("serializable");
   bool local = !serializable.empty() && serializable[0] == "true";
   std::shared_ptr<net::HttpReply> shared(std::move(reply));
@@ -55,7 +55,7 @@ void HealthPages::health(const net::HttpRequest& request, net::HttpReplyPtr repl
 }
 
 // Returns the first active alarm that is not excluded, in the format of etcd's /health.
-std::string HealthPages::alarm_reason(const std::vector<std::string>& excluded) const {
+std::string HealthEndpoints::alarm_reason(const std::vector<std::string>& excluded) const {
   for (const state::Alarm& alarm : node_.state().alarms().all()) {
     std::string name = state::alarm_name(alarm.type);
     if (std::find(excluded.begin(), excluded.end(), name) != excluded.end()) continue;
@@ -68,14 +68,14 @@ std::string HealthPages::alarm_reason(const std::vector<std::string>& excluded) 
 }
 
 // Returns why clients should use another member. A member with damaged files stays ready if it is the only one.
-std::string HealthPages::corruption_reason() const {
+std::string HealthEndpoints::corruption_reason() const {
   if (is_cluster_corrupt(node_) || is_fenced(node_)) return "alarm activated: CORRUPT";
   const std::vector<storage::Damage>& damages = node_.store().damages();
   return damages.empty() || node_.members().size() < 2 ? "" : storage::damage_text(damages.front());
 }
 
 // Serves /readyz and /livez, including the per-check paths, ?exclude and ?verbose.
-void HealthPages::checks(const net::HttpRequest& request, net::HttpReplyPtr reply, bool ready) {
+void HealthEndpoints::checks(const net::HttpRequest& request, net::HttpReplyPtr reply, bool ready) {
   std::string_view root = ready ? "/readyz" : "/livez";
   std::string_view only =
       request.path.size() > root.size() ? std::string_view(request.path).substr(root.size() + 1) : std::string_view();
@@ -114,7 +114,7 @@ void HealthPages::checks(const net::HttpRequest& request, net::HttpReplyPtr repl
   node_.barrier().wait(answer);
 }
 
-void HealthPages::add_metrics(telemetry::Page& page) const {
+void HealthEndpoints::add_metrics(telemetry::Page& page) const {
   page.counter("etcd_server_health_success", "The total number of successful health checks.",
                static_cast<double>(health_success_));
   page.counter("etcd_server_health_failures", "The total number of failed health checks.",

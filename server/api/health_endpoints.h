@@ -16,9 +16,9 @@ namespace fairlead::api {
 // Returns the complete HTTP response to a probe while the event loop is blocked. Thread-safe.
 std::string answer_while_stalled(std::string_view path, io::Nanos stalled);
 
-class HealthPages {
+class HealthEndpoints {
  public:
-  explicit HealthPages(node::Node& node) : node_(node) {}
+  explicit HealthEndpoints(node::Node& node) : node_(node) {}
 
   void health(const net::HttpRequest& request, net::HttpReplyPtr reply);
   // Serves /readyz if `ready` is set, and /livez otherwise.

@@ -59,24 +59,24 @@ std::string unknown_host_text(std::string_view host) {
 
 }  // namespace
 
-void HttpPages::add_client_pages(net::Router& pages, net::Router& methods) {
+void HttpEndpoints::add_client_endpoints(net::Router& endpoints, net::Router& methods) {
   if (!options_.gateway.watch_lines)
     options_.gateway.watch_lines = std::make_shared<gateway::WatchLines>(
         *world_.loop, [this](size_t bytes) { return bytes <= node_.memory().buffer_bytes_max() / 3; });
   metrics_.set_watch_lines(options_.gateway.watch_lines.get());
-  pages.set_http([this, &methods](net::HttpRequest request, net::HttpReplyPtr reply) {
+  endpoints.set_http([this, &methods](net::HttpRequest request, net::HttpReplyPtr reply) {
     serve_client(methods, std::move(request), std::move(reply));
   });
 }
 
-void HttpPages::add_metrics_pages(net::Router& router) {
+void HttpEndpoints::add_metrics_endpoints(net::Router& router) {
   router.set_http([this](net::HttpRequest request, net::HttpReplyPtr reply) {
     serve_page(std::move(request), std::move(reply), false);
   });
 }
 
 // The client port: whose Host and Origin are asked about, then the gateway or a page.
-void HttpPages::serve_client(net::Router& router, net::HttpRequest request, net::HttpReplyPtr reply) {
+void HttpEndpoints::serve_client(net::Router& router, net::HttpRequest request, net::HttpReplyPtr reply) {
   std::string_view host = host_of(request.header("host"));
   if (!request.secure && !allowed(options_.host_whitelist, host)) {
     world_.log->warn("rejecting HTTP request to prevent DNS rebinding attacks", {{"host", host}});
@@ -99,7 +99,7 @@ void HttpPages::serve_client(net::Router& router, net::HttpRequest request, net:
   serve_page(std::move(request), std::move(reply), true);
 }
 
-void HttpPages::serve_page(net::HttpRequest request, net::HttpReplyPtr reply, bool client_port) {
+void HttpEndpoints::serve_page(net::HttpRequest request, net::HttpReplyPtr reply, bool client_port) {
   if (debug_.serve(request, reply, client_port)) return;
   bool known = request.path == "/health" || request.path == "/version" || request.path == "/metrics" ||
                request.path.starts_with("/livez") || request.path.starts_with("/readyz");

@@ -16,7 +16,7 @@
 namespace fairlead::api {
 
 // If the handler serves the request, it takes ownership of the reply and returns true.
-using PageServer = std::function<bool(const net::HttpRequest& request, net::HttpReplyPtr& reply)>;
+using EndpointHandler = std::function<bool(const net::HttpRequest& request, net::HttpReplyPtr& reply)>;
 
 // ApiOptions documents these fields.
 struct HttpOptions {
@@ -24,18 +24,18 @@ struct HttpOptions {
   gateway::GatewayOptions gateway;
   std::set<std::string> cors;
   std::set<std::string> host_whitelist;
-  PageServer serve_v2;
+  EndpointHandler serve_v2;
 };
 
-class HttpPages {
+class HttpEndpoints {
  public:
-  HttpPages(const io::World& world, const node::Node& node, HealthPages& health, Metrics& metrics, DebugPages& debug,
-            HttpOptions options)
+  HttpEndpoints(const io::World& world, const node::Node& node, HealthEndpoints& health, Metrics& metrics,
+                DebugEndpoints& debug, HttpOptions options)
       : world_(world), node_(node), health_(health), metrics_(metrics), debug_(debug), options_(std::move(options)) {}
 
   // The gateway calls `methods`.
-  void add_client_pages(net::Router& pages, net::Router& methods);
-  void add_metrics_pages(net::Router& router);
+  void add_client_endpoints(net::Router& endpoints, net::Router& methods);
+  void add_metrics_endpoints(net::Router& router);
 
  private:
   void serve_client(net::Router& router, net::HttpRequest request, net::HttpReplyPtr reply);
@@ -43,9 +43,9 @@ class HttpPages {
 
   io::World world_;
   const node::Node& node_;
-  HealthPages& health_;
+  HealthEndpoints& health_;
   Metrics& metrics_;
-  DebugPages& debug_;
+  DebugEndpoints& debug_;
   HttpOptions options_;
 };
 

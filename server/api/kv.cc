@@ -39,7 +39,7 @@ size_t value_bytes(const mvcc::TxnResult& result) {
 bool can_encode(node::Reads& reads, size_t bytes) {
   constexpr size_t kAlwaysBytes = 4096;
   // The room is for loading and encoding, and the values are loaded already.
-  if (bytes <= kAlwaysBytes || bytes / 2 <= reads.response_room().bytes_max) return true;
+  if (bytes <= kAlwaysBytes || bytes / 2 <= reads.response_memory_available().bytes_max) return true;
   reads.count_too_large();
   return false;
 }

@@ -78,7 +78,7 @@ Status err_list_too_large() {
 bool keys_fit(node::Node& node, int64_t lease) {
   constexpr size_t kBytesPerKey = 32;
   if (node.keyspace().unloaded()) return true;
-  const uint64_t room = node.reads().response_room().bytes_max / 2;
+  const uint64_t room = node.reads().response_memory_available().bytes_max / 2;
   uint64_t bytes = 0;
   node.keyspace().for_each_lease_key(
       lease, [&](std::string_view key) { return (bytes += key.size() + kBytesPerKey) <= room; });
@@ -144,7 +144,7 @@ void LeaseService::add_routes(net::Router& router) {
     node_.lessor().list(*who, [this, call](const Status& status, const std::vector<int64_t>* ids) {
       if (!status.is_ok()) return call->finish(status);
       constexpr size_t kBytesPerLease = 24;
-      if (ids->size() * kBytesPerLease > node_.reads().response_room().bytes_max)
+      if (ids->size() * kBytesPerLease > node_.reads().response_memory_available().bytes_max)
         return call->finish(err_list_too_large());
       LeaseLeasesResponse reply;
       fill(reply.mutable_header(), header());

@@ -436,8 +436,8 @@ std::string Metrics::text() {
   add_requests(page);
   if (add_more_) add_more_(page);
   telemetry::add_process_metrics(page, io::process_stats());
-  page.gauge("fairlead_metrics_page_seconds", "Event loop time spent on the previous metrics scrape.", page_seconds_);
-  page_seconds_ = static_cast<double>(world_.loop->now_precise() - began) / 1e9;
+  page.gauge("fairlead_metrics_page_seconds", "Event loop time spent on the previous metrics scrape.", scrape_seconds_);
+  scrape_seconds_ = static_cast<double>(world_.loop->now_precise() - began) / 1e9;
   return page.text();
 }
 

@@ -39,7 +39,7 @@ class Metrics {
   // The sources of metrics other than the node.
   struct Sources {
     const Admission& admission;
-    const HealthPages& health;
+    const HealthEndpoints& health;
     const MaintenanceService& maintenance;
     const SnapshotStats& snapshots;
     const telemetry::RequestLog& requests;
@@ -77,7 +77,7 @@ class Metrics {
   std::vector<Feature> features_;
   std::function<void(telemetry::Page&)> add_more_;  // adds the metrics of a higher layer; may be empty
   io::Nanos started_at_;
-  double page_seconds_ = 0;  // duration of the last scrape
+  double scrape_seconds_ = 0;  // duration of the last scrape
 };
 
 }  // namespace fairlead::api

@@ -42,14 +42,14 @@ net::HttpResponse promotion_refused(const Status& status) {
 
 }  // namespace
 
-void PeerPages::add_routes(net::Router& router) {
+void PeerEndpoints::add_routes(net::Router& router) {
   router.add_raw(std::string(node::Node::peer_magic()), [this](std::unique_ptr<io::Stream> stream, std::string first) {
     node_.accept_peer(std::move(stream), std::move(first));
   });
   router.set_http([this](net::HttpRequest request, net::HttpReplyPtr reply) {
     if (request.path == "/version") return reply->send(net::HttpResponse::json(200, version_body(node_)));
     if (request.path == "/downgrade/enabled") return downgrade_enabled(request, std::move(reply));
-    if (request.path == "/members/hashkv") return hash_kv_page(request, std::move(reply));
+    if (request.path == "/members/hashkv") return serve_hash_kv(request, std::move(reply));
     if (request.path == "/members") {
       if (request.method != "GET") return reply->send(method_not_allowed("GET"));
       // With those whose addition is not known to be committed yet: they may be needed to commit it.
@@ -60,12 +60,12 @@ void PeerPages::add_routes(net::Router& router) {
   });
 }
 
-net::HttpResponse PeerPages::with_cluster_id(net::HttpResponse response) const {
+net::HttpResponse PeerEndpoints::with_cluster_id(net::HttpResponse response) const {
   response.headers.emplace_back("X-Etcd-Cluster-ID", hex(node_.cluster_id().value));
   return response;
 }
 
-void PeerPages::promote(const net::HttpRequest& request, net::HttpReplyPtr reply) {
+void PeerEndpoints::promote(const net::HttpRequest& request, net::HttpReplyPtr reply) {
   if (request.method != "POST") return reply->send(method_not_allowed("POST"));
   std::string_view text = std::string_view(request.path).substr(kPromote.size());
   state::MemberChange change;
@@ -86,7 +86,7 @@ void PeerPages::promote(const net::HttpRequest& request, net::HttpReplyPtr reply
 }
 
 // Whether a downgrade is under way, as of now.
-void PeerPages::downgrade_enabled(const net::HttpRequest& request, net::HttpReplyPtr reply) {
+void PeerEndpoints::downgrade_enabled(const net::HttpRequest& request, net::HttpReplyPtr reply) {
   if (request.method != "GET") {
     net::HttpResponse r = net::HttpResponse::text(405, "Method Not Allowed\n");
     r.headers.emplace_back("Allow", "GET");
@@ -102,7 +102,7 @@ void PeerPages::downgrade_enabled(const net::HttpRequest& request, net::HttpRepl
 }
 
 // What etcd's members ask each other; the answer is theirs, so that tools that compare members work.
-void PeerPages::hash_kv_page(const net::HttpRequest& request, net::HttpReplyPtr reply) {
+void PeerEndpoints::serve_hash_kv(const net::HttpRequest& request, net::HttpReplyPtr reply) {
   auto refuse = [&](int status, const std::string& text) {
     net::HttpResponse r = net::HttpResponse::text(status, text + "\n");
     r.headers.emplace_back("X-Content-Type-Options", "nosniff");

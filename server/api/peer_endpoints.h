@@ -8,9 +8,9 @@
 
 namespace fairlead::api {
 
-class PeerPages {
+class PeerEndpoints {
  public:
-  PeerPages(node::Node& node, AccessControl& access) : node_(node), access_(access) {}
+  PeerEndpoints(node::Node& node, AccessControl& access) : node_(node), access_(access) {}
 
   void add_routes(net::Router& router);
 
@@ -18,7 +18,7 @@ class PeerPages {
   net::HttpResponse with_cluster_id(net::HttpResponse response) const;
   void promote(const net::HttpRequest& request, net::HttpReplyPtr reply);
   void downgrade_enabled(const net::HttpRequest& request, net::HttpReplyPtr reply);
-  void hash_kv_page(const net::HttpRequest& request, net::HttpReplyPtr reply);
+  void serve_hash_kv(const net::HttpRequest& request, net::HttpReplyPtr reply);
 
   node::Node& node_;
   AccessControl& access_;

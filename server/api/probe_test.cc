@@ -76,7 +76,7 @@ class ProbeTest : public ::testing::Test {
   std::unique_ptr<net::Client> client_;
 };
 
-TEST_F(ProbeTest, TellsTheFenceOfMembershipChanges) {
+TEST_F(ProbeTest, ReturnsTheMembershipFence) {
   EXPECT_EQ(fence(), 0u);
   etcdserverpb::MemberAddRequest add;
   add.add_peerurls("http://10.0.0.9:2380");

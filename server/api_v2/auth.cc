@@ -78,22 +78,22 @@ void Auth::serve(const net::HttpRequest& request, Reply reply) {
 }
 
 // Serves the list of users or roles, or the single record in the path.
-void Auth::serve_records(const net::HttpRequest& request, Page page, Reply reply) {
+void Auth::serve_records(const net::HttpRequest& request, Handler handler, Reply reply) {
   const std::string path = clean_path(std::string_view(request.path).substr(kPrefix.size()));
   const size_t slash = path.find('/', 1);
   std::string name = slash == std::string::npos ? std::string() : path.substr(slash + 1);
   if (name.find('/') != std::string::npos) return reply->send(message_error(400, "Invalid path"));
   const bool allowed =
       name.empty() ? allow_method(request, *reply, {"GET"}) : allow_method(request, *reply, {"GET", "PUT", "DELETE"});
-  if (allowed) admit(request, std::move(name), page, std::move(reply));
+  if (allowed) admit(request, std::move(name), handler, std::move(reply));
 }
 
-void Auth::admit(const net::HttpRequest& request, std::string name, Page page, Reply reply) {
+void Auth::admit(const net::HttpRequest& request, std::string name, Handler handler, Reply reply) {
   auto call =
       std::make_shared<Call>(Call{request.method, std::move(name), request.body, request.peer_address, {}, reply});
-  require_root(request, std::move(reply), [this, page, call](const std::string& user) {
+  require_root(request, std::move(reply), [this, handler, call](const std::string& user) {
     call->by_user = user;
-    (this->*page)(*call);
+    (this->*handler)(*call);
   });
 }
 
@@ -103,7 +103,8 @@ void Auth::serve_switch(const Call& call) { change(call, call.method == "PUT" ? 
 
 void Auth::serve_users(const Call& call) {
   const v2::Tree& now = node_.state().v2();
-  if (call.method == "GET") return answer(call.reply, call.name.empty() ? users_page(now) : user_page(now, call.name));
+  if (call.method == "GET")
+    return answer(call.reply, call.name.empty() ? users_listing(now) : user_listing(now, call.name));
   if (call.method == "PUT") return put_user(call);
   change(call, [name = call.name](const v2::Tree& tree) { return plan_delete_user(tree, name); });
 }
@@ -123,7 +124,8 @@ void Auth::put_user(const Call& call) {
 
 void Auth::serve_roles(const Call& call) {
   const v2::Tree& now = node_.state().v2();
-  if (call.method == "GET") return answer(call.reply, call.name.empty() ? roles_page(now) : role_page(now, call.name));
+  if (call.method == "GET")
+    return answer(call.reply, call.name.empty() ? roles_listing(now) : role_listing(now, call.name));
   if (call.method == "DELETE")
     return change(call, [name = call.name](const v2::Tree& tree) { return plan_delete_role(tree, name); });
   const Result<Role> request = read_role_request(call.name, call.body);

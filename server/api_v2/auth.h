@@ -45,10 +45,10 @@ class Auth {
     std::string by_user;
     Reply reply;
   };
-  using Page = void (Auth::*)(const Call&);
+  using Handler = void (Auth::*)(const Call&);
 
-  void serve_records(const net::HttpRequest& request, Page page, Reply reply);
-  void admit(const net::HttpRequest& request, std::string name, Page page, Reply reply);
+  void serve_records(const net::HttpRequest& request, Handler handler, Reply reply);
+  void admit(const net::HttpRequest& request, std::string name, Handler handler, Reply reply);
   void serve_switch(const Call& call);
   void serve_users(const Call& call);
   void serve_roles(const Call& call);

@@ -47,13 +47,14 @@ void AuthGuard::decide_by_password(const CheckRef& check) {
   const Result<User> user = find_user(node_.state().v2(), given.user);
   const std::string hash = user.is_ok() ? user->password : std::string();
   const bool tried = check->tried_hash == hash;
-  const bool fits = tried ? check->fits : passwords_.remembers(given.user, hash, given.password);
-  if (fits && user.is_ok()) return conclude(check, &*user);
+  const bool password_matches =
+      tried ? check->password_matches : passwords_.remembers(given.user, hash, given.password);
+  if (password_matches && user.is_ok()) return conclude(check, &*user);
   if (tried) return refuse(check);
   passwords_.verify(given.user, hash, given.password, lifetime_.guard([this, check, hash](const Result<bool>& result) {
     if (!result.is_ok()) return check->done(result.status());
     check->tried_hash = hash;
-    check->fits = *result;
+    check->password_matches = *result;
     decide(check);
   }));
 }

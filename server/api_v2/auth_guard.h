@@ -45,7 +45,7 @@ class AuthGuard {
     Rule rule;
     Done done;
     std::optional<std::string> tried_hash;  // the hash that the password was last compared with
-    bool fits = false;                      // whether that comparison succeeded
+    bool password_matches = false;          // whether that comparison succeeded
     bool caught_up = false;
   };
   using CheckRef = std::shared_ptr<Check>;

@@ -31,7 +31,7 @@ Result<std::string> user_with_roles(const v2::Tree& tree, std::string_view name,
   std::string roles;
   for (const std::string& role : items(user.roles)) {
     auto body = bodies.find(role);
-    if (body == bodies.end()) body = bodies.emplace(role, role_page(tree, role)).first;
+    if (body == bodies.end()) body = bodies.emplace(role, role_listing(tree, role)).first;
     if (!body->second.is_ok() && skip_missing) continue;
     RETURN_IF_ERROR(body->second.status());
     RETURN_IF_ERROR(append_item(roles, *body->second));
@@ -42,12 +42,12 @@ Result<std::string> user_with_roles(const v2::Tree& tree, std::string_view name,
 
 }  // namespace
 
-Result<std::string> user_page(const v2::Tree& tree, std::string_view name) {
+Result<std::string> user_listing(const v2::Tree& tree, std::string_view name) {
   RoleBodies bodies;
   return user_with_roles(tree, name, false, bodies);
 }
 
-Result<std::string> users_page(const v2::Tree& tree) {
+Result<std::string> users_listing(const v2::Tree& tree) {
   RoleBodies bodies;
   std::string users;
   for (const std::string_view name : names_in(tree, kUsersPath)) {
@@ -57,17 +57,17 @@ Result<std::string> users_page(const v2::Tree& tree) {
   return users.empty() ? std::string(R"({"users":null})") : R"({"users":[)" + users + "]}";
 }
 
-Result<std::string> role_page(const v2::Tree& tree, std::string_view name) {
+Result<std::string> role_listing(const v2::Tree& tree, std::string_view name) {
   ASSIGN_OR_RETURN(const Role role, find_role(tree, name));
   return role_json(role);
 }
 
-Result<std::string> roles_page(const v2::Tree& tree) {
+Result<std::string> roles_listing(const v2::Tree& tree) {
   std::set<std::string_view> names = names_in(tree, kRolesPath);
   names.insert(kRootName);
   std::string roles;
   for (const std::string_view name : names) {
-    ASSIGN_OR_RETURN(const std::string role, role_page(tree, name));
+    ASSIGN_OR_RETURN(const std::string role, role_listing(tree, name));
     RETURN_IF_ERROR(append_item(roles, role));
   }
   return R"({"roles":[)" + roles + "]}";

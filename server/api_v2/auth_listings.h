@@ -12,9 +12,9 @@ namespace fairlead::api_v2 {
 
 constexpr size_t kAuthListingBytesMax = 64 << 20;  // a role is repeated for each of its users
 
-Result<std::string> user_page(const v2::Tree& tree, std::string_view name);
-Result<std::string> users_page(const v2::Tree& tree);
-Result<std::string> role_page(const v2::Tree& tree, std::string_view name);
-Result<std::string> roles_page(const v2::Tree& tree);
+Result<std::string> user_listing(const v2::Tree& tree, std::string_view name);
+Result<std::string> users_listing(const v2::Tree& tree);
+Result<std::string> role_listing(const v2::Tree& tree, std::string_view name);
+Result<std::string> roles_listing(const v2::Tree& tree);
 
 }  // namespace fairlead::api_v2

@@ -2,7 +2,8 @@
 //
 // An entry is a SHA-256 digest keyed by the stored hash, so a password change invalidates it. Concurrent requests with
 // the same credentials share one bcrypt run.
-// Bounds: kVerifiedPasswordsMax entries, oldest evicted first; the limits of identity::Passwords. Threads: event loop only.
+// Bounds: kVerifiedPasswordsMax entries, oldest evicted first; the limits of identity::Passwords. Threads: event loop
+// only.
 #pragma once
 
 #include <array>

@@ -62,7 +62,7 @@ TEST(V2AuthRules, RecursionNeedsAStarExceptForGuests) {
   EXPECT_TRUE(may_access(r.tree, nullptr, {"/one", false, true}));
 }
 
-TEST(V2AuthRules, AUserIsNoGuestAndRootMayDoAll) {
+TEST(V2AuthRules, UsersLackGuestAccessAndRootHasFullAccess) {
   Records r;
   EXPECT_FALSE(may_access(r.tree, nullptr, {"/k", false, false}));
   r.add_role("guest", {"/*"});
@@ -95,7 +95,7 @@ TEST(V2AuthRules, MalformedRecordsPermitNothingAndCanBeDeleted) {
                                          R"({"role":"guest","permissions":{"kv":{"read":["/*",1]}}})"}) {
     r.set("/2/roles/guest", text);
     EXPECT_FALSE(may_access(r.tree, nullptr, {"/k", false, false})) << text;
-    EXPECT_EQ(roles_page(r.tree).code(), Code::kDataLoss) << text;
+    EXPECT_EQ(roles_listing(r.tree).code(), Code::kDataLoss) << text;
     EXPECT_TRUE(r.run(plan_delete_role(r.tree, "guest")));
   }
   r.set("/2/users/u", R"({"user":"root","password":"hash"})");
@@ -105,7 +105,7 @@ TEST(V2AuthRules, MalformedRecordsPermitNothingAndCanBeDeleted) {
   EXPECT_TRUE(auth_enabled(r.tree));
 }
 
-TEST(V2AuthPlans, TheRecordsAreEtcds) {
+TEST(V2AuthPlans, RecordsMatchEtcd) {
   Records r;
   ASSERT_TRUE(r.run(plan_put_user(r.tree, {"root", "hash", {}, {}, {}})));
   ASSERT_TRUE(r.run(plan_enable(r.tree)));
@@ -158,9 +158,9 @@ TEST(V2AuthListings, AreBounded) {
   Records r;
   r.add_role("large", {std::string(kRoleBytes, 'k')});
   r.set("/2/users/u", user_json(user_with(Strings(kFit, "large"))));
-  EXPECT_TRUE(user_page(r.tree, "u").is_ok());
+  EXPECT_TRUE(user_listing(r.tree, "u").is_ok());
   r.set("/2/users/u", user_json(user_with(Strings(kFit + 1, "large"))));
-  EXPECT_EQ(users_page(r.tree).code(), Code::kOutOfRange);
+  EXPECT_EQ(users_listing(r.tree).code(), Code::kOutOfRange);
 }
 
 }  // namespace

@@ -108,7 +108,7 @@ TEST_F(V2Auth, BcryptRunsOnceForAPasswordUntilItChanges) {
   EXPECT_EQ(workers_.jobs, 1U) << "not again after the barrier";
 }
 
-TEST_F(V2Auth, AFullQueueOfBcryptIsNoWrongPassword) {
+TEST_F(V2Auth, AFullBcryptQueueIsNotAWrongPassword) {
   enable();
   const std::string right = password_;
   constexpr size_t kRoom = identity::kHashesRunningMax + identity::kHashesWaitingMax;
@@ -164,7 +164,7 @@ TEST_F(V2Auth, WithoutAQuorumKeysAreCheckedAndNothingChanges) {
   EXPECT_EQ(check_at_once(1), 0U);
 }
 
-TEST_F(V2Auth, NoCallbackRunsAfterItsEnd) {
+TEST_F(V2Auth, NoCallbackRunsAfterDestruction) {
   enable();
   std::shared_ptr<Answer> at_barrier, at_bcrypt;
   cluster_.in_turn(0, [&](node::Node&) {

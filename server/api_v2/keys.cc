@@ -61,9 +61,9 @@ void Keys::read(KeyRequest request, Reply reply) {
   auto reservation = std::make_shared<node::ReadBudget::Reservation>();
   auto resume = [this, budget, reservation, request = std::move(request), reply](const Status& status) {
     if (!status.is_ok()) return reply->send(failure(status));
-    const uint64_t room = budget->room().bytes_max;
-    if (!try_read(request, *reply, room))
-      reply->send(failure(room < budget->largest().bytes_max / 2
+    const uint64_t available = budget->available().bytes_max;
+    if (!try_read(request, *reply, available))
+      reply->send(failure(available < budget->largest().bytes_max / 2
                               ? node::err_too_many_requests()
                               : Status(Code::kResourceExhausted,
                                        "the listing does not fit into the member's memory; read smaller directories")));

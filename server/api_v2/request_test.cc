@@ -30,7 +30,7 @@ TEST(V2Form, TheBodyComesBeforeTheQuery) {
   EXPECT_EQ(value_of(put("", "value=body", "Application/X-WWW-Form-Urlencoded; charset=\"UTF-8\";")), "body");
 }
 
-TEST(V2Form, ErrorsAreInGosWords) {
+TEST(V2Form, ErrorMessagesMatchGo) {
   EXPECT_EQ(value_of(put("value=%zz")), "invalid URL escape \"%zz\"");
   EXPECT_EQ(value_of(put("", "value=100%")), "invalid URL escape \"%\"");
   EXPECT_EQ(value_of(put("", "value=%\n\xff")), "invalid URL escape \"%\\n\\xff\"");

@@ -271,7 +271,7 @@ class DiscoveryServiceTest : public testing::Test {
 
 // ---- tokens
 
-TEST_F(DiscoveryServiceTest, AMemberThatLagsKnowsANewToken) {
+TEST_F(DiscoveryServiceTest, ALaggingMemberServesANewToken) {
   start_all();
   const size_t first = leader(), late = (first + 1) % kMembers;
   sim_.clog_link(hosts_.at(first), hosts_.at(late), 300 * io::kMillisecond);
@@ -319,7 +319,7 @@ TEST_F(DiscoveryServiceTest, ACrashBetweenTheStepsOfMakingATokenLeavesNoToken) {
   EXPECT_TRUE(wait([&] { return directories(first) == 0; }));
 }
 
-TEST_F(DiscoveryServiceTest, WithoutAQuorumClientsAreToldToRetry) {
+TEST_F(DiscoveryServiceTest, WithoutAQuorumErrorsAreRetryable) {
   start_all();
   const std::string token = new_token();
   crash(1);

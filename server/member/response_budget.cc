@@ -30,7 +30,7 @@ mvcc::ResponseLimit ResponseBudget::largest() const {
 }
 
 // Responses are encoded one after the other, so reservations count once here.
-mvcc::ResponseLimit ResponseBudget::room() const {
+mvcc::ResponseLimit ResponseBudget::available() const {
   constexpr uint64_t kLeastBytes = 4096;
   return {std::max(kLeastBytes, node::saturating_sub(connections_.response_bytes_max(), used_bytes()) / 2),
           limits_.txn_extra_bytes_max};

@@ -38,7 +38,7 @@ class ResponseBudget final : public node::ReadBudget {
 
   size_t small_bytes() const override { return limits_.small_bytes; }
   mvcc::ResponseLimit largest() const override;
-  mvcc::ResponseLimit room() const override;
+  mvcc::ResponseLimit available() const override;
   bool reserve(Reservation& reservation, size_t bytes) override;
   void release(Reservation& reservation) override;
   void wait(Waiter waiter) override;

@@ -47,7 +47,7 @@ TEST(KeepVersions, TheLimitHoldsForLaterPutsAndForThatKeyAlone) {
   EXPECT_EQ(s.keyspace.compact_revision(), -1);
 }
 
-TEST(KeepVersions, AMillionPutsTakeTheRoomOfTheLimit) {
+TEST(KeepVersions, AMillionPutsStayWithinTheLimit) {
   Store s({.cache_bytes_max = 1 << 20});
   const std::string value(100, 'v');
   s.apply(keep("k", value, 10));
@@ -204,7 +204,7 @@ TEST(KeepVersions, AHugeDeleteOfOtherKeysLeavesAWatcherLive) {
   EXPECT_EQ(w.hub.stats().events_total, 2 * 3U + 3U);
 }
 
-TEST(KeepVersions, AReplacedMetadataRecordIsADeathUntilTheNextCheckpoint) {
+TEST(KeepVersions, AReplacedMetadataRecordIsTrackedUntilTheNextCheckpoint) {
   Store s;
   s.apply(keep("k", "1", 5));
   s.checkpoint();

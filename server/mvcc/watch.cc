@@ -104,7 +104,7 @@ void WatchHub::create(StreamId stream, const WatchCreateRequest& r) {
   w->progress_notify = r.progress_notify;
   w->fragment = r.fragment;
   w->start = r.start_revision > 0 ? r.start_revision : now + 1;
-  w->asked_start = r.start_revision;
+  w->requested_start = r.start_revision;
   w->id = r.watch_id;
   if (w->id == 0) {
     while (s.watchers.contains(s.next_id)) ++s.next_id;
@@ -177,20 +177,20 @@ size_t WatchHub::Impl::send_backlog(Watcher& w) {
     }
     work += it->events.size() + bytes / kBytesPerWork;
     if (cold_prev || (bytes > 0 && !admit(*w.stream, it->revision, std::exchange(previous_bytes, bytes)))) {
-      send_whole(w);
+      send_complete(w);
       make_cursor(w, {it->revision, 0});
       cancel_if_compacted(w);
       return work;
     }
-    if (w.whole_bytes + bytes > limits.message_bytes) send_whole(w);
+    if (w.complete_bytes + bytes > limits.message_bytes) send_complete(w);
     for (const BacklogEvent& event : it->events) {
-      if (!w.filters(event.tombstone)) w.whole.push_back(w.prev_kv ? event.with_prev : event.plain);
+      if (!w.filters(event.tombstone)) w.complete.push_back(w.prev_kv ? event.with_prev : event.plain);
     }
-    w.whole_bytes += bytes;
+    w.complete_bytes += bytes;
     w.cursor = {it->revision + 1, 0};
   }
-  send_whole(w);
-  w.whole = std::vector<Bytes>();  // else every watcher keeps room for the longest backlog
+  send_complete(w);
+  w.complete = std::vector<Bytes>();  // else every watcher keeps room for the longest backlog
   return work;
 }
 
@@ -218,7 +218,7 @@ void WatchHub::Impl::offer_event(const Event& event) {
       w->blocked = true;
       return;
     }
-    w->whole.push_back(encoded.get(w->prev_kv));
+    w->complete.push_back(encoded.get(w->prev_kv));
     live_memory += encoded.take_memory();
   });
 }
@@ -232,10 +232,10 @@ void WatchHub::Impl::applied(const ApplyResult& result) {
     w->listed = false;
     if (w->blocked) {
       w->blocked = false;
-      clear_events(w->whole);
+      clear_events(w->complete);
       make_cursor(*w, {result.revision, 0});
     } else {
-      send_whole(*w);
+      send_complete(*w);
     }
   }
   const size_t full_at = backlog_full() ? fan_out.revisions() : SIZE_MAX;
@@ -318,7 +318,7 @@ void WatchHub::continue_on(const Keyspace* later) {
 bool WatchHub::Impl::synced(const Stream& s) const {
   if (s.not_live > 0) return false;
   return std::all_of(s.watchers.begin(), s.watchers.end(),
-                     [&](const auto& entry) { return entry.second->asked_start <= keyspace->revision(); });
+                     [&](const auto& entry) { return entry.second->requested_start <= keyspace->revision(); });
 }
 
 // False if it has to wait. It does not wait for the fan-out, which may never be idle under steady writes.
@@ -360,7 +360,7 @@ void WatchHub::Impl::tick(Stream& s) {
   }
   for (auto& [id, w] : s.watchers) {
     if (!w->progress_notify) continue;
-    if (w->state == State::kLive && !w->sent_since_tick && w->asked_start <= keyspace->revision()) {
+    if (w->state == State::kLive && !w->sent_since_tick && w->requested_start <= keyspace->revision()) {
       message(s, w->id, keyspace->revision());
     }
     w->sent_since_tick = false;

@@ -92,11 +92,11 @@ size_t WatchHub::Impl::step_one_key(Step& step, Watcher& w) {
   return positions.size() + 1;
 }
 
-void WatchHub::Impl::step_memory(Step& step, const std::vector<Watcher*>& riders, size_t records) {
-  if (riders.empty()) return;
+void WatchHub::Impl::step_memory(Step& step, const std::vector<Watcher*>& scan_watchers, size_t records) {
+  if (scan_watchers.empty()) return;
   WatchMatcher<Watcher> matcher;
-  Position from = riders[0]->cursor;
-  for (Watcher* w : riders) {
+  Position from = scan_watchers[0]->cursor;
+  for (Watcher* w : scan_watchers) {
     matcher.add(w);
     from = std::min(from, w->cursor);
   }
@@ -107,19 +107,19 @@ void WatchHub::Impl::step_memory(Step& step, const std::vector<Watcher*>& riders
     next = keyspace->scan_memory(next, some, [&](const KeyRecord& record) { see(step, record, match); });
     records -= some;
   }
-  for (Watcher* w : riders) {
+  for (Watcher* w : scan_watchers) {
     if (!w->blocked) advance(*w, next);
   }
 }
 
-void WatchHub::Impl::step_records(Step& step, const std::vector<Watcher*>& riders, const Job& job) {
+void WatchHub::Impl::step_records(Step& step, const std::vector<Watcher*>& scan_watchers, const Job& job) {
   auto match = [&](std::string_view key, auto&& f) {
-    for (Watcher* w : riders) {
+    for (Watcher* w : scan_watchers) {
       if (w->holds(key)) f(w);
     }
   };
   for (const auto& entry : job.records) see(step, entry.record, match);
-  for (Watcher* w : riders) {
+  for (Watcher* w : scan_watchers) {
     if (!w->blocked) advance(*w, job.next);
   }
 }
@@ -136,9 +136,9 @@ uint64_t WatchHub::Impl::start_job(Job job, HistoryRead read) {
 }
 
 // Sends the complete revisions. Watchers that lack a record wait for it, and the job keeps the step's input.
-void WatchHub::Impl::finish_step(Step& step, const std::vector<Watcher*>& riders, Job job) {
-  for (Watcher* w : riders) {
-    send_whole(*w);
+void WatchHub::Impl::finish_step(Step& step, const std::vector<Watcher*>& scan_watchers, Job job) {
+  for (Watcher* w : scan_watchers) {
+    send_complete(*w);
     if (!w->blocked) settle(*w);
     w->blocked = false;
   }
@@ -150,7 +150,7 @@ void WatchHub::Impl::finish_step(Step& step, const std::vector<Watcher*>& riders
   }
   if (partial_memory <= event_bytes_max) return;
   // Report this as a compaction, from which clients can recover.
-  for (Watcher* w : riders) {
+  for (Watcher* w : scan_watchers) {
     if (w->partial.empty()) continue;
     ++canceled_total;
     cancel_as_compacted(*w, w->partial_main + 1, kRevisionTooLarge);
@@ -162,23 +162,23 @@ void WatchHub::Impl::continue_job(uint64_t id) {
   Job job = std::move(jobs.at(id));
   jobs.erase(id);
   std::vector<Watcher*> ranges;
-  std::vector<Watcher*> riders;
+  std::vector<Watcher*> scan_watchers;
   for (Watcher* w : job.watchers) {
     w->read = 0;
     bool in_reach = w->one_key || job.scanned || w->cursor >= keyspace->history_in_memory_from();
     if (in_reach && can_take(*w->stream)) {
-      riders.push_back(w);
+      scan_watchers.push_back(w);
     } else {
       settle(*w);  // its cursor has not moved
     }
   }
-  if (riders.empty()) return;
+  if (scan_watchers.empty()) return;
   ColdRecords values = std::move(job.values);
   Step step{values, {}, {}, 0};
   if (job.scanned) {
-    step_records(step, riders, job);
+    step_records(step, scan_watchers, job);
   } else {
-    for (Watcher* w : riders) {
+    for (Watcher* w : scan_watchers) {
       if (w->one_key) {
         step_one_key(step, *w);
       } else {
@@ -198,7 +198,7 @@ void WatchHub::Impl::continue_job(uint64_t id) {
     for (const auto& [position, entry] : values)
       if (position >= before.value_or(cursor)) (void)next.values.add(position, entry.bytes);
   }
-  finish_step(step, riders, std::move(next));
+  finish_step(step, scan_watchers, std::move(next));
 }
 
 // Starts disk scans for range watchers whose history is not in memory. Watchers at nearby revisions share a scan.
@@ -284,16 +284,16 @@ void WatchHub::feed_scan(uint64_t read, const std::vector<ColdRecords::Entry>& r
 void WatchHub::feed_failed(uint64_t read) {
   auto it = impl_->jobs.find(read);
   CHECK(it != impl_->jobs.end(), "history read completed twice");
-  std::vector<Watcher*> riders = std::move(it->second.watchers);
+  std::vector<Watcher*> scan_watchers = std::move(it->second.watchers);
   impl_->jobs.erase(it);
-  for (Watcher* w : riders) impl_->settle(*w);
+  for (Watcher* w : scan_watchers) impl_->settle(*w);
 }
 
 void WatchHub::feed_damaged(uint64_t read) {
   auto it = impl_->jobs.find(read);
   CHECK(it != impl_->jobs.end(), "history read completed twice");
-  std::vector<Watcher*> riders = it->second.watchers;
-  for (Watcher* w : riders) {
+  std::vector<Watcher*> scan_watchers = it->second.watchers;
+  for (Watcher* w : scan_watchers) {
     Stream& s = *w->stream;
     int64_t id = w->id;
     impl_->forget(*w);

@@ -100,20 +100,20 @@ struct WatchHub::Impl {
     m.events_begin = m.events_end = s.out.events.size();
     return m;
   }
-  void send_whole(Watcher& w) {
-    if (w.whole.empty()) return;
+  void send_complete(Watcher& w) {
+    if (w.complete.empty()) return;
     Stream& s = *w.stream;
     WatchMessage& m = message(s, w.id, keyspace->revision());
     m.may_split = w.fragment;
-    for (Bytes& event : w.whole) {
+    for (Bytes& event : w.complete) {
       s.out.bytes += event.size();
       s.out.events.push_back(std::move(event));
     }
     m.events_end = s.out.events.size();
-    events_total += w.whole.size();
-    pending_events += w.whole.size();
-    clear_events(w.whole);
-    w.whole_bytes = 0;
+    events_total += w.complete.size();
+    pending_events += w.complete.size();
+    clear_events(w.complete);
+    w.complete_bytes = 0;
     w.sent_since_tick = true;
   }
   bool can_take(const Stream& s) const { return s.ready && s.out.bytes < limits.stream_bytes_max; }
@@ -185,9 +185,10 @@ struct WatchHub::Impl {
   }
   // Called at the end of a revision. Limits the message size, because clients reject oversized messages and retry.
   void flush_partial(Watcher& w) {
-    if (w.whole_bytes + w.partial_bytes > limits.message_bytes) send_whole(w);
-    w.whole.insert(w.whole.end(), std::make_move_iterator(w.partial.begin()), std::make_move_iterator(w.partial.end()));
-    w.whole_bytes += std::exchange(w.partial_bytes, 0);
+    if (w.complete_bytes + w.partial_bytes > limits.message_bytes) send_complete(w);
+    w.complete.insert(w.complete.end(), std::make_move_iterator(w.partial.begin()),
+                      std::make_move_iterator(w.partial.end()));
+    w.complete_bytes += std::exchange(w.partial_bytes, 0);
     partial_memory -= std::exchange(w.partial_memory, 0);
     clear_events(w.partial);
   }
@@ -233,9 +234,9 @@ struct WatchHub::Impl {
   void see(Step& step, const KeyRecord& record, Match&& match);
   void advance(Watcher& w, Position next);
   size_t step_one_key(Step& step, Watcher& w);
-  void step_memory(Step& step, const std::vector<Watcher*>& riders, size_t records);
-  void step_records(Step& step, const std::vector<Watcher*>& riders, const Job& job);
-  void finish_step(Step& step, const std::vector<Watcher*>& riders, Job job);
+  void step_memory(Step& step, const std::vector<Watcher*>& scan_watchers, size_t records);
+  void step_records(Step& step, const std::vector<Watcher*>& scan_watchers, const Job& job);
+  void finish_step(Step& step, const std::vector<Watcher*>& scan_watchers, Job job);
   void continue_job(uint64_t id);
   uint64_t start_job(Job job, HistoryRead read);
   void start_scans(std::vector<Watcher*>& behind);

@@ -27,7 +27,7 @@ struct Watcher {
   bool one_key = false, open = false;
   bool prev_kv = false, no_put = false, no_delete = false, progress_notify = false, fragment = false;
   int64_t start = 0;        // earlier events are skipped
-  int64_t asked_start = 0;  // the start revision in the request
+  int64_t requested_start = 0;  // the start revision in the request
   State state = State::kLive;
   size_t at = 0;      // index in its matcher group
   Position cursor;    // the next position to send, if unsynced or in the fan-out
@@ -39,8 +39,8 @@ struct Watcher {
   bool listed = false, blocked = false;
   int64_t partial_main = 0;
   std::vector<Bytes> partial;  // events of an incomplete revision
-  std::vector<Bytes> whole;    // events ready to be sent, in one message
-  size_t partial_bytes = 0, whole_bytes = 0;
+  std::vector<Bytes> complete;  // events ready to be sent, in one message
+  size_t partial_bytes = 0, complete_bytes = 0;
   size_t partial_memory = 0;  // a shared event is charged to its first watcher
 
   bool holds(std::string_view k) const { return one_key ? k == key : k >= key && (open || k < end); }

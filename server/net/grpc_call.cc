@@ -51,7 +51,7 @@ void GrpcCall::attach(H2Session& session, int32_t stream_id) {
 
 void GrpcCall::detach() {
   if (!done_) cancel(Status(Code::kCancelled, "context canceled"), false);
-  session_->queued(-static_cast<ptrdiff_t>(out.bytes() + std::exchange(packing_bytes_, 0)), unary());
+  session_->queued(-static_cast<ptrdiff_t>(out.bytes() + std::exchange(compressing_bytes_, 0)), unary());
   out.clear();
   size_t before = held_bytes();
   held_ = std::string();
@@ -75,7 +75,7 @@ void GrpcCall::release() {
   stream_id_ = 0;
   DeadlineEntry::deadline = 0;
   done_ = finished_ = head_sent_ = deferred_ = paused_ = delivering_ = half_closed_ = false;
-  half_close_told_ = have_request_ = is_post_ = is_grpc_ = bad_timeout_ = reset_after_end_ = in_drained_ = false;
+  half_close_reported_ = have_request_ = is_post_ = is_grpc_ = bad_timeout_ = reset_after_end_ = in_drained_ = false;
   gzip_ = unknown_encoding_ = false;
   observed_ = ranked_large_ = false;
   note() = {};
@@ -96,13 +96,13 @@ void GrpcCall::end(const Status& status) {
   if (handler_) session_->core().graveyard.push_back(std::move(handler_));
 }
 
-void GrpcCall::cancel(const Status& reason, bool tell_client) {
+void GrpcCall::cancel(const Status& reason, bool notify_client) {
   std::unique_ptr<CallHandler> handler = std::move(handler_);
   H2Session* session = session_;
   end(reason);
   if (handler) handler->on_cancel(*this, reason);
   if (handler) session->core().graveyard.push_back(std::move(handler));
-  if (!tell_client) return;
+  if (!notify_client) return;
   reset_after_end_ = !half_closed_;
   if (!head_sent_) {
     submit_trailers_only(reason, "200");
@@ -155,8 +155,8 @@ void GrpcCall::on_header(nghttp2_rcbuf* name_buffer, nghttp2_rcbuf* value_buffer
     path_ = value_buffer;
   } else if (name == ":method") {
     is_post_ = value == "POST";
-    if (may_be_page()) keep_header(name_buffer, value_buffer, name, value);
-  } else if (name == ":authority" && may_be_page()) {
+    if (may_be_plain_http()) keep_header(name_buffer, value_buffer, name, value);
+  } else if (name == ":authority" && may_be_plain_http()) {
     keep_header(name_buffer, value_buffer, name, value);
   } else if (name == "content-type" && is_grpc_content_type(value)) {
     is_grpc_ = true;
@@ -169,7 +169,9 @@ void GrpcCall::on_header(nghttp2_rcbuf* name_buffer, nghttp2_rcbuf* value_buffer
   }
 }
 
-bool GrpcCall::may_be_page() const { return session_->connection().secure() && session_->connection().router().http(); }
+bool GrpcCall::may_be_plain_http() const {
+  return session_->connection().secure() && session_->connection().router().http();
+}
 
 // Refuses what is no call of ours; the order and the words are grpc-go's.
 bool GrpcCall::check_request() {
@@ -329,8 +331,8 @@ void GrpcCall::pause_input(bool paused) {
 
 void GrpcCall::on_end_of_input() {
   half_closed_ = true;
-  if (done_ || half_close_told_ || !held_.empty()) return;
-  half_close_told_ = true;
+  if (done_ || half_close_reported_ || !held_.empty()) return;
+  half_close_reported_ = true;
   if (!reader_.between_messages()) {
     finish(Status(Code::kInternal, "the client ended the stream in the middle of a message"));
   } else if (!have_request_ && route_->kind == MethodKind::kServerStream) {
@@ -406,7 +408,7 @@ void GrpcCall::reply(std::span<const Bytes> parts) {
 // Packing megabytes takes longer than the loop may. Meanwhile the call is over for its handler, and its client may
 // still give it up.
 void GrpcCall::pack_reply(std::span<const Bytes> parts, size_t size) {
-  packing_bytes_ = size;
+  compressing_bytes_ = size;
   session_->queued(static_cast<ptrdiff_t>(size), unary());
   if (handler_) session_->core().graveyard.push_back(std::move(handler_));
   struct Job {
@@ -421,7 +423,7 @@ void GrpcCall::pack_reply(std::span<const Bytes> parts, size_t size) {
 
 void GrpcCall::packed(const std::vector<Bytes>& parts, const Bytes& as_gzip) {
   if (!session_) return;
-  session_->queued(-static_cast<ptrdiff_t>(std::exchange(packing_bytes_, 0)), unary());
+  session_->queued(-static_cast<ptrdiff_t>(std::exchange(compressing_bytes_, 0)), unary());
   if (done_) return;
   size_t before = out.bytes();
   out.push({&as_gzip, 1}, true);

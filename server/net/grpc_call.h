@@ -35,21 +35,21 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   void pause_input(bool paused) override;
   void set_handler(std::unique_ptr<CallHandler> handler) override;
   CallHandler* handler() const override { return handler_.get(); }
-  bool done() const override { return done_ || packing_bytes_ > 0; }
+  bool done() const override { return done_ || compressing_bytes_ > 0; }
 
   // --- for the session
   void attach(H2Session& session, int32_t stream_id);
   void detach();  // called when the stream is closed
   void on_header(nghttp2_rcbuf* name, nghttp2_rcbuf* value);
-  // Once the headers are complete, either an H2Page takes over the stream or the gRPC call starts.
-  bool asks_for_page() const {
-    return !is_grpc_ && header_bytes_ <= session_->core().options.header_bytes_max && may_be_page();
+  // Once the headers are complete, either an H2HttpRequest takes over the stream or the gRPC call starts.
+  bool is_plain_http() const {
+    return !is_grpc_ && header_bytes_ <= session_->core().options.header_bytes_max && may_be_plain_http();
   }
   void start();
   void on_data(std::string_view bytes, bool last_frame);
   void on_end_of_input();
   void dispatch();  // runs a unary call once its request is complete
-  void cancel(const Status& reason, bool tell_client);
+  void cancel(const Status& reason, bool notify_client);
   ssize_t read_data(size_t length, uint32_t* flags);
   void on_sent(size_t bytes);
   void drained();
@@ -74,7 +74,7 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   void account_held(size_t before);
   void count_handling();
   bool check_request();
-  bool may_be_page() const;
+  bool may_be_plain_http() const;
   void end(const Status& status);  // updates the metrics and frees the call's resources
   CallObserver* observer() const;
 
@@ -90,12 +90,12 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   uint32_t header_bytes_ = 0;
   io::Nanos began_ = -1;  // set only if handling time is measured
   bool done_ = false;
-  bool paused_ = false, delivering_ = false, half_close_told_ = false, have_request_ = false;
+  bool paused_ = false, delivering_ = false, half_close_reported_ = false, have_request_ = false;
   bool is_post_ = false, is_grpc_ = false, bad_timeout_ = false, in_drained_ = false;
   bool observed_ = false;
   bool gzip_ = false;              // the request is compressed, so the response is too
   bool unknown_encoding_ = false;  // the response then lists the supported encodings
-  size_t packing_bytes_ = 0;       // size of the response that a worker is compressing
+  size_t compressing_bytes_ = 0;   // size of the response that a worker is compressing
 };
 
 }  // namespace fairlead::net

@@ -134,7 +134,7 @@ struct CompressedCalls : testing::Test {
 };
 
 // As in grpc-go, the response uses the request's compression.
-TEST_F(CompressedCalls, AreAnsweredInKind) {
+TEST_F(CompressedCalls, GetCompressedResponses) {
   for (const char* path : {"/t.S/Echo", "/t.S/Stream"}) {
     Answer answer = call(path, "gzip", message(packed("hello"), true));
     EXPECT_EQ(answer.headers["grpc-status"], "0") << answer.headers["grpc-message"];
@@ -149,7 +149,7 @@ TEST_F(CompressedCalls, AreAnsweredInKind) {
   }
 }
 
-TEST_F(CompressedCalls, LargeAnswersAreMadeSmall) {
+TEST_F(CompressedCalls, LargeResponsesAreCompressed) {
   size_t wire_bytes = 0;
   Answer answer = call("/t.S/Large", "gzip", message(packed("x"), true));
   EXPECT_TRUE(*answer.text(&wire_bytes) == std::string(2 << 20, 'a') + std::string(1 << 20, 'b'));

@@ -8,9 +8,9 @@
 namespace fairlead::net {
 
 // The link between an answer that may come late and a stream that may be gone.
-class H2Page::Reply final : public HttpReply {
+class H2HttpRequest::Reply final : public HttpReply {
  public:
-  explicit Reply(H2Page& page) : page_(&page) { page.reply_ = this; }
+  explicit Reply(H2HttpRequest& page) : page_(&page) { page.reply_ = this; }
   ~Reply() override {
     if (page_ && !page_->head_sent_) send(HttpResponse::text(500, "Internal Server Error\n"));
     if (page_) page_->break_off();
@@ -57,7 +57,7 @@ class H2Page::Reply final : public HttpReply {
     page_ = nullptr;
     gone_ = nullptr;
   }
-  H2Page* page_;  // null when the answer is complete or the client is gone
+  H2HttpRequest* page_;  // null when the answer is complete or the client is gone
   std::function<void()> gone_;
 };
 
@@ -80,14 +80,14 @@ std::string lower(std::string_view text) {
 
 }  // namespace
 
-H2Page& H2Page::attach(H2Stream& from) {
-  auto page = std::make_shared<H2Page>();
+H2HttpRequest& H2HttpRequest::attach(H2Stream& from) {
+  auto page = std::make_shared<H2HttpRequest>();
   page->take_request(from);
   page->self_ = page;
   return *page;
 }
 
-void H2Page::detach() {
+void H2HttpRequest::detach() {
   if (Reply* reply = std::exchange(reply_, nullptr)) reply->lost();
   release_headers();
   session_->queued(-static_cast<ptrdiff_t>(unread_bytes()), true);
@@ -95,15 +95,15 @@ void H2Page::detach() {
   out.clear();
   take_body();
   session_ = nullptr;
-  std::shared_ptr<H2Page> last = std::move(self_);
+  std::shared_ptr<H2HttpRequest> last = std::move(self_);
 }
 
-std::string H2Page::take_body() {
+std::string H2HttpRequest::take_body() {
   session_->held(-static_cast<ptrdiff_t>(body_.size()));
   return std::exchange(body_, {});
 }
 
-void H2Page::on_data(std::string_view bytes, bool /*last_frame*/) {
+void H2HttpRequest::on_data(std::string_view bytes, bool /*last_frame*/) {
   if (done()) return discard(bytes.size());
   body_.append(bytes);
   consume(bytes.size());
@@ -118,26 +118,26 @@ void H2Page::on_data(std::string_view bytes, bool /*last_frame*/) {
 
 // What still comes of a body that was refused. A reset at once would be in order (RFC 9113, 8.1), but some clients
 // (curl 7.88) then lose the answer too; without one they wait. So it comes a moment later.
-void H2Page::discard(size_t bytes) {
+void H2HttpRequest::discard(size_t bytes) {
   discarded_bytes_ += bytes;
   if (discarded_bytes_ > kDiscardBytesMax) return stop_discarding();
   consume(bytes);
 }
 
-void H2Page::stop_discarding() {
+void H2HttpRequest::stop_discarding() {
   if (!session_ || half_closed_) return;
   nghttp2_submit_rst_stream(session_->h2(), NGHTTP2_FLAG_NONE, stream_id_, NGHTTP2_NO_ERROR);
   session_->mark_dirty();
 }
 
-void H2Page::on_end_of_input() {
+void H2HttpRequest::on_end_of_input() {
   half_closed_ = true;
   if (done()) return;
   if (session_->over_queue(*this)) return session_->wait_for_room(self_);
   dispatch();
 }
 
-void H2Page::dispatch() {
+void H2HttpRequest::dispatch() {
   ++session_->core().stats.http_requests_total;
   HttpRequest request;
   if (path_) request.target = text_of(path_);
@@ -163,7 +163,7 @@ void H2Page::dispatch() {
   session_->connection().router().http()(std::move(request), std::make_unique<Reply>(*this));
 }
 
-void H2Page::send_head(const HttpResponse& response, std::optional<size_t> size) {
+void H2HttpRequest::send_head(const HttpResponse& response, std::optional<size_t> size) {
   if (head_sent_ || done()) return;
   std::vector<std::pair<std::string, std::string>> all = {{":status", std::to_string(response.status)}};
   bool bodyless = response.status == 204 || response.status == 304;
@@ -173,11 +173,11 @@ void H2Page::send_head(const HttpResponse& response, std::optional<size_t> size)
   std::vector<nghttp2_nv> fields;
   fields.reserve(all.size());
   for (const auto& [name, value] : all) fields.push_back(field(name, value));
-  submit_response<H2Page>(fields.data(), fields.size());
+  submit_response<H2HttpRequest>(fields.data(), fields.size());
   session_->mark_dirty();
 }
 
-void H2Page::send_body(const Bytes& bytes) {
+void H2HttpRequest::send_body(const Bytes& bytes) {
   if (done() || bytes.empty() || head_only_) return;
   out.push_raw(bytes);
   rank();
@@ -186,7 +186,7 @@ void H2Page::send_body(const Bytes& bytes) {
   session_->mark_dirty();
 }
 
-void H2Page::send_body(std::shared_ptr<BodySource> source) {
+void H2HttpRequest::send_body(std::shared_ptr<BodySource> source) {
   if (done() || head_only_) return;
   source_ = std::move(source);
   session_->queued(static_cast<ptrdiff_t>(source_->held_bytes()), true);
@@ -194,7 +194,7 @@ void H2Page::send_body(std::shared_ptr<BodySource> source) {
   rank();
 }
 
-void H2Page::pull_body() {
+void H2HttpRequest::pull_body() {
   size_t before = unread_bytes();
   Bytes piece = source_->next();
   piece.empty() ? source_.reset() : out.push_raw(piece);
@@ -202,19 +202,19 @@ void H2Page::pull_body() {
 }
 
 // More than a frame is kept ready, because the frame that empties `out` ends the stream.
-ssize_t H2Page::read_data(size_t length, uint32_t* flags) {
+ssize_t H2HttpRequest::read_data(size_t length, uint32_t* flags) {
   while (source_ && out.bytes() <= length) pull_body();
   return H2Stream::read_data(length, flags);
 }
 
 // The client must not take half a response for a whole one.
-void H2Page::break_off() {
+void H2HttpRequest::break_off() {
   if (done()) return;
   nghttp2_submit_rst_stream(session_->h2(), NGHTTP2_FLAG_NONE, stream_id_, NGHTTP2_INTERNAL_ERROR);
   finish();
 }
 
-void H2Page::finish() {
+void H2HttpRequest::finish() {
   if (done()) return;
   finished_ = true;
   release_headers();
@@ -222,7 +222,7 @@ void H2Page::finish() {
   session_->mark_dirty();
 }
 
-void H2Page::on_sent(size_t bytes) {
+void H2HttpRequest::on_sent(size_t bytes) {
   session_->queued(-static_cast<ptrdiff_t>(bytes), true);
   session_->on_data_sent();
 }

@@ -15,12 +15,12 @@
 
 namespace fairlead::net {
 
-class H2Page final : public H2Stream {
+class H2HttpRequest final : public H2Stream {
  public:
-  H2Page() : H2Stream(Kind::kPage) {}
+  H2HttpRequest() : H2Stream(Kind::kPage) {}
 
   // Creates a request that takes over the stream and headers of `from`. It lives at least until detach().
-  static H2Page& attach(H2Stream& from);
+  static H2HttpRequest& attach(H2Stream& from);
   void detach();  // called when the stream is closed
   void on_data(std::string_view bytes, bool last_frame);
   void on_end_of_input();
@@ -44,7 +44,7 @@ class H2Page final : public H2Stream {
   void break_off();
   void finish();
 
-  std::shared_ptr<H2Page> self_;  // the session's reference
+  std::shared_ptr<H2HttpRequest> self_;  // the session's reference
   Reply* reply_ = nullptr;        // set while the handler is responding
   std::string body_;              // the request body
   size_t discarded_bytes_ = 0;

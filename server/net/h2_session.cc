@@ -27,7 +27,7 @@ Status bad_http2(int error) { return Status(Code::kInternal, std::string("HTTP/2
 template <typename Action>
 void visit(H2Stream& stream, Action action) {
   if (stream.is_page()) [[unlikely]]
-    return action(static_cast<H2Page&>(stream));
+    return action(static_cast<H2HttpRequest&>(stream));
   action(static_cast<GrpcCall&>(stream));
 }
 
@@ -396,11 +396,11 @@ void H2Session::open_call(int32_t stream_id) {
 // The headers are complete. Returns what serves the stream from now on.
 H2Stream& H2Session::start_request(GrpcCall& call) {
   ++core_.stats.calls_total;
-  if (!call.asks_for_page()) {
+  if (!call.is_plain_http()) {
     call.start();
     return call;
   }
-  H2Page& page = H2Page::attach(call);
+  H2HttpRequest& page = H2HttpRequest::attach(call);
   close_stream(call);
   add_stream(page);
   return page;

@@ -18,7 +18,7 @@
 
 namespace fairlead::net {
 
-class H2Page;
+class H2HttpRequest;
 class H2Stream;
 
 constexpr size_t kInOrderReplyBytes = 1 << 20;
@@ -49,15 +49,15 @@ class H2Session final : public Session {
   nghttp2_session* h2() { return h2_; }
   void mark_dirty() { connection_.mark_dirty(); }
   void queued(ptrdiff_t delta, bool unary);
-  template <typename CallOrPage>
-  bool over_queue(const CallOrPage& stream) const {
+  template <typename CallOrRequest>
+  bool over_queue(const CallOrRequest& stream) const {
     size_t most = core_.options.connection_queue_bytes_max;
     return queued_ >= most && (queued_ >= 2 * most || stream.may_be_long());
   }
   void held(ptrdiff_t delta) { held_ += static_cast<size_t>(delta); }
   bool over_held() const { return held_ > core_.options.connection_partial_bytes_max; }
   void wait_for_room(ServerCall& call) { waiting_.push_back({call.ref(), nullptr}); }
-  void wait_for_room(std::shared_ptr<H2Page> page) { waiting_.push_back({CallRef(), std::move(page)}); }
+  void wait_for_room(std::shared_ptr<H2HttpRequest> page) { waiting_.push_back({CallRef(), std::move(page)}); }
   void add_drained(ServerCall& call) { drained_.emplace_back(&call); }
   // Lower ranks are sent first. Streams of rank kLarge take turns, the others keep their order.
   enum class Rank : uint8_t { kSmall, kLarge, kBehindOtherList };
@@ -73,7 +73,7 @@ class H2Session final : public Session {
   friend struct H2Callbacks;
   struct Waiting {  // one of the two
     CallRef call;
-    std::shared_ptr<H2Page> page;
+    std::shared_ptr<H2HttpRequest> page;
   };
 
   void refuse_stream(int32_t stream_id);

@@ -1,8 +1,8 @@
-// An HTTP/2 stream with its request headers, send queue and flow control. It is the base of GrpcCall and H2Page, and is
-// internal to server/net.
+// An HTTP/2 stream with its request headers, send queue and flow control. It is the base of GrpcCall and H2HttpRequest,
+// and is internal to server/net.
 //
-// A stream starts as a pooled GrpcCall. An H2Page takes it over if the request is not gRPC. All methods are inline and
-// non-virtual, so that sharing this code does not slow down gRPC.
+// A stream starts as a pooled GrpcCall. An H2HttpRequest takes it over if the request is not gRPC. All methods are
+// inline and non-virtual, so that sharing this code does not slow down gRPC.
 #pragma once
 
 #include <nghttp2/nghttp2.h>

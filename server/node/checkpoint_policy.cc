@@ -16,7 +16,7 @@ bool checkpoint_due(const Config& config, const Backlog& backlog) {
   // The first checkpoint is written early, because a joining member needs one as its snapshot.
   if (!backlog.has_checkpoint && backlog.since_start >= kFirstCheckpoint) return true;
   if (backlog.tail_bytes >= kIdleCheckpointTailBytes && backlog.since_apply >= kIdleCheckpoint) return true;
-  if (backlog.log_short_of_room && backlog.since_checkpoint >= kLogWaitsPause) return true;
+  if (backlog.log_out_of_space && backlog.since_checkpoint >= kLogWaitsPause) return true;
   return backlog.tail_bytes >= config.checkpoint_tail_bytes || backlog.since_checkpoint >= config.checkpoint_interval;
 }
 
@@ -36,15 +36,15 @@ bool log_needs_checkpoint(const Config& config, const LogUsage& log, uint64_t gr
 
 // Keeps the entries after the previous checkpoint unless they are too large, so that a member that was briefly down can
 // catch up without a snapshot.
-Index first_index_to_keep(const Config& config, const LogUsage& log, bool short_of_room, const LogReaders& readers) {
+Index first_index_to_keep(const Config& config, const LogUsage& log, bool out_of_space, const LogReaders& readers) {
   const Index needed = readers.checkpoint + 1, slowest = readers.slowest_follower + 1;
-  Index first = short_of_room || log.bytes > log.bytes_max ? needed : readers.previous_checkpoint + 1;
+  Index first = out_of_space || log.bytes > log.bytes_max ? needed : readers.previous_checkpoint + 1;
   if (log.bytes <= 2 * log.bytes_max) first = std::min(first, slowest);
-  const bool room = !short_of_room && log.bytes <= kSnapshotLogFactorMax * log.bytes_max;
-  if (room) first = std::min(first, needed - std::min(config.catchup_entries, readers.checkpoint.value));
+  const bool has_space = !out_of_space && log.bytes <= kSnapshotLogFactorMax * log.bytes_max;
+  if (has_space) first = std::min(first, needed - std::min(config.catchup_entries, readers.checkpoint.value));
   first = std::max(first, std::min({readers.first_worth_keeping, slowest, needed}));
   // Without the entries after its snapshot, the member would need another snapshot.
-  if (room && readers.oldest_snapshot) first = std::min(first, *readers.oldest_snapshot + 1);
+  if (has_space && readers.oldest_snapshot) first = std::min(first, *readers.oldest_snapshot + 1);
   return first;
 }
 

@@ -16,7 +16,7 @@ constexpr size_t kSnapshotLogFactorMax = 4;  // multiplies the log size limit wh
 struct Backlog {
   bool has_checkpoint = true;
   uint64_t tail_bytes = 0;  // size of the records not yet checkpointed
-  bool log_short_of_room = false;
+  bool log_out_of_space = false;
   io::Nanos since_start = 0;
   io::Nanos since_checkpoint = 0;
   io::Nanos since_apply = 0;
@@ -41,6 +41,6 @@ struct LogReaders {
   Index first_worth_keeping;             // the entries from here on total log_bytes_worth()
   std::optional<Index> oldest_snapshot;  // index of the oldest snapshot being sent
 };
-Index first_index_to_keep(const Config& config, const LogUsage& log, bool short_of_room, const LogReaders& readers);
+Index first_index_to_keep(const Config& config, const LogUsage& log, bool out_of_space, const LogReaders& readers);
 
 }  // namespace fairlead::node

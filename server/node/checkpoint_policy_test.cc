@@ -18,8 +18,8 @@ TEST(CheckpointPolicy, EachReasonCountsAlone) {
   EXPECT_TRUE(checkpoint_due(c, {.has_checkpoint = false, .since_start = kSecond}));
   EXPECT_FALSE(checkpoint_due(c, {.tail_bytes = kMiB - 1, .since_apply = 5 * kSecond}));
   EXPECT_TRUE(checkpoint_due(c, {.tail_bytes = kMiB, .since_apply = 5 * kSecond}));
-  EXPECT_FALSE(checkpoint_due(c, {.log_short_of_room = true}));
-  EXPECT_TRUE(checkpoint_due(c, {.log_short_of_room = true, .since_checkpoint = kSecond}));
+  EXPECT_FALSE(checkpoint_due(c, {.log_out_of_space = true}));
+  EXPECT_TRUE(checkpoint_due(c, {.log_out_of_space = true, .since_checkpoint = kSecond}));
 }
 
 TEST(CheckpointPolicy, ALongLogCountsOnlyWhenItHasGrown) {

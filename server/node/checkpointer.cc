@@ -40,7 +40,7 @@ bool Checkpointer::due() const {
   }
   const Backlog backlog{.has_checkpoint = stored.value != 0,
                         .tail_bytes = replica_.keyspace().stats().bytes_tail,
-                        .log_short_of_room = replica_.log->short_of_room(),
+                        .log_out_of_space = replica_.log->short_of_room(),
                         .since_start = now - started_at_,
                         .since_checkpoint = since,
                         .since_apply = now - applier_.last_applied_at()};

@@ -192,7 +192,7 @@ TEST_F(Alone, AnEntryWaitsForWatchersForAHeartbeatIntervalAtMost) {
   EXPECT_EQ(replica->state().applied(), Index(1));
 }
 
-TEST(Lifetime, SilencesWhatWasGuardedBeforeItsEndOrACancel) {
+TEST(Lifetime, DropsCallbacksAfterDestructionOrCancel) {
   int sum = 0;
   auto add = [&](int n) { sum += n; };
   std::function<void(int)> second;

@@ -37,7 +37,7 @@ bool decode_hash(std::string_view in, HashReply& out) {
 }  // namespace
 
 void CorruptionChecker::start() {
-  peer_calls_.set_handler(kCallV2Hash, std::bind_front(&CorruptionChecker::on_asked_for_v2_hash, this));
+  peer_calls_.set_handler(kCallV2Hash, std::bind_front(&CorruptionChecker::on_v2_hash_request, this));
   schedule(replica_.config.corrupt_check_interval, &CorruptionChecker::periodic_check);
   if (replica_.config.compact_hash_check)
     schedule(replica_.config.compact_hash_check_interval, &CorruptionChecker::compact_check);
@@ -68,7 +68,7 @@ void CorruptionChecker::periodic_check(std::function<void()> over) {
   if (!replica_.raft->is_leader()) return over();
   hasher_.hash_kv(0, [this, over](const Status& status, const HashReply& own) {
     if (!status.is_ok()) return over();
-    ask_hashes(own.kv.hash_revision, [this, over, own](const std::vector<PeerHash>& peers) {
+    request_hashes(own.kv.hash_revision, [this, over, own](const std::vector<PeerHash>& peers) {
       ++replica_.stats.hash_checks;
       compare_hashes(own.kv, peers);
       compare_compactions(peers, [this, over] { v2_check(over); });
@@ -82,7 +82,7 @@ void CorruptionChecker::compact_check(std::function<void()> over) {
   if (!replica_.raft->is_leader() || revision <= 0 || revision == compact_hash_checked_) return over();
   hasher_.hash_kv(revision, [this, over, revision](const Status& status, const HashReply& own) {
     if (!status.is_ok()) return over();
-    ask_hashes(revision, [this, over, revision, own](const std::vector<PeerHash>& peers) {
+    request_hashes(revision, [this, over, revision, own](const std::vector<PeerHash>& peers) {
       ++replica_.stats.hash_checks;
       bool all = std::all_of(peers.begin(), peers.end(), [&](const PeerHash& p) {
         return p.status.is_ok() && p.reply.kv.compact_revision == own.kv.compact_revision;
@@ -109,7 +109,7 @@ void CorruptionChecker::initial_check(io::Nanos deadline, std::function<void()> 
   hasher_.hash_kv(0, [this, passed](const Status& status, const HashReply& own) {
     if (replica_.stopping) return;
     if (!status.is_ok()) return replica_.fatal(status);
-    ask_hashes(own.kv.hash_revision, [this, own, passed](const std::vector<PeerHash>& all) {
+    request_hashes(own.kv.hash_revision, [this, own, passed](const std::vector<PeerHash>& all) {
       if (replica_.stopping) return;
       size_t compared = 0;
       for (const PeerHash& p : all) {
@@ -128,7 +128,7 @@ void CorruptionChecker::initial_check(io::Nanos deadline, std::function<void()> 
   });
 }
 
-void CorruptionChecker::ask_hashes(int64_t revision, PeerHashesDone done) {
+void CorruptionChecker::request_hashes(int64_t revision, PeerHashesDone done) {
   auto all = std::make_shared<std::vector<PeerHash>>();
   auto left = std::make_shared<size_t>(1);  // one for this call itself
   auto finish = [all, left, done = std::move(done)] {
@@ -206,7 +206,7 @@ void CorruptionChecker::v2_check(std::function<void()> over) {
 }
 
 // After the barrier the hash command has been applied, unless a snapshot skipped it.
-void CorruptionChecker::on_asked_for_v2_hash(const PeerCall& call, std::string_view payload) {
+void CorruptionChecker::on_v2_hash_request(const PeerCall& call, std::string_view payload) {
   if (payload.size() != sizeof(uint64_t)) return;
   barrier_.wait([this, call, entry = Index(load_fixed<uint64_t>(payload.data()))](const Status&) {
     const std::optional<uint64_t> hash = v2_.hash_at(entry);

@@ -42,11 +42,11 @@ class CorruptionChecker {
   void schedule(io::Nanos interval, Check check);
   void periodic_check(std::function<void()> over);
   void compact_check(std::function<void()> over);
-  void ask_hashes(int64_t revision, PeerHashesDone done);  // queries all other voters
+  void request_hashes(int64_t revision, PeerHashesDone done);  // queries all other voters
   void compare_hashes(const storage::HashKv& own, const std::vector<PeerHash>& peers);
   void compare_compactions(std::vector<PeerHash> peers, std::function<void()> over);
   void v2_check(std::function<void()> over);
-  void on_asked_for_v2_hash(const PeerCall& call, std::string_view payload);
+  void on_v2_hash_request(const PeerCall& call, std::string_view payload);
   // Groups the comparable members by hash. `members` is the number of members in the check.
   using Groups = std::map<uint64_t, std::vector<MemberId>>;
   void raise_for_minority(const Groups& groups, size_t members);

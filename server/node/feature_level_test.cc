@@ -95,7 +95,7 @@ TEST(FeatureLevel, FirstStartLogsTheLeaderNameAndNoDowngradeNotice) {
 }
 
 // If a member starts on an older release after the level has risen, its peers reject it and keep serving.
-TEST(FeatureLevel, WhoKnowsLessIsRefusedByItsPeers) {
+TEST(FeatureLevel, AnOlderReleaseIsRejectedByItsPeers) {
   Releases r{{1, 1, 1}};
   r.cluster.form();
   ASSERT_TRUE(r.all_at(1));

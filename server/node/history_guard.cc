@@ -14,8 +14,8 @@ constexpr uint64_t kNamedWithin = 16;  // kEntryTerm is among this many first en
 
 void HistoryGuard::start() {
   peer_calls_.set_handler(kCallOtherHistory, [this](const PeerCall& call, std::string_view difference) {
-    if ((contradicts(call.from) || replica_.start_guard->in_doubt(call.from)) && !leads_for_certain())
-      end_by_history(call.from, std::string(difference));
+    if ((contradicts(call.from) || replica_.start_guard->stale(call.from)) && !is_confirmed_leader())
+      exit_diverged(call.from, std::string(difference));
   });
 }
 
@@ -41,7 +41,7 @@ bool HistoryGuard::contradicts(const raft::Message& message) {
     if (!at && differs(entry.index, entry.term)) at = entry.index;
   if (!at) return false;
   if (append->commit >= at)
-    end_by_history(message.from, "entry " + std::to_string(at.value) + " has a different term on the leader");
+    exit_diverged(message.from, "entry " + std::to_string(at.value) + " has a different term on the leader");
   return true;
 }
 
@@ -74,13 +74,13 @@ state::History HistoryGuard::history() const {
 }
 
 // A leader that has committed an entry in its own term has the support of a majority.
-bool HistoryGuard::leads_for_certain() const {
+bool HistoryGuard::is_confirmed_leader() const {
   return replica_.raft->is_leader() && replica_.state().applied_term() == replica_.raft->term();
 }
 
 // A single follower cannot make a leader exit. A leader with a majority makes diverged members exit.
 void HistoryGuard::tick() {
-  if (contradictions_.empty() || !leads_for_certain()) return;
+  if (contradictions_.empty() || !is_confirmed_leader()) return;
   for (const auto& [id, difference] : contradictions_) {
     if (!replica_.transport->connected(id)) continue;
     replica_.logger().error("a member's Raft history contradicts the cluster's; requesting that it exit",
@@ -89,7 +89,7 @@ void HistoryGuard::tick() {
   }
 }
 
-void HistoryGuard::end_by_history(MemberId by, const std::string& difference) {
+void HistoryGuard::exit_diverged(MemberId by, const std::string& difference) {
   replica_.fatal(failed_precondition(
       "the data of member " + hex(replica_.id().value) + " contradicts that of the cluster led by " + hex(by.value) +
       " (" + difference + "): a member with a stale data directory was part of a quorum while this member was down. " +

@@ -30,8 +30,8 @@ class HistoryGuard {
   void tick();
 
  private:
-  bool leads_for_certain() const;
-  void end_by_history(MemberId by, const std::string& difference);
+  bool is_confirmed_leader() const;
+  void exit_diverged(MemberId by, const std::string& difference);
 
   Replica& replica_;
   Proposals& proposals_;

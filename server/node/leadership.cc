@@ -103,10 +103,10 @@ void Leadership::log_no_leader(io::Nanos now) {
   size_t connected = self != members.end() && !self->second.is_learner ? 1 : 0;
   std::string unreachable = unreachable_voters(members, connected);
   size_t needed = voters / 2 + 1;
-  std::string in_doubt =
-      replica_.start_guard->in_doubt() ? replica_.name_of(replica_.id()) + " (" + hex(replica_.id().value) + ")" : "";
-  for (MemberId id : replica_.start_guard->peers_in_doubt())
-    in_doubt += (in_doubt.empty() ? "" : "; ") + replica_.name_of(id) + " (" + hex(id.value) + ")";
+  std::string stale =
+      replica_.start_guard->stale() ? replica_.name_of(replica_.id()) + " (" + hex(replica_.id().value) + ")" : "";
+  for (MemberId id : replica_.start_guard->stale_peers())
+    stale += (stale.empty() ? "" : "; ") + replica_.name_of(id) + " (" + hex(id.value) + ")";
   replica_.logger().warn(
       connected < needed ? "there is no leader: too few members are reachable for a quorum; writes are unavailable"
                          : "there is no leader: enough members are connected, but none has won an election",
@@ -116,8 +116,8 @@ void Leadership::log_no_leader(io::Nanos now) {
        {"needed", needed},
        {"connected", connected},
        {"unreachable", unreachable},
-       {"in-doubt", in_doubt},
-       {"hint", in_doubt.empty()
+       {"in-doubt", stale},
+       {"hint", stale.empty()
                     ? ""
                     : "the members listed in in-doubt have stale data and are excluded from the quorum until they "
                       "catch up with a leader; if no quorum is possible without them, start them once with "

@@ -56,7 +56,7 @@ std::string done_before(state::MemberChange change, MemberId member) {
   return out;
 }
 
-std::string ask_for(uint64_t request, io::Nanos time_left, const state::MemberChange& change) {
+std::string encode_request(uint64_t request, io::Nanos time_left, const state::MemberChange& change) {
   std::string payload;
   put_fixed(payload, request);
   put_varint(payload, static_cast<uint64_t>(std::max<io::Nanos>(0, time_left)));
@@ -96,25 +96,25 @@ void MembershipChanges::change(state::MemberChange change, io::Nanos deadline, C
   if (deadline > 0) latest = std::min(latest, deadline);
   uint64_t id = proposals_.next_request_id();
   calls_.emplace(id, Call{std::move(change), latest, std::move(done)});
-  ask_leader(id);
+  forward_to_leader(id);
 }
 
-void MembershipChanges::ask_leader(uint64_t id) {
+void MembershipChanges::forward_to_leader(uint64_t id) {
   auto it = calls_.find(id);
   if (it == calls_.end() || replica_.stopping) return;
   const Call& call = it->second;
   if (replica_.raft->is_leader())
     return add_task({replica_.id(), kCallMemberChange, 0}, id, call.change, call.deadline);
-  if (!replica_.transport->connected(replica_.raft->leader())) return ask_again(id);
-  peer_calls_.call_leader(kCallMemberChange, ask_for(id, call.deadline - replica_.now(), call.change),
+  if (!replica_.transport->connected(replica_.raft->leader())) return retry_later(id);
+  peer_calls_.call_leader(kCallMemberChange, encode_request(id, call.deadline - replica_.now(), call.change),
                           [this, id](const Status& status, std::string_view reply) {
                             // If the call fails, the outcome is unknown. Wait for the entry or the deadline.
                             if (status.is_ok()) on_outcome(id, reply);
                           });
 }
 
-void MembershipChanges::ask_again(uint64_t id) {
-  replica_.after(kChangeRetry, [this, id] { ask_leader(id); });
+void MembershipChanges::retry_later(uint64_t id) {
+  replica_.after(kChangeRetry, [this, id] { forward_to_leader(id); });
 }
 
 void MembershipChanges::on_outcome(uint64_t id, std::string_view reply) {
@@ -123,7 +123,7 @@ void MembershipChanges::on_outcome(uint64_t id, std::string_view reply) {
     case kAppended:
       return;
     case kAgain:
-      return ask_again(id);
+      return retry_later(id);
     case kDone: {
       Result<state::MemberChange> change = state::decode_change(in.lengthed());
       if (!in.ok() || !change.is_ok()) return;
@@ -151,7 +151,7 @@ void MembershipChanges::on_applied(const state::Envelope& envelope, const state:
   if (change.kind != state::MemberChange::Kind::kPromote || change.id == replica_.id())
     return finish(id, Status(), &change);
   // The client may contact the promoted member next, so wait until that member has applied the promotion.
-  peer_calls_.call(change.id, kCallMemberChange, ask_for(id, 0, change), replica_.config.election_timeout,
+  peer_calls_.call(change.id, kCallMemberChange, encode_request(id, 0, change), replica_.config.election_timeout,
                    [this, id, change](const Status&, std::string_view) { finish(id, Status(), &change); });
 }
 

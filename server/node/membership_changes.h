@@ -64,8 +64,8 @@ class MembershipChanges {
     Status failed;
   };
   // These run on the member that received the request.
-  void ask_leader(uint64_t id);
-  void ask_again(uint64_t id);
+  void forward_to_leader(uint64_t id);
+  void retry_later(uint64_t id);
   void on_outcome(uint64_t id, std::string_view reply);
   void finish(uint64_t id, const Status& status, const state::MemberChange* change);
   // These run on the leader.

@@ -257,7 +257,8 @@ Node::Node(std::unique_ptr<Replica> replica)
                 .checkpoint_behind = [this] { return checkpointer_.behind(1); },
                 .response_limit =
                     [this](const state::Envelope& entry) {
-                      return proposals_.awaits(entry) ? std::optional(reads_.response_room()) : std::nullopt;
+                      return proposals_.awaits(entry) ? std::optional(reads_.response_memory_available())
+                                                      : std::nullopt;
                     }}),
       roster_(*replica_),
       watches_(*replica_, barrier_),
@@ -313,7 +314,7 @@ void Node::start() {
   CHECK(iteration_hook_ == 0, "node started twice");
   replica_->last_tick = last_iteration_ = replica_->now_precise();  // recovery may have taken long
   peer_calls_.set_handler(kCallHashKv, [this](const PeerCall& call, std::string_view payload) {
-    Repair::asks_for_state(payload) ? repair_.on_asked_for_state(call) : corruption_.on_peer_call(call, payload);
+    Repair::is_repair_request(payload) ? repair_.on_repair_request(call) : corruption_.on_peer_call(call, payload);
   });
   auto on_new_incarnation = [this] {
     proposals_.on_new_incarnation();

@@ -12,7 +12,7 @@ namespace fairlead::node {
 namespace {
 
 constexpr io::Nanos kRefusalPause = 10 * io::kSecond;  // between identical rejection warnings
-constexpr io::Nanos kTwinTimeout = 6 * io::kSecond;    // longer than it takes to detect a dead connection
+constexpr io::Nanos kDuplicateTimeout = 6 * io::kSecond;  // longer than it takes to detect a dead connection
 
 }  // namespace
 
@@ -33,13 +33,13 @@ void PeerGate::start(std::function<void(std::unique_ptr<peer::Channel>)> on_snap
   peer_calls_.set_handler(kCallStarts, [this](const PeerCall& call, std::string_view payload) {
     Result<peer::Starts> starts = peer::decode_starts(payload);
     if (starts.is_ok() && !starts->own.empty() && !histories_.contradicts(call.from))
-      replica_.start_guard->heard(call.from, 0, *std::move(starts), publisher_.published());
+      replica_.start_guard->on_peer_starts(call.from, 0, *std::move(starts), publisher_.published());
   });
 
   peer::TransportCallbacks callbacks;
   callbacks.hello = [this](MemberId to, peer::ChannelKind kind) { return own_hello(to, kind); };
   callbacks.name = [this](MemberId id) { return replica_.name_of(id); };
-  callbacks.judge = [this](const peer::Hello& theirs) { return validate(theirs); };
+  callbacks.judge = [this](const peer::Hello& remote) { return validate(remote); };
   callbacks.on_message = [this](raft::Message message) { on_message(std::move(message)); };
   callbacks.on_app = [this](MemberId from, std::string_view frame) { peer_calls_.on_frame(from, frame); };
   callbacks.on_connected = [this](MemberId id, bool up) { on_connected(id, up); };
@@ -70,14 +70,14 @@ void PeerGate::on_connected(MemberId id, bool up) {
   replica_.raft->connected(id, up);
   replica_.start_guard->connected(id, up);
   if (!up) return peer_calls_.on_disconnected(id);
-  refused_as_twin_since_.erase(id);
+  refused_as_duplicate_since_.erase(id);
   // The dialer sent its handshake before receiving the information that may mark a member as stale.
-  if (replica_.start_guard->in_doubt() || !replica_.start_guard->peers_in_doubt().empty()) send_starts(id);
+  if (replica_.start_guard->stale() || !replica_.start_guard->stale_peers().empty()) send_starts(id);
 }
 
 void PeerGate::send_starts(MemberId to) {
   if (versions_.level_of(to) >= state::kLevelIdentity)
-    peer_calls_.notify(to, kCallStarts, peer::encode(replica_.start_guard->told()));
+    peer_calls_.notify(to, kCallStarts, peer::encode(replica_.start_guard->advertised_starts()));
 }
 
 // After a restart, entries committed long ago may not be applied yet. They must still be used to recognize a member
@@ -100,25 +100,25 @@ peer::Hello PeerGate::own_hello(MemberId to, peer::ChannelKind kind) const {
   hello.features = replica_.config.feature_level;
   hello.removed = removal_.removed_by_majority();
   if (replica_.config.feature_level >= state::kLevelIdentity) {
-    hello.starts = replica_.start_guard->told();
+    hello.starts = replica_.start_guard->advertised_starts();
     hello.history = histories_.history();
   }
   return hello;
 }
 
 // Decides whether to accept a peer. The rejected member logs the returned text.
-peer::Verdict PeerGate::validate(const peer::Hello& theirs) {
+peer::Verdict PeerGate::validate(const peer::Hello& remote) {
   using peer::Refusal;
-  if (theirs.cluster != replica_.cluster_id())
+  if (remote.cluster != replica_.cluster_id())
     return {Refusal::kCluster, "this is cluster " + hex(replica_.cluster_id().value) + ", not " +
-                                   hex(theirs.cluster.value) +
+                                   hex(remote.cluster.value) +
                                    ": check --initial-cluster, its token and the peer URLs"};
-  if (PLANTED(kRemovedCounts) && replica_.state().is_removed(theirs.from)) return {};
-  for (MemberId id : theirs.removed) {
+  if (PLANTED(kRemovedCounts) && replica_.state().is_removed(remote.from)) return {};
+  for (MemberId id : remote.removed) {
     if (PLANTED(kRemovedCounts)) break;
     if (id == replica_.id()) {
       removal_.on_own_removal_reported(
-          "peer " + hex(theirs.from.value) +
+          "peer " + hex(remote.from.value) +
           " reports that the member has been permanently removed from the cluster: its data directory cannot "
           "be used again");
       return {Refusal::kRemoved, "this member was removed"};
@@ -126,65 +126,65 @@ peer::Verdict PeerGate::validate(const peer::Hello& theirs) {
     if (replica_.state().members().contains(id)) removal_.on_removal_reported(id);
   }
   // Release 0aa57c2 would exit on a report of its removal, even as part of a healthy majority.
-  if (removal_.forced_out(theirs.from) && theirs.features < state::kLevelIdentity)
+  if (removal_.forced_out(remote.from) && remote.features < state::kLevelIdentity)
     return {Refusal::kCluster, "this member was forced to go on alone: it is a cluster of its own now"};
-  if (removal_.is_removed(theirs.from))
+  if (removal_.is_removed(remote.from))
     return {Refusal::kRemoved,
             "the member has been permanently removed from the cluster: its data directory cannot be used again"};
   state::MemberMap all = roster_.members_to_come();
-  auto it = all.find(theirs.from);
-  if (it == all.end() && !needs_unknown_peer(theirs, all))
-    return {Refusal::kUnknown, "member " + hex(theirs.from.value) + " is not known here (yet)"};
-  versions_.on_hello(theirs.from, static_cast<uint32_t>(std::min<uint64_t>(theirs.features, UINT32_MAX)));
-  if (theirs.features < versions_.required_level())
+  auto it = all.find(remote.from);
+  if (it == all.end() && !needs_unknown_peer(remote, all))
+    return {Refusal::kUnknown, "member " + hex(remote.from.value) + " is not known here (yet)"};
+  versions_.on_hello(remote.from, static_cast<uint32_t>(std::min<uint64_t>(remote.features, UINT32_MAX)));
+  if (remote.features < versions_.required_level())
     return {Refusal::kFormat, "the cluster is at feature level " + std::to_string(versions_.required_level()) +
-                                  ", and the program of member " + hex(theirs.from.value) + " knows levels up to " +
-                                  std::to_string(theirs.features) + ": start it with the release of the other members"};
+                                  ", and the program of member " + hex(remote.from.value) + " knows levels up to " +
+                                  std::to_string(remote.features) + ": start it with the release of the other members"};
   if (PLANTED(kAmnesiacVoter)) return {};
-  if (it != all.end()) return validate_incarnation(theirs, it->second);
+  if (it != all.end()) return validate_incarnation(remote, it->second);
   // The peer may be left over from a former cluster with the same IDs, so it must not mark any member as stale.
-  peer::Hello unknown = theirs;
+  peer::Hello unknown = remote;
   unknown.starts.known.clear();
   return validate_incarnation(unknown, state::Member());
 }
 
 // A member that was added while this one was down may be the leader, or need this member's vote (Raft thesis, 4.1). The
 // term histories distinguish it from a member of the cluster that existed before --force-new-cluster.
-bool PeerGate::needs_unknown_peer(const peer::Hello& theirs, const state::MemberMap& known) const {
+bool PeerGate::needs_unknown_peer(const peer::Hello& remote, const state::MemberMap& known) const {
   if (known.contains(replica_.raft->leader()) || removal_.forced()) return false;
-  const state::History ours = histories_.history();
-  return theirs.history.applied > ours.applied && !state::TermHistory::contradiction(ours, theirs.history) &&
-         !replica_.start_guard->has_forgotten(theirs.starts);
+  const state::History local = histories_.history();
+  return remote.history.applied > local.applied && !state::TermHistory::contradiction(local, remote.history) &&
+         !replica_.start_guard->lacks_own_start(remote.starts);
 }
 
-peer::Verdict PeerGate::validate_incarnation(const peer::Hello& theirs, const state::Member& known) {
+peer::Verdict PeerGate::validate_incarnation(const peer::Hello& remote, const state::Member& known) {
   using peer::Refusal;
-  auto logged = logged_stores_.find(theirs.from);
-  if ((known.started() && known.store != theirs.store) ||
-      (logged != logged_stores_.end() && logged->second != theirs.store))
-    return {Refusal::kAmnesia, "member " + hex(theirs.from.value) +
+  auto logged = logged_stores_.find(remote.from);
+  if ((known.started() && known.store != remote.store) ||
+      (logged != logged_stores_.end() && logged->second != remote.store))
+    return {Refusal::kAmnesia, "member " + hex(remote.from.value) +
                                    " has already been bootstrapped: it was known with another data directory, so it "
                                    "lost what it acknowledged; remove it and add it again as a new member"};
   // The connected process keeps its place for as long as it responds.
-  if (replica_.start_guard->is_twin(theirs.from, theirs.starts) && !PLANTED(kTwinsRun))
-    return {Refusal::kOldStart, "another process of member " + hex(theirs.from.value) + " is running and connected"};
-  const state::History ours = histories_.history();
-  std::optional<std::string> difference = state::TermHistory::contradiction(ours, theirs.history);
+  if (replica_.start_guard->is_duplicate(remote.from, remote.starts) && !PLANTED(kTwinsRun))
+    return {Refusal::kOldStart, "another process of member " + hex(remote.from.value) + " is running and connected"};
+  const state::History local = histories_.history();
+  std::optional<std::string> difference = state::TermHistory::contradiction(local, remote.history);
   // This member continued from a stale copy, in a majority that could not detect it. The peer's additional entries may
   // have been acknowledged. The missing start is not adopted, so that both sides detect the divergence.
-  const bool forgotten = !difference && publisher_.published() && replica_.start_guard->has_forgotten(theirs.starts);
-  if (forgotten) difference = state::TermHistory::overruled(ours, theirs.history);
+  const bool forgotten = !difference && publisher_.published() && replica_.start_guard->lacks_own_start(remote.starts);
+  if (forgotten) difference = state::TermHistory::overruled(local, remote.history);
   if (!forgotten || !difference)
-    replica_.start_guard->heard(theirs.from, theirs.start_counter, theirs.starts, publisher_.published());
-  histories_.set_difference(theirs.from, difference);
-  if (!theirs.starts.own.empty()) return {};
-  uint64_t& newest = incarnations_[theirs.from];
-  newest = std::max(newest, known.store == theirs.store ? known.incarnation : 0);
-  if (theirs.start_counter < newest)
+    replica_.start_guard->on_peer_starts(remote.from, remote.start_counter, remote.starts, publisher_.published());
+  histories_.set_difference(remote.from, difference);
+  if (!remote.starts.own.empty()) return {};
+  uint64_t& newest = incarnations_[remote.from];
+  newest = std::max(newest, known.store == remote.store ? known.incarnation : 0);
+  if (remote.start_counter < newest)
     return {Refusal::kOldStart,
             "the same data directory was started again elsewhere: two processes must not share it, nor may a copy of "
             "it come back beside the original"};
-  newest = std::max(newest, theirs.start_counter);
+  newest = std::max(newest, remote.start_counter);
   return {};
 }
 
@@ -198,7 +198,7 @@ void PeerGate::on_refused(MemberId by, const peer::Verdict& verdict) {
     case Refusal::kAmnesia:
       return replica_.fatal(data_loss(text));
     case Refusal::kOldStart:
-      return refused_as_twin(text, by);
+      return refused_as_duplicate(text, by);
     default:
       break;
   }
@@ -224,14 +224,14 @@ void PeerGate::on_refused(MemberId by, const peer::Verdict& verdict) {
 
 // If two processes run as one member, the peers keep the connected one. This process may merely have restarted before
 // its predecessor's dead connection timed out.
-void PeerGate::refused_as_twin(const std::string& why, MemberId by) {
+void PeerGate::refused_as_duplicate(const std::string& why, MemberId by) {
   io::Nanos now = replica_.now();
   // A member may wait for some seconds before it dials. Its predecessor's connections were dead by its start.
-  const io::Nanos began = now - started_at_ < kTwinTimeout ? started_at_ : now;
-  auto [since, first] = refused_as_twin_since_.emplace(by, began);
+  const io::Nanos began = now - started_at_ < kDuplicateTimeout ? started_at_ : now;
+  auto [since, first] = refused_as_duplicate_since_.emplace(by, began);
   if (first)
     replica_.logger().warn("a peer is connected to another process with this member's ID", {{"peer", hex(by.value)}});
-  if (now - since->second < std::max(kTwinTimeout, 2 * replica_.config.election_timeout)) return;
+  if (now - since->second < std::max(kDuplicateTimeout, 2 * replica_.config.election_timeout)) return;
   std::string own;
   for (const std::string& address : replica_.config.peer_listen_addresses) own += (own.empty() ? "" : ", ") + address;
   replica_.fatal(failed_precondition(why + (own.empty() ? "" : "; this process listens for peers at " + own) +

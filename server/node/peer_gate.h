@@ -39,14 +39,14 @@ class PeerGate {
 
  private:
   peer::Hello own_hello(MemberId to, peer::ChannelKind kind) const;
-  peer::Verdict validate(const peer::Hello& theirs);
-  bool needs_unknown_peer(const peer::Hello& theirs, const state::MemberMap& known) const;
-  peer::Verdict validate_incarnation(const peer::Hello& theirs, const state::Member& known);
+  peer::Verdict validate(const peer::Hello& remote);
+  bool needs_unknown_peer(const peer::Hello& remote, const state::MemberMap& known) const;
+  peer::Verdict validate_incarnation(const peer::Hello& remote, const state::Member& known);
   void on_connected(MemberId id, bool up);
   void on_message(raft::Message message);
   void step(raft::Message&& message);
   void on_refused(MemberId by, const peer::Verdict& verdict);
-  void refused_as_twin(const std::string& why, MemberId by);
+  void refused_as_duplicate(const std::string& why, MemberId by);
   void send_starts(MemberId to);
 
   Replica& replica_;
@@ -59,7 +59,7 @@ class PeerGate {
   io::Nanos started_at_ = replica_.now();
   std::map<MemberId, StoreId> logged_stores_;            // from attribute entries in the local log, applied or not
   std::map<MemberId, uint64_t> incarnations_;            // latest start counter of each peer on release 0aa57c2
-  std::map<MemberId, io::Nanos> refused_as_twin_since_;  // keyed by the rejecting peer
+  std::map<MemberId, io::Nanos> refused_as_duplicate_since_;               // keyed by the rejecting peer
   std::map<MemberId, std::pair<std::string, io::Nanos>> refusals_logged_;  // last message and time per peer
 };
 

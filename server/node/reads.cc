@@ -294,7 +294,7 @@ void Reads::run_txn(std::shared_ptr<TxnJob> job) {
   if (status.is_ok() && job->budgeted && budget_ && mvcc::read_scope(job->request) == mvcc::ReadScope::kManyKeys) {
     const uint64_t bytes =
         mvcc::response_bytes(replica_.keyspace(), job->request, job->cold, budget_->largest()).value_or(UINT64_MAX);
-    if (bytes > budget_->room().bytes_max && !admit(*job, bytes, bytes)) return defer_txn(std::move(job));
+    if (bytes > budget_->available().bytes_max && !admit(*job, bytes, bytes)) return defer_txn(std::move(job));
   }
   if (status.is_ok()) status = replica_.keyspace().read_txn(job->request, job->cold, result, missing);
   if (!status.is_ok()) return finish_txn(std::move(job), status, nullptr);

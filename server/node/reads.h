@@ -65,7 +65,7 @@ class ReadBudget {
   virtual ~ReadBudget() = default;
   virtual size_t small_bytes() const = 0;  // a read up to this size needs no reservation
   virtual mvcc::ResponseLimit largest() const = 0;  // the largest response on an otherwise idle member
-  virtual mvcc::ResponseLimit room() const = 0;     // the largest response that can be built right now
+  virtual mvcc::ResponseLimit available() const = 0;  // the largest response that can be built right now
   // Increases the reservation to `bytes`. Returns false if not enough memory is free.
   virtual bool reserve(Reservation& reservation, size_t bytes) = 0;
   virtual void release(Reservation& reservation) = 0;
@@ -99,7 +99,9 @@ class Reads {
 
   void set_budget(ReadBudget* budget) { budget_ = budget; }  // with null, reads never wait
   ReadBudget* budget() const { return budget_; }
-  mvcc::ResponseLimit response_room() const { return budget_ ? budget_->room() : mvcc::ResponseLimit(); }
+  mvcc::ResponseLimit response_memory_available() const {
+    return budget_ ? budget_->available() : mvcc::ResponseLimit();
+  }
   void count_too_large() { ++replica_.stats.responses_too_large; }
   bool has_free_cursor() const { return paged_ranges_ < kPagedRangesMax; }
 

@@ -19,15 +19,15 @@ constexpr std::string_view kWantsState = "\x01";
 }  // namespace
 
 void Repair::start() {
-  timer_ = replica_.after(kRepairLook, [this] { look(); });
+  timer_ = replica_.after(kRepairCheckInterval, [this] { check_damage(); });
 }
 
-bool Repair::asks_for_state(std::string_view payload) {
+bool Repair::is_repair_request(std::string_view payload) {
   return payload.size() > sizeof(int64_t) && payload.substr(sizeof(int64_t)) == kWantsState;
 }
 
 // After a read barrier and a checkpoint, the snapshot includes everything that the requester has applied.
-void Repair::on_asked_for_state(const PeerCall& call) {
+void Repair::on_repair_request(const PeerCall& call) {
   if (doubted(replica_.id()) || !replica_.store->damages().empty())
     return peer_calls_.reply(call, data_loss("the data of this member is damaged too"), {});
   barrier_.wait([this, call](const Status& status) {
@@ -43,13 +43,14 @@ bool Repair::doubted(MemberId member) const {
   return replica_.state().alarms().all().contains({member, state::AlarmType::kCorrupt});
 }
 
-void Repair::look() {
+void Repair::check_damage() {
   io::Nanos now = replica_.now();
-  timer_ = replica_.after_about(hold_until_ != 0 ? kRepairLook / 10 : kRepairLook, [this] { look(); });
+  timer_ = replica_.after_about(hold_until_ != 0 ? kRepairCheckInterval / 10 : kRepairCheckInterval,
+                                [this] { check_damage(); });
   if (replica_.stopping) return hold(false);
   damages_ = replica_.store->damages();
   if (damages_.empty()) {
-    asked_ = {};  // compaction may have removed the damaged files
+    source_ = {};  // compaction may have removed the damaged files
     hold(false);
   }
   bool fit = damages_.empty() && !doubted(replica_.id());
@@ -58,9 +59,9 @@ void Repair::look() {
   bool arriving = hooks_.receiving();
   if (hold_until_ != 0 && now >= hold_until_ && !arriving) {
     hold(false);
-    ask_later();
+    retry_later();
   }
-  if (now >= ask_at_ && !arriving && (asked_.value == 0 || answered_)) ask();
+  if (now >= next_request_at_ && !arriving && (source_.value == 0 || answered_)) request_snapshot();
 }
 
 // Transfers leadership to the most up-to-date voter whose data is not suspect. If the others are damaged too,
@@ -82,51 +83,53 @@ void Repair::hand_leadership_over() {
 }
 
 // Rotates through the members, so that a damaged one is not retried forever.
-MemberId Repair::next_to_ask() const {
+MemberId Repair::next_source() const {
   MemberId first;
   for (const auto& [id, member] : replica_.state().members()) {
     if (id == replica_.id() || member.is_learner || !replica_.transport->connected(id) || doubted(id) ||
         versions_.level_of(id) < state::kLevelIdentity)
       continue;
-    if (id > last_asked_) return id;
+    if (id > last_source_) return id;
     if (first.value == 0) first = id;
   }
   return first;
 }
 
-void Repair::ask() {
+void Repair::request_snapshot() {
   // A leader must step down first, because the other members replicate from it.
   if (replica_.raft->is_leader() && replica_.state().members().size() > 1) return;
-  MemberId to = next_to_ask();
-  if (to.value == 0) return tell_alone();
-  asked_ = last_asked_ = to;
+  MemberId to = next_source();
+  if (to.value == 0) return log_no_source();
+  source_ = last_source_ = to;
   answered_ = false;
   replica_.logger().warn("requesting a snapshot from another member to repair damaged files",
                          {{"member-id", hex(to.value)}, {"name", replica_.name_of(to)}, {"files", damages_.size()}});
   std::string payload;
   put_fixed<int64_t>(payload, 0);
   payload += kWantsState;
-  peer_calls_.call(to, kCallHashKv, payload, kRepairAnswerMax, [this, to](const Status& status, std::string_view) {
-    if (asked_ != to) return;
-    answered_ = true;
-    ask_later();  // retry if no snapshot arrives
-    if (status.is_ok()) return;
-    asked_ = {};
-    hold(false);
-    replica_.logger().warn("failed to get a snapshot for repair from another member",
-                           {{"member-id", hex(to.value)}, {"name", replica_.name_of(to)}, {"error", status.message()}});
-  });
+  peer_calls_.call(to, kCallHashKv, payload, kRepairResponseTimeout,
+                   [this, to](const Status& status, std::string_view) {
+                     if (source_ != to) return;
+                     answered_ = true;
+                     retry_later();  // retry if no snapshot arrives
+                     if (status.is_ok()) return;
+                     source_ = {};
+                     hold(false);
+                     replica_.logger().warn(
+                         "failed to get a snapshot for repair from another member",
+                         {{"member-id", hex(to.value)}, {"name", replica_.name_of(to)}, {"error", status.message()}});
+                   });
 }
 
-void Repair::ask_later() {
-  ask_at_ = replica_.now() + pause_;
+void Repair::retry_later() {
+  next_request_at_ = replica_.now() + pause_;
   pause_ = std::min(2 * pause_, kRepairPauseMax);
 }
 
-void Repair::tell_alone() {
+void Repair::log_no_source() {
   io::Nanos now = replica_.now();
-  if (logged_alone_at_ != 0 && now - logged_alone_at_ < kDamageLogInterval) return;
-  logged_alone_at_ = now;
+  if (logged_no_source_at_ != 0 && now - logged_no_source_at_ < kDamageLogInterval) return;
+  logged_no_source_at_ = now;
   bool alone = replica_.state().members().size() <= 1;
   replica_.logger().error(
       "cannot repair damaged data",
@@ -139,18 +142,18 @@ void Repair::tell_alone() {
                          "and on this release"}});
 }
 
-bool Repair::takes(Index applied) const {
-  return asked_.value != 0 && (applied >= replica_.state().applied() || PLANTED(kRepairGoesBack)) &&
+bool Repair::accepts(Index applied) const {
+  return source_.value != 0 && (applied >= replica_.state().applied() || PLANTED(kRepairGoesBack)) &&
          !replica_.raft->is_leader();
 }
 
 // Pauses applying and requests again, so that the next snapshot is not older than the local state.
 void Repair::overtaken() {
-  if (asked_.value == 0 || replica_.stopping) return;
-  last_asked_ = MemberId(asked_.value - 1);  // use the same member, so that received files are reused
-  if (next_to_ask().value == 0) return;
+  if (source_.value == 0 || replica_.stopping) return;
+  last_source_ = MemberId(source_.value - 1);  // use the same member, so that received files are reused
+  if (next_source().value == 0) return;
   hold(true);
-  ask();
+  request_snapshot();
 }
 
 // The record is fetched again when applying resumes, unless the snapshot already covers the entry.
@@ -171,15 +174,15 @@ void Repair::hold(bool on) {
 
 void Repair::installed() {
   hold_until_ = 0;
-  if (std::exchange(asked_, MemberId()).value == 0) return;
+  if (std::exchange(source_, MemberId()).value == 0) return;
   for (const storage::Damage& damage : damages_)
     replica_.logger().warn("repaired a damaged file from another member's snapshot",
                            {{"file", damage.file},
                             {"offset", damage.offset},
-                            {"member-id", hex(last_asked_.value)},
-                            {"name", replica_.name_of(last_asked_)}});
+                            {"member-id", hex(last_source_.value)},
+                            {"name", replica_.name_of(last_source_)}});
   damages_.clear();
-  ask_at_ = 0;
+  next_request_at_ = 0;
   pause_ = kRepairPauseMin;
 }
 

@@ -8,8 +8,8 @@
 // Only members whose feature level supports repair are contacted (feature_level.h). A single-member cluster logs that
 // it must be restored from a backup.
 //
-// Threads: event loop only. Bounds: one request at a time, with a backoff of up to kRepairPauseMax. Applying pauses for at
-// most kRepairHoldMax.
+// Threads: event loop only. Bounds: one request at a time, with a backoff of up to kRepairPauseMax. Applying pauses for
+// at most kRepairHoldMax.
 #pragma once
 
 #include <functional>
@@ -27,11 +27,11 @@
 
 namespace fairlead::node {
 
-constexpr io::Nanos kRepairLook = 1 * io::kSecond;
+constexpr io::Nanos kRepairCheckInterval = 1 * io::kSecond;
 constexpr io::Nanos kRepairPauseMin = 2 * io::kSecond;
 constexpr io::Nanos kRepairPauseMax = 60 * io::kSecond;
 constexpr io::Nanos kRepairHoldMax = 30 * io::kSecond;
-constexpr io::Nanos kRepairAnswerMax = 90 * io::kSecond;  // the peer may have to write a checkpoint first
+constexpr io::Nanos kRepairResponseTimeout = 90 * io::kSecond;  // the peer may have to write a checkpoint first
 
 class Repair {
  public:
@@ -53,25 +53,25 @@ class Repair {
   void start();
   void stop() { replica_.world.loop->cancel_timer(timer_); }
   // Returns whether a kCallHashKv payload requests a repair snapshot instead of a hash.
-  static bool asks_for_state(std::string_view payload);
-  void on_asked_for_state(const PeerCall& call);
+  static bool is_repair_request(std::string_view payload);
+  void on_repair_request(const PeerCall& call);
 
   // Called when an entry needs unreadable data. Returns true if it waits for a repair, false if none is possible.
   bool apply_waits(const Status& why);
 
-  bool wants_state() const { return asked_.value != 0; }
-  bool takes(Index applied) const;  // whether a snapshot at this index can replace the local state now
+  bool wants_state() const { return source_.value != 0; }
+  bool accepts(Index applied) const;  // whether a snapshot at this index can replace the local state now
   void overtaken();                 // called when the received snapshot is older than the applied index
   void installed();
 
  private:
-  void look();
+  void check_damage();
   void hold(bool on);
   void hand_leadership_over();
-  void ask();
-  MemberId next_to_ask() const;
-  void ask_later();
-  void tell_alone();
+  void request_snapshot();
+  MemberId next_source() const;
+  void retry_later();
+  void log_no_source();
   bool doubted(MemberId member) const;
 
   Replica& replica_;
@@ -85,15 +85,15 @@ class Repair {
   io::TimerId timer_ = 0;
   std::vector<storage::Damage> damages_;  // as of the last check
 
-  MemberId asked_;  // the member that a snapshot was requested from, or 0
-  MemberId last_asked_;
+  MemberId source_;  // the member that a snapshot was requested from, or 0
+  MemberId last_source_;
   bool answered_ = false;
-  io::Nanos ask_at_ = 0;
+  io::Nanos next_request_at_ = 0;
   io::Nanos pause_ = kRepairPauseMin;
   io::Nanos hold_until_ = 0;  // 0 unless applying is paused
   io::Nanos hand_over_at_ = 0;
   io::Nanos hand_over_pause_ = kRepairPauseMin;
-  io::Nanos logged_alone_at_ = 0;  // 0 if never logged
+  io::Nanos logged_no_source_at_ = 0;  // 0 if never logged
 };
 
 }  // namespace fairlead::node

@@ -99,7 +99,7 @@ TEST_F(RepairTest, AFollowersDamagedFilesAreReplacedAndItsLogStays) {
   EXPECT_EQ(cluster->get_local(m, "after"), "v");
 }
 
-TEST_F(RepairTest, TheScrubberFindsWhatNobodyReads) {
+TEST_F(RepairTest, TheScrubberFindsDamageInUnreadData) {
   adjust = [](Config& c) { c.scrubber.interval = 5 * kSecond; };
   make(3);
   size_t m = cluster->wait_for_leader();
@@ -258,7 +258,7 @@ TEST_F(RepairTest, ApplyWaitsForWhatItNeeds) {
 }
 
 // Members on an older release do not support repair requests, and are skipped.
-TEST_F(RepairTest, AnOlderMemberIsNotAsked) {
+TEST_F(RepairTest, AnOlderMemberIsSkipped) {
   make(3, 2);
   ASSERT_TRUE(cluster->make_leader(2));
   rot(0);
@@ -269,7 +269,7 @@ TEST_F(RepairTest, AnOlderMemberIsNotAsked) {
 }
 
 // A single member keeps serving the readable data and reports the damage.
-TEST_F(RepairTest, AClusterOfOneGoesOn) {
+TEST_F(RepairTest, ASingleMemberKeepsServing) {
   make(1);
   std::string file = rot(0);
   EXPECT_GT(unreadable(0), 0);
@@ -298,7 +298,7 @@ TEST_F(RepairTest, TwoOfThree) {
 
 // A second signal stops the member immediately. A worker that is building a snapshot's index then finishes after the
 // member has been destroyed.
-TEST_F(RepairTest, AnEndWhileASnapshotIsInstalled) {
+TEST_F(RepairTest, ExitDuringASnapshotInstall) {
   make(3);
   size_t m = (cluster->wait_for_leader() + 1) % 3;
   rot(m);
@@ -346,7 +346,7 @@ bool all_know_fences(TestCluster& cluster) {
   });
 }
 
-TEST(Fence, TheNamedMemberAloneIsOutAndDoesNotLead) {
+TEST(Fence, OnlyTheCorruptMemberStopsServingAndLeading) {
   TestCluster cluster(3);
   cluster.form();
   ASSERT_TRUE(all_know_fences(cluster));

@@ -8,8 +8,8 @@
 //   receiver -> done    head: applied index     (installed and durable)
 //   receiver -> no      head: reason; its commit index if it does not need the snapshot, otherwise 0
 //
-// Threads: event loop only. Bounds: kPiecesInFlight pieces requested or waiting to be written, kSnapshotIdleTimeout without
-// progress, one snapshot received at a time.
+// Threads: event loop only. Bounds: kPiecesInFlight pieces requested or waiting to be written, kSnapshotIdleTimeout
+// without progress, one snapshot received at a time.
 #pragma once
 
 #include <memory>

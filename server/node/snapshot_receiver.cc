@@ -63,7 +63,7 @@ void SnapshotReceiver::on_offer(std::string_view head, const Bytes& manifest) {
   }
   uint64_t needed = 0;
   for (size_t i = 0; i < files_->file_count(); ++i) needed += files_->file_size(i) - files_->received(i);
-  if (Status room = space_.room_for(needed); !room.is_ok()) return refuse(room.to_string());
+  if (Status space = space_.check_free_space(needed); !space.is_ok()) return refuse(space.to_string());
   applied_ = applied;
   damaged_files_ = 0;
   if (began_ < 0) {
@@ -141,12 +141,12 @@ void SnapshotReceiver::write_next() {
 }
 
 // A snapshot is useful if it is ahead of this member's log, or if it can replace damaged segments.
-bool SnapshotReceiver::of_use(Index applied) const {
-  return !replica_.stopping && (replica_.raft->wants_snapshot(applied) || repair_.takes(applied));
+bool SnapshotReceiver::is_useful(Index applied) const {
+  return !replica_.stopping && (replica_.raft->wants_snapshot(applied) || repair_.accepts(applied));
 }
 
 void SnapshotReceiver::install() {
-  if (!of_use(applied_)) {
+  if (!is_useful(applied_)) {
     if (repair_.wants_state() && !installing_) {
       refuse("this member has gone on meanwhile", replica_.raft->commit());
       return repair_.overtaken();  // the next offer can reuse most of these files

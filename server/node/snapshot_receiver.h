@@ -42,7 +42,7 @@ class SnapshotReceiver final : public peer::ChannelHandler {
   void want_from_start();  // restarts the requests at the first missing piece
   void want_more();
   void write_next();
-  bool of_use(Index applied) const;
+  bool is_useful(Index applied) const;
   void install();
   void refuse(const std::string& why, Index there = {});
   void end_of_receiving(bool succeeded);

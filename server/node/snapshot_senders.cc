@@ -24,7 +24,7 @@ class SnapshotSenders::Sender final : public peer::ChannelHandler {
 
  private:
   peer::Hello own_hello(peer::Channel&) override;
-  peer::Verdict judge(peer::Channel&, const peer::Hello& theirs) override;
+  peer::Verdict judge(peer::Channel&, const peer::Hello& remote) override;
   void on_established(peer::Channel&) override;
   void on_frame(peer::Channel&, uint8_t type, std::string_view head, const Bytes& body) override;
   void on_refused(peer::Channel&, const peer::Verdict&) override {}
@@ -85,9 +85,9 @@ peer::Hello SnapshotSenders::Sender::own_hello(peer::Channel&) {
   return replica_.transport->hello(to_, peer::ChannelKind::kSnapshot);
 }
 
-peer::Verdict SnapshotSenders::Sender::judge(peer::Channel&, const peer::Hello& theirs) {
-  if (theirs.from != to_) return {peer::Refusal::kNotMe, "another member answers at this address: check the peer URLs"};
-  return replica_.transport->judge(theirs);
+peer::Verdict SnapshotSenders::Sender::judge(peer::Channel&, const peer::Hello& remote) {
+  if (remote.from != to_) return {peer::Refusal::kNotMe, "another member answers at this address: check the peer URLs"};
+  return replica_.transport->judge(remote);
 }
 
 void SnapshotSenders::Sender::on_established(peer::Channel&) {

@@ -21,7 +21,7 @@ constexpr uint64_t kCheckShare = 16;      // check again after writing 1/N of th
 constexpr uint64_t kCheckStep = 1 << 20;  // before the first measurement
 
 struct Measurement {
-  Room::Free free;
+  FreeSpace::Free free;
   Status status;
 };
 
@@ -45,7 +45,7 @@ void SpaceMonitor::start() {
 
 void SpaceMonitor::admit(const state::Caller& caller, const mvcc::Command& command, ApplyDone done) {
   const uint64_t cost = state::quota_cost(command);
-  if (cost > 0 && (room_.low() || exceeded_by(cost))) return refuse(std::move(done));
+  if (cost > 0 && (free_space_.low() || exceeded_by(cost))) return refuse(std::move(done));
   proposals_.propose_command(caller, command, OnFollower::kForward, std::move(done));
 }
 
@@ -68,9 +68,9 @@ void SpaceMonitor::log_cause() const {
          {"data-memory-limit-bytes", memory_.data_max()},
          {"limiting-member-id", hex(memory_.limiting_member().value)},
          {"limiting-member-name", replica_.name_of(memory_.limiting_member())}});
-  replica_.logger().warn(
-      room_.low() ? "the disk is almost full: raising alarm NOSPACE" : "the quota is reached: raising alarm NOSPACE",
-      {{"logical-bytes", state::quota_usage(replica_.keyspace())}, {"quota-bytes", quota_bytes()}});
+  replica_.logger().warn(free_space_.low() ? "the disk is almost full: raising alarm NOSPACE"
+                                           : "the quota is reached: raising alarm NOSPACE",
+                         {{"logical-bytes", state::quota_usage(replica_.keyspace())}, {"quota-bytes", quota_bytes()}});
 }
 
 // Returns whether it has proposed the alarm.
@@ -94,9 +94,9 @@ void SpaceMonitor::check_memory() {
 // An administrator who disarms the alarm may have freed disk space since the last measurement.
 void SpaceMonitor::on_alarms_changed(const state::AlarmCommand& command) {
   below_quota_since_ = 0;
-  if (command.action != state::AlarmAction::kDeactivate || !room_.low()) return;
+  if (command.action != state::AlarmAction::kDeactivate || !free_space_.low()) return;
   if (command.alarm != state::Alarm{replica_.id(), state::AlarmType::kNoSpace}) return;
-  room_ = Room(room_.floor());
+  free_space_ = FreeSpace(free_space_.floor());
   log_outdated_until_ = replica_.now() + 2 * io::kSecond;  // the log tries to allocate once a second
   measurement_outdated_ = measuring_;
   measure();
@@ -123,27 +123,27 @@ void SpaceMonitor::refuse(ApplyDone done) {
   });
 }
 
-Room::Taken SpaceMonitor::taken_space() const {
+FreeSpace::Usage SpaceMonitor::taken_space() const {
   return {replica_.store->stats().bytes, replica_.log->bytes_on_disk(), replica_.keyspace().stats().bytes_tail};
 }
 
-Status SpaceMonitor::room_for(uint64_t bytes) const {
-  if (!room_.known()) return {};
-  const uint64_t free = room_.for_data(taken_space());
-  return free >= bytes ? Status() : storage::no_room(replica_.config.data_dir, bytes, free);
+Status SpaceMonitor::check_free_space(uint64_t bytes) const {
+  if (!free_space_.known()) return {};
+  const uint64_t free = free_space_.for_data(taken_space());
+  return free >= bytes ? Status() : storage::not_enough_space(replica_.config.data_dir, bytes, free);
 }
 
 // Above this size a checkpoint compacts the log.
 uint64_t SpaceMonitor::log_bytes_max() const {
-  return room_.log_share(taken_space(), replica_.config.checkpoint_log_bytes + replica_.config.log_keep_bytes);
+  return free_space_.log_share(taken_space(), replica_.config.checkpoint_log_bytes + replica_.config.log_keep_bytes);
 }
 
 void SpaceMonitor::measure() {
   if (replica_.config.free_space_floor_bytes == 0 || replica_.stopped || measuring_) return;
   measuring_ = true;
   replica_.world.loop->cancel_timer(std::exchange(measure_timer_, 0));
-  const Room::Taken then = taken_space();
-  const uint64_t ballast_from = 2 * (room_.known() ? room_.floor() : 0) + 2 * replica_.config.ballast_bytes;
+  const FreeSpace::Usage then = taken_space();
+  const uint64_t ballast_from = 2 * (free_space_.known() ? free_space_.floor() : 0) + 2 * replica_.config.ballast_bytes;
   auto measured = std::make_shared<Measurement>();
   replica_.run_on_worker([measured, disk = replica_.world.disk, dir = replica_.config.data_dir,
                           log_dir = replica_.config.log_dir, ballast = replica_.config.ballast_bytes,
@@ -153,12 +153,12 @@ void SpaceMonitor::measure() {
                            measuring_ = false;
                            if (std::exchange(measurement_outdated_, false)) return measure();
                            if (measured->status.is_ok()) {
-                             room_.looked(measured->free, then);
+                             free_space_.set_measurement(measured->free, then);
                              replica_.stats.free_bytes = std::min(measured->free.data, measured->free.log);
                            }
                            check_space();
                            for (const auto& done : std::exchange(after_measurement_, {})) done();
-                           const bool soon = room_.low() || room_.tight(taken_space());
+                           const bool soon = free_space_.low() || free_space_.tight(taken_space());
                            const io::Nanos after = soon ? std::min(kMeasureSoon, replica_.config.space_look_interval)
                                                         : replica_.config.space_look_interval;
                            measure_timer_ = replica_.after(after, [this] {
@@ -171,22 +171,22 @@ void SpaceMonitor::measure() {
 // Runs in every iteration, and is cheap unless much was written.
 void SpaceMonitor::count_own_writes() {
   const uint64_t written = replica_.log->stats().bytes;
-  const uint64_t step = room_.known() ? room_.floor() / kCheckShare : kCheckStep;
+  const uint64_t step = free_space_.known() ? free_space_.floor() / kCheckShare : kCheckStep;
   if (written - log_bytes_checked_ < step && replica_.log->short_of_room() == log_was_short_) return;
   log_bytes_checked_ = written;
-  const bool before = room_.low();
+  const bool before = free_space_.low();
   check_space();
-  if (room_.low() && !before) measure();
+  if (free_space_.low() && !before) measure();
 }
 
 void SpaceMonitor::check_space() {
-  const bool before = room_.low();
+  const bool before = free_space_.low();
   log_was_short_ = replica_.log->short_of_room();
-  if (!room_.judge(taken_space(), log_was_short_ && replica_.now() >= log_outdated_until_)) return;
+  if (!free_space_.update_low(taken_space(), log_was_short_ && replica_.now() >= log_outdated_until_)) return;
   was_low_ = true;
   if (!before)
     replica_.logger().error("the disk is almost full or out of inodes; free up disk space",
-                            {{"free-bytes", replica_.stats.free_bytes}, {"floor-bytes", room_.floor()}});
+                            {{"free-bytes", replica_.stats.free_bytes}, {"floor-bytes", free_space_.floor()}});
   raise_alarm();
   // Reclaim obsolete records without waiting for the usual threshold.
   const io::Nanos now = replica_.now();
@@ -232,11 +232,12 @@ void SpaceMonitor::alarm_tick() {
   const auto well_below = [](uint64_t used, uint64_t limit) {
     return used < limit / kDisarmDenominator * kDisarmNumerator;
   };
-  const bool room =
-      !room_.low() && well_below(memory_.data().total(), memory_.data_max()) &&
+  const bool has_space =
+      !free_space_.low() && well_below(memory_.data().total(), memory_.data_max()) &&
       (replica_.config.quota_bytes < 0 || well_below(state::quota_usage(replica_.keyspace()), quota_bytes()));
-  if (!room && !room_.low()) purge_tombstones();
-  if (!room || replica_.config.auto_disarm_delay <= 0 || !replica_.state().alarms().any(state::AlarmType::kNoSpace)) {
+  if (!has_space && !free_space_.low()) purge_tombstones();
+  if (!has_space || replica_.config.auto_disarm_delay <= 0 ||
+      !replica_.state().alarms().any(state::AlarmType::kNoSpace)) {
     below_quota_since_ = 0;
     return;
   }

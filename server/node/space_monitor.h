@@ -1,6 +1,6 @@
-// Enforces the quota, the memory limit for data (memory_monitor.h) and the free disk space (free_space.h). When one runs out,
-// this member rejects writes that add data and raises NOSPACE, while enough space remains for deletes, compaction and
-// defragmentation. The alarm is disarmed automatically soon after space is freed.
+// Enforces the quota, the memory limit for data (memory_monitor.h) and the free disk space (free_space.h). When one
+// runs out, this member rejects writes that add data and raises NOSPACE, while enough space remains for deletes,
+// compaction and defragmentation. The alarm is disarmed automatically soon after space is freed.
 //
 // Free space is measured every few seconds, every second when it is scarce, and immediately when the member's own
 // writes suggest that it is low.
@@ -28,7 +28,7 @@ class SpaceMonitor {
   bool exceeded_by(uint64_t cost) const;  // checks the quota and the memory limit
   void refuse(ApplyDone done);
   uint64_t quota_bytes() const;  // 0 means no quota
-  Status room_for(uint64_t bytes) const;
+  Status check_free_space(uint64_t bytes) const;
   uint64_t log_bytes_max() const;
 
   void start();
@@ -42,7 +42,7 @@ class SpaceMonitor {
   bool memory_full() const { return memory_.data().total() >= memory_.data_max(); }
   void log_cause() const;
   bool raise_alarm();
-  Room::Taken taken_space() const;
+  FreeSpace::Usage taken_space() const;
   void measure();
   void check_space();
   void alarm_tick();
@@ -54,7 +54,7 @@ class SpaceMonitor {
   AlarmChanges& alarms_;
   Checkpointer& checkpointer_;
   const MemoryMonitor& memory_;
-  Room room_{replica_.config.free_space_floor_bytes};
+  FreeSpace free_space_{replica_.config.free_space_floor_bytes};
   std::vector<ApplyDone> refused_;   // rejected writes, completed once the alarm is active
   io::Nanos below_quota_since_ = 0;  // 0 while usage is too high
   bool was_low_ = false;             // disk space was low since the alarm was last disarmed

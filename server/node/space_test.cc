@@ -159,27 +159,27 @@ TEST(NodeAlarm, EndsByItselfOnlyAfterItsTimeBelowTheMark) {
 }
 
 TEST(NodeRoom, CountsWhatWasTakenSinceTheLastLook) {
-  Room room(100);
-  EXPECT_FALSE(room.judge({}, false)) << "nothing is known yet";
-  EXPECT_TRUE(room.judge({}, true)) << "but that the log has found none";
-  room.looked({1000, 1000, false}, {500, 300, 0});
-  EXPECT_FALSE(room.judge({500, 300, 0}, false));
+  FreeSpace room(100);
+  EXPECT_FALSE(room.update_low({}, false)) << "nothing is known yet";
+  EXPECT_TRUE(room.update_low({}, true)) << "but that the log has found none";
+  room.set_measurement({1000, 1000, false}, {500, 300, 0});
+  EXPECT_FALSE(room.update_low({500, 300, 0}, false));
   EXPECT_EQ(room.for_data({600, 400, 80}), 1000u - 100 - 100 - 90);
   EXPECT_EQ(room.for_data({100, 100, 0}), 1000u) << "what went since is for the next look to find";
-  EXPECT_TRUE(room.judge({900, 800, 10}, false));
-  EXPECT_TRUE(room.judge({900, 701, 0}, false)) << "a little more room is not enough";
-  EXPECT_FALSE(room.judge({900, 700, 0}, false));
-  room.looked({1000, 30, true}, {});
-  EXPECT_TRUE(room.judge({}, false)) << "the log's disk is the smaller one";
+  EXPECT_TRUE(room.update_low({900, 800, 10}, false));
+  EXPECT_TRUE(room.update_low({900, 701, 0}, false)) << "a little more room is not enough";
+  EXPECT_FALSE(room.update_low({900, 700, 0}, false));
+  room.set_measurement({1000, 30, true}, {});
+  EXPECT_TRUE(room.update_low({}, false)) << "the log's disk is the smaller one";
   EXPECT_EQ(room.for_data({0, 900, 0}), 1000u);
 }
 
 TEST(NodeRoom, TheLogTakesAShareOfASmallDisk) {
-  Room room(64 << 20);
+  FreeSpace room(64 << 20);
   EXPECT_EQ(room.log_share({}, 128 << 20), 128u << 20);
-  room.looked({200 << 20, 200 << 20, false}, {0, 40 << 20, 0});
+  room.set_measurement({200 << 20, 200 << 20, false}, {0, 40 << 20, 0});
   EXPECT_EQ(room.log_share({0, 40 << 20, 0}, 128 << 20), 30u << 20);
-  room.looked({0, 0, false}, {});
+  room.set_measurement({0, 0, false}, {});
   EXPECT_EQ(room.log_share({}, 128 << 20), 4u << 20);
 }
 

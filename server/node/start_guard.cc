@@ -73,34 +73,34 @@ Status StartGuard::begin(uint64_t start_counter, bool accept_old_data) {
   if (accept_old_data && !accept_old_data_)
     world_.log->warn("ignoring --fairlead-accept-old-data because it was also set at the previous start",
                      {{"hint", "start once without the flag, then set it again if it is still needed"}});
-  if (accept_old_data_ && in_doubt()) {
-    for (const peer::Start& doubt : std::exchange(records_.doubts, {})) peer::add_start(records_.own, doubt);
+  if (accept_old_data_ && stale()) {
+    for (const peer::Start& missing : std::exchange(records_.doubts, {})) peer::add_start(records_.own, missing);
     world_.log->warn("data directory is stale; accepted because of --fairlead-accept-old-data");
   }
   records_.accepted_old_data = accept_old_data;
   process_ = world_.random->next() | 1;
   peer::add_start(records_.own, {std::max(start_counter, last + 1), process_});
-  if (in_doubt())
+  if (stale())
     world_.log->warn(
         "data directory is still stale; this member is excluded from the quorum until it catches up with a leader",
         {{"local-member-id", hex(self_.value)}});
   return write_file(*world_.disk, dir_, encode(records_));
 }
 
-std::vector<MemberId> StartGuard::peers_in_doubt() const {
+std::vector<MemberId> StartGuard::stale_peers() const {
   std::vector<MemberId> out;
   for (const auto& [id, peer] : peers_)
-    if (peer.in_doubt && peer.connected) out.push_back(id);
+    if (peer.stale && peer.connected) out.push_back(id);
   return out;
 }
 
-bool StartGuard::in_doubt(MemberId id) const {
+bool StartGuard::stale(MemberId id) const {
   auto it = peers_.find(id);
-  return it != peers_.end() && it->second.in_doubt;
+  return it != peers_.end() && it->second.stale;
 }
 
-bool StartGuard::has_forgotten(const peer::Starts& theirs) const {
-  return std::any_of(theirs.known.begin(), theirs.known.end(), [this](const peer::KnownStart& known) {
+bool StartGuard::lacks_own_start(const peer::Starts& remote) const {
+  return std::any_of(remote.known.begin(), remote.known.end(), [this](const peer::KnownStart& known) {
     return known.member == self_ && !peer::follows(records_.own, known.start);
   });
 }
@@ -113,13 +113,13 @@ bool StartGuard::has_recorded(MemberId id, const peer::Start& start) const {
 }
 
 // Includes what other members have recorded about a stale peer, in case that peer cannot reach them.
-peer::Starts StartGuard::told() const {
+peer::Starts StartGuard::advertised_starts() const {
   peer::Starts out;
   out.process = process_;
   out.own = records_.own;
   for (const auto& [id, start] : records_.peers) out.known.push_back({id, start});
   for (const auto& [id, peer] : peers_) {
-    if (!peer.in_doubt) continue;
+    if (!peer.stale) continue;
     for (const auto& [other, source] : peers_)
       for (const peer::KnownStart& known : source.known)
         if (known.member == id && !peer::follows(peer.starts, known.start)) out.known.push_back(known);
@@ -128,39 +128,39 @@ peer::Starts StartGuard::told() const {
   return out;
 }
 
-bool StartGuard::is_twin(MemberId id, const peer::Starts& theirs) const {
+bool StartGuard::is_duplicate(MemberId id, const peer::Starts& remote) const {
   auto it = peers_.find(id);
-  if (it == peers_.end() || !it->second.connected || it->second.process == 0 || theirs.process == 0 ||
-      it->second.process == theirs.process)
+  if (it == peers_.end() || !it->second.connected || it->second.process == 0 || remote.process == 0 ||
+      it->second.process == remote.process)
     return false;
   // A stale copy that connected first yields to the original.
   auto recorded = records_.peers.find(id);
-  bool original = recorded != records_.peers.end() && peer::follows(theirs.own, recorded->second);
-  return !it->second.in_doubt || !original;
+  bool original = recorded != records_.peers.end() && peer::follows(remote.own, recorded->second);
+  return !it->second.stale || !original;
 }
 
-void StartGuard::heard(MemberId id, uint64_t counter, peer::Starts theirs, bool took_part) {
+void StartGuard::on_peer_starts(MemberId id, uint64_t counter, peer::Starts remote, bool has_committed) {
   Peer& peer = peers_[id];
   // A process only adds to its starts. A handshake on another connection may arrive after a newer update.
   const bool nothing_new =
-      theirs.process != 0 && theirs.process == peer.process &&
-      std::ranges::all_of(theirs.own, [&](const peer::Start& start) { return peer::follows(peer.starts, start); });
-  peer.process = theirs.process;
-  if (!nothing_new) peer.starts = theirs.own.empty() ? std::vector<peer::Start>{{counter, 0}} : std::move(theirs.own);
-  peer.known = std::move(theirs.known);
-  hear_of_self(peer.known, took_part);
+      remote.process != 0 && remote.process == peer.process &&
+      std::ranges::all_of(remote.own, [&](const peer::Start& start) { return peer::follows(peer.starts, start); });
+  peer.process = remote.process;
+  if (!nothing_new) peer.starts = remote.own.empty() ? std::vector<peer::Start>{{counter, 0}} : std::move(remote.own);
+  peer.known = std::move(remote.known);
+  check_own_starts(peer.known, has_committed);
   // The peer's records may show that other members are stale.
   for (auto& [other, state] : peers_)
-    if (other == id || state.connected) judge(other, state);
-  note_who_counts();
+    if (other == id || state.connected) update_peer(other, state);
+  update_all_count();
 }
 
-void StartGuard::hear_of_self(const std::vector<peer::KnownStart>& known, bool took_part) {
+void StartGuard::check_own_starts(const std::vector<peer::KnownStart>& known, bool has_committed) {
   bool changed = false;
   for (const peer::KnownStart& k : known) {
     if (k.member != self_ || PLANTED(kOldCopyCounts) || peer::follows(records_.own, k.start)) continue;
     if (std::find(records_.doubts.begin(), records_.doubts.end(), k.start) != records_.doubts.end()) continue;
-    bool accept = took_part || accept_old_data_;
+    bool accept = has_committed || accept_old_data_;
     world_.log->warn(accept ? "accepted a stale data directory: a peer has recorded a later start of this member"
                             : "data directory is stale: it was replaced by an older copy; this member is excluded from "
                               "the quorum until it catches up with a leader",
@@ -181,7 +181,7 @@ void StartGuard::hear_of_self(const std::vector<peer::KnownStart>& known, bool t
 }
 
 // Returns whether any member has recorded a start that the peer's history lacks.
-bool StartGuard::is_doubted(MemberId id, const Peer& peer) const {
+bool StartGuard::lacks_known_start(MemberId id, const Peer& peer) const {
   if (PLANTED(kOldCopyCounts)) return false;
   if (auto it = records_.peers.find(id); it != records_.peers.end() && !peer::follows(peer.starts, it->second))
     return true;
@@ -191,16 +191,16 @@ bool StartGuard::is_doubted(MemberId id, const Peer& peer) const {
   return false;
 }
 
-void StartGuard::judge(MemberId id, Peer& peer) {
-  bool before = std::exchange(peer.in_doubt, is_doubted(id, peer));
+void StartGuard::update_peer(MemberId id, Peer& peer) {
+  bool before = std::exchange(peer.stale, lacks_known_start(id, peer));
   // This also happens briefly during a peer's restart, if other members see the new start first.
-  if (peer.in_doubt != before) {
-    world_.log->info(peer.in_doubt ? "peer has stale data; excluded from the quorum"
-                                   : "peer is no longer stale; included in the quorum",
+  if (peer.stale != before) {
+    world_.log->info(peer.stale ? "peer has stale data; excluded from the quorum"
+                                : "peer is no longer stale; included in the quorum",
                      {{"remote-peer-id", hex(id.value)}, {"start", name(peer.starts.back())}});
-    if (peer.in_doubt && hooks_.changed) hooks_.changed();
+    if (peer.stale && hooks_.changed) hooks_.changed();
   }
-  if (peer.in_doubt) return;
+  if (peer.stale) return;
   peer::Start& recorded = records_.peers[id];
   if (recorded == peer.starts.back()) return;
   recorded = peer.starts.back();
@@ -212,7 +212,7 @@ void StartGuard::connected(MemberId id, bool up) {
   Peer& peer = peers_[id];
   peer.connected = up;
   if (!up) peer.held.clear();
-  note_who_counts();
+  update_all_count();
 }
 
 void StartGuard::forget(MemberId id) {
@@ -221,8 +221,8 @@ void StartGuard::forget(MemberId id) {
 }
 
 void StartGuard::caught_up() {
-  if (!in_doubt()) return;
-  for (const peer::Start& doubt : std::exchange(records_.doubts, {})) peer::add_start(records_.own, doubt);
+  if (!stale()) return;
+  for (const peer::Start& missing : std::exchange(records_.doubts, {})) peer::add_start(records_.own, missing);
   world_.log->info("caught up with the leader; this member is included in the quorum again",
                    {{"local-member-id", hex(self_.value)}});
   change();
@@ -236,7 +236,7 @@ bool StartGuard::receive(raft::Message& m) {
   auto it = peers_.find(m.from);
   if (it == peers_.end()) return true;
   Peer& peer = it->second;
-  if (peer.in_doubt) return weaken(m);
+  if (peer.stale) return weaken(m);
   if (peer.recorded_by <= durable_ || !counts(m)) return true;
   peer.held.push_back(std::move(m));
   if (peer.held.size() > kHeldMax) peer.held.pop_front();
@@ -244,7 +244,7 @@ bool StartGuard::receive(raft::Message& m) {
 }
 
 bool StartGuard::send(raft::Message& m) const {
-  if (!in_doubt()) return true;
+  if (!stale()) return true;
   // A stale leader's messages are dropped, so it loses its quorum and steps down.
   if (m.is<raft::Append>() || m.is<raft::Heartbeat>() || m.is<raft::TimeoutNow>()) return false;
   return weaken(m);
@@ -289,14 +289,14 @@ void StartGuard::written(const Status& status, uint64_t upto) {
     for (raft::Message& m : peer.held) ready.push_back(std::move(m));
     peer.held.clear();
   }
-  note_who_counts();
+  update_all_count();
   for (raft::Message& m : ready)
     if (hooks_.deliver) hooks_.deliver(std::move(m));
 }
 
-void StartGuard::note_who_counts() {
+void StartGuard::update_all_count() {
   all_count_ = std::all_of(peers_.begin(), peers_.end(),
-                           [this](const auto& p) { return !p.second.in_doubt && p.second.recorded_by <= durable_; });
+                           [this](const auto& p) { return !p.second.stale && p.second.recorded_by <= durable_; });
 }
 
 }  // namespace fairlead::node

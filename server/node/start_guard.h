@@ -38,7 +38,7 @@ class StartGuard {
  public:
   struct Hooks {
     std::function<void(raft::Message)> deliver;  // delivers a buffered message
-    std::function<void()> changed;               // resends told() to the connected peers
+    std::function<void()> changed;               // resends advertised_starts() to the connected peers
     std::function<void()> renewed;               // counter() has increased, so request IDs must be renumbered
   };
 
@@ -50,20 +50,21 @@ class StartGuard {
 
   const peer::Start& current() const { return records_.own.back(); }
   uint64_t counter() const { return current().counter; }
-  bool in_doubt() const { return !records_.doubts.empty(); }
-  std::vector<MemberId> peers_in_doubt() const;
-  bool in_doubt(MemberId peer) const;
+  bool stale() const { return !records_.doubts.empty(); }
+  std::vector<MemberId> stale_peers() const;
+  bool stale(MemberId peer) const;
   // Returns whether a peer has recorded a start of this member that the local data directory lacks.
-  bool has_forgotten(const peer::Starts& theirs) const;
+  bool lacks_own_start(const peer::Starts& remote) const;
   bool has_recorded(MemberId peer, const peer::Start& start) const;  // durably
-  peer::Starts told() const;
+  peer::Starts advertised_starts() const;
 
   // Returns whether a different process with the peer's member ID is connected.
-  bool is_twin(MemberId peer, const peer::Starts& theirs) const;
-  // Processes the starts that a peer advertises; release 0aa57c2 sends only the counter. `took_part` means that a
+  bool is_duplicate(MemberId peer, const peer::Starts& remote) const;
+  // Processes the starts that a peer advertises; release 0aa57c2 sends only the counter. `has_committed` means that a
   // proposal of this process has been committed.
-  void heard(MemberId peer, uint64_t counter, peer::Starts theirs, bool took_part);
-  void connected(MemberId peer, bool up);  // call after heard(); a disconnected peer's current start is unknown
+  void on_peer_starts(MemberId peer, uint64_t counter, peer::Starts remote, bool has_committed);
+  void connected(MemberId peer,
+                 bool up);  // call after on_peer_starts(); a disconnected peer's current start is unknown
   void forget(MemberId peer);              // called when the peer is removed
   void caught_up();                        // clears this member's stale state
 
@@ -77,7 +78,7 @@ class StartGuard {
     std::vector<peer::Start> starts;
     std::vector<peer::KnownStart> known;  // the starts of other members that this peer has recorded
     bool connected = false;
-    bool in_doubt = false;
+    bool stale = false;
     uint64_t recorded_by = 0;  // the write that makes its start durable
     std::deque<raft::Message> held;
   };
@@ -85,12 +86,12 @@ class StartGuard {
   StartGuard(const io::World& world, std::string dir, MemberId self)
       : world_(world), dir_(std::move(dir)), self_(self) {}
   Status begin(uint64_t start_counter, bool accept_old_data);
-  void hear_of_self(const std::vector<peer::KnownStart>& known, bool took_part);
-  bool is_doubted(MemberId id, const Peer& peer) const;
-  void judge(MemberId id, Peer& peer);
+  void check_own_starts(const std::vector<peer::KnownStart>& known, bool has_committed);
+  bool lacks_known_start(MemberId id, const Peer& peer) const;
+  void update_peer(MemberId id, Peer& peer);
   void change();  // schedules a write of records_
   void write();
-  void note_who_counts();
+  void update_all_count();
   void written(const Status& status, uint64_t upto);
   static Status write_file(io::Disk& disk, const std::string& dir, const std::string& bytes);
 

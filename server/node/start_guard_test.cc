@@ -14,7 +14,7 @@ namespace {
 using io::kSecond;
 using peer::Start;
 
-TEST(Starts, FollowWhoKnowsTheLastOne) {
+TEST(Starts, MustContainTheRecordedStart) {
   std::vector<Start> own = {{1, 11}, {4, 44}, {5, 55}};
   EXPECT_TRUE(peer::follows(own, {4, 44})) << "crash loops raise counters that nobody saw";
   EXPECT_FALSE(peer::follows(own, {4, 45})) << "another process at the same count";
@@ -56,26 +56,26 @@ TEST(Starts, TheFileRoundTripsAndIsChecked) {
 }
 
 // A hello and a call travel on different connections, so the older of them may come last.
-TEST(Starts, AnOvertakenHelloDoesNotRenewADoubt) {
+TEST(Starts, ADelayedHelloDoesNotMarkAPeerStaleAgain) {
   io::sim::SimWorld sim(1);
   const io::sim::HostId host = sim.add_host("10.0.0.1");
   sim.disk(host).make_durable_dir("/vol");
   const io::World world = sim.start_process(host);
   const MemberId other(2);
   std::unique_ptr<StartGuard> guard;
-  std::vector<bool> in_doubt;
+  std::vector<bool> stale;
   auto hear = [&](uint64_t process, std::vector<Start> own) {
     peer::Starts starts;
     starts.process = process;
     starts.own = std::move(own);
-    guard->heard(other, 0, std::move(starts), true);
-    in_doubt.push_back(guard->in_doubt(other));
+    guard->on_peer_starts(other, 0, std::move(starts), true);
+    stale.push_back(guard->stale(other));
   };
   sim.post(host, [&] {
     guard = *StartGuard::open(world, "/vol", MemberId(1), 1, false);
     peer::Starts third;  // has recorded the start that the copy lacks
     third.known = {{other, {2, 22}}};
-    guard->heard(MemberId(3), 1, third, true);
+    guard->on_peer_starts(MemberId(3), 1, third, true);
     hear(22, {{1, 11}, {2, 22}});
     hear(33, {{1, 11}, {3, 33}});           // an older copy
     hear(33, {{1, 11}, {2, 22}, {3, 33}});  // brought up to date
@@ -83,7 +83,7 @@ TEST(Starts, AnOvertakenHelloDoesNotRenewADoubt) {
     hear(44, {{1, 11}, {4, 44}});           // the older copy once more
   });
   sim.run_for(kSecond);
-  EXPECT_EQ(in_doubt, (std::vector{false, true, false, false, true}));
+  EXPECT_EQ(stale, (std::vector{false, true, false, false, true}));
 }
 
 class OldCopies : public ::testing::Test {
@@ -137,12 +137,12 @@ TEST_F(OldCopies, DoNotVoteBeforeALeaderHasBroughtThemUpToDate) {
   cluster.start(2);
   cluster.start(1);
   cluster.run_for(10 * kSecond);
-  EXPECT_TRUE(cluster.node(2).start_guard().in_doubt());
+  EXPECT_TRUE(cluster.node(2).start_guard().stale());
   EXPECT_FALSE(cluster.node(1).has_leader()) << "no majority without the older copy";
 
   cluster.start(0);
   ASSERT_TRUE(serve({0, 1, 2}));
-  EXPECT_TRUE(cluster.wait([&] { return !cluster.node(2).start_guard().in_doubt(); }));
+  EXPECT_TRUE(cluster.wait([&] { return !cluster.node(2).start_guard().stale(); }));
   put(2, "after", 3);  // its requests are not treated as duplicates
   for (size_t m = 0; m < 3; ++m)
     for (int i = 0; i < 5; ++i)
@@ -154,7 +154,7 @@ TEST_F(OldCopies, DoNotVoteBeforeALeaderHasBroughtThemUpToDate) {
 }
 
 // A request pending on the stale member has the same ID as one that is already in the log.
-TEST_F(OldCopies, AnswerNobodyWithWhatTheySaidBefore) {
+TEST_F(OldCopies, DoNotCompleteRequestsWithEarlierResults) {
   io::sim::DiskCopy old = copy(2);
   ASSERT_TRUE(serve({0, 1, 2}));
   put(2, "before", 20);
@@ -182,23 +182,23 @@ TEST_F(OldCopies, AnswerNobodyWithWhatTheySaidBefore) {
 }
 
 // The stale state is persistent, so a restart does not clear it.
-TEST_F(OldCopies, StayInDoubtOverAStart) {
+TEST_F(OldCopies, StayStaleAcrossARestart) {
   io::sim::DiskCopy old = copy(2);
   ASSERT_TRUE(serve({0, 1, 2}));
   cluster.kill(0);
   put_back(2, old);
   cluster.start(2);
-  ASSERT_TRUE(cluster.wait([&] { return cluster.running(2) && cluster.node(2).start_guard().in_doubt(); }));
+  ASSERT_TRUE(cluster.wait([&] { return cluster.running(2) && cluster.node(2).start_guard().stale(); }));
   cluster.run_for(kSecond);
   cluster.kill(1);
   cluster.kill(2);
   cluster.start(2);
   cluster.run_for(3 * kSecond);
-  EXPECT_TRUE(cluster.node(2).start_guard().in_doubt());
+  EXPECT_TRUE(cluster.node(2).start_guard().stale());
   EXPECT_FALSE(cluster.node(2).has_leader());
 }
 
-TEST_F(OldCopies, AreTakenWhenTheOperatorSaysSo) {
+TEST_F(OldCopies, AreAcceptedWithTheFlag) {
   io::sim::DiskCopy old = copy(2);
   ASSERT_TRUE(serve({0, 1, 2}));
   cluster.kill(0);
@@ -209,7 +209,7 @@ TEST_F(OldCopies, AreTakenWhenTheOperatorSaysSo) {
   put(1, "key", 1);
 }
 
-TEST_F(OldCopies, BesideTheirOriginalEndAndSayWhy) {
+TEST_F(OldCopies, ExitIfTheOriginalIsRunning) {
   io::sim::DiskCopy clone = copy(2);
   ASSERT_TRUE(serve({0, 1, 2}));
   put(0, "key", 3);
@@ -222,7 +222,7 @@ TEST_F(OldCopies, BesideTheirOriginalEndAndSayWhy) {
   EXPECT_EQ(cluster.get_local(2, "key2"), "x");
 }
 
-TEST_F(OldCopies, EndAsSoonWhenTheyWaitToBeDialed) {
+TEST_F(OldCopies, ExitPromptlyEvenIfTheyWaitToBeDialed) {
   size_t highest = 0;
   for (size_t m : {1, 2})
     if (cluster.node(m).member_id() > cluster.node(highest).member_id()) highest = m;
@@ -234,7 +234,7 @@ TEST_F(OldCopies, EndAsSoonWhenTheyWaitToBeDialed) {
 }
 
 // The copy connected while the original was briefly down. The original then replaces it.
-TEST_F(OldCopies, ThatAreStillInDoubtGiveWay) {
+TEST_F(OldCopies, YieldToTheOriginalWhileStale) {
   cluster.kill(2);
   io::sim::DiskCopy clone = io::sim::copy_files(cluster.world().disk(cluster.host(2)));
   cluster.start(2);
@@ -243,7 +243,7 @@ TEST_F(OldCopies, ThatAreStillInDoubtGiveWay) {
   cluster.kill(2);
   put_back(3, clone);
   cluster.start(3);
-  ASSERT_TRUE(cluster.wait([&] { return cluster.running(3) && cluster.node(3).start_guard().in_doubt(); }));
+  ASSERT_TRUE(cluster.wait([&] { return cluster.running(3) && cluster.node(3).start_guard().stale(); }));
   cluster.start(2);
   EXPECT_TRUE(serve({1, 2}));
   EXPECT_TRUE(cluster.wait([&] { return !cluster.fatal(3).empty(); }));
@@ -252,7 +252,7 @@ TEST_F(OldCopies, ThatAreStillInDoubtGiveWay) {
 
 // Two copies made together form a majority that cannot detect that it is stale. The third member detects this when it
 // returns, and must not mix the two histories.
-TEST_F(OldCopies, MadeTogetherGoOnAndWhoKnowsMoreEnds) {
+TEST_F(OldCopies, MadeTogetherServeAndTheNewerMemberExits) {
   cluster.kill(1);
   cluster.kill(2);
   std::vector<io::sim::DiskCopy> old;

@@ -33,7 +33,7 @@ std::string write(TestCluster& cluster, size_t member, const v2::Command& comman
 
 const v2::Tree& tree(TestCluster& cluster, size_t member) { return cluster.node(member).state().v2(); }
 
-TEST(V2Store, WritesAreRefusedByNameUntilAllMembersKnowThem) {
+TEST(V2Store, WritesAreRejectedUntilAllMembersSupportThem) {
   std::array<uint32_t, 3> known = {state::kLevelV2, state::kLevelV2, state::kLevelReplace};
   TestCluster cluster(3, [&](size_t member, Config& config) { config.feature_level = known.at(member); });
   cluster.form();

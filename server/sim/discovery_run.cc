@@ -33,24 +33,24 @@ constexpr io::Nanos kPauseMax = 9 * kSecond;  // longer than a request may take
 constexpr io::Nanos kSettleMax = 180 * kSecond;
 // The longest back-off, the three requests of a listing with its authentication or of a registration, and a pause.
 constexpr io::Nanos kSilenceMax = discovery::kBackoffMax + 21 * kSecond + kPauseMax;
-constexpr io::Nanos kLookInterval = 100 * kMillisecond;
+constexpr io::Nanos kCheckInterval = 100 * kMillisecond;
 
 enum class Way : uint8_t { kUrlOfKeys, kTokenOfKeys, kUrlOfService, kTokenOfService, kSrv, kStatic };
 constexpr std::array<const char*, 6> kWayNames = {
     "URL in v2 keys", "token in v3 keys", "URL of the service", "token of the service", "SRV", "static"};
 
 // A logger that records when its process last logged.
-class Voice final : public io::Logger {
+class ActivityLogger final : public io::Logger {
  public:
   void log(io::LogLevel level, std::string_view message, std::initializer_list<io::Field> fields) override {
     if (level == io::LogLevel::kDebug) return;
-    heard(message);
+    on_line(message);
     inner->log(level, message, fields);
   }
   bool enabled(io::LogLevel level) const override { return level != io::LogLevel::kDebug; }
 
   io::Logger* inner = nullptr;
-  std::function<void(std::string_view message)> heard;
+  std::function<void(std::string_view message)> on_line;
 };
 
 class Names final : public discovery::Resolver {
@@ -106,7 +106,7 @@ struct Machine {
   Phase phase = Phase::kDown;
   bool wiped = false;
   io::Nanos spoke_at = 0;
-  Voice voice;
+  ActivityLogger logger;
   io::World world;
   std::unique_ptr<discovery::Rendezvous> rendezvous;
   std::unique_ptr<server_member::Member> member;
@@ -154,8 +154,8 @@ class Run {
     faulty_ = false;
     sim_.heal_all_links();
     for (Machine& m : machines_) sim_.disk(m.host).crash_at_operation(0, false);
-    if (!run_until(kSettleMax, [this] { return all_are_settled(); }) && wrong_.empty()) check_those_left();
-    return {wrong_, counts_, sim_.scheduler().trace_hash()};
+    if (!run_until(kSettleMax, [this] { return all_are_settled(); }) && failure_.empty()) check_those_left();
+    return {failure_, counts_, sim_.scheduler().trace_hash()};
   }
 
  private:
@@ -174,16 +174,16 @@ class Run {
       std::fprintf(stderr, "%.6f -- %s %s\n", static_cast<double>(sim_.now()) / 1e9, what.c_str(), who.c_str());
   }
 
-  void found_wrong(const std::string& what) {
-    if (wrong_.empty()) wrong_ = what;
+  void fail(const std::string& what) {
+    if (failure_.empty()) failure_ = what;
   }
 
   bool run_until(io::Nanos limit, const std::function<bool()>& is_over) {
-    for (const io::Nanos end = sim_.now() + limit; sim_.now() < end && wrong_.empty(); sim_.run_for(kLookInterval)) {
+    for (const io::Nanos end = sim_.now() + limit; sim_.now() < end && failure_.empty(); sim_.run_for(kCheckInterval)) {
       if (is_over()) return true;
       for (const Machine& m : machines_)
         if (!m.keeper && m.phase == Phase::kStarting && sim_.now() - m.spoke_at > kSilenceMax)
-          found_wrong("a hang without a message: " + m.name);
+          fail("a hang without a message: " + m.name);
     }
     return false;
   }
@@ -205,7 +205,7 @@ class Run {
       administer("POST", base + "/v3/kv/put",
                  R"({"key":")" + base64("/_etcd/registry/t/_config/size") + R"(","value":")" + base64(size) + "\"}",
                  keep);
-    if (!run_until(kSettleMax, [&answer] { return answer.has_value(); })) return found_wrong("no token was made");
+    if (!run_until(kSettleMax, [&answer] { return answer.has_value(); })) return fail("no token was made");
     if (has_service()) token_ = trimmed(has_url() ? *answer : answer->substr(answer->rfind('/') + 1));
   }
 
@@ -222,7 +222,7 @@ class Run {
   void administer(const std::string& method, const std::string& url, const std::string& body,
                   const std::function<void(std::string)>& done) {
     auto answered = [=, this](const Result<net::HttpResponse>& response) {
-      if (!wrong_.empty()) return;
+      if (!failure_.empty()) return;
       if (response.is_ok() && response->status / 100 == 2) return done(std::string(response->body.view()));
       after(500 * kMillisecond, [=, this] { administer(method, url, body, done); });
     };
@@ -241,7 +241,7 @@ class Run {
     m.address = network + std::to_string(number + 1);
     m.host = sim_.add_host(m.address);
     sim_.disk(m.host).make_durable_dir("/vol");
-    m.voice.heard = [this, &m](std::string_view message) { on_log_line(m, message); };
+    m.logger.on_line = [this, &m](std::string_view message) { on_log_line(m, message); };
     return m;
   }
 
@@ -250,7 +250,7 @@ class Run {
     m.phase = Phase::kStarting;
     m.spoke_at = sim_.now();
     m.world = sim_.start_process(m.host);
-    m.voice.inner = std::exchange(m.world.log, &m.voice);
+    m.logger.inner = std::exchange(m.world.log, &m.logger);
     if (faulty_ && !m.keeper && prng().chance(0.25)) {
       sim_.set_crash_point_end(prng().chance(0.5) ? End::kKill : End::kPowerCut);
       sim_.disk(m.host).crash_at_operation(1 + prng().below(prng().chance(0.5) ? 6 : 40), prng().chance(0.5));
@@ -345,7 +345,7 @@ class Run {
     const bool lost_token = token_vanishes_ && (text.starts_with("discovery: token not found") ||
                                                 text.starts_with("discovery: size key not found") ||
                                                 text.find("unknown or has expired") != std::string::npos);
-    if (!lost_data && !lost_token) found_wrong(m.name + " ended without a reason: " + text);
+    if (!lost_data && !lost_token) fail(m.name + " ended without a reason: " + text);
     note(lost_data ? "refused for lost data" : lost_token ? "ended for a lost token" : "ended", m.name + ": " + text);
     m.phase = Phase::kEnded;
     sim_.end_process(m.host, End::kKill);
@@ -430,21 +430,20 @@ class Run {
   void check_start(const Machine& m, const node::Node& node) {
     const storage::Identity& identity = node.store().identity();
     if (cluster_.value_or(identity.cluster) != identity.cluster)
-      found_wrong("two clusters: " + m.name + " is in " + hex(identity.cluster.value) + ", another server in " +
-                  hex(cluster_->value));
+      fail("two clusters: " + m.name + " is in " + hex(identity.cluster.value) + ", another server in " +
+           hex(cluster_->value));
     cluster_ = identity.cluster;
     std::set<std::string> urls;
     for (const auto& [id, member] : node.members()) urls.insert(member.peer_urls.begin(), member.peer_urls.end());
     check_members(m, urls);
     if (stores_.emplace(identity.member, identity.store).first->second != identity.store)
-      found_wrong("a member came back without its data: " + m.name);
+      fail("a member came back without its data: " + m.name);
     note("member started", m.name);
   }
 
   void check_members(const Machine& m, const std::set<std::string>& urls) {
     if (urls.size() != size_ || member_urls_.value_or(urls) != urls)
-      found_wrong("two clusters: " + m.name +
-                  " has a different member list than another server, or the wrong cluster size");
+      fail("two clusters: " + m.name + " has a different member list than another server, or the wrong cluster size");
     member_urls_ = urls;
   }
 
@@ -456,7 +455,7 @@ class Run {
   bool all_are_settled() {
     if (servers_in(Phase::kDown) + servers_in(Phase::kStarting) > 0) return false;
     if (servers_in(Phase::kEnded) == 0 && servers_in(Phase::kServes) != size_)
-      found_wrong(std::to_string(servers_in(Phase::kServes)) + " members serve, of " + std::to_string(size_));
+      fail(std::to_string(servers_in(Phase::kServes)) + " members serve, of " + std::to_string(size_));
     if (servers_in(Phase::kEnded) == 0) note("cluster formed");
     return true;
   }
@@ -467,7 +466,7 @@ class Run {
     for (const Machine& m : machines_) members += !m.keeper && m.member ? 1 : 0;
     for (const Machine& m : machines_)
       if (!m.keeper && m.phase == Phase::kStarting && (!m.member || members > size_ / 2))
-        found_wrong(m.name + " neither serves nor exits");
+        fail(m.name + " neither serves nor exits");
     note("left without a majority");
   }
 
@@ -486,7 +485,7 @@ class Run {
   std::optional<ClusterId> cluster_;
   std::optional<std::set<std::string>> member_urls_;
   std::map<MemberId, StoreId> stores_;
-  std::string wrong_;
+  std::string failure_;
   std::map<std::string, uint64_t> counts_;
   io::sim::SimWorld sim_;
 };

@@ -52,7 +52,7 @@ KeptVersions::KeptVersions(uint64_t seed, bool trace, Counters* counters)
   if (trace) cluster_.world().set_log(io::LogLevel::kDebug, true);
   cluster_.on_gave_up = [this](const Cluster::GaveUp& g) {
     const bool failed_sync = g.why.message().find("Input/output error") != std::string_view::npos;
-    if (!failed_sync) wrong(Cluster::name(g.member) + " gave up: " + g.why.to_string());
+    if (!failed_sync) fail(Cluster::name(g.member) + " gave up: " + g.why.to_string());
   };
   cluster_.on_ended = [this](size_t member, io::sim::End) {
     for (auto& watcher : watchers_) watcher->member_ended(member);
@@ -70,19 +70,19 @@ std::string KeptVersions::run() {
   });
   nemesis_.calm();
   settle();
-  for (const Read& one : reads_) judge(one);
-  for (const auto& watcher : watchers_) judge(watcher->log());
-  return wrong_;
+  for (const Read& one : reads_) verify(one);
+  for (const auto& watcher : watchers_) verify(watcher->log());
+  return failure_;
 }
 
-void KeptVersions::wrong(const std::string& what) {
-  if (wrong_.empty())
-    wrong_ = "keep-versions, at " + std::to_string(static_cast<double>(cluster_.now()) / 1e9) + " s: " + what;
+void KeptVersions::fail(const std::string& what) {
+  if (failure_.empty())
+    failure_ = "keep-versions, at " + std::to_string(static_cast<double>(cluster_.now()) / 1e9) + " s: " + what;
 }
 
 bool KeptVersions::wait(Nanos limit, const std::function<bool()>& condition) {
   for (const Nanos end = cluster_.now() + limit; !condition(); compare_members()) {
-    if (cluster_.now() >= end || !wrong_.empty()) return false;
+    if (cluster_.now() >= end || !failure_.empty()) return false;
     cluster_.world().run_for(25 * kMillisecond);
   }
   return true;
@@ -98,7 +98,7 @@ bool KeptVersions::all_members(const std::function<bool(const node::Node&)>& con
 void KeptVersions::form() {
   for (size_t m = 0; m < kMembers; ++m) cluster_.start(m);
   auto ready = [](const node::Node& n) { return n.published() && n.state().feature_level() >= state::kLevelKeep; };
-  if (!wait(kSoon, [&] { return all_members(ready); })) wrong("the members formed no cluster");
+  if (!wait(kSoon, [&] { return all_members(ready); })) fail("the members formed no cluster");
   add_watcher(kFreeKey, "", &free_);
   add_watcher(limited_key(0), "", &limited_);
   add_watcher("a", "z", &limited_);
@@ -122,7 +122,7 @@ void KeptVersions::act() {
   put(key, keep);
   prng_.chance(0.5) ? read(key, "") : read("a", "z");
   if (prng_.chance(0.005)) compact();
-  if (prng_.chance(0.05)) ask_hash();
+  if (prng_.chance(0.05)) request_hash();
   for (auto& watcher : watchers_) {
     const size_t member = prng_.below(kMembers);
     if (prng_.chance(0.01)) watcher->detach();
@@ -147,9 +147,9 @@ void KeptVersions::read(const std::string& key, const std::string& range_end) {
   auto answered = [this, asked](const Status& status, const mvcc::RangeResult* result) {
     if (status == mvcc::err_compacted() && asked->revision >= free_.compact_asked) {
       ++counters_->reads_below_floor;
-      if (asked->key == kFreeKey) wrong("a key without a limit has lost revision " + std::to_string(asked->revision));
+      if (asked->key == kFreeKey) fail("a key without a limit has lost revision " + std::to_string(asked->revision));
     }
-    if (status.code() == Code::kNotFound || status.code() == Code::kDataLoss) wrong("a read: " + status.to_string());
+    if (status.code() == Code::kNotFound || status.code() == Code::kDataLoss) fail("a read: " + status.to_string());
     if (!status.is_ok()) return;
     for (const mvcc::KeyValue& kv : result->kvs.items)
       asked->found[std::string(kv.key)] = {std::string(kv.key), std::string(kv.value), 0, kv.mod_revision, 0, 0};
@@ -169,12 +169,12 @@ void KeptVersions::compact() {
   });
 }
 
-void KeptVersions::ask_hash() {
+void KeptVersions::request_hash() {
   auto answered = [this](const Status& status, const node::HashReply& reply) {
     if (!status.is_ok()) return;
     const storage::HashKv& kv = reply.kv;
     if (hashes_.try_emplace({kv.hash_revision, kv.compact_revision}, kv.hash).first->second != kv.hash)
-      wrong("two hashes of revision " + std::to_string(kv.hash_revision) + " differ");
+      fail("two hashes of revision " + std::to_string(kv.hash_revision) + " differ");
   };
   const int64_t revision = 1 + (newest_ - 1) / kHashEvery * kHashEvery;
   cluster_.in_turn(prng_.below(kMembers),
@@ -190,7 +190,7 @@ void KeptVersions::settle() {
       if (prng_.chance(0.2)) put(key, keep);
       return false;
     });
-    if (!trimmed) return wrong(key + " does not converge to " + std::to_string(keep) + " revisions on all members");
+    if (!trimmed) return fail(key + " does not converge to " + std::to_string(keep) + " revisions on all members");
   }
 }
 
@@ -203,15 +203,15 @@ void KeptVersions::compare_members() {
   for (size_t m = 0; m < kMembers; ++m) {
     const node::Node* node = cluster_.node(m);
     if (node == nullptr || node->keyspace().unloaded()) continue;
-    if (node->state().alarms().any(state::AlarmType::kCorrupt)) wrong("the alarm CORRUPT is raised");
+    if (node->state().alarms().any(state::AlarmType::kCorrupt)) fail("the alarm CORRUPT is raised");
     const uint64_t hash = node->state().hash();
     if (hashes.try_emplace(node->applied(), hash).first->second != hash)
-      wrong("members differ at applied index " + std::to_string(node->applied().value));
+      fail("members differ at applied index " + std::to_string(node->applied().value));
   }
 }
 
 // A put of unknown outcome may lie between the last acknowledged one and the revision that is read.
-void KeptVersions::judge(const Read& read) {
+void KeptVersions::verify(const Read& read) {
   for (const auto& [key, values] : acknowledged_) {
     auto after = values.upper_bound(read.revision);
     if (!in_range(key, read.key, read.range_end) || after == values.begin()) continue;
@@ -219,14 +219,14 @@ void KeptVersions::judge(const Read& read) {
     auto got = read.found.find(key);
     const int64_t mod = got == read.found.end() ? 0 : got->second.mod_revision;
     if (mod < revision || mod > read.revision || (mod == revision && got->second.value != value))
-      wrong("a read of " + key + " at " + std::to_string(read.revision) + " got revision " + std::to_string(mod) +
-            ", not the value of " + std::to_string(revision));
+      fail("a read of " + key + " at " + std::to_string(read.revision) + " got revision " + std::to_string(mod) +
+           ", not the value of " + std::to_string(revision));
   }
 }
 
-void KeptVersions::judge(const WatchLog& watch) {
+void KeptVersions::verify(const WatchLog& watch) {
   const std::string who = "the watcher of " + watch.key + " " + watch.range_end;
-  if (!watch.broken.empty()) return wrong(who + ": " + watch.broken);
+  if (!watch.broken.empty()) return fail(who + ": " + watch.broken);
   std::set<int64_t> accounted;
   for (const WatchLog::Seen& seen : watch.seen) accounted.insert(seen.event.kv.mod_revision);
   for (const WatchLog::Gap& gap : watch.gaps)
@@ -235,7 +235,7 @@ void KeptVersions::judge(const WatchLog& watch) {
     if (!in_range(key, watch.key, watch.range_end)) continue;
     for (const auto& [revision, value] : values)
       if (revision < watch.next && !accounted.contains(revision))
-        return wrong(who + " missed revision " + std::to_string(revision) + " and was not canceled");
+        return fail(who + " missed revision " + std::to_string(revision) + " and was not canceled");
   }
 }
 

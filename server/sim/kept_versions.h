@@ -42,20 +42,20 @@ class KeptVersions {
   void put(const std::string& key, std::optional<uint16_t> keep);
   void read(const std::string& key, const std::string& range_end);
   void compact();
-  void ask_hash();
+  void request_hash();
   void settle();
   bool has_exactly(const std::string& key, uint16_t keep);
   void compare_members();
-  void judge(const Read& read);
-  void judge(const WatchLog& watch);
+  void verify(const Read& read);
+  void verify(const WatchLog& watch);
 
   bool wait(Nanos limit, const std::function<bool()>& condition);
   bool all_members(const std::function<bool(const node::Node&)>& condition);
-  void wrong(const std::string& what);
+  void fail(const std::string& what);
 
   Counters* counters_;
   io::sim::Prng prng_;
-  std::string wrong_;
+  std::string failure_;
   std::map<std::string, std::map<int64_t, std::string>> acknowledged_;  // values by key and revision
   std::vector<Read> reads_;
   std::map<std::pair<int64_t, int64_t>, uint32_t> hashes_;  // by revision and compact revision

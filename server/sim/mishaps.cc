@@ -31,7 +31,7 @@ Mishap::Mishap(uint64_t seed, bool trace, Counters* counters)
     : trace_(trace), counters_(counters), prng_(seed ^ 0x315A9A9), cluster_(seed, choose_config(seed), counters) {
   cluster_.trace = trace;
   if (trace) cluster_.world().set_log(io::LogLevel::kDebug, true);
-  cluster_.on_gave_up = [this](const Cluster::GaveUp& g) { gave_up_[g.member] = g.why.to_string(); };
+  cluster_.on_gave_up = [this](const Cluster::GaveUp& g) { fatal_errors_[g.member] = g.why.to_string(); };
   if (v2::kind_of(seed) != v2::Kind::kNone) v2_ = std::make_unique<v2::Connection>(v2::add_client_machine(cluster_));
 }
 
@@ -40,7 +40,7 @@ Mishap::~Mishap() = default;
 std::string Mishap::run() {
   form();
   write(20);
-  if (!wrong_.empty()) return wrong_;
+  if (!failure_.empty()) return failure_;
   switch (prng_.below(4)) {
     case 0:
       clone_beside_its_original();
@@ -49,22 +49,22 @@ std::string Mishap::run() {
       copies_put_back_together();
       break;
     case 2:
-      forced_alone();
+      forced_new_cluster();
       break;
     default:
       rotten_leader();
   }
-  return wrong_;
+  return failure_;
 }
 
-void Mishap::say(const std::string& what) {
+void Mishap::record_step(const std::string& what) {
   cluster_.world().scheduler().mix(what);
   if (trace_) std::fprintf(stderr, "%.6f mishap: %s\n", static_cast<double>(cluster_.now()) / 1e9, what.c_str());
 }
 
-void Mishap::wrong(const std::string& what) {
-  if (wrong_.empty())
-    wrong_ = "mishap, at " + std::to_string(static_cast<double>(cluster_.now()) / 1e9) + " s: " + what;
+void Mishap::fail(const std::string& what) {
+  if (failure_.empty())
+    failure_ = "mishap, at " + std::to_string(static_cast<double>(cluster_.now()) / 1e9) + " s: " + what;
 }
 
 bool Mishap::wait(io::Nanos limit, const std::function<bool()>& condition) {
@@ -85,7 +85,7 @@ void Mishap::form() {
     }
     return cluster_.leader() >= 0;
   });
-  if (!formed) wrong("the members formed no cluster");
+  if (!formed) fail("the members formed no cluster");
 }
 
 void Mishap::stop_all() {
@@ -98,7 +98,7 @@ void Mishap::catch_up(size_t member) {
   for (size_t m = 0; m < kMembers; ++m)
     if (const node::Node* node = cluster_.node(m)) committed = std::max(committed, node->raft().commit());
   if (!wait(kSoon, [&] { return cluster_.node(member) && cluster_.node(member)->raft().durable_index() >= committed; }))
-    wrong(Cluster::name(member) + " does not catch up");
+    fail(Cluster::name(member) + " does not catch up");
 }
 
 void Mishap::cut_off(size_t member) {
@@ -129,7 +129,7 @@ bool Mishap::put(size_t member, const std::string& key) {
 void Mishap::write(size_t keys) {
   for (size_t i = 0; i < keys; ++i) {
     const std::string key = "k" + std::to_string(1'000'000 + next_key_++);
-    if (!wait(kSoon, [&] { return put(any(), key); })) return wrong("a write is never acknowledged");
+    if (!wait(kSoon, [&] { return put(any(), key); })) return fail("a write is never acknowledged");
   }
 }
 
@@ -164,7 +164,7 @@ bool Mishap::put_v2(size_t member, const std::string& key, const std::string& va
   request.method = "PUT";
   request.path = "/" + key;
   request.value = value;
-  if (!ask_v2(member, request)) return false;
+  if (!request_v2(member, request)) return false;
   kept_[key] = value;
   return true;
 }
@@ -172,18 +172,18 @@ bool Mishap::put_v2(size_t member, const std::string& key, const std::string& va
 bool Mishap::read_v2(size_t member, bool serializable, std::map<std::string, std::string>& found) {
   v2::Request request;
   request.quorum = !serializable;
-  const std::optional<v2::Answer> answer = ask_v2(member, request);
+  const std::optional<v2::Answer> answer = request_v2(member, request);
   if (!answer) return false;
   for (const v2::Node& node : answer->listing)
     if (!node.dir) found[node.path.substr(1)] = node.value;
   return true;
 }
 
-std::optional<v2::Answer> Mishap::ask_v2(size_t member, const v2::Request& request) {
+std::optional<v2::Answer> Mishap::request_v2(size_t member, const v2::Request& request) {
   std::optional<v2::Answer> answer;
   bool ended = false;
-  v2_->ask(Cluster::client_address(member), request, [&](v2::Response& response, bool over) {
-    if (response.whole) answer = v2::parse_answer(response.body);
+  v2_->send_request(Cluster::client_address(member), request, [&](v2::Response& response, bool over) {
+    if (response.complete) answer = v2::parse_answer(response.body);
     ended = over;
   });
   wait(10 * kSecond, [&] { return ended; });
@@ -194,12 +194,12 @@ std::optional<v2::Answer> Mishap::ask_v2(size_t member, const v2::Request& reque
 void Mishap::must_serve(size_t member, const char* when) {
   const std::string key = "k" + std::to_string(1'000'000 + next_key_++);
   if (!wait(kSoon, [&] { return put(member, key); }))
-    return wrong(Cluster::name(member) + " serves no writes " + when + "; " + gave_up_[member]);
+    return fail(Cluster::name(member) + " serves no writes " + when + "; " + fatal_errors_[member]);
   std::map<std::string, std::string> found;
   if (!wait(kSoon, [&] { return read(member, false, found); }))
-    return wrong(Cluster::name(member) + " serves no reads " + when);
+    return fail(Cluster::name(member) + " serves no reads " + when);
   for (const auto& [name, value] : kept_)
-    if (found[name] != value) return wrong(Cluster::name(member) + " has lost " + name + " " + when);
+    if (found[name] != value) return fail(Cluster::name(member) + " has lost " + name + " " + when);
 }
 
 // The other members have recorded a later start than the copy's, and the original is running.
@@ -218,15 +218,15 @@ void Mishap::clone_beside_its_original() {
         return false;
     return true;
   });
-  if (!known) return wrong(Cluster::name(member) + " does not come back");
+  if (!known) return fail(Cluster::name(member) + " does not come back");
   write(prng_.below(10));
-  say("start a copy of " + Cluster::name(member) + " on another machine");
+  record_step("start a copy of " + Cluster::name(member) + " on another machine");
   io::sim::put_back(cluster_.world(), cluster_.host(kCloneMachine), copy, kVolume);
   cluster_.start(kCloneMachine);
-  if (!wait(kSoon, [this] { return !gave_up_[kCloneMachine].empty(); }))
-    return wrong("a copy of " + Cluster::name(member) + " runs beside its original");
-  if (gave_up_[kCloneMachine].find("another process") == std::string::npos)
-    return wrong("a duplicate process exited with an unexpected error: " + gave_up_[kCloneMachine]);
+  if (!wait(kSoon, [this] { return !fatal_errors_[kCloneMachine].empty(); }))
+    return fail("a copy of " + Cluster::name(member) + " runs beside its original");
+  if (fatal_errors_[kCloneMachine].find("another process") == std::string::npos)
+    return fail("a duplicate process exited with an unexpected error: " + fatal_errors_[kCloneMachine]);
   write(5);
   for (size_t m = 0; m < kMembers; ++m) must_serve(m, "after a copy was started beside its original");
 }
@@ -242,7 +242,7 @@ void Mishap::copies_put_back_together() {
   const size_t kept_newer = prng_.below(2) == 0 ? any() : kMembers;  // this member's data is not restored
   if (kept_newer < kMembers) catch_up(kept_newer);
   stop_all();
-  say("put copies back, but not that of " + (kept_newer < kMembers ? Cluster::name(kept_newer) : "nobody"));
+  record_step("put copies back, but not that of " + (kept_newer < kMembers ? Cluster::name(kept_newer) : "nobody"));
   kept_ = then;
   for (size_t m = 0; m < kMembers; ++m) {
     if (m == kept_newer) continue;
@@ -258,13 +258,13 @@ void Mishap::copies_put_back_together() {
 void Mishap::other_history(size_t member) {
   write(1 + prng_.below(10));
   cluster_.start(member);
-  if (!wait(kSoon, [&] { return !gave_up_[member].empty(); }))
-    return wrong(Cluster::name(member) + " keeps running with a diverged history");
-  if (gave_up_[member].find("contradicts") == std::string::npos)
-    wrong(Cluster::name(member) + " exited with an unexpected error: " + gave_up_[member]);
+  if (!wait(kSoon, [&] { return !fatal_errors_[member].empty(); }))
+    return fail(Cluster::name(member) + " keeps running with a diverged history");
+  if (fatal_errors_[member].find("contradicts") == std::string::npos)
+    fail(Cluster::name(member) + " exited with an unexpected error: " + fatal_errors_[member]);
 }
 
-void Mishap::forced_alone() {
+void Mishap::forced_new_cluster() {
   const size_t member = any();
   ++counters_->forced_alone;
   catch_up(member);  // it keeps what its own disk has
@@ -272,7 +272,7 @@ void Mishap::forced_alone() {
   cut_off(member);
   const std::map<std::string, std::string> then = kept_;
   write(prng_.below(10));
-  say("force " + Cluster::name(member) + " to go on alone");
+  record_step("force " + Cluster::name(member) + " to go on alone");
   cluster_.adjust = [member](size_t m, node::Config& config) { config.force_new_cluster = m == member; };
   cluster_.start(member);
   auto alone = [&] {
@@ -280,7 +280,7 @@ void Mishap::forced_alone() {
     return node != nullptr && node->published() && node->is_leader() && node->members().size() == 1;
   };
   if (!wait(kSoon, alone))
-    return wrong(Cluster::name(member) + " did not form a single-member cluster; " + gave_up_[member]);
+    return fail(Cluster::name(member) + " did not form a single-member cluster; " + fatal_errors_[member]);
   cluster_.world().heal_all_links();
   wait(30 * kSecond, [] { return false; });
   const std::map<std::string, std::string> now = kept_;
@@ -289,32 +289,32 @@ void Mishap::forced_alone() {
     must_serve(m, "after a member was started with --force-new-cluster");
     if (m == member) kept_ = now;
   }
-  if (!alone()) wrong(Cluster::name(member) + " did not remain a single-member cluster");
+  if (!alone()) fail(Cluster::name(member) + " did not remain a single-member cluster");
 }
 
 void Mishap::rotten_leader() {
-  if (!wait(kSoon, [this] { return cluster_.leader() >= 0; })) return wrong("no leader was elected");
+  if (!wait(kSoon, [this] { return cluster_.leader() >= 0; })) return fail("no leader was elected");
   const auto leader = static_cast<size_t>(cluster_.leader());
   const uint64_t before = cluster_.node(leader)->stats().checkpoints;
   cluster_.in_turn(leader, [](node::Node& node) { node.checkpointer().request(); });
-  if (!wait(kSoon, [&] { return cluster_.node(leader)->stats().checkpoints > before; })) return wrong("no checkpoint");
+  if (!wait(kSoon, [&] { return cluster_.node(leader)->stats().checkpoints > before; })) return fail("no checkpoint");
   ++counters_->rotten_leaders;
   io::sim::DiskImage& disk = cluster_.world().disk(cluster_.host(leader));
   for (const auto& [path, size] : disk.files()) {
     if (path.find("/seg-") == std::string::npos) continue;
-    say("rot in " + path + " of " + Cluster::name(leader));
+    record_step("rot in " + path + " of " + Cluster::name(leader));
     for (uint64_t at = 0; at < size; at += 256) [[maybe_unused]] Status flipped = disk.flip_bit(path, at, 3);
   }
   std::map<std::string, std::string> found;
   auto damaged = [&] { return cluster_.node(leader) != nullptr && !cluster_.node(leader)->store().damages().empty(); };
   const bool seen = wait(kSoon, [&] { return !read(leader, true, found) && damaged(); });
-  if (!seen) return wrong("damage of " + Cluster::name(leader) + " was not detected; " + gave_up_[leader]);
+  if (!seen) return fail("damage of " + Cluster::name(leader) + " was not detected; " + fatal_errors_[leader]);
   if (!wait(kSoon, [&] { return cluster_.leader() != static_cast<int>(leader); }))
-    return wrong(Cluster::name(leader) + " remains leader with damaged data");
+    return fail(Cluster::name(leader) + " remains leader with damaged data");
   if (!wait(kRepaired, [&] { return cluster_.node(leader) != nullptr && !damaged(); }))
-    return wrong("the damaged data of " + Cluster::name(leader) + " is not replaced; " + gave_up_[leader]);
-  if (!gave_up_[leader].empty())
-    return wrong("damaged data caused the exit of " + Cluster::name(leader) + ": " + gave_up_[leader]);
+    return fail("the damaged data of " + Cluster::name(leader) + " is not replaced; " + fatal_errors_[leader]);
+  if (!fatal_errors_[leader].empty())
+    return fail("damaged data caused the exit of " + Cluster::name(leader) + ": " + fatal_errors_[leader]);
   for (size_t m = 0; m < kMembers; ++m) must_serve(m, "after the leader's data was damaged");
 }
 

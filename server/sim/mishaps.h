@@ -35,7 +35,7 @@ class Mishap {
   void clone_beside_its_original();
   void copies_put_back_together();
   void other_history(size_t member);
-  void forced_alone();
+  void forced_new_cluster();
   void rotten_leader();
 
   void form();
@@ -44,14 +44,14 @@ class Mishap {
   bool read(size_t member, bool serializable, std::map<std::string, std::string>& found);
   bool put_v2(size_t member, const std::string& key, const std::string& value);
   bool read_v2(size_t member, bool serializable, std::map<std::string, std::string>& found);
-  std::optional<v2::Answer> ask_v2(size_t member, const v2::Request& request);  // nullopt on failure
+  std::optional<v2::Answer> request_v2(size_t member, const v2::Request& request);  // nullopt on failure
   void must_serve(size_t member, const char* when);  // writes, then reads all acknowledged keys
   void stop_all();
   void catch_up(size_t member);
   void cut_off(size_t member);
   bool wait(io::Nanos limit, const std::function<bool()>& condition);
-  void wrong(const std::string& what);
-  void say(const std::string& what);
+  void fail(const std::string& what);
+  void record_step(const std::string& what);
   size_t any() { return prng_.below(kMembers); }
 
   static ClusterConfig choose_config(uint64_t seed);
@@ -59,9 +59,9 @@ class Mishap {
   bool trace_;
   Counters* counters_;
   io::sim::Prng prng_;
-  std::string wrong_;
+  std::string failure_;
   std::map<std::string, std::string> kept_;  // acknowledged writes
-  std::array<std::string, kMachines> gave_up_;
+  std::array<std::string, kMachines> fatal_errors_;
   uint64_t next_key_ = 1;
   Cluster cluster_;
   std::unique_ptr<v2::Connection> v2_;

@@ -10,7 +10,7 @@ using io::kSecond;
 OldCopies::OldCopies(Cluster* cluster, Counters* counters, bool wanted)
     : cluster_(cluster), counters_(counters), prng_(cluster->prng().fork(71)), wanted_(wanted) {}
 
-void OldCopies::say(const std::string& what) const {
+void OldCopies::record_step(const std::string& what) const {
   cluster_->world().scheduler().mix(what);
   if (trace) std::fprintf(stderr, "%.6f operator: %s\n", static_cast<double>(cluster_->now()) / 1e9, what.c_str());
 }
@@ -38,14 +38,14 @@ void OldCopies::make_copy() {
   const node::Node* node = cluster_->node(member_);
   if (node == nullptr || !node->published()) return later(100 * kMillisecond, kSecond, [this] { make_copy(); });
   counter_ = node->start_guard().counter();
-  say("copy the data of " + Cluster::name(member_));
+  record_step("copy the data of " + Cluster::name(member_));
   cluster_->end(member_, io::sim::End::kKill);
   copy_ = io::sim::copy_files(cluster_->world().disk(cluster_->host(member_)));
   wait_until_known();
 }
 
 // Returns whether all other members have durably recorded a later start.
-bool OldCopies::everybody_knows() const {
+bool OldCopies::all_recorded_later_start() const {
   auto* cluster = const_cast<Cluster*>(cluster_);
   const node::Node* node = cluster->node(member_);
   if (node == nullptr || !node->published() || node->start_guard().counter() <= counter_) return false;
@@ -59,7 +59,7 @@ bool OldCopies::everybody_knows() const {
 }
 
 void OldCopies::wait_until_known() {
-  if (everybody_knows()) return later(kSecond, 12 * kSecond, [this] { put_back(); });
+  if (all_recorded_later_start()) return later(kSecond, 12 * kSecond, [this] { put_back(); });
   later(10 * kMillisecond, 50 * kMillisecond, [this] { wait_until_known(); });
 }
 
@@ -70,7 +70,7 @@ void OldCopies::put_back() {
   cluster_->end(member_, io::sim::End::kKill);
   // Wait until none of the member's messages are in flight before restoring the copy.
   later(kSecond, 2 * kSecond, [this] {
-    say("put the older copy of " + Cluster::name(member_) + " back");
+    record_step("put the older copy of " + Cluster::name(member_) + " back");
     if (on_put_back) on_put_back(member_);
     io::sim::put_back(cluster_->world(), cluster_->host(member_), copy_, "/vol");
     cluster_->hold(member_, false);

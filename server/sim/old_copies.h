@@ -27,8 +27,8 @@ class OldCopies {
   void make_copy();
   void wait_until_known();
   void put_back();
-  bool everybody_knows() const;
-  void say(const std::string& what) const;
+  bool all_recorded_later_start() const;
+  void record_step(const std::string& what) const;
   void later(io::Nanos low, io::Nanos high, std::function<void()> what);
 
   Cluster* cluster_;

@@ -134,7 +134,7 @@ TEST(ProxyKeepAlive, ClientsOutliveDeadAndSilentMembers) {
   }
 }
 
-TEST(ProxyKeepAlive, WithoutALeaderThoseWhoRequireOneAreTold) {
+TEST(ProxyKeepAlive, RequireLeaderStreamsFailWithoutALeader) {
   KeepAlives t;
   int64_t lease = t.w.grant(60);
   Stream &requires_leader = t.open({{"hasleader", "true"}}), &idle = t.open();

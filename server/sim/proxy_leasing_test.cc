@@ -109,7 +109,7 @@ TEST(ProxyLeasing, TheOwnerKeepsAKeyThatItWritesAndYieldsItToOthers) {
   EXPECT_EQ(w.metric(1, "revocations_total"), 1);
 }
 
-TEST(ProxyLeasing, ACutOffOwnerStopsAnsweringBeforeAWriterGoesOn) {
+TEST(ProxyLeasing, APartitionedOwnerStopsServingBeforeAWriteProceeds) {
   Leasing w;
   ASSERT_TRUE(w.put(0, "k", "old").is_ok() && w.cached(0, "k"));
   w.link_to_members(0, false);

@@ -12,9 +12,9 @@ constexpr Nanos kStampGrain = io::kMillisecond * 11 / 10;  // a stamp is rounded
 
 std::string at_index(uint64_t index) { return "v2 index " + std::to_string(index); }
 
-class Judge {
+class Checker {
  public:
-  explicit Judge(const Evidence& evidence)
+  explicit Checker(const Evidence& evidence)
       : evidence_(evidence),
         last_(evidence.last_index()),
         answered_(last_ + 1),
@@ -26,22 +26,22 @@ class Judge {
     for (const Op& op : evidence_.ops) sort_in(op);
     find_when_known();
     check_answers();
-    while (wrong_.empty() && model_.index() < last_) {
+    while (failure_.empty() && model_.index() < last_) {
       replay(model_.index() + 1);
       check_answers();
     }
     for (const Watch& watch : evidence_.watches)
-      if (wrong_.empty()) check_watch(watch);
+      if (failure_.empty()) check_watch(watch);
     for (const auto& [path, node] : model_.nodes())
-      if (node.expiration != 0) wrong("the v2 node " + path + " never expires");
-    return wrong_;
+      if (node.expiration != 0) fail("the v2 node " + path + " never expires");
+    return failure_;
   }
 
  private:
   enum class Due { kNo, kMaybe, kYes };
 
-  void wrong(std::string what) {
-    if (wrong_.empty()) wrong_ = std::move(what);
+  void fail(std::string what) {
+    if (failure_.empty()) failure_ = std::move(what);
   }
   const Applied& applied(uint64_t index) const { return evidence_.applied[index - kEmptyIndex - 1]; }
 
@@ -50,18 +50,18 @@ class Judge {
     if (op.outcome == Op::Outcome::kUnknown && op.request.writes()) unknown_.push_back(&op);
     if (op.outcome != Op::Outcome::kAnswered) return;
     if (op.index > last_ || op.index < kEmptyIndex + (op.answer.change ? 1 : 0))
-      return wrong("no member has the index of " + describe(op));
-    if (op.last_read && op.index != last_) wrong("a member stays behind " + at_index(last_) + ": " + describe(op));
+      return fail("no member has the index of " + describe(op));
+    if (op.last_read && op.index != last_) fail("a member stays behind " + at_index(last_) + ": " + describe(op));
     answered_[op.index].push_back(&op);
   }
 
   void check_level(const Op& op) {
     const bool named = op.answer.cause.starts_with(kLevelRefusal);
-    if (named && op.member_had_level) wrong("refused by a member that has the feature level: " + describe(op));
+    if (named && op.member_had_level) fail("refused by a member that has the feature level: " + describe(op));
     if (op.returned >= evidence_.level_proposed) return;
     const bool other_error = op.answer.error == kInternal && !named && !op.answer.cause.ends_with("server stopped");
     if (op.outcome == Op::Outcome::kAnswered || other_error)
-      wrong("not refused by name below the feature level: " + describe(op));
+      fail("not refused by name below the feature level: " + describe(op));
   }
 
   // Observing an index implies that all earlier changes have happened.
@@ -77,9 +77,9 @@ class Judge {
     for (const Op* op : answered_[model_.index()]) {
       if (op->answer.change) continue;
       if (const Answer expected = model_.preview(op->request, 0); expected != op->answer)
-        wrong(describe(*op) + "; the model says " + describe(expected));
+        fail(describe(*op) + "; the model says " + describe(expected));
       if ((op->request.writes() || op->request.quorum) && known_at_[op->index + 1] < op->invoked)
-        wrong("stale: " + describe(*op) + "; a later index was known before it was asked");
+        fail("stale: " + describe(*op) + "; a later index was known before it was asked");
     }
   }
 
@@ -90,24 +90,24 @@ class Judge {
     for (const Op* op : answered_[index])
       if (op->answer.change) owners.push_back(op);
     if (owners.size() > 1)
-      wrong(at_index(index) + " was given twice: " + describe(*owners[0]) + "; " + describe(*owners[1]));
+      fail(at_index(index) + " was given twice: " + describe(*owners[0]) + "; " + describe(*owners[1]));
     else if (!owners.empty())
       check_owner(*owners[0], index);
     else if (here.change.action != "expire")
       find_unknown_owner(index, what);
     else if (model_.expiry(here.change.node.path, here.stamp) != here.change || !stamped_since(0, index))
-      wrong("expired before its time: " + what);
+      fail("expired before its time: " + what);
     gone_[index] = model_.commit(here.change);
   }
 
   void check_owner(const Op& op, uint64_t index) {
     const Applied& here = applied(index);
     if (const Answer expected = model_.preview(op.request, here.stamp); expected != op.answer)
-      wrong(describe(op) + "; the model says " + describe(expected));
+      fail(describe(op) + "; the model says " + describe(expected));
     if (op.answer.change != here.change || op.request.refresh != here.refresh)
-      wrong(describe(op) + "; the members have " + describe(here.change));
-    if (known_at_[index] < op.invoked) wrong("its index was known before it was asked: " + describe(op));
-    if (!stamped_since(op.invoked, index)) wrong("not stamped by the leader's clock of then: " + describe(op));
+      fail(describe(op) + "; the members have " + describe(here.change));
+    if (known_at_[index] < op.invoked) fail("its index was known before it was asked: " + describe(op));
+    if (!stamped_since(op.invoked, index)) fail("not stamped by the leader's clock of then: " + describe(op));
   }
 
   bool stamped_since(Nanos since, uint64_t index) const {
@@ -125,7 +125,7 @@ class Judge {
         candidates_[index].push_back(op->id);
     }
     std::set<uint64_t> tried;
-    if (!assign(index, tried)) wrong("no operation is left to explain " + what);
+    if (!assign(index, tried)) fail("no operation is left to explain " + what);
   }
 
   // Deletes and refreshes have no unique value, so one operation may explain several changes. This is a bipartite
@@ -153,18 +153,18 @@ class Judge {
   void check_watch(const Watch& watch) {
     const std::string who = "the watcher of " + target_of(watch.request) + " at m" + std::to_string(watch.member + 1);
     if (watch.cleared_at != 0 && (watch.cleared_at > last_ || watch.cleared_at < watch.from + kEventsKept))
-      wrong(who + " is told at " + at_index(watch.cleared_at) + " that its history is cleared");
-    if (!watch.request.stream && watch.seen.size() > 1) wrong(who + " gets more than one event");
+      fail(who + " is told at " + at_index(watch.cleared_at) + " that its history is cleared");
+    if (!watch.request.stream && watch.seen.size() > 1) fail(who + " gets more than one event");
     uint64_t next = std::max(watch.from, kEmptyIndex + 1);
     auto skip_to = [&](uint64_t end) {
       for (; next < end; ++next)
-        if (due(watch.request, next) == Due::kYes) wrong(who + " misses " + describe(applied(next).change));
+        if (due(watch.request, next) == Due::kYes) fail(who + " misses " + describe(applied(next).change));
     };
     for (const Change& change : watch.seen) {
-      if (change.index() < next) return wrong(who + " goes back to " + describe(change));
+      if (change.index() < next) return fail(who + " goes back to " + describe(change));
       if (change.index() > last_ || change != applied(change.index()).change ||
           due(watch.request, change.index()) == Due::kNo)
-        return wrong(who + " must not see " + describe(change));
+        return fail(who + " must not see " + describe(change));
       skip_to(change.index());
       ++next;
     }
@@ -181,11 +181,11 @@ class Judge {
   std::vector<std::vector<std::string>> gone_;
   std::vector<std::vector<uint64_t>> candidates_;  // ids of the unknown operations that fit
   std::map<uint64_t, uint64_t> assigned_;          // the index of each unknown operation that has one
-  std::string wrong_;
+  std::string failure_;
 };
 
 }  // namespace
 
-std::string check_evidence(const Evidence& evidence) { return Judge(evidence).run(); }
+std::string check_evidence(const Evidence& evidence) { return Checker(evidence).run(); }
 
 }  // namespace fairlead::sim::v2

@@ -21,9 +21,9 @@ Request request(const char* method, const char* path, const char* value = "") {
 }
 
 // Builds a valid history with the model, one operation per second.
-class V2Judge : public testing::Test {
+class V2Checker : public testing::Test {
  public:
-  V2Judge() { evidence.level_proposed = 0; }
+  V2Checker() { evidence.level_proposed = 0; }
 
   Op& ask(const Request& r, Op::Outcome outcome = Op::Outcome::kAnswered) {
     now += kSecond;
@@ -70,7 +70,7 @@ class V2Judge : public testing::Test {
   Nanos now = 0;
 };
 
-TEST_F(V2Judge, AcceptsWhatIsRight) {
+TEST_F(V2Checker, AcceptsWhatIsRight) {
   set("/a/k", "1", 3);
   EXPECT_EQ(ask(request("POST", "/a", "2")).answer.change->node.path, "/a/00000000000000000003");
   EXPECT_EQ(ask(request("DELETE", "/a")).answer.error, kNotFile);
@@ -81,30 +81,30 @@ TEST_F(V2Judge, AcceptsWhatIsRight) {
   EXPECT_EQ(check_evidence(evidence), "");
 }
 
-TEST_F(V2Judge, FindsAnIndexThatWasGivenTwice) {
+TEST_F(V2Checker, FindsAnIndexThatWasGivenTwice) {
   Op twin = set("/k", "1");
   evidence.ops.push_back(twin);
   EXPECT_TRUE(finds("given twice"));
 }
 
-TEST_F(V2Judge, FindsALostWrite) {
+TEST_F(V2Checker, FindsALostWrite) {
   set("/k", "1");
   evidence.applied.clear();
   EXPECT_TRUE(finds("no member has"));
 }
 
-TEST_F(V2Judge, FindsAnUnknownWriteThatTookEffectTwice) {
+TEST_F(V2Checker, FindsAnUnknownWriteThatTookEffectTwice) {
   const Op& op = ask(request("PUT", "/k", "1"), Op::Outcome::kUnknown);
   apply(*model.preview(op.request, 0).change);
   EXPECT_TRUE(finds("no operation is left"));
 }
 
-TEST_F(V2Judge, FindsARefusedWriteThatTookEffect) {
+TEST_F(V2Checker, FindsARefusedWriteThatTookEffect) {
   ask(request("PUT", "/k", "1"), Op::Outcome::kRefused);
   EXPECT_TRUE(finds("no operation is left"));
 }
 
-TEST_F(V2Judge, LetsTheMoreGeneralOfTwoUnknownDeletesComeLate) {
+TEST_F(V2Checker, LetsTheMoreGeneralOfTwoUnknownDeletesComeLate) {
   set("/k", "1");
   ask(request("DELETE", "/k"), Op::Outcome::kUnknown);
   set("/k/x", "2");
@@ -115,7 +115,7 @@ TEST_F(V2Judge, LetsTheMoreGeneralOfTwoUnknownDeletesComeLate) {
   EXPECT_EQ(check_evidence(evidence), "");
 }
 
-TEST_F(V2Judge, FindsACompareThatFailedThoughEqual) {
+TEST_F(V2Checker, FindsACompareThatFailedThoughEqual) {
   set("/k", "1");
   Request swap = request("PUT", "/k", "2");
   swap.prev_index = 7;
@@ -125,7 +125,7 @@ TEST_F(V2Judge, FindsACompareThatFailedThoughEqual) {
   EXPECT_TRUE(finds("the model says compareAndSwap"));
 }
 
-TEST_F(V2Judge, FindsAStaleReadOnlyIfItAskedForAQuorum) {
+TEST_F(V2Checker, FindsAStaleReadOnlyIfItAskedForAQuorum) {
   Op& read = ask(request("GET", "/k"));
   set("/k", "1");
   read.invoked = read.returned = now + kSecond;
@@ -134,37 +134,37 @@ TEST_F(V2Judge, FindsAStaleReadOnlyIfItAskedForAQuorum) {
   EXPECT_TRUE(finds("stale"));
 }
 
-TEST_F(V2Judge, FindsAnEarlyExpiry) {
+TEST_F(V2Checker, FindsAnEarlyExpiry) {
   set("/k", "1", 3);
   expire("/k", 2);
   EXPECT_TRUE(finds("before its time"));
 }
 
-TEST_F(V2Judge, FindsAnExpiryByAStampFromTheFuture) {
+TEST_F(V2Checker, FindsAnExpiryByAStampFromTheFuture) {
   set("/k", "1", 3);
   expire("/k", 3);
   evidence.applied.back().first_seen -= kSecond;
   EXPECT_TRUE(finds("before its time"));
 }
 
-TEST_F(V2Judge, FindsAStampFromBeforeTheRequest) {
+TEST_F(V2Checker, FindsAStampFromBeforeTheRequest) {
   set("/k", "1");
   evidence.stamps.begin()->second -= kSecond;
   EXPECT_TRUE(finds("not stamped"));
 }
 
-TEST_F(V2Judge, FindsANodeThatNeverExpires) {
+TEST_F(V2Checker, FindsANodeThatNeverExpires) {
   set("/k", "1", 3);
   EXPECT_TRUE(finds("never expires"));
 }
 
-TEST_F(V2Judge, FindsAMemberThatStaysBehind) {
+TEST_F(V2Checker, FindsAMemberThatStaysBehind) {
   ask(request("GET", "")).last_read = true;
   set("/k", "1");
   EXPECT_TRUE(finds("stays behind"));
 }
 
-TEST_F(V2Judge, FindsEventsThatAreMissedRepeatedOrForeign) {
+TEST_F(V2Checker, FindsEventsThatAreMissedRepeatedOrForeign) {
   set("/k", "1");
   set("/k", "2");
   Watch& watch = watch_all();
@@ -180,7 +180,7 @@ TEST_F(V2Judge, FindsEventsThatAreMissedRepeatedOrForeign) {
   EXPECT_TRUE(finds("must not see"));
 }
 
-TEST_F(V2Judge, FindsAHistoryThatIsClearedTooSoon) {
+TEST_F(V2Checker, FindsAHistoryThatIsClearedTooSoon) {
   for (uint64_t i = 0; i <= kEventsKept; ++i) set("/k", "1");
   Watch& watch = evidence.watches.emplace_back();
   watch.cleared_at = model.index();
@@ -190,7 +190,7 @@ TEST_F(V2Judge, FindsAHistoryThatIsClearedTooSoon) {
   EXPECT_TRUE(finds("cleared"));
 }
 
-TEST_F(V2Judge, FindsAWriteBelowTheFeatureLevel) {
+TEST_F(V2Checker, FindsAWriteBelowTheFeatureLevel) {
   set("/k", "1");
   evidence.level_proposed = kNever;
   EXPECT_TRUE(finds("not refused by name"));

@@ -30,13 +30,13 @@ bool is_refusal(const std::string& cause) {
 std::string any_file(io::sim::Prng& prng) { return kFiles.at(prng.below(kFiles.size())); }
 std::string any_directory(io::sim::Prng& prng) { return kDirectories.at(prng.below(kDirectories.size())); }
 
-Clients::Clients(const Scene& scene, io::sim::Prng prng)
-    : scene_(scene),
+Clients::Clients(const Context& context, io::sim::Prng prng)
+    : context_(context),
       prng_(prng),
       think_(prng_.between(100, 300) * kMillisecond),
       timeout_(prng_.between(1000, 6000) * kMillisecond),
-      prober_(scene.net) {
-  for (size_t i = 0; i < kClients; ++i) clients_.emplace_back(scene_.net).member = i % kMembers;
+      prober_(context.net) {
+  for (size_t i = 0; i < kClients; ++i) clients_.emplace_back(context_.net).member = i % kMembers;
 }
 
 void Clients::start() {
@@ -44,7 +44,7 @@ void Clients::start() {
   for (Client& client : clients_) next(client, false);
 }
 
-void Clients::burst() { burst_until_ = scene_.evidence->last_index() + kBurstChanges; }
+void Clients::burst() { burst_until_ = context_.evidence->last_index() + kBurstChanges; }
 
 bool Clients::idle() const {
   return !running_ && !bursting() && std::ranges::all_of(clients_, [](const Client& c) { return c.op == nullptr; });
@@ -52,12 +52,12 @@ bool Clients::idle() const {
 
 void Clients::next(Client& client, bool at_once) {
   const Nanos pause = at_once ? 0 : prng_.delay(think_);
-  scene_.cluster->world().scheduler().after(pause, nullptr, "v2.next", [this, &client] {
+  context_.cluster->world().scheduler().after(pause, nullptr, "v2.next", [this, &client] {
     if (!running_ && !bursting()) return;
     if (prng_.chance(0.02)) client.member = prng_.below(kMembers);
     const Nanos timeout = bursting() ? kBurstTimeout : timeout_;
     // Some requests time out just as the response is due, so their outcome is unknown without any fault.
-    ask(client, choose(), prng_.chance(0.03) ? prng_.delay(kMillisecond) : timeout);
+    send_request(client, choose(), prng_.chance(0.03) ? prng_.delay(kMillisecond) : timeout);
   });
 }
 
@@ -129,28 +129,29 @@ void Clients::add_condition(Request& request) {
   if (dice > 1) request.prev_index = seen.modified == 0 || prng_.chance(0.15) ? seen.modified + 1 : seen.modified;
 }
 
-std::string Clients::new_value() { return "v" + std::to_string(scene_.evidence->ops.size() + 1); }
+std::string Clients::new_value() { return "v" + std::to_string(context_.evidence->ops.size() + 1); }
 
 Op& Clients::probe(size_t member, Request request) {
   prober_.member = member;
   prober_.connection.close();  // the member may have died without closing it
-  return ask(prober_, std::move(request), kProbeTimeout);
+  return send_request(prober_, std::move(request), kProbeTimeout);
 }
 
-Op& Clients::ask(Client& client, Request request, Nanos timeout) {
-  Op& op = scene_.evidence->ops.emplace_back();
-  op.id = scene_.evidence->ops.size();
+Op& Clients::send_request(Client& client, Request request, Nanos timeout) {
+  Op& op = context_.evidence->ops.emplace_back();
+  op.id = context_.evidence->ops.size();
   op.member = client.member;
   op.request = std::move(request);
-  op.invoked = scene_.cluster->now();
-  const node::Node* node = scene_.cluster->node(op.member);
+  op.invoked = context_.cluster->now();
+  const node::Node* node = context_.cluster->node(op.member);
   op.member_had_level = node != nullptr && node->state().feature_level() >= state::kLevelV2;
   client.op = &op;
-  client.connection.ask(Cluster::client_address(op.member), op.request, [this, &client](Response& response, bool over) {
-    if (response.whole) take(*client.op, response);
-    if (over) finish(client);
-  });
-  scene_.cluster->world().scheduler().after(timeout, nullptr, "v2.timeout", [this, &client, &op] {
+  client.connection.send_request(Cluster::client_address(op.member), op.request,
+                                 [this, &client](Response& response, bool over) {
+                                   if (response.complete) take(*client.op, response);
+                                   if (over) finish(client);
+                                 });
+  context_.cluster->world().scheduler().after(timeout, nullptr, "v2.timeout", [this, &client, &op] {
     if (client.op != &op) return;
     client.connection.close();
     finish(client);
@@ -163,9 +164,9 @@ void Clients::take(Op& op, const Response& response) const {
   if (!answer) {
     op.answer.cause =
         "status " + std::to_string(response.status) + " " + response.body.substr(0, response.body.find('\n'));
-    const bool older_program = response.status == 404 && op.invoked < scene_.evidence->level_proposed;
+    const bool older_program = response.status == 404 && op.invoked < context_.evidence->level_proposed;
     if (older_program) op.outcome = Op::Outcome::kRefused;
-    if (!older_program) scene_.wrong("invalid v2 API response: " + describe(op));
+    if (!older_program) context_.wrong("invalid v2 API response: " + describe(op));
     return;
   }
   op.answer = *std::move(answer);
@@ -176,10 +177,10 @@ void Clients::take(Op& op, const Response& response) const {
 
 void Clients::finish(Client& client) {
   Op& op = *std::exchange(client.op, nullptr);
-  op.returned = scene_.cluster->now();
-  if (!client.connection.heard()) op.outcome = Op::Outcome::kRefused;
-  if (scene_.trace) std::fprintf(stderr, "%.6f %s\n", static_cast<double>(op.returned) / 1e9, describe(op).c_str());
-  Counters& counters = *scene_.counters;
+  op.returned = context_.cluster->now();
+  if (!client.connection.request_sent()) op.outcome = Op::Outcome::kRefused;
+  if (context_.trace) std::fprintf(stderr, "%.6f %s\n", static_cast<double>(op.returned) / 1e9, describe(op).c_str());
+  Counters& counters = *context_.counters;
   if (op.outcome == Op::Outcome::kAnswered) ++counters.v2_answered;
   if (op.outcome == Op::Outcome::kUnknown && op.request.writes()) ++counters.v2_unknown;
   if (op.answer.error == kCompareFailed) ++counters.v2_compares_failed;

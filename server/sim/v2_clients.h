@@ -16,7 +16,7 @@ namespace fairlead::sim::v2 {
 constexpr int64_t kTtlMax = 8;  // seconds
 
 // The state that clients and watchers share.
-struct Scene {
+struct Context {
   Cluster* cluster = nullptr;
   Counters* counters = nullptr;
   Evidence* evidence = nullptr;
@@ -30,7 +30,7 @@ std::string any_directory(io::sim::Prng& prng);
 
 class Clients {
  public:
-  Clients(const Scene& scene, io::sim::Prng prng);
+  Clients(const Context& context, io::sim::Prng prng);
 
   void start();
   void stop() { running_ = false; }  // no new operations, except those of a burst
@@ -47,18 +47,18 @@ class Clients {
     Op* op = nullptr;  // the operation in flight
   };
 
-  bool bursting() const { return scene_.evidence->last_index() < burst_until_; }
+  bool bursting() const { return context_.evidence->last_index() < burst_until_; }
   void next(Client& client, bool at_once);
   Request choose();
   void choose_file_write(Request& request);
   void choose_directory_write(Request& request);
   void add_condition(Request& request);
   std::string new_value();
-  Op& ask(Client& client, Request request, Nanos timeout);
+  Op& send_request(Client& client, Request request, Nanos timeout);
   void take(Op& op, const Response& response) const;
   void finish(Client& client);
 
-  Scene scene_;
+  Context context_;
   io::sim::Prng prng_;
   Nanos think_;
   Nanos timeout_;

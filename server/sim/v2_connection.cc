@@ -115,11 +115,11 @@ std::string_view header(std::string_view head, const std::string& name) {
 
 std::optional<Answer> parse_answer(std::string_view json) { return JsonReader(json).answer(); }
 
-void Connection::ask(const std::string& address, const Request& request, Progress progress) {
+void Connection::send_request(const std::string& address, const Request& request, Progress progress) {
   if (progress_ || address != address_) close();
   address_ = address;
   unsent_ = request.method + " " + target_of(request) + " HTTP/1.1\r\nHost: " + address + "\r\n\r\n";
-  heard_ = false;
+  request_sent_ = false;
   response_ = {};
   progress_ = std::move(progress);
   if (stream_) return on_writable();
@@ -137,7 +137,7 @@ void Connection::on_writable() {
   if (unsent_.empty()) return;
   const std::string_view part = unsent_;
   const io::IoResult wrote = stream_->writev({&part, 1});  // read() reports errors
-  heard_ = heard_ || wrote.bytes > 0;
+  request_sent_ = request_sent_ || wrote.bytes > 0;
   unsent_.erase(0, wrote.bytes);
 }
 
@@ -149,7 +149,7 @@ void Connection::on_readable() {
   if (response_.status == 0) take_head();
   if (response_.status != 0) take_body();
   const bool broken = got.eof || !got.error.is_ok();
-  if (!broken && !response_.whole) return progress_(response_, false);
+  if (!broken && !response_.complete) return progress_(response_, false);
   const Progress progress = std::exchange(progress_, nullptr);
   if (broken || !keep_alive_) close();
   progress(response_, true);
@@ -170,16 +170,16 @@ void Connection::take_head() {
 void Connection::take_body() {
   if (length_) {
     response_.body += std::exchange(input_, {});
-    response_.whole = response_.body.size() >= *length_;
+    response_.complete = response_.body.size() >= *length_;
     return;
   }
-  while (!response_.whole) {
+  while (!response_.complete) {
     const size_t line = input_.find("\r\n");
     const auto size = number_in<size_t>(input_, 16);
     if (line == std::string::npos || input_.size() < line + size + 4) return;
     response_.body.append(input_, line + 2, size);
     input_.erase(0, line + size + 4);
-    response_.whole = size == 0;
+    response_.complete = size == 0;
   }
 }
 

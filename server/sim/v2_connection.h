@@ -16,7 +16,7 @@ struct Response {
   int status = 0;      // 0 until the headers arrive
   uint64_t index = 0;  // X-Etcd-Index
   std::string body;    // received and not yet consumed by the caller
-  bool whole = false;
+  bool complete = false;
 };
 
 // Returns nullopt if the text is not a valid error, event or listing.
@@ -30,9 +30,9 @@ class Connection final : private io::StreamHandler {
   explicit Connection(io::Net* net) : net_(net) {}
 
   // Reuses the stream if the previous request went to the same address and completed normally.
-  void ask(const std::string& address, const Request& request, Progress progress);
+  void send_request(const std::string& address, const Request& request, Progress progress);
   void close();                          // no callback runs afterwards
-  bool heard() const { return heard_; }  // whether any of the last request was sent
+  bool request_sent() const { return request_sent_; }  // whether any of the last request was sent
 
  private:
   void on_connected() override { on_writable(); }
@@ -45,7 +45,7 @@ class Connection final : private io::StreamHandler {
   std::string address_;
   std::unique_ptr<io::Stream> stream_;
   std::string unsent_;
-  bool heard_ = false;
+  bool request_sent_ = false;
   std::string input_;
   Response response_;
   std::optional<size_t> length_;  // the body length, or nullopt for chunked encoding

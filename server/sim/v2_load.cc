@@ -47,10 +47,10 @@ io::Net* add_client_machine(Cluster& cluster) {
 
 Load::Load(uint64_t seed, Cluster* cluster, Counters* counters, World world, bool trace)
     : world_(std::move(world)),
-      scene_{cluster, counters, &evidence_, add_client_machine(*cluster), world_.wrong, trace},
+      context_{cluster, counters, &evidence_, add_client_machine(*cluster), world_.wrong, trace},
       witness_(cluster, &evidence_, world_.wrong),
-      clients_(scene_, io::sim::Prng(seed ^ 0x2C11E7)),
-      watchers_(scene_, io::sim::Prng(seed ^ 0x2A7C4)),
+      clients_(context_, io::sim::Prng(seed ^ 0x2C11E7)),
+      watchers_(context_, io::sim::Prng(seed ^ 0x2A7C4)),
       burst_due_(kind_of(seed) == Kind::kBurst) {}
 
 void Load::start() {
@@ -61,9 +61,9 @@ void Load::start() {
 void Load::look() {
   witness_.look();
   for (size_t m = 0; m < kMembers && burst_due_; ++m) {
-    const node::Node* node = scene_.cluster->node(m);
+    const node::Node* node = context_.cluster->node(m);
     const bool behind = node != nullptr && node->published() && node->state().v2().index() < evidence_.last_index();
-    if (behind && hears_nobody(*scene_.cluster, m)) burst_once();
+    if (behind && hears_nobody(*context_.cluster, m)) burst_once();
   }
 }
 
@@ -96,7 +96,7 @@ Op* Load::insist(size_t member, const Request& request) {
 bool Load::all_expired() const {
   for (size_t m = 0; m < kMembers; ++m) {
     if (!world_.in_service(m)) continue;
-    const node::Node* node = scene_.cluster->node(m);
+    const node::Node* node = context_.cluster->node(m);
     if (node == nullptr || node->state().v2().index() != evidence_.last_index() ||
         has_ttl_below(node->state().v2(), state::v2::kKeysRoot))
       return false;
@@ -111,11 +111,11 @@ void Load::settle() {
   write.path = "/end";
   write.ttl = 1;
   for (size_t m = 0; m < kMembers; ++m) {
-    const node::Node* node = scene_.cluster->node(m);
+    const node::Node* node = context_.cluster->node(m);
     if (world_.in_service(m) && node != nullptr && node->state().feature_level() >= state::kLevelV2) insist(m, write);
   }
   // The clocks may be 6 s apart, and 4 % of the seed's time.
-  const Nanos limit = (kTtlMax + 15) * kSecond + scene_.cluster->now() / 25;
+  const Nanos limit = (kTtlMax + 15) * kSecond + context_.cluster->now() / 25;
   if (!world_.wait(limit, [this] { return all_expired(); })) return world_.wrong("v2 nodes with a TTL do not expire");
   watchers_.go_back();
   Request read;
@@ -123,14 +123,15 @@ void Load::settle() {
   for (size_t m = 0; m < kMembers; ++m)
     if (Op* op = world_.in_service(m) ? insist(m, read) : nullptr) op->last_read = true;
   world_.wait(200 * kMillisecond, [] { return false; });  // for events in flight
-  if (!world_.wait(60 * kSecond, [this] { return watchers_.quiet_since(scene_.cluster->now() - 200 * kMillisecond); }))
+  if (!world_.wait(60 * kSecond,
+                   [this] { return watchers_.quiet_since(context_.cluster->now() - 200 * kMillisecond); }))
     return world_.wrong("v2 watchers are not served, long after faults have stopped");
   watchers_.note_the_end();
 }
 
 std::string Load::judge() {
   for (const Applied& applied : evidence_.applied)
-    if (applied.change.action == "expire") ++scene_.counters->v2_expired;
+    if (applied.change.action == "expire") ++context_.counters->v2_expired;
   return check_evidence(evidence_);
 }
 

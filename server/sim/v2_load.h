@@ -45,7 +45,7 @@ class Load {
 
   World world_;
   Evidence evidence_;
-  Scene scene_;
+  Context context_;
   Witness witness_;
   Clients clients_;
   Watchers watchers_;

@@ -14,9 +14,9 @@ constexpr Nanos kTendInterval = 500 * kMillisecond;
 
 }  // namespace
 
-Watchers::Watchers(const Scene& scene, io::sim::Prng prng) : scene_(scene), prng_(prng) {
+Watchers::Watchers(const Context& context, io::sim::Prng prng) : context_(context), prng_(prng) {
   for (size_t i = 0; i < kMembers + kMoving; ++i) {
-    Watcher& watcher = watchers_.emplace_back(scene_.net);
+    Watcher& watcher = watchers_.emplace_back(context_.net);
     watcher.member = i % kMembers;
     watcher.stays = i < kMembers;
     Request& request = watcher.request;
@@ -34,50 +34,52 @@ void Watchers::start() {
 }
 
 void Watchers::open(Watcher& watcher) {
-  watcher.watch = &scene_.evidence->watches.emplace_back();
+  watcher.watch = &context_.evidence->watches.emplace_back();
   watcher.watch->member = watcher.member;
   watcher.watch->request = watcher.request;
   watcher.watch->from = watcher.request.wait_index;
-  if (scene_.trace) say(watcher, "asks");
+  if (context_.trace) print_trace(watcher, "asks");
   // A connection that was kept from the last poll may lead to a process that has gone.
-  const io::sim::Life life = scene_.cluster->world().life(scene_.cluster->host(watcher.member));
+  const io::sim::Life life = context_.cluster->world().life(context_.cluster->host(watcher.member));
   if (std::exchange(watcher.life, life) != life) watcher.connection.close();
-  watcher.connection.ask(Cluster::client_address(watcher.member), watcher.request,
-                         [this, &watcher](Response& response, bool over) { progress(watcher, response, over); });
+  watcher.connection.send_request(
+      Cluster::client_address(watcher.member), watcher.request,
+      [this, &watcher](Response& response, bool over) { progress(watcher, response, over); });
 }
 
 void Watchers::progress(Watcher& watcher, Response& response, bool over) {
   if (response.status == 200) take_events(watcher, response);
-  if (response.status != 200 && response.whole) take_error(watcher, response);
+  if (response.status != 200 && response.complete) take_error(watcher, response);
   if (!over) return;
-  const bool failed = !response.whole || response.status != 200;
-  if (failed && scene_.trace) say(watcher, "ends, status " + std::to_string(response.status) + " " + response.body);
+  const bool failed = !response.complete || response.status != 200;
+  if (failed && context_.trace)
+    print_trace(watcher, "ends, status " + std::to_string(response.status) + " " + response.body);
   open_later(watcher, failed);
 }
 
-void Watchers::say(const Watcher& watcher, const std::string& what) const {
-  std::fprintf(stderr, "%.6f v2 watcher of %s at m%zu: %s\n", static_cast<double>(scene_.cluster->now()) / 1e9,
+void Watchers::print_trace(const Watcher& watcher, const std::string& what) const {
+  std::fprintf(stderr, "%.6f v2 watcher of %s at m%zu: %s\n", static_cast<double>(context_.cluster->now()) / 1e9,
                target_of(watcher.watch->request).c_str(), watcher.member + 1, what.c_str());
 }
 
 void Watchers::take_events(Watcher& watcher, Response& response) {
-  watcher.heard_at = scene_.cluster->now();
+  watcher.received_at = context_.cluster->now();
   if (watcher.watch->from == 0) watcher.request.wait_index = watcher.watch->from = response.index + 1;
   for (size_t end = response.body.find('\n'); end != std::string::npos; end = response.body.find('\n')) {
     const std::optional<Answer> answer = parse_answer(std::string_view(response.body).substr(0, end + 1));
-    if (!answer || !answer->change) return scene_.wrong("a v2 watcher gets no event: " + response.body);
+    if (!answer || !answer->change) return context_.wrong("a v2 watcher gets no event: " + response.body);
     response.body.erase(0, end + 1);
-    if (scene_.trace) say(watcher, describe(*answer));
+    if (context_.trace) print_trace(watcher, describe(*answer));
     watcher.watch->seen.push_back(*answer->change);
     watcher.request.wait_index = answer->change->index() + 1;
-    ++scene_.counters->v2_events;
+    ++context_.counters->v2_events;
   }
 }
 
 void Watchers::take_error(Watcher& watcher, const Response& response) {
   const std::optional<Answer> answer = parse_answer(response.body);
   if (!answer || answer->error != kCleared) return;
-  ++scene_.counters->v2_cleared;
+  ++context_.counters->v2_cleared;
   watcher.watch->cleared_at = response.index;
   watcher.request.wait_index = response.index + 1;
 }
@@ -85,10 +87,10 @@ void Watchers::take_error(Watcher& watcher, const Response& response) {
 // A poll comes after a pause, so that it often finds its event in the history.
 void Watchers::open_later(Watcher& watcher, bool elsewhere) {
   watcher.watch = nullptr;
-  watcher.heard_at = kNever;
+  watcher.received_at = kNever;
   if (elsewhere && (calm_ || !watcher.stays)) watcher.member = prng_.below(kMembers);
   const Nanos pause = prng_.between(0, calm_ ? 20 * kMillisecond : kPauseMax * (elsewhere ? 4 : 1));
-  scene_.cluster->world().scheduler().after(pause, nullptr, "v2.watch", [this, &watcher] { open(watcher); });
+  context_.cluster->world().scheduler().after(pause, nullptr, "v2.watch", [this, &watcher] { open(watcher); });
 }
 
 void Watchers::leave(Watcher& watcher) {
@@ -103,7 +105,7 @@ void Watchers::tend() {
     const bool moves = !calm_ && !watcher.stays && prng_.chance(0.05);
     if (moves || !watcher.life || !watcher.life->alive) leave(watcher);
   }
-  scene_.cluster->world().scheduler().after(kTendInterval, nullptr, "v2.tend", [this] { tend(); });
+  context_.cluster->world().scheduler().after(kTendInterval, nullptr, "v2.tend", [this] { tend(); });
 }
 
 void Watchers::go_back() {
@@ -114,7 +116,7 @@ void Watchers::go_back() {
 
 bool Watchers::quiet_since(Nanos time) const {
   return std::ranges::all_of(watchers_, [time](const Watcher& watcher) {
-    return watcher.heard_at <= time && watcher.life && watcher.life->alive;
+    return watcher.received_at <= time && watcher.life && watcher.life->alive;
   });
 }
 

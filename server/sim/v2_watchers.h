@@ -11,7 +11,7 @@ namespace fairlead::sim::v2 {
 
 class Watchers {
  public:
-  Watchers(const Scene& scene, io::sim::Prng prng);
+  Watchers(const Context& context, io::sim::Prng prng);
 
   void start();
   void calm() { calm_ = true; }        // from now on, watchers switch members only if theirs is not serving
@@ -28,7 +28,7 @@ class Watchers {
     bool stays = false;
     Watch* watch = nullptr;  // the open watch
     io::sim::Life life;      // identifies the server process that it connected to
-    Nanos heard_at = kNever;
+    Nanos received_at = kNever;
   };
 
   void open(Watcher& watcher);
@@ -38,9 +38,9 @@ class Watchers {
   void open_later(Watcher& watcher, bool elsewhere);
   void leave(Watcher& watcher);
   void tend();
-  void say(const Watcher& watcher, const std::string& what) const;
+  void print_trace(const Watcher& watcher, const std::string& what) const;
 
-  Scene scene_;
+  Context context_;
   io::sim::Prng prng_;
   std::deque<Watcher> watchers_;
   bool calm_ = false;

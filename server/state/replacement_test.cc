@@ -92,7 +92,7 @@ TEST_F(ReplacementTest, TheSameUrlNeedsTheOldMemberStopped) {
   EXPECT_EQ(run(), "promote 4, done");
 }
 
-TEST_F(ReplacementTest, NobodyLeavesWhileTheSuccessorOrTheQuorumIsDown) {
+TEST_F(ReplacementTest, NoRemovalWhileTheSuccessorOrTheQuorumIsDown) {
   apply(request(0));
   start_successor();
   ASSERT_EQ(begin({.kind = ChangeKind::kPromote, .id = MemberId(4), .replaces = MemberId(1)}), Status());

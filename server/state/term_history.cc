@@ -63,29 +63,29 @@ Status TermHistory::load(std::string_view record) {
   return {};
 }
 
-std::optional<std::string> TermHistory::contradiction(const History& ours, const History& theirs) {
-  for (const TermLeader& a : ours.terms)
-    for (const TermLeader& b : theirs.terms)
+std::optional<std::string> TermHistory::contradiction(const History& local, const History& remote) {
+  for (const TermLeader& a : local.terms)
+    for (const TermLeader& b : remote.terms)
       if (a.term == b.term && (a.leader != b.leader || a.start != b.start))
         return "here " + text(a) + "; there " + text(b) + (a.leader == b.leader ? ", another start of it" : "");
-  Index from = std::max(floor_of(ours), floor_of(theirs));
-  Index upto = std::min(ours.applied, theirs.applied);
+  Index from = std::max(floor_of(local), floor_of(remote));
+  Index upto = std::min(local.applied, remote.applied);
   auto common = [&](const History& h) {
     std::vector<TermLeader> out;
     for (const TermLeader& t : h.terms)
       if (t.index >= from && t.index <= upto) out.push_back(t);
     return out;
   };
-  std::vector<TermLeader> a = common(ours), b = common(theirs);
+  std::vector<TermLeader> a = common(local), b = common(remote);
   auto [x, y] = std::mismatch(a.begin(), a.end(), b.begin(), b.end());
   if (x == a.end() && y == b.end()) return std::nullopt;
   return "here " + (x == a.end() ? "no such term" : text(*x)) + "; there " + (y == b.end() ? "no such term" : text(*y));
 }
 
-std::optional<std::string> TermHistory::overruled(const History& ours, const History& theirs) {
-  for (const TermLeader& t : theirs.terms) {
-    if (t.index <= theirs.applied || t.index > ours.applied || t.index <= floor_of(ours)) continue;
-    if (std::none_of(ours.terms.begin(), ours.terms.end(), [&](const auto& own) { return own.term == t.term; }))
+std::optional<std::string> TermHistory::overruled(const History& local, const History& remote) {
+  for (const TermLeader& t : remote.terms) {
+    if (t.index <= remote.applied || t.index > local.applied || t.index <= floor_of(local)) continue;
+    if (std::none_of(local.terms.begin(), local.terms.end(), [&](const auto& own) { return own.term == t.term; }))
       return "here no such term; there " + text(t);
   }
   return std::nullopt;

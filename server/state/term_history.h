@@ -46,10 +46,10 @@ class TermHistory {
 
   // Describes the first term in which the histories differ, or returns nullopt if their common part agrees. Terms after
   // `applied` come from unapplied log entries.
-  static std::optional<std::string> contradiction(const History& ours, const History& theirs);
+  static std::optional<std::string> contradiction(const History& local, const History& remote);
   // Describes a term in the remote log whose indexes were committed locally with other entries. Raft would discard it
   // as uncommitted, which is wrong if a majority has lost acknowledged entries.
-  static std::optional<std::string> overruled(const History& ours, const History& theirs);
+  static std::optional<std::string> overruled(const History& local, const History& remote);
 
  private:
   std::vector<TermLeader> terms_;  // by index, the newest last

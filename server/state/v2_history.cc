@@ -21,24 +21,24 @@ bool concerns(const Event& event, std::string_view path, bool recursive) {
 
 Status History::load(const mvcc::SideTable& records) {
   *this = {};
-  bool whole = true;
+  bool valid = true;
   records.scan(mvcc::SideKind::kV2Event, {}, [&](std::string_view id, std::string_view payload) {
     if (id == kIndexRecordId) {
       Reader in(payload);
       index_ = in.varint();
-      whole = in.ok() && in.at_end() && index_ >= kFirstIndex;
-      return whole;
+      valid = in.ok() && in.at_end() && index_ >= kFirstIndex;
+      return valid;
     }
     const std::optional<Event> event = decode_event(payload);
-    whole = event && id == event_record_id(event->index()) && is_valid_path(event->node.path) &&
+    valid = event && id == event_record_id(event->index()) && is_valid_path(event->node.path) &&
             (sizes_.empty() ? event->index() > kFirstIndex : event->index() == index_ + 1);
-    if (!whole) return false;
+    if (!valid) return false;
     index_ = event->index();
     sizes_.push_back(payload.size());
     bytes_ += payload.size();
     return true;
   });
-  return whole ? Status() : data_loss("the v2 history is malformed after index " + std::to_string(index_));
+  return valid ? Status() : data_loss("the v2 history is malformed after index " + std::to_string(index_));
 }
 
 void History::add(mvcc::SideTable& records, std::string_view record, mvcc::SidePosition position) {

@@ -70,7 +70,7 @@ TEST_F(V2Tree, ANodeOutlivesThePathThatFoundIt) {
   }
 }
 
-TEST_F(V2Tree, ASetMakesItsDirectoriesAndTellsWhatItReplaced) {
+TEST_F(V2Tree, ASetCreatesParentsAndReturnsThePreviousNode) {
   EXPECT_EQ(put("/1/a/b/c", "one"), "set");
   EXPECT_FALSE(out_.changes[0].event().previous);
   EXPECT_EQ(tree_.find("/1/a/b")->created_index, 2U);
@@ -194,7 +194,7 @@ TEST_F(V2Tree, LoadingGivesWhatApplyingGave) {
   EXPECT_GT(tree_.index(), kHistoryEventsMax);
 }
 
-TEST_F(V2Tree, AnImportedIndexGoesOnWithoutHistory) {
+TEST_F(V2Tree, AnImportedIndexContinuesWithoutHistory) {
   std::string payload;
   put_varint(payload, 77);
   keyspace_.side().set(mvcc::SideKind::kV2Event, kIndexRecordId, payload, {});

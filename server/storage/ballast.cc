@@ -12,7 +12,7 @@ std::string piece_path(const std::string& dir, int piece) {
 
 }  // namespace
 
-Status no_room(const std::string& dir, uint64_t needed, uint64_t free) {
+Status not_enough_space(const std::string& dir, uint64_t needed, uint64_t free) {
   return {Code::kResourceExhausted, "no room on the disk of " + dir + ": " + std::to_string(needed) +
                                         " bytes are needed and " + std::to_string(free) + " are free"};
 }
@@ -28,13 +28,13 @@ void make_ballast(io::Disk& disk, const std::string& dir, uint64_t bytes) {
   }
 }
 
-Status make_room(const io::World& world, const std::string& dir, uint64_t bytes) {
+Status ensure_free_space(const io::World& world, const std::string& dir, uint64_t bytes) {
   bool given_up = false;
   for (int piece = kPieces - 1;; --piece) {
     ASSIGN_OR_RETURN(uint64_t free, world.disk->free_bytes(dir));
     if (free >= bytes) break;
     while (piece >= 0 && !world.disk->exists(piece_path(dir, piece))) --piece;
-    if (piece < 0) return no_room(dir, bytes, free);
+    if (piece < 0) return not_enough_space(dir, bytes, free);
     RETURN_IF_ERROR(world.disk->remove(piece_path(dir, piece)));
     given_up = true;
   }

@@ -13,15 +13,15 @@
 
 namespace fairlead::storage {
 
-Status no_room(const std::string& dir, uint64_t needed, uint64_t free);  // returns kResourceExhausted
+Status not_enough_space(const std::string& dir, uint64_t needed, uint64_t free);  // returns kResourceExhausted
 
 // Reserves `bytes` in total in `dir`. Existing ballast files are kept.
 void make_ballast(io::Disk& disk, const std::string& dir, uint64_t bytes);
 
-constexpr uint64_t kRoomBesides = 64 << 10;  // for a manifest and other small files
+constexpr uint64_t kSmallFilesBytes = 64 << 10;  // for a manifest and other small files
 
 // Ensures that `bytes` can be written to new files in `dir`, releasing ballast if needed. Returns kResourceExhausted if
 // that is not enough.
-Status make_room(const io::World& world, const std::string& dir, uint64_t bytes);
+Status ensure_free_space(const io::World& world, const std::string& dir, uint64_t bytes);
 
 }  // namespace fairlead::storage

@@ -29,7 +29,8 @@ CleanJob::CleanJob(std::shared_ptr<Store::Core> core, Pin list, const std::vecto
 Status CleanJob::copy(size_t bytes) {
   if (bytes_read_ == 0) FAILPOINT(defragBeforeCopy);
   RETURN_IF_ERROR(FAILPOINT_STATUS(defragdbFail));
-  if (bytes_read_ == 0) RETURN_IF_ERROR(make_room(core_->world_, core_->dir_, bytes_alive() + kRoomBesides));
+  if (bytes_read_ == 0)
+    RETURN_IF_ERROR(ensure_free_space(core_->world_, core_->dir_, bytes_alive() + kSmallFilesBytes));
   const uint64_t end = bytes_read_ + bytes;
   while (at_ < inputs_.size()) {
     Input& in = inputs_[at_];

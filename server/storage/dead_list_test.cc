@@ -101,7 +101,7 @@ TEST_F(DeadParts, AreNotWrittenBelowTheirFeatureLevel) {
   EXPECT_EQ(load_fixed<uint16_t>(member_.store->snapshot().manifest.data()), kManifestFormatDeadParts);
 }
 
-TEST_F(DeadParts, ADeathThatIsToldAgainCountsOnce) {
+TEST_F(DeadParts, ARecordMarkedObsoleteTwiceCountsOnce) {
   fill(2, 100);
   Model again = model_;
   kill(4);
@@ -155,7 +155,7 @@ TEST_F(DeadParts, AMergeLeavesADamagedPartAndReportsIt) {
   expect_holds(member_, model_);
 }
 
-TEST_F(DeadParts, ALackOfDescriptorsIsNoDamage) {
+TEST_F(DeadParts, RunningOutOfDescriptorsIsNotDamage) {
   fill(1, 100);
   const DeadRef part = manifest().segments[0].dead.parts[0];
   Damages* damages = member_.store->pin()->segments[0].reader->damages();

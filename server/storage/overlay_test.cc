@@ -39,7 +39,7 @@ class OverlayTest : public ::testing::Test {
   Overlay disk{below, process};
 };
 
-TEST_F(OverlayTest, FilesChangeAboveOnly) {
+TEST_F(OverlayTest, WritesDoNotReachTheDisk) {
   auto a = open("/d/a", io::OpenMode::kReadWrite);
   ASSERT_TRUE(a->truncate(4).is_ok());
   EXPECT_EQ(content(disk, "/d/a"), "0123");
@@ -52,7 +52,7 @@ TEST_F(OverlayTest, FilesChangeAboveOnly) {
   EXPECT_EQ(content(below, "/d/b"), "0123456789/d/b");
 }
 
-TEST_F(OverlayTest, NamesChangeAboveOnly) {
+TEST_F(OverlayTest, NameChangesDoNotReachTheDisk) {
   EXPECT_EQ(disk.open("/d/a", io::OpenMode::kCreate).code(), Code::kAlreadyExists);
   ASSERT_TRUE(disk.rename("/d/a", "/d/b").is_ok());
   ASSERT_TRUE(disk.remove("/d/c").is_ok());

@@ -135,7 +135,7 @@ void Store::confirm_log(uint64_t log_position, std::function<void(Status)> done)
   auto status = std::make_shared<Status>();
   core_->world_.workers->run(
       [core = core_, m, status] {
-        *status = make_room(core->world_, core->dir_, kRoomBesides);
+        *status = ensure_free_space(core->world_, core->dir_, kSmallFilesBytes);
         if (status->is_ok()) *status = fatal(core->write(m));
       },
       [core = core_, m, status, done = std::move(done)] {
@@ -258,7 +258,8 @@ Status Store::Core::take_existing(const OpenArgs& args) {
     return failed_precondition(dir_ + " belongs to member " + hex(local.member.value) + ", not to " +
                                hex(args.member.value));
   next_file_ = local.next_file;
-  [[maybe_unused]] Status room = make_room(world_, dir_, 2 * kRoomBesides);  // a start writes a manifest and a segment
+  [[maybe_unused]] Status room =
+      ensure_free_space(world_, dir_, 2 * kSmallFilesBytes);  // a start writes a manifest and a segment
   // What the process before us wrote may be seen and not durable. Nothing is removed before it is.
   ASSIGN_OR_RETURN(auto file, world_.disk->open(dir_ + "/manifest", io::OpenMode::kReadWrite));
   RETURN_IF_ERROR(file->sync());

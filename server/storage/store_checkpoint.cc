@@ -49,14 +49,15 @@ class CheckpointJob {
   // With directories, dead lists (should all be merged) and both manifests.
   uint64_t bytes_needed() const {
     const mvcc::FrozenTail& tail = *args_.tail;
-    uint64_t bytes = kRoomBesides + tail.bytes + tail.bytes / 8 + 4 * (tail.dead_keys.size() + tail.dead_side.size());
+    uint64_t bytes =
+        kSmallFilesBytes + tail.bytes + tail.bytes / 8 + 4 * (tail.dead_keys.size() + tail.dead_side.size());
     for (const DeadFileInfo& f : manifest_.shared.dead_files) bytes += f.size_bytes;
     return bytes;
   }
 
   Status write_files() {
     const mvcc::FrozenTail& tail = *args_.tail;
-    RETURN_IF_ERROR(make_room(core_->world_, core_->dir_, bytes_needed()));
+    RETURN_IF_ERROR(ensure_free_space(core_->world_, core_->dir_, bytes_needed()));
     std::vector<SegmentInfo> keys, side;
     for (const SegmentInfo& s : manifest_.shared.segments) (s.kind == SegmentKind::kKeys ? keys : side).push_back(s);
     RETURN_IF_ERROR(merge_dead(keys, args_.tail->dead_keys));

@@ -237,7 +237,7 @@ void Store::install(std::unique_ptr<Receiver> received, const raft::HardState& h
   local.log_position = log_position;
   auto work = [core = core_, job] {
     auto write = [&]() -> Status {
-      RETURN_IF_ERROR(make_room(core->world_, core->dir_, kRoomBesides));
+      RETURN_IF_ERROR(ensure_free_space(core->world_, core->dir_, kSmallFilesBytes));
       ASSIGN_OR_RETURN(job->list, core->open_list(job->manifest.shared, nullptr));
       RETURN_IF_ERROR(fatal(core->world_.disk->sync_dir(core->dir_)));
       job->manifest.local.next_file = core->next_file_.load();

@@ -8,7 +8,7 @@ namespace {
 
 using namespace testing;
 
-TEST(Receiver, AFileThatWasCutOffGoesOnUnderANewerManifest) {
+TEST(Receiver, APartialFileResumesUnderANewerManifest) {
   FakeDisk here, there;
   Model m;
   Member from(&here), to(&there);

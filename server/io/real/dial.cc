@@ -21,7 +21,7 @@ void set_tcp_options(int fd) {
   setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent);
 }
 
-std::vector<SocketAddress> in_turns(std::vector<SocketAddress> addresses) {
+std::vector<SocketAddress> interleave_families(std::vector<SocketAddress> addresses) {
   if (addresses.empty()) return addresses;
   auto others = std::stable_partition(addresses.begin(), addresses.end(),
                                       [family = addresses[0].family()](const auto& a) { return a.family() == family; });
@@ -54,7 +54,7 @@ Dial::Dial(RealLoop* loop, std::string target) : loop_(loop), target_(std::move(
 Dial::~Dial() { loop_->cancel_timer(timer_); }
 
 void Dial::start(std::vector<SocketAddress> addresses, Done done) {
-  addresses_ = in_turns(std::move(addresses));
+  addresses_ = interleave_families(std::move(addresses));
   done_ = std::move(done);
   last_error_ = unavailable("connect " + target_ + ": no address");
   next();

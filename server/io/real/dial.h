@@ -28,7 +28,7 @@ constexpr int kUnsentBytesMax = 128 * 1024;
 void set_tcp_options(int fd);
 
 // Alternates between address families, starting with that of the first address (RFC 8305, section 4).
-std::vector<SocketAddress> in_turns(std::vector<SocketAddress> addresses);
+std::vector<SocketAddress> interleave_families(std::vector<SocketAddress> addresses);
 
 class Dial {
  public:

@@ -16,7 +16,7 @@ namespace {
 constexpr size_t kStackBytes = 1 << 20;
 }  // namespace
 
-struct LookUpWorkers::Shared {
+struct LookupWorkers::Shared {
   struct Job {
     uint64_t number;
     std::function<void()> work;
@@ -34,7 +34,7 @@ struct LookUpWorkers::Shared {
 };
 
 // The first thread does not exit when idle.
-void LookUpWorkers::Shared::work_loop(bool first) {
+void LookupWorkers::Shared::work_loop(bool first) {
   std::unique_lock lock(mutex);
   while (true) {
     auto has_work = [this] { return !loop || !waiting.empty(); };
@@ -43,7 +43,7 @@ void LookUpWorkers::Shared::work_loop(bool first) {
     if (first)
       wake.wait(lock, has_work);
     else
-      woken = wake.wait_for(lock, std::chrono::seconds(kLookUpThreadIdleSeconds), has_work);
+      woken = wake.wait_for(lock, std::chrono::seconds(kLookupThreadIdleSeconds), has_work);
     --idle;
     if (!loop || !woken) break;
     Job job = std::move(waiting.front());
@@ -60,7 +60,7 @@ void LookUpWorkers::Shared::work_loop(bool first) {
   --threads;
 }
 
-bool LookUpWorkers::Shared::start_thread(const std::shared_ptr<Shared>& shared, bool first) {
+bool LookupWorkers::Shared::start_thread(const std::shared_ptr<Shared>& shared, bool first) {
   struct Start {
     std::shared_ptr<Shared> shared;
     bool first;
@@ -83,32 +83,32 @@ bool LookUpWorkers::Shared::start_thread(const std::shared_ptr<Shared>& shared, 
   return true;
 }
 
-LookUpWorkers::LookUpWorkers(Loop* loop) : shared_(std::make_shared<Shared>()) {
+LookupWorkers::LookupWorkers(Loop* loop) : shared_(std::make_shared<Shared>()) {
   shared_->loop = loop;
   shared_->threads = 1;
   CHECK(Shared::start_thread(shared_, true), "failed to start a DNS lookup thread");
 }
 
-LookUpWorkers::~LookUpWorkers() {
-  std::map<uint64_t, std::function<void()>> unheard;
+LookupWorkers::~LookupWorkers() {
+  std::map<uint64_t, std::function<void()>> unclaimed;
   std::deque<Shared::Job> unbegun;
   {
     std::lock_guard lock(shared_->mutex);
     shared_->loop = nullptr;
-    unheard.swap(shared_->done);
+    unclaimed.swap(shared_->done);
     unbegun.swap(shared_->waiting);
   }
   shared_->wake.notify_all();
 }
 
-void LookUpWorkers::run(std::function<void()> work, std::function<void()> done) {
+void LookupWorkers::run(std::function<void()> work, std::function<void()> done) {
   {
     std::lock_guard lock(shared_->mutex);
     CHECK(shared_->waiting.size() < kWorkersQueueMax, "too many pending DNS lookups");
     uint64_t number = ++shared_->last_number;
     shared_->waiting.push_back({number, std::move(work)});
     shared_->done.emplace(number, std::move(done));
-    if (shared_->idle < shared_->waiting.size() && shared_->threads < kLookUpThreadsMax) {
+    if (shared_->idle < shared_->waiting.size() && shared_->threads < kLookupThreadsMax) {
       ++shared_->threads;
       if (!Shared::start_thread(shared_, false)) --shared_->threads;  // an existing thread will run the job
     }

@@ -2,8 +2,8 @@
 // storage, other lookups or shutdown. If the pool is destroyed during a lookup, that thread exits later and `done` is
 // not called.
 //
-// `work` must therefore own everything that it uses. Bounds: kLookUpThreadsMax threads. All but the first start on
-// demand and exit after kLookUpThreadIdleSeconds without work.
+// `work` must therefore own everything that it uses. Bounds: kLookupThreadsMax threads. All but the first start on
+// demand and exit after kLookupThreadIdleSeconds without work.
 #pragma once
 
 #include <memory>
@@ -12,13 +12,13 @@
 
 namespace fairlead::io {
 
-constexpr size_t kLookUpThreadsMax = 32;
-constexpr int kLookUpThreadIdleSeconds = 10;
+constexpr size_t kLookupThreadsMax = 32;
+constexpr int kLookupThreadIdleSeconds = 10;
 
-class LookUpWorkers final : public Workers {
+class LookupWorkers final : public Workers {
  public:
-  explicit LookUpWorkers(Loop* loop);
-  ~LookUpWorkers() override;
+  explicit LookupWorkers(Loop* loop);
+  ~LookupWorkers() override;
   void run(std::function<void()> work, std::function<void()> done) override;
 
  private:

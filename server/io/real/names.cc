@@ -2,25 +2,25 @@
 
 namespace fairlead::io {
 
-Names::Names(Loop* loop, Workers* workers, Resolve resolve)
+NameResolver::NameResolver(Loop* loop, Workers* workers, Resolve resolve)
     : loop_(loop), workers_(workers), resolve_(std::move(resolve)) {}
 
-Names::Ticket Names::find(const std::string& host, Found found) {
+NameResolver::Ticket NameResolver::find(const std::string& host, Found found) {
   Ticket ticket{host, ++last_number_};
   waiting_.emplace(ticket, std::move(found));
-  forget_old();
+  drop_expired();
   auto known = names_.find(host);
   if (known != names_.end()) {
     // The lookup is in progress or its result is cached.
-    if (known->second.unheard)
-      loop_->post([this, alive = alive_, host, answer = *std::exchange(known->second.unheard, std::nullopt)] {
-        if (*alive) answered(host, answer);
+    if (known->second.unclaimed)
+      loop_->post([this, alive = alive_, host, answer = *std::exchange(known->second.unclaimed, std::nullopt)] {
+        if (*alive) on_resolved(host, answer);
       });
     return ticket;
   }
   if (names_.size() >= kNamesMax) {
     loop_->post([this, alive = alive_, ticket] {
-      if (*alive) tell(ticket, unavailable("resolve " + ticket.first + ": too many concurrent DNS lookups"));
+      if (*alive) notify(ticket, unavailable("resolve " + ticket.first + ": too many concurrent DNS lookups"));
     });
     return ticket;
   }
@@ -28,12 +28,12 @@ Names::Ticket Names::find(const std::string& host, Found found) {
   auto answer = std::make_shared<std::optional<Addresses>>();
   workers_->run([answer, host, resolve = resolve_] { *answer = resolve(host); },
                 [this, alive = alive_, answer, host] {
-                  if (*alive) answered(host, **answer);
+                  if (*alive) on_resolved(host, **answer);
                 });
   return ticket;
 }
 
-void Names::answered(const std::string& host, const Addresses& answer) {
+void NameResolver::on_resolved(const std::string& host, const Addresses& answer) {
   std::vector<Ticket> here;
   for (auto it = waiting_.lower_bound({host, 0}); it != waiting_.end() && it->first.first == host; ++it)
     here.push_back(it->first);
@@ -43,10 +43,10 @@ void Names::answered(const std::string& host, const Addresses& answer) {
     names_.erase(host);
   std::shared_ptr<bool> alive = alive_;
   for (const Ticket& ticket : here)
-    if (*alive) tell(ticket, answer);
+    if (*alive) notify(ticket, answer);
 }
 
-void Names::tell(const Ticket& ticket, const Addresses& answer) {
+void NameResolver::notify(const Ticket& ticket, const Addresses& answer) {
   auto it = waiting_.find(ticket);
   if (it == waiting_.end()) return;  // canceled
   Found found = std::move(it->second);
@@ -54,9 +54,9 @@ void Names::tell(const Ticket& ticket, const Addresses& answer) {
   found(answer);
 }
 
-void Names::forget_old() {
+void NameResolver::drop_expired() {
   std::erase_if(names_, [now = loop_->now()](const auto& entry) {
-    return entry.second.unheard && now - entry.second.answered_at > kUnheardAnswerKept;
+    return entry.second.unclaimed && now - entry.second.resolved_at > kUnclaimedResultTtl;
   });
 }
 

@@ -19,17 +19,17 @@ namespace fairlead::io {
 
 constexpr size_t kNamesMax = 1024;
 // A result may arrive after the dial has timed out. It is then cached this long for the next attempt.
-constexpr Nanos kUnheardAnswerKept = 10 * kSecond;
+constexpr Nanos kUnclaimedResultTtl = 10 * kSecond;
 
-class Names {
+class NameResolver {
  public:
   using Addresses = Result<std::vector<SocketAddress>>;
   using Found = std::function<void(const Addresses&)>;
   using Resolve = std::function<Addresses(const std::string& host)>;  // blocking; runs on a worker
   using Ticket = std::pair<std::string, uint64_t>;
 
-  Names(Loop* loop, Workers* workers, Resolve resolve);
-  ~Names() { *alive_ = false; }
+  NameResolver(Loop* loop, Workers* workers, Resolve resolve);
+  ~NameResolver() { *alive_ = false; }
   // `found` runs later on the event loop, unless the ticket is canceled first. The addresses have port 0.
   Ticket find(const std::string& host, Found found);
   void give_back(const Ticket& ticket) { waiting_.erase(ticket); }
@@ -37,12 +37,12 @@ class Names {
 
  private:
   struct Name {
-    std::optional<Addresses> unheard;
-    Nanos answered_at = 0;
+    std::optional<Addresses> unclaimed;
+    Nanos resolved_at = 0;
   };
-  void answered(const std::string& host, const Addresses& answer);
-  void tell(const Ticket& ticket, const Addresses& answer);
-  void forget_old();
+  void on_resolved(const std::string& host, const Addresses& answer);
+  void notify(const Ticket& ticket, const Addresses& answer);
+  void drop_expired();
 
   Loop* loop_;
   Workers* workers_;

@@ -16,9 +16,9 @@ namespace fairlead::io {
 namespace {
 
 // Fake DNS servers that block until the test releases them.
-class SilentServers {
+class BlockingDnsServers {
  public:
-  Names::Addresses resolve(const std::string& host) {
+  NameResolver::Addresses resolve(const std::string& host) {
     std::unique_lock lock(mutex_);
     ++asked_;
     wake_.wait(lock, [this] { return answering_; });
@@ -51,16 +51,16 @@ class NamesTest : public testing::Test {
     return true;
   }
 
-  std::shared_ptr<SilentServers> servers = std::make_shared<SilentServers>();
+  std::shared_ptr<BlockingDnsServers> servers = std::make_shared<BlockingDnsServers>();
   RealLoop loop;
-  LookUpWorkers workers{&loop};
-  Names names{&loop, &workers, [s = servers](const std::string& host) { return s->resolve(host); }};
+  LookupWorkers workers{&loop};
+  NameResolver names{&loop, &workers, [s = servers](const std::string& host) { return s->resolve(host); }};
 };
 
-TEST_F(NamesTest, RedialsShareOneQuestion) {
+TEST_F(NamesTest, RedialsShareOneLookup) {
   int found = 0, given_up = 0;
   for (int i = 0; i < 10000; ++i) {  // more than a worker queue can hold
-    Names::Ticket ticket = names.find("gone.example", [&](const auto&) { ++given_up; });
+    NameResolver::Ticket ticket = names.find("gone.example", [&](const auto&) { ++given_up; });
     names.give_back(ticket);
   }
   for (int i = 0; i < 3; ++i) names.find("gone.example", [&](const auto& a) { found += a.is_ok(); });
@@ -74,14 +74,14 @@ TEST_F(NamesTest, RedialsShareOneQuestion) {
 
 TEST_F(NamesTest, ADeadNameDoesNotHoldUpOthers) {
   std::atomic<int> others = 0;
-  for (size_t i = 0; i + 1 < kLookUpThreadsMax; ++i) names.find("dead" + std::to_string(i), [](const auto&) {});
-  ASSERT_TRUE(run_until([&] { return servers->asked() + 1 == static_cast<int>(kLookUpThreadsMax); }));
+  for (size_t i = 0; i + 1 < kLookupThreadsMax; ++i) names.find("dead" + std::to_string(i), [](const auto&) {});
+  ASSERT_TRUE(run_until([&] { return servers->asked() + 1 == static_cast<int>(kLookupThreadsMax); }));
   workers.run([] {}, [&] { ++others; });
   EXPECT_TRUE(run_until([&] { return others == 1; }));
   servers->answer();
 }
 
-TEST_F(NamesTest, AnAnswerThatNobodyHeardIsThereForTheNextTry) {
+TEST_F(NamesTest, ALateResultIsCachedForTheNextDial) {
   names.give_back(names.find("slow.example", [](const auto&) {}));
   names.give_back(names.find("no-slow.example", [](const auto&) {}));
   ASSERT_TRUE(run_until([&] { return servers->asked() == 2; }));
@@ -103,13 +103,13 @@ TEST_F(NamesTest, TooManyNamesAreRefusedNotQueued) {
   servers->answer();
 }
 
-TEST(LookUpWorkers, NobodyWaitsForASilentServerAtTheEnd) {
-  auto servers = std::make_shared<SilentServers>();
+TEST(LookupWorkers, ShutdownDoesNotWaitForDns) {
+  auto servers = std::make_shared<BlockingDnsServers>();
   auto told = std::make_shared<std::atomic<bool>>(false);
   std::weak_ptr<std::atomic<bool>> in_done = told;
   {
     RealLoop loop;
-    LookUpWorkers workers(&loop);
+    LookupWorkers workers(&loop);
     workers.run([servers] { (void)servers->resolve("x"); }, [told = std::move(told)] { *told = true; });
     while (servers->asked() == 0) usleep(1000);
   }  // must not block
@@ -147,9 +147,9 @@ SocketAddress local(uint16_t port) {
 }
 
 // A listener that never accepts. Its backlog is full, so the kernel drops new connection attempts.
-class DeafPort {
+class UnresponsivePort {
  public:
-  DeafPort() : listener_(socket(AF_INET, SOCK_STREAM, 0)) {
+  UnresponsivePort() : listener_(socket(AF_INET, SOCK_STREAM, 0)) {
     SocketAddress any = local(0);
     EXPECT_EQ(bind(listener_, any.get(), any.length), 0);
     EXPECT_EQ(listen(listener_, 0), 0);
@@ -159,7 +159,7 @@ class DeafPort {
       (void)connect(one, address.get(), address.length);  // completes asynchronously
     }
   }
-  ~DeafPort() {
+  ~UnresponsivePort() {
     for (int one : knocking_) close(one);
     close(listener_);
   }
@@ -182,7 +182,7 @@ class DialTest : public NamesTest {
 };
 
 TEST_F(DialTest, TheNextAddressIsTriedBesideASilentOne) {
-  DeafPort deaf;
+  UnresponsivePort deaf;
   int open = socket(AF_INET, SOCK_STREAM, 0);
   SocketAddress any = local(0);
   ASSERT_EQ(bind(open, any.get(), any.length), 0);
@@ -208,7 +208,8 @@ TEST_F(DialTest, TheNextAddressIsTriedBesideASilentOne) {
 TEST(DialOrder, FamiliesTakeTurns) {
   auto a = [](const char* host) { return (*resolve_numeric({host, "1"}))[0]; };
   std::vector<std::string> order;
-  for (const SocketAddress& one : in_turns({a("2001:db8::1"), a("2001:db8::2"), a("2001:db8::3"), a("192.0.2.1")}))
+  for (const SocketAddress& one :
+       interleave_families({a("2001:db8::1"), a("2001:db8::2"), a("2001:db8::3"), a("192.0.2.1")}))
     order.push_back(to_string(one));
   EXPECT_EQ(order, (std::vector<std::string>{"[2001:db8::1]:1", "192.0.2.1:1", "[2001:db8::2]:1", "[2001:db8::3]:1"}));
 }

@@ -62,7 +62,7 @@ class RealStream final : public Stream, private RealLoop::Pollable {
   std::string peer_address() const override { return peer_; }
   std::string local_address() const override { return fd_ >= 0 ? local_address_of(fd_) : "unknown"; }
 
-  void find_name(const std::shared_ptr<Names>& names, const HostPort& host_port);
+  void find_name(const std::shared_ptr<NameResolver>& names, const HostPort& host_port);
   void start_connecting(std::vector<SocketAddress> addresses) {
     dial_ = std::make_unique<Dial>(loop_, peer_);
     dial_->start(std::move(addresses), [this](Result<int> outcome) { connected(std::move(outcome)); });
@@ -98,8 +98,8 @@ class RealStream final : public Stream, private RealLoop::Pollable {
   bool hung_up_ = false;  // seen while paused: not watched again until reading resumes
   std::optional<uint64_t> handle_;
   uint32_t interest_ = 0;
-  std::shared_ptr<Names> names_;  // while the name is looked up
-  Names::Ticket ticket_;
+  std::shared_ptr<NameResolver> names_;  // while the name is looked up
+  NameResolver::Ticket ticket_;
   std::unique_ptr<Dial> dial_;  // while addresses are tried
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
@@ -199,9 +199,9 @@ IoResult RealStream::writev(std::span<const std::string_view> parts) {
   return result;
 }
 
-void RealStream::find_name(const std::shared_ptr<Names>& names, const HostPort& host_port) {
+void RealStream::find_name(const std::shared_ptr<NameResolver>& names, const HostPort& host_port) {
   names_ = names;
-  ticket_ = names->find(host_port.host, [this, port = host_port.port](const Names::Addresses& found) {
+  ticket_ = names->find(host_port.host, [this, port = host_port.port](const NameResolver::Addresses& found) {
     names_.reset();
     if (!found.is_ok()) return fail(found.status());
     std::vector<SocketAddress> addresses = *found;

@@ -26,7 +26,10 @@ class RealNet final : public Net {
   // `workers` look names up: best some that do nothing else (lookup_workers.h). `log` may be null.
   // `reuse_port`: listeners share their port with those of other processes that want it so, too.
   RealNet(RealLoop* loop, Workers* workers, Logger* log, bool reuse_port = false)
-      : loop_(loop), log_(log), reuse_port_(reuse_port), names_(std::make_shared<Names>(loop, workers, resolve_host)) {}
+      : loop_(loop),
+        log_(log),
+        reuse_port_(reuse_port),
+        names_(std::make_shared<NameResolver>(loop, workers, resolve_host)) {}
   Result<std::unique_ptr<Listener>> listen(const std::string& address,
                                            std::function<void(std::unique_ptr<Stream>)> on_accept) override;
   std::unique_ptr<Stream> connect(const std::string& address) override;
@@ -39,7 +42,7 @@ class RealNet final : public Net {
   RealLoop* loop_;
   Logger* log_;
   bool reuse_port_;
-  std::shared_ptr<Names> names_;
+  std::shared_ptr<NameResolver> names_;
   // Of names that were listened on: looked up once, at the start, when the loop may wait.
   std::map<std::string, SocketAddress> own_names_;
   std::shared_ptr<std::map<std::string, int>> listeners_ = std::make_shared<std::map<std::string, int>>();

@@ -23,7 +23,7 @@ class MemoryMax : public testing::Test {
 };
 
 // Covers MemoryMax= on a systemd unit and on its parent slice.
-TEST_F(MemoryMax, OfAUnitAndOfWhatIsAroundIt) {
+TEST_F(MemoryMax, OfAUnitAndItsParentSlice) {
   limit("/system.slice/fairlead.service", "memory.max", std::to_string(kGroup));
   limit("/system.slice", "memory.max", "max");
   EXPECT_EQ(seen("0::/system.slice/fairlead.service\n"), kGroup);

@@ -52,7 +52,7 @@ int write_and_read(const std::string& path) {
   return got.is_ok() && back == std::string(kDiskBlockBytes, 'x') ? kGood : kOtherContents;
 }
 
-TEST(Seccomp, TheLogIsWrittenByWhatIsAllowed) {
+TEST(Seccomp, TheLogFallsBackToAllowedSystemCalls) {
   std::string path =
       (std::filesystem::read_symlink("/proc/self/exe").parent_path() / ("seccomp-" + std::to_string(getpid())))
           .string();

@@ -45,7 +45,7 @@ class RealWorld {
   std::unique_ptr<RealLogger> logger_;
   std::unique_ptr<RealLoop> loop_;
   std::unique_ptr<RealWorkers> workers_;
-  std::unique_ptr<LookUpWorkers> look_ups_;
+  std::unique_ptr<LookupWorkers> look_ups_;
   std::unique_ptr<RealDisk> disk_;
   std::unique_ptr<RealNet> net_;
   RealRandom random_;
