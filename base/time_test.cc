@@ -8,7 +8,8 @@ namespace fairlead {
 namespace {
 
 TEST(Time, DurationsRoundTrip) {
-  for (const char* text : {"0s", "7ns", "1.5ms", "-2.25s", "1m0s", "1h0m10s", "2562047h47m16.854775807s"})
+  for (const char* text : {"0s", "999ns", "1µs", "1.001µs", "12.5ms", "1s", "59.000000001s", "10m59.3s", "1h0m0s",
+                           "2400h1m0.05s", "-2.25s", "1m0s", "1h0m10s", "2562047h47m16.854775807s"})
     EXPECT_EQ(format_duration(parse_duration(text).value_or(1)), text);
   for (const char* text : {"0s", "10s", "10m", "1m10s", "24h", "1h10m"})
     EXPECT_EQ(format_short_duration(parse_duration(text).value_or(1)), text);

@@ -29,10 +29,10 @@ Status check_founded_cluster(const node::Config& config, const std::string& url,
 
 }  // namespace
 
-Bootstrap::Bootstrap(const io::World& world, io::Workers& look_ups, const Options& options, JoinQuestion::TlsOf tls)
+Bootstrap::Bootstrap(const io::World& world, io::Workers& lookups, const Options& options, JoinQuestion::TlsOf tls)
     : world_(world),
       options_(options),
-      asker_{discovery::system_resolver(), &look_ups},
+      asker_{discovery::system_resolver(), &lookups},
       tls_of_members_(std::move(tls)) {}
 
 void Bootstrap::run(node::Config config, Done done) {
@@ -87,7 +87,7 @@ void Bootstrap::find_by_token() {
   auto id_of = [token](const std::vector<std::string>& urls) { return state::bootstrap_member_id(urls, token); };
   meet(discovery::Candidate{options_.name, advertised_, id_of, config_.data_dir},
        [this](Result<discovery::PeerMap> found) {
-         full_ = discovery::means_full(found.status());
+         full_ = discovery::is_cluster_full(found.status());
          if (found.is_ok()) config_.initial_cluster = std::move(*found);
          const std::string& founder = rendezvous_ ? rendezvous_->possible_founder() : options_.name;
          if (!found.is_ok() || founder.empty() || founder == options_.name) return finish(found.status());

@@ -21,8 +21,8 @@ class Bootstrap {
  public:
   using Done = std::function<void(Result<node::Config>)>;
 
-  // look_ups: workers for name servers. tls: for asking members.
-  Bootstrap(const io::World& world, io::Workers& look_ups, const Options& options, JoinQuestion::TlsOf tls);
+  // lookups: workers for name servers. tls: for asking members.
+  Bootstrap(const io::World& world, io::Workers& lookups, const Options& options, JoinQuestion::TlsOf tls);
   // `done` runs once: inside this call where nothing has to be looked up, else later on the loop.
   void run(node::Config config, Done done);
   // After run() has failed: discovery found all places of the cluster taken by others.

@@ -119,7 +119,7 @@ class JoinOverNet : public testing::Test {
         [&]() -> Result<tls::DialOptions> {
           return tls::DialOptions{context(tls), gate};
         },
-        {discovery::system_resolver(), &real->look_ups()}, {{{"m1", {url}}, {"new", {"http://127.0.0.1:2"}}}, "new", 1},
+        {discovery::system_resolver(), &real->lookups()}, {{{"m1", {url}}, {"new", {"http://127.0.0.1:2"}}}, "new", 1},
         [&](Result<node::Config::Join> join) { outcome = std::move(join); });
     while (!outcome) real->loop().run_turn(io::kSecond);
     if (outcome->is_ok()) EXPECT_EQ((*outcome)->member.value, 2u);

@@ -558,7 +558,7 @@ TEST_F(Tokens, AMemberThatLostItsDataIsRefusedOnceTheClusterHasFormed) {
   meet(0, request(), candidate(0, "/third"));
   sim.run_for(io::kSecond);
   EXPECT_NE(error(0).find("the cluster of this token has formed"), std::string::npos) << error(0);
-  EXPECT_FALSE(means_full(found[0]->status()));
+  EXPECT_FALSE(is_cluster_full(found[0]->status()));
 }
 
 TEST_F(Tokens, ANameThatIsTakenDoesNotSpoilTheToken) {

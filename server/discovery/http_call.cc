@@ -55,7 +55,7 @@ std::string address_of(Url url) {
 
 }  // namespace
 
-HttpCall::HttpCall(const io::World& world, HttpRoute route, HttpQuestion request, Done done)
+HttpCall::HttpCall(const io::World& world, HttpRoute route, HttpRequest request, Done done)
     : world_(world), route_(std::move(route)), request_(std::move(request)), done_(std::move(done)) {
   dial();
 }

@@ -24,7 +24,7 @@ struct HttpRoute {
   tls::DialOptions tls;      // for the server and the proxy
 };
 
-struct HttpQuestion {
+struct HttpRequest {
   std::string method;
   Url url;                  // The path includes the query.
   std::string form;         // the body, as application/x-www-form-urlencoded
@@ -37,7 +37,7 @@ class HttpCall {
   using Done = net::HttpExchange::Done;
 
   // `done` runs once, never inside this call or after destruction, and may destroy this object.
-  HttpCall(const io::World& world, HttpRoute route, HttpQuestion request, Done done);
+  HttpCall(const io::World& world, HttpRoute route, HttpRequest request, Done done);
 
  private:
   using Handler = void (HttpCall::*)(const net::HttpResponse&);
@@ -55,7 +55,7 @@ class HttpCall {
 
   io::World world_;
   HttpRoute route_;
-  HttpQuestion request_;
+  HttpRequest request_;
   Done done_;
   const io::Nanos started_ = world_.loop->now();
   std::unique_ptr<net::HttpExchange> exchange_;

@@ -159,7 +159,8 @@ void Rendezvous::at(io::Nanos time, std::function<void()> action) {
 void Rendezvous::finish(Result<PeerMap> result) {
   registry_->close();
   if (const Status why = result.status(); !why.is_ok())
-    world_.log->log(means_full(why) ? io::LogLevel::kWarn : io::LogLevel::kError, "discovery failed to join cluster",
+    world_.log->log(is_cluster_full(why) ? io::LogLevel::kWarn : io::LogLevel::kError,
+                    "discovery failed to join cluster",
                     {{"discovery-token", registry_->token()}, {"error", why.message()}});
   at(world_.loop->now(), [done = std::move(done_), result = std::move(result)] { done(result); });
 }

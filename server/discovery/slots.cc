@@ -112,7 +112,7 @@ Result<bool> check_candidate(const Slots& slots, const Candidate& candidate, boo
   return listed;
 }
 
-bool means_full(const Status& status) { return status.message().starts_with(kFull); }
+bool is_cluster_full(const Status& status) { return status.message().starts_with(kFull); }
 
 Result<PeerMap> members_of(const std::vector<Entry>& entries, const Registry& registry) {
   PeerMap members;

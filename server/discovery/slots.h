@@ -41,7 +41,7 @@ Result<Slots> slots_of(const Listing& listing, const Registry& registry);
 // Returns true if the candidate already has a slot, and false if it may register. `claimed` means that its data
 // directory has the registration marker (claim.h).
 Result<bool> check_candidate(const Slots& slots, const Candidate& candidate, bool claimed, const Registry& registry);
-bool means_full(const Status& status);  // Returns whether check_candidate() failed because the cluster is full.
+bool is_cluster_full(const Status& status);  // Returns whether check_candidate() failed because the cluster is full.
 
 // Fails if two entries share a name or a URL.
 Result<PeerMap> members_of(const std::vector<Entry>& entries, const Registry& registry);

@@ -126,7 +126,7 @@ class V2Registry final : public Registry {
 
  private:
   void send(const char* method, const std::string& suffix, std::string form, io::Nanos timeout, HttpCall::Done done) {
-    HttpQuestion request{method, url_, std::move(form), credentials_, timeout};
+    HttpRequest request{method, url_, std::move(form), credentials_, timeout};
     request.url.path += suffix + (query_.empty() ? "" : "&" + query_);
     call_ = std::make_unique<HttpCall>(world_, route_, std::move(request), std::move(done));
   }

@@ -187,7 +187,7 @@ TEST_F(Urls, LogsWhileWaiting) {
 TEST_F(Urls, TheOldestEntriesAreTheMembers) {
   for (const char* id : {"d", "c", "b"}) another_registers(id, std::string(id) + "=http://" + id + ":1");
   start();
-  EXPECT_TRUE(found && means_full(found->status())) << outcome();
+  EXPECT_TRUE(found && is_cluster_full(found->status())) << outcome();
   EXPECT_FALSE(world.disk->exists("/data"));
   candidate.reset();
   start();
@@ -203,7 +203,7 @@ TEST_F(Urls, LosingTheRaceForTheLastSlotReportsFull) {
     return false;
   };
   start();
-  EXPECT_TRUE(found && means_full(found->status())) << outcome();
+  EXPECT_TRUE(found && is_cluster_full(found->status())) << outcome();
 }
 
 TEST_F(Urls, ResumesAfterRestartButNotAfterDataLoss) {
@@ -216,7 +216,7 @@ TEST_F(Urls, ResumesAfterRestartButNotAfterDataLoss) {
   another_registers();
   start();
   EXPECT_TRUE(outcome_contains("the cluster of this token has formed"));
-  EXPECT_FALSE(means_full(found->status()));
+  EXPECT_FALSE(is_cluster_full(found->status()));
   candidate->data_dir = "/data";
   start();
   EXPECT_EQ(outcome(), "ok");

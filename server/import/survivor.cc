@@ -80,7 +80,7 @@ Status Survivor::load(const std::string& dir, const std::string& wal_dir) {
   if (const std::string path = dir + std::string(peer::kStartsFile); overlay_.exists(path)) {
     ASSIGN_OR_RETURN(const std::string bytes, peer::read_starts_file(overlay_, path));
     const Result<peer::StartRecords> starts = peer::decode_start_records(bytes);
-    older_copy_ = starts.is_ok() && !starts->doubts.empty();
+    older_copy_ = starts.is_ok() && !starts->missing_starts.empty();
   }
   return {};
 }

@@ -513,10 +513,10 @@ TEST_F(DiscoveryServiceTest, WaitsAreLimitedInNumberAndTime) {
   const std::string one = new_token(), two = new_token();
   Http& leaving = poll(0, one, next_index());
   Call& watching = watch(0, one);
-  EXPECT_TRUE(has(finish(poll(0, one, next_index())).body(), "2 requests wait for this token"));
+  EXPECT_TRUE(has(finish(poll(0, one, next_index())).body(), "waiting requests for this token (limit 2)"));
   Http& waiting = poll(0, two, next_index());
   EXPECT_EQ(poll(0, two, next_index()).status(), 503);
-  EXPECT_TRUE(has(watch(0, two).status.message(), "3 requests wait on this server"));
+  EXPECT_TRUE(has(watch(0, two).status.message(), "waiting requests on this server (limit 3)"));
   EXPECT_EQ(refused(0, "waits_limit"), 3);
   sim_.post(user_host_, [&] { leaving.stream.reset(); });
   EXPECT_TRUE(wait([&] { return metric(0, "waits") == 2; }));

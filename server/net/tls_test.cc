@@ -108,7 +108,7 @@ struct Tls : testing::Test {
   Tls() : workers(loop) {
     world.loop = &loop;
     world.disk = &disk;
-    world.workers = listen.look_ups = &workers;
+    world.workers = listen.lookups = &workers;
     world.log = &log;
     gate = std::make_shared<tls::Gate>(&workers);
     disk.files["ca"] = authority().cert_pem;
@@ -723,7 +723,7 @@ TEST_F(Tls, AHandshakeThatWasPushedOutHearsNoMore) {
 
 TEST_F(Tls, LookUpsOfMembersNamesAreBounded) {
   TestWorkers resolvers(loop);
-  listen.look_ups = &resolvers;
+  listen.lookups = &resolvers;
   start();
   listen.check_address = true;
   listen.find_host = [](const std::string&, const std::vector<std::string>&, std::string&) { return true; };

@@ -74,7 +74,8 @@ Status StartGuard::begin(uint64_t start_counter, bool accept_old_data) {
     world_.log->warn("ignoring --fairlead-accept-old-data because it was also set at the previous start",
                      {{"hint", "start once without the flag, then set it again if it is still needed"}});
   if (accept_old_data_ && stale()) {
-    for (const peer::Start& missing : std::exchange(records_.doubts, {})) peer::add_start(records_.own, missing);
+    for (const peer::Start& missing : std::exchange(records_.missing_starts, {}))
+      peer::add_start(records_.own, missing);
     world_.log->warn("data directory is stale; accepted because of --fairlead-accept-old-data");
   }
   records_.accepted_old_data = accept_old_data;
@@ -159,7 +160,9 @@ void StartGuard::check_own_starts(const std::vector<peer::KnownStart>& known, bo
   bool changed = false;
   for (const peer::KnownStart& k : known) {
     if (k.member != self_ || PLANTED(kOldCopyCounts) || peer::follows(records_.own, k.start)) continue;
-    if (std::find(records_.doubts.begin(), records_.doubts.end(), k.start) != records_.doubts.end()) continue;
+    if (std::find(records_.missing_starts.begin(), records_.missing_starts.end(), k.start) !=
+        records_.missing_starts.end())
+      continue;
     bool accept = has_committed || accept_old_data_;
     world_.log->warn(accept ? "accepted a stale data directory: a peer has recorded a later start of this member"
                             : "data directory is stale: it was replaced by an older copy; this member is excluded from "
@@ -170,7 +173,7 @@ void StartGuard::check_own_starts(const std::vector<peer::KnownStart>& known, bo
     if (accept)
       peer::add_start(records_.own, k.start);
     else
-      records_.doubts.push_back(k.start);
+      records_.missing_starts.push_back(k.start);
     peer::add_start(records_.own, {above, world_.random->next() | 1});
     changed = true;
   }
@@ -222,7 +225,7 @@ void StartGuard::forget(MemberId id) {
 
 void StartGuard::caught_up() {
   if (!stale()) return;
-  for (const peer::Start& missing : std::exchange(records_.doubts, {})) peer::add_start(records_.own, missing);
+  for (const peer::Start& missing : std::exchange(records_.missing_starts, {})) peer::add_start(records_.own, missing);
   world_.log->info("caught up with the leader; this member is included in the quorum again",
                    {{"local-member-id", hex(self_.value)}});
   change();

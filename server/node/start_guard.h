@@ -50,7 +50,7 @@ class StartGuard {
 
   const peer::Start& current() const { return records_.own.back(); }
   uint64_t counter() const { return current().counter; }
-  bool stale() const { return !records_.doubts.empty(); }
+  bool stale() const { return !records_.missing_starts.empty(); }
   std::vector<MemberId> stale_peers() const;
   bool stale(MemberId peer) const;
   // Returns whether a peer has recorded a start of this member that the local data directory lacks.

@@ -37,14 +37,14 @@ TEST(Starts, TheOldestAreForgotten) {
 TEST(Starts, TheFileRoundTripsAndIsChecked) {
   peer::StartRecords records;
   records.own = {{1, 2}, {3, 4}};
-  records.doubts = {{5, 6}};
+  records.missing_starts = {{5, 6}};
   records.peers[MemberId(7)] = {8, 9};
   records.accepted_old_data = true;
   std::string file = encode(records);
   Result<peer::StartRecords> back = peer::decode_start_records(file);
   ASSERT_TRUE(back.is_ok());
   EXPECT_EQ(back->own, records.own);
-  EXPECT_EQ(back->doubts, records.doubts);
+  EXPECT_EQ(back->missing_starts, records.missing_starts);
   EXPECT_EQ(back->peers, records.peers);
   EXPECT_TRUE(back->accepted_old_data);
   for (size_t at = 0; at < file.size(); ++at) {

@@ -32,7 +32,7 @@ std::vector<Start> take_starts(Reader& in) {
 std::string encode(const StartRecords& r) {
   std::string body;
   put_starts(body, r.own);
-  put_starts(body, r.doubts);
+  put_starts(body, r.missing_starts);
   put_varint(body, r.peers.size());
   for (const auto& [id, start] : r.peers) {
     put_fixed(body, id.value);
@@ -60,7 +60,7 @@ Result<StartRecords> decode_start_records(std::string_view file) {
   if (!known || !in.ok() || crc32c(in.rest()) != crc) return data_loss("checksum mismatch");
   StartRecords r;
   r.own = take_starts(in);
-  r.doubts = take_starts(in);
+  r.missing_starts = take_starts(in);
   for (uint64_t n = in.varint(); in.ok() && n > 0; --n) {
     MemberId id(in.fixed<uint64_t>());
     uint64_t counter = in.varint();

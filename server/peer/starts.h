@@ -22,7 +22,7 @@ constexpr std::string_view kStartsFile = "/starts";
 struct StartRecords {
   std::vector<Start> own;  // sorted by counter; the last one is the running process
   // Starts of this member that a peer has recorded but this directory lacks. If there are any, the member is stale.
-  std::vector<Start> doubts;
+  std::vector<Start> missing_starts;
   std::map<MemberId, Start> peers;        // the last accepted start of each peer
   bool accepted_old_data = false;         // the last start was given --fairlead-accept-old-data
 };

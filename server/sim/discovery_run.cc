@@ -228,7 +228,7 @@ class Run {
     };
     sim_.post(admin_, [=, this] {
       admin_call_ = std::make_unique<discovery::HttpCall>(
-          admin_world_, discovery::HttpRoute(), discovery::HttpQuestion{method, *parse_url(url), body, "", 5 * kSecond},
+          admin_world_, discovery::HttpRoute(), discovery::HttpRequest{method, *parse_url(url), body, "", 5 * kSecond},
           answered);
     });
   }
@@ -264,7 +264,7 @@ class Run {
     if (!known.is_ok()) return give_up(m, known.status());
     if (*known) return start_member(m, PeerMap());
     auto found = [this, &m](Result<PeerMap> members) {
-      if (discovery::means_full(members.status())) return meet(m, std::nullopt, proxy_of(m));
+      if (discovery::is_cluster_full(members.status())) return meet(m, std::nullopt, proxy_of(m));
       m.listed || m.keeper || has_token() ? start_member(m, members) : proxy_of(m)(members);
     };
     if (m.keeper || way_ == Way::kStatic) {

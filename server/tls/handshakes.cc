@@ -115,13 +115,11 @@ void Handshakes::check_address(Place place) {
     std::string error;
   };
   auto answer = std::make_shared<Answer>();
-  place->listen->look_ups->run(
-      [answer, address, names = peer.dns_names, find = place->listen->find_host] {
-        answer->good = find(address, names, answer->error);
-      },
-      lifetime_.guard([this, answer, mismatch, question] {
-        host_checked(question, answer->good ? Status() : mismatch(answer->error));
-      }));
+  place->listen->lookups->run([answer, address, names = peer.dns_names,
+                               find = place->listen->find_host] { answer->good = find(address, names, answer->error); },
+                              lifetime_.guard([this, answer, mismatch, question] {
+                                host_checked(question, answer->good ? Status() : mismatch(answer->error));
+                              }));
 }
 
 void Handshakes::host_checked(const std::string& question, const Status& outcome) {

@@ -43,7 +43,7 @@ struct ListenOptions {
   bool check_address = false;  // a client certificate with names must name the client's address, as etcd's peers do
   // Does one of the names belong to the address? Asks name servers, apart from the loop. Without it: no.
   std::function<bool(const std::string& address, const std::vector<std::string>& names, std::string& error)> find_host;
-  io::Workers* look_ups = nullptr;                                  // where it runs
+  io::Workers* lookups = nullptr;                                   // where it runs
   std::string rejected = "rejected connection on client endpoint";  // log message
 };
 

@@ -25,16 +25,16 @@ Result<std::unique_ptr<RealWorld>> RealWorld::create(Options options) {
   world->loop_ = std::make_unique<RealLoop>();
   ASSIGN_OR_RETURN(world->disk_, RealDisk::create(world->loop_.get(), options.log_io));
   world->workers_ = std::make_unique<RealWorkers>(world->loop_.get(), options.worker_threads);
-  world->look_ups_ = std::make_unique<LookupWorkers>(world->loop_.get());
+  world->lookups_ = std::make_unique<LookupWorkers>(world->loop_.get());
   world->net_ =
-      std::make_unique<RealNet>(world->loop_.get(), world->look_ups_.get(), world->logger_.get(), options.reuse_port);
+      std::make_unique<RealNet>(world->loop_.get(), world->lookups_.get(), world->logger_.get(), options.reuse_port);
   return world;
 }
 
 RealWorld::~RealWorld() {
   // Threads that post to the loop end before it does.
   net_.reset();
-  look_ups_.reset();
+  lookups_.reset();
   workers_.reset();
   disk_.reset();
   loop_.reset();

@@ -38,14 +38,14 @@ class RealWorld {
   RealLoop& loop() { return *loop_; }
   RealLogger& logger() { return *logger_; }
   RealNet& net() { return *net_; }
-  Workers& look_ups() { return *look_ups_; }  // for what asks name servers
+  Workers& lookups() { return *lookups_; }  // for what asks name servers
 
  private:
   RealWorld() = default;
   std::unique_ptr<RealLogger> logger_;
   std::unique_ptr<RealLoop> loop_;
   std::unique_ptr<RealWorkers> workers_;
-  std::unique_ptr<LookupWorkers> look_ups_;
+  std::unique_ptr<LookupWorkers> lookups_;
   std::unique_ptr<RealDisk> disk_;
   std::unique_ptr<RealNet> net_;
   RealRandom random_;

@@ -57,7 +57,7 @@ class ServerProcess {
 
   // The member starts inside this call, or later on the loop if discovery needs the network first.
   Status start() {
-    ASSIGN_OR_RETURN(tls_, TlsSetup::create(w_, world_->look_ups(), options_));
+    ASSIGN_OR_RETURN(tls_, TlsSetup::create(w_, world_->lookups(), options_));
     tls_net_ = std::make_unique<tls::Net>(*w_.loop, *w_.net, [this] { return tls_->dial(); });
     w_.net = tls_net_.get();
     ASSIGN_OR_RETURN(node::Config config, node_config(options_));
@@ -67,7 +67,7 @@ class ServerProcess {
     if (Status s = api::check_auth_token(*w_.disk, options_.auth_token); !s.is_ok())
       return Status(s.code(), "--auth-token: " + std::string(s.message()));
     ASSIGN_OR_RETURN(settings_.listeners, listeners(options_, *tls_));
-    bootstrap_ = std::make_unique<Bootstrap>(w_, world_->look_ups(), options_, [this] { return tls_->dial(); });
+    bootstrap_ = std::make_unique<Bootstrap>(w_, world_->lookups(), options_, [this] { return tls_->dial(); });
     ASSIGN_OR_RETURN(const bool as_proxy, starts_as_proxy(w_, options_));
     if (as_proxy) return start_proxy();
     RETURN_IF_ERROR(server_member::check_addresses(world_->net(), settings_.listeners));

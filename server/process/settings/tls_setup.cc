@@ -158,10 +158,10 @@ Status use_self_cert(const io::World& world, const std::string& dir, const std::
   config.key_file = config.client_key_file = dir + "/key.pem";
   config.self_signed = true;
   if (world.disk->exists(config.cert_file) && world.disk->exists(config.key_file)) return {};
-  ASSIGN_OR_RETURN(tls::SelfCert made, tls::make_self_cert(hosts, years));
+  ASSIGN_OR_RETURN(const x509::KeyPair pair, tls::make_self_cert(hosts, years, world.loop->wall_ms() / 1000));
   RETURN_IF_ERROR(world.disk->make_dirs(dir));
-  RETURN_IF_ERROR(write_new(*world.disk, config.cert_file, made.cert_pem));
-  RETURN_IF_ERROR(write_new(*world.disk, config.key_file, made.key_pem));
+  RETURN_IF_ERROR(write_new(*world.disk, config.cert_file, pair.certificate));
+  RETURN_IF_ERROR(write_new(*world.disk, config.key_file, pair.key));
   RETURN_IF_ERROR(world.disk->sync_dir(dir));
   world.log->warn("automatically generate certificates", {{"cert-file", config.cert_file}, {"validity-years", years}});
   return {};
@@ -179,8 +179,8 @@ Status TlsSetup::self_cert(const Options& o, const std::string& folder, const st
   return use_self_cert(world_, o.data_dir + "/fixtures/" + folder, hosts, o.self_signed_cert_validity, config);
 }
 
-Result<std::unique_ptr<TlsSetup>> TlsSetup::create(const io::World& world, io::Workers& look_ups, const Options& o) {
-  std::unique_ptr<TlsSetup> setup(new TlsSetup(world, look_ups));
+Result<std::unique_ptr<TlsSetup>> TlsSetup::create(const io::World& world, io::Workers& lookups, const Options& o) {
+  std::unique_ptr<TlsSetup> setup(new TlsSetup(world, lookups));
   tls::Config client = client_config(o), peer = peer_config(o);
   for (const tls::Config* config : {&client, &peer}) RETURN_IF_ERROR(tls::check_tls_config(*config));
   ASSIGN_OR_RETURN(tls::Ciphers ciphers, tls::tls_ciphers(client.cipher_suites));
@@ -226,7 +226,7 @@ tls::ListenOptions TlsSetup::listen(const std::shared_ptr<tls::Context>& context
   tls::ListenOptions out;
   out.context = context;
   out.gate = gate();
-  out.look_ups = &look_ups_;
+  out.lookups = &lookups_;
   out.also_plain = at.plain;
   return out;
 }

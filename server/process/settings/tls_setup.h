@@ -33,9 +33,8 @@ Status use_self_cert(const io::World& world, const std::string& dir, const std::
 class TlsSetup {
  public:
   // Makes the certificates of --auto-tls and --peer-auto-tls below the data directory, loads all files.
-  // look_ups: workers for name servers, which are asked for the names in members' certificates.
-  static Result<std::unique_ptr<TlsSetup>> create(const io::World& world, io::Workers& look_ups,
-                                                  const Options& options);
+  // lookups: workers for name servers, which are asked for the names in members' certificates.
+  static Result<std::unique_ptr<TlsSetup>> create(const io::World& world, io::Workers& lookups, const Options& options);
 
   bool client_given() const { return client_ != nullptr; }
   bool peer_given() const { return peer_ && !peer_->config().empty(); }
@@ -51,7 +50,7 @@ class TlsSetup {
   Result<tls::DialOptions> dial_client_urls(const Options& options);
 
  private:
-  TlsSetup(const io::World& world, io::Workers& look_ups) : world_(world), look_ups_(look_ups) {}
+  TlsSetup(const io::World& world, io::Workers& lookups) : world_(world), lookups_(lookups) {}
   Status check_urls(const Options& options);
   Status self_cert(const Options& options, const std::string& folder, const std::vector<std::string>& urls,
                    tls::Config& config);
@@ -59,7 +58,7 @@ class TlsSetup {
   tls::ListenOptions listen(const std::shared_ptr<tls::Context>& context, const ListenAt& at);
 
   io::World world_;
-  io::Workers& look_ups_;
+  io::Workers& lookups_;
   std::unique_ptr<io::RealWorkers> workers_;  // one thread for handshakes: theirs never wait behind a disk
   std::shared_ptr<tls::Gate> gate_;
   std::shared_ptr<tls::Context> client_, peer_;
