@@ -76,7 +76,7 @@ Status read_object(Store& store, const Backup& backup, const std::optional<Key>&
   Measure stored(*unpacked);
   Status status = store.get(backup.object, stored);
   if (status.is_ok()) status = stored.finish();
-  // The key was the right one: a header that says otherwise was changed.
+  // The key ID matched the manifest, so a different ID in the header means corruption.
   if (status.code() == Code::kDataLoss || reason_of(status) == Reason::kWrongKey)
     return damaged(store, backup.object, std::string(status.message()));
   RETURN_IF_ERROR(status);
@@ -97,7 +97,7 @@ Pruned apply_rules(const std::vector<Backup>& all, const Retention& rules) {
     out.backups.push_back({b, {}});
     times.push_back(b.manifest.created);
   }
-  // Of equal times kept_by() takes the first for the newer, and here the higher revision comes last.
+  // kept_by() treats the first of two equal times as newer, so the list is reversed.
   const std::vector<std::vector<std::string>> kept = kept_by({times.rbegin(), times.rend()}, rules);
   for (size_t i = 0; i < kept.size(); i++) out.backups[i].kept_by = kept[kept.size() - 1 - i];
   return out;
@@ -132,7 +132,7 @@ Result<std::vector<Backup>> list_backups(Store& store, const std::string& folder
     if (!is_object_name(base_name(object))) continue;
     const auto at = by_name.find(object);
     Result<Backup> backup = load(store, object, at == by_name.end() ? std::optional<Object>() : at->second);
-    if (backup.code() == Code::kNotFound) continue;  // pruned meanwhile
+    if (backup.code() == Code::kNotFound) continue;  // pruned concurrently
     if (backup.is_ok()) {
       out.push_back(std::move(*backup));
       continue;
@@ -191,7 +191,7 @@ Result<Backup> save_backup(Store& store, const std::string& folder, Manifest m, 
   NullSink nowhere;
   // The snapshot's SHA-256 was checked on its way in, and zstd's own checksum shows that the same comes out.
   if (Status read = read_object(store, out, key, nowhere); !read.is_ok()) {
-    // The object may be another save's by now, so it stays. Without a manifest it is pruned as a left-over.
+    // A concurrent save may have replaced the object, so it is not removed. Pruning removes it if it has no manifest.
     if (read.code() == Code::kDataLoss) RETURN_IF_ERROR(check_absent(store, manifest_of(object)));
     return read;
   }
@@ -207,7 +207,7 @@ Status read_backup(Store& store, const Backup& backup, const std::optional<Key>&
     return failure(Reason::kWrongKey, store.url(backup.object) + " is encrypted with key " + m.key_id +
                                           (key ? ", and this is key " + key->id_text() : "") +
                                           ": name the file of the right one by --encryption-key-file");
-  // The sink at the end is finished last of all, when everything fits.
+  // Defers finishing `to` until all checks have passed.
   class Hold : public Sink {
    public:
     explicit Hold(Sink& next) : next_(next) {}
@@ -241,7 +241,7 @@ Status verify_object(Store& store, Backup& backup) {
 Result<Pruned> prune_backups(Store& store, const std::string& folder, const std::string& name, const Retention& rules,
                              int64_t now, bool dry) {
   const std::string own = folder + name + "/";
-  // Folders below hold the backups of other names.
+  // Subdirectories hold backups with other names.
   const NameFilter ours = [&](const std::string& object) { return folder_of(object) == own; };
   ASSIGN_OR_RETURN(std::vector<Backup> all, list_backups(store, own));
   std::erase_if(all, [&](const Backup& b) { return !ours(b.object); });

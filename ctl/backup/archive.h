@@ -1,5 +1,5 @@
-// Backups in a store: saved, found, read and pruned. A backup is an object and its manifest (manifest.h); an object
-// without one is what an interrupted save left.
+// Saves, lists, reads and prunes the backups in a Store. A backup consists of a snapshot object and its manifest
+// (manifest.h). An object without a manifest was left by an interrupted save.
 #pragma once
 
 #include <functional>
@@ -17,35 +17,36 @@
 namespace fairlead::backup {
 
 struct Backup {
-  std::string object;  // its name in the store
+  std::string object;  // the name of the snapshot object in the store
   Manifest manifest;
-  std::string problem;               // why it cannot be restored, as far as names and sizes tell; empty: nothing
-  Reason reason = Reason::kDamaged;  // of the problem; kUnsupported if a later release wrote it, or a read error
+  std::string problem;               // why the backup cannot be restored; empty if no problem is known
+  Reason reason = Reason::kDamaged;  // classifies `problem`; kUnsupported if a later release wrote the backup
 
   bool is_damaged() const { return !problem.empty() && reason == Reason::kDamaged; }
 };
 
-// All below a folder; the newest last. An unreadable manifest is a problem of its backup, unless none is readable.
+// Lists the backups under `folder`, oldest first. An unreadable manifest is reported in Backup::problem; the call fails
+// if no manifest is readable.
 Result<std::vector<Backup>> list_backups(Store& store, const std::string& folder);
-// The one whose object or manifest has this name; none if there is none.
+// Returns the backup whose object or manifest has this name, if there is one.
 Result<std::optional<Backup>> find_backup(Store& store, const std::string& name);
 
-// The snapshot that `produce` writes goes to a new object below `folder`. It is read back whole and compared before its
-// manifest is written. `facts`: what is known of it without reading it, with an estimate of its size.
+// Stores the snapshot that `produce` writes in a new object under `folder`, reads it back to verify it, and then writes
+// the manifest. `metadata` holds the fields that are known in advance, and an estimate of the size.
 using Produce = std::function<Status(Sink&)>;
 Result<Backup> save_backup(Store& store, const std::string& folder, Manifest facts, const std::optional<Key>& key,
                            const Produce& produce);
 
-// Writes the snapshot, and fails with kDamaged unless all that the manifest says is true. `to` is finished only then.
+// Writes the snapshot to `to` and finishes it. Fails with kDamaged before finishing if it differs from the manifest.
 Status read_backup(Store& store, const Backup& backup, const std::optional<Key>& key, Sink& to);
 
 // Reads the object and compares it with the manifest's checksum, which needs no key. A mismatch or a read error becomes
 // the backup's problem. Fails only if the store is unreachable.
 Status verify_object(Store& store, Backup& backup);
 
-// The manifest goes first: without it the object is no backup any more, wherever this ends.
+// Removes the manifest first, so that an interruption cannot leave a listed backup without its data.
 Status remove_backup(Store& store, const std::string& object);
-// What saves that did not end left below `folder` more than a day ago, as far as its name is `ours`. Returns the names.
+// Removes what interrupted saves left under `folder` over a day ago, if `filter` accepts it. Returns the names.
 using NameFilter = std::function<bool(const std::string& name)>;
 Result<std::vector<std::string>> remove_left_over(Store& store, const std::string& folder, int64_t now, bool dry,
                                                   const NameFilter& ours);
@@ -53,14 +54,14 @@ Result<std::vector<std::string>> remove_left_over(Store& store, const std::strin
 struct Pruned {
   struct Item {
     Backup backup;
-    std::vector<std::string> kept_by;  // rules; none: removed
+    std::vector<std::string> kept_by;  // the retention rules that keep it; empty if it was removed
   };
-  std::vector<Item> backups;           // good ones; the newest last
-  std::vector<Backup> damaged;         // not touched
-  std::vector<std::string> left_over;  // objects and uploads of saves that did not end: removed
+  std::vector<Item> backups;           // the intact backups, oldest first
+  std::vector<Backup> damaged;         // these are never removed
+  std::vector<std::string> left_over;  // the removed objects and uploads of interrupted saves
 };
-// Of one name, in its folder. What saves left behind goes if it is older than a day. With `dry` nothing is removed.
-// Before a backup is removed, all that the rules keep are verified.
+// Applies the retention rules to the backups named `name`, and calls remove_left_over(). All retained backups are
+// verified before any is removed. With `dry`, nothing is removed.
 Result<Pruned> prune_backups(Store& store, const std::string& folder, const std::string& name, const Retention& rules,
                              int64_t now, bool dry);
 

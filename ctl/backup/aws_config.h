@@ -1,4 +1,4 @@
-// The AWS CLI's configuration: variables, and profiles in ~/.aws/config and ~/.aws/credentials.
+// Reads the AWS CLI's configuration: environment variables, and profiles in ~/.aws/config and ~/.aws/credentials.
 #pragma once
 
 #include <initializer_list>
@@ -11,7 +11,7 @@ namespace fairlead::backup {
 
 struct Profile {
   std::string name;
-  std::map<std::string, std::string> settings;  // a nested one is "s3.addressing_style"
+  std::map<std::string, std::string> settings;  // nested keys have a dot: "s3.addressing_style"
 
   std::string get(const std::string& key) const {
     const auto at = settings.find(key);
@@ -19,15 +19,15 @@ struct Profile {
   }
 };
 
-// The first of the variables that is not empty, without surrounding white space, or else the fallback.
+// Returns the trimmed value of the first environment variable that is not empty, or `fallback`.
 std::string variable(std::initializer_list<const char*> names, const std::string& fallback = "");
 
 // Merges both files; the credentials file wins. Only "default" may be absent.
 Result<Profile> load_profile(const std::string& name);
-// The profile that AWS_PROFILE selects. If the variables have keys, it is empty and no file is read.
+// Loads the profile that AWS_PROFILE selects. Returns an empty profile if AWS_ACCESS_KEY_ID is set.
 Result<Profile> selected_profile();
 
-// A file with settings or a token, without surrounding white space.
+// Reads a settings or token file and trims surrounding white space.
 Result<std::string> read_credentials_file(const std::string& path);
 
 std::string aws_host(const std::string& service, const std::string& region);  // "s3.eu-west-1.amazonaws.com"

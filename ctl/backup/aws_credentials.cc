@@ -16,7 +16,7 @@ namespace fairlead::backup {
 namespace {
 
 constexpr int64_t kRenewBeforeSeconds = 300;
-constexpr int64_t kRenewIntervalSeconds = 30;  // at most, within those
+constexpr int64_t kRenewIntervalSeconds = 30;  // the longest pause between renewal attempts
 constexpr int kRoleChainMax = 8;
 constexpr size_t kCredentialBytesMax = 1 << 20;
 constexpr std::chrono::milliseconds kCredentialDeadline{15'000};

@@ -10,7 +10,7 @@
 
 namespace fairlead::backup {
 
-// Reads files and asks services anew on every call. The region and the CA file are used for STS.
+// Nothing is cached between calls. The region and the CA file are used for STS.
 Result<Credentials> find_credentials(const std::string& region, const std::string& ca_file);
 
 // Whether an authorization token may be sent there: by HTTPS, to loopback, or to the agent of ECS or EKS.
@@ -23,7 +23,7 @@ class CredentialCache {
 
   // If a renewal fails, the old credentials are used until they expire.
   Result<Credentials> get(int64_t now);
-  // After the store has called them expired. Returns whether the source had others.
+  // Forces a renewal, for when the store reports expired credentials. Returns whether they changed.
   Result<bool> renew(int64_t now);
 
  private:

@@ -1,4 +1,4 @@
-// AWS Signature Version 4. Pure functions.
+// Signs HTTP requests with AWS Signature Version 4.
 //
 // libcurl can sign too, but 7.88 sorts header lines instead of names. That invalidates the signature when one name is a
 // prefix of another, as with the headers for KMS encryption.
@@ -14,10 +14,10 @@ namespace fairlead::backup {
 
 struct Credentials {
   std::string access_key, secret_key, session_token;
-  int64_t expires = 0;  // Unix seconds; 0: never
+  int64_t expires = 0;  // Unix seconds, or 0 if they never expire
 };
 
-// RFC 3986, section 2.3: encodes all but unreserved characters, and '/' if asked for.
+// Percent-encodes all but the unreserved characters (RFC 3986, section 2.3). Keeps '/' unless `slashes_too` is set.
 std::string url_encoded(std::string_view text, bool slashes_too);
 
 // Adds the headers that authenticate the request. Its URL must have a path and be encoded, with the query sorted.

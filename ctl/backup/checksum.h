@@ -1,5 +1,5 @@
-// SHA-256 of what passes by, and the checksum that a snapshot of etcd's kind carries at its end: 32 bytes behind pages
-// of 512 bytes at least, the SHA-256 of all before them. Threads: one at a time.
+// Sinks that compute the SHA-256 of a stream and verify the checksum of an etcd snapshot. A snapshot is a multiple of
+// 512 bytes followed by the SHA-256 of those bytes. Not thread-safe.
 #pragma once
 
 #include <openssl/evp.h>
@@ -18,7 +18,7 @@ class Sha256 {
  public:
   Sha256();
   void add(std::string_view bytes);
-  std::string digest() const;  // of what came so far, raw
+  std::string digest() const;  // the raw digest of the bytes added so far
 
  private:
   std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> context_;
@@ -26,7 +26,7 @@ class Sha256 {
 
 std::string hex_of(std::string_view bytes);
 
-// Hands everything on, and knows its size and hash.
+// Forwards the stream and computes its size and hash.
 class Measure : public Sink {
  public:
   explicit Measure(Sink& next) : next_(next) {}
@@ -42,7 +42,7 @@ class Measure : public Sink {
   uint64_t bytes_ = 0;
 };
 
-// The same for a snapshot. finish() fails with kDamaged where the checksum at its end does not fit.
+// Like HashingSink, but finish() fails with kDamaged if the snapshot's trailing checksum does not match.
 class MeasureSnapshot : public Sink {
  public:
   explicit MeasureSnapshot(Sink& next) : next_(next) {}
@@ -54,8 +54,8 @@ class MeasureSnapshot : public Sink {
 
  private:
   Sink& next_;
-  Sha256 sha_;         // of all but tail_
-  std::string tail_;   // the last bytes, 32 at most: maybe the checksum
+  Sha256 sha_;         // covers everything except tail_
+  std::string tail_;   // the last 32 bytes, which may be the checksum
   std::string total_;  // hexadecimal
   uint64_t bytes_ = 0;
 };

@@ -12,7 +12,7 @@ namespace {
 
 bool takes_any(const std::string& name) { return name.empty() || name == kAnyName; }
 
-// None where the URL names no object.
+// Returns an empty list if the URL does not name an object.
 Result<std::vector<Chosen>> one_object(const Place& place, const std::string& name) {
   std::vector<Chosen> out;
   if (place.name.empty()) return out;
@@ -29,7 +29,7 @@ Result<std::vector<Chosen>> one_object(const Place& place, const std::string& na
   return out;
 }
 
-// The oldest first, as in in_folder(). Within a second the names tell, by their revisions.
+// Sorts oldest first, like in_folder(). The revisions in the names break ties.
 Result<std::vector<Chosen>> full_snapshots(const Place& place) {
   ASSIGN_OR_RETURN(const std::vector<Object> objects, place.store->list(place.folder()));
   std::vector<Chosen> out;
@@ -50,7 +50,7 @@ Result<std::vector<Chosen>> in_folder(const Place& place, const std::string& nam
   return out;
 }
 
-// etcd-backup-restore tells clusters apart by their folders; its older layout has one more for each full snapshot.
+// etcd-backup-restore uses one directory per cluster. Its older layout adds a subdirectory per full snapshot.
 std::string name_of(const Chosen& one) {
   if (one.backup) return one.backup->manifest.name;
   const std::string folder = folder_of(one.object);

@@ -1,5 +1,5 @@
-// Which snapshot a URL means: one backup, one object of another tool, or the newest in a folder. A folder without
-// backups of ours may hold full snapshots of etcd-backup-restore. Errors: those of reason.h. Threads: one at a time.
+// Selects the snapshot that a URL refers to: one backup, one object written by another tool, or the newest backup in a
+// directory. A directory without Fairlead backups is searched for full snapshots of etcd-backup-restore.
 #pragma once
 
 #include <optional>
@@ -15,20 +15,20 @@ constexpr std::string_view kAnyName = "*";
 
 struct Chosen {
   std::string object;
-  std::optional<Backup> backup;  // empty: another tool's
-  bool unfit = false;            // found in a folder, whose listing shows that it is damaged
+  std::optional<Backup> backup;  // empty if another tool wrote the object
+  bool unfit = false;            // the directory listing already shows that it is damaged
 };
 
-// The newest first; at least one is not unfit. `name`: of the backups; empty where they have one name, or kAnyName.
-// kNotFound and kInvalidArgument say what else there is.
+// Returns the candidates, newest first; at least one is not known to be damaged. `name` is a backup name or kAnyName.
+// It may be empty if all backups have the same name. Fails with kNotFound or kInvalidArgument.
 Result<std::vector<Chosen>> candidates(const Place& place, const std::string& name);
-Result<Chosen> choose_backup(const Place& place, const std::string& name);  // the first that is not unfit
+// Returns the newest candidate that is not known to be damaged, without reading its data.
+Result<Chosen> choose_backup(const Place& place, const std::string& name);
 
-// Unix seconds, if this is named as a full snapshot of etcd-backup-restore: Full-<revision>-<revision>-<time>[.gz].
+// Returns the Unix time in a name of etcd-backup-restore's form Full-<revision>-<revision>-<time>[.gz].
 std::optional<int64_t> full_snapshot_time(const std::string& object);
 
-// Writes the snapshot in it. Of another tool's object only its form is checked: the rest is the snapshot's own
-// checksum.
+// Writes the unpacked snapshot to `to`. Without a manifest, the caller must verify the snapshot's trailing checksum.
 Status read_chosen(Store& store, const Chosen& chosen, const std::optional<Key>& key, Sink& to);
 
 }  // namespace fairlead::backup

@@ -73,8 +73,7 @@ class Chunks {
   uint64_t count_ = 0;
 };
 
-// Cuts a stream into pieces of one size. The last one is known only at the end: it has 1 to `size` bytes, or is empty
-// where the whole stream is.
+// Splits a stream into chunks of `size` bytes. The last chunk is held back; it is empty only if the stream is.
 class Cutter {
  public:
   explicit Cutter(size_t size) : size_(size) {}

@@ -1,8 +1,8 @@
-// Encryption of a stream: AES-256-GCM in chunks, each with its number and whether it is the last in its nonce (the
-// STREAM construction, Hoang, Reyhanitabar, Rogaway and Vizár, 2015). So a chunk that was changed, moved, left out or
-// added is found, and so is an end that was cut off. The format: docs/formats/backup.md.
+// Encrypts and decrypts streams with chunked AES-256-GCM. Each nonce holds the chunk number and a last-chunk flag (the
+// STREAM construction, Hoang, Reyhanitabar, Rogaway and Vizár, 2015), so modified, reordered, missing or added chunks
+// and truncation are detected. docs/formats/backup.md describes the format.
 //
-// Only checked bytes are handed on. Threads: one at a time.
+// Decryption forwards only authenticated bytes. Not thread-safe.
 #pragma once
 
 #include <memory>
@@ -14,10 +14,10 @@
 namespace fairlead::backup {
 
 constexpr std::string_view kCipherMagic{"FLBACKUP", 8};
-constexpr size_t kChunkBytes = 64 << 10;  // of plain text; all but the last one have it
+constexpr size_t kChunkBytes = 64 << 10;  // the plaintext size of every chunk except the last
 
 std::unique_ptr<Sink> encrypt(const Key& key, Sink& next);
-// kWrongKey where it was encrypted with another key, kDamaged for everything else.
+// The sink fails with kWrongKey if another key was used, and with kDamaged for any other invalid input.
 std::unique_ptr<Sink> decrypt(const Key& key, Sink& next);
 
 }  // namespace fairlead::backup

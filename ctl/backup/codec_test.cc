@@ -1,4 +1,4 @@
-// Streams through compression and encryption and back, and all that can happen to them on the way.
+// Tests compression and encryption: round trips, corruption and truncation.
 #include <gtest/gtest.h>
 
 #include <random>
@@ -27,7 +27,7 @@ class Collect : public Sink {
   bool finished = false;
 };
 
-// In pieces of uneven sizes, as a network hands them on.
+// Writes in chunks of uneven size, as a network would deliver them.
 Status feed(Sink& to, std::string_view bytes) {
   for (size_t size = 1; !bytes.empty(); size = size * 3 + 1) {
     const size_t some = std::min(size % 100'000, bytes.size());
@@ -54,7 +54,7 @@ std::string sealed(const std::string& plain, const Key& key = kKey) {
   return out.text;
 }
 
-// The reason for which it is refused; kError: it is not, and `plain` comes out.
+// Returns the reason for the failure. On success it returns kError and sets `plain`.
 Reason opened(const std::string& bytes, std::string* plain = nullptr, const Key& key = kKey) {
   Collect out;
   const Status status = feed(*decrypt(key, out), bytes);
@@ -150,7 +150,7 @@ TEST(Compress, ComesBackAndEveryCutIsFound) {
   }
 }
 
-// `a snapshot`, by gzip.
+// The text `a snapshot`, compressed with gzip.
 constexpr std::string_view kGzip(
     "\x1f\x8b\x08\x00\x00\x00\x00\x00\x02\xff\x4b\x54\x28\xce\x4b\x2c\x28\xce\xc8\x2f\x01\x00\xc7\x4f\x31\x16\x0a\x00"
     "\x00\x00",

@@ -54,7 +54,7 @@ class ZstdDecompress : public Sink {
   }
   Status write(std::string_view bytes) override {
     ZSTD_inBuffer in{bytes.data(), bytes.size(), 0};
-    bool full = false;  // the buffer was: there may be more without any input
+    bool full = false;  // after a full output buffer, more output may be pending
     while (in.pos < in.size || full) {
       ZSTD_outBuffer out{buffer_.data(), buffer_.size(), 0};
       const size_t left = ZSTD_decompressStream(context_.get(), &out, &in);

@@ -1,5 +1,5 @@
-// Compression of streams: zstd (RFC 8878) both ways, gzip and zlib (RFC 1952, 1950) to read what other tools wrote.
-// Memory is bounded: windows of 128 MiB at most, zstd's own limit for streams. Threads: one at a time.
+// Sinks that compress and decompress zstd (RFC 8878), and decompress gzip and zlib (RFC 1952, 1950) from other tools.
+// Memory is bounded by zstd's default window limit of 128 MiB. Not thread-safe.
 #pragma once
 
 #include <memory>
@@ -9,7 +9,7 @@
 namespace fairlead::backup {
 
 std::unique_ptr<Sink> compress_zstd(Sink& next);
-// kDamaged for what does not fit or was cut.
+// These sinks fail with kDamaged on corrupt or truncated input.
 std::unique_ptr<Sink> decompress_zstd(Sink& next);
 std::unique_ptr<Sink> decompress_zlib(Sink& next);
 

@@ -39,7 +39,7 @@ Status file_error(const std::string& what, int number) {
       return failure(Reason::kNotFound, text);
     case EEXIST:
       return failure(Reason::kAlreadyExists, text + ". Nothing is overwritten");
-    case EIO:  // what a soft NFS mount makes of a timeout
+    case EIO:  // a soft NFS mount reports a timeout as EIO
     case ESTALE:
     case ETIMEDOUT:
     case ENOTCONN:
@@ -53,7 +53,7 @@ Status file_error(const std::string& what, int number) {
 Status sync_folder(const fs::path& folder) {
   const int fd = open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (fd < 0) return file_error("open " + folder.string(), errno);
-  // Some network file systems cannot: then the server has it already.
+  // Some network file systems cannot sync a directory, because their directory operations are synchronous.
   const int code = fsync(fd) == 0 || errno == EINVAL || errno == ENOTSUP ? 0 : errno;
   close(fd);
   return code == 0 ? Status() : file_error("sync " + folder.string(), code);
@@ -65,7 +65,7 @@ Status make_folders(const fs::path& folder) {
   std::vector<fs::path> parents;
   for (fs::path at = folder; at.has_relative_path() && !fs::exists(at, error); at = at.parent_path())
     parents.push_back(at.parent_path());
-  // Only its owner may look into folders that are made here.
+  // New directories are accessible only to their owner.
   const mode_t mask = umask(077);
   fs::create_directories(folder, error);
   umask(mask);
@@ -88,7 +88,7 @@ class WriteBack {
     const bool step_is_full = size_ % kWriteBackBytes + bytes >= kWriteBackBytes;
     size_ += bytes;
     if (!supported_ || !step_is_full) return;
-    // Whole steps only: the last page is still being filled.
+    // Only complete steps are flushed, because the last page is still being filled.
     if (sync_file_range(fd_, 0, size_ - size_ % kWriteBackBytes, kFlags) != 0) error_ = errno;
   }
   // The kernel reports a failed write once: a later fsync succeeds.
@@ -104,7 +104,7 @@ class WriteBack {
   int error_ = 0;
 };
 
-// Into a file of another name, which takes its own name when it is whole and durable.
+// Writes a temporary file and gives it its final name once it is complete and durable.
 class FileSink : public Sink {
  public:
   FileSink(std::string path, std::string part, int fd) : path_(std::move(path)), part_(std::move(part)), fd_(fd) {}
@@ -126,7 +126,7 @@ class FileSink : public Sink {
   Status finish() override {
     RETURN_IF_ERROR(write_back_status());
     if (fsync(fd_) != 0) return file_error("sync " + part_, errno);
-    // A link does not replace. Where a file system has none, another look has to do.
+    // link() never replaces a file. Without hard links, fall back to a check followed by rename().
     if (link(part_.c_str(), path_.c_str()) == 0) {
       unlink(part_.c_str());
     } else {
@@ -147,7 +147,7 @@ class FileSink : public Sink {
   WriteBack write_back_{fd_};
 };
 
-// Each regular file below a folder. A folder that is not there has none.
+// Lists regular files recursively. A missing directory counts as empty.
 Result<std::vector<Object>> files_below(const std::string& folder) {
   std::vector<Object> out;
   std::error_code error;
@@ -163,11 +163,11 @@ Result<std::vector<Object>> files_below(const std::string& folder) {
     const fs::path current = std::move(pending.front());
     pending.pop_front();
     if (!visited.insert(fs::canonical(current, error)).second) continue;
-    // Others' folders below it are left out: a volume has root's "lost+found".
+    // Unreadable subdirectories, such as a volume's "lost+found", are skipped.
     for (fs::directory_iterator at(current, fs::directory_options::skip_permission_denied, error), end;
          !error && at != end; at.increment(error)) {
       struct stat info {};
-      if (stat(at->path().c_str(), &info) != 0) continue;  // gone meanwhile
+      if (stat(at->path().c_str(), &info) != 0) continue;  // removed concurrently
       if (S_ISDIR(info.st_mode)) pending.insert(at->is_symlink(error) ? pending.end() : pending.begin(), at->path());
       if (!S_ISREG(info.st_mode)) continue;
       out.push_back(
@@ -211,7 +211,7 @@ Result<std::unique_ptr<Sink>> FolderStore::put(const std::string& name) {
   const std::string path = path_of(name);
   RETURN_IF_ERROR(make_folders(fs::path(path).parent_path()));
   if (access(path.c_str(), F_OK) == 0) return file_error("write " + path, EEXIST);
-  // Not by the process ID: containers that share a volume all have the same one.
+  // The suffix is random because containers that share a volume may have the same process ID.
   const std::string part = path + "." + std::to_string(std::random_device()()) + std::string(kPartSuffix);
   const int fd = open(part.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   if (fd < 0) return file_error("open " + part, errno);

@@ -1,5 +1,5 @@
-// A store in the file system: a disk, an NFS or CIFS mount, a volume. Names are paths from the root directory, without
-// its slash. Files are their owner's alone: they hold every secret of a cluster.
+// A Store in a local or network file system. Object names are absolute paths without the leading slash. Files are
+// readable only by their owner, because they hold all the secrets of a cluster.
 #pragma once
 
 #include <string>

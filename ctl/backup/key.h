@@ -1,5 +1,4 @@
-// The key that backups are encrypted with: 32 bytes, from a file that has them raw, in hexadecimal or in base64.
-// Threads: any.
+// Loads the 32-byte encryption key for backups from a file that holds it raw, in hex or in base64. Thread-safe.
 #pragma once
 
 #include <string>
@@ -14,15 +13,15 @@ constexpr size_t kKeyIdBytes = 4;
 
 struct Key {
   std::string bytes;
-  std::string id() const;  // kKeyIdBytes raw bytes that tell keys apart and nothing about them
+  std::string id() const;  // a fingerprint of kKeyIdBytes raw bytes that does not reveal the key
   std::string id_text() const;
 };
 
-// kInvalidArgument: what else the text has.
+// Both fail with kInvalidArgument if there is no valid key.
 Result<Key> parse_key(std::string_view text);
 Result<Key> read_key(const std::string& path);
 
-// HKDF (RFC 5869) with SHA-256: 32 bytes.
+// Derives 32 bytes with HKDF-SHA256 (RFC 5869).
 std::string derive(std::string_view key, std::string_view salt, std::string_view info);
 
 }  // namespace fairlead::backup

@@ -1,9 +1,9 @@
-// What is known of a backup without reading it, and how its two objects are called:
+// The manifest, which holds a backup's metadata, and the names of a backup's two objects:
 //
 //   PREFIX/NAME/20261220T223455Z-r1234.db.zst[.enc]   the snapshot
 //   PREFIX/NAME/20261220T223455Z-r1234.db.zst[.enc].json   the manifest, written once the snapshot was read back
 //
-// The format: docs/formats/backup.md. Pure functions of their arguments. Threads: any.
+// docs/formats/backup.md describes the format.
 #pragma once
 
 #include <cstdint>
@@ -20,30 +20,30 @@ constexpr std::string_view kManifestSuffix = ".json";
 struct Manifest {
   std::string name;
   uint64_t cluster_id = 0;
-  int64_t revision = 0;  // the snapshot holds it, and maybe a few more
+  int64_t revision = 0;  // the snapshot is at this revision or a slightly later one
   int64_t created = 0;   // Unix seconds
   std::string server_version;
   uint64_t snapshot_bytes = 0;
-  std::string snapshot_sha256;  // hexadecimal, as all of these
+  std::string snapshot_sha256;  // hashes are in hex
   uint64_t object_bytes = 0;
   std::string object_sha256;
   std::string compression = "zstd";
-  std::string encryption;  // empty: none
-  std::string key_id;      // likewise
+  std::string encryption;  // empty if not encrypted
+  std::string key_id;      // empty if not encrypted
 };
 
 std::string to_json(const Manifest& manifest);
-// kDamaged, and kUnsupported for a format that is newer than this program.
+// Fails with kDamaged, or with kUnsupported for a newer format.
 Result<Manifest> parse_manifest(std::string_view text);
 
 std::string rfc3339(int64_t seconds);  // "2026-12-20T22:34:55Z"
 
-std::string object_name(const Manifest& manifest);  // without folders
-bool is_object_name(std::string_view name);         // likewise: what object_name() makes
-// Time and revision as an object's name has them: all that is known where the manifest cannot be read.
+std::string object_name(const Manifest& manifest);  // returns the base name
+bool is_object_name(std::string_view name);         // whether object_name() can return this name
+// Parses the time and the revision from an object's name, for backups whose manifest is unreadable.
 Manifest facts_of_name(const std::string& name);
-std::string object_of(const std::string& name);  // of a manifest; any other name stays
-// "" or why this cannot be the name of backups: it is a folder.
+std::string object_of(const std::string& name);  // strips the manifest suffix, if there is one
+// Returns why `name` is not a valid backup name, or "". The name is used as a directory name.
 std::string unfit_name(std::string_view name);
 
 }  // namespace fairlead::backup

@@ -1,4 +1,4 @@
-// What a URL of backups names: a store, and a folder or an object in it.
+// Resolves a backup URL to a Store and a directory or object in it. The URL has one of these forms:
 //
 //   s3://BUCKET/PREFIX   with the settings and credentials of the AWS CLI
 //   /FOLDER, file:///FOLDER, and any other path
@@ -14,13 +14,13 @@ namespace fairlead::backup {
 
 struct Place {
   std::unique_ptr<Store> store;
-  std::string name;  // without slashes around it; of a folder or an object. Empty: the whole bucket
+  std::string name;  // a directory or object, without surrounding slashes; empty for the entire bucket
 
   std::string folder() const { return name.empty() ? "" : name + "/"; }
   std::string url() const { return store->url(name); }
 };
 
-// What stands on the command line goes before the environment.
+// These flags take precedence over the environment.
 struct S3Flags {
   std::string endpoint, region, ca_file, addressing_style, encryption, kms_key_id;
 };

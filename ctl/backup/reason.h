@@ -1,5 +1,5 @@
-// Why something about a backup failed, as programs read it (--result-file): each reason is one code of Status, which so
-// carries it through the library. The message says what to do. Threads: any.
+// The machine-readable failure reasons that backup commands write to --result-file. Each reason maps to one Status
+// code, so an ordinary Status carries it through the library.
 #pragma once
 
 #include <cstdint>
@@ -18,8 +18,8 @@ enum class Reason : uint8_t {
   kNotFound = static_cast<uint8_t>(Code::kNotFound),
   kAlreadyExists = static_cast<uint8_t>(Code::kAlreadyExists),
   kStoreFull = static_cast<uint8_t>(Code::kResourceExhausted),
-  kDiskFull = static_cast<uint8_t>(Code::kCancelled),         // the one that a restore writes to
-  kUnsupported = static_cast<uint8_t>(Code::kUnimplemented),  // the store refuses what the request needs
+  kDiskFull = static_cast<uint8_t>(Code::kCancelled),         // the target disk of a restore
+  kUnsupported = static_cast<uint8_t>(Code::kUnimplemented),  // a feature or format is not supported
   kUntrustedCertificate = static_cast<uint8_t>(Code::kUnauthenticated),
   kUnreachable = static_cast<uint8_t>(Code::kUnavailable),
   kWrongKey = static_cast<uint8_t>(Code::kAborted),

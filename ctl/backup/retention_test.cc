@@ -10,7 +10,7 @@ namespace {
 constexpr int64_t kHour = 3600, kDay = 24 * kHour;
 constexpr int64_t kMonday = 1797811200;  // 2026-12-21T00:00:00Z
 
-// "1011": which stay, in the order of the times.
+// Returns one digit per time, such as "1011", where 1 means kept.
 std::string kept(const std::vector<int64_t>& times, const Retention& rules) {
   std::string out;
   for (const std::vector<std::string>& why : kept_by(times, rules)) out += why.empty() ? '0' : '1';
@@ -36,7 +36,7 @@ TEST(Retention, LastAndWithin) {
 TEST(Retention, TheNewestOfEachPeriod) {
   const int64_t t = kMonday;
   EXPECT_EQ(kept({t - 30 * kHour, t - 2 * kHour, t - kHour, t + kHour, t + 2 * kHour}, {.daily = 2}), "00101");
-  // From Monday: Sunday evening is another week.
+  // Weeks start on Monday, so Sunday evening belongs to the previous week.
   EXPECT_EQ(kept({t - 9 * kDay, t - 2 * kDay, t - kHour, t + kHour, t + 3 * kDay}, {.weekly = 2}), "00101");
   EXPECT_EQ(kept({t - 40 * kDay, t - 20 * kDay - kHour, t - 20 * kDay, t}, {.monthly = 2}), "0101");
 }
@@ -57,7 +57,7 @@ TEST(Retention, RulesAdd) {
   EXPECT_EQ(why[0], (std::vector<std::string>{"last", "daily", "weekly", "monthly"}));
   EXPECT_EQ(why[21], std::vector<std::string>{"monthly"});  // 30 November
   EXPECT_EQ(count,
-            7U + 2 + 1);  // the weeks' are Monday 21, Sunday 20, 13 and 6 December: two of them are the days' too
+            7U + 2 + 1);  // weekly keeps 21, 20, 13 and 6 December, of which daily also keeps two
 }
 
 }  // namespace

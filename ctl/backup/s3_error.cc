@@ -12,7 +12,7 @@
 namespace fairlead::backup {
 namespace {
 
-constexpr int64_t kSkewSecondsMax = 15 * 60;  // of S3 and most others
+constexpr int64_t kSkewSecondsMax = 15 * 60;  // the limit of S3 and most compatible stores
 
 bool one_of(std::string_view code, std::initializer_list<std::string_view> all) {
   return std::find(all.begin(), all.end(), code) != all.end();
@@ -33,7 +33,7 @@ bool s3_not_implemented(int status, const std::string& body) {
 }
 
 bool s3_credentials_expired(const std::string& body) {
-  // MinIO forgets an expired key.
+  // MinIO reports an expired key as unknown.
   return one_of(xml_text(body, "Code"), {"ExpiredToken", "TokenRefreshRequired", "InvalidToken", "InvalidAccessKeyId"});
 }
 

@@ -1,4 +1,4 @@
-// What a store means by an answer that is no success, and what to do about it. Pure functions. Threads: any.
+// Classifies S3 error responses and converts them to a Status with advice for the user.
 #pragma once
 
 #include <cstdint>
@@ -10,15 +10,15 @@ namespace fairlead::backup {
 
 struct S3Answer {
   int status = 0;
-  std::string body;            // XML with Code and Message, or anything that a proxy says
-  int64_t store_time = -1;     // of its Date header, Unix seconds; -1: none
-  int64_t local_time = 0;      // when it came
-  std::string bucket, region;  // what was asked for
-  std::string bucket_region;   // of the header x-amz-bucket-region
+  std::string body;            // XML with Code and Message, or arbitrary text from a proxy
+  int64_t store_time = -1;     // the Date header in Unix seconds, or -1
+  int64_t local_time = 0;      // when the response arrived
+  std::string bucket, region;  // from the request
+  std::string bucket_region;   // the header x-amz-bucket-region
 };
 
 Status s3_error(const S3Answer& answer);
-// Whether the same request may go well a little later.
+// Returns whether the error is transient, so that a retry may succeed.
 bool s3_busy(int status, const std::string& body);
 bool s3_not_implemented(int status, const std::string& body);
 bool s3_credentials_expired(const std::string& body);

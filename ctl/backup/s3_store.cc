@@ -24,10 +24,10 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr int kTries = 6;
-constexpr milliseconds kFirstWait{250};  // then twice as long each time: 8 s in all
+constexpr milliseconds kFirstWait{250};  // doubles with each retry, for 8 s in total
 constexpr milliseconds kDeadline{30'000};
 constexpr milliseconds kPatientDeadline{600'000};
-constexpr uint64_t kBytesPerMilliMin = 64;  // of the slowest connection that will do
+constexpr uint64_t kBytesPerMilliMin = 64;  // the slowest supported transfer rate
 constexpr uint64_t kRangeBytes = 8 << 20;
 constexpr int kKeysMax = 1000;
 constexpr uint64_t kPartsMax = 10'000;
@@ -47,11 +47,11 @@ void wait_before_try(int number) {
 }
 
 bool success(const HttpReply& r) {
-  // Some calls begin to answer before they know how they will end.
+  // Some operations send status 200 first and report a failure in the body.
   return r.status >= 200 && r.status < 300 && xml_elements(r.body, "Error").empty();
 }
 
-// Not kDamaged: a restore would pass over a good backup for an older one.
+// This is not kDamaged, which would make a restore skip a good backup for an older one.
 Status protocol_error(const std::string& what) {
   return failure(Reason::kUnsupported, "the store " + what + ". Check the store and any proxy in front of it");
 }
@@ -142,7 +142,7 @@ Result<S3Store::Answer> S3Store::must(const Call& call) {
   return answer;
 }
 
-// A request that makes an object of so many bytes appear.
+// Sends the request that creates an object of size `bytes`, without overwriting an existing one.
 Status S3Store::write_once(const Call& call, uint64_t bytes) {
   Call guarded = call;
   if (knows_if_none_match_) guarded.headers["if-none-match"] = "*";
@@ -161,7 +161,7 @@ Status S3Store::write_once(const Call& call, uint64_t bytes) {
     return write_once(call, bytes);
   }
   Status error = error_of(answer.reply);
-  // A try that broke off may have been done all the same: then its object is in the way of the next.
+  // An interrupted attempt may have succeeded, in which case the retry conflicts with its object.
   if (answer.repeated && (error.code() == Code::kAlreadyExists || error.code() == Code::kNotFound)) {
     ASSIGN_OR_RETURN(const std::optional<Object> there, find(call.name));
     if (there && there->bytes == bytes) return {};
@@ -199,8 +199,8 @@ Result<std::vector<Object>> S3Store::list(const std::string& folder) {
   return out;
 }
 
-// By a list and not by HEAD, whose answers have no body that tells a missing bucket from a missing object. Of all names
-// that begin so the name itself comes first.
+// Uses a listing because a HEAD response has no body to distinguish a missing bucket from a missing object. An exact
+// match sorts first among the names with this prefix.
 Result<std::optional<Object>> S3Store::find(const std::string& name) {
   std::string token;
   ASSIGN_OR_RETURN(std::vector<Object> page, list_page(name, 1, token));
@@ -232,7 +232,7 @@ Status S3Store::get(const std::string& name, Sink& to) {
   return {};
 }
 
-// One request for a small object, else a multipart upload. What the store has of one that does not end is dropped.
+// Uses one PUT for a small object and a multipart upload otherwise. The destructor aborts an unfinished upload.
 class S3Upload : public Sink {
  public:
   S3Upload(S3Store& store, std::string name) : store_(store), name_(std::move(name)) {}
@@ -291,10 +291,10 @@ class S3Upload : public Sink {
   S3Store& store_;
   std::string name_;
   uint64_t part_bytes_ = store_.part_bytes_;
-  std::string id_;  // of the upload, encoded; empty before the first part
+  std::string id_;  // the URL-encoded upload ID; empty before the first part
   std::vector<std::string> tags_;
   std::string part_;
-  uint64_t bytes_ = 0;  // of all parts sent
+  uint64_t bytes_ = 0;  // the total size of the parts sent
 };
 
 Result<std::unique_ptr<Sink>> S3Store::put(const std::string& name) {
@@ -309,7 +309,7 @@ Status S3Store::remove(const std::string& name) {
   return error.code() == Code::kNotFound ? Status() : error;
 }
 
-// The first thousand: the next call finds the others.
+// Handles the first 1,000 uploads. The next call finds the rest.
 Result<std::vector<std::string>> S3Store::clean(const std::string& folder, const Stale& stale, bool dry) {
   ASSIGN_OR_RETURN(const Answer answer, must({.query = "prefix=" + url_encoded(folder, true) + "&uploads="}));
   std::vector<std::string> out;

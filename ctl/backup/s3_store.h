@@ -1,7 +1,7 @@
-// A store in a bucket of S3 or of a server that speaks its protocol (Amazon S3 API reference, 2006-03-01). Objects are
-// written in parts and read in ranges: memory is a part at a time. Each request has a deadline and a few tries.
+// A Store in a bucket of Amazon S3 or a compatible server (API version 2006-03-01). Objects are written in parts and
+// read in ranges, so only one part is in memory at a time. Each request has a deadline and is retried a few times.
 //
-// "Never overwritten" is If-None-Match where the store knows it, else a look before the write.
+// If-None-Match prevents overwrites. Servers that lack it get only an existence check before the write.
 #pragma once
 
 #include <functional>
@@ -15,10 +15,10 @@ namespace fairlead::backup {
 
 struct S3Settings {
   std::string region = "us-east-1";
-  std::string endpoint;  // http[s]://HOST[:PORT]; empty: Amazon's for the region
+  std::string endpoint;  // http[s]://HOST[:PORT]; defaults to Amazon's endpoint for the region
   std::string ca_file;
   std::string addressing_style = "auto";  // or "path" or "virtual"
-  std::string encryption, kms_key_id;     // server-side; empty: the bucket's default
+  std::string encryption, kms_key_id;     // server-side encryption; empty for the bucket's default
 };
 
 // The URL of a bucket, without a trailing slash. "auto" puts the bucket in the path for custom endpoints, where
@@ -45,24 +45,24 @@ class S3Store : public Store {
   friend class S3Upload;
   struct Call {
     std::string method = "GET";
-    std::string name = {};   // of an object; empty: the bucket
+    std::string name = {};   // the object name; empty for a request on the bucket
     std::string query = {};  // encoded and sorted
     Headers headers = {};
     std::string_view body = {};
-    uint64_t reply_bytes = 0;  // that are expected
-    bool patient = false;      // the store may work on it for minutes
+    uint64_t reply_bytes = 0;  // the expected size of the response body
+    bool patient = false;      // the server may take minutes to respond
   };
   struct Answer {
     HttpReply reply;
-    bool repeated = false;  // an earlier try may have had its effect
+    bool repeated = false;  // an earlier attempt may have taken effect
   };
   Result<HttpReply> send(const Call& call);
-  // Changes credentials or addressing if the reply asks for that. Returns whether it did.
+  // Renews credentials or switches the addressing style if the response requires it. Returns whether it did.
   Result<bool> adapt_to(const HttpReply& reply);
   Headers encryption_headers() const;
-  // Whatever the store answered at last; an error where it did not, or is busy for too long.
+  // Retries transient failures and returns the last response, whatever its HTTP status.
   Result<Answer> ask(const Call& call);
-  Result<Answer> must(const Call& call);  // only successes
+  Result<Answer> must(const Call& call);  // also converts an error response to a Status
   Status error_of(const HttpReply& reply) const;
   Result<std::vector<Object>> list_page(const std::string& prefix, int keys_max, std::string& token);
   Status write_once(const Call& call, uint64_t bytes);

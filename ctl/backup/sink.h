@@ -1,5 +1,5 @@
-// Where a stream of bytes goes. Compression, encryption and checksums are sinks that hand on to the next one, so that a
-// snapshot of any size passes through a few buffers. Threads: one at a time.
+// The interface for consumers of a byte stream. Compression, encryption and checksums are chained sinks, so a snapshot
+// of any size needs only a few buffers. Not thread-safe.
 #pragma once
 
 #include <string_view>
@@ -16,11 +16,11 @@ class Sink {
   Sink& operator=(const Sink&) = delete;
 
   virtual Status write(std::string_view bytes) = 0;
-  // Nothing follows. Once, and only after writes that went well; it finishes the next sink too.
+  // Ends the stream and finishes the next sink. Call it once, and only if all writes succeeded.
   virtual Status finish() = 0;
 };
 
-// For those who only want to know whether it can be read.
+// Discards its input.
 class NullSink : public Sink {
  public:
   Status write(std::string_view /*bytes*/) override { return {}; }

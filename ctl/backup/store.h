@@ -1,7 +1,7 @@
-// Where backups are kept: objects with names, in a bucket or below a folder. An object appears whole under its name or
-// not at all, and never takes the place of another one.
+// The interface to backup storage: named objects in a bucket or a directory. Objects are created atomically and never
+// overwritten.
 //
-// Names have '/' between folders. Errors: the reasons of reason.h, with what to do. Threads: one at a time.
+// Names use '/' as the separator. Errors carry the reasons of reason.h. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -31,23 +31,23 @@ class Store {
   Store(const Store&) = delete;
   Store& operator=(const Store&) = delete;
 
-  // Those whose names begin so, by name. `folder` is empty or ends in '/'.
+  // Lists the objects with this prefix, sorted by name. `folder` is empty or ends in '/'.
   virtual Result<std::vector<Object>> list(const std::string& folder) = 0;
   virtual Result<std::optional<Object>> find(const std::string& name) = 0;
-  // Writes the whole object, and does not finish the sink. Fails with kDamaged if it changes meanwhile.
+  // Writes the object to `to` without finishing it. Fails with kDamaged if the object changes during the read.
   virtual Status get(const std::string& name, Sink& to) = 0;
-  // The object is there once the sink was finished well. kAlreadyExists: another one has the name. A sink that is
-  // destroyed before takes back what it wrote, as far as it can.
+  // The object appears when the sink's finish() succeeds. Fails with kAlreadyExists if the name is taken. Destroying an
+  // unfinished sink removes its partial data on a best-effort basis.
   virtual Result<std::unique_ptr<Sink>> put(const std::string& name) = 0;
-  // Tells the store the approximate size of the largest object that will be put.
+  // Sets the approximate size of the largest object that will be put.
   virtual void expect_size(uint64_t /*bytes*/) {}
-  virtual Status remove(const std::string& name) = 0;  // fine if it is not there
+  virtual Status remove(const std::string& name) = 0;  // succeeds if the object does not exist
 
-  // What puts left behind that never ended, as far as it is `stale`: their names. Removes them unless `dry`.
+  // Returns the names of the unfinished uploads that `stale` accepts, and removes them unless `dry` is set.
   using Stale = std::function<bool(const std::string& name, int64_t unix_seconds)>;
   virtual Result<std::vector<std::string>> clean(const std::string& folder, const Stale& stale, bool dry) = 0;
 
-  virtual std::string url(const std::string& name) const = 0;  // for people, and to be given to this program again
+  virtual std::string url(const std::string& name) const = 0;  // in the form that the command line accepts
 };
 
 }  // namespace fairlead::backup

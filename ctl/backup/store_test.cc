@@ -1,4 +1,4 @@
-// Backups in a folder, the names and addresses of S3, and what its answers mean.
+// Tests backups in a directory, S3 addressing and the classification of S3 errors.
 #include <gtest/gtest.h>
 #include <unistd.h>
 
@@ -96,14 +96,14 @@ TEST_F(Archive, AFailedSaveLeavesNothing) {
     return failure(Reason::kClusterUnavailable, "gone");
   });
   EXPECT_EQ(reason_of(broken.status()), Reason::kClusterUnavailable);
-  // A stream that ends too early is no snapshot, though nobody said so.
+  // A truncated stream is rejected even if the producer reports no error.
   EXPECT_EQ(
       reason_of(save_backup(store(), place_.folder(), facts, {}, [&](Sink& to) { return to.write("half"); }).status()),
       Reason::kDamaged);
   EXPECT_EQ(files(), 0U);
 }
 
-// As a bucket without conditional writes: an upload that ends replaces what has its name.
+// Behaves like a bucket without conditional writes: a finished upload replaces an existing object.
 class OverwritingStore : public FolderStore {
  public:
   Result<std::unique_ptr<Sink>> put(const std::string& name) override {
@@ -176,7 +176,7 @@ TEST_F(Archive, DamageIsFound) {
     }
     EXPECT_EQ(reason_with(text.substr(0, text.size() / 2)), Reason::kDamaged);
     EXPECT_EQ(reason_with(text + "x"), Reason::kDamaged);
-    // Another snapshot, whole in itself.
+    // This is a different, valid snapshot.
     Result<Backup> other = save(kNow + 10 + (key ? 1 : 0), "foreign", key);
     ASSERT_TRUE(other.is_ok());
     std::filesystem::copy_file(path(*other), path(*b), std::filesystem::copy_options::overwrite_existing);
@@ -219,7 +219,7 @@ TEST_F(Archive, PrunesOneNameAndWhatSavesLeft) {
 
   pruned = prune({.last = 2}, time(nullptr), false);
   ASSERT_TRUE(pruned.is_ok());
-  EXPECT_TRUE(pruned->left_over.empty());  // a save may still be at work on them
+  EXPECT_TRUE(pruned->left_over.empty());  // a save may still be writing them
   EXPECT_EQ(files(), before - 6);
 
   pruned = prune({}, time(nullptr) + 2 * kDaySeconds, false);

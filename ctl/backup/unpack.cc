@@ -13,7 +13,7 @@ namespace {
 constexpr size_t kMagicBytes = kCipherMagic.size();  // the longest
 constexpr int kLayersMax = 4;
 
-// A snapshot begins with the number of its first page, eight zero bytes: none of these.
+// A plain snapshot starts with page number 0 (eight zero bytes), so it matches none of these.
 bool is_zstd(std::string_view head) { return head.starts_with("\x28\xb5\x2f\xfd"); }
 bool is_zlib(std::string_view head) {
   return head.starts_with("\x1f\x8b") || head.starts_with("\x78\x01") || head.starts_with("\x78\x5e") ||

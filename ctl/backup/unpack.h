@@ -1,5 +1,5 @@
-// A snapshot out of whatever holds it: plain, compressed, encrypted, in any order, told by the first bytes of each
-// layer. So what other tools saved can be read, whatever it is called. Threads: one at a time.
+// Decrypts and decompresses a snapshot. Each layer is detected by its magic bytes, so layers can come in any order and
+// files from other tools can have any name. Not thread-safe.
 #pragma once
 
 #include <memory>
@@ -10,10 +10,10 @@
 
 namespace fairlead::backup {
 
-// Whether something begins as a compressed or encrypted file. A snapshot itself begins with zeroes.
+// Returns whether `head` is the start of a compressed or encrypted file.
 bool is_packed(std::string_view head);
 
-// kWrongKey: encrypted, and there is no key or another one. kDamaged: a layer does not fit.
+// The sink fails with kWrongKey if the key is missing or wrong, and with kDamaged if a layer is corrupt.
 std::unique_ptr<Sink> unpack(std::optional<Key> key, Sink& next);
 
 }  // namespace fairlead::backup

@@ -1,4 +1,4 @@
-// A file of a FolderStore goes to the disk while it is written, and so do the folders made for it.
+// Tests that FolderStore flushes a file while writing it, and syncs the directories that it creates.
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <sys/syscall.h>
@@ -22,7 +22,7 @@ struct Kernel {
 
 }  // namespace
 
-// These take the place of the C library's in this program.
+// These override the C library's functions in the test program.
 extern "C" int sync_file_range(int fd, off64_t offset, off64_t count, unsigned int flags) {
   errno = kernel.error;
   if (kernel.error != 0) return -1;

@@ -31,7 +31,7 @@ void check_if_empty(const Context& context, const Flag& flag) {
   if (must_not_be_empty(context, flag.name))
     fail(kExitBadArgs, "--" + flag.name + " is empty. Give it a value, or " +
                            (flag.name == "dest-prefix" ? "use --no-dest-prefix" : "omit the flag"));
-  // The verbs refuse these themselves.
+  // The commands reject empty values of these flags themselves.
   static const std::set<std::string_view> kHandled = {"cacert", "cert",      "key",    "endpoints",
                                                       "to",     "write-out", "s3-sse", "s3-sse-kms-key-id"};
   if (!kHandled.contains(flag.name)) fprintf(stderr, "Warning: --%s is empty\n", flag.name.c_str());

@@ -6,7 +6,7 @@
 
 namespace fairlead::ctl {
 
-// Only as much is read as tells: a terminal gives no more than its user has typed.
+// Reads as little as possible, because reading ahead would block on a terminal.
 void LineReader::look_at_mark() {
   int first = in_.peek();
   encoding_ = first == 0xff ? Encoding::kUtf16Little : first == 0xfe ? Encoding::kUtf16Big : Encoding::kUtf8;
@@ -39,7 +39,7 @@ bool LineReader::next(std::string& line) {
   if (first) look_at_mark();
   if (encoding_ != Encoding::kUtf8) {
     bool got = next_wide(line);
-    if (line.ends_with('\n')) line.pop_back();  // a carriage return before the line's end
+    if (line.ends_with('\n')) line.pop_back();  // plain_text() converted a trailing CR to LF
     return got;
   }
   if (!std::getline(in_, line)) return false;

@@ -1,5 +1,5 @@
-// Standard input, line by line, however a file was saved: with a byte-order mark, in UTF-16, with Windows' line ends.
-// Values of keys are not read here: they are bytes.
+// Reads text input line by line, accepting a byte-order mark, UTF-16 and CRLF. It is not used for the values of keys,
+// which are arbitrary bytes.
 #pragma once
 
 #include <istream>
@@ -11,9 +11,9 @@ class LineReader {
  public:
   explicit LineReader(std::istream& in) : in_(in) {}
 
-  // The next line without its end; false where there is none.
+  // Reads the next line without its terminator. Returns false at the end of the input.
   bool next(std::string& line);
-  bool cut_short() const { return cut_short_; }  // the last line had no end
+  bool cut_short() const { return cut_short_; }  // whether the last line lacked a newline
 
  private:
   enum class Encoding { kUnknown, kUtf8, kUtf16Little, kUtf16Big };

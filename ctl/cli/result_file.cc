@@ -53,8 +53,8 @@ int exit_code(Reason reason) {
   }
 }
 
-// The first process of a container gets no signal that it has no handler for. Nothing is undone here: each verb can be
-// repeated wherever it ended.
+// PID 1 in a container ignores signals that have no handler. No cleanup is needed, because every command can be
+// repeated after an interruption.
 void on_terminate(int number) {
   constexpr std::string_view kText = "{\"reason\":\"Interrupted\",\"message\":\"ended by SIGTERM\"}\n";
   const int fd = open(result_file().path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
@@ -84,7 +84,7 @@ void note_failure(int code, const std::string& message) {
   write_result(failure_text(part));
 }
 
-// In place: what Kubernetes mounts there cannot be replaced.
+// Writes in place, because the file that Kubernetes mounts cannot be replaced by a rename.
 void write_result(const std::string& json) {
   const std::string& path = result_file().path;
   if (path.empty()) return;

@@ -1,6 +1,5 @@
-// --result-file: what became of the command, for programs: one JSON object in a file of 4096 bytes at most, as
-// Kubernetes reads it from /dev/termination-log. Success has the facts, a failure {"reason": ..., "message": ...}; the
-// reasons are those of backup/reason.h.
+// Implements --result-file, which reports a command's outcome as one JSON object of at most 4096 bytes, the limit of
+// Kubernetes' /dev/termination-log. A failure is {"reason": ..., "message": ...}, with a reason from backup/reason.h.
 #pragma once
 
 #include <string>
@@ -10,18 +9,18 @@
 
 namespace fairlead::ctl {
 
-// From here on each failure of the program is written. `reason`: of those that say none themselves.
-// SIGTERM then ends the program at once, with code 143.
+// After this call every failure is written to the file, with `reason` as the default reason, and SIGTERM makes the
+// program exit immediately with code 143.
 void begin_result(Context& context, backup::Reason reason);
 bool wants_result();
 // Adds "noData" to the result: whether the folder to restore from certainly holds no key.
 void note_no_data(bool no_data);
-void write_result(const std::string& json);  // only where a file was asked for
-// Called by fail(). With a result file it also says why and what to do (exit.h).
+void write_result(const std::string& json);  // does nothing without --result-file
+// Called by fail(). Writes the message and its explanation (exit.h) to the result file, if there is one.
 void note_failure(int code, const std::string& message);
-// Ends the program, with the exit code of the reason.
+// Exits with the code that corresponds to the status's reason.
 [[noreturn]] void fail_backup(const Status& status);
-// The same where a result file was asked for; else with `code`, which scripts know from etcd's tools.
+// Like fail_backup() with --result-file. Otherwise exits with `code`, for compatibility with etcd's tools.
 [[noreturn]] void fail_as(backup::Reason reason, int code, const std::string& message);
 
 }  // namespace fairlead::ctl

@@ -10,9 +10,9 @@ namespace fairlead::ctl {
 namespace {
 
 constexpr size_t kShownMax = 3;
-constexpr size_t kBeginningMin = 3;  // letters; fewer begin too many names
+constexpr size_t kBeginningMin = 3;  // a shorter prefix matches too many names
 
-// What the store's verbs are called elsewhere: in SQL and Redis, in shells, and in etcd's API before version 3.
+// Maps command names from SQL, Redis, shells and the v2 API to their equivalents.
 constexpr std::pair<std::string_view, std::string_view> kOtherNames[] = {
     {"set", "put"}, {"delete", "del"}, {"rm", "del"}, {"ls", "get"}, {"health", "status"}};
 
@@ -22,7 +22,7 @@ std::string small(std::string_view text) {
   return out;
 }
 
-// Swapped letters are one slip, not two.
+// A transposition counts as one edit.
 size_t slips(const std::string& word, const std::string& name) {
   size_t edits = edit_distance(word, name);
   return edits == 2 && std::is_permutation(word.begin(), word.end(), name.begin(), name.end()) ? 1 : edits;
@@ -51,7 +51,7 @@ struct FlagNames {
   }
 };
 
-// "" for a flag that is one, and where nothing is near.
+// Returns "" if the flag is valid or no similar flag exists.
 std::string flag_meant(const std::string& given, const FlagNames& known) {
   const bool one_dash = given[1] != '-';
   const std::string name = given.substr(one_dash ? 1 : 2);
@@ -59,7 +59,7 @@ std::string flag_meant(const std::string& given, const FlagNames& known) {
   if (name == "help" || name.empty()) return "";
   const bool is_letter = known.letters.find(name[0]) != std::string::npos;
   if (!one_dash && name.size() == 1) return is_letter ? "-" + name : "";
-  if (one_dash && is_letter) return "";  // its value stands behind it
+  if (one_dash && is_letter) return "";  // a shorthand followed by its value
   std::string out;
   for (const std::string& near : nearest(name, known.words)) out += (out.empty() ? "--" : " or --") + near;
   return out;

@@ -1,7 +1,5 @@
-// "Did you mean": what was meant by a word on the command line that is no verb, no flag or no value of a flag.
-//
-// Pure functions of the tree of commands and of the words. Lines are whole, each with its end; "" where nothing is
-// near.
+// Builds "did you mean" suggestions for mistyped commands, flags and environment variables. Every function returns an
+// empty result if it has no suggestion. Messages end with a newline.
 #pragma once
 
 #include <string>
@@ -12,21 +10,21 @@
 
 namespace fairlead::ctl {
 
-// The names with the fewest edits, where those are few for the word's length; a name's beginning counts as near.
+// Returns the names with the smallest edit distance, within a limit that grows with the word. Prefixes also match.
 std::vector<std::string> nearest(std::string_view word, const std::vector<std::string>& names);
 
-// Verbs of the group, or ("endpoint health") of the groups in it that have this very name; other tools' names are
-// known.
+// Returns similar commands of `group`, nested commands with exactly this name ("endpoint health"), and equivalents of
+// other tools' commands.
 std::vector<std::string> verbs_like(const Command& group, const std::string& word);
 
-// For each word that looks like a flag and is none of this verb: "--endpoint: did you mean --endpoints?". Of a group,
-// the flags of all of its verbs count, because the verb was not found.
+// Returns a line such as "--endpoint: did you mean --endpoints?" for each unknown flag. If `command` is a group, the
+// flags of all its subcommands are considered.
 std::string flags_meant(const Command& command, const std::vector<std::string>& args);
 
-// For a variable PREFIX_... that belongs to no flag: the one that was meant, or "".
+// Returns the closest valid name for an unknown environment variable PREFIX_....
 std::string variable_meant(const Command& command, const std::string& prefix, const std::string& name);
 
-// A list that a blank tore in two: "a:1, b:2" reaches the program as two words. "" where there is none.
+// Returns a hint if a space has split the value of --endpoints into two arguments, as in "a:1, b:2".
 std::string torn_list(const std::vector<std::string>& args);
 
 }  // namespace fairlead::ctl

@@ -65,7 +65,7 @@ TEST(Suggest, VariablesAndTornLists) {
   EXPECT_EQ(torn_list({"put", "a:1,", "b:2"}), "");
 }
 
-// Only etcd's own names keep cobra's silence.
+// Suggestions are suppressed only when the program is invoked as etcdctl or etcdutl.
 TEST(Suggest, IsSaidBehindTheError) {
   auto said = [](const Words& line, int code) {
     Command root("fairleadctl", "");

@@ -41,7 +41,7 @@ pb::TxnRequest guarded(std::span<const Change> batch) {
     } else {
       txn.add_success()->mutable_request_delete_range()->set_key(change.key);
     }
-    // Tells which compare failed.
+    // This read shows which comparison failed.
     pb::RangeRequest& read = *txn.add_failure()->mutable_request_range();
     read.set_key(change.key);
     read.set_keys_only(true);
@@ -49,7 +49,7 @@ pb::TxnRequest guarded(std::span<const Change> batch) {
   return txn;
 }
 
-// Moves the changes that `drop` names to the front, and notes their keys. Returns their number.
+// Moves the changes that `drop` selects to the front and appends their keys to `keys`. Returns their number.
 size_t set_aside(std::span<Change> batch, std::vector<std::string>& keys, const std::function<bool(size_t)>& drop) {
   size_t count = 0;
   for (size_t i = 0; i < batch.size(); ++i) {
@@ -156,8 +156,7 @@ WriteOutcome Bulk::write(std::span<Change> changes, const Before& before) {
   return std::exchange(outcome_, {});
 }
 
-// Returns how many changes at the batch's front are dealt with. If none is, the limit has been lowered or a lease
-// taken off.
+// Returns how many changes at the front of the batch are done. Returns 0 after lowering the limit or dropping a lease.
 size_t Bulk::write_batch(std::span<Change> batch) {
   pb::TxnResponse reply;
   const grpc::Status status = client_.call<pb::KV>(&pb::KV::Stub::Txn, guarded(batch), &reply, false);
@@ -202,7 +201,7 @@ size_t Bulk::after_lost_lease(std::span<Change> batch, const grpc::Status& refus
   return 0;
 }
 
-// Only this run knows which keys others wrote meanwhile: to the next one they differ like any other.
+// Reports concurrent writes now, because a later run cannot distinguish them from other differences.
 void Bulk::stop(const std::string& why) const {
   outcome_.report_failures();
   fail(kExitError, why + "\nStopped after " + std::to_string(outcome_.put + outcome_.deleted) +

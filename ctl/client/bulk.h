@@ -1,7 +1,7 @@
-// Reads and writes of many keys, for `rollback` and `import v2`. Transactions are as large as the server takes them.
-// Every write compares the key's mod revision first, so that nobody else's write is lost.
+// Reads and writes many keys for `rollback` and `import v2`, in transactions as large as the server accepts. Every
+// write is conditional on the key's mod revision, so concurrent writes are never overwritten.
 //
-// Errors: those of a call end the program. Threads: one.
+// A failed RPC makes the program exit. Not thread-safe.
 #pragma once
 
 #include <functional>
@@ -18,12 +18,12 @@ namespace fairlead::ctl {
 // As make_client(), but unless --max-request-bytes is given only the server limits a request.
 Client make_bulk_client(Context& context);
 
-// Whether -w asks for json. Ends the program for a format other than that and simple.
+// Returns whether --write-out is json. Exits if it is neither json nor simple.
 bool wants_json(Context& context);
 
 struct WriteOutcome {
   size_t put = 0, deleted = 0;
-  int64_t revision = 0;  // of the last write
+  int64_t revision = 0;  // the revision of the last write
   // Keys that were not written.
   std::vector<std::string> changed_meanwhile, lease_gone, too_large;
 
@@ -37,21 +37,20 @@ class Bulk {
   using Check = std::function<void(const grpc::Status&)>;
   using Found = std::optional<mvccpb::KeyValue>;
 
-  // What becomes of a put whose lease is gone when it is sent.
+  // Selects how to handle a put whose lease no longer exists.
   enum class LeaseGone : uint8_t { kSkip, kWriteWithout };
 
   explicit Bulk(Client& client, LeaseGone lease_gone = LeaseGone::kSkip) : client_(client), lease_gone_(lease_gone) {}
 
-  // One result a key. `check` sees a failure before it ends the program.
+  // Returns one result per key. On a failure, `check` is called before the program exits.
   std::vector<Found> read(std::span<const std::string> keys, int64_t revision, const Check& check = nullptr);
   bool lease_lives(int64_t lease);
 
-  // May reorder the changes. `before` sees each batch before it is sent, perhaps more than once.
-  // Its error ends the program.
+  // May reorder the changes. `before` is called at least once before each batch is sent; an error from it is fatal.
   using Before = std::function<grpc::Status(std::span<const Change>)>;
   WriteOutcome write(std::span<Change> changes, const Before& before = nullptr);
 
-  // Keys for one read(): their values are in memory together.
+  // The most keys to pass to one read(), which holds all their values in memory.
   static constexpr size_t kReadKeysMax = 64;
 
  private:
@@ -67,7 +66,7 @@ class Bulk {
   WriteOutcome outcome_;
 };
 
-// "2 keys: "a", "b"", with at most ten names.
+// Formats a count and at most ten of the keys, as in `2 keys: "a", "b"`.
 std::string some_keys(const std::vector<std::string>& keys);
 
 }  // namespace fairlead::ctl

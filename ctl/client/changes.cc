@@ -5,7 +5,7 @@
 
 namespace fairlead::ctl {
 
-// The key stands in the compare, in the write, and in the read that follows a failed compare.
+// The key occurs three times: in the comparison, in the write, and in the read of the failure branch.
 size_t Change::bytes() const {
   constexpr size_t kFraming = 64;
   return 3 * key.size() + (value ? value->size() : 0) + kFraming;

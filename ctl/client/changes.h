@@ -1,4 +1,4 @@
-// What `rollback` and `import v2` want to write, and how it is cut into transactions. Pure.
+// Describes the writes of `rollback` and `import v2`, and splits them into transactions.
 #pragma once
 
 #include <cstddef>
@@ -10,20 +10,21 @@
 
 namespace fairlead::ctl {
 
-// A put, or without a value a delete. It is made only while the key is as it was read.
+// A put, or a delete if there is no value. It is applied only if the key still has `mod_revision`.
 struct Change {
   std::string key;
   std::optional<std::string> value;
   int64_t lease = 0;
-  int64_t mod_revision = 0;  // as it was read; 0: the key was absent
+  int64_t mod_revision = 0;  // 0 if the key did not exist
 
-  size_t bytes() const;  // in a transaction, at most
+  size_t bytes() const;  // an upper bound of its size in a transaction
 };
 
-// Begins at what a server takes by default. Clients cannot ask for its limits, so a refusal lowers these.
+// Limits the size of a transaction. Clients cannot query the server's limits, so this starts at the defaults and halves
+// them after each rejection.
 class BatchLimit {
  public:
-  size_t count(std::span<const Change> changes) const;  // of the next transaction; at least one
+  size_t count(std::span<const Change> changes) const;  // how many fit in the next transaction; at least one
   void refused(std::span<const Change> batch, bool for_its_size);
 
  private:
@@ -31,7 +32,7 @@ class BatchLimit {
   size_t bytes_ = 1 << 20;
 };
 
-// As one word of a POSIX shell.
+// Quotes `text` as one argument for a POSIX shell.
 std::string shell_word(std::string_view text);
 
 }  // namespace fairlead::ctl

@@ -11,7 +11,7 @@ namespace fairlead::ctl {
 namespace {
 
 constexpr std::chrono::seconds kAskTimeout{1};          // for all endpoints together
-constexpr std::chrono::milliseconds kLookTimeout{500};  // then for what one speaks that ended the connection
+constexpr std::chrono::milliseconds kLookTimeout{500};  // for the protocol probe after a closed connection
 const char* const kNoClientApi =
     "a server without etcd's client API: is this a peer URL? The client port is 2379 by default";
 constexpr std::string_view kRefused = "connection refused";
@@ -23,14 +23,14 @@ std::string url_of(const Address& address) {
   return (address.secure ? "https://" : "http://") + address.text();
 }
 
-// A server with TLS may answer this too, but with an error.
+// A TLS server may also respond to a plain request, but with an error status.
 bool speaks_plain_http(Address address, Steady::time_point until) {
   address.secure = false;
   Result<Page> page = http_get(address, {}, "/version", until);
   return page.is_ok() && page->status == 200;
 }
 
-// Of a server with which no connection comes about: mostly one side speaks TLS and the other does not.
+// Explains why a listening server closes connections. Usually only one side uses TLS.
 std::string unlike(const ClientOptions& options, const std::string& endpoint, Steady::time_point until) {
   const TlsOptions& tls = options.tls;
   const Address asked = parse_address(endpoint, wants_tls(tls));
@@ -59,7 +59,7 @@ EndpointState ask(const ClientOptions& options, const std::string& endpoint, Ste
   context.set_deadline(std::chrono::system_clock::now() + (until - Steady::now()));
   if (!options.token.empty()) context.AddMetadata("token", options.token);
   pb::StatusResponse reply;
-  // A connection of its own: the client's may be waiting before it tries again.
+  // Uses a new connection, because the client's may be in reconnect backoff.
   std::shared_ptr<grpc::Channel> channel = open_channel(options, endpoint, true);
   grpc::Status status = pb::Maintenance::NewStub(channel)->Status(&context, pb::StatusRequest(), &reply);
   if (status.ok()) return {endpoint, reply.leader() != 0 ? EndpointState::kHasLeader : EndpointState::kNoLeader, ""};
@@ -82,7 +82,7 @@ std::string text_of(const EndpointState& state) {
   }
 }
 
-// Of every client of the process that met an outage: `endpoint status` has one for each endpoint.
+// Collects all clients of the process that had a failure. `endpoint status` has one client per endpoint.
 struct Outages {
   std::mutex mutex;
   std::string first;
@@ -108,7 +108,7 @@ std::string explain_all() {
       states.insert(states.end(), some.begin(), some.end());
     });
   for (std::thread& t : threads) t.join();
-  // Clients that worked at the same time failed in any order.
+  // Concurrent clients fail in arbitrary order.
   if (clients.size() > 1)
     std::sort(states.begin(), states.end(), [](const auto& a, const auto& b) { return a.endpoint < b.endpoint; });
   return first + outage_text(states);
@@ -118,7 +118,7 @@ std::string explain_all() {
 
 std::string misuse_of(const ClientOptions& options, const std::string& endpoint, const grpc::Status& status) {
   if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) return kNoClientApi;
-  // An unknown name is not looked for twice: that may take long.
+  // A failed DNS lookup is not repeated, because it may be slow.
   const bool ended = status.error_code() == grpc::StatusCode::UNAVAILABLE && !is_unknown_name(status) &&
                      !status.error_message().starts_with("etcdserver:") && short_error(status) != kRefused;
   return ended ? unlike(options, endpoint, Steady::now() + kLookTimeout) : "";

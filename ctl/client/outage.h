@@ -1,6 +1,6 @@
-// Why a cluster did not serve a call. etcd's clients have one error for a lost quorum, a port that nobody listens on, a
-// wrong scheme and a refused certificate: "context deadline exceeded". So each endpoint is asked once more, all at the
-// same time and for a second at most, and the end of the program (exit.h) tells what they say. Threads: any.
+// Explains why a request failed. etcd's clients report "context deadline exceeded" alike for a lost quorum, a closed
+// port, a wrong scheme and a rejected certificate. To find the cause, all endpoints are probed in parallel for at most
+// a second, and the result is printed when the program exits (exit.h). Thread-safe.
 #pragma once
 
 #include <string>
@@ -10,28 +10,28 @@
 
 namespace fairlead::ctl {
 
-// What keeps clients from a server that is there, after a call to it that ended with `status`: the scheme, a
-// certificate, a peer URL. "" where it is something else. Takes half a second at most.
+// Returns the client misconfiguration that caused `status` (a wrong scheme, a certificate problem or a peer URL), or ""
+// if there is none. Takes at most half a second.
 std::string misuse_of(const ClientOptions& options, const std::string& endpoint, const grpc::Status& status);
 
 struct EndpointState {
   std::string endpoint;
   enum Kind : uint8_t {
-    kSilent,     // no answer, or none that a client can use
-    kMisused,    // it would answer, but not to these flags
-    kNoLeader,   // answers, and knows no leader
-    kHasLeader,  // answers, and knows one
-    kAnswers,    // whether it knows one it does not say
+    kSilent,     // no usable response
+    kMisused,    // the client's flags do not match the server
+    kNoLeader,   // reachable, without a leader
+    kHasLeader,  // reachable, with a leader
+    kAnswers,    // reachable, but it rejected the status request
   } kind = kSilent;
-  std::string why;  // where it does not answer, with what to do
+  std::string why;  // the error and advice, for the first two kinds
 };
 std::vector<EndpointState> ask_endpoints(const ClientOptions& options);
 
-// A line for each endpoint, then what follows from them and what to do next.
+// Returns one line per endpoint, followed by a conclusion and advice.
 std::string outage_text(const std::vector<EndpointState>& states);
 
-// A call to these endpoints failed for want of a connection, a leader or time. `first`: a line to put before the
-// others.
+// Records that a request failed because of a timeout or an unavailable member, so that these endpoints are probed on
+// exit. `first` is printed before the result.
 void note_outage(const ClientOptions& options, const std::string& first = "");
 
 }  // namespace fairlead::ctl

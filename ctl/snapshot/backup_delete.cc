@@ -1,4 +1,4 @@
-// snapshot delete: backups by their URLs. All are judged before the first one is removed.
+// Implements `snapshot delete`. All URLs are validated before the first backup is removed.
 #include <cstdio>
 #include <ctime>
 #include <filesystem>
@@ -54,13 +54,13 @@ Status check_one_stays(const Folder& folder) {
       " is the last good backup of its folder: nothing is removed. Save another one first, or give --force");
 }
 
-// A backup may have been copied to any folder: other programs' unfinished files there are not ours to remove.
+// A backup may have been copied to any directory, where unfinished files of other programs must not be removed.
 bool is_of_a_save(const Folder& folder, const std::string& name) {
   const std::string base = backup::base_name(name), object = base.substr(0, base.find('.')) + ".db.zst";
   return backup::folder_of(name) == folder.name && base.starts_with(object) && backup::is_object_name(object);
 }
 
-// Returns how many remains of interrupted saves went too.
+// Returns how many leftovers of interrupted saves were also removed.
 Result<size_t> remove_from(const Folder& folder) {
   backup::Store& store = *folder.store;
   for (const std::string& object : folder.objects) {

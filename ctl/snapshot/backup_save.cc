@@ -1,4 +1,4 @@
-// snapshot save --to: from a member through compression and encryption to a store, without a file in between.
+// Implements `snapshot save --to`, which streams a snapshot to a store without a temporary file.
 #include <cstdio>
 #include <ctime>
 
@@ -15,14 +15,14 @@ namespace {
 
 using backup::Reason;
 
-constexpr int kNamesMax = 10;  // that one save tries
+constexpr int kNamesMax = 10;  // how many object names one save tries
 
 Status cluster_error(Client& client, const grpc::Status& status) {
   return backup::failure(Reason::kClusterUnavailable,
                          "the cluster gives no snapshot: " + error_text(client.noted(status)));
 }
 
-// What is known before the snapshot comes.
+// Returns the manifest fields that are known before the transfer.
 Result<backup::Manifest> facts_of(Client& client, pb::Maintenance::Stub& member, const std::string& name) {
   grpc::ClientContext context;
   client.prepare(context, true);
@@ -66,8 +66,8 @@ struct Target {
   backup::Place place;
 };
 
-// Where another save has the name of this second and revision, the next second is waited for: a name from the future
-// would count as newer than the backups that follow.
+// If a concurrent save has taken the name for this second and revision, waits for the next second. A timestamp in the
+// future would sort after later backups.
 Result<backup::Backup> save_member(Client& client, const std::string& endpoint, const Target& target) {
   const auto member = pb::Maintenance::NewStub(open_channel(client.options(), endpoint, true));
   const backup::Produce produce = [&](backup::Sink& to) { return stream(client, *member, to); };
@@ -80,7 +80,7 @@ Result<backup::Backup> save_member(Client& client, const std::string& endpoint, 
   }
 }
 
-// In the given order, so that the caller can spare the leader.
+// Tries the endpoints in the given order, so that the caller can list the leader last.
 Result<backup::Backup> save_first_that_answers(Client& client, const Target& target) {
   if (!client.connected_channel()) return cluster_error(client, client.no_connection());
   for (size_t i = 0;; i++) {

@@ -1,4 +1,4 @@
-// snapshot list, verify, prune: what is in a store.
+// Implements `snapshot list`, `snapshot verify` and `snapshot prune`.
 #include <cstdio>
 #include <ctime>
 #include <nlohmann/json.hpp>

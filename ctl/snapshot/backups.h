@@ -1,5 +1,5 @@
-// The snapshot that `snapshot restore` gets from somewhere else than a plain file: a backup in a store, or a file that
-// is compressed or encrypted. And the flags that all verbs for backups share.
+// Declares the backup commands and their shared helpers: flags, JSON results, and fetching a snapshot from a store or
+// from a compressed or encrypted file.
 #pragma once
 
 #include <optional>
@@ -13,7 +13,7 @@
 
 namespace fairlead::ctl {
 
-void add_backup_verbs(Command& snapshot);  // list, verify, prune, and the flags of save and restore for stores
+void add_backup_verbs(Command& snapshot);  // also adds the backup flags to save and restore
 void save_to_store(Context& context);      // snapshot save --to
 // For `snapshot save FILE`: exits if a flag asks for encryption or a bucket, and warns about other flags of --to.
 void check_flags_of_file_save(Context& c);
@@ -24,20 +24,20 @@ void snapshot_restore(Context& context);
 
 Command& add_store_flags(Command& verb);
 Command& add_key_flag(Command& verb);
-// These end the program on errors.
+// These exit on errors.
 backup::Place open_place(Context& context, const std::string& url);
 std::optional<backup::Key> encryption_key(Context& context);
 
-// The manifest and where the backup is, as one JSON object; indent -1: in one line.
+// Returns the manifest and the backup's location as one JSON object. An indent of -1 gives a single line.
 std::string facts_json(const backup::Backup& backup, const backup::Store& store, int indent);
-// The same of a snapshot without a manifest.
+// Returns the equivalent for a snapshot without a manifest.
 std::string facts_json(const std::string& location, uint64_t bytes, const std::string& sha256);
-// Reads the plain snapshot at `path` for them.
+// Computes that JSON by reading the plain snapshot at `path`.
 Result<std::string> facts_of_file(const std::string& path, const std::string& location);
 
-// Whether `source` is for fetch_snapshot(), and no snapshot or data directory itself.
+// Returns whether `source` needs fetch_snapshot(), because it is neither a plain snapshot nor a data directory.
 bool must_be_fetched(const std::string& source);
-// Writes the snapshot to the new file `path`, which is not synced. Returns what facts_json() says of it.
+// Writes the snapshot to the new file `path`, without syncing it. Returns its metadata_json().
 Result<std::string> fetch_snapshot(backup::Store& store, const backup::Chosen& chosen,
                                    const std::optional<backup::Key>& key, const std::string& path);
 

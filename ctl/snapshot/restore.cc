@@ -1,7 +1,7 @@
-// snapshot restore: a file, a stopped member's data directory or a backup in a store becomes a new data directory.
+// Implements `snapshot restore`, which creates a data directory from a file, a stopped member's data or a backup.
 //
-// What is no plain file becomes one first, DIR.snapshot. With --skip-existing, and for backups, the directory is made
-// as DIR.part and takes its name as the very last step, so that the command can be repeated wherever it ended.
+// Other sources are first converted to a plain file, DIR.snapshot. With --skip-existing, and for backups, the directory
+// is built as DIR.part and renamed last, so that the command can be repeated after an interruption.
 #include <algorithm>
 #include <cstdio>
 #include <filesystem>
@@ -27,8 +27,8 @@ using backup::Reason;
 using import::Report;
 using import::RestoreArgs;
 
-constexpr size_t kBackupsReadMax = 10;          // by --skip-damaged
-constexpr int64_t kBumpMax = int64_t{1} << 53;  // half of what a member's index holds (mvcc::kRevisionMax)
+constexpr size_t kBackupsReadMax = 10;          // with --skip-damaged
+constexpr int64_t kBumpMax = int64_t{1} << 53;  // half of mvcc::kRevisionMax
 
 // ---- arguments ------------------------------------------------------------------------------------------------------
 
@@ -57,7 +57,7 @@ void read_bump(Context& c, RestoreArgs& args) {
 
 bool is_data_directory(const std::string& path) { return storage::is_data_directory(*local_world().disk, path); }
 
-// A data directory is no store, even where a URL names it.
+// A file:// URL of a data directory is treated as its path, not as a backup store.
 std::string source_of(const std::string& text) {
   if (speaks_as_etcd || !text.starts_with("file:///")) return text;
   const std::string path = text.substr(std::string_view("file://").size());
@@ -71,7 +71,7 @@ RestoreArgs args_of(Context& c) {
   args.snapshot_path = source_of(c.args()[0]);
   args.name = c.text("name");
   args.data_dir = c.text("data-dir").empty() ? args.name + ".etcd" : c.text("data-dir");
-  while (args.data_dir.size() > 1 && args.data_dir.ends_with('/')) args.data_dir.pop_back();  // names are made of it
+  while (args.data_dir.size() > 1 && args.data_dir.ends_with('/')) args.data_dir.pop_back();  // suffixes are added
   args.initial_advertise_peer_urls = peer_urls(split(c.text("initial-advertise-peer-urls"), ','));
   args.initial_cluster = cluster_of(c.text("initial-cluster"));
   args.initial_cluster_token = c.text("initial-cluster-token");
@@ -106,7 +106,7 @@ Status check_source_outside(std::string_view source, const std::string& doomed) 
   return {};
 }
 
-// Also under the names that earlier versions gave it.
+// Also removes the temporary files of earlier releases, which had other names.
 void remove_scratch(const std::string& dir) {
   std::error_code error;
   std::vector<fs::path> remains = {scratch_of(dir), scratch_of(dir + ".part")};
@@ -121,7 +121,7 @@ void remove_scratch(const std::string& dir) {
 struct Source {
   std::string path;
   std::string facts;     // for the result
-  bool checked = false;  // its checksum was compared on the way
+  bool checked = false;  // the checksum was verified during the download
   size_t skipped = 0;
 };
 
@@ -143,7 +143,7 @@ struct Way {
   bool staged = false;   // through DIR.part
 };
 
-// What an earlier try left goes first: the disk may not have room for both.
+// Removes the files of an earlier attempt first, because the disk may not have space for both.
 Result<Report> restore(RestoreArgs args, const Way& way) {
   io::Disk& disk = *local_world().disk;
   const std::string dir = args.data_dir;
@@ -160,7 +160,7 @@ Result<Report> restore(RestoreArgs args, const Way& way) {
   }
   const Result<Source> source = way.get();
   Result<Report> report = source.is_ok() ? write_directory(args, *source) : source.status();
-  // Of a store this code would mean NoSuchBucket.
+  // This code would otherwise be reported as NoSuchBucket.
   if (source.is_ok() && report.code() == Code::kFailedPrecondition)
     report = backup::failure(Reason::kError, message_of(report.status()));
   if (way.scratch) remove_scratch(dir);
@@ -233,16 +233,16 @@ Result<Report> restore_backup(Context& c, const RestoreArgs& args) {
   }
 }
 
-// ---- the end --------------------------------------------------------------------------------------------------------
+// ---- reporting ------------------------------------------------------------------------------------------------------
 
-// Of files, and without a result file, the exit codes are etcdutl's.
+// For a plain file without --result-file, the exit codes match etcdutl's.
 [[noreturn]] void fail_restore(const RestoreArgs& args, Status why) {
   if (why.code() == Code::kResourceExhausted && !speaks_as_etcd)
     why = backup::failure(
         Reason::kDiskFull,
         message_of(why) + ". The disk is full: a restore needs room for up to twice the size of the snapshot");
   if (wants_result() || must_be_fetched(args.snapshot_path)) fail_backup(why);
-  // Where the checksum is not looked at, damage is found where etcdutl opens the database, by a panic.
+  // With --skip-hash-check, etcdutl panics when it opens a corrupt database.
   fail(why.code() == Code::kDataLoss && args.skip_hash_check ? kExitUnusable : kExitError, message_of(why));
 }
 
@@ -270,7 +270,7 @@ Status restore_any(Context& c, const RestoreArgs& args) {
   return {};
 }
 
-// Also after a restore that was skipped: the one before may have ended right behind its rename.
+// Also runs after a skipped restore, because the previous run may have been killed just after its rename.
 Status conclude(const std::string& dir) {
   RETURN_IF_ERROR(local_world().disk->sync_dir(parent_of(dir)));
   if (!wants_result()) return {};

@@ -1,5 +1,5 @@
-// What `snapshot restore --result-file` says of the data directory that it made. The text is kept in the directory, so
-// that a repetition can say the same, also when the source is gone or a member has run there since. Blocking.
+// Computes the result of `snapshot restore --result-file` and stores it in the new data directory. A repeated restore
+// can then report the same result, even if the source is gone or a member has since used the directory.
 #pragma once
 
 #include <string>
@@ -8,11 +8,11 @@
 
 namespace fairlead::ctl {
 
-// Opens the directory of `args` as a member does, and keeps `facts` (JSON) in it, with what was found as "restored".
-// `skipped`: newer backups that were damaged.
+// Opens the restored directory and stores the JSON object `metadata` in it, with the key count, hash and size added
+// under "restored". `skipped` is the number of newer backups that were damaged.
 Status record_result(const import::RestoreArgs& args, const import::Report& report, const std::string& facts,
                      size_t skipped);
-// {"existing":true} for a directory in which nothing was recorded.
+// Returns the stored result, or {"existing":true} if there is none.
 Result<std::string> recorded_result(const std::string& data_dir);
 
 }  // namespace fairlead::ctl

@@ -1,4 +1,4 @@
-// snapshot save --data-dir: a snapshot of a member that is stopped.
+// Implements `snapshot save --data-dir`.
 #include "ctl/snapshot/survivor.h"
 
 #include <cstdio>
@@ -21,7 +21,7 @@ std::string folder_of(const std::string& path) {
   return slash == std::string::npos ? "." : slash == 0 ? "/" : path.substr(0, slash);
 }
 
-// `code` is that of `snapshot save` for what is wrong with the file.
+// `code` is the exit code for errors other than corruption.
 [[noreturn]] void fail_by(const Status& why, int code) {
   if (why.code() == Code::kDataLoss) fail_as(Reason::kDamaged, kExitUnusable, message_of(why));
   if (why.code() == Code::kResourceExhausted)
@@ -40,7 +40,7 @@ void must_be_free(const std::string& path) {
     fail(kExitInterrupted, path + " exists: name another file, or remove it if it is of no use any more");
 }
 
-// Survivor::open() locks the directory again, and for good.
+// Survivor::open() locks the directory again and holds the lock.
 std::unique_ptr<import::Survivor> open_survivor(Context& c, const std::string& dir, const std::string& wal_dir) {
   must_be_there(dir);
   if (Status s = import::check_survivor(*local_world().disk, dir); !s.is_ok()) fail(kExitError, message_of(s));
@@ -67,7 +67,7 @@ Status replay(import::Survivor& survivor) {
   return *replayed;
 }
 
-// As `snapshot save` of a member that runs: into <file>.part, which takes its name once it is whole and durable.
+// Like an online save, this writes <file>.part and renames it once it is complete and durable.
 std::unique_ptr<import::Survivor> save_survivor(Context& c, const std::string& dir, const std::string& wal_dir,
                                                 const std::string& path) {
   const std::string part = path + ".part";
@@ -76,7 +76,7 @@ std::unique_ptr<import::Survivor> save_survivor(Context& c, const std::string& d
   std::unique_ptr<import::Survivor> survivor = open_survivor(c, dir, wal_dir);
 
   [[maybe_unused]] Status old = disk.remove(part);
-  Result<std::unique_ptr<io::File>> file = disk.open(part, io::OpenMode::kCreate);  // its owner's alone
+  Result<std::unique_ptr<io::File>> file = disk.open(part, io::OpenMode::kCreate);  // mode 0600
   if (!file.is_ok())
     fail_by({file.code(), "could not open " + part + " (" + message_of(file.status()) + ")"}, kExitInterrupted);
   if (Status s = replay(*survivor); !s.is_ok()) give_up(part, kExitError, s);

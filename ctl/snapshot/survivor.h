@@ -1,4 +1,4 @@
-// Snapshots of members that are stopped.
+// Takes a snapshot from the data directory of a stopped member, such as the survivor of a lost quorum.
 #pragma once
 
 #include <memory>
@@ -9,10 +9,10 @@
 
 namespace fairlead::ctl {
 
-Status replay(import::Survivor& survivor);  // runs the loop until its log is applied
+Status replay(import::Survivor& survivor);  // runs the event loop until the member's WAL is applied
 
-// Saves what a stopped member has in `dir` to the new file `path`; ends the program if that fails. wal_dir: where its
-// log is, if elsewhere.
+// Saves a snapshot of the data directory `dir` to the new file `path`, and exits on failure. `wal_dir` is empty unless
+// the WAL is in a separate directory.
 std::unique_ptr<import::Survivor> save_survivor(Context& context, const std::string& dir, const std::string& wal_dir,
                                                 const std::string& path);
 

@@ -18,7 +18,7 @@ namespace fs = std::filesystem;
 using import::BackupArgs;
 using import::Report;
 
-constexpr int kTriesMax = 10;  // with a member that runs
+constexpr int kTriesMax = 10;  // reads can race with a running member
 constexpr const char* kHelp = R"(NAME:
    backup - Copy a data directory as that of a new cluster with one member
 
@@ -69,7 +69,7 @@ Result<BackupArgs> parse_args(const std::vector<std::string>& words) {
 
 // ---- the new directories
 
-constexpr std::string_view kOfFsck = "lost+found";  // a disk of its own may be mounted there
+constexpr std::string_view kOfFsck = "lost+found";  // exists if the directory is a mount point
 
 Status make_empty(const std::string& dir) {
   io::Disk& disk = *local_world().disk;
@@ -80,7 +80,7 @@ Status make_empty(const std::string& dir) {
   return disk.sync_dir(dir + "/..");
 }
 
-// Of a directory that make_empty() has passed.
+// Empties a directory that make_empty() has accepted.
 void clear(const std::string& dir) {
   const Result<std::vector<std::string>> names = local_world().disk->list(dir);
   if (!names.is_ok()) return;
@@ -100,10 +100,10 @@ std::vector<std::string> targets_of(const BackupArgs& args) {
   return {args.backup_dir, args.backup_wal_dir};
 }
 
-// ---- a directory of ours
+// ---- Fairlead data directories
 
-// The disk without its locks, for a reader that writes nothing: backups are taken while the member runs.
-// A directory stays as it was first listed: the member gives its new files the names that the reader gives its own.
+// A read-only view of the disk that ignores locks, so that a running member can be backed up. Directory listings are
+// cached, because the member's new files would collide with the names that the reader uses for its own.
 class Unlocked final : public io::Disk {
  public:
   explicit Unlocked(io::Disk& disk) : disk_(disk) {}
@@ -138,7 +138,7 @@ class Unlocked final : public io::Disk {
   static Status refuse(const std::string& path) { return internal_error("a backup does not write to " + path); }
 
   io::Disk& disk_;
-  std::mutex mutex_;  // workers ask too
+  std::mutex mutex_;  // worker threads also use the listings
   std::map<std::string, std::vector<std::string>> listings_;
 };
 
@@ -151,7 +151,7 @@ Result<Report> try_member(const BackupArgs& args) {
   return import::back_up_member(local_world(), args, *member);
 }
 
-// A member that runs may write or remove a file while it is read. Checksums and the log's chain tell.
+// A running member may change or remove a file during the read. Checksums detect that, and the backup is retried.
 Result<Report> back_up_ours(const BackupArgs& args) {
   for (int tries = 1;; ++tries) {
     Result<Report> report = try_member(args);

@@ -1,4 +1,4 @@
-// `etcdctl backup` of the v2 API: a data directory, ours or etcd's, becomes that of a new cluster with one member.
+// Implements v2's `etcdctl backup`, which copies a Fairlead or etcd data directory for a new single-member cluster.
 #pragma once
 
 #include <string>

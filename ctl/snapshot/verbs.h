@@ -5,13 +5,13 @@
 
 namespace fairlead::ctl {
 
-// For files and data directories: etcdutl's. What else such a verb needs under the program's name is given to `dress`.
+// These commands come from etcdutl. `customize` adds the flags that depend on the name of the program.
 using Dress = std::function<void(Command& verb)>;
 void add_snapshot_file_verbs(Command& snapshot, const Dress& dress);  // status, restore
 void add_hashkv_verb(Command& root, const Dress& dress);
 void add_offline_defrag_verb(Command& root, const Dress& dress);
 void add_migrate_verb(Command& root, const Dress& dress);
-void defrag_directory(Context& context);  // with --data-dir
-void save_directory(Context& context);    // likewise
+void defrag_directory(Context& context);  // defrag --data-dir
+void save_directory(Context& context);    // snapshot save --data-dir
 
 }  // namespace fairlead::ctl

@@ -1,4 +1,4 @@
-// auth, user and role of the v2 API.
+// Implements the v2 commands auth, user and role.
 #include <optional>
 #include <utility>
 
@@ -12,7 +12,7 @@
 namespace fairlead::ctl::v2 {
 namespace {
 
-// The body of a reply that says yes. Ends the program otherwise.
+// Returns the body of a successful response, and exits otherwise.
 std::string call(Cluster& cluster, const Request& request) {
   Reply reply = cluster.must_send(request);
   if (reply.status != 200 && reply.status != 201)
@@ -79,7 +79,7 @@ void add_user(Context& c) {
 void change_password(Context& c) {
   const std::string& name = name_of(c, "user");
   Cluster cluster(c);
-  // The request for a new password would make a user who is missing.
+  // Check that the user exists, because setting a password would create it.
   const std::string password = ask_secret("New password: ");
   call(cluster, plain_request("GET", path_of("user", name)));
   set_password(cluster, name, password);
@@ -90,11 +90,11 @@ void get_user(Context& c) {
   const std::string& name = name_of(c, "user");
   Cluster cluster(c);
   const User user = understood(parse_user(call(cluster, plain_request("GET", path_of("user", name)))));
-  // etcdctl prints one more blank for each role.
+  // etcdctl prints one extra space for each role.
   print("User: " + user.name + "\nRoles: " + std::string(user.roles.size(), ' ') + join(user.roles, " ") + "\n");
 }
 
-// The verb's name, grant or revoke, is the field's.
+// The command's name, grant or revoke, is also the name of the JSON field.
 void change_roles(Context& c) {
   if (c.list("roles").empty()) refuse("No roles specified; please use `--roles`");
   const std::string& name = name_of(c, "user");
@@ -146,7 +146,7 @@ void change_permissions(Context& c) {
   Cluster cluster(c);
   const Role before = read_role(cluster, name);
   const Role after = understood(parse_role(call(cluster, change("role", name, json_string(verb) + ":" + wanted))));
-  // Without a line's end, as in etcdctl.
+  // etcdctl prints no newline here.
   if (after == before) print(verb == "grant" ? "Role unchanged; already granted" : "Role unchanged; already revoked");
   print("Role " + name + " updated\n");
 }

@@ -19,7 +19,7 @@ void explain(const std::string& lines) {
   explain_error([lines] { return lines; });
 }
 
-// etcdctl's words hide what the server said, such as a full quota. That goes behind the error.
+// etcdctl's message hides the server's error, such as an exceeded quota, so that is printed after it.
 void note_server_error(const Url& endpoint, Reply& reply) {
   const bool no_leader = reply.status == 500 || reply.status == 503;
   reply.failure = Reply::Failure::kOther;
@@ -46,7 +46,7 @@ std::string Cluster::endpoints_text() const {
   return text;
 }
 
-// Other failures than those of connections are left to the verb's own request.
+// Only connection failures are fatal here. The command's own request reports the others.
 void Cluster::sync() {
   const Reply reply = send(plain_request("GET", "/v2/members"));
   if (reply.failure == Reply::Failure::kConnection || reply.failure == Reply::Failure::kDeadline)
@@ -91,7 +91,7 @@ Reply Cluster::send(const Request& request) {
     Reply reply = send_one(endpoints[0], request, deadline);
     if (!reply.failed() && reply.status >= 500) note_server_error(endpoints[0], reply);
     if (lacks_v2(reply)) {
-      // Nothing was done there. During an upgrade other members may serve the API.
+      // The request had no effect. During an upgrade, other members may serve the API.
       reply.error = endpoints[0].text() + " does not serve the v2 API";
       if (++without_v2 == endpoints.size()) {
         explain(reply.error + ": it is no client URL, its release has none, or --enable-v2 is off.\n");

@@ -1,8 +1,7 @@
-// The members that a verb of ETCDCTL_API=2 speaks to.
+// Sends v2 API requests to a cluster, with failover between its endpoints.
 //
-// Endpoints are tried in random order, each once; the one that answered is asked first from then on. A request that is
-// marked `once` goes on to the next endpoint only if it was never sent, or met no v2 API.
-// Threads: one.
+// Endpoints are tried once each, in random order, and the one that responded is tried first afterwards. A request
+// marked `once` fails over only if it was never sent or the endpoint has no v2 API. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -15,20 +14,20 @@
 
 namespace fairlead::ctl::v2 {
 
-// Of a wait that began, and that its member ended or broke off. Its caller knows where to go on.
+// Returns whether the server accepted a watch and closed it without an event. The caller must resume the watch.
 inline bool ended_without_event(const Reply& reply) { return reply.status == 200 && reply.body.empty(); }
 
 class Cluster {
  public:
   enum class Sync : uint8_t { kUnlessForbidden, kNo };
-  // To sync is to replace the endpoints by the members' client URLs. Ends the program if no endpoint can be reached.
+  // Syncing replaces the endpoints with the members' advertised client URLs. Exits if no endpoint is reachable.
   explicit Cluster(const Context& context, Sync sync = Sync::kUnlessForbidden);
 
   // A failed reply has the errors of all endpoints. A status of 500 or above is a failure.
   Reply send(const Request& request);
-  // For the verbs that end with code 1: a reply that has not failed.
+  // Like send(), but exits with code 1 on failure.
   Reply must_send(const Request& request);
-  // To a URL that need not be an endpoint.
+  // Sends to one URL, which need not be an endpoint.
   Reply send_to(const std::string& url, const Request& request);
 
  private:
@@ -37,7 +36,7 @@ class Cluster {
   Reply send_one(const Url& endpoint, const Request& request, Clock::time_point deadline);
   std::string endpoints_text() const;
 
-  Settings settings_;  // the first of its endpoints is the one to ask
+  Settings settings_;  // the first endpoint is tried next
   Http http_;
 };
 

@@ -1,6 +1,6 @@
-// The small JSON documents of the v2 API: members, users, roles, health and errors. Pure.
+// Parses the v2 API's JSON responses for members, users, roles, health and errors.
 //
-// Errors: no value where the text is no JSON object. A field that is missing or of another type counts as empty.
+// The parsers return nullopt if the text is not a JSON object. A missing or mistyped field is treated as empty.
 #pragma once
 
 #include <optional>
@@ -34,7 +34,7 @@ std::optional<Role> parse_role(std::string_view text);
 std::optional<std::vector<std::string>> parse_names(std::string_view text, const std::string& kind);
 
 std::optional<bool> parse_health(std::string_view text);
-std::optional<std::string> parse_message(std::string_view text);    // of an error about members or auth
+std::optional<std::string> parse_message(std::string_view text);    // for errors of the members and auth APIs
 std::optional<std::string> parse_key_error(std::string_view text);  // "100: Key not found (/a) [7]"
 
 std::string json_list(const std::vector<std::string>& items);

@@ -75,7 +75,7 @@ Result<Dump> read_dump(std::string_view file, std::string_view prefix) {
   ASSIGN_OR_RETURN(Response response, parse_dump(file));
   if (prefix.ends_with('/')) prefix.remove_suffix(1);
   Dump dump;
-  std::vector<Life> lives = {Life()};  // of the directories above a node, behind one that is above all
+  std::vector<Life> lives = {Life()};  // indexed by depth: a sentinel, then the node's ancestors
   for (size_t i = 0; i < response.nodes.size(); ++i) {
     Node& node = response.nodes[i];
     const bool has_children = i + 1 < response.nodes.size() && response.nodes[i + 1].depth > node.depth;

@@ -1,7 +1,7 @@
-// A v2 dump, the JSON of GET /v2/keys/...?recursive=true, as keys and leases of v3. Pure.
+// Converts a v2 dump, the JSON of GET /v2/keys/...?recursive=true, to v3 keys and leases.
 //
-// A key gets the lease of the node that expires first among itself and its directories. A lease's ID follows from that
-// node, so a repeated import finds the lease again.
+// A key gets the lease of whichever expires first, the key or one of its parent directories. The lease ID is derived
+// from that node, so a repeated import reuses the lease.
 #pragma once
 
 #include <cstdint>
@@ -20,10 +20,10 @@ struct Dump {
   std::map<int64_t, int64_t> leases;  // ID to TTL in seconds
   size_t expired = 0;                 // keys whose TTL had run out when the dump was made
   std::vector<std::string> empty_directories;
-  std::vector<std::string> mangled;  // keys with U+FFFD, which v2's JSON has for bytes that are no UTF-8
+  std::vector<std::string> mangled;  // keys with U+FFFD, which replaces invalid UTF-8 in v2's JSON
 };
 
-// `file` as it was saved (base/text_file.h). Errors: kInvalidArgument, with what is wrong.
+// `file` is the raw content, in any encoding of base/text_file.h. Fails with kInvalidArgument.
 Result<Dump> read_dump(std::string_view file, std::string_view prefix);
 
 }  // namespace fairlead::ctl::v2

@@ -9,7 +9,7 @@ using Words = std::vector<std::string>;
 
 bool looks_like_flag(const std::string& word) { return word.size() > 1 && word[0] == '-'; }
 
-// Of "--name=value" and "-name".
+// Extracts the name from "--name=value" or "-name".
 std::string flag_name(const std::string& word) {
   const size_t dashes = word[1] == '-' ? 2 : 1;
   return word.substr(dashes, word.find('=') - dashes);
@@ -17,14 +17,14 @@ std::string flag_name(const std::string& word) {
 
 bool is_help(const std::string& name) { return name == "help" || name == "h"; }
 
-// Among the flags that may follow this very command.
+// Searches only the flags that may directly follow this command.
 const Flag* known_flag(const Command& command, const std::string& name) {
   for (const Flag& flag : command.parent() ? command.own_flags() : command.global_flags())
     if (flag.name == name || (name.size() == 1 && flag.shorthand == name[0])) return &flag;
   return nullptr;
 }
 
-// A flag takes the next word along, even if it has no value: scripts have grown around that order.
+// As in etcdctl, the argument after a flag moves with it even if the flag takes no value. Scripts depend on that.
 Words flags_first(const Command& verb, const Words& words) {
   Words front, back;
   bool after_flag = false;

@@ -37,7 +37,7 @@ std::string read_all(int file, const std::string& name) {
 
 bool names_no_file(const Context& c) { return c.args().empty() || c.args()[0] == "-"; }
 
-// Also under a name such as /dev/stdin.
+// Also detects paths such as /dev/stdin.
 bool dump_is_input(const Context& c) {
   if (names_no_file(c)) return true;
   struct stat named = {}, input = {};
@@ -45,7 +45,7 @@ bool dump_is_input(const Context& c) {
          named.st_ino == input.st_ino;
 }
 
-// Variables become flags only when the client is made, and that asks for the password.
+// Environment variables are applied only when the client is created, which already prompts for the password.
 std::string variable_or_flag(const Context& c, const char* flag) {
   const char* variable = getenv(environment_name("ETCDCTL", *c.command().find(flag)).c_str());
   return variable && *variable ? variable : c.text(flag);
@@ -77,10 +77,10 @@ Dump load(const Context& c) {
 struct Plan {
   std::vector<Change> puts;
   size_t unchanged = 0;
-  std::vector<std::string> differing;  // v3 has them with other content
+  std::vector<std::string> differing;  // keys that exist in v3 with different content
 };
 
-// Takes the dump's puts.
+// Moves the puts out of `dump`.
 Plan compare_with_store(Bulk& bulk, Dump& dump, bool overwrite) {
   Plan plan;
   for (std::span<Change> left = dump.puts; !left.empty();) {
@@ -101,7 +101,7 @@ Plan compare_with_store(Bulk& bulk, Dump& dump, bool overwrite) {
   return plan;
 }
 
-// Each lease just before its first key, so that a long import does not use up short TTLs.
+// Grants each lease just before its first key, so that a long import does not use up short TTLs.
 grpc::Status grant_missing(Client& client, std::map<int64_t, int64_t>& missing, std::span<const Change> batch) {
   for (const Change& put : batch) {
     const auto lease = missing.extract(put.lease);

@@ -1,4 +1,4 @@
-// import v2: writes a v2 dump into the v3 keyspace. It is a verb of the v3 tree.
+// Registers `import v2`, which writes a v2 dump into the v3 keyspace. It is a v3 command.
 #pragma once
 
 #include "ctl/cli/command.h"

@@ -1,4 +1,4 @@
-// The verbs for keys and directories, and the two that watch.
+// Implements the v2 commands for keys, directories and watches.
 #include <fcntl.h>
 #include <spawn.h>
 #include <sys/wait.h>
@@ -25,8 +25,8 @@ constexpr const char* kNoJson =
     "client: response is invalid json. The endpoint is probably not valid etcd cluster endpoint";
 constexpr std::string_view kIndexCleared = "401: ";
 constexpr useconds_t kWatchPauseMicros = 50'000;
-constexpr size_t kValueBytesMax = 128 << 20;  // no server takes more
-constexpr int kCommandsMax = 256;             // of exec-watch at one time
+constexpr size_t kValueBytesMax = 128 << 20;  // no server accepts more
+constexpr int kCommandsMax = 256;             // concurrent child processes of exec-watch
 
 struct Answer {
   Response response;
@@ -153,7 +153,7 @@ class Watcher {
   }
 
  private:
-  // A wait "from now" goes on from where it began, or it would miss what happened between the two requests.
+  // A watch without an index resumes at the index where it started, so that it misses no event between requests.
   Reply resume(uint64_t began_at) {
     usleep(kWatchPauseMicros);
     if (!from_now_) return cluster_.send(request_);
@@ -167,7 +167,7 @@ class Watcher {
 
   Cluster& cluster_;
   Request request_;
-  bool from_now_;  // neither the user nor an event has named an index
+  bool from_now_;  // no index is known yet from a flag or an event
 };
 
 void watch(Context& c) {
@@ -205,7 +205,7 @@ std::vector<char*> pointers(std::vector<std::string>& words) {
   return out;
 }
 
-// Does not wait for it. It gets neither our input nor our connections.
+// Starts the command in the background. It inherits neither standard input nor sockets.
 void start(std::vector<std::string> command, std::vector<std::string> environment) {
   posix_spawn_file_actions_t files{};
   posix_spawn_file_actions_init(&files);
@@ -229,7 +229,7 @@ void start(std::vector<std::string> command, std::vector<std::string> environmen
 void exec_watch(Context& c) {
   Cluster cluster(c);
   const std::vector<std::string>& args = c.args();
-  // "KEY -- COMMAND", or "COMMAND KEY" where the flags' reader has taken the "--".
+  // The form is "KEY -- COMMAND", or "COMMAND KEY" if the flag parser has consumed the "--".
   const bool key_first = args.size() > 1 && std::find(args.begin() + 1, args.end(), "--") != args.end();
   if (args.size() < (key_first ? 3U : 2U)) fail_with(kExitBadArgs, "key and command to exec required");
   const std::vector<std::string> command(args.begin() + (key_first ? 2 : 0), args.end() - (key_first ? 0 : 1));

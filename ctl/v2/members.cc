@@ -1,4 +1,4 @@
-// member list, add, remove and update; cluster-health.
+// Implements the v2 commands member and cluster-health.
 #include <unistd.h>
 
 #include <algorithm>
@@ -20,7 +20,7 @@ constexpr const char* kMembers = "/v2/members";
 constexpr const char* kInvalidJson = "client: response is invalid json";
 constexpr unsigned kHealthPauseSeconds = 10;
 
-// "" where the reply has this status.
+// Returns "" if the reply has the expected status.
 std::string error_of(const Reply& reply, int status) {
   if (reply.failed()) return reply.error;
   if (reply.status == status) return "";
@@ -111,7 +111,7 @@ void update(Context& c) {
   print("Updated member with ID " + id + " in cluster\n");
 }
 
-// Prints what it finds.
+// Also prints the result.
 bool check_health(Cluster& cluster, const Member& m) {
   for (const std::string& url : m.client_urls) {
     const Reply reply = cluster.send_to(url, plain_request("GET", "/health"));

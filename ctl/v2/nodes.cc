@@ -11,7 +11,7 @@ namespace {
 
 using Json = nlohmann::json;
 
-// Reads the stream of tokens: a dump may be too large to hold as a document besides.
+// Uses SAX parsing, because a DOM of a large dump would take too much memory.
 class Reader final : public nlohmann::json_sax<Json> {
  public:
   Result<Response> read(std::string_view text) {
@@ -110,7 +110,7 @@ class Reader final : public nlohmann::json_sax<Json> {
     tree.emplace_back().depth = depth;
     return true;
   }
-  // Fields that we do not know may hold anything.
+  // Unknown fields may have any type.
   bool other_value() {
     if (skipping()) return true;
     for (const char* known :
@@ -136,7 +136,7 @@ class Reader final : public nlohmann::json_sax<Json> {
   Response response_;
   std::vector<Node> bare_;  // the outermost object, read as a node
   std::vector<Open> open_;
-  size_t skipped_ = 0;  // depth within a field that we do not know
+  size_t skipped_ = 0;  // the nesting depth inside an unknown field
   std::string name_, error_;
 };
 
@@ -156,7 +156,7 @@ void append_back(std::string& out, const Node& node) {
   out += '}';
 }
 
-// With the fields of the Go client's struct, not the server's.
+// Prints the fields of the Go client's struct, which differ from the server's.
 std::string tree_json(const std::vector<Node>& tree) {
   std::string out = tree.empty() ? "null" : "";
   std::vector<const Node*> open;

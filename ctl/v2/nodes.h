@@ -1,6 +1,6 @@
-// What /v2/keys answers, and how etcdctl prints it. Pure.
+// Parses /v2/keys responses and formats them as etcdctl does.
 //
-// A tree is a flat list, each directory before what it holds, so that no depth exhausts the stack.
+// A tree is stored as a flat list in pre-order, so deep nesting cannot overflow the stack.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@ struct Node {
   std::string key, value, expiration;
   uint64_t created_index = 0, modified_index = 0;
   int64_t ttl = 0;   // seconds
-  size_t depth = 0;  // below the first node of its list
+  size_t depth = 0;  // relative to the first node of the list
   bool dir = false;
   bool has_value = false;
 };
@@ -28,12 +28,12 @@ struct Response {
   std::vector<Node> previous;  // prevNode, if there is one
 };
 
-// A bare node counts as a response without an action. Errors: kInvalidArgument, with what is wrong.
+// A bare node is accepted as a response without an action. Fails with kInvalidArgument.
 Result<Response> parse_response(std::string_view text);
 
-// `index` is the header X-Etcd-Index. No value for a format other than simple, extended and json.
+// `index` is the header X-Etcd-Index. Returns nullopt for a format other than simple, extended and json.
 std::optional<std::string> formatted(const Response& response, uint64_t index, std::string_view format);
-// What `ls` prints.
+// Returns the output of `ls`.
 std::string listing(const Response& response, bool mark_directories);
 
 }  // namespace fairlead::ctl::v2

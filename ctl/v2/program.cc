@@ -38,14 +38,14 @@ void add_backup_verb(Command& root) {
 }
 
 int run(Command& root, const Line& line) {
-  // The flags are set. Behind "--" the tree's own reader takes every word as it is.
+  // The flags are already set. "--" makes Command::execute treat the rest as positional arguments.
   Words words = {"--"};
   for (const Command* c = line.command; c != &root; c = c->parent()) words.insert(words.begin(), c->name());
   words.insert(words.end(), line.args.begin(), line.args.end());
   return root.execute(words);
 }
 
-// Its lines of usage can be typed as they stand.
+// Inserts "v2" into the usage lines, so that they can be copied.
 std::string help_of(const Command& root, const Command& command) {
   std::string text = command.help();
   if (speaks_as_etcd) return text;
@@ -107,7 +107,7 @@ int execute(Command& v2, Command& v3, Words words) {
   }
   const bool in_v2 = exact_child(v2, verb) != nullptr, in_v3 = v3.child(verb) != nullptr;
   if (variable_is_set()) {
-    // Earlier releases ignored the variable, so under our own name it changes no line that they accepted.
+    // Earlier releases ignored the variable, so as fairleadctl it must not change a command line that they accepted.
     if (speaks_as_etcd ? in_v2 || !in_v3 || verb == "h" : in_v2 && !in_v3) return execute_v2(v2, words);
     if (in_v2)
       fprintf(stderr, "ETCDCTL_API=2 is ignored: this is \"%s\" of the v3 API. That of v2 is: %s v2 %s ...\n",

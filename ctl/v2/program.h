@@ -1,4 +1,4 @@
-// The tree of the v2 verbs, and which lines are its own.
+// Registers the v2 commands and dispatches a command line to the v2 or the v3 commands.
 #pragma once
 
 #include <string>
@@ -8,11 +8,10 @@
 
 namespace fairlead::ctl::v2 {
 
-void add_verbs(Command& root);  // with the global flags
+void add_verbs(Command& root);  // also adds the global flags
 
-// Runs a line of one of the trees. Returns the exit code.
-// The word "v2" before the verb chooses `v2`. So does ETCDCTL_API=2: for the verbs that only v2 has, and under the name
-// etcdctl also for those that both have.
+// Runs a command line and returns the exit code. The argument "v2" before the command selects `v2`. ETCDCTL_API=2
+// selects it for commands that only v2 has, and also for shared commands if the program is invoked as etcdctl.
 int execute(Command& v2, Command& v3, std::vector<std::string> words);
 
 }  // namespace fairlead::ctl::v2

@@ -1,4 +1,4 @@
-// A request to the v2 API, and its URL as etcd's Go client writes it. Pure.
+// Builds v2 API requests and encodes their URLs as etcd's Go client does.
 #pragma once
 
 #include <map>
@@ -14,7 +14,7 @@ struct Request {
   std::string path;  // not yet escaped
   Parameters query;
   std::string body, content_type;
-  bool once = false;    // a second delivery would change the outcome
+  bool once = false;    // the request is not idempotent
   bool secret = false;  // the body has a password
 
   bool waits() const { return query.contains("wait"); }
@@ -24,7 +24,7 @@ Request plain_request(std::string method, std::string path);
 Request json_request(std::string method, std::string path, std::string body);
 Request key_request(std::string method, const std::string& key);
 
-// Absolute, without ".", ".." and empty segments. A slash at the end stays.
+// Returns an absolute path without ".", ".." and empty segments. A trailing slash is kept.
 std::string canonical_path(std::string_view path);
 std::string encoded(const Parameters& parameters);  // "a=1&b=x+y"
 std::string target(const Request& request);         // path and query, escaped

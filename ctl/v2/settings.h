@@ -1,4 +1,4 @@
-// The global flags of ETCDCTL_API=2 and their variables. A flag wins over its variable.
+// Defines and reads the global flags of the v2 commands. A flag takes precedence over its environment variable.
 #pragma once
 
 #include <string>
@@ -19,7 +19,7 @@ struct Settings {
 
 void add_globals(Command& root);
 
-// Ends the program on bad ones. Asks for a password where needed.
+// Exits on invalid settings. Prompts for a password if one is needed.
 Settings read_settings(const Context& context);
 
 }  // namespace fairlead::ctl::v2

@@ -40,7 +40,7 @@ void refuse(const std::string& text) { end_with(kExitError, text); }
 
 void warn_of_surplus(const Context& context, size_t used) {
   if (context.args().size() <= used) return;
-  // Only names of flags: a value may be a password.
+  // Prints only flag names, because a value may be a password.
   std::string flags;
   for (size_t i = used; i < context.args().size(); ++i)
     if (const std::string& word = context.args()[i]; word.starts_with('-'))

@@ -1,4 +1,4 @@
-// How the verbs of ETCDCTL_API=2 speak with their user: output, errors, passwords, Ctrl-C.
+// Terminal handling for the v2 commands: output, fatal errors, password prompts and Ctrl-C.
 #pragma once
 
 #include <cstddef>
@@ -9,21 +9,21 @@
 
 namespace fairlead::ctl::v2 {
 
-// Those of ctl/cli/exit.h hold too.
+// These exit codes are in addition to those of ctl/cli/exit.h.
 constexpr int kExitNoSuchVerb = 3;
 constexpr int kExitServerError = 4;
 constexpr int kExitNotHealthy = 5;
 
-void print(std::string_view text);  // any bytes
+void print(std::string_view text);  // binary-safe
 
-// The verbs for keys end with "Error:  text" and a code; the others with the bare text and code 1.
+// As in etcdctl, key commands exit with "Error: " and a specific code, and the others with the bare text and code 1.
 [[noreturn]] void fail_with(int code, const std::string& text);
 [[noreturn]] void refuse(const std::string& text);
 
-// etcdctl drops surplus words silently, a misplaced --endpoints among them. This names them on standard error.
+// Warns about extra arguments, such as a misplaced --endpoints, which etcdctl ignores silently.
 void warn_of_surplus(const Context& context, size_t used);
 
-// Prompts on standard output. Reads one line and no more: a value may follow.
+// Prompts on standard output. Reads exactly one line, because a value may follow on standard input.
 std::string ask_secret(std::string_view prompt);
 
 void succeed_on_interrupt();

@@ -13,7 +13,7 @@
 
 namespace fairlead::ctl {
 
-// The error of exec in the words of Go's os/exec, as etcdctl prints it.
+// Formats an exec error like Go's os/exec, as etcdctl prints it.
 std::string spawn_error_text(const std::string& program, int error);
 
 class ProcessGroup {
@@ -30,7 +30,7 @@ class ProcessGroup {
   void send(int signal) const;
   // Reaps processes and handles job control. Returns whether any process of the group is left.
   bool poll();
-  // Of the command itself, once it has exited; 128 + N after signal N.
+  // Returns the exit code of the command once it has exited, or 128 + N if signal N killed it.
   std::optional<int> exit_code() const { return exit_code_; }
 
  private:

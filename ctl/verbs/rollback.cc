@@ -1,4 +1,4 @@
-// All is read before the first write, at two fixed revisions. So a compaction cannot stop a rollback half-way.
+// Everything is read at two fixed revisions before the first write, so a compaction cannot interrupt a rollback.
 #include "ctl/verbs/rollback.h"
 
 #include <algorithm>
@@ -61,11 +61,11 @@ class Listing {
 };
 
 struct Plan {
-  int64_t from = 0;  // the revision that it was made at
+  int64_t from = 0;  // the store's revision when the plan was made
   std::vector<Change> changes;
   size_t unchanged = 0, bytes = 0;
   std::vector<std::string> lease_gone;
-  std::vector<std::string> leased;  // they differ, but a live lease has them now or had them then
+  std::vector<std::string> leased;  // keys that differ but have a live lease at either revision
 };
 
 class Planner {
@@ -99,7 +99,7 @@ class Planner {
     return client_.call<pb::KV>(&pb::KV::Stub::Range, keys_with(prefix_, revision, 1), &reply, true);
   }
 
-  // No call tells it, so it is found by bisection.
+  // No RPC returns the compaction revision, so it is found by binary search.
   int64_t oldest_revision() {
     pb::RangeResponse reply;
     must(probe(0, reply));
@@ -263,7 +263,8 @@ std::string without_secret(const Context& c, const Flag& flag) {
   return flag.value;
 }
 
-// This verb at the same cluster, as the same user. A variable stays a variable: beside one, its flag is refused.
+// Returns this command with the same connection settings. Environment variables are repeated as variables, because a
+// flag would conflict with them.
 std::string same_command(const Context& c) {
   std::string variables, flags;
   for (const char* name : {"endpoints", "discovery-srv", "discovery-srv-name", "insecure-discovery", "cacert", "cert",
@@ -278,7 +279,7 @@ std::string same_command(const Context& c) {
   return variables + c.command().path() + flags;
 }
 
-// Before the first write: a run that is killed has told it.
+// Runs before the first write, so that the undo command is available even if the process is killed.
 void tell_undo(const Context& c, const Plan& plan, bool json) {
   std::string keys = c.on("all-keys") ? "--all-keys" : "--prefix " + shell_word(c.text("prefix"));
   if (c.on("include-leased")) keys += " --include-leased";

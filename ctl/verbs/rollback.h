@@ -1,4 +1,4 @@
-// rollback: writes a prefix back as it was at a revision.
+// Registers `rollback`, which reverts the keys under a prefix to an earlier revision.
 #pragma once
 
 #include "ctl/cli/command.h"
