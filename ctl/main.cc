@@ -112,21 +112,20 @@ void add_both(Command& root) {
   });
   Command& defrag = *root.child("defrag");
   defrag.flag(Kind::kString, "data-dir", "",
-              "defragments a data directory that is not in use, in the place of members");
+              "defragment this data directory of a stopped member instead of the endpoints");
   add_timeout(defrag);
   Command& save = *root.child("snapshot")->child("save");
-  save.flag(Kind::kString, "data-dir", "",
-            "saves what the data directory of a stopped member holds, without any member that runs")
-      .flag(Kind::kString, "wal-dir", "", "where that member has its log, if not in its data directory");
+  save.flag(Kind::kString, "data-dir", "", "take the snapshot from this data directory of a stopped member")
+      .flag(Kind::kString, "wal-dir", "", "WAL directory of the stopped member, if separate from --data-dir");
   add_timeout(save);
   Command& restore = *root.child("snapshot")->child("restore");
   restore.flag(Kind::kBool, "skip-existing", "false",
-               "does nothing where the data directory is there already, so that the command can be repeated");
+               "do nothing if the data directory already exists, so that the command can be repeated");
   add_timeout(restore);
   add_backup_verbs(*root.child("snapshot"));
 }
 
-constexpr char kAbout[] = "The command-line client: reads and writes keys, and looks after a cluster.";
+constexpr char kAbout[] = "The command-line client for reading and writing keys and managing a cluster.";
 
 // Those of the v3 tree, unless the line or ETCDCTL_API=2 asks for the others.
 int execute_either(Command& root, const std::vector<std::string>& args) {
@@ -134,7 +133,7 @@ int execute_either(Command& root, const std::vector<std::string>& args) {
   v2::add_verbs(classic);
   add_completion_verb(classic);
   if (!speaks_as_etcd) {
-    root.describe(std::string(kAbout) + "\nFor the verbs of the v2 API: " + root.name() + " v2 --help");
+    root.describe(std::string(kAbout) + "\nFor the commands of the v2 API: " + root.name() + " v2 --help");
     add_v2_to_completion(root, classic);
   }
   return v2::execute(classic, root, args);

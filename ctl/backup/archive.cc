@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "base/units.h"
 #include "ctl/backup/checksum.h"
 #include "ctl/backup/cipher.h"
 #include "ctl/backup/compress.h"
@@ -50,10 +51,10 @@ Result<Backup> load(Store& store, const std::string& object, const std::optional
   if (!manifest.is_ok()) return without_manifest(object, manifest.status());
   Backup out{object, std::move(*manifest), ""};
   if (!there)
-    out.problem = "its object is gone";
+    out.problem = "the snapshot object is missing";
   else if (there->bytes != out.manifest.object_bytes)
-    out.problem =
-        "its object has " + std::to_string(there->bytes) + " bytes of " + std::to_string(out.manifest.object_bytes);
+    out.problem = "the snapshot object has " + format_count(there->bytes, "byte") + ", expected " +
+                  std::to_string(out.manifest.object_bytes);
   return out;
 }
 
@@ -65,7 +66,7 @@ Status write_small(Store& store, const std::string& name, const std::string& tex
 
 Status check_absent(Store& store, const std::string& name) {
   ASSIGN_OR_RETURN(const std::optional<Object> there, store.find(name));
-  return there ? failure(Reason::kAlreadyExists, "another save wrote " + store.url(name) + " meanwhile. Try again")
+  return there ? failure(Reason::kAlreadyExists, "a concurrent save wrote " + store.url(name) + ". Try again")
                : Status();
 }
 
@@ -81,7 +82,7 @@ Status read_object(Store& store, const Backup& backup, const std::optional<Key>&
     return damaged(store, backup.object, std::string(status.message()));
   RETURN_IF_ERROR(status);
   if (stored.bytes() != m.object_bytes || stored.sha256() != m.object_sha256)
-    return damaged(store, backup.object, "the object is not the one that its manifest describes");
+    return damaged(store, backup.object, "the object does not match the size or checksum in its manifest");
   return {};
 }
 
@@ -205,8 +206,8 @@ Status read_backup(Store& store, const Backup& backup, const std::optional<Key>&
   if (!backup.problem.empty()) return failure(backup.reason, store.url(backup.object) + ": " + backup.problem);
   if (!m.encryption.empty() && (!key || key->id_text() != m.key_id))
     return failure(Reason::kWrongKey, store.url(backup.object) + " is encrypted with key " + m.key_id +
-                                          (key ? ", and this is key " + key->id_text() : "") +
-                                          ": name the file of the right one by --encryption-key-file");
+                                          (key ? ", but the given key is " + key->id_text() : "") +
+                                          ": pass the matching key with --encryption-key-file");
   // Defers finishing `to` until all checks have passed.
   class Hold : public Sink {
    public:
@@ -221,7 +222,7 @@ Status read_backup(Store& store, const Backup& backup, const std::optional<Key>&
   MeasureSnapshot snapshot(hold);
   RETURN_IF_ERROR(read_object(store, backup, key, snapshot));
   if (snapshot.bytes() != m.snapshot_bytes || snapshot.sha256() != m.snapshot_sha256)
-    return damaged(store, backup.object, "the snapshot in it is not the one that its manifest describes");
+    return damaged(store, backup.object, "the unpacked snapshot does not match the size or checksum in its manifest");
   return to.finish();
 }
 

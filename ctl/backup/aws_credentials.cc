@@ -151,7 +151,7 @@ class CredentialChain {
                         .url_setting = kFullUri};
     if (request.url.empty())
       return failure(Reason::kAccessDenied,
-                     "there are no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, select a profile "
+                     "no credentials found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, select a profile "
                      "with AWS_PROFILE, or give the pod's service account a role");
     if (!is_container_endpoint(request.url))
       return invalid_argument(std::string(kFullUri) + " must use HTTPS, a loopback address or the agent of ECS or EKS");

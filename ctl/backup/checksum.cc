@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "base/units.h"
 #include "ctl/backup/reason.h"
 
 namespace fairlead::backup {
@@ -62,9 +63,8 @@ Status MeasureSnapshot::write(std::string_view bytes) {
 Status MeasureSnapshot::finish() {
   if (bytes_ % kPageBytesMin != kSha256Bytes)
     return failure(Reason::kDamaged,
-                   "the snapshot is cut: " + std::to_string(bytes_) + " bytes do not end with a checksum");
-  if (sha_.digest() != tail_)
-    return failure(Reason::kDamaged, "the snapshot is damaged: the checksum at its end does not fit");
+                   "the snapshot is truncated: no trailing checksum after " + format_count(bytes_, "byte"));
+  if (sha_.digest() != tail_) return failure(Reason::kDamaged, "the snapshot is damaged: checksum mismatch");
   sha_.add(tail_);
   total_ = hex_of(sha_.digest());
   return next_.finish();

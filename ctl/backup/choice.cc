@@ -62,14 +62,14 @@ Status check_names(const Place& place, const std::string& name, const std::vecto
   for (const Chosen& one : all)
     if (!one.unfit) names.insert(name_of(one));
   if (names.empty())
-    return failure(Reason::kNotFound, "there is no backup" + (takes_any(name) ? "" : " of name " + name) + " below " +
+    return failure(Reason::kNotFound, "there is no backup" + (takes_any(name) ? "" : " named " + name) + " in " +
                                           place.url() + (all.empty() ? "" : " that is not damaged") +
-                                          ". `fairleadctl snapshot list` shows what is there");
+                                          ". Run `fairleadctl snapshot list` to see the available backups");
   if (names.size() == 1 || name == kAnyName) return {};
   std::string list;
   for (const std::string& one : names) list += (list.empty() ? "" : ", ") + one;
   return failure(Reason::kInvalidArgument,
-                 "there are backups of several names below " + place.url() + ": " + list + ". Choose one");
+                 "there are backups with several names in " + place.url() + ": " + list + ". Choose one");
 }
 
 }  // namespace
@@ -108,8 +108,9 @@ Result<Chosen> choose_backup(const Place& place, const std::string& name) {
 Status read_chosen(Store& store, const Chosen& chosen, const std::optional<Key>& key, Sink& to) {
   if (chosen.backup) return read_backup(store, *chosen.backup, key, to);
   if (full_snapshot_time(chosen.object) && base_name(chosen.object).find(".Z") != std::string::npos)
-    return failure(Reason::kUnsupported,
-                   store.url(chosen.object) + " is compressed by LZW: take a snapshot with gzip or zlib");
+    return failure(
+        Reason::kUnsupported,
+        store.url(chosen.object) + " uses LZW compression, which is not supported: take a snapshot with gzip or zlib");
   const std::unique_ptr<Sink> unpacked = unpack(key, to);
   const Status status = store.get(chosen.object, *unpacked);
   return status.is_ok() ? unpacked->finish() : status;

@@ -44,7 +44,7 @@ class Chunks {
   }
 
   Result<std::string> open(std::string_view sealed, bool last) {
-    const std::string where = "the encrypted data is damaged or cut at chunk " + std::to_string(count_);
+    const std::string where = "the encrypted data is damaged or truncated at chunk " + std::to_string(count_);
     if (sealed.size() < kTagBytes) return failure(Reason::kDamaged, where);
     std::string out(sealed.size() - kTagBytes, '\0');
     std::string tag(sealed.substr(out.size()));
@@ -139,22 +139,21 @@ class Decrypt : public Sink {
     return cutter_.add(bytes, [&](std::string_view chunk) { return hand_on(chunk, false); });
   }
   Status finish() override {
-    if (!chunks_) return failure(Reason::kDamaged, "the encrypted data is cut: its header is not whole");
+    if (!chunks_) return failure(Reason::kDamaged, "the encrypted data has a truncated header");
     RETURN_IF_ERROR(hand_on(cutter_.last(), true));
     return next_.finish();
   }
 
  private:
   Status begin() {
-    if (!header_.starts_with(kCipherMagic)) return failure(Reason::kDamaged, "this is no encrypted backup");
+    if (!header_.starts_with(kCipherMagic)) return failure(Reason::kDamaged, "the data is not an encrypted backup");
     if (header_[kCipherMagic.size()] != kVersion)
       return failure(Reason::kDamaged,
-                     "the encryption has an unknown version: the data is damaged, or a newer fairleadctl wrote it");
+                     "unknown encryption format version: the data is damaged, or a newer fairleadctl wrote it");
     const std::string id = header_.substr(kCipherMagic.size() + 1, kKeyIdBytes);
     if (id != key_.id())
-      return failure(Reason::kWrongKey, "the backup is encrypted with key " + hex_of(id) + ", and this is key " +
-                                            key_.id_text() +
-                                            ": name the file of the right one by --encryption-key-file");
+      return failure(Reason::kWrongKey, "the backup is encrypted with key " + hex_of(id) + ", but the given key is " +
+                                            key_.id_text() + ": pass the matching key with --encryption-key-file");
     chunks_ = std::make_unique<Chunks>(key_, header_);
     return {};
   }

@@ -65,7 +65,7 @@ class ZstdDecompress : public Sink {
     }
     return {};
   }
-  Status finish() override { return whole_ ? next_.finish() : damaged("it ends too early"); }
+  Status finish() override { return whole_ ? next_.finish() : damaged("unexpected end of input"); }
 
  private:
   Sink& next_;
@@ -87,12 +87,12 @@ class ZlibDecompress : public Sink {
     bool full = false;
     while (stream_.avail_in > 0 || full) {
       if (whole_ && inflateReset(&stream_) != Z_OK)
-        return damaged("it cannot be read on");  // gzip allows several members
+        return damaged("cannot read the next gzip member");  // gzip allows several members
       stream_.next_out = reinterpret_cast<Bytef*>(buffer_.data());
       stream_.avail_out = static_cast<uInt>(buffer_.size());
       const int code = inflate(&stream_, Z_NO_FLUSH);
       if (code != Z_OK && code != Z_STREAM_END && code != Z_BUF_ERROR)
-        return damaged(stream_.msg != nullptr ? stream_.msg : "no gzip");
+        return damaged(stream_.msg != nullptr ? stream_.msg : "invalid gzip or zlib stream");
       const size_t made = buffer_.size() - stream_.avail_out;
       if (made > 0) RETURN_IF_ERROR(next_.write({buffer_.data(), made}));
       whole_ = code == Z_STREAM_END;
@@ -100,7 +100,7 @@ class ZlibDecompress : public Sink {
     }
     return {};
   }
-  Status finish() override { return whole_ ? next_.finish() : damaged("it ends too early"); }
+  Status finish() override { return whole_ ? next_.finish() : damaged("unexpected end of input"); }
 
  private:
   Sink& next_;

@@ -30,15 +30,15 @@ Status file_error(const std::string& what, int number) {
   switch (number) {
     case ENOSPC:
     case EDQUOT:
-      return failure(Reason::kStoreFull, text + ". Free some room there, or prune older backups");
+      return failure(Reason::kStoreFull, text + ". Free disk space or prune older backups");
     case EACCES:
     case EPERM:
     case EROFS:
-      return failure(Reason::kAccessDenied, text + ". Run as a user who may, or name another folder");
+      return failure(Reason::kAccessDenied, text + ". Check the permissions, or use another directory");
     case ENOENT:
       return failure(Reason::kNotFound, text);
     case EEXIST:
-      return failure(Reason::kAlreadyExists, text + ". Nothing is overwritten");
+      return failure(Reason::kAlreadyExists, text + ". Backups are never overwritten");
     case EIO:  // a soft NFS mount reports a timeout as EIO
     case ESTALE:
     case ETIMEDOUT:
@@ -69,7 +69,7 @@ Status make_folders(const fs::path& folder) {
   const mode_t mask = umask(077);
   fs::create_directories(folder, error);
   umask(mask);
-  if (error) return file_error("make " + folder.string(), error.value());
+  if (error) return file_error("mkdir " + folder.string(), error.value());
   for (const fs::path& parent : parents) {
     // A drop box, which we may write but not read, cannot be opened for a sync.
     if (access(parent.c_str(), R_OK) != 0 && errno == EACCES) continue;

@@ -46,9 +46,9 @@ Result<Key> parse_key(std::string_view text) {
     if (std::optional<std::string> bytes = decode_base64(plain, {.url = url, .padding = Base64::Padding::kOptional});
         bytes && bytes->size() == kKeyBytes)
       return Key{*bytes};
-  return failure(
-      Reason::kInvalidArgument,
-      "has no key: it must be 32 bytes, or their hexadecimal or base64 text. `openssl rand -hex 32` makes one");
+  return failure(Reason::kInvalidArgument,
+                 "does not contain a valid key: expected 32 bytes, raw, in hex or in base64. Generate one with "
+                 "`openssl rand -hex 32`");
 }
 
 Result<Key> read_key(const std::string& path) {
@@ -57,7 +57,7 @@ Result<Key> read_key(const std::string& path) {
   if (!file) return failure(Reason::kInvalidArgument, std::string(io_error("open " + path, errno).message()));
   std::string text(kFileBytesMax, '\0');
   text.resize(fread(text.data(), 1, text.size(), file.get()));
-  if (ferror(file.get()) != 0) return failure(Reason::kInvalidArgument, "read " + path + ": it cannot be read");
+  if (ferror(file.get()) != 0) return invalid_argument(std::string(io_error("read " + path, errno).message()));
   Result<Key> key = parse_key(text);
   return key.is_ok() ? key : failure(Reason::kInvalidArgument, path + " " + std::string(key.status().message()));
 }

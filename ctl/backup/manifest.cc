@@ -54,7 +54,7 @@ Result<Manifest> parse_manifest(std::string_view text) {
     const Json json = Json::parse(text);
     if (const int64_t format = json.at("format").get<int64_t>(); format != kManifestFormat)
       return failure(Reason::kUnsupported, "the manifest has format " + std::to_string(format) +
-                                               ", which this program does not know: use a newer fairleadctl");
+                                               ", which this version does not support: use a newer fairleadctl");
     Manifest m;
     m.name = json.at("name").get<std::string>();
     m.cluster_id = std::stoull(json.at("clusterID").get<std::string>(), nullptr, 16);
@@ -114,7 +114,7 @@ std::string unfit_name(std::string_view name) {
       std::all_of(name.begin(), name.end(), [&](char c) { return is_plain(c) || c == '.' || c == '_' || c == '-'; });
   if (fits) return "";
   return "'" + std::string(name) +
-         "' is no name for backups: letters, digits, '.', '_' and '-' make one, and the first is a letter or a digit";
+         "' is not a valid backup name: use letters, digits, '.', '_' and '-', and start with a letter or a digit";
 }
 
 }  // namespace fairlead::backup

@@ -28,7 +28,7 @@ Result<S3Settings> s3_settings(const S3Flags& flags) {
   s.endpoint = first_of({flags.endpoint, variable({"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"})});
   if (s.endpoint.empty() && !profile.get("services").empty())
     return invalid_argument("profile " + profile.name +
-                            " has a services section, which is not read. Set --s3-endpoint");
+                            " has a services section, which is not supported. Set --s3-endpoint");
   s.endpoint = first_of({s.endpoint, profile.get("s3.endpoint_url"), profile.get("endpoint_url")});
   s.ca_file = first_of({flags.ca_file, variable({"AWS_CA_BUNDLE"}), profile.get("ca_bundle")});
   s.region = first_of({flags.region, variable({"AWS_REGION", "AWS_DEFAULT_REGION"}), profile.get("region"), s.region});
@@ -56,7 +56,8 @@ std::string without_slashes(std::string name) {
 Result<Place> open_bucket(const std::string& rest, const S3Flags& flags) {
   const size_t slash = std::min(rest.find('/'), rest.size());
   const std::string bucket = rest.substr(0, slash);
-  if (bucket.empty()) return failure(Reason::kInvalidArgument, "the URL names no bucket: s3://BUCKET/PREFIX");
+  if (bucket.empty())
+    return failure(Reason::kInvalidArgument, "the URL has no bucket name: expected s3://BUCKET/PREFIX");
   if (bucket.find_first_of("?#@\\ ") != std::string::npos)
     return invalid_argument("'" + bucket + "' is not a valid bucket name: s3://BUCKET/PREFIX");
   ASSIGN_OR_RETURN(const S3Settings settings, s3_settings(flags));
@@ -80,10 +81,10 @@ Result<Place> open_place(const std::string& url, const S3Flags& flags) {
   const std::string path = url.starts_with(kFile) ? url.substr(kFile.size()) : url;
   if (path.empty() || (url.starts_with(kFile) && path[0] != '/') || path.find("://") != std::string::npos)
     return failure(Reason::kInvalidArgument,
-                   "'" + url + "' is no place for backups: s3://BUCKET/PREFIX, /FOLDER or file:///FOLDER");
+                   "'" + url + "' is not a valid backup location: expected s3://BUCKET/PREFIX, /DIR or file:///DIR");
   if (is_mistyped_url(path))
-    return failure(Reason::kInvalidArgument, "'" + url + "' is not a valid URL. Write s3://BUCKET/PREFIX or " +
-                                                 "file:///FOLDER, or ./" + path + " for a local folder of that name");
+    return invalid_argument("'" + url + "' is not a valid URL. Use s3://BUCKET/PREFIX or file:///DIR, or ./" + path +
+                            " for a local directory of that name");
   std::error_code error;
   const std::string whole = std::filesystem::absolute(path, error).lexically_normal().string();
   return Place{std::make_unique<FolderStore>(), without_slashes(whole)};

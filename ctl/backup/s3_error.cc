@@ -20,9 +20,9 @@ bool one_of(std::string_view code, std::initializer_list<std::string_view> all) 
 
 Status skewed(const S3Answer& a) {
   std::string store = a.store_time >= 0 ? rfc3339(a.store_time) : xml_text(a.body, "ServerTime");
-  return failure(Reason::kClockSkewed, "the store refuses requests by a clock that is off: here it is " +
-                                           rfc3339(a.local_time) + ", there " +
-                                           (store.empty() ? "another time" : store) + ". Set the clock that is wrong");
+  return failure(Reason::kClockSkewed, "the object store rejected the request because of clock skew: local time " +
+                                           rfc3339(a.local_time) + ", server time " +
+                                           (store.empty() ? "unknown" : store) + ". Synchronize the clocks");
 }
 
 }  // namespace
@@ -74,37 +74,38 @@ Status s3_error(const S3Answer& a) {
       a.status == 301 || a.status == 307) {
     std::string region = a.bucket_region.empty() ? xml_text(a.body, "Region") : a.bucket_region;
     return failure(Reason::kInvalidArgument, "bucket " + a.bucket + " is not in region " + a.region + " (" + said +
-                                                 "). Name " + (region.empty() ? "the right one" : region) +
-                                                 " by --s3-region or AWS_REGION");
+                                                 "). Set --s3-region or AWS_REGION to " +
+                                                 (region.empty() ? "its region" : region));
   }
   if (s3_requires_virtual_host(a.body))
-    return invalid_argument("the store needs the bucket in the host name (" + said +
+    return invalid_argument("the object store requires the bucket in the host name (" + said +
                             "). Use --s3-addressing-style virtual");
   if (code.starts_with("KMS."))
-    return failure(Reason::kAccessDenied, "the store cannot use the KMS key (" + said + "). Check its ID and policy");
+    return failure(Reason::kAccessDenied,
+                   "the object store cannot use the KMS key (" + said + "). Check its ID and policy");
   if (code == "NoSuchBucket")
     return failure(Reason::kNoSuchBucket,
-                   "there is no bucket " + a.bucket + " (" + said + "). Create it, or name another one");
+                   "bucket " + a.bucket + " does not exist (" + said + "). Create it, or use another bucket");
   if (one_of(code,
              {"SignatureDoesNotMatch", "InvalidAccessKeyId", "ExpiredToken", "InvalidToken", "InvalidClientTokenId"}))
     return failure(
         Reason::kAccessDenied,
-        "the store refuses the credentials (" + said +
+        "the object store rejected the credentials (" + said +
             "). Check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, or the profile or role");
   if (a.status == 401 || a.status == 403 || code == "AccessDenied")
-    return failure(Reason::kAccessDenied,
-                   "the store denies access to bucket " + a.bucket + " (" + said +
-                       "). The user needs to list, read, write and delete there, and to abort uploads");
-  if (a.status == 404) return failure(Reason::kNotFound, "the store does not find it (" + said + ")");
+    return failure(Reason::kAccessDenied, "access denied to bucket " + a.bucket + " (" + said +
+                                              "). The credentials need permission to list, read, write and delete "
+                                              "objects and to abort multipart uploads");
+  if (a.status == 404) return failure(Reason::kNotFound, "object not found (" + said + ")");
   if (a.status == 412 || code == "PreconditionFailed")
-    return failure(Reason::kAlreadyExists, "an object of that name is there already. Nothing is overwritten");
+    return failure(Reason::kAlreadyExists, "the object already exists. Backups are never overwritten");
   if (s3_not_implemented(a.status, a.body))
-    return failure(Reason::kUnsupported, "the store does not know what the request needs (" + said +
-                                             "). Use a newer version of it, or another one");
+    return failure(Reason::kUnsupported, "the object store does not implement this S3 request (" + said +
+                                             "). Upgrade it, or use another one");
   if (s3_busy(a.status, a.body) || one_of(code, {"InternalError", "ServiceUnavailable", "IncompleteBody"}))
     return failure(Reason::kUnreachable,
-                   "the store cannot serve requests (" + said + "). Try again later, and look at its log");
-  return failure(Reason::kError, "the store refuses the request (" + said + ")");
+                   "the object store is unavailable (" + said + "). Check its log and try again later");
+  return failure(Reason::kError, "the object store rejected the request (" + said + ")");
 }
 
 }  // namespace fairlead::backup

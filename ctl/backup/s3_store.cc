@@ -53,7 +53,7 @@ bool success(const HttpReply& r) {
 
 // This is not kDamaged, which would make a restore skip a good backup for an older one.
 Status protocol_error(const std::string& what) {
-  return failure(Reason::kUnsupported, "the store " + what + ". Check the store and any proxy in front of it");
+  return failure(Reason::kUnsupported, "the object store " + what + ". Check the store and any proxy in front of it");
 }
 
 }  // namespace
@@ -151,7 +151,7 @@ Status S3Store::write_once(const Call& call, uint64_t bytes) {
     if (call.headers.contains(kEncryptionHeader) && answer.reply.header(kEncryptionHeader).empty() &&
         !std::exchange(warned_of_encryption_, true))
       fputs(
-          "Warning: the store did not confirm server-side encryption and may ignore --s3-sse. "
+          "Warning: the object store did not confirm server-side encryption and may ignore --s3-sse. "
           "--encryption-key-file works with any store\n",
           stderr);
     return {};
@@ -181,7 +181,7 @@ Result<std::vector<Object>> S3Store::list_page(const std::string& prefix, int ke
   token = truncated ? xml_text(answer.reply.body, "NextContinuationToken") : "";
   // find() asks for one key and needs no next page.
   if (truncated && token.empty() && keys_max > 1)
-    return protocol_error("truncates the list of " + url(prefix) + " without a continuation token");
+    return protocol_error("truncated the listing of " + url(prefix) + " without a continuation token");
   return out;
 }
 
@@ -192,7 +192,7 @@ Result<std::vector<Object>> S3Store::list(const std::string& folder) {
   do {
     ASSIGN_OR_RETURN(std::vector<Object> page, list_page(folder, kKeysMax, token));
     if (!tokens_seen.insert(token).second)
-      return protocol_error("repeats a continuation token in the list of " + url(folder));
+      return protocol_error("repeated a continuation token in the listing of " + url(folder));
     std::move(page.begin(), page.end(), std::back_inserter(out));
   } while (!token.empty());
   std::sort(out.begin(), out.end(), [](const Object& a, const Object& b) { return a.name < b.name; });
@@ -223,7 +223,7 @@ Status S3Store::get(const std::string& name, Sink& to) {
     etag = reply.header("etag");
     const std::string whole = reply.header("content-range");  // "bytes 0-99/1234"
     if (reply.status == kPartial && reply.body.empty() && !whole.ends_with("/0"))
-      return protocol_error("sends no bytes for a range of " + url(name));
+      return protocol_error("returned an empty body for a range request on " + url(name));
     total =
         reply.status == kPartial ? strtoull(whole.substr(whole.find('/') + 1).c_str(), nullptr, 10) : reply.body.size();
     at += reply.body.size();
@@ -270,14 +270,16 @@ class S3Upload : public Sink {
  private:
   Status send_part() {
     if (tags_.size() == kPartsMax)
-      return failure(Reason::kError, "the snapshot needs more than 10,000 parts. Save it to a folder and copy that");
+      return failure(Reason::kError,
+                     "the snapshot exceeds S3's limit of 10,000 parts. Save it to a directory and upload that");
     if (id_.empty()) {
       ASSIGN_OR_RETURN(
           const S3Store::Answer begun,
           store_.must({.method = "POST", .name = name_, .query = "uploads=", .headers = store_.encryption_headers()}));
       id_ = url_encoded(xml_text(begun.reply.body, "UploadId"), true);
       if (id_.empty())
-        return failure(Reason::kUnsupported, "the store began an upload without an id: it may not be S3");
+        return failure(Reason::kUnsupported,
+                       "the object store returned no multipart upload ID: it may not be S3-compatible");
     }
     const std::string query = "partNumber=" + std::to_string(tags_.size() + 1) + "&uploadId=" + id_;
     ASSIGN_OR_RETURN(const S3Store::Answer sent,
@@ -299,7 +301,7 @@ class S3Upload : public Sink {
 
 Result<std::unique_ptr<Sink>> S3Store::put(const std::string& name) {
   ASSIGN_OR_RETURN(const std::optional<Object> there, find(name));
-  if (there) return failure(Reason::kAlreadyExists, url(name) + " is there already. Nothing is overwritten");
+  if (there) return failure(Reason::kAlreadyExists, url(name) + " already exists. Backups are never overwritten");
   return std::unique_ptr<Sink>(std::make_unique<S3Upload>(*this, name));
 }
 

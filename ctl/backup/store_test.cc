@@ -289,7 +289,7 @@ TEST(S3, AnswersMeanReasons) {
   EXPECT_EQ(reason_of(meant(301, "PermanentRedirect")), Reason::kInvalidArgument);
   const Status skewed = meant(403, "RequestTimeTooSkewed", kNow + 1200);
   EXPECT_EQ(reason_of(skewed), Reason::kClockSkewed);
-  EXPECT_NE(skewed.message().find("here it is 2026-12-21T00:00:00Z, there 2026-12-21T00:20:00Z"),
+  EXPECT_NE(skewed.message().find("local time 2026-12-21T00:00:00Z, server time 2026-12-21T00:20:00Z"),
             std::string_view::npos)
       << skewed.message();
   EXPECT_EQ(reason_of(meant(403, "SignatureDoesNotMatch", kNow - 1200)), Reason::kClockSkewed);

@@ -37,7 +37,7 @@ class Unpack : public Sink {
   Status begin() {
     const bool encrypted = head_.starts_with(kCipherMagic);
     if (encrypted && !key_)
-      return failure(Reason::kWrongKey, "the backup is encrypted: name the file of its key by --encryption-key-file");
+      return failure(Reason::kWrongKey, "the backup is encrypted: pass its key with --encryption-key-file");
     out_ = &next_;
     if (encrypted || is_zstd(head_) || is_zlib(head_)) {
       if (layers_ == 0) return failure(Reason::kDamaged, "too many layers of compression");

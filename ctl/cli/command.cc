@@ -365,7 +365,7 @@ int Command::execute(const std::vector<std::string>& args) {
     fprintf(stderr, "Error: %s\n%s\n", error.c_str(), usage.c_str());
     explain_error([at, left, error] {
       const bool unit = error.find("time: invalid duration") != std::string::npos;
-      return (unit ? "A duration has a unit: 5s, 200ms, 1m30s.\n" : "") + flags_meant(*at, left);
+      return (unit ? "A duration needs a unit, for example 5s, 200ms or 1m30s.\n" : "") + flags_meant(*at, left);
     });
     return kExitError;
   }

@@ -13,6 +13,8 @@
 #include <string_view>
 #include <vector>
 
+#include "base/time.h"
+
 namespace fairlead::ctl {
 
 enum class Kind : uint8_t { kString, kBool, kInt, kUint, kDuration, kList };

@@ -10,12 +10,13 @@ namespace fairlead::ctl {
 
 // What the line says; `seconds` since the beginning.
 struct ProgressState {
-  uint64_t done = 0, total = 0;
+  uint64_t done = 0, total = 0;  // a total of 0 is unknown
   double seconds = 0;
   size_t columns = 0;  // of the terminal
 };
-std::string bytes_text(const ProgressState& state);  // "12 MB of 60 MB (20%)"
-std::string bar_text(const ProgressState& state);    // "12 / 60 [------>______] 20.00% 3 p/s", as etcdctl's
+std::string bytes_text(const ProgressState& state);  // "12 MiB of 60 MiB (20%), 3 MiB/s, 16s left"
+std::string keys_text(const ProgressState& state);   // "12 of 60 keys (20%), 3 keys/s, 16s left"
+std::string bar_text(const ProgressState& state);    // "12 / 60 [-->______] 20.00% 3 p/s, 16s left", like etcdctl's
 
 class Progress {
  public:
@@ -37,6 +38,7 @@ class Progress {
   const Clock::time_point begin_;
   ProgressState state_;
   Clock::time_point shown_{};  // the last time; none yet
+  size_t shown_columns_ = 0;   // the next line is padded to overwrite this many
 };
 
 }  // namespace fairlead::ctl

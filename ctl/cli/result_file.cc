@@ -56,7 +56,7 @@ int exit_code(Reason reason) {
 // PID 1 in a container ignores signals that have no handler. No cleanup is needed, because every command can be
 // repeated after an interruption.
 void on_terminate(int number) {
-  constexpr std::string_view kText = "{\"reason\":\"Interrupted\",\"message\":\"ended by SIGTERM\"}\n";
+  constexpr std::string_view kText = "{\"reason\":\"Interrupted\",\"message\":\"terminated by SIGTERM\"}\n";
   const int fd = open(result_file().path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
   [[maybe_unused]] const bool told = fd >= 0 && write(fd, kText.data(), kText.size()) > 0;
   _exit(128 + number);

@@ -130,8 +130,8 @@ std::string torn_list(const std::vector<std::string>& args) {
       continue;
     Result<Url> next = parse_url(args[i + 1]);
     if (list.ends_with(',') && next.is_ok() && !next->port.empty())
-      return go_quote(args[i + 1]) + " is no part of the list before it: write " + std::string(kFlag) +
-             " without blanks, " + std::string(list) + args[i + 1] + "\n";
+      return go_quote(args[i + 1]) + " was parsed as a separate argument: write " + std::string(kFlag) +
+             " without spaces, " + std::string(list) + args[i + 1] + "\n";
   }
   return "";
 }

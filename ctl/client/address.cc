@@ -34,8 +34,8 @@ Address parse_address(const std::string& text, bool secure_without_scheme) {
 }
 
 const char* const kEndpointForm =
-    "An endpoint is HOST:PORT (10.0.0.1:2379, [::1]:2379), with https:// before it where the server speaks TLS.\n"
-    "In a list there are commas between them, and no blanks.\n";
+    "An endpoint is HOST:PORT (10.0.0.1:2379, [::1]:2379), prefixed with https:// if the server uses TLS.\n"
+    "Separate multiple endpoints with commas and no spaces.\n";
 
 std::string endpoint_error(const std::string& text) {
   Result<Url> url = parse_url(text);
@@ -43,11 +43,11 @@ std::string endpoint_error(const std::string& text) {
   const std::string quoted = go_quote(text);
   if (url->is_socket()) return "";
   if (!url->scheme.empty() && url->scheme != "http" && url->scheme != "https")
-    return quoted + " has the scheme " + url->scheme + ": write http:// or https://";
+    return quoted + " has the unsupported scheme " + url->scheme + ": use http:// or https://";
   if (!url->port.empty()) return "";
   const bool only_port = url->scheme.empty() && url->host.find_first_not_of("0123456789") == std::string::npos;
   url->port = only_port ? std::exchange(url->host, "localhost") : kClientPort;
-  return quoted + " has no port" + (url->path.empty() ? ": write " + url->text() : "");
+  return quoted + " has no port" + (url->path.empty() ? ": use " + url->text() : "");
 }
 
 void check_endpoints(const std::vector<std::string>& endpoints, const std::string& where) {

@@ -6,6 +6,7 @@
 #include <map>
 #include <utility>
 
+#include "base/units.h"
 #include "ctl/cli/exit.h"
 #include "ctl/cli/go_format.h"
 #include "ctl/cli/print.h"
@@ -69,10 +70,6 @@ grpc::Status ask_lease(Client& client, int64_t lease, bool& lives) {
   return status;
 }
 
-std::string keys_text(const ProgressState& state) {
-  return std::to_string(state.done) + " of " + std::to_string(state.total) + " keys";
-}
-
 }  // namespace
 
 Client make_bulk_client(Context& context) {
@@ -84,12 +81,12 @@ Client make_bulk_client(Context& context) {
 bool wants_json(Context& context) {
   const Format format = Printer(context).format();
   if (format != Format::kSimple && format != Format::kJson)
-    fail(kExitBadFeature, "this verb has the formats simple and json");
+    fail(kExitBadFeature, "this command supports only the output formats simple and json");
   return format == Format::kJson;
 }
 
 std::string some_keys(const std::vector<std::string>& keys) {
-  std::string text = std::to_string(keys.size()) + (keys.size() == 1 ? " key" : " keys");
+  std::string text = format_count(keys.size(), "key");
   for (size_t i = 0; i < std::min(keys.size(), kNamedKeysMax); ++i) text += (i ? ", " : ": ") + go_quote(keys[i]);
   return keys.size() > kNamedKeysMax ? text + ", ..." : text;
 }
@@ -103,11 +100,10 @@ std::string WriteOutcome::json_fields() const {
 void WriteOutcome::report_failures() const {
   fflush(stdout);
   if (!changed_meanwhile.empty())
-    fprintf(stderr, "Error: somebody else wrote meanwhile, and those writes were kept: %s\n",
+    fprintf(stderr, "Error: skipped because of concurrent writes by another client: %s\n",
             some_keys(changed_meanwhile).c_str());
   if (!too_large.empty())
-    fprintf(stderr,
-            "Error: too large for a transaction: %s. Raise --max-request-bytes of the members and run this again\n",
+    fprintf(stderr, "Error: too large for a transaction: %s. Raise --max-request-bytes on the members and retry\n",
             some_keys(too_large).c_str());
 }
 
@@ -130,7 +126,7 @@ std::vector<Bulk::Found> Bulk::read(std::span<const std::string> keys, int64_t r
     if (!status.ok() && check) check(status);
     must(status);
     if (std::cmp_not_equal(reply.responses_size(), part.size()))
-      fail(kExitError, "the server left reads of a transaction unanswered");
+      fail(kExitError, "the server returned the wrong number of responses for a transaction");
     for (pb::ResponseOp& op : *reply.mutable_responses()) {
       auto& kvs = *op.mutable_response_range()->mutable_kvs();
       found.push_back(kvs.empty() ? Found() : Found(std::move(kvs[0])));
@@ -204,9 +200,9 @@ size_t Bulk::after_lost_lease(std::span<Change> batch, const grpc::Status& refus
 // Reports concurrent writes now, because a later run cannot distinguish them from other differences.
 void Bulk::stop(const std::string& why) const {
   outcome_.report_failures();
-  fail(kExitError, why + "\nStopped after " + std::to_string(outcome_.put + outcome_.deleted) +
-                       " keys. Run the same command again for the rest." +
-                       (outcome_.changed_meanwhile.empty() ? "" : " That may overwrite the writes that were kept."));
+  fail(kExitError, why + "\nStopped after " + format_count(outcome_.put + outcome_.deleted, "key") +
+                       ". Run the same command again to continue." +
+                       (outcome_.changed_meanwhile.empty() ? "" : " Doing so may overwrite the concurrent writes."));
 }
 
 }  // namespace fairlead::ctl

@@ -19,7 +19,6 @@
 
 #include "base/url.h"
 #include "ctl/cli/exit.h"
-#include "ctl/cli/go_format.h"
 #include "ctl/cli/input.h"
 #include "ctl/cli/suggest.h"
 #include "ctl/client/address.h"
@@ -128,10 +127,10 @@ std::string error_text(const grpc::Status& status) {
 std::string short_error(const grpc::Status& status) {
   const std::string& text = status.error_message();
   if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED && !text.starts_with("etcdserver:"))
-    return "no answer in time";
+    return "timed out";
   if (is_unknown_name(status)) {  // "DNS resolution failed for h:1: UNKNOWN:Name or service not known {details}"
     const std::string_view cause = std::string_view(text).substr(0, text.find(" {"));
-    return "its name has no address: " + std::string(trimmed(cause.substr(cause.rfind(':') + 1)));
+    return "cannot resolve the host name: " + std::string(trimmed(cause.substr(cause.rfind(':') + 1)));
   }
   if (!is_connection_failure(status)) return error_text(status);
   // "...; last error: UNKNOWN: ipv4:127.0.0.1:1: Failed to connect to remote host: Connection refused"
@@ -215,7 +214,7 @@ ClientOptions read_options(Context& context) {
   o.tls.key = context.text("key");
   o.tls.cacert = context.text("cacert");
   if (o.tls.cert.empty() != o.tls.key.empty())
-    explain_error([] { return "--cert and --key belong together: name both.\n"; });
+    explain_error([] { return "--cert and --key must be used together.\n"; });
   o.tls.insecure_transport = context.on("insecure-transport");
   o.tls.skip_verify = context.on("insecure-skip-tls-verify");
   o.token = context.text("auth-jwt-token");
@@ -341,7 +340,7 @@ ClientOptions Client::asked() const {
 void Client::explain_wait() {
   if (explained_.exchange(true)) return;
   const std::vector<EndpointState> states = ask_endpoints(asked());
-  if (!speaks_as_etcd) fprintf(stderr, "%sStill trying: Ctrl-C ends it.\n", outage_text(states).c_str());
+  if (!speaks_as_etcd) fprintf(stderr, "%sStill retrying; press Ctrl-C to stop.\n", outage_text(states).c_str());
   for (const EndpointState& state : states)
     if (speaks_as_etcd && !state.why.empty()) fprintf(stderr, "%s: %s\n", state.endpoint.c_str(), state.why.c_str());
 }
@@ -380,9 +379,9 @@ void Client::note_unknown_outcome(const grpc::Status& status, const std::string&
   const bool silent = status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED;
   if (!silent && !status.error_message().starts_with("etcdserver: request timed out")) return;
   if (!speaks_as_etcd)
-    note_outage(asked(), "Whether the request was carried out is unknown: read before you repeat it.\n");
+    note_outage(asked(), "The outcome of the request is unknown: check whether it was applied before you retry.\n");
   else if (silent)
-    fprintf(stderr, "%s: no answer in time: whether the request was carried out is unknown\n", endpoint.c_str());
+    fprintf(stderr, "%s: timed out; the outcome of the request is unknown\n", endpoint.c_str());
 }
 
 Deadline Client::command_deadline(bool timed) const {

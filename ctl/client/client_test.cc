@@ -146,7 +146,7 @@ TEST(Client, AWriteWithoutAnAnswerInTimeSaysWhatIsUnknown) {
   Client client(options);
   grpc::Status status = write(client);
   EXPECT_EQ(status.error_code(), grpc::StatusCode::DEADLINE_EXCEEDED);
-  EXPECT_NE(take_explanation().find("Whether the request was carried out is unknown"), std::string::npos);
+  EXPECT_NE(take_explanation().find("The outcome of the request is unknown"), std::string::npos);
   over.set_value();
 }
 

@@ -13,7 +13,7 @@ namespace {
 constexpr std::chrono::seconds kAskTimeout{1};          // for all endpoints together
 constexpr std::chrono::milliseconds kLookTimeout{500};  // for the protocol probe after a closed connection
 const char* const kNoClientApi =
-    "a server without etcd's client API: is this a peer URL? The client port is 2379 by default";
+    "the server does not serve etcd's client API: is this a peer URL? The default client port is 2379";
 constexpr std::string_view kRefused = "connection refused";
 
 using Steady = std::chrono::steady_clock;
@@ -37,18 +37,19 @@ std::string unlike(const ClientOptions& options, const std::string& endpoint, St
   Address other = asked;
   other.secure = !asked.secure;
   if (speaks_plain_http(asked, until))
-    return asked.secure ? "the server speaks plain HTTP: write " + url_of(other) : kNoClientApi;
+    return asked.secure ? "the server does not use TLS: use " + url_of(other) : kNoClientApi;
   if (!asked.secure) {
     TlsOptions any;
     any.skip_verify = true;
-    return Wire::open(other, any, until).is_ok() ? "the server speaks TLS: write " + url_of(other) : "";
+    return Wire::open(other, any, until).is_ok() ? "the server requires TLS: use " + url_of(other) : "";
   }
   Result<std::unique_ptr<Wire>> wire = Wire::open(asked, tls, until);
   if (!wire.is_ok()) return "";
   if (!(*wire)->verify().empty())
-    return "the server's certificate is refused: " + (*wire)->verify() + "; --cacert names the CA that signed it";
-  return tls.cert.empty() ? "the server ends the connection: it may want a client certificate (--cert and --key)"
-                          : "the server ends the connection: does it accept the certificate of --cert? See its log";
+    return "cannot verify the server's certificate: " + (*wire)->verify() + "; pass its CA with --cacert";
+  return tls.cert.empty()
+             ? "the server closed the connection: it may require a client certificate (--cert and --key)"
+             : "the server closed the connection: it may have rejected the client certificate; check its log";
 }
 
 EndpointState ask(const ClientOptions& options, const std::string& endpoint, Steady::time_point until) {
@@ -72,13 +73,13 @@ EndpointState ask(const ClientOptions& options, const std::string& endpoint, Ste
 std::string text_of(const EndpointState& state) {
   switch (state.kind) {
     case EndpointState::kNoLeader:
-      return "answers, and knows no leader";
+      return "reachable, but has no leader";
     case EndpointState::kHasLeader:
-      return "answers, and knows a leader";
+      return "reachable, has a leader";
     case EndpointState::kAnswers:
-      return "answers";
+      return "reachable";
     default:
-      return state.why == kRefused ? state.why + ", no server listens there" : state.why;
+      return state.why == kRefused ? state.why + ", no server is listening" : state.why;
   }
 }
 
@@ -142,14 +143,14 @@ std::string outage_text(const std::vector<EndpointState>& states) {
     return std::any_of(states.begin(), states.end(), [&](const EndpointState& s) { return s.kind == kind; });
   };
   if (any(EndpointState::kHasLeader) || any(EndpointState::kAnswers))
-    out += "The request was not served in time: a member may be slow, or a leader was just being elected.\n";
+    out += "The request was not served in time: a member may be slow, or an election was in progress.\n";
   else if (any(EndpointState::kNoLeader))
-    out += "The cluster has no leader: more than half of its members must run and reach each other.\n";
+    out += "The cluster has no leader: a majority of its members must be running and connected to each other.\n";
   else if (any(EndpointState::kMisused))
     return out;
   else
-    out += "See whether these members run, and whether --endpoints is right.\n";
-  return out + "`fairleadctl doctor` with the same flags looks for the cause.\n";
+    out += "Check that these members are running and that --endpoints is correct.\n";
+  return out + "Run `fairleadctl doctor` with the same flags to find the cause.\n";
 }
 
 void note_outage(const ClientOptions& options, const std::string& first) {

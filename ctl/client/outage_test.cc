@@ -10,18 +10,18 @@ bool says(const std::string& text, std::string_view part) { return text.find(par
 TEST(Outage, SaysWhoAnswersAndWhatToDo) {
   using State = EndpointState;
   const State silent{"a:1", State::kSilent, "connection refused"}, lost{"b:1", State::kNoLeader, ""},
-      well{"c:1", State::kHasLeader, ""}, wrong{"d:1", State::kMisused, "the server speaks TLS: write https://d:1"};
+      well{"c:1", State::kHasLeader, ""}, wrong{"d:1", State::kMisused, "the server requires TLS: use https://d:1"};
   std::string text = outage_text({silent, lost});
-  EXPECT_TRUE(says(text, "a:1: connection refused, no server listens there\nb:1: answers, and knows no leader\n"))
+  EXPECT_TRUE(says(text, "a:1: connection refused, no server is listening\nb:1: reachable, but has no leader\n"))
       << text;
-  EXPECT_TRUE(says(text, "has no leader")) << text;
+  EXPECT_TRUE(says(text, "The cluster has no leader")) << text;
   EXPECT_TRUE(says(text, "fairleadctl doctor")) << text;
   text = outage_text({silent, silent});
-  EXPECT_TRUE(says(text, "See whether these members run")) << text;
+  EXPECT_TRUE(says(text, "Check that these members are running")) << text;
   EXPECT_TRUE(says(text, "fairleadctl doctor")) << text;
   text = outage_text({lost, well});
   EXPECT_TRUE(says(text, "not served in time")) << text;
-  EXPECT_EQ(outage_text({wrong}), "d:1: the server speaks TLS: write https://d:1\n") << "nothing else is to be done";
+  EXPECT_EQ(outage_text({wrong}), "d:1: the server requires TLS: use https://d:1\n") << "nothing else is to be done";
 }
 
 TEST(Outage, AWrongEndpointIsNamedWithoutACall) {
@@ -29,7 +29,7 @@ TEST(Outage, AWrongEndpointIsNamedWithoutACall) {
   options.endpoints = {"localhost"};
   std::vector<EndpointState> states = ask_endpoints(options);
   ASSERT_EQ(states.size(), 1u);
-  EXPECT_EQ(states[0].why, "\"localhost\" has no port: write localhost:2379");
+  EXPECT_EQ(states[0].why, "\"localhost\" has no port: use localhost:2379");
 }
 
 }  // namespace

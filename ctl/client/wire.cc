@@ -26,7 +26,7 @@ std::string ssl_error() {
   unsigned long code = ERR_get_error();
   ERR_clear_error();
   const char* reason = code ? ERR_reason_error_string(code) : nullptr;
-  return reason ? reason : "the connection broke";
+  return reason ? reason : "connection closed";
 }
 
 int64_t unix_seconds(const ASN1_TIME* time) {
@@ -77,10 +77,10 @@ bool is_number(const std::string& host) {
 std::string judge(SSL* ssl, const std::string& name) {
   if (long result = SSL_get_verify_result(ssl); result != X509_V_OK) return X509_verify_cert_error_string(result);
   X509* leaf = SSL_get0_peer_certificate(ssl);
-  if (!leaf) return "it shows no certificate";
+  if (!leaf) return "the server presented no certificate";
   int fits = is_number(name) ? X509_check_ip_asc(leaf, name.c_str(), 0)
                              : X509_check_host(leaf, name.c_str(), name.size(), 0, nullptr);
-  return fits == 1 ? "" : "it is not for " + name;
+  return fits == 1 ? "" : "it is not valid for " + name;
 }
 
 }  // namespace
@@ -108,7 +108,7 @@ Status Wire::wait(short events) {
     pollfd p{fd_, events, 0};
     int n = left > 0 ? poll(&p, 1, static_cast<int>(left) + 1) : 0;
     if (n > 0) return {};
-    if (n == 0) return {Code::kDeadlineExceeded, "no answer in time"};
+    if (n == 0) return {Code::kDeadlineExceeded, "timed out"};
     if (errno != EINTR) return unavailable(strerror(errno));
   }
 }
@@ -128,10 +128,10 @@ Status Wire::connect(const Address& address) {
     addrinfo hints{};
     hints.ai_socktype = SOCK_STREAM;
     if (int e = getaddrinfo(address.host.c_str(), address.port.c_str(), &hints, &found); e != 0)
-      return unavailable("no address of " + address.host + ": " + gai_strerror(e));
+      return unavailable("cannot resolve " + address.host + ": " + gai_strerror(e));
     list.reset(found);
   }
-  Status last = unavailable("no address of " + address.host);
+  Status last = unavailable("cannot resolve " + address.host);
   // A silent address holds up the next for a moment only, and stays in the race (RFC 8305).
   constexpr std::chrono::milliseconds kHeadStart{250};
   std::vector<pollfd> attempts;
@@ -148,7 +148,7 @@ Status Wire::connect(const Address& address) {
     }
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(until_ - Clock::now());
     if (left.count() <= 0) {
-      last = {Code::kDeadlineExceeded, "no answer in time"};
+      last = {Code::kDeadlineExceeded, "timed out"};
       break;
     }
     if (poll(attempts.data(), attempts.size(), static_cast<int>(std::min(left, kHeadStart).count())) <= 0) continue;
@@ -184,7 +184,7 @@ Status load_files(SSL_CTX* context, const TlsOptions& tls) {
     return invalid_argument(tls.cert + ": " + ssl_error());
   if (tls.key.empty() || SSL_CTX_use_PrivateKey_file(context, tls.key.c_str(), SSL_FILETYPE_PEM) == 1) return {};
   const bool other = !tls.cert.empty() && ERR_GET_REASON(ERR_peek_last_error()) == X509_R_KEY_VALUES_MISMATCH;
-  return invalid_argument(tls.key + ": " + (other ? "it is not the key of " + tls.cert : ssl_error()));
+  return invalid_argument(tls.key + ": " + (other ? "the private key does not match " + tls.cert : ssl_error()));
 }
 
 }  // namespace

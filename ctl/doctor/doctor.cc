@@ -11,7 +11,6 @@
 #include <thread>
 
 #include "ctl/cli/exit.h"
-#include "ctl/cli/go_format.h"
 #include "ctl/cli/print.h"
 #include "ctl/cli/progress.h"
 #include "ctl/client/client.h"
@@ -72,7 +71,7 @@ SeenCertificate look_at(const std::string& where, const std::string& url, const 
 
 SeenCertificate look_at_file(const std::string& flag, const std::string& file) {
   SeenCertificate seen{flag + " " + file, "", read_certificates(file), "", ""};
-  if (seen.chain.empty()) seen.error = "there is no certificate in it";
+  if (seen.chain.empty()) seen.error = "the file contains no certificate";
   return seen;
 }
 
@@ -81,7 +80,7 @@ std::vector<SeenCertificate> see_certificates(const Survey& survey, const TlsOpt
   std::vector<SeenCertificate> seen;
   auto client_side = [&](const MemberView& v) {
     if (v.endpoint.empty() || !parse_address(v.endpoint, wants_tls(tls)).secure) return;
-    SeenCertificate client = look_at(v.name() + ", clients", v.endpoint, tls);
+    SeenCertificate client = look_at(v.name() + ", client port", v.endpoint, tls);
     // Who does not answer at all is said elsewhere.
     if (v.answers || !client.chain.empty()) seen.push_back(std::move(client));
   };
@@ -90,7 +89,7 @@ std::vector<SeenCertificate> see_certificates(const Survey& survey, const TlsOpt
     client_side(v);
     for (const std::string& url : v.member.peerurls()) {
       if (!url.starts_with("https://")) continue;
-      SeenCertificate peer = look_at(v.name() + ", members", url, tls);
+      SeenCertificate peer = look_at(v.name() + ", peer port", url, tls);
       peer.verify.clear();  // members may have an authority of their own, which is not this tool's to know
       // Its peer URL may be in a network that is closed to clients.
       if (peer.error.empty()) seen.push_back(std::move(peer));
@@ -118,18 +117,13 @@ void doctor(Context& c) {
   for (Finding& f : judge_health(now, &before, limits)) findings.push_back(std::move(f));
   for (Finding& f : judge_certificates(seen, limits, time(nullptr))) findings.push_back(std::move(f));
   for (Finding& f : more) findings.push_back(std::move(f));
-  auto many = [&](Level level) {
-    return std::count_if(findings.begin(), findings.end(), [&](const Finding& f) { return f.level == level; });
-  };
-  auto fails = many(Level::kFail), warns = many(Level::kWarn);
+  const size_t fails = count_findings(findings, Level::kFail), warns = count_findings(findings, Level::kWarn);
   if (format == Format::kJson) {
     nlohmann::ordered_json out = {
         {"fails", fails}, {"warnings", warns}, {"findings", findings_json(findings, Level::kOk)}};
     printf("%s\n", out.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace).c_str());
   } else {
-    printf("%lld failing, %lld to see to, %lld well, %lld unknown\n", static_cast<long long>(fails),
-           static_cast<long long>(warns), static_cast<long long>(many(Level::kOk)),
-           static_cast<long long>(many(Level::kUnknown)));
+    puts(findings_summary(findings).c_str());
     print_findings(findings, Level::kOk);
   }
   if (fails > 0 || (warns > 0 && c.on("strict"))) leave(kExitError);
@@ -138,20 +132,17 @@ void doctor(Context& c) {
 }  // namespace
 
 void add_doctor_verb(Command& root) {
-  Command& verb = root.add(
-      "doctor", "Looks for what makes clusters fail: disks, clocks, networks, certificates, quotas, versions", doctor);
+  Command& verb =
+      root.add("doctor", "Checks disks, clocks, network, certificates, quotas and versions for problems", doctor);
   verb.describe(
-      "Looks for what makes clusters fail, and says of each thing whether it is well, and if not, what to do: members, "
-      "quorum, "
-      "leader, alarms, quota, clocks, disks, round trips to and between the members, certificates, versions, file "
-      "descriptors, memory, compaction, forgotten learners.\n\n"
-      "Nothing is written to the cluster. Exit code 0: nothing fails; 1: something does (with --strict, warnings "
-      "count).");
+      "Checks the cluster for common causes of outages and suggests a fix for each problem. The checks cover members, "
+      "quorum, leader, alarms, quota, clocks, disks, network latency, certificates, versions, file descriptors, "
+      "memory, compaction and unpromoted learners.\n\nNothing is written to the cluster. Exits with 1 if there is an "
+      "error (with --strict, also a warning), and with 0 otherwise.");
   add_survey_flags(verb);
-  verb.flag(Kind::kDuration, "sample", "3s", "how long latencies are watched")
-      .flag(Kind::kString, "data-dir", "",
-            "on a member's machine: measure the disk of this folder, for at most five seconds")
-      .flag(Kind::kBool, "strict", "false", "exit code 1 for warnings too");
+  verb.flag(Kind::kDuration, "sample", "3s", "how long to sample latencies")
+      .flag(Kind::kString, "data-dir", "", "measure fsync latency in this local directory, for at most five seconds")
+      .flag(Kind::kBool, "strict", "false", "also exit with 1 on warnings");
 }
 
 }  // namespace fairlead::ctl

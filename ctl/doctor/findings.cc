@@ -5,6 +5,7 @@
 #include <cmath>
 #include <set>
 
+#include "base/units.h"
 #include "ctl/cli/go_format.h"
 
 namespace fairlead::ctl {
@@ -15,10 +16,6 @@ constexpr std::string_view kDamagedData = "damaged data: ";  // so begins what a
 constexpr double kQuotaWarnShare = 0.8;
 constexpr double kQuotaFailShare = 0.95;
 constexpr uint64_t kDiskFreeWarnBytes = 512ull << 20;
-
-std::string count(size_t n, const char* one, const char* many) {
-  return std::to_string(n) + " " + (n == 1 ? one : many);
-}
 
 bool asks_who(const std::string& error) {
   return error.find("user name is empty") != std::string::npos ||
@@ -37,65 +34,65 @@ void judge_answers(const Survey& s, Findings& out) {
       out.push_back(
           {"members", Level::kWarn, v.name(),
            "was added with the peer URL " + (v.member.peerurls_size() > 0 ? v.member.peerurls(0) : "(none)") +
-               " and has never started" + (v.member.islearner() ? "" : "; the quorum counts it already"),
-           "start it with --initial-cluster-state=existing, or take it out: member remove " + go_hex(v.member.id())});
+               " and has never started" + (v.member.islearner() ? "" : "; it already counts toward the quorum size"),
+           "start it with --initial-cluster-state=existing, or remove it: member remove " + go_hex(v.member.id())});
     } else if (asks_who(v.error)) {
-      out.push_back({"members", Level::kFail, v.name(), "does not say how it is: " + v.error,
-                     "authentication is on: give --user of somebody with the role root"});
+      out.push_back({"members", Level::kFail, v.name(), "rejected the status request: " + v.error,
+                     "authentication is enabled: pass a user with the root role in --user"});
     } else {
-      out.push_back(
-          {"members", is_far(s) ? Level::kWarn : Level::kFail, v.name(),
-           "does not answer at " + v.endpoint + ": " + v.error,
-           "see whether its process runs, and its log; whether the address is right and reachable from here"});
+      out.push_back({"members", is_far(s) ? Level::kWarn : Level::kFail, v.name(),
+                     "is unreachable at " + v.endpoint + ": " + v.error,
+                     "check its process and its log, and that the address is correct and reachable from here"});
     }
   }
   for (const std::string& proxy : s.have_list ? std::vector<std::string>() : s.proxies)
     out.push_back({"members", Level::kWarn, proxy,
                    "is a gRPC proxy, which hides the members; only one of them was checked",
-                   "give the members' own client URLs in --endpoints"});
+                   "pass the members' client URLs in --endpoints"});
   for (const MemberView& v : s.strangers) {
     if (v.answers && v.status.header().cluster_id() == s.cluster_id)
       out.push_back({"members", Level::kWarn, v.endpoint, "is not in the cluster's list of members",
-                     "if it was removed, stop it and take it out of --endpoints"});
+                     "if it was removed, stop it and drop it from --endpoints"});
     else if (v.answers)
       out.push_back(
           {"cluster-id", Level::kFail, v.endpoint,
            "belongs to the cluster " + go_hex16(v.status.header().cluster_id()) + ", not to " + go_hex16(s.cluster_id),
-           "take it out of --endpoints; where both should be one cluster, a member was started with "
-           "--initial-cluster-state=new instead of joining: remove it, clear its data, add it again"});
+           "drop it from --endpoints; if both should be one cluster, a member was started with "
+           "--initial-cluster-state=new instead of joining: remove it, delete its data and add it again"});
     else if (asks_who(v.error))
-      out.push_back({"members", Level::kFail, v.endpoint, "does not say how it is: " + v.error,
-                     "authentication is on: give --user of somebody with the role root"});
+      out.push_back({"members", Level::kFail, v.endpoint, "rejected the status request: " + v.error,
+                     "authentication is enabled: pass a user with the root role in --user"});
     else
-      out.push_back({"members", Level::kFail, v.endpoint, "does not answer: " + v.error,
+      out.push_back({"members", Level::kFail, v.endpoint, "is unreachable: " + v.error,
                      s.members.empty()
-                         ? "see whether a member runs there, and whether the address and the TLS flags are right; a "
-                           "member opens its client port only when it has found a quorum"
-                         : "no member says that it serves there: correct --endpoints, or see to that machine"});
+                         ? "check that a member is running there and that the address and TLS flags are correct; a "
+                           "member opens its client port only after it has joined a quorum"
+                         : "no member advertises this address: correct --endpoints, or check that machine"});
   }
   if (s.members.empty())
-    out.push_back({"members", Level::kFail, "", "no member could be asked", "see above; then try again"});
+    out.push_back({"members", Level::kFail, "", "no member is reachable", "fix the errors above and retry"});
   else if (fine == s.members.size() && (s.have_list || s.proxies.empty()))
-    out.push_back({"members", Level::kOk, "",
-                   fine == 1 ? "the one member answers" : "all " + std::to_string(fine) + " members answer", ""});
+    out.push_back(
+        {"members", Level::kOk, "",
+         fine == 1 ? "the only member is reachable" : "all " + std::to_string(fine) + " members are reachable", ""});
 }
 
 void judge_quorum(const Survey& s, Findings& out) {
   if (s.members.empty() || !s.have_list) return;
   size_t up = s.voters_answering();
-  std::string of = std::to_string(up) + " of " + count(s.voters(), "voting member answers", "voting members answer");
+  std::string of = std::to_string(up) + " of " + format_count(s.voters(), "voting member") + " reachable";
   if (is_far(s))
-    out.push_back({"quorum", Level::kWarn, "", "a quorum serves, but from here only " + of,
+    out.push_back({"quorum", Level::kWarn, "", "the cluster has a quorum; only " + of + " from here",
                    "run this where the members' client URLs can be reached; in Kubernetes: kubectl exec POD -- "
                    "fairleadctl status"});
   else if (up < s.quorum())
-    out.push_back(
-        {"quorum", Level::kFail, "", of + ", and " + std::to_string(s.quorum()) + " are needed: nothing is written",
-         "bring members back; if their data is lost for good, save a snapshot of one that is left and restore "
-         "the cluster from it (docs/recovery.md)"});
+    out.push_back({"quorum", Level::kFail, "",
+                   of + ", but the quorum is " + std::to_string(s.quorum()) + ": writes fail",
+                   "restart the missing members; if their data is permanently lost, save a snapshot of a surviving "
+                   "member and restore the cluster from it (docs/recovery.md)"});
   else if (up == s.quorum() && up < s.voters())
-    out.push_back({"quorum", Level::kWarn, "", of + ": one more lost and nothing is written",
-                   "bring the others back before any maintenance"});
+    out.push_back({"quorum", Level::kWarn, "", of + ": one more failure loses the quorum",
+                   "restart the missing members before any maintenance"});
   else
     out.push_back({"quorum", Level::kOk, "", of, ""});
 }
@@ -109,51 +106,48 @@ void judge_leader(const Survey& s, Findings& out) {
     if (!v.answers) continue;
     if (v.status.leader() == 0) {
       none = true;
-      out.push_back({"leader", Level::kFail, v.name(), "knows no leader",
-                     "see the network between the members (peer URLs, firewall, certificates) and the members' logs"});
+      out.push_back({"leader", Level::kFail, v.name(), "has no leader",
+                     "check the network between members (peer URLs, firewall, certificates) and their logs"});
     } else {
       said.insert(v.status.leader());
     }
   }
   if (said.size() > 1) {
-    out.push_back({"leader", Level::kWarn, "", "members name different leaders",
-                   "an election may be under way: look again; "
-                   "if it stays, see the network between the members"});
+    out.push_back({"leader", Level::kWarn, "", "members report different leaders",
+                   "an election may be in progress; if this persists, check the network between members"});
   } else if (!none && !leader && !said.empty() && (s.have_list || s.proxies.empty())) {
     out.push_back({"leader", Level::kWarn, "",
-                   "the leader is " + s.name_of(*said.begin()) + ", which does not answer here", "see above"});
+                   "the leader is " + s.name_of(*said.begin()) + ", which is unreachable from here", "see above"});
   } else if (leader && !none) {
-    out.push_back(
-        {"leader", Level::kOk, "", leader->name() + " leads in term " + std::to_string(leader->status.raftterm()), ""});
+    out.push_back({"leader", Level::kOk, "",
+                   leader->name() + " is the leader in term " + std::to_string(leader->status.raftterm()), ""});
   }
 }
 
 void judge_reads(const Survey& s, Findings& out) {
   for (const MemberView& v : s.members)
     if (v.answers && !v.read_error.empty())
-      out.push_back({"reads", Level::kFail, v.name(), "a linearizable read through it fails: " + v.read_error,
-                     "it does not reach the leader or a quorum: see the network between the members and its log"});
+      out.push_back({"reads", Level::kFail, v.name(), "linearizable read failed: " + v.read_error,
+                     "it cannot reach the leader or a quorum: check its log and the network between members"});
 }
 
 void judge_alarms(const Survey& s, Findings& out) {
   if (!s.alarms_error.empty() && s.alarms.empty())
-    out.push_back({"alarms", Level::kWarn, "", "the alarms could not be read: " + s.alarms_error, "look again"});
+    out.push_back({"alarms", Level::kWarn, "", "cannot list alarms: " + s.alarms_error, "run the command again"});
   for (const pb::AlarmMember& a : s.alarms) {
     bool full = a.alarm() == pb::NOSPACE;
     const MemberView* v = s.by_id(a.memberid());
     bool fairlead = v && v->fairlead();
     out.push_back(
         {"alarms", Level::kFail, s.name_of(a.memberid()),
-         full ? "the alarm NOSPACE is on: nothing but reads, deletions and compactions is accepted"
-         : a.alarm() == pb::CORRUPT ? "the alarm CORRUPT is on: its data differs from the other members'"
-                                    : "an unknown alarm is on",
-         full ? (fairlead
-                     ? "delete keys and compact, or raise --quota-backend-bytes; the alarm ends by itself when there "
-                       "has been room for a while, or by `alarm disarm`"
-                     : "delete keys, compact, `defrag`, then `alarm disarm`; or raise --quota-backend-bytes")
-              : "take the member out (member remove), clear its data and add it again; find out what damaged it before "
-                "it "
-                "comes back; then `alarm disarm`"});
+         full                       ? "NOSPACE alarm is active: only reads, deletes and compactions are accepted"
+         : a.alarm() == pb::CORRUPT ? "CORRUPT alarm is active: its data differs from the other members'"
+                                    : "an unknown alarm is active",
+         full ? (fairlead ? "delete keys and compact, or raise --quota-backend-bytes; the alarm clears automatically "
+                            "soon after space is available, or with `alarm disarm`"
+                          : "delete keys, compact, `defrag`, then `alarm disarm`; or raise --quota-backend-bytes")
+              : "remove the member (member remove), find the cause of the corruption, delete its data and add it "
+                "again; then run `alarm disarm`"});
   }
 }
 
@@ -163,10 +157,10 @@ void judge_damage(const Survey& s, Findings& out) {
     for (const std::string& error : v.status.errors()) {
       if (!error.starts_with(kDamagedData)) continue;
       out.push_back({"damage", Level::kFail, v.name(), error,
-                     s.voters() > 1 ? "it takes another member's data in its place by itself: look again, and see its "
-                                      "log if this stays; then see to the disk"
-                                    : "the keys there cannot be read: restore the last good backup into a new data "
-                                      "directory (snapshot restore), and see to the disk"});
+                     s.voters() > 1 ? "it recovers automatically from another member's snapshot; check the disk, and "
+                                      "the log if this persists"
+                                    : "the affected keys are unreadable: restore the last good backup into a new data "
+                                      "directory (snapshot restore) and check the disk"});
     }
   }
 }
@@ -180,15 +174,15 @@ void judge_quota(const Survey& s, Findings& out) {
     if (!fullest || share > most) fullest = &v, most = share;
   }
   if (!fullest) return;
-  auto bytes = [](int64_t n) { return go_bytes(static_cast<uint64_t>(n)); };
-  std::string text = bytes(fullest->quota_bytes_used()) + " of the quota of " + bytes(fullest->status.dbsizequota()) +
-                     " are used (" + std::to_string(static_cast<int>(most * 100)) + " %)";
+  auto bytes = [](int64_t n) { return format_bytes(static_cast<uint64_t>(n)); };
+  std::string text = bytes(fullest->quota_bytes_used()) + " of the " + bytes(fullest->status.dbsizequota()) +
+                     " quota used (" + std::to_string(static_cast<int>(most * 100)) + "%)";
   Level level = most >= kQuotaFailShare ? Level::kFail : most >= kQuotaWarnShare ? Level::kWarn : Level::kOk;
   out.push_back({"quota", level, fullest->name(), text,
                  level == Level::kOk ? ""
                  : fullest->fairlead()
-                     ? "at the quota writes end: delete what is not needed and compact, or raise --quota-backend-bytes"
-                     : "at the quota writes end: compact and `defrag`, or raise --quota-backend-bytes"});
+                     ? "writes fail at the quota: delete unneeded keys and compact, or raise --quota-backend-bytes"
+                     : "writes fail at the quota: compact and `defrag`, or raise --quota-backend-bytes"});
 }
 
 void judge_lag(const Survey& s, const Limits& limits, Findings& out) {
@@ -199,9 +193,9 @@ void judge_lag(const Survey& s, const Limits& limits, Findings& out) {
       continue;
     uint64_t behind = leader->status.raftappliedindex() - v.status.raftappliedindex();
     if (behind > limits.lag_entries)
-      out.push_back(
-          {"lag", Level::kFail, v.name(), "is " + std::to_string(behind) + " entries behind the leader",
-           "it is catching up, or its disk, its processor or its network is too slow: look again, then run doctor"});
+      out.push_back({"lag", Level::kFail, v.name(),
+                     "is " + format_count(behind, "entry", "entries") + " behind the leader",
+                     "it is catching up, or its disk, CPU or network is too slow; if this persists, run doctor"});
   }
 }
 
@@ -212,10 +206,10 @@ void judge_learners(const Survey& s, const Limits& limits, Findings& out) {
     uint64_t ahead = leader->status.raftappliedindex(), own = v.status.raftappliedindex();
     if (ahead > own + limits.lag_entries)
       out.push_back({"learners", Level::kWarn, v.name(),
-                     "a learner, " + std::to_string(ahead - own) + " entries behind",
-                     "it is catching up: look again, then promote it"});
+                     "is a learner, " + format_count(ahead - own, "entry", "entries") + " behind the leader",
+                     "promote it after it has caught up"});
     else
-      out.push_back({"learners", Level::kWarn, v.name(), "a learner that has caught up and does not vote",
+      out.push_back({"learners", Level::kWarn, v.name(), "is a learner that has caught up but was not promoted",
                      "member promote " + go_hex(v.member.id()) + ", or member remove"});
   }
 }
@@ -235,10 +229,10 @@ void judge_clock(const Survey& s, const Limits& limits, Findings& out) {
                                                    : Level::kOk;
   if (level == Level::kOk)
     return out.push_back(
-        {"clock", level, "", "the members' clocks are within " + milliseconds(std::max(apart, 0.0)), ""});
-  out.push_back(
-      {"clock", level, high->name(), "its clock is " + milliseconds(apart) + " ahead of that of " + low->name(),
-       "see to the machines' time service (chrony, systemd-timesyncd): certificates, tokens and logs depend on it"});
+        {"clock", level, "", "clock skew between members is " + milliseconds(std::max(apart, 0.0)), ""});
+  out.push_back({"clock", level, high->name(),
+                 "its clock is " + milliseconds(apart) + " ahead of that of " + low->name(),
+                 "check time synchronization (chrony, systemd-timesyncd): certificates, tokens and logs depend on it"});
 }
 
 void judge_free_disk(const Survey& s, Findings& out) {
@@ -246,8 +240,8 @@ void judge_free_disk(const Survey& s, Findings& out) {
     if (!v.metrics || !v.metrics->has("fairlead_disk_free_bytes")) continue;
     auto bytes = static_cast<uint64_t>(v.metrics->value("fairlead_disk_free_bytes"));
     if (bytes > 0 && bytes < kDiskFreeWarnBytes)
-      out.push_back({"free-disk", Level::kWarn, v.name(), "its disk has " + go_bytes(bytes) + " left",
-                     "make room on the disk of its data directory, or move it to a larger one"});
+      out.push_back({"free-disk", Level::kWarn, v.name(), "its disk has " + format_bytes(bytes) + " left",
+                     "free space on the disk of its data directory, or move the directory to a larger disk"});
   }
 }
 
@@ -281,6 +275,18 @@ Level worst(const Findings& findings) {
   Level level = Level::kOk;
   for (const Finding& f : findings) level = std::max(level, f.level);
   return level;
+}
+
+size_t count_findings(const Findings& findings, Level level) {
+  return static_cast<size_t>(std::ranges::count(findings, level, &Finding::level));
+}
+
+std::string findings_summary(const Findings& findings) {
+  const size_t unknown = count_findings(findings, Level::kUnknown);
+  return format_count(count_findings(findings, Level::kFail), "error") + ", " +
+         format_count(count_findings(findings, Level::kWarn), "warning") + ", " +
+         std::to_string(count_findings(findings, Level::kOk)) + " OK" +
+         (unknown > 0 ? ", " + std::to_string(unknown) + " unknown" : "");
 }
 
 Findings judge_service(const Survey& s, const Limits& limits) {

@@ -58,6 +58,8 @@ struct DiskProbe {
 Finding judge_disk(const DiskProbe& probe, const Limits& limits);
 
 Level worst(const Findings& findings);
+size_t count_findings(const Findings& findings, Level level);
+std::string findings_summary(const Findings& findings);  // "0 errors, 1 warning, 7 OK"
 
 std::string milliseconds(double seconds);  // "12.3 ms", for people
 

@@ -3,6 +3,7 @@
 #include <map>
 #include <set>
 
+#include "base/units.h"
 #include "ctl/cli/go_format.h"
 #include "ctl/doctor/findings.h"
 
@@ -34,29 +35,27 @@ void judge_log_writes(const MemberView& v, const MemberView* before, const Limit
   Metrics::Histogram h = recent(v, before, "etcd_disk_wal_fsync_duration_seconds");
   if (h.count == 0) return;
   if (h.count < kSamplesMin) {
-    out.push_back(
-        {"disk", Level::kUnknown, v.name(),
-         "only " + std::to_string(static_cast<int64_t>(h.count)) + " log writes were measured: too few to judge",
-         "repeat it while the cluster is written to, with a longer --sample"});
+    out.push_back({"disk", Level::kUnknown, v.name(),
+                   "too few samples: only " + format_count(static_cast<int64_t>(h.count), "WAL fsync") + " measured",
+                   "run again under write load, with a longer --sample"});
     return;
   }
   double p99 = h.quantile(0.99);
   Level level = level_of(p99, limits.disk_seconds, 5);
-  out.push_back(
-      {"disk", level, v.name(),
-       "99 of 100 log writes took up to " + milliseconds(p99) + " (" + std::to_string(static_cast<int64_t>(h.count)) +
-           " of them, " + milliseconds(h.mean()) + " in the mean)",
-       level == Level::kOk ? ""
-                           : "give the data directory a faster disk of its own (an SSD, no network file system), "
-                             "and see what else uses this one"});
+  out.push_back({"disk", level, v.name(),
+                 "WAL fsync latency: p99 " + milliseconds(p99) + ", mean " + milliseconds(h.mean()) + " (" +
+                     format_count(static_cast<int64_t>(h.count), "sample") + ")",
+                 level == Level::kOk
+                     ? ""
+                     : "check what else uses this disk, or move the data directory to a dedicated local SSD"});
 }
 
 void judge_round_trip(const MemberView& v, const Limits& limits, Findings& out) {
   Level level = level_of(v.round_trip_seconds, limits.network_seconds, 5);
-  out.push_back({"network", level, v.name(), "a short call from here takes " + milliseconds(v.round_trip_seconds),
+  out.push_back({"network", level, v.name(), "round-trip time from here is " + milliseconds(v.round_trip_seconds),
                  level == Level::kOk
                      ? ""
-                     : "see the network from here to it, and its load; clients far away should use a member nearby"});
+                     : "check the network path and the member's load; remote clients should use a nearby member"});
 }
 
 void judge_peers(const Survey& s, const MemberView& v, const MemberView* before, const Limits& limits, Findings& out) {
@@ -70,19 +69,19 @@ void judge_peers(const Survey& s, const MemberView& v, const MemberView* before,
     if (h.count >= kSamplesMin && typical > limits.network_seconds)
       out.push_back(
           {"peers", level_of(typical, limits.network_seconds, 5), v.name(),
-           "a round trip to " + to.name() + " takes " + milliseconds(typical) + " (99 of 100: " + milliseconds(p99) +
-               ")",
-           "see the network between both, and their load; --heartbeat-interval should be about one round trip, "
-           "--election-timeout ten of them"});
+           "round-trip time to " + to.name() + ": median " + milliseconds(typical) + ", p99 " + milliseconds(p99),
+           "check the network between the two members and their load; --heartbeat-interval should be about one "
+           "round-trip time, and --election-timeout ten times that"});
     if (to.answers && v.metrics->has("etcd_network_active_peers") &&
         !v.metrics->all("etcd_network_active_peers").empty()) {
       bool known = false;
       for (const Metrics::Sample& sample : v.metrics->all("etcd_network_active_peers"))
         known |= sample.has({{"Remote", id}});
       if (known && v.metrics->value("etcd_network_active_peers", {{"Remote", id}}) == 0)
-        out.push_back({"peers", Level::kFail, v.name(), "has no connection to " + to.name() + ", which answers here",
-                       "see " + (to.member.peerurls_size() > 0 ? to.member.peerurls(0) : "its peer URL") +
-                           " from that machine: firewall, name, certificate"});
+        out.push_back({"peers", Level::kFail, v.name(),
+                       "has no connection to " + to.name() + ", which is reachable from here",
+                       "check " + (to.member.peerurls_size() > 0 ? to.member.peerurls(0) : "its peer URL") +
+                           " from that machine: firewall, DNS, certificate"});
     }
   }
 }
@@ -93,23 +92,23 @@ void judge_files_and_memory(const MemberView& v, Findings& out) {
     out.push_back({"files", Level::kWarn, v.name(),
                    std::to_string(static_cast<int64_t>(used)) + " of " + std::to_string(static_cast<int64_t>(limit)) +
                        " file descriptors are open",
-                   "raise the limit (LimitNOFILE= of its unit, ulimit -n), or see who keeps so many connections"});
+                   "raise the limit (LimitNOFILE= in systemd, ulimit -n), or find the clients with many connections"});
   constexpr double kDataWarnShare = 0.8;
   const double data = v.metrics->value("fairlead_data_memory_bytes");
   const double data_max = v.metrics->value("fairlead_data_memory_limit_bytes");
   if (data_max > 0 && data >= kDataWarnShare * data_max)
     out.push_back({"memory", data >= data_max ? Level::kFail : Level::kWarn, v.name(),
-                   "the data takes " + go_bytes(static_cast<uint64_t>(data)) +
-                       " of memory, and writes are refused at " + go_bytes(static_cast<uint64_t>(data_max)),
+                   "the data uses " + format_bytes(static_cast<uint64_t>(data)) +
+                       " of memory; writes are rejected at " + format_bytes(static_cast<uint64_t>(data_max)),
                    "delete keys or leases and compact, or give the smallest voting member more memory"});
   double resident = v.metrics->value("process_resident_memory_bytes"),
          memory = v.metrics->value("fairlead_memory_limit_bytes");
   if (memory > 0 && resident > kMemoryWarnShare * memory)
-    out.push_back({"memory", resident > kMemoryFailShare * memory ? Level::kFail : Level::kWarn, v.name(),
-                   go_bytes(static_cast<uint64_t>(resident)) + " of " + go_bytes(static_cast<uint64_t>(memory)) +
-                       " of memory are used",
-                   "compact old revisions, close unused watches and connections, or give it more memory before the "
-                   "system ends it"});
+    out.push_back(
+        {"memory", resident > kMemoryFailShare * memory ? Level::kFail : Level::kWarn, v.name(),
+         format_bytes(static_cast<uint64_t>(resident)) + " of " + format_bytes(static_cast<uint64_t>(memory)) +
+             " of memory used",
+         "compact old revisions, close unused watches and connections, or add memory before the member is OOM-killed"});
 }
 
 void judge_history(const Survey& s, Findings& out) {
@@ -123,14 +122,13 @@ void judge_history(const Survey& s, Findings& out) {
   double keys = v->metrics->value("etcd_debugging_mvcc_keys_total");
   double history = revision - compacted;
   bool many = history > kHistoryLookedAtMin && history > kHistoryWarnPerKey * std::max(keys, 1.0);
-  std::string text = std::to_string(static_cast<int64_t>(history)) + " revisions of " +
-                     std::to_string(static_cast<int64_t>(keys)) + " keys are kept" +
-                     (compacted == 0 ? ", and nothing was ever compacted" : "");
+  std::string text = "history holds " + format_count(static_cast<int64_t>(history), "revision") + " for " +
+                     format_count(static_cast<int64_t>(keys), "key") +
+                     (compacted == 0 ? " and was never compacted" : "");
   if (many || history > kHistoryWarnRevisions)
-    out.push_back(
-        {"compaction", Level::kWarn, "", text,
-         "start the members with --auto-compaction-retention (1h, say), or compact now and then; Kubernetes does it "
-         "by itself"});
+    out.push_back({"compaction", Level::kWarn, "", text,
+                   "set --auto-compaction-retention (for example 1h), or compact regularly; kube-apiserver compacts "
+                   "automatically"});
   else
     out.push_back({"compaction", Level::kOk, "", text, ""});
 }
@@ -166,9 +164,10 @@ void judge_versions(const Survey& s, Findings& out) {
     out.push_back({"version", Level::kWarn, "", "members run different versions of Fairlead: " + listed(fairlead),
                    "finish the upgrade, one member at a time"});
   else
-    out.push_back(
-        {"version", Level::kOk, "",
-         "all run " + who.begin()->first + (fairlead.empty() ? "" : " by Fairlead " + fairlead.begin()->first), ""});
+    out.push_back({"version", Level::kOk, "",
+                   "all members run " + who.begin()->first +
+                       (fairlead.empty() ? "" : " (Fairlead " + fairlead.begin()->first + ")"),
+                   ""});
 }
 
 void judge_size(const Survey& s, Findings& out) {
@@ -179,13 +178,12 @@ void judge_size(const Survey& s, Findings& out) {
                    "add two members on other machines (member add --learner, then member promote)"});
   else if (voters % 2 == 0)
     out.push_back({"size", Level::kWarn, "",
-                   std::to_string(voters) + " members vote: as many may be lost as with " + std::to_string(voters - 1) +
-                       ", and one more must agree",
-                   "make it an odd number"});
+                   std::to_string(voters) + " voting members need a larger quorum than " + std::to_string(voters - 1) +
+                       " but tolerate no more failures",
+                   "use an odd number of voting members"});
   else
     out.push_back({"size", Level::kOk, "",
-                   std::to_string(voters) + " members vote: while all run, " + std::to_string((voters - 1) / 2) +
-                       " may be lost",
+                   std::to_string(voters) + " voting members tolerate " + format_count((voters - 1) / 2, "failure"),
                    ""});
 }
 
@@ -201,8 +199,8 @@ Findings judge_health(const Survey& s, const Survey* earlier, const Limits& limi
     judge_round_trip(v, limits, out);
     if (!v.metrics) {
       if (!v.metrics_error.empty())
-        out.push_back({"metrics", Level::kWarn, v.name(), "its page of metrics could not be read: " + v.metrics_error,
-                       "without it disk, memory and its peers are not known: name the page by --metrics-urls"});
+        out.push_back({"metrics", Level::kWarn, v.name(), "cannot read its metrics: " + v.metrics_error,
+                       "the disk, memory and peer checks need the metrics endpoint: pass it in --metrics-urls"});
       continue;
     }
     const MemberView* before = earlier ? earlier->by_id(v.status.header().member_id()) : nullptr;
@@ -219,39 +217,37 @@ Findings judge_certificates(const std::vector<SeenCertificate>& seen, const Limi
   for (const SeenCertificate& c : seen) {
     if (!c.error.empty()) {
       out.push_back({"certificates", Level::kFail, c.where, "cannot be read: " + c.error,
-                     "see the file, the address and the TLS flags"});
+                     "check the file, the address and the TLS flags"});
       continue;
     }
     bool expired = false;
     for (const Certificate& one : c.chain) {
       int64_t left = one.not_after - now;
-      std::string what = one.authority ? "the authority " + one.subject : "the certificate";
+      std::string what = one.authority ? "the CA certificate " + one.subject : "the certificate";
       if (left <= 0 || one.not_before > now) {
         expired = true;
         out.push_back(
             {"certificates", Level::kFail, c.where,
-             what + (left <= 0 ? " ended " + std::to_string(-left / 86400) + " days ago" : " is not valid yet"),
-             left <= 0 ? "put a new one into its file: the server takes it without a restart"
-                       : "see the clock of this machine and of the one that made it"});
+             what + (left <= 0 ? " expired " + format_count(-left / 86400, "day") + " ago" : " is not valid yet"),
+             left <= 0 ? "replace the certificate file: the server reloads it without a restart"
+                       : "check the clocks of this machine and of the issuer"});
       } else if (left < limits.expiry_seconds) {
-        out.push_back({"certificates", Level::kWarn, c.where,
-                       what + " ends in " + std::to_string(left / 86400) + " days",
-                       "put a new one into its file in time: the server takes it without a restart"});
+        out.push_back({"certificates", Level::kWarn, c.where, what + " expires in " + format_count(left / 86400, "day"),
+                       "replace the certificate file before then: the server reloads it without a restart"});
       }
       first = std::min(first, one.not_after);
     }
     if (!c.verify.empty() && !expired)
       out.push_back(
-          {"certificates", Level::kFail, c.where, "the certificate does not pass: " + c.verify,
-           "give the authority that signed it (--cacert), and see that it has the names under which the member is "
-           "reached (" +
+          {"certificates", Level::kFail, c.where, "certificate verification failed: " + c.verify,
+           "pass the issuing CA with --cacert, and check that the certificate's SANs include the member's address (" +
                c.url + ")"});
   }
   if (!seen.empty() && out.empty())
-    out.push_back({"certificates", Level::kOk, "",
-                   std::to_string(seen.size()) + " looked at; the first to end has " +
-                       std::to_string((first - now) / 86400) + " days left",
-                   ""});
+    out.push_back(
+        {"certificates", Level::kOk, "",
+         std::to_string(seen.size()) + " checked; the first expires in " + format_count((first - now) / 86400, "day"),
+         ""});
   return out;
 }
 
@@ -260,17 +256,16 @@ Finding judge_disk(const DiskProbe& probe, const Limits& limits) {
   if (!probe.error.empty()) {
     f.level = Level::kFail;
     f.text = "cannot be written: " + probe.error;
-    f.advice = "see that the folder is there and that this user may write into it";
+    f.advice = "check that the directory exists and is writable by this user";
     return f;
   }
   size_t n = probe.seconds.size();
   double p99 = n > 0 ? probe.seconds[std::min(n - 1, n * 99 / 100)] : 0;
   f.level = level_of(p99, limits.disk_seconds, 5);
-  f.text = std::to_string(n) + " durable writes of 8 KiB here: " + milliseconds(n > 0 ? probe.seconds[n / 2] : 0) +
-           " in the middle, 99 of 100 up to " + milliseconds(p99);
+  f.text = "fsync latency: median " + milliseconds(n > 0 ? probe.seconds[n / 2] : 0) + ", p99 " + milliseconds(p99) +
+           " (" + format_count(n, "write") + " of 8 KiB)";
   if (f.level != Level::kOk)
-    f.advice =
-        "a disk that syncs this slowly makes every write of the cluster slow: use an SSD, no network file system";
+    f.advice = "slow fsync delays every write to the cluster: use a local SSD, not a network file system";
   return f;
 }
 

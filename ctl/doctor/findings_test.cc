@@ -2,8 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include "ctl/cli/progress.h"
-
 namespace fairlead::ctl {
 namespace {
 
@@ -270,15 +268,27 @@ TEST(Metrics, ReadsPagesAndQuantiles) {
   EXPECT_EQ(earlier.since(h).count, 90) << "a server that began anew";
 }
 
-TEST(Progress, CountsAndFits) {
-  EXPECT_EQ(bar_text({0, 60, 0, 40}), "0 / 60 [___________________] 0.00% 0 p/s");
-  std::string half = bar_text({30, 60, 10, 60});
-  EXPECT_EQ(half.size(), 60u);
-  EXPECT_NE(half.find("-->___"), std::string::npos) << half;
-  EXPECT_NE(half.find("] 50.00% 3 p/s"), std::string::npos) << half;
-  EXPECT_EQ(bar_text({60, 60, 1, 60}).find('_'), std::string::npos);
-  EXPECT_LE(bar_text({1, 3'000'000, 1, 10}).size(), 60u);
-  EXPECT_EQ(bytes_text({12'000'000, 60'000'000, 1, 80}), "12 MB of 60 MB (20%)  ");
+TEST(Findings, SummaryHasCorrectPlurals) {
+  Findings all(8);
+  all[0].level = Level::kWarn;
+  EXPECT_EQ(findings_summary(all), "0 errors, 1 warning, 7 OK");
+  all[1].level = Level::kWarn;
+  all[2].level = Level::kFail;
+  all[3].level = Level::kUnknown;
+  EXPECT_EQ(findings_summary(all), "1 error, 2 warnings, 4 OK, 1 unknown");
+}
+
+TEST(Findings, TextsUseBinaryUnitsAndCorrectPlurals) {
+  Survey s = healthy();
+  s.members[0] = member(1, "etcd_debugging_mvcc_keys_total 1\n" + log_writes(1, 0));
+  s.members[0].status.set_dbsizequota(int64_t{2} << 30);
+  s.members[0].status.set_dbsizeinuse(512 << 20);
+  std::map<std::string, std::string> texts;
+  for (const Finding& f : judged(s)) texts[f.check] = f.text;
+  EXPECT_EQ(texts["quota"], "512 MiB of the 2 GiB quota used (25%)");
+  EXPECT_EQ(texts["size"], "3 voting members tolerate 1 failure");
+  EXPECT_EQ(texts["disk"], "too few samples: only 1 WAL fsync measured");
+  EXPECT_EQ(texts["compaction"], "history holds 100 revisions for 1 key and was never compacted");
 }
 
 }  // namespace

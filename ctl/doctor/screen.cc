@@ -4,7 +4,6 @@
 #include <cstdio>
 
 #include "ctl/cli/exit.h"
-#include "ctl/cli/go_format.h"
 
 namespace fairlead::ctl {
 namespace {
@@ -34,12 +33,12 @@ Format screen_format(Context& c) {
 void add_survey_flags(Command& command) {
   command
       .flag(Kind::kList, "metrics-urls", "",
-            "where the members' pages of metrics are, if not at their client URLs (--listen-metrics-urls)")
-      .flag(Kind::kDuration, "disk-limit", "100ms", "99 of 100 log writes should take less")
-      .flag(Kind::kDuration, "network-limit", "150ms", "a round trip should take less")
-      .flag(Kind::kDuration, "clock-limit", "500ms", "clocks should be closer together")
-      .flag(Kind::kDuration, "expiry-limit", "720h", "certificates should last longer")
-      .flag(Kind::kInt, "lag-limit", "5000", "entries that a member may be behind the leader");
+            "the members' metrics URLs (--listen-metrics-urls), if they differ from the client URLs")
+      .flag(Kind::kDuration, "disk-limit", "100ms", "warn if the p99 WAL fsync latency exceeds this")
+      .flag(Kind::kDuration, "network-limit", "150ms", "warn if a round-trip time exceeds this")
+      .flag(Kind::kDuration, "clock-limit", "500ms", "warn if the clock skew between members exceeds this")
+      .flag(Kind::kDuration, "expiry-limit", "720h", "warn if a certificate expires within this time")
+      .flag(Kind::kInt, "lag-limit", "5000", "maximum number of Raft entries that a member may lag behind the leader");
 }
 
 SurveyOptions survey_options(Context& c) {

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "base/units.h"
 #include "ctl/cli/exit.h"
 #include "ctl/cli/go_format.h"
 #include "ctl/cli/print.h"
@@ -26,7 +27,7 @@ int64_t free_disk(const MemberView& v) {
   return v.metrics ? static_cast<int64_t>(v.metrics->value("fairlead_disk_free_bytes")) : 0;
 }
 
-std::string size_text(int64_t bytes) { return go_bytes(static_cast<uint64_t>(std::max<int64_t>(bytes, 0))); }
+std::string size_text(int64_t bytes) { return format_bytes(static_cast<uint64_t>(std::max<int64_t>(bytes, 0))); }
 
 std::vector<std::string> row_of(const Survey& s, const MemberView& v) {
   if (!v.answers)
@@ -53,14 +54,9 @@ std::vector<std::string> row_of(const Survey& s, const MemberView& v) {
 }
 
 std::string first_line(const Findings& findings) {
-  auto many = [&](Level level) {
-    return std::count_if(findings.begin(), findings.end(), [&](const Finding& f) { return f.level == level; });
-  };
-  auto fails = many(Level::kFail), warns = many(Level::kWarn);
-  if (fails > 0) return "The cluster is NOT fine.";
-  if (warns > 0)
-    return "The cluster is fine, with " + std::to_string(warns) + (warns == 1 ? " warning." : " warnings.");
-  return "The cluster is fine.";
+  if (worst(findings) == Level::kFail) return "The cluster is NOT fine.";
+  const size_t warnings = count_findings(findings, Level::kWarn);
+  return "The cluster is fine" + (warnings > 0 ? ", with " + format_count(warnings, "warning") : "") + ".";
 }
 
 void print_screen(const Survey& s, const Findings& findings) {
@@ -68,15 +64,15 @@ void print_screen(const Survey& s, const Findings& findings) {
   print_findings(findings, Level::kWarn);
   const MemberView* leader = s.leader();
   if (s.cluster_id != 0) {
-    printf("\nCluster %s, %zu %s, leader %s", go_hex16(s.cluster_id).c_str(), s.members.size(),
-           s.members.size() == 1 ? "member" : "members", leader ? leader->name().c_str() : "unknown");
+    printf("\nCluster %s, %s, leader %s", go_hex16(s.cluster_id).c_str(),
+           format_count(s.members.size(), "member").c_str(), leader ? leader->name().c_str() : "unknown");
     if (leader)
       printf(", term %llu, revision %lld", static_cast<unsigned long long>(leader->status.raftterm()),
              static_cast<long long>(leader->status.header().revision()));
     printf("\n");
   }
   if (s.list_may_be_old)
-    printf("(The members are as one of them knows them: no quorum could be asked. %s)\n", s.list_error.c_str());
+    printf("(The member list may be stale because the linearizable request failed: %s)\n", s.list_error.c_str());
   std::vector<std::vector<std::string>> rows;
   for (const MemberView& v : s.members) rows.push_back(row_of(s, v));
   if (!rows.empty())
@@ -137,11 +133,10 @@ void status(Context& c) {
 }  // namespace
 
 void add_status_verb(Command& root) {
-  add_survey_flags(
-      root.add("status", "Says on one screen whether the cluster is fine, and if not, why and what to do", status)
-          .describe("Says on one screen whether the cluster is fine, and if not, why and what to do.\n\n"
-                    "All members are asked, also those that --endpoints does not name. Exit code 0: fine, "
-                    "perhaps with warnings; 1: not fine."));
+  add_survey_flags(root.add("status", "Summarizes the health of the cluster and suggests fixes", status)
+                       .describe("Summarizes the health of the cluster and suggests fixes.\n\nAll members are queried, "
+                                 "including those not in --endpoints. Exits with 0 if the cluster is healthy or has "
+                                 "only warnings, and with 1 otherwise."));
 }
 
 }  // namespace fairlead::ctl

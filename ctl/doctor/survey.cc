@@ -188,7 +188,7 @@ class Surveyor {
         ask_status(tried, url);
         if (tried.answers && tried.status.header().member_id() != m.member.id()) {
           tried.answers = false;
-          tried.error = "another member answers there";
+          tried.error = "a different member responds at this address";
         }
         if (tried.answers || m.endpoint.empty()) m = std::move(tried);
       }
@@ -242,7 +242,7 @@ class Surveyor {
   struct PageOf {
     std::string url;
     MemberView* member = nullptr;  // null: the page tells
-    Result<Page> page = Status(Code::kUnavailable, "not asked");
+    Result<Page> page = Status(Code::kUnavailable, "not requested");
     double local_seconds = 0;  // this machine's clock, half a round trip back
   };
   void read_metrics() {

@@ -1,4 +1,6 @@
 // top: what the cluster is busy with, refreshed: calls by method, hot prefixes of keys, slow watches, members.
+#include "ctl/doctor/top.h"
+
 #include <signal.h>
 #include <sys/ioctl.h>
 #include <time.h>
@@ -12,6 +14,7 @@
 #include <thread>
 
 #include "base/text.h"
+#include "base/units.h"
 #include "ctl/cli/exit.h"
 #include "ctl/cli/go_format.h"
 #include "ctl/cli/print.h"
@@ -28,12 +31,14 @@ using Steady = std::chrono::steady_clock;
 
 constexpr size_t kListedDefault = 10;
 constexpr int64_t kIntervalMinNanos = 200'000'000;
+// Hot keys are read in steps of about this length, because add_key_rates() discards one step every ten seconds.
+constexpr std::chrono::seconds kKeyStep{2};
 
 std::atomic<bool> stopped{false};
 void on_signal(int) { stopped = true; }
 
 struct MemberTop {
-  const MemberView* view = nullptr;
+  const MemberView *view = nullptr, *before = nullptr;
   double requests = 0, cpu_percent = 0, sent = 0, received = 0, fsync_p99 = 0;  // per second but for the last
   double resident = 0, connections = 0, watchers = 0, slow_watchers = 0;
   bool rates = false;  // there was an earlier look
@@ -69,12 +74,12 @@ double rate(const Metrics& now, const Metrics& before, const std::string& name, 
 MemberTop member_top(const MemberView& v, const MemberView* before, double seconds) {
   MemberTop m;
   m.view = &v;
+  m.before = before;
   if (!v.metrics) return m;
   m.resident = v.metrics->value("process_resident_memory_bytes");
   m.connections = v.metrics->value("fairlead_connections");
   m.watchers = v.metrics->value("etcd_debugging_mvcc_watcher_total");
   m.slow_watchers = v.metrics->value("etcd_debugging_mvcc_slow_watcher_total");
-  m.fsync_p99 = v.metrics->histogram("etcd_disk_wal_fsync_duration_seconds").quantile(0.99);
   if (!before || !before->metrics) return m;
   const Metrics &a = *before->metrics, &b = *v.metrics;
   m.rates = true;
@@ -84,7 +89,7 @@ MemberTop member_top(const MemberView& v, const MemberView* before, double secon
   m.received = rate(b, a, "etcd_network_client_grpc_received_bytes_total", seconds);
   Metrics::Histogram recent =
       b.histogram("etcd_disk_wal_fsync_duration_seconds").since(a.histogram("etcd_disk_wal_fsync_duration_seconds"));
-  if (recent.count > 0) m.fsync_p99 = recent.quantile(0.99);
+  m.fsync_p99 = recent.quantile(0.99);
   return m;
 }
 
@@ -113,38 +118,51 @@ std::vector<MethodTop> method_tops(const Survey& now, const Survey& before, doub
   return out;
 }
 
-// What each member knows of its own clients, put together.
-void ask_members(const Survey& survey, const ClientOptions& options, const std::string& token, size_t listed,
-                 TopView& view) {
-  std::map<std::pair<std::string, bool>, PrefixTop> prefixes;
+// Returns null if the count is unknown, because the report was truncated or listed a longer prefix instead.
+const fairleadpb::HotPrefix* earlier_count(const fairleadpb::TopResponse& report, const fairleadpb::HotPrefix& wanted) {
+  bool unknown = report.prefixes_size() >= kTopPrefixesMax;
+  for (const fairleadpb::HotPrefix& p : report.prefixes()) {
+    if (p.prefix() == wanted.prefix() && p.whole_key() == wanted.whole_key()) return &p;
+    unknown |= !wanted.whole_key() && p.prefix().starts_with(wanted.prefix());
+  }
+  return unknown ? nullptr : &fairleadpb::HotPrefix::default_instance();
+}
+
+using TopReports = std::map<std::string, std::vector<fairleadpb::TopResponse>>;  // by member name, oldest first
+
+// Appends one report for each member. Returns the last error, or "".
+std::string read_reports(const Survey& survey, const ClientOptions& options, const std::string& token, size_t listed,
+                         TopReports& reports) {
+  std::string error;
   for (const MemberView& v : survey.members) {
     if (!v.answers) continue;
     grpc::ClientContext context;
     context.set_deadline(std::chrono::system_clock::now() + std::chrono::nanoseconds(options.dial_timeout_nanos));
     if (!token.empty()) context.AddMetadata("token", token);
     fairleadpb::TopRequest request;
-    request.set_prefixes_max(static_cast<uint32_t>(2 * listed));  // the sum's order may be another
+    request.set_prefixes_max(kTopPrefixesMax);
     request.set_watches_max(static_cast<uint32_t>(listed));
     fairleadpb::TopResponse reply;
     grpc::Status status = fairleadpb::Top::NewStub(open_channel(options, v.endpoint))->Look(&context, request, &reply);
     if (!status.ok()) {
-      view.no_keys = v.name() + ": " +
-                     (status.error_code() == grpc::StatusCode::UNIMPLEMENTED
-                          ? "it does not tell (it is no Fairlead, or an older one)"
-                          : short_error(status));
+      error = v.name() + ": " +
+              (status.error_code() == grpc::StatusCode::UNIMPLEMENTED
+                   ? "not supported by this server (etcd or an older Fairlead)"
+                   : short_error(status));
       continue;
     }
-    for (const fairleadpb::HotPrefix& p : reply.prefixes()) {
-      PrefixTop& to = prefixes[{p.prefix(), p.whole_key()}];
-      to.prefix = p.prefix();
-      to.whole_key = p.whole_key();
-      if (reply.seconds() <= 0) continue;
-      to.reads += static_cast<double>(p.reads()) / reply.seconds();
-      to.writes += static_cast<double>(p.writes()) / reply.seconds();
-    }
-    for (const fairleadpb::SlowWatch& w : reply.watches()) view.watches.push_back({v.name(), w});
+    reports[v.name()].push_back(std::move(reply));
   }
-  for (auto& [key, p] : prefixes) view.prefixes.push_back(p);
+  return error;
+}
+
+void merge_reports(const TopReports& reports, size_t listed, TopView& view) {
+  KeyRates rates;
+  for (const auto& [member, series] : reports) {
+    add_key_rates(series, rates);
+    for (const fairleadpb::SlowWatch& w : series.back().watches()) view.watches.push_back({member, w});
+  }
+  for (const auto& [key, sum] : rates) view.prefixes.push_back({key.first, key.second, sum.reads, sum.writes});
   std::stable_sort(view.prefixes.begin(), view.prefixes.end(),
                    [](const auto& a, const auto& b) { return a.reads + a.writes > b.reads + b.writes; });
   std::stable_sort(view.watches.begin(), view.watches.end(), [](const auto& a, const auto& b) {
@@ -163,7 +181,7 @@ std::string per_second(double value) {
   snprintf(text, sizeof text, value >= 100 || value == 0 ? "%.0f" : "%.1f", value);
   return text;
 }
-std::string bytes_text(double bytes) { return go_bytes(static_cast<uint64_t>(std::max(bytes, 0.0))); }
+std::string bytes_text(double bytes) { return format_bytes(static_cast<uint64_t>(std::max(bytes, 0.0))); }
 
 // A key may hold anything; a terminal should not.
 std::string key_text(const std::string& key) {
@@ -179,35 +197,21 @@ std::string range_text(const fairleadpb::SlowWatch& w) {
 
 std::string screen(const Survey& s, const TopView& view, double interval) {
   const MemberView* leader = s.leader();
-  char head[160], when[16];
+  char head[256], when[16];
   time_t now = time(nullptr);
   tm parts{};
   localtime_r(&now, &parts);
   strftime(when, sizeof when, "%H:%M:%S", &parts);
   snprintf(
-      head, sizeof head, "%s  cluster %s, %zu of %zu members answer, leader %s, over %.1f s\n", when,
+      head, sizeof head, "%s  cluster %s, %zu of %s reachable, leader %s, last %.1f s\n", when,
       go_hex16(s.cluster_id).c_str(),
       static_cast<size_t>(std::count_if(s.members.begin(), s.members.end(), [](const auto& v) { return v.answers; })),
-      s.members.size(), leader ? leader->name().c_str() : "unknown", interval);
+      format_count(s.members.size(), "member").c_str(), leader ? leader->name().c_str() : "unknown", interval);
   std::vector<std::vector<std::string>> rows;
-  for (const MemberTop& m : view.members) {
-    const MemberView& v = *m.view;
-    if (!v.answers) {
-      rows.push_back({v.name(), "down", "", "", "", "", "", "", "", "", ""});
-      continue;
-    }
-    auto rated = [&](const std::string& text) { return m.rates ? text : "-"; };
-    rows.push_back({v.name(),
-                    v.is_leader()          ? "leader"
-                    : v.status.islearner() ? "learner"
-                                           : "follower",
-                    rated(per_second(m.requests)), rated(per_second(m.cpu_percent) + "%"), bytes_text(m.resident),
-                    per_second(m.connections), rated(bytes_text(m.received) + "/s"), rated(bytes_text(m.sent) + "/s"),
-                    per_second(m.watchers), per_second(m.slow_watchers), milliseconds(m.fsync_p99)});
-  }
+  for (const MemberTop& m : view.members) rows.push_back(top_member_row(*m.view, m.before, interval));
   std::string out = head;
   out += "\n" + columns({"MEMBER", "ROLE", "CALLS/S", "CPU", "MEMORY", "CONNECTIONS", "IN", "OUT", "WATCHERS", "SLOW",
-                         "SYNC P99"},
+                         "FSYNC P99"},
                         rows);
   rows.clear();
   for (const MethodTop& m : view.methods)
@@ -223,8 +227,8 @@ std::string screen(const Survey& s, const TopView& view, double interval) {
                     bytes_text(static_cast<double>(w.watch.queued_bytes())),
                     std::to_string(w.watch.watchers_behind()) + " of " + std::to_string(w.watch.watchers()),
                     w.watch.reads() ? "yes" : "no"});
-  out += "\n" + columns({"SLOW WATCH", "MEMBER", "CLIENT", "BEHIND", "QUEUED", "WATCHERS", "READS"}, rows);
-  if (!view.no_keys.empty()) out += "\n(keys and watches: " + view.no_keys + ")\n";
+  out += "\n" + columns({"SLOW WATCH", "MEMBER", "CLIENT", "BEHIND", "QUEUED", "WATCHERS", "READING"}, rows);
+  if (!view.no_keys.empty()) out += "\n(hot keys and slow watches unavailable: " + view.no_keys + ")\n";
   return out;
 }
 
@@ -294,7 +298,12 @@ void top(Context& c) {
   Survey before = take_survey(options, survey_options(c), token);
   auto looked = Steady::now();
   while (true) {
-    pause(interval);
+    TopReports reports;
+    const int64_t steps = std::max<int64_t>(interval / kKeyStep, 2);
+    for (int64_t step = 0; step < steps && !stopped; ++step) {
+      read_reports(before, options, token, listed, reports);
+      pause(interval / steps);
+    }
     if (stopped) break;
     Survey now = take_survey(options, survey_options(c), token);
     double seconds = std::chrono::duration<double>(Steady::now() - looked).count();
@@ -303,11 +312,12 @@ void top(Context& c) {
     for (const MemberView& v : now.members)
       view.members.push_back(member_top(v, v.answers ? before.by_id(v.status.header().member_id()) : nullptr, seconds));
     view.methods = method_tops(now, before, seconds);
-    ask_members(now, options, token, listed, view);
+    view.no_keys = read_reports(now, options, token, listed, reports);
+    merge_reports(reports, listed, view);
     if (once && now.members.empty()) {
       std::string why =
           now.strangers.empty() ? now.list_error : now.strangers[0].endpoint + ": " + now.strangers[0].error;
-      fail(kExitBadConnection, "no member could be asked: " + why);
+      fail(kExitBadConnection, "no member is reachable: " + why);
     }
     if (format == Format::kJson)
       printf("%s\n", json_of(now, view, seconds).dump(-1, ' ', false, Json::error_handler_t::replace).c_str());
@@ -321,19 +331,57 @@ void top(Context& c) {
 
 }  // namespace
 
+void add_key_rates(const std::vector<fairleadpb::TopResponse>& reports, KeyRates& rates) {
+  KeyRates counts;
+  double seconds = 0;
+  for (size_t i = 1; i < reports.size(); ++i) {
+    if (reports[i].seconds() <= reports[i - 1].seconds()) continue;
+    seconds += reports[i].seconds() - reports[i - 1].seconds();
+    for (const fairleadpb::HotPrefix& now : reports[i].prefixes()) {
+      const fairleadpb::HotPrefix* before = earlier_count(reports[i - 1], now);
+      if (before == nullptr || before->reads() > now.reads() || before->writes() > now.writes()) continue;
+      KeyRate& count = counts[{now.prefix(), now.whole_key()}];
+      count.reads += static_cast<double>(now.reads() - before->reads());
+      count.writes += static_cast<double>(now.writes() - before->writes());
+    }
+  }
+  for (const auto& [key, count] : counts) {
+    if (count.reads + count.writes == 0) continue;
+    rates[key].reads += count.reads / seconds;
+    rates[key].writes += count.writes / seconds;
+  }
+}
+
+std::vector<std::string> top_member_row(const MemberView& member, const MemberView* before, double seconds) {
+  if (!member.answers) return {member.name(), "down"};
+  const MemberTop m = member_top(member, before, seconds);
+  const auto rated = [&](const std::string& text) { return m.rates ? text : "-"; };
+  const auto integer = [](double value) { return std::to_string(static_cast<int64_t>(value)); };
+  const char* role = member.is_leader() ? "leader" : member.status.islearner() ? "learner" : "follower";
+  return {member.name(),
+          role,
+          rated(per_second(m.requests)),
+          rated(per_second(m.cpu_percent) + "%"),
+          bytes_text(m.resident),
+          integer(m.connections),
+          rated(bytes_text(m.received) + "/s"),
+          rated(bytes_text(m.sent) + "/s"),
+          integer(m.watchers),
+          integer(m.slow_watchers),
+          m.fsync_p99 > 0 ? milliseconds(m.fsync_p99) : "-"};
+}
+
 void add_top_verb(Command& root) {
-  Command& verb = root.add("top", "Shows what the cluster is busy with: calls, hot keys, slow watches", top);
+  Command& verb = root.add("top", "Shows live cluster activity: request rates, hot keys and slow watches", top);
   verb.describe(
-      "Shows what the cluster is busy with, anew every few seconds: each member's load, calls by method, the keys and "
-      "prefixes "
-      "that are asked for most (estimated from a sample of the last ten to twenty seconds), and watches whose reader "
-      "is "
-      "behind. With authentication, keys and watches are root's to see.\n\nCtrl-C ends it; --once shows one screen.");
-  verb.flag(Kind::kDuration, "interval", "2s", "between two screens")
-      .flag(Kind::kBool, "once", "false", "one screen, over one interval")
-      .flag(Kind::kInt, "lines", "10", "of hot keys and of slow watches")
+      "Shows live cluster activity: the load of each member, calls by method, the most requested keys and prefixes "
+      "(estimated by sampling), and watches with a slow client. All rates cover the last --interval. With "
+      "authentication enabled, keys and watches require the root role.\n\nPress Ctrl-C to exit.");
+  verb.flag(Kind::kDuration, "interval", "2s", "refresh interval, and the time window of all rates")
+      .flag(Kind::kBool, "once", "false", "print one screen after one interval and exit")
+      .flag(Kind::kInt, "lines", "10", "maximum number of hot keys and of slow watches to list")
       .flag(Kind::kList, "metrics-urls", "",
-            "where the members' pages of metrics are, if not at their client URLs (--listen-metrics-urls)");
+            "the members' metrics URLs (--listen-metrics-urls), if they differ from the client URLs");
 }
 
 }  // namespace fairlead::ctl

@@ -23,7 +23,8 @@ std::map<std::string, Folder> folders_by_url(Context& c) {
     backup::Place place = open_place(c, url);
     const std::string object = backup::object_of(place.name), name = backup::folder_of(object);
     if (!backup::is_object_name(backup::base_name(object)))
-      fail_backup(invalid_argument(url + " is not the URL of one backup. `fairleadctl snapshot list` shows them"));
+      fail_backup(
+          invalid_argument(url + " is not the URL of a single backup. `fairleadctl snapshot list` shows the URLs"));
     // With symbolic links, one local folder can have several names.
     const std::string location = place.store->url(name);
     std::error_code error;
@@ -51,7 +52,7 @@ Status check_one_stays(const Folder& folder) {
   }
   return invalid_argument(
       folder.store->url(last) +
-      " is the last good backup of its folder: nothing is removed. Save another one first, or give --force");
+      " is the last good backup in its directory; nothing was removed. Save another one first, or use --force");
 }
 
 // A backup may have been copied to any directory, where unfinished files of other programs must not be removed.
@@ -69,8 +70,7 @@ Result<size_t> remove_from(const Folder& folder) {
   }
   const backup::NameFilter ours = [&](const std::string& name) { return is_of_a_save(folder, name); };
   ASSIGN_OR_RETURN(const auto left, backup::remove_left_over(store, folder.name, time(nullptr), false, ours));
-  for (const std::string& name : left)
-    printf("removed %s (no backup: its save did not end)\n", store.url(name).c_str());
+  for (const std::string& name : left) printf("removed %s (left by an interrupted save)\n", store.url(name).c_str());
   return left.size();
 }
 

@@ -19,7 +19,7 @@ constexpr int kNamesMax = 10;  // how many object names one save tries
 
 Status cluster_error(Client& client, const grpc::Status& status) {
   return backup::failure(Reason::kClusterUnavailable,
-                         "the cluster gives no snapshot: " + error_text(client.noted(status)));
+                         "cannot get a snapshot from the cluster: " + error_text(client.noted(status)));
 }
 
 // Returns the manifest fields that are known before the transfer.
@@ -88,7 +88,7 @@ Result<backup::Backup> save_first_that_answers(Client& client, const Target& tar
     Result<backup::Backup> saved = save_member(client, endpoint, target);
     if (backup::reason_of(saved.status()) != Reason::kClusterUnavailable || i + 1 == client.endpoints().size())
       return saved;
-    fprintf(stderr, "%s: %s. Asking the next endpoint\n", endpoint.c_str(),
+    fprintf(stderr, "%s: %s. Trying the next endpoint\n", endpoint.c_str(),
             std::string(saved.status().message()).c_str());
     explain_error(nullptr);  // a later failure has another cause
   }
@@ -105,7 +105,7 @@ void reject_s3_flags(const Context& c) {
 
 void check_flags_of_file_save(Context& c) {
   if (c.given("encryption-key-file"))
-    fail_backup(invalid_argument("a snapshot file cannot be encrypted. Use --to FOLDER with --encryption-key-file"));
+    fail_backup(invalid_argument("a snapshot file cannot be encrypted. Use --to DIR with --encryption-key-file"));
   reject_s3_flags(c);
   for (const char* flag : {"name", "result-file"})
     if (c.given(flag)) fprintf(stderr, "Warning: --%s has no effect without --to\n", flag);
@@ -115,7 +115,7 @@ void save_to_store(Context& c) {
   begin_result(c, Reason::kClusterUnavailable);
   if (!c.args().empty()) fail_backup(invalid_argument("snapshot save takes a file or --to, not both"));
   if (c.given("data-dir") || c.given("wal-dir"))
-    fail_backup(invalid_argument("--to saves from a member that runs. Of one that is stopped save a file first"));
+    fail_backup(invalid_argument("--to requires a running member. For a stopped member, save to a file first"));
   for (const char* flag : {"encryption-key-file", "name"}) reject_empty(c, flag);
   if (!c.text("to").starts_with("s3:")) reject_s3_flags(c);
   const std::string name = c.text("name");

@@ -46,10 +46,11 @@ bool is_packed_file(const std::string& path) {
 void announce(const backup::Store& store, const backup::Chosen& chosen) {
   fprintf(stderr, "reading %s\n", store.url(chosen.object).c_str());
   if (!chosen.backup && backup::is_object_name(backup::base_name(chosen.object)))
-    fprintf(stderr,
-            "it has no manifest: its save did not end, or the manifest was left behind. Its own checksum is checked\n");
+    fprintf(
+        stderr,
+        "the backup has no manifest (interrupted save or incomplete copy); verifying only the snapshot's checksum\n");
   if (backup::full_snapshot_time(chosen.object))
-    fprintf(stderr, "it is a full snapshot of etcd-backup-restore: later delta snapshots are not applied\n");
+    fprintf(stderr, "this is a full snapshot from etcd-backup-restore: later delta snapshots are not applied\n");
 }
 
 }  // namespace
@@ -60,13 +61,13 @@ Command& add_store_flags(Command& verb) {
       .flag(Kind::kString, "s3-ca-file", "",
             "verify the S3 server's certificate using this CA bundle (default: AWS_CA_BUNDLE, then the system's)")
       .flag(Kind::kString, "s3-addressing-style", "",
-            "where requests name the bucket: path, virtual (in the host name) or auto (the default)")
-      .flag(Kind::kString, "result-file", "", "write what became of the command to this file, as JSON");
+            "S3 addressing style: path, virtual (bucket in the host name) or auto (the default)")
+      .flag(Kind::kString, "result-file", "", "write the result of the command to this file, as JSON");
 }
 
 Command& add_key_flag(Command& verb) {
   return verb.flag(Kind::kString, "encryption-key-file", "",
-                   "file with the key of the encryption: 32 bytes, or their hex or base64 text");
+                   "file with the encryption key: 32 bytes, raw, in hex or in base64");
 }
 
 void reject_empty(const Context& c, const std::string& flag) {

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/join.h"
+#include "base/units.h"
 #include "ctl/backup/checksum.h"
 #include "ctl/cli/exit.h"
 #include "ctl/cli/go_format.h"
@@ -35,8 +36,8 @@ std::vector<std::string> row_of(const Backup& b, const backup::Store& store) {
   return {m.name,
           backup::rfc3339(m.created),
           std::to_string(m.revision),
-          go_bytes(m.snapshot_bytes),
-          go_bytes(m.object_bytes),
+          format_bytes(m.snapshot_bytes),
+          format_bytes(m.object_bytes),
           m.key_id,
           b.problem.empty() ? "verified" : (b.is_damaged() ? "damaged: " : "unreadable: ") + b.problem,
           store.url(b.object)};
@@ -90,8 +91,8 @@ void verify(Context& c) {
   if (Status s = backup::read_chosen(*place.store, *chosen, key, snapshot); !s.is_ok()) fail_backup(s);
   write_result(chosen->backup ? facts_json(*chosen->backup, *place.store, -1)
                               : facts_json(place.store->url(chosen->object), snapshot.bytes(), snapshot.sha256()));
-  printf("%s is whole: %s, SHA-256 %s\n", place.store->url(chosen->object).c_str(), go_bytes(snapshot.bytes()).c_str(),
-         snapshot.sha256().c_str());
+  printf("%s is intact: %s, SHA-256 %s\n", place.store->url(chosen->object).c_str(),
+         format_bytes(snapshot.bytes()).c_str(), snapshot.sha256().c_str());
 }
 
 // ---- prune ----------------------------------------------------------------------------------------------------------
@@ -113,15 +114,14 @@ void prune(Context& c) {
   const Place place = place_of(c, "prune");
   const std::string name = c.text("name"), why = backup::unfit_name(name);
   if (!why.empty())
-    fail_backup(
-        invalid_argument(name.empty() ? "snapshot prune needs --name: it prunes the backups of one name" : why));
+    fail_backup(invalid_argument(name.empty() ? "snapshot prune requires --name to select the backups" : why));
   const backup::Retention rules = rules_of(c);
   const bool dry = c.on("dry-run");
   Result<backup::Pruned> pruned = backup::prune_backups(*place.store, place.folder(), name, rules, time(nullptr), dry);
   if (!pruned.is_ok()) fail_backup(pruned.status());
 
   if (pruned->backups.empty())
-    fprintf(stderr, "there are no backups of name %s below %s\n", name.c_str(), place.url().c_str());
+    fprintf(stderr, "there are no backups named %s in %s\n", name.c_str(), place.url().c_str());
   const char* removed = dry ? "would remove" : "removed";
   size_t kept = 0;
   for (const backup::Pruned::Item& item : pruned->backups) {
@@ -133,9 +133,9 @@ void prune(Context& c) {
       printf("kept %s (%s)\n", url.c_str(), join(item.kept_by, ", ").c_str());
   }
   for (const std::string& object : pruned->left_over)
-    printf("%s %s (no backup: its save did not end)\n", removed, place.store->url(object).c_str());
+    printf("%s %s (left by an interrupted save)\n", removed, place.store->url(object).c_str());
   for (const Backup& b : pruned->damaged)
-    fprintf(stderr, "left %s alone: it is %s, %s\n", place.store->url(b.object).c_str(),
+    fprintf(stderr, "skipped %s, which is %s: %s\n", place.store->url(b.object).c_str(),
             b.is_damaged() ? "damaged" : "unreadable", b.problem.c_str());
   write_result(nlohmann::ordered_json{{"kept", kept},
                                       {"removed", pruned->backups.size() - kept},
@@ -152,35 +152,36 @@ void add_backup_verbs(Command& snapshot) {
             "server-side encryption: AES256, aws:kms or aws:kms:dsse (default: the bucket's)")
       .flag(Kind::kString, "s3-sse-kms-key-id", "", "ID, alias or ARN of the KMS key; implies --s3-sse aws:kms")
       .flag(Kind::kString, "to", "",
-            "saves a backup to this store, in the place of a file: s3://BUCKET/PREFIX or a folder")
+            "save a backup to this location instead of a file: s3://BUCKET/PREFIX or a directory")
       .flag(Kind::kString, "name", "", "name of the backups (default: the cluster's ID)");
   add_key_flag(add_store_flags(save));
 
   Command& restore = *snapshot.child("restore");
   restore
       .flag(Kind::kString, "backup-name", "",
-            "name of the backups, where <filename> is the URL of a store with several; '*' for any")
-      .flag(Kind::kBool, "skip-damaged", "false", "where the newest backup of a folder is damaged, try older ones")
+            "backup name to restore if <filename> is a location with several names; '*' for any")
+      .flag(Kind::kBool, "skip-damaged", "false", "if the newest backup is damaged, try older ones")
       .flag(Kind::kUint, "min-revision", "0", "raise --bump-revision so that the revision is at least this")
-      .flag(Kind::kBool, "disarm", "false", "restore no alarms")
-      .flag(Kind::kBool, "reset-auth", "false", "restore no users and no roles, and turn authentication off");
+      .flag(Kind::kBool, "disarm", "false", "clear the alarms in the restored data")
+      .flag(Kind::kBool, "reset-auth", "false", "drop all users and roles, and disable authentication");
   add_key_flag(add_store_flags(restore));
 
-  add_store_flags(snapshot.add("list <url>", "Lists the backups in a store, the newest last", list_backups))
-      .flag(Kind::kString, "name", "", "only backups of this name");
-  add_key_flag(add_store_flags(snapshot.add("verify <url>",
-                                            "Reads a backup and checks all of it; of a store the newest one", verify)))
-      .flag(Kind::kString, "name", "", "name of the backups, where the store has several");
-  add_store_flags(snapshot.add("delete <url>...", "Removes these backups from their store", delete_backups))
-      .flag(Kind::kBool, "force", "false", "remove even the last good backup of a folder");
-  add_store_flags(snapshot.add("prune <url>", "Removes old backups of one name; the newest one always stays", prune))
+  add_store_flags(snapshot.add("list <url>", "Lists the backups in a bucket or directory, oldest first", list_backups))
+      .flag(Kind::kString, "name", "", "list only backups with this name");
+  add_key_flag(
+      add_store_flags(snapshot.add(
+          "verify <url>", "Verifies the checksums of a backup, or of the newest one in a bucket or directory", verify)))
+      .flag(Kind::kString, "name", "", "backup name to verify if the location has several");
+  add_store_flags(snapshot.add("delete <url>...", "Deletes the given backups", delete_backups))
+      .flag(Kind::kBool, "force", "false", "delete even the last good backup in a directory");
+  add_store_flags(snapshot.add("prune <url>", "Deletes old backups by retention rules; always keeps the newest", prune))
       .flag(Kind::kString, "name", "", "name of the backups")
-      .flag(Kind::kUint, "keep-last", "0", "keep so many of the newest")
-      .flag(Kind::kDuration, "keep-within", "0s", "keep all that are at most so much older than the newest")
-      .flag(Kind::kUint, "keep-daily", "0", "keep the newest of each day, for so many days that have one")
-      .flag(Kind::kUint, "keep-weekly", "0", "the same for weeks")
-      .flag(Kind::kUint, "keep-monthly", "0", "the same for months")
-      .flag(Kind::kBool, "dry-run", "false", "only say what would be removed");
+      .flag(Kind::kUint, "keep-last", "0", "keep the N newest backups")
+      .flag(Kind::kDuration, "keep-within", "0s", "keep all backups taken within this duration before the newest")
+      .flag(Kind::kUint, "keep-daily", "0", "keep the newest backup of each of the last N days that have one")
+      .flag(Kind::kUint, "keep-weekly", "0", "keep the newest backup of each of the last N weeks that have one")
+      .flag(Kind::kUint, "keep-monthly", "0", "keep the newest backup of each of the last N months that have one")
+      .flag(Kind::kBool, "dry-run", "false", "only print what would be removed");
 }
 
 }  // namespace fairlead::ctl

@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "base/units.h"
 #include "ctl/cli/exit.h"
 #include "ctl/cli/go_format.h"
 #include "ctl/cli/print.h"
@@ -44,12 +45,11 @@ void defrag_ours(Context& c, const std::string& dir) {
   *clean = nullptr;
   if (!result.is_ok()) fail_defrag(kExitError, dir, message_of(result));
   if (report.records_dropped == 0 && report.bytes_after >= report.bytes_before)
-    fprintf(stderr, "%s: nothing to clean: %s of records, %s of log\n", dir.c_str(),
-            go_bytes(report.bytes_after).c_str(), go_bytes(report.bytes_log).c_str());
+    fprintf(stderr, "%s: nothing to defragment: %s of data, %s of WAL\n", dir.c_str(),
+            format_bytes(report.bytes_after).c_str(), format_bytes(report.bytes_log).c_str());
   else
-    fprintf(stderr, "%s: %s before, %s now; %llu dead records are gone\n", dir.c_str(),
-            go_bytes(report.bytes_before).c_str(), go_bytes(report.bytes_after).c_str(),
-            static_cast<unsigned long long>(report.records_dropped));
+    fprintf(stderr, "%s: %s before, %s now; removed %s\n", dir.c_str(), format_bytes(report.bytes_before).c_str(),
+            format_bytes(report.bytes_after).c_str(), format_count(report.records_dropped, "obsolete record").c_str());
 }
 
 void defrag_etcds(Context& c, const std::string& dir) {
@@ -62,8 +62,8 @@ void defrag_etcds(Context& c, const std::string& dir) {
   progress.end();
   if (!done.is_ok())
     fail_defrag(done.code() == Code::kDataLoss ? kExitUnusable : kExitError, dir, message_of(done.status()));
-  fprintf(stderr, "%s: %s before, %s now\n", path.c_str(), go_bytes(done->bytes_before).c_str(),
-          go_bytes(done->bytes_after).c_str());
+  fprintf(stderr, "%s: %s before, %s now\n", path.c_str(), format_bytes(done->bytes_before).c_str(),
+          format_bytes(done->bytes_after).c_str());
 }
 
 // "3.6", and nothing else.
@@ -89,11 +89,11 @@ void migrate(Context& c) {
   if (is_ours(dir)) {
     if (target != import::kMigrateMax)
       fail(kExitError, dir +
-                           " is a Fairlead data directory, which no version of etcd reads and which does not change "
-                           "with etcd's. To go on with etcd " +
+                           " is a Fairlead data directory, which etcd cannot read and whose format does not depend on "
+                           "the etcd version. To move to etcd " +
                            state::to_short(target) +
-                           ": downgrade enable, snapshot save, and etcd's own etcdutl snapshot restore");
-    fprintf(stderr, "storage version up-to-date: a Fairlead data directory does not change with etcd's versions\n");
+                           ", run `downgrade enable` and `snapshot save`, then restore with etcd's own etcdutl");
+    fprintf(stderr, "storage version up-to-date: Fairlead's data format does not depend on the etcd version\n");
     return;
   }
   const std::string path = import::database_path(dir);
@@ -111,7 +111,8 @@ void migrate(Context& c) {
 }  // namespace
 
 void defrag_directory(Context& c) {
-  if (c.on("cluster")) fail(kExitBadArgs, "--cluster is for members that run, --data-dir for one that does not");
+  if (c.on("cluster"))
+    fail(kExitBadArgs, "--cluster (running members) and --data-dir (a stopped member) are mutually exclusive");
   const std::string dir = c.text("data-dir");
   is_ours(dir) ? defrag_ours(c, dir) : defrag_etcds(c, dir);
 }

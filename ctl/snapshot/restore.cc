@@ -8,6 +8,7 @@
 #include <map>
 
 #include "base/text.h"
+#include "base/units.h"
 #include "ctl/cli/exit.h"
 #include "ctl/cli/progress.h"
 #include "ctl/cli/result_file.h"
@@ -50,9 +51,9 @@ void read_bump(Context& c, RestoreArgs& args) {
   if ((args.bump_revision > 0) != args.mark_compacted)
     fail(kExitBadArgs, "--mark-compacted required if --revision-bump > 0");
   if (args.min_revision > 0 && !args.mark_compacted)
-    fail(kExitBadArgs, "--min-revision raises a bump: give --bump-revision and --mark-compacted too");
+    fail(kExitBadArgs, "--min-revision requires --bump-revision and --mark-compacted");
   if (std::max(c.number("bump-revision"), args.min_revision) > kBumpMax)
-    fail(kExitBadArgs, "a revision can be bumped by or to " + std::to_string(kBumpMax) + " at most");
+    fail(kExitBadArgs, "--bump-revision and --min-revision must be at most " + std::to_string(kBumpMax));
 }
 
 bool is_data_directory(const std::string& path) { return storage::is_data_directory(*local_world().disk, path); }
@@ -81,7 +82,8 @@ RestoreArgs args_of(Context& c) {
   args.wal_dir = c.text("wal-dir");
   if (c.given("initial-memory-map-size"))
     fprintf(stderr, "--initial-memory-map-size has no effect: no file is mapped into memory\n");
-  if (c.on("skip-existing") && !args.wal_dir.empty()) fail(kExitBadArgs, "--skip-existing does not go with --wal-dir");
+  if (c.on("skip-existing") && !args.wal_dir.empty())
+    fail(kExitBadArgs, "--skip-existing cannot be used with --wal-dir");
   return args;
 }
 
@@ -102,7 +104,7 @@ Status check_source_outside(std::string_view source, const std::string& doomed) 
   std::error_code error;
   for (fs::path at = fs::canonical(source, error); at.has_relative_path(); at = at.parent_path())
     if (fs::equivalent(at, doomed, error))
-      return invalid_argument("the restore needs the name " + doomed + " for itself: rename that first");
+      return invalid_argument("the restore uses " + doomed + " as a temporary path: rename that first");
   return {};
 }
 
@@ -186,8 +188,8 @@ Result<Report> restore_file(Context& c, const RestoreArgs& args) {
 Result<Report> restore_stopped_member(Context& c, const RestoreArgs& args) {
   const std::string& from = args.snapshot_path;
   if (is_data_directory(from) && !local_world().disk->exists(from + "/log"))
-    fail(kExitError, "the log of " + from + " is not in it. Save a snapshot first, and restore that: snapshot save " +
-                         "FILE --data-dir " + from + " --wal-dir LOG");
+    fail(kExitError, from + " does not contain the WAL. Save a snapshot first, and restore that: snapshot save " +
+                         "FILE --data-dir " + from + " --wal-dir DIR");
   const auto get = [&] {
     save_survivor(c, from, "", scratch_of(args.data_dir));
     return local_source(scratch_of(args.data_dir), from);
@@ -208,7 +210,7 @@ Result<Report> restore_backup(Context& c, const RestoreArgs& args) {
   const std::optional<backup::Key> key = encryption_key(c);
   const backup::Place place = open_place(c, args.snapshot_path);
   if (std::error_code error; fs::equivalent(place.url(), scratch, error))
-    return invalid_argument("the restore needs the name " + scratch + " for itself: rename that file");
+    return invalid_argument("the restore uses " + scratch + " as a temporary path: rename that file");
   Result<std::vector<backup::Chosen>> found = backup::candidates(place, c.text("backup-name"));
   if (found.code() == Code::kNotFound) {
     const auto objects = place.store->list(place.folder());
@@ -229,7 +231,7 @@ Result<Report> restore_backup(Context& c, const RestoreArgs& args) {
     if (!all[i].unfit) reads_left--;
     const bool damaged = backup::reason_of(report.status()) == Reason::kDamaged;
     if (!damaged || reads_left == 0 || i + 1 == all.size() || !check_free(args.data_dir).is_ok()) return report;
-    fprintf(stderr, "skipped for an older one: %s\n", message_of(report.status()).c_str());
+    fprintf(stderr, "trying an older backup: %s\n", message_of(report.status()).c_str());
   }
 }
 
@@ -240,7 +242,7 @@ Result<Report> restore_backup(Context& c, const RestoreArgs& args) {
   if (why.code() == Code::kResourceExhausted && !speaks_as_etcd)
     why = backup::failure(
         Reason::kDiskFull,
-        message_of(why) + ". The disk is full: a restore needs room for up to twice the size of the snapshot");
+        message_of(why) + ". The disk is full: a restore needs free space of up to twice the size of the snapshot");
   if (wants_result() || must_be_fetched(args.snapshot_path)) fail_backup(why);
   // With --skip-hash-check, etcdutl panics when it opens a corrupt database.
   fail(why.code() == Code::kDataLoss && args.skip_hash_check ? kExitUnusable : kExitError, message_of(why));
@@ -248,7 +250,7 @@ Result<Report> restore_backup(Context& c, const RestoreArgs& args) {
 
 Status restore_any(Context& c, const RestoreArgs& args) {
   if (c.on("skip-existing") && is_data_directory(args.data_dir)) {
-    fprintf(stderr, "%s is there already: nothing is restored\n", args.data_dir.c_str());
+    fprintf(stderr, "%s already exists: skipping the restore\n", args.data_dir.c_str());
     return {};
   }
   for (const Flag& flag : c.command().own_flags()) {
@@ -260,13 +262,13 @@ Status restore_any(Context& c, const RestoreArgs& args) {
                     : is_directory(args.snapshot_path)  ? restore_stopped_member
                                                         : restore_file;
   ASSIGN_OR_RETURN(const Report report, from(c, args));
-  fprintf(stderr, "restored %s to %s: revision %lld, %llu revisions of keys, %llu leases, %llu users, %llu roles\n",
-          args.snapshot_path.c_str(), args.data_dir.c_str(), static_cast<long long>(report.revision),
-          static_cast<unsigned long long>(report.records), static_cast<unsigned long long>(report.leases),
-          static_cast<unsigned long long>(report.users), static_cast<unsigned long long>(report.roles));
+  fprintf(stderr, "restored %s to %s: revision %lld, %s, %s, %s, %s\n", args.snapshot_path.c_str(),
+          args.data_dir.c_str(), static_cast<long long>(report.revision),
+          format_count(report.records, "key version").c_str(), format_count(report.leases, "lease").c_str(),
+          format_count(report.users, "user").c_str(), format_count(report.roles, "role").c_str());
   if (report.v2_index > 0)
-    fprintf(stderr, "v2 tree: index %llu, %llu nodes\n", static_cast<unsigned long long>(report.v2_index),
-            static_cast<unsigned long long>(report.v2_nodes));
+    fprintf(stderr, "v2 tree: index %llu, %s\n", static_cast<unsigned long long>(report.v2_index),
+            format_count(report.v2_nodes, "node").c_str());
   return {};
 }
 

@@ -31,10 +31,11 @@ void snapshot_status(Context& c) {
   must_be_there(path);
   Printer printer(c);
   if (is_directory(path))
-    fail(kExitError, path + " is a directory, no snapshot" +
-                         (storage::is_data_directory(*local_world().disk, path)
-                              ? ": hashkv tells about a member's data, snapshot save saves a snapshot of it"
-                              : ""));
+    fail(kExitError,
+         path + " is a directory, not a snapshot file" +
+             (storage::is_data_directory(*local_world().disk, path)
+                  ? ": use hashkv to inspect a data directory, or snapshot save --data-dir to take a snapshot"
+                  : ""));
   FileLock lock(c, path, FileLock::Kind::kShared);
   Progress progress(file_bytes(path) * kReads);
   Result<std::unique_ptr<bolt::Reader>> reader = open_database(path, progress);
@@ -79,7 +80,7 @@ bolt::KeyHash hash_of_directory(Context& c, const std::string& dir) {
   const int64_t revision = c.number("rev") == 0 ? resting->revision : c.number("rev");
   if (revision > 0 && revision < resting->compact_revision) fail_hash(mvcc::err_compacted());
   if (revision > resting->revision) {
-    fprintf(stderr, "%s holds revisions up to %lld; what its log holds beyond is for the member's next start\n",
+    fprintf(stderr, "%s is checkpointed up to revision %lld; later WAL entries are applied when the member starts\n",
             dir.c_str(), static_cast<long long>(resting->revision));
     fail_hash(mvcc::err_future_revision());
   }

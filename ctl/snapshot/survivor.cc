@@ -25,7 +25,7 @@ std::string folder_of(const std::string& path) {
 [[noreturn]] void fail_by(const Status& why, int code) {
   if (why.code() == Code::kDataLoss) fail_as(Reason::kDamaged, kExitUnusable, message_of(why));
   if (why.code() == Code::kResourceExhausted)
-    fail_as(Reason::kDiskFull, code, message_of(why) + ". Free some of that disk, or name a file on another one");
+    fail_as(Reason::kDiskFull, code, message_of(why) + ". Free disk space, or save to another disk");
   fail_as(Reason::kError, code, message_of(why));
 }
 
@@ -35,9 +35,9 @@ std::string folder_of(const std::string& path) {
 }
 
 void must_be_free(const std::string& path) {
-  if (is_directory(path)) fail(kExitInterrupted, path + " is a directory: name a file that is not there yet");
+  if (is_directory(path)) fail(kExitInterrupted, path + " is a directory: specify a new file");
   if (local_world().disk->exists(path))
-    fail(kExitInterrupted, path + " exists: name another file, or remove it if it is of no use any more");
+    fail(kExitInterrupted, path + " already exists: remove it, or specify another file");
 }
 
 // Survivor::open() locks the directory again and holds the lock.
@@ -48,10 +48,10 @@ std::unique_ptr<import::Survivor> open_survivor(Context& c, const std::string& d
   const bool locked = why.find("is locked") != std::string::npos;
   if (locked)
     why +=
-        ". Leave --data-dir out and ask the member itself (--endpoints): it gives a snapshot without a quorum too. A "
-        "member that was restarted without a quorum has no client port: stop it first";
+        ". Omit --data-dir and use --endpoints: a running member serves snapshots even without a quorum. A member that "
+        "was restarted without a quorum has no client port: stop it first";
   else if (!why.empty())
-    why += ". The lock file must be writable: it keeps the member from starting meanwhile";
+    why += ". The lock file must be writable: it prevents the member from starting during the save";
   if (!why.empty()) fail_as(locked ? Reason::kUnreachable : Reason::kAccessDenied, kExitUnusable, why);
   Result<std::unique_ptr<import::Survivor>> survivor = import::Survivor::open(local_world(), dir, wal_dir);
   if (!survivor.is_ok()) fail_by(survivor.status(), kExitError);
@@ -89,7 +89,7 @@ std::unique_ptr<import::Survivor> save_survivor(Context& c, const std::string& d
   if (Status s = disk.sync_dir(folder_of(path)); !s.is_ok()) fail_by(s, kExitInterrupted);
 
   if (survivor->is_older_copy())
-    fprintf(stderr, "%s is an older copy of this member's data: other members knew a later state\n", dir.c_str());
+    fprintf(stderr, "%s is a stale copy of this member's data: other members have seen a newer state\n", dir.c_str());
   return survivor;
 }
 

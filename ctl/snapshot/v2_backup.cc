@@ -6,6 +6,7 @@
 #include <map>
 #include <mutex>
 
+#include "base/units.h"
 #include "ctl/cli/exit.h"
 #include "ctl/snapshot/local.h"
 #include "ctl/snapshot/survivor.h"
@@ -76,7 +77,7 @@ Status make_empty(const std::string& dir) {
   RETURN_IF_ERROR(disk.make_dirs(dir));
   ASSIGN_OR_RETURN(std::vector<std::string> names, disk.list(dir));
   std::erase(names, kOfFsck);
-  if (!names.empty()) return failed_precondition(dir + " is not empty: name a new directory for the backup");
+  if (!names.empty()) return failed_precondition(dir + " is not empty: specify a new directory for the backup");
   return disk.sync_dir(dir + "/..");
 }
 
@@ -135,7 +136,9 @@ class Unlocked final : public io::Disk {
   std::string_view log_mode() const override { return disk_.log_mode(); }
 
  private:
-  static Status refuse(const std::string& path) { return internal_error("a backup does not write to " + path); }
+  static Status refuse(const std::string& path) {
+    return internal_error("the backup source is read-only; cannot write to " + path);
+  }
 
   io::Disk& disk_;
   std::mutex mutex_;  // worker threads also use the listings
@@ -171,7 +174,7 @@ Result<Report> write_backup(const BackupArgs& args, bool of_etcd) {
 
 Status check_ours(io::Disk& disk, const std::string& dir) {
   if (disk.exists(dir + "/snap/db"))
-    return invalid_argument(dir + " is a part of etcd's data directory: name the directory above it with --data-dir");
+    return invalid_argument(dir + " is a subdirectory of an etcd data directory: pass its parent in --data-dir");
   return import::check_survivor(disk, dir);
 }
 
@@ -201,9 +204,9 @@ int run_v2_backup(const std::vector<std::string>& args) {
     fprintf(stderr, "Error: %s\n", message_of(report.status()).c_str());
     return kExitError;
   }
-  fprintf(stderr, "backed up %s to %s: %llu nodes of the v2 API, %s\n", parsed->data_dir.c_str(),
-          parsed->backup_dir.c_str(), static_cast<unsigned long long>(report->v2_nodes),
-          parsed->with_v3 ? "and the data of the v3 API" : "and nothing of the v3 API (see --with-v3)");
+  fprintf(stderr, "backed up %s to %s: %s, %s\n", parsed->data_dir.c_str(), parsed->backup_dir.c_str(),
+          format_count(report->v2_nodes, "v2 node").c_str(),
+          parsed->with_v3 ? "with v3 data" : "without v3 data (see --with-v3)");
   return 0;
 }
 

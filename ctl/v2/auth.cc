@@ -156,9 +156,9 @@ void add_user_verbs(Command& user) {
   user.add("get <user>", "Shows the roles of a user", get_user);
   user.add("list", "Lists the users", [](Context& c) { list_names(c, "user"); });
   user.add("remove <user>", "Removes a user", [](Context& c) { remove_named(c, "user"); });
-  for (Command* verb : {&user.add("grant <user>", "Gives roles to a user", change_roles),
-                        &user.add("revoke <user>", "Takes roles from a user", change_roles)})
-    verb->flag(Kind::kList, "roles", "", "the roles, between commas");
+  for (Command* verb : {&user.add("grant <user>", "Grants roles to a user", change_roles),
+                        &user.add("revoke <user>", "Revokes roles from a user", change_roles)})
+    verb->flag(Kind::kList, "roles", "", "comma-separated list of roles");
   user.add("passwd <user>", "Changes the password of a user", change_password);
 }
 
@@ -167,12 +167,12 @@ void add_role_verbs(Command& role) {
   role.add("get <role>", "Shows the permissions of a role", get_role);
   role.add("list", "Lists the roles", [](Context& c) { list_names(c, "role"); });
   role.add("remove <role>", "Removes a role", [](Context& c) { remove_named(c, "role"); });
-  for (Command* verb : {&role.add("grant <role>", "Gives a permission to a role", change_permissions),
-                        &role.add("revoke <role>", "Takes a permission from a role", change_permissions)})
-    verb->flag(Kind::kString, "path", "", "a key, or a prefix with * behind it")
-        .flag(Kind::kBool, "read", "false", "to read")
-        .flag(Kind::kBool, "write", "false", "to write")
-        .flag(Kind::kBool, "readwrite", "false", "to read and write")
+  for (Command* verb : {&role.add("grant <role>", "Grants a permission to a role", change_permissions),
+                        &role.add("revoke <role>", "Revokes a permission from a role", change_permissions)})
+    verb->flag(Kind::kString, "path", "", "a key, or a prefix followed by *")
+        .flag(Kind::kBool, "read", "false", "read permission")
+        .flag(Kind::kBool, "write", "false", "write permission")
+        .flag(Kind::kBool, "readwrite", "false", "read and write permission")
         .flag(Kind::kBool, "rw", "false", "the same as --readwrite");
 }
 
@@ -181,9 +181,9 @@ void add_role_verbs(Command& role) {
 void add_auth_verbs(Command& root) {
   add_user_verbs(root.add("user <subcommand>", "Lists and changes the users of the v2 API"));
   add_role_verbs(root.add("role <subcommand>", "Lists and changes the roles of the v2 API"));
-  Command& auth = root.add("auth <subcommand>", "Switches authentication of the v2 API");
-  auth.add("enable", "Switches it on", [](Context& c) { switch_auth(c, true); });
-  auth.add("disable", "Switches it off", [](Context& c) { switch_auth(c, false); });
+  Command& auth = root.add("auth <subcommand>", "Enables or disables authentication for the v2 API");
+  auth.add("enable", "Enables authentication", [](Context& c) { switch_auth(c, true); });
+  auth.add("disable", "Disables authentication", [](Context& c) { switch_auth(c, false); });
 }
 
 }  // namespace fairlead::ctl::v2

@@ -25,7 +25,7 @@ void note_server_error(const Url& endpoint, Reply& reply) {
   reply.failure = Reply::Failure::kOther;
   reply.error = "client: etcd member " + endpoint.text() +
                 (no_leader ? " has no leader" : " returns server error [" + std::to_string(reply.status) + "]");
-  explain(endpoint.text() + " said: " + std::string(trimmed(reply.body).substr(0, kQuotedBytesMax)) + "\n");
+  explain(endpoint.text() + " responded: " + std::string(trimmed(reply.body).substr(0, kQuotedBytesMax)) + "\n");
 }
 
 bool lacks_v2(const Reply& reply) { return !reply.failed() && reply.status == 404 && !reply.body.starts_with('{'); }
@@ -58,7 +58,7 @@ void Cluster::sync() {
     for (const std::string& text : member.client_urls)
       if (const Result<Url> url = parse_url(text); url.is_ok()) published.push_back(*url);
   if (published.empty()) {
-    fprintf(stderr, "The members have published no client URLs. --no-sync uses %s.\n", endpoints_text().c_str());
+    fprintf(stderr, "The members advertise no client URLs. Pass --no-sync to use %s.\n", endpoints_text().c_str());
     fail_with(kExitServerError, "client: no endpoints available");
   }
   const std::string answered = settings_.endpoints[0].text();
@@ -68,7 +68,7 @@ void Cluster::sync() {
   std::stable_partition(settings_.endpoints.begin(), settings_.endpoints.end(),
                         [&](const Url& url) { return url.text() == answered; });
   if (settings_.endpoints[0].text() != answered)
-    explain("The members' own client URLs were asked: " + endpoints_text() + ". --no-sync asks " + answered + ".\n");
+    explain("Tried the advertised client URLs: " + endpoints_text() + ". Pass --no-sync to use " + answered + ".\n");
 }
 
 Reply Cluster::send_one(const Url& endpoint, const Request& request, Clock::time_point deadline) {
@@ -94,7 +94,7 @@ Reply Cluster::send(const Request& request) {
       // The request had no effect. During an upgrade, other members may serve the API.
       reply.error = endpoints[0].text() + " does not serve the v2 API";
       if (++without_v2 == endpoints.size()) {
-        explain(reply.error + ": it is no client URL, its release has none, or --enable-v2 is off.\n");
+        explain(reply.error + ": it is not a client URL, its version lacks the v2 API, or --enable-v2 is off.\n");
         return reply;
       }
     } else if (!reply.failed()) {

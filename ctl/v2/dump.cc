@@ -43,7 +43,7 @@ Result<Response> parse_dump(std::string_view file) {
   if (text.starts_with("HTTP/")) return invalid_argument("it begins with HTTP headers (curl -i)");
   Result<Response> response = parse_response(text);
   if (!response.is_ok() && text.size() < 4096 && text.find("\"errorCode\"") != std::string::npos)
-    if (const auto error = parse_key_error(text)) return invalid_argument("it is an error of the server, " + *error);
+    if (const auto error = parse_key_error(text)) return invalid_argument("it is an error response: " + *error);
   if (response.is_ok() && !response->action.empty() && response->action != "get")
     return invalid_argument("it is the reply to a " + json_string(response->action) + ", not to a \"get\"");
   return response;
@@ -53,7 +53,8 @@ Status check_node(const Node& node, bool has_children) {
   if (node.key.empty() && node.dir && node.depth == 0) return {};  // the root
   if (!node.key.starts_with('/'))
     return invalid_argument("the key " + json_string(node.key) + " does not begin with a slash");
-  if (!node.dir && has_children) return invalid_argument(json_string(node.key) + " has nodes, but is no directory");
+  if (!node.dir && has_children)
+    return invalid_argument(json_string(node.key) + " has child nodes but is not a directory");
   if (!node.dir && !node.has_value) return invalid_argument(json_string(node.key) + " has no value");
   return {};
 }

@@ -12,6 +12,7 @@
 #include <cstring>
 #include <utility>
 
+#include "base/units.h"
 #include "ctl/cli/exit.h"
 #include "ctl/cli/go_format.h"
 #include "ctl/client/bulk.h"
@@ -21,7 +22,7 @@
 namespace fairlead::ctl::v2 {
 namespace {
 
-constexpr const char* kHowToDump = "A dump is made by: curl 'http://HOST:2379/v2/keys/?recursive=true' > dump.json\n";
+constexpr const char* kHowToDump = "To create a dump: curl 'http://HOST:2379/v2/keys/?recursive=true' > dump.json\n";
 
 std::string read_all(int file, const std::string& name) {
   std::string text;
@@ -57,19 +58,20 @@ void check_password_source(const Context& c) {
                     variable_or_flag(c, "auth-jwt-token").empty();
   if (asks && dump_is_input(c) && !isatty(STDIN_FILENO))
     fail(kExitBadArgs,
-         "standard input cannot bring both the password and the dump: set ETCDCTL_PASSWORD, or name the dump's file");
+         "cannot read both the password and the dump from standard input: set ETCDCTL_PASSWORD, or pass a file");
 }
 
 Dump load(const Context& c) {
   const bool from_input = names_no_file(c);
   const std::string name = from_input ? "standard input" : c.args()[0];
   explain_error([] { return kHowToDump; });
-  if (c.args().empty() && isatty(STDIN_FILENO)) fail(kExitBadArgs, "name the file of a dump, or pipe one in");
+  if (c.args().empty() && isatty(STDIN_FILENO))
+    fail(kExitBadArgs, "specify a dump file, or pipe the dump to standard input");
   const int file = from_input ? STDIN_FILENO : open(name.c_str(), O_RDONLY | O_CLOEXEC);
   if (file < 0) fail(kExitIo, "open " + name + ": " + strerror(errno));
   Result<Dump> dump = read_dump(read_all(file, name), c.text("prefix"));
   if (!from_input) close(file);
-  if (!dump.is_ok()) fail(kExitInvalidInput, name + " is no v2 dump: " + std::string(dump.status().message()));
+  if (!dump.is_ok()) fail(kExitInvalidInput, name + " is not a valid v2 dump: " + std::string(dump.status().message()));
   explain_error(nullptr);
   return std::move(*dump);
 }
@@ -137,27 +139,27 @@ void report_json(const Context& c, const Dump& dump, const Plan& plan, const Wri
 }
 
 void report(const Context& c, const Dump& dump, const Plan& plan, const WriteOutcome& outcome) {
-  printf("%s: %zu put, %zu there already, %zu expired; %zu leases.\n",
+  printf("%s: %zu put, %zu unchanged, %zu expired; %s.\n",
          c.on("dry-run")      ? "Would import"
          : outcome.complete() ? "Imported"
-                              : "Imported in part",
-         outcome.put, plan.unchanged, dump.expired + outcome.lease_gone.size(), dump.leases.size());
+                              : "Partially imported",
+         outcome.put, plan.unchanged, dump.expired + outcome.lease_gone.size(),
+         format_count(dump.leases.size(), "lease").c_str());
   if (!plan.differing.empty())
-    printf("v3 had other content, which %s: %s.\n", c.on("overwrite") ? "the dump's replaces" : "stays",
+    printf("Already in v3 with different content (%s): %s.\n", c.on("overwrite") ? "overwritten" : "kept",
            some_keys(plan.differing).c_str());
   if (!dump.empty_directories.empty())
-    printf("Left out as empty directories: %s. Without recursive=true a dump shows all directories so.\n",
+    printf("Skipped empty directories: %s. Without recursive=true, all directories in a dump are empty.\n",
            some_keys(dump.empty_directories).c_str());
   if (!dump.mangled.empty())
-    printf("With U+FFFD, which a dump has in the place of bytes that are no UTF-8: %s.\n",
-           some_keys(dump.mangled).c_str());
-  puts("Hidden keys (_name) are in no listing: each needs a dump of its own.");
+    printf("Found U+FFFD, which replaces invalid UTF-8 in a dump, in %s.\n", some_keys(dump.mangled).c_str());
+  puts("Hidden keys (_name) do not appear in directory listings: dump and import each separately.");
 }
 
 void import_dump(Context& c) {
   if (c.args().size() > 1) fail(kExitBadArgs, "import v2 takes one file");
   if (c.on("overwrite") && c.on("skip-existing"))
-    fail(kExitBadArgs, "--overwrite and --skip-existing contradict each other: give one");
+    fail(kExitBadArgs, "--overwrite and --skip-existing are mutually exclusive");
   check_password_source(c);
   Client client = make_bulk_client(c);
   const bool json = wants_json(c);
@@ -165,8 +167,8 @@ void import_dump(Context& c) {
   Bulk bulk(client);
   Plan plan = compare_with_store(bulk, dump, c.on("overwrite"));
   if (!plan.differing.empty() && !c.on("overwrite") && !c.on("skip-existing"))
-    fail(kExitError, "v3 has other content for " + some_keys(plan.differing) +
-                         "\nNothing was written. Give another --prefix, or --overwrite, or --skip-existing.");
+    fail(kExitError, "v3 has different content for " + some_keys(plan.differing) +
+                         "\nNothing was written. Use another --prefix, --overwrite or --skip-existing.");
   WriteOutcome outcome;
   if (c.on("dry-run")) {
     outcome = rehearse(plan, dump, json);
@@ -183,14 +185,14 @@ void import_dump(Context& c) {
 }  // namespace
 
 void add_import_verb(Command& root) {
-  root.add("import <subcommand>", "Writes data of another kind into the keyspace")
+  root.add("import <subcommand>", "Imports data from another format into the keyspace")
       .add("v2 [file]", "Writes a dump of the v2 API into the v3 keyspace", import_dump)
       .describe(std::string("Writes a dump of the v2 API, from a file or standard input, into the v3 keyspace.\n") +
                 kHowToDump + "TTLs become leases. After an interruption, run it again.")
-      .flag(Kind::kString, "prefix", "", "stands before each key: with /old, /a/b becomes /old/a/b")
-      .flag(Kind::kBool, "overwrite", "false", "replaces keys that v3 has with other content")
-      .flag(Kind::kBool, "skip-existing", "false", "keeps keys that v3 has with other content")
-      .flag(Kind::kBool, "dry-run", "false", "lists the puts and writes nothing");
+      .flag(Kind::kString, "prefix", "", "prepend this to each key: with /old, /a/b becomes /old/a/b")
+      .flag(Kind::kBool, "overwrite", "false", "overwrite existing v3 keys whose content differs")
+      .flag(Kind::kBool, "skip-existing", "false", "keep existing v3 keys whose content differs")
+      .flag(Kind::kBool, "dry-run", "false", "list the puts without writing anything");
 }
 
 }  // namespace fairlead::ctl::v2

@@ -160,7 +160,7 @@ class Watcher {
     if (request_.query["waitIndex"] == "0" && began_at != 0) request_.query["waitIndex"] = std::to_string(began_at + 1);
     Reply reply = cluster_.send(request_);
     if (!parse_key_error(reply.body).value_or("").starts_with(kIndexCleared)) return reply;
-    fprintf(stderr, "The watch was interrupted, and goes on from now. It may have missed a change.\n");
+    fprintf(stderr, "The watch was interrupted and resumes at the current index. It may have missed a change.\n");
     request_.query["waitIndex"] = "0";
     return cluster_.send(request_);
   }
@@ -249,19 +249,19 @@ void exec_watch(Context& c) {
 
 Command& add_writer(Command& root, const char* use, const char* about, Target target, Before before) {
   return root.add(use, about, [=](Context& c) { write_key(c, target, before); })
-      .flag(Kind::kInt, "ttl", "0", "seconds until it expires");
+      .flag(Kind::kInt, "ttl", "0", "time to live in seconds");
 }
 
 Command& add_reader(Command& root, const char* use, const char* about, Command::Run run) {
   return root.add(use, about, std::move(run))
-      .flag(Kind::kBool, "sort", "false", "asks for sorted results")
-      .flag(Kind::kBool, "quorum", "false", "reads linearizably", 'q');
+      .flag(Kind::kBool, "sort", "false", "sort the results")
+      .flag(Kind::kBool, "quorum", "false", "use a linearizable read", 'q');
 }
 
 Command& add_watcher(Command& root, const char* use, const char* about, Command::Run run) {
   return root.add(use, about, std::move(run))
-      .flag(Kind::kInt, "after-index", "0", "begins with the first change after this index")
-      .flag(Kind::kBool, "recursive", "false", "watches all keys below it too", 'r');
+      .flag(Kind::kInt, "after-index", "0", "start with the first change after this index")
+      .flag(Kind::kBool, "recursive", "false", "also watch all child keys", 'r');
 }
 
 }  // namespace
@@ -269,25 +269,26 @@ Command& add_watcher(Command& root, const char* use, const char* about, Command:
 void add_key_verbs(Command& root) {
   add_reader(root, "get <key>", "Prints the value of a key", get);
   add_reader(root, "ls [key]", "Lists a directory", list)
-      .flag(Kind::kBool, "recursive", "false", "lists the directories in it too", 'r')
-      .flag(Kind::kBool, "p", "false", "ends names of directories with a slash", 'p');
+      .flag(Kind::kBool, "recursive", "false", "also list subdirectories", 'r')
+      .flag(Kind::kBool, "p", "false", "append a slash to directory names", 'p');
   add_writer(root, "set <key> [value]", "Sets a key to a value, or to standard input", Target::kKey, Before::kAny)
-      .flag(Kind::kString, "swap-with-value", "", "only if the key has this value")
-      .flag(Kind::kInt, "swap-with-index", "0", "only if the key has this modified index");
-  add_writer(root, "setdir <key>", "Makes a directory, also in the place of a key", Target::kDirectory, Before::kAny);
-  add_writer(root, "mk <key> [value]", "Makes a key that does not exist yet", Target::kKey, Before::kAbsent)
-      .flag(Kind::kBool, "in-order", "false", "makes an in-order key in the directory <key>");
-  add_writer(root, "mkdir <key>", "Makes a directory that does not exist yet", Target::kDirectory, Before::kAbsent);
-  add_writer(root, "update <key> [value]", "Sets a key that exists", Target::kKey, Before::kPresent);
-  add_writer(root, "updatedir <key>", "Sets the TTL of a directory that exists", Target::kDirectory, Before::kPresent);
+      .flag(Kind::kString, "swap-with-value", "", "set the key only if it has this value")
+      .flag(Kind::kInt, "swap-with-index", "0", "set the key only if it has this modified index");
+  add_writer(root, "setdir <key>", "Creates a directory, replacing a key of that name", Target::kDirectory,
+             Before::kAny);
+  add_writer(root, "mk <key> [value]", "Creates a key that does not exist yet", Target::kKey, Before::kAbsent)
+      .flag(Kind::kBool, "in-order", "false", "create an in-order key in the directory <key>");
+  add_writer(root, "mkdir <key>", "Creates a directory that does not exist yet", Target::kDirectory, Before::kAbsent);
+  add_writer(root, "update <key> [value]", "Updates an existing key", Target::kKey, Before::kPresent);
+  add_writer(root, "updatedir <key>", "Updates the TTL of an existing directory", Target::kDirectory, Before::kPresent);
   root.add("rm <key>", "Removes a key or a directory", [](Context& c) { remove_key(c, c.on("dir")); })
-      .flag(Kind::kBool, "dir", "false", "removes an empty directory too")
-      .flag(Kind::kBool, "recursive", "false", "removes a directory with all that it holds", 'r')
-      .flag(Kind::kString, "with-value", "", "only if the key has this value")
-      .flag(Kind::kInt, "with-index", "0", "only if the key has this modified index");
+      .flag(Kind::kBool, "dir", "false", "allow removing an empty directory")
+      .flag(Kind::kBool, "recursive", "false", "remove a directory and its contents", 'r')
+      .flag(Kind::kString, "with-value", "", "remove the key only if it has this value")
+      .flag(Kind::kInt, "with-index", "0", "remove the key only if it has this modified index");
   root.add("rmdir <key>", "Removes an empty directory or a key", [](Context& c) { remove_key(c, true); });
   add_watcher(root, "watch <key>", "Prints the next change of a key", watch)
-      .flag(Kind::kBool, "forever", "false", "goes on until Ctrl-C", 'f');
+      .flag(Kind::kBool, "forever", "false", "keep watching until Ctrl-C", 'f');
   add_watcher(root, "exec-watch <key> -- <command> [args...]", "Runs a command for each change of a key", exec_watch);
 }
 

@@ -26,7 +26,7 @@ std::string error_of(const Reply& reply, int status) {
   if (reply.status == status) return "";
   std::string message = parse_message(reply.body).value_or("");
   if (!message.empty() && (reply.status == 404 || reply.status == 409)) return message;
-  if (!message.empty()) explain_error([message] { return "The server said: " + message + "\n"; });
+  if (!message.empty()) explain_error([message] { return "The server responded: " + message + "\n"; });
   return "unexpected status code " + std::to_string(reply.status);
 }
 
@@ -156,8 +156,8 @@ void cluster_health(Context& c) {
 }  // namespace
 
 void add_member_verbs(Command& root) {
-  root.add("cluster-health", "Asks each member whether it is healthy", cluster_health)
-      .flag(Kind::kBool, "forever", "false", "asks every 10 seconds until Ctrl-C", 'f');
+  root.add("cluster-health", "Checks the health of each member", cluster_health)
+      .flag(Kind::kBool, "forever", "false", "repeat the check every 10 seconds until Ctrl-C", 'f');
   Command& member = root.add("member <subcommand>", "Lists and changes the members");
   member.add("list", "Lists the members", list_members);
   member.add("add <name> <peerURL>", "Adds a member", add);

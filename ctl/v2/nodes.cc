@@ -124,7 +124,7 @@ class Reader final : public nlohmann::json_sax<Json> {
     return allowed;
   }
   bool wrong_type() {
-    if (open_.empty()) return stop("it is no JSON object");
+    if (open_.empty()) return stop("it is not a JSON object");
     const std::string of = node().key.empty() ? "" : " of " + json_string(node().key);
     return stop("\"" + (open_.back().in_list ? "nodes" : name_) + "\"" + of + " has the wrong type");
   }

@@ -29,12 +29,12 @@ void backup(Context& c) {
 }
 
 void add_backup_verb(Command& root) {
-  root.add("backup", "Copies a data directory as that of a new cluster with one member", backup)
-      .flag(Kind::kString, "data-dir", "", "a data directory of Fairlead or of etcd; its member may be running")
-      .flag(Kind::kString, "wal-dir", "", "its log, if that is elsewhere")
+  root.add("backup", "Copies a data directory to start a new single-member cluster from", backup)
+      .flag(Kind::kString, "data-dir", "", "Fairlead or etcd data directory to copy; the member may be running")
+      .flag(Kind::kString, "wal-dir", "", "WAL directory of the source, if separate")
       .flag(Kind::kString, "backup-dir", "", "the new data directory; must be absent or empty")
-      .flag(Kind::kString, "backup-wal-dir", "", "its log, if that is to be elsewhere")
-      .flag(Kind::kBool, "with-v3", "false", "also the data of the v3 API; an etcd must be stopped for this");
+      .flag(Kind::kString, "backup-wal-dir", "", "WAL directory of the copy, if separate")
+      .flag(Kind::kBool, "with-v3", "false", "also copy the v3 data; an etcd member must be stopped first");
 }
 
 int run(Command& root, const Line& line) {
@@ -71,7 +71,7 @@ int execute_v2(Command& root, const Words& words) {
       print((line.command->children().empty() ? "Incorrect Usage: " : "Incorrect Usage. ") + line.error + "\n\n" +
             help_of(root, *line.command));
       fprintf(stderr, "%s\n", line.error.c_str());
-      explain_error([] { return "The flags of v2 are not v3's, and the global ones stand before the verb.\n"; });
+      explain_error([] { return "v2 flags differ from v3 flags, and global flags must precede the command.\n"; });
       return kExitError;
     case Line::Wish::kUnknownVerb:
       break;
@@ -79,7 +79,7 @@ int execute_v2(Command& root, const Words& words) {
   fprintf(stderr, "No help topic for '%s'\n", line.error.c_str());
   std::string meant;
   for (const std::string& verb : verbs_like(*line.command, line.error)) meant += "Did you mean " + verb + "?\n";
-  explain_error([meant] { return "The v2 API has no such verb.\n" + meant; });
+  explain_error([meant] { return "The v2 API has no such command.\n" + meant; });
   return kExitNoSuchVerb;
 }
 
@@ -110,15 +110,15 @@ int execute(Command& v2, Command& v3, Words words) {
     // Earlier releases ignored the variable, so as fairleadctl it must not change a command line that they accepted.
     if (speaks_as_etcd ? in_v2 || !in_v3 || verb == "h" : in_v2 && !in_v3) return execute_v2(v2, words);
     if (in_v2)
-      fprintf(stderr, "ETCDCTL_API=2 is ignored: this is \"%s\" of the v3 API. That of v2 is: %s v2 %s ...\n",
+      fprintf(stderr, "ETCDCTL_API=2 is ignored: running \"%s\" with the v3 API. For v2, run: %s v2 %s ...\n",
               verb.c_str(), v3.name().c_str(), verb.c_str());
     else if (speaks_as_etcd)
-      fprintf(stderr, "ETCDCTL_API=2 is ignored: \"%s\" is a verb of the v3 API.\n", verb.c_str());
+      fprintf(stderr, "ETCDCTL_API=2 is ignored: \"%s\" is a command of the v3 API.\n", verb.c_str());
     if (in_v2 || speaks_as_etcd) unsetenv(kVariable);  // one warning is enough
   }
   const int code = v3.execute(words);
   if (code != 0 && in_v2 && !in_v3)
-    fprintf(stderr, "\"%s\" is a verb of the v2 API, whose keys are apart from v3's. Run it as: %s v2 %s ...\n",
+    fprintf(stderr, "\"%s\" is a command of the v2 API, which has a separate keyspace. Run it as: %s v2 %s ...\n",
             verb.c_str(), v3.name().c_str(), verb.c_str());
   return code;
 }

@@ -59,22 +59,21 @@ void read_user(const Context& context, HttpSettings& http) {
 }  // namespace
 
 void add_globals(Command& root) {
-  root.global(Kind::kBool, "debug", "false", "shows each request as a curl command")
-      .global(Kind::kBool, "no-sync", "false", "uses the endpoints as given, not the members' client URLs")
+  root.global(Kind::kBool, "debug", "false", "print each request as a curl command")
+      .global(Kind::kBool, "no-sync", "false", "use the given endpoints instead of the advertised client URLs")
       .global(Kind::kString, "output", "simple", "the output format: simple, extended or json", 'o')
-      .global(Kind::kString, "discovery-srv", "", "a domain whose SRV records name the endpoints", 'D')
-      .global(Kind::kBool, "insecure-discovery", "false", "accepts SRV records of endpoints without TLS")
-      .global(Kind::kString, "peers", "", "an older name of --endpoints", 'C')
-      .global(Kind::kString, "endpoint", "", "an older name of --endpoints")
+      .global(Kind::kString, "discovery-srv", "", "domain to query for SRV records of the endpoints", 'D')
+      .global(Kind::kBool, "insecure-discovery", "false", "accept SRV records of endpoints without TLS")
+      .global(Kind::kString, "peers", "", "deprecated alias of --endpoints", 'C')
+      .global(Kind::kString, "endpoint", "", "deprecated alias of --endpoints")
       .global(Kind::kString, "endpoints", "",
-              std::string("URLs of members, between commas (default ") + kDefaultEndpoints + ")")
-      .global(Kind::kString, "cert-file", "", "the client's TLS certificate")
-      .global(Kind::kString, "key-file", "", "the key of that certificate")
-      .global(Kind::kString, "ca-file", "", "the authorities that servers' certificates are checked by")
-      .global(Kind::kString, "username", "", "user[:password]; asks for a password that is missing", 'u')
-      .global(Kind::kDuration, "timeout", "2s", "how long one endpoint may take to begin its reply")
-      .global(Kind::kDuration, "total-timeout", "5s",
-              "how long a request may take at all endpoints, unless it watches");
+              std::string("comma-separated client URLs (default ") + kDefaultEndpoints + ")")
+      .global(Kind::kString, "cert-file", "", "client TLS certificate file")
+      .global(Kind::kString, "key-file", "", "client TLS key file")
+      .global(Kind::kString, "ca-file", "", "verify server certificates using this CA bundle")
+      .global(Kind::kString, "username", "", "user[:password]; prompts if the password is omitted", 'u')
+      .global(Kind::kDuration, "timeout", "2s", "time to wait for the response headers from one endpoint")
+      .global(Kind::kDuration, "total-timeout", "5s", "timeout for a request across all endpoints (except watches)");
 }
 
 Settings read_settings(const Context& context) {
@@ -87,8 +86,7 @@ Settings read_settings(const Context& context) {
   s.http.ca_file = readable_file(context, "ca-file");
   s.http.cert_file = readable_file(context, "cert-file");
   s.http.key_file = readable_file(context, "key-file");
-  if (s.http.cert_file.empty() != s.http.key_file.empty())
-    refuse("--cert-file and --key-file belong together: name both");
+  if (s.http.cert_file.empty() != s.http.key_file.empty()) refuse("--cert-file and --key-file must be used together");
   std::vector<std::string> endpoints;
   if (const std::string domain = setting(context, "discovery-srv"); !domain.empty()) {
     const bool insecure = context.on("insecure-discovery") || !variable("ETCDCTL_INSECURE_DISCOVERY").empty();

@@ -6,6 +6,7 @@
 #include <csignal>
 #include <cstdio>
 
+#include "base/units.h"
 #include "base/url.h"
 #include "ctl/cli/exit.h"
 
@@ -45,9 +46,9 @@ void warn_of_surplus(const Context& context, size_t used) {
   for (size_t i = used; i < context.args().size(); ++i)
     if (const std::string& word = context.args()[i]; word.starts_with('-'))
       flags += " " + word.substr(0, word.find('='));
-  fprintf(stderr, "Warning: the last %zu word(s) are ignored", context.args().size() - used);
+  fprintf(stderr, "Warning: ignoring %s", format_count(context.args().size() - used, "extra argument").c_str());
   if (!flags.empty())
-    fprintf(stderr, ", among them%s. Global flags stand before the verb, its own flags before the key", flags.c_str());
+    fprintf(stderr, ", including%s. Put global flags before the command, and its flags before the key", flags.c_str());
   fputs(".\n", stderr);
 }
 

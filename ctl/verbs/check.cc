@@ -219,7 +219,7 @@ void datascale(Context& c) {
   if (c.on("auto-compact")) compact(client, revision);
   if (c.on("auto-defrag")) defragment(client);
   fflush(stdout);
-  if (interrupted) fail(kExitInterrupted, "interrupted; the keys are deleted");
+  if (interrupted) fail(kExitInterrupted, "interrupted; the test keys were deleted");
   if (any_errors(report)) {
     leave(kExitError);
   }

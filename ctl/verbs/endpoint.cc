@@ -221,7 +221,7 @@ void snapshot_save(Context& c) {
   if (c.args().size() != 1) fail(kExitBadArgs, "snapshot save expects one argument <filename>");
   check_flags_of_file_save(c);
   if (c.given("data-dir")) return save_directory(c);
-  if (c.given("wal-dir")) fail(kExitBadArgs, "--wal-dir belongs to --data-dir: a member that runs knows its own");
+  if (c.given("wal-dir")) fail(kExitBadArgs, "--wal-dir requires --data-dir");
   const std::string& path = c.args()[0];
   Client client = make_client(c);
   Printer printer(c);
@@ -262,7 +262,7 @@ void snapshot_save(Context& c) {
   EVP_DigestFinal_ex(sha.get(), digest, &size);
   if (bytes % 512 != 32) give_up(part, "sha256 checksum not found [bytes: " + std::to_string(bytes) + "]");
   if (tail != std::string_view(reinterpret_cast<char*>(digest), size))
-    give_up(part, "the snapshot's checksum does not fit what was received; try again");
+    give_up(part, "checksum mismatch in the received snapshot; try again");
   if (fflush(file) != 0 || fsync(fileno(file)) != 0) give_up(part, "could not sync " + part + ": " + errno_text());
   fclose(file);
   if (rename(part.c_str(), path.c_str()) != 0)

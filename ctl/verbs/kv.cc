@@ -103,7 +103,7 @@ void get(Context& c) {
 // A call of its own, which a server that cannot keep the promise does not know.
 void put_keeping(Context& c) {
   const int64_t keep = c.number("keep-versions");
-  if (keep < 0) fail(kExitBadArgs, "--keep-versions is a number of revisions, or 0 to lift the limit");
+  if (keep < 0) fail(kExitBadArgs, "--keep-versions must be a number of revisions, or 0 to remove the limit");
   fairleadpb::PutRequest request;
   *request.mutable_put() = put_request(c);
   request.set_keep_versions(static_cast<uint64_t>(keep));
@@ -113,7 +113,8 @@ void put_keeping(Context& c) {
   const grpc::Status status = client.call<fairleadpb::KV>(&fairleadpb::KV::Stub::Put, request, &response, false);
   if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED)
     fail(kExitError,
-         "this endpoint has no --keep-versions: it is etcd, a gRPC proxy or an older Fairlead; nothing was written");
+         "this endpoint does not support --keep-versions (etcd, a gRPC proxy or an older Fairlead); nothing was "
+         "written");
   must(status);
   printer.put(response);
 }
@@ -284,7 +285,7 @@ void add_kv_verbs(Command& root) {
   add_get(root, get);
   add_put(root, put).flag(
       Kind::kInt, "keep-versions", "0",
-      "from now on keep only this many revisions of the key; an explicit 0 lifts the limit (Fairlead only)");
+      "from now on keep only this many revisions of the key; an explicit 0 removes the limit (Fairlead only)");
   add_del(root, del);
   root.add("compaction [options] <revision>", "Compacts the event history in etcd", compaction)
       .flag(Kind::kBool, "physical", "false", "'true' to wait for compaction to physically remove all old revisions");

@@ -86,7 +86,7 @@ bool supervise(ProcessGroup& group, const Session& session) {
   Printer printer(c);
   int64_t ttl = c.number("ttl");
   if (ttl <= 0) {
-    fprintf(stderr, "--ttl %lld is no time: %lld seconds are taken\n", static_cast<long long>(ttl),
+    fprintf(stderr, "--ttl %lld is not positive: using %lld seconds\n", static_cast<long long>(ttl),
             static_cast<long long>(kTtlSeconds));
     ttl = kTtlSeconds;
   }

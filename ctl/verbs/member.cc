@@ -141,7 +141,7 @@ void wait_for_replacement(ClientOptions options, uint64_t replaced, uint64_t suc
       answered = std::chrono::steady_clock::now();
       if (is_replaced(list, replaced, successor)) return;
     } else if (std::chrono::steady_clock::now() - answered > kOutageMax) {
-      fail(kExitError, error_text(status) + "; the replacement goes on when the cluster is back");
+      fail(kExitError, error_text(status) + "; the replacement continues when the cluster is available again");
     }
     // After a failed read the successor may be the only voter, although the list still calls it a learner.
     for (const pb::Member& m : list.members())
@@ -162,11 +162,11 @@ void check_name_is_free(Client& client, const std::string& name, const fairleadp
     if (m.name() == name &&
         std::find_first_of(urls.begin(), urls.end(), m.peerurls().begin(), m.peerurls().end()) == urls.end())
       fail(kExitBadArgs,
-           "a member at another peer URL is called " + go_quote(name) + ": give the new one another name");
+           "a member with another peer URL is already named " + go_quote(name) + ": choose a different name");
 }
 
 void replace(Context& c) {
-  if (c.args().size() != 2) fail(kExitBadArgs, "give the ID of the old member and the name of the new one");
+  if (c.args().size() != 2) fail(kExitBadArgs, "member replace requires the old member's ID and the new member's name");
   const std::string& name = c.args()[1];
   const std::string urls = c.text("peer-urls");
   if (urls.empty()) fail(kExitBadArgs, "member peer urls not provided");
@@ -176,7 +176,7 @@ void replace(Context& c) {
   Client client = make_client(c);
   Printer printer(c);
   if (printer.format() == Format::kTable || printer.format() == Format::kFields)
-    fail(kExitBadFeature, "member replace writes simple, json or protobuf");
+    fail(kExitBadFeature, "member replace supports only the output formats simple, json and protobuf");
   check_name_is_free(client, name, request);
   pb::MemberAddResponse response;
   const grpc::Status status =
@@ -225,7 +225,7 @@ void add_member_verbs(Command& root) {
           "old "
           "member. The command may be repeated. To cancel, remove the new member.")
       .flag(Kind::kString, "peer-urls", "", "comma separated peer URLs for the new member.")
-      .flag(Kind::kBool, "wait", "false", "wait until the old member has left and the new one votes");
+      .flag(Kind::kBool, "wait", "false", "wait until the old member is removed and the new one is promoted");
 }
 
 }  // namespace fairlead::ctl

@@ -19,7 +19,7 @@ constexpr int kReportSeconds = 30;
 
 [[noreturn]] void fail_mirror_loop() {
   fail(kExitBadArgs,
-       "the destination is the source, so the mirror would copy its own writes. Name another cluster, or a "
+       "the destination is the source, so the mirror would copy its own writes. Use another cluster, or a "
        "--dest-prefix outside --prefix");
 }
 

@@ -143,7 +143,7 @@ class Planner {
   void check(const grpc::Status& status) {
     if (is_compacted(status)) fail_if_a_key_lacks_history();
     if (is_compacted(status))
-      fail(kExitError, "revision " + std::to_string(to_) + " has been compacted: the oldest that is left is " +
+      fail(kExitError, "revision " + std::to_string(to_) + " has been compacted: the oldest available revision is " +
                            std::to_string(oldest_revision()) + ". Nothing was written. A backup may have older data");
     must(status);
   }
@@ -179,7 +179,8 @@ class Planner {
     std::vector<Bulk::Found> then = bulk_.read(suspects_, to_, check_);
     const std::vector<Bulk::Found> now = bulk_.read(suspects_, plan_.from, check_);
     for (size_t i = 0; i < suspects_.size(); ++i) {
-      if (!then[i]) fail(kExitError, go_quote(suspects_[i]) + " is listed at the revision, but cannot be read there");
+      if (!then[i])
+        fail(kExitError, go_quote(suspects_[i]) + " is listed at the target revision, but cannot be read there");
       compare(*then[i], now[i]);
     }
     suspects_.clear();
@@ -209,7 +210,7 @@ class Planner {
   void add(Change change) {
     plan_.bytes += change.bytes();
     if (plan_.bytes > kPlanBytesMax)
-      fail(kExitError, "more than 1 GiB differs. Nothing was written. Roll back longer prefixes, one after the other");
+      fail(kExitError, "the changes exceed 1 GiB. Nothing was written. Roll back narrower prefixes one at a time");
     plan_.changes.push_back(std::move(change));
   }
 
@@ -226,11 +227,9 @@ class Planner {
 };
 
 void check_flags(const Context& c) {
-  if (c.on("all-keys") && c.given("prefix"))
-    fail(kExitBadArgs, "--prefix and --all-keys contradict each other: give one");
+  if (c.on("all-keys") && c.given("prefix")) fail(kExitBadArgs, "--prefix and --all-keys are mutually exclusive");
   // An unset variable of a script must not roll back the whole store.
-  if (!c.on("all-keys") && c.text("prefix").empty())
-    fail(kExitBadArgs, "give a --prefix that is not empty, or --all-keys");
+  if (!c.on("all-keys") && c.text("prefix").empty()) fail(kExitBadArgs, "specify a non-empty --prefix, or --all-keys");
   if (c.number("to-rev") < 1)
     fail(kExitBadArgs, "--to-rev needs a revision of 1 or more; `get -w json` shows revisions");
 }
@@ -300,19 +299,19 @@ void report(const Context& c, const Plan& plan, const WriteOutcome& outcome, boo
     return;
   }
   if (plan.changes.empty() && plan.unchanged == 0 && plan.lease_gone.empty() && plan.leased.empty()) {
-    printf("No key has this prefix, neither now nor at revision %lld.\n", to);
+    printf("No key has this prefix, either now or at revision %lld.\n", to);
     return;
   }
   printf("%s to revision %lld: %zu put, %zu deleted, %zu unchanged.\n",
          dry                  ? "Would roll back"
          : outcome.complete() ? "Rolled back"
-                              : "Rolled back in part",
+                              : "Partially rolled back",
          to, outcome.put, outcome.deleted, plan.unchanged);
   if (!plan.leased.empty())
     printf("Skipped because of a live lease: %s. --include-leased rolls them back too, which can break locks.\n",
            some_keys(plan.leased).c_str());
   if (!plan.lease_gone.empty())
-    printf("Not written back, because the lease is gone: %s. --revive writes them without a lease.\n",
+    printf("Skipped because the lease has expired or was revoked: %s. --revive restores them without a lease.\n",
            some_keys(plan.lease_gone).c_str());
 }
 
@@ -338,17 +337,17 @@ void rollback(Context& c) {
 }  // namespace
 
 void add_rollback_verb(Command& root) {
-  root.add("rollback --prefix <prefix> --to-rev <revision>", "Writes a prefix back as it was at a revision", rollback)
+  root.add("rollback --prefix <prefix> --to-rev <revision>", "Reverts a prefix to an earlier revision", rollback)
       .describe(
-          "Writes a prefix back as it was at a revision, by new puts and deletes of the keys that differ.\n"
-          "A key that somebody else writes meanwhile keeps that write.\n"
+          "Reverts a prefix to an earlier revision by putting and deleting the keys that differ.\n"
+          "Keys that another client writes concurrently are skipped.\n"
           "After an interruption, run it again. That also rolls back what was written since.")
-      .flag(Kind::kString, "prefix", "", "the keys to roll back")
-      .flag(Kind::kBool, "all-keys", "false", "rolls back the whole keyspace")
-      .flag(Kind::kInt, "to-rev", "0", "the revision to go back to")
-      .flag(Kind::kBool, "revive", "false", "writes keys whose lease is gone too, without a lease")
-      .flag(Kind::kBool, "include-leased", "false", "also changes keys of live leases, such as those of locks")
-      .flag(Kind::kBool, "dry-run", "false", "lists the changes and writes nothing")
+      .flag(Kind::kString, "prefix", "", "prefix of the keys to roll back")
+      .flag(Kind::kBool, "all-keys", "false", "roll back the entire keyspace")
+      .flag(Kind::kInt, "to-rev", "0", "revision to roll back to")
+      .flag(Kind::kBool, "revive", "false", "also restore keys whose lease no longer exists, without a lease")
+      .flag(Kind::kBool, "include-leased", "false", "also change keys attached to live leases, such as locks")
+      .flag(Kind::kBool, "dry-run", "false", "list the changes without writing anything")
       .exact_arguments(0);
 }
 

@@ -40,14 +40,14 @@ std::string straight_quotes(std::string_view line) {
 
 const char* kComparison =
     "A comparison is TARGET(\"KEY\") OPERATOR \"VALUE\", for example: mod(\"key1\") > \"0\"\n"
-    "  targets: value, version, create, mod, lease; operators, with blanks around them: = (not ==), !=, <, >\n"
+    "  targets: value, version, create, mod, lease; operators, with spaces around them: = (not ==), !=, <, >\n"
     "An empty line ends the comparisons; the requests follow it.\n";
 const char* kRequest =
-    "A request is `put KEY VALUE`, `get KEY [RANGE_END]` or `del KEY [RANGE_END]`, with the flags of these verbs.\n"
-    "Comparisons stand before the first empty line.\n";
+    "A request is `put KEY VALUE`, `get KEY [RANGE_END]` or `del KEY [RANGE_END]`, with the flags of these commands.\n"
+    "Comparisons must precede the first empty line.\n";
 const char* kLists =
-    "There are three lists, and an empty line ends each, the last one too:\n"
-    "comparisons, requests if all of them hold, requests if one does not.\n";
+    "A transaction has three sections, each terminated by an empty line:\n"
+    "comparisons, success requests and failure requests.\n";
 
 std::string detail;  // of the error in the line that is read: a flag that is none
 
