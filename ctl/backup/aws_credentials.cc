@@ -7,10 +7,11 @@
 #include <ctime>
 #include <nlohmann/json.hpp>
 
+#include "base/http/client.h"
 #include "base/url.h"
 #include "ctl/backup/aws_config.h"
+#include "ctl/backup/aws_protocol.h"
 #include "ctl/backup/reason.h"
-#include "ctl/backup/xml.h"
 
 namespace fairlead::backup {
 namespace {
@@ -62,7 +63,8 @@ Result<Credentials> from_process(const Profile& profile) {
 
 class CredentialChain {
  public:
-  CredentialChain(std::string region, const std::string& ca_file) : region_(std::move(region)), http_(ca_file) {}
+  CredentialChain(std::string region, const std::string& ca_file)
+      : region_(std::move(region)), http_({.ca = {.file = ca_file}}) {}
 
   Result<Credentials> find() {
     if (!variable({"AWS_ACCESS_KEY_ID"}).empty()) return from_variables();
@@ -131,14 +133,14 @@ class CredentialChain {
     form += "&Version=2011-06-15" + parameter("RoleArn", profile.get("role_arn")) +
             parameter("RoleSessionName", session.empty() ? "fairleadctl" : session) +
             parameter("DurationSeconds", profile.get("duration_seconds"));
-    HttpRequest request{.method = "POST",
-                        .url = sts_url_,
-                        .headers = {{"content-type", "application/x-www-form-urlencoded"}},
-                        .body = form,
-                        .url_setting = "AWS_ENDPOINT_URL_STS"};
+    http::Request request{.method = "POST",
+                          .url = sts_url_,
+                          .proxy = std::nullopt,
+                          .headers = {{"content-type", "application/x-www-form-urlencoded"}},
+                          .body = form};
     if (caller != nullptr) request = signed_request(request, *caller, region_, "sts", time(nullptr));
     const std::string source = "STS at " + sts_url_ + " (role " + profile.get("role_arn") + ")";
-    ASSIGN_OR_RETURN(const std::string xml, fetch(request, source));
+    ASSIGN_OR_RETURN(const std::string xml, fetch(request, source, "AWS_ENDPOINT_URL_STS"));
     return checked({xml_text(xml, "AccessKeyId"), xml_text(xml, "SecretAccessKey"), xml_text(xml, "SessionToken")},
                    "the response of " + source, xml_text(xml, "Expiration"));
   }
@@ -146,9 +148,7 @@ class CredentialChain {
   Result<Credentials> from_container() {
     constexpr const char* kFullUri = "AWS_CONTAINER_CREDENTIALS_FULL_URI";
     const std::string relative = variable({"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"});
-    HttpRequest request{.url = relative.empty() ? variable({kFullUri}) : "http://169.254.170.2" + relative,
-                        .use_proxy = false,
-                        .url_setting = kFullUri};
+    http::Request request{.url = relative.empty() ? variable({kFullUri}) : "http://169.254.170.2" + relative};
     if (request.url.empty())
       return failure(Reason::kAccessDenied,
                      "no credentials found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, select a profile "
@@ -161,14 +161,14 @@ class CredentialChain {
     }
     if (!token.empty()) request.headers["authorization"] = token;
     const std::string source = "the container credentials endpoint";
-    ASSIGN_OR_RETURN(const std::string json, fetch(request, source));
+    ASSIGN_OR_RETURN(const std::string json, fetch(request, source, kFullUri));
     return from_json_text(json, "Token", source);
   }
 
-  Result<std::string> fetch(HttpRequest request, const std::string& source) {
-    request.deadline = kCredentialDeadline;
-    request.reply_bytes_max = kCredentialBytesMax;
-    ASSIGN_OR_RETURN(HttpReply reply, http_.send(request));
+  Result<std::string> fetch(http::Request request, const std::string& source, const char* url_setting) {
+    request.deadline = http::Clock::now() + kCredentialDeadline;
+    request.response_bytes_max = kCredentialBytesMax;
+    ASSIGN_OR_RETURN(http::Response reply, send_request(http_, request, url_setting));
     if (reply.status == 200) return std::move(reply.body);
     const std::string code = xml_text(reply.body, "Code");
     const bool temporary =
@@ -180,7 +180,7 @@ class CredentialChain {
   }
 
   std::string region_, sts_url_;
-  HttpClient http_;
+  http::Client http_;
 };
 
 }  // namespace

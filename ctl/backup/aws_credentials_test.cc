@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "ctl/backup/aws_protocol.h"
 #include "ctl/backup/reason.h"
 
 namespace fairlead::backup {
@@ -32,7 +33,8 @@ TEST(AwsCredentials, ATokenIsNotSentToOtherHostsInPlainText) {
 }
 
 TEST(AwsCredentials, AnExpirationMayHaveFractionsAndAZone) {
-  for (const char* text : {"1970-01-02T00:00:00Z", "1970-01-02T00:00:00.123Z", "1970-01-02T02:00:00.5+02:00"})
+  for (const char* text : {"1970-01-02T00:00:00Z", "1970-01-02T00:00:00.123Z", "1970-01-02T02:00:00.5+02:00",
+                           "1970-01-02T02:00:00+0200", "1970-01-02T00:00:00"})
     EXPECT_EQ(iso_time(text), 86400) << text;
   EXPECT_EQ(iso_time(""), 0);
 }

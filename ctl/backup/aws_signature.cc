@@ -6,6 +6,7 @@
 #include <array>
 #include <map>
 
+#include "base/http/client.h"
 #include "base/url.h"
 #include "ctl/backup/checksum.h"
 #include "ctl/backup/manifest.h"
@@ -49,14 +50,13 @@ std::string url_encoded(std::string_view text, bool slashes_too) {
   return out;
 }
 
-HttpRequest signed_request(HttpRequest request, const Credentials& credentials, const std::string& region,
-                           const std::string& service, int64_t now) {
+http::Request signed_request(http::Request request, const Credentials& credentials, const std::string& region,
+                             const std::string& service, int64_t now) {
   const std::string& url = request.url;
   const size_t path = url.find('/', url.find("://") + 3);
   CHECK(path != std::string::npos);
   const size_t path_end = std::min(url.find('?', path), url.size());
-  std::string time = rfc3339(now);
-  std::erase_if(time, [](char c) { return c == '-' || c == ':'; });
+  const std::string time = compact_time(now);
   const std::string body_hash = sha256_hex(request.body);
 
   request.headers["host"] = host_header(url.substr(0, path));

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "ctl/backup/http.h"
+#include "base/http/client.h"
 
 namespace fairlead::backup {
 
@@ -21,7 +21,7 @@ struct Credentials {
 std::string url_encoded(std::string_view text, bool slashes_too);
 
 // Adds the headers that authenticate the request. Its URL must have a path and be encoded, with the query sorted.
-HttpRequest signed_request(HttpRequest request, const Credentials& credentials, const std::string& region,
-                           const std::string& service, int64_t now);
+http::Request signed_request(http::Request request, const Credentials& credentials, const std::string& region,
+                             const std::string& service, int64_t now);
 
 }  // namespace fairlead::backup

@@ -1,6 +1,8 @@
 #include "ctl/backup/key.h"
 
 #include <openssl/core_names.h>
+#include <openssl/crypto.h>
+#include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/kdf.h>
 #include <openssl/params.h>
@@ -16,24 +18,6 @@
 #include "ctl/backup/reason.h"
 
 namespace fairlead::backup {
-namespace {
-
-std::optional<std::string> decode_hex(std::string_view text) {
-  if (text.size() % 2 != 0) return {};
-  std::string out;
-  for (size_t i = 0; i < text.size(); i += 2) {
-    int byte = 0;
-    for (char c : text.substr(i, 2)) {
-      const char small = c >= 'A' && c <= 'F' ? static_cast<char>(c - 'A' + 'a') : c;
-      if ((small < '0' || small > '9') && (small < 'a' || small > 'f')) return {};
-      byte = byte * 16 + (small <= '9' ? small - '0' : small - 'a' + 10);
-    }
-    out += static_cast<char>(byte);
-  }
-  return out;
-}
-
-}  // namespace
 
 std::string Key::id() const { return derive(bytes, "", "fairlead backup key id").substr(0, kKeyIdBytes); }
 std::string Key::id_text() const { return hex_of(id()); }
@@ -41,7 +25,11 @@ std::string Key::id_text() const { return hex_of(id()); }
 Result<Key> parse_key(std::string_view text) {
   if (text.size() == kKeyBytes) return Key{std::string(text)};
   const std::string_view plain = trimmed(text);
-  if (std::optional<std::string> bytes = decode_hex(plain); bytes && bytes->size() == kKeyBytes) return Key{*bytes};
+  std::array<unsigned char, kKeyBytes> decoded{};
+  if (size_t size = 0; OPENSSL_hexstr2buf_ex(decoded.data(), kKeyBytes, &size, std::string(plain).c_str(), 0) == 1 &&
+                       size == kKeyBytes && plain.size() == 2 * size)
+    return Key{{decoded.begin(), decoded.end()}};
+  ERR_clear_error();
   for (bool url : {false, true})
     if (std::optional<std::string> bytes = decode_base64(plain, {.url = url, .padding = Base64::Padding::kOptional});
         bytes && bytes->size() == kKeyBytes)

@@ -5,42 +5,30 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text.h"
+#include "base/time.h"
 #include "ctl/backup/reason.h"
 
 namespace fairlead::backup {
 namespace {
 
 using Json = nlohmann::ordered_json;
-constexpr const char* kRfc3339 = "%Y-%m-%dT%H:%M:%SZ";
 
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
-std::string time_text(int64_t seconds, const char* format) {
-  const time_t time = seconds;
-  std::tm parts{};
-  gmtime_r(&time, &parts);
-  std::string out(32, '\0');
-  out.resize(strftime(out.data(), out.size(), format, &parts));
-  return out;
-}
-
-Result<int64_t> parse_time(const std::string& text) {
-  std::tm parts{};
-  const char* end = strptime(text.c_str(), kRfc3339, &parts);
-  if (end == nullptr || *end != '\0') return failure(Reason::kDamaged, "'" + text + "' is no time");
-  return timegm(&parts);
-}
-
 }  // namespace
 
-std::string rfc3339(int64_t seconds) { return time_text(seconds, kRfc3339); }
+std::string compact_time(int64_t seconds) {
+  std::string text = format_rfc3339({seconds});
+  std::erase_if(text, [](char c) { return c == '-' || c == ':'; });
+  return text;
+}
 
 std::string to_json(const Manifest& m) {
   Json json = {{"format", kManifestFormat},
                {"name", m.name},
                {"clusterID", hex(m.cluster_id)},
                {"revision", m.revision},
-               {"created", rfc3339(m.created)},
+               {"created", format_rfc3339({m.created})},
                {"serverVersion", m.server_version},
                {"snapshot", {{"bytes", m.snapshot_bytes}, {"sha256", m.snapshot_sha256}}},
                {"object", {{"bytes", m.object_bytes}, {"sha256", m.object_sha256}}},
@@ -59,7 +47,9 @@ Result<Manifest> parse_manifest(std::string_view text) {
     m.name = json.at("name").get<std::string>();
     m.cluster_id = std::stoull(json.at("clusterID").get<std::string>(), nullptr, 16);
     m.revision = json.at("revision").get<int64_t>();
-    ASSIGN_OR_RETURN(m.created, parse_time(json.at("created").get<std::string>()));
+    const std::optional<Timestamp> created = parse_rfc3339(json.at("created").get<std::string>());
+    if (!created) return failure(Reason::kDamaged, "invalid creation time " + json.at("created").dump());
+    m.created = created->seconds;
     m.server_version = json.at("serverVersion").get<std::string>();
     m.snapshot_bytes = json.at("snapshot").at("bytes").get<uint64_t>();
     m.snapshot_sha256 = json.at("snapshot").at("sha256").get<std::string>();
@@ -77,8 +67,7 @@ Result<Manifest> parse_manifest(std::string_view text) {
 }
 
 std::string object_name(const Manifest& m) {
-  return time_text(m.created, "%Y%m%dT%H%M%SZ") + "-r" + std::to_string(m.revision) + ".db.zst" +
-         (m.encryption.empty() ? "" : ".enc");
+  return compact_time(m.created) + "-r" + std::to_string(m.revision) + ".db.zst" + (m.encryption.empty() ? "" : ".enc");
 }
 
 bool is_object_name(std::string_view name) {

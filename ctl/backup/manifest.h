@@ -36,7 +36,7 @@ std::string to_json(const Manifest& manifest);
 // Fails with kDamaged, or with kUnsupported for a newer format.
 Result<Manifest> parse_manifest(std::string_view text);
 
-std::string rfc3339(int64_t seconds);  // "2026-12-20T22:34:55Z"
+std::string compact_time(int64_t seconds);  // "20261220T223455Z"
 
 std::string object_name(const Manifest& manifest);  // returns the base name
 bool is_object_name(std::string_view name);         // whether object_name() can return this name

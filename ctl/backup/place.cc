@@ -8,6 +8,7 @@
 #include <initializer_list>
 
 #include "ctl/backup/aws_config.h"
+#include "ctl/backup/aws_protocol.h"
 #include "ctl/backup/folder_store.h"
 #include "ctl/backup/reason.h"
 

@@ -1,8 +1,7 @@
 #include "base/retention.h"
+#include "base/time.h"
 
 #include <gtest/gtest.h>
-
-#include "ctl/backup/manifest.h"
 
 namespace fairlead::backup {
 namespace {
@@ -18,7 +17,7 @@ std::string kept(const std::vector<int64_t>& times, const Retention& rules) {
 }
 
 TEST(Retention, TheNewestStaysWhateverTheRules) {
-  EXPECT_EQ(rfc3339(kMonday), "2026-12-21T00:00:00Z");
+  EXPECT_EQ(format_rfc3339({kMonday}), "2026-12-21T00:00:00Z");
   EXPECT_EQ(kept({}, {}), "");
   EXPECT_EQ(kept({5}, {}), "1");
   EXPECT_EQ(kept({5, 7, 6}, {}), "010");

@@ -5,9 +5,9 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "ctl/backup/manifest.h"
+#include "base/time.h"
+#include "ctl/backup/aws_protocol.h"
 #include "ctl/backup/reason.h"
-#include "ctl/backup/xml.h"
 
 namespace fairlead::backup {
 namespace {
@@ -19,9 +19,9 @@ bool one_of(std::string_view code, std::initializer_list<std::string_view> all) 
 }
 
 Status skewed(const S3Answer& a) {
-  std::string store = a.store_time >= 0 ? rfc3339(a.store_time) : xml_text(a.body, "ServerTime");
+  std::string store = a.store_time >= 0 ? format_rfc3339({a.store_time}) : xml_text(a.body, "ServerTime");
   return failure(Reason::kClockSkewed, "the object store rejected the request because of clock skew: local time " +
-                                           rfc3339(a.local_time) + ", server time " +
+                                           format_rfc3339({a.local_time}) + ", server time " +
                                            (store.empty() ? "unknown" : store) + ". Synchronize the clocks");
 }
 
@@ -49,7 +49,7 @@ bool s3_busy(int status, const std::string& body) {
       one_of(xml_text(body, "Code"), {"RequestTimeout", "SlowDown", "OperationAborted", "ConditionalRequestConflict"}))
     return true;
   // The completion of an upload may report an error under status 200.
-  const bool failed = status >= 500 || (status == 200 && !xml_elements(body, "Error").empty());
+  const bool failed = status >= 500 || (status == 200 && !parse_xml(body).select_nodes("//Error").empty());
   return failed && !s3_not_implemented(status, body) && status != kNoRoom &&
          !one_of(xml_text(body, "Code"), {"XMinioStorageFull", "QuotaExceeded", "XMinioAdminBucketQuotaExceeded",
                                           "PreconditionFailed", "AccessDenied"});

@@ -7,16 +7,18 @@
 #include <ctime>
 #include <random>
 #include <set>
+#include <sstream>
 #include <thread>
 #include <utility>
 
+#include "base/http/client.h"
 #include "base/text.h"
 #include "base/url.h"
 #include "ctl/backup/aws_config.h"
+#include "ctl/backup/aws_protocol.h"
 #include "ctl/backup/checksum.h"
 #include "ctl/backup/reason.h"
 #include "ctl/backup/s3_error.h"
-#include "ctl/backup/xml.h"
 
 namespace fairlead::backup {
 namespace {
@@ -27,6 +29,7 @@ constexpr int kTries = 6;
 constexpr milliseconds kFirstWait{250};  // doubles with each retry, for 8 s in total
 constexpr milliseconds kDeadline{30'000};
 constexpr milliseconds kPatientDeadline{600'000};
+constexpr std::chrono::seconds kStallTimeout{30};
 constexpr uint64_t kBytesPerMilliMin = 64;  // the slowest supported transfer rate
 constexpr uint64_t kRangeBytes = 8 << 20;
 constexpr int kKeysMax = 1000;
@@ -34,7 +37,7 @@ constexpr uint64_t kPartsMax = 10'000;
 constexpr const char* kEncryptionHeader = "x-amz-server-side-encryption";
 
 // Buckets with Object Lock require a checksum, and this is the one that every store accepts.
-void add_content_md5(HttpRequest& request) {
+void add_content_md5(http::Request& request) {
   std::array<unsigned char, 16> md5{};
   if (EVP_Q_digest(nullptr, "MD5", "-fips", request.body.data(), request.body.size(), md5.data(), nullptr) == 1)
     request.headers["content-md5"] = base64(std::string(md5.begin(), md5.end()));
@@ -46,9 +49,9 @@ void wait_before_try(int number) {
   std::this_thread::sleep_for(base + milliseconds(random() % static_cast<uint64_t>(base.count() / 4 + 1)));
 }
 
-bool success(const HttpReply& r) {
+bool success(const http::Response& r) {
   // Some operations send status 200 first and report a failure in the body.
-  return r.status >= 200 && r.status < 300 && xml_elements(r.body, "Error").empty();
+  return r.status >= 200 && r.status < 300 && parse_xml(r.body).select_nodes("//Error").empty();
 }
 
 // This is not kDamaged, which would make a restore skip a good backup for an older one.
@@ -77,11 +80,11 @@ S3Store::S3Store(S3Settings settings, std::string bucket, CredentialCache::Sourc
     : settings_(std::move(settings)),
       bucket_(std::move(bucket)),
       credentials_(std::move(credentials)),
-      http_(settings_.ca_file) {}
+      http_({.ca = {.file = settings_.ca_file}}) {}
 S3Store::~S3Store() = default;
 
-Result<HttpReply> S3Store::send(const Call& call) {
-  HttpRequest request{
+Result<http::Response> S3Store::send(const Call& call) {
+  http::Request request{
       .method = call.method, .url = bucket_url(settings_, bucket_), .headers = call.headers, .body = call.body};
   // A bucket in the host's name has "/" for its path.
   const bool in_host = request.url.find('/', request.url.find("://") + 3) == std::string::npos;
@@ -89,15 +92,17 @@ Result<HttpReply> S3Store::send(const Call& call) {
   if (!call.query.empty()) request.url += "?" + call.query;
   if (call.method == "PUT" || call.method == "POST") request.headers["content-type"] = "application/octet-stream";
   if (call.method == "PUT") add_content_md5(request);
-  request.reply_bytes_max += call.reply_bytes;
-  request.deadline = call.patient ? kPatientDeadline
-                                  : kDeadline + milliseconds((call.body.size() + call.reply_bytes) / kBytesPerMilliMin);
-  request.patient = call.patient;
+  request.response_bytes_max += call.reply_bytes;
+  request.proxy = std::nullopt;
+  if (!call.patient) request.stall_timeout = kStallTimeout;
   ASSIGN_OR_RETURN(const Credentials credentials, credentials_.get(time(nullptr)));
-  return http_.send(signed_request(std::move(request), credentials, settings_.region, "s3", time(nullptr)));
+  const milliseconds transfer_time((call.body.size() + call.reply_bytes) / kBytesPerMilliMin);
+  request.deadline = http::Clock::now() + (call.patient ? kPatientDeadline : kDeadline + transfer_time);
+  return send_request(http_, signed_request(std::move(request), credentials, settings_.region, "s3", time(nullptr)),
+                      "--s3-endpoint or AWS_ENDPOINT_URL");
 }
 
-Result<bool> S3Store::adapt_to(const HttpReply& reply) {
+Result<bool> S3Store::adapt_to(const http::Response& reply) {
   if (s3_credentials_expired(reply.body)) return credentials_.renew(time(nullptr));
   if (settings_.addressing_style != "auto" || !s3_requires_virtual_host(reply.body)) return false;
   settings_.addressing_style = "virtual";
@@ -107,7 +112,7 @@ Result<bool> S3Store::adapt_to(const HttpReply& reply) {
 Result<S3Store::Answer> S3Store::ask(const Call& call) {
   bool repeated = false;
   for (int number = 1;; number++) {
-    Result<HttpReply> reply = send(call);
+    Result<http::Response> reply = send(call);
     const bool last = number == kTries;
     Status error = reply.status();
     if (reply.is_ok()) {
@@ -124,15 +129,15 @@ Result<S3Store::Answer> S3Store::ask(const Call& call) {
   }
 }
 
-Headers S3Store::encryption_headers() const {
-  Headers headers;
+http::Headers S3Store::encryption_headers() const {
+  http::Headers headers;
   if (!settings_.encryption.empty()) headers[kEncryptionHeader] = settings_.encryption;
   if (!settings_.kms_key_id.empty()) headers["x-amz-server-side-encryption-aws-kms-key-id"] = settings_.kms_key_id;
   return headers;
 }
 
-Status S3Store::error_of(const HttpReply& reply) const {
-  return s3_error({reply.status, reply.body, http_time(reply.header("date")), time(nullptr), bucket_, settings_.region,
+Status S3Store::error_of(const http::Response& reply) const {
+  return s3_error({reply.status, reply.body, reply.date(), time(nullptr), bucket_, settings_.region,
                    reply.header("x-amz-bucket-region")});
 }
 
@@ -174,11 +179,12 @@ Result<std::vector<Object>> S3Store::list_page(const std::string& prefix, int ke
   ASSIGN_OR_RETURN(const Answer answer, must({.query = from + "list-type=2&max-keys=" + std::to_string(keys_max) +
                                                        "&prefix=" + url_encoded(prefix, true)}));
   std::vector<Object> out;
-  for (std::string_view item : xml_elements(answer.reply.body, "Contents"))
-    out.push_back({xml_text(item, "Key"), strtoull(xml_text(item, "Size").c_str(), nullptr, 10),
-                   iso_time(xml_text(item, "LastModified"))});
-  const bool truncated = xml_text(answer.reply.body, "IsTruncated") == "true";
-  token = truncated ? xml_text(answer.reply.body, "NextContinuationToken") : "";
+  const pugi::xml_document xml = parse_xml(answer.reply.body);
+  for (const pugi::xml_node item : xml.document_element().children("Contents"))
+    out.push_back(
+        {item.child_value("Key"), item.child("Size").text().as_ullong(), iso_time(item.child_value("LastModified"))});
+  const bool truncated = xml.document_element().child("IsTruncated").text().as_bool();
+  token = truncated ? xml.document_element().child_value("NextContinuationToken") : "";
   // find() asks for one key and needs no next page.
   if (truncated && token.empty() && keys_max > 1)
     return protocol_error("truncated the listing of " + url(prefix) + " without a continuation token");
@@ -214,7 +220,7 @@ Status S3Store::get(const std::string& name, Sink& to) {
     const std::string range = "bytes=" + std::to_string(at) + "-" + std::to_string(at + kRangeBytes - 1);
     ASSIGN_OR_RETURN(const Answer answer,
                      ask({.name = name, .headers = {{"range", range}}, .reply_bytes = kRangeBytes}));
-    const HttpReply& reply = answer.reply;
+    const http::Response& reply = answer.reply;
     constexpr int kPartial = 206, kNoSuchRange = 416;
     if (reply.status == kNoSuchRange && at == 0) return {};  // empty
     if (reply.status < 200 || reply.status >= 300) return error_of(reply);
@@ -256,13 +262,18 @@ class S3Upload : public Sink {
       return store_.write_once({.method = "PUT", .name = name_, .headers = store_.encryption_headers(), .body = part_},
                                part_.size());
     RETURN_IF_ERROR(send_part());
-    std::string list = "<CompleteMultipartUpload xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">";
-    for (size_t i = 0; i < tags_.size(); i++)
-      list += "<Part><PartNumber>" + std::to_string(i + 1) + "</PartNumber><ETag>" + xml_escaped(tags_[i]) +
-              "</ETag></Part>";
-    list += "</CompleteMultipartUpload>";
+    pugi::xml_document xml;
+    pugi::xml_node root = xml.append_child("CompleteMultipartUpload");
+    root.append_attribute("xmlns") = "http://s3.amazonaws.com/doc/2006-03-01/";
+    for (size_t i = 0; i < tags_.size(); i++) {
+      pugi::xml_node part = root.append_child("Part");
+      part.append_child("PartNumber").text() = i + 1;
+      part.append_child("ETag").text() = tags_[i].c_str();
+    }
+    std::ostringstream list;
+    root.print(list, "", pugi::format_raw);
     RETURN_IF_ERROR(store_.write_once(
-        {.method = "POST", .name = name_, .query = "uploadId=" + id_, .body = list, .patient = true}, bytes_));
+        {.method = "POST", .name = name_, .query = "uploadId=" + id_, .body = list.view(), .patient = true}, bytes_));
     id_.clear();
     return {};
   }
@@ -315,9 +326,10 @@ Status S3Store::remove(const std::string& name) {
 Result<std::vector<std::string>> S3Store::clean(const std::string& folder, const Stale& stale, bool dry) {
   ASSIGN_OR_RETURN(const Answer answer, must({.query = "prefix=" + url_encoded(folder, true) + "&uploads="}));
   std::vector<std::string> out;
-  for (std::string_view item : xml_elements(answer.reply.body, "Upload")) {
-    const std::string name = xml_text(item, "Key"), id = xml_text(item, "UploadId");
-    if (!name.starts_with(folder) || !stale(name, iso_time(xml_text(item, "Initiated")))) continue;
+  const pugi::xml_document xml = parse_xml(answer.reply.body);
+  for (const pugi::xml_node item : xml.document_element().children("Upload")) {
+    const std::string name = item.child_value("Key"), id = item.child_value("UploadId");
+    if (!name.starts_with(folder) || !stale(name, iso_time(item.child_value("Initiated")))) continue;
     if (!dry) {
       ASSIGN_OR_RETURN(const Answer dropped,
                        ask({.method = "DELETE", .name = name, .query = "uploadId=" + url_encoded(id, true)}));

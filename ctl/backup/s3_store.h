@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 
+#include "base/http/client.h"
 #include "ctl/backup/aws_credentials.h"
 #include "ctl/backup/store.h"
 
@@ -47,23 +48,23 @@ class S3Store : public Store {
     std::string method = "GET";
     std::string name = {};   // the object name; empty for a request on the bucket
     std::string query = {};  // encoded and sorted
-    Headers headers = {};
+    http::Headers headers = {};
     std::string_view body = {};
     uint64_t reply_bytes = 0;  // the expected size of the response body
     bool patient = false;      // the server may take minutes to respond
   };
   struct Answer {
-    HttpReply reply;
+    http::Response reply;
     bool repeated = false;  // an earlier attempt may have taken effect
   };
-  Result<HttpReply> send(const Call& call);
+  Result<http::Response> send(const Call& call);
   // Renews credentials or switches the addressing style if the response requires it. Returns whether it did.
-  Result<bool> adapt_to(const HttpReply& reply);
-  Headers encryption_headers() const;
+  Result<bool> adapt_to(const http::Response& reply);
+  http::Headers encryption_headers() const;
   // Retries transient failures and returns the last response, whatever its HTTP status.
   Result<Answer> ask(const Call& call);
   Result<Answer> must(const Call& call);  // also converts an error response to a Status
-  Status error_of(const HttpReply& reply) const;
+  Status error_of(const http::Response& reply) const;
   Result<std::vector<Object>> list_page(const std::string& prefix, int keys_max, std::string& token);
   Status write_once(const Call& call, uint64_t bytes);
 
@@ -72,7 +73,7 @@ class S3Store : public Store {
   CredentialCache credentials_;
   uint64_t part_bytes_ = part_bytes(0);
   bool warned_of_encryption_ = false;
-  HttpClient http_;
+  http::Client http_;
   bool knows_if_none_match_ = true;
 };
 

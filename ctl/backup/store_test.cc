@@ -7,12 +7,12 @@
 #include <fstream>
 
 #include "ctl/backup/archive.h"
+#include "ctl/backup/aws_protocol.h"
 #include "ctl/backup/checksum.h"
 #include "ctl/backup/choice.h"
 #include "ctl/backup/folder_store.h"
 #include "ctl/backup/reason.h"
 #include "ctl/backup/s3_error.h"
-#include "ctl/backup/xml.h"
 
 namespace fairlead::backup {
 namespace {
@@ -300,13 +300,12 @@ TEST(S3, AnswersMeanReasons) {
 }
 
 TEST(Xml, ElementsAndEscapes) {
-  const std::string text = "<List><Keys>no</Keys><Key/><Key>a&amp;b&#10;&lt;&unknown;</Key><Key x=\"1\">2</Key></List>";
-  EXPECT_EQ(xml_elements(text, "Key").size(), 2U);
+  const std::string text = "<List><Keys>no</Keys><Key>a&amp;b&#10;&lt;&unknown;</Key><Key x=\"1\">2</Key></List>";
   EXPECT_EQ(xml_text(text, "Key"), "a&b\n<&unknown;");
   EXPECT_EQ(xml_text(text, "Other"), "");
-  EXPECT_EQ(xml_escaped("\"<&"), "&quot;&lt;&amp;");
-  EXPECT_TRUE(xml_elements("<Key>cut", "Key").empty());
-  EXPECT_TRUE(xml_elements("<Key", "Key").empty());
+  EXPECT_EQ(xml_text(" \n<?xml version=\"1.0\"?><Error><Code><![CDATA[a<b]]></Code></Error>", "Code"), "a<b");
+  EXPECT_EQ(xml_text("Bad Gateway", "Code"), "");
+  EXPECT_EQ(xml_text("<Key", "Key"), "");
 }
 
 }  // namespace

@@ -3,8 +3,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <charconv>
-#include <cmath>
 #include <cstdio>
 #include <cstdlib>
 #include <set>
@@ -67,37 +65,6 @@ std::string display_name(const Flag& flag) {
 
 }  // namespace
 
-bool parse_duration(std::string_view text, int64_t& nanos) {
-  bool negative = text.starts_with('-');
-  if (negative || text.starts_with('+')) text.remove_prefix(1);
-  if (text == "0") return nanos = 0, true;
-  if (text.empty()) return false;
-  double total = 0;
-  while (!text.empty()) {
-    size_t n = text.find_first_not_of("0123456789.");
-    if (n == 0 || n == std::string_view::npos) return false;
-    double value = 0;
-    auto [end, error] = std::from_chars(text.data(), text.data() + n, value);
-    if (error != std::errc() || end != text.data() + n) return false;
-    text.remove_prefix(n);
-    struct Unit {
-      std::string_view name;
-      double nanos;
-    };
-    static const Unit kUnits[] = {{"ns", 1},   {"us", 1e3}, {"\xc2\xb5s", 1e3}, {"\xce\xbcs", 1e3},
-                                  {"ms", 1e6}, {"s", 1e9},  {"m", 60e9},        {"h", 3600e9}};
-    const Unit* unit = nullptr;
-    for (const Unit& u : kUnits)
-      if (text.starts_with(u.name) && (!unit || u.name.size() > unit->name.size())) unit = &u;
-    if (!unit) return false;
-    total += value * unit->nanos;
-    text.remove_prefix(unit->name.size());
-  }
-  if (total >= 9.2e18) return false;  // more than 64 bits of nanoseconds hold
-  nanos = static_cast<int64_t>(std::llround(negative ? -total : total));
-  return true;
-}
-
 std::string assign(Flag& flag, const std::string& value) {
   auto bad = [&](const std::string& why) {
     return "invalid argument " + go_quote(value) + " for " + go_quote(display_name(flag)) + " flag: " + why;
@@ -121,12 +88,10 @@ std::string assign(Flag& flag, const std::string& value) {
       flag.value = std::to_string(n);
       break;
     }
-    case Kind::kDuration: {
-      int64_t nanos = 0;
-      if (!parse_duration(value, nanos)) return bad("time: invalid duration " + go_quote(value));
+    case Kind::kDuration:
+      if (!parse_duration(value)) return bad("time: invalid duration " + go_quote(value));
       flag.value = value;
       break;
-    }
     case Kind::kList:
       // Given again, a list grows.
       flag.value = flag.changed ? flag.value + "," + value : value;
@@ -146,11 +111,7 @@ std::string Context::text(std::string_view flag) const {
 }
 bool Context::on(std::string_view flag) const { return text(flag) == "true"; }
 int64_t Context::number(std::string_view flag) const { return atoll(text(flag).c_str()); }
-int64_t Context::nanos(std::string_view flag) const {
-  int64_t n = 0;
-  parse_duration(text(flag), n);
-  return n;
-}
+int64_t Context::nanos(std::string_view flag) const { return parse_duration(text(flag)).value_or(0); }
 std::vector<std::string> Context::list(std::string_view flag) const {
   std::string all = text(flag);
   return all.empty() ? std::vector<std::string>() : split(all, ',');

@@ -114,7 +114,5 @@ class Command {
 std::string environment_name(const std::string& prefix, const Flag& flag);  // ETCDCTL_DIAL_TIMEOUT
 // "" or why the value does not fit the flag, in pflag's words.
 std::string assign(Flag& flag, const std::string& value);
-// Go's time.ParseDuration; false where it does not parse.
-bool parse_duration(std::string_view text, int64_t& nanos);
 
 }  // namespace fairlead::ctl

@@ -91,12 +91,9 @@ TEST(Command, SaysWhatIsWrong) {
 }
 
 TEST(Duration, AsGoParsesIt) {
-  int64_t n = 0;
-  EXPECT_TRUE(parse_duration("1m0.5s", n));
-  EXPECT_EQ(n, 60'500'000'000);
-  EXPECT_TRUE(parse_duration("-3ms", n));
-  EXPECT_EQ(n, -3'000'000);
-  for (const char* bad : {"", "5", "s", "1x", "1s2", "1e3s", "300000000h"}) EXPECT_FALSE(parse_duration(bad, n)) << bad;
+  EXPECT_EQ(parse_duration("1m0.5s"), 60'500'000'000);
+  EXPECT_EQ(parse_duration("-3ms"), -3'000'000);
+  for (const char* bad : {"", "5", "s", "1x", "1s2", "1e3s", "300000000h"}) EXPECT_FALSE(parse_duration(bad)) << bad;
 }
 
 }  // namespace

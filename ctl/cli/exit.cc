@@ -62,8 +62,8 @@ void fail(int code, const std::string& message) {
   leave(code);
 }
 
-std::string errno_text() {
-  std::string text = strerror(errno);
+std::string errno_text(int number) {
+  std::string text = strerror(number);
   if (!text.empty()) text[0] = static_cast<char>(tolower(text[0]));
   return text;
 }

@@ -2,6 +2,7 @@
 // fails; nothing here runs as a library. Threads: any may end the program.
 #pragma once
 
+#include <cerrno>
 #include <functional>
 #include <string>
 
@@ -39,7 +40,7 @@ void flush_output();
 // What leave() does first, where there is something that must not be lost.
 extern void (*before_leaving)();
 
-std::string errno_text();  // as Go words it: without a capital
+std::string errno_text(int number = errno);  // as Go words it: without a capital
 std::string message_of(const Status& status);
 
 }  // namespace fairlead::ctl

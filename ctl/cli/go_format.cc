@@ -139,28 +139,6 @@ bool go_unquote(std::string_view& in, std::string& out) {
   return true;
 }
 
-std::string go_duration(int64_t nanos) {
-  if (nanos == 0) return "0s";
-  std::string sign = nanos < 0 ? "-" : "";
-  auto left = nanos < 0 ? 0 - static_cast<uint64_t>(nanos) : static_cast<uint64_t>(nanos);
-  auto fraction = [](uint64_t value, uint64_t unit) {
-    std::string text = std::to_string(value / unit);
-    uint64_t rest = value % unit;
-    if (rest == 0) return text;
-    std::string digits = std::to_string(unit + rest).substr(1);
-    while (digits.ends_with('0')) digits.pop_back();
-    return text + "." + digits;
-  };
-  if (left < 1000) return sign + std::to_string(left) + "ns";
-  if (left < 1'000'000) return sign + fraction(left, 1000) + "\xc2\xb5s";
-  if (left < 1'000'000'000) return sign + fraction(left, 1'000'000) + "ms";
-  uint64_t minutes = left / 60'000'000'000;
-  std::string seconds = fraction(left % 60'000'000'000, 1'000'000'000) + "s";
-  if (minutes == 0) return sign + seconds;
-  if (minutes < 60) return sign + std::to_string(minutes) + "m" + seconds;
-  return sign + std::to_string(minutes / 60) + "h" + std::to_string(minutes % 60) + "m" + seconds;
-}
-
 std::string go_hex16(uint64_t value) { return format("%016llx", static_cast<unsigned long long>(value)); }
 
 std::string go_bytes(uint64_t bytes) {

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/time.h"
 #include "proto/rpc.pb.h"
 
 namespace fairlead::ctl {
@@ -38,12 +39,12 @@ TEST(GoFormat, ParsesNumbers) {
 }
 
 TEST(GoFormat, Durations) {
-  EXPECT_EQ(go_duration(0), "0s");
-  EXPECT_EQ(go_duration(999), "999ns");
-  EXPECT_EQ(go_duration(1500), "1.5\xc2\xb5s");
-  EXPECT_EQ(go_duration(2'621'419), "2.621419ms");
-  EXPECT_EQ(go_duration(90'500'000'000), "1m30.5s");
-  EXPECT_EQ(go_duration(3'600'000'000'000), "1h0m0s");
+  EXPECT_EQ(format_duration(0), "0s");
+  EXPECT_EQ(format_duration(999), "999ns");
+  EXPECT_EQ(format_duration(1500), "1.5\xc2\xb5s");
+  EXPECT_EQ(format_duration(2'621'419), "2.621419ms");
+  EXPECT_EQ(format_duration(90'500'000'000), "1m30.5s");
+  EXPECT_EQ(format_duration(3'600'000'000'000), "1h0m0s");
 }
 
 TEST(GoFormat, Sizes) {

@@ -15,9 +15,9 @@
 #include <grpcpp/security/tls_certificate_provider.h>
 #include <grpcpp/security/tls_certificate_verifier.h>
 #include <grpcpp/security/tls_credentials_options.h>
-#include <openssl/pem.h>
 
 #include "base/url.h"
+#include "base/x509/x509.h"
 #include "ctl/cli/exit.h"
 #include "ctl/cli/input.h"
 #include "ctl/cli/suggest.h"
@@ -40,18 +40,8 @@ std::chrono::system_clock::time_point wall_time(Deadline deadline) {
 
 // gRPC wants a root certificate even when it verifies nothing, and a bare machine has none. This one's key is dropped.
 std::string unused_root_certificate() {
-  const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> key(EVP_PKEY_Q_keygen(nullptr, nullptr, "ED25519"),
-                                                                EVP_PKEY_free);
-  const std::unique_ptr<X509, decltype(&X509_free)> root(X509_new(), X509_free);
-  const std::unique_ptr<BIO, decltype(&BIO_free)> out(BIO_new(BIO_s_mem()), BIO_free);
-  if (!key || !root || !out) return {};
-  X509_gmtime_adj(X509_getm_notBefore(root.get()), 0);
-  X509_gmtime_adj(X509_getm_notAfter(root.get()), 0);
-  X509_set_pubkey(root.get(), key.get());
-  if (X509_sign(root.get(), key.get(), nullptr) == 0 || PEM_write_bio_X509(out.get(), root.get()) != 1) return {};
-  char* text = nullptr;
-  const long size = BIO_get_mem_data(out.get(), &text);
-  return {text, static_cast<size_t>(size)};
+  const Result<x509::KeyPair> root = x509::issue({.common_name = "unused"});
+  return root.is_ok() ? root->certificate : "";
 }
 
 constexpr const char* kClientApiVersion = "3.7";

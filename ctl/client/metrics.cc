@@ -4,6 +4,9 @@
 #include <cstdlib>
 #include <limits>
 
+#include "base/http/client.h"
+#include "ctl/client/address.h"
+
 namespace fairlead::ctl {
 namespace {
 
@@ -111,6 +114,19 @@ Metrics::Histogram Metrics::Histogram::since(const Histogram& earlier) const {
   for (auto& [bound, cumulative] : h.counts)
     if (auto found = earlier.counts.find(bound); found != earlier.counts.end()) cumulative -= found->second;
   return h;
+}
+
+http::Response fetch_metrics(const std::string& endpoint, const TlsOptions& tls, std::chrono::nanoseconds timeout) {
+  const Address address = parse_address(endpoint, wants_tls(tls));
+  const std::string host = address.unix_path.empty() ? address.text() : "localhost";
+  http::Client client({.ca = {.file = tls.cacert},
+                       .certificate = {.file = tls.cert},
+                       .key = {.file = tls.key},
+                       .server_name = tls.server_name,
+                       .skip_verify = tls.skip_verify});
+  return client.send({.url = (address.secure ? "https://" : "http://") + host + "/metrics",
+                      .unix_socket = address.unix_path,
+                      .deadline = http::Clock::now() + timeout});
 }
 
 }  // namespace fairlead::ctl

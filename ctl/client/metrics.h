@@ -7,6 +7,9 @@
 #include <string_view>
 #include <vector>
 
+#include "base/http/client.h"
+#include "ctl/client/client.h"
+
 namespace fairlead::ctl {
 
 class Metrics {
@@ -41,5 +44,8 @@ class Metrics {
  private:
   std::map<std::string, std::vector<Sample>> samples_;
 };
+
+// Sends GET /metrics to an endpoint.
+http::Response fetch_metrics(const std::string& endpoint, const TlsOptions& tls, std::chrono::nanoseconds timeout);
 
 }  // namespace fairlead::ctl

@@ -26,8 +26,8 @@ std::string url_of(const Address& address) {
 // A TLS server may also respond to a plain request, but with an error status.
 bool speaks_plain_http(Address address, Steady::time_point until) {
   address.secure = false;
-  Result<Page> page = http_get(address, {}, "/version", until);
-  return page.is_ok() && page->status == 200;
+  const Result<std::unique_ptr<Wire>> wire = Wire::open(address, {}, until);
+  return wire.is_ok() && (*wire)->serves_plain_http();
 }
 
 // Explains why a listening server closes connections. Usually only one side uses TLS.

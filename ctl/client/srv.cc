@@ -1,12 +1,9 @@
 // --discovery-srv: endpoints from DNS SRV records, _etcd-client-ssl._tcp and _etcd-client._tcp of a domain.
-#include <arpa/nameser.h>
-#include <netinet/in.h>
-#include <resolv.h>
 
 #include <algorithm>
-#include <array>
 #include <cstdio>
 
+#include "base/dns/srv.h"
 #include "ctl/cli/exit.h"
 #include "ctl/client/client.h"
 
@@ -15,23 +12,12 @@ namespace {
 
 // "scheme://host:port" for each record, best priority first. False: the name has none.
 bool look_up(const std::string& name, const std::string& scheme, std::vector<std::string>& out) {
-  std::array<unsigned char, 65536> answer;
-  int size = res_query(name.c_str(), ns_c_in, ns_t_srv, answer.data(), answer.size());
-  ns_msg message;
-  if (size <= 0 || ns_initparse(answer.data(), size, &message) != 0) return false;
-  std::vector<std::pair<int, std::string>> found;
-  for (int i = 0; i < ns_msg_count(message, ns_s_an); ++i) {
-    ns_rr record;
-    if (ns_parserr(&message, ns_s_an, i, &record) != 0 || ns_rr_type(record) != ns_t_srv || ns_rr_rdlen(record) < 7)
-      continue;
-    const unsigned char* data = ns_rr_rdata(record);
-    char host[NS_MAXDNAME];
-    if (dn_expand(ns_msg_base(message), ns_msg_end(message), data + 6, host, sizeof host) < 0) continue;
-    found.emplace_back(ns_get16(data), scheme + "://" + host + ":" + std::to_string(ns_get16(data + 4)));
-  }
-  std::stable_sort(found.begin(), found.end(), [](const auto& a, const auto& b) { return a.first < b.first; });
-  for (auto& [priority, url] : found) out.push_back(url);
-  return !found.empty();
+  Result<std::vector<dns::SrvRecord>> records = dns::look_up_srv(name);
+  if (!records.is_ok()) return false;
+  std::ranges::stable_sort(*records, {}, &dns::SrvRecord::priority);
+  for (const dns::SrvRecord& record : *records)
+    out.push_back(scheme + "://" + record.target + ":" + std::to_string(record.port));
+  return !records->empty();
 }
 
 }  // namespace

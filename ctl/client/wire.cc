@@ -1,10 +1,7 @@
 #include "ctl/client/wire.h"
 
-#include <arpa/inet.h>
-#include <fcntl.h>
 #include <netdb.h>
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <poll.h>
 #include <sys/socket.h>
@@ -12,26 +9,21 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cstdlib>
+#include <array>
 #include <cstring>
+#include <fstream>
+#include <sstream>
 
-#include "base/url.h"
+#include "base/x509/x509.h"
 
 namespace fairlead::ctl {
 namespace {
-
-Status unavailable(const std::string& text) { return {Code::kUnavailable, text}; }
 
 std::string ssl_error() {
   unsigned long code = ERR_get_error();
   ERR_clear_error();
   const char* reason = code ? ERR_reason_error_string(code) : nullptr;
   return reason ? reason : "connection closed";
-}
-
-int64_t unix_seconds(const ASN1_TIME* time) {
-  tm parts{};
-  return ASN1_TIME_to_tm(time, &parts) == 1 ? timegm(&parts) : 0;
 }
 
 std::string name_text(const X509_NAME* name) {
@@ -42,35 +34,9 @@ std::string name_text(const X509_NAME* name) {
   return {data, static_cast<size_t>(size)};
 }
 
-std::string address_text(const unsigned char* bytes, int size) {
-  char text[INET6_ADDRSTRLEN] = "";
-  inet_ntop(size == 4 ? AF_INET : AF_INET6, bytes, text, sizeof text);
-  return text;
-}
-
 Certificate describe(X509* x) {
-  Certificate c;
-  c.subject = name_text(X509_get_subject_name(x));
-  c.issuer = name_text(X509_get_issuer_name(x));
-  c.not_before = unix_seconds(X509_get0_notBefore(x));
-  c.not_after = unix_seconds(X509_get0_notAfter(x));
-  c.authority = X509_check_ca(x) == 1;
-  auto* names = static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(x, NID_subject_alt_name, nullptr, nullptr));
-  for (int i = 0; i < sk_GENERAL_NAME_num(names); ++i) {
-    const GENERAL_NAME* name = sk_GENERAL_NAME_value(names, i);
-    if (name->type == GEN_DNS)
-      c.names.emplace_back(reinterpret_cast<const char*>(ASN1_STRING_get0_data(name->d.dNSName)),
-                           static_cast<size_t>(ASN1_STRING_length(name->d.dNSName)));
-    if (name->type == GEN_IPADD)
-      c.names.push_back(address_text(ASN1_STRING_get0_data(name->d.iPAddress), ASN1_STRING_length(name->d.iPAddress)));
-  }
-  GENERAL_NAMES_free(names);
-  return c;
-}
-
-bool is_number(const std::string& host) {
-  unsigned char buffer[16];
-  return inet_pton(AF_INET, host.c_str(), buffer) == 1 || inet_pton(AF_INET6, host.c_str(), buffer) == 1;
+  return {name_text(X509_get_subject_name(x)), x509::unix_seconds(X509_get0_notBefore(x)),
+          x509::unix_seconds(X509_get0_notAfter(x)), X509_check_ca(x) == 1};
 }
 
 // What is wrong with what the server showed, for the name that was asked for.
@@ -78,8 +44,8 @@ std::string judge(SSL* ssl, const std::string& name) {
   if (long result = SSL_get_verify_result(ssl); result != X509_V_OK) return X509_verify_cert_error_string(result);
   X509* leaf = SSL_get0_peer_certificate(ssl);
   if (!leaf) return "the server presented no certificate";
-  int fits = is_number(name) ? X509_check_ip_asc(leaf, name.c_str(), 0)
-                             : X509_check_host(leaf, name.c_str(), name.size(), 0, nullptr);
+  int fits = x509::is_ip_address(name) ? X509_check_ip_asc(leaf, name.c_str(), 0)
+                                       : X509_check_host(leaf, name.c_str(), name.size(), 0, nullptr);
   return fits == 1 ? "" : "it is not valid for " + name;
 }
 
@@ -87,13 +53,10 @@ std::string judge(SSL* ssl, const std::string& name) {
 
 std::vector<Certificate> read_certificates(const std::string& file) {
   std::vector<Certificate> out;
-  std::unique_ptr<BIO, decltype(&BIO_free)> in(BIO_new_file(file.c_str(), "r"), BIO_free);
-  while (in) {
-    std::unique_ptr<X509, decltype(&X509_free)> x(PEM_read_bio_X509(in.get(), nullptr, nullptr, nullptr), X509_free);
-    if (!x) break;
-    out.push_back(describe(x.get()));
-  }
-  ERR_clear_error();  // reading past the last one is an error for OpenSSL
+  std::ostringstream pem;
+  pem << std::ifstream(file).rdbuf();
+  if (const Result<x509::Chain> chain = x509::parse_certificates(pem.view(), false); chain.is_ok())
+    for (const auto& certificate : *chain) out.push_back(describe(certificate.get()));
   return out;
 }
 
@@ -135,7 +98,6 @@ Status Wire::connect(const Address& address) {
   // A silent address holds up the next for a moment only, and stays in the race (RFC 8305).
   constexpr std::chrono::milliseconds kHeadStart{250};
   std::vector<pollfd> attempts;
-  const auto begin = Clock::now();
   for (addrinfo* next = found; fd_ < 0 && (next || !attempts.empty());) {
     if (const addrinfo* at = next ? std::exchange(next, next->ai_next) : nullptr) {
       const int fd = socket(at->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
@@ -164,7 +126,6 @@ Status Wire::connect(const Address& address) {
     attempts.erase(done);
   }
   for (const pollfd& attempt : attempts) close(attempt.fd);
-  connect_time_ = Clock::now() - begin;
   return last;
 }
 
@@ -203,7 +164,7 @@ Status Wire::shake_hands(const Address& address, const TlsOptions& tls) {
   SSL_set_verify(ssl_.get(), SSL_VERIFY_NONE, nullptr);
   SSL_set_fd(ssl_.get(), fd_);
   std::string name = !tls.server_name.empty() ? tls.server_name : address.host.empty() ? "localhost" : address.host;
-  if (!is_number(name)) SSL_set_tlsext_host_name(ssl_.get(), name.c_str());
+  if (!x509::is_ip_address(name)) SSL_set_tlsext_host_name(ssl_.get(), name.c_str());
   Status status;
   for (int n = 0; status.is_ok() && (n = SSL_connect(ssl_.get())) != 1;) status = tls_failed(n, "TLS handshake");
   // Also of a handshake that failed because the server wants a certificate of ours: it has shown its own by then.
@@ -221,88 +182,11 @@ Result<std::unique_ptr<Wire>> Wire::open(const Address& address, const TlsOption
   return wire;
 }
 
-Status Wire::write(std::string_view bytes) {
-  while (!bytes.empty()) {
-    ssize_t n = ssl_ ? SSL_write(ssl_.get(), bytes.data(), static_cast<int>(bytes.size()))
-                     : send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
-    if (n > 0) {
-      bytes.remove_prefix(static_cast<size_t>(n));
-    } else if (ssl_) {
-      RETURN_IF_ERROR(tls_failed(static_cast<int>(n), "TLS"));
-    } else if (errno == EAGAIN) {
-      RETURN_IF_ERROR(wait(POLLOUT));
-    } else {
-      return unavailable(strerror(errno));
-    }
-  }
-  return {};
-}
-
-Result<std::string> Wire::read() {
-  std::string piece(16 << 10, '\0');
-  while (true) {
-    ssize_t n = ssl_ ? SSL_read(ssl_.get(), piece.data(), static_cast<int>(piece.size()))
-                     : recv(fd_, piece.data(), piece.size(), 0);
-    if (n > 0) return piece.resize(static_cast<size_t>(n)), piece;
-    if (ssl_) {
-      int error = SSL_get_error(ssl_.get(), static_cast<int>(n));
-      // Many servers end without TLS's farewell.
-      if (error == SSL_ERROR_ZERO_RETURN || error == SSL_ERROR_SYSCALL) return std::string();
-      RETURN_IF_ERROR(tls_failed(static_cast<int>(n), "TLS"));
-    } else if (n == 0) {
-      return std::string();
-    } else if (errno == EAGAIN) {
-      RETURN_IF_ERROR(wait(POLLIN));
-    } else {
-      return unavailable(strerror(errno));
-    }
-  }
-}
-
-namespace {
-
-// A header's value in an answer whose head ends at `head`; "" without it.
-std::string header_of(const std::string& text, size_t head, std::string_view name) {
-  for (size_t line = text.find("\r\n") + 2; line < head + 2;) {
-    size_t end = text.find("\r\n", line);
-    if (strncasecmp(text.c_str() + line, name.data(), name.size()) == 0 && text[line + name.size()] == ':')
-      return std::string(trimmed(std::string_view(text).substr(line + name.size() + 1, end - line - name.size() - 1)));
-    line = end + 2;
-  }
-  return "";
-}
-
-// Some servers close the connection only a while after their answer.
-bool is_whole(const std::string& text) {
-  const size_t head = text.find("\r\n\r\n");
-  if (head == std::string::npos) return false;
-  const std::string length = header_of(text, head, "content-length");
-  return !length.empty() && text.size() >= head + 4 + strtoull(length.c_str(), nullptr, 10);
-}
-
-}  // namespace
-
-Result<Page> http_get(const Address& address, const TlsOptions& tls, const std::string& path,
-                      Wire::Clock::time_point until) {
-  ASSIGN_OR_RETURN(std::unique_ptr<Wire> wire, Wire::open(address, tls, until));
-  if (!wire->verify().empty()) return Status(Code::kUnavailable, "its certificate: " + wire->verify());
-  std::string host = address.unix_path.empty() ? address.text() : "localhost";
-  auto sent = Wire::Clock::now();
-  RETURN_IF_ERROR(wire->write("GET " + path + " HTTP/1.0\r\nHost: " + host + "\r\nAccept: */*\r\n\r\n"));
-  std::string text;
-  Page page;
-  while (text.size() < kPageBytesMax && !is_whole(text)) {
-    ASSIGN_OR_RETURN(std::string piece, wire->read());
-    if (text.empty()) page.took = Wire::Clock::now() - sent;
-    if (piece.empty()) break;
-    text += piece;
-  }
-  size_t head = text.find("\r\n\r\n");
-  if (head == std::string::npos || !text.starts_with("HTTP/1.")) return Status(Code::kUnavailable, "no HTTP answer");
-  page.status = atoi(text.c_str() + 9);
-  page.date = header_of(text, head, "date");
-  page.body = text.substr(head + 4);
-  return page;
+bool Wire::serves_plain_http() {
+  constexpr std::string_view kRequest = "GET /version HTTP/1.0\r\nHost: localhost\r\n\r\n";
+  std::array<char, sizeof "HTTP/1.0 200"> start{};
+  return send(fd_, kRequest.data(), kRequest.size(), MSG_NOSIGNAL) > 0 && wait(POLLIN).is_ok() &&
+         recv(fd_, start.data(), start.size() - 1, 0) > 0 && std::string_view(start.data()).ends_with(" 200");
 }
 
 }  // namespace fairlead::ctl

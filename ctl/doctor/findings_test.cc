@@ -225,7 +225,7 @@ TEST(Findings, HistoryAndVersions) {
 }
 
 TEST(Findings, Certificates) {
-  Certificate good{"CN=m1", "CN=ca", {"m1"}, kNow - kDay, kNow + 365 * kDay, false};
+  Certificate good{"CN=m1", kNow - kDay, kNow + 365 * kDay, false};
   Certificate soon = good, ended = good, later = good;
   soon.not_after = kNow + 5 * kDay;
   ended.not_after = kNow - 2 * kDay;

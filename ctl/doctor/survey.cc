@@ -3,12 +3,15 @@
 #include <time.h>
 
 #include <algorithm>
+#include <cstdio>
 #include <mutex>
 #include <thread>
+#include <utility>
 
+#include "base/http/client.h"
 #include "ctl/cli/go_format.h"
+#include "ctl/client/address.h"
 #include "ctl/client/outage.h"
-#include "ctl/client/wire.h"
 
 namespace fairlead::ctl {
 namespace {
@@ -45,7 +48,6 @@ class Surveyor {
     for (const std::string& endpoint : options_.endpoints) {
       MemberView view;
       view.endpoint = endpoint;
-      view.given = true;
       given.push_back(std::move(view));
     }
     log_in_somewhere();
@@ -213,7 +215,6 @@ class Surveyor {
       // A proxy or a load balancer may answer with another member each time.
       if (again.header().member_id() == v.status.header().member_id()) v.status = std::move(again);
     }
-    auto begin = Steady::now();
     pb::RangeRequest request;
     request.set_key("health");
     pb::RangeResponse reply;
@@ -221,7 +222,6 @@ class Surveyor {
     grpc::Status status = v.status.islearner()
                               ? grpc::Status()
                               : ask<pb::KV>(v.endpoint, &pb::KV::Stub::Range, request, &reply, long_nanos());
-    v.read_seconds = seconds_since(begin);
     // Who may not read this key has asked the quorum all the same.
     if (!status.ok() && !is_etcd_error(status, "permission denied")) v.read_error = short_error(status);
     if (v.status.islearner()) return;
@@ -242,10 +242,13 @@ class Surveyor {
   struct PageOf {
     std::string url;
     MemberView* member = nullptr;  // null: the page tells
-    Result<Page> page = Status(Code::kUnavailable, "not requested");
+    http::Response page = {};
     double local_seconds = 0;  // this machine's clock, half a round trip back
   };
   void read_metrics() {
+    static bool warned = false;
+    if (const Status loaded = http::load_library(); !loaded.is_ok() && !std::exchange(warned, true))
+      fprintf(stderr, "Warning: checks and figures based on metrics are missing: %s\n", message_of(loaded).c_str());
     std::vector<PageOf> pages;
     if (what_.metrics_urls.empty()) {
       for (MemberView& v : survey_.members)
@@ -254,33 +257,31 @@ class Surveyor {
       for (const std::string& url : what_.metrics_urls) pages.push_back({url});
     }
     for_all_at_once(pages, [&](PageOf& p) {
-      Address address = parse_address(p.url, wants_tls(options_.tls));
-      p.page = http_get(address, options_.tls, "/metrics", Wire::Clock::now() + std::chrono::nanoseconds(long_nanos()));
-      if (p.page.is_ok()) p.local_seconds = unix_now() - std::chrono::duration<double>(p.page->took).count() / 2;
+      p.page = fetch_metrics(p.url, options_.tls, std::chrono::nanoseconds(long_nanos()));
+      if (p.page.ok()) p.local_seconds = unix_now() - std::chrono::duration<double>(p.page.latency).count() / 2;
     });
     for (PageOf& p : pages) take_page(p);
   }
 
   void take_page(PageOf& p) {
-    if (!p.page.is_ok() || p.page->status != 200) {
-      std::string why =
-          p.page.is_ok() ? "HTTP status " + std::to_string(p.page->status) : std::string(p.page.status().message());
+    if (!p.page.ok() || p.page.status != 200) {
+      std::string why = p.page.ok() ? "HTTP status " + std::to_string(p.page.status) : p.page.error_text;
       for (MemberView& v : survey_.members)
         if (p.member == &v || (!p.member && v.metrics_error.empty())) v.metrics_error = p.url + ": " + why;
       return;
     }
-    Metrics metrics(p.page->body);
+    Metrics metrics(p.page.body);
     for (MemberView& v : survey_.members) {
       bool its = p.member ? p.member == &v
                           : !metrics.all("etcd_server_id").empty() &&
                                 metrics.all("etcd_server_id")[0].has({{"server_id", go_hex(v.member.id())}});
       if (!its) continue;
-      double took = std::chrono::duration<double>(p.page->took).count();
+      double took = std::chrono::duration<double>(p.page.latency).count();
       if (double theirs = metrics.value("fairlead_unix_time_seconds"); theirs > 0) {
         v.clock_ahead_seconds = theirs - p.local_seconds;
         v.clock_error_seconds = took / 2 + 0.001;
-      } else if (tm parts{}; strptime(p.page->date.c_str(), "%a, %d %b %Y %H:%M:%S", &parts)) {
-        v.clock_ahead_seconds = static_cast<double>(timegm(&parts)) + kDateHeaderError - p.local_seconds;
+      } else if (p.page.date() >= 0) {
+        v.clock_ahead_seconds = static_cast<double>(p.page.date()) + kDateHeaderError - p.local_seconds;
         v.clock_error_seconds = took / 2 + kDateHeaderError;
       }
       v.metrics = std::move(metrics);

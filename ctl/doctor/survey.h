@@ -22,13 +22,11 @@ struct MemberView {
   bool listed = false;   // the cluster knows it
   pb::Member member;     // if so
   std::string endpoint;  // where it was asked; "" where it has no address yet
-  bool given = false;    // the endpoint was on the command line
 
   bool answers = false;
   std::string error;          // why not
   pb::StatusResponse status;  // where it answers
   std::string read_error;     // of a linearizable read through it; "" where that went well
-  double read_seconds = 0;
   double round_trip_seconds = 0;  // of the fastest of some short calls
 
   std::optional<Metrics> metrics;

@@ -1,3 +1,4 @@
+#include "base/time.h"
 #include "ctl/snapshot/backups.h"
 
 #include <array>
@@ -108,7 +109,7 @@ std::string facts_json(const backup::Backup& b, const backup::Store& store, int 
 std::string facts_json(const std::string& location, uint64_t bytes, const std::string& sha256) {
   nlohmann::ordered_json json = {{"snapshot", {{"bytes", bytes}, {"sha256", sha256}}}, {"location", location}};
   if (const std::optional<int64_t> time = backup::full_snapshot_time(location))
-    json["created"] = backup::rfc3339(*time);
+    json["created"] = format_rfc3339({*time});
   return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
 }
 

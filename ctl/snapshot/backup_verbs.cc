@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/join.h"
+#include "base/time.h"
 #include "base/units.h"
 #include "ctl/backup/checksum.h"
 #include "ctl/cli/exit.h"
@@ -34,7 +35,7 @@ const std::vector<std::string> kColumns = {"name",        "created", "revision",
 std::vector<std::string> row_of(const Backup& b, const backup::Store& store) {
   const backup::Manifest& m = b.manifest;
   return {m.name,
-          backup::rfc3339(m.created),
+          format_rfc3339({m.created}),
           std::to_string(m.revision),
           format_bytes(m.snapshot_bytes),
           format_bytes(m.object_bytes),

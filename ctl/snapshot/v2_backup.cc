@@ -20,49 +20,20 @@ using import::BackupArgs;
 using import::Report;
 
 constexpr int kTriesMax = 10;  // reads can race with a running member
-constexpr const char* kHelp = R"(NAME:
-   backup - Copy a data directory as that of a new cluster with one member
 
-USAGE:
-   backup --data-dir DIR --backup-dir DIR [options]
-
-OPTIONS:
-   --data-dir value        data directory of Fairlead or of etcd; its member may be running
-   --wal-dir value         its log, if that is elsewhere
-   --backup-dir value      the new data directory; must be absent or empty
-   --backup-wal-dir value  its log, if that is to be elsewhere
-   --with-v3               also keys, leases and users of the v3 API; an etcd must be stopped for this
-)";
-
-// ---- arguments, as Go's package flag reads them
-
-Result<BackupArgs> parse_args(const std::vector<std::string>& words) {
-  BackupArgs args;
-  const std::map<std::string, std::string*> paths = {{"data-dir", &args.data_dir},
-                                                     {"wal-dir", &args.wal_dir},
-                                                     {"backup-dir", &args.backup_dir},
-                                                     {"backup-wal-dir", &args.backup_wal_dir}};
-  for (size_t i = 0; i < words.size(); ++i) {
-    const std::string& word = words[i];
-    if (!word.starts_with('-')) return invalid_argument("backup takes no arguments but flags, and got " + word);
-    const size_t begin = word.starts_with("--") ? 2 : 1, equals = std::min(word.find('='), word.size());
-    const std::string name = word.substr(begin, equals - begin);
-    const bool has_value = equals < word.size();
-    const std::string value = has_value ? word.substr(equals + 1) : "true";
-    if (name == "with-v3") {
-      args.with_v3 = value == "true" || value == "1";
-      if (!args.with_v3 && value != "false" && value != "0") return invalid_argument("--with-v3 is true or false");
-      continue;
-    }
-    const auto path = paths.find(name);
-    if (path == paths.end()) return invalid_argument("flag provided but not defined: -" + name);
-    if (!has_value && i + 1 == words.size()) return invalid_argument("flag needs an argument: -" + name);
-    *path->second = has_value ? value : words[++i];
-    // An unset variable of a script must not make the next flag a directory's name.
-    if (path->second->starts_with('-'))
-      return invalid_argument("--" + name + " needs an argument, and got " + *path->second +
+Result<BackupArgs> parse_args(const Context& c) {
+  if (!c.args().empty()) return invalid_argument("backup takes no arguments, but got " + c.args()[0]);
+  // An unset shell variable must not turn the next flag into a directory name.
+  for (const Flag& flag : c.command().own_flags())
+    if (flag.value.starts_with('-'))
+      return invalid_argument("--" + flag.name + " needs an argument, but got " + flag.value +
                               ". If that is a directory, put ./ before it");
-  }
+  BackupArgs args;
+  args.data_dir = c.text("data-dir");
+  args.wal_dir = c.text("wal-dir");
+  args.backup_dir = c.text("backup-dir");
+  args.backup_wal_dir = c.text("backup-wal-dir");
+  args.with_v3 = c.on("with-v3");
   if (args.data_dir.empty() || args.backup_dir.empty())
     return invalid_argument("backup needs --data-dir and --backup-dir");
   return args;
@@ -193,21 +164,13 @@ Result<Report> back_up(const BackupArgs& args) {
 
 }  // namespace
 
-int run_v2_backup(const std::vector<std::string>& args) {
-  if (std::ranges::any_of(args, [](const std::string& word) { return word == "-h" || word == "--help"; })) {
-    fputs(kHelp, stdout);
-    return 0;
-  }
-  const Result<BackupArgs> parsed = parse_args(args);
+void run_v2_backup(Context& c) {
+  const Result<BackupArgs> parsed = parse_args(c);
   const Result<Report> report = parsed.is_ok() ? back_up(*parsed) : parsed.status();
-  if (!report.is_ok()) {
-    fprintf(stderr, "Error: %s\n", message_of(report.status()).c_str());
-    return kExitError;
-  }
+  if (!report.is_ok()) fail(kExitError, message_of(report.status()));
   fprintf(stderr, "backed up %s to %s: %s, %s\n", parsed->data_dir.c_str(), parsed->backup_dir.c_str(),
           format_count(report->v2_nodes, "v2 node").c_str(),
           parsed->with_v3 ? "with v3 data" : "without v3 data (see --with-v3)");
-  return 0;
 }
 
 }  // namespace fairlead::ctl

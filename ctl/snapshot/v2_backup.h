@@ -1,12 +1,10 @@
 // Implements v2's `etcdctl backup`, which copies a Fairlead or etcd data directory for a new single-member cluster.
 #pragma once
 
-#include <string>
-#include <vector>
+#include "ctl/cli/command.h"
 
 namespace fairlead::ctl {
 
-// `args` are those behind the verb. Returns the exit code.
-int run_v2_backup(const std::vector<std::string>& args);
+void run_v2_backup(Context& c);
 
 }  // namespace fairlead::ctl

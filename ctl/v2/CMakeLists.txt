@@ -1,6 +1,6 @@
 find_package(nlohmann_json REQUIRED)
 fairlead_library(fairlead_ctl_v2
-  COLD_SOURCES auth.cc cluster.cc documents.cc dump.cc grammar.cc http.cc import.cc keys.cc members.cc nodes.cc program.cc request.cc
+  COLD_SOURCES auth.cc cluster.cc documents.cc dump.cc grammar.cc import.cc keys.cc members.cc nodes.cc program.cc request.cc
     settings.cc terminal.cc
-  DEPS fairlead_ctl_verbs fairlead_backup fairlead_base nlohmann_json::nlohmann_json)
+  DEPS fairlead_ctl_verbs fairlead_http fairlead_base nlohmann_json::nlohmann_json)
 fairlead_test(ctl_v2_test SOURCES dump_test.cc grammar_test.cc DEPS fairlead_ctl_v2)

@@ -2,18 +2,55 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <cstdlib>
 #include <random>
 #include <utility>
 
+#include "base/http/client.h"
+#include "base/http/proxy.h"
 #include "base/text.h"
 #include "ctl/cli/exit.h"
 #include "ctl/v2/documents.h"
+#include "ctl/v2/nodes.h"
 #include "ctl/v2/terminal.h"
 
 namespace fairlead::ctl::v2 {
 namespace {
 
+using http::Clock;
+
 constexpr size_t kQuotedBytesMax = 500;
+constexpr Clock::time_point kNever = Clock::time_point::max();
+
+Clock::time_point after(std::chrono::nanoseconds time) {
+  return Clock::now() + std::min(time, std::chrono::nanoseconds::max() / 4);
+}
+
+Reply transport_failure(const Url& endpoint, const http::Response& response) {
+  using enum Reply::Failure;
+  const std::string address = endpoint.is_socket() ? "unix " + endpoint.path : "tcp " + endpoint.host_port();
+  const std::string os_error = errno_text(response.os_error != 0 ? response.os_error : ENOENT);
+  switch (response.error) {
+    case http::Error::kDeadline:
+      return {kDeadline, "context deadline exceeded"};
+    case http::Error::kHeaderDeadline:
+      return {kOther, "client: endpoint " + endpoint.text() + " exceeded header timeout"};
+    case http::Error::kConnect:
+      return {kConnection, "dial " + address + ": connect: " + os_error};
+    case http::Error::kResolve:
+      return {kConnection, "dial tcp: lookup " + endpoint.host + ": no such host"};
+    case http::Error::kTimeout:
+      return {kConnection, "dial " + address + ": i/o timeout"};
+    case http::Error::kEmptyResponse:
+      return {kOther, "EOF"};
+    case http::Error::kTooLarge:
+      return {kOther, response.error_text + ": request a smaller directory"};
+    default:
+      if (response.os_error == ECONNRESET && !endpoint.secure())
+        return {kConnection, "read " + address + ": read: " + os_error};
+      return {kOther, endpoint.text() + ": " + response.error_text};
+  }
+}
 
 void explain(const std::string& lines) {
   explain_error([lines] { return lines; });
@@ -33,6 +70,7 @@ bool lacks_v2(const Reply& reply) { return !reply.failed() && reply.status == 40
 }  // namespace
 
 Cluster::Cluster(const Context& context, Sync wanted) : settings_(read_settings(context)), http_(settings_.http) {
+  if (const Status loaded = http::load_library(); !loaded.is_ok()) fail(kExitError, message_of(loaded));
   shuffle();
   if (wanted == Sync::kUnlessForbidden && !context.on("no-sync")) sync();
   if (settings_.debug) fprintf(stderr, "Cluster-Endpoints: %s\n", endpoints_text().c_str());
@@ -77,15 +115,33 @@ Reply Cluster::send_one(const Url& endpoint, const Request& request, Clock::time
     fprintf(stderr, "cURL Command: curl -X %s %s%s\n", request.method.c_str(),
             (endpoint.text() + target(request)).c_str(), body.c_str());
   }
-  return http_.send(endpoint, request, deadline);
+  const Result<std::string> proxy = http::select_proxy(endpoint);
+  if (!proxy.is_ok()) return {Reply::Failure::kOther, message_of(proxy.status())};
+  const char* socket_origin = endpoint.secure() ? "https://localhost" : "http://localhost";
+  const bool limited = settings_.header_timeout.count() > 0 && !request.waits();
+  http::Response response =
+      http_.send({.method = request.method,
+                  .url = (endpoint.is_socket() ? socket_origin : endpoint.text()) + target(request),
+                  .unix_socket = endpoint.is_socket() ? endpoint.path : "",
+                  .proxy = *proxy,
+                  .headers = {{"Content-Type", request.content_type}, {"Expect", ""}},
+                  .body = request.body,
+                  .deadline = deadline,
+                  .header_deadline = limited ? after(settings_.header_timeout) : kNever,
+                  .response_bytes_max = kDocumentBytesMax,
+                  .at_most_once = request.method != "GET"});
+  Reply reply = response.ok() ? Reply() : transport_failure(endpoint, response);
+  reply.sent = response.sent;
+  reply.status = response.status;
+  reply.index = strtoull(response.header("x-etcd-index").c_str(), nullptr, 10);
+  reply.body = std::move(response.body);
+  return reply;
 }
 
 Reply Cluster::send(const Request& request) {
   const Clock::time_point deadline = request.waits() ? kNever : after(settings_.total_timeout);
   std::vector<Url>& endpoints = settings_.endpoints;
-  Reply all;
-  all.failure = Reply::Failure::kConnection;
-  all.error = "client: etcd cluster is unavailable or misconfigured";
+  Reply all{Reply::Failure::kConnection, "client: etcd cluster is unavailable or misconfigured"};
   size_t without_v2 = 0;
   for (size_t tried = 0; tried < endpoints.size(); ++tried) {
     Reply reply = send_one(endpoints[0], request, deadline);
@@ -120,10 +176,7 @@ Reply Cluster::must_send(const Request& request) {
 Reply Cluster::send_to(const std::string& url, const Request& request) {
   const Result<Url> parsed = parse_url(url);
   if (parsed.is_ok()) return send_one(*parsed, request, after(settings_.total_timeout));
-  Reply reply;
-  reply.failure = Reply::Failure::kOther;
-  reply.error = parsed.status().message();
-  return reply;
+  return {Reply::Failure::kOther, message_of(parsed.status())};
 }
 
 }  // namespace fairlead::ctl::v2

@@ -8,11 +8,25 @@
 #include <string>
 #include <vector>
 
+#include "base/http/client.h"
 #include "ctl/cli/command.h"
-#include "ctl/v2/http.h"
+#include "ctl/v2/request.h"
 #include "ctl/v2/settings.h"
 
 namespace fairlead::ctl::v2 {
+
+// `error` uses the texts of Go's network stack, which scripts match.
+struct Reply {
+  enum class Failure : uint8_t { kNone, kConnection, kDeadline, kOther };
+  Failure failure = Failure::kNone;
+  std::string error = {};
+  bool sent = false;  // a server may have received the request
+  int status = 0;
+  uint64_t index = 0;  // X-Etcd-Index
+  std::string body = {};
+
+  bool failed() const { return failure != Failure::kNone; }
+};
 
 // Returns whether the server accepted a watch and closed it without an event. The caller must resume the watch.
 inline bool ended_without_event(const Reply& reply) { return reply.status == 200 && reply.body.empty(); }
@@ -33,11 +47,11 @@ class Cluster {
  private:
   void sync();
   void shuffle();
-  Reply send_one(const Url& endpoint, const Request& request, Clock::time_point deadline);
+  Reply send_one(const Url& endpoint, const Request& request, http::Clock::time_point deadline);
   std::string endpoints_text() const;
 
   Settings settings_;  // the first endpoint is tried next
-  Http http_;
+  http::Client http_;
 };
 
 }  // namespace fairlead::ctl::v2

@@ -17,7 +17,7 @@
 #include "ctl/cli/go_format.h"
 #include "ctl/client/bulk.h"
 #include "ctl/v2/dump.h"
-#include "ctl/v2/http.h"
+#include "ctl/v2/nodes.h"
 
 namespace fairlead::ctl::v2 {
 namespace {

@@ -13,6 +13,9 @@
 
 namespace fairlead::ctl::v2 {
 
+// The size limit of a response or a dump, four times the default quota of the v2 store.
+constexpr size_t kDocumentBytesMax = size_t{1} << 30;
+
 struct Node {
   std::string key, value, expiration;
   uint64_t created_index = 0, modified_index = 0;

@@ -20,16 +20,8 @@ using Words = std::vector<std::string>;
 constexpr const char* kVariable = "ETCDCTL_API";
 constexpr const char* kPrefix = "v2";
 
-void backup(Context& c) {
-  Words words;
-  for (const Flag& flag : c.command().own_flags())
-    if (flag.changed) words.push_back("--" + flag.name + "=" + flag.value);
-  words.insert(words.end(), c.args().begin(), c.args().end());
-  leave(run_v2_backup(words));
-}
-
 void add_backup_verb(Command& root) {
-  root.add("backup", "Copies a data directory to start a new single-member cluster from", backup)
+  root.add("backup", "Copies a data directory to start a new single-member cluster from", run_v2_backup)
       .flag(Kind::kString, "data-dir", "", "Fairlead or etcd data directory to copy; the member may be running")
       .flag(Kind::kString, "wal-dir", "", "WAL directory of the source, if separate")
       .flag(Kind::kString, "backup-dir", "", "the new data directory; must be absent or empty")

@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <cstring>
 
+#include "base/http/client.h"
 #include "ctl/client/address.h"
 #include "ctl/client/client.h"
 #include "ctl/v2/terminal.h"
@@ -48,7 +49,7 @@ Url endpoint_url(const std::string& text, bool secure_without_scheme) {
   return *url;
 }
 
-void read_user(const Context& context, HttpSettings& http) {
+void read_user(const Context& context, http::Options& http) {
   const std::string user = setting(context, "username");
   if (user.empty()) return;
   const size_t colon = user.find(':');
@@ -80,13 +81,15 @@ Settings read_settings(const Context& context) {
   Settings s;
   s.debug = context.on("debug");
   s.total_timeout = std::chrono::nanoseconds(context.nanos("total-timeout"));
-  s.http.header_timeout = std::chrono::nanoseconds(context.nanos("timeout"));
-  s.http.dial_timeout =
-      s.total_timeout.count() > 0 && s.total_timeout < kDialTimeoutMax ? s.total_timeout : kDialTimeoutMax;
-  s.http.ca_file = readable_file(context, "ca-file");
-  s.http.cert_file = readable_file(context, "cert-file");
-  s.http.key_file = readable_file(context, "key-file");
-  if (s.http.cert_file.empty() != s.http.key_file.empty()) refuse("--cert-file and --key-file must be used together");
+  s.header_timeout = std::chrono::nanoseconds(context.nanos("timeout"));
+  s.http.connect_timeout = std::chrono::ceil<std::chrono::milliseconds>(
+      s.total_timeout.count() > 0 && s.total_timeout < kDialTimeoutMax ? s.total_timeout : kDialTimeoutMax);
+  s.http.follow_redirects = true;
+  s.http.ca.file = readable_file(context, "ca-file");
+  s.http.certificate.file = readable_file(context, "cert-file");
+  s.http.key.file = readable_file(context, "key-file");
+  if (s.http.certificate.file.empty() != s.http.key.file.empty())
+    refuse("--cert-file and --key-file must be used together");
   std::vector<std::string> endpoints;
   if (const std::string domain = setting(context, "discovery-srv"); !domain.empty()) {
     const bool insecure = context.on("insecure-discovery") || !variable("ETCDCTL_INSECURE_DISCOVERY").empty();
@@ -95,7 +98,7 @@ Settings read_settings(const Context& context) {
   }
   if (endpoints.empty()) endpoints = listed_endpoints(context);
   if (endpoints.empty()) refuse("client: no endpoints available");
-  const bool secure = !s.http.ca_file.empty() || !s.http.cert_file.empty();
+  const bool secure = !s.http.ca.file.empty() || !s.http.certificate.file.empty();
   for (const std::string& text : endpoints) s.endpoints.push_back(endpoint_url(text, secure));
   read_user(context, s.http);
   return s;

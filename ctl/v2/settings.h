@@ -4,15 +4,16 @@
 #include <string>
 #include <vector>
 
+#include "base/http/client.h"
 #include "base/url.h"
 #include "ctl/cli/command.h"
-#include "ctl/v2/http.h"
 
 namespace fairlead::ctl::v2 {
 
 struct Settings {
   std::vector<Url> endpoints;
-  HttpSettings http;
+  http::Options http;
+  std::chrono::nanoseconds header_timeout{};  // does not apply to watches; 0 disables it
   std::chrono::nanoseconds total_timeout{};
   bool debug = false;
 };

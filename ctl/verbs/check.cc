@@ -5,11 +5,11 @@
 #include <atomic>
 #include <cstdio>
 
+#include "base/http/client.h"
 #include "ctl/cli/go_format.h"
 #include "ctl/cli/progress.h"
 #include "ctl/client/load.h"
 #include "ctl/client/metrics.h"
-#include "ctl/client/wire.h"
 #include "ctl/verbs/verbs.h"
 
 namespace fairlead::ctl {
@@ -171,15 +171,13 @@ void perf(Context& c) {
 
 // The resident memory of the first endpoint's server; ends the program where its page does not say.
 double resident_bytes(Client& client, const char* when) {
-  const TlsOptions& tls = client.options().tls;
-  Address address = parse_address(client.endpoints()[0], wants_tls(tls));
-  Result<Page> page = http_get(address, tls, "/metrics", Wire::Clock::now() + kPageTimeout);
+  const http::Response page = fetch_metrics(client.endpoints()[0], client.options().tls, kPageTimeout);
   double bytes = 0;
-  if (!page.is_ok())
-    printf("fetch error: %s\n", std::string(page.status().message()).c_str());
+  if (!page.ok())
+    printf("fetch error: %s\n", page.error_text.c_str());
   else
-    bytes = Metrics(page->body).value("process_resident_memory_bytes");
-  if (page.is_ok() && bytes == 0) printf("could not find: process_resident_memory_bytes\n");
+    bytes = Metrics(page.body).value("process_resident_memory_bytes");
+  if (page.ok() && bytes == 0) printf("could not find: process_resident_memory_bytes\n");
   if (bytes > 0) return bytes;
   printf("FAIL: Could not read process_resident_memory_bytes %s the put operations.\n", when);
   leave(kExitError);

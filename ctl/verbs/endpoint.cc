@@ -1,7 +1,6 @@
 // What speaks to single endpoints: endpoint health, status, hashkv; defrag, move-leader, snapshot save. And alarm,
 // downgrade.
 #include <fcntl.h>
-#include <openssl/evp.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -9,6 +8,8 @@
 #include <cstdio>
 #include <cstring>
 
+#include "base/time.h"
+#include "ctl/backup/checksum.h"
 #include "ctl/cli/go_format.h"
 #include "ctl/cli/progress.h"
 #include "ctl/snapshot/backups.h"
@@ -50,7 +51,7 @@ EndpointHealth health_of(ClientOptions options, const std::string& endpoint) {
   request.set_key("health");
   pb::RangeResponse response;
   grpc::Status status = client.call<pb::KV>(&pb::KV::Stub::Range, request, &response, true);
-  h.took = go_duration(nanos_since(begin));
+  h.took = format_duration(nanos_since(begin));
   h.health = status.ok() || is_etcd_error(status, "permission denied");
   if (!h.health) {
     h.error = error_text(status);
@@ -135,7 +136,7 @@ void defrag(Context& c) {
     pb::DefragmentResponse response;
     grpc::Status s =
         client.call<pb::Maintenance>(&pb::Maintenance::Stub::Defragment, pb::DefragmentRequest(), &response, false);
-    std::string took = go_duration(nanos_since(begin));
+    std::string took = format_duration(nanos_since(begin));
     if (s.ok())
       printf("Finished defragmenting etcd member[%s]. took %s\n", endpoint.c_str(), took.c_str());
     else
@@ -237,32 +238,22 @@ void snapshot_save(Context& c) {
   auto reader = pb::Maintenance::NewStub(channel)->Snapshot(&context, pb::SnapshotRequest());
   pb::SnapshotResponse piece;
   Progress progress;
-  uint64_t bytes = 0;
-  std::string version, tail;
-  std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> sha(EVP_MD_CTX_new(), EVP_MD_CTX_free);
-  EVP_DigestInit_ex(sha.get(), EVP_sha256(), nullptr);
+  std::string version;
+  backup::NullSink nowhere;
+  backup::MeasureSnapshot checksum(nowhere);
   while (reader->Read(&piece)) {
     if (!piece.version().empty()) version = piece.version();
     if (fwrite(piece.blob().data(), 1, piece.blob().size(), file) != piece.blob().size())
       give_up(part, "write " + part + ": " + errno_text());
-    // The last 32 bytes are the checksum of all before them.
-    tail += piece.blob();
-    if (tail.size() > 32) {
-      EVP_DigestUpdate(sha.get(), tail.data(), tail.size() - 32);
-      tail.erase(0, tail.size() - 32);
-    }
-    bytes += piece.blob().size();
-    progress.show(bytes, bytes + piece.remaining_bytes());
+    CHECK(checksum.write(piece.blob()).is_ok());
+    progress.show(checksum.bytes(), checksum.bytes() + piece.remaining_bytes());
   }
   progress.end();
   grpc::Status status = client.noted(reader->Finish());
   if (!status.ok()) give_up(part, error_text(status));
-  unsigned char digest[EVP_MAX_MD_SIZE];
-  unsigned size = 0;
-  EVP_DigestFinal_ex(sha.get(), digest, &size);
+  const uint64_t bytes = checksum.bytes();
   if (bytes % 512 != 32) give_up(part, "sha256 checksum not found [bytes: " + std::to_string(bytes) + "]");
-  if (tail != std::string_view(reinterpret_cast<char*>(digest), size))
-    give_up(part, "checksum mismatch in the received snapshot; try again");
+  if (!checksum.finish().is_ok()) give_up(part, "checksum mismatch in the received snapshot; try again");
   if (fflush(file) != 0 || fsync(fileno(file)) != 0) give_up(part, "could not sync " + part + ": " + errno_text());
   fclose(file);
   if (rename(part.c_str(), path.c_str()) != 0)

@@ -14,6 +14,7 @@
 #include <cstring>
 #include <utility>
 
+#include "ctl/cli/exit.h"
 #include "ctl/cli/go_format.h"
 
 namespace fairlead::ctl {
@@ -47,9 +48,7 @@ namespace {
 std::string spawn_error_text(const std::string& program, int error) {
   if (error == ENOENT && program.find('/') == std::string::npos)
     return "exec: " + go_quote(program) + ": executable file not found in $PATH";
-  std::string reason = strerror(error);
-  reason[0] = static_cast<char>(tolower(reason[0]));
-  return "fork/exec " + program + ": " + reason;
+  return "fork/exec " + program + ": " + errno_text(error);
 }
 
 ProcessGroup::~ProcessGroup() {
