@@ -83,7 +83,7 @@ void add_etcdctl(Command& root) {
 }
 
 void add_etcdutl(Command& root) {
-  const Dress as_it_is = [](Command&) {};
+  const Customize as_it_is = [](Command&) {};
   root.global(Kind::kDuration, "timeout", kTimeout, kTimeoutUsage)
       .global(Kind::kString, "write-out", "simple", "set the output format (fields, json, protobuf, simple, table)",
               'w');

@@ -20,7 +20,7 @@ constexpr int64_t kLeftOverSeconds = 24 * 3600;
 constexpr int kUnreachableManifestsMax = 3;  // each may have waited for all retries of the store
 constexpr std::string_view kCipher = "AES-256-GCM";
 
-class Text : public Sink {
+class ManifestBuffer : public Sink {
  public:
   Status write(std::string_view bytes) override {
     if (text.size() + bytes.size() > kManifestBytesMax) return failure(Reason::kDamaged, "the manifest is too long");
@@ -38,22 +38,22 @@ Status damaged(const Store& store, const std::string& object, const std::string&
 }
 
 Backup without_manifest(const std::string& object, const Status& error) {
-  Backup out{object, facts_of_name(base_name(object)), std::string(error.message()), reason_of(error)};
+  Backup out{object, manifest_from_name(base_name(object)), std::string(error.message()), reason_of(error)};
   out.manifest.name = base_name(object.substr(0, object.rfind('/')));
   return out;
 }
 
-Result<Backup> load(Store& store, const std::string& object, const std::optional<Object>& there) {
-  Text text;
+Result<Backup> load(Store& store, const std::string& object, const std::optional<Object>& existing) {
+  ManifestBuffer text;
   const Status got = store.get(manifest_of(object), text);
   if (!got.is_ok() && reason_of(got) != Reason::kDamaged) return got;
   Result<Manifest> manifest = got.is_ok() ? parse_manifest(text.text) : got;
   if (!manifest.is_ok()) return without_manifest(object, manifest.status());
   Backup out{object, std::move(*manifest), ""};
-  if (!there)
+  if (!existing)
     out.problem = "the snapshot object is missing";
-  else if (there->bytes != out.manifest.object_bytes)
-    out.problem = "the snapshot object has " + format_count(there->bytes, "byte") + ", expected " +
+  else if (existing->bytes != out.manifest.object_bytes)
+    out.problem = "the snapshot object has " + format_count(existing->bytes, "byte") + ", expected " +
                   std::to_string(out.manifest.object_bytes);
   return out;
 }
@@ -65,16 +65,16 @@ Status write_small(Store& store, const std::string& name, const std::string& tex
 }
 
 Status check_absent(Store& store, const std::string& name) {
-  ASSIGN_OR_RETURN(const std::optional<Object> there, store.find(name));
-  return there ? failure(Reason::kAlreadyExists, "a concurrent save wrote " + store.url(name) + ". Try again")
-               : Status();
+  ASSIGN_OR_RETURN(const std::optional<Object> existing, store.find(name));
+  return existing ? failure(Reason::kAlreadyExists, "a concurrent save wrote " + store.url(name) + ". Try again")
+                  : Status();
 }
 
 // Decrypts and decompresses the object, and compares it with the manifest.
 Status read_object(Store& store, const Backup& backup, const std::optional<Key>& key, Sink& snapshot) {
   const Manifest& m = backup.manifest;
   const std::unique_ptr<Sink> unpacked = unpack(key, snapshot);
-  Measure stored(*unpacked);
+  HashingSink stored(*unpacked);
   Status status = store.get(backup.object, stored);
   if (status.is_ok()) status = stored.finish();
   // The key ID matched the manifest, so a different ID in the header means corruption.
@@ -87,8 +87,8 @@ Status read_object(Store& store, const Backup& backup, const std::optional<Key>&
 }
 
 // Applies the retention rules to the backups without a known problem.
-Pruned apply_rules(const std::vector<Backup>& all, const Retention& rules) {
-  Pruned out;
+PruneResult apply_rules(const std::vector<Backup>& all, const Retention& rules) {
+  PruneResult out;
   std::vector<int64_t> times;
   for (const Backup& b : all) {
     if (!b.problem.empty()) {
@@ -105,13 +105,14 @@ Pruned apply_rules(const std::vector<Backup>& all, const Retention& rules) {
 }
 
 // A backup that fails verification no longer counts, so the rules keep an older one, which is verified in turn.
-Result<Pruned> plan_pruning(Store& store, std::vector<Backup> all, const Retention& rules) {
+Result<PruneResult> plan_pruning(Store& store, std::vector<Backup> all, const Retention& rules) {
   std::set<std::string> verified;
   for (;;) {
-    Pruned plan = apply_rules(all, rules);
-    if (std::ranges::none_of(plan.backups, [](const Pruned::Item& item) { return item.kept_by.empty(); })) return plan;
+    PruneResult plan = apply_rules(all, rules);
+    if (std::ranges::none_of(plan.backups, [](const PruneResult::Item& item) { return item.kept_by.empty(); }))
+      return plan;
     const size_t before = verified.size();
-    for (const Pruned::Item& item : plan.backups) {
+    for (const PruneResult::Item& item : plan.backups) {
       if (item.kept_by.empty() || !verified.insert(item.backup.object).second) continue;
       RETURN_IF_ERROR(verify_object(store, *std::ranges::find(all, item.backup.object, &Backup::object)));
     }
@@ -160,8 +161,8 @@ Result<std::optional<Backup>> find_backup(Store& store, const std::string& name)
   const std::string object = object_of(name);
   ASSIGN_OR_RETURN(const std::optional<Object> manifest, store.find(manifest_of(object)));
   if (!manifest) return std::optional<Backup>();
-  ASSIGN_OR_RETURN(const std::optional<Object> there, store.find(object));
-  ASSIGN_OR_RETURN(Backup backup, load(store, object, there));
+  ASSIGN_OR_RETURN(const std::optional<Object> existing, store.find(object));
+  ASSIGN_OR_RETURN(Backup backup, load(store, object, existing));
   return std::optional(std::move(backup));
 }
 
@@ -175,10 +176,10 @@ Result<Backup> save_backup(Store& store, const std::string& folder, Manifest m, 
   store.expect_size(m.snapshot_bytes);
   {
     ASSIGN_OR_RETURN(const std::unique_ptr<Sink> upload, store.put(object));
-    Measure stored(*upload);
+    HashingSink stored(*upload);
     const std::unique_ptr<Sink> encrypted = key ? encrypt(*key, stored) : nullptr;
     const std::unique_ptr<Sink> compressed = compress_zstd(encrypted ? *encrypted : stored);
-    MeasureSnapshot snapshot(*compressed);
+    SnapshotVerifier snapshot(*compressed);
     RETURN_IF_ERROR(produce(snapshot));
     // A store without conditional writes would replace a backup that was finished during this upload.
     RETURN_IF_ERROR(check_absent(store, object));
@@ -189,9 +190,9 @@ Result<Backup> save_backup(Store& store, const std::string& folder, Manifest m, 
     m.object_sha256 = stored.sha256();
   }
   Backup out{object, std::move(m), ""};
-  NullSink nowhere;
+  NullSink discard;
   // The snapshot's SHA-256 was checked on its way in, and zstd's own checksum shows that the same comes out.
-  if (Status read = read_object(store, out, key, nowhere); !read.is_ok()) {
+  if (Status read = read_object(store, out, key, discard); !read.is_ok()) {
     // A concurrent save may have replaced the object, so it is not removed. Pruning removes it if it has no manifest.
     if (read.code() == Code::kDataLoss) RETURN_IF_ERROR(check_absent(store, manifest_of(object)));
     return read;
@@ -209,17 +210,17 @@ Status read_backup(Store& store, const Backup& backup, const std::optional<Key>&
                                           (key ? ", but the given key is " + key->id_text() : "") +
                                           ": pass the matching key with --encryption-key-file");
   // Defers finishing `to` until all checks have passed.
-  class Hold : public Sink {
+  class DeferFinish : public Sink {
    public:
-    explicit Hold(Sink& next) : next_(next) {}
+    explicit DeferFinish(Sink& next) : next_(next) {}
     Status write(std::string_view bytes) override { return next_.write(bytes); }
     Status finish() override { return {}; }
 
    private:
     Sink& next_;
   };
-  Hold hold(to);
-  MeasureSnapshot snapshot(hold);
+  DeferFinish deferred(to);
+  SnapshotVerifier snapshot(deferred);
   RETURN_IF_ERROR(read_object(store, backup, key, snapshot));
   if (snapshot.bytes() != m.snapshot_bytes || snapshot.sha256() != m.snapshot_sha256)
     return damaged(store, backup.object, "the unpacked snapshot does not match the size or checksum in its manifest");
@@ -227,8 +228,8 @@ Status read_backup(Store& store, const Backup& backup, const std::optional<Key>&
 }
 
 Status verify_object(Store& store, Backup& backup) {
-  NullSink nowhere;
-  Measure stored(nowhere);
+  NullSink discard;
+  HashingSink stored(discard);
   if (Status read = store.get(backup.object, stored); !read.is_ok()) {
     if (reason_of(read) == Reason::kUnreachable) return read;
     backup.problem = read.message();
@@ -239,17 +240,17 @@ Status verify_object(Store& store, Backup& backup) {
   return {};
 }
 
-Result<Pruned> prune_backups(Store& store, const std::string& folder, const std::string& name, const Retention& rules,
-                             int64_t now, bool dry) {
+Result<PruneResult> prune_backups(Store& store, const std::string& folder, const std::string& name,
+                                  const Retention& rules, int64_t now, bool dry) {
   const std::string own = folder + name + "/";
   // Subdirectories hold backups with other names.
-  const NameFilter ours = [&](const std::string& object) { return folder_of(object) == own; };
+  const NameFilter filter = [&](const std::string& object) { return folder_of(object) == own; };
   ASSIGN_OR_RETURN(std::vector<Backup> all, list_backups(store, own));
-  std::erase_if(all, [&](const Backup& b) { return !ours(b.object); });
-  ASSIGN_OR_RETURN(Pruned out, plan_pruning(store, std::move(all), rules));
-  for (const Pruned::Item& item : out.backups)
+  std::erase_if(all, [&](const Backup& b) { return !filter(b.object); });
+  ASSIGN_OR_RETURN(PruneResult out, plan_pruning(store, std::move(all), rules));
+  for (const PruneResult::Item& item : out.backups)
     if (item.kept_by.empty() && !dry) RETURN_IF_ERROR(remove_backup(store, item.backup.object));
-  ASSIGN_OR_RETURN(out.left_over, remove_left_over(store, own, now, dry, ours));
+  ASSIGN_OR_RETURN(out.left_over, remove_left_over(store, own, now, dry, filter));
   return out;
 }
 
@@ -259,9 +260,9 @@ Status remove_backup(Store& store, const std::string& object) {
 }
 
 Result<std::vector<std::string>> remove_left_over(Store& store, const std::string& folder, int64_t now, bool dry,
-                                                  const NameFilter& ours) {
+                                                  const NameFilter& filter) {
   const Store::Stale stale = [&](const std::string& name, int64_t changed) {
-    return changed < now - kLeftOverSeconds && ours(name);
+    return changed < now - kLeftOverSeconds && filter(name);
   };
   ASSIGN_OR_RETURN(std::vector<std::string> out, store.clean(folder, stale, dry));
   ASSIGN_OR_RETURN(const std::vector<Object> objects, store.list(folder));

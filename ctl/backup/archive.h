@@ -34,7 +34,7 @@ Result<std::optional<Backup>> find_backup(Store& store, const std::string& name)
 // Stores the snapshot that `produce` writes in a new object under `folder`, reads it back to verify it, and then writes
 // the manifest. `metadata` holds the fields that are known in advance, and an estimate of the size.
 using Produce = std::function<Status(Sink&)>;
-Result<Backup> save_backup(Store& store, const std::string& folder, Manifest facts, const std::optional<Key>& key,
+Result<Backup> save_backup(Store& store, const std::string& folder, Manifest metadata, const std::optional<Key>& key,
                            const Produce& produce);
 
 // Writes the snapshot to `to` and finishes it. Fails with kDamaged before finishing if it differs from the manifest.
@@ -49,9 +49,9 @@ Status remove_backup(Store& store, const std::string& object);
 // Removes what interrupted saves left under `folder` over a day ago, if `filter` accepts it. Returns the names.
 using NameFilter = std::function<bool(const std::string& name)>;
 Result<std::vector<std::string>> remove_left_over(Store& store, const std::string& folder, int64_t now, bool dry,
-                                                  const NameFilter& ours);
+                                                  const NameFilter& filter);
 
-struct Pruned {
+struct PruneResult {
   struct Item {
     Backup backup;
     std::vector<std::string> kept_by;  // the retention rules that keep it; empty if it was removed
@@ -62,7 +62,7 @@ struct Pruned {
 };
 // Applies the retention rules to the backups named `name`, and calls remove_left_over(). All retained backups are
 // verified before any is removed. With `dry`, nothing is removed.
-Result<Pruned> prune_backups(Store& store, const std::string& folder, const std::string& name, const Retention& rules,
-                             int64_t now, bool dry);
+Result<PruneResult> prune_backups(Store& store, const std::string& folder, const std::string& name,
+                                  const Retention& rules, int64_t now, bool dry);
 
 }  // namespace fairlead::backup

@@ -38,13 +38,13 @@ std::string hex_of(std::string_view bytes) {
   return out;
 }
 
-Status Measure::write(std::string_view bytes) {
+Status HashingSink::write(std::string_view bytes) {
   sha_.add(bytes);
   bytes_ += bytes.size();
   return next_.write(bytes);
 }
 
-Status MeasureSnapshot::write(std::string_view bytes) {
+Status SnapshotVerifier::write(std::string_view bytes) {
   bytes_ += bytes.size();
   if (bytes.size() >= kSha256Bytes) {
     sha_.add(tail_);
@@ -60,7 +60,7 @@ Status MeasureSnapshot::write(std::string_view bytes) {
   return next_.write(bytes);
 }
 
-Status MeasureSnapshot::finish() {
+Status SnapshotVerifier::finish() {
   if (bytes_ % kPageBytesMin != kSha256Bytes)
     return failure(Reason::kDamaged,
                    "the snapshot is truncated: no trailing checksum after " + format_count(bytes_, "byte"));

@@ -27,9 +27,9 @@ class Sha256 {
 std::string hex_of(std::string_view bytes);
 
 // Forwards the stream and computes its size and hash.
-class Measure : public Sink {
+class HashingSink : public Sink {
  public:
-  explicit Measure(Sink& next) : next_(next) {}
+  explicit HashingSink(Sink& next) : next_(next) {}
   Status write(std::string_view bytes) override;
   Status finish() override { return next_.finish(); }
 
@@ -43,9 +43,9 @@ class Measure : public Sink {
 };
 
 // Like HashingSink, but finish() fails with kDamaged if the snapshot's trailing checksum does not match.
-class MeasureSnapshot : public Sink {
+class SnapshotVerifier : public Sink {
  public:
-  explicit MeasureSnapshot(Sink& next) : next_(next) {}
+  explicit SnapshotVerifier(Sink& next) : next_(next) {}
   Status write(std::string_view bytes) override;
   Status finish() override;
 

@@ -13,22 +13,22 @@ namespace fairlead::backup {
 
 constexpr std::string_view kAnyName = "*";
 
-struct Chosen {
+struct Candidate {
   std::string object;
   std::optional<Backup> backup;  // empty if another tool wrote the object
-  bool unfit = false;            // the directory listing already shows that it is damaged
+  bool known_damaged = false;    // the directory listing already shows that it is damaged
 };
 
 // Returns the candidates, newest first; at least one is not known to be damaged. `name` is a backup name or kAnyName.
 // It may be empty if all backups have the same name. Fails with kNotFound or kInvalidArgument.
-Result<std::vector<Chosen>> candidates(const Place& place, const std::string& name);
+Result<std::vector<Candidate>> candidates(const Location& location, const std::string& name);
 // Returns the newest candidate that is not known to be damaged, without reading its data.
-Result<Chosen> choose_backup(const Place& place, const std::string& name);
+Result<Candidate> choose_backup(const Location& location, const std::string& name);
 
 // Returns the Unix time in a name of etcd-backup-restore's form Full-<revision>-<revision>-<time>[.gz].
 std::optional<int64_t> full_snapshot_time(const std::string& object);
 
 // Writes the unpacked snapshot to `to`. Without a manifest, the caller must verify the snapshot's trailing checksum.
-Status read_chosen(Store& store, const Chosen& chosen, const std::optional<Key>& key, Sink& to);
+Status read_candidate(Store& store, const Candidate& chosen, const std::optional<Key>& key, Sink& to);
 
 }  // namespace fairlead::backup

@@ -74,9 +74,9 @@ class Chunks {
 };
 
 // Splits a stream into chunks of `size` bytes. The last chunk is held back; it is empty only if the stream is.
-class Cutter {
+class Chunker {
  public:
-  explicit Cutter(size_t size) : size_(size) {}
+  explicit Chunker(size_t size) : size_(size) {}
   template <typename Each>
   Status add(std::string_view bytes, const Each& each) {
     while (!bytes.empty()) {
@@ -84,9 +84,9 @@ class Cutter {
         RETURN_IF_ERROR(each(std::string_view(rest_)));
         rest_.clear();
       }
-      const size_t some = std::min(bytes.size(), size_ - rest_.size());
-      rest_.append(bytes.substr(0, some));
-      bytes.remove_prefix(some);
+      const size_t count = std::min(bytes.size(), size_ - rest_.size());
+      rest_.append(bytes.substr(0, count));
+      bytes.remove_prefix(count);
     }
     return {};
   }
@@ -99,7 +99,7 @@ class Cutter {
 
 class Encrypt : public Sink {
  public:
-  Encrypt(const Key& key, Sink& next) : next_(next), header_(kCipherMagic), cutter_(kChunkBytes) {
+  Encrypt(const Key& key, Sink& next) : next_(next), header_(kCipherMagic), chunker_(kChunkBytes) {
     std::string salt(kSaltBytes, '\0');
     CHECK(RAND_bytes(raw(salt), kSaltBytes) == 1);
     header_ += kVersion + key.id() + salt;
@@ -107,11 +107,11 @@ class Encrypt : public Sink {
   }
   Status write(std::string_view bytes) override {
     RETURN_IF_ERROR(begin());
-    return cutter_.add(bytes, [&](std::string_view chunk) { return next_.write(chunks_->seal(chunk, false)); });
+    return chunker_.add(bytes, [&](std::string_view chunk) { return next_.write(chunks_->seal(chunk, false)); });
   }
   Status finish() override {
     RETURN_IF_ERROR(begin());
-    RETURN_IF_ERROR(next_.write(chunks_->seal(cutter_.last(), true)));
+    RETURN_IF_ERROR(next_.write(chunks_->seal(chunker_.last(), true)));
     return next_.finish();
   }
 
@@ -120,27 +120,27 @@ class Encrypt : public Sink {
 
   Sink& next_;
   std::string header_;
-  Cutter cutter_;
+  Chunker chunker_;
   std::unique_ptr<Chunks> chunks_;
   bool begun_ = false;
 };
 
 class Decrypt : public Sink {
  public:
-  Decrypt(const Key& key, Sink& next) : next_(next), key_(key), cutter_(kChunkBytes + kTagBytes) {}
+  Decrypt(const Key& key, Sink& next) : next_(next), key_(key), chunker_(kChunkBytes + kTagBytes) {}
   Status write(std::string_view bytes) override {
     if (!chunks_) {
-      const size_t some = std::min(bytes.size(), kHeaderBytes - header_.size());
-      header_.append(bytes.substr(0, some));
-      bytes.remove_prefix(some);
+      const size_t count = std::min(bytes.size(), kHeaderBytes - header_.size());
+      header_.append(bytes.substr(0, count));
+      bytes.remove_prefix(count);
       if (header_.size() < kHeaderBytes) return {};
       RETURN_IF_ERROR(begin());
     }
-    return cutter_.add(bytes, [&](std::string_view chunk) { return hand_on(chunk, false); });
+    return chunker_.add(bytes, [&](std::string_view chunk) { return decrypt_chunk(chunk, false); });
   }
   Status finish() override {
     if (!chunks_) return failure(Reason::kDamaged, "the encrypted data has a truncated header");
-    RETURN_IF_ERROR(hand_on(cutter_.last(), true));
+    RETURN_IF_ERROR(decrypt_chunk(chunker_.last(), true));
     return next_.finish();
   }
 
@@ -157,7 +157,7 @@ class Decrypt : public Sink {
     chunks_ = std::make_unique<Chunks>(key_, header_);
     return {};
   }
-  Status hand_on(std::string_view chunk, bool last) {
+  Status decrypt_chunk(std::string_view chunk, bool last) {
     ASSIGN_OR_RETURN(const std::string plain, chunks_->open(chunk, last));
     return plain.empty() ? Status() : next_.write(plain);
   }
@@ -165,7 +165,7 @@ class Decrypt : public Sink {
   Sink& next_;
   Key key_;
   std::string header_;
-  Cutter cutter_;
+  Chunker chunker_;
   std::unique_ptr<Chunks> chunks_;
 };
 

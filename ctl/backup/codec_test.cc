@@ -63,7 +63,7 @@ Reason opened(const std::string& bytes, std::string* plain = nullptr, const Key&
   return status.is_ok() ? Reason::kError : reason_of(status);
 }
 
-TEST(Cipher, AnySizeComesBack) {
+TEST(Cipher, RoundTripsAnySize) {
   for (size_t size :
        {size_t{0}, size_t{1}, kChunkBytes - 1, kChunkBytes, kChunkBytes + 1, 2 * kChunkBytes, 3 * kChunkBytes + 5}) {
     const std::string plain = noise(size);
@@ -84,7 +84,7 @@ TEST(Cipher, EachChangedBitIsFound) {
   }
 }
 
-TEST(Cipher, CutsSwapsAndAdditionsAreFound) {
+TEST(Cipher, DetectsTruncationReorderingAndInsertion) {
   constexpr size_t kHeader = 45, kSealed = kChunkBytes + 16;
   const std::string good = sealed(noise(3 * kChunkBytes));
   ASSERT_EQ(good.size(), kHeader + 3 * kSealed);
@@ -102,7 +102,7 @@ TEST(Cipher, CutsSwapsAndAdditionsAreFound) {
   EXPECT_EQ(opened(""), Reason::kDamaged);
 }
 
-TEST(Cipher, AnotherKeyIsNamed) {
+TEST(Cipher, ReportsAWrongKey) {
   Collect out;
   const Status status = feed(*decrypt(kOther, out), sealed("a secret"));
   EXPECT_EQ(reason_of(status), Reason::kWrongKey);
@@ -111,7 +111,7 @@ TEST(Cipher, AnotherKeyIsNamed) {
 }
 
 // RFC 5869, appendix A.1: the first 32 bytes.
-TEST(Key, IsDerivedAsTheStandardSays) {
+TEST(Key, DerivationMatchesRfc5869) {
   std::string salt, info;
   for (char c = 0; c <= 0x0c; c++) salt += c;
   for (int c = 0xf0; c <= 0xf9; c++) info += static_cast<char>(c);
@@ -119,7 +119,7 @@ TEST(Key, IsDerivedAsTheStandardSays) {
             "3cb25f25faacd57a90434f64d0362f2a2d2d0a90cf1a5a4c5db02d56ecc4c5bf");
 }
 
-TEST(Key, IsReadAsPeopleKeepIt) {
+TEST(Key, AcceptsRawHexAndBase64) {
   const std::string raw = noise(32);
   auto reads = [&](const std::string& text) {
     Result<Key> key = parse_key(text);
@@ -136,7 +136,7 @@ TEST(Key, IsReadAsPeopleKeepIt) {
     EXPECT_EQ(reason_of(parse_key(bad).status()), Reason::kInvalidArgument) << bad;
 }
 
-TEST(Compress, ComesBackAndEveryCutIsFound) {
+TEST(Compress, RoundTripsAndDetectsTruncation) {
   for (const std::string& plain : {std::string(), std::string(3'000'000, 'a'), noise(600'000)}) {
     Collect packed, back;
     ASSERT_TRUE(feed(*compress_zstd(packed), plain).is_ok());
@@ -163,7 +163,7 @@ TEST(Unpack, ReadsGzip) {
   EXPECT_EQ(reason_of(feed(*unpack({}, out), kGzip.substr(0, 20))), Reason::kDamaged);
 }
 
-TEST(Unpack, TellsEveryLayerByItsFirstBytes) {
+TEST(Unpack, DetectsLayersByMagicBytes) {
   const std::string plain = std::string(8, '\0') + noise(5000);
   Collect packed;
   ASSERT_TRUE(feed(*compress_zstd(packed), plain).is_ok());
@@ -179,14 +179,14 @@ TEST(Unpack, TellsEveryLayerByItsFirstBytes) {
   EXPECT_EQ(reason_of(feed(*unpack({}, out), sealed(plain))), Reason::kWrongKey);
 }
 
-TEST(Snapshot, IsWholeOnlyWithItsChecksum) {
+TEST(Snapshot, RequiresItsChecksum) {
   const std::string pages = noise(1024);
   Sha256 sha;
   sha.add(pages);
   const std::string whole = pages + sha.digest();
   auto check = [](const std::string& text) {
     Collect out;
-    MeasureSnapshot snapshot(out);
+    SnapshotVerifier snapshot(out);
     const Status status = feed(snapshot, text);
     EXPECT_EQ(out.finished, status.is_ok());
     EXPECT_EQ(snapshot.bytes(), text.size());

@@ -60,18 +60,18 @@ class ZstdDecompress : public Sink {
       const size_t left = ZSTD_decompressStream(context_.get(), &out, &in);
       if (ZSTD_isError(left) != 0) return damaged(ZSTD_getErrorName(left));
       if (out.pos > 0) RETURN_IF_ERROR(next_.write({buffer_.data(), out.pos}));
-      whole_ = left == 0;
-      full = out.pos == out.size && !whole_;
+      complete_ = left == 0;
+      full = out.pos == out.size && !complete_;
     }
     return {};
   }
-  Status finish() override { return whole_ ? next_.finish() : damaged("unexpected end of input"); }
+  Status finish() override { return complete_ ? next_.finish() : damaged("unexpected end of input"); }
 
  private:
   Sink& next_;
   std::unique_ptr<ZSTD_DCtx, decltype(&ZSTD_freeDCtx)> context_;
   std::string buffer_;
-  bool whole_ = false;  // a frame has ended, and none has begun since
+  bool complete_ = false;  // a frame has ended, and none has begun since
 };
 
 class ZlibDecompress : public Sink {
@@ -86,7 +86,7 @@ class ZlibDecompress : public Sink {
     stream_.avail_in = static_cast<uInt>(bytes.size());
     bool full = false;
     while (stream_.avail_in > 0 || full) {
-      if (whole_ && inflateReset(&stream_) != Z_OK)
+      if (complete_ && inflateReset(&stream_) != Z_OK)
         return damaged("cannot read the next gzip member");  // gzip allows several members
       stream_.next_out = reinterpret_cast<Bytef*>(buffer_.data());
       stream_.avail_out = static_cast<uInt>(buffer_.size());
@@ -95,18 +95,18 @@ class ZlibDecompress : public Sink {
         return damaged(stream_.msg != nullptr ? stream_.msg : "invalid gzip or zlib stream");
       const size_t made = buffer_.size() - stream_.avail_out;
       if (made > 0) RETURN_IF_ERROR(next_.write({buffer_.data(), made}));
-      whole_ = code == Z_STREAM_END;
-      full = stream_.avail_out == 0 && !whole_;
+      complete_ = code == Z_STREAM_END;
+      full = stream_.avail_out == 0 && !complete_;
     }
     return {};
   }
-  Status finish() override { return whole_ ? next_.finish() : damaged("unexpected end of input"); }
+  Status finish() override { return complete_ ? next_.finish() : damaged("unexpected end of input"); }
 
  private:
   Sink& next_;
   z_stream stream_{};
   std::string buffer_;
-  bool whole_ = false;
+  bool complete_ = false;
 };
 
 }  // namespace

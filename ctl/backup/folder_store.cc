@@ -115,11 +115,11 @@ class FileSink : public Sink {
   }
   Status write(std::string_view bytes) override {
     while (!bytes.empty()) {
-      const ssize_t some = ::write(fd_, bytes.data(), bytes.size());
-      if (some < 0 && errno == EINTR) continue;
-      if (some < 0) return file_error("write " + part_, errno);
-      bytes.remove_prefix(static_cast<size_t>(some));
-      write_back_.appended(some);
+      const ssize_t count = ::write(fd_, bytes.data(), bytes.size());
+      if (count < 0 && errno == EINTR) continue;
+      if (count < 0) return file_error("write " + part_, errno);
+      bytes.remove_prefix(static_cast<size_t>(count));
+      write_back_.appended(count);
     }
     return write_back_status();
   }
@@ -202,8 +202,8 @@ Status FolderStore::get(const std::string& name, Sink& to) {
   std::unique_ptr<FILE, int (*)(FILE*)> file(fopen(path.c_str(), "rbe"), fclose);
   if (!file) return file_error("open " + path, errno);
   std::string buffer(kReadBytes, '\0');
-  while (const size_t some = fread(buffer.data(), 1, buffer.size(), file.get()))
-    RETURN_IF_ERROR(to.write({buffer.data(), some}));
+  while (const size_t count = fread(buffer.data(), 1, buffer.size(), file.get()))
+    RETURN_IF_ERROR(to.write({buffer.data(), count}));
   return ferror(file.get()) != 0 ? file_error("read " + path, errno) : Status();
 }
 

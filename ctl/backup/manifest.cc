@@ -81,7 +81,7 @@ bool is_object_name(std::string_view name) {
   return digits > 0 && (name == ".db.zst" || name == ".db.zst.enc");
 }
 
-Manifest facts_of_name(const std::string& name) {
+Manifest manifest_from_name(const std::string& name) {
   Manifest m;
   std::tm parts{};
   if (const char* rest = strptime(name.c_str(), "%Y%m%dT%H%M%SZ-r", &parts)) {
@@ -95,7 +95,7 @@ std::string object_of(const std::string& name) {
   return name.ends_with(kManifestSuffix) ? name.substr(0, name.size() - kManifestSuffix.size()) : name;
 }
 
-std::string unfit_name(std::string_view name) {
+std::string backup_name_error(std::string_view name) {
   constexpr size_t kNameBytesMax = 200;
   auto is_plain = [](char c) { return is_digit(c) || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); };
   const bool fits =

@@ -41,9 +41,9 @@ std::string compact_time(int64_t seconds);  // "20261220T223455Z"
 std::string object_name(const Manifest& manifest);  // returns the base name
 bool is_object_name(std::string_view name);         // whether object_name() can return this name
 // Parses the time and the revision from an object's name, for backups whose manifest is unreadable.
-Manifest facts_of_name(const std::string& name);
+Manifest manifest_from_name(const std::string& name);
 std::string object_of(const std::string& name);  // strips the manifest suffix, if there is one
 // Returns why `name` is not a valid backup name, or "". The name is used as a directory name.
-std::string unfit_name(std::string_view name);
+std::string backup_name_error(std::string_view name);
 
 }  // namespace fairlead::backup

@@ -54,7 +54,7 @@ std::string without_slashes(std::string name) {
   return name;
 }
 
-Result<Place> open_bucket(const std::string& rest, const S3Flags& flags) {
+Result<Location> open_bucket(const std::string& rest, const S3Flags& flags) {
   const size_t slash = std::min(rest.find('/'), rest.size());
   const std::string bucket = rest.substr(0, slash);
   if (bucket.empty())
@@ -63,7 +63,7 @@ Result<Place> open_bucket(const std::string& rest, const S3Flags& flags) {
     return invalid_argument("'" + bucket + "' is not a valid bucket name: s3://BUCKET/PREFIX");
   ASSIGN_OR_RETURN(const S3Settings settings, s3_settings(flags));
   const auto credentials = [settings] { return find_credentials(settings.region, settings.ca_file); };
-  return Place{std::make_unique<S3Store>(settings, bucket, credentials), without_slashes(rest.substr(slash))};
+  return Location{std::make_unique<S3Store>(settings, bucket, credentials), without_slashes(rest.substr(slash))};
 }
 
 // Such as "s3:/bucket", "S3:bucket" or "s3//bucket". A colon elsewhere is common in file names that contain a time.
@@ -77,7 +77,7 @@ bool is_mistyped_url(const std::string& path) {
 
 bool is_url(const std::string& text) { return text.starts_with(kS3) || text.starts_with(kFile); }
 
-Result<Place> open_place(const std::string& url, const S3Flags& flags) {
+Result<Location> open_location(const std::string& url, const S3Flags& flags) {
   if (url.starts_with(kS3)) return open_bucket(url.substr(kS3.size()), flags);
   const std::string path = url.starts_with(kFile) ? url.substr(kFile.size()) : url;
   if (path.empty() || (url.starts_with(kFile) && path[0] != '/') || path.find("://") != std::string::npos)
@@ -87,8 +87,8 @@ Result<Place> open_place(const std::string& url, const S3Flags& flags) {
     return invalid_argument("'" + url + "' is not a valid URL. Use s3://BUCKET/PREFIX or file:///DIR, or ./" + path +
                             " for a local directory of that name");
   std::error_code error;
-  const std::string whole = std::filesystem::absolute(path, error).lexically_normal().string();
-  return Place{std::make_unique<FolderStore>(), without_slashes(whole)};
+  const std::string absolute = std::filesystem::absolute(path, error).lexically_normal().string();
+  return Location{std::make_unique<FolderStore>(), without_slashes(absolute)};
 }
 
 }  // namespace fairlead::backup

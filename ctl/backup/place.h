@@ -12,7 +12,7 @@
 
 namespace fairlead::backup {
 
-struct Place {
+struct Location {
   std::unique_ptr<Store> store;
   std::string name;  // a directory or object, without surrounding slashes; empty for the entire bucket
 
@@ -26,6 +26,6 @@ struct S3Flags {
 };
 
 bool is_url(const std::string& text);  // s3:// or file://, and not a path
-Result<Place> open_place(const std::string& url, const S3Flags& flags);
+Result<Location> open_location(const std::string& url, const S3Flags& flags);
 
 }  // namespace fairlead::backup

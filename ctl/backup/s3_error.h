@@ -8,7 +8,7 @@
 
 namespace fairlead::backup {
 
-struct S3Answer {
+struct S3ErrorResponse {
   int status = 0;
   std::string body;            // XML with Code and Message, or arbitrary text from a proxy
   int64_t store_time = -1;     // the Date header in Unix seconds, or -1
@@ -17,9 +17,9 @@ struct S3Answer {
   std::string bucket_region;   // the header x-amz-bucket-region
 };
 
-Status s3_error(const S3Answer& answer);
+Status s3_error(const S3ErrorResponse& answer);
 // Returns whether the error is transient, so that a retry may succeed.
-bool s3_busy(int status, const std::string& body);
+bool s3_retryable(int status, const std::string& body);
 bool s3_not_implemented(int status, const std::string& body);
 bool s3_credentials_expired(const std::string& body);
 bool s3_requires_virtual_host(const std::string& body);

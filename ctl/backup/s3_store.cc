@@ -28,7 +28,7 @@ using std::chrono::milliseconds;
 constexpr int kTries = 6;
 constexpr milliseconds kFirstWait{250};  // doubles with each retry, for 8 s in total
 constexpr milliseconds kDeadline{30'000};
-constexpr milliseconds kPatientDeadline{600'000};
+constexpr milliseconds kLongDeadline{600'000};
 constexpr std::chrono::seconds kStallTimeout{30};
 constexpr uint64_t kBytesPerMilliMin = 64;  // the slowest supported transfer rate
 constexpr uint64_t kRangeBytes = 8 << 20;
@@ -94,10 +94,10 @@ Result<http::Response> S3Store::send(const Call& call) {
   if (call.method == "PUT") add_content_md5(request);
   request.response_bytes_max += call.reply_bytes;
   request.proxy = std::nullopt;
-  if (!call.patient) request.stall_timeout = kStallTimeout;
+  if (!call.long_running) request.stall_timeout = kStallTimeout;
   ASSIGN_OR_RETURN(const Credentials credentials, credentials_.get(time(nullptr)));
   const milliseconds transfer_time((call.body.size() + call.reply_bytes) / kBytesPerMilliMin);
-  request.deadline = http::Clock::now() + (call.patient ? kPatientDeadline : kDeadline + transfer_time);
+  request.deadline = http::Clock::now() + (call.long_running ? kLongDeadline : kDeadline + transfer_time);
   return send_request(http_, signed_request(std::move(request), credentials, settings_.region, "s3", time(nullptr)),
                       "--s3-endpoint or AWS_ENDPOINT_URL");
 }
@@ -109,22 +109,22 @@ Result<bool> S3Store::adapt_to(const http::Response& reply) {
   return true;
 }
 
-Result<S3Store::Answer> S3Store::ask(const Call& call) {
-  bool repeated = false;
+Result<S3Store::Outcome> S3Store::send_with_retries(const Call& call) {
+  bool retried = false;
   for (int number = 1;; number++) {
     Result<http::Response> reply = send(call);
     const bool last = number == kTries;
     Status error = reply.status();
     if (reply.is_ok()) {
       const bool is_content = call.reply_bytes > 0 && reply->status < 300;  // it may look like an error
-      if (last || is_content || success(*reply)) return Answer{std::move(*reply), repeated};
+      if (last || is_content || success(*reply)) return Outcome{std::move(*reply), retried};
       const Result<bool> adapted = adapt_to(*reply);
       if (adapted.is_ok() && *adapted) continue;
-      if (adapted.is_ok() && !s3_busy(reply->status, reply->body)) return Answer{std::move(*reply), repeated};
+      if (adapted.is_ok() && !s3_retryable(reply->status, reply->body)) return Outcome{std::move(*reply), retried};
       error = adapted.status();
     }
     if (!error.is_ok() && (last || reason_of(error) != Reason::kUnreachable)) return error;
-    repeated = true;
+    retried = true;
     wait_before_try(number);
   }
 }
@@ -141,19 +141,19 @@ Status S3Store::error_of(const http::Response& reply) const {
                    reply.header("x-amz-bucket-region")});
 }
 
-Result<S3Store::Answer> S3Store::must(const Call& call) {
-  ASSIGN_OR_RETURN(Answer answer, ask(call));
-  if (!success(answer.reply)) return error_of(answer.reply);
-  return answer;
+Result<S3Store::Outcome> S3Store::send_checked(const Call& call) {
+  ASSIGN_OR_RETURN(Outcome outcome, send_with_retries(call));
+  if (!success(outcome.reply)) return error_of(outcome.reply);
+  return outcome;
 }
 
 // Sends the request that creates an object of size `bytes`, without overwriting an existing one.
 Status S3Store::write_once(const Call& call, uint64_t bytes) {
   Call guarded = call;
-  if (knows_if_none_match_) guarded.headers["if-none-match"] = "*";
-  ASSIGN_OR_RETURN(const Answer answer, ask(guarded));
-  if (success(answer.reply)) {
-    if (call.headers.contains(kEncryptionHeader) && answer.reply.header(kEncryptionHeader).empty() &&
+  if (supports_if_none_match_) guarded.headers["if-none-match"] = "*";
+  ASSIGN_OR_RETURN(const Outcome outcome, send_with_retries(guarded));
+  if (success(outcome.reply)) {
+    if (call.headers.contains(kEncryptionHeader) && outcome.reply.header(kEncryptionHeader).empty() &&
         !std::exchange(warned_of_encryption_, true))
       fputs(
           "Warning: the object store did not confirm server-side encryption and may ignore --s3-sse. "
@@ -161,25 +161,26 @@ Status S3Store::write_once(const Call& call, uint64_t bytes) {
           stderr);
     return {};
   }
-  if (knows_if_none_match_ && s3_not_implemented(answer.reply.status, answer.reply.body)) {
-    knows_if_none_match_ = false;
+  if (supports_if_none_match_ && s3_not_implemented(outcome.reply.status, outcome.reply.body)) {
+    supports_if_none_match_ = false;
     return write_once(call, bytes);
   }
-  Status error = error_of(answer.reply);
+  Status error = error_of(outcome.reply);
   // An interrupted attempt may have succeeded, in which case the retry conflicts with its object.
-  if (answer.repeated && (error.code() == Code::kAlreadyExists || error.code() == Code::kNotFound)) {
-    ASSIGN_OR_RETURN(const std::optional<Object> there, find(call.name));
-    if (there && there->bytes == bytes) return {};
+  if (outcome.retried && (error.code() == Code::kAlreadyExists || error.code() == Code::kNotFound)) {
+    ASSIGN_OR_RETURN(const std::optional<Object> existing, find(call.name));
+    if (existing && existing->bytes == bytes) return {};
   }
   return error;
 }
 
 Result<std::vector<Object>> S3Store::list_page(const std::string& prefix, int keys_max, std::string& token) {
   const std::string from = token.empty() ? "" : "continuation-token=" + url_encoded(token, true) + "&";
-  ASSIGN_OR_RETURN(const Answer answer, must({.query = from + "list-type=2&max-keys=" + std::to_string(keys_max) +
-                                                       "&prefix=" + url_encoded(prefix, true)}));
+  ASSIGN_OR_RETURN(const Outcome outcome,
+                   send_checked({.query = from + "list-type=2&max-keys=" + std::to_string(keys_max) +
+                                          "&prefix=" + url_encoded(prefix, true)}));
   std::vector<Object> out;
-  const pugi::xml_document xml = parse_xml(answer.reply.body);
+  const pugi::xml_document xml = parse_xml(outcome.reply.body);
   for (const pugi::xml_node item : xml.document_element().children("Contents"))
     out.push_back(
         {item.child_value("Key"), item.child("Size").text().as_ullong(), iso_time(item.child_value("LastModified"))});
@@ -218,20 +219,20 @@ Status S3Store::get(const std::string& name, Sink& to) {
   std::string etag;
   for (uint64_t at = 0, total = 1; at < total;) {
     const std::string range = "bytes=" + std::to_string(at) + "-" + std::to_string(at + kRangeBytes - 1);
-    ASSIGN_OR_RETURN(const Answer answer,
-                     ask({.name = name, .headers = {{"range", range}}, .reply_bytes = kRangeBytes}));
-    const http::Response& reply = answer.reply;
+    ASSIGN_OR_RETURN(const Outcome outcome,
+                     send_with_retries({.name = name, .headers = {{"range", range}}, .reply_bytes = kRangeBytes}));
+    const http::Response& reply = outcome.reply;
     constexpr int kPartial = 206, kNoSuchRange = 416;
     if (reply.status == kNoSuchRange && at == 0) return {};  // empty
     if (reply.status < 200 || reply.status >= 300) return error_of(reply);
     if (at > 0 && (reply.header("etag") != etag || reply.status != kPartial))
       return failure(Reason::kDamaged, url(name) + " changed while it was read");
     etag = reply.header("etag");
-    const std::string whole = reply.header("content-range");  // "bytes 0-99/1234"
-    if (reply.status == kPartial && reply.body.empty() && !whole.ends_with("/0"))
+    const std::string content_range = reply.header("content-range");  // "bytes 0-99/1234"
+    if (reply.status == kPartial && reply.body.empty() && !content_range.ends_with("/0"))
       return protocol_error("returned an empty body for a range request on " + url(name));
-    total =
-        reply.status == kPartial ? strtoull(whole.substr(whole.find('/') + 1).c_str(), nullptr, 10) : reply.body.size();
+    total = reply.status == kPartial ? strtoull(content_range.substr(content_range.find('/') + 1).c_str(), nullptr, 10)
+                                     : reply.body.size();
     at += reply.body.size();
     if (!reply.body.empty()) RETURN_IF_ERROR(to.write(reply.body));
   }
@@ -244,15 +245,15 @@ class S3Upload : public Sink {
   S3Upload(S3Store& store, std::string name) : store_(store), name_(std::move(name)) {}
   ~S3Upload() override {
     if (!id_.empty()) [[maybe_unused]]
-      auto dropped = store_.ask({.method = "DELETE", .name = name_, .query = "uploadId=" + id_});
+      auto dropped = store_.send_with_retries({.method = "DELETE", .name = name_, .query = "uploadId=" + id_});
   }
 
   Status write(std::string_view bytes) override {
     while (!bytes.empty()) {
       if (part_.size() == part_bytes_) RETURN_IF_ERROR(send_part());
-      const size_t some = std::min<uint64_t>(bytes.size(), part_bytes_ - part_.size());
-      part_.append(bytes.substr(0, some));
-      bytes.remove_prefix(some);
+      const size_t count = std::min<uint64_t>(bytes.size(), part_bytes_ - part_.size());
+      part_.append(bytes.substr(0, count));
+      bytes.remove_prefix(count);
     }
     return {};
   }
@@ -273,7 +274,8 @@ class S3Upload : public Sink {
     std::ostringstream list;
     root.print(list, "", pugi::format_raw);
     RETURN_IF_ERROR(store_.write_once(
-        {.method = "POST", .name = name_, .query = "uploadId=" + id_, .body = list.view(), .patient = true}, bytes_));
+        {.method = "POST", .name = name_, .query = "uploadId=" + id_, .body = list.view(), .long_running = true},
+        bytes_));
     id_.clear();
     return {};
   }
@@ -285,16 +287,17 @@ class S3Upload : public Sink {
                      "the snapshot exceeds S3's limit of 10,000 parts. Save it to a directory and upload that");
     if (id_.empty()) {
       ASSIGN_OR_RETURN(
-          const S3Store::Answer begun,
-          store_.must({.method = "POST", .name = name_, .query = "uploads=", .headers = store_.encryption_headers()}));
+          const S3Store::Outcome begun,
+          store_.send_checked(
+              {.method = "POST", .name = name_, .query = "uploads=", .headers = store_.encryption_headers()}));
       id_ = url_encoded(xml_text(begun.reply.body, "UploadId"), true);
       if (id_.empty())
         return failure(Reason::kUnsupported,
                        "the object store returned no multipart upload ID: it may not be S3-compatible");
     }
     const std::string query = "partNumber=" + std::to_string(tags_.size() + 1) + "&uploadId=" + id_;
-    ASSIGN_OR_RETURN(const S3Store::Answer sent,
-                     store_.must({.method = "PUT", .name = name_, .query = query, .body = part_}));
+    ASSIGN_OR_RETURN(const S3Store::Outcome sent,
+                     store_.send_checked({.method = "PUT", .name = name_, .query = query, .body = part_}));
     tags_.push_back(sent.reply.header("etag"));
     bytes_ += part_.size();
     part_.clear();
@@ -311,28 +314,29 @@ class S3Upload : public Sink {
 };
 
 Result<std::unique_ptr<Sink>> S3Store::put(const std::string& name) {
-  ASSIGN_OR_RETURN(const std::optional<Object> there, find(name));
-  if (there) return failure(Reason::kAlreadyExists, url(name) + " already exists. Backups are never overwritten");
+  ASSIGN_OR_RETURN(const std::optional<Object> existing, find(name));
+  if (existing) return failure(Reason::kAlreadyExists, url(name) + " already exists. Backups are never overwritten");
   return std::unique_ptr<Sink>(std::make_unique<S3Upload>(*this, name));
 }
 
 Status S3Store::remove(const std::string& name) {
-  ASSIGN_OR_RETURN(const Answer answer, ask({.method = "DELETE", .name = name}));
-  const Status error = success(answer.reply) ? Status() : error_of(answer.reply);
+  ASSIGN_OR_RETURN(const Outcome outcome, send_with_retries({.method = "DELETE", .name = name}));
+  const Status error = success(outcome.reply) ? Status() : error_of(outcome.reply);
   return error.code() == Code::kNotFound ? Status() : error;
 }
 
 // Handles the first 1,000 uploads. The next call finds the rest.
 Result<std::vector<std::string>> S3Store::clean(const std::string& folder, const Stale& stale, bool dry) {
-  ASSIGN_OR_RETURN(const Answer answer, must({.query = "prefix=" + url_encoded(folder, true) + "&uploads="}));
+  ASSIGN_OR_RETURN(const Outcome outcome, send_checked({.query = "prefix=" + url_encoded(folder, true) + "&uploads="}));
   std::vector<std::string> out;
-  const pugi::xml_document xml = parse_xml(answer.reply.body);
+  const pugi::xml_document xml = parse_xml(outcome.reply.body);
   for (const pugi::xml_node item : xml.document_element().children("Upload")) {
     const std::string name = item.child_value("Key"), id = item.child_value("UploadId");
     if (!name.starts_with(folder) || !stale(name, iso_time(item.child_value("Initiated")))) continue;
     if (!dry) {
-      ASSIGN_OR_RETURN(const Answer dropped,
-                       ask({.method = "DELETE", .name = name, .query = "uploadId=" + url_encoded(id, true)}));
+      ASSIGN_OR_RETURN(
+          const Outcome dropped,
+          send_with_retries({.method = "DELETE", .name = name, .query = "uploadId=" + url_encoded(id, true)}));
       const Status error = success(dropped.reply) ? Status() : error_of(dropped.reply);
       if (!error.is_ok() && error.code() != Code::kNotFound) return error;
     }

@@ -51,19 +51,19 @@ class S3Store : public Store {
     http::Headers headers = {};
     std::string_view body = {};
     uint64_t reply_bytes = 0;  // the expected size of the response body
-    bool patient = false;      // the server may take minutes to respond
+    bool long_running = false;  // the server may take minutes to respond
   };
-  struct Answer {
+  struct Outcome {
     http::Response reply;
-    bool repeated = false;  // an earlier attempt may have taken effect
+    bool retried = false;  // an earlier attempt may have taken effect
   };
   Result<http::Response> send(const Call& call);
   // Renews credentials or switches the addressing style if the response requires it. Returns whether it did.
   Result<bool> adapt_to(const http::Response& reply);
   http::Headers encryption_headers() const;
   // Retries transient failures and returns the last response, whatever its HTTP status.
-  Result<Answer> ask(const Call& call);
-  Result<Answer> must(const Call& call);  // also converts an error response to a Status
+  Result<Outcome> send_with_retries(const Call& call);
+  Result<Outcome> send_checked(const Call& call);  // also converts an error response to a Status
   Status error_of(const http::Response& reply) const;
   Result<std::vector<Object>> list_page(const std::string& prefix, int keys_max, std::string& token);
   Status write_once(const Call& call, uint64_t bytes);
@@ -74,7 +74,7 @@ class S3Store : public Store {
   uint64_t part_bytes_ = part_bytes(0);
   bool warned_of_encryption_ = false;
   http::Client http_;
-  bool knows_if_none_match_ = true;
+  bool supports_if_none_match_ = true;
 };
 
 }  // namespace fairlead::backup

@@ -82,8 +82,8 @@ Result<std::vector<Object>> list_from(const std::vector<std::string>& replies) {
 }
 
 Status get_from(const std::vector<std::string>& replies) {
-  NullSink nowhere;
-  return ScriptedBucket(replies).store().get("a", nowhere);
+  NullSink discard;
+  return ScriptedBucket(replies).store().get("a", discard);
 }
 
 testing::AssertionResult is_unsupported(const Status& status, std::string_view words) {

@@ -33,24 +33,25 @@ class Archive : public testing::Test {
     std::string name = testing::TempDir() + "backup.XXXXXX";
     ASSERT_NE(mkdtemp(name.data()), nullptr);
     root_ = name;
-    Result<Place> place = open_place(root_ + "/all", {});
-    ASSERT_TRUE(place.is_ok());
-    place_ = std::move(*place);
+    Result<Location> location = open_location(root_ + "/all", {});
+    ASSERT_TRUE(location.is_ok());
+    location_ = std::move(*location);
   }
   void TearDown() override { std::filesystem::remove_all(root_); }
 
   Result<Backup> save(int64_t created, const std::string& content = "keys", const std::optional<Key>& key = {},
                       const std::string& name = "prod") {
-    Manifest facts;
-    facts.name = name;
-    facts.cluster_id = 0xabc;
-    facts.revision = 7;
-    facts.created = created;
-    facts.server_version = "3.7.0";
-    return save_backup(store(), place_.folder(), facts, key, [&](Sink& to) { return to.write(snapshot_of(content)); });
+    Manifest metadata;
+    metadata.name = name;
+    metadata.cluster_id = 0xabc;
+    metadata.revision = 7;
+    metadata.created = created;
+    metadata.server_version = "3.7.0";
+    return save_backup(store(), location_.folder(), metadata, key,
+                       [&](Sink& to) { return to.write(snapshot_of(content)); });
   }
   std::string path(const Backup& b) { return store().url(b.object); }
-  Store& store() { return *place_.store; }
+  Store& store() { return *location_.store; }
   size_t files() {
     size_t count = 0;
     for (const auto& entry : std::filesystem::recursive_directory_iterator(root_))
@@ -58,12 +59,12 @@ class Archive : public testing::Test {
     return count;
   }
   Reason read(const Backup& b, const std::optional<Key>& key = {}) {
-    NullSink nowhere;
-    return reason_of(read_backup(store(), b, key, nowhere));
+    NullSink discard;
+    return reason_of(read_backup(store(), b, key, discard));
   }
 
   std::string root_;
-  Place place_;
+  Location location_;
   const Key key_{std::string(32, 'k')};
 };
 
@@ -75,30 +76,31 @@ TEST_F(Archive, SavesAndFindsAndNeverOverwrites) {
   EXPECT_EQ(reason_of(save(kNow, "two", key_).status()), Reason::kAlreadyExists);
   EXPECT_EQ(files(), 2U);
 
-  Result<std::vector<Backup>> all = list_backups(store(), place_.folder());
+  Result<std::vector<Backup>> all = list_backups(store(), location_.folder());
   ASSERT_TRUE(all.is_ok());
   ASSERT_EQ(all->size(), 1U);
   EXPECT_EQ((*all)[0].problem, "");
   EXPECT_EQ(to_json((*all)[0].manifest), to_json(one->manifest));
   EXPECT_EQ((*all)[0].manifest.key_id, key_.id_text());
   EXPECT_EQ(to_json((*all)[0].manifest).find(key_.bytes), std::string::npos);
-  NullSink nowhere;
-  EXPECT_TRUE(read_backup(store(), (*all)[0], key_, nowhere).is_ok());
+  NullSink discard;
+  EXPECT_TRUE(read_backup(store(), (*all)[0], key_, discard).is_ok());
   EXPECT_EQ(read(*one), Reason::kWrongKey);
   EXPECT_EQ(read(*one, Key{std::string(32, 'x')}), Reason::kWrongKey);
 }
 
 TEST_F(Archive, AFailedSaveLeavesNothing) {
-  Manifest facts;
-  facts.name = "prod";
-  Result<Backup> broken = save_backup(store(), place_.folder(), facts, {}, [&](Sink& to) {
+  Manifest metadata;
+  metadata.name = "prod";
+  Result<Backup> broken = save_backup(store(), location_.folder(), metadata, {}, [&](Sink& to) {
     RETURN_IF_ERROR(to.write("half"));
     return failure(Reason::kClusterUnavailable, "gone");
   });
   EXPECT_EQ(reason_of(broken.status()), Reason::kClusterUnavailable);
   // A truncated stream is rejected even if the producer reports no error.
   EXPECT_EQ(
-      reason_of(save_backup(store(), place_.folder(), facts, {}, [&](Sink& to) { return to.write("half"); }).status()),
+      reason_of(
+          save_backup(store(), location_.folder(), metadata, {}, [&](Sink& to) { return to.write("half"); }).status()),
       Reason::kDamaged);
   EXPECT_EQ(files(), 0U);
 }
@@ -134,29 +136,29 @@ class OverwritingStore : public FolderStore {
 
 TEST_F(Archive, ASlowerSaveOfTheSameNameDoesNotReplaceTheFaster) {
   OverwritingStore bucket;
-  const Manifest facts{.name = "prod", .revision = 7, .created = kNow};
+  const Manifest metadata{.name = "prod", .revision = 7, .created = kNow};
   Backup faster;
-  const Result<Backup> slower = save_backup(bucket, place_.folder(), facts, {}, [&](Sink& to) {
+  const Result<Backup> slower = save_backup(bucket, location_.folder(), metadata, {}, [&](Sink& to) {
     faster = *save(kNow, "faster");
     return to.write(snapshot_of("slower"));
   });
   EXPECT_EQ(slower.code(), Code::kAlreadyExists);
-  NullSink nowhere;
-  EXPECT_TRUE(read_backup(bucket, faster, {}, nowhere).is_ok());
+  NullSink discard;
+  EXPECT_TRUE(read_backup(bucket, faster, {}, discard).is_ok());
 }
 
 TEST_F(Archive, ASaveThatWasReplacedDoesNotRemoveTheOther) {
   OverwritingStore bucket;
-  const Manifest facts{.name = "prod", .revision = 7, .created = kNow};
+  const Manifest metadata{.name = "prod", .revision = 7, .created = kNow};
   Backup other;
   bucket.before_next_get = [&](const std::string& name) {
     ASSERT_TRUE(bucket.remove(name).is_ok());
     other = *save(kNow, "other");
   };
   const Produce produce = [](Sink& to) { return to.write(snapshot_of("replaced")); };
-  EXPECT_EQ(save_backup(bucket, place_.folder(), facts, {}, produce).code(), Code::kAlreadyExists);
-  NullSink nowhere;
-  EXPECT_TRUE(read_backup(bucket, other, {}, nowhere).is_ok());
+  EXPECT_EQ(save_backup(bucket, location_.folder(), metadata, {}, produce).code(), Code::kAlreadyExists);
+  NullSink discard;
+  EXPECT_TRUE(read_backup(bucket, other, {}, discard).is_ok());
 }
 
 TEST_F(Archive, DamageIsFound) {
@@ -185,22 +187,22 @@ TEST_F(Archive, DamageIsFound) {
 }
 
 TEST_F(Archive, ChoosesTheNewestOfAName) {
-  EXPECT_EQ(reason_of(choose_backup(place_, "").status()), Reason::kNotFound);
+  EXPECT_EQ(reason_of(choose_backup(location_, "").status()), Reason::kNotFound);
   ASSERT_TRUE(save(kNow).is_ok());
   Result<Backup> newest = save(kNow + 5);
   ASSERT_TRUE(newest.is_ok());
   ASSERT_TRUE(save(kNow + 9, "x", {}, "test").is_ok());
-  EXPECT_EQ(reason_of(choose_backup(place_, "").status()), Reason::kInvalidArgument);
-  EXPECT_EQ(choose_backup(place_, "prod")->object, newest->object);
-  EXPECT_EQ(choose_backup(*open_place("file://" + root_ + "/all/prod/", {}), "")->object, newest->object);
+  EXPECT_EQ(reason_of(choose_backup(location_, "").status()), Reason::kInvalidArgument);
+  EXPECT_EQ(choose_backup(location_, "prod")->object, newest->object);
+  EXPECT_EQ(choose_backup(*open_location("file://" + root_ + "/all/prod/", {}), "")->object, newest->object);
   for (const char* suffix : {"", ".json"})
-    EXPECT_EQ(choose_backup(*open_place(path(*newest) + suffix, {}), "")->object, newest->object);
+    EXPECT_EQ(choose_backup(*open_location(path(*newest) + suffix, {}), "")->object, newest->object);
 
   std::ofstream(path(*newest), std::ios::trunc) << "cut";
-  EXPECT_NE(choose_backup(place_, "prod")->object, newest->object);
+  EXPECT_NE(choose_backup(location_, "prod")->object, newest->object);
 }
 
-TEST_F(Archive, PrunesOneNameAndWhatSavesLeft) {
+TEST_F(Archive, PrunesOneNameAndInterruptedSaves) {
   for (int64_t i = 0; i < 5; i++) ASSERT_TRUE(save(kNow - i * kDaySeconds).is_ok());
   ASSERT_TRUE(save(kNow - 99 * kDaySeconds, "x", {}, "test").is_ok());
   const std::string folder = root_ + "/all/prod/";
@@ -208,11 +210,11 @@ TEST_F(Archive, PrunesOneNameAndWhatSavesLeft) {
                     foreign = folder + "etcd.db";
   for (const std::string& file : {unfinished, part, foreign}) std::ofstream(file) << "x";
   auto prune = [&](const Retention& rules, int64_t now, bool dry) {
-    return prune_backups(store(), place_.folder(), "prod", rules, now, dry);
+    return prune_backups(store(), location_.folder(), "prod", rules, now, dry);
   };
 
   const size_t before = files();
-  Result<Pruned> pruned = prune({.last = 2}, time(nullptr), true);
+  Result<PruneResult> pruned = prune({.last = 2}, time(nullptr), true);
   ASSERT_TRUE(pruned.is_ok());
   EXPECT_EQ(pruned->backups.size(), 5U);
   EXPECT_EQ(files(), before);
@@ -227,13 +229,13 @@ TEST_F(Archive, PrunesOneNameAndWhatSavesLeft) {
   EXPECT_EQ(pruned->left_over.size(), 2U);
   EXPECT_TRUE(std::filesystem::exists(foreign));
   EXPECT_FALSE(std::filesystem::exists(unfinished));
-  EXPECT_EQ(list_backups(store(), place_.folder())->size(), 2U);  // the newest, and that of another name
+  EXPECT_EQ(list_backups(store(), location_.folder())->size(), 2U);  // the newest, and that of another name
 }
 
 TEST_F(Archive, PruningLeavesFoldersBelowAlone) {
   const Result<Backup> own = save(kNow - kDaySeconds);
-  const std::string folder = place_.folder();
-  place_.name += "/prod";
+  const std::string folder = location_.folder();
+  location_.name += "/prod";
   ASSERT_TRUE(save(kNow, "x", {}, "one").is_ok());
   ASSERT_TRUE(save(kNow + 1, "x", {}, "two").is_ok());
   std::ofstream(root_ + "/all/prod/one/20200101T000000Z-r1.db.zst") << "copied without its manifest";
@@ -252,8 +254,8 @@ TEST(Manifest, IsReadAsWritten) {
   EXPECT_EQ(reason_of(parse_manifest("{}").status()), Reason::kDamaged);
   EXPECT_EQ(reason_of(parse_manifest("{\"format\": 2}").status()), Reason::kUnsupported);
   EXPECT_TRUE(is_object_name(object_name(m)));
-  for (const char* bad : {"", ".", "..", "a/b", "a b", "\n", ".hidden"}) EXPECT_NE(unfit_name(bad), "") << bad;
-  EXPECT_EQ(unfit_name("prod-1.example_com"), "");
+  for (const char* bad : {"", ".", "..", "a/b", "a b", "\n", ".hidden"}) EXPECT_NE(backup_name_error(bad), "") << bad;
+  EXPECT_EQ(backup_name_error("prod-1.example_com"), "");
 }
 
 TEST(S3, AddressesOfBuckets) {
@@ -272,7 +274,7 @@ TEST(S3, TenThousandPartsHoldTheLargestObject) {
   EXPECT_EQ(part_bytes(UINT64_MAX), uint64_t{5} << 30);
 }
 
-TEST(S3, AnswersMeanReasons) {
+TEST(S3, MapsResponsesToReasons) {
   auto meant = [](int status, const std::string& code, int64_t store_time = kNow) {
     return s3_error(
         {status, "<Error><Code>" + code + "</Code><Message>m</Message></Error>", store_time, kNow, "b", "r", ""});
@@ -293,10 +295,10 @@ TEST(S3, AnswersMeanReasons) {
             std::string_view::npos)
       << skewed.message();
   EXPECT_EQ(reason_of(meant(403, "SignatureDoesNotMatch", kNow - 1200)), Reason::kClockSkewed);
-  EXPECT_TRUE(s3_busy(503, ""));
-  EXPECT_TRUE(s3_busy(429, ""));
-  EXPECT_FALSE(s3_busy(403, ""));
-  EXPECT_FALSE(s3_busy(507, ""));
+  EXPECT_TRUE(s3_retryable(503, ""));
+  EXPECT_TRUE(s3_retryable(429, ""));
+  EXPECT_FALSE(s3_retryable(403, ""));
+  EXPECT_FALSE(s3_retryable(507, ""));
 }
 
 TEST(Xml, ElementsAndEscapes) {

@@ -255,7 +255,7 @@ std::string Command::unknown_command(const std::string& arg) const {
     for (const auto& c : children_)
       if (edit_distance(arg, c->name_) <= 2 || c->name_.starts_with(arg)) meant += "\t" + c->name_ + "\n";
   } else {
-    for (const std::string& verb : verbs_like(*this, arg)) meant += "\t" + verb + "\n";
+    for (const std::string& verb : suggest_commands(*this, arg)) meant += "\t" + verb + "\n";
   }
   if (!meant.empty()) out += "\n\nDid you mean this?\n" + meant;
   return out;
@@ -302,7 +302,7 @@ int Command::execute(const std::vector<std::string>& args) {
     Command* next = at->child(left[i]);
     if (!next && at == this && !run_ && left[i] != "help") {
       fprintf(stderr, "Error: %s\nRun '%s --help' for usage.\n", unknown_command(left[i]).c_str(), path().c_str());
-      explain_error([this, args] { return torn_list(args) + flags_meant(*this, args); });
+      explain_error([this, args] { return split_endpoints_hint(args) + suggest_flags(*this, args); });
       return kExitError;
     }
     if (!next) break;
@@ -326,7 +326,7 @@ int Command::execute(const std::vector<std::string>& args) {
     fprintf(stderr, "Error: %s\n%s\n", error.c_str(), usage.c_str());
     explain_error([at, left, error] {
       const bool unit = error.find("time: invalid duration") != std::string::npos;
-      return (unit ? "A duration needs a unit, for example 5s, 200ms or 1m30s.\n" : "") + flags_meant(*at, left);
+      return (unit ? "A duration needs a unit, for example 5s, 200ms or 1m30s.\n" : "") + suggest_flags(*at, left);
     });
     return kExitError;
   }
@@ -334,7 +334,7 @@ int Command::execute(const std::vector<std::string>& args) {
     at->show_help(rest, 0);
     return 0;
   }
-  if (!speaks_as_etcd) fputs(torn_list(args).c_str(), stderr);
+  if (!speaks_as_etcd) fputs(split_endpoints_hint(args).c_str(), stderr);
   Context context(*at, std::move(rest), behind);
   if (!speaks_as_etcd) check_ignored_flags(context);
   at->run_(context);

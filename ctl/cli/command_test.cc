@@ -72,7 +72,7 @@ TEST(Command, TakesAVerbsFlagsBeforeTheVerb) {
   EXPECT_NE(testing::internal::GetCapturedStdout().find("get <key>"), std::string::npos) << "help has no value";
 }
 
-TEST(Command, SaysWhatIsWrong) {
+TEST(Command, ExplainsInvalidInput) {
   Seen seen;
   testing::internal::CaptureStderr();
   EXPECT_EQ(run({"nosuch"}, seen), 1);

@@ -9,7 +9,7 @@
 namespace fairlead::ctl {
 namespace {
 
-// Whether the verb has the flag, and it was given with a value.
+// Whether the command has the flag, and it was given with a value.
 bool has_value(const Context& context, std::string_view name) {
   const Flag* flag = context.command().find(name);
   return flag != nullptr && flag->changed && !flag->value.empty() && (flag->kind != Kind::kBool || context.on(name));

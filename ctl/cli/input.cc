@@ -7,7 +7,7 @@
 namespace fairlead::ctl {
 
 // Reads as little as possible, because reading ahead would block on a terminal.
-void LineReader::look_at_mark() {
+void LineReader::detect_encoding() {
   int first = in_.peek();
   encoding_ = first == 0xff ? Encoding::kUtf16Little : first == 0xfe ? Encoding::kUtf16Big : Encoding::kUtf8;
   if (encoding_ == Encoding::kUtf8) return;
@@ -25,10 +25,10 @@ bool LineReader::next_wide(std::string& line) {
   std::string bytes = big ? "\xfe\xff" : "\xff\xfe";
   const size_t mark = bytes.size();
   for (char pair[2]; in_.read(pair, 2);) {
-    cut_short_ = false;
+    unterminated_ = false;
     if (pair[big ? 0 : 1] == 0 && pair[big ? 1 : 0] == '\n') return line = plain_text(bytes), true;
     bytes.append(pair, 2);
-    cut_short_ = true;
+    unterminated_ = true;
   }
   line = plain_text(bytes);
   return bytes.size() > mark;
@@ -36,14 +36,14 @@ bool LineReader::next_wide(std::string& line) {
 
 bool LineReader::next(std::string& line) {
   const bool first = encoding_ == Encoding::kUnknown;
-  if (first) look_at_mark();
+  if (first) detect_encoding();
   if (encoding_ != Encoding::kUtf8) {
     bool got = next_wide(line);
     if (line.ends_with('\n')) line.pop_back();  // plain_text() converted a trailing CR to LF
     return got;
   }
   if (!std::getline(in_, line)) return false;
-  cut_short_ = in_.eof();
+  unterminated_ = in_.eof();
   if (first && line.starts_with("\xef\xbb\xbf")) line.erase(0, 3);
   if (line.ends_with('\r')) line.pop_back();
   return true;

@@ -13,16 +13,16 @@ class LineReader {
 
   // Reads the next line without its terminator. Returns false at the end of the input.
   bool next(std::string& line);
-  bool cut_short() const { return cut_short_; }  // whether the last line lacked a newline
+  bool unterminated() const { return unterminated_; }  // whether the last line lacked a newline
 
  private:
   enum class Encoding { kUnknown, kUtf8, kUtf16Little, kUtf16Big };
-  void look_at_mark();
+  void detect_encoding();
   bool next_wide(std::string& line);
 
   std::istream& in_;
   Encoding encoding_ = Encoding::kUnknown;
-  bool cut_short_ = false;
+  bool unterminated_ = false;
 };
 
 LineReader& standard_input();

@@ -7,12 +7,12 @@
 namespace fairlead::ctl {
 namespace {
 
-std::string lines_of(const std::string& bytes, bool* cut_short = nullptr) {
+std::string lines_of(const std::string& bytes, bool* unterminated = nullptr) {
   std::istringstream in(bytes);
   LineReader reader(in);
   std::string out;
   for (std::string line; reader.next(line);) out += "[" + line + "]";
-  if (cut_short) *cut_short = reader.cut_short();
+  if (unterminated) *unterminated = reader.unterminated();
   return out;
 }
 
@@ -22,7 +22,7 @@ std::string wide(const std::string& text, bool big) {
   return out;
 }
 
-TEST(Input, LinesHoweverTheyWereSaved) {
+TEST(Input, ReadsAllEncodings) {
   const std::string wanted = "[secret][][ b]";
   EXPECT_EQ(lines_of("secret\n\n b\n"), wanted);
   EXPECT_EQ(lines_of("\xef\xbb\xbfsecret\r\n\r\n b\r\n"), wanted);
@@ -34,13 +34,13 @@ TEST(Input, LinesHoweverTheyWereSaved) {
   EXPECT_EQ(lines_of(""), "");
 }
 
-TEST(Input, ALastLineWithoutItsEndIsKnown) {
+TEST(Input, DetectsAnUnterminatedLastLine) {
   for (const std::string& end : {std::string(), std::string("\n")}) {
-    bool cut_short = false;
-    EXPECT_EQ(lines_of("a\nb" + end, &cut_short), "[a][b]");
-    EXPECT_EQ(cut_short, end.empty());
-    EXPECT_EQ(lines_of(wide("a\nb" + end, false), &cut_short), "[a][b]");
-    EXPECT_EQ(cut_short, end.empty());
+    bool unterminated = false;
+    EXPECT_EQ(lines_of("a\nb" + end, &unterminated), "[a][b]");
+    EXPECT_EQ(unterminated, end.empty());
+    EXPECT_EQ(lines_of(wide("a\nb" + end, false), &unterminated), "[a][b]");
+    EXPECT_EQ(unterminated, end.empty());
   }
 }
 

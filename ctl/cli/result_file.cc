@@ -58,7 +58,7 @@ int exit_code(Reason reason) {
 void on_terminate(int number) {
   constexpr std::string_view kText = "{\"reason\":\"Interrupted\",\"message\":\"terminated by SIGTERM\"}\n";
   const int fd = open(result_file().path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
-  [[maybe_unused]] const bool told = fd >= 0 && write(fd, kText.data(), kText.size()) > 0;
+  [[maybe_unused]] const bool written = fd >= 0 && write(fd, kText.data(), kText.size()) > 0;
   _exit(128 + number);
 }
 

@@ -10,25 +10,25 @@ namespace fairlead::ctl {
 namespace {
 
 constexpr size_t kShownMax = 3;
-constexpr size_t kBeginningMin = 3;  // a shorter prefix matches too many names
+constexpr size_t kPrefixLengthMin = 3;  // a shorter prefix matches too many names
 
 // Maps command names from SQL, Redis, shells and the v2 API to their equivalents.
 constexpr std::pair<std::string_view, std::string_view> kOtherNames[] = {
     {"set", "put"}, {"delete", "del"}, {"rm", "del"}, {"ls", "get"}, {"health", "status"}};
 
-std::string small(std::string_view text) {
+std::string lower_case(std::string_view text) {
   std::string out(text);
   std::transform(out.begin(), out.end(), out.begin(), [](char c) { return c >= 'A' && c <= 'Z' ? c + 32 : c; });
   return out;
 }
 
 // A transposition counts as one edit.
-size_t slips(const std::string& word, const std::string& name) {
+size_t typo_distance(const std::string& word, const std::string& name) {
   size_t edits = edit_distance(word, name);
   return edits == 2 && std::is_permutation(word.begin(), word.end(), name.begin(), name.end()) ? 1 : edits;
 }
 
-size_t slips_max(size_t letters) { return letters <= 3 ? 1 : letters <= 7 ? 2 : 3; }
+size_t typo_distance_max(size_t letters) { return letters <= 3 ? 1 : letters <= 7 ? 2 : 3; }
 
 bool has(const std::vector<std::string>& names, std::string_view name) {
   return std::find(names.begin(), names.end(), name) != names.end();
@@ -52,7 +52,7 @@ struct FlagNames {
 };
 
 // Returns "" if the flag is valid or no similar flag exists.
-std::string flag_meant(const std::string& given, const FlagNames& known) {
+std::string suggest_flag(const std::string& given, const FlagNames& known) {
   const bool one_dash = given[1] != '-';
   const std::string name = given.substr(one_dash ? 1 : 2);
   if (has(known.words, name)) return one_dash ? "--" + name : "";
@@ -68,12 +68,12 @@ std::string flag_meant(const std::string& given, const FlagNames& known) {
 }  // namespace
 
 std::vector<std::string> nearest(std::string_view word, const std::vector<std::string>& names) {
-  const std::string wanted = small(word);
+  const std::string wanted = lower_case(word);
   std::vector<std::string> found;
-  size_t fewest = slips_max(wanted.size());
+  size_t fewest = typo_distance_max(wanted.size());
   for (const std::string& name : names) {
-    const bool begins = wanted.size() >= kBeginningMin && name.starts_with(wanted);
-    const size_t n = begins ? 1 : slips(wanted, name);
+    const bool begins = wanted.size() >= kPrefixLengthMin && name.starts_with(wanted);
+    const size_t n = begins ? 1 : typo_distance(wanted, name);
     if (n > fewest || has(found, name)) continue;
     if (n < fewest) found.clear();
     fewest = n;
@@ -83,7 +83,7 @@ std::vector<std::string> nearest(std::string_view word, const std::vector<std::s
   return found;
 }
 
-std::vector<std::string> verbs_like(const Command& group, const std::string& word) {
+std::vector<std::string> suggest_commands(const Command& group, const std::string& word) {
   std::vector<std::string> found, begun, names;
   for (const auto& child : group.children()) {
     names.push_back(child->name());
@@ -91,13 +91,13 @@ std::vector<std::string> verbs_like(const Command& group, const std::string& wor
     for (const auto& verb : child->children())
       if (verb->name() == word) found.push_back(child->name() + " " + word);
   }
-  for (const auto& [other, ours] : kOtherNames)
-    if (word == other && has(names, ours)) found.insert(found.begin(), std::string(ours));
+  for (const auto& [other, equivalent] : kOtherNames)
+    if (word == other && has(names, equivalent)) found.insert(found.begin(), std::string(equivalent));
   if (!found.empty()) return found;
   return begun.empty() ? nearest(word, names) : begun;
 }
 
-std::string flags_meant(const Command& command, const std::vector<std::string>& args) {
+std::string suggest_flags(const Command& command, const std::vector<std::string>& args) {
   FlagNames known;
   known.add_all_below(command);
   for (const Command* c = command.parent(); c; c = c->parent()) known.add(c->global_flags());
@@ -106,12 +106,13 @@ std::string flags_meant(const Command& command, const std::vector<std::string>& 
     if (arg == "--") break;
     if (arg.size() < 3 || arg[0] != '-') continue;
     const std::string given = arg.substr(0, arg.find('='));
-    if (std::string meant = flag_meant(given, known); !meant.empty()) out += given + ": did you mean " + meant + "?\n";
+    if (std::string meant = suggest_flag(given, known); !meant.empty())
+      out += given + ": did you mean " + meant + "?\n";
   }
   return out;
 }
 
-std::string variable_meant(const Command& command, const std::string& prefix, const std::string& name) {
+std::string suggest_variable(const Command& command, const std::string& prefix, const std::string& name) {
   std::string word = name.substr(std::min(prefix.size() + 1, name.size()));
   std::replace(word.begin(), word.end(), '_', '-');
   FlagNames known;
@@ -120,7 +121,7 @@ std::string variable_meant(const Command& command, const std::string& prefix, co
   return near.empty() ? "" : environment_name(prefix, *command.find(near[0]));
 }
 
-std::string torn_list(const std::vector<std::string>& args) {
+std::string split_endpoints_hint(const std::vector<std::string>& args) {
   constexpr std::string_view kFlag = "--endpoints";
   for (size_t i = 0; i + 1 < args.size(); ++i) {
     std::string_view list = args[i];

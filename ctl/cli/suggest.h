@@ -15,16 +15,16 @@ std::vector<std::string> nearest(std::string_view word, const std::vector<std::s
 
 // Returns similar commands of `group`, nested commands with exactly this name ("endpoint health"), and equivalents of
 // other tools' commands.
-std::vector<std::string> verbs_like(const Command& group, const std::string& word);
+std::vector<std::string> suggest_commands(const Command& group, const std::string& word);
 
 // Returns a line such as "--endpoint: did you mean --endpoints?" for each unknown flag. If `command` is a group, the
 // flags of all its subcommands are considered.
-std::string flags_meant(const Command& command, const std::vector<std::string>& args);
+std::string suggest_flags(const Command& command, const std::vector<std::string>& args);
 
 // Returns the closest valid name for an unknown environment variable PREFIX_....
-std::string variable_meant(const Command& command, const std::string& prefix, const std::string& name);
+std::string suggest_variable(const Command& command, const std::string& prefix, const std::string& name);
 
 // Returns a hint if a space has split the value of --endpoints into two arguments, as in "a:1, b:2".
-std::string torn_list(const std::vector<std::string>& args);
+std::string split_endpoints_hint(const std::vector<std::string>& args);
 
 }  // namespace fairlead::ctl

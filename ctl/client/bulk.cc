@@ -61,12 +61,12 @@ size_t set_aside(std::span<Change> batch, std::vector<std::string>& keys, const 
   return count;
 }
 
-grpc::Status ask_lease(Client& client, int64_t lease, bool& lives) {
+grpc::Status query_lease(Client& client, int64_t lease, bool& alive) {
   pb::LeaseTimeToLiveRequest request;
   request.set_id(lease);
   pb::LeaseTimeToLiveResponse reply;
   grpc::Status status = client.call<pb::Lease>(&pb::Lease::Stub::LeaseTimeToLive, request, &reply, true);
-  lives = reply.ttl() >= 0;
+  alive = reply.ttl() >= 0;
   return status;
 }
 
@@ -85,26 +85,25 @@ bool wants_json(Context& context) {
   return format == Format::kJson;
 }
 
-std::string some_keys(const std::vector<std::string>& keys) {
+std::string summarize_keys(const std::vector<std::string>& keys) {
   std::string text = format_count(keys.size(), "key");
   for (size_t i = 0; i < std::min(keys.size(), kNamedKeysMax); ++i) text += (i ? ", " : ": ") + go_quote(keys[i]);
   return keys.size() > kNamedKeysMax ? text + ", ..." : text;
 }
 
 std::string WriteOutcome::json_fields() const {
-  return "\"revision\":" + std::to_string(revision) +
-         ",\"changedMeanwhile\":" + std::to_string(changed_meanwhile.size()) +
+  return "\"revision\":" + std::to_string(revision) + ",\"changedMeanwhile\":" + std::to_string(conflicts.size()) +
          ",\"tooLarge\":" + std::to_string(too_large.size());
 }
 
 void WriteOutcome::report_failures() const {
   fflush(stdout);
-  if (!changed_meanwhile.empty())
+  if (!conflicts.empty())
     fprintf(stderr, "Error: skipped because of concurrent writes by another client: %s\n",
-            some_keys(changed_meanwhile).c_str());
+            summarize_keys(conflicts).c_str());
   if (!too_large.empty())
     fprintf(stderr, "Error: too large for a transaction: %s. Raise --max-request-bytes on the members and retry\n",
-            some_keys(too_large).c_str());
+            summarize_keys(too_large).c_str());
 }
 
 std::vector<Bulk::Found> Bulk::read(std::span<const std::string> keys, int64_t revision, const Check& check) {
@@ -135,10 +134,10 @@ std::vector<Bulk::Found> Bulk::read(std::span<const std::string> keys, int64_t r
   return found;
 }
 
-bool Bulk::lease_lives(int64_t lease) {
-  bool lives = false;
-  must(ask_lease(client_, lease, lives));
-  return lives;
+bool Bulk::lease_exists(int64_t lease) {
+  bool alive = false;
+  must(query_lease(client_, lease, alive));
+  return alive;
 }
 
 WriteOutcome Bulk::write(std::span<Change> changes, const Before& before) {
@@ -156,13 +155,13 @@ WriteOutcome Bulk::write(std::span<Change> changes, const Before& before) {
 size_t Bulk::write_batch(std::span<Change> batch) {
   pb::TxnResponse reply;
   const grpc::Status status = client_.call<pb::KV>(&pb::KV::Stub::Txn, guarded(batch), &reply, false);
-  if (!status.ok()) return after_refusal(batch, status);
+  if (!status.ok()) return handle_rejection(batch, status);
   if (reply.succeeded()) {
     for (const Change& change : batch) ++(change.value ? outcome_.put : outcome_.deleted);
     outcome_.revision = reply.header().revision();
     return batch.size();
   }
-  const size_t changed = set_aside(batch, outcome_.changed_meanwhile, [&](size_t i) {
+  const size_t changed = set_aside(batch, outcome_.conflicts, [&](size_t i) {
     if (std::cmp_greater_equal(i, reply.responses_size())) return false;
     const auto& kvs = reply.responses(static_cast<int>(i)).response_range().kvs();
     return (kvs.empty() ? 0 : kvs[0].mod_revision()) != batch[i].mod_revision;
@@ -171,29 +170,29 @@ size_t Bulk::write_batch(std::span<Change> batch) {
   return changed;
 }
 
-size_t Bulk::after_refusal(std::span<Change> batch, const grpc::Status& status) {
+size_t Bulk::handle_rejection(std::span<Change> batch, const grpc::Status& status) {
   if (batch.size() > 1 && (too_many_operations(status) || too_large(status))) {
-    limit_.refused(batch, too_large(status));
+    limit_.shrink(batch, too_large(status));
     return 0;
   }
   if (too_large(status)) return set_aside(batch, outcome_.too_large, [](size_t) { return true; });
-  if (is_etcd_error(status, "requested lease not found")) return after_lost_lease(batch, status);
+  if (is_etcd_error(status, "requested lease not found")) return handle_missing_lease(batch, status);
   stop(error_text(status));
 }
 
-size_t Bulk::after_lost_lease(std::span<Change> batch, const grpc::Status& refusal) {
-  std::map<int64_t, bool> lives = {{0, true}};
+size_t Bulk::handle_missing_lease(std::span<Change> batch, const grpc::Status& rejection) {
+  std::map<int64_t, bool> alive = {{0, true}};
   for (const Change& change : batch) {
-    if (lives.contains(change.lease)) continue;
-    const grpc::Status status = ask_lease(client_, change.lease, lives[change.lease]);
+    if (alive.contains(change.lease)) continue;
+    const grpc::Status status = query_lease(client_, change.lease, alive[change.lease]);
     if (!status.ok()) stop(error_text(status));
   }
-  if (std::all_of(lives.begin(), lives.end(), [](const auto& lease) { return lease.second; }))
-    stop(error_text(refusal));
+  if (std::all_of(alive.begin(), alive.end(), [](const auto& lease) { return lease.second; }))
+    stop(error_text(rejection));
   if (lease_gone_ == LeaseGone::kSkip)
-    return set_aside(batch, outcome_.lease_gone, [&](size_t i) { return !lives[batch[i].lease]; });
+    return set_aside(batch, outcome_.lease_gone, [&](size_t i) { return !alive[batch[i].lease]; });
   for (Change& change : batch)
-    if (!lives[change.lease]) change.lease = 0;
+    if (!alive[change.lease]) change.lease = 0;
   return 0;
 }
 
@@ -202,7 +201,7 @@ void Bulk::stop(const std::string& why) const {
   outcome_.report_failures();
   fail(kExitError, why + "\nStopped after " + format_count(outcome_.put + outcome_.deleted, "key") +
                        ". Run the same command again to continue." +
-                       (outcome_.changed_meanwhile.empty() ? "" : " Doing so may overwrite the concurrent writes."));
+                       (outcome_.conflicts.empty() ? "" : " Doing so may overwrite the concurrent writes."));
 }
 
 }  // namespace fairlead::ctl

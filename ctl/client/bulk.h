@@ -25,9 +25,9 @@ struct WriteOutcome {
   size_t put = 0, deleted = 0;
   int64_t revision = 0;  // the revision of the last write
   // Keys that were not written.
-  std::vector<std::string> changed_meanwhile, lease_gone, too_large;
+  std::vector<std::string> conflicts, lease_gone, too_large;
 
-  bool complete() const { return changed_meanwhile.empty() && too_large.empty(); }
+  bool complete() const { return conflicts.empty() && too_large.empty(); }
   std::string json_fields() const;  // without braces
   void report_failures() const;     // on standard error
 };
@@ -44,7 +44,7 @@ class Bulk {
 
   // Returns one result per key. On a failure, `check` is called before the program exits.
   std::vector<Found> read(std::span<const std::string> keys, int64_t revision, const Check& check = nullptr);
-  bool lease_lives(int64_t lease);
+  bool lease_exists(int64_t lease);
 
   // May reorder the changes. `before` is called at least once before each batch is sent; an error from it is fatal.
   using Before = std::function<grpc::Status(std::span<const Change>)>;
@@ -55,8 +55,8 @@ class Bulk {
 
  private:
   size_t write_batch(std::span<Change> batch);
-  size_t after_refusal(std::span<Change> batch, const grpc::Status& status);
-  size_t after_lost_lease(std::span<Change> batch, const grpc::Status& refusal);
+  size_t handle_rejection(std::span<Change> batch, const grpc::Status& status);
+  size_t handle_missing_lease(std::span<Change> batch, const grpc::Status& rejection);
   [[noreturn]] void stop(const std::string& why) const;
 
   Client& client_;
@@ -67,6 +67,6 @@ class Bulk {
 };
 
 // Formats a count and at most ten of the keys, as in `2 keys: "a", "b"`.
-std::string some_keys(const std::vector<std::string>& keys);
+std::string summarize_keys(const std::vector<std::string>& keys);
 
 }  // namespace fairlead::ctl

@@ -20,16 +20,16 @@ size_t BatchLimit::count(std::span<const Change> changes) const {
   return std::max<size_t>(count, 1);
 }
 
-void BatchLimit::refused(std::span<const Change> batch, bool for_its_size) {
+void BatchLimit::shrink(std::span<const Change> batch, bool too_many_bytes) {
   size_t bytes = 0;
   for (const Change& change : batch) bytes += change.bytes();
-  if (for_its_size)
+  if (too_many_bytes)
     bytes_ = bytes / 2;
   else
     operations_ = batch.size() / 2;
 }
 
-std::string shell_word(std::string_view text) {
+std::string shell_quote(std::string_view text) {
   const auto plain = [](unsigned char c) {
     return isalnum(c) || std::string_view("/-_.:,@").find(static_cast<char>(c)) != std::string_view::npos;
   };

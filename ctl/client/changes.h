@@ -25,7 +25,7 @@ struct Change {
 class BatchLimit {
  public:
   size_t count(std::span<const Change> changes) const;  // how many fit in the next transaction; at least one
-  void refused(std::span<const Change> batch, bool for_its_size);
+  void shrink(std::span<const Change> batch, bool too_many_bytes);
 
  private:
   size_t operations_ = 128;
@@ -33,6 +33,6 @@ class BatchLimit {
 };
 
 // Quotes `text` as one argument for a POSIX shell.
-std::string shell_word(std::string_view text);
+std::string shell_quote(std::string_view text);
 
 }  // namespace fairlead::ctl

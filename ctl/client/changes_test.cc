@@ -19,20 +19,20 @@ TEST(BatchLimit, BeginsWithinAServersDefaults) {
 }
 
 TEST(BatchLimit, EachRefusalMakesTheBatchSmaller) {
-  for (const bool for_its_size : {false, true}) {
+  for (const bool too_many_bytes : {false, true}) {
     const std::vector<Change> changes = puts_of(100, 10);
     BatchLimit limit;
     for (const size_t wanted : {50, 25, 12, 6, 3, 1}) {
-      limit.refused(std::span(changes).first(limit.count(changes)), for_its_size);
+      limit.shrink(std::span(changes).first(limit.count(changes)), too_many_bytes);
       EXPECT_EQ(limit.count(changes), wanted);
     }
   }
 }
 
 TEST(ShellWord, QuotesWhatAShellWouldRead) {
-  EXPECT_EQ(shell_word("/app/a-b"), "/app/a-b");
-  EXPECT_EQ(shell_word("a b$'*"), "'a b$'\\''*'");
-  EXPECT_EQ(shell_word(""), "''");
+  EXPECT_EQ(shell_quote("/app/a-b"), "/app/a-b");
+  EXPECT_EQ(shell_quote("a b$'*"), "'a b$'\\''*'");
+  EXPECT_EQ(shell_quote(""), "''");
 }
 
 }  // namespace

@@ -171,7 +171,7 @@ ClientOptions read_options(Context& context) {
     // Set for tools that spoke an older protocol too.
     bool version = name == "ETCDCTL_API" && std::string_view(getenv(name.c_str())) == "3";
     if (of_watch || version) continue;
-    const std::string meant = speaks_as_etcd ? "" : variable_meant(command, "ETCDCTL", name);
+    const std::string meant = speaks_as_etcd ? "" : suggest_variable(command, "ETCDCTL", name);
     fprintf(stderr, "unrecognized environment variable %s: ignored%s\n", name.c_str(),
             meant.empty() ? "" : ("; did you mean " + meant + "?").c_str());
   }
@@ -329,7 +329,7 @@ ClientOptions Client::asked() const {
 
 void Client::explain_wait() {
   if (explained_.exchange(true)) return;
-  const std::vector<EndpointState> states = ask_endpoints(asked());
+  const std::vector<EndpointState> states = probe_endpoints(asked());
   if (!speaks_as_etcd) fprintf(stderr, "%sStill retrying; press Ctrl-C to stop.\n", outage_text(states).c_str());
   for (const EndpointState& state : states)
     if (speaks_as_etcd && !state.why.empty()) fprintf(stderr, "%s: %s\n", state.endpoint.c_str(), state.why.c_str());
@@ -341,7 +341,8 @@ void Client::explain_retry(const grpc::Status& status) {
 }
 
 const grpc::Status& Client::noted(const grpc::Status& status) {
-  if (is_transient(status) || status.error_message().starts_with("unknown service etcdserverpb.")) note_outage(asked());
+  if (is_transient(status) || status.error_message().starts_with("unknown service etcdserverpb."))
+    record_outage(asked());
   return status;
 }
 
@@ -369,7 +370,7 @@ void Client::note_unknown_outcome(const grpc::Status& status, const std::string&
   const bool silent = status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED;
   if (!silent && !status.error_message().starts_with("etcdserver: request timed out")) return;
   if (!speaks_as_etcd)
-    note_outage(asked(), "The outcome of the request is unknown: check whether it was applied before you retry.\n");
+    record_outage(asked(), "The outcome of the request is unknown: check whether it was applied before you retry.\n");
   else if (silent)
     fprintf(stderr, "%s: timed out; the outcome of the request is unknown\n", endpoint.c_str());
 }

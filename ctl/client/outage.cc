@@ -10,8 +10,8 @@
 namespace fairlead::ctl {
 namespace {
 
-constexpr std::chrono::seconds kAskTimeout{1};          // for all endpoints together
-constexpr std::chrono::milliseconds kLookTimeout{500};  // for the protocol probe after a closed connection
+constexpr std::chrono::seconds kProbeTimeout{1};                 // for all endpoints together
+constexpr std::chrono::milliseconds kProtocolProbeTimeout{500};  // for the protocol probe after a closed connection
 const char* const kNoClientApi =
     "the server does not serve etcd's client API: is this a peer URL? The default client port is 2379";
 constexpr std::string_view kRefused = "connection refused";
@@ -24,26 +24,27 @@ std::string url_of(const Address& address) {
 }
 
 // A TLS server may also respond to a plain request, but with an error status.
-bool speaks_plain_http(Address address, Steady::time_point until) {
+bool serves_plain_http(Address address, Steady::time_point until) {
   address.secure = false;
   const Result<std::unique_ptr<Wire>> wire = Wire::open(address, {}, until);
   return wire.is_ok() && (*wire)->serves_plain_http();
 }
 
 // Explains why a listening server closes connections. Usually only one side uses TLS.
-std::string unlike(const ClientOptions& options, const std::string& endpoint, Steady::time_point until) {
+std::string diagnose_closed_connection(const ClientOptions& options, const std::string& endpoint,
+                                       Steady::time_point until) {
   const TlsOptions& tls = options.tls;
-  const Address asked = parse_address(endpoint, wants_tls(tls));
-  Address other = asked;
-  other.secure = !asked.secure;
-  if (speaks_plain_http(asked, until))
-    return asked.secure ? "the server does not use TLS: use " + url_of(other) : kNoClientApi;
-  if (!asked.secure) {
+  const Address configured = parse_address(endpoint, wants_tls(tls));
+  Address other = configured;
+  other.secure = !configured.secure;
+  if (serves_plain_http(configured, until))
+    return configured.secure ? "the server does not use TLS: use " + url_of(other) : kNoClientApi;
+  if (!configured.secure) {
     TlsOptions any;
     any.skip_verify = true;
     return Wire::open(other, any, until).is_ok() ? "the server requires TLS: use " + url_of(other) : "";
   }
-  Result<std::unique_ptr<Wire>> wire = Wire::open(asked, tls, until);
+  Result<std::unique_ptr<Wire>> wire = Wire::open(configured, tls, until);
   if (!wire.is_ok()) return "";
   if (!(*wire)->verify().empty())
     return "cannot verify the server's certificate: " + (*wire)->verify() + "; pass its CA with --cacert";
@@ -52,10 +53,11 @@ std::string unlike(const ClientOptions& options, const std::string& endpoint, St
              : "the server closed the connection: it may have rejected the client certificate; check its log";
 }
 
-EndpointState ask(const ClientOptions& options, const std::string& endpoint, Steady::time_point until) {
-  if (std::string error = endpoint_error(endpoint); !error.empty()) return {endpoint, EndpointState::kMisused, error};
+EndpointState probe_endpoint(const ClientOptions& options, const std::string& endpoint, Steady::time_point until) {
+  if (std::string error = endpoint_error(endpoint); !error.empty())
+    return {endpoint, EndpointState::kMisconfigured, error};
   if (const Status files = check_tls_files(options.tls); !files.is_ok())
-    return {endpoint, EndpointState::kMisused, std::string(files.message())};
+    return {endpoint, EndpointState::kMisconfigured, std::string(files.message())};
   grpc::ClientContext context;
   context.set_deadline(std::chrono::system_clock::now() + (until - Steady::now()));
   if (!options.token.empty()) context.AddMetadata("token", options.token);
@@ -64,10 +66,10 @@ EndpointState ask(const ClientOptions& options, const std::string& endpoint, Ste
   std::shared_ptr<grpc::Channel> channel = open_channel(options, endpoint, true);
   grpc::Status status = pb::Maintenance::NewStub(channel)->Status(&context, pb::StatusRequest(), &reply);
   if (status.ok()) return {endpoint, reply.leader() != 0 ? EndpointState::kHasLeader : EndpointState::kNoLeader, ""};
-  if (status.error_message().starts_with("etcdserver:")) return {endpoint, EndpointState::kAnswers, ""};
-  if (std::string misuse = misuse_of(options, endpoint, status); !misuse.empty())
-    return {endpoint, EndpointState::kMisused, misuse};
-  return {endpoint, EndpointState::kSilent, short_error(status)};
+  if (status.error_message().starts_with("etcdserver:")) return {endpoint, EndpointState::kReachable, ""};
+  if (std::string problem = diagnose_misconfiguration(options, endpoint, status); !problem.empty())
+    return {endpoint, EndpointState::kMisconfigured, problem};
+  return {endpoint, EndpointState::kUnreachable, short_error(status)};
 }
 
 std::string text_of(const EndpointState& state) {
@@ -76,7 +78,7 @@ std::string text_of(const EndpointState& state) {
       return "reachable, but has no leader";
     case EndpointState::kHasLeader:
       return "reachable, has a leader";
-    case EndpointState::kAnswers:
+    case EndpointState::kReachable:
       return "reachable";
     default:
       return state.why == kRefused ? state.why + ", no server is listening" : state.why;
@@ -104,7 +106,7 @@ std::string explain_all() {
   std::mutex mutex;
   for (const ClientOptions& options : clients)
     threads.emplace_back([&] {
-      std::vector<EndpointState> some = ask_endpoints(options);
+      std::vector<EndpointState> some = probe_endpoints(options);
       std::lock_guard guard(mutex);
       states.insert(states.end(), some.begin(), some.end());
     });
@@ -117,21 +119,22 @@ std::string explain_all() {
 
 }  // namespace
 
-std::string misuse_of(const ClientOptions& options, const std::string& endpoint, const grpc::Status& status) {
+std::string diagnose_misconfiguration(const ClientOptions& options, const std::string& endpoint,
+                                      const grpc::Status& status) {
   if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) return kNoClientApi;
   // A failed DNS lookup is not repeated, because it may be slow.
   const bool ended = status.error_code() == grpc::StatusCode::UNAVAILABLE && !is_unknown_name(status) &&
                      !status.error_message().starts_with("etcdserver:") && short_error(status) != kRefused;
-  return ended ? unlike(options, endpoint, Steady::now() + kLookTimeout) : "";
+  return ended ? diagnose_closed_connection(options, endpoint, Steady::now() + kProtocolProbeTimeout) : "";
 }
 
-std::vector<EndpointState> ask_endpoints(const ClientOptions& options) {
-  const auto until = Steady::now() + kAskTimeout;
+std::vector<EndpointState> probe_endpoints(const ClientOptions& options) {
+  const auto until = Steady::now() + kProbeTimeout;
   std::vector<EndpointState> states(options.endpoints.size());
   std::vector<std::thread> threads;
   threads.reserve(states.size());
   for (size_t i = 0; i < states.size(); ++i)
-    threads.emplace_back([&, i] { states[i] = ask(options, options.endpoints[i], until); });
+    threads.emplace_back([&, i] { states[i] = probe_endpoint(options, options.endpoints[i], until); });
   for (std::thread& t : threads) t.join();
   return states;
 }
@@ -142,18 +145,18 @@ std::string outage_text(const std::vector<EndpointState>& states) {
   auto any = [&](EndpointState::Kind kind) {
     return std::any_of(states.begin(), states.end(), [&](const EndpointState& s) { return s.kind == kind; });
   };
-  if (any(EndpointState::kHasLeader) || any(EndpointState::kAnswers))
+  if (any(EndpointState::kHasLeader) || any(EndpointState::kReachable))
     out += "The request was not served in time: a member may be slow, or an election was in progress.\n";
   else if (any(EndpointState::kNoLeader))
     out += "The cluster has no leader: a majority of its members must be running and connected to each other.\n";
-  else if (any(EndpointState::kMisused))
+  else if (any(EndpointState::kMisconfigured))
     return out;
   else
     out += "Check that these members are running and that --endpoints is correct.\n";
   return out + "Run `fairleadctl doctor` with the same flags to find the cause.\n";
 }
 
-void note_outage(const ClientOptions& options, const std::string& first) {
+void record_outage(const ClientOptions& options, const std::string& first) {
   std::lock_guard lock(outages().mutex);
   std::vector<ClientOptions>& known = outages().clients;
   if (std::none_of(known.begin(), known.end(), [&](const auto& o) { return o.endpoints == options.endpoints; }))

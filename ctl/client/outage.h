@@ -12,26 +12,27 @@ namespace fairlead::ctl {
 
 // Returns the client misconfiguration that caused `status` (a wrong scheme, a certificate problem or a peer URL), or ""
 // if there is none. Takes at most half a second.
-std::string misuse_of(const ClientOptions& options, const std::string& endpoint, const grpc::Status& status);
+std::string diagnose_misconfiguration(const ClientOptions& options, const std::string& endpoint,
+                                      const grpc::Status& status);
 
 struct EndpointState {
   std::string endpoint;
   enum Kind : uint8_t {
-    kSilent,     // no usable response
-    kMisused,    // the client's flags do not match the server
-    kNoLeader,   // reachable, without a leader
-    kHasLeader,  // reachable, with a leader
-    kAnswers,    // reachable, but it rejected the status request
-  } kind = kSilent;
+    kUnreachable,    // no usable response
+    kMisconfigured,  // the client's flags do not match the server
+    kNoLeader,       // reachable, without a leader
+    kHasLeader,      // reachable, with a leader
+    kReachable,      // reachable, but it rejected the status request
+  } kind = kUnreachable;
   std::string why;  // the error and advice, for the first two kinds
 };
-std::vector<EndpointState> ask_endpoints(const ClientOptions& options);
+std::vector<EndpointState> probe_endpoints(const ClientOptions& options);
 
 // Returns one line per endpoint, followed by a conclusion and advice.
 std::string outage_text(const std::vector<EndpointState>& states);
 
 // Records that a request failed because of a timeout or an unavailable member, so that these endpoints are probed on
 // exit. `first` is printed before the result.
-void note_outage(const ClientOptions& options, const std::string& first = "");
+void record_outage(const ClientOptions& options, const std::string& first = "");
 
 }  // namespace fairlead::ctl

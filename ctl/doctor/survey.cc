@@ -122,7 +122,7 @@ class Surveyor {
         ask<pb::Maintenance>(endpoint, &pb::Maintenance::Stub::Status, pb::StatusRequest(), &v.status, short_nanos());
     v.answers = status.ok();
     v.round_trip_seconds = seconds_since(begin);
-    v.error = status.ok() ? "" : misuse_of(options_, endpoint, status);
+    v.error = status.ok() ? "" : diagnose_misconfiguration(options_, endpoint, status);
     if (!status.ok() && v.error.empty()) v.error = short_error(status);
   }
 

@@ -20,23 +20,23 @@ struct Folder {
 std::map<std::string, Folder> folders_by_url(Context& c) {
   std::map<std::string, Folder> out;
   for (const std::string& url : c.args()) {
-    backup::Place place = open_place(c, url);
-    const std::string object = backup::object_of(place.name), name = backup::folder_of(object);
+    backup::Location location = open_location(c, url);
+    const std::string object = backup::object_of(location.name), name = backup::folder_of(object);
     if (!backup::is_object_name(backup::base_name(object)))
       fail_backup(
           invalid_argument(url + " is not the URL of a single backup. `fairleadctl snapshot list` shows the URLs"));
     // With symbolic links, one local folder can have several names.
-    const std::string location = place.store->url(name);
+    const std::string path = location.store->url(name);
     std::error_code error;
-    const std::string real = backup::is_url(location) ? location : std::filesystem::canonical(location, error).string();
-    Folder& folder = out[error ? location : real];
-    if (!folder.store) folder = {std::move(place.store), name, {}};
+    const std::string real = backup::is_url(path) ? path : std::filesystem::canonical(path, error).string();
+    Folder& folder = out[error ? path : real];
+    if (!folder.store) folder = {std::move(location.store), name, {}};
     folder.objects.insert(folder.name + backup::base_name(object));
   }
   return out;
 }
 
-Status check_one_stays(const Folder& folder) {
+Status check_one_remains(const Folder& folder) {
   ASSIGN_OR_RETURN(std::vector<backup::Backup> all, backup::list_backups(*folder.store, folder.name));
   std::erase_if(all, [&](const auto& b) { return b.is_damaged() || backup::folder_of(b.object) != folder.name; });
   std::string last;
@@ -56,7 +56,7 @@ Status check_one_stays(const Folder& folder) {
 }
 
 // A backup may have been copied to any directory, where unfinished files of other programs must not be removed.
-bool is_of_a_save(const Folder& folder, const std::string& name) {
+bool is_backup_file(const Folder& folder, const std::string& name) {
   const std::string base = backup::base_name(name), object = base.substr(0, base.find('.')) + ".db.zst";
   return backup::folder_of(name) == folder.name && base.starts_with(object) && backup::is_object_name(object);
 }
@@ -68,8 +68,8 @@ Result<size_t> remove_from(const Folder& folder) {
     RETURN_IF_ERROR(backup::remove_backup(store, object));
     printf("removed %s\n", store.url(object).c_str());
   }
-  const backup::NameFilter ours = [&](const std::string& name) { return is_of_a_save(folder, name); };
-  ASSIGN_OR_RETURN(const auto left, backup::remove_left_over(store, folder.name, time(nullptr), false, ours));
+  const backup::NameFilter filter = [&](const std::string& name) { return is_backup_file(folder, name); };
+  ASSIGN_OR_RETURN(const auto left, backup::remove_left_over(store, folder.name, time(nullptr), false, filter));
   for (const std::string& name : left) printf("removed %s (left by an interrupted save)\n", store.url(name).c_str());
   return left.size();
 }
@@ -82,7 +82,7 @@ void delete_backups(Context& c) {
   const std::map<std::string, Folder> folders = folders_by_url(c);
   if (!c.on("force"))
     for (const auto& [url, folder] : folders)
-      if (Status s = check_one_stays(folder); !s.is_ok()) fail_backup(s);
+      if (Status s = check_one_remains(folder); !s.is_ok()) fail_backup(s);
   size_t removed = 0, left_over = 0;
   for (const auto& [url, folder] : folders) {
     Result<size_t> left = remove_from(folder);

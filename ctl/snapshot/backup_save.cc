@@ -23,7 +23,7 @@ Status cluster_error(Client& client, const grpc::Status& status) {
 }
 
 // Returns the manifest fields that are known before the transfer.
-Result<backup::Manifest> facts_of(Client& client, pb::Maintenance::Stub& member, const std::string& name) {
+Result<backup::Manifest> initial_manifest(Client& client, pb::Maintenance::Stub& member, const std::string& name) {
   grpc::ClientContext context;
   client.prepare(context, true);
   pb::StatusResponse status;
@@ -63,7 +63,7 @@ Status stream(Client& client, pb::Maintenance::Stub& member, backup::Sink& to) {
 struct Target {
   std::string name;
   std::optional<backup::Key> key;
-  backup::Place place;
+  backup::Location location;
 };
 
 // If a concurrent save has taken the name for this second and revision, waits for the next second. A timestamp in the
@@ -72,16 +72,16 @@ Result<backup::Backup> save_member(Client& client, const std::string& endpoint, 
   const auto member = pb::Maintenance::NewStub(open_channel(client.options(), endpoint, true));
   const backup::Produce produce = [&](backup::Sink& to) { return stream(client, *member, to); };
   for (int tried = 1;; tried++) {
-    ASSIGN_OR_RETURN(const backup::Manifest facts, facts_of(client, *member, target.name));
+    ASSIGN_OR_RETURN(const backup::Manifest metadata, initial_manifest(client, *member, target.name));
     Result<backup::Backup> saved =
-        backup::save_backup(*target.place.store, target.place.folder(), facts, target.key, produce);
+        backup::save_backup(*target.location.store, target.location.folder(), metadata, target.key, produce);
     if (saved.code() != Code::kAlreadyExists || tried == kNamesMax) return saved;
     std::this_thread::sleep_for(std::chrono::seconds(1));
   }
 }
 
 // Tries the endpoints in the given order, so that the caller can list the leader last.
-Result<backup::Backup> save_first_that_answers(Client& client, const Target& target) {
+Result<backup::Backup> save_from_first_available(Client& client, const Target& target) {
   if (!client.connected_channel()) return cluster_error(client, client.no_connection());
   for (size_t i = 0;; i++) {
     const std::string& endpoint = client.endpoints()[i];
@@ -119,19 +119,20 @@ void save_to_store(Context& c) {
   for (const char* flag : {"encryption-key-file", "name"}) reject_empty(c, flag);
   if (!c.text("to").starts_with("s3:")) reject_s3_flags(c);
   const std::string name = c.text("name");
-  if (const std::string why = name.empty() ? "" : backup::unfit_name(name); !why.empty())
+  if (const std::string why = name.empty() ? "" : backup::backup_name_error(name); !why.empty())
     fail_backup(invalid_argument(why));
-  const Target target{name, encryption_key(c), open_place(c, c.text("to"))};
-  const backup::Place& place = target.place;
+  const Target target{name, encryption_key(c), open_location(c, c.text("to"))};
+  const backup::Location& location = target.location;
   Printer printer(c);
 
   Client client = make_client(c);
-  Result<backup::Backup> saved = save_first_that_answers(client, target);
+  Result<backup::Backup> saved = save_from_first_available(client, target);
   if (!saved.is_ok()) fail_backup(saved.status());
 
-  write_result(facts_json(*saved, *place.store, -1));
-  if (printer.format() == Format::kJson) return void(printf("%s\n", facts_json(*saved, *place.store, -1).c_str()));
-  printf("Snapshot saved at %s\nServer version %s\nRevision %lld\n", place.store->url(saved->object).c_str(),
+  write_result(metadata_json(*saved, *location.store, -1));
+  if (printer.format() == Format::kJson)
+    return void(printf("%s\n", metadata_json(*saved, *location.store, -1).c_str()));
+  printf("Snapshot saved at %s\nServer version %s\nRevision %lld\n", location.store->url(saved->object).c_str(),
          saved->manifest.server_version.c_str(), static_cast<long long>(saved->manifest.revision));
 }
 

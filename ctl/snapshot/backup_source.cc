@@ -44,7 +44,7 @@ bool is_packed_file(const std::string& path) {
   return backup::is_packed({head.data(), size});
 }
 
-void announce(const backup::Store& store, const backup::Chosen& chosen) {
+void announce(const backup::Store& store, const backup::Candidate& chosen) {
   fprintf(stderr, "reading %s\n", store.url(chosen.object).c_str());
   if (!chosen.backup && backup::is_object_name(backup::base_name(chosen.object)))
     fprintf(
@@ -76,7 +76,7 @@ void reject_empty(const Context& c, const std::string& flag) {
     fail_backup(invalid_argument("--" + flag + " is empty. Give it a value, or omit the flag"));
 }
 
-backup::Place open_place(Context& c, const std::string& url) {
+backup::Location open_location(Context& c, const std::string& url) {
   for (const Flag& flag : c.command().own_flags()) {
     if (!flag.changed || !flag.name.starts_with("s3-")) continue;
     if (!url.starts_with("s3:"))
@@ -85,11 +85,11 @@ backup::Place open_place(Context& c, const std::string& url) {
       reject_empty(c, flag.name);
   }
   const bool saves = c.command().find("s3-sse") != nullptr;
-  Result<backup::Place> place = backup::open_place(
+  Result<backup::Location> location = backup::open_location(
       url, {c.text("s3-endpoint"), c.text("s3-region"), c.text("s3-ca-file"), c.text("s3-addressing-style"),
             saves ? c.text("s3-sse") : "", saves ? c.text("s3-sse-kms-key-id") : ""});
-  if (!place.is_ok()) fail_backup(place.status());
-  return std::move(*place);
+  if (!location.is_ok()) fail_backup(location.status());
+  return std::move(*location);
 }
 
 std::optional<backup::Key> encryption_key(Context& c) {
@@ -99,25 +99,25 @@ std::optional<backup::Key> encryption_key(Context& c) {
   return std::move(*key);
 }
 
-std::string facts_json(const backup::Backup& b, const backup::Store& store, int indent) {
+std::string metadata_json(const backup::Backup& b, const backup::Store& store, int indent) {
   nlohmann::ordered_json json = nlohmann::ordered_json::parse(backup::to_json(b.manifest));
   json["location"] = store.url(b.object);
   if (!b.problem.empty()) json["problem"] = b.problem;
   return json.dump(indent, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
 }
 
-std::string facts_json(const std::string& location, uint64_t bytes, const std::string& sha256) {
+std::string metadata_json(const std::string& location, uint64_t bytes, const std::string& sha256) {
   nlohmann::ordered_json json = {{"snapshot", {{"bytes", bytes}, {"sha256", sha256}}}, {"location", location}};
   if (const std::optional<int64_t> time = backup::full_snapshot_time(location))
     json["created"] = format_rfc3339({*time});
   return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
 }
 
-Result<std::string> facts_of_file(const std::string& path, const std::string& location) {
-  backup::NullSink nowhere;
-  backup::Measure measure(nowhere);
+Result<std::string> file_metadata_json(const std::string& path, const std::string& location) {
+  backup::NullSink discard;
+  backup::HashingSink measure(discard);
   RETURN_IF_ERROR(backup::FolderStore().get(std::filesystem::current_path().append(path).string().substr(1), measure));
-  return facts_json(location, measure.bytes(), measure.sha256());
+  return metadata_json(location, measure.bytes(), measure.sha256());
 }
 
 bool must_be_fetched(const std::string& source) {
@@ -128,18 +128,18 @@ bool must_be_fetched(const std::string& source) {
   return !storage::is_data_directory(disk, source) && !import::is_etcd_directory(disk, source);
 }
 
-Result<std::string> fetch_snapshot(backup::Store& store, const backup::Chosen& chosen,
+Result<std::string> fetch_snapshot(backup::Store& store, const backup::Candidate& chosen,
                                    const std::optional<backup::Key>& key, const std::string& path) {
   announce(store, chosen);
   ASSIGN_OR_RETURN(const std::unique_ptr<io::File> file, local_world().disk->open(path, io::OpenMode::kCreate));
   ScratchFile scratch(*file, chosen.backup ? chosen.backup->manifest.snapshot_bytes : 0);
   if (chosen.backup) {
-    RETURN_IF_ERROR(backup::read_chosen(store, chosen, key, scratch));
-    return facts_json(*chosen.backup, store, -1);
+    RETURN_IF_ERROR(backup::read_candidate(store, chosen, key, scratch));
+    return metadata_json(*chosen.backup, store, -1);
   }
-  backup::Measure measure(scratch);
-  RETURN_IF_ERROR(backup::read_chosen(store, chosen, key, measure));
-  return facts_json(store.url(chosen.object), measure.bytes(), measure.sha256());
+  backup::HashingSink measure(scratch);
+  RETURN_IF_ERROR(backup::read_candidate(store, chosen, key, measure));
+  return metadata_json(store.url(chosen.object), measure.bytes(), measure.sha256());
 }
 
 }  // namespace fairlead::ctl

@@ -18,13 +18,13 @@ namespace fairlead::ctl {
 namespace {
 
 using backup::Backup;
-using backup::Place;
+using backup::Location;
 using backup::Reason;
 
-Place place_of(Context& c, const char* verb) {
+Location location_argument(Context& c, const char* verb) {
   if (c.args().size() != 1)
     fail_backup(invalid_argument(std::string("snapshot ") + verb + " requires exactly one argument, a URL"));
-  return open_place(c, c.args()[0]);
+  return open_location(c, c.args()[0]);
 }
 
 // ---- list -----------------------------------------------------------------------------------------------------------
@@ -61,7 +61,7 @@ void print(const std::vector<Backup>& all, const backup::Store& store, Format fo
       return;
     case Format::kJson: {
       std::string items;
-      for (const Backup& b : all) items += (items.empty() ? "" : ",") + facts_json(b, store, -1);
+      for (const Backup& b : all) items += (items.empty() ? "" : ",") + metadata_json(b, store, -1);
       return void(printf("{\"backups\":[%s]}\n", items.c_str()));
     }
     case Format::kProtobuf:
@@ -72,27 +72,28 @@ void print(const std::vector<Backup>& all, const backup::Store& store, Format fo
 void list_backups(Context& c) {
   begin_result(c, Reason::kError);
   const Printer printer(c);
-  const Place place = place_of(c, "list");
-  Result<std::vector<Backup>> all = backup::list_backups(*place.store, place.folder());
+  const Location location = location_argument(c, "list");
+  Result<std::vector<Backup>> all = backup::list_backups(*location.store, location.folder());
   if (!all.is_ok()) fail_backup(all.status());
   if (!c.text("name").empty()) std::erase_if(*all, [&](const Backup& b) { return b.manifest.name != c.text("name"); });
-  print(*all, *place.store, printer.format());
+  print(*all, *location.store, printer.format());
 }
 
 // ---- verify ---------------------------------------------------------------------------------------------------------
 
 void verify(Context& c) {
   begin_result(c, Reason::kError);
-  const Place place = place_of(c, "verify");
+  const Location location = location_argument(c, "verify");
   const std::optional<backup::Key> key = encryption_key(c);
-  Result<backup::Chosen> chosen = backup::choose_backup(place, c.text("name"));
+  Result<backup::Candidate> chosen = backup::choose_backup(location, c.text("name"));
   if (!chosen.is_ok()) fail_backup(chosen.status());
-  backup::NullSink nowhere;
-  backup::MeasureSnapshot snapshot(nowhere);
-  if (Status s = backup::read_chosen(*place.store, *chosen, key, snapshot); !s.is_ok()) fail_backup(s);
-  write_result(chosen->backup ? facts_json(*chosen->backup, *place.store, -1)
-                              : facts_json(place.store->url(chosen->object), snapshot.bytes(), snapshot.sha256()));
-  printf("%s is intact: %s, SHA-256 %s\n", place.store->url(chosen->object).c_str(),
+  backup::NullSink discard;
+  backup::SnapshotVerifier snapshot(discard);
+  if (Status s = backup::read_candidate(*location.store, *chosen, key, snapshot); !s.is_ok()) fail_backup(s);
+  write_result(chosen->backup
+                   ? metadata_json(*chosen->backup, *location.store, -1)
+                   : metadata_json(location.store->url(chosen->object), snapshot.bytes(), snapshot.sha256()));
+  printf("%s is intact: %s, SHA-256 %s\n", location.store->url(chosen->object).c_str(),
          format_bytes(snapshot.bytes()).c_str(), snapshot.sha256().c_str());
 }
 
@@ -112,21 +113,22 @@ backup::Retention rules_of(Context& c) {
 
 void prune(Context& c) {
   begin_result(c, Reason::kError);
-  const Place place = place_of(c, "prune");
-  const std::string name = c.text("name"), why = backup::unfit_name(name);
+  const Location location = location_argument(c, "prune");
+  const std::string name = c.text("name"), why = backup::backup_name_error(name);
   if (!why.empty())
     fail_backup(invalid_argument(name.empty() ? "snapshot prune requires --name to select the backups" : why));
   const backup::Retention rules = rules_of(c);
   const bool dry = c.on("dry-run");
-  Result<backup::Pruned> pruned = backup::prune_backups(*place.store, place.folder(), name, rules, time(nullptr), dry);
+  Result<backup::PruneResult> pruned =
+      backup::prune_backups(*location.store, location.folder(), name, rules, time(nullptr), dry);
   if (!pruned.is_ok()) fail_backup(pruned.status());
 
   if (pruned->backups.empty())
-    fprintf(stderr, "there are no backups named %s in %s\n", name.c_str(), place.url().c_str());
+    fprintf(stderr, "there are no backups named %s in %s\n", name.c_str(), location.url().c_str());
   const char* removed = dry ? "would remove" : "removed";
   size_t kept = 0;
-  for (const backup::Pruned::Item& item : pruned->backups) {
-    const std::string url = place.store->url(item.backup.object);
+  for (const backup::PruneResult::Item& item : pruned->backups) {
+    const std::string url = location.store->url(item.backup.object);
     kept += item.kept_by.empty() ? 0 : 1;
     if (item.kept_by.empty())
       printf("%s %s\n", removed, url.c_str());
@@ -134,9 +136,9 @@ void prune(Context& c) {
       printf("kept %s (%s)\n", url.c_str(), join(item.kept_by, ", ").c_str());
   }
   for (const std::string& object : pruned->left_over)
-    printf("%s %s (left by an interrupted save)\n", removed, place.store->url(object).c_str());
+    printf("%s %s (left by an interrupted save)\n", removed, location.store->url(object).c_str());
   for (const Backup& b : pruned->damaged)
-    fprintf(stderr, "skipped %s, which is %s: %s\n", place.store->url(b.object).c_str(),
+    fprintf(stderr, "skipped %s, which is %s: %s\n", location.store->url(b.object).c_str(),
             b.is_damaged() ? "damaged" : "unreadable", b.problem.c_str());
   write_result(nlohmann::ordered_json{{"kept", kept},
                                       {"removed", pruned->backups.size() - kept},

@@ -25,20 +25,20 @@ void snapshot_restore(Context& context);
 Command& add_store_flags(Command& verb);
 Command& add_key_flag(Command& verb);
 // These exit on errors.
-backup::Place open_place(Context& context, const std::string& url);
+backup::Location open_location(Context& context, const std::string& url);
 std::optional<backup::Key> encryption_key(Context& context);
 
 // Returns the manifest and the backup's location as one JSON object. An indent of -1 gives a single line.
-std::string facts_json(const backup::Backup& backup, const backup::Store& store, int indent);
+std::string metadata_json(const backup::Backup& backup, const backup::Store& store, int indent);
 // Returns the equivalent for a snapshot without a manifest.
-std::string facts_json(const std::string& location, uint64_t bytes, const std::string& sha256);
+std::string metadata_json(const std::string& location, uint64_t bytes, const std::string& sha256);
 // Computes that JSON by reading the plain snapshot at `path`.
-Result<std::string> facts_of_file(const std::string& path, const std::string& location);
+Result<std::string> file_metadata_json(const std::string& path, const std::string& location);
 
 // Returns whether `source` needs fetch_snapshot(), because it is neither a plain snapshot nor a data directory.
 bool must_be_fetched(const std::string& source);
 // Writes the snapshot to the new file `path`, without syncing it. Returns its metadata_json().
-Result<std::string> fetch_snapshot(backup::Store& store, const backup::Chosen& chosen,
+Result<std::string> fetch_snapshot(backup::Store& store, const backup::Candidate& chosen,
                                    const std::optional<backup::Key>& key, const std::string& path);
 
 }  // namespace fairlead::ctl

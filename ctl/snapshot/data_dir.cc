@@ -117,23 +117,24 @@ void defrag_directory(Context& c) {
   is_ours(dir) ? defrag_ours(c, dir) : defrag_etcds(c, dir);
 }
 
-void add_offline_defrag_verb(Command& root, const Dress& dress) {
-  dress(root.add("defrag", "Defragments the storage of the etcd", defrag_directory)
-            .flag(Kind::kString, "data-dir", "", "Required. Defragments a data directory not in use by etcd.")
-            .require("data-dir"));
+void add_offline_defrag_verb(Command& root, const Customize& customize) {
+  customize(root.add("defrag", "Defragments the storage of the etcd", defrag_directory)
+                .flag(Kind::kString, "data-dir", "", "Required. Defragments a data directory not in use by etcd.")
+                .require("data-dir"));
 }
 
-void add_migrate_verb(Command& root, const Dress& dress) {
-  dress(root.add("migrate",
-                 "Migrates schema of etcd data dir files to make them compatible with different etcd version", migrate)
-            .flag(Kind::kString, "data-dir", "", "Path to the etcd data dir")
-            .flag(Kind::kString, "target-version", "",
-                  "Target etcd version to migrate contents of data dir. Minimal value 3.5. Format \"X.Y\" for example "
-                  "3.6.")
-            .flag(Kind::kBool, "force", "false",
-                  "Ignore migration failure and forcefully override storage version. Not recommended.")
-            .require("data-dir")
-            .require("target-version"));
+void add_migrate_verb(Command& root, const Customize& customize) {
+  customize(
+      root.add("migrate", "Migrates schema of etcd data dir files to make them compatible with different etcd version",
+               migrate)
+          .flag(Kind::kString, "data-dir", "", "Path to the etcd data dir")
+          .flag(Kind::kString, "target-version", "",
+                "Target etcd version to migrate contents of data dir. Minimal value 3.5. Format \"X.Y\" for example "
+                "3.6.")
+          .flag(Kind::kBool, "force", "false",
+                "Ignore migration failure and forcefully override storage version. Not recommended.")
+          .require("data-dir")
+          .require("target-version"));
 }
 
 }  // namespace fairlead::ctl

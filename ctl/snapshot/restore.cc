@@ -98,13 +98,13 @@ Status check_free(const std::string& dir) {
   return backup::failure(Reason::kAlreadyExists, "data-dir \"" + dir + "\" not empty or could not be read");
 }
 
-Status check_source_outside(std::string_view source, const std::string& doomed) {
+Status check_source_outside(std::string_view source, const std::string& temporary) {
   constexpr std::string_view kFile = "file://";
   if (source.starts_with(kFile)) source.remove_prefix(kFile.size());
   std::error_code error;
   for (fs::path at = fs::canonical(source, error); at.has_relative_path(); at = at.parent_path())
-    if (fs::equivalent(at, doomed, error))
-      return invalid_argument("the restore uses " + doomed + " as a temporary path: rename that first");
+    if (fs::equivalent(at, temporary, error))
+      return invalid_argument("the restore uses " + temporary + " as a temporary path: rename that first");
   return {};
 }
 
@@ -122,7 +122,7 @@ void remove_scratch(const std::string& dir) {
 // A plain snapshot, ready to be restored.
 struct Source {
   std::string path;
-  std::string facts;     // for the result
+  std::string metadata;  // for the result
   bool checked = false;  // the checksum was verified during the download
   size_t skipped = 0;
 };
@@ -135,39 +135,39 @@ Result<Report> write_directory(RestoreArgs args, const Source& source) {
   Result<Report> report = import::restore_snapshot(local_world(), args);
   progress.end();
   if (report.code() == Code::kNotFound) return not_found("open " + source.path + ": no such file or directory");
-  if (report.is_ok() && wants_result()) RETURN_IF_ERROR(record_result(args, *report, source.facts, source.skipped));
+  if (report.is_ok() && wants_result()) RETURN_IF_ERROR(record_result(args, *report, source.metadata, source.skipped));
   return report;
 }
 
-struct Way {
+struct RestorePlan {
   std::function<Result<Source>()> get;
   bool scratch = false;  // `get` writes DIR.snapshot
   bool staged = false;   // through DIR.part
 };
 
 // Removes the files of an earlier attempt first, because the disk may not have space for both.
-Result<Report> restore(RestoreArgs args, const Way& way) {
+Result<Report> restore(RestoreArgs args, const RestorePlan& plan) {
   io::Disk& disk = *local_world().disk;
   const std::string dir = args.data_dir;
   std::error_code error;
-  if (way.scratch || way.staged || wants_result()) RETURN_IF_ERROR(check_free(dir));
-  if (way.staged) {
+  if (plan.scratch || plan.staged || wants_result()) RETURN_IF_ERROR(check_free(dir));
+  if (plan.staged) {
     args.data_dir += ".part";
     RETURN_IF_ERROR(check_source_outside(args.snapshot_path, args.data_dir));
     fs::remove_all(args.data_dir, error);
   }
-  if (way.scratch) {
+  if (plan.scratch) {
     RETURN_IF_ERROR(disk.make_dirs(parent_of(dir)));
     remove_scratch(dir);
   }
-  const Result<Source> source = way.get();
+  const Result<Source> source = plan.get();
   Result<Report> report = source.is_ok() ? write_directory(args, *source) : source.status();
   // This code would otherwise be reported as NoSuchBucket.
   if (source.is_ok() && report.code() == Code::kFailedPrecondition)
     report = backup::failure(Reason::kError, message_of(report.status()));
-  if (way.scratch) remove_scratch(dir);
-  if (way.staged && !report.is_ok()) fs::remove_all(args.data_dir, error);
-  if (way.staged && report.is_ok()) RETURN_IF_ERROR(disk.rename(args.data_dir, dir));
+  if (plan.scratch) remove_scratch(dir);
+  if (plan.staged && !report.is_ok()) fs::remove_all(args.data_dir, error);
+  if (plan.staged && report.is_ok()) RETURN_IF_ERROR(disk.rename(args.data_dir, dir));
   return report;
 }
 
@@ -176,7 +176,7 @@ Result<Report> restore(RestoreArgs args, const Way& way) {
 Result<Source> local_source(const std::string& path, const std::string& location) {
   Source source{path, ""};
   if (!wants_result()) return source;
-  ASSIGN_OR_RETURN(source.facts, facts_of_file(path, location));
+  ASSIGN_OR_RETURN(source.metadata, file_metadata_json(path, location));
   return source;
 }
 
@@ -208,27 +208,27 @@ bool has_unreadable_folder(const std::string& path) {
 Result<Report> restore_backup(Context& c, const RestoreArgs& args) {
   const std::string scratch = scratch_of(args.data_dir);
   const std::optional<backup::Key> key = encryption_key(c);
-  const backup::Place place = open_place(c, args.snapshot_path);
-  if (std::error_code error; fs::equivalent(place.url(), scratch, error))
+  const backup::Location location = open_location(c, args.snapshot_path);
+  if (std::error_code error; fs::equivalent(location.url(), scratch, error))
     return invalid_argument("the restore uses " + scratch + " as a temporary path: rename that file");
-  Result<std::vector<backup::Chosen>> found = backup::candidates(place, c.text("backup-name"));
+  Result<std::vector<backup::Candidate>> found = backup::candidates(location, c.text("backup-name"));
   if (found.code() == Code::kNotFound) {
-    const auto objects = place.store->list(place.folder());
-    note_no_data(objects.is_ok() && objects->empty() && !has_unreadable_folder(place.url()));
+    const auto objects = location.store->list(location.folder());
+    note_no_data(objects.is_ok() && objects->empty() && !has_unreadable_folder(location.url()));
   }
-  ASSIGN_OR_RETURN(const std::vector<backup::Chosen> all, std::move(found));
-  const auto never_written = [](const backup::Chosen& one) {
+  ASSIGN_OR_RETURN(const std::vector<backup::Candidate> all, std::move(found));
+  const auto never_written = [](const backup::Candidate& one) {
     return one.backup && one.backup->problem.empty() && one.backup->manifest.revision <= 1;
   };
   if (std::all_of(all.begin(), all.end(), never_written)) note_no_data(true);
   size_t reads_left = c.on("skip-damaged") ? kBackupsReadMax : 1;
   for (size_t i = 0;; i++) {
     const auto get = [&]() -> Result<Source> {
-      ASSIGN_OR_RETURN(const std::string facts, fetch_snapshot(*place.store, all[i], key, scratch));
-      return Source{scratch, facts, all[i].backup.has_value(), i};
+      ASSIGN_OR_RETURN(const std::string metadata, fetch_snapshot(*location.store, all[i], key, scratch));
+      return Source{scratch, metadata, all[i].backup.has_value(), i};
     };
     Result<Report> report = restore(args, {.get = get, .scratch = true, .staged = args.wal_dir.empty()});
-    if (!all[i].unfit) reads_left--;
+    if (!all[i].known_damaged) reads_left--;
     const bool damaged = backup::reason_of(report.status()) == Reason::kDamaged;
     if (!damaged || reads_left == 0 || i + 1 == all.size() || !check_free(args.data_dir).is_ok()) return report;
     fprintf(stderr, "trying an older backup: %s\n", message_of(report.status()).c_str());
@@ -254,8 +254,8 @@ Status restore_any(Context& c, const RestoreArgs& args) {
     return {};
   }
   for (const Flag& flag : c.command().own_flags()) {
-    const bool of_stores = flag.name.starts_with("s3-") || flag.name == "backup-name" || flag.name == "skip-damaged";
-    if (of_stores && flag.changed && !must_be_fetched(args.snapshot_path))
+    const bool backup_only = flag.name.starts_with("s3-") || flag.name == "backup-name" || flag.name == "skip-damaged";
+    if (backup_only && flag.changed && !must_be_fetched(args.snapshot_path))
       fprintf(stderr, "Warning: --%s has no effect on a snapshot file or a data directory\n", flag.name.c_str());
   }
   const auto from = must_be_fetched(args.snapshot_path) ? restore_backup
@@ -273,7 +273,7 @@ Status restore_any(Context& c, const RestoreArgs& args) {
 }
 
 // Also runs after a skipped restore, because the previous run may have been killed just after its rename.
-Status conclude(const std::string& dir) {
+Status finish_restore(const std::string& dir) {
   RETURN_IF_ERROR(local_world().disk->sync_dir(parent_of(dir)));
   if (!wants_result()) return {};
   ASSIGN_OR_RETURN(const std::string result, recorded_result(dir));
@@ -287,7 +287,7 @@ void snapshot_restore(Context& c) {
   if (!speaks_as_etcd) begin_result(c, Reason::kError);
   const RestoreArgs args = args_of(c);
   Status status = restore_any(c, args);
-  if (status.is_ok()) status = conclude(args.data_dir);
+  if (status.is_ok()) status = finish_restore(args.data_dir);
   if (!status.is_ok()) fail_restore(args, status);
 }
 

@@ -20,10 +20,10 @@ Result<import::Survivor::Content> content_of(const import::RestoreArgs& args) {
 
 }  // namespace
 
-Status record_result(const import::RestoreArgs& args, const import::Report& report, const std::string& facts,
+Status record_result(const import::RestoreArgs& args, const import::Report& report, const std::string& metadata,
                      size_t skipped) {
   ASSIGN_OR_RETURN(const import::Survivor::Content content, content_of(args));
-  nlohmann::ordered_json json = nlohmann::ordered_json::parse(facts);
+  nlohmann::ordered_json json = nlohmann::ordered_json::parse(metadata);
   json["restored"] = {{"revision", report.revision_before_bump},
                       {"keys", content.keys},
                       {"hash", content.hash},

@@ -127,17 +127,17 @@ Command& add_restore(Command& snapshot) {
 
 }  // namespace
 
-void add_snapshot_file_verbs(Command& snapshot, const Dress& dress) {
+void add_snapshot_file_verbs(Command& snapshot, const Customize& customize) {
   add_restore(snapshot);
-  dress(snapshot.add("status <filename>", "Gets backend snapshot status of a given file", snapshot_status)
-            .describe("When --write-out is set to simple, this command prints out comma-separated status lists for "
-                      "each endpoint.\nThe items in the lists are hash, revision, total keys, total size.\n"));
+  customize(snapshot.add("status <filename>", "Gets backend snapshot status of a given file", snapshot_status)
+                .describe("When --write-out is set to simple, this command prints out comma-separated status lists for "
+                          "each endpoint.\nThe items in the lists are hash, revision, total keys, total size.\n"));
 }
 
-void add_hashkv_verb(Command& root, const Dress& dress) {
-  dress(root.add("hashkv <filename>", "Prints the KV history hash of a given file", hashkv)
-            .exact_arguments(1)
-            .flag(Kind::kInt, "rev", "0", "maximum revision to hash (default: latest revision)"));
+void add_hashkv_verb(Command& root, const Customize& customize) {
+  customize(root.add("hashkv <filename>", "Prints the KV history hash of a given file", hashkv)
+                .exact_arguments(1)
+                .flag(Kind::kInt, "rev", "0", "maximum revision to hash (default: latest revision)"));
 }
 
 }  // namespace fairlead::ctl

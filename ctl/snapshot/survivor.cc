@@ -22,19 +22,19 @@ std::string folder_of(const std::string& path) {
 }
 
 // `code` is the exit code for errors other than corruption.
-[[noreturn]] void fail_by(const Status& why, int code) {
+[[noreturn]] void fail_save(const Status& why, int code) {
   if (why.code() == Code::kDataLoss) fail_as(Reason::kDamaged, kExitUnusable, message_of(why));
   if (why.code() == Code::kResourceExhausted)
     fail_as(Reason::kDiskFull, code, message_of(why) + ". Free disk space, or save to another disk");
   fail_as(Reason::kError, code, message_of(why));
 }
 
-[[noreturn]] void give_up(const std::string& part, int code, const Status& why) {
+[[noreturn]] void remove_and_fail(const std::string& part, int code, const Status& why) {
   [[maybe_unused]] Status gone = local_world().disk->remove(part);
-  fail_by(why, code);
+  fail_save(why, code);
 }
 
-void must_be_free(const std::string& path) {
+void require_absent(const std::string& path) {
   if (is_directory(path)) fail(kExitInterrupted, path + " is a directory: specify a new file");
   if (local_world().disk->exists(path))
     fail(kExitInterrupted, path + " already exists: remove it, or specify another file");
@@ -54,7 +54,7 @@ std::unique_ptr<import::Survivor> open_survivor(Context& c, const std::string& d
     why += ". The lock file must be writable: it prevents the member from starting during the save";
   if (!why.empty()) fail_as(locked ? Reason::kUnreachable : Reason::kAccessDenied, kExitUnusable, why);
   Result<std::unique_ptr<import::Survivor>> survivor = import::Survivor::open(local_world(), dir, wal_dir);
-  if (!survivor.is_ok()) fail_by(survivor.status(), kExitError);
+  if (!survivor.is_ok()) fail_save(survivor.status(), kExitError);
   return *std::move(survivor);
 }
 
@@ -72,21 +72,21 @@ std::unique_ptr<import::Survivor> save_survivor(Context& c, const std::string& d
                                                 const std::string& path) {
   const std::string part = path + ".part";
   io::Disk& disk = *local_world().disk;
-  must_be_free(path);
+  require_absent(path);
   std::unique_ptr<import::Survivor> survivor = open_survivor(c, dir, wal_dir);
 
   [[maybe_unused]] Status old = disk.remove(part);
   Result<std::unique_ptr<io::File>> file = disk.open(part, io::OpenMode::kCreate);  // mode 0600
   if (!file.is_ok())
-    fail_by({file.code(), "could not open " + part + " (" + message_of(file.status()) + ")"}, kExitInterrupted);
-  if (Status s = replay(*survivor); !s.is_ok()) give_up(part, kExitError, s);
+    fail_save({file.code(), "could not open " + part + " (" + message_of(file.status()) + ")"}, kExitInterrupted);
+  if (Status s = replay(*survivor); !s.is_ok()) remove_and_fail(part, kExitError, s);
 
   Progress progress;
   Status written = survivor->write(**file, [&](uint64_t done, uint64_t total) { progress.show(done, total); });
   progress.end();
-  if (!written.is_ok()) give_up(part, kExitInterrupted, written);
-  if (Status s = disk.rename(part, path); !s.is_ok()) give_up(part, kExitInterrupted, s);
-  if (Status s = disk.sync_dir(folder_of(path)); !s.is_ok()) fail_by(s, kExitInterrupted);
+  if (!written.is_ok()) remove_and_fail(part, kExitInterrupted, written);
+  if (Status s = disk.rename(part, path); !s.is_ok()) remove_and_fail(part, kExitInterrupted, s);
+  if (Status s = disk.sync_dir(folder_of(path)); !s.is_ok()) fail_save(s, kExitInterrupted);
 
   if (survivor->is_older_copy())
     fprintf(stderr, "%s is a stale copy of this member's data: other members have seen a newer state\n", dir.c_str());

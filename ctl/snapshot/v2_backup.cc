@@ -41,13 +41,13 @@ Result<BackupArgs> parse_args(const Context& c) {
 
 // ---- the new directories
 
-constexpr std::string_view kOfFsck = "lost+found";  // exists if the directory is a mount point
+constexpr std::string_view kLostAndFound = "lost+found";  // exists if the directory is a mount point
 
 Status make_empty(const std::string& dir) {
   io::Disk& disk = *local_world().disk;
   RETURN_IF_ERROR(disk.make_dirs(dir));
   ASSIGN_OR_RETURN(std::vector<std::string> names, disk.list(dir));
-  std::erase(names, kOfFsck);
+  std::erase(names, kLostAndFound);
   if (!names.empty()) return failed_precondition(dir + " is not empty: specify a new directory for the backup");
   return disk.sync_dir(dir + "/..");
 }
@@ -58,7 +58,7 @@ void clear(const std::string& dir) {
   if (!names.is_ok()) return;
   std::error_code ignored;
   for (const std::string& name : *names)
-    if (name != kOfFsck) fs::remove_all(fs::path(dir) / name, ignored);
+    if (name != kLostAndFound) fs::remove_all(fs::path(dir) / name, ignored);
 }
 
 // A backup that was killed must not start as an empty cluster.
@@ -76,9 +76,9 @@ std::vector<std::string> targets_of(const BackupArgs& args) {
 
 // A read-only view of the disk that ignores locks, so that a running member can be backed up. Directory listings are
 // cached, because the member's new files would collide with the names that the reader uses for its own.
-class Unlocked final : public io::Disk {
+class ReadOnlyDisk final : public io::Disk {
  public:
-  explicit Unlocked(io::Disk& disk) : disk_(disk) {}
+  explicit ReadOnlyDisk(io::Disk& disk) : disk_(disk) {}
 
   Result<std::unique_ptr<io::File>> open(const std::string& path, io::OpenMode mode) override {
     return mode == io::OpenMode::kRead ? disk_.open(path, mode) : refuse(path);
@@ -117,7 +117,7 @@ class Unlocked final : public io::Disk {
 };
 
 Result<Report> try_member(const BackupArgs& args) {
-  Unlocked disk(*local_world().disk);
+  ReadOnlyDisk disk(*local_world().disk);
   io::World world = local_world();
   world.disk = &disk;
   ASSIGN_OR_RETURN(const auto member, import::Survivor::open(world, args.data_dir, args.wal_dir));
@@ -126,7 +126,7 @@ Result<Report> try_member(const BackupArgs& args) {
 }
 
 // A running member may change or remove a file during the read. Checksums detect that, and the backup is retried.
-Result<Report> back_up_ours(const BackupArgs& args) {
+Result<Report> back_up_fairlead(const BackupArgs& args) {
   for (int tries = 1;; ++tries) {
     Result<Report> report = try_member(args);
     const bool raced = report.code() == Code::kDataLoss || report.code() == Code::kNotFound;
@@ -136,14 +136,14 @@ Result<Report> back_up_ours(const BackupArgs& args) {
   }
 }
 
-Result<Report> write_backup(const BackupArgs& args, bool of_etcd) {
+Result<Report> write_backup(const BackupArgs& args, bool is_etcd) {
   RETURN_IF_ERROR(mark_unfinished(args));
-  ASSIGN_OR_RETURN(Report report, of_etcd ? import::back_up_etcd(local_world(), args) : back_up_ours(args));
+  ASSIGN_OR_RETURN(Report report, is_etcd ? import::back_up_etcd(local_world(), args) : back_up_fairlead(args));
   RETURN_IF_ERROR(local_world().disk->remove(import::unfinished_mark(args)));
   return report;
 }
 
-Status check_ours(io::Disk& disk, const std::string& dir) {
+Status check_fairlead_directory(io::Disk& disk, const std::string& dir) {
   if (disk.exists(dir + "/snap/db"))
     return invalid_argument(dir + " is a subdirectory of an etcd data directory: pass its parent in --data-dir");
   return import::check_survivor(disk, dir);
@@ -151,12 +151,12 @@ Status check_ours(io::Disk& disk, const std::string& dir) {
 
 Result<Report> back_up(const BackupArgs& args) {
   io::Disk& disk = *local_world().disk;
-  const bool etcds = import::is_etcd_directory(disk, args.data_dir);
-  if (!etcds) RETURN_IF_ERROR(check_ours(disk, args.data_dir));
+  const bool is_etcd = import::is_etcd_directory(disk, args.data_dir);
+  if (!is_etcd) RETURN_IF_ERROR(check_fairlead_directory(disk, args.data_dir));
   for (const std::string& dir : targets_of(args)) RETURN_IF_ERROR(make_empty(dir));
   if (std::error_code error; fs::equivalent(args.backup_dir, args.backup_wal_dir, error))
     return invalid_argument("--backup-wal-dir must not be the backup directory itself");
-  Result<Report> report = write_backup(args, etcds);
+  Result<Report> report = write_backup(args, is_etcd);
   if (!report.is_ok())
     for (const std::string& dir : targets_of(args)) clear(dir);
   return report;

@@ -6,11 +6,11 @@
 namespace fairlead::ctl {
 
 // These commands come from etcdutl. `customize` adds the flags that depend on the name of the program.
-using Dress = std::function<void(Command& verb)>;
-void add_snapshot_file_verbs(Command& snapshot, const Dress& dress);  // status, restore
-void add_hashkv_verb(Command& root, const Dress& dress);
-void add_offline_defrag_verb(Command& root, const Dress& dress);
-void add_migrate_verb(Command& root, const Dress& dress);
+using Customize = std::function<void(Command& verb)>;
+void add_snapshot_file_verbs(Command& snapshot, const Customize& customize);  // status, restore
+void add_hashkv_verb(Command& root, const Customize& customize);
+void add_offline_defrag_verb(Command& root, const Customize& customize);
+void add_migrate_verb(Command& root, const Customize& customize);
 void defrag_directory(Context& context);  // defrag --data-dir
 void save_directory(Context& context);    // snapshot save --data-dir
 

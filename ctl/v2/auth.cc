@@ -16,13 +16,13 @@ namespace {
 std::string call(Cluster& cluster, const Request& request) {
   Reply reply = cluster.must_send(request);
   if (reply.status != 200 && reply.status != 201)
-    refuse(parse_message(reply.body).value_or("unexpected status code " + std::to_string(reply.status)));
+    fail_plain(parse_message(reply.body).value_or("unexpected status code " + std::to_string(reply.status)));
   return std::move(reply.body);
 }
 
 template <typename T>
-T understood(std::optional<T> document) {
-  if (!document) refuse("client: response is invalid json");
+T require_valid_json(std::optional<T> document) {
+  if (!document) fail_plain("client: response is invalid json");
   return std::move(*document);
 }
 
@@ -30,7 +30,7 @@ T understood(std::optional<T> document) {
 std::string path_of(const std::string& kind, const std::string& name) { return "/v2/auth/" + kind + "s/" + name; }
 
 const std::string& name_of(const Context& c, const std::string& kind) {
-  if (c.args().size() != 1) refuse(kind == "user" ? "Please provide a username" : "Please provide a role name");
+  if (c.args().size() != 1) fail_plain(kind == "user" ? "Please provide a username" : "Please provide a role name");
   return c.args()[0];
 }
 
@@ -40,17 +40,17 @@ Request change(const std::string& kind, const std::string& name, const std::stri
 }
 
 void switch_auth(Context& c, bool on) {
-  if (!c.args().empty()) refuse("No arguments accepted");
+  if (!c.args().empty()) fail_plain("No arguments accepted");
   Cluster cluster(c);
   call(cluster, plain_request(on ? "PUT" : "DELETE", "/v2/auth/enable"));
   print(on ? "Authentication Enabled\n" : "Authentication Disabled\n");
 }
 
 void list_names(Context& c, const std::string& kind) {
-  if (!c.args().empty()) refuse("No arguments accepted");
+  if (!c.args().empty()) fail_plain("No arguments accepted");
   Cluster cluster(c);
   for (const std::string& name :
-       understood(parse_names(call(cluster, plain_request("GET", "/v2/auth/" + kind + "s")), kind)))
+       require_valid_json(parse_names(call(cluster, plain_request("GET", "/v2/auth/" + kind + "s")), kind)))
     print(name + "\n");
 }
 
@@ -72,7 +72,7 @@ void add_user(Context& c) {
   Cluster cluster(c);
   const size_t colon = given.find(':');
   const std::string name = given.substr(0, colon);
-  set_password(cluster, name, colon == std::string::npos ? ask_secret("New password: ") : given.substr(colon + 1));
+  set_password(cluster, name, colon == std::string::npos ? prompt_password("New password: ") : given.substr(colon + 1));
   print("User " + name + " created\n");
 }
 
@@ -80,7 +80,7 @@ void change_password(Context& c) {
   const std::string& name = name_of(c, "user");
   Cluster cluster(c);
   // Check that the user exists, because setting a password would create it.
-  const std::string password = ask_secret("New password: ");
+  const std::string password = prompt_password("New password: ");
   call(cluster, plain_request("GET", path_of("user", name)));
   set_password(cluster, name, password);
   print("Password updated\n");
@@ -89,14 +89,14 @@ void change_password(Context& c) {
 void get_user(Context& c) {
   const std::string& name = name_of(c, "user");
   Cluster cluster(c);
-  const User user = understood(parse_user(call(cluster, plain_request("GET", path_of("user", name)))));
+  const User user = require_valid_json(parse_user(call(cluster, plain_request("GET", path_of("user", name)))));
   // etcdctl prints one extra space for each role.
   print("User: " + user.name + "\nRoles: " + std::string(user.roles.size(), ' ') + join(user.roles, " ") + "\n");
 }
 
 // The command's name, grant or revoke, is also the name of the JSON field.
 void change_roles(Context& c) {
-  if (c.list("roles").empty()) refuse("No roles specified; please use `--roles`");
+  if (c.list("roles").empty()) fail_plain("No roles specified; please use `--roles`");
   const std::string& name = name_of(c, "user");
   Cluster cluster(c);
   call(cluster, change("user", name, json_string(c.command().name()) + ":" + json_list(c.list("roles"))));
@@ -104,7 +104,7 @@ void change_roles(Context& c) {
 }
 
 Role read_role(Cluster& cluster, const std::string& name) {
-  return understood(parse_role(call(cluster, plain_request("GET", path_of("role", name)))));
+  return require_valid_json(parse_role(call(cluster, plain_request("GET", path_of("role", name)))));
 }
 
 std::string permissions(const std::string& read, const std::string& write) {
@@ -115,7 +115,7 @@ void add_role(Context& c) {
   const std::string& name = name_of(c, "role");
   Cluster cluster(c);
   if (cluster.must_send(plain_request("GET", path_of("role", name))).status == 200)
-    refuse("Role " + name + " already exists");
+    fail_plain("Role " + name + " already exists");
   call(cluster, change("role", name, "\"permissions\":" + permissions("null", "null")));
   print("Role " + name + " created\n");
 }
@@ -132,10 +132,11 @@ void get_role(Context& c) {
 
 std::string permissions_of_flags(const Context& c) {
   const std::string path = c.text("path");
-  if (path.empty()) refuse("No path specified; please use `--path`");
-  if (canonical_path(path) != path) refuse("Not canonical path; please use `--path=" + canonical_path(path) + "`");
+  if (path.empty()) fail_plain("No path specified; please use `--path`");
+  if (canonical_path(path) != path) fail_plain("Not canonical path; please use `--path=" + canonical_path(path) + "`");
   const bool read = c.on("read"), write = c.on("write"), both = c.on("readwrite") || c.on("rw");
-  if (int{read} + int{write} + int{both} != 1) refuse("Please specify exactly one of --read, --write or --readwrite");
+  if (int{read} + int{write} + int{both} != 1)
+    fail_plain("Please specify exactly one of --read, --write or --readwrite");
   return permissions(write ? "null" : json_list({path}), read ? "null" : json_list({path}));
 }
 
@@ -145,7 +146,8 @@ void change_permissions(Context& c) {
   const std::string& name = name_of(c, "role");
   Cluster cluster(c);
   const Role before = read_role(cluster, name);
-  const Role after = understood(parse_role(call(cluster, change("role", name, json_string(verb) + ":" + wanted))));
+  const Role after =
+      require_valid_json(parse_role(call(cluster, change("role", name, json_string(verb) + ":" + wanted))));
   // etcdctl prints no newline here.
   if (after == before) print(verb == "grant" ? "Role unchanged; already granted" : "Role unchanged; already revoked");
   print("Role " + name + " updated\n");

@@ -72,7 +72,7 @@ bool lacks_v2(const Reply& reply) { return !reply.failed() && reply.status == 40
 Cluster::Cluster(const Context& context, Sync wanted) : settings_(read_settings(context)), http_(settings_.http) {
   if (const Status loaded = http::load_library(); !loaded.is_ok()) fail(kExitError, message_of(loaded));
   shuffle();
-  if (wanted == Sync::kUnlessForbidden && !context.on("no-sync")) sync();
+  if (wanted == Sync::kUnlessDisabled && !context.on("no-sync")) sync();
   if (settings_.debug) fprintf(stderr, "Cluster-Endpoints: %s\n", endpoints_text().c_str());
 }
 
@@ -169,7 +169,7 @@ Reply Cluster::send(const Request& request) {
 
 Reply Cluster::must_send(const Request& request) {
   Reply reply = send(request);
-  if (reply.failed()) refuse(reply.error);
+  if (reply.failed()) fail_plain(reply.error);
   return reply;
 }
 

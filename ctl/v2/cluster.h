@@ -33,9 +33,9 @@ inline bool ended_without_event(const Reply& reply) { return reply.status == 200
 
 class Cluster {
  public:
-  enum class Sync : uint8_t { kUnlessForbidden, kNo };
+  enum class Sync : uint8_t { kUnlessDisabled, kNo };
   // Syncing replaces the endpoints with the members' advertised client URLs. Exits if no endpoint is reachable.
-  explicit Cluster(const Context& context, Sync sync = Sync::kUnlessForbidden);
+  explicit Cluster(const Context& context, Sync sync = Sync::kUnlessDisabled);
 
   // A failed reply has the errors of all endpoints. A status of 500 or above is a failure.
   Reply send(const Request& request);

@@ -16,7 +16,7 @@ constexpr int64_t kLeaseSecondsMax = 9'000'000'000;
 constexpr int64_t kForEver = INT64_MAX;
 constexpr std::string_view kReplacement = "\xef\xbf\xbd";
 
-struct Life {
+struct Lifetime {
   int64_t seconds = kForEver;
   int64_t lease = 0;
 };
@@ -31,10 +31,10 @@ int64_t lease_for(const std::string& key, const Node& node) {
 }
 
 // A server leaves out a TTL of 0.
-Life life_of(const std::string& key, const Node& node, const Life& directory) {
+Lifetime lifetime_of(const std::string& key, const Node& node, const Lifetime& directory) {
   if (node.ttl == 0 && node.expiration.empty()) return directory;
   const int64_t seconds = std::min(node.ttl, kLeaseSecondsMax);
-  return seconds < directory.seconds ? Life{seconds, lease_for(key, node)} : directory;
+  return seconds < directory.seconds ? Lifetime{seconds, lease_for(key, node)} : directory;
 }
 
 Result<Response> parse_dump(std::string_view file) {
@@ -59,15 +59,15 @@ Status check_node(const Node& node, bool has_children) {
   return {};
 }
 
-void add_key(Dump& dump, std::string key, Node& node, const Life& life) {
-  if (life.seconds <= 0) {
+void add_key(Dump& dump, std::string key, Node& node, const Lifetime& lifetime) {
+  if (lifetime.seconds <= 0) {
     ++dump.expired;
     return;
   }
-  if (life.lease != 0) dump.leases[life.lease] = life.seconds;
+  if (lifetime.lease != 0) dump.leases[lifetime.lease] = lifetime.seconds;
   if (node.value.find(kReplacement) != std::string::npos || node.key.find(kReplacement) != std::string::npos)
     dump.mangled.push_back(node.key);
-  dump.puts.push_back({std::move(key), std::move(node.value), life.lease, 0});
+  dump.puts.push_back({std::move(key), std::move(node.value), lifetime.lease, 0});
 }
 
 }  // namespace
@@ -76,16 +76,16 @@ Result<Dump> read_dump(std::string_view file, std::string_view prefix) {
   ASSIGN_OR_RETURN(Response response, parse_dump(file));
   if (prefix.ends_with('/')) prefix.remove_suffix(1);
   Dump dump;
-  std::vector<Life> lives = {Life()};  // indexed by depth: a sentinel, then the node's ancestors
+  std::vector<Lifetime> lifetimes = {Lifetime()};  // indexed by depth: a sentinel, then the node's ancestors
   for (size_t i = 0; i < response.nodes.size(); ++i) {
     Node& node = response.nodes[i];
     const bool has_children = i + 1 < response.nodes.size() && response.nodes[i + 1].depth > node.depth;
     RETURN_IF_ERROR(check_node(node, has_children));
     std::string key = std::string(prefix) + node.key;
-    lives.resize(node.depth + 1);
-    lives.push_back(life_of(key, node, lives.back()));
+    lifetimes.resize(node.depth + 1);
+    lifetimes.push_back(lifetime_of(key, node, lifetimes.back()));
     if (!node.dir)
-      add_key(dump, std::move(key), node, lives.back());
+      add_key(dump, std::move(key), node, lifetimes.back());
     else if (!has_children && !node.key.empty())
       dump.empty_directories.push_back(node.key);
   }

@@ -38,7 +38,7 @@ TEST(Dump, LeasesAreFoundAgainOnlyUnderTheSamePrefix) {
   EXPECT_EQ(read_dump(kTree, "/old/")->puts.back().key, "/old/plain");
 }
 
-TEST(Dump, HoweverItWasSaved) {
+TEST(Dump, AcceptsAllEncodings) {
   const std::string node =
       "{\r\n  \"key\": \"/k\",\r\n  \"ttl\": 18446744073709551615, \"nodes\": null, \"value\": \"a\\r\\n\"\r\n}\r\n";
   std::string wide = "\xff\xfe";
@@ -51,7 +51,7 @@ TEST(Dump, HoweverItWasSaved) {
   }
 }
 
-TEST(Dump, SaysWhatIsWrong) {
+TEST(Dump, ExplainsInvalidInput) {
   const std::pair<std::string, std::string> cases[] = {
       {" \n", "it is empty"},
       {"HTTP/1.1 200 OK\r\n", "curl -i"},

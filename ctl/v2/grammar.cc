@@ -46,12 +46,13 @@ Words flags_first(const Command& verb, const Words& words) {
 }
 
 // Takes one flag, and its value, from words[at...]. Returns an error text or "".
-std::string take_flag(Line& line, const Words& words, size_t& at) {
+std::string take_flag(CommandLine& line, const Words& words, size_t& at) {
   const std::string& word = words[at++];
   const std::string name = flag_name(word);
   if (name.empty() || name[0] == '-') return "bad flag syntax: " + word;
   if (is_help(name) || (!line.command->parent() && (name == "version" || name == "v"))) {
-    if (line.wish != Line::Wish::kHelp) line.wish = is_help(name) ? Line::Wish::kHelp : Line::Wish::kVersion;
+    if (line.action != CommandLine::Action::kHelp)
+      line.action = is_help(name) ? CommandLine::Action::kHelp : CommandLine::Action::kVersion;
     return "";
   }
   const Flag* flag = known_flag(*line.command, name);
@@ -72,7 +73,7 @@ std::string take_flag(Line& line, const Words& words, size_t& at) {
 }
 
 // Leaves in line.args what follows the flags.
-void take_flags(Line& line) {
+void take_flags(CommandLine& line) {
   size_t at = 0;
   while (at < line.args.size() && looks_like_flag(line.args[at]) && line.error.empty()) {
     if (line.args[at] == "--") {
@@ -81,23 +82,23 @@ void take_flags(Line& line) {
     }
     line.error = take_flag(line, line.args, at);
   }
-  if (!line.error.empty()) line.wish = Line::Wish::kBadFlag;
+  if (!line.error.empty()) line.action = CommandLine::Action::kBadFlag;
   line.args.erase(line.args.begin(), line.args.begin() + static_cast<ptrdiff_t>(at));
 }
 
-// Goes from a group to the verb that the next word names.
-void descend(Line& line) {
+// Goes from a group to the command that the next word names.
+void descend(CommandLine& line) {
   if (!line.args.empty() && is_help(line.args[0])) {
-    line.wish = Line::Wish::kHelp;
+    line.action = CommandLine::Action::kHelp;
     line.args.erase(line.args.begin());
   }
   if (line.args.empty()) {
-    line.wish = Line::Wish::kHelp;
+    line.action = CommandLine::Action::kHelp;
   } else if (Command* verb = exact_child(*line.command, line.args[0])) {
     line.command = verb;
     line.args.erase(line.args.begin());
   } else {
-    line.wish = Line::Wish::kUnknownVerb;
+    line.action = CommandLine::Action::kUnknownCommand;
     line.error = line.args[0];
   }
 }
@@ -110,21 +111,21 @@ Command* exact_child(const Command& group, std::string_view name) {
   return nullptr;
 }
 
-Line read_line(Command& root, const Words& words) {
-  Line line;
+CommandLine parse_command_line(Command& root, const Words& words) {
+  CommandLine line;
   line.command = &root;
   line.args = words;
-  while (line.wish == Line::Wish::kRun) {
+  while (line.action == CommandLine::Action::kRun) {
     const bool group = !line.command->children().empty();
     if (!group) line.args = flags_first(*line.command, line.args);
     take_flags(line);
-    if (!group || line.wish != Line::Wish::kRun) break;
+    if (!group || line.action != CommandLine::Action::kRun) break;
     descend(line);
   }
   return line;
 }
 
-size_t verb_position(const std::vector<const Command*>& roots, const Words& words) {
+size_t command_position(const std::vector<const Command*>& roots, const Words& words) {
   for (size_t at = 0; at < words.size(); ++at) {
     const std::string& word = words[at];
     if (!looks_like_flag(word)) return at;

@@ -12,19 +12,19 @@
 
 namespace fairlead::ctl::v2 {
 
-struct Line {
-  enum class Wish : uint8_t { kRun, kHelp, kVersion, kBadFlag, kUnknownVerb };
-  Wish wish = Wish::kRun;
+struct CommandLine {
+  enum class Action : uint8_t { kRun, kHelp, kVersion, kBadFlag, kUnknownCommand };
+  Action action = Action::kRun;
   Command* command = nullptr;     // the deepest command that was recognized
   std::vector<std::string> args;  // the positional arguments, for kRun
   std::string error;              // Go's message for kBadFlag, or the unknown command
 };
-Line read_line(Command& root, const std::vector<std::string>& words);
+CommandLine parse_command_line(Command& root, const std::vector<std::string>& words);
 
 // Returns the subcommand with exactly this name, or null.
 Command* exact_child(const Command& group, std::string_view name);
 
 // Returns the index of the first argument that is neither a global flag of `roots` nor its value, or words.size().
-size_t verb_position(const std::vector<const Command*>& roots, const std::vector<std::string>& words);
+size_t command_position(const std::vector<const Command*>& roots, const std::vector<std::string>& words);
 
 }  // namespace fairlead::ctl::v2

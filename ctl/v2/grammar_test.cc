@@ -9,16 +9,16 @@ namespace fairlead::ctl::v2 {
 namespace {
 
 using Words = std::vector<std::string>;
-using Wish = Line::Wish;
+using Action = CommandLine::Action;
 
 class Grammar : public testing::Test {
  protected:
   Grammar() { add_verbs(root_); }
-  Line read(const Words& words) { return line_ = read_line(root_, words); }
+  CommandLine read(const Words& words) { return line_ = parse_command_line(root_, words); }
   std::string flag(const char* name) const { return line_.command->find(name)->value; }
 
   Command root_{"etcdctl", ""};
-  Line line_;
+  CommandLine line_;
 };
 
 TEST_F(Grammar, FlagsHaveOneDashOrTwo) {
@@ -39,25 +39,25 @@ TEST_F(Grammar, Mistakes) {
   EXPECT_EQ(read({"set", "--ttl"}).error, "flag needs an argument: -ttl");
   EXPECT_EQ(read({"set", "--ttl", "x", "k"}).error, "invalid value \"x\" for flag -ttl: parse error");
   EXPECT_EQ(read({"---x"}).error, "bad flag syntax: ---x");
-  EXPECT_EQ(read({"--=x"}).wish, Wish::kBadFlag);
-  EXPECT_EQ(read({"mem", "list"}).wish, Wish::kUnknownVerb);
-  EXPECT_EQ(read({"help", "nosuch"}).wish, Wish::kUnknownVerb);
+  EXPECT_EQ(read({"--=x"}).action, Action::kBadFlag);
+  EXPECT_EQ(read({"mem", "list"}).action, Action::kUnknownCommand);
+  EXPECT_EQ(read({"help", "nosuch"}).action, Action::kUnknownCommand);
 }
 
 TEST_F(Grammar, HelpAndVersion) {
   for (const Words& words : {Words{"member"}, {"help", "member"}, {"member", "-h"}, {"member", "help"}}) {
-    EXPECT_EQ(read(words).wish, Wish::kHelp);
+    EXPECT_EQ(read(words).action, Action::kHelp);
     EXPECT_EQ(line_.command->name(), "member");
   }
-  EXPECT_EQ(read({}).wish, Wish::kHelp);
-  EXPECT_EQ(read({"-v"}).wish, Wish::kVersion);
+  EXPECT_EQ(read({}).action, Action::kHelp);
+  EXPECT_EQ(read({"-v"}).action, Action::kVersion);
 }
 
-TEST_F(Grammar, TheVerbIsFoundBehindFlagsOfEitherTree) {
+TEST_F(Grammar, FindsTheCommandAfterFlagsOfEitherApi) {
   Command v3("etcdctl", "");
   v3.global(Kind::kString, "cacert", "", "");
-  EXPECT_EQ(verb_position({&root_, &v3}, {"--no-sync", "-C", "get", "--cacert", "put", "-o=json", "ls", "x"}), 6U);
-  EXPECT_EQ(verb_position({&root_, &v3}, {"--cacert"}), 1U);
+  EXPECT_EQ(command_position({&root_, &v3}, {"--no-sync", "-C", "get", "--cacert", "put", "-o=json", "ls", "x"}), 6U);
+  EXPECT_EQ(command_position({&root_, &v3}, {"--cacert"}), 1U);
 }
 
 TEST(Request, IsWrittenAsByTheGoClient) {

@@ -118,7 +118,7 @@ grpc::Status grant_missing(Client& client, std::map<int64_t, int64_t>& missing, 
   return {};
 }
 
-WriteOutcome rehearse(const Plan& plan, const Dump& dump, bool json) {
+WriteOutcome dry_run(const Plan& plan, const Dump& dump, bool json) {
   WriteOutcome outcome;
   outcome.put = plan.puts.size();
   if (json) return outcome;
@@ -147,12 +147,12 @@ void report(const Context& c, const Dump& dump, const Plan& plan, const WriteOut
          format_count(dump.leases.size(), "lease").c_str());
   if (!plan.differing.empty())
     printf("Already in v3 with different content (%s): %s.\n", c.on("overwrite") ? "overwritten" : "kept",
-           some_keys(plan.differing).c_str());
+           summarize_keys(plan.differing).c_str());
   if (!dump.empty_directories.empty())
     printf("Skipped empty directories: %s. Without recursive=true, all directories in a dump are empty.\n",
-           some_keys(dump.empty_directories).c_str());
+           summarize_keys(dump.empty_directories).c_str());
   if (!dump.mangled.empty())
-    printf("Found U+FFFD, which replaces invalid UTF-8 in a dump, in %s.\n", some_keys(dump.mangled).c_str());
+    printf("Found U+FFFD, which replaces invalid UTF-8 in a dump, in %s.\n", summarize_keys(dump.mangled).c_str());
   puts("Hidden keys (_name) do not appear in directory listings: dump and import each separately.");
 }
 
@@ -167,11 +167,11 @@ void import_dump(Context& c) {
   Bulk bulk(client);
   Plan plan = compare_with_store(bulk, dump, c.on("overwrite"));
   if (!plan.differing.empty() && !c.on("overwrite") && !c.on("skip-existing"))
-    fail(kExitError, "v3 has different content for " + some_keys(plan.differing) +
+    fail(kExitError, "v3 has different content for " + summarize_keys(plan.differing) +
                          "\nNothing was written. Use another --prefix, --overwrite or --skip-existing.");
   WriteOutcome outcome;
   if (c.on("dry-run")) {
-    outcome = rehearse(plan, dump, json);
+    outcome = dry_run(plan, dump, json);
   } else {
     std::map<int64_t, int64_t> missing = dump.leases;
     outcome =

@@ -28,13 +28,13 @@ constexpr useconds_t kWatchPauseMicros = 50'000;
 constexpr size_t kValueBytesMax = 128 << 20;  // no server accepts more
 constexpr int kCommandsMax = 256;             // concurrent child processes of exec-watch
 
-struct Answer {
+struct KeysResult {
   Response response;
   uint64_t index = 0;
   const Node& node() const { return response.nodes[0]; }
 };
 
-Answer answer_of(const Reply& reply) {
+KeysResult keys_result(const Reply& reply) {
   if (reply.failed()) fail_with(kExitServerError, reply.error);
   if (reply.status != 200 && reply.status != 201)
     fail_with(kExitServerError, parse_key_error(reply.body).value_or(kNoJson));
@@ -46,17 +46,17 @@ Answer answer_of(const Reply& reply) {
 
 bool simple(const Context& c) { return c.text("output") == "simple"; }
 
-void show(const Context& c, const Answer& answer) {
-  if (const auto text = formatted(answer.response, answer.index, c.text("output")))
+void show(const Context& c, const KeysResult& result) {
+  if (const auto text = formatted(result.response, result.index, c.text("output")))
     print(*text);
   else
     fprintf(stderr, "Unsupported output format: %s\n", c.text("output").c_str());
 }
 
-// `words`: how many arguments the verb takes.
+// `words`: how many arguments the command takes.
 const std::string& key_of(const Context& c, size_t words = 1) {
   if (c.args().empty()) fail_with(kExitBadArgs, "key required");
-  warn_of_surplus(c, words);
+  warn_extra_arguments(c, words);
   return c.args()[0];
 }
 
@@ -77,27 +77,27 @@ void add_conditions(Request& request, const std::string& value, int64_t index) {
   if (index != 0) request.query["prevIndex"] = std::to_string(static_cast<uint64_t>(index));
 }
 
-Answer read_key(const Context& c, Cluster& cluster, const std::string& key) {
+KeysResult read_key(const Context& c, Cluster& cluster, const std::string& key) {
   Request request = key_request("GET", key);
   request.query = {
       {"quorum", c.text("quorum")}, {"recursive", c.on("recursive") ? "true" : "false"}, {"sorted", c.text("sort")}};
-  return answer_of(cluster.send(request));
+  return keys_result(cluster.send(request));
 }
 
 void get(Context& c) {
   Cluster cluster(c);
-  const Answer answer = read_key(c, cluster, key_of(c));
-  if (answer.node().dir) refuse(answer.node().key + ": is a directory");
-  show(c, answer);
+  const KeysResult result = read_key(c, cluster, key_of(c));
+  if (result.node().dir) fail_plain(result.node().key + ": is a directory");
+  show(c, result);
 }
 
 void list(Context& c) {
   Cluster cluster(c);
-  const Answer answer = read_key(c, cluster, c.args().empty() ? "/" : key_of(c));
+  const KeysResult result = read_key(c, cluster, c.args().empty() ? "/" : key_of(c));
   if (simple(c))
-    print(listing(answer.response, c.on("p")));
+    print(listing(result.response, c.on("p")));
   else
-    show(c, answer);
+    show(c, result);
 }
 
 enum class Target : uint8_t { kKey, kDirectory };
@@ -117,8 +117,8 @@ void write_key(Context& c, Target target, Before before) {
   add_conditions(request, c.text("swap-with-value"), c.number("swap-with-index"));
   request.body = encoded(form);
   request.once = before == Before::kAbsent;
-  const Answer answer = answer_of(cluster.send(request));
-  if (target == Target::kKey || !simple(c)) show(c, answer);
+  const KeysResult result = keys_result(cluster.send(request));
+  if (target == Target::kKey || !simple(c)) show(c, result);
 }
 
 void remove_key(Context& c, bool dir) {
@@ -128,8 +128,8 @@ void remove_key(Context& c, bool dir) {
   if (c.on("recursive")) request.query["recursive"] = "true";
   add_conditions(request, c.text("with-value"), c.number("with-index"));
   request.once = true;
-  const Answer answer = answer_of(cluster.send(request));
-  if (!answer.node().dir || !simple(c)) show(c, answer);
+  const KeysResult result = keys_result(cluster.send(request));
+  if (!result.node().dir || !simple(c)) show(c, result);
 }
 
 class Watcher {
@@ -143,13 +143,13 @@ class Watcher {
     succeed_on_interrupt();
   }
 
-  Answer next() {
+  KeysResult next() {
     Reply reply = cluster_.send(request_);
     while (ended_without_event(reply)) reply = resume(reply.index);
-    Answer answer = answer_of(reply);
+    KeysResult result = keys_result(reply);
     from_now_ = false;
-    request_.query["waitIndex"] = std::to_string(answer.node().modified_index + 1);
-    return answer;
+    request_.query["waitIndex"] = std::to_string(result.node().modified_index + 1);
+    return result;
   }
 
  private:
@@ -174,7 +174,7 @@ void watch(Context& c) {
   Cluster cluster(c);
   Watcher watcher(c, cluster, key_of(c));
   while (true) {
-    const Answer event = watcher.next();
+    const KeysResult event = watcher.next();
     if (event.node().dir) continue;
     if (c.on("recursive")) print("[" + event.response.action + "] " + event.node().key + "\n");
     show(c, event);
@@ -183,16 +183,16 @@ void watch(Context& c) {
   }
 }
 
-std::vector<std::string> environment_for(const Answer& event) {
+std::vector<std::string> environment_for(const KeysResult& event) {
   const Node& node = event.node();
-  if ((node.key + node.value).find('\0') != std::string::npos) refuse("exec: environment variable contains NUL");
+  if ((node.key + node.value).find('\0') != std::string::npos) fail_plain("exec: environment variable contains NUL");
   std::vector<std::string> all = {"ETCD_WATCH_ACTION=" + event.response.action,
                                   "ETCD_WATCH_MODIFIED_INDEX=" + std::to_string(node.modified_index),
                                   "ETCD_WATCH_KEY=" + node.key, "ETCD_WATCH_VALUE=" + node.value};
-  const auto ours = static_cast<ptrdiff_t>(all.size());
+  const auto added = static_cast<ptrdiff_t>(all.size());
   for (char** entry = environ; *entry; ++entry) {
     const std::string_view text = *entry, name = text.substr(0, text.find('=') + 1);
-    if (std::none_of(all.begin(), all.begin() + ours, [&](const std::string& own) { return own.starts_with(name); }))
+    if (std::none_of(all.begin(), all.begin() + added, [&](const std::string& own) { return own.starts_with(name); }))
       all.emplace_back(text);
   }
   return all;
@@ -223,7 +223,7 @@ void start(std::vector<std::string> command, std::vector<std::string> environmen
                                  pointers(environment).data());
   posix_spawnattr_destroy(&attributes);
   posix_spawn_file_actions_destroy(&files);
-  if (error != 0) refuse("exec: \"" + command[0] + "\": " + strerror(error));
+  if (error != 0) fail_plain("exec: \"" + command[0] + "\": " + strerror(error));
 }
 
 void exec_watch(Context& c) {
@@ -236,7 +236,7 @@ void exec_watch(Context& c) {
   Watcher watcher(c, cluster, key_first ? args.front() : args.back());
   int running = 0;
   while (true) {
-    const Answer event = watcher.next();
+    const KeysResult event = watcher.next();
     if (event.node().dir) {
       fprintf(stderr, "Ignored dir %s change\n", event.node().key.c_str());
       continue;

@@ -31,20 +31,20 @@ std::string error_of(const Reply& reply, int status) {
 }
 
 void expect(const Reply& reply, int status, const std::string& before = "") {
-  if (const std::string error = error_of(reply, status); !error.empty()) refuse(before + error);
+  if (const std::string error = error_of(reply, status); !error.empty()) fail_plain(before + error);
 }
 
 std::vector<Member> members_of(Cluster& cluster) {
   const Reply reply = cluster.send(plain_request("GET", kMembers));
   expect(reply, 200);
   const auto members = parse_members(reply.body);
-  if (!members) refuse(kInvalidJson);
+  if (!members) fail_plain(kInvalidJson);
   return *members;
 }
 
 Member member_in(const Reply& reply) {
   const auto member = parse_member(reply.body);
-  if (!member) refuse(kInvalidJson);
+  if (!member) fail_plain(kInvalidJson);
   return *member;
 }
 
@@ -53,7 +53,7 @@ std::string peer_urls_json(const std::vector<std::string>& urls) {
 }
 
 void list_members(Context& c) {
-  if (!c.args().empty()) refuse("No arguments accepted");
+  if (!c.args().empty()) fail_plain("No arguments accepted");
   Cluster cluster(c);
   const std::vector<Member> members = members_of(cluster);
   const Reply reply = cluster.send(plain_request("GET", std::string(kMembers) + "/leader"));
@@ -70,7 +70,7 @@ void list_members(Context& c) {
 }
 
 void add(Context& c) {
-  if (c.args().size() != 2) refuse("Provide a name and a single member peerURL");
+  if (c.args().size() != 2) fail_plain("Provide a name and a single member peerURL");
   Cluster cluster(c);
   const std::string& name = c.args()[0];
   Request request = json_request("POST", kMembers, peer_urls_json({c.args()[1]}));
@@ -87,7 +87,7 @@ void add(Context& c) {
 }
 
 void remove_member(Context& c) {
-  if (c.args().size() != 1) refuse("Provide a single member ID");
+  if (c.args().size() != 1) fail_plain("Provide a single member ID");
   Cluster cluster(c);
   const std::string& id = c.args()[0];
   bool found = false;
@@ -96,14 +96,14 @@ void remove_member(Context& c) {
     if (m.name == id && m.id != id)
       fprintf(stderr, "%s is a name. That member's ID is %s.\n", id.c_str(), m.id.c_str());
   }
-  if (!found) refuse("Couldn't find a member in the cluster with an ID of " + id + ".");
+  if (!found) fail_plain("Couldn't find a member in the cluster with an ID of " + id + ".");
   const Reply reply = cluster.send(plain_request("DELETE", std::string(kMembers) + "/" + id));
   expect(reply, reply.status == 410 ? 410 : 204, "Received an error trying to remove member " + id + ": ");
   print("Removed member " + id + " from cluster\n");
 }
 
 void update(Context& c) {
-  if (c.args().size() != 2) refuse("Provide an ID and a list of comma separated peerURL");
+  if (c.args().size() != 2) fail_plain("Provide an ID and a list of comma separated peerURL");
   Cluster cluster(c);
   const std::string& id = c.args()[0];
   expect(cluster.send(json_request("PUT", std::string(kMembers) + "/" + id, peer_urls_json(split(c.args()[1], ',')))),
@@ -131,7 +131,7 @@ bool check_health(Cluster& cluster, const Member& m) {
 }
 
 void cluster_health(Context& c) {
-  warn_of_surplus(c, 0);
+  warn_extra_arguments(c, 0);
   Cluster cluster(c, Cluster::Sync::kNo);
   if (c.on("forever")) succeed_on_interrupt();
   const Reply reply = cluster.send(plain_request("GET", kMembers));

@@ -29,7 +29,7 @@ void add_backup_verb(Command& root) {
       .flag(Kind::kBool, "with-v3", "false", "also copy the v3 data; an etcd member must be stopped first");
 }
 
-int run(Command& root, const Line& line) {
+int run(Command& root, const CommandLine& line) {
   // The flags are already set. "--" makes Command::execute treat the rest as positional arguments.
   Words words = {"--"};
   for (const Command* c = line.command; c != &root; c = c->parent()) words.insert(words.begin(), c->name());
@@ -49,30 +49,30 @@ std::string help_of(const Command& root, const Command& command) {
 
 int execute_v2(Command& root, const Words& words) {
   unsetenv(kVariable);  // as etcdctl does: commands that it starts do not inherit it
-  const Line line = read_line(root, words);
-  switch (line.wish) {
-    case Line::Wish::kRun:
+  const CommandLine line = parse_command_line(root, words);
+  switch (line.action) {
+    case CommandLine::Action::kRun:
       return run(root, line);
-    case Line::Wish::kHelp:
+    case CommandLine::Action::kHelp:
       print(help_of(root, *line.command));
       return 0;
-    case Line::Wish::kVersion:
+    case CommandLine::Action::kVersion:
       print("etcdctl version: " + std::string(kEtcdVersion) + "\nAPI version: 2\n");
       return 0;
-    case Line::Wish::kBadFlag:
+    case CommandLine::Action::kBadFlag:
       print((line.command->children().empty() ? "Incorrect Usage: " : "Incorrect Usage. ") + line.error + "\n\n" +
             help_of(root, *line.command));
       fprintf(stderr, "%s\n", line.error.c_str());
       explain_error([] { return "v2 flags differ from v3 flags, and global flags must precede the command.\n"; });
       return kExitError;
-    case Line::Wish::kUnknownVerb:
+    case CommandLine::Action::kUnknownCommand:
       break;
   }
   fprintf(stderr, "No help topic for '%s'\n", line.error.c_str());
   std::string meant;
-  for (const std::string& verb : verbs_like(*line.command, line.error)) meant += "Did you mean " + verb + "?\n";
+  for (const std::string& verb : suggest_commands(*line.command, line.error)) meant += "Did you mean " + verb + "?\n";
   explain_error([meant] { return "The v2 API has no such command.\n" + meant; });
-  return kExitNoSuchVerb;
+  return kExitUnknownCommand;
 }
 
 bool variable_is_set() {
@@ -91,7 +91,7 @@ void add_verbs(Command& root) {
 }
 
 int execute(Command& v2, Command& v3, Words words) {
-  const size_t at = verb_position({&v2, &v3}, words);
+  const size_t at = command_position({&v2, &v3}, words);
   const std::string verb = at < words.size() ? words[at] : "";
   if (verb == kPrefix) {
     words.erase(words.begin() + static_cast<ptrdiff_t>(at));

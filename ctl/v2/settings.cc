@@ -29,7 +29,7 @@ std::string setting(const Context& context, const char* flag) {
 
 std::string readable_file(const Context& context, const char* flag) {
   std::string path = setting(context, flag);
-  if (!path.empty() && access(path.c_str(), R_OK) != 0) refuse("open " + path + ": " + strerror(errno));
+  if (!path.empty() && access(path.c_str(), R_OK) != 0) fail_plain("open " + path + ": " + strerror(errno));
   return path;
 }
 
@@ -41,7 +41,7 @@ std::vector<std::string> listed_endpoints(const Context& context) {
 
 Url endpoint_url(const std::string& text, bool secure_without_scheme) {
   Result<Url> url = parse_url(text);
-  if (!url.is_ok()) refuse(std::string(url.status().message()));
+  if (!url.is_ok()) fail_plain(std::string(url.status().message()));
   if (url->is_socket()) return *url;
   if (url->scheme.empty()) url->scheme = secure_without_scheme ? "https" : "http";
   if (url->scheme != "http" && url->scheme != "https") fail_with(kExitServerError, endpoint_error(text));
@@ -54,7 +54,7 @@ void read_user(const Context& context, http::Options& http) {
   if (user.empty()) return;
   const size_t colon = user.find(':');
   http.user = user.substr(0, colon);
-  http.password = colon == std::string::npos ? ask_secret("Password: ") : user.substr(colon + 1);
+  http.password = colon == std::string::npos ? prompt_password("Password: ") : user.substr(colon + 1);
 }
 
 }  // namespace
@@ -89,7 +89,7 @@ Settings read_settings(const Context& context) {
   s.http.certificate.file = readable_file(context, "cert-file");
   s.http.key.file = readable_file(context, "key-file");
   if (s.http.certificate.file.empty() != s.http.key.file.empty())
-    refuse("--cert-file and --key-file must be used together");
+    fail_plain("--cert-file and --key-file must be used together");
   std::vector<std::string> endpoints;
   if (const std::string domain = setting(context, "discovery-srv"); !domain.empty()) {
     const bool insecure = context.on("insecure-discovery") || !variable("ETCDCTL_INSECURE_DISCOVERY").empty();
@@ -97,7 +97,7 @@ Settings read_settings(const Context& context) {
     if (!insecure) s.http.server_name = domain;
   }
   if (endpoints.empty()) endpoints = listed_endpoints(context);
-  if (endpoints.empty()) refuse("client: no endpoints available");
+  if (endpoints.empty()) fail_plain("client: no endpoints available");
   const bool secure = !s.http.ca.file.empty() || !s.http.certificate.file.empty();
   for (const std::string& text : endpoints) s.endpoints.push_back(endpoint_url(text, secure));
   read_user(context, s.http);

@@ -23,9 +23,9 @@ void restore_terminal_and_end(int number) {
   raise(number);
 }
 
-void end_well(int /*signal*/) { _exit(0); }
+void exit_successfully(int /*signal*/) { _exit(0); }
 
-[[noreturn]] void end_with(int code, const std::string& text) {
+[[noreturn]] void exit_with(int code, const std::string& text) {
   fflush(stdout);
   fprintf(stderr, "%s\n", text.c_str());
   leave(code);
@@ -35,11 +35,11 @@ void end_well(int /*signal*/) { _exit(0); }
 
 void print(std::string_view text) { fwrite(text.data(), 1, text.size(), stdout); }
 
-void fail_with(int code, const std::string& text) { end_with(code, "Error:  " + text); }
+void fail_with(int code, const std::string& text) { exit_with(code, "Error:  " + text); }
 
-void refuse(const std::string& text) { end_with(kExitError, text); }
+void fail_plain(const std::string& text) { exit_with(kExitError, text); }
 
-void warn_of_surplus(const Context& context, size_t used) {
+void warn_extra_arguments(const Context& context, size_t used) {
   if (context.args().size() <= used) return;
   // Prints only flag names, because a value may be a password.
   std::string flags;
@@ -52,7 +52,7 @@ void warn_of_surplus(const Context& context, size_t used) {
   fputs(".\n", stderr);
 }
 
-std::string ask_secret(std::string_view prompt) {
+std::string prompt_password(std::string_view prompt) {
   const bool terminal = tcgetattr(STDIN_FILENO, &terminal_before) == 0;
   if (terminal) {
     termios silent = terminal_before;
@@ -69,10 +69,10 @@ std::string ask_secret(std::string_view prompt) {
     signal(SIGINT, SIG_DFL);
   }
   print("\n");
-  if (line.size() > kSecretBytesMax) refuse("Error reading password: the line is longer than 64 KiB");
+  if (line.size() > kSecretBytesMax) fail_plain("Error reading password: the line is longer than 64 KiB");
   return std::string(trimmed(line));
 }
 
-void succeed_on_interrupt() { signal(SIGINT, end_well); }
+void succeed_on_interrupt() { signal(SIGINT, exit_successfully); }
 
 }  // namespace fairlead::ctl::v2

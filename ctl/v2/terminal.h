@@ -10,7 +10,7 @@
 namespace fairlead::ctl::v2 {
 
 // These exit codes are in addition to those of ctl/cli/exit.h.
-constexpr int kExitNoSuchVerb = 3;
+constexpr int kExitUnknownCommand = 3;
 constexpr int kExitServerError = 4;
 constexpr int kExitNotHealthy = 5;
 
@@ -18,13 +18,13 @@ void print(std::string_view text);  // binary-safe
 
 // As in etcdctl, key commands exit with "Error: " and a specific code, and the others with the bare text and code 1.
 [[noreturn]] void fail_with(int code, const std::string& text);
-[[noreturn]] void refuse(const std::string& text);
+[[noreturn]] void fail_plain(const std::string& text);
 
 // Warns about extra arguments, such as a misplaced --endpoints, which etcdctl ignores silently.
-void warn_of_surplus(const Context& context, size_t used);
+void warn_extra_arguments(const Context& context, size_t used);
 
 // Prompts on standard output. Reads exactly one line, because a value may follow on standard input.
-std::string ask_secret(std::string_view prompt);
+std::string prompt_password(std::string_view prompt);
 
 void succeed_on_interrupt();
 

@@ -239,8 +239,8 @@ void snapshot_save(Context& c) {
   pb::SnapshotResponse piece;
   Progress progress;
   std::string version;
-  backup::NullSink nowhere;
-  backup::MeasureSnapshot checksum(nowhere);
+  backup::NullSink discard;
+  backup::SnapshotVerifier checksum(discard);
   while (reader->Read(&piece)) {
     if (!piece.version().empty()) version = piece.version();
     if (fwrite(piece.blob().data(), 1, piece.blob().size(), file) != piece.blob().size())

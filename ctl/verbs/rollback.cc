@@ -88,7 +88,7 @@ class Planner {
     Listing then(client_, prefix_, to_, check_), now(client_, prefix_, plan_.from, check_);
     while (then.front() || now.front()) step(then, now);
     plan_deletions();
-    compare_suspects();
+    compare_modified();
     std::sort(plan_.changes.begin(), plan_.changes.end(),
               [](const Change& a, const Change& b) { return a.key < b.key; });
     return std::move(plan_);
@@ -157,10 +157,10 @@ class Planner {
     else if (order == 0 && old->mod_revision() == present->mod_revision())
       ++plan_.unchanged;
     else
-      suspects_.push_back(old->key());
+      modified_.push_back(old->key());
     if (order <= 0) then.pop();
     if (order >= 0) now.pop();
-    if (suspects_.size() == Bulk::kReadKeysMax) compare_suspects();
+    if (modified_.size() == Bulk::kReadKeysMax) compare_modified();
     if (created_.size() == Bulk::kReadKeysMax) plan_deletions();
   }
 
@@ -175,22 +175,22 @@ class Planner {
     }
   }
 
-  void compare_suspects() {
-    std::vector<Bulk::Found> then = bulk_.read(suspects_, to_, check_);
-    const std::vector<Bulk::Found> now = bulk_.read(suspects_, plan_.from, check_);
-    for (size_t i = 0; i < suspects_.size(); ++i) {
+  void compare_modified() {
+    std::vector<Bulk::Found> then = bulk_.read(modified_, to_, check_);
+    const std::vector<Bulk::Found> now = bulk_.read(modified_, plan_.from, check_);
+    for (size_t i = 0; i < modified_.size(); ++i) {
       if (!then[i])
-        fail(kExitError, go_quote(suspects_[i]) + " is listed at the target revision, but cannot be read there");
+        fail(kExitError, go_quote(modified_[i]) + " is listed at the target revision, but cannot be read there");
       compare(*then[i], now[i]);
     }
-    suspects_.clear();
+    modified_.clear();
   }
 
   void compare(mvccpb::KeyValue& old, const Bulk::Found& present) {
     const auto has = [&](int64_t lease) {
       return present && present->value() == old.value() && present->lease() == lease;
     };
-    const bool expired = !has(old.lease()) && !lives(old.lease());
+    const bool expired = !has(old.lease()) && !lease_exists(old.lease());
     const int64_t lease = expired ? 0 : old.lease();
     if (has(lease))
       ++plan_.unchanged;
@@ -202,8 +202,8 @@ class Planner {
       add({old.key(), std::move(*old.mutable_value()), lease, present ? present->mod_revision() : 0});
   }
 
-  bool lives(int64_t lease) {
-    if (!leases_.contains(lease)) leases_[lease] = bulk_.lease_lives(lease);
+  bool lease_exists(int64_t lease) {
+    if (!leases_.contains(lease)) leases_[lease] = bulk_.lease_exists(lease);
     return leases_[lease];
   }
 
@@ -220,7 +220,7 @@ class Planner {
   const int64_t to_;
   const bool revive_, include_leased_;
   const Bulk::Check check_ = [this](const grpc::Status& status) { check(status); };
-  std::vector<std::string> suspects_;  // existed then and were written since, perhaps with the same value
+  std::vector<std::string> modified_;  // existed then and were written since, perhaps with the same value
   std::vector<std::string> created_;   // did not exist then
   std::map<int64_t, bool> leases_ = {{0, true}};
   Plan plan_;
@@ -234,7 +234,7 @@ void check_flags(const Context& c) {
     fail(kExitBadArgs, "--to-rev needs a revision of 1 or more; `get -w json` shows revisions");
 }
 
-WriteOutcome rehearse(const Plan& plan, bool json) {
+WriteOutcome dry_run(const Plan& plan, bool json) {
   WriteOutcome outcome;
   for (const Change& change : plan.changes) {
     ++(change.value ? outcome.put : outcome.deleted);
@@ -269,7 +269,7 @@ std::string same_command(const Context& c) {
   for (const char* name : {"endpoints", "discovery-srv", "discovery-srv-name", "insecure-discovery", "cacert", "cert",
                            "key", "insecure-transport", "insecure-skip-tls-verify", "user"}) {
     const Flag& flag = *c.command().find(name);
-    const std::string variable = environment_name("ETCDCTL", flag), value = shell_word(without_secret(c, flag));
+    const std::string variable = environment_name("ETCDCTL", flag), value = shell_quote(without_secret(c, flag));
     if (const char* set = getenv(variable.c_str()); set && *set)
       variables.append(variable).append("=").append(value).append(" ");
     else if (c.given(name))
@@ -279,8 +279,8 @@ std::string same_command(const Context& c) {
 }
 
 // Runs before the first write, so that the undo command is available even if the process is killed.
-void tell_undo(const Context& c, const Plan& plan, bool json) {
-  std::string keys = c.on("all-keys") ? "--all-keys" : "--prefix " + shell_word(c.text("prefix"));
+void print_undo_command(const Context& c, const Plan& plan, bool json) {
+  std::string keys = c.on("all-keys") ? "--all-keys" : "--prefix " + shell_quote(c.text("prefix"));
   if (c.on("include-leased")) keys += " --include-leased";
   fprintf(json ? stderr : stdout, "To undo: %s %s --to-rev %lld\n", same_command(c).c_str(), keys.c_str(),
           static_cast<long long>(plan.from));
@@ -309,10 +309,10 @@ void report(const Context& c, const Plan& plan, const WriteOutcome& outcome, boo
          to, outcome.put, outcome.deleted, plan.unchanged);
   if (!plan.leased.empty())
     printf("Skipped because of a live lease: %s. --include-leased rolls them back too, which can break locks.\n",
-           some_keys(plan.leased).c_str());
+           summarize_keys(plan.leased).c_str());
   if (!plan.lease_gone.empty())
     printf("Skipped because the lease has expired or was revoked: %s. --revive restores them without a lease.\n",
-           some_keys(plan.lease_gone).c_str());
+           summarize_keys(plan.lease_gone).c_str());
 }
 
 void rollback(Context& c) {
@@ -322,9 +322,9 @@ void rollback(Context& c) {
   Plan plan = Planner(c, client).make();
   WriteOutcome outcome;
   if (c.on("dry-run")) {
-    outcome = rehearse(plan, json);
+    outcome = dry_run(plan, json);
   } else if (!plan.changes.empty()) {
-    tell_undo(c, plan, json);
+    print_undo_command(c, plan, json);
     const auto lease_gone = c.on("revive") ? Bulk::LeaseGone::kWriteWithout : Bulk::LeaseGone::kSkip;
     outcome = Bulk(client, lease_gone).write(plan.changes);
     plan.lease_gone.insert(plan.lease_gone.end(), outcome.lease_gone.begin(), outcome.lease_gone.end());

@@ -58,7 +58,7 @@ class Input {
   bool next(std::string& line, const char* form) {
     const std::string place = "line " + std::to_string(++number_);
     explain_error([place] { return "The input ends in " + place + ". " + kLists; });
-    if (!standard_input().next(line) || standard_input().cut_short()) fail(kExitInvalidInput, "EOF");
+    if (!standard_input().next(line) || standard_input().unterminated()) fail(kExitInvalidInput, "EOF");
     line = straight_quotes(trimmed(line));
     explain_error([place, line, form] { return place + ": " + line + "\n" + detail + form; });
     return !line.empty();
@@ -132,9 +132,9 @@ pb::RequestOp parse_request(const std::string& line) {
   add_get(verbs, [&](Context& c) { *op.mutable_request_range() = range_request(c); });
   add_del(verbs, [&](Context& c) { *op.mutable_request_delete_range() = delete_request(c); });
   if (std::string why = verbs.run_line(words); !why.empty()) {
-    detail = why + "\n" + flags_meant(verbs, words);
+    detail = why + "\n" + suggest_flags(verbs, words);
     if (!verbs.child(words[0]))
-      for (const std::string& verb : verbs_like(verbs, words[0])) detail += "did you mean " + verb + "?\n";
+      for (const std::string& verb : suggest_commands(verbs, words[0])) detail += "did you mean " + verb + "?\n";
     fail(kExitInvalidInput, "invalid txn request: " + line);
   }
   return op;
