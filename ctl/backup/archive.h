@@ -9,8 +9,8 @@
 
 #include "base/retention.h"
 #include "ctl/backup/key.h"
+#include "ctl/backup/location.h"
 #include "ctl/backup/manifest.h"
-#include "ctl/backup/place.h"
 #include "ctl/backup/reason.h"
 #include "ctl/backup/store.h"
 

@@ -9,10 +9,10 @@
 #include "ctl/backup/archive.h"
 #include "ctl/backup/aws_protocol.h"
 #include "ctl/backup/checksum.h"
-#include "ctl/backup/choice.h"
 #include "ctl/backup/folder_store.h"
 #include "ctl/backup/reason.h"
 #include "ctl/backup/s3_error.h"
+#include "ctl/backup/selection.h"
 
 namespace fairlead::backup {
 namespace {

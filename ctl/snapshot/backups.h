@@ -6,9 +6,9 @@
 #include <string>
 
 #include "ctl/backup/archive.h"
-#include "ctl/backup/choice.h"
 #include "ctl/backup/key.h"
-#include "ctl/backup/place.h"
+#include "ctl/backup/location.h"
+#include "ctl/backup/selection.h"
 #include "ctl/cli/command.h"
 
 namespace fairlead::ctl {

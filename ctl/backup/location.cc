@@ -1,4 +1,4 @@
-#include "ctl/backup/place.h"
+#include "ctl/backup/location.h"
 
 #include <strings.h>
 

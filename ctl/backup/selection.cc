@@ -1,4 +1,4 @@
-#include "ctl/backup/choice.h"
+#include "ctl/backup/selection.h"
 
 #include <algorithm>
 #include <charconv>
