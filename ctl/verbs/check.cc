@@ -30,12 +30,12 @@ struct ScaleLoad {
   int clients;
 };
 
-std::atomic<bool> interrupted{false};
+std::atomic<bool> load_interrupted{false};
 
 // The first Ctrl-C ends the load and cleans up; the second one ends the program.
 void hear_interrupts() {
   struct sigaction action {};
-  action.sa_handler = [](int) { interrupted = true; };
+  action.sa_handler = [](int) { load_interrupted = true; };
   action.sa_flags = SA_RESETHAND;
   sigaction(SIGINT, &action, nullptr);
 }
@@ -154,9 +154,9 @@ void perf(Context& c) {
     Progress bar(static_cast<uint64_t>(load.duration.count()), bar_text);
     report = run_load(client.options(), client.token(), plan, [&](int64_t, double seconds) {
       bar.show(static_cast<uint64_t>(seconds));
-      return !interrupted;
+      return !load_interrupted;
     });
-    if (!interrupted) bar.show(static_cast<uint64_t>(load.duration.count()));
+    if (!load_interrupted) bar.show(static_cast<uint64_t>(load.duration.count()));
   }
   int64_t revision = 0;
   if (grpc::Status s = delete_all(client, prefix, revision); !s.ok())
@@ -207,17 +207,17 @@ void datascale(Context& c) {
     Progress bar(static_cast<uint64_t>(load.keys), bar_text);
     report = run_load(client.options(), client.token(), plan, [&](int64_t answers, double) {
       bar.show(static_cast<uint64_t>(answers));
-      return !interrupted;
+      return !load_interrupted;
     });
   }
   // What was written goes in any case; then the page is what it was asked for.
-  double after = interrupted ? before : resident_bytes(client, "after");
+  double after = load_interrupted ? before : resident_bytes(client, "after");
   int64_t revision = 0;
   must(delete_all(client, prefix, revision));
   if (c.on("auto-compact")) compact(client, revision);
   if (c.on("auto-defrag")) defragment(client);
   fflush(stdout);
-  if (interrupted) fail(kExitInterrupted, "interrupted; the test keys were deleted");
+  if (load_interrupted) fail(kExitInterrupted, "interrupted; the test keys were deleted");
   if (any_errors(report)) {
     leave(kExitError);
   }

@@ -82,7 +82,7 @@ void update(Context& c) {
   printer.member_update(request.id(), response);
 }
 
-void list(Context& c) {
+void list_members(Context& c) {
   std::string consistency = c.text("consistency");
   // etcdctl's text ends with its `get` flag's value; the flag's name is what helps.
   if (consistency != "l" && consistency != "s") fail(kExitBadFeature, "unknown consistency flag " + go_quote("l"));
@@ -216,7 +216,7 @@ void add_member_verbs(Command& root) {
   member.add("remove <memberID>", "Removes a member from the cluster", remove).alias("r").alias("re");
   member.add("update <memberID> [options]", "Updates a member in the cluster", update)
       .flag(Kind::kString, "peer-urls", "", "comma separated peer URLs for the updated member.");
-  member.add("list", "Lists all members in the cluster", list)
+  member.add("list", "Lists all members in the cluster", list_members)
       .flag(Kind::kString, "consistency", "l", "Linearizable(l) or Serializable(s)");
   member.add("promote <memberID>", "Promotes a non-voting member in the cluster", promote);
   member.add("replace <memberID> <newMemberName> [options]", "Replaces a voting member with a new one", replace)

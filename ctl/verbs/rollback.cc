@@ -14,7 +14,7 @@
 namespace fairlead::ctl {
 namespace {
 
-constexpr int64_t kPageKeys = 5000;
+constexpr int64_t kListingKeys = 5000;
 constexpr size_t kPlanBytesMax = size_t{1} << 30;
 
 bool is_compacted(const grpc::Status& status) {
@@ -35,7 +35,7 @@ pb::RangeRequest keys_with(const std::string& prefix, int64_t revision, int64_t 
 class Listing {
  public:
   Listing(Client& client, const std::string& prefix, int64_t revision, Bulk::Check check)
-      : client_(client), request_(keys_with(prefix, revision, kPageKeys)), check_(std::move(check)) {
+      : client_(client), request_(keys_with(prefix, revision, kListingKeys)), check_(std::move(check)) {
     read_page();
   }
 
@@ -127,7 +127,7 @@ class Planner {
     std::string culprit = "a deleted key";
     while (now.front()) {
       std::vector<std::string> keys;
-      for (; now.front() && keys.size() < kPageKeys; now.pop()) keys.push_back(now.front()->key());
+      for (; now.front() && keys.size() < kListingKeys; now.pop()) keys.push_back(now.front()->key());
       const auto first =
           std::ranges::partition_point(keys, [&](const auto& key) { return is_readable_then(prefix_, key + '\0'); });
       if (first == keys.end()) continue;
