@@ -30,7 +30,7 @@ ROOT = Path(__file__).resolve().parents[1]
 BIN = Path(os.environ.get("FAIRLEAD_BIN", ROOT / "build/bin")).resolve()
 CTL = str(BIN / "fairleadctl")
 CONTENDER = {"name": "fairlead", "program": str(BIN / "fairlead"), "flags": ["--quota-backend-bytes=-1", "--election-timeout=5000"]}
-ZSTD_LEVEL = 3  # of ctl/backup/compress.cc
+ZSTD_LEVEL = 3  # the same as in ctl/backup/compress.cc
 VALUE_BYTES = 8000  # two pages with its key: 128 of them are a MiB of the snapshot
 PUT_PAUSE_SECONDS = 0.002
 
@@ -66,7 +66,7 @@ def fill(endpoint: str, mib: int) -> None:
 
 
 def p99_ms_during(endpoint: str, work: Callable[[], None]) -> float:
-    """Of one client that pauses between puts, so that it leaves the processors to what is measured."""
+    """Returns the p99 put latency of one client. It pauses between puts to leave the CPUs to the measured work."""
     connection, latencies = http.client.HTTPConnection(endpoint, timeout=60), list[float]()
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         running = pool.submit(work)
@@ -91,7 +91,7 @@ def plain_copy(source: Path, target: Path) -> None:
 
 
 def busy_loops() -> None:
-    """One on each processor that the backup may use: the member that sends it and fairleadctl keep two busy."""
+    """Runs a busy loop on each CPU that a backup would use: one for the sending member and one for fairleadctl."""
     loops = [subprocess.Popen(["chrt", "--idle", "0", "timeout", "3", "sh", "-c", "while :; do :; done"])
              for _ in range(min(2, len(os.sched_getaffinity(0))))]
     for loop in loops:
@@ -106,7 +106,7 @@ def set_affinity(member: Member, processors: set[int]) -> None:
 
 
 def measure_p99(cluster: Cluster, follower: Member, save: Callable[[], None], apart: int | None) -> None:
-    """apart: the processor that the follower and the backup have to themselves."""
+    """`apart` is the CPU that is reserved for the follower and the backup."""
     leader, every = cluster.leader_endpoint(), os.sched_getaffinity(0)
     theirs, ours = (every, every) if apart is None else ({apart}, every - {apart})
     for member in cluster.members:
@@ -114,7 +114,7 @@ def measure_p99(cluster: Cluster, follower: Member, save: Callable[[], None], ap
 
     def p99_ms(work: Callable[[], None]) -> float:
         def placed() -> None:
-            os.sched_setaffinity(0, theirs)  # of this thread and its children
+            os.sched_setaffinity(0, theirs)  # applies to this thread and its children
             work()
         return p99_ms_during(leader, placed)
 

@@ -1,4 +1,4 @@
-"""Today's server against that of an earlier commit, round by round. Less is better in every figure that is compared."""
+"""Compares the current server with an earlier commit, round by round. Lower is better for every figure."""
 import dataclasses
 import statistics
 from typing import Any
@@ -13,7 +13,7 @@ CPU = "cpu_us_per_op"
 class Comparison:
     text: str
     column: str
-    today: list[float]  # of each round
+    today: list[float]  # one value for each round
     before: list[float]
 
     @property

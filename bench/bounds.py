@@ -1,4 +1,4 @@
-"""The part `bounds`: loads that must not stall a member's event loop or multiply its memory. etcd takes no part."""
+"""The benchmark `bounds`: loads that must not stall a member's event loop or multiply its memory. It does not run etcd."""
 import base64
 import concurrent.futures
 import contextlib
@@ -22,7 +22,7 @@ Figures = dict[str, float]
 
 WAIT_SECONDS = 60
 ALL_KEYS = dict.fromkeys(("key", "range_end"), base64.b64encode(b"\0").decode())
-ALL_KEYS_GRPC = b"\0\0\0\0\x06" b"\x0a\x01\0" b"\x12\x01\0"  # the same RangeRequest behind gRPC's prefix
+ALL_KEYS_GRPC = b"\0\0\0\0\x06" b"\x0a\x01\0" b"\x12\x01\0"  # the same RangeRequest with gRPC's length prefix
 WATCHERS = "etcd_debugging_mvcc_watcher_total"
 EVENTS = "etcd_debugging_mvcc_events_total"
 GATEWAY_WATCHERS = 100
@@ -36,7 +36,7 @@ def post(member: Member, path: str, request: dict[str, Any]) -> Any:
 
 
 def header(member: Member) -> dict[str, str]:
-    """Of a linearizable read, so the member has caught up."""
+    """Uses a linearizable read, so the member has caught up when this returns."""
     return post(member, "kv/range", {"key": ALL_KEYS["key"]})["header"]
 
 
@@ -49,7 +49,7 @@ def wait_until(what: str, reached: Callable[[], bool]) -> None:
 
 
 def checkpoint(cluster: Cluster) -> None:
-    """So that the checkpoint of what was loaded does not fall into a measurement."""
+    """Waits for the checkpoint of the loaded data, so that it does not run during a measurement."""
     post(cluster.members[0], "kv/put", {"key": ALL_KEYS["key"]})
     for member in cluster.members:
         header(member)
@@ -84,7 +84,7 @@ def gateway_watchers(member: Member) -> Iterator[None]:
         buffer = bytearray(4 << 20)
         while not stop.is_set():
             for ready, _ in selector.select(0.1):
-                if not ready.data.recv_into(buffer, 0, socket.MSG_TRUNC):  # copies nothing: the cores are the server's
+                if not ready.data.recv_into(buffer, 0, socket.MSG_TRUNC):  # copies nothing, to save CPU time
                     raise BenchError("the gateway closed a watcher's connection")
 
     with contextlib.ExitStack() as stack:
@@ -157,7 +157,7 @@ class Bounds:
             alone = self.load(*puts)
             with gateway_watchers(member):
                 watched = self.load(*puts)
-                # Watchers that fall behind would flatter the rate.
+                # Watchers that fall behind would inflate the rate.
                 sent = member.metric(EVENTS) / (GATEWAY_WATCHERS * watched["operations_total"])
         return {"rate_alone": alone["rate"], "rate_watched": watched["rate"], "events_sent_percent": 100 * sent}
 
@@ -179,7 +179,7 @@ class Bounds:
         return figures
 
     def snapshot(self) -> Figures:
-        # With little room for values, most of the memory is the index.
+        # With a small value cache, most of the memory is the index.
         with self.cluster(3, "--fairlead-value-cache", "8MiB", "--fairlead-checkpoint-tail", "8MiB", "--fairlead-log-segment", "8MiB",
                           "--snapshot-catchup-entries", "1") as cluster:
             self.load("fill", cluster, cluster.leader_endpoint(), "--keys", 1_000_000, "--value-bytes", 16, "--timeout", 300)

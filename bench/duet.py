@@ -42,7 +42,7 @@ def play(part: Callable[[Any], None], contenders: Sequence[Any]) -> None:
 
 @contextmanager
 def in_step() -> Iterator[None]:
-    """Around one load: both sides begin it together, and neither goes on before both have ended it. Outside a duet: nothing."""
+    """Makes both sides start a load together and wait until both have finished it. Does nothing outside a duet."""
     if not playing():
         yield
         return

@@ -34,7 +34,7 @@ class Server:
                                             stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=directory)
 
     def state(self) -> dict[str, str]:
-        """The answer to `mntr`; empty while it does not serve."""
+        """Returns the response to `mntr`, which is empty while the server is not serving."""
         if self.process.poll() is not None:
             raise BenchError(f"ZooKeeper ended with code {self.process.returncode}:\n{self.log.read_text()[-2000:]}")
         try:
@@ -81,7 +81,7 @@ class Ensemble:
         raise BenchError("ZooKeeper: no server says that it follows")
 
     def syncs(self) -> float:
-        """Of the transaction logs, since the start."""
+        """Counts the fsyncs of the transaction logs since the start."""
         return sum(float(server.state().get("cnt_fsynctime", 0)) for server in self.servers)
 
     def version(self) -> str:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""headline.py [--write]: whether the README's figures are those of the benchmark's report; --write: makes them so."""
+"""headline.py [--write]: checks that the README's figures match the benchmark report, or updates them."""
 import json
 import pathlib
 import re
@@ -35,7 +35,7 @@ def main() -> int:
     if "--write" in sys.argv:
         write()
     elif right_text() != README.read_text():
-        print("README.md has other figures than docs/performance/report.json: run bench/headline.py --write")
+        print("README.md does not match docs/performance/report.json: run bench/headline.py --write")
         return 1
     return 0
 

@@ -63,7 +63,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rounds", type=int, default=3, help="measurements of each server; the median counts (default: 3)")
     parser.add_argument("--seconds", type=float, default=5, help="of a measurement (default: 5)")
-    # So few that the warm-up makes most of them on both servers: a set that replaces a value has the longer answer.
+    # With so few keys the warm-up creates most of them on both servers. Replacing a value has a longer response.
     parser.add_argument("--keys", type=int, default=10_000, help="from which each set chooses one (default: 10000)")
     parser.add_argument("--dir", type=Path, default=ROOT / "build", help="a folder on the disk to measure (default: build)")
     args = parser.parse_args()

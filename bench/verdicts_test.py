@@ -1,4 +1,4 @@
-"""How the baseline is run, and how the report judges it and the bounds."""
+"""Tests how the baseline is run, and how the report evaluates it and the bounds."""
 import os
 import time
 import unittest

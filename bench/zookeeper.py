@@ -25,7 +25,7 @@ from ensemble import JAR, Ensemble
 from zookeeper_report import LOADS, Load, Row
 
 ROOT = Path(__file__).resolve().parents[1]
-RAMP_SECONDS = 0.3  # of each measurement, until all requests are in flight
+RAMP_SECONDS = 0.3  # the time until all requests of a measurement are in flight
 SETTLE_SECONDS_MAX = 5
 IDLE_CORES = 0.05
 # The JVM is warm when its compiler takes less than this of ZooKeeper's CPU time in a pass over the loads.
@@ -33,7 +33,7 @@ COMPILER_SHARE_WARM = 0.05
 
 
 def cpu_seconds(pids: list[int]) -> float:
-    """Of all threads, those that have ended too."""
+    """Returns the CPU time of all threads, including those that have exited."""
     return sum(time.clock_gettime((~pid << 3) | 2) for pid in pids)  # the number that clock_getcpuclockid(3) gives
 
 
@@ -42,7 +42,7 @@ def compiler_seconds(pids: list[int]) -> float:
     nanos = 0
     for pid in pids:
         for thread in Path(f"/proc/{pid}/task").iterdir():
-            with contextlib.suppress(OSError):  # it has ended
+            with contextlib.suppress(OSError):  # the thread has exited
                 if "CompilerThre" in (thread / "comm").read_text():
                     nanos += int((thread / "schedstat").read_text().split()[0])
     return nanos * 1e-9
@@ -50,9 +50,9 @@ def compiler_seconds(pids: list[int]) -> float:
 
 @dataclasses.dataclass
 class Side:
-    """A cluster that runs."""
+    """A running cluster of Fairlead or ZooKeeper."""
     name: str
-    mode_prefix: str  # of fairlead-bench's modes
+    mode_prefix: str  # the prefix of its modes in fairlead-bench
     pids: list[int]
     endpoints: str
     follower: Callable[[], str]
@@ -73,7 +73,7 @@ class Side:
         return row
 
     def settle(self) -> None:
-        """Until the work that a load has left is done: it counts for this side, and must not slow the other."""
+        """Waits for background work after a load. That work counts for this side and must not slow down the other."""
         end, step = time.monotonic() + SETTLE_SECONDS_MAX, 0.15
         while time.monotonic() < end:
             before = cpu_seconds(self.pids) - compiler_seconds(self.pids)
@@ -93,13 +93,13 @@ class Side:
         return row
 
     def memory_bytes(self) -> float:
-        """Resident, files included; the mean of the members."""
+        """Returns the members' mean resident memory, including mapped files."""
         pages = [int(Path(f"/proc/{pid}/statm").read_text().split()[1]) for pid in self.pids]
         return sum(pages) * os.sysconf("SC_PAGE_SIZE") / len(pages)
 
 
 def warm_up(theirs: Side, ours: Side, keys: int, seconds_max: float) -> float:
-    """How long ZooKeeper's took."""
+    """Returns the duration of ZooKeeper's warm-up."""
     begin = time.monotonic()
     while True:
         share = report.compiler_share([theirs.measure(load, keys, 2) for load in LOADS if load.in_flight > 1])
@@ -188,7 +188,7 @@ def main() -> int:
         parser.error(f"FAIRLEAD_BIN must be set, and {JAR} be there: ./dev bench zookeeper sees to both")
     if args.quick:
         args.rounds, args.seconds, args.warmup, args.keys = 1, 1, 0, 1000
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # the servers must end with us
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # stops the servers on SIGTERM too
     try:
         with tempfile.TemporaryDirectory(prefix="bench-zookeeper-", dir=args.dir.resolve()) as work:
             figures = compare(Path(work), args)

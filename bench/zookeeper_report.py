@@ -10,7 +10,7 @@ PAGE = Path(__file__).resolve().parents[1] / "docs/guide/comparison.md"
 US, THEM = "Fairlead", "ZooKeeper"
 BUSY = "**Other work kept the machine busy during this run.** That distorts rates and latencies most, and CPU time less.\n\n"
 COLD = "**The JVM was not warm in this run, so ZooKeeper is faster than these figures say.** Do not compare the two by them.\n\n"
-# Of ZooKeeper's CPU time in the rounds. Twice what ends the warm-up, as the loads with one request in flight are new to the compiler.
+# The JIT's share of ZooKeeper's CPU time. It is twice the warm-up threshold, because the warm-up has no single-request loads.
 COMPILER_SHARE_COLD = 0.10
 
 
@@ -29,7 +29,7 @@ Rows = dict[tuple[Load, str], list[Row]]  # the rounds, by load and side
 
 
 def cpu_us(rounds: list[Row]) -> float:
-    """For an operation, without the JVM's compiler. Not a median, which would leave out the rounds that have a snapshot."""
+    """Returns the mean CPU time per operation without the JIT. A median would omit the rounds that include a snapshot."""
     return 1e6 * sum(row["cpu_seconds"] - row["compiler_seconds"] for row in rounds) / sum(row["operations_total"] for row in rounds)
 
 
@@ -38,7 +38,7 @@ def compiler_share(rounds: list[Row]) -> float:
 
 
 def number(value: float) -> str:
-    """With two significant digits: the rounds agree no better."""
+    """Rounds to two significant digits, which is the precision of the measurements."""
     rounded = float(f"{value:.2g}")
     return f"{rounded:,.0f}" if rounded >= 10 else f"{rounded:.2g}"
 

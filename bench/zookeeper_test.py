@@ -1,4 +1,4 @@
-"""How the comparison with ZooKeeper counts, and writes its page."""
+"""Tests the calculations and the generated page of the comparison with ZooKeeper."""
 import os
 import time
 import unittest

@@ -17,7 +17,7 @@ from helm import CHARTS, CLUSTER, OPERATOR, ROOT, HelmError, Json, helm, objects
 from pair import run_tests  # noqa: E402
 from render import old_files, spec_of  # noqa: E402
 
-# Values that must be refused, and what the message must name.
+# Each value must be rejected with a message that contains the given text.
 REFUSED = {
     OPERATOR: {"replcas=3": "replcas", "image.tg=1": "tg", "crds.instal=false": "instal", "podMonitor.label=x": "label",
                "replicas=two": "/replicas", "watchNamespace=1": "/watchNamespace", "image.repository=": "/image/repository",
@@ -62,7 +62,7 @@ def explained(chart: str) -> None:
     compare(yaml.safe_load((CHARTS / chart / "values.yaml").read_text()), schema, chart)
 
 
-# What manifests/operator.yaml has had since the first release. `kubectl apply` of a later one needs the same names.
+# These objects have existed since the first release. Upgrades with `kubectl apply` depend on their names.
 PROMISED = {("Namespace", "fairlead-system"), ("ServiceAccount", "fairlead-operator"), ("Deployment", "fairlead-operator"),
             ("ClusterRole", "fairlead-operator"), ("ClusterRoleBinding", "fairlead-operator"),
             ("Role", "fairlead-operator-leader"), ("RoleBinding", "fairlead-operator-leader"),
@@ -76,7 +76,7 @@ def containers(body: Json) -> list[Json]:
 
 
 def check_workload(body: Json) -> None:
-    """The Pod Security Standard "restricted", and what else every pod of ours has."""
+    """Checks the pod's labels and the Pod Security Standard `restricted`."""
     spec, labels = body["spec"]["template"]["spec"], body["spec"]["template"]["metadata"]["labels"]
     assert body["spec"]["selector"]["matchLabels"].items() <= labels.items()
     assert "fairlead.io/cluster" not in labels, "the Services of the cluster would select it"
@@ -137,7 +137,7 @@ def proxies_follow_members() -> None:
 
 
 def proxies_follow_tls() -> None:
-    """They connect as the members listen, where the spec has only the block too."""
+    """Proxies use TLS exactly when the members do, including when spec.tls is an empty object."""
     def endpoint(*flags: str) -> str:
         text = template(CLUSTER, "--set=proxy.enabled=true", *flags)
         (found,) = re.findall(r"--endpoints=(https?):", text)
@@ -169,7 +169,7 @@ def uninstall_keeps() -> None:
 
 
 def one_source() -> None:
-    """manifests/, packaging/ and the charts say the same."""
+    """The files in manifests/, packaging/ and the charts are consistent."""
     assert not old_files(), f"{old_files()}: ./dev test charts --rewrite"
     found = {body["metadata"]["name"]: body for body in objects(template(OPERATOR, "--set=crds.keep=false"))}
     for file in sorted((ROOT / "manifests/crds").glob("*.yaml")):
@@ -197,7 +197,7 @@ def backup_alerts() -> None:
 
 
 def promised() -> None:
-    """Nor can a Deployment change its selector."""
+    """Object names must stay the same, and a Deployment's selector is immutable."""
     found = {(body["kind"], body["metadata"]["name"]): body for body in objects((ROOT / "manifests/operator.yaml").read_text())}
     assert found.keys() >= PROMISED, PROMISED - found.keys()
     assert found["Deployment", "fairlead-operator"]["spec"]["selector"] == {"matchLabels": {"app.kubernetes.io/name": "fairlead-operator"}}

@@ -1,7 +1,6 @@
-"""Whether objects have only fields that the API server knows, with values of their types.
+"""Validates the field names and types of Kubernetes objects without an API server.
 
-Schemas are those of Kubernetes itself (KUBERNETES, the folder of its Go module), of the CRDs in manifests/ and of prometheus-operator's
-(PROMETHEUS_OPERATOR, likewise). Rules beyond types are for the live test.
+The schemas come from manifests/crds and from the Go modules in $KUBERNETES and $PROMETHEUS_OPERATOR. live_test.py covers all other rules.
 """
 
 import functools
@@ -69,7 +68,7 @@ def misfits(value: Any, schema: Json, at: str = "") -> Iterator[str]:
             elif isinstance(more, dict):
                 yield from misfits(field, more, f"{at}.{name}")
             elif fields:
-                yield f"{at}.{name} is no field"
+                yield f"{at}.{name} is an unknown field"
 
 
 def wrong_fields(body: Json) -> list[str]:

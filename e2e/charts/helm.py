@@ -1,4 +1,4 @@
-"""Helm and the charts for the scripts here. HELM is the program, as `./dev test charts` builds it."""
+"""Runs Helm on the charts. `./dev test charts` builds Helm and sets $HELM."""
 
 import os
 import pathlib
@@ -13,17 +13,17 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 CHARTS = ROOT / "charts"
 VALUES = pathlib.Path(__file__).resolve().parent / "values"
 OPERATOR, CLUSTER = "fairlead-operator", "fairlead"
-# As our pages call them; a release's namespace is the operator's or a user's.
+# These are the release names and namespaces that the docs use.
 RELEASES = {OPERATOR: ("fairlead-operator", "fairlead-system"), CLUSTER: ("demo", "default")}
 
 
 class HelmError(Exception):
-    """What Helm said."""
+    """Helm failed. The message is its output."""
 
 
 def helm(*words: str | pathlib.Path) -> str:
     run = subprocess.run([os.environ["HELM"], *map(str, words)], capture_output=True, text=True, check=False)
-    # Helm tells of each link that it follows.
+    # Helm warns about every symbolic link that it follows.
     said = "\n".join(line for line in run.stderr.splitlines() if "found symbolic link in path" not in line)
     if run.returncode != 0:
         raise HelmError(f"{said}\n{run.stdout}".strip())
@@ -37,7 +37,7 @@ def program_version() -> str:
 
 
 def variants(chart: str) -> dict[str, list[str]]:
-    """Flags for each set of values that the tests use, by its name."""
+    """Returns Helm's flags for each set of test values, by name."""
     files = sorted((VALUES / chart).glob("*.yaml"))
     return {"defaults": []} | {file.stem: [f"--values={file}"] for file in files}
 

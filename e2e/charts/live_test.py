@@ -74,7 +74,7 @@ def uid() -> str:
 
 
 def through_proxy(*words: str) -> str:
-    """At the proxies' Service. Not from a member's pod, whose variables name the member as the endpoint."""
+    """Runs fairleadctl against the proxies' Service. It runs in a proxy pod, because member pods set their own endpoint."""
     command = "exec", "daemonset/demo-proxy", "--", "fairleadctl", "--endpoints=http://demo-proxy:2379", *words
     return str(wait_for("an answer of the proxy", lambda: USER(*command).strip()))
 
@@ -121,7 +121,7 @@ def proxy_restarts() -> dict[str, int]:
 
 
 def kill_members() -> None:
-    """Each in turn, so also the leader and whichever the proxy's watches use. The proxy began when there was one."""
+    """Kills each member in turn, which includes the leader and the member that serves the proxy's watches."""
     cluster, url, before = Cluster.existing(USER, "demo"), proxy_url(), proxy_restarts()
     logs = ROOT / os.environ.get("FAIRLEAD_LOG_DIR", "build/log") / "charts-live"
     shutil.rmtree(logs, ignore_errors=True)
@@ -134,7 +134,7 @@ def kill_members() -> None:
         new = cluster.pods()[name]
         return restarts(new) > restarts(old) and is_true(new, "Ready")
 
-    wait_for("the proxy to know three members", knows_all)
+    wait_for("the proxy to discover three members", knows_all)
     with contextlib.closing(Traffic(url, logs)) as v3, contextlib.closing(V2Traffic(url)) as v2:
         for name, pod in cluster.pods().items():
             (logs / "before").write_text((logs / "writes").read_text().rpartition("\n")[0] + "\n")
@@ -150,7 +150,7 @@ def kill_members() -> None:
 
 
 def replace_all_members() -> None:
-    """After a restore none of the members that the proxy knows is left."""
+    """A restore replaces all of the proxy's endpoints."""
     cluster, url, before = Cluster.existing(USER, "demo"), proxy_url(), proxy_restarts()
     samples, members = ROOT / "manifests/samples/backup", set(cluster.pods())
     USER("apply", "-f", str(samples / "schedule.yaml"))
@@ -169,7 +169,7 @@ def replace_all_members() -> None:
 
 
 def upgrade_kinds() -> None:
-    """A later chart with another schema."""
+    """Upgrades to a chart with a changed CRD, and back."""
     words = "A replicated key-value store"
     with tempfile.TemporaryDirectory() as folder:
         chart = pathlib.Path(shutil.copytree(CHARTS / OPERATOR, pathlib.Path(folder) / OPERATOR))
@@ -210,7 +210,7 @@ def keep_kinds() -> None:
 
 
 def keep_nothing() -> None:
-    release("install", OPERATOR, "--set=crds.keep=false")  # without --take-ownership: they are of a release of this name
+    release("install", OPERATOR, "--set=crds.keep=false")  # no --take-ownership: the CRDs belong to a release of this name
     release("upgrade", CLUSTER, f"--values={SETTINGS}", "--set=keepOnUninstall=false")
     release("uninstall", CLUSTER)
     wait_for("the cluster to go", lambda: not USER("get", "flc,flm,pods,pvc", "-o", "name"))
@@ -250,7 +250,7 @@ def in_order(steps: dict[str, Callable[[], None]]) -> dict[str, Callable[[], Non
 
 
 def clean_up(made: list[pathlib.Path]) -> None:
-    """Also after a failure: without the operator, nobody else ends what it has begun."""
+    """Removes everything, including finalizers that a failed test has left without an operator."""
     kubectl("delete", "--ignore-not-found", "--timeout=180s", "-f", str(ROOT / "manifests/operator.yaml"))
     for kind in ("flc", "flm"):
         with contextlib.suppress(CallError):  # there is no such kind any more

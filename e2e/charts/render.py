@@ -36,7 +36,7 @@ def operator_manifest() -> str:
 
 
 def as_json_schema(crd: Any) -> Json:
-    """A part of a CRD's schema as Helm understands it: what the API server would drop is an error here."""
+    """Converts part of a CRD schema to JSON Schema for Helm. Fields that the API server would prune become errors."""
     schema: Json = {key: value for key, value in crd.items() if not key.startswith("x-") and key not in ("format", "default")}
     if crd.get("x-kubernetes-int-or-string"):
         schema["type"] = ["integer", "string"]

@@ -1,4 +1,4 @@
-"""Clients of /v2/keys while things happen to a cluster: one writes and reads, one watches. The same as e2e/operator/traffic.py for v3."""
+"""Runs a writer and a watcher against /v2/keys and checks their results, as e2e/operator/traffic.py does for v3."""
 
 import http.client
 import itertools
@@ -10,7 +10,7 @@ import urllib.request
 from members import Json, wait_for
 
 INTERVAL = 0.05  # seconds between writes: the watcher has to stay within the history of 1,000 events
-FAILED = (OSError, http.client.HTTPException, ValueError)  # also a response that ends without its JSON
+FAILED = (OSError, http.client.HTTPException, ValueError)  # ValueError covers a truncated JSON body
 
 
 class V2Traffic:
@@ -56,14 +56,14 @@ class V2Traffic:
                 self._over.wait(INTERVAL)
 
     def _note(self, error: Exception) -> None:
-        """A request may fail while a member dies. A key that is not found and a history that is cleared are faults."""
+        """Counts a failed request, which is expected while a member dies. A missing key or a cleared history fails the test."""
         self._failed += 1
         if isinstance(error, urllib.error.HTTPError) and error.code < 500:
             self._faults.append(f"{error.url}: {error}")
 
     def goes_on(self, writes: int = 20) -> None:
         before = len(self._acknowledged)
-        wait_for("v2 writes to go on", lambda: len(self._acknowledged) >= before + writes)
+        wait_for("more v2 writes", lambda: len(self._acknowledged) >= before + writes)
 
     def finish(self) -> None:
         """Every acknowledged write is there, and the watcher saw each write that is there once and in order."""

@@ -1,4 +1,4 @@
-"""Clusters for rows, and what rows ask of them."""
+"""Starts and inspects the clusters that the tests of docs/commands.md use."""
 import re
 import secrets
 from typing import Any
@@ -14,13 +14,13 @@ TLS_CLIENT = "--endpoints https://127.0.0.1:3379 --cert client.crt --key client.
 
 
 def as_member(line: str, number: int) -> str:
-    """The line of infra0 for another member: its name and address, everywhere but in the list of all members."""
+    """Adapts infra0's command line to another member. The list of all members stays unchanged."""
     return " ".join(word if "infra1=" in word else word.replace("infra0", f"infra{number}").replace("10.0.1.10", f"10.0.1.{10 + number}")
                     for word in line.split(" "))
 
 
 def serves(server: Process, flags: str = "") -> Process:
-    """Waits until a linearizable read succeeds on its machine."""
+    """Waits until a linearizable read succeeds on the server's machine."""
     probe = f"ETCDCTL_COMMAND_TIMEOUT=3s ETCDCTL_DIAL_TIMEOUT=3s fairleadctl {flags} get probe"
     until(f"a read from: {server.line}", lambda: not server.runs or server.machine.listening())
     until(f"a read from: {server.line}", lambda: not server.runs or server.machine.succeeds(probe))
@@ -29,7 +29,7 @@ def serves(server: Process, flags: str = "") -> Process:
 
 
 def one(lab: Lab) -> Machine:
-    """`etcd` on 10.0.1.10."""
+    """Starts `etcd` on 10.0.1.10."""
     return serves(lab[0].start("etcd")).machine
 
 
@@ -39,7 +39,7 @@ def one_with_tls(lab: Lab) -> Machine:
 
 
 def start_three(lab: Lab, line: str, flags: str = "") -> list[Process]:
-    """The line of infra0 on three machines. `flags` are those of a client on each of them."""
+    """Starts three members from infra0's command line. `flags` are the flags that a client needs to reach infra0."""
     servers = [lab[n].start(as_member(line, n)) for n in range(3)]
     return [serves(server, as_member(flags, n)) for n, server in enumerate(servers)]
 
@@ -50,14 +50,14 @@ def member_line(flags: str = f"--initial-cluster {THREE}") -> str:
 
 
 def three(lab: Lab) -> list[Process]:
-    """infra0, infra1 and infra2, which clients on other machines reach too."""
+    """Starts infra0, infra1 and infra2, reachable from all machines."""
     servers = start_three(lab, member_line())
     is_cluster(lab[0], PEER_URLS)
     return servers
 
 
 def members(machine: Machine, flags: str = "") -> dict[str, Any]:
-    """By name. One that has not started has the name ''."""
+    """Returns the members by name. A member that has not started has the name ''."""
     return {member.get("name", ""): member for member in machine.run(f"fairleadctl {flags} member list -w json").json["members"]}
 
 
@@ -66,7 +66,7 @@ def member_id(machine: Machine, name: str) -> str:
 
 
 def is_cluster(machine: Machine, peer_urls: list[str], flags: str = "") -> None:
-    """The members are infra0, infra1 and so on, with these URLs."""
+    """Asserts that the members are infra0, infra1 and so on, with these peer URLs."""
     until("the names of all members", lambda: "" not in members(machine, flags))
     same({name: member["peerURLs"] for name, member in members(machine, flags).items()},
          {f"infra{n}": [url] for n, url in enumerate(peer_urls)})
@@ -84,13 +84,13 @@ def status(machine: Machine, flags: str = "") -> Any:
 
 
 def leader(lab: Lab) -> int:
-    """The number of its machine."""
+    """Returns the number of the leader's machine."""
     known = until("a leader", lambda: status(lab[0]).get("leader"))
     return next(int(name[-1]) for name, member in members(lab[0]).items() if member["ID"] == known)
 
 
 def metric(machine: Machine, name: str, url: str = "http://127.0.0.1:2379/metrics") -> float:
-    """The sum over all series that begin so."""
+    """Returns the sum of all series whose names start with `name`."""
     return sum(float(value) for value in re.findall(rf"^{re.escape(name)}\S* (\S+)$", machine.out(f"curl {url}"), re.M))
 
 
@@ -121,14 +121,14 @@ def join(lab: Lab, number: int, printed: str, line: str) -> Process:
 
 
 def registry(lab: Lab, url: str = "http://0.0.0.0:80", flags: str = "") -> Machine:
-    """The existing cluster at myetcd.local, and a new $TOKEN."""
+    """Starts the discovery cluster at myetcd.local and sets a new $TOKEN."""
     lab.variables["TOKEN"] = secrets.token_hex(16)
     return serves(lab[10].start(f"etcd --listen-client-urls {url},http://0.0.0.0:2379 --advertise-client-urls http://myetcd.local:2379 "
                                 + flags)).machine
 
 
 def three_by_url(lab: Lab) -> None:
-    """infra0, infra1 and infra2, found through the registry."""
+    """Bootstraps infra0, infra1 and infra2 from a discovery URL."""
     url = "http://myetcd.local/v2/keys/discovery/$TOKEN"
     registry(lab).run(f"curl --fail -X PUT {url}/_config/size -d value=3")
     start_three(lab, member_line(f"--discovery {url}"))
@@ -141,7 +141,7 @@ def registered(lab: Lab) -> list[str]:
 
 
 def forwards(lab: Lab, proxy: Process, url: str) -> None:
-    """A v2 write at this URL of the proxy reaches infra1."""
+    """Asserts that a v2 write to this URL of the proxy reaches infra1."""
     value = f"value-{len(lab.processes)}"
     until(f"a write through: {proxy.line}",
           lambda: not proxy.runs or proxy.machine.succeeds(f"curl --fail {url}/v2/keys/forwarded -XPUT -d value={value}"))
@@ -150,7 +150,7 @@ def forwards(lab: Lab, proxy: Process, url: str) -> None:
 
 
 def table(text: str) -> list[list[str]]:
-    """The cells of a table of etcdctl, whose frame must be whole."""
+    """Checks the borders of a table that etcdctl printed, and returns its cells."""
     like(text, r"┌[─┬]+┐\n│.*│\n├[─┼]+┤\n(│.*│\n)+└[─┴]+┘\n")
     same(len({len(line) for line in text.splitlines()}), 1)
     return [[cell.strip() for cell in line.split("│")[1:-1]] for line in text.splitlines() if line.startswith("│")]

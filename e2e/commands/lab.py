@@ -16,7 +16,7 @@ T = TypeVar("T")
 SECONDS_MAX = 120  # for one command or condition
 NAME_SERVER = "10.0.1.1"
 NAMES = {"myetcd.local": "10.0.1.20", "discovery.example.com": "10.0.1.20"}
-# The header of a response goes to standard error, so that a line needs no flag to show it.
+# Response headers go to standard error, so that tests can check them without adding a flag to the command.
 CURLRC = "silent\nshow-error\nno-buffer\ndump-header = /dev/stderr\n"
 
 
@@ -58,7 +58,7 @@ def until(what: str, condition: Callable[[], T | None]) -> T:
 
 
 class Process:
-    """A line that a shell runs. Its output is in files, and can be read at any time."""
+    """A command line that runs in bash. Its output goes to files and can be read at any time."""
 
     def __init__(self, machine: "Machine", line: str, typed: str) -> None:
         lab = machine.lab
@@ -90,7 +90,7 @@ class Process:
 
     @property
     def status(self) -> int:
-        """Of curl's response."""
+        """The HTTP status of curl's last response."""
         return int(re.findall(r"^HTTP/\S+ (\d+)", self.err, re.M)[-1])
 
     def header(self, name: str) -> str:
@@ -103,7 +103,7 @@ class Process:
         return self
 
     def ends(self, code: int | None = 0) -> "Process":
-        """Waits for the end. None allows any exit code."""
+        """Waits for the process to exit. None allows any exit code."""
         try:
             self.child.wait(SECONDS_MAX)
         except subprocess.TimeoutExpired:
@@ -128,7 +128,7 @@ class Machine:
         self.lab, self.address = lab, f"10.0.1.{10 + number}"
         self.folder = lab.folder / self.address
         self.folder.mkdir()
-        # The namespace lives as long as this process, which says when it is in there.
+        # This process keeps the namespace alive. It prints a line once it has entered it.
         self.holder = subprocess.Popen(["unshare", "--net", "sh", "-c", "echo; exec sleep infinity"], stdout=subprocess.PIPE)
         assert self.holder.stdout
         self.holder.stdout.readline()
@@ -192,7 +192,7 @@ class Lab:
         subprocess.run(["mount", "--bind", file, path], check=True)
 
     def name_server(self, services: dict[str, int]) -> None:
-        """dnsmasq with the names infra0..2.example.com, and for each service and port their SRV records."""
+        """Starts dnsmasq with A records for infra0..2.example.com and SRV records for each service and port."""
         records = [f"--host-record=infra{n}.example.com,{self[n].address}" for n in range(3)]
         records += [f"--srv-host={service}._tcp.example.com,infra{n}.example.com,{port}"
                     for service, port in services.items() for n in range(3)]
@@ -214,11 +214,11 @@ class Lab:
             first.run(f"cp ca.crt server.* client.* {self[number].folder}")
 
     def trust(self, machine: Machine) -> None:
-        """Makes its ca.crt the authority that the system trusts."""
+        """Makes the machine's ca.crt the system's only trusted CA."""
         self.cover("/etc/ssl/certs/ca-certificates.crt", (machine.folder / "ca.crt").read_text())
 
     def transcript(self) -> str:
-        """The last commands, and all that still run, with the end of their output. Of a repeated command only the last time."""
+        """Returns the last commands and all running ones, with the end of their output. Repeated commands appear once."""
         last = {(process.machine, process.line): process for process in self.processes}
         shown = [process for process in self.processes if last[process.machine, process.line] is process]
         lines = []

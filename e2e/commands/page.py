@@ -1,4 +1,4 @@
-"""The rows of docs/commands.md."""
+"""Parses the tables of docs/commands.md."""
 import dataclasses
 import pathlib
 import re

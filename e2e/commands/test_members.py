@@ -62,7 +62,7 @@ def test_member_remove(lab, remove):
     has(servers[2].ends(0).err, "removed")
     again = lab[2].run(servers[2].line, None)
     has(again.err, "the member has been permanently removed from the cluster")
-    check(again.child.returncode != 0, "an exit code that tells of the error")
+    check(again.child.returncode != 0, "a nonzero exit code")
     replicates(lab[0], lab[1])
     is_cluster(lab[0], PEER_URLS[:2])
 

@@ -28,14 +28,14 @@ def started(method):
 
 
 def before_one_member(lab, line):
-    """infra0 alone, and the proxy on another machine."""
+    """Starts a single member, and the proxy on another machine."""
     serves(lab[0].start(member_line("")))
     return serves(lab[4].start(line), PROXY).machine
 
 
 def test_proxy(lab, etcd, put):
     def writes_to(member):
-        for _ in range(4):  # a turn for each endpoint
+        for _ in range(4):  # once for each endpoint
             node = until("a write", lambda: (done := here.run(put, None)).child.returncode == 0 and done.json.get("node"))
             same(node["value"], "bar")
             same(member.run("curl 'http://127.0.0.1:2379/v2/keys/foo?quorum=true'").json["node"], node)
@@ -91,7 +91,7 @@ def outlives_a_member(lab, etcd, put):
     servers[0].kill()
     lab[1].retry("fairleadctl del foo")
     serves(servers[2])
-    for _ in range(3):  # a turn for each endpoint
+    for _ in range(3):  # once for each endpoint
         same(here.out(put), "OK\n")
     same(lab[1].run("etcdctl get foo -w json").json["kvs"][0]["version"], 3)
 
@@ -126,7 +126,7 @@ def test_grpc_proxy_watches(lab, etcd, watch):
 def test_grpc_proxy_leases(lab, etcd, keep_alive):
     here = before_one_member(lab, etcd)
     lease = lab.variables["ID"] = like(lab[0].out("etcdctl lease grant 10"), r"lease (\w+) granted.*\n")[1]
-    # The proxy closes its stream with its last client, and our etcdctl is a client only for the moment of a renewal.
+    # The proxy closes its stream when its last client leaves, and fairleadctl is connected only during a renewal.
     clients = [here.start(f"original-{keep_alive}").prints("keepalived"), *(here.start(keep_alive) for _ in range(3))]
     lab[0].run("etcdctl put --lease=$ID kept value && etcdctl put --lease=$(etcdctl lease grant 11 | cut -d ' ' -f 2) unkept value")
     until("the end of a longer lease", lambda: not lab[0].out("etcdctl get unkept"))

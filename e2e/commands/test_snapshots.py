@@ -7,7 +7,7 @@ KEYS = "a\n1\nb\n2\n"
 
 
 def saved(lab):
-    """Another machine, with the snapshot of a cluster on the first."""
+    """Saves a snapshot of a cluster on the first machine to a second machine, and returns that machine."""
     one(lab).run(WRITE.format("") + f" && etcdctl snapshot save {lab[1].folder}/snapshot.db")
     return lab[1]
 

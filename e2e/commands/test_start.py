@@ -122,7 +122,7 @@ def test_timeouts(lab, etcd):
     follower = lab[(old + 1) % 3]
     term = status(follower)["raftTerm"]
     began = time.monotonic()
-    replicates(lab[old], follower)  # so the follower has heard from the leader since then
+    replicates(lab[old], follower)  # ensures that the follower has received a heartbeat after `began`
     servers[old].send(signal.SIGSTOP)
     until("an election", lambda: status(follower)["raftTerm"] > term)
     check(time.monotonic() - began > 4.5, "no election before the timeout, less one tick")

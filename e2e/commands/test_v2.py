@@ -1,4 +1,4 @@
-"""Section 3: the v2 API with curl. Answers are compared whole."""
+"""Section 3: the v2 API with curl. The tests compare complete responses."""
 import datetime
 import json
 import time
@@ -32,12 +32,12 @@ def index_of(here):
 
 
 def waiting(here, line):
-    """The header comes when the watcher is there."""
+    """Starts a watch. The server sends the headers once the watcher is registered."""
     return here.start(line).prints("X-Etcd-Index")
 
 
 def with_ttl(here, line, ttl):
-    """The response, the fields of its TTL, and the time of expiration."""
+    """Returns the response, its TTL fields and the expiration time."""
     began = time.time()
     done = here.run(line)
     fields = {name: done.json["node"][name] for name in ("expiration", "ttl")}

@@ -71,7 +71,7 @@ def test_v2ctl_members(lab, health, member_list, add, remove):
                                       r'ETCD_INITIAL_CLUSTER="(.*)"\nETCD_INITIAL_CLUSTER_STATE="existing"\n')
     same(sorted(found[2].split(",")), [*THREE.split(","), "infra3=http://10.0.1.13:2380"])
     lab.variables["ID"] = found[1]
-    for n in range(3):  # etcdctl asks any of them whether there is such a member
+    for n in range(3):  # etcdctl may look up the new member on any of them
         until("the new member in the list", lambda n=n: "" in members(lab[n]))
     same(member_id(here, ""), found[1])
     same(here.out(remove), f"Removed member {found[1]} from cluster\n")

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""fields.py [--rewrite]: writes docs/kubernetes/fields.md from manifests/crds, or says whether it is up to date.
+"""fields.py [--rewrite]: checks that docs/kubernetes/fields.md matches manifests/crds, or regenerates it.
 
-The text is that of `kubectl explain`. A sentence "A change ..." at the end of a description says what becomes of a change; it holds for all
-fields below, unless they say something else. pages.py asks whether the page is up to date.
+The text is the same as in `kubectl explain`. A final sentence "A change ..." in a description states the effect of changing the field.
+Nested fields inherit that sentence unless they have their own.
 """
 import pathlib
 import re
@@ -27,7 +27,7 @@ Every field of every kind. `kubectl explain flc.spec` has the same text. This pa
 
 
 def type_of(schema: Schema) -> str:
-    """For people: the values, where there are few."""
+    """Returns a readable type, or the allowed values of an enum."""
     values = schema.get("enum", [])
     if schema["type"] == "array":
         return "list of strings" if schema["items"]["type"] == "string" else "list"
@@ -41,13 +41,13 @@ def type_of(schema: Schema) -> str:
 
 
 def fields_of(schema: Schema) -> Schema:
-    """Those of an object, or of the objects in a list."""
+    """Returns the fields of an object, or of the items of a list."""
     fields: Schema = schema.get("items", schema).get("properties", {})
     return fields
 
 
 def described(schema: Schema) -> bool:
-    """A field somewhere below has a text of its own."""
+    """Returns whether any nested field has a description."""
     return any("description" in field or described(field) for field in fields_of(schema).values())
 
 
@@ -64,7 +64,7 @@ def default_of(schema: Schema, required: bool) -> str:
 
 
 def rows(schema: Schema, path: str = "", change: str = "") -> Iterator[tuple[str, str, str, str, str]]:
-    """Field, type, default, meaning, and what a change does."""
+    """Yields the name, type, default, description and effect of a change for each field."""
     for name, field in fields_of(schema).items():
         here, below = path + name, fields_of(field)
         text, _, own = field.get("description", "").partition(" A change ")
@@ -86,7 +86,7 @@ def table(titles: str, lines: Iterator[tuple[str, ...]]) -> str:
 
 
 def refusals(schema: Schema) -> Iterator[str]:
-    """What the API server answers to a spec that breaks a rule."""
+    """Yields the messages of the validation rules."""
     yield from (rule["message"] for rule in schema.get("x-kubernetes-validations", []) if rule["rule"] != FIXED)
     for name, field in schema.get("properties", {}).items():
         if name != "status":
@@ -103,7 +103,7 @@ def kind(crd: Schema) -> str:
     else:
         silent = [row[0] for row in found if not row[4]]
         if silent:
-            raise ValueError(f"no description says what a change of {', '.join(silent)} does")
+            raise ValueError(f"no description states what a change of {', '.join(silent)} does")
         text += table("field | type | default | meaning | a change", iter(found))
     if rules := list(refusals(schema)):
         text += "\nThe API server refuses what breaks a rule:\n\n" + "".join(f"- {rule}\n" for rule in rules)
@@ -117,7 +117,7 @@ def page() -> str:
 
 def findings() -> Iterator[str]:
     if not PAGE.exists() or PAGE.read_text() != page():
-        yield f"{PAGE.relative_to(ROOT)} is not what manifests/crds say: e2e/docs/fields.py --rewrite"
+        yield f"{PAGE.relative_to(ROOT)} does not match manifests/crds: run e2e/docs/fields.py --rewrite"
 
 
 def main() -> None:

@@ -16,11 +16,11 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 LINK = re.compile(r"\[[^\]]*\]\(([^)\s]+)\)")
 FLAG = re.compile(r"`(?:[^`]* )?--([a-z][a-z0-9-]+)[^`]*`")
 METRIC = re.compile(r"\b((?:fairlead|etcd)_[a-z0-9_]+[a-z0-9])\b(?!\*)")
-# Of programs of others, in our pages.
+# The docs also mention these flags of other projects' programs.
 OTHER_FLAGS = {"etcd-servers", "etcd-servers-overrides", "leasing-prefix", "rm"}
-# Etcd's, named as not here: docs/metrics.md is checked against etcd itself by e2e/interop/metrics_test.py.
+# This page also lists the etcd metrics that Fairlead lacks. e2e/interop/metrics_test.py compares it with etcd.
 METRICS_PAGE = "docs/metrics.md"
-NO_METRICS = {"fairlead_v2"}  # a bucket of snapshots
+NO_METRICS = {"fairlead_v2"}  # a bucket name in snapshots
 
 
 def without_code(text: str) -> str:
@@ -28,7 +28,7 @@ def without_code(text: str) -> str:
 
 
 def anchors(text: str) -> set[str]:
-    """As GitHub makes them from headings."""
+    """Returns the anchors that GitHub generates from the headings."""
     found: set[str] = set()
     for heading in re.findall(r"^#+ (.+)$", without_code(text), re.M):
         plain = re.sub(r"\[([^\]]*)\]\([^)]*\)", r"\1", heading).strip().lower()
@@ -37,7 +37,7 @@ def anchors(text: str) -> set[str]:
 
 
 def links(page: pathlib.Path) -> Iterator[tuple[pathlib.Path, str]]:
-    """Files that a page links to, and the headings in them."""
+    """Yields the target file and anchor of each relative link."""
     for target in LINK.findall(without_code(page.read_text())):
         if re.match(r"[a-z]+:", target):
             continue
@@ -55,9 +55,9 @@ def dead_links(pages: list[pathlib.Path], manual: pathlib.Path = ROOT) -> Iterat
         for file, anchor in links(page):
             if not file.exists():
                 if not is_source(file, manual):
-                    yield f"{page} links to {file}, which is not there"
+                    yield f"{page} links to {file}, which does not exist"
             elif anchor and anchor not in anchors(file.read_text()):
-                yield f"{page} links to a heading '{anchor}' of {file}, which has none"
+                yield f"{page} links to a heading '{anchor}' of {file}, which does not exist"
 
 
 @functools.cache

@@ -11,10 +11,10 @@ from collections.abc import Iterator
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/kubernetes/conditions.md"
 WORD = re.compile(r'"([A-Z]+[a-z]+(?:[A-Z][A-Za-z]*)?)"')
-# Sources whose words in CamelCase are those of Kubernetes' objects and of the planner's tests.
+# The CamelCase strings in these sources belong to Kubernetes objects or to the planner's tests.
 OTHERS = {"main/certificates.cc", "convert.cc", "jobs.cc", "judge.cc", "names.cc", "notation.cc", "objects.cc", "observe.cc",
           "pod_settings.cc", "nodes.cc"}
-# What other sources compare with: a condition's status, what Kubernetes says of pods and Jobs, and values of fields.
+# These strings are not reasons: condition statuses, states of pods and Jobs, and field values.
 NO_REASONS = {"True", "False", "Unknown", "CrashLoopBackOff", "ErrImageNeverPull", "ErrImagePull", "ImagePullBackOff", "InvalidImageName",
               "DeadlineExceeded", "PodScheduled", "Running", "Succeeded", "Allow", "Replace", "Checksum", "Restore",
               "Damaged", "ContainerCreating", "PodInitializing", "StartError", "Image", "DataMissing", "DataDamaged", "Retain", "Bound"}

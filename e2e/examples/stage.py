@@ -1,4 +1,4 @@
-"""What a test of an example has: a server of its own, the examples as processes, and their output."""
+"""Runs the programs of examples/ against a member, and inspects their output and the store."""
 import contextlib
 import dataclasses
 import fcntl
@@ -24,7 +24,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 EXAMPLES = ROOT / "examples"
 BUILT = ROOT / "build/examples"
 BIN = pathlib.Path(os.environ.get("FAIRLEAD_BIN", ROOT / "build/bin")).absolute()
-# A TTL that no pause of a busy machine reaches. A test that needs such a lease to end revokes it.
+# This TTL does not expire during a test, even on a busy machine. Tests revoke such a lease instead.
 LONG = 900
 
 
@@ -48,7 +48,7 @@ def example(group: int, *files: str) -> Callable[[Callable[["Stage"], None]], No
 
 
 class Program:
-    """A process in a group of its own. Signals go to the whole group, as if to its machine, unless `stop` sends them."""
+    """A process in its own process group. All signals except that of `stop` go to the entire group."""
 
     def __init__(self, stage: "Stage", words: list[str], environment: dict[str, str], log: pathlib.Path) -> None:
         self.stage, self.words, self.log = stage, words, log
@@ -57,7 +57,7 @@ class Program:
                                             cwd=log.parent, start_new_session=True)
 
     def lines(self, pattern: str = "") -> list[str]:
-        """The complete lines that match."""
+        """Returns the complete output lines that match."""
         return [line for line in self.log.read_text(errors="replace").split("\n")[:-1] if re.search(pattern, line)]
 
     def last(self, pattern: str) -> str:
@@ -67,10 +67,10 @@ class Program:
         def found() -> list[str]:
             code = self.process.poll()
             lines = self.lines(pattern)[times - 1:]
-            assert lines or code is None, f"{self.words} ended with {code}, and did not say '{pattern}'"
+            assert lines or code is None, f"{self.words} exited with {code} before it printed '{pattern}'"
             return lines
 
-        return str(self.stage.until(f"{self.words} to say '{pattern}'", found)[0])
+        return str(self.stage.until(f"{self.words} to print '{pattern}'", found)[0])
 
     def type(self, line: str) -> None:
         assert self.process.stdin
@@ -81,7 +81,7 @@ class Program:
         return self.process.poll() is None
 
     def code(self) -> int:
-        self.stage.until(f"{self.words} to end", lambda: not self.runs())
+        self.stage.until(f"{self.words} to exit", lambda: not self.runs())
         return self.process.returncode
 
     def stop(self) -> int:
@@ -104,7 +104,7 @@ class Program:
 
 
 class Gate:
-    """A shell command that waits until the test opens the gate, or ends."""
+    """Provides a shell command that blocks until the test opens the gate or finishes."""
 
     def __init__(self, path: pathlib.Path) -> None:
         self.file: IO[str] = path.open("w")
@@ -151,7 +151,7 @@ class Stage:
     # Programs
 
     def path(self, file: str) -> str:
-        """The example itself, or the program that is compiled from it."""
+        """Returns the path of the script, or of the program compiled from the source file."""
         self.used.add(file)
         source = EXAMPLES / file
         return str(BUILT / source.stem if source.suffix in (".go", ".cc") else source)
@@ -168,9 +168,9 @@ class Stage:
         return self.spawn([self.path(file), *map(str, words)], **variables)
 
     def run(self, file: str, *words: object, **variables: object) -> list[str]:
-        """The output of an example that has to succeed."""
+        """Runs an example that must succeed, and returns its output."""
         program = self.start(file, *words, **variables)
-        assert program.code() == 0, f"{program.words} ended with {program.code()}"
+        assert program.code() == 0, f"{program.words} exited with {program.code()}"
         return program.lines()
 
     def ctl(self, *words: str) -> int:
@@ -181,7 +181,7 @@ class Stage:
         return self.gates[-1]
 
     def journal(self) -> list[str]:
-        """What commands have appended to the file `journal` of their working directory."""
+        """Returns the lines that commands have appended to the file `journal` in their working directory."""
         path = self.work / "journal"
         return path.read_text().splitlines() if path.exists() else []
 
@@ -199,7 +199,7 @@ class Stage:
 
     @contextlib.contextmanager
     def missed_by(self, program: Program) -> Iterator[None]:
-        """The program loses its connection, and what happens in this block is compacted before it is back."""
+        """Disconnects the program, and compacts the changes made in this block before it reconnects."""
         with program.paused():
             self.restart()
             yield
@@ -216,7 +216,7 @@ class Stage:
         self.call("kv/deleterange", {"key": b64(key)})
 
     def records(self, prefix: str) -> dict[str, Json]:
-        """By the rest of the key, the oldest first."""
+        """Returns the key-value records by key without the prefix, oldest first."""
         end = prefix[:-1] + chr(ord(prefix[-1]) + 1)
         found = self.call("kv/range", {"key": b64(prefix), "range_end": b64(end), "sort_target": "CREATE", "sort_order": "ASCEND"})
         return {unb64(kv["key"]).removeprefix(prefix): kv for kv in found.get("kvs", [])}
@@ -225,7 +225,7 @@ class Stage:
         return {name: unb64(kv.get("value", "")) for name, kv in self.records(prefix).items()}
 
     def lease(self, key: str) -> Json:
-        """ID, TTL and grantedTTL of the key's lease."""
+        """Returns ID, TTL and grantedTTL of the key's lease."""
         return self.call("lease/timetolive", {"ID": self.records(key)[""]["lease"]})
 
     def revoke(self, key: str) -> None:
@@ -245,7 +245,7 @@ class Stage:
         self.until(f"a heartbeat for {key}", gone_up)
 
     def watchers(self, count: int) -> None:
-        """Waits until the server has so many v3 watchers."""
+        """Waits until the server has exactly `count` v3 watchers."""
         def counted() -> bool:
             with urllib.request.urlopen(self.server.url + "/metrics", timeout=PATIENCE) as reply:
                 return f"\netcd_debugging_mvcc_watcher_total {count}\n" in reply.read().decode()
@@ -253,7 +253,7 @@ class Stage:
         self.until(f"{count} watchers", counted)
 
     def v2(self, path: str, method: str = "GET", **form: object) -> Json:
-        """The answer, also if it is an error."""
+        """Sends a request to /v2/keys and returns the response body, even for an error."""
         request = urllib.request.Request(f"{self.server.url}/v2/keys{path}", urllib.parse.urlencode(form).encode() or None, method=method)
         try:
             with urllib.request.urlopen(request, timeout=PATIENCE) as reply:
@@ -262,7 +262,7 @@ class Stage:
             return dict(json.load(error))
 
     def node(self, path: str) -> Json:
-        """Of v2; empty if there is none."""
+        """Returns the v2 node, or an empty dict if it does not exist."""
         return dict(self.v2(path).get("node", {}))
 
     def children(self, path: str) -> list[str]:

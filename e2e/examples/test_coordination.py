@@ -15,7 +15,7 @@ def workers_follow_the_console_and_report(stage):
     def reports(name, pattern):
         return stage.until(f"{name} to report '{pattern}'", lambda: re.match(pattern, progress(name)))[0]
 
-    # Only its watch wakes the first in time.
+    # With its long TTL, the first worker reacts in time only if its watch works.
     first, second = stage.start(WORKER, "t", "a", TTL=LONG), stage.start(WORKER, "t", "b", TTL=3)
     reports("a", "pause after 0 steps")
     assert stage.run(CONSOLE, "t", "run") == ["new -> run"]

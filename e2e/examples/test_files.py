@@ -1,4 +1,4 @@
-"""The folder examples/ itself."""
+"""Checks the files of examples/ without running them."""
 import re
 
 from stage import CASES, EXAMPLES, ROOT, example

@@ -13,14 +13,14 @@ ANNOUNCE = 'echo "holds $LOCK_KEY $LOCK_REVISION"'
 
 
 def fence(program):
-    """The variables that a lock gave its command."""
+    """Returns the variables that the lock passed to its command."""
     _, key, revision = program.says("^holds ").split()
     return {"LOCK_KEY": key, "LOCK_REVISION": revision}
 
 
 @contextlib.contextmanager
 def relay(stage, passes):
-    """An endpoint in front of the server. It shows `passes` all bytes of both directions, and closes the connection on False."""
+    """A TCP relay to the server. It calls `passes` with the data of both directions, and closes the connection on False."""
     def copy(source, sink):
         with contextlib.suppress(OSError):
             while (data := source.recv(65536)) and passes(data):
@@ -63,8 +63,8 @@ def paused_holder_is_fenced(stage, file):
     stage.run(FENCED, "/report", "new", **fresh)
     late = stage.start(FENCED, "/report", "old", **stale)
     assert late.code() == 1 and late.lines() == ["refused: the lock is lost"] and stage.values("/report") == {"": "new"}
-    assert old.code() != 0, "its command is ended"
-    assert stage.records(fresh["LOCK_KEY"]), "it has not released its successor's lock"
+    assert old.code() != 0, "the old holder's command was not stopped"
+    assert stage.records(fresh["LOCK_KEY"]), "the old holder released its successor's lock"
     new.stop()
     assert not stage.records(fresh["LOCK_KEY"])
     stage.run(file, "l", stage.path(FENCED), "/report", "last", TTL=LONG)
@@ -152,7 +152,7 @@ def the_first_leads_and_a_follower_takes_over(stage):
     first = stage.start(ELECT, "a")
     first.says("^leader")
     assert 0 < stage.node("/election/leader")["ttl"] <= 60
-    # Only their watches wake them in time.
+    # With their long TTL, they react in time only if their watches work.
     others = {name: stage.start(ELECT, name, TTL=LONG) for name in "bc"}
     for program in others.values():
         program.says("follower of a")

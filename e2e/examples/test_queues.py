@@ -71,7 +71,7 @@ def a_queue_starts_when_a_given_task_is_present(stage):
     gate.says("waiting for last", 2)
     stage.watchers(1)
     assert not stage.journal()
-    with gate.paused():  # It comes and goes while the connection is lost.
+    with gate.paused():  # The task is added and deleted while the program is disconnected.
         stage.restart()
         add(stage, "last")
         stage.delete("/queues/q/jobs/last")

@@ -36,7 +36,7 @@ def lists(stage, program, ports):
 
 
 def while_writing(stage, write, start, pattern):
-    """Starts a program while write(0), write(1), ... go on, until it has said the pattern ten times. It, and the last number."""
+    """Calls write(0), write(1), ... until a new program has printed the pattern ten times. Returns the program and the last number."""
     write(0)
     program = start()
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
@@ -145,7 +145,7 @@ def connections_go_to_the_live_instance_with_the_fewest(stage):
     lists(stage, proxy, ports)
 
     def request():
-        """Who answers. The connection stays open, and counts."""
+        """Returns the port of the instance that responds. The connection stays open, so the proxy keeps counting it."""
         connection = socket.create_connection(("127.0.0.1", port), PATIENCE)
         held.append(connection)
         connection.sendall(b"GET / HTTP/1.0\r\n\r\n")

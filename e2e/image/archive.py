@@ -9,7 +9,7 @@ import tarfile
 @dataclasses.dataclass
 class Image:
     names: list[str]  # REPOSITORY:TAG
-    files: dict[str, bytes]  # without links; names have no / in front
+    files: dict[str, bytes]  # regular files only, by path without the leading /
 
 
 def content(archive: tarfile.TarFile, name: str) -> bytes:
@@ -19,7 +19,7 @@ def content(archive: tarfile.TarFile, name: str) -> bytes:
 
 
 def read_images(path: pathlib.Path) -> list[Image]:
-    """Also from a compressed archive."""
+    """Reads all images of a plain or compressed archive."""
     images = []
     with tarfile.open(path) as archive:
         for entry in json.loads(content(archive, "manifest.json")):

@@ -11,14 +11,14 @@ import subprocess
 import sys
 
 FOLDER = "var/lib/dpkg/status.d"
-# Made when the package was configured, so dpkg does not know it.
+# These files are generated when their package is configured, so dpkg does not list them.
 GENERATED = {"/etc/ssl/certs/ca-certificates.crt": "ca-certificates"}
-# What dpkg adds to the control fields when it has installed a package.
+# dpkg adds these fields to the control fields when it installs a package.
 OF_DPKG = re.compile(r"^(?:Status|Conffiles):.*\n(?: .*\n)*", re.MULTILINE)
 
 
 def dpkg_query(*words: str) -> str:
-    # --search also fails if only some of the names are known, so it is its answer that counts.
+    # --search fails if any of the names is unknown, so the exit code is ignored.
     return subprocess.run(["dpkg-query", *words], capture_output=True, text=True, check=False).stdout
 
 

@@ -21,7 +21,7 @@ def md5(data):
 
 
 def installed(package, architecture):
-    """The version, and all files by their sums."""
+    """Returns the installed version and the package's files by checksum."""
     version = subprocess.run(["dpkg-query", "-W", "-f", "${Version}", f"{package}:{architecture}"],
                              check=True, capture_output=True, text=True)
     info = pathlib.Path("/var/lib/dpkg/info")
@@ -30,7 +30,7 @@ def installed(package, architecture):
 
 
 def changed_here(sums):
-    """Today's sums of the libraries and programs that are no longer as Debian made them."""
+    """Returns the current checksums of the libraries and programs that were modified after installation."""
     paths = [pathlib.Path("/", name) for name in sums.values() if FROM_DEBIAN.search(name)]
     return {md5(path.read_bytes()) for path in paths if path.is_file()} - sums.keys()
 
@@ -50,7 +50,7 @@ def findings(files, as_installed):
         listed = [line.split() for line in files[f"{name}.md5sums"].decode().splitlines()]
         if not listed:
             yield f"{package} is listed without a file"
-        yield from (f"{package}: {file} has another sum" for digest, file in listed if md5(files.get(file, b"")) != digest)
+        yield from (f"{package}: {file} has a different checksum" for digest, file in listed if md5(files.get(file, b"")) != digest)
     libraries = [name for name in files if FROM_DEBIAN.search(name)]
     if not libraries:
         yield "there is no library"

@@ -10,7 +10,7 @@ from nodes import folder_of
 
 
 def restricted() -> None:
-    """A pod that runs something as root is refused, and the cluster's owner told. The chart's proxies are not."""
+    """A pod with a root container is rejected, and the status reports it. The chart's proxy pods are admitted."""
     with namespace("restricted") as here:
         cluster = Cluster(here, 1)
         _fix_permissions(cluster, True)
@@ -26,7 +26,7 @@ def restricted() -> None:
         here.create(proxies)
         here("rollout", "status", f"daemonset/{proxies['metadata']['name']}", "--timeout=300s")
 
-        # Where it is allowed, it hands over a volume that belongs to root.
+        # Where root is allowed, fixPermissions changes the owner of a volume that belongs to root.
         kubectl("label", "namespace", here.name, "--overwrite", f"{ENFORCE}=privileged")
         for claim in cluster.claims():
             os.chown(folder_of(here, claim), 0, 0)

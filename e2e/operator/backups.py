@@ -1,4 +1,4 @@
-"""Backups and restores: the manual's worst day, a total loss, what is refused, a move from etcd, and 1 GiB."""
+"""Backups and restores: the manual's commands, a total loss, rejected backups, a migration from etcd, and 1 GiB."""
 
 import base64
 import concurrent.futures
@@ -31,7 +31,7 @@ BACKUP, SCHEDULE, RESTORE = "FairleadBackup", "FairleadBackupSchedule", "Fairlea
 
 
 def worstday() -> None:
-    """Every command of the manual's page, under load. In between the namespace is deleted with all that is in it."""
+    """Runs every command of the manual's backup page under load. The namespace is deleted halfway."""
     with bucket() as s3, tempfile.TemporaryDirectory() as home:
         page = _Page(s3, home)
         with namespace("worstday") as here:
@@ -50,8 +50,8 @@ def worstday() -> None:
             page.run(here, "restore")
             tell(f"restored in place: Ready after {time.monotonic() - begin:.0f} s")
             _check_history(cluster, writes)
-            assert known == (cluster.endpoint(), here.get("secret", "demo-client")["data"]), "clients need other settings"
-            assert len(cluster.claims()) == 6, "the old volumes are to be kept"
+            assert known == (cluster.endpoint(), here.get("secret", "demo-client")["data"]), "clients need different settings"
+            assert len(cluster.claims()) == 6, "the old volumes were deleted"
             page.run(here, "old-volumes")
             assert set(cluster.claims()) == {f"data-{pod}" for pod in cluster.pods()}
             here("delete", "namespace", here.name, "--timeout=300s")
@@ -80,9 +80,9 @@ class _Page:
 
 
 def _check_history(cluster: Cluster, writes: list[Write]) -> None:
-    """All that was acknowledged up to the snapshot is there, and nothing later. A watcher of the old cluster is told to list again."""
+    """Asserts that the cluster has exactly the writes up to the snapshot, and that resumed watches get a compaction error."""
     restored = cluster.namespace.get("flr", cluster.body()["status"]["lastRestore"]["name"])["status"]["snapshot"]
-    found = wait_for("the Service to lead to a member", lambda: call(cluster.endpoint(), "kv/range", EVERYTHING, timeout=10))
+    found = wait_for("the Service to route to a member", lambda: call(cluster.endpoint(), "kv/range", EVERYTHING, timeout=10))
     there = {unb64(one["key"]): (unb64(one["value"]), int(one["mod_revision"])) for one in found["kvs"]}
     saved = [write for write in writes if write.revision <= restored["revision"]]
     assert saved, "the snapshot is from before the load"
@@ -106,7 +106,7 @@ def _create(cluster: Cluster, kind: str, **spec: object) -> str:
 
 def _end(cluster: Cluster, kind: str, name: str, reason: str) -> Json:
     def ended() -> bool:
-        time.sleep(0.5)  # each look starts a kubectl, which takes time from the Job
+        time.sleep(0.5)  # each poll starts kubectl, which takes CPU time from the Job
         body = cluster.namespace.get(kind, name)
         return is_true(body, "Complete") or is_true(body, "Failed")
 
@@ -134,7 +134,7 @@ def _lose_everything(cluster: Cluster) -> None:
 
 
 def totalloss() -> None:
-    """A schedule runs under load while the operator's pod and a Job's are deleted. All volumes are deleted; later all are emptied."""
+    """A schedule runs under load while operator and Job pods are deleted. Then all volumes are deleted, and later emptied."""
     seed = random.randrange(1000)
     tell(f"seed {seed}")
     with bucket() as s3, namespace("totalloss") as here:
@@ -173,7 +173,7 @@ def _revision(url: str) -> int:
 
 
 def refusals() -> None:
-    """Stores that do not take a backup, and backups that must not be restored. The member is never touched."""
+    """Backups to misconfigured stores and restores of invalid backups fail without affecting the member."""
     with bucket() as s3, namespace("refusals") as here:
         store = s3.store(here)
         cluster = Cluster(here, 1, backup={"store": store})
@@ -202,7 +202,7 @@ def refusals() -> None:
 
 
 def migration() -> None:
-    """A cluster of etcd moves here by a snapshot on a volume. Then a new cluster begins with a volume that was kept."""
+    """An etcd cluster is migrated through a snapshot on a volume. Then a new cluster starts from a retained volume."""
     with namespace("migration") as here, tempfile.TemporaryDirectory() as work:
         here.create({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "store"},
                      "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}})
@@ -282,7 +282,7 @@ def plugin() -> None:
 
 
 def bigrestore() -> None:
-    """Times with 1 GiB of data that compresses to a half."""
+    """Measures backup and restore times with 1 GiB of data that compresses by half."""
     with bucket() as s3, namespace("bigrestore") as here:
         cluster = Cluster(here, 3, storage={"size": "8Gi"}, backup={"store": s3.store(here)}, repair=REPAIR)
         url = cluster.endpoint()

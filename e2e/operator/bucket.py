@@ -1,4 +1,4 @@
-"""An S3 server that checks signatures, on this machine's end of the nodes' network."""
+"""An S3 server that verifies signatures and is reachable from the nodes."""
 
 import contextlib
 import dataclasses
@@ -18,11 +18,11 @@ from members import Json, wait_for
 @dataclasses.dataclass
 class Bucket:
     url: str
-    folder: pathlib.Path  # its objects are files
+    folder: pathlib.Path  # holds one file for each object
     credentials: dict[str, str]
 
     def store(self, here: Namespace, **s3: str) -> Json:
-        """As in spec.backup, with the Secrets that it names."""
+        """Returns a value for spec.backup.store, and creates the Secrets that it refers to."""
         if not here.find("secret", "s3"):
             secret(here, "s3", self.credentials)
             secret(here, "key", {"key": secrets.token_hex(32)})

@@ -1,4 +1,4 @@
-"""A FairleadCluster, as its owner and as its clients see it."""
+"""Creates, inspects and changes a FairleadCluster through kubectl and the client API."""
 
 import contextlib
 import time
@@ -7,7 +7,7 @@ from collections.abc import Callable
 from kube import Namespace, condition, is_true, name_of, uid_of
 from members import CallError, Json, b64, call, wait_for
 
-# A busy machine may be slow, and a controller waits minutes on purpose for a member that may come back.
+# The machine may be busy, and the operator deliberately waits minutes for a member that may return.
 PATIENCE = 600.0
 CLUSTER = "fairlead.io/cluster"
 
@@ -24,12 +24,12 @@ class Cluster:
 
     @classmethod
     def existing(cls, namespace: Namespace, name: str) -> "Cluster":
-        """One that somebody else has made."""
+        """Returns a handle for a cluster that was created in another way."""
         cluster = cls.__new__(cls)
         cluster.namespace, cluster.name = namespace, name
         return cluster
 
-    # ---- what Kubernetes says ----
+    # ---- Kubernetes objects ----
 
     def body(self) -> Json:
         return self.namespace.get("flc", self.name)
@@ -45,14 +45,14 @@ class Cluster:
         return next(str(one["persistentVolumeClaim"]["claimName"]) for one in volumes if "persistentVolumeClaim" in one)
 
     def status_text(self) -> str:
-        """One line a condition and a member, for people."""
+        """Returns one line for each condition and member, for failure messages."""
         status = self.body().get("status", {})
         lines = [f"{one['type']}={one['status']} {one['reason']}: {one['message']}" for one in status.get("conditions", [])]
         lines += [f"{one['name']}: {one.get('role')} ready={one.get('ready')} {one.get('reason')}" for one in status.get("members", [])]
         return "\n".join(lines)
 
     def _settled(self, replicas: int) -> bool:
-        """The operator says that all is well, with this number of members."""
+        """Returns whether the status reports a healthy cluster of this size."""
         body = self.body()
         status, members = body.get("status", {}), body.get("status", {}).get("members", [])
         return (status.get("observedGeneration") == body["metadata"]["generation"] and status.get("readyReplicas") == replicas
@@ -63,7 +63,7 @@ class Cluster:
                 and sorted(member["role"] for member in members) == ["Follower"] * (replicas - 1) + ["Leader"])
 
     def healthy(self, replicas: int) -> float:
-        """Waits until the operator calls it so, and pods and the store's own list of members agree; the seconds that it took."""
+        """Waits until the status, the pods and the member list all show a healthy cluster. Returns the seconds waited."""
         begin = time.monotonic()
         self.wait_until(f"{replicas} healthy members", lambda: self._settled(replicas) and len(self.voters()) == replicas
                         and [is_true(pod, "Ready") for pod in self.pods().values()] == [True] * replicas)
@@ -85,10 +85,10 @@ class Cluster:
         def holds() -> bool:
             found.update(self.condition(kind))
             return bool(found["reason"] == reason)
-        self.wait_until(f"{kind} to say {reason}", holds)
+        self.wait_until(f"{kind} to have the reason {reason}", holds)
         return str(found["message"])
 
-    # ---- what its members say ----
+    # ---- Client API ----
 
     def put(self, key: str) -> None:
         wait_for("a put", lambda: call(self.endpoint(), "kv/put", {"key": b64(key)}, timeout=5))
@@ -97,19 +97,19 @@ class Cluster:
         return "kvs" in wait_for("a read", lambda: call(self.endpoint(), "kv/range", {"key": b64(key)}, timeout=5))
 
     def endpoint(self) -> str:
-        """The client Service, which this machine can reach."""
+        """Returns the URL of the client Service, which is reachable from this machine."""
         service = self.namespace.get("service", f"{self.name}-client")
         return f"http://{service['spec']['clusterIP']}:2379"
 
     def voters(self) -> dict[str, str]:
-        """Names by ID, from a linearizable list; a learner in it is no voter, and fails the comparison of numbers."""
+        """Returns member names by ID from a linearizable list, or an empty dict while there is a learner."""
         listed = call(self.endpoint(), "cluster/member/list", {"linearizable": True}, timeout=5)["members"]
         if any(one.get("isLearner") for one in listed):
             return {}
         return {str(one["ID"]): str(one.get("name", "")) for one in listed}
 
     def leader(self) -> str:
-        """The pod whose member says of itself that it leads."""
+        """Returns the name of the leader's pod."""
         def find() -> str | None:
             for name, pod in self.pods().items():
                 with contextlib.suppress(OSError, CallError, KeyError):
@@ -120,7 +120,7 @@ class Cluster:
         return str(wait_for("a leader", find))
 
     def lead(self, pod: str) -> None:
-        """Leadership goes to this member."""
+        """Transfers leadership to the member in this pod."""
         def leads() -> bool:
             if (leader := self.leader()) == pod:
                 return True
@@ -130,7 +130,7 @@ class Cluster:
             return False
         wait_for(f"{pod} to lead", leads)
 
-    # ---- what its owner does ----
+    # ---- Changes ----
 
     def scale(self, replicas: int, by_command: bool = False) -> None:
         if by_command:
@@ -139,7 +139,7 @@ class Cluster:
             self.namespace.patch("flc", self.name, {"spec": {"replicas": replicas}})
 
     def delete_pod(self, pod: str) -> float:
-        """Deletes it and waits for another one of its name to be Ready; the seconds from the deletion on."""
+        """Deletes the pod and returns the seconds until its replacement is Ready."""
         begin = time.monotonic()
         self.namespace("delete", "pod", pod, "--timeout=300s")
         for event in ("create", "condition=Ready"):
@@ -151,7 +151,7 @@ class Cluster:
 
 
 def bare_pod(namespace: Namespace) -> float:
-    """Seconds from the creation of a pod that does nothing until it is Ready: what this machine needs for any pod."""
+    """Returns the seconds that an idle pod needs to become Ready, as a baseline for this machine."""
     security = {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}}
     container = {"name": "pause", "image": "localhost/pause:1", "imagePullPolicy": "Never",
                  "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}}
@@ -167,4 +167,3 @@ def bare_pod(namespace: Namespace) -> float:
 
 def uids(objects: dict[str, Json]) -> dict[str, str]:
     return {name: uid_of(body) for name, body in objects.items()}
-

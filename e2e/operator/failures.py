@@ -1,4 +1,4 @@
-"""Something fails: a pod, a process, a disk, a node. No acknowledged write may be lost, and the cluster is whole again."""
+"""A pod, process, disk or node fails. No acknowledged write may be lost, and the cluster must recover."""
 
 import concurrent.futures
 import contextlib
@@ -30,7 +30,7 @@ def pod() -> None:
 
 
 def process() -> None:
-    """The leader's process is killed; then it is stopped and goes on; then it is stopped for ever."""
+    """The leader's process is killed, then paused and resumed, then paused permanently."""
     with under_load("process") as (cluster, traffic):
         before = uids(cluster.pods())
         leader = cluster.leader()
@@ -47,13 +47,13 @@ def process() -> None:
 
         leader = cluster.leader()
         took = _restarted(cluster, leader, "SIGSTOP")
-        tell(f"SIGSTOP for ever: {leader} is healthy after {took:.0f} s; writes paused {traffic.gap()}")
-        assert uids(cluster.pods()) == before, "a pod was replaced, and its process alone had failed"
+        tell(f"SIGSTOP without SIGCONT: {leader} is healthy after {took:.0f} s; writes paused {traffic.gap()}")
+        assert uids(cluster.pods()) == before, "a pod was replaced although only its process failed"
         traffic.finish()
 
 
 def _restarted(cluster: Cluster, name: str, how: str) -> float:
-    """Seconds from the signal until the container was started again and all are healthy."""
+    """Sends the signal, and returns the seconds until the container has restarted and the cluster is healthy."""
     def restarts() -> int:
         return int(cluster.pods()[name]["status"]["containerStatuses"][0]["restartCount"])
     before, begin = restarts(), time.monotonic()
@@ -76,23 +76,23 @@ def emptied() -> None:
         empty(cluster.namespace, cluster.claim_of(name))
         signal(cluster.pods()[name], "SIGKILL")
         _never_serves(cluster, history[0].key, history[0].value or "")
-        cluster.wait_until("the operator to say that data is lost", lambda: cluster.condition("Degraded")["status"] == "True")
+        cluster.wait_until("the operator to report that data is lost", lambda: cluster.condition("Degraded")["status"] == "True")
         lost = cluster.condition("Degraded")
-        tell(f"a cluster of one says {lost['reason']}: {lost['message']}")
+        tell(f"a single-member cluster reports {lost['reason']}: {lost['message']}")
 
 
 def _never_serves(cluster: Cluster, key: str, value: str, seconds: float = 60) -> None:
-    """Whoever answers a read must know the key: an empty store that answers is a new cluster under the old name."""
+    """Asserts that every successful read returns the key. Otherwise an empty cluster has started under the old name."""
     end = time.monotonic() + seconds
     while time.monotonic() < end:
         with contextlib.suppress(OSError, CallError):
             found = call(cluster.endpoint(), "kv/range", {"key": b64(key)}, timeout=2).get("kvs", [])
-            assert found and unb64(found[0]["value"]) == value, f"an empty store answers in the cluster's name\n{cluster.status_text()}"
+            assert found and unb64(found[0]["value"]) == value, f"an empty store serves the cluster's clients\n{cluster.status_text()}"
         time.sleep(0.2)
 
 
 def _replaced(cluster: Cluster, traffic: Traffic, ids: set[str]) -> None:
-    """A new member takes the place of one of these."""
+    """Waits until a new member has replaced one of `ids`."""
     begin = time.monotonic()
     cluster.wait_until("a new member in place of the lost one", lambda: len(ids & set(cluster.voters())) == 2)
     cluster.healthy(3)
@@ -110,7 +110,7 @@ def volume() -> None:
 
 
 def gibibyte() -> None:
-    """The same with 1 GiB of data, which the new member has to receive."""
+    """A member's pod and claim are deleted in a cluster with 1 GiB of data, which the new member must receive."""
     storage = {"size": "8Gi", "reclaim": "Delete"}
     with under_load("gibibyte", storage=storage) as (cluster, traffic):
         value = b64("x" * MIB)
@@ -123,13 +123,13 @@ def gibibyte() -> None:
 
 
 def quorum() -> None:
-    """Two of three members stop; what the status says, and that nothing is changed meanwhile."""
+    """Two of three members are paused. The status reports it, and the operator replaces nothing."""
     with under_load("quorum") as (cluster, traffic):
         stopped, before = sorted(cluster.pods())[:2], uids(cluster.claims())
         begin = time.monotonic()
         for name in stopped:
             signal(cluster.pods()[name], "SIGSTOP")
-        cluster.wait_until("the status to say it", lambda: cluster.condition("Available")["status"] == "False")
+        cluster.wait_until("Available=False", lambda: cluster.condition("Available")["status"] == "False")
         tell(f"two of three members stopped: Available=False after {time.monotonic() - begin:.1f} s")
         time.sleep(20)
         for name in stopped:
@@ -141,14 +141,14 @@ def quorum() -> None:
 
 
 def recovery() -> None:
-    """Two of three volumes are lost for good. Somebody accepts the loss, and the cluster goes on with the third one's data."""
+    """Two of three volumes are lost. recoverQuorum rebuilds the cluster from the third."""
     with under_load("recovery") as (cluster, traffic):
         newest = {event.key: event.value for event in traffic.finish()}
         survivor, *lost = sorted(cluster.pods())
         for name in lost:
             cluster.namespace("delete", "pvc", cluster.claim_of(name), "--wait=false")
             cluster.namespace("delete", "pod", name, "--wait=false")
-        cluster.wait_until("the operator to say that the volumes are lost",
+        cluster.wait_until("the operator to report that the volumes are lost",
                            lambda: cluster.condition("Stalled")["reason"] == "VolumeLost")
         signal(cluster.pods()[survivor], "SIGKILL")  # without a quorum its next process opens no client port
         begin = time.monotonic()
@@ -159,11 +159,11 @@ def recovery() -> None:
         there = {unb64(one["key"]): unb64(one["value"]) for one in found}
         wrong = [key for key, value in newest.items() if there.get(key) != value]
         assert not wrong, f"{len(wrong)} of {len(newest)} keys are lost or differ: {wrong[:5]}"
-        assert f"data-{survivor}" in cluster.claims(), "the survivor's volume is to be kept"
+        assert f"data-{survivor}" in cluster.claims(), "the survivor's volume was deleted"
 
 
 def node() -> None:
-    """A node loses its power, then one its network; then two are drained at once."""
+    """A node is powered off, then a node is disconnected, then two nodes are drained at once."""
     with under_load("node") as (cluster, traffic):
         for how in ("off", "cut"):
             away = _leaders_node(cluster)
@@ -179,7 +179,7 @@ def node() -> None:
 
 
 def lostnode() -> None:
-    """A node does not come back. Its member is replaced, although its volume is local and its pod cannot end."""
+    """A node is lost permanently. Its member is replaced, although its volume is local and its pod cannot terminate."""
     with under_load("lostnode") as (cluster, traffic):
         away = _leaders_node(cluster)
         lost = [name for name, pod in cluster.pods().items() if node_of(pod) == away]
@@ -202,7 +202,7 @@ def lostnode() -> None:
 
 
 def _leaders_node(cluster: Cluster) -> str:
-    """Where a member leads, and the operator, whose own return takes Kubernetes five minutes, is not."""
+    """Moves leadership to a node without the operator, and returns it. Rescheduling the operator would take five minutes."""
     operator = node_of(operator_pod())
     name = next(name for name, pod in cluster.pods().items() if node_of(pod) != operator)
     cluster.lead(name)
@@ -210,7 +210,7 @@ def _leaders_node(cluster: Cluster) -> str:
 
 
 def _drain_two(cluster: Cluster, traffic: Traffic) -> None:
-    """At once: the disruption budget lets one member go at a time, and the drain waits for it."""
+    """Drains two nodes at once. The PodDisruptionBudget allows only one eviction at a time."""
     first, second = all_nodes()[:2]
     begin = time.monotonic()
     with concurrent.futures.ThreadPoolExecutor() as pool:

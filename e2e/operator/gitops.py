@@ -19,7 +19,7 @@ AGAIN = {"restoreIfExists": True}
 
 
 def adoption() -> None:
-    """Deleted with --cascade=orphan and applied again, under load and with TLS."""
+    """A cluster with TLS is deleted with --cascade=orphan and applied again under load."""
     tls = {"mode": "Auto", "allowHTTP": True}
     with under_load("adoption", tls=tls) as (cluster, traffic):
         here, pods, before = cluster.namespace, uids(cluster.pods()), cluster.body()
@@ -33,7 +33,7 @@ def adoption() -> None:
         assert len(here.all("pods", f"fairlead.io/cluster-uid={before['metadata']['uid']}")) == 5
         traffic.finish()
         member = here.all("flm")[0]
-        with namespace("copied") as other:  # its deletion must end
+        with namespace("copied") as other:  # deleting a copied FairleadMember must not hang
             other.create(member | {"metadata": {key: member["metadata"][key] for key in ("name", "finalizers", "ownerReferences")}})
             other("delete", "flm", "--all", "--timeout=120s")
         here("delete", "flc", cluster.name)
@@ -41,7 +41,7 @@ def adoption() -> None:
 
 
 def recreated() -> None:
-    """The same manifest beside an empty bucket, a bucket with backups, and one that cannot be read; then one without the setting."""
+    """A manifest with restoreIfExists is applied with an empty, an unreadable and a filled bucket; then one without the setting."""
     with bucket() as s3, namespace("recreated") as here:
         backup = {"store": s3.store(here)}
         cluster = Cluster(here, 1, backup=backup, bootstrap=AGAIN)
@@ -108,7 +108,7 @@ def _lua(value: object) -> str:
 
 
 def argo_health(body: Json) -> str:
-    """Runs our health check on a live object, in the version of Lua that Argo CD embeds."""
+    """Runs the Argo CD health check on a live object, with the Lua version that Argo CD embeds."""
     scripts = yaml.safe_load((ROOT / "manifests/argocd/health.yaml").read_text())["data"]
     script = scripts[f"resource.customizations.health.fairlead.io_{body['kind']}"]
     return subprocess.check_output(["lua5.1", "-"], input=f"obj = {_lua(body)}\nio.write((function() {script} end)().status)", text=True)
@@ -147,7 +147,7 @@ def _waits(cluster: Cluster, upgrade: tuple[str, ...]) -> None:
     assert [argo_health(one) for one in here.all("flc,flbs")] == ["Healthy"] * 2
     OPERATOR("scale", "deployment/fairlead-operator", "--replicas=0")
     try:
-        wait_for("the plugin to miss the operator", lambda: "the operator does not run" in plugin(here, "status", "c"))
+        wait_for("the plugin to report the missing operator", lambda: "the operator does not run" in plugin(here, "status", "c"))
         _helm("HELM4", here, "install", "unseen", str(ROOT / "charts/fairlead"), "--wait", "--timeout=5s", fails=True)
         assert argo_health(here.get("flc", "unseen")) == "Progressing"
         here("delete", "flc/unseen")

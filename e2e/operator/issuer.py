@@ -1,4 +1,4 @@
-"""cert-manager, the real controller, issues a cluster's certificates and renews them."""
+"""A real cert-manager issues and renews a cluster's certificates."""
 
 import contextlib
 import json
@@ -54,7 +54,7 @@ def _cert_manager() -> Iterator[None]:
 
 
 def _make_authority() -> None:
-    """A ClusterIssuer that signs with a certificate of its own."""
+    """Creates a ClusterIssuer with a self-signed CA."""
     here = Namespace("cert-manager")
     _issuer("self-signed", {"selfSigned": {}})
     _certificate(here, "authority", {"isCA": True, "commonName": "e2e", "issuerRef": {"name": "self-signed", "kind": "ClusterIssuer"}})
@@ -67,7 +67,7 @@ def _issuer(name: str, spec: Json) -> None:
 
 
 def _certificate(here: Namespace, name: str, spec: Json) -> None:
-    """The Secret gets the same name."""
+    """Creates a Certificate and waits until its Secret, which has the same name, is issued."""
     here.create(_object("Certificate", name, {"secretName": name, **spec}))
     here("wait", f"certificate/{name}", "--for=condition=Ready", "--timeout=60s")
 
@@ -77,12 +77,12 @@ def _object(kind: str, name: str, spec: Json) -> Json:
 
 
 def _members(cluster: Cluster) -> Json:
-    """The Certificate that the operator asks for."""
+    """Returns the Certificate that the operator created for the members."""
     return cluster.namespace.get("certificate", f"{cluster.name}-members")
 
 
 def _reissued(cluster: Cluster, kind: str, name: str, change: Json, *flags: str) -> None:
-    """cert-manager issues another certificate because of this change, and the operator takes it."""
+    """Applies a patch that makes cert-manager reissue the certificate, and triggers a reconciliation."""
     before = _members(cluster)["status"]["revision"]
     cluster.namespace("patch", kind, name, "--type=merge", "-p", json.dumps(change), *flags)
     cluster.wait_until("another certificate", lambda: _members(cluster)["status"]["revision"] > before)
@@ -91,15 +91,15 @@ def _reissued(cluster: Cluster, kind: str, name: str, change: Json, *flags: str)
 
 
 def _renewed(cluster: Cluster) -> None:
-    """As `cmctl renew` asks for it, long before it is due."""
-    cluster.wait_until("all members to show the same certificate", lambda: len(_shown(cluster)) == 1)
+    """Triggers an early renewal, as `cmctl renew` does."""
+    cluster.wait_until("all members to present the same certificate", lambda: len(_shown(cluster)) == 1)
     old, pods, begin = _shown(cluster), uids(cluster.pods()), time.monotonic()
     conditions = [one for one in _members(cluster)["status"]["conditions"] if one["type"] != "Issuing"]
     conditions.append({"type": "Issuing", "status": "True", "reason": "ManuallyTriggered"})
     _reissued(cluster, "certificate", f"{cluster.name}-members", {"status": {"conditions": conditions}}, "--subresource=status")
-    cluster.wait_until("all members to show the new one", lambda: len(new := _shown(cluster)) == 1 and new != old)
+    cluster.wait_until("all members to present the new one", lambda: len(new := _shown(cluster)) == 1 and new != old)
     assert uids(cluster.pods()) == pods, "pods were replaced for certificates"
-    tell(f"all members show the new certificate {time.monotonic() - begin:.0f} s after it was asked for")
+    tell(f"all members present the new certificate {time.monotonic() - begin:.0f} s after it was asked for")
 
 
 def _shown(cluster: Cluster) -> set[str]:

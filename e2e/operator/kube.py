@@ -1,4 +1,4 @@
-"""Kubernetes as its users see it: kubectl as a child process. KUBECONFIG and PATH are those of `./dev e2e kube env`."""
+"""Runs kubectl. `./dev e2e kube env` provides KUBECONFIG and PATH."""
 
 import json
 import subprocess
@@ -7,7 +7,7 @@ from members import CallError, Json
 
 
 def kubectl(*words: str, stdin: str | Json | None = None, timeout: float = 700) -> str:
-    """What it prints; its error message as an exception."""
+    """Returns kubectl's output, or raises CallError with its error message."""
     text = json.dumps(stdin) if isinstance(stdin, dict) else stdin
     run = subprocess.run(["kubectl", *words], input=text, capture_output=True, text=True, timeout=timeout, check=False)
     if run.returncode != 0:
@@ -52,7 +52,7 @@ def uid_of(body: Json) -> str:
 
 
 def condition(body: Json, kind: str) -> Json:
-    """The condition of this type, of any object; an empty one if it has none."""
+    """Returns the object's condition of this type, or an empty condition."""
     found = (one for one in body.get("status", {}).get("conditions", []) if one["type"] == kind)
     return next(found, {"status": "", "reason": "", "message": ""})
 

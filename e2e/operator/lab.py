@@ -1,4 +1,4 @@
-"""The surroundings of a scenario: the operator, and a cluster under load in a namespace of its own."""
+"""Installs the operator, and provides namespaces and clusters under load for the scenarios."""
 
 import contextlib
 import os
@@ -23,17 +23,17 @@ def tell(text: str) -> None:
 
 
 def plugin(here: Namespace, *words: str) -> str:
-    """What `kubectl fairlead` prints, whatever its exit code."""
+    """Returns the output of `kubectl fairlead`, regardless of its exit code."""
     command = [str(ROOT / "build/bin/kubectl-fairlead"), *words, "-n", here.name]
     return subprocess.run(command, capture_output=True, text=True, check=False).stdout
 
 
 def install(manifests: pathlib.Path, images: dict[str, str] | None = None) -> None:
-    """What our pages tell a user to do, with these names of images in place of others."""
+    """Installs the operator as documented. `images` maps image names to their replacements."""
     for crd in sorted((manifests / "crds").glob("*.yaml")):
         kubectl("apply", "--server-side", "--force-conflicts", "-f", str(crd))
     kubectl("wait", "--for=condition=Established", "--timeout=60s", "-f", str(manifests / "crds"))
-    kubectl("api-resources")  # kubectl remembers for hours which kinds `kubectl delete all` means, unless it is asked this
+    kubectl("api-resources")  # refreshes kubectl's discovery cache, which determines what `kubectl delete all` covers
     text = (manifests / "operator.yaml").read_text()
     for old, new in (images or {}).items():
         text = text.replace(old, new)
@@ -43,7 +43,7 @@ def install(manifests: pathlib.Path, images: dict[str, str] | None = None) -> No
 
 
 def uninstall() -> None:
-    """With the kinds go all clusters, so there may be none."""
+    """Removes the operator and the CRDs. No cluster may exist, because it would be deleted too."""
     clusters = kubectl("get", "flc", "--all-namespaces", "--ignore-not-found", "-o", "name")
     assert not clusters, f"other clusters are in this Kubernetes:\n{clusters}"
     kubectl("delete", "--ignore-not-found", "--timeout=120s", "-f", str(ROOT / "manifests/operator.yaml"))
@@ -56,7 +56,7 @@ def operator_pod() -> Json:
 
 @contextlib.contextmanager
 def namespace(name: str) -> Iterator[Namespace]:
-    """Everything in it is gone afterwards, whatever happened to it; its last state is in the logs."""
+    """Creates a namespace. On exit it saves the namespace's state to the logs and deletes it."""
     here = Namespace(f"e2e-{name}")
     shutil.rmtree(LOGS / name, ignore_errors=True)
     (LOGS / name).mkdir(parents=True)
@@ -71,7 +71,7 @@ def namespace(name: str) -> Iterator[Namespace]:
 
 @contextlib.contextmanager
 def under_load(name: str, replicas: int = 3, **spec: object) -> Iterator[tuple[Cluster, Traffic]]:
-    """A cluster with a writer and a watcher. The scenario calls traffic.finish(), which checks what they were told."""
+    """Starts a cluster with a writer and a watcher. The scenario must call traffic.finish() to check their results."""
     with namespace(name) as here:
         cluster = Cluster(here, replicas, **spec)
         traffic = Traffic(cluster.endpoint(), LOGS / name)
@@ -82,7 +82,7 @@ def under_load(name: str, replicas: int = 3, **spec: object) -> Iterator[tuple[C
 
 
 def _save(here: Namespace, folder: pathlib.Path) -> None:
-    """What one would look at to find out why it went wrong."""
+    """Saves objects, Events and logs for debugging."""
     questions = {"objects": ["get", "flc,flm,pods,pvc,services,pdb", "-o", "wide"], "clusters": ["get", "fairlead", "-o", "yaml"],
                  "events": ["get", "events", "--sort-by=.lastTimestamp"], "pods": ["describe", "pods"],
                  "members": ["logs", "--selector=app.kubernetes.io/name=fairlead", "--prefix", "--tail=1000"]}
@@ -101,7 +101,7 @@ def _clear(here: Namespace) -> None:
         for cluster in here.all("flc"):
             here.patch("flc", name_of(cluster), {"spec": {"deletionProtection": False}})
         here("delete", "flc", "--all", "--timeout=120s")
-    # What has lost its owner has nobody who would let it go.
+    # The operator does not remove the finalizers of orphaned members.
     for member in here.all("flm"):
         with contextlib.suppress(CallError):
             here.patch("flm", name_of(member), {"metadata": {"finalizers": None}})

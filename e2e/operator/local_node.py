@@ -1,4 +1,4 @@
-"""What scenarios do to a node, a container or the operator's Deployment, done to the processes of local mode."""
+"""Local-mode replacements for the functions that act on nodes, containers and the operator's Deployment."""
 
 import contextlib
 import os
@@ -41,7 +41,7 @@ class LocalNode:
         return int(size)
 
     def etcdctl(self, cluster: Cluster, *words: str) -> str:
-        """With the certificate that a member has mounted."""
+        """Runs fairleadctl with the certificate that a member has mounted."""
         pod = next(iter(cluster.pods().values()))
         mounted = self.local.directory / "pods" / pod["metadata"]["uid"] / "volumes/certificates"
         flags = [f"--{flag}={mounted / file}" for flag, file in (("cacert", "ca.crt"), ("cert", "tls.crt"), ("key", "tls.key"))]

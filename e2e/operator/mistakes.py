@@ -28,20 +28,20 @@ def badrollout() -> None:
         assert len(plugin(cluster.namespace, "why").splitlines()) == 2
         cluster.delete_pod(next(name for name, pod in cluster.pods().items() if is_true(pod, "Ready")))
         traffic.goes_on()
-        _change(cluster, image="localhost/fairlead-operator:dev")  # it refuses the server's flags
+        _change(cluster, image="localhost/fairlead-operator:dev")  # this image rejects the server's flags
         cluster.reports("Stalled", "ContainerCrashed")
         cluster.scale(0)
         cluster.wait_until("the pods to end", lambda: not cluster.pods())
         cluster.scale(3)
         traffic.goes_on()
         _change(cluster, image=None)
-        tell(f"the image is taken back: healthy after {cluster.healthy(3):.0f} s")
+        tell(f"the image is reverted: healthy after {cluster.healthy(3):.0f} s")
         assert uids(cluster.claims()) == claims
         traffic.finish()
 
 
 def typos() -> None:
-    """What the API server refuses or warns of, and pods that it would reject."""
+    """The API server rejects or warns about typos, and the status reports specs whose pods would be rejected."""
     with namespace("typos") as here:
         here("create", "quota", "tight", "--hard=pods=1,limits.memory=600Mi")
         cluster = Cluster(here, 1, resources={"limits": {"memory": "512Mi"}})
@@ -77,7 +77,7 @@ def causes() -> None:
         assert not is_true(cluster.body(), "Ready") and not is_true(cluster.body(), "Available")
         _change(cluster, storage={"size": "1Gi"})
         tell(f"a larger volume ends NOSPACE after {cluster.healthy(1):.0f} s")
-        # The server stays within a limit that it knows, so it is told a wrong one.
+        # The server stays within its memory limit, so the test configures a limit that is too high.
         _change(cluster, resources={"limits": {"memory": "16Mi"}}, pods={"env": [{"name": "ETCD_FAIRLEAD_MEMORY_LIMIT", "value": "1GiB"}]})
 
         def killed() -> bool:

@@ -9,12 +9,12 @@ from kube import Namespace, is_true
 from lab import namespace, tell, under_load
 from members import CallError, Json, wait_for
 
-# The test's name server answers for it with the records of the Services; see addons.yaml.
+# The test's DNS server serves the Services' records in this zone too; see addons.yaml.
 ZONE = "example.test"
 
 
 def bootstrap() -> None:
-    """By SRV records of Kubernetes and of another zone, in an embedded registry, and in that of a cluster that is there."""
+    """Clusters bootstrap from SRV records in two zones, from an embedded registry, and from a registry in an existing cluster."""
     with namespace("registry") as here:
         registry: Json = {"endpoints": [Cluster(here, 1).endpoint()]}
         _forms("names", {"mode": "DNSSRV"})
@@ -33,7 +33,7 @@ def _forms(name: str, mode: Json) -> None:
 
 
 def discovery() -> None:
-    """At the URLs of `fairlead discovery` and of a cluster's v2 keys; what the status says of URLs that cannot serve."""
+    """Clusters bootstrap from URLs of `fairlead discovery` and of a cluster's v2 keys. The status explains unusable URLs."""
     with namespace("service") as here:
         service = _discovery_service(here)
         url = _http("GET", f"{service}/new?size=3")
@@ -63,7 +63,7 @@ def _http(method: str, url: str, form: str = "") -> str:
 
 
 def _discovery_service(here: Namespace) -> str:
-    """A pod of `fairlead discovery`; the URL of its Service."""
+    """Starts a pod with `fairlead discovery` and returns the URL of its Service."""
     container = {"name": "fairlead", "image": "localhost/fairlead:dev", "imagePullPolicy": "Never",
                  "args": ["discovery", "--data-dir=/var/lib/fairlead/data", "--listen-client-urls=http://0.0.0.0:2379",
                           "--advertise-client-urls=http://localhost:2379", "--listen-peer-urls=http://0.0.0.0:2380"],
@@ -82,7 +82,7 @@ def _discovery_service(here: Namespace) -> str:
 
 
 def _met_at(cluster: Cluster, url: str) -> None:
-    """A member that first runs after the others have formed the cluster makes its ID from --initial-cluster-token=URL."""
+    """Checks registrations and member IDs. A member that starts late derives its ID from --initial-cluster-token=URL."""
     registered = _http("GET", url)
     for member_id, name in cluster.voters().items():
         peer = f"http://{name}.{cluster.name}-peer.{cluster.namespace.name}.svc:2380"
@@ -108,7 +108,7 @@ def _says(cluster: Cluster, reason: str, stalled: bool) -> None:
 
 
 def _bad_urls(here: Namespace, service: str, used: str) -> None:
-    """One cluster is given one after the other. The last one is in the v2 keys of a cluster, and gets its size later."""
+    """Gives one cluster several unusable URLs in turn. The last becomes usable when its size key is set."""
     try:
         _begin(here, _by(url=f"{service}/new?size=3"))
     except CallError as error:

@@ -1,4 +1,4 @@
-"""What only the owner of the machines can do: a node loses its power, a container gets a signal, a disk is emptied."""
+"""Injects faults on the nodes: powers them off, sends signals to containers and empties volumes."""
 
 import os
 import pathlib
@@ -17,12 +17,12 @@ def all_nodes() -> list[str]:
 
 
 def power(node: str, how: str) -> None:
-    """off, cut or on, as in `./dev e2e kube node`."""
+    """`how` is off, cut or on, as in `./dev e2e kube node`."""
     subprocess.run([ROOT / "e2e/kube/node_power.sh", node, how], check=True, stdout=subprocess.DEVNULL)
 
 
 def signal(pod: Json, name: str) -> None:
-    """To the server's process, which its container names: no other process can be meant."""
+    """Sends a signal to the server's process. It is addressed by container ID, so no other process can receive it."""
     status = next(one for one in pod["status"]["containerStatuses"] if one["name"] == "fairlead")
     container = status["containerID"].removeprefix("containerd://")
     socket = STATE / pod["spec"]["nodeName"] / "containerd.sock"
@@ -30,7 +30,7 @@ def signal(pod: Json, name: str) -> None:
 
 
 def folder_of(namespace: Namespace, claim: str) -> pathlib.Path:
-    """Where the content of a volume is on this machine."""
+    """Returns the volume's directory on this machine."""
     volume = namespace.get("pv", namespace.get("pvc", claim)["spec"]["volumeName"])
     source = volume["spec"]
     if "local" in source:
@@ -39,7 +39,7 @@ def folder_of(namespace: Namespace, claim: str) -> pathlib.Path:
 
 
 def empty(namespace: Namespace, claim: str) -> int:
-    """Deletes the content of a volume; the number of bytes that were there."""
+    """Deletes the content of a volume and returns the number of bytes deleted."""
     folder = folder_of(namespace, claim)
     assert folder.is_relative_to(STATE), folder
     size = sum(path.lstat().st_size for path in folder.rglob("*") if path.is_file())
@@ -53,4 +53,3 @@ def empty(namespace: Namespace, claim: str) -> int:
 
 def node_of(pod: Json) -> str:
     return str(pod["spec"]["nodeName"])
-

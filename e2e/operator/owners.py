@@ -1,4 +1,4 @@
-"""What people do to a cluster's objects, and what must not happen to its data because of it."""
+"""Users edit and delete a cluster's objects, request operations and upgrade the operator. The data must survive."""
 
 import os
 import pathlib
@@ -16,7 +16,7 @@ from nodes import ROOT
 
 
 def budget() -> None:
-    """Somebody edits the PodDisruptionBudget; then a pod is deleted."""
+    """A user edits the PodDisruptionBudget; then a pod is deleted."""
     with under_load("budget") as (cluster, traffic):
         (name,) = (name_of(one) for one in cluster.namespace.all("pdb", f"{CLUSTER}={cluster.name}"))
         cluster.namespace.patch("pdb", name, {"spec": {"minAvailable": None, "maxUnavailable": 1}})
@@ -26,7 +26,7 @@ def budget() -> None:
         def right() -> bool:
             spec = cluster.namespace.get("pdb", name)["spec"]
             return spec.get("minAvailable") == 2 and "maxUnavailable" not in spec
-        cluster.wait_until("the budget to be set right", right)
+        cluster.wait_until("the budget to be restored", right)
         cluster.healthy(3)
         traffic.finish()
 
@@ -45,19 +45,19 @@ def orphan() -> None:
         begin = time.monotonic()
         cluster.namespace("delete", "flc", cluster.name, "--cascade=orphan", "--timeout=60s")
         tell(f"delete --cascade=orphan: the object is gone after {time.monotonic() - begin:.1f} s")
-        time.sleep(30)  # Kubernetes deletes in the background what it takes for garbage
-        assert uids(cluster.pods()) == pods, "pods went with it"
-        assert uids(cluster.claims()) == claims, "volumes went with it"
-        assert whole_history(cluster.endpoint()) == history, "the data is not what it was"
+        time.sleep(30)  # garbage collection runs in the background
+        assert uids(cluster.pods()) == pods, "pods were deleted"
+        assert uids(cluster.claims()) == claims, "volumes were deleted"
+        assert whole_history(cluster.endpoint()) == history, "the data has changed"
 
 
 def operations() -> None:
-    """FairleadOperations: another leader, and another member in the old leader's place."""
+    """FairleadOperations move leadership and then replace the leader."""
     with under_load("operations") as (cluster, traffic):
         before = cluster.leader()
         target = next(name for name in sorted(cluster.pods()) if name != before)
         ask(cluster, {"moveLeader": {"to": target}})
-        assert cluster.leader() == target, "the operation is complete, and somebody else leads"
+        assert cluster.leader() == target, "the operation is complete, but the target is not the leader"
         tell(f"moveLeader: writes paused {traffic.gap()}")
         ask(cluster, {"replaceMember": {"name": target}})
         cluster.healthy(3)
@@ -68,7 +68,7 @@ def operations() -> None:
 
 
 def ask(cluster: Cluster, task: Json) -> None:
-    """A FairleadOperation, until it is complete."""
+    """Creates a FairleadOperation and waits until it is complete."""
     name, begin = next(iter(task)).lower(), time.monotonic()
     cluster.namespace.create({"apiVersion": "fairlead.io/v1alpha1", "kind": "FairleadOperation", "metadata": {"name": name},
                               "spec": {"clusterRef": {"name": cluster.name}, "ttlSecondsAfterFinished": 30, **task}})
@@ -77,7 +77,7 @@ def ask(cluster: Cluster, task: Json) -> None:
 
 
 def kinds() -> None:
-    """What the definitions of our kinds accept and refuse, on the real API server; the simulated one is asked the same."""
+    """Runs the CRD contract tests, which also cover the simulated API server, against the real one."""
     run = subprocess.run([ROOT / "build/tests/crd_contract_test", "--gtest_filter=*/Real"], cwd=ROOT, check=False,
                          capture_output=True, text=True, env={**os.environ, "FAIRLEAD_KUBECONFIG": os.environ["KUBECONFIG"]})
     assert run.returncode == 0 and "SKIPPED" not in run.stdout, run.stdout[-4000:]
@@ -91,17 +91,17 @@ def _refused(cluster: Cluster) -> None:
         tell(f"spec.deletionProtection: {error}")
     else:
         raise AssertionError("a cluster with spec.deletionProtection was deleted")
-    assert "deletionTimestamp" not in cluster.body()["metadata"], "refused, and deleted all the same"
+    assert "deletionTimestamp" not in cluster.body()["metadata"], "the deletion was rejected but has started"
 
 
 def _delete_all(cluster: Cluster) -> None:
-    """Pods and services are in `all`, and come back. What holds data is not."""
+    """`all` covers pods and Services, which are recreated. It must not cover objects that hold data."""
     before, claims = uid_of(cluster.body()), uids(cluster.claims())
     cluster.namespace("delete", "all", "--all")
     after = cluster.body()
     assert uid_of(after) == before and "deletionTimestamp" not in after["metadata"], "kubectl delete all --all deletes clusters"
     tell(f"kubectl delete all --all: healthy again after {cluster.healthy(3):.0f} s")
-    assert uids(cluster.claims()) == claims, "volumes went with it"
+    assert uids(cluster.claims()) == claims, "volumes were deleted"
 
 
 def release() -> None:
@@ -126,7 +126,7 @@ def _take_over(commit: str, manifests: pathlib.Path) -> None:
             pods, generation = uids(cluster.pods()), cluster.body()["metadata"]["generation"]
             install(ROOT / "manifests")
             cluster.healthy(3)
-            time.sleep(30)  # a planner that wants other pods would begin by now
+            time.sleep(30)  # a rolling update would have started by now
             cluster.healthy(3)
             assert uids(cluster.pods()) == pods, "a change of the operator replaced pods"
             assert not any(one["restartCount"] for pod in cluster.pods().values() for one in pod["status"]["containerStatuses"])
@@ -141,8 +141,7 @@ def _take_over(commit: str, manifests: pathlib.Path) -> None:
             for replicas in (5, 3):
                 cluster.scale(replicas)
                 tell(f"to {replicas}: healthy after {cluster.healthy(replicas):.0f} s; writes paused {traffic.gap()}")
-            assert cluster.body()["metadata"]["generation"] == generation + 2, "somebody else changed the spec"
+            assert cluster.body()["metadata"]["generation"] == generation + 2, "the spec was changed unexpectedly"
             traffic.finish()
     finally:
         install(ROOT / "manifests")
-

@@ -18,7 +18,7 @@ USER = 1000680000
 
 def podsettings() -> None:
     with bucket() as s3, namespace("podsettings") as here:
-        # Host-path volumes ignore fsGroup, so an init container hands them over. The quota applies to it too.
+        # Host-path volumes ignore fsGroup, so an init container changes their owner. The quota applies to it too.
         here("label", "namespace", here.name, "--overwrite", f"{ENFORCE}=privileged")
         here("create", "serviceaccount", "own")
         here("create", "quota", "memory", "--hard=limits.memory=8Gi")

@@ -1,4 +1,4 @@
-"""What the operator asked the API server for, as its audit log has it, compared with what our roles allow."""
+"""Compares the operator's requests in the audit log with the permissions of its RBAC roles."""
 
 import json
 import pathlib
@@ -8,20 +8,20 @@ from typing import Any, NamedTuple
 Json = dict[str, Any]
 
 OPERATOR = "fairlead-system"  # the operator's own namespace
-CLUSTERS = "clusters"  # stands for all others
-CLUSTER_WIDE = ("nodes", "persistentvolumes")  # an operator for one namespace does without them
+CLUSTERS = "clusters"  # represents every other namespace
+CLUSTER_WIDE = ("nodes", "persistentvolumes")  # a single-namespace operator does not need these
 
-# Permissions that no scenario uses, or not in each run, and what they are for.
+# These permissions are needed, but are not used in every run.
 UNREACHED = {
-    "create coordination.k8s.io/leases": "the first operator of an install does it, and a later one is looked at",
-    "get events": "an operator that starts anew looks for the event that it is about to repeat",
-    "update fairlead.io/fairleadclusters/finalizers": "an admission plugin asks for it, which is off by default",
-    "update fairlead.io/fairleadmembers/finalizers": "an admission plugin asks for it, which is off by default",
+    "create coordination.k8s.io/leases": "only the first operator pod creates the Lease, and the test checks a later one",
+    "get events": "a restarted operator looks up the Event that it is about to repeat",
+    "update fairlead.io/fairleadclusters/finalizers": "required by an admission plugin that is off by default",
+    "update fairlead.io/fairleadmembers/finalizers": "required by an admission plugin that is off by default",
 }
 
 
 class Permission(NamedTuple):
-    """A call, or what a role allows: there an empty name or namespace stands for all."""
+    """A request or an RBAC rule. In a rule, an empty name or namespace matches any."""
 
     verb: str
     resource: str  # with group and subresource: fairlead.io/fairleadclusters/status
@@ -36,7 +36,7 @@ class Permission(NamedTuple):
 
 
 def granted(objects: Iterable[Json]) -> set[Permission]:
-    """The rules of all roles among these objects, except those for users."""
+    """Returns the rules of all roles among these objects, except the aggregated roles for users."""
     return {Permission(verb, f"{group}/{resource}".lstrip("/"), name, body["metadata"].get("namespace", ""))
             for body in objects if body["kind"] in ("ClusterRole", "Role")
             if not any("/aggregate-to-" in label for label in body["metadata"].get("labels", {})) for rule in body["rules"]
@@ -45,37 +45,37 @@ def granted(objects: Iterable[Json]) -> set[Permission]:
 
 
 def events(folder: pathlib.Path, pods: str) -> Iterator[Json]:
-    """Calls of the pods whose names begin so, from the audit log and what was rotated out of it."""
+    """Yields the audit events of pods whose names start with `pods`, including those in rotated logs."""
     for path in sorted(folder.glob("audit*.log")):
         with path.open() as lines:
-            for event in (json.loads(line) for line in lines if line.endswith("\n")):  # the last one may be under way
+            for event in (json.loads(line) for line in lines if line.endswith("\n")):  # the last line may be incomplete
                 if event["user"]["extra"]["authentication.kubernetes.io/pod-name"][0].startswith(pods):
                     yield event
 
 
 def calls(event: Json, names: set[str]) -> Iterator[Permission]:
-    """What a role must allow for it. Only names that some role has are told apart."""
+    """Yields the permissions that the request needs. Object names are kept only if some role lists them."""
     if "objectRef" not in event:
         return  # such as /version, which everybody may read
     ref, verb = event["objectRef"], event["verb"]
     resource = "/".join(ref[key] for key in ("apiGroup", "resource", "subresource") if key in ref)
     namespace = OPERATOR if ref.get("namespace") == OPERATOR else CLUSTERS
-    # Kubernetes does not know the name yet when it decides on a creation.
+    # RBAC cannot restrict `create` by name.
     name = ref["name"] if verb != "create" and ref.get("name") in names else ""
     yield Permission(verb, resource, name, namespace)
-    if verb == "patch" and event.get("responseStatus", {}).get("code") == 201:  # applied, and was not there
+    if verb == "patch" and event.get("responseStatus", {}).get("code") == 201:  # server-side apply created the object
         yield Permission("create", resource, "", namespace)
 
 
 def refusal(event: Json) -> str:
-    """What the API server said if the operator may not do that. A quota, Pod Security and others use the same code, but other words."""
+    """Returns the message of an RBAC denial, or ''. Quotas and Pod Security also return 403, but with other messages."""
     status = event.get("responseStatus", {})
     return str(status["message"]) if status.get("code") == 403 and " cannot " in status["message"] else ""
 
 
 def faults(audit: Iterable[Json], everywhere: set[Permission], restricted: set[Permission], whole: bool) -> list[str]:
-    """`restricted`: the roles of an operator for the namespace CLUSTERS alone. `whole`: all scenarios ran, and should have used every
-    permission."""
+    """Returns the mismatches between requests and roles. `restricted` holds the roles of an operator that watches only CLUSTERS.
+    `full_run` means that all scenarios ran, so every permission must have been used."""
     names = {one.name for one in everywhere} - {""}
     used: set[Permission] = set()
     found: set[str] = set()

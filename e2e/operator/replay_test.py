@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The comparison of roles with calls finds each kind of difference, and none where there is none."""
+"""Unit tests for the comparison of RBAC roles with the audit log."""
 import json
 import pathlib
 import tempfile

@@ -1,4 +1,4 @@
-"""TLS and authentication are switched on and off while clients work, and the cluster gets another authority."""
+"""TLS and authentication are enabled and disabled under load, and the CA is rotated."""
 
 import base64
 import contextlib
@@ -15,20 +15,20 @@ from members import CallError, Json, call
 from sizes import operator_dies
 from traffic import Traffic
 
-OVERLAP = "60s"  # a kubelet has read a Secret again by then
+OVERLAP = "60s"  # long enough for the kubelet to refresh a mounted Secret
 QUIET = 5.0  # seconds before the rotation
 PASSWORD = "correct horse"
 OUTSIDE_NAME = "db.example.test"
 
 
 def tls() -> None:
-    """From http to https with clients of both; another authority; root's password; https alone; and back to http."""
+    """Enables TLS beside HTTP, rotates the CA, enables and disables authentication, and returns to HTTP."""
     seed = random.randrange(1000)
     tell(f"seed {seed}")
     with under_load("tls") as (cluster, traffic), operator_dies(random.Random(seed)):
         _tls(cluster, {"mode": "Auto", "allowHTTP": True, "overlap": OVERLAP})
         tell(f"https and http: healthy after {cluster.healthy(3):.0f} s; writes by http paused {traffic.gap()}")
-        # The certificate carries names from outside, without a restart.
+        # External names are added to the certificate without a restart.
         service = cluster.namespace.get("service", f"{cluster.name}-client")["spec"]["clusterIP"]
         _tls(cluster, {"names": [OUTSIDE_NAME]})
         cluster.wait_until("the certificate to have its new name", lambda: _is_for(cluster, OUTSIDE_NAME))
@@ -50,19 +50,19 @@ def _tls(cluster: Cluster, change: Json | None) -> None:
 
 
 def _is_for(cluster: Cluster, name: str) -> bool:
-    """The certificate that members show."""
+    """Returns whether the members' certificate is valid for this host name."""
     pem = base64.b64decode(cluster.namespace.get("secret", f"{cluster.name}-members")["data"]["tls.crt"])
     said = subprocess.run(["openssl", "x509", "-noout", "-checkhost", name], input=pem, capture_output=True, check=True).stdout
     return b"does match" in said
 
 
 def _etcdctl(cluster: Cluster, *words: str) -> str:
-    """In a member's container, without any flag for certificates or users."""
+    """Runs etcdctl in a member's container, without flags for certificates or users."""
     return cluster.namespace("exec", next(iter(cluster.pods())), "--", "etcdctl", *words)
 
 
 def etcdctl_outside(address: str, folder: pathlib.Path) -> bool:
-    """A client elsewhere, with what the Secret for clients has."""
+    """Returns whether a client outside Kubernetes can read with the files of the client Secret."""
     certificates = [f"--{flag}={folder / file}" for flag, file in (("cacert", "ca.crt"), ("cert", "tls.crt"), ("key", "tls.key"))]
     with contextlib.suppress(CallError):
         return _run("etcdctl", f"--endpoints=https://{address}:2379", *certificates, "get", "x") == ""
@@ -78,7 +78,7 @@ def _run(*command: str) -> str:
 
 @contextlib.contextmanager
 def mounted(cluster: Cluster, secret: str) -> Iterator[pathlib.Path]:
-    """A Secret as files that follow it, as in a pod that mounts it."""
+    """Keeps a directory in sync with a Secret, as a volume mount does."""
     folder, over = LOGS / cluster.namespace.name.removeprefix("e2e-") / "mounted", threading.Event()
     folder.mkdir(parents=True)
 
@@ -104,19 +104,19 @@ def mounted(cluster: Cluster, secret: str) -> Iterator[pathlib.Path]:
 
 
 def _rotates(cluster: Cluster, secured: Traffic) -> None:
-    """Another authority, while a client with certificates writes."""
+    """Rotates the CA while a TLS client writes."""
     name, pods = "rotate", uids(cluster.pods())
     old, quiet = cluster.namespace.get("secret", f"{cluster.name}-client")["data"]["ca.crt"], secured.slowest(QUIET)
     secured.gap()
     cluster.namespace.create({"apiVersion": "fairlead.io/v1alpha1", "kind": "FairleadOperation", "metadata": {"name": name},
                               "spec": {"clusterRef": {"name": cluster.name}, "rotateCertificates": {}}})
     cluster.namespace("wait", "--for=condition=Complete", f"flo/{name}", "--timeout=600s")
-    assert cluster.namespace.get("secret", f"{cluster.name}-client")["data"]["ca.crt"] != old, "the authority is the old one"
+    assert cluster.namespace.get("secret", f"{cluster.name}-client")["data"]["ca.crt"] != old, "the CA has not changed"
     cluster.healthy(3)
     assert uids(cluster.pods()) == pods, "pods were replaced for certificates"
-    tell(f"another authority: 99 % of the writes by https took at most {secured.slowest():.0f} ms, before it {quiet:.0f} ms; "
+    tell(f"CA rotation: 99 % of the writes by https took at most {secured.slowest():.0f} ms, before it {quiet:.0f} ms; "
          f"they paused {secured.gap()}")
-    # New connections only know the new authority.
+    # New connections trust only the new CA.
     cluster.delete_pod(cluster.leader())
     cluster.healthy(3)
     tell(f"then the leader's pod deleted: {secured.gap()}")
@@ -145,7 +145,7 @@ def _asks_for_passwords(cluster: Cluster) -> None:
 
 
 def _ends(cluster: Cluster, traffic: Traffic) -> None:
-    """Back to http, which the first writer has spoken all the time."""
+    """Returns to plain HTTP, which the first writer has used throughout."""
     _tls(cluster, None)
     tell(f"http alone: healthy after {cluster.healthy(3):.0f} s; writes by http paused {traffic.gap()}")
     cluster.wait_until("the Secrets to go", lambda: not any(

@@ -14,11 +14,11 @@ from members import CallError, Json, wait_for
 from nodes import node_of
 from traffic import Traffic
 
-QUIET = 5.0  # seconds before a change, to compare with
+QUIET = 5.0  # seconds of baseline latency before a change
 
 
 def scale() -> None:
-    """To 5, 3, 1 and 3 members, one change reversed half-way; then hibernation: no member at all, and the data is there again."""
+    """Scales to 5, 3, 1 and 3 members and reverses one change halfway. Then the cluster hibernates and resumes with its data."""
     with under_load("scale") as (cluster, traffic):
         _there_and_back(cluster, traffic)
         before = cluster.claims().keys()
@@ -32,7 +32,7 @@ def scale() -> None:
 
 
 def rolling() -> None:
-    """Every pod is replaced, because the members get other resources; then a request that no node can grant, and its correction."""
+    """A change of resources replaces every pod. Then an unschedulable request is made and corrected."""
     with under_load("rolling") as (cluster, traffic):
         before = uids(cluster.pods())
         time.sleep(QUIET)
@@ -70,7 +70,7 @@ def operator() -> None:
 
 
 def many() -> None:
-    """A hundred clusters of one member: what the operator needs for them, while they form and when they are idle."""
+    """Measures the operator's memory and API requests with 100 single-member clusters."""
     count, begin = 100, time.monotonic()
     with namespace("many") as here:
         for i in range(count):
@@ -88,14 +88,14 @@ def many() -> None:
 
 
 def _operator_mib() -> float:
-    """Working set, as kubelet counts it."""
+    """Returns the operator's working set, as reported by the kubelet."""
     pod = operator_pod()
     stats = json.loads(kubectl("get", "--raw", f"/api/v1/nodes/{node_of(pod)}/proxy/stats/summary"))["pods"]
     return float(next(one["memory"]["workingSetBytes"] for one in stats if one["podRef"]["name"] == name_of(pod))) / (1 << 20)
 
 
 def _requests() -> int:
-    """All about our kinds that are no watch: only the operator makes them when nobody else asks."""
+    """Counts the requests for fairlead.io resources, except watches. While the test sleeps, only the operator sends them."""
     lines = kubectl("get", "--raw", "/metrics").splitlines()
     ours = (line for line in lines if line.startswith("apiserver_request_total{") and 'group="fairlead.io"' in line
             and 'verb="WATCH"' not in line)
@@ -123,7 +123,7 @@ def _to(cluster: Cluster, traffic: Traffic, replicas: int, by_command: bool = Fa
 
 @contextlib.contextmanager
 def operator_dies(chance: random.Random) -> Iterator[None]:
-    """Its pod is deleted again and again, with and without time to end in order, soon after it has begun to lead."""
+    """Repeatedly deletes the operator's pod, gracefully or by force, soon after it has acquired the Lease."""
     over, times = threading.Event(), 0
 
     def kill() -> None:

@@ -1,4 +1,4 @@
-"""The whole life of a cluster in a namespace with strict policies, driven only by manifests that are applied again and again."""
+"""A cluster's complete life cycle in a namespace with strict policies, driven only by repeatedly applied manifests."""
 
 import contextlib
 import json

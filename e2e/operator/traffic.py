@@ -1,4 +1,4 @@
-"""Clients of a cluster while things happen to it: a writer and a watcher (e2e/writer), and the check of what they were told."""
+"""Runs a writer and a watcher (e2e/writer) against a cluster, and checks their results against its history."""
 
 import itertools
 import json
@@ -13,19 +13,19 @@ from load import whole_history
 from members import wait_for
 
 WRITER = os.environ.get("FAIRLEAD_WRITER", "")
-WORKERS, INTERVAL = 4, "20ms"  # some 200 writes a second: gaps are seen, and the machine is left to the cluster
+WORKERS, INTERVAL = 4, "20ms"  # about 200 writes per second: enough to detect gaps without loading the machine
 
 
 class Traffic:
     def __init__(self, endpoint: str, folder: pathlib.Path, *flags: str, plain: str = "") -> None:
-        """The flags are the writer's own, such as those for TLS. `plain`: where the history is read, if the endpoint needs them."""
+        """`flags` are passed to the writer. If `endpoint` needs TLS, `plain` is an HTTP endpoint for reading the history."""
         self.endpoint, self.folder, self._flags, self._plain = endpoint, folder, flags, plain or endpoint
         folder.mkdir(parents=True, exist_ok=True)
         self._writer = self._start("run", "writes", "--workers", str(WORKERS), "--interval", INTERVAL)
         self._watcher = self._start("watch", "events")
         self.goes_on()
-        self._mark = time.time()  # gaps before it have been told
-        self.errors: list[str] = []  # of writes, when it is finished; without those that took too long
+        self._mark = time.time()  # earlier gaps have been reported
+        self.errors: list[str] = []  # write errors other than timeouts; set by finish()
 
     def _start(self, verb: str, log: str, *flags: str) -> subprocess.Popen[bytes]:
         with (self.folder / f"{log}.log").open("wb") as said:
@@ -33,7 +33,7 @@ class Traffic:
                                     stdout=said, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL)
 
     def writes(self) -> list[Write]:
-        """What was acknowledged; a last line that is being written does not count yet."""
+        """Returns the acknowledged writes. An incomplete last line is ignored."""
         writes = []
         for line in (self.folder / "writes").read_text().rpartition("\n")[0].splitlines():
             end, revision, key, begin = line.split()
@@ -54,16 +54,16 @@ class Traffic:
         return path.read_bytes().count(b"\n") if path.exists() else 0
 
     def goes_on(self, writes: int = 100) -> None:
-        """Waits for so many more acknowledged writes."""
+        """Waits until this many more writes have been acknowledged."""
         assert self._writer.poll() is None and self._watcher.poll() is None, self.said()
         before = self.acknowledged()
-        wait_for("writes to go on", lambda: self.acknowledged() >= before + writes)
+        wait_for("more writes", lambda: self.acknowledged() >= before + writes)
 
     def said(self) -> str:
         return "\n".join(path.read_text()[-2000:] for path in sorted(self.folder.glob("*.log")))
 
     def slowest(self, seconds: float = 0) -> float:
-        """The time in ms that 99 of 100 writes were faster than: those of the last so many seconds, or since the last gap()."""
+        """Returns the 99th percentile of write latency in ms, over the last `seconds` or since the last gap()."""
         since = time.time() - seconds if seconds else self._mark
         took = sorted(write.end - write.begin for write in self.writes() if write.end > since)
         assert len(took) > 100, "too few writes for a percentile"
@@ -71,14 +71,14 @@ class Traffic:
 
     def gap(self) -> str:
         """The longest time without an acknowledged write since the last call."""
-        now = time.time()  # reading takes its time on a busy machine
+        now = time.time()  # taken first, because reading the log can be slow
         ends = sorted(write.end for write in self.writes())
         times = [self._mark, *(end for end in ends if self._mark < end < now), now]
         self._mark = times[-1]
         return f"{max(later - earlier for earlier, later in itertools.pairwise(times)):.2f} s"
 
     def finish(self) -> list[Event]:
-        """Ends both, the watcher when it has seen everything. The whole history, checked."""
+        """Stops the writer, waits for the watcher to catch up, checks both, and returns the complete history."""
         self.goes_on()
         self._end(self._writer)
         history = whole_history(self._plain)
@@ -87,7 +87,7 @@ class Traffic:
         self._end(self._watcher)
         record = Record()
         record.writes = self.writes()
-        # Somebody else may go on writing.
+        # Another client may still be writing.
         record.watches = {"watcher": [event for event in self._events() if event.revision <= last]}
         figures = dict(line.split() for line in (self.folder / "writes.log").read_text().splitlines() if len(line.split()) == 2)
         self.errors = [line for line in (self.folder / "writes.log").read_text().splitlines()

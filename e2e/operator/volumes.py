@@ -1,4 +1,4 @@
-"""Members move to other volumes and nodes; and the operator takes over a cluster that runs already."""
+"""Members move to other volumes and nodes, and the operator takes over a running cluster."""
 
 
 from cluster import Cluster
@@ -12,7 +12,7 @@ GIB = 1 << 30
 
 
 def storage() -> None:
-    """Volumes grow, first of a class that cannot enlarge them, then of one that can; then they shrink."""
+    """Volumes grow, first without and then with volume expansion. Then they shrink."""
     with under_load("storage") as (cluster, traffic):
         _replaces(cluster, traffic, "2 GiB, by other volumes", {"storage": {"size": "2Gi"}})
         try:
@@ -20,10 +20,10 @@ def storage() -> None:
             before = cluster.claims().keys()
             _spec(cluster, {"storage": {"size": "3Gi"}})
             cluster.wait_until("larger claims", lambda: _sizes(cluster) == {"3Gi"})
-            for name in cluster.claims():  # what the driver of such a class would do
+            for name in cluster.claims():  # simulates the CSI driver
                 cluster.namespace("patch", "pvc", name, "--subresource=status", "--type=merge",
                                   "-p", '{"status": {"capacity": {"storage": "3Gi"}}}')
-            # While volumes grow the cluster is healthy, with the quota of before.
+            # While volumes grow, the cluster stays healthy with its previous quota.
             cluster.wait_until("the new size to be accepted", lambda: cluster.condition("SpecAccepted")["status"] == "True")
             tell(f"3 GiB, in place: healthy after {cluster.healthy(3):.0f} s; writes paused {traffic.gap()}")
             assert cluster.claims().keys() == before, "a volume that can grow is not replaced"
@@ -37,7 +37,7 @@ def storage() -> None:
 
 
 def placement() -> None:
-    """Members move to another storage class, whose volumes are on one node each; then one of these nodes is not to be used any more."""
+    """Members move to a storage class with local volumes. Then node affinity excludes one of their nodes."""
     with under_load("placement") as (cluster, traffic):
         _replaces(cluster, traffic, "another class", {"storage": {"storageClassName": "local"}})
         node = node_of(cluster.pods()[cluster.leader()])
@@ -47,14 +47,14 @@ def placement() -> None:
         cluster.crowded = True
         _spec(cluster, {"scheduling": {"affinity": affinity}})
         cluster.wait_until("the node's members to go", lambda: not there & cluster.pods().keys())  # four voters last too briefly to be seen
-        tell(f"{node} is not to be used: healthy after {cluster.healthy(3):.0f} s; writes paused {traffic.gap()}")
-        assert node not in {node_of(pod) for pod in cluster.pods().values()}, "a member is where none may be"
+        tell(f"{node} is excluded: healthy after {cluster.healthy(3):.0f} s; writes paused {traffic.gap()}")
+        assert node not in {node_of(pod) for pod in cluster.pods().values()}, "a member is on the excluded node"
         assert not there & cluster.pods().keys(), "its volume cannot have moved with it"
         traffic.finish()
 
 
 def takeover() -> None:
-    """A cluster of a StatefulSet becomes one of the operator's, while clients of both use one Service."""
+    """The operator takes over a StatefulSet's cluster, while clients use one Service for old and new members."""
     with namespace("takeover") as here:
         endpoint = _run_by_hand(here)
         traffic = Traffic(endpoint, LOGS / "takeover")
@@ -75,7 +75,7 @@ def _spec(cluster: Cluster, change: Json) -> None:
 
 
 def _replaces(cluster: Cluster, traffic: Traffic, what: str, change: Json) -> None:
-    """Every member makes room for another one, and there are never fewer than three."""
+    """Applies the change and waits until every member has been replaced."""
     before = cluster.claims().keys()
     _spec(cluster, change)
     cluster.wait_until("new members", lambda: not before & cluster.claims().keys())
@@ -94,7 +94,7 @@ def _has_quota(cluster: Cluster, size: int) -> None:
 
 
 def _run_by_hand(here: Namespace) -> str:
-    """Three members without an operator. The endpoint of a Service for whoever is ready, theirs and later the operator's."""
+    """Starts three members in a StatefulSet. Returns the URL of a Service that also selects the operator's future members."""
     name, labels = f"old.{here.name}.svc", {"app.kubernetes.io/name": "fairlead"}
     peers = ",".join(f"old-{i}=http://old-{i}.{name}:2380" for i in range(3))
     ports = [{"name": "client", "port": 2379}, {"name": "peer", "port": 2380}]

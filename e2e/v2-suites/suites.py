@@ -20,7 +20,7 @@ OURS = "Fairlead"
 OUTCOME = re.compile(r"^--- (PASS|FAIL|SKIP): (\S+)", re.MULTILINE)
 EXCEPTION = re.compile(r"^\| ([\w.-]+) \| (`[^|]+`) \| ([^|]+) \| [^|]+ \|$", re.MULTILINE)
 UNIT_SECONDS_MAX = 400
-# Debian's own, which has the packages' modules.
+# Only Debian's Python has the modules of Debian's packages.
 UNITTEST = ["/usr/bin/python3", "-B", str(HERE / "run_unittest.py")]
 PYTHON_ETCD = ["etcd.tests.integration.test_simple", "etcd.tests.integration.test_ssl", "etcd.tests.test_auth"]
 # The references of each suite.

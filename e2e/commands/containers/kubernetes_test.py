@@ -30,7 +30,7 @@ EXTENSIVE = {"grpc_server_handling_seconds_bucket"}  # only with --metrics exten
 
 
 def sh(line):
-    """Runs the line in the checkout, and returns its output."""
+    """Runs a command line in the checkout and returns its output."""
     print(f"$ {line}", flush=True)
     run = subprocess.run(["bash", "-c", line], cwd=ROOT, capture_output=True, text=True, check=False)
     print(run.stdout + run.stderr, end="", flush=True)
@@ -44,7 +44,7 @@ def enter(name):
 
 @contextlib.contextmanager
 def own_namespace(name):
-    """The lines within need no --namespace."""
+    """Creates a namespace and makes it kubectl's default within the block."""
     with namespace(name) as here:
         enter(here.name)
         try:
@@ -59,7 +59,7 @@ def install_operator():
 
 @contextlib.contextmanager
 def demo(name):
-    """A cluster of the chart. It also serves clients without a certificate, such as this test."""
+    """Installs a cluster from the chart. It also accepts plain HTTP, which the tests use."""
     if not OPERATOR.find("deployment", "fairlead-operator"):
         install_operator()
     with own_namespace(name) as here:
@@ -109,7 +109,7 @@ def works(here):
         } for one in leaders)
 
     try:
-        wait_for("the columns to say what the members say", as_the_members_say)
+        wait_for("the columns to match the members' status", as_the_members_say)
     finally:
         sh("kubectl get flc")
 
@@ -136,7 +136,7 @@ def delete_pod(cluster):
 
 
 def delete_volume(cluster):
-    """Kubernetes keeps a claim until its pod has ended."""
+    """Also deletes the pod, because Kubernetes keeps a claim while a pod uses it."""
     leader = cluster.leader()
     sh(f"kubectl delete pvc {cluster.claim_of(leader)} --wait=false")
     sh(f"kubectl delete pod {leader} --wait=false --ignore-not-found")
@@ -201,7 +201,7 @@ def etcds_metrics():
 
 
 def scrape(targets):
-    """Prometheus has each metric that etcd's alert rules and dashboard name, from each member."""
+    """Asserts that Prometheus gets every metric of etcd's alert rules and dashboard from every member."""
     wanted = etcds_metrics() - EXTENSIVE
     assert "etcd_server_has_leader" in wanted
     address = f"127.0.0.1:{free_ports(1)[0]}"
@@ -228,7 +228,7 @@ def scrape(targets):
 
 
 def without_quorum(cluster, targets):
-    """A member that is alone is alive, and neither ready nor healthy."""
+    """A member without a quorum is live, but neither ready nor healthy."""
     def status(path):
         try:
             with urllib.request.urlopen(f"http://{targets[alone]}/{path}", timeout=60) as reply:
@@ -240,11 +240,11 @@ def without_quorum(cluster, targets):
     for name in others:
         signal(cluster.pods()[name], "SIGSTOP")
     try:
-        wait_for("the probes to tell", lambda: [status(path) for path in ("livez", "readyz", "health")] == [200, 503, 503])
+        wait_for("the probes to report the lost quorum", lambda: [status(path) for path in ("livez", "readyz", "health")] == [200, 503, 503])
         tell(f"{alone} without a quorum: /livez 200, /readyz 503, /health 503")
     finally:
         for name in others:
-            with contextlib.suppress(subprocess.CalledProcessError):  # its liveness probe may have ended it
+            with contextlib.suppress(subprocess.CalledProcessError):  # its liveness probe may have restarted it
                 signal(cluster.pods()[name], "SIGCONT")
     cluster.healthy(3)
 
