@@ -99,8 +99,7 @@ def busy_loops() -> None:
 
 
 def set_affinity(member: Member, processors: set[int]) -> None:
-    assert member.process
-    for thread in os.listdir(f"/proc/{member.process.pid}/task"):
+    for thread in os.listdir(f"/proc/{member.pid}/task"):
         with contextlib.suppress(ProcessLookupError):
             os.sched_setaffinity(int(thread), processors)
 
@@ -108,17 +107,17 @@ def set_affinity(member: Member, processors: set[int]) -> None:
 def measure_p99(cluster: Cluster, follower: Member, save: Callable[[], None], apart: int | None) -> None:
     """`apart` is the CPU that is reserved for the follower and the backup."""
     leader, every = cluster.leader_endpoint(), os.sched_getaffinity(0)
-    theirs, ours = (every, every) if apart is None else ({apart}, every - {apart})
+    backup_cpus, other_cpus = (every, every) if apart is None else ({apart}, every - {apart})
     for member in cluster.members:
-        set_affinity(member, theirs if member is follower else ours)
+        set_affinity(member, backup_cpus if member is follower else other_cpus)
 
     def p99_ms(work: Callable[[], None]) -> float:
         def placed() -> None:
-            os.sched_setaffinity(0, theirs)  # applies to this thread and its children
+            os.sched_setaffinity(0, backup_cpus)  # applies to this thread and its children
             work()
         return p99_ms_during(leader, placed)
 
-    os.sched_setaffinity(0, ours)
+    os.sched_setaffinity(0, other_cpus)
     quiet, control, busy = p99_ms(lambda: time.sleep(3)), p99_ms(busy_loops), p99_ms(save)
     os.sched_setaffinity(0, every)
     where = "shared processors" if apart is None else f"backup on processor {apart}"
@@ -159,8 +158,8 @@ def measure_restore(work: Path) -> None:
     begin = time.monotonic()
     with cluster:
         print(f"restore {restore:.2f} s, then {time.monotonic() - begin:.2f} s until its member leads")
-    told = json.loads((work / "result").read_text())
-    print(f"{told['restored']['keys']} keys, snapshot {told['snapshot']['bytes'] >> 20} MiB, stored {told['object']['bytes'] >> 20} MiB")
+    result = json.loads((work / "result").read_text())
+    print(f"{result['restored']['keys']} keys, snapshot {result['snapshot']['bytes'] >> 20} MiB, stored {result['object']['bytes'] >> 20} MiB")
 
 
 def main() -> None:

@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import iterations
-from cluster import BenchError, Cluster, Member
+from cluster import BenchError, Cluster, Member, wait_for
 
 Figures = dict[str, float]
 
@@ -38,14 +38,6 @@ def post(member: Member, path: str, request: dict[str, Any]) -> Any:
 def header(member: Member) -> dict[str, str]:
     """Uses a linearizable read, so the member has caught up when this returns."""
     return post(member, "kv/range", {"key": ALL_KEYS["key"]})["header"]
-
-
-def wait_until(what: str, reached: Callable[[], bool]) -> None:
-    end = time.monotonic() + WAIT_SECONDS
-    while not reached():
-        if time.monotonic() > end:
-            raise BenchError(f"{what}: not within {WAIT_SECONDS} s")
-        time.sleep(0.1)
 
 
 def checkpoint(cluster: Cluster) -> None:
@@ -90,10 +82,10 @@ def gateway_watchers(member: Member) -> Iterator[None]:
     with contextlib.ExitStack() as stack:
         selector = stack.enter_context(selectors.DefaultSelector())
         for _ in range(GATEWAY_WATCHERS):
-            connection = stack.enter_context(socket.create_connection(("127.0.0.1", member.client_port)))
+            connection = stack.enter_context(socket.create_connection(("127.0.0.1", member.port)))
             connection.sendall(request)
             selector.register(connection, selectors.EVENT_READ, connection)
-        wait_until("the gateway's watchers", lambda: member.metric(WATCHERS) == GATEWAY_WATCHERS)
+        wait_for("the gateway's watchers", lambda: member.metric(WATCHERS) == GATEWAY_WATCHERS)
         reader = stack.enter_context(concurrent.futures.ThreadPoolExecutor()).submit(discard, selector)
         stack.callback(stop.set)
         yield
@@ -127,7 +119,7 @@ class Bounds:
             member = cluster.members[0]
             load = pool.submit(self.load, "watch-bursts", cluster, member.endpoint, "--watchers", watchers, "--streams", 1000,
                                "--in-flight", puts_at_once, "--value-bytes", 16, "--seconds", 3.5, "--warmup", 0)
-            wait_until("the watchers", lambda: load.done() or member.metric(WATCHERS) == watchers)
+            wait_for("the watchers", lambda: load.done() or member.metric(WATCHERS) == watchers)
             with iterations.longest([member]) as figures:
                 time.sleep(2)
             watching = member.metric(WATCHERS)
@@ -193,7 +185,7 @@ class Bounds:
                     self.load("fill", cluster, leader.endpoint, "--keys", 2000, "--value-bytes", 100_000, "--in-flight", 8)
                 finally:
                     os.kill(follower.pid, signal.SIGCONT)
-                wait_until("the follower's snapshot", lambda: follower.metric("fairlead_snapshots_installed_total") > installed)
+                wait_for("the follower's snapshot", lambda: follower.metric("fairlead_snapshots_installed_total") > installed)
         return figures
 
 

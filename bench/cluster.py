@@ -4,14 +4,12 @@ import os
 import pathlib
 import re
 import shutil
-import signal
 import subprocess
 import sys
-import time
-import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e/lib"))
-from ports import free_ports  # noqa: E402
+import harness  # noqa: E402
+from harness import free_ports  # noqa: E402
 
 STOP_SECONDS = 20
 READY_SECONDS = 60
@@ -34,72 +32,42 @@ def file_system_of(path):
     return best[1]
 
 
-class Member:
-    def __init__(self, name, program, directory, client_port, peer_port):
-        self.name, self.program, self.directory = name, program, pathlib.Path(directory)
-        self.client_port, self.peer_port = client_port, peer_port
-        self.endpoint = f"127.0.0.1:{client_port}"
-        self.process = None
+def wait_for(what, condition, seconds=READY_SECONDS):
+    """Reports a timeout as a BenchError, which the benchmarks handle."""
+    try:
+        return harness.wait_for(what, condition, seconds)
+    except AssertionError as error:
+        raise BenchError(error) from None
 
-    def start(self, cluster, extra_flags):
-        client, peer = f"http://{self.endpoint}", f"http://127.0.0.1:{self.peer_port}"
-        self.directory.mkdir(parents=True, exist_ok=True)
-        log = open(self.directory / "log", "ab")
-        self.started = time.monotonic_ns()
-        self.process = subprocess.Popen(
-            [self.program, "--name", self.name, "--data-dir", str(self.directory / "data"),
-             "--listen-client-urls", client, "--advertise-client-urls", client,
-             "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-             "--initial-cluster", cluster, "--initial-cluster-state", "new",
-             "--initial-cluster-token", "bench", "--log-level", "error", *extra_flags],
-            stdout=log, stderr=log, cwd=self.directory)
-        log.close()
 
-    def stop(self):
-        if not self.process or self.process.poll() is not None:
-            return
-        self.process.send_signal(signal.SIGTERM)
-        try:
-            self.process.wait(STOP_SECONDS)
-        except subprocess.TimeoutExpired:
-            self.process.kill()
-            self.process.wait()
+class Member(harness.Member):
+    def __init__(self, name, program, directory):
+        super().__init__(directory, name, program=program, cwd=directory)
+        self.directory, self.data, self.endpoint = directory, directory / "data", self.address
 
     def check_alive(self):
-        if self.process.poll() is not None:
-            tail = (self.directory / "log").read_text(errors="replace")[-2000:]
-            raise BenchError(f"{self.program} ({self.name}) ended with code {self.process.returncode}:\n{tail}")
+        if not self.running():
+            raise BenchError(f"{self.program} ({self.name}) exited with code {self.wait()}:\n{self.log()[-2000:]}")
 
     def memory(self):
         """Resident and anonymous bytes."""
-        text = pathlib.Path(f"/proc/{self.process.pid}/smaps_rollup").read_text()
+        text = pathlib.Path(f"/proc/{self.pid}/smaps_rollup").read_text()
         value = lambda field: int(re.search(rf"^{field}:\s+(\d+) kB", text, re.M).group(1)) * 1024
         return {"rss_bytes": value("Rss"), "anonymous_bytes": value("Anonymous")}
 
-    @property
-    def pid(self) -> int:
-        return self.process.pid
-
     def metric(self, name: str) -> float:
-        found = self.metrics([name])
+        found = self.counters([name])
         if name not in found:
             self.check_alive()
-            raise BenchError(f"{self.program} ({self.name}) does not tell {name}")
+            raise BenchError(f"{self.program} ({self.name}) does not report {name}")
         return found[name]
 
-    def metrics(self, names=FSYNC_METRICS):
+    def counters(self, names=FSYNC_METRICS):
         """Counters of interest from /metrics; absent ones are left out."""
         try:
-            with urllib.request.urlopen(f"http://{self.endpoint}/metrics", timeout=10) as reply:
-                text = reply.read().decode()
-        except OSError:
+            return {name: value for name, value in self.metrics().items() if name in names}
+        except (OSError, harness.CallError):
             return {}
-        found = {}
-        for name in names:
-            match = re.search(rf"^{name} ([0-9.e+-]+)$", text, re.M)
-            if match:
-                found[name] = float(match.group(1))
-        return found
 
 
 class Cluster:
@@ -109,16 +77,16 @@ class Cluster:
         self.contender, self.ctl = contender, ctl
         self.directory = pathlib.Path(directory) / f"{contender['name']}-{size}"
         shutil.rmtree(self.directory, ignore_errors=True)
-        ports = free_ports(2 * size)
-        self.members = [
-            Member(f"m{i + 1}", contender["program"], self.directory / f"m{i + 1}", ports[2 * i], ports[2 * i + 1])
-            for i in range(size)]
-        self.initial = ",".join(f"{m.name}=http://127.0.0.1:{m.peer_port}" for m in self.members)
+        self.members = [Member(f"m{i + 1}", contender["program"], self.directory / f"m{i + 1}") for i in range(size)]
+        self.initial = ",".join(f"{m.name}={m.peer_url}" for m in self.members)
 
     def __enter__(self):
         try:
             for member in self.members:
-                member.start(self.initial, self.contender["flags"])
+                member.initial_cluster = self.initial
+                member.flags = ["--initial-cluster-state", "new", "--initial-cluster-token", "bench", "--log-level", "error",
+                                *self.contender["flags"]]
+                member.spawn()
             self.wait_ready()
         except BaseException:
             self.__exit__()
@@ -127,12 +95,12 @@ class Cluster:
 
     def __exit__(self, *_):
         for member in self.members:
-            member.stop()
+            member.stop(seconds=STOP_SECONDS)
         shutil.rmtree(self.directory, ignore_errors=True)
 
     @property
     def pids(self):
-        return ",".join(str(m.process.pid) for m in self.members)
+        return ",".join(str(m.pid) for m in self.members)
 
     @property
     def endpoints(self):
@@ -151,27 +119,25 @@ class Cluster:
         return json.loads(done.stdout) if done.returncode == 0 and done.stdout.strip() else []
 
     def wait_ready(self):
-        end = time.monotonic() + READY_SECONDS
-        while time.monotonic() < end:
+        def has_leader():
             for member in self.members:
                 member.check_alive()
             statuses = self.statuses()
             leaders = {s["Status"].get("leader", 0) for s in statuses}
-            if len(statuses) == len(self.members) and len(leaders) == 1 and leaders != {0}:
-                return
-            time.sleep(0.1)
-        raise BenchError(f"{self.contender['name']}: no leader within {READY_SECONDS} s")
+            return len(statuses) == len(self.members) and len(leaders) == 1 and leaders != {0}
+
+        wait_for(f"a leader of {self.contender['name']}", has_leader)
 
     def leader_endpoint(self):
         for status in self.statuses():
             if status["Status"]["header"]["member_id"] == status["Status"].get("leader"):
                 return status["Endpoint"]
-        raise BenchError(f"{self.contender['name']}: no member says that it leads")
+        raise BenchError(f"{self.contender['name']}: no leader")
 
     def fsyncs(self):
         total = {}
         for member in self.members:
-            for name, value in member.metrics().items():
+            for name, value in member.counters().items():
                 total[name] = total.get(name, 0) + value
         return total
 

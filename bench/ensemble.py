@@ -3,10 +3,9 @@ import re
 import shutil
 import socket
 import subprocess
-import time
 from pathlib import Path
 
-from cluster import BenchError, free_ports
+from cluster import BenchError, free_ports, wait_for
 
 JAR = Path("/usr/share/java/zookeeper.jar")
 MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
@@ -58,11 +57,8 @@ class Ensemble:
         try:
             for i in range(3):
                 self.servers.append(Server(i + 1, self.directory / f"m{i + 1}", ports[i], servers))
-            end = time.monotonic() + READY_SECONDS
-            while sorted(server.state().get("server_state", "") for server in self.servers) != ["follower", "follower", "leader"]:
-                if time.monotonic() > end:
-                    raise BenchError(f"ZooKeeper: no leader within {READY_SECONDS} s")
-                time.sleep(0.3)
+            wait_for("a leader of ZooKeeper", lambda: sorted(server.state().get("server_state", "") for server in self.servers)
+                     == ["follower", "follower", "leader"], READY_SECONDS)
         except BaseException:
             self.__exit__()
             raise

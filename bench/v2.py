@@ -52,10 +52,10 @@ def compare(work: Path, rounds: int, seconds: float, keys: int) -> bool:
             row = measure(name, program, work, seconds, keys)
             show(name, row)
             costs[name].append(row["cpu_us_per_op"])
-    theirs, ours = statistics.median(costs["etcd"]), statistics.median(costs["Fairlead"])
-    good = ours <= SHARE_MAX * theirs
-    print(f"{'ok  ' if good else 'FAIL'}  CPU for a v2 set: Fairlead {ours:.1f} us, etcd {theirs:.1f} us:"
-          f" 1/{theirs / ours:.2f} (goal: 1/{1 / SHARE_MAX:.0f} or less)")
+    etcd, fairlead = statistics.median(costs["etcd"]), statistics.median(costs["Fairlead"])
+    good = fairlead <= SHARE_MAX * etcd
+    print(f"{'ok  ' if good else 'FAIL'}  CPU for a v2 set: Fairlead {fairlead:.1f} us, etcd {etcd:.1f} us:"
+          f" 1/{etcd / fairlead:.2f} (goal: 1/{1 / SHARE_MAX:.0f} or less)")
     return good
 
 

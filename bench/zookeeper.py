@@ -98,18 +98,18 @@ class Side:
         return sum(pages) * os.sysconf("SC_PAGE_SIZE") / len(pages)
 
 
-def warm_up(theirs: Side, ours: Side, keys: int, seconds_max: float) -> float:
+def warm_up(zookeeper: Side, fairlead: Side, keys: int, seconds_max: float) -> float:
     """Returns the duration of ZooKeeper's warm-up."""
     begin = time.monotonic()
     while True:
-        share = report.compiler_share([theirs.measure(load, keys, 2) for load in LOADS if load.in_flight > 1])
+        share = report.compiler_share([zookeeper.measure(load, keys, 2) for load in LOADS if load.in_flight > 1])
         took = time.monotonic() - begin
         print(f"  warm-up, {took:.0f} s: the JVM's compiler takes {share:.0%} of ZooKeeper's CPU time", flush=True)
         if share < COMPILER_SHARE_WARM or took > seconds_max:
             break
     for load in LOADS:
         if load.in_flight > 1:
-            ours.measure(load, keys, 1)
+            fairlead.measure(load, keys, 1)
     return took
 
 
@@ -144,17 +144,17 @@ def compare(work: Path, args: argparse.Namespace) -> str:
     flags = ["--auto-compaction-retention", "1s"]
     contender = {"name": report.US, "program": str(programs / "fairlead"), "flags": flags}
     with Ensemble(work) as ensemble, Cluster(contender, 3, work, str(programs / "fairleadctl")) as cluster:
-        theirs = Side(report.THEM, "zookeeper-", [server.process.pid for server in ensemble.servers],
+        zookeeper = Side(report.THEM, "zookeeper-", [server.process.pid for server in ensemble.servers],
                       ",".join(server.endpoint for server in ensemble.servers), ensemble.follower, ensemble.syncs, lambda: None)
-        ours = Side(report.US, "", [member.pid for member in cluster.members], cluster.endpoints,
+        fairlead = Side(report.US, "", [member.pid for member in cluster.members], cluster.endpoints,
                     lambda: bounds.leader_and_follower(cluster)[1].endpoint, lambda: cluster.fsyncs().get(FSYNC_METRICS[0], 0),
                     lambda: bounds.checkpoint(cluster))
-        sides = [theirs, ours]
+        sides = [zookeeper, fairlead]
         memory = {"at the start": {side.name: side.memory_bytes() for side in sides}}
         for side in sides:
             side.run("fill", side.endpoints, "--keys", args.keys, "--timeout", 300)
         memory[f"with {args.keys:,} keys"] = {side.name: side.memory_bytes() for side in sides}
-        warm_seconds = warm_up(theirs, ours, args.keys, args.warmup)
+        warm_seconds = warm_up(zookeeper, fairlead, args.keys, args.warmup)
         rows = take_turns(sides, args)
         memory["after all loads"] = {side.name: side.memory_bytes() for side in sides}
         java = first_line("java", "--version")
