@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# opened.sh: the library that fairleadctl opens when it needs it (ctl/backup/http.cc), which ldd therefore does not name.
+# opened.sh: prints the path of libcurl. The programs load it at run time (base/http/curl.cc), so ldd does not list it.
 set -euo pipefail
 PATH=$PATH:/sbin:/usr/sbin
 ldconfig -p | awk '$1 == "libcurl.so.4" && /x86-64/ && !found {found = $NF} END {if (found) print found; else exit 1}' ||

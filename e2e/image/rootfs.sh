@@ -60,9 +60,7 @@ case $kind in
     mkdir -p "$out/usr/bin"
     ln -s usr/bin "$out/bin"
     install_debian 755 /bin/chown
-    opened=$("$here/opened.sh")
-    programs=("$bin/fairlead" "$bin/fairleadctl" /bin/chown "$opened")
-    install_debian 755 "$opened"
+    programs=("$bin/fairlead" "$bin/fairleadctl" /bin/chown)
     ;;
   operator)
     install_program "$bin/fairlead-operator" fairlead-operator
@@ -75,7 +73,9 @@ case $kind in
     exit 1
     ;;
 esac
-needed=$(libraries "${programs[@]}")
+opened=$("$here/opened.sh")
+install_debian 755 "$opened"
+needed=$(libraries "${programs[@]}" "$opened")
 mapfile -t needed <<<"$needed"
 install_debian 755 "${needed[@]}"
 # A scanner asks the last two which Debian it is.
