@@ -1,298 +1,245 @@
-#!/usr/bin/env python3
-"""run.py: every alert of etcd's fires on a cluster that is in its condition; every dashboard expression has data.
+"""Every alert of etcd and Fairlead fires on a cluster with the matching fault, and every dashboard expression has data.
 
-Environment: FAIRLEAD (the server), LOAD, JSONNET, MIXIN (folder), optionally ONLY (a scenario). Some conditions need root.
+`./dev e2e alerts` sets LOAD, JSONNET and MIXIN. Some tests need root, and TMPDIR must be on a disk that can be throttled.
 """
-import atexit
+import concurrent.futures
+import contextlib
+import functools
+import json
 import math
 import os
 import pathlib
-import shutil
-import signal
-import sys
-import tempfile
+import re
 import threading
 import time
-import urllib.error
 
-import cluster as clusters
+import pytest
 import rules
 from control_group import ControlGroup
+from harness import ROOT, CallError, Cluster, Process, programs, wait_for
+from prometheus import Prometheus
 
 FIRE_SECONDS_MAX = 240  # most take 10 to 40; a busy machine scrapes late
-# What a slow or busy machine may really have; the calm cluster is not judged by these.
-OF_THE_MACHINE = {"etcdGRPCRequestsSlow", "etcdMemberCommunicationSlow", "etcdHighFsyncDurations", "etcdHighCommitDurations",
+# A slow or busy machine can trigger these alerts on a healthy cluster.
+LOAD_DEPENDENT = {"etcdGRPCRequestsSlow", "etcdMemberCommunicationSlow", "etcdHighFsyncDurations", "etcdHighCommitDurations",
                   "etcdHighNumberOfLeaderChanges", "etcdMembersDown"}
 
 
-class Run:
-    def __init__(self, folder):
-        self.programs = {"fairlead": os.environ["FAIRLEAD"], "load": os.environ["LOAD"]}
-        self.folder, self.passed, self.failed = folder, 0, 0
-        jsonnet, mixin = os.environ["JSONNET"], os.environ["MIXIN"]
-        etcd_rules, etcd_alerts = rules.alert_rules(jsonnet, mixin)
-        own_rules, own_alerts = rules.own_rules(pathlib.Path(__file__).resolve().parents[2] / "packaging/alerts.yaml")
-        self.alerts = etcd_alerts + own_alerts
-        self.dashboard = rules.dashboard_expressions(jsonnet, mixin, "etcd-calm")
-        self.dashboard += rules.own_dashboard_expressions(pathlib.Path(__file__).resolve().parents[2] / "packaging/dashboard.json",
-                                                          "etcd-calm")
-        self.fired = set()
-        self.prometheus = clusters.Prometheus("prometheus", folder, etcd_rules, own_rules)
+class Job:
+    """A cluster that Prometheus scrapes under its own job name."""
 
-    def result(self, ok, name):
-        self.passed, self.failed = self.passed + bool(ok), self.failed + (not ok)
-        print(f"   {'ok   ' if ok else 'FAIL '} {name}", flush=True)
+    def __init__(self, prometheus, work, name, size=3, flags=(), **options):
+        self.prometheus, self.work, self.name = prometheus, work, name
+        self.members = Cluster(work, size, flags=["--metrics", "extensive", *flags], **options).start()
+        self.targets = prometheus.log_path.with_name(f"targets-{name}.json")
+        (work / "targets").write_text(json.dumps([{"targets": [m.address for m in self.members], "labels": {"job": name}}]))
+        (work / "targets").rename(self.targets)
+        wait_for(f"the first scrape of {name}", lambda: len(prometheus.query(f'up{{job="{name}"}} == 1')) == size)
 
-    def cluster(self, job, programs=None, **options):
-        made = clusters.Cluster(self.programs | (programs or {}), self.folder, job, **options)
-        made.wait_ready()
-        self.prometheus.add(made)
-        return made
+    def load(self, **options):
+        flags = [f"-{name}={value}" for name, value in {"endpoints": self.members.endpoints, **options}.items()]
+        return Process(self.work / "load.log", os.environ["LOAD"], *flags).spawn()
 
-    def firing(self, job):
-        return {(r["metric"]["alertname"], r["metric"]["severity"])
-                for r in self.prometheus.query(f'ALERTS{{job="{job}",alertstate="firing"}}')}
+    def expect(self, *alerts):
+        """Waits until each (name, severity) has fired for this job."""
+        pending = set(alerts)
 
-    def expect(self, job, *alerts):
-        """Each (name, severity) fires for this job in time."""
-        begin, open_ = time.time(), set(alerts)
-        while open_ and time.time() - begin < FIRE_SECONDS_MAX:
-            for alert in sorted(open_ & self.firing(job)):
-                self.fired.add(alert)
-                self.result(True, f"{alert[0]} ({alert[1]}) fires: {job}, after {time.time() - begin:.0f} s")
-                open_.discard(alert)
-            time.sleep(0.3)
-        for alert in sorted(open_):
-            self.result(False, f"{alert[0]} ({alert[1]}) did not fire in {FIRE_SECONDS_MAX} s: {job}")
+        def all_fired():
+            firing = self.prometheus.query(f'ALERTS{{job="{self.name}",alertstate="firing"}}')
+            pending.difference_update((one["metric"]["alertname"], one["metric"]["severity"]) for one in firing)
+            return not pending
+
+        with contextlib.suppress(AssertionError):
+            wait_for("the alerts", all_fired, FIRE_SECONDS_MAX)
+        assert not pending, f"did not fire in {FIRE_SECONDS_MAX} s: {sorted(pending)}"
 
 
-def members_killed(run):
-    c = run.cluster("etcd-killed")
-    c.kill(2)
-    run.expect(c.job, ("etcdMembersDown", "warning"))
-    c.kill(1)
-    c.load(members=[0], rate=40, timeout="4s")
-    run.expect(c.job, ("etcdNoLeader", "critical"), ("etcdInsufficientMembers", "critical"),
+@pytest.fixture(scope="module")
+def rule_sets():
+    return [rules.alert_rules(os.environ["JSONNET"], os.environ["MIXIN"]), rules.own_rules(ROOT / "packaging/alerts.yaml")]
+
+
+@pytest.fixture(scope="module")
+def prometheus(module_work, rule_sets):
+    for i, (text, _) in enumerate(rule_sets):
+        (module_work / f"rules-{i}.yaml").write_text(text)
+    interval, targets = f"{rules.SCRAPE_SECONDS}s", {"files": [f"{module_work}/targets-*.json"], "refresh_interval": "500ms"}
+    config = {"global": {"scrape_interval": interval, "scrape_timeout": interval, "evaluation_interval": "500ms"},
+              "rule_files": [f"{module_work}/rules-*.yaml"], "scrape_configs": [{"job_name": "members", "file_sd_configs": [targets]}]}
+    return Prometheus(module_work, config, "--query.lookback-delta=5s")
+
+
+@pytest.fixture(scope="module")
+def calm(prometheus, module_work):
+    """A healthy cluster that runs beside all others. Its checkpoints are small, so their duration always has samples."""
+    job = Job(prometheus, module_work, "etcd-calm", flags=["--fairlead-checkpoint-tail", "1MiB"])
+    job.load(rate=30, size=10_000)
+    return job
+
+
+@pytest.fixture
+def start(prometheus, calm, work):
+    with contextlib.ExitStack() as stack:
+        def start_job(name, **options):
+            job = Job(prometheus, work, name, **options)
+            stack.callback(job.targets.unlink)
+            return job
+
+        yield start_job
+
+
+@contextlib.contextmanager
+def repeating(action, pause):
+    done = threading.Event()
+
+    def repeat():
+        while not done.wait(pause):
+            action()
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        future = pool.submit(repeat)
+        try:
+            yield
+        finally:
+            done.set()
+            future.result()
+
+
+def test_members_killed(start):
+    job = start("etcd-killed")
+    job.members[2].kill()
+    job.expect(("etcdMembersDown", "warning"))
+    job.members[1].kill()
+    job.load(endpoints=job.members[0].url, rate=40, timeout="4s")
+    job.expect(("etcdNoLeader", "critical"), ("etcdInsufficientMembers", "critical"),
                ("etcdHighNumberOfFailedGRPCRequests", "warning"), ("etcdHighNumberOfFailedGRPCRequests", "critical"),
                ("etcdHighNumberOfFailedProposals", "warning"))
-    return c
 
 
-def leaders_restarted(run):
-    c = run.cluster("etcd-elections")
-    c.load(rate=20)
-    stop = threading.Event()
+def test_leaders_restarted(start):
+    def restart_leader():
+        leader = job.members.leader()
+        leader.stop()
+        leader.spawn()
 
-    def restart():
-        while not stop.is_set():
-            leader = c.leader()
-            if leader is not None:
-                c.restart(leader)
-            stop.wait(0.7)
+    job = start("etcd-elections")
+    job.load(rate=20)
+    with repeating(restart_leader, 0.7):
+        job.expect(("etcdHighNumberOfLeaderChanges", "warning"))
 
-    thread = threading.Thread(target=restart)
-    thread.start()
+
+def test_followers_paused(start):
+    """The pauses are too short to cause an election, but long enough to slow down requests."""
+    def pause_followers():
+        with first.paused(), second.paused():
+            time.sleep(0.5)
+
+    job = start("etcd-slow")
+    job.load(rate=50)
+    first, second = job.members.followers()
+    with repeating(pause_followers, 0.25):
+        job.expect(("etcdGRPCRequestsSlow", "critical"), ("etcdMemberCommunicationSlow", "warning"))
+
+
+@contextlib.contextmanager
+def slow_disk(member, bytes_per_second):
+    """Limits the member's write rate with a control group: blkio in cgroups version 1, io in version 2."""
+    device = member.data.stat().st_dev
+    numbers = f"{os.major(device)}:{os.minor(device)}"
+    if os.path.exists(f"/sys/dev/block/{numbers}/partition"):  # limits apply to disks, not to partitions
+        numbers = pathlib.Path(f"/sys/dev/block/{numbers}/../dev").read_text().strip()
+    v1 = os.path.isdir("/sys/fs/cgroup/blkio")
+    group = pathlib.Path("/sys/fs/cgroup/blkio" if v1 else "/sys/fs/cgroup", f"fairlead-alerts-{os.getpid()}")
+    if not v1:
+        (group.parent / "cgroup.subtree_control").write_text("+io")
+    group.mkdir()
     try:
-        run.expect(c.job, ("etcdHighNumberOfLeaderChanges", "warning"))
+        file, limit = ("blkio.throttle.write_bps_device", bytes_per_second) if v1 else ("io.max", f"wbps={bytes_per_second}")
+        (group / file).write_text(f"{numbers} {limit}")
+        (group / "cgroup.procs").write_text(str(member.pid))
+        yield
     finally:
-        stop.set()
-        thread.join()
-    return c
+        (group.parent / "cgroup.procs").write_text(str(member.pid))
+        wait_for("the control group to empty", lambda: group.rmdir() is None, 30)
 
 
-def members_stand_still(run):
-    """Followers that are stopped half of the time: short enough for no election, long enough to be felt."""
-    c = run.cluster("etcd-slow")
-    c.load(rate=50)
-    leader = c.leader()
-    followers = [m for i, m in enumerate(c.members) if i != leader]
-    stop = threading.Event()
-
-    def halt():
-        while not stop.is_set():
-            for how, seconds in ((signal.SIGSTOP, 0.5), (signal.SIGCONT, 0.25)):
-                for m in followers:
-                    m.send_signal(how)
-                stop.wait(seconds)
-        for m in followers:
-            m.send_signal(signal.SIGCONT)
-
-    thread = threading.Thread(target=halt)
-    thread.start()
-    try:
-        run.expect(c.job, ("etcdGRPCRequestsSlow", "critical"), ("etcdMemberCommunicationSlow", "warning"))
-    finally:
-        stop.set()
-        thread.join()
-    return c
+@pytest.mark.parametrize("name, flags, load, bytes_per_second, alerts", [
+    # There is one put per second, and writing it takes slightly longer than that.
+    ("etcd-log", [], {"rate": 1, "size": 60_000}, 60_000, [("etcdHighFsyncDurations", "warning"), ("etcdHighFsyncDurations", "critical")]),
+    # Writing a checkpoint of 1 MiB takes a third of a second.
+    ("etcd-checkpoints", ["--fairlead-checkpoint-tail", "1MiB", "--fairlead-log-segment", "1MiB"], {"rate": 25, "size": 20_000}, 3_000_000,
+     [("etcdHighCommitDurations", "warning")]),
+], ids=["slow_log", "slow_checkpoints"])
+def test_slow_disk(start, name, flags, load, bytes_per_second, alerts):
+    job = start(name, size=1, flags=flags)
+    job.load(**load, timeout="30s")
+    time.sleep(5)  # the log preallocates its next segment first, which would use up the disk's bandwidth
+    with slow_disk(job.members[0], bytes_per_second):
+        job.expect(*alerts)
 
 
-class SlowDisk:
-    """A control group whose processes may write so many bytes a second (version 1: blkio, 2: io)."""
-
-    def __init__(self, folder, bytes_a_second):
-        device = os.stat(folder).st_dev
-        numbers = f"{os.major(device)}:{os.minor(device)}"
-        if os.path.exists(f"/sys/dev/block/{numbers}/partition"):  # only whole disks have limits
-            with open(f"/sys/dev/block/{numbers}/../dev") as f:
-                numbers = f.read().strip()
-        v1 = os.path.isdir("/sys/fs/cgroup/blkio")
-        self.path = ("/sys/fs/cgroup/blkio" if v1 else "/sys/fs/cgroup") + f"/fairlead-alerts-{os.getpid()}"
-        if not v1:
-            with open("/sys/fs/cgroup/cgroup.subtree_control", "w") as f:
-                f.write("+io")
-        os.mkdir(self.path)
-        rule, text = (("blkio.throttle.write_bps_device", f"{numbers} {bytes_a_second}") if v1
-                      else ("io.max", f"{numbers} wbps={bytes_a_second}"))
-        with open(f"{self.path}/{rule}", "w") as f:
-            f.write(text)
-        self.parent = os.path.dirname(self.path)
-
-    def take(self, pid, path=None):
-        with open(f"{path or self.path}/cgroup.procs", "w") as f:
-            f.write(str(pid))
-
-    def remove(self, pids):
-        for pid in pids:
-            self.take(pid, self.parent)
-        clusters.wait_for(30, "the control group to empty", self.try_remove)
-
-    def try_remove(self):
-        try:
-            os.rmdir(self.path)
-            return True
-        except OSError:
-            return False
+def test_quota_filled(start):
+    job = start("etcd-full", size=1, flags=["--quota-backend-bytes", 32 << 20])
+    job.load(rate=20, size=100_000, keys=100_000)
+    job.expect(("etcdExcessiveDatabaseGrowth", "warning"), ("etcdDatabaseQuotaLowSpace", "critical"))
 
 
-def throttled(run, job, flags, load, bytes_a_second, *alerts):
-    c = run.cluster(job, members=1, flags=flags)
-    disk = SlowDisk(c.folder, bytes_a_second)
-    try:
-        c.load(**load)
-        time.sleep(5)  # the log lays out its next segment first; it would take all that the disk may do
-        disk.take(c.members[0].pid)
-        run.expect(c.job, *alerts)
-    finally:
-        disk.remove([c.members[0].pid])
-    return c
+def test_fragmented(start):
+    """Two thirds of the data are compacted at once, on a disk too slow to reclaim the space before the alert fires."""
+    job = start("etcd-fragments", size=1)
+    assert job.load(puts=3600, keys=1200, size=100_000).wait() == 0
+    with slow_disk(job.members[0], 1_000_000):
+        assert job.load(compact="true").wait() == 0
+        job.expect(("etcdDatabaseHighFragmentationRatio", "warning"))
 
 
-def slow_log(run):
-    """A put a second, whose write takes a little longer than that."""
-    return throttled(run, "etcd-log", [], {"rate": 1, "size": 60_000, "timeout": "30s"}, 60_000,
-                     ("etcdHighFsyncDurations", "warning"), ("etcdHighFsyncDurations", "critical"))
-
-
-def slow_checkpoints(run):
-    """Checkpoints of a MiB, and a disk that takes a third of a second for one."""
-    return throttled(run, "etcd-checkpoints", ["--fairlead-checkpoint-tail", "1MiB", "--fairlead-log-segment", "1MiB"],
-                     {"rate": 25, "size": 20_000, "timeout": "30s"}, 3_000_000, ("etcdHighCommitDurations", "warning"))
-
-
-def filled(run):
-    """Two megabytes a second into a quota of 32 MiB."""
-    c = run.cluster("etcd-full", members=1, flags=["--quota-backend-bytes", str(32 << 20)])
-    c.load(rate=20, size=100_000, keys=100_000)
-    run.expect(c.job, ("etcdExcessiveDatabaseGrowth", "warning"), ("etcdDatabaseQuotaLowSpace", "critical"))
-    return c
-
-
-def fragmented(run):
-    """Two thirds of the data die at once, on a disk too slow for the cleaner to give them back within the alert's time."""
-    c = run.cluster("etcd-fragments", members=1)
-    c.once(puts=3600, keys=1200, size=100_000)
-    disk = SlowDisk(c.folder, 1_000_000)
-    try:
-        disk.take(c.members[0].pid)
-        c.once(compact="true")
-        run.expect(c.job, ("etcdDatabaseHighFragmentationRatio", "warning"))
-    finally:
-        disk.remove([c.members[0].pid])
-    return c
-
-
-def damaged(run):
-    """Bytes of a closed segment rot; the member finds out when it is asked for them."""
-    c = run.cluster("etcd-damaged", members=1, flags=["--fairlead-value-cache", "1048576"])
-    c.once(puts=400, keys=400, size=20_000)
-    c.restart(0)
-    c.wait_ready()
-    segment = max(pathlib.Path(c.folder, "m0").glob("seg-*"), key=lambda p: p.stat().st_size)
+def test_damaged(start):
+    """A closed segment is corrupted. The member detects that when a client reads from it."""
+    job = start("etcd-damaged", size=1, flags=["--fairlead-value-cache", "1048576"])
+    assert job.load(puts=400, keys=400, size=20_000).wait() == 0
+    member = job.members[0].restart()
+    segment = max(member.data.glob("seg-*"), key=lambda p: p.stat().st_size)
     with open(segment, "r+b") as f:
         f.seek(segment.stat().st_size // 2)
         f.write(b"~~~~")
-    try:
-        c.call(0, "kv/range", {"key": "AA==", "range_end": "AA=="})
-        raise RuntimeError("a range over damaged data was answered")
-    except urllib.error.HTTPError:
-        pass
-    run.expect(c.job, ("FairleadDataDamaged", "critical"))
-    return c
+    with pytest.raises(CallError):
+        member.call("kv/range", {"key": "AA==", "range_end": "AA=="})
+    job.expect(("FairleadDataDamaged", "critical"))
 
 
-def fenced(run):
-    """The alarm CORRUPT names one of three."""
-    c = run.cluster("etcd-fenced")
-    member = c.call(1, "maintenance/status", {})["header"]["member_id"]
-    clusters.wait_for(60, "a level at which members are fenced", lambda: c.metric(0, "fairlead_feature_level") >= 1)
-    c.call(0, "maintenance/alarm", {"action": "ACTIVATE", "memberID": member, "alarm": "CORRUPT"})
-    run.expect(c.job, ("FairleadMemberFenced", "critical"))
-    return c
+def test_fenced(start):
+    """A CORRUPT alarm names one of three members."""
+    job = start("etcd-fenced")
+    first, second, _ = job.members
+    wait_for("a feature level with fencing", lambda: first.metrics().get("fairlead_feature_level", 0) >= 1)
+    first.call("maintenance/alarm", {"action": "ACTIVATE", "memberID": second.status()["header"]["member_id"], "alarm": "CORRUPT"})
+    job.expect(("FairleadMemberFenced", "critical"))
 
 
-def memory_filled(run):
-    group = ControlGroup(128)
-    atexit.register(group.close)
-    limited = group.wrap(run.programs["fairlead"], pathlib.Path(run.folder, "limited.sh"))
-    c = run.cluster("etcd-memory", members=1, programs={"fairlead": limited})
-    while c.metric(0, "fairlead_data_memory_bytes") < 0.82 * c.metric(0, "fairlead_data_memory_limit_bytes"):
-        c.call(0, "kv/put", {"key": os.urandom(200_000).hex()})
-    run.expect(c.job, ("FairleadMemoryAlmostFull", "warning"))
-    return c
+def test_memory_filled(start, work):
+    with contextlib.closing(ControlGroup(128)) as group:
+        job = start("etcd-memory", size=1, program=group.wrap(str(programs.FAIRLEAD), work / "limited.sh"))
+        with job.members[0] as member:
+            while (metrics := member.metrics())["fairlead_data_memory_bytes"] < 0.82 * metrics["fairlead_data_memory_limit_bytes"]:
+                member.call("kv/put", {"key": os.urandom(200_000).hex()})
+            job.expect(("FairleadMemoryAlmostFull", "warning"))
 
 
-SCENARIOS = {f.__name__: f for f in (members_killed, leaders_restarted, members_stand_still, slow_log, slow_checkpoints,
-                                     filled, fragmented, damaged, fenced, memory_filled)}
+def test_calm_cluster_has_data_for_every_dashboard_expression(prometheus, calm):
+    def has_data(expression):
+        values = [float(one["value"][1]) for one in prometheus.query(expression)]
+        return values and not any(map(math.isnan, values))
+
+    for expression in (rules.dashboard_expressions(os.environ["JSONNET"], os.environ["MIXIN"], calm.name)
+                       + rules.own_dashboard_expressions(ROOT / "packaging/dashboard.json", calm.name)):
+        wait_for(f"data for {expression}", functools.partial(has_data, expression), 60)
 
 
-def calm(run):
-    job = "etcd-calm"
-    for expression in run.dashboard:
-        try:
-            values = [float(r["value"][1]) for r in run.prometheus.query(expression)]
-        except OSError as error:
-            values, expression = [], f"{expression}: {error}"
-        run.result(values and not any(math.isnan(v) for v in values), f"dashboard: {' '.join(expression.split())[:110]}")
-    ever = run.prometheus.query(f'count_over_time(ALERTS{{job="{job}",alertstate="firing"}}[1h])')
-    wrong = {r["metric"]["alertname"] for r in ever} - OF_THE_MACHINE
-    run.result(not wrong, f"no alert about a fault on the calm cluster {sorted(wrong) if wrong else ''}")
+def test_calm_cluster_fires_no_alert(prometheus, calm):
+    fired = prometheus.query(f'count_over_time(ALERTS{{job="{calm.name}",alertstate="firing"}}[1h])')
+    assert {one["metric"]["alertname"] for one in fired} <= LOAD_DEPENDENT
 
 
-def main():
-    folder = tempfile.mkdtemp(prefix="fairlead-alerts-", dir=os.environ.get("ALERTS_DIR"))
-    run = Run(folder)
-    try:
-        # Small checkpoints, so that their time is always known; etcd commits ten times a second.
-        quiet = run.cluster("etcd-calm", flags=["--fairlead-checkpoint-tail", "1MiB"])
-        quiet.load(rate=30, size=10_000)
-        for name, scenario in SCENARIOS.items():
-            if os.environ.get("ONLY") in (None, "", name):
-                made = scenario(run)
-                run.prometheus.remove(made)
-                made.stop()
-        calm(run)
-        if not os.environ.get("ONLY"):
-            missing = set(run.alerts) - run.fired
-            run.result(not missing, f"every alert has fired {sorted(missing) if missing else ''}")
-    finally:
-        for c in run.prometheus.jobs:
-            c.stop()
-        run.prometheus.stop()
-        shutil.rmtree(folder, ignore_errors=True)
-    print(f"{run.passed} passed, {run.failed} failed")
-    return 1 if run.failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+def test_every_alert_is_expected_by_a_test(rule_sets):
+    expected = set(re.findall(r'\("(\w+)", "(\w+)"\)', pathlib.Path(__file__).read_text()))
+    assert {alert for _, alerts in rule_sets for alert in alerts} <= expected

@@ -1,21 +1,18 @@
-#!/usr/bin/env python3
-"""The charts without a Kubernetes: all of it, or the tests whose names contain the argument. Started by `./dev test charts`."""
+"""Tests the Helm charts without a Kubernetes. `./dev test charts` provides Helm and the schemas."""
 
-import functools
 import json
-import pathlib
 import re
-import subprocess
-import sys
-import tempfile
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.append(str(HERE.parent / "interop"))
-import yaml  # noqa: E402
-from fields import wrong_fields  # noqa: E402
-from helm import CHARTS, CLUSTER, OPERATOR, ROOT, HelmError, Json, helm, objects, program_version, template, variants  # noqa: E402
-from pair import run_tests  # noqa: E402
-from render import old_files, spec_of  # noqa: E402
+import pytest
+import yaml
+from harness import run
+from helm import CHARTS, CLUSTER, OPERATOR, ROOT, HelmError, Json, helm, objects, program_version, template, variants
+from render import outdated_files, spec_of
+from schemas import wrong_fields
+
+HERE = ROOT / "e2e/charts"
+each_chart = pytest.mark.parametrize("chart", [OPERATOR, CLUSTER])
+each_variant = pytest.mark.parametrize("chart, variant", [(chart, name) for chart in (OPERATOR, CLUSTER) for name in variants(chart)])
 
 # Each value must be rejected with a message that contains the given text.
 REFUSED = {
@@ -32,23 +29,20 @@ REFUSED = {
 }
 
 
-def linted(chart: str) -> None:
-    for name, flags in variants(chart).items():
-        said = helm("lint", "--strict", CHARTS / chart, *flags)
-        assert "0 chart(s) failed" in said and "WARNING" not in said, f"{name}: {said}"
+@each_variant
+def test_passes_helm_lint(chart, variant):
+    output = helm("lint", "--strict", CHARTS / chart, *variants(chart)[variant])
+    assert "0 chart(s) failed" in output and "WARNING" not in output, output
 
 
-def refuses(chart: str) -> None:
-    for flag, named in REFUSED[chart].items():
-        try:
-            template(chart, "--set", flag)
-        except HelmError as error:
-            assert named in str(error), f"--set {flag}: the message does not name {named}: {error}"
-        else:
-            raise AssertionError(f"--set {flag} is accepted")
+@pytest.mark.parametrize("chart, value", [(chart, value) for chart in REFUSED for value in REFUSED[chart]])
+def test_refuses_unknown_and_wrong_values(chart, value):
+    with pytest.raises(HelmError, match=re.escape(REFUSED[chart][value])):
+        template(chart, "--set", value)
 
 
-def explained(chart: str) -> None:
+@each_chart
+def test_lists_every_value(chart):
     """values.yaml and the schema have the same keys, so that neither is forgotten. The cluster's spec is that of the CRD."""
     def compare(values: Json, schema: Json, at: str) -> None:
         fields = schema.get("properties", {})
@@ -63,7 +57,7 @@ def explained(chart: str) -> None:
 
 
 # These objects have existed since the first release. Upgrades with `kubectl apply` depend on their names.
-PROMISED = {("Namespace", "fairlead-system"), ("ServiceAccount", "fairlead-operator"), ("Deployment", "fairlead-operator"),
+STABLE_OBJECTS = {("Namespace", "fairlead-system"), ("ServiceAccount", "fairlead-operator"), ("Deployment", "fairlead-operator"),
             ("ClusterRole", "fairlead-operator"), ("ClusterRoleBinding", "fairlead-operator"),
             ("Role", "fairlead-operator-leader"), ("RoleBinding", "fairlead-operator-leader"),
             ("ValidatingAdmissionPolicy", "fairlead-deletion-protection"),
@@ -86,20 +80,19 @@ def check_workload(body: Json) -> None:
                                                 "capabilities": {"drop": ["ALL"]}}
 
 
-def rendered(chart: str) -> None:
-    for name, flags in variants(chart).items():
-        found = objects(template(chart, *flags))
-        wrong = [line for body in found for line in wrong_fields(body)]
-        assert not wrong, f"{name}: {wrong}"
-        names = [(body["kind"], body["metadata"].get("namespace"), body["metadata"]["name"]) for body in found]
-        assert len(set(names)) == len(names), f"{name}: {names}"
-        for body in found:
-            if containers(body):
-                check_workload(body)
+@each_variant
+def test_renders_valid_objects(chart, variant):
+    found = objects(template(chart, *variants(chart)[variant]))
+    assert not [line for body in found for line in wrong_fields(body)]
+    names = [(body["kind"], body["metadata"].get("namespace"), body["metadata"]["name"]) for body in found]
+    assert len(set(names)) == len(names), names
+    for body in found:
+        if containers(body):
+            check_workload(body)
 
 
-def flags_exist(chart: str) -> None:
-    """Programs have the flags that they are started with."""
+@each_chart
+def test_starts_programs_with_flags_that_they_have(chart):
     source = (ROOT / {OPERATOR: "operator/main/main.cc", CLUSTER: "server/config/sub_command.cc"}[chart]).read_text()
     for flags in variants(chart).values():
         for body in objects(template(chart, *flags)):
@@ -114,7 +107,7 @@ def images(chart: str, *flags: str) -> set[str]:
     return {container["image"] for container in found} | set(default)
 
 
-def registries() -> None:
+def test_one_value_sets_the_registry():
     """One value moves every image, unless the image names its own registry."""
     mirror, version = "--set=imageRegistry=registry.example.com/mirror", program_version()
     assert images(OPERATOR) == {f"localhost/{name}:{version}" for name in ("fairlead-operator", "fairlead")}
@@ -130,13 +123,13 @@ def registries() -> None:
     assert images(CLUSTER, proxy, "--set=spec.image=a/b:1,proxy.image=c/d:2") == {"c/d:2"}
 
 
-def proxies_follow_members() -> None:
+def test_proxies_follow_the_members():
     flag, proxy = "--endpoints-auto-sync-interval=", "--set=proxy.enabled=true"
     assert flag in template(CLUSTER, proxy)
     assert flag in template(CLUSTER, proxy, "--set=spec.auth.rootSecretName=root")
 
 
-def proxies_follow_tls() -> None:
+def test_proxies_use_tls_where_members_do():
     """Proxies use TLS exactly when the members do, including when spec.tls is an empty object."""
     def endpoint(*flags: str) -> str:
         text = template(CLUSTER, "--set=proxy.enabled=true", *flags)
@@ -148,12 +141,8 @@ def proxies_follow_tls() -> None:
     assert [endpoint(f"--set-json=spec.tls={tls}") for tls in ("{}", '{"mode":"Auto"}', '{"mode":"Off"}')] == ["https", "https", "http"]
     given = '--set-json=spec.tls={"mode":"Secret","secretName":"web"}'
     assert endpoint(given, "--set=proxy.certificateSecret=web-client") == "https"
-    try:
+    with pytest.raises(HelmError, match=r"proxy\.certificateSecret"):
         endpoint(given)
-    except HelmError as error:
-        assert "proxy.certificateSecret" in str(error), error
-    else:
-        raise AssertionError("proxies without a certificate are accepted")
 
 
 def kept(chart: str, *flags: str) -> set[str]:
@@ -161,16 +150,16 @@ def kept(chart: str, *flags: str) -> set[str]:
             if body["metadata"].get("annotations", {}).get("helm.sh/resource-policy") == "keep"}
 
 
-def uninstall_keeps() -> None:
+def test_uninstall_keeps_clusters_and_crds():
     assert kept(OPERATOR) == {"CustomResourceDefinition", "ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"}
     assert kept(OPERATOR, "--set=crds.keep=false") == set()
     assert kept(CLUSTER) == {"FairleadCluster"}
     assert kept(CLUSTER, "--set=keepOnUninstall=false") == set()
 
 
-def one_source() -> None:
+def test_manifests_and_charts_are_the_same():
     """The files in manifests/, packaging/ and the charts are consistent."""
-    assert not old_files(), f"{old_files()}: ./dev test charts --rewrite"
+    assert not outdated_files(), f"{outdated_files()}: ./dev test charts --rewrite"
     found = {body["metadata"]["name"]: body for body in objects(template(OPERATOR, "--set=crds.keep=false"))}
     for file in sorted((ROOT / "manifests/crds").glob("*.yaml")):
         crd = yaml.safe_load(file.read_text())
@@ -180,7 +169,7 @@ def one_source() -> None:
     assert json.loads(monitoring["ConfigMap"]["data"]["fairlead.json"]) == json.loads((ROOT / "packaging/dashboard.json").read_text())
 
 
-def one_form_of_stores() -> None:
+def test_all_kinds_have_the_same_store_schema():
     """The operator copies stores and sources from kind to kind: a field that one of them lacks would be dropped."""
     def fields(schema: Json) -> Json:
         return {key: fields(value) if isinstance(value, dict) else value for key, value in schema.items() if key != "description"}
@@ -191,36 +180,37 @@ def one_form_of_stores() -> None:
     assert cluster["bootstrap"]["properties"]["restore"]["properties"].items() <= restore.items()
 
 
-def backup_alerts() -> None:
-    run = subprocess.run(["promtool", "test", "rules", HERE / "backup_alerts.yaml"], capture_output=True, text=True, check=False)
-    assert run.returncode == 0, run.stdout + run.stderr
+def test_alerts_of_backups_fire():
+    run("promtool", "test", "rules", HERE / "backup_alerts.yaml")
 
 
-def promised() -> None:
+def test_manifests_have_the_objects_of_the_first_release():
     """Object names must stay the same, and a Deployment's selector is immutable."""
     found = {(body["kind"], body["metadata"]["name"]): body for body in objects((ROOT / "manifests/operator.yaml").read_text())}
-    assert found.keys() >= PROMISED, PROMISED - found.keys()
+    assert found.keys() >= STABLE_OBJECTS, STABLE_OBJECTS - found.keys()
     assert found["Deployment", "fairlead-operator"]["spec"]["selector"] == {"matchLabels": {"app.kubernetes.io/name": "fairlead-operator"}}
 
 
-def packaged(chart: str) -> None:
+@each_chart
+def test_can_be_packaged(chart, work):
     """The release's package renders as the folder does, and has the version of the programs."""
     version = program_version()
-    with tempfile.TemporaryDirectory() as folder:
-        subprocess.run([HERE / "package.sh", folder], check=True)
-        package = pathlib.Path(folder) / f"{chart}-{version}.tgz"
-        assert package.exists(), f"the version of the programs is {version}, and there are {sorted(pathlib.Path(folder).iterdir())}"
-        assert f"appVersion: {version}\n" in helm("show", "chart", package)
-        flags = variants(chart)["everything"]
-        assert template(chart, *flags, path=package) == template(chart, *flags)
+    run(HERE / "package.sh", work)
+    package = work / f"{chart}-{version}.tgz"
+    assert package in list(work.iterdir())
+    assert f"appVersion: {version}\n" in helm("show", "chart", package)
+    flags = variants(chart)["everything"]
+    assert template(chart, *flags, path=package) == template(chart, *flags)
 
 
-def self_contained(chart: str) -> None:
+@each_chart
+def test_works_as_a_dependency_and_without_links(chart):
     assert not [file for file in (CHARTS / chart).rglob("*") if file.is_symlink()]
     assert template(chart, "--set=enabled=true") == template(chart)
 
 
-def any_user(chart: str) -> None:
+@each_chart
+def test_runs_as_any_user(chart):
     def users(*flags: str) -> set[int | None]:
         found = objects(template(chart, *flags, *(["--set=proxy.enabled=true"] if chart == CLUSTER else [])))
         return {body["spec"]["template"]["spec"]["securityContext"].get("runAsUser") for body in found if containers(body)}
@@ -229,21 +219,3 @@ def any_user(chart: str) -> None:
     assert users() == {65532}
     assert users(f"--set-json={key}.runAsUser=1000680000") == {1000680000}
     assert users(f"--set-json={key}={empty}") == {None}
-
-
-OF_EACH = {"passes helm lint --strict": linted, "refuses unknown and wrong values by their names": refuses, "lists every value": explained,
-           "makes objects that Kubernetes knows": rendered, "starts programs with flags that they have": flags_exist,
-           "can be packaged": packaged, "works as a dependency and without links": self_contained, "runs as any user": any_user}
-
-
-def main() -> None:
-    tests = {f"{chart} {what}": functools.partial(test, chart) for chart in (OPERATOR, CLUSTER) for what, test in OF_EACH.items()}
-    run_tests({**tests, "one value sets the registry": registries, "all kinds have one form of a store": one_form_of_stores,
-               "alerts of backups fire": backup_alerts,
-               "proxies follow the members": proxies_follow_members,
-               "proxies speak TLS where members do": proxies_follow_tls, "helm uninstall keeps clusters and their kinds": uninstall_keeps,
-               "manifests and charts are the same": one_source, "manifests have the objects of the first release": promised})
-
-
-if __name__ == "__main__":
-    main()

@@ -24,9 +24,9 @@ class HelmError(Exception):
 def helm(*words: str | pathlib.Path) -> str:
     run = subprocess.run([os.environ["HELM"], *map(str, words)], capture_output=True, text=True, check=False)
     # Helm warns about every symbolic link that it follows.
-    said = "\n".join(line for line in run.stderr.splitlines() if "found symbolic link in path" not in line)
+    errors = "\n".join(line for line in run.stderr.splitlines() if "found symbolic link in path" not in line)
     if run.returncode != 0:
-        raise HelmError(f"{said}\n{run.stdout}".strip())
+        raise HelmError(f"{errors}\n{run.stdout}".strip())
     return run.stdout
 
 

@@ -1,8 +1,7 @@
-#!/usr/bin/env python3
-"""live_test.py: the charts on the Kubernetes of KUBECONFIG, which must be without Fairlead; nothing stays there.
+"""Installs, upgrades and removes the charts on the Kubernetes of KUBECONFIG, which must not have Fairlead installed.
 
-Started by `./dev test charts --live [KUBECONFIG]`. The steps build on each other. Where the nodes have the images of `./dev image`,
-operator and clusters really run; else only their objects are looked at. Members are killed only on the Kubernetes of `./dev e2e kube up`.
+`./dev test charts --live [KUBECONFIG]` runs it. If the nodes have the images of `./dev image`, the operator and the clusters really run;
+otherwise only their objects are checked. Members are killed only on the Kubernetes of `./dev e2e kube up`.
 """
 
 import contextlib
@@ -12,22 +11,17 @@ import os
 import pathlib
 import shutil
 import subprocess
-import sys
 import tempfile
-import urllib.request
-from collections.abc import Callable, Iterator
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path += [str(HERE.parent / folder) for folder in ("lib", "interop", "operator", "upgrade")]
-from cluster import Cluster  # noqa: E402
-from fields import monitoring_crds  # noqa: E402
-from helm import CHARTS, CLUSTER, OPERATOR, ROOT, VALUES, helm, program_version, template, variants  # noqa: E402
-from kube import Namespace, is_true, kubectl, uid_of  # noqa: E402
-from members import CallError, Json, b64, call, wait_for  # noqa: E402
-from nodes import STATE, signal  # noqa: E402
-from pair import run_tests  # noqa: E402
-from traffic import WRITER, Traffic  # noqa: E402
-from v2_traffic import V2Traffic  # noqa: E402
+import pytest
+from fairlead_cluster import KubeCluster
+from harness import CallError, Json, b64, call, request, wait_for
+from helm import CHARTS, CLUSTER, OPERATOR, ROOT, VALUES, helm, program_version, template, variants
+from kube import Namespace, is_true, kubectl, uid_of
+from nodes import STATE, signal
+from schemas import monitoring_crds
+from traffic import WRITER, Traffic
+from v2_traffic import V2Traffic
 
 SYSTEM, USER = Namespace("fairlead-system"), Namespace("fairlead-charts")
 IMAGES = {f"localhost/{name}:{program_version()}" for name in ("fairlead-operator", "fairlead")}
@@ -51,7 +45,7 @@ def release(verb: str, chart: str, *flags: str, path: pathlib.Path | None = None
         helm(verb, name, path or CHARTS / chart, f"--namespace={namespace}", "--timeout=5m", *(["--wait"] if pods_run() else []), *flags)
 
 
-def accepted(chart: str, namespace: Namespace) -> None:
+def check_variants_are_accepted(chart: str, namespace: Namespace) -> None:
     for name, flags in variants(chart).items():
         text = template(chart, *flags, f"--namespace={namespace.name}")
         try:
@@ -82,19 +76,19 @@ def through_proxy(*words: str) -> str:
 # ---- the steps
 
 
-def manifests() -> None:
+def apply_manifests() -> None:
     kubectl("apply", "-f", str(ROOT / "manifests/crds"), "-f", str(ROOT / "manifests/operator.yaml"))
     kubectl("wait", "--for=condition=Established", "--timeout=60s", "-f", str(ROOT / "manifests/crds"))
     if pods_run():
         SYSTEM("rollout", "status", "deployment/fairlead-operator", "--timeout=180s")
 
 
-def take_over() -> None:
+def take_over_from_manifests() -> None:
     release("install", OPERATOR, "--take-ownership")
     assert SYSTEM.get("deployment", "fairlead-operator")["spec"]["replicas"] == 2
 
 
-def install() -> None:
+def install_cluster() -> None:
     release("install", CLUSTER, f"--values={SETTINGS}")
     cluster_is(uid(), 1)
     if pods_run():
@@ -102,7 +96,7 @@ def install() -> None:
         assert through_proxy("get", "greeting", "--print-value-only") == "hello"
 
 
-def upgrade() -> None:
+def resize_cluster() -> None:
     before = uid()
     release("upgrade", CLUSTER, f"--values={SETTINGS}", "--set=spec.replicas=3")
     cluster_is(before, 3)
@@ -122,25 +116,24 @@ def proxy_restarts() -> dict[str, int]:
 
 def kill_members() -> None:
     """Kills each member in turn, which includes the leader and the member that serves the proxy's watches."""
-    cluster, url, before = Cluster.existing(USER, "demo"), proxy_url(), proxy_restarts()
+    cluster, url, before = KubeCluster.existing(USER, "demo"), proxy_url(), proxy_restarts()
     logs = ROOT / os.environ.get("FAIRLEAD_LOG_DIR", "build/log") / "charts-live"
     shutil.rmtree(logs, ignore_errors=True)
 
-    def knows_all() -> bool:
-        with urllib.request.urlopen(f"{url}/proxy/metrics", timeout=30) as reply:
-            return b"fairlead_proxy_endpoints 3" in reply.read().splitlines()
+    def has_all_endpoints() -> bool:
+        return "fairlead_proxy_endpoints 3" in request("GET", f"{url}/proxy/metrics").text.splitlines()
 
     def is_back(name: str, old: Json) -> bool:
         new = cluster.pods()[name]
         return restarts(new) > restarts(old) and is_true(new, "Ready")
 
-    wait_for("the proxy to discover three members", knows_all)
+    wait_for("the proxy to discover three members", has_all_endpoints)
     with contextlib.closing(Traffic(url, logs)) as v3, contextlib.closing(V2Traffic(url)) as v2:
         for name, pod in cluster.pods().items():
             (logs / "before").write_text((logs / "writes").read_text().rpartition("\n")[0] + "\n")
             signal(pod, "SIGKILL")
-            v3.goes_on()
-            v2.goes_on()
+            v3.wait_for_writes()
+            v2.wait_for_writes()
             subprocess.run([WRITER, "check", "--endpoints", url, "--log", logs / "before"], check=True, stdout=subprocess.DEVNULL)
             cluster.wait_until(f"{name} to be back", functools.partial(is_back, name, pod))
             print(f"     {name} killed: writes paused {v3.gap()}", flush=True)
@@ -151,7 +144,7 @@ def kill_members() -> None:
 
 def replace_all_members() -> None:
     """A restore replaces all of the proxy's endpoints."""
-    cluster, url, before = Cluster.existing(USER, "demo"), proxy_url(), proxy_restarts()
+    cluster, url, before = KubeCluster.existing(USER, "demo"), proxy_url(), proxy_restarts()
     samples, members = ROOT / "manifests/samples/backup", set(cluster.pods())
     USER("apply", "-f", str(samples / "schedule.yaml"))
     cluster.wait_until("a backup", lambda: any(is_true(one, "Complete") for one in USER.all("flb")))
@@ -168,7 +161,7 @@ def replace_all_members() -> None:
                                             - {f"data-{name}" for name in cluster.pods()}))
 
 
-def upgrade_kinds() -> None:
+def upgrade_crds() -> None:
     """Upgrades to a chart with a changed CRD, and back."""
     words = "A replicated key-value store"
     with tempfile.TemporaryDirectory() as folder:
@@ -181,11 +174,7 @@ def upgrade_kinds() -> None:
     assert "of tomorrow" not in kubectl("get", "crd", "fairleadclusters.fairlead.io", "-o", "json")
 
 
-def secrets() -> None:
-    release("upgrade", OPERATOR, "--set=imagePullSecrets[0].name=registry")
-
-
-def keep_cluster() -> None:
+def uninstall_keeping_cluster() -> None:
     before = uid()
     release("uninstall", CLUSTER)
     assert USER.find("daemonset", "demo-proxy") is None
@@ -194,22 +183,18 @@ def keep_cluster() -> None:
     cluster_is(before, 1)
 
 
-def keep_kinds() -> None:
+def uninstall_keeping_crds() -> None:
     before = uid()
     release("uninstall", OPERATOR)
     assert SYSTEM.find("deployment", "fairlead-operator") is None
     assert uid() == before
     USER.patch("flc", "demo", {"spec": {"deletionProtection": True}})
-    try:
+    with pytest.raises(CallError, match="the cluster is protected"):
         USER("delete", "flc", "demo", "--dry-run=server")
-    except CallError as error:
-        assert "the cluster is protected" in str(error)
-    else:
-        raise AssertionError("a protected cluster can be deleted while the operator is away")
     USER.patch("flc", "demo", {"spec": {"deletionProtection": False}})
 
 
-def keep_nothing() -> None:
+def uninstall_everything() -> None:
     release("install", OPERATOR, "--set=crds.keep=false")  # no --take-ownership: the CRDs belong to a release of this name
     release("upgrade", CLUSTER, f"--values={SETTINGS}", "--set=keepOnUninstall=false")
     release("uninstall", CLUSTER)
@@ -217,36 +202,6 @@ def keep_nothing() -> None:
     release("uninstall", OPERATOR)
     wait_for("the kinds to go", lambda: "fairlead.io" not in kubectl("get", "crd", "-o", "name"))
     assert not kubectl("get", "validatingadmissionpolicy", POLICY, "--ignore-not-found")
-
-
-STEPS: dict[str, Callable[[], None]] = {
-    "fairlead-operator: the API server accepts every variant": lambda: accepted(OPERATOR, SYSTEM),
-    "kubectl apply of the manifests": manifests,
-    "helm install takes over from the manifests": take_over,
-    "fairlead: the API server accepts every variant": lambda: accepted(CLUSTER, USER),
-    "helm install makes a cluster": install,
-    "helm upgrade changes its size": upgrade,
-    "clients of a proxy lose nothing while members are killed": kill_members,
-    "a proxy finds the members of a restored cluster": replace_all_members,
-    "helm upgrade changes the kinds": upgrade_kinds,
-    "the operator takes imagePullSecrets": secrets,
-    "helm uninstall keeps the cluster, and helm install takes it again": keep_cluster,
-    "helm uninstall of the operator keeps clusters and their protection": keep_kinds,
-    "crds.keep=false and keepOnUninstall=false leave nothing": keep_nothing,
-}
-
-
-def in_order(steps: dict[str, Callable[[], None]]) -> dict[str, Callable[[], None]]:
-    """After a failure the others say so at once."""
-    failed: list[str] = []
-
-    def run(name: str) -> None:
-        assert not failed, f"not tried after '{failed[0]}'"
-        failed.append(name)
-        steps[name]()
-        failed.clear()
-
-    return {name: functools.partial(run, name) for name in steps}
 
 
 def clean_up(made: list[pathlib.Path]) -> None:
@@ -261,12 +216,14 @@ def clean_up(made: list[pathlib.Path]) -> None:
         kubectl("delete", "--ignore-not-found", "--timeout=180s", "-f", str(file))
 
 
-@contextlib.contextmanager
-def surroundings() -> Iterator[None]:
+@pytest.fixture
+def kubernetes():
+    assert WRITER, "run this test with ./dev test charts --live"
+    if os.environ.get("FAIRLEAD_OWN_KUBERNETES"):
+        wait_for("the nodes to list the images", pods_run.__wrapped__)
     there = kubectl("get", "crd,namespaces", "-o", "name").split()
-    ours = [name for name in there if name.endswith((".fairlead.io", f"/{SYSTEM.name}", f"/{USER.name}"))]
-    if ours:
-        sys.exit(f"the test needs a Kubernetes without Fairlead, because it removes all of it in the end, and there is {ours[0]}")
+    installed = [name for name in there if name.endswith((".fairlead.io", f"/{SYSTEM.name}", f"/{USER.name}"))]
+    assert not installed, "the test needs a Kubernetes without Fairlead, because it removes Fairlead at the end"
     missing = [file for file in monitoring_crds() if not any(file.stem.split("_")[1] + ".monitoring.coreos.com" in name for name in there)]
     try:
         for file in missing:
@@ -280,18 +237,22 @@ def surroundings() -> Iterator[None]:
         clean_up(missing)
 
 
-def main() -> None:
-    if os.environ.get("FAIRLEAD_OWN_KUBERNETES"):
-        wait_for("the nodes to list the images", pods_run.__wrapped__)
-    with surroundings():
-        if not pods_run():
-            print(f"note: not every node has {' and '.join(sorted(IMAGES))}, so no pod is waited for", flush=True)
-        steps = STEPS
-        if not pods_run() or pathlib.Path(os.environ["KUBECONFIG"]) != (STATE / "admin.kubeconfig").resolve():
-            print("note: no member is killed behind a proxy; ./dev test charts --live without a kubeconfig does that", flush=True)
-            steps = {name: step for name, step in STEPS.items() if step not in (kill_members, replace_all_members)}
-        run_tests(in_order(steps))
-
-
-if __name__ == "__main__":
-    main()
+def test_install_upgrade_and_uninstall(kubernetes):
+    if not pods_run():
+        print(f"note: not every node has {' and '.join(sorted(IMAGES))}, so the test does not wait for pods")
+    check_variants_are_accepted(OPERATOR, SYSTEM)
+    apply_manifests()
+    take_over_from_manifests()
+    check_variants_are_accepted(CLUSTER, USER)
+    install_cluster()
+    resize_cluster()
+    if pods_run() and pathlib.Path(os.environ["KUBECONFIG"]) == (STATE / "admin.kubeconfig").resolve():
+        kill_members()
+        replace_all_members()
+    else:
+        print("note: no member is killed behind a proxy; ./dev test charts --live without a kubeconfig does that")
+    upgrade_crds()
+    release("upgrade", OPERATOR, "--set=imagePullSecrets[0].name=registry")
+    uninstall_keeping_cluster()
+    uninstall_keeping_crds()
+    uninstall_everything()

@@ -69,19 +69,19 @@ def copies() -> dict[pathlib.Path, str]:
     return crds | {CHARTS / CLUSTER / "files" / name: (ROOT / "packaging" / name).read_text() for name in ("alerts.yaml", "dashboard.json")}
 
 
-def made_files() -> dict[pathlib.Path, str]:
+def generated_files() -> dict[pathlib.Path, str]:
     schema = CHARTS / CLUSTER / "values.schema.json"
     return copies() | {ROOT / "manifests/operator.yaml": operator_manifest(), schema: cluster_schema(schema)}
 
 
-def old_files() -> list[str]:
-    return [str(file.relative_to(ROOT)) for file, text in made_files().items() if not file.exists() or file.read_text() != text]
+def outdated_files() -> list[str]:
+    return [str(file.relative_to(ROOT)) for file, text in generated_files().items() if not file.exists() or file.read_text() != text]
 
 
 def main() -> None:
     if sys.argv[1:] == ["--check"]:
-        sys.exit("\n".join(f"{name} is not what the charts make: ./dev test charts --rewrite" for name in old_files()) or None)
-    for file, text in made_files().items():
+        sys.exit("\n".join(f"{name} is not what the charts make: ./dev test charts --rewrite" for name in outdated_files()) or None)
+    for file, text in generated_files().items():
         file.write_text(text)
 
 

@@ -45,11 +45,11 @@ def kinds() -> dict[tuple[str, str], Json]:
     return found
 
 
-def misfits(value: Any, schema: Json, at: str = "") -> Iterator[str]:
+def violations(value: Any, schema: Json, at: str = "") -> Iterator[str]:
     if "$ref" in schema:
         name = schema["$ref"].removeprefix("#/definitions/")
         if not name.endswith((".Quantity", ".IntOrString", ".JSON")):
-            yield from misfits(value, kubernetes()[name], at)
+            yield from violations(value, kubernetes()[name], at)
         return
     expected = schema.get("type")
     if expected is None or schema.get("x-kubernetes-int-or-string"):
@@ -58,15 +58,15 @@ def misfits(value: Any, schema: Json, at: str = "") -> Iterator[str]:
         yield f"{at} is {value!r}, not of type {expected}"
     elif isinstance(value, list):
         for i, item in enumerate(value):
-            yield from misfits(item, schema["items"], f"{at}[{i}]")
+            yield from violations(item, schema["items"], f"{at}[{i}]")
     elif isinstance(value, dict):
         yield from (f"{at} lacks {name}" for name in schema.get("required", []) if name not in value)
         fields, more = schema.get("properties", {}), schema.get("additionalProperties")
         for name, field in value.items():
             if name in fields:
-                yield from misfits(field, fields[name], f"{at}.{name}")
+                yield from violations(field, fields[name], f"{at}.{name}")
             elif isinstance(more, dict):
-                yield from misfits(field, more, f"{at}.{name}")
+                yield from violations(field, more, f"{at}.{name}")
             elif fields:
                 yield f"{at}.{name} is an unknown field"
 
@@ -74,4 +74,4 @@ def misfits(value: Any, schema: Json, at: str = "") -> Iterator[str]:
 def wrong_fields(body: Json) -> list[str]:
     schema = kinds().get((body["apiVersion"], body["kind"]))
     name = f"{body['kind']} {body['metadata']['name']}"
-    return [name + wrong for wrong in misfits(body, schema)] if schema else [f"{name}: Kubernetes has no such kind"]
+    return [name + wrong for wrong in violations(body, schema)] if schema else [f"{name}: Kubernetes has no such kind"]

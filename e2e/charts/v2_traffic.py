@@ -7,7 +7,7 @@ import threading
 import urllib.error
 import urllib.request
 
-from members import Json, wait_for
+from harness import Json, wait_for
 
 INTERVAL = 0.05  # seconds between writes: the watcher has to stay within the history of 1,000 events
 FAILED = (OSError, http.client.HTTPException, ValueError)  # ValueError covers a truncated JSON body
@@ -61,13 +61,13 @@ class V2Traffic:
         if isinstance(error, urllib.error.HTTPError) and error.code < 500:
             self._faults.append(f"{error.url}: {error}")
 
-    def goes_on(self, writes: int = 20) -> None:
+    def wait_for_writes(self, writes: int = 20) -> None:
         before = len(self._acknowledged)
         wait_for("more v2 writes", lambda: len(self._acknowledged) >= before + writes)
 
     def finish(self) -> None:
         """Every acknowledged write is there, and the watcher saw each write that is there once and in order."""
-        self.goes_on()
+        self.wait_for_writes()
         self._no_writes.set()
         self._writer.join()
         there = {node["key"]: node["modifiedIndex"] for node in self._call("GET", "?quorum=true")["nodes"]}

@@ -3,7 +3,8 @@ import re
 import secrets
 from typing import Any
 
-from lab import Lab, Machine, Process, check, like, same, until
+from harness import wait_for
+from machines import Command, Lab, Machine, must_match
 
 THREE = "infra0=http://10.0.1.10:2380,infra1=http://10.0.1.11:2380,infra2=http://10.0.1.12:2380"
 CLIENT_URLS = [f"http://10.0.1.{n}:2379" for n in (10, 11, 12)]
@@ -19,29 +20,29 @@ def as_member(line: str, number: int) -> str:
                     for word in line.split(" "))
 
 
-def serves(server: Process, flags: str = "") -> Process:
+def wait_ready(server: Command, flags: str = "") -> Command:
     """Waits until a linearizable read succeeds on the server's machine."""
     probe = f"ETCDCTL_COMMAND_TIMEOUT=3s ETCDCTL_DIAL_TIMEOUT=3s fairleadctl {flags} get probe"
-    until(f"a read from: {server.line}", lambda: not server.runs or server.machine.listening())
-    until(f"a read from: {server.line}", lambda: not server.runs or server.machine.succeeds(probe))
-    check(server.runs, f"still running: {server.line}")
+    wait_for(f"a read from: {server.line}", lambda: not server.running() or server.machine.listening())
+    wait_for(f"a read from: {server.line}", lambda: not server.running() or server.machine.succeeds(probe))
+    assert server.running(), f"exited early: {server.line}"
     return server
 
 
-def one(lab: Lab) -> Machine:
+def start_one(lab: Lab) -> Machine:
     """Starts `etcd` on 10.0.1.10."""
-    return serves(lab[0].start("etcd")).machine
+    return wait_ready(lab[0].start("etcd")).machine
 
 
-def one_with_tls(lab: Lab) -> Machine:
+def start_with_tls(lab: Lab) -> Machine:
     lab.certificates(0)
-    return serves(lab[0].start(TLS_SERVER), TLS_CLIENT).machine
+    return wait_ready(lab[0].start(TLS_SERVER), TLS_CLIENT).machine
 
 
-def start_three(lab: Lab, line: str, flags: str = "") -> list[Process]:
+def start_three(lab: Lab, line: str, flags: str = "") -> list[Command]:
     """Starts three members from infra0's command line. `flags` are the flags that a client needs to reach infra0."""
     servers = [lab[n].start(as_member(line, n)) for n in range(3)]
-    return [serves(server, as_member(flags, n)) for n, server in enumerate(servers)]
+    return [wait_ready(server, as_member(flags, n)) for n, server in enumerate(servers)]
 
 
 def member_line(flags: str = f"--initial-cluster {THREE}") -> str:
@@ -49,10 +50,10 @@ def member_line(flags: str = f"--initial-cluster {THREE}") -> str:
             f"--listen-client-urls http://10.0.1.10:2379,http://127.0.0.1:2379 --advertise-client-urls http://10.0.1.10:2379 {flags}")
 
 
-def three(lab: Lab) -> list[Process]:
+def start_static(lab: Lab) -> list[Command]:
     """Starts infra0, infra1 and infra2, reachable from all machines."""
     servers = start_three(lab, member_line())
-    is_cluster(lab[0], PEER_URLS)
+    assert_members(lab[0], PEER_URLS)
     return servers
 
 
@@ -65,18 +66,18 @@ def member_id(machine: Machine, name: str) -> str:
     return f"{members(machine)[name]['ID']:x}"
 
 
-def is_cluster(machine: Machine, peer_urls: list[str], flags: str = "") -> None:
+def assert_members(machine: Machine, peer_urls: list[str], flags: str = "") -> None:
     """Asserts that the members are infra0, infra1 and so on, with these peer URLs."""
-    until("the names of all members", lambda: "" not in members(machine, flags))
-    same({name: member["peerURLs"] for name, member in members(machine, flags).items()},
-         {f"infra{n}": [url] for n, url in enumerate(peer_urls)})
+    wait_for("the names of all members", lambda: "" not in members(machine, flags))
+    assert {name: member["peerURLs"] for name, member in members(machine, flags).items()} == {
+        f"infra{n}": [url] for n, url in enumerate(peer_urls)}
 
 
-def replicates(writer: Machine, *readers: Machine, flags: str = "") -> None:
+def assert_replicates(writer: Machine, *readers: Machine, flags: str = "") -> None:
     value = f"value-{len(writer.lab.processes)}"
-    same(writer.retry(f"fairleadctl {flags} put replicated {value}").out, "OK\n")
+    assert writer.retry(f"fairleadctl {flags} put replicated {value}").out == "OK\n"
     for reader in readers:
-        same(reader.retry(f"fairleadctl {flags} get replicated").out, f"replicated\n{value}\n")
+        assert reader.retry(f"fairleadctl {flags} get replicated").out == f"replicated\n{value}\n"
 
 
 def status(machine: Machine, flags: str = "") -> Any:
@@ -85,7 +86,7 @@ def status(machine: Machine, flags: str = "") -> Any:
 
 def leader(lab: Lab) -> int:
     """Returns the number of the leader's machine."""
-    known = until("a leader", lambda: status(lab[0]).get("leader"))
+    known = wait_for("a leader", lambda: status(lab[0]).get("leader"))
     return next(int(name[-1]) for name, member in members(lab[0]).items() if member["ID"] == known)
 
 
@@ -94,24 +95,24 @@ def metric(machine: Machine, name: str, url: str = "http://127.0.0.1:2379/metric
     return sum(float(value) for value in re.findall(rf"^{re.escape(name)}\S* (\S+)$", machine.out(f"curl {url}"), re.M))
 
 
-def watching(machine: Machine, line: str) -> Process:
+def watching(machine: Machine, line: str) -> Command:
     """Starts a v3 watch, and waits until the member on this machine has it."""
     name = "etcd_debugging_mvcc_watcher_total"
     before = metric(machine, name)
     watch = machine.start(line)
-    until(f"the watcher of: {line}", lambda: metric(machine, name) > before)
+    wait_for(f"the watcher of: {line}", lambda: metric(machine, name) > before)
     return watch
 
 
-def change_members(machine: Machine, line: str) -> Process:
+def change_members(machine: Machine, line: str) -> Command:
     """Members can be added or removed when the others have been connected for five seconds."""
-    def attempt() -> Process | None:
+    def attempt() -> Command | None:
         done = machine.run(line, None)
         return None if "unhealthy cluster" in done.err else done
-    return until(f"a healthy cluster for: {line}", attempt).ends(0)
+    return wait_for(f"a healthy cluster for: {line}", attempt).exits(0)
 
 
-def join(lab: Lab, number: int, printed: str, line: str) -> Process:
+def join(lab: Lab, number: int, printed: str, line: str) -> Command:
     """Starts a server with the variables that `member add` has printed."""
     lab.variables.update(variables := dict(re.findall(r'^(ETCD_\w+)="(.*)"$', printed, re.M)))
     server = lab[number].start(line)
@@ -123,16 +124,16 @@ def join(lab: Lab, number: int, printed: str, line: str) -> Process:
 def registry(lab: Lab, url: str = "http://0.0.0.0:80", flags: str = "") -> Machine:
     """Starts the discovery cluster at myetcd.local and sets a new $TOKEN."""
     lab.variables["TOKEN"] = secrets.token_hex(16)
-    return serves(lab[10].start(f"etcd --listen-client-urls {url},http://0.0.0.0:2379 --advertise-client-urls http://myetcd.local:2379 "
+    return wait_ready(lab[10].start(f"etcd --listen-client-urls {url},http://0.0.0.0:2379 --advertise-client-urls http://myetcd.local:2379 "
                                 + flags)).machine
 
 
-def three_by_url(lab: Lab) -> None:
+def start_by_url(lab: Lab) -> None:
     """Bootstraps infra0, infra1 and infra2 from a discovery URL."""
     url = "http://myetcd.local/v2/keys/discovery/$TOKEN"
     registry(lab).run(f"curl --fail -X PUT {url}/_config/size -d value=3")
     start_three(lab, member_line(f"--discovery {url}"))
-    is_cluster(lab[0], PEER_URLS)
+    assert_members(lab[0], PEER_URLS)
 
 
 def registered(lab: Lab) -> list[str]:
@@ -140,17 +141,17 @@ def registered(lab: Lab) -> list[str]:
     return sorted(node["value"] for node in listing["node"].get("nodes", []))
 
 
-def forwards(lab: Lab, proxy: Process, url: str) -> None:
+def assert_forwards(lab: Lab, proxy: Command, url: str) -> None:
     """Asserts that a v2 write to this URL of the proxy reaches infra1."""
     value = f"value-{len(lab.processes)}"
-    until(f"a write through: {proxy.line}",
-          lambda: not proxy.runs or proxy.machine.succeeds(f"curl --fail {url}/v2/keys/forwarded -XPUT -d value={value}"))
-    check(proxy.runs, f"still running: {proxy.line}")
-    same(lab[1].run("curl 'http://127.0.0.1:2379/v2/keys/forwarded?quorum=true'").json["node"]["value"], value)
+    wait_for(f"a write through: {proxy.line}",
+          lambda: not proxy.running() or proxy.machine.succeeds(f"curl --fail {url}/v2/keys/forwarded -XPUT -d value={value}"))
+    assert proxy.running(), f"exited early: {proxy.line}"
+    assert lab[1].run("curl 'http://127.0.0.1:2379/v2/keys/forwarded?quorum=true'").json["node"]["value"] == value
 
 
 def table(text: str) -> list[list[str]]:
     """Checks the borders of a table that etcdctl printed, and returns its cells."""
-    like(text, r"┌[─┬]+┐\n│.*│\n├[─┼]+┤\n(│.*│\n)+└[─┴]+┘\n")
-    same(len({len(line) for line in text.splitlines()}), 1)
+    must_match(text, r"┌[─┬]+┐\n│.*│\n├[─┼]+┤\n(│.*│\n)+└[─┴]+┘\n")
+    assert len({len(line) for line in text.splitlines()}) == 1
     return [[cell.strip() for cell in line.split("│")[1:-1]] for line in text.splitlines() if line.startswith("│")]

@@ -1,58 +1,61 @@
-"""one_row.py ROW CLIENT FOLDER: the test of one row. run.py starts it in new namespaces. CLIENT is `original` or `ours`."""
-import importlib
+"""Passes each row of docs/commands.md to its test: the row `member-add` runs test_member_add(lab, LINE...)."""
 import inspect
-import os
-import pathlib
-import sys
-import traceback
-from collections.abc import Callable
+import re
+from collections.abc import Generator
+from pathlib import Path
+from typing import Any
 
 import page
-from lab import Lab, check
+import pytest
+from harness import programs
+from machines import Lab
 
-HERE = pathlib.Path(__file__).resolve().parent
-Test = Callable[..., None]
-
-
-def tests() -> dict[str, Test]:
-    """The row `member-add` has the test `test_member_add(lab, LINE...)` in one of the files test_*.py."""
-    found: dict[str, Test] = {}
-    for file in sorted(HERE.glob("test_*.py")):
-        for name, function in inspect.getmembers(importlib.import_module(file.stem), inspect.isfunction):
-            row = name.removeprefix("test_").replace("_", "-")
-            if name.startswith("test_") and found.setdefault(row, function) is not function:
-                raise page.PageError(f"two tests have the name {name}")
-    return found
+pytest.register_assert_rewrite("clusters")
+ROWS = {row.name: row for row in page.select([])}
 
 
-def programs(row: page.Row, original: bool) -> dict[str, pathlib.Path]:
-    ours, etcd = pathlib.Path(os.environ["FAIRLEAD_BIN"]), pathlib.Path(os.environ["ETCD_BIN"])
-    found = {"etcd": ours / "fairlead", "fairlead": ours / "fairlead", "original-etcdctl": etcd / "etcdctl"}
-    found |= dict.fromkeys(("etcdctl", "etcdutl", "fairleadctl"), ours / "fairleadctl")
-    if original:
-        v2 = any("ETCDCTL_API=2" in line for line in row.lines)  # etcdctl 3.7 has no v2 verbs
-        found |= {"etcdctl": (pathlib.Path(os.environ["ETCD34_BIN"]) if v2 else etcd) / "etcdctl", "etcdutl": etcd / "etcdutl"}
-    return found
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--row", action="append", default=[], help="a row or a section number of docs/commands.md; may be repeated")
 
 
-def main(name: str, client: str, folder: str) -> int:
-    if os.getpid() != 1:
-        sys.exit("one_row.py changes the network and the mounts: start it through run.py")
-    row = next(row for row in page.read() if row.name == name)
-    lab = Lab(pathlib.Path(folder), programs(row, client == "original"))
-    try:
-        tests()[name](lab, *row.lines)
-        for line in row.lines:
-            check(any(process.line == line for process in lab.processes), f"the test runs this line of the page: {line}")
-    except Exception as error:
-        print(lab.transcript())
-        for frame in traceback.extract_tb(error.__traceback__):
-            if pathlib.Path(frame.filename).name.startswith("test_"):
-                print(f"{pathlib.Path(frame.filename).name}:{frame.lineno}: {frame.line}")
-        print(f"{type(error).__name__}: {error}")
-        return 1
-    return 0
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    """A row with etcdctl or etcdutl also runs with etcd's own client, unless that lacks the command."""
+    if "lab" in metafunc.fixturenames:
+        row = ROWS[page.row_name(metafunc.function.__name__)]
+        text = " ".join(row.lines)
+        both = re.search(r"\betcd[cu]tl\b", text) and not re.search(r"\betcdctl (snapshot restore|backup)", text)
+        clients = ["etcdctl", "fairleadctl"] if both else ["fairleadctl"]
+        metafunc.parametrize(["row", *inspect.signature(metafunc.function).parameters], [(row, client, *row.lines) for client in clients],
+                             indirect=["lab"], ids=clients)
 
 
-if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]))
+def pytest_collection_modifyitems(config: pytest.Config, items: list[Any]) -> None:
+    if words := config.getoption("row"):
+        rows = page.select(words)
+        items[:] = [item for item in items if hasattr(item, "callspec") and item.callspec.params.get("row") in rows]
+
+
+@pytest.fixture
+def lab(request: pytest.FixtureRequest, work: Path, row: page.Row) -> Lab:
+    links = {"etcd": programs.FAIRLEAD, "fairlead": programs.FAIRLEAD, "original-etcdctl": programs.etcd("etcdctl")}
+    links |= dict.fromkeys(("etcdctl", "etcdutl", "fairleadctl"), programs.FAIRLEADCTL)
+    if request.param == "etcdctl":
+        v2 = any("ETCDCTL_API=2" in line for line in row.lines)  # etcdctl 3.7 has no v2 commands
+        links |= {"etcdctl": programs.etcd("etcdctl", "3.4" if v2 else "3.7"), "etcdutl": programs.etcd("etcdutl")}
+    return Lab(work, links)
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_runtest_call(item: Any) -> None:
+    """Runs after a test has passed, and fails it unless it ran every line of its row."""
+    if lab := item.funcargs.get("lab"):
+        for line in item.funcargs["row"].lines:
+            assert any(process.line == line for process in lab.processes), f"the test did not run this line of the page: {line}"
+
+
+@pytest.hookimpl(hookwrapper=True, tryfirst=True)
+def pytest_runtest_makereport(item: Any) -> Generator[None, Any, None]:
+    """Replaces the process logs of a failed test with a transcript of its commands."""
+    report = (yield).get_result()
+    if report.failed and report.when == "call" and (lab := item.funcargs.get("lab")):
+        report.sections = [("commands", lab.transcript())]

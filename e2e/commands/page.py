@@ -1,11 +1,15 @@
-"""Parses the tables of docs/commands.md."""
+"""page.py [ROW...]: parses docs/commands.md, checks it against the tests, and prints the section of each selected row."""
+import ast
 import dataclasses
+import difflib
 import pathlib
 import re
+import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 HEADING = re.compile(r"## (\d+)\. ")
 HEAD = ("| row | lines | what happens |", "|---|---|---|")
+EXAMPLES, CONTAINERS = 5, 6  # The rows of these sections have one line, which runs another test suite.
 
 
 class PageError(Exception):
@@ -17,6 +21,10 @@ class Row:
     section: int
     name: str
     lines: tuple[str, ...]
+
+    @property
+    def is_script(self) -> bool:
+        return self.section in (EXAMPLES, CONTAINERS)
 
 
 def parse_row(section: int, text: str) -> Row:
@@ -43,3 +51,47 @@ def read() -> list[Row]:
                 raise PageError(f"two rows have the name {row.name}")
             rows.append(row)
     return rows
+
+
+def row_name(test: str) -> str:
+    return test.removeprefix("test_").replace("_", "-")
+
+
+def check_tests(rows: list[Row]) -> None:
+    """Checks that each row has one test with a parameter for each line, and that each test has a row."""
+    parameters: dict[str, int] = {}
+    for file in ROOT.glob("e2e/commands/test_*.py"):
+        for node in ast.parse(file.read_text()).body:
+            if isinstance(node, ast.FunctionDef) and node.name.startswith("test_"):
+                if row_name(node.name) in parameters:
+                    raise PageError(f"two tests have the name {node.name}")
+                parameters[row_name(node.name)] = len(node.args.args) - 1
+    errors = []
+    for row in rows:
+        count = 1 if row.is_script else parameters.pop(row.name, None)
+        if count is None:
+            errors.append(f"row {row.name} has no test")
+        elif count != len(row.lines):
+            errors.append(f"row {row.name} has {len(row.lines)} lines, and its test takes {count}")
+    errors += [f"the test of {name} has no row" for name in sorted(parameters)]
+    if errors:
+        raise PageError("; ".join(errors))
+
+
+def select(words: list[str]) -> list[Row]:
+    """Returns the rows with these names or section numbers, or all rows if `words` is empty."""
+    rows = read()
+    check_tests(rows)
+    known = [row.name for row in rows] + [str(row.section) for row in rows]
+    for word in words:
+        if word not in known:
+            near = difflib.get_close_matches(word, known, 1)
+            raise PageError(f"no row or section is called '{word}'" + (f"; did you mean '{near[0]}'?" if near else ""))
+    return [row for row in rows if not words or row.name in words or str(row.section) in words]
+
+
+if __name__ == "__main__":
+    try:
+        print(*(row.section for row in select(sys.argv[1:])))
+    except PageError as error:
+        sys.exit(f"docs/commands.md: {error}")

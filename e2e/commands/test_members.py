@@ -1,22 +1,23 @@
 """Section 2: changes of a running cluster."""
 import re
+import signal
 
 from clusters import (
     CLIENT_URLS,
     PEER_URLS,
     THREE,
+    assert_members,
+    assert_replicates,
     change_members,
-    is_cluster,
     join,
     member_id,
     members,
-    replicates,
-    serves,
+    start_static,
     status,
     table,
-    three,
+    wait_ready,
 )
-from lab import check, has, like, same
+from machines import must_match
 
 FOURTH = "http://10.0.1.13:2380"
 
@@ -26,69 +27,69 @@ def cluster_id(machine):
 
 
 def test_member_add(lab, add, etcd):
-    three(lab)
+    start_static(lab)
     lab[0].run("etcdctl put foo bar")
     printed = change_members(lab[0], add).out
-    found = like(printed, rf'Member +(\w+) added to cluster {cluster_id(lab[0])}\n\nETCD_NAME="infra3"\nETCD_INITIAL_CLUSTER="(.*)"\n'
+    found = must_match(printed, rf'Member +(\w+) added to cluster {cluster_id(lab[0])}\n\nETCD_NAME="infra3"\nETCD_INITIAL_CLUSTER="(.*)"\n'
                           rf'ETCD_INITIAL_ADVERTISE_PEER_URLS="{re.escape(FOURTH)}"\nETCD_INITIAL_CLUSTER_STATE="existing"\n')
-    same(sorted(found[2].split(",")), [*THREE.split(","), f"infra3={FOURTH}"])
-    serves(join(lab, 3, printed, etcd))
-    is_cluster(lab[3], [*PEER_URLS, FOURTH])
-    same(member_id(lab[3], "infra3"), found[1])
-    same(lab[3].out("etcdctl get foo"), "foo\nbar\n")
-    replicates(lab[3], lab[0])
+    assert sorted(found[2].split(",")) == [*THREE.split(","), f"infra3={FOURTH}"]
+    wait_ready(join(lab, 3, printed, etcd))
+    assert_members(lab[3], [*PEER_URLS, FOURTH])
+    assert member_id(lab[3], "infra3") == found[1]
+    assert lab[3].out("etcdctl get foo") == "foo\nbar\n"
+    assert_replicates(lab[3], lab[0])
 
 
 def test_member_update(lab, update, etcd):
-    servers = three(lab)
+    servers = start_static(lab)
     lab[0].run("etcdctl put foo bar")
     moved = lab.variables["ID"] = member_id(lab[0], "infra2")
-    servers[2].stop()
+    servers[2].end_with(signal.SIGTERM)
     lab[2].run(f"cp -a infra2.etcd {lab[3].folder}")
-    replicates(lab[0], lab[1])
-    same(lab[0].out(update), f"Member {moved:>16} updated in cluster {cluster_id(lab[0])}\n")
-    serves(lab[3].start(etcd))
-    is_cluster(lab[3], [*PEER_URLS[:2], FOURTH])
-    same(member_id(lab[3], "infra2"), moved)
-    same(lab[3].out("etcdctl get foo"), "foo\nbar\n")
-    servers[0].kill()  # the quorum now needs the moved member
-    replicates(lab[1], lab[3])
+    assert_replicates(lab[0], lab[1])
+    assert lab[0].out(update) == f"Member {moved:>16} updated in cluster {cluster_id(lab[0])}\n"
+    wait_ready(lab[3].start(etcd))
+    assert_members(lab[3], [*PEER_URLS[:2], FOURTH])
+    assert member_id(lab[3], "infra2") == moved
+    assert lab[3].out("etcdctl get foo") == "foo\nbar\n"
+    servers[0].end_with(signal.SIGKILL)  # the quorum now needs the moved member
+    assert_replicates(lab[1], lab[3])
 
 
 def test_member_remove(lab, remove):
-    servers = three(lab)
+    servers = start_static(lab)
     removed = lab.variables["ID"] = member_id(lab[0], "infra2")
-    same(change_members(lab[0], remove).out, f"Member {removed:>16} removed from cluster {cluster_id(lab[0])}\n")
-    has(servers[2].ends(0).err, "removed")
+    assert change_members(lab[0], remove).out == f"Member {removed:>16} removed from cluster {cluster_id(lab[0])}\n"
+    assert "removed" in servers[2].exits(0).err
     again = lab[2].run(servers[2].line, None)
-    has(again.err, "the member has been permanently removed from the cluster")
-    check(again.child.returncode != 0, "a nonzero exit code")
-    replicates(lab[0], lab[1])
-    is_cluster(lab[0], PEER_URLS[:2])
+    assert "the member has been permanently removed from the cluster" in again.err
+    assert again.popen.returncode != 0, "expected: a nonzero exit code"
+    assert_replicates(lab[0], lab[1])
+    assert_members(lab[0], PEER_URLS[:2])
 
 
 def test_member_list(lab, member_list):
-    three(lab)
+    start_static(lab)
     rows = [[member_id(lab[0], f"infra{n}"), "started", f"infra{n}", PEER_URLS[n], CLIENT_URLS[n], "false"] for n in range(3)]
-    same(table(lab[0].out(member_list)),
-         [["ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER"], *sorted(rows, key=lambda row: int(row[0], 16))])
+    assert table(lab[0].out(member_list)) == [
+        ["ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER"], *sorted(rows, key=lambda row: int(row[0], 16))]
 
 
 def test_force_new_cluster(lab, copy, etcd):
-    here, servers = lab[0], three(lab)
+    here, servers = lab[0], start_static(lab)
     here.run("etcdctl put foo bar && curl --fail http://127.0.0.1:2379/v2/keys/old -XPUT -d value=kept")
-    servers[1].kill()
-    servers[2].kill()
-    servers[0].stop()
+    servers[1].end_with(signal.SIGKILL)
+    servers[2].end_with(signal.SIGKILL)
+    servers[0].end_with(signal.SIGTERM)
     here.run(copy)
-    serves(here.start(etcd))
-    is_cluster(here, PEER_URLS[:1])
+    wait_ready(here.start(etcd))
+    assert_members(here, PEER_URLS[:1])
     for n in (1, 2):
         lab[n].run(f"rm -r infra{n}.etcd")
         printed = change_members(here, f"etcdctl member add infra{n} --peer-urls={PEER_URLS[n]}").out
-        serves(join(lab, n, printed, f"etcd --listen-peer-urls {PEER_URLS[n]}"))
-    same(sorted(members(here)), ["infra0", "infra1", "infra2"])
-    replicates(lab[2], lab[0], lab[1])
+        wait_ready(join(lab, n, printed, f"etcd --listen-peer-urls {PEER_URLS[n]}"))
+    assert sorted(members(here)) == ["infra0", "infra1", "infra2"]
+    assert_replicates(lab[2], lab[0], lab[1])
     for n in range(3):
-        same(lab[n].out("etcdctl get foo"), "foo\nbar\n")
-        same(lab[n].run("curl http://127.0.0.1:2379/v2/keys/old").json["node"]["value"], "kept")
+        assert lab[n].out("etcdctl get foo") == "foo\nbar\n"
+        assert lab[n].run("curl http://127.0.0.1:2379/v2/keys/old").json["node"]["value"] == "kept"

@@ -1,6 +1,7 @@
 """Section 4: snapshots."""
-from clusters import TLS_CLIENT, is_cluster, one, one_with_tls, serves, status
-from lab import check, like, same
+import re
+
+from clusters import TLS_CLIENT, assert_members, start_one, start_with_tls, status, wait_ready
 
 WRITE = "for pair in 'a old' 'a 1' 'b 2'; do etcdctl {} put $pair || exit; done"
 KEYS = "a\n1\nb\n2\n"
@@ -8,27 +9,27 @@ KEYS = "a\n1\nb\n2\n"
 
 def saved(lab):
     """Saves a snapshot of a cluster on the first machine to a second machine, and returns that machine."""
-    one(lab).run(WRITE.format("") + f" && etcdctl snapshot save {lab[1].folder}/snapshot.db")
+    start_one(lab).run(WRITE.format("") + f" && etcdctl snapshot save {lab[1].folder}/snapshot.db")
     return lab[1]
 
 
 def has_all_keys(here, flags=""):
-    same(here.out(f"etcdctl {flags} get --prefix ''"), KEYS)
-    same(here.out(f"etcdctl {flags} get a --rev=2"), "a\nold\n")
+    assert here.out(f"etcdctl {flags} get --prefix ''") == KEYS
+    assert here.out(f"etcdctl {flags} get a --rev=2") == "a\nold\n"
 
 
 def test_snapshot_save(lab, save, snapshot_status):
-    here = one_with_tls(lab)
+    here = start_with_tls(lab)
     here.run(WRITE.format(TLS_CLIENT))
-    like(here.out(save), r"Snapshot saved at snapshot\.db\nServer version \d+\.\d+\.0\n")
-    like(here.out(snapshot_status), r"[0-9a-f]+, 4, 2, \d+ kB, \d+\.\d+\.0\n")
+    assert re.fullmatch(r"Snapshot saved at snapshot\.db\nServer version \d+\.\d+\.0\n", here.out(save))
+    assert re.fullmatch(r"[0-9a-f]+, 4, 2, \d+ kB, \d+\.\d+\.0\n", here.out(snapshot_status))
 
 
 def restores(lab, restore):
     here = saved(lab)
     here.run(restore)
-    same(here.out("ls"), "default.etcd\nsnapshot.db\n")
-    has_all_keys(serves(here.start("etcd")).machine)
+    assert here.out("ls") == "default.etcd\nsnapshot.db\n"
+    has_all_keys(wait_ready(here.start("etcd")).machine)
 
 
 def test_snapshot_restore(lab, restore):
@@ -50,7 +51,7 @@ def test_snapshot_cluster(lab, restore, etcd):
         here.run(of_member(restore, n))
     servers = [here.start(of_member(etcd, n)) for n in range(3)]
     for server, client in zip(servers, clients, strict=True):
-        serves(server, client)
+        wait_ready(server, client)
         has_all_keys(here, client)
-    is_cluster(here, [f"http://127.0.0.1:{n + 3}380" for n in range(3)], clients[0])
-    check(status(here, clients[0])["header"]["cluster_id"] != status(lab[0])["header"]["cluster_id"], "a new cluster ID")
+    assert_members(here, [f"http://127.0.0.1:{n + 3}380" for n in range(3)], clients[0])
+    assert status(here, clients[0])["header"]["cluster_id"] != status(lab[0])["header"]["cluster_id"], "expected: a new cluster ID"

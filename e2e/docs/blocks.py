@@ -1,5 +1,4 @@
-#!/usr/bin/env python3
-"""blocks.py [--all] FILE.md...: runs the shell blocks of pages; prints a line for each and a score.
+"""Parses and runs the shell blocks of pages, for manual_test.py.
 
 A line right above a block says how:
 
@@ -8,7 +7,7 @@ A line right above a block says how:
   <!-- tested: docker -->       the same with Podman as `docker`, where the machine has it
   <!-- tested by FILE -->       not here: FILE runs these commands
 
---all: a block without such a line is an error. A ```text block right below has lines that the output must contain, in that order.
+With `every`, a block without such a line is an error. A ```text block right below has lines that the output must contain, in that order.
 In such a line `...` stands for any text, such as an ID.
 A shell has bash -eu in the checkout. Paths /tmp/NAME are moved into a folder of this run, which is removed. As root each shell has a
 network of its own with nothing but a loopback.
@@ -18,7 +17,6 @@ import pathlib
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -116,29 +114,3 @@ def check(blocks, docker=False):
         tail = "\n".join("   | " + line for line in part.splitlines()[-12:])
         results.append((f"exit code {code}" if failed else f"'{missing}' is not in its place in the output") + "\n" + tail)
     return results
-
-
-def main(arguments):
-    passed = failed = 0
-    every = "--all" in arguments
-    for file in arguments:
-        if file == "--all":
-            continue
-        number, name = 0, pathlib.Path(file).name
-        for blocks, docker in blocks_of(pathlib.Path(file).read_text(), every):
-            results = check(blocks, docker)
-            results += ["not reached"] * (len(blocks) - len(results))
-            for (commands, _), wrong in zip(blocks, results, strict=True):
-                number += 1
-                text = f"{name}, block {number} ({commands.splitlines()[0]} ...)"
-                print(f"   ok    {text}" if wrong is None else f"   FAIL  {text}: {wrong}", flush=True)
-                passed, failed = passed + (wrong is None), failed + (wrong is not None)
-    if passed + failed == 0:
-        print("   FAIL  no block is marked")
-        failed = 1
-    print(f"{passed} passed, {failed} failed")
-    return 1 if failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))

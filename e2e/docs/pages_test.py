@@ -1,18 +1,16 @@
-#!/usr/bin/env python3
-"""pages.py [FOLDER]: what our pages say and link to must be there. Prints what is wrong and a score.
+"""Checks the links of all Markdown files, and the flags and metrics that the docs mention.
 
-Links to files and headings; a page under docs/ that no other page links to; flags and metrics that no program has; fields and reasons of
-the operator that the Kubernetes manual does not have.
-Of an installed manual in FOLDER: the links. Tests and other sources that they lead to are in the checkout alone.
+With $MANUAL set, test_links checks the manual that is installed in that directory. Its links to sources refer to the checkout.
 """
 import functools
+import os
 import pathlib
 import re
-import subprocess
-import sys
 from collections.abc import Iterator
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+import pytest
+from harness import ROOT, run
+
 LINK = re.compile(r"\[[^\]]*\]\(([^)\s]+)\)")
 FLAG = re.compile(r"`(?:[^`]* )?--([a-z][a-z0-9-]+)[^`]*`")
 METRIC = re.compile(r"\b((?:fairlead|etcd)_[a-z0-9_]+[a-z0-9])\b(?!\*)")
@@ -81,37 +79,36 @@ def unknown_metrics(page: pathlib.Path) -> Iterator[str]:
             yield f"names the metric {name}, which no program has"
 
 
-def lonely(pages: list[pathlib.Path]) -> Iterator[pathlib.Path]:
+@pytest.fixture(scope="module")
+def pages():
+    return [ROOT / name for name in run("git", "ls-files", "*.md", cwd=ROOT).stdout.split() if (ROOT / name).exists()]
+
+
+@pytest.fixture(scope="module")
+def user_pages(pages):
+    return [page for page in pages if (ROOT / "docs") in page.parents or page.parent == ROOT]
+
+
+def test_links(request):
+    manual = pathlib.Path(os.environ.get("MANUAL", ROOT)).resolve()
+    pages = request.getfixturevalue("pages") if manual == ROOT else sorted(manual.rglob("*.md"))
+    assert pages
+    errors = list(dead_links(pages, manual))
+    assert not errors, "\n".join(errors)
+
+
+def test_every_page_of_the_docs_is_linked(pages):
     linked = {file for page in pages for file, _ in links(page) if file != page}
-    yield from (page for page in pages if (ROOT / "docs") in page.parents and page not in linked)
+    assert not [page for page in pages if (ROOT / "docs") in page.parents and page not in linked]
 
 
-def report(pages: int, wrong: list[str]) -> int:
-    for line in wrong:
-        print(f"   FAIL  {line}")
-    print(f"{pages} passed, {len(wrong)} failed")
-    return 1 if wrong else 0
+def test_flags_exist(user_pages):
+    errors = [f"{page.relative_to(ROOT)} {error}" for page in user_pages for error in unknown_flags(page)]
+    assert not errors, "\n".join(errors)
 
 
-def main() -> int:
-    if len(sys.argv) > 1:
-        manual = pathlib.Path(sys.argv[1]).resolve()
-        installed = sorted(manual.rglob("*.md"))
-        return report(len(installed), [*dead_links(installed, manual)] if installed else ["there is no page"])
-    import fields  # an installed manual is checked without PyYAML
-    import reasons
-    tracked = subprocess.run(["git", "-C", str(ROOT), "ls-files", "*.md"], capture_output=True, text=True, check=True).stdout
-    pages = [ROOT / name for name in tracked.split() if (ROOT / name).exists()]
-    wrong = list(dead_links(pages))
-    wrong += [f"{page.relative_to(ROOT)}: no page links to it" for page in lonely(pages)]
-    wrong += [*fields.findings(), *reasons.findings()]
-    ours = [page for page in pages if (ROOT / "docs") in page.parents or page.parent == ROOT]
-    wrong += [f"{page.relative_to(ROOT)} {what}" for page in ours for what in unknown_flags(page)]
-    monitored = [page for page in ours if page != ROOT / METRICS_PAGE]
-    monitored += [ROOT / "packaging/alerts.yaml", ROOT / "packaging/dashboard.json", *ROOT.glob("charts/fairlead-operator/files/*.*")]
-    wrong += [f"{page.relative_to(ROOT)} {what}" for page in monitored for what in unknown_metrics(page)]
-    return report(len(pages), wrong)
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+def test_metrics_exist(user_pages):
+    files = [page for page in user_pages if page != ROOT / METRICS_PAGE]
+    files += [ROOT / "packaging/alerts.yaml", ROOT / "packaging/dashboard.json", *ROOT.glob("charts/fairlead-operator/files/*.*")]
+    errors = [f"{file.relative_to(ROOT)} {error}" for file in files for error in unknown_metrics(file)]
+    assert not errors, "\n".join(errors)

@@ -1,96 +1,98 @@
 """Group 6: a queue, and three conditions for its start."""
-from stage import LONG, example
+import pytest
+from harness import wait_for
+from sandbox import LONG
 
 FIFO, COUNT, TASK, NOTIFIED = "queue/fifo.go", "queue/when_count.sh", "queue/when_task.sh", "queue/when_notified.sh"
 NOTE = ["sh", "-c", 'echo "$0" >>journal']
 
 
-def add(stage, *jobs):
+def add(sandbox, *jobs):
     for job in jobs:
-        stage.put(f"/queues/q/jobs/{job}", job)
+        sandbox.put(f"/queues/q/jobs/{job}", job)
 
 
-def drained(stage):
-    stage.until("an empty queue", lambda: not stage.records("/queues/q/jobs/"))
-    return stage.journal()
+def drained(sandbox):
+    wait_for("an empty queue", lambda: not sandbox.records("/queues/q/jobs/"))
+    return sandbox.journal()
 
 
-def worker(stage):
-    return [stage.path(FIFO), "q", *NOTE]
+def worker(sandbox):
+    return [sandbox.path(FIFO), "q", *NOTE]
 
 
-@example(6, FIFO)
-def jobs_are_taken_in_order_and_once(stage):
+@pytest.mark.example(6, FIFO)
+def test_jobs_are_taken_in_order_and_once(sandbox):
     first = ["z", "10", "9", "a/b", "m"]  # not in the order of their names
-    add(stage, *first)
-    stage.start(FIFO, "q", *NOTE, TTL=LONG)
-    assert drained(stage) == first
+    add(sandbox, *first)
+    sandbox.start(FIFO, "q", *NOTE, TTL=LONG)
+    assert drained(sandbox) == first
     for _ in range(3):
-        stage.start(FIFO, "q", *NOTE, TTL=LONG)
-    stage.watchers(4)
-    stage.restart()
+        sandbox.start(FIFO, "q", *NOTE, TTL=LONG)
+    sandbox.wait_for_watchers(4)
+    sandbox.crash_server()
     more = [f"job{number}" for number in range(40)]
-    add(stage, *more)
-    assert sorted(drained(stage)) == sorted(first + more) and not stage.records("/queues/")
+    add(sandbox, *more)
+    assert sorted(drained(sandbox)) == sorted(first + more) and not sandbox.records("/queues/")
 
 
-@example(6, FIFO)
-def the_job_of_a_dead_or_failing_worker_is_done_by_another(stage):
-    add(stage, "a", "b")
-    dying = stage.start(FIFO, "q", "sh", "-c", f'echo "began $0"; {stage.gate().command}', TTL=LONG)
-    dying.says("began a")
+@pytest.mark.example(6, FIFO)
+def test_the_job_of_a_dead_or_failing_worker_is_done_by_another(sandbox):
+    add(sandbox, "a", "b")
+    dying = sandbox.start(FIFO, "q", "sh", "-c", f'echo "began $0"; {sandbox.gate().command}', TTL=LONG)
+    dying.wait_for_log("began a")
     dying.kill()
-    stage.start(FIFO, "q", "sh", "-c", '[ -e tried ] || { touch tried; exit 1; }; echo "$0" >>journal', TTL=LONG)
-    stage.until("the job that is free", lambda: list(stage.records("/queues/q/jobs/")) == ["a"])
-    assert stage.journal() == ["b"]
-    stage.revoke("/queues/q/claims/a")
-    assert drained(stage) == ["b", "a"]
+    sandbox.start(FIFO, "q", "sh", "-c", '[ -e tried ] || { touch tried; exit 1; }; echo "$0" >>journal', TTL=LONG)
+    wait_for("the job that is free", lambda: list(sandbox.records("/queues/q/jobs/")) == ["a"])
+    assert sandbox.journal() == ["b"]
+    sandbox.revoke("/queues/q/claims/a")
+    assert drained(sandbox) == ["b", "a"]
 
 
-@example(6, COUNT, FIFO)
-def a_queue_starts_when_a_count_is_reached(stage):
-    add(stage, "a", "b")
-    gate = stage.start(COUNT, "q", "wait", 4, *worker(stage), TTL=LONG)
-    gate.says("0 of 4")
-    assert [program.code() for program in [stage.start(COUNT, "q", "ready", part) for part in "xyzxy"]] == [0] * 5
-    gate.says("3 of 4")
-    stage.watchers(1)
-    assert stage.records("/queues/q/condition")[""]["version"] == "3" and not stage.journal()
-    with stage.missed_by(gate):
-        stage.run(COUNT, "q", "ready", "w")
-    assert drained(stage) == ["a", "b"]
+@pytest.mark.example(6, COUNT, FIFO)
+def test_a_queue_starts_when_a_count_is_reached(sandbox):
+    add(sandbox, "a", "b")
+    gate = sandbox.start(COUNT, "q", "wait", 4, *worker(sandbox), TTL=LONG)
+    gate.wait_for_log("0 of 4")
+    assert [program.wait() for program in [sandbox.start(COUNT, "q", "ready", part) for part in "xyzxy"]] == [0] * 5
+    gate.wait_for_log("3 of 4")
+    sandbox.wait_for_watchers(1)
+    assert sandbox.records("/queues/q/condition")[""]["version"] == "3" and not sandbox.journal()
+    with sandbox.missed_by(gate):
+        sandbox.run(COUNT, "q", "ready", "w")
+    assert drained(sandbox) == ["a", "b"]
 
 
-@example(6, TASK, FIFO)
-def a_queue_starts_when_a_given_task_is_present(stage):
-    add(stage, "a", "last-but-one")
-    gate = stage.start(TASK, "q", "last", *worker(stage), TTL=LONG)
-    stage.watchers(1)
-    with stage.missed_by(gate):
-        add(stage, "b")
-    gate.says("waiting for last", 2)
-    stage.watchers(1)
-    assert not stage.journal()
+@pytest.mark.example(6, TASK, FIFO)
+def test_a_queue_starts_when_a_given_task_is_present(sandbox):
+    add(sandbox, "a", "last-but-one")
+    gate = sandbox.start(TASK, "q", "last", *worker(sandbox), TTL=LONG)
+    sandbox.wait_for_watchers(1)
+    with sandbox.missed_by(gate):
+        add(sandbox, "b")
+    gate.wait_for_log("waiting for last", 2)
+    sandbox.wait_for_watchers(1)
+    assert not sandbox.journal()
     with gate.paused():  # The task is added and deleted while the program is disconnected.
-        stage.restart()
-        add(stage, "last")
-        stage.delete("/queues/q/jobs/last")
-    assert drained(stage) == ["a", "last-but-one", "b"]
+        sandbox.crash_server()
+        add(sandbox, "last")
+        sandbox.delete("/queues/q/jobs/last")
+    assert drained(sandbox) == ["a", "last-but-one", "b"]
     gate.kill()
-    add(stage, "last")
-    assert stage.run(TASK, "q", "last", "echo", "at once") == ["at once"]
+    add(sandbox, "last")
+    assert sandbox.run(TASK, "q", "last", "echo", "at once") == ["at once"]
 
 
-@example(6, NOTIFIED, FIFO)
-def a_queue_starts_when_the_controller_gives_notice(stage):
-    add(stage, "a", "b")
-    gate = stage.start(NOTIFIED, "q", 7, *worker(stage), TTL=LONG)
-    gate.says("notice is for 0")
-    stage.put("/queues/q/notice", "6")
-    gate.says("notice is for 6")
-    stage.restart()
-    stage.watchers(1)
-    assert not stage.journal()
-    assert stage.ctl("put", "/queues/q/notice", "7") == 0
-    assert drained(stage) == ["a", "b"]
-    assert stage.run(NOTIFIED, "q", 5, "echo", "late") == ["late"]
+@pytest.mark.example(6, NOTIFIED, FIFO)
+def test_a_queue_starts_when_the_controller_gives_notice(sandbox):
+    add(sandbox, "a", "b")
+    gate = sandbox.start(NOTIFIED, "q", 7, *worker(sandbox), TTL=LONG)
+    gate.wait_for_log("notice is for 0")
+    sandbox.put("/queues/q/notice", "6")
+    gate.wait_for_log("notice is for 6")
+    sandbox.crash_server()
+    sandbox.wait_for_watchers(1)
+    assert not sandbox.journal()
+    assert sandbox.ctl("put", "/queues/q/notice", "7") == 0
+    assert drained(sandbox) == ["a", "b"]
+    assert sandbox.run(NOTIFIED, "q", 5, "echo", "late") == ["late"]

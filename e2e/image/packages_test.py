@@ -1,16 +1,17 @@
-#!/usr/bin/env python3
-"""packages_test.py [--as-installed] ARCHIVE...: the images list their Debian packages, in the versions that are installed on this machine.
+"""The images in $IMAGE_DIR list their Debian packages, in the versions that are installed on this machine.
 
-The sums that Debian gave its packages tell which one a file is from, whatever packages.py has found.
-With --as-installed a file that was changed on this machine counts as its package's too, with a warning: good for a test, not for a release.
+The test identifies a file's package by Debian's checksums, independently of packages.py. If $AS_INSTALLED is not empty, a file that was
+modified on this machine causes only a warning. That is acceptable for a test run, but not for a release.
 """
 import hashlib
+import os
 import pathlib
 import re
 import subprocess
-import sys
 
+import pytest
 from archive import read_images
+from harness import ROOT
 
 LIST = "var/lib/dpkg/status.d/"
 FROM_DEBIAN = re.compile(r"\.so(\.[0-9.]+)?$|^usr/bin/")
@@ -68,15 +69,8 @@ def findings(files, as_installed):
             yield f"{name} is not among the files of {package}"
 
 
-def main():
-    failed, as_installed = 0, sys.argv[1] == "--as-installed"
-    for path in map(pathlib.Path, sys.argv[1 + as_installed:]):
-        for image in read_images(path):
-            wrong = list(findings(image.files, as_installed))
-            failed += bool(wrong)
-            print("\n".join([f"{image.names[0]}: {len(wrong)} findings", *wrong]))
-    return 1 if failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+@pytest.mark.parametrize("name", ["fairlead", "fairlead-operator"])
+def test_image_lists_its_packages(name):
+    for image in read_images(ROOT / os.environ.get("IMAGE_DIR", "build/images") / f"{name}.tar"):
+        errors = list(findings(image.files, bool(os.environ.get("AS_INSTALLED"))))
+        assert not errors, "\n".join(errors)

@@ -3,40 +3,36 @@
 import base64
 import concurrent.futures
 import contextlib
-import json
 import os
+import pathlib
 import random
 import re
 import secrets
 import subprocess
 import tempfile
 import time
-import urllib.request
 
+import nodes
+import pytest
 from bucket import Bucket, bucket, secret
-from cluster import Cluster, uids
-from history import Write
+from fairlead_cluster import KubeCluster, uids
+from harness import ROOT, CallError, Json, Member, b64, call, programs
 from kube import Namespace, condition, is_true, name_of
-from lab import LOGS, namespace, tell
-from members import CallError, Json, b64, call, unb64, wait_for
-from nodes import ROOT, empty, folder_of, signal
-from pair import Server, etcd_binary
-from sizes import operator_dies
+from scenario import LOGS, deleting_operator, namespace, note
+from tasks import BACKUP, EVERYTHING, RESTORE, SCHEDULE, check_restored, create_task, run_task, wait_for_task
 from traffic import Traffic
 
 PAGE = ROOT / "docs/kubernetes/backup.md"
-EVERYTHING = {"key": b64("\0"), "range_end": b64("\0")}
 REPAIR = {"totalLoss": "RestoreLatestVerified"}
-BACKUP, SCHEDULE, RESTORE = "FairleadBackup", "FairleadBackupSchedule", "FairleadRestore"
 
 
-def worstday() -> None:
+def test_worstday_commands_of_the_manual_work():
     """Runs every command of the manual's backup page under load. The namespace is deleted halfway."""
     with bucket() as s3, tempfile.TemporaryDirectory() as home:
         page = _Page(s3, home)
         with namespace("worstday") as here:
             page.run(here, "key", "secrets", "cluster")
-            cluster = Cluster.existing(here, "demo")
+            cluster = KubeCluster.existing(here, "demo")
             cluster.healthy(3)
             with contextlib.closing(Traffic(cluster.endpoint(), LOGS / "worstday")) as traffic:
                 page.run(here, "backup")
@@ -48,8 +44,8 @@ def worstday() -> None:
             known = cluster.endpoint(), here.get("secret", "demo-client")["data"]
             begin = time.monotonic()
             page.run(here, "restore")
-            tell(f"restored in place: Ready after {time.monotonic() - begin:.0f} s")
-            _check_history(cluster, writes)
+            note(f"restored in place: Ready after {time.monotonic() - begin:.0f} s")
+            check_restored(cluster, writes)
             assert known == (cluster.endpoint(), here.get("secret", "demo-client")["data"]), "clients need different settings"
             assert len(cluster.claims()) == 6, "the old volumes were deleted"
             page.run(here, "old-volumes")
@@ -57,7 +53,7 @@ def worstday() -> None:
             here("delete", "namespace", here.name, "--timeout=300s")
             here("create", "namespace", here.name)
             page.run(here, "secrets", "anew")
-            _check_history(cluster, writes)
+            check_restored(cluster, writes)
         assert page.done == set(page.steps), "a step of the page was not run"
 
 
@@ -79,88 +75,47 @@ class _Page:
             self.done.add(name)
 
 
-def _check_history(cluster: Cluster, writes: list[Write]) -> None:
-    """Asserts that the cluster has exactly the writes up to the snapshot, and that resumed watches get a compaction error."""
-    restored = cluster.namespace.get("flr", cluster.body()["status"]["lastRestore"]["name"])["status"]["snapshot"]
-    found = wait_for("the Service to route to a member", lambda: call(cluster.endpoint(), "kv/range", EVERYTHING, timeout=10))
-    there = {unb64(one["key"]): (unb64(one["value"]), int(one["mod_revision"])) for one in found["kvs"]}
-    saved = [write for write in writes if write.revision <= restored["revision"]]
-    assert saved, "the snapshot is from before the load"
-    wrong = [write.key for write in saved if there.get(write.key) != (write.value, write.revision)]
-    wrong += [write.key for write in writes if write.revision > restored["revision"] and write.key in there]
-    assert not wrong and len(there) == restored["keys"], f"{len(there)} keys, {restored}; wrong: {wrong[:5]}"
-    seen = max(write.revision for write in writes)
-    assert int(found["header"]["revision"]) > seen
-    watch = json.dumps({"create_request": {**EVERYTHING, "start_revision": seen + 1}}).encode()
-    with urllib.request.urlopen(f"{cluster.endpoint()}/v3/watch", watch, timeout=60) as answers:
-        assert any(b"compact_revision" in line for line in answers)
-    tell(f"{len(saved)} acknowledged writes up to the snapshot are there, {len(writes) - len(saved)} later ones are not")
-
-
-def _create(cluster: Cluster, kind: str, **spec: object) -> str:
-    name = "x" + secrets.token_hex(3)
-    cluster.namespace.create({"apiVersion": "fairlead.io/v1alpha1", "kind": kind, "metadata": {"name": name},
-                              "spec": {"clusterRef": {"name": cluster.name}, **spec}})
-    return name
-
-
-def _end(cluster: Cluster, kind: str, name: str, reason: str) -> Json:
-    def ended() -> bool:
-        time.sleep(0.5)  # each poll starts kubectl, which takes CPU time from the Job
-        body = cluster.namespace.get(kind, name)
-        return is_true(body, "Complete") or is_true(body, "Failed")
-
-    cluster.wait_until(f"{kind} {name} to end", ended)
-    body = cluster.namespace.get(kind, name)
-    assert condition(body, "Complete")["reason"] == reason, f"expected {reason}: {body['status']}"
-    return body
-
-
-def _ask(cluster: Cluster, kind: str, reason: str, **spec: object) -> Json:
-    return _end(cluster, kind, _create(cluster, kind, **spec), reason)
-
-
-def _last_restore(cluster: Cluster) -> object:
+def _last_restore(cluster: KubeCluster) -> object:
     return cluster.body()["status"].get("lastRestore")
 
 
-def _heals(cluster: Cluster, before: object) -> None:
+def _wait_for_restore(cluster: KubeCluster, before: object) -> None:
     cluster.wait_until("a restore", lambda: _last_restore(cluster) != before)
     cluster.healthy(3)
 
 
-def _lose_everything(cluster: Cluster) -> None:
+def _lose_everything(cluster: KubeCluster) -> None:
     cluster.namespace("delete", "pvc,pods", "--selector", f"fairlead.io/cluster={cluster.name}", "--wait=false")
 
 
-def totalloss() -> None:
+def test_totalloss_is_restored_automatically():
     """A schedule runs under load while operator and Job pods are deleted. Then all volumes are deleted, and later emptied."""
     seed = random.randrange(1000)
-    tell(f"seed {seed}")
+    note(f"seed {seed}")
     with bucket() as s3, namespace("totalloss") as here:
-        cluster = Cluster(here, 3, backup={"store": s3.store(here)}, repair=REPAIR)
-        with operator_dies(random.Random(seed)):
+        cluster = KubeCluster(here, 3, backup={"store": s3.store(here)}, repair=REPAIR)
+        with deleting_operator(random.Random(seed)):
             with contextlib.closing(Traffic(cluster.endpoint(), LOGS / "totalloss")) as traffic:
-                schedule = _create(cluster, SCHEDULE, schedule="@every 10s", verify="Restore", verifyEvery=3, retention={"last": 1})
+                schedule = create_task(cluster, SCHEDULE, schedule="@every 10s", verify="Restore", verifyEvery=3, retention={"last": 1})
                 cluster.wait_until("a Job", lambda: here("delete", "pods", "--selector=fairlead.io/job-of", "-o", "name"))
                 cluster.wait_until("a drill", lambda: is_true(here.get("flbs", schedule), "RestoreVerified"))
                 first = next(one for one in here.all("flb") if is_true(one, "Complete"))
                 cluster.wait_until("the first backup to expire", lambda: not here.find("flb", name_of(first)))
                 assert not s3.file_of(first).exists()
                 _lose_everything(cluster)
-            _heals(cluster, None)
-        _check_history(cluster, traffic.writes())
+            _wait_for_restore(cluster, None)
+        check_restored(cluster, traffic.writes())
         here("delete", "flbs", schedule)
 
         before, revision = _last_restore(cluster), _revision(cluster.endpoint())
-        tell(f"status.lastRestore: {before}")
+        note(f"status.lastRestore: {before}")
         pods = cluster.pods()
         for name, pod in pods.items():
-            signal(pod, "SIGSTOP")
-            empty(here, f"data-{name}")
+            nodes.signal(pod, "SIGSTOP")
+            nodes.empty(here, f"data-{name}")
         for pod in pods.values():
-            signal(pod, "SIGKILL")
-        _heals(cluster, before)
+            nodes.signal(pod, "SIGKILL")
+        _wait_for_restore(cluster, before)
         assert _revision(cluster.endpoint()) > revision
 
         here("delete", "flc", cluster.name, "--timeout=300s")
@@ -172,86 +127,81 @@ def _revision(url: str) -> int:
     return int(call(url, "kv/range", {"key": b64("x")})["header"]["revision"])
 
 
-def refusals() -> None:
+def test_refusals_leave_the_member_untouched():
     """Backups to misconfigured stores and restores of invalid backups fail without affecting the member."""
     with bucket() as s3, namespace("refusals") as here:
         store = s3.store(here)
-        cluster = Cluster(here, 1, backup={"store": store})
+        cluster = KubeCluster(here, 1, backup={"store": store})
         before = uids(cluster.pods()), uids(cluster.claims())
-        _ask(cluster, RESTORE, "NotFound")
-        _ask(cluster, BACKUP, "NoSuchBucket", store=s3.store(here, bucket="typo"))
-        late = _create(cluster, BACKUP, store=s3.store(here, credentialsSecret="wrong"))
+        run_task(cluster, RESTORE, "NotFound")
+        run_task(cluster, BACKUP, "NoSuchBucket", store=s3.store(here, bucket="typo"))
+        late = create_task(cluster, BACKUP, store=s3.store(here, credentialsSecret="wrong"))
         cluster.wait_until("the backup to name the Secret", lambda: '"wrong"' in condition(here.get("flb", late), "Complete")["message"])
         secret(here, "wrong", {**s3.credentials, "AWS_SECRET_ACCESS_KEY": secrets.token_hex(16), "key": secrets.token_hex(32)})
-        _end(cluster, BACKUP, late, "AccessDenied")
+        wait_for_task(cluster, BACKUP, late, "AccessDenied")
 
-        older, backup = _ask(cluster, BACKUP, "Saved"), _ask(cluster, BACKUP, "Saved")
-        _ask(cluster, RESTORE, "WrongKey", source={"store": {**store, "encryptionKeySecret": "wrong"}})
-        whole = s3.file_of(backup).read_bytes()
-        for damaged in (whole[:-1], whole[:-20] + bytes([whole[-20] ^ 1]) + whole[-19:]):
+        older, backup = run_task(cluster, BACKUP, "Saved"), run_task(cluster, BACKUP, "Saved")
+        run_task(cluster, RESTORE, "WrongKey", source={"store": {**store, "encryptionKeySecret": "wrong"}})
+        intact = s3.file_of(backup).read_bytes()
+        for damaged in (intact[:-1], intact[:-20] + bytes([intact[-20] ^ 1]) + intact[-19:]):
             s3.file_of(backup).write_bytes(damaged)
-            _ask(cluster, RESTORE, "Damaged", source={"backup": name_of(backup)})
-        chosen = _ask(cluster, RESTORE, "DryRunSucceeded", dryRun=True)["status"]["snapshot"]
+            run_task(cluster, RESTORE, "Damaged", source={"backup": name_of(backup)})
+        chosen = run_task(cluster, RESTORE, "DryRunSucceeded", dryRun=True)["status"]["snapshot"]
         assert (chosen["location"], chosen["skipped"]) == (older["status"]["snapshot"]["location"], 1), chosen
         cluster.wait_until("volumes and Jobs to go", lambda: len(cluster.claims()) == 1 and not here.all("jobs"))
         assert (uids(cluster.pods()), uids(cluster.claims())) == before
         invalid: list[Json] = [{"path": "a/../b"}, {"backup": "a", "dataVolume": "b"}, {"store": {}}]
         for source in invalid:
-            with contextlib.suppress(CallError):
-                raise AssertionError(f"{_create(cluster, RESTORE, source=source)} is accepted with {source}")
+            with pytest.raises(CallError):
+                create_task(cluster, RESTORE, source=source)
 
 
-def migration() -> None:
+def test_migration_from_etcd(work):
     """An etcd cluster is migrated through a snapshot on a volume. Then a new cluster starts from a retained volume."""
-    with namespace("migration") as here, tempfile.TemporaryDirectory() as work:
+    with namespace("migration") as here:
         here.create({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "store"},
                      "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}})
         here("wait", "pvc/store", "--for=jsonpath={.status.phase}=Bound", "--timeout=300s")
-        file = folder_of(here, "store") / "etcd.db"
-        theirs = _snapshot_of_etcd(work, str(file))
+        file = nodes.folder_of(here, "store") / "etcd.db"
+        original = _snapshot_of_etcd(work, str(file))
         file.chmod(0o644)
         source = {"store": {"volume": {"claimName": "store"}}, "path": file.name}
-        cluster = Cluster(here, 3, storage={"reclaim": "Retain"},
+        cluster = KubeCluster(here, 3, storage={"reclaim": "Retain"},
                           bootstrap={"mode": "Restore", "restore": {"source": source, "bumpRevision": 0}})
-        assert _contents(cluster.endpoint()) == theirs
+        assert _contents(cluster.endpoint()) == original
         assert not call(cluster.endpoint(), "maintenance/alarm", {"action": "GET"}).get("alarms")
-        assert here.all("flr")[0]["status"]["snapshot"]["hash"] == theirs["hash"]
+        assert here.all("flr")[0]["status"]["snapshot"]["hash"] == original["hash"]
 
         call(cluster.endpoint(), "kv/put", {"key": b64("later"), "value": b64("x")})
-        _ask(cluster, RESTORE, "OtherCluster", source=source)
-        _ask(cluster, RESTORE, "Restored", source=source, allowOtherCluster=True)
+        run_task(cluster, RESTORE, "OtherCluster", source=source)
+        run_task(cluster, RESTORE, "Restored", source=source, allowOtherCluster=True)
         cluster.healthy(3)
-        ours = _contents(cluster.endpoint())
-        assert ours["kvs"] == theirs["kvs"] and ours["revision"] > theirs["revision"] + 10**9
+        current = _contents(cluster.endpoint())
+        assert current["kvs"] == original["kvs"] and current["revision"] > original["revision"] + 10**9
 
         kept = cluster.claim_of(cluster.leader())
         here("delete", "flc", cluster.name, "--timeout=300s")
-        cluster = Cluster(here, 1, bootstrap={"mode": "Restore", "restore": {"source": {"dataVolume": kept}}})
-        assert _contents(cluster.endpoint())["kvs"] == theirs["kvs"]
+        cluster = KubeCluster(here, 1, bootstrap={"mode": "Restore", "restore": {"source": {"dataVolume": kept}}})
+        assert _contents(cluster.endpoint())["kvs"] == original["kvs"]
 
 
 def _contents(url: str) -> Json:
     return {"kvs": call(url, "kv/range", EVERYTHING)["kvs"], "revision": _revision(url), "hash": call(url, "maintenance/hashkv")["hash"]}
 
 
-def _snapshot_of_etcd(work: str, file: str) -> Json:
-    etcd = Server(etcd_binary(), work)
-    try:
-        etcd.ready()
+def _snapshot_of_etcd(work: pathlib.Path, file: str) -> Json:
+    with Member(work, program=programs.etcd()).start() as etcd:
         for i in range(300):
             call(etcd.url, "kv/deleterange" if i % 11 == 0 else "kv/put", {"key": b64(f"k{i % 70}"), "value": b64(f"v{i}")})
         call(etcd.url, "kv/compaction", {"revision": 100, "physical": True})
         call(etcd.url, "maintenance/alarm", {"action": "ACTIVATE", "alarm": "NOSPACE", "memberID": 1})
-        subprocess.run([f"{os.environ['ETCD_BIN']}/etcdctl", "--endpoints", etcd.url, "snapshot", "save", file], check=True,
-                       capture_output=True)
+        etcd.ctl("snapshot", "save", file, program=programs.etcd("etcdctl"))
         return _contents(etcd.url)
-    finally:
-        etcd.stop()
 
 
-def plugin() -> None:
+def test_plugin_backs_up_restores_and_reports(work):
     """`kubectl fairlead` on a cluster with TLS and passwords."""
-    with bucket() as s3, namespace("plugin") as here, tempfile.TemporaryDirectory() as work:
+    with bucket() as s3, namespace("plugin") as here:
         def run(*words: str) -> str:
             done = subprocess.run(["kubectl", "fairlead", *words, "-n", here.name], capture_output=True, text=True, check=False,
                                   env=os.environ | {"PATH": f"{ROOT}/build/bin:{os.environ['PATH']}"})
@@ -266,7 +216,7 @@ def plugin() -> None:
         here.create({"apiVersion": "fairlead.io/v1alpha1", "kind": "FairleadCluster", "metadata": {"name": "c"},
                      "spec": {"replicas": 1, "tls": {}, "auth": {"rootSecretName": "root"}, "backup": {"store": s3.store(here)},
                               "storage": {"storageClassName": "local"}}})
-        cluster = Cluster.existing(here, "c")
+        cluster = KubeCluster.existing(here, "c")
         cluster.wait_until("passwords", lambda: "Status: true" in ctl("auth", "status"))
         ctl("put", "a", "saved")
         run("backup", "c", "--name=first", "--verify=Restore")
@@ -281,10 +231,10 @@ def plugin() -> None:
         assert f"logs/{pod}/" in bundle and not any(word in bundle for word in (password, "PRIVATE KEY", *s3.credentials.values()))
 
 
-def bigrestore() -> None:
+def test_bigrestore_of_one_gibibyte():
     """Measures backup and restore times with 1 GiB of data that compresses by half."""
     with bucket() as s3, namespace("bigrestore") as here:
-        cluster = Cluster(here, 3, storage={"size": "8Gi"}, backup={"store": s3.store(here)}, repair=REPAIR)
+        cluster = KubeCluster(here, 3, storage={"size": "8Gi"}, backup={"store": s3.store(here)}, repair=REPAIR)
         url = cluster.endpoint()
 
         def put(i: int) -> None:
@@ -293,17 +243,17 @@ def bigrestore() -> None:
         def ready(what: str, before: object) -> None:
             for state in ("Ready=false", "Ready"):  # without polling, which would take a core
                 here("wait", f"flc/{cluster.name}", f"--for=condition={state}", "--timeout=600s")
-            tell(f"{what}: Ready after {time.monotonic() - begin:.0f} s")
-            _heals(cluster, before)
+            note(f"{what}: Ready after {time.monotonic() - begin:.0f} s")
+            _wait_for_restore(cluster, before)
             assert call(url, "kv/range", {**EVERYTHING, "count_only": True})["count"] == "1024"
 
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
             list(pool.map(put, range(1024)))
         begin = time.monotonic()
-        _ask(cluster, BACKUP, "Saved")
-        tell(f"backup: {time.monotonic() - begin:.0f} s")
+        run_task(cluster, BACKUP, "Saved")
+        note(f"backup: {time.monotonic() - begin:.0f} s")
         begin = time.monotonic()
-        _create(cluster, RESTORE, safetyBackup=False)
+        create_task(cluster, RESTORE, safetyBackup=False)
         ready("restore in place without a safety backup", None)
         before, begin = _last_restore(cluster), time.monotonic()
         _lose_everything(cluster)

@@ -2,17 +2,15 @@
 
 import contextlib
 import dataclasses
-import os
 import pathlib
 import secrets
 import socket
-import subprocess
 import tempfile
 import urllib.parse
 from collections.abc import Iterator
 
+from harness import Json, Process, is_listening, programs
 from kube import Namespace, kubectl
-from members import Json, wait_for
 
 
 @dataclasses.dataclass
@@ -46,10 +44,7 @@ def bucket() -> Iterator[Bucket]:
     with tempfile.TemporaryDirectory() as root:
         folder = pathlib.Path(root, "backups")
         folder.mkdir()
-        command = [f"{os.environ['VERSITYGW_BIN']}/versitygw", "--port", f"{host}:{port}", "posix", root]
-        with subprocess.Popen(command, env={"ROOT_ACCESS_KEY": access, "ROOT_SECRET_KEY": key}, stdout=subprocess.DEVNULL) as server:
-            try:
-                wait_for("the S3 server", lambda: socket.create_connection((host, port), 1)).close()
-                yield Bucket(f"http://{host}:{port}", folder, {"AWS_ACCESS_KEY_ID": access, "AWS_SECRET_ACCESS_KEY": key})
-            finally:
-                server.kill()
+        with Process(pathlib.Path(root, "versitygw.log"), programs.go_program("versitygw", "versitygw"), "--port", f"{host}:{port}",
+                     "posix", root, env={"ROOT_ACCESS_KEY": access, "ROOT_SECRET_KEY": key}).spawn() as server:
+            server.wait_until("the S3 server", lambda: is_listening(port, str(host)))
+            yield Bucket(f"http://{host}:{port}", folder, {"AWS_ACCESS_KEY_ID": access, "AWS_SECRET_ACCESS_KEY": key})

@@ -1,64 +1,74 @@
-#!/usr/bin/env python3
-"""Scenarios with the operator on a real Kubernetes: all of them, those named on the command line, or with --short a fixed few.
+"""Selects and orders the scenarios, and provides the operator on Kubernetes or in local mode.
 
-Started by `./dev e2e operator`, which sets KUBECONFIG and what the modules here read from the environment.
+The scenario NAME is the function test_NAME_... in this directory.
 """
-import functools
-import pathlib
+import os
 import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path[1:1] = [str(HERE.parent / folder) for folder in ("lib", "interop", "upgrade", "charts")]
-import admission  # noqa: E402
-import backups  # noqa: E402
-import failures  # noqa: E402
-import gitops  # noqa: E402
-import issuer  # noqa: E402
-import mistakes  # noqa: E402
-import modes  # noqa: E402
-import owners  # noqa: E402
-import policies  # noqa: E402
-import replay  # noqa: E402
-import secure  # noqa: E402
-import sizes  # noqa: E402
-import strict  # noqa: E402
-import volumes  # noqa: E402
-from helm import OPERATOR, objects, template  # noqa: E402
-from lab import install, operator_pod  # noqa: E402
-from nodes import ROOT, STATE  # noqa: E402
-from pair import run_tests  # noqa: E402
+import pytest
+from harness import ROOT, programs
+from local_mode import LocalMode
 
-# `release` comes first: it installs the operator anew, and `roles` looks at the calls of the last one installed.
-SCENARIOS = {test.__name__: test for test in (
-    owners.release, failures.pod, failures.process, sizes.scale, sizes.rolling, volumes.storage, volumes.placement, modes.bootstrap,
-    modes.discovery, volumes.takeover, secure.tls, issuer.issuer, failures.emptied, failures.volume, failures.gibibyte, failures.quorum,
-    failures.recovery, failures.node, failures.lostnode, owners.budget, owners.operations, owners.kinds, owners.orphan,
-    admission.restricted, sizes.many, sizes.operator, backups.worstday, backups.totalloss, backups.refusals, backups.migration,
-    backups.plugin, backups.bigrestore, policies.podsettings, policies.subject, gitops.adoption, gitops.recreated, gitops.protection,
-    gitops.helm, mistakes.badrollout, mistakes.typos, mistakes.causes, mistakes.longnames, mistakes.deletednode, strict.hostile)}
-SHORT = ("kinds", "pod", "volume", "operations")
+sys.path += [str(ROOT / "e2e/upgrade"), str(ROOT / "e2e/charts")]
+from local_node import LocalNode
+from scenario import install
+
+# `release` comes first because it reinstalls the operator, and `roles` checks only the requests of the last installation.
+SCENARIOS = ("release", "pod", "process", "scale", "rolling", "storage", "placement", "bootstrap", "discovery", "takeover", "tls", "issuer",
+             "emptied", "volume", "gibibyte", "quorum", "recovery", "node", "lostnode", "budget", "operations", "kinds", "orphan",
+             "restricted", "many", "operator", "worstday", "totalloss", "refusals", "migration", "plugin", "bigrestore", "podsettings",
+             "subject", "adoption", "recreated", "protection", "helm", "badrollout", "typos", "causes", "longnames", "deletednode",
+             "hostile", "roles")
+LOCAL = ("kubectl", "pod", "process", "scale", "rolling", "tls", "emptied", "volume", "gibibyte", "quorum", "recovery", "budget",
+         "operations", "orphan", "operator", "worstday", "totalloss", "refusals", "migration", "discovery")
+SHORT = ("kubectl", "kinds", "pod", "volume", "operations")
 
 
-def roles(whole: bool) -> None:
-    """The roles that we ship allow what the operator has asked for since it was installed, and after a whole run no more."""
-    calls = replay.events(STATE / "log", operator_pod()["metadata"]["generateName"])
-    everywhere = replay.granted(objects((ROOT / "manifests/operator.yaml").read_text()))
-    restricted = replay.granted(objects(template(OPERATOR, f"--set=watchNamespace={replay.CLUSTERS}")))
-    faults = replay.faults(calls, everywhere, restricted, whole)
-    assert not faults, "\n".join(faults[:50])
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--scenario", action="append", default=[], help="the name of an operator scenario; may be repeated")
+    parser.addoption("--local", action="store_true", help="run the operator scenarios in local mode")
 
 
-def main() -> None:
-    names = sys.argv[1:] or list(SCENARIOS)
-    if names == ["--short"]:
-        names = list(SHORT)
-    unknown = [name for name in names if name not in SCENARIOS]
-    if unknown:
-        sys.exit(f"no scenario is called {', '.join(unknown)}; there are: {' '.join(SCENARIOS)}")
-    install(ROOT / "manifests")
-    sys.argv[1:] = []  # run_tests would choose again
-    run_tests({name: SCENARIOS[name] for name in names} | {"roles": functools.partial(roles, set(names) == set(SCENARIOS))})
+def scenario_of(item: pytest.Item) -> str:
+    """Returns the name of the test's scenario, or '' for other tests."""
+    return item.name.split("_")[1] if item.path.parent == Path(__file__).parent and item.path.name != "replay_test.py" else ""
 
 
-if __name__ == "__main__":
-    main()
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if unlisted := set(map(scenario_of, items)) - {"", *SCENARIOS, *LOCAL}:
+        raise pytest.UsageError(f"add {', '.join(unlisted)} to SCENARIOS in {__file__}")
+    available = LOCAL if config.getoption("local") else SCENARIOS
+    names = config.getoption("scenario") or [name for name in (SHORT if config.getoption("short") else available) if name in available]
+    if unknown := [name for name in names if name not in available]:
+        raise pytest.UsageError(f"unknown scenario {', '.join(unknown)}; choose from: {' '.join(available)}")
+    order = dict.fromkeys(["", *names, *([] if config.getoption("local") else ["roles"])])
+    items[:] = [item for name in order for item in items if scenario_of(item) == name]
+
+
+@pytest.fixture(scope="session")
+def full_run(request: pytest.FixtureRequest) -> bool:
+    return set(map(scenario_of, request.session.items)) >= set(SCENARIOS)
+
+
+@pytest.fixture(scope="session")
+def operator(pytestconfig: pytest.Config) -> Iterator[None]:
+    # This also keeps a plain `pytest` away from the user's current kubectl context.
+    assert os.environ.get("FAIRLEAD_WRITER"), "run the scenarios with ./dev e2e operator"
+    if not pytestconfig.getoption("local"):
+        install(ROOT / "manifests")
+        yield
+        return
+    with tempfile.TemporaryDirectory() as work, LocalMode(programs.BIN, Path(work)) as local, pytest.MonkeyPatch.context() as patch:
+        for name, value in {"KUBECONFIG": str(local.kubeconfig), "KUBECACHEDIR": f"{work}/cache", "no_proxy": "*"}.items():
+            patch.setenv(name, value)
+        LocalNode(local).replace_real_nodes(patch)
+        yield
+
+
+@pytest.fixture(autouse=True)
+def operator_for_scenarios(request: pytest.FixtureRequest) -> None:
+    if scenario_of(request.node):
+        request.getfixturevalue("operator")

@@ -5,83 +5,84 @@ import contextlib
 import subprocess
 import time
 
-from cluster import Cluster, bare_pod, uids
+import nodes
+from fairlead_cluster import KubeCluster, uids
+from harness import CallError, b64, call, unb64
 from kube import kubectl
-from lab import operator_pod, tell, under_load
-from members import CallError, b64, call, unb64
-from nodes import all_nodes, empty, node_of, power, signal
-from owners import ask
+from nodes import all_nodes, node_of
+from scenario import note, operator_pod, under_load
+from tasks import run_operation
 from traffic import Traffic
 
 MIB = 1 << 20
 
 
-def pod() -> None:
+def test_pod_of_the_leader_is_deleted():
     """The leader's pod is deleted."""
     with under_load("pod") as (cluster, traffic):
-        bare = bare_pod(cluster.namespace)
+        bare = nodes.bare_pod(cluster.namespace)
         for _ in range(3):
             leader = cluster.leader()
             took = cluster.delete_pod(leader)
-            tell(f"{leader}, the leader: Ready {took:.1f} s after its deletion (a bare pod starts in {bare:.1f} s); "
+            note(f"{leader}, the leader: Ready {took:.1f} s after its deletion (a bare pod starts in {bare:.1f} s); "
                  f"writes paused {traffic.gap()}")
             cluster.healthy(3)
         traffic.finish()
 
 
-def process() -> None:
+def test_process_of_the_leader_is_killed_and_paused():
     """The leader's process is killed, then paused and resumed, then paused permanently."""
     with under_load("process") as (cluster, traffic):
         before = uids(cluster.pods())
         leader = cluster.leader()
         took = _restarted(cluster, leader, "SIGKILL")
-        tell(f"SIGKILL: {leader} is healthy after {took:.1f} s; writes paused {traffic.gap()}")
+        note(f"SIGKILL: {leader} is healthy after {took:.1f} s; writes paused {traffic.gap()}")
 
         leader = cluster.leader()
-        signal(cluster.pods()[leader], "SIGSTOP")
-        traffic.goes_on(500)
-        signal(cluster.pods()[leader], "SIGCONT")
-        traffic.goes_on(500)
+        nodes.signal(cluster.pods()[leader], "SIGSTOP")
+        traffic.wait_for_writes(500)
+        nodes.signal(cluster.pods()[leader], "SIGCONT")
+        traffic.wait_for_writes(500)
         cluster.healthy(3)
-        tell(f"SIGSTOP, then SIGCONT: {leader} takes part again; writes paused {traffic.gap()}")
+        note(f"SIGSTOP, then SIGCONT: {leader} takes part again; writes paused {traffic.gap()}")
 
         leader = cluster.leader()
         took = _restarted(cluster, leader, "SIGSTOP")
-        tell(f"SIGSTOP without SIGCONT: {leader} is healthy after {took:.0f} s; writes paused {traffic.gap()}")
+        note(f"SIGSTOP without SIGCONT: {leader} is healthy after {took:.0f} s; writes paused {traffic.gap()}")
         assert uids(cluster.pods()) == before, "a pod was replaced although only its process failed"
         traffic.finish()
 
 
-def _restarted(cluster: Cluster, name: str, how: str) -> float:
+def _restarted(cluster: KubeCluster, name: str, how: str) -> float:
     """Sends the signal, and returns the seconds until the container has restarted and the cluster is healthy."""
     def restarts() -> int:
         return int(cluster.pods()[name]["status"]["containerStatuses"][0]["restartCount"])
     before, begin = restarts(), time.monotonic()
-    signal(cluster.pods()[name], how)
+    nodes.signal(cluster.pods()[name], how)
     cluster.wait_until("its container to be restarted", lambda: restarts() > before)
     cluster.healthy(3)
     return time.monotonic() - begin
 
 
-def emptied() -> None:
+def test_emptied_volume_never_serves():
     """The content of a member's volume is deleted, and its process killed."""
     with under_load("emptied") as (cluster, traffic):
         victim, ids = cluster.leader(), set(cluster.voters())
-        tell(f"{victim}, the leader: {empty(cluster.namespace, cluster.claim_of(victim))} bytes deleted")
-        signal(cluster.pods()[victim], "SIGKILL")
+        note(f"{victim}, the leader: {nodes.empty(cluster.namespace, cluster.claim_of(victim))} bytes deleted")
+        nodes.signal(cluster.pods()[victim], "SIGKILL")
         _replaced(cluster, traffic, ids)
     with under_load("emptied-one", replicas=1) as (cluster, traffic):
         history = traffic.finish()
         (name,) = cluster.pods()
-        empty(cluster.namespace, cluster.claim_of(name))
-        signal(cluster.pods()[name], "SIGKILL")
+        nodes.empty(cluster.namespace, cluster.claim_of(name))
+        nodes.signal(cluster.pods()[name], "SIGKILL")
         _never_serves(cluster, history[0].key, history[0].value or "")
         cluster.wait_until("the operator to report that data is lost", lambda: cluster.condition("Degraded")["status"] == "True")
         lost = cluster.condition("Degraded")
-        tell(f"a single-member cluster reports {lost['reason']}: {lost['message']}")
+        note(f"a single-member cluster reports {lost['reason']}: {lost['message']}")
 
 
-def _never_serves(cluster: Cluster, key: str, value: str, seconds: float = 60) -> None:
+def _never_serves(cluster: KubeCluster, key: str, value: str, seconds: float = 60) -> None:
     """Asserts that every successful read returns the key. Otherwise an empty cluster has started under the old name."""
     end = time.monotonic() + seconds
     while time.monotonic() < end:
@@ -91,16 +92,16 @@ def _never_serves(cluster: Cluster, key: str, value: str, seconds: float = 60) -
         time.sleep(0.2)
 
 
-def _replaced(cluster: Cluster, traffic: Traffic, ids: set[str]) -> None:
+def _replaced(cluster: KubeCluster, traffic: Traffic, ids: set[str]) -> None:
     """Waits until a new member has replaced one of `ids`."""
     begin = time.monotonic()
     cluster.wait_until("a new member in place of the lost one", lambda: len(ids & set(cluster.voters())) == 2)
     cluster.healthy(3)
-    tell(f"replaced by a new member, all healthy after {time.monotonic() - begin:.0f} s; writes paused {traffic.gap()}")
+    note(f"replaced by a new member, all healthy after {time.monotonic() - begin:.0f} s; writes paused {traffic.gap()}")
     traffic.finish()
 
 
-def volume() -> None:
+def test_volume_is_deleted():
     """A member's pod and its PersistentVolumeClaim are deleted."""
     with under_load("volume") as (cluster, traffic):
         victim, ids = cluster.leader(), set(cluster.voters())
@@ -109,7 +110,7 @@ def volume() -> None:
         _replaced(cluster, traffic, ids)
 
 
-def gibibyte() -> None:
+def test_gibibyte_is_sent_to_a_replacement():
     """A member's pod and claim are deleted in a cluster with 1 GiB of data, which the new member must receive."""
     storage = {"size": "8Gi", "reclaim": "Delete"}
     with under_load("gibibyte", storage=storage) as (cluster, traffic):
@@ -122,25 +123,25 @@ def gibibyte() -> None:
         _replaced(cluster, traffic, ids)
 
 
-def quorum() -> None:
+def test_quorum_loss_is_reported():
     """Two of three members are paused. The status reports it, and the operator replaces nothing."""
     with under_load("quorum") as (cluster, traffic):
         stopped, before = sorted(cluster.pods())[:2], uids(cluster.claims())
         begin = time.monotonic()
         for name in stopped:
-            signal(cluster.pods()[name], "SIGSTOP")
+            nodes.signal(cluster.pods()[name], "SIGSTOP")
         cluster.wait_until("Available=False", lambda: cluster.condition("Available")["status"] == "False")
-        tell(f"two of three members stopped: Available=False after {time.monotonic() - begin:.1f} s")
+        note(f"two of three members stopped: Available=False after {time.monotonic() - begin:.1f} s")
         time.sleep(20)
         for name in stopped:
             with contextlib.suppress(subprocess.CalledProcessError):  # kubelet may have restarted it
-                signal(cluster.pods()[name], "SIGCONT")
+                nodes.signal(cluster.pods()[name], "SIGCONT")
         cluster.healthy(3)
         assert uids(cluster.claims()) == before, "a member was replaced without a quorum"
         traffic.finish()
 
 
-def recovery() -> None:
+def test_recovery_from_one_volume():
     """Two of three volumes are lost. recoverQuorum rebuilds the cluster from the third."""
     with under_load("recovery") as (cluster, traffic):
         newest = {event.key: event.value for event in traffic.finish()}
@@ -150,11 +151,11 @@ def recovery() -> None:
             cluster.namespace("delete", "pod", name, "--wait=false")
         cluster.wait_until("the operator to report that the volumes are lost",
                            lambda: cluster.condition("Stalled")["reason"] == "VolumeLost")
-        signal(cluster.pods()[survivor], "SIGKILL")  # without a quorum its next process opens no client port
+        nodes.signal(cluster.pods()[survivor], "SIGKILL")  # without a quorum its next process opens no client port
         begin = time.monotonic()
-        ask(cluster, {"recoverQuorum": {"from": survivor, "acceptDataLoss": True}})
+        run_operation(cluster, {"recoverQuorum": {"from": survivor, "acceptDataLoss": True}})
         cluster.healthy(3)
-        tell(f"three new members, all healthy {time.monotonic() - begin:.0f} s after the request")
+        note(f"three new members, all healthy {time.monotonic() - begin:.0f} s after the request")
         found = call(cluster.endpoint(), "kv/range", {"key": b64("\0"), "range_end": b64("\0")})["kvs"]
         there = {unb64(one["key"]): unb64(one["value"]) for one in found}
         wrong = [key for key, value in newest.items() if there.get(key) != value]
@@ -162,29 +163,29 @@ def recovery() -> None:
         assert f"data-{survivor}" in cluster.claims(), "the survivor's volume was deleted"
 
 
-def node() -> None:
+def test_node_failures_and_drains():
     """A node is powered off, then a node is disconnected, then two nodes are drained at once."""
     with under_load("node") as (cluster, traffic):
         for how in ("off", "cut"):
             away = _leaders_node(cluster)
-            power(away, how)
-            traffic.goes_on(1000)
-            tell(f"{away}, the leader's node, {how}: writes paused {traffic.gap()}")
+            nodes.power(away, how)
+            traffic.wait_for_writes(1000)
+            note(f"{away}, the leader's node, {how}: writes paused {traffic.gap()}")
             cluster.wait_until("the operator to notice", lambda: cluster.condition("Ready")["status"] != "True")
-            traffic.goes_on()
-            power(away, "on")
-            tell(f"{away} is back: all healthy after {cluster.healthy(3):.0f} s; writes paused {traffic.gap()}")
+            traffic.wait_for_writes()
+            nodes.power(away, "on")
+            note(f"{away} is back: all healthy after {cluster.healthy(3):.0f} s; writes paused {traffic.gap()}")
         _drain_two(cluster, traffic)
         traffic.finish()
 
 
-def lostnode() -> None:
+def test_lostnode_member_is_replaced():
     """A node is lost permanently. Its member is replaced, although its volume is local and its pod cannot terminate."""
     with under_load("lostnode") as (cluster, traffic):
         away = _leaders_node(cluster)
         lost = [name for name, pod in cluster.pods().items() if node_of(pod) == away]
         begin = time.monotonic()
-        power(away, "off")
+        nodes.power(away, "off")
         try:
             cluster.namespace("delete", "pod", *lost, "--wait=false")  # as Kubernetes does five minutes later
 
@@ -193,15 +194,15 @@ def lostnode() -> None:
                 return status.get("readyReplicas") == 3 and not set(lost) & {member["name"] for member in status["members"]}
 
             cluster.wait_until("another member in its place", replaced)
-            tell(f"three ready members {time.monotonic() - begin:.0f} s after {away} was lost; writes paused {traffic.gap()}")
-            traffic.goes_on()
+            note(f"three ready members {time.monotonic() - begin:.0f} s after {away} was lost; writes paused {traffic.gap()}")
+            traffic.wait_for_writes()
         finally:
-            power(away, "on")
+            nodes.power(away, "on")
         cluster.healthy(3)
         traffic.finish()
 
 
-def _leaders_node(cluster: Cluster) -> str:
+def _leaders_node(cluster: KubeCluster) -> str:
     """Moves leadership to a node without the operator, and returns it. Rescheduling the operator would take five minutes."""
     operator = node_of(operator_pod())
     name = next(name for name, pod in cluster.pods().items() if node_of(pod) != operator)
@@ -209,16 +210,16 @@ def _leaders_node(cluster: Cluster) -> str:
     return node_of(cluster.pods()[name])
 
 
-def _drain_two(cluster: Cluster, traffic: Traffic) -> None:
+def _drain_two(cluster: KubeCluster, traffic: Traffic) -> None:
     """Drains two nodes at once. The PodDisruptionBudget allows only one eviction at a time."""
     first, second = all_nodes()[:2]
     begin = time.monotonic()
     with concurrent.futures.ThreadPoolExecutor() as pool:
         list(pool.map(lambda name: kubectl("drain", name, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=600s"),
                       (first, second)))
-    tell(f"{first} and {second} drained at once in {time.monotonic() - begin:.0f} s; writes paused {traffic.gap()}")
+    note(f"{first} and {second} drained at once in {time.monotonic() - begin:.0f} s; writes paused {traffic.gap()}")
     cluster.reports("FaultTolerant", "SharedNode")
     left = {name: node_of(pod) for name, pod in cluster.pods().items() if node_of(pod) in (first, second)}
     assert not left, f"members on nodes that were drained: {left}"
     kubectl("uncordon", first, second)
-    tell(f"spread again after {cluster.healthy(3):.0f} s; writes paused {traffic.gap()}")
+    note(f"spread again after {cluster.healthy(3):.0f} s; writes paused {traffic.gap()}")

@@ -4,16 +4,16 @@ import contextlib
 import time
 from collections.abc import Callable
 
+from harness import CallError, Json, b64, call, wait_for
 from kube import Namespace, condition, is_true, name_of, uid_of
-from members import CallError, Json, b64, call, wait_for
 
 # The machine may be busy, and the operator deliberately waits minutes for a member that may return.
-PATIENCE = 600.0
+CLUSTER_TIMEOUT = 600.0
 CLUSTER = "fairlead.io/cluster"
 
 
-class Cluster:
-    crowded = False  # there are too few nodes for its members to survive the loss of one
+class KubeCluster:
+    too_few_nodes = False  # there are too few nodes for its members to survive the loss of one
 
     def __init__(self, namespace: Namespace, replicas: int, name: str = "c", /, **spec: object) -> None:
         self.namespace, self.name = namespace, name
@@ -23,7 +23,7 @@ class Cluster:
         self.healthy(replicas)
 
     @classmethod
-    def existing(cls, namespace: Namespace, name: str) -> "Cluster":
+    def existing(cls, namespace: Namespace, name: str) -> "KubeCluster":
         """Returns a handle for a cluster that was created in another way."""
         cluster = cls.__new__(cls)
         cluster.namespace, cluster.name = namespace, name
@@ -57,7 +57,7 @@ class Cluster:
         status, members = body.get("status", {}), body.get("status", {}).get("members", [])
         return (status.get("observedGeneration") == body["metadata"]["generation"] and status.get("readyReplicas") == replicas
                 and is_true(body, "Ready") and is_true(body, "Available") and is_true(body, "QuorumHealthy")
-                and is_true(body, "FaultTolerant") == (replicas > 2 and not self.crowded)
+                and is_true(body, "FaultTolerant") == (replicas > 2 and not self.too_few_nodes)
                 and not any(is_true(body, bad) for bad in ("Reconciling", "Degraded", "Stalled"))
                 and len(members) == replicas and all(member["ready"] for member in members)
                 and sorted(member["role"] for member in members) == ["Follower"] * (replicas - 1) + ["Leader"])
@@ -69,7 +69,7 @@ class Cluster:
                         and [is_true(pod, "Ready") for pod in self.pods().values()] == [True] * replicas)
         return time.monotonic() - begin
 
-    def wait_until(self, what: str, condition_holds: Callable[[], object], seconds: float = PATIENCE) -> None:
+    def wait_until(self, what: str, condition_holds: Callable[[], object], seconds: float = CLUSTER_TIMEOUT) -> None:
         try:
             wait_for(what, condition_holds, seconds)
         except AssertionError as error:
@@ -148,21 +148,6 @@ class Cluster:
             except CallError as error:
                 raise AssertionError(f"{pod} was deleted and did not come back: {error}\n{self.status_text()}") from None
         return time.monotonic() - begin
-
-
-def bare_pod(namespace: Namespace) -> float:
-    """Returns the seconds that an idle pod needs to become Ready, as a baseline for this machine."""
-    security = {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}}
-    container = {"name": "pause", "image": "localhost/pause:1", "imagePullPolicy": "Never",
-                 "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}}
-    body = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "bare"},
-            "spec": {"terminationGracePeriodSeconds": 0, "securityContext": security, "containers": [container]}}
-    begin = time.monotonic()
-    namespace.create(body)
-    namespace("wait", "--for=condition=Ready", "pod/bare", "--timeout=300s")
-    took = time.monotonic() - begin
-    namespace("delete", "pod", "bare")
-    return took
 
 
 def uids(objects: dict[str, Json]) -> dict[str, str]:

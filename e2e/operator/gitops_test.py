@@ -6,28 +6,26 @@ import re
 import subprocess
 
 import yaml
-
-from backups import RESTORE, _ask
 from bucket import bucket
-from cluster import CLUSTER, Cluster, uids
+from fairlead_cluster import CLUSTER, KubeCluster, uids
+from harness import ROOT, Json, wait_for
 from kube import Namespace, kubectl, name_of
-from lab import OPERATOR, namespace, plugin, tell, under_load
-from members import Json, wait_for
-from nodes import ROOT
+from scenario import OPERATOR, namespace, note, plugin, under_load
+from tasks import RESTORE, run_task
 
-AGAIN = {"restoreIfExists": True}
+RESTORE_IF_EXISTS = {"restoreIfExists": True}
 
 
-def adoption() -> None:
+def test_adoption_of_orphaned_objects():
     """A cluster with TLS is deleted with --cascade=orphan and applied again under load."""
     tls = {"mode": "Auto", "allowHTTP": True}
     with under_load("adoption", tls=tls) as (cluster, traffic):
         here, pods, before = cluster.namespace, uids(cluster.pods()), cluster.body()
         for _ in range(2):
             here("delete", "flc", cluster.name, "--cascade=orphan")
-            Cluster(here, 3, tls=tls)
+            KubeCluster(here, 3, tls=tls)
             assert uids(cluster.pods()) == pods and cluster.body()["status"]["clusterID"] == before["status"]["clusterID"]
-        tell(f"adopted twice; writes paused {traffic.gap()}")
+        note(f"adopted twice; writes paused {traffic.gap()}")
         cluster.scale(5)
         cluster.healthy(5)
         assert len(here.all("pods", f"fairlead.io/cluster-uid={before['metadata']['uid']}")) == 5
@@ -40,11 +38,11 @@ def adoption() -> None:
         wait_for("the adopted objects to go", lambda: not here.all("pods,pvc,services,secrets,pdb"))
 
 
-def recreated() -> None:
+def test_recreated_cluster_finds_its_backups():
     """A manifest with restoreIfExists is applied with an empty, an unreadable and a filled bucket; then one without the setting."""
     with bucket() as s3, namespace("recreated") as here:
         backup = {"store": s3.store(here)}
-        cluster = Cluster(here, 1, backup=backup, bootstrap=AGAIN)
+        cluster = KubeCluster(here, 1, backup=backup, bootstrap=RESTORE_IF_EXISTS)
         cluster.put("first")
         here("delete", "flc", cluster.name)
         here.patch("secret", "s3", {"stringData": {"AWS_SECRET_ACCESS_KEY": "wrong"}})
@@ -52,37 +50,37 @@ def recreated() -> None:
                      "spec": {"replicas": 1, "backup": backup, "repair": {"totalLoss": "RestoreLatestVerified"}}})
         assert "AccessDenied" in json.dumps([cluster.reports("Stalled", "RestoreFailed"), here.all("flr")]) and not cluster.pods()
         here.patch("secret", "s3", {"stringData": s3.credentials})
-        here.patch("flc", cluster.name, {"spec": {"bootstrap": AGAIN}})
+        here.patch("flc", cluster.name, {"spec": {"bootstrap": RESTORE_IF_EXISTS}})
         cluster.healthy(1)
         assert cluster.has("first")
 
         here("delete", "flc", cluster.name)
-        Cluster(here, 1, backup=backup)
+        KubeCluster(here, 1, backup=backup)
         assert "FairleadBackup c-final-" in cluster.reports("EarlierData", "StartedEmpty") and not cluster.has("first")
         wait_for("the Event", lambda: "StartedEmpty" in here("get", "events"))
         assert argo_health(cluster.body()) == "Degraded" and "runbooks.md#earlier-data" in plugin(here, "why")
-        assert argo_health(_ask(cluster, RESTORE, "Restored", id="once", allowOtherCluster=True)) == "Healthy"
+        assert argo_health(run_task(cluster, RESTORE, "Restored", id="once", allowOtherCluster=True)) == "Healthy"
         cluster.reports("EarlierData", "NoEarlierData")
         cluster.put("second")
-        _ask(cluster, RESTORE, "AlreadyRestored", id="once", allowOtherCluster=True)
+        run_task(cluster, RESTORE, "AlreadyRestored", id="once", allowOtherCluster=True)
         assert cluster.has("first") and cluster.has("second")
 
-        for bootstrap in ({}, AGAIN, {"mode": "Restore"}):  # the last backup of the empty one must not hide the data
+        for bootstrap in ({}, RESTORE_IF_EXISTS, {"mode": "Restore"}):  # the last backup of the empty one must not hide the data
             here("delete", "flc", cluster.name)
-            assert Cluster(here, 1, backup=backup, bootstrap=bootstrap).has("second") == bool(bootstrap)
-        here.patch("flc", cluster.name, {"spec": {"bootstrap": {"mode": None, **AGAIN}}})
+            assert KubeCluster(here, 1, backup=backup, bootstrap=bootstrap).has("second") == bool(bootstrap)
+        here.patch("flc", cluster.name, {"spec": {"bootstrap": {"mode": None, **RESTORE_IF_EXISTS}}})
         cluster.healthy(1)
 
 
-def protection() -> None:
+def test_protection_of_retained_volumes():
     """Retained volumes survive the cluster and then the namespace. The runbook's commands bring them back."""
-    spec: Json = {"storage": {"reclaim": "Retain"}, "bootstrap": AGAIN}
+    spec: Json = {"storage": {"reclaim": "Retain"}, "bootstrap": RESTORE_IF_EXISTS}
     volumes = "fairlead.io/namespace=e2e-protection"
     with namespace("protection") as here:
-        cluster = Cluster(here, 3, **spec)
+        cluster = KubeCluster(here, 3, **spec)
         cluster.put("first")
         here("delete", "flc", cluster.name)
-        assert Cluster(here, 3, **spec).has("first")
+        assert KubeCluster(here, 3, **spec).has("first")
         cluster.put("second")
         cluster.reports("VolumesProtected", "Retained")
         kubectl("delete", "namespace", here.name, "--timeout=300s")
@@ -119,14 +117,14 @@ def _helm(program: str, here: Namespace, *words: str, fails: bool = False) -> No
     assert (run.returncode != 0) == fails, f"{program} {words}: {run.stdout}{run.stderr}"
 
 
-def helm() -> None:
+def test_helm_upgrade_rollback_and_wait():
     """Helm 3 and 4: an upgrade after kubectl scale, a rollback of a wrong image, and what --wait waits for."""
     for program in ("HELM", "HELM4"):
         with namespace(program.lower()) as here:
             upgrade = ("upgrade", "--install", "c", str(ROOT / "charts/fairlead"), "--set-string=spec.tls.mode=Off",
                        '--set-json=backupSchedules.s={"schedule":"@daily","suspend":true,"store":{"volume":{"claimName":"b"}}}')
             _helm(program, here, *upgrade, "--wait")
-            cluster = Cluster.existing(here, "c")
+            cluster = KubeCluster.existing(here, "c")
             assert program == "HELM" or cluster.condition("Ready")["status"] == "True"
             cluster.healthy(3)
             cluster.scale(1, by_command=True)
@@ -139,7 +137,7 @@ def helm() -> None:
                 _waits(cluster, upgrade)
 
 
-def _waits(cluster: Cluster, upgrade: tuple[str, ...]) -> None:
+def _waits(cluster: KubeCluster, upgrade: tuple[str, ...]) -> None:
     here = cluster.namespace
     cluster.scale(0, by_command=True)
     _helm("HELM4", here, *upgrade, "--wait")

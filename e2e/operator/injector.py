@@ -4,14 +4,12 @@ import contextlib
 import http.server
 import json
 import pathlib
-import ssl
-import subprocess
 import tempfile
 import threading
 from collections.abc import Iterator
 
+from harness import Json, Pki, b64, wait_for
 from kube import Namespace, kubectl
-from members import Json, b64, wait_for
 
 SIDECAR = {"name": "a-sidecar", "image": "localhost/pause:1", "imagePullPolicy": "Never",
            "resources": {"limits": {"memory": "32Mi"}, "requests": {"cpu": "1m"}},
@@ -44,15 +42,12 @@ def injector(here: Namespace, user: int) -> Iterator[None]:
             pass
 
     with tempfile.TemporaryDirectory() as work, http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
-        command = "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=injector -addext subjectAltName=IP:127.0.0.1 -out crt -keyout key"
-        subprocess.run(command.split(), cwd=work, capture_output=True, check=True)
-        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        tls.load_cert_chain(f"{work}/crt", f"{work}/key")
-        server.socket = tls.wrap_socket(server.socket, server_side=True)
+        certificate = Pki(pathlib.Path(work)).issue("injector")
+        server.socket = certificate.context(server=True).wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, daemon=True).start()
         webhook = {"name": "injector.example.com", "admissionReviewVersions": ["v1"], "sideEffects": "None",
                    "clientConfig": {"url": f"https://127.0.0.1:{server.server_port}",
-                                    "caBundle": b64(pathlib.Path(work, "crt").read_bytes())},
+                                    "caBundle": b64(certificate.ca.read_bytes())},
                    "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": here.name}},
                    "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}]}
         here.create({"apiVersion": "admissionregistration.k8s.io/v1", "kind": "MutatingWebhookConfiguration",

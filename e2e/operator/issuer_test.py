@@ -7,27 +7,26 @@ import subprocess
 import time
 from collections.abc import Iterator
 
-from cluster import Cluster, uids
+from fairlead_cluster import KubeCluster, uids
+from harness import ROOT, Json
 from kube import Namespace, kubectl
-from lab import LOGS, tell, under_load
-from members import Json
-from nodes import ROOT
-from secure import OUTSIDE_NAME, QUIET, etcdctl_outside, mounted
+from scenario import LOGS, note, under_load
+from tls_clients import OUTSIDE_NAME, QUIET, etcdctl_outside, mounted
 from traffic import Traffic
 
-AUTHORITY = {"name": "e2e", "kind": "ClusterIssuer"}
+CA_ISSUER = {"name": "e2e", "kind": "ClusterIssuer"}
 
 
-def issuer() -> None:
+def test_issuer_renews_certificates_under_load():
     """A cluster comes up with certificates of a ClusterIssuer. They are renewed while clients write, and no request fails."""
     with _cert_manager():
-        _make_authority()
+        _create_ca()
         begin = time.monotonic()
-        with under_load("issuer", tls={"mode": "CertManager", "issuerRef": AUTHORITY, "allowHTTP": True}) as (cluster, traffic):
-            tell(f"healthy {time.monotonic() - begin:.0f} s after its creation")
+        with under_load("issuer", tls={"mode": "CertManager", "issuerRef": CA_ISSUER, "allowHTTP": True}) as (cluster, traffic):
+            note(f"healthy {time.monotonic() - begin:.0f} s after its creation")
             service = cluster.namespace.get("service", f"{cluster.name}-client")["spec"]["clusterIP"]
             _reissued(cluster, "flc", cluster.name, {"spec": {"tls": {"names": [OUTSIDE_NAME]}}})
-            _certificate(cluster.namespace, "client", {"usages": ["client auth"], "dnsNames": ["client"], "issuerRef": AUTHORITY})
+            _certificate(cluster.namespace, "client", {"usages": ["client auth"], "dnsNames": ["client"], "issuerRef": CA_ISSUER})
             with mounted(cluster, "client") as folder:
                 cluster.wait_until("clients outside to be served", lambda: etcdctl_outside(service, folder))
                 secured = Traffic(f"https://{service}:2379", LOGS / "issuer" / "secured", "--tls", str(folder), plain=cluster.endpoint())
@@ -53,12 +52,12 @@ def _cert_manager() -> Iterator[None]:
         subprocess.run([script, "down"], check=True)
 
 
-def _make_authority() -> None:
+def _create_ca() -> None:
     """Creates a ClusterIssuer with a self-signed CA."""
     here = Namespace("cert-manager")
     _issuer("self-signed", {"selfSigned": {}})
     _certificate(here, "authority", {"isCA": True, "commonName": "e2e", "issuerRef": {"name": "self-signed", "kind": "ClusterIssuer"}})
-    _issuer(AUTHORITY["name"], {"ca": {"secretName": "authority"}})
+    _issuer(CA_ISSUER["name"], {"ca": {"secretName": "authority"}})
 
 
 def _issuer(name: str, spec: Json) -> None:
@@ -76,12 +75,12 @@ def _object(kind: str, name: str, spec: Json) -> Json:
     return {"apiVersion": "cert-manager.io/v1", "kind": kind, "metadata": {"name": name}, "spec": spec}
 
 
-def _members(cluster: Cluster) -> Json:
+def _members(cluster: KubeCluster) -> Json:
     """Returns the Certificate that the operator created for the members."""
     return cluster.namespace.get("certificate", f"{cluster.name}-members")
 
 
-def _reissued(cluster: Cluster, kind: str, name: str, change: Json, *flags: str) -> None:
+def _reissued(cluster: KubeCluster, kind: str, name: str, change: Json, *flags: str) -> None:
     """Applies a patch that makes cert-manager reissue the certificate, and triggers a reconciliation."""
     before = _members(cluster)["status"]["revision"]
     cluster.namespace("patch", kind, name, "--type=merge", "-p", json.dumps(change), *flags)
@@ -90,17 +89,17 @@ def _reissued(cluster: Cluster, kind: str, name: str, change: Json, *flags: str)
     cluster.namespace("annotate", "--overwrite", "flc", cluster.name, f"example.com/revision={before + 1}")
 
 
-def _renewed(cluster: Cluster) -> None:
+def _renewed(cluster: KubeCluster) -> None:
     """Triggers an early renewal, as `cmctl renew` does."""
-    cluster.wait_until("all members to present the same certificate", lambda: len(_shown(cluster)) == 1)
-    old, pods, begin = _shown(cluster), uids(cluster.pods()), time.monotonic()
+    cluster.wait_until("all members to present the same certificate", lambda: len(_served_certificates(cluster)) == 1)
+    old, pods, begin = _served_certificates(cluster), uids(cluster.pods()), time.monotonic()
     conditions = [one for one in _members(cluster)["status"]["conditions"] if one["type"] != "Issuing"]
     conditions.append({"type": "Issuing", "status": "True", "reason": "ManuallyTriggered"})
     _reissued(cluster, "certificate", f"{cluster.name}-members", {"status": {"conditions": conditions}}, "--subresource=status")
-    cluster.wait_until("all members to present the new one", lambda: len(new := _shown(cluster)) == 1 and new != old)
+    cluster.wait_until("all members to present the new one", lambda: len(new := _served_certificates(cluster)) == 1 and new != old)
     assert uids(cluster.pods()) == pods, "pods were replaced for certificates"
-    tell(f"all members present the new certificate {time.monotonic() - begin:.0f} s after it was asked for")
+    note(f"all members present the new certificate {time.monotonic() - begin:.0f} s after it was asked for")
 
 
-def _shown(cluster: Cluster) -> set[str]:
+def _served_certificates(cluster: KubeCluster) -> set[str]:
     return {ssl.get_server_certificate((pod["status"]["podIP"], 2379), timeout=5) for pod in cluster.pods().values()}

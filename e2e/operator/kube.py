@@ -3,7 +3,7 @@
 import json
 import subprocess
 
-from members import CallError, Json
+from harness import CallError, Json
 
 
 def kubectl(*words: str, stdin: str | Json | None = None, timeout: float = 700) -> str:

@@ -1,31 +1,16 @@
-#!/usr/bin/env python3
-"""The scenarios that need no real node, on `fairlead-operator local`: all, those named, or with --short a few.
-
-Started by `./dev e2e operator --local`.
-"""
+"""kubectl works with the API server of the local mode."""
 import json
-import os
-import pathlib
+import re
 import secrets
 import subprocess
-import sys
-import tempfile
 
-import operator_test  # first: it extends the path
-from cluster import Cluster
+import pytest
+from harness import ROOT, CallError, b64
 from kube import Namespace
-from lab import namespace
-from local_mode import LocalMode
-from local_node import LocalNode
-from members import CallError, b64
-from nodes import ROOT
-from pair import run_tests
-
-WITHOUT_NODES = ("pod", "process", "scale", "rolling", "tls", "emptied", "volume", "gibibyte", "quorum", "recovery", "budget",
-                 "operations", "orphan", "operator", "worstday", "totalloss", "refusals", "migration", "discovery")
+from scenario import namespace
 
 
-def kubectl() -> None:
+def test_kubectl_works_in_local_mode():
     """The commands that docs/kubernetes/local.md names."""
     sample = (ROOT / "manifests/samples/cluster.yaml").read_text()
     with namespace("kubectl") as here:
@@ -73,28 +58,5 @@ def _secrets(here: Namespace) -> None:
 
 
 def _refused(here: Namespace, why: str, *words: str, stdin: str | None = None) -> None:
-    try:
+    with pytest.raises(CallError, match=re.escape(why)):
         here(*words, stdin=stdin)
-    except CallError as error:
-        assert why in str(error), error
-    else:
-        raise AssertionError(f"accepted: {words}")
-
-
-def main() -> None:
-    scenarios = {"kubectl": kubectl} | {name: operator_test.SCENARIOS[name] for name in WITHOUT_NODES}
-    names = sys.argv[1:] or list(scenarios)
-    if names == ["--short"]:
-        names = ["kubectl", *(name for name in operator_test.SHORT if name in scenarios)]
-    if unknown := [name for name in names if name not in scenarios]:
-        sys.exit(f"local mode has no scenario {', '.join(unknown)}; it has: {' '.join(scenarios)}")
-    sys.argv[1:] = []  # run_tests would choose again
-    with tempfile.TemporaryDirectory() as work, LocalMode(pathlib.Path(os.environ["FAIRLEAD_BIN"]), pathlib.Path(work)) as local:
-        os.environ |= {"KUBECONFIG": str(local.kubeconfig), "KUBECACHEDIR": f"{work}/cache", "no_proxy": "*"}
-        Cluster.crowded = True
-        LocalNode(local).replace_real_nodes()
-        run_tests({name: scenarios[name] for name in names})
-
-
-if __name__ == "__main__":
-    main()

@@ -6,20 +6,21 @@ import json
 import secrets
 import subprocess
 
-from backups import BACKUP, EVERYTHING, _ask
+import nodes
 from bucket import bucket, secret
-from cluster import Cluster, uids
+from fairlead_cluster import KubeCluster, uids
+from harness import CallError, Json, b64, call
 from kube import is_true, kubectl
-from lab import namespace, operator_pod, plugin, tell, under_load
-from members import CallError, Json, b64, call
-from nodes import folder_of, node_of, power, signal
+from nodes import node_of
+from scenario import namespace, note, operator_pod, plugin, under_load
+from tasks import BACKUP, EVERYTHING, run_task
 
 
-def _change(cluster: Cluster, **spec: object) -> None:
+def _change(cluster: KubeCluster, **spec: object) -> None:
     cluster.namespace.patch("flc", cluster.name, {"spec": spec})
 
 
-def badrollout() -> None:
+def test_badrollout_keeps_the_quorum():
     """An image that cannot be pulled, then one that crashes. Meanwhile a healthy pod is deleted, and the cluster hibernates."""
     with under_load("badrollout") as (cluster, traffic):
         claims = uids(cluster.claims())
@@ -27,24 +28,24 @@ def badrollout() -> None:
         assert "localhost/fairlead:typo" in cluster.reports("Stalled", "ImagePullFailed")
         assert len(plugin(cluster.namespace, "why").splitlines()) == 2
         cluster.delete_pod(next(name for name, pod in cluster.pods().items() if is_true(pod, "Ready")))
-        traffic.goes_on()
+        traffic.wait_for_writes()
         _change(cluster, image="localhost/fairlead-operator:dev")  # this image rejects the server's flags
         cluster.reports("Stalled", "ContainerCrashed")
         cluster.scale(0)
         cluster.wait_until("the pods to end", lambda: not cluster.pods())
         cluster.scale(3)
-        traffic.goes_on()
+        traffic.wait_for_writes()
         _change(cluster, image=None)
-        tell(f"the image is reverted: healthy after {cluster.healthy(3):.0f} s")
+        note(f"the image is reverted: healthy after {cluster.healthy(3):.0f} s")
         assert uids(cluster.claims()) == claims
         traffic.finish()
 
 
-def typos() -> None:
+def test_typos_are_reported():
     """The API server rejects or warns about typos, and the status reports specs whose pods would be rejected."""
     with namespace("typos") as here:
         here("create", "quota", "tight", "--hard=pods=1,limits.memory=600Mi")
-        cluster = Cluster(here, 1, resources={"limits": {"memory": "512Mi"}})
+        cluster = KubeCluster(here, 1, resources={"limits": {"memory": "512Mi"}})
         pods = uids(cluster.pods())
         cases: list[tuple[bool, str, Json]] = [
             (False, "needs a unit", {"storage": {"size": "10"}}), (False, "thousandths", {"resources": {"limits": {"memory": "512m"}}}),
@@ -64,10 +65,10 @@ def typos() -> None:
         cluster.healthy(1)
 
 
-def causes() -> None:
+def test_causes_of_outages_are_reported():
     """A full store, too little memory, and a volume without its manifest."""
     with bucket() as s3, namespace("causes") as here:
-        cluster = Cluster(here, 1, storage={"size": "60Mi"})
+        cluster = KubeCluster(here, 1, storage={"size": "60Mi"})
         assert cluster.body()["status"]["fairleadVersion"] in here("get", "flc").split()
         for reason, count in (("SpaceLow", 17), ("NoSpace", 4)):
             for i in range(count):
@@ -76,7 +77,7 @@ def causes() -> None:
             assert "runbooks.md#volume-full" in cluster.reports("SpaceAvailable", reason)
         assert not is_true(cluster.body(), "Ready") and not is_true(cluster.body(), "Available")
         _change(cluster, storage={"size": "1Gi"})
-        tell(f"a larger volume ends NOSPACE after {cluster.healthy(1):.0f} s")
+        note(f"a larger volume ends NOSPACE after {cluster.healthy(1):.0f} s")
         # The server stays within its memory limit, so the test configures a limit that is too high.
         _change(cluster, resources={"limits": {"memory": "16Mi"}}, pods={"env": [{"name": "ETCD_FAIRLEAD_MEMORY_LIMIT", "value": "1GiB"}]})
 
@@ -88,18 +89,18 @@ def causes() -> None:
         _change(cluster, resources=None, backup={"store": s3.store(here)}, repair={"totalLoss": "RestoreLatestVerified"})
         cluster.healthy(1)
         [(name, pod)] = cluster.pods().items()
-        (folder_of(here, cluster.claim_of(name)) / "data/manifest").unlink()
-        signal(pod, "SIGKILL")
+        (nodes.folder_of(here, cluster.claim_of(name)) / "data/manifest").unlink()
+        nodes.signal(pod, "SIGKILL")
         cluster.reports("Stalled", "DataLost")
         assert not here.all("flr"), "damaged data counted as a total loss"
 
 
-def longnames() -> None:
+def test_longnames_and_a_password_change():
     """The longest names, with TLS and a backup; then root's password changes."""
     with bucket() as s3, namespace("n" * 59) as here:
         secret(here, "root", {"password": secrets.token_hex()})
-        cluster = Cluster(here, 3, "c" * 52, tls={"allowHTTP": True}, backup={"store": s3.store(here)})
-        _ask(cluster, BACKUP, "Saved")
+        cluster = KubeCluster(here, 3, "c" * 52, tls={"allowHTTP": True}, backup={"store": s3.store(here)})
+        run_task(cluster, BACKUP, "Saved")
         _change(cluster, auth={"rootSecretName": "root"}, backup=None)
         cluster.wait_until("authentication", lambda: cluster.body()["status"]["intent"].get("credential", "none") != "none")
         login = {"name": "root", "password": secrets.token_hex()}
@@ -107,18 +108,18 @@ def longnames() -> None:
         cluster.wait_until("the new password", lambda: call(cluster.endpoint(), "auth/authenticate", login), 300)
 
 
-def deletednode() -> None:
+def test_deletednode_member_is_replaced():
     """A node with a local volume is deleted. Its member's successor shares a node until the node is back."""
     with under_load("deletednode", storage={"storageClassName": "local"}) as (cluster, traffic):
         name, node = next((name, node_of(pod)) for name, pod in cluster.pods().items() if node_of(pod) != node_of(operator_pod()))
-        power(node, "off")
+        nodes.power(node, "off")
         try:
             cluster.wait_until("the dead node's name", lambda: f"describe node {node}" in plugin(cluster.namespace, "why"))
             kubectl("delete", "node", node)
             cluster.namespace("delete", "pod", name, "--force", "--ignore-not-found")  # as Kubernetes does a minute later
             cluster.reports("FaultTolerant", "SharedNode")
         finally:
-            power(node, "on")
-        tell(f"spread again after {cluster.healthy(3):.0f} s; writes paused {traffic.gap()}")
+            nodes.power(node, "on")
+        note(f"spread again after {cluster.healthy(3):.0f} s; writes paused {traffic.gap()}")
         assert len({node_of(pod) for pod in cluster.pods().values()}) == 3 and name not in cluster.pods()
         traffic.finish()

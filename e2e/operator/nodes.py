@@ -1,14 +1,17 @@
-"""Injects faults on the nodes: powers them off, sends signals to containers and empties volumes."""
+"""Injects faults on the nodes: powers them off, sends signals to containers and empties volumes.
+
+Call these functions as nodes.NAME(), so that local_node.py can replace them in local mode.
+"""
 
 import os
 import pathlib
 import shutil
 import subprocess
+import time
 
+from harness import ROOT, Json
 from kube import Namespace, kubectl
-from members import Json
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
 STATE = pathlib.Path(os.environ.get("FAIRLEAD_STATE", "/var/lib/fairlead-demo"))
 
 
@@ -53,3 +56,18 @@ def empty(namespace: Namespace, claim: str) -> int:
 
 def node_of(pod: Json) -> str:
     return str(pod["spec"]["nodeName"])
+
+
+def bare_pod(namespace: Namespace) -> float:
+    """Returns the seconds that an idle pod needs to become Ready, as a baseline for this machine."""
+    security = {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}}
+    container = {"name": "pause", "image": "localhost/pause:1", "imagePullPolicy": "Never",
+                 "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}}
+    body = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "bare"},
+            "spec": {"terminationGracePeriodSeconds": 0, "securityContext": security, "containers": [container]}}
+    begin = time.monotonic()
+    namespace.create(body)
+    namespace("wait", "--for=condition=Ready", "pod/bare", "--timeout=300s")
+    took = time.monotonic() - begin
+    namespace("delete", "pod", "bare")
+    return took

@@ -5,23 +5,23 @@ import pathlib
 import subprocess
 import time
 
-from backups import RESTORE, SCHEDULE, _ask, _create
+import pytest
 from bucket import bucket
-from cluster import CLUSTER, Cluster, uids
+from fairlead_cluster import CLUSTER, KubeCluster, uids
+from harness import ROOT, CallError, wait_for
 from kube import is_true, name_of, uid_of
-from lab import install, tell, under_load, uninstall
 from load import whole_history
-from members import CallError, Json, wait_for
-from nodes import ROOT
+from scenario import install, note, under_load, uninstall
+from tasks import RESTORE, SCHEDULE, create_task, run_operation, run_task
 
 
-def budget() -> None:
+def test_budget_is_restored_after_an_edit():
     """A user edits the PodDisruptionBudget; then a pod is deleted."""
     with under_load("budget") as (cluster, traffic):
         (name,) = (name_of(one) for one in cluster.namespace.all("pdb", f"{CLUSTER}={cluster.name}"))
         cluster.namespace.patch("pdb", name, {"spec": {"minAvailable": None, "maxUnavailable": 1}})
         leader = cluster.leader()
-        tell(f"{leader} is Ready {cluster.delete_pod(leader):.1f} s after its deletion, with an edited budget")
+        note(f"{leader} is Ready {cluster.delete_pod(leader):.1f} s after its deletion, with an edited budget")
 
         def right() -> bool:
             spec = cluster.namespace.get("pdb", name)["spec"]
@@ -31,7 +31,7 @@ def budget() -> None:
         traffic.finish()
 
 
-def orphan() -> None:
+def test_orphan_deletion_keeps_the_data():
     """Deletions that must keep the data."""
     with under_load("orphan", deletionProtection=True) as (cluster, traffic):
         _refused(cluster)
@@ -44,67 +44,54 @@ def orphan() -> None:
         pods, claims = uids(cluster.pods()), uids(cluster.claims())
         begin = time.monotonic()
         cluster.namespace("delete", "flc", cluster.name, "--cascade=orphan", "--timeout=60s")
-        tell(f"delete --cascade=orphan: the object is gone after {time.monotonic() - begin:.1f} s")
+        note(f"delete --cascade=orphan: the object is gone after {time.monotonic() - begin:.1f} s")
         time.sleep(30)  # garbage collection runs in the background
         assert uids(cluster.pods()) == pods, "pods were deleted"
         assert uids(cluster.claims()) == claims, "volumes were deleted"
         assert whole_history(cluster.endpoint()) == history, "the data has changed"
 
 
-def operations() -> None:
+def test_operations_move_and_replace_the_leader():
     """FairleadOperations move leadership and then replace the leader."""
     with under_load("operations") as (cluster, traffic):
         before = cluster.leader()
         target = next(name for name in sorted(cluster.pods()) if name != before)
-        ask(cluster, {"moveLeader": {"to": target}})
+        run_operation(cluster, {"moveLeader": {"to": target}})
         assert cluster.leader() == target, "the operation is complete, but the target is not the leader"
-        tell(f"moveLeader: writes paused {traffic.gap()}")
-        ask(cluster, {"replaceMember": {"name": target}})
+        note(f"moveLeader: writes paused {traffic.gap()}")
+        run_operation(cluster, {"replaceMember": {"name": target}})
         cluster.healthy(3)
         assert target not in cluster.pods(), "the operation is complete, and the member is still there"
-        tell(f"replaceMember, the leader: writes paused {traffic.gap()}")
+        note(f"replaceMember, the leader: writes paused {traffic.gap()}")
         traffic.finish()
         cluster.wait_until("finished operations to be deleted", lambda: not cluster.namespace.all("flo"))
 
 
-def ask(cluster: Cluster, task: Json) -> None:
-    """Creates a FairleadOperation and waits until it is complete."""
-    name, begin = next(iter(task)).lower(), time.monotonic()
-    cluster.namespace.create({"apiVersion": "fairlead.io/v1alpha1", "kind": "FairleadOperation", "metadata": {"name": name},
-                              "spec": {"clusterRef": {"name": cluster.name}, "ttlSecondsAfterFinished": 30, **task}})
-    cluster.namespace("wait", f"flo/{name}", "--for=condition=Complete", "--timeout=600s")
-    tell(f"{name} is complete after {time.monotonic() - begin:.1f} s")
-
-
-def kinds() -> None:
+def test_kinds_are_validated():
     """Runs the CRD contract tests, which also cover the simulated API server, against the real one."""
     run = subprocess.run([ROOT / "build/tests/crd_contract_test", "--gtest_filter=*/Real"], cwd=ROOT, check=False,
                          capture_output=True, text=True, env={**os.environ, "FAIRLEAD_KUBECONFIG": os.environ["KUBECONFIG"]})
     assert run.returncode == 0 and "SKIPPED" not in run.stdout, run.stdout[-4000:]
 
 
-def _refused(cluster: Cluster) -> None:
-    try:
+def _refused(cluster: KubeCluster) -> None:
+    with pytest.raises(CallError, match="deletionProtection") as rejection:
         cluster.namespace("delete", "flc", cluster.name, "--timeout=20s")
-    except CallError as error:
-        assert "deletionProtection" in str(error), f"the message names no way out: {error}"
-        tell(f"spec.deletionProtection: {error}")
-    else:
-        raise AssertionError("a cluster with spec.deletionProtection was deleted")
+    note(f"spec.deletionProtection: {rejection.value}")
     assert "deletionTimestamp" not in cluster.body()["metadata"], "the deletion was rejected but has started"
 
 
-def _delete_all(cluster: Cluster) -> None:
+def _delete_all(cluster: KubeCluster) -> None:
     """`all` covers pods and Services, which are recreated. It must not cover objects that hold data."""
     before, claims = uid_of(cluster.body()), uids(cluster.claims())
     cluster.namespace("delete", "all", "--all")
     after = cluster.body()
     assert uid_of(after) == before and "deletionTimestamp" not in after["metadata"], "kubectl delete all --all deletes clusters"
-    tell(f"kubectl delete all --all: healthy again after {cluster.healthy(3):.0f} s")
+    note(f"kubectl delete all --all: healthy again after {cluster.healthy(3):.0f} s")
     assert uids(cluster.claims()) == claims, "volumes were deleted"
 
 
-def release() -> None:
+def test_release_clusters_are_taken_over():
     """Today's operator takes over a cluster of each release, with its schedule and backups where the release has them."""
     for release_and_manifests in os.environ["FAIRLEAD_RELEASES"].splitlines():
         commit, manifests = release_and_manifests.split(" ", 1)
@@ -121,7 +108,7 @@ def _take_over(commit: str, manifests: pathlib.Path) -> None:
             here = cluster.namespace
             assert "operatorLease" not in cluster.body()["status"], "this is not the operator of the release"
             if has_backups:
-                _create(cluster, SCHEDULE, schedule="@every 20s", immediate=True, store=s3.store(here))
+                create_task(cluster, SCHEDULE, schedule="@every 20s", immediate=True, store=s3.store(here))
                 old = wait_for("a backup", lambda: [name_of(one) for one in here.all("flb") if is_true(one, "Complete")])
             pods, generation = uids(cluster.pods()), cluster.body()["metadata"]["generation"]
             install(ROOT / "manifests")
@@ -130,17 +117,17 @@ def _take_over(commit: str, manifests: pathlib.Path) -> None:
             cluster.healthy(3)
             assert uids(cluster.pods()) == pods, "a change of the operator replaced pods"
             assert not any(one["restartCount"] for pod in cluster.pods().values() for one in pod["status"]["containerStatuses"])
-            tell(f"taken over without a restart; writes paused {traffic.gap()}")
+            note(f"taken over without a restart; writes paused {traffic.gap()}")
             assert not here.all("pvc", "app.kubernetes.io/instance"), "claims can be pruned"
             assert "fairlead.io/cluster-uid" in here.get("service", "c-client")["spec"]["selector"]
             if has_backups:
                 known = {name_of(one) for one in here.all("flb")}
                 wait_for("a new backup", lambda: any(is_true(one, "Complete") and name_of(one) not in known for one in here.all("flb")))
                 here("delete", "flbs", "--all")
-                _ask(cluster, RESTORE, "DryRunSucceeded", source={"backup": old[0]}, dryRun=True)
+                run_task(cluster, RESTORE, "DryRunSucceeded", source={"backup": old[0]}, dryRun=True)
             for replicas in (5, 3):
                 cluster.scale(replicas)
-                tell(f"to {replicas}: healthy after {cluster.healthy(replicas):.0f} s; writes paused {traffic.gap()}")
+                note(f"to {replicas}: healthy after {cluster.healthy(replicas):.0f} s; writes paused {traffic.gap()}")
             assert cluster.body()["metadata"]["generation"] == generation + 2, "the spec was changed unexpectedly"
             traffic.finish()
     finally:

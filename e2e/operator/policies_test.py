@@ -3,20 +3,20 @@
 import base64
 import pathlib
 import subprocess
-import tempfile
 
-from backups import BACKUP, RESTORE, _ask
+import nodes
+import pytest
 from bucket import bucket
-from cluster import Cluster
+from fairlead_cluster import KubeCluster
+from harness import CallError, Json, b64, call, wait_for
 from kube import name_of
-from lab import ENFORCE, namespace
-from members import CallError, Json, b64, call, wait_for
-from nodes import folder_of
+from scenario import ENFORCE, namespace
+from tasks import BACKUP, RESTORE, run_task
 
 USER = 1000680000
 
 
-def podsettings() -> None:
+def test_podsettings_survive_a_restore():
     with bucket() as s3, namespace("podsettings") as here:
         # Host-path volumes ignore fsGroup, so an init container changes their owner. The quota applies to it too.
         here("label", "namespace", here.name, "--overwrite", f"{ENFORCE}=privileged")
@@ -26,25 +26,25 @@ def podsettings() -> None:
         secret = store["s3"].pop("credentialsSecret")
         env = [{"name": name, "valueFrom": {"secretKeyRef": {"name": secret, "key": name}}} for name in s3.credentials]
         common = {"labels": {"team": "a"}, "annotations": {"example.com/note": "b"}, "serviceAccountName": "own"}
-        cluster = Cluster(here, 1, backup={"store": store}, resources={"limits": {"memory": "512Mi"}}, jobs={**common, "env": env},
+        cluster = KubeCluster(here, 1, backup={"store": store}, resources={"limits": {"memory": "512Mi"}}, jobs={**common, "env": env},
                           pods={**common, "securityContext": {"runAsUser": USER, "fsGroup": USER}},
                           storage={"reclaim": "Delete", "fixPermissions": True})
         key = {"key": b64("key")}
         wait_for("a put", lambda: call(cluster.endpoint(), "kv/put", key))
-        backup = _ask(cluster, BACKUP, "Saved")
-        _ask(cluster, RESTORE, "Restored", source={"backup": name_of(backup)})
+        backup = run_task(cluster, BACKUP, "Saved")
+        run_task(cluster, RESTORE, "Restored", source={"backup": name_of(backup)})
         here.patch("flc", cluster.name, {"spec": {"pods": {"labels": {"team": "b"}}}})
         cluster.wait_until("the new label", lambda: here.all("pods", "team=b"))
         cluster.healthy(1)
         assert wait_for("a read", lambda: call(cluster.endpoint(), "kv/range", key))["count"] == "1"
         [(name, pod)] = cluster.pods().items()
         assert pod["spec"]["serviceAccountName"] == "own" and pod["metadata"]["annotations"]["example.com/note"] == "b"
-        assert pathlib.Path(folder_of(here, cluster.claim_of(name)), "data").stat().st_uid == USER
+        assert pathlib.Path(nodes.folder_of(here, cluster.claim_of(name)), "data").stat().st_uid == USER
         _check_refusals(cluster)
         _check_roles(cluster)
 
 
-def _check_refusals(cluster: Cluster) -> None:
+def _check_refusals(cluster: KubeCluster) -> None:
     refused: dict[str, Json] = {
         "owns the data": {"pods": None},
         "the operator sets": {"jobs": {"labels": {"fairlead.io/cluster": "a"}}},
@@ -52,15 +52,11 @@ def _check_refusals(cluster: Cluster) -> None:
         "manages this setting": {"pods": {"env": [{"name": "ETCD_DATA_DIR", "value": "/tmp"}]}},
         "at least 1h": {"tls": {"mode": "CertManager", "issuerRef": {"name": "a"}, "lifetime": "59m"}}}
     for message, spec in refused.items():
-        try:
+        with pytest.raises(CallError, match=message):
             cluster.namespace.patch("flc", cluster.name, {"spec": spec})
-        except CallError as error:
-            assert message in str(error), error
-        else:
-            raise AssertionError(f"accepted: {spec}")
 
 
-def _check_roles(cluster: Cluster) -> None:
+def _check_roles(cluster: KubeCluster) -> None:
     here = cluster.namespace
     for role in ("view", "edit", "admin"):
         here("create", "rolebinding", role, f"--clusterrole={role}", f"--user={role}")
@@ -69,10 +65,10 @@ def _check_roles(cluster: Cluster) -> None:
         assert (subprocess.run(scale, capture_output=True, check=False).returncode == 0) == (role != "view"), role
 
 
-def subject() -> None:
+def test_subject_is_added_to_old_certificates(work):
     """Earlier releases issued the client certificate with an empty subject, which Java cannot parse."""
-    with namespace("subject") as here, tempfile.TemporaryDirectory() as work:
-        cluster = Cluster(here, 1, tls={"mode": "Auto", "allowHTTP": True})
+    with namespace("subject") as here:
+        cluster = KubeCluster(here, 1, tls={"mode": "Auto", "allowHTTP": True})
         clients = f"{cluster.name}-client"
 
         def openssl(secret: str, command: str) -> bytes:

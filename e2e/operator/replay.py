@@ -73,7 +73,7 @@ def refusal(event: Json) -> str:
     return str(status["message"]) if status.get("code") == 403 and " cannot " in status["message"] else ""
 
 
-def faults(audit: Iterable[Json], everywhere: set[Permission], restricted: set[Permission], whole: bool) -> list[str]:
+def faults(audit: Iterable[Json], everywhere: set[Permission], restricted: set[Permission], full_run: bool) -> list[str]:
     """Returns the mismatches between requests and roles. `restricted` holds the roles of an operator that watches only CLUSTERS.
     `full_run` means that all scenarios ran, so every permission must have been used."""
     names = {one.name for one in everywhere} - {""}
@@ -88,7 +88,7 @@ def faults(audit: Iterable[Json], everywhere: set[Permission], restricted: set[P
     for roles, which in ((everywhere, "no role"), (restricted, "no role for one namespace")):
         needed = (call for call in used if roles is everywhere or call.resource not in CLUSTER_WIDE)
         found.update(f"{which} allows: {call}" for call in needed if not any(one.allows(call) for one in roles))
-    if whole:
+    if full_run:
         found.update(f"never used: {one}" for one in everywhere
                      if str(one) not in UNREACHED and not any(one.allows(call) for call in used))
     return sorted(found)

@@ -1,9 +1,7 @@
-#!/usr/bin/env python3
 """Unit tests for the comparison of RBAC roles with the audit log."""
 import json
 import pathlib
 import tempfile
-import unittest
 
 from replay import CLUSTERS, OPERATOR, UNREACHED, events, faults, granted
 
@@ -27,52 +25,57 @@ GOOD = [call("get", "pods", name="c-x"), call("patch", "pods", code=201), {"verb
         call("create", **LOCK), call("get", **LOCK)]
 
 
-class ReplayTest(unittest.TestCase):
-    def expect(self, faults_expected, *more, whole=False, audit=GOOD):
-        self.assertEqual(faults_expected, faults([*audit, *more], EVERYWHERE, RESTRICTED, whole))
-
-    def test_roles_and_calls_agree(self):
-        self.expect([], whole=True)
-
-    def test_a_call_that_no_role_allows(self):
-        self.expect(["no role allows: delete pods", "no role for one namespace allows: delete pods"], call("delete", "pods"))
-        self.expect(["no role allows: patch pods/status", "no role for one namespace allows: patch pods/status"],
-                    call("patch", "pods", subresource="status"))
-
-    def test_an_object_that_is_applied_is_created(self):
-        self.expect(["no role allows: create secrets", "no role allows: patch secrets", "no role for one namespace allows: create secrets",
-                     "no role for one namespace allows: patch secrets"], call("patch", "secrets", code=201))
-
-    def test_another_name_than_the_role_has(self):
-        self.expect(["no role allows: get c.k8s.io/leases", "no role for one namespace allows: get c.k8s.io/leases"],
-                    call("get", **{**LOCK, "name": "other"}))
-
-    def test_a_call_outside_the_only_namespace(self):
-        self.expect(["no role for one namespace allows: get pods"], call("get", "pods", OPERATOR))
-
-    def test_a_refused_call(self):
-        self.expect(['refused: User "o" cannot get pods'], call("get", "pods", code=403, message='User "o" cannot get pods'))
-        self.expect([], call("create", "pods", code=403, message='pods "c-x" is forbidden: violates PodSecurity "restricted:latest"'))
-
-    def test_a_permission_that_nobody_uses(self):
-        self.expect(["never used: get pods"], whole=True, audit=GOOD[1:])
-        self.expect([], audit=GOOD[1:])
-
-    def test_a_permission_that_cannot_be_reached(self):
-        verb, resource = next(iter(UNREACHED)).split()
-        group, _, resource = resource.partition("/")
-        self.assertEqual([], faults(GOOD, EVERYWHERE | granted([role("ClusterRole", "", [[group], [resource], [verb]])]), RESTRICTED, True))
-
-    def test_an_empty_log(self):
-        self.expect(["the audit log has no calls of the operator"], audit=[])
-
-    def test_reads_all_files_of_the_log(self):
-        with tempfile.TemporaryDirectory() as folder:
-            for name, pod in (("audit.log", "o-1-b"), ("audit-2026.log", "o-1-a"), ("audit-2025.log", "o-0-a")):
-                user = {"extra": {"authentication.kubernetes.io/pod-name": [pod]}}
-                (pathlib.Path(folder) / name).write_text(json.dumps({"user": user}) + "\n")
-            self.assertEqual(2, len(list(events(pathlib.Path(folder), "o-1-"))))
+def expect(faults_expected, *more, full_run=False, audit=GOOD):
+    assert faults_expected == faults([*audit, *more], EVERYWHERE, RESTRICTED, full_run)
 
 
-if __name__ == "__main__":
-    unittest.main()
+def test_roles_and_calls_agree():
+    expect([], full_run=True)
+
+
+def test_a_call_that_no_role_allows():
+    expect(["no role allows: delete pods", "no role for one namespace allows: delete pods"], call("delete", "pods"))
+    expect(["no role allows: patch pods/status", "no role for one namespace allows: patch pods/status"],
+                call("patch", "pods", subresource="status"))
+
+
+def test_an_object_that_is_applied_is_created():
+    expect(["no role allows: create secrets", "no role allows: patch secrets", "no role for one namespace allows: create secrets",
+                 "no role for one namespace allows: patch secrets"], call("patch", "secrets", code=201))
+
+
+def test_another_name_than_the_role_has():
+    expect(["no role allows: get c.k8s.io/leases", "no role for one namespace allows: get c.k8s.io/leases"],
+                call("get", **{**LOCK, "name": "other"}))
+
+
+def test_a_call_outside_the_only_namespace():
+    expect(["no role for one namespace allows: get pods"], call("get", "pods", OPERATOR))
+
+
+def test_a_refused_call():
+    expect(['refused: User "o" cannot get pods'], call("get", "pods", code=403, message='User "o" cannot get pods'))
+    expect([], call("create", "pods", code=403, message='pods "c-x" is forbidden: violates PodSecurity "restricted:latest"'))
+
+
+def test_a_permission_that_nobody_uses():
+    expect(["never used: get pods"], full_run=True, audit=GOOD[1:])
+    expect([], audit=GOOD[1:])
+
+
+def test_a_permission_that_cannot_be_reached():
+    verb, resource = next(iter(UNREACHED)).split()
+    group, _, resource = resource.partition("/")
+    assert faults(GOOD, EVERYWHERE | granted([role("ClusterRole", "", [[group], [resource], [verb]])]), RESTRICTED, True) == []
+
+
+def test_an_empty_log():
+    expect(["the audit log has no calls of the operator"], audit=[])
+
+
+def test_reads_all_files_of_the_log():
+    with tempfile.TemporaryDirectory() as folder:
+        for name, pod in (("audit.log", "o-1-b"), ("audit-2026.log", "o-1-a"), ("audit-2025.log", "o-0-a")):
+            user = {"extra": {"authentication.kubernetes.io/pod-name": [pod]}}
+            (pathlib.Path(folder) / name).write_text(json.dumps({"user": user}) + "\n")
+        assert len(list(events(pathlib.Path(folder), "o-1-"))) == 2

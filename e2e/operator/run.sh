@@ -5,7 +5,7 @@
 # shellcheck source=../../tools/dev/release.sh
 . "$root/tools/dev/release.sh"
 
-oldest_kubernetes=1.30.3 # that the charts admit
+oldest_kubernetes=1.30.3 # the oldest version that the charts support
 
 # run_operator [--oldest] [--short | NAME ...]: on the Kubernetes that `./dev e2e kube up --nodes 3` left, or on one of its own.
 run_operator() {
@@ -29,7 +29,7 @@ run_operator() {
   writer=$root/build/e2e-writer
   go_own writer "$writer"
   go_programs helm etcd versitygw
-  (cd "$root/e2e/operator" && quietly "the check of roles" "$log_dir/replay-test.log" python3 -B replay_test.py) ||
+  quietly "the check of roles" "$log_dir/replay-test.log" run_pytest e2e/operator/replay_test.py ||
     fail "e2e/operator/replay_test.py failed" "the reason is above"
   compile "$root/build" crd_contract_test bin/kubectl-fairlead
   kube_up --nodes 3
@@ -41,23 +41,30 @@ run_operator() {
   fi
   say "Scenarios with the operator: ${*:-all}"
   eval "$(kube_env)"
-  FAIRLEAD_STATE=$state_dir FAIRLEAD_WRITER=$writer HELM=$(module_dir helm)/helm \
-    ETCD_BIN=$(etcd_bin_dir) VERSITYGW_BIN=$(module_dir versitygw) python3 -B "$root/e2e/operator/operator_test.py" "$@"
+  FAIRLEAD_STATE=$state_dir HELM=$(module_dir helm)/helm run_scenarios "$@"
 }
 
-# Those that need no real node, on `fairlead-operator local`: without root, and with the user's kubectl if there is one.
+# run_scenarios [OPTION | NAME]...
+run_scenarios() {
+  local word options=()
+  for word in "$@"; do
+    if [[ $word == -* ]]; then options+=("$word"); else options+=("--scenario=$word"); fi
+  done
+  run_pytest "FAIRLEAD_WRITER=$writer" -s e2e/operator --ignore=e2e/operator/replay_test.py "${options[@]}"
+}
+
+# Runs the scenarios that need no real node in local mode, without root. It prefers the user's kubectl.
 run_operator_locally() {
-  build_programs fairlead fairleadctl fairlead-operator
+  build_programs fairlead fairleadctl fairlead-operator fairlead-local
   writer=$root/build/e2e-writer
   go_own writer "$writer"
   go_programs etcd versitygw
   command -v kubectl >/dev/null || go_programs kubernetes
   say "Scenarios with the operator in local mode: ${*:-all}"
-  PATH=$(etcd_bin_dir):$PATH:$(module_dir kubernetes) FAIRLEAD_BIN=$bin_dir FAIRLEAD_WRITER=$writer \
-    ETCD_BIN=$(etcd_bin_dir) VERSITYGW_BIN=$(module_dir versitygw) python3 -B "$root/e2e/operator/local_test.py" "$@"
+  PATH=$(etcd_bin_dir):$PATH:$(module_dir kubernetes) run_scenarios --local "$@"
 }
 
-# release_images COMMIT: its images, and its manifests beside them.
+# release_images COMMIT: builds and imports the release's images, and extracts its manifests.
 release_images() {
   local dir
   dir=$(release_bin_dir "$1")

@@ -3,14 +3,17 @@
 import contextlib
 import os
 import pathlib
+import random
 import shutil
 import subprocess
+import threading
 from collections.abc import Iterator
 
-from cluster import Cluster
+import nodes
+from fairlead_cluster import KubeCluster
+from harness import ROOT, CallError, Json
 from kube import Namespace, kubectl, name_of
-from members import CallError, Json
-from nodes import ROOT, all_nodes, power
+from nodes import all_nodes
 from traffic import Traffic
 
 LOGS = pathlib.Path(os.environ.get("FAIRLEAD_LOGS", ROOT / os.environ.get("FAIRLEAD_LOG_DIR", "build/log") / "operator"))
@@ -18,7 +21,7 @@ OPERATOR = Namespace("fairlead-system")
 ENFORCE = "pod-security.kubernetes.io/enforce"
 
 
-def tell(text: str) -> None:
+def note(text: str) -> None:
     print(f"     {text}", flush=True)
 
 
@@ -39,7 +42,15 @@ def install(manifests: pathlib.Path, images: dict[str, str] | None = None) -> No
         text = text.replace(old, new)
     kubectl("apply", "--server-side", "--force-conflicts", "-f", "-", stdin=text)
     OPERATOR("rollout", "restart", "deployment/fairlead-operator")  # its image may be newer than its pod
+    wait_for_operator()
+
+
+def wait_for_operator() -> None:
     OPERATOR("rollout", "status", "deployment/fairlead-operator", "--timeout=300s")
+
+
+def holds_lease(pod: str) -> bool:
+    return bool(OPERATOR.get("lease", "fairlead-operator")["spec"].get("holderIdentity", "").startswith(pod))
 
 
 def uninstall() -> None:
@@ -70,10 +81,10 @@ def namespace(name: str) -> Iterator[Namespace]:
 
 
 @contextlib.contextmanager
-def under_load(name: str, replicas: int = 3, **spec: object) -> Iterator[tuple[Cluster, Traffic]]:
+def under_load(name: str, replicas: int = 3, **spec: object) -> Iterator[tuple[KubeCluster, Traffic]]:
     """Starts a cluster with a writer and a watcher. The scenario must call traffic.finish() to check their results."""
     with namespace(name) as here:
-        cluster = Cluster(here, replicas, **spec)
+        cluster = KubeCluster(here, replicas, **spec)
         traffic = Traffic(cluster.endpoint(), LOGS / name)
         try:
             yield cluster, traffic
@@ -83,10 +94,10 @@ def under_load(name: str, replicas: int = 3, **spec: object) -> Iterator[tuple[C
 
 def _save(here: Namespace, folder: pathlib.Path) -> None:
     """Saves objects, Events and logs for debugging."""
-    questions = {"objects": ["get", "flc,flm,pods,pvc,services,pdb", "-o", "wide"], "clusters": ["get", "fairlead", "-o", "yaml"],
+    commands = {"objects": ["get", "flc,flm,pods,pvc,services,pdb", "-o", "wide"], "clusters": ["get", "fairlead", "-o", "yaml"],
                  "events": ["get", "events", "--sort-by=.lastTimestamp"], "pods": ["describe", "pods"],
                  "members": ["logs", "--selector=app.kubernetes.io/name=fairlead", "--prefix", "--tail=1000"]}
-    for name, words in questions.items():
+    for name, words in commands.items():
         with contextlib.suppress(CallError):
             (folder / f"{name}.txt").write_text(here(*words))
     with contextlib.suppress(CallError):
@@ -95,7 +106,7 @@ def _save(here: Namespace, folder: pathlib.Path) -> None:
 
 def _clear(here: Namespace) -> None:
     for node in all_nodes():
-        power(node, "on")
+        nodes.power(node, "on")
         kubectl("uncordon", node)
     with contextlib.suppress(CallError):
         for cluster in here.all("flc"):
@@ -106,3 +117,30 @@ def _clear(here: Namespace) -> None:
         with contextlib.suppress(CallError):
             here.patch("flm", name_of(member), {"metadata": {"finalizers": None}})
     kubectl("delete", "namespace", here.name, "--timeout=300s")
+
+
+@contextlib.contextmanager
+def deleting_operator(rng: random.Random) -> Iterator[None]:
+    """Repeatedly deletes the operator's pod, gracefully or by force, soon after it has acquired the Lease."""
+    over, times = threading.Event(), 0
+
+    def kill() -> None:
+        nonlocal times
+        while not over.wait(0.5):
+            with contextlib.suppress(CallError, IndexError):
+                pod = name_of(operator_pod())
+                if not holds_lease(pod):
+                    continue
+                over.wait(rng.uniform(0, 10))
+                OPERATOR("delete", "pod", pod, "--wait=false", *rng.choice([(), ("--grace-period=0", "--force")]))
+                times += 1
+
+    thread = threading.Thread(target=kill, daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        over.set()
+        thread.join()
+        wait_for_operator()
+        note(f"the operator's pod was deleted {times} times")

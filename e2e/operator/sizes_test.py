@@ -1,37 +1,34 @@
 """A cluster grows and shrinks under load."""
 
-import contextlib
 import json
 import random
-import threading
 import time
-from collections.abc import Iterator
 
-from cluster import PATIENCE, Cluster, uids
+from fairlead_cluster import CLUSTER_TIMEOUT, KubeCluster, uids
+from harness import Json, wait_for
 from kube import condition, is_true, kubectl, name_of
-from lab import OPERATOR, namespace, operator_pod, tell, under_load
-from members import CallError, Json, wait_for
 from nodes import node_of
+from scenario import deleting_operator, namespace, note, operator_pod, under_load
 from traffic import Traffic
 
 QUIET = 5.0  # seconds of baseline latency before a change
 
 
-def scale() -> None:
+def test_scale_up_down_and_to_zero():
     """Scales to 5, 3, 1 and 3 members and reverses one change halfway. Then the cluster hibernates and resumes with its data."""
     with under_load("scale") as (cluster, traffic):
-        _there_and_back(cluster, traffic)
+        _scale_up_and_down(cluster, traffic)
         before = cluster.claims().keys()
         cluster.scale(0)
         cluster.wait_until("all pods to go", lambda: not cluster.pods())
         assert cluster.claims().keys() == before, "hibernation deletes no volume"
-        tell("hibernates: no pods, all volumes")
+        note("hibernates: no pods, all volumes")
         cluster.scale(3)
-        tell(f"to 3: healthy after {cluster.healthy(3):.0f} s")
+        note(f"to 3: healthy after {cluster.healthy(3):.0f} s")
         traffic.finish()
 
 
-def rolling() -> None:
+def test_rolling_update():
     """A change of resources replaces every pod. Then an unschedulable request is made and corrected."""
     with under_load("rolling") as (cluster, traffic):
         before = uids(cluster.pods())
@@ -40,50 +37,50 @@ def rolling() -> None:
         traffic.gap()
         _resources(cluster, "50m")
         took, slowest = cluster.healthy(3), traffic.slowest()
-        tell(f"other resources: healthy after {took:.0f} s; 99 % of the writes within {slowest:.0f} ms, {quiet:.0f} ms before; "
+        note(f"other resources: healthy after {took:.0f} s; 99 % of the writes within {slowest:.0f} ms, {quiet:.0f} ms before; "
              f"writes paused {traffic.gap()}")
         after = uids(cluster.pods())
         assert before.keys() == after.keys() and not set(before.values()) & set(after.values()), "each pod is replaced, no member is"
         _resources(cluster, "1000")
         cluster.wait_until("a pod that finds no node", lambda: any("Unschedulable" in one["message"] for one in _ready_conditions(cluster)))
-        traffic.goes_on()
+        traffic.wait_for_writes()
         _resources(cluster, "60m")
-        tell(f"corrected: healthy after {cluster.healthy(3):.0f} s; writes paused {traffic.gap()}")
+        note(f"corrected: healthy after {cluster.healthy(3):.0f} s; writes paused {traffic.gap()}")
         traffic.finish()
 
 
-def _resources(cluster: Cluster, cpu: str) -> None:
+def _resources(cluster: KubeCluster, cpu: str) -> None:
     cluster.namespace.patch("flc", cluster.name, {"spec": {"resources": {"requests": {"cpu": cpu}}}})
 
 
-def _ready_conditions(cluster: Cluster) -> list[Json]:
+def _ready_conditions(cluster: KubeCluster) -> list[Json]:
     return [condition(member, "Ready") for member in cluster.namespace.all("flm")]
 
 
-def operator() -> None:
+def test_operator_restarts_while_scaling():
     """The operator's pod is deleted at random moments while it changes the size of a cluster."""
     seed = random.randrange(1000)
-    tell(f"seed {seed}")
-    with under_load("operator") as (cluster, traffic), operator_dies(random.Random(seed)):
-        _there_and_back(cluster, traffic)
+    note(f"seed {seed}")
+    with under_load("operator") as (cluster, traffic), deleting_operator(random.Random(seed)):
+        _scale_up_and_down(cluster, traffic)
         traffic.finish()
 
 
-def many() -> None:
+def test_many_idle_clusters_cost_few_requests():
     """Measures the operator's memory and API requests with 100 single-member clusters."""
     count, begin = 100, time.monotonic()
     with namespace("many") as here:
         for i in range(count):
             here.create({"apiVersion": "fairlead.io/v1alpha1", "kind": "FairleadCluster", "metadata": {"name": f"c{i}"},
                          "spec": {"replicas": 1, "storage": {"size": "1Gi"}}})
-        wait_for("all clusters to be ready", lambda: sum(is_true(one, "Ready") for one in here.all("flc")) == count, PATIENCE * 3)
-        tell(f"{count} clusters are ready after {time.monotonic() - begin:.0f} s; the operator has {_operator_mib():.0f} MiB")
+        wait_for("all clusters to be ready", lambda: sum(is_true(one, "Ready") for one in here.all("flc")) == count, CLUSTER_TIMEOUT * 3)
+        note(f"{count} clusters are ready after {time.monotonic() - begin:.0f} s; the operator has {_operator_mib():.0f} MiB")
         time.sleep(90)  # the last changes settle
         before = _requests()
         assert before > count, "the requests are not counted"
         time.sleep(60)
         requests = _requests() - before
-        tell(f"idle: {requests} requests to the API server in a minute; the operator has {_operator_mib():.0f} MiB")
+        note(f"idle: {requests} requests to the API server in a minute; the operator has {_operator_mib():.0f} MiB")
         assert requests <= count, "idle clusters cost requests"
 
 
@@ -97,52 +94,25 @@ def _operator_mib() -> float:
 def _requests() -> int:
     """Counts the requests for fairlead.io resources, except watches. While the test sleeps, only the operator sends them."""
     lines = kubectl("get", "--raw", "/metrics").splitlines()
-    ours = (line for line in lines if line.startswith("apiserver_request_total{") and 'group="fairlead.io"' in line
+    counters = (line for line in lines if line.startswith("apiserver_request_total{") and 'group="fairlead.io"' in line
             and 'verb="WATCH"' not in line)
-    return sum(int(float(line.rsplit(" ", 1)[1])) for line in ours)
+    return sum(int(float(line.rsplit(" ", 1)[1])) for line in counters)
 
 
-def _there_and_back(cluster: Cluster, traffic: Traffic) -> None:
-    _to(cluster, traffic, 5)
-    _to(cluster, traffic, 3, by_command=True)
+def _scale_up_and_down(cluster: KubeCluster, traffic: Traffic) -> None:
+    _scale_to(cluster, traffic, 5)
+    _scale_to(cluster, traffic, 3, by_command=True)
     cluster.scale(5)
     cluster.wait_until("the first new member", lambda: len(cluster.pods()) > 3)
-    tell("to 5, reversed after the first new pod")
-    _to(cluster, traffic, 3)
-    _to(cluster, traffic, 1, by_command=True)
-    _to(cluster, traffic, 3)
+    note("to 5, reversed after the first new pod")
+    _scale_to(cluster, traffic, 3)
+    _scale_to(cluster, traffic, 1, by_command=True)
+    _scale_to(cluster, traffic, 3)
 
 
-def _to(cluster: Cluster, traffic: Traffic, replicas: int, by_command: bool = False) -> None:
+def _scale_to(cluster: KubeCluster, traffic: Traffic, replicas: int, by_command: bool = False) -> None:
     cluster.scale(replicas, by_command)
     took = cluster.healthy(replicas)
     cluster.wait_until("volumes of former members to go", lambda: len(cluster.claims()) == replicas)
-    traffic.goes_on()
-    tell(f"to {replicas}: healthy after {took:.0f} s; writes paused {traffic.gap()}")
-
-
-@contextlib.contextmanager
-def operator_dies(chance: random.Random) -> Iterator[None]:
-    """Repeatedly deletes the operator's pod, gracefully or by force, soon after it has acquired the Lease."""
-    over, times = threading.Event(), 0
-
-    def kill() -> None:
-        nonlocal times
-        while not over.wait(0.5):
-            with contextlib.suppress(CallError, IndexError):
-                pod = name_of(operator_pod())
-                if not OPERATOR.get("lease", "fairlead-operator")["spec"].get("holderIdentity", "").startswith(pod):
-                    continue
-                over.wait(chance.uniform(0, 10))
-                OPERATOR("delete", "pod", pod, "--wait=false", *chance.choice([(), ("--grace-period=0", "--force")]))
-                times += 1
-
-    thread = threading.Thread(target=kill, daemon=True)
-    thread.start()
-    try:
-        yield
-    finally:
-        over.set()
-        thread.join()
-        OPERATOR("rollout", "status", "deployment/fairlead-operator", "--timeout=300s")
-        tell(f"the operator's pod was deleted {times} times")
+    traffic.wait_for_writes()
+    note(f"to {replicas}: healthy after {took:.0f} s; writes paused {traffic.gap()}")

@@ -7,15 +7,15 @@ import secrets
 import threading
 from collections.abc import Iterator
 
-from backups import BACKUP, RESTORE, _end
 from bucket import bucket
-from cluster import Cluster, uids
+from fairlead_cluster import KubeCluster, uids
+from harness import CallError, Json
 from helm import CLUSTER, objects, program_version, template
 from injector import injector
 from kube import Namespace, kubectl, name_of
-from lab import namespace, tell
-from members import CallError, Json
 from nodes import STATE, all_nodes
+from scenario import namespace, note
+from tasks import BACKUP, RESTORE, wait_for_task
 
 KINDS = "flc,flm,flb,flbs,flr,flo,pods,pvc,services,secrets,pdb,jobs,networkpolicies"
 
@@ -35,11 +35,11 @@ class Repository:
         self.manifests = objects(template(CLUSTER, f"--namespace={self.here.name}", *flags)) + self.tasks
         self.sync()
 
-    def run(self, cluster: Cluster, kind: str, reason: str, **spec: object) -> None:
+    def run(self, cluster: KubeCluster, kind: str, reason: str, **spec: object) -> None:
         self.tasks.append({"apiVersion": "fairlead.io/v1alpha1", "kind": kind, "metadata": {"name": "task"},
                            "spec": {"clusterRef": {"name": cluster.name}, **spec}})
         self.commit()
-        _end(cluster, kind, "task", reason)
+        wait_for_task(cluster, kind, "task", reason)
 
     def sync(self) -> None:
         with self.lock:
@@ -100,23 +100,23 @@ def _set_policies(here: Namespace) -> None:
                  "spec": {"podSelector": {}, "policyTypes": ["Ingress", "Egress"]}})
 
 
-def hostile() -> None:
+def test_hostile_namespace_policies():
     user = random.randrange(1_000_000_000, 1_001_000_000)
     with bucket() as s3, _local_volumes() as storage_class, namespace("hostile") as here, injector(here, user):
         _set_policies(here)
-        cluster = Cluster.existing(here, "demo")
+        cluster = KubeCluster.existing(here, "demo")
         git = Repository(here, {"networkPolicy": {"enabled": True, "egress": True}, "spec": {
             "replicas": 1, "tls": {"allowHTTP": True}, "pods": {"securityContext": {}}, "backup": {"store": s3.store(here)},
             "bootstrap": {"restoreIfExists": True}, "storage": {"storageClassName": storage_class},
             "resources": {"requests": {"cpu": "10m"}, "limits": {"memory": "512Mi"}}}})
         with git.syncing():
-            tell(f"installed as user {user} after {cluster.healthy(1):.0f} s")
+            note(f"installed as user {user} after {cluster.healthy(1):.0f} s")
             cluster.put("saved")
             git.commit(replicas=3)
             cluster.healthy(3)
             pods = set(uids(cluster.pods()).values())
             git.commit(image=f"localhost/fairlead:{program_version()}")  # the same image by its other tag
-            tell(f"upgraded after {cluster.healthy(3):.0f} s")
+            note(f"upgraded after {cluster.healthy(3):.0f} s")
             assert not pods & set(uids(cluster.pods()).values())
             git.run(cluster, BACKUP, "Saved")
             cluster.put("replaced")
@@ -124,7 +124,7 @@ def hostile() -> None:
             cluster.healthy(3)
             cluster.put("later")
             here("delete", "flr/task")
-            _end(cluster, RESTORE, "task", "AlreadyRestored")
+            wait_for_task(cluster, RESTORE, "task", "AlreadyRestored")
             survivor = cluster.leader()
             for name in cluster.pods().keys() - {survivor}:
                 here("delete", f"pvc/data-{name}", "--wait=false")

@@ -4,13 +4,11 @@ import itertools
 import json
 import os
 import pathlib
-import signal
-import subprocess
 import time
 
+from harness import Process, wait_for
 from history import Event, Record, Write, check
 from load import whole_history
-from members import wait_for
 
 WRITER = os.environ.get("FAIRLEAD_WRITER", "")
 WORKERS, INTERVAL = 4, "20ms"  # about 200 writes per second: enough to detect gaps without loading the machine
@@ -23,14 +21,13 @@ class Traffic:
         folder.mkdir(parents=True, exist_ok=True)
         self._writer = self._start("run", "writes", "--workers", str(WORKERS), "--interval", INTERVAL)
         self._watcher = self._start("watch", "events")
-        self.goes_on()
+        self.wait_for_writes()
         self._mark = time.time()  # earlier gaps have been reported
         self.errors: list[str] = []  # write errors other than timeouts; set by finish()
 
-    def _start(self, verb: str, log: str, *flags: str) -> subprocess.Popen[bytes]:
-        with (self.folder / f"{log}.log").open("wb") as said:
-            return subprocess.Popen([WRITER, verb, "--endpoints", self.endpoint, "--log", str(self.folder / log), *self._flags, *flags],
-                                    stdout=said, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL)
+    def _start(self, command: str, log: str, *flags: str) -> Process:
+        return Process(self.folder / f"{log}.log", WRITER, command, "--endpoints", self.endpoint, "--log", self.folder / log,
+                       *self._flags, *flags).spawn()
 
     def writes(self) -> list[Write]:
         """Returns the acknowledged writes. An incomplete last line is ignored."""
@@ -53,14 +50,11 @@ class Traffic:
         path = self.folder / "writes"
         return path.read_bytes().count(b"\n") if path.exists() else 0
 
-    def goes_on(self, writes: int = 100) -> None:
+    def wait_for_writes(self, writes: int = 100) -> None:
         """Waits until this many more writes have been acknowledged."""
-        assert self._writer.poll() is None and self._watcher.poll() is None, self.said()
+        assert self._writer.running() and self._watcher.running(), "the writer or the watcher has exited"
         before = self.acknowledged()
         wait_for("more writes", lambda: self.acknowledged() >= before + writes)
-
-    def said(self) -> str:
-        return "\n".join(path.read_text()[-2000:] for path in sorted(self.folder.glob("*.log")))
 
     def slowest(self, seconds: float = 0) -> float:
         """Returns the 99th percentile of write latency in ms, over the last `seconds` or since the last gap()."""
@@ -79,34 +73,24 @@ class Traffic:
 
     def finish(self) -> list[Event]:
         """Stops the writer, waits for the watcher to catch up, checks both, and returns the complete history."""
-        self.goes_on()
-        self._end(self._writer)
+        self.wait_for_writes()
+        self._writer.stop(seconds=30)
         history = whole_history(self._plain)
         last = history[-1].revision
         wait_for("the watcher to see the last event", lambda: self._watched() >= last)
-        self._end(self._watcher)
+        self._watcher.stop(seconds=30)
         record = Record()
         record.writes = self.writes()
         # Another client may still be writing.
         record.watches = {"watcher": [event for event in self._events() if event.revision <= last]}
-        figures = dict(line.split() for line in (self.folder / "writes.log").read_text().splitlines() if len(line.split()) == 2)
-        self.errors = [line for line in (self.folder / "writes.log").read_text().splitlines()
-                       if " times: " in line and "deadline exceeded" not in line]
+        figures = dict(line.split() for line in self._writer.lines() if len(line.split()) == 2)
+        self.errors = [line for line in self._writer.lines(" times: ") if "deadline exceeded" not in line]
         print(f"     {figures['acknowledged']} writes acknowledged, {figures['unknown']} failed; longest gap "
               f"{int(figures['longest_pause_ms']) / 1000:.2f} s; {len(history)} events", flush=True)
         faults = check(record, history)
         assert not faults, f"{len(faults)} faults:\n" + "\n".join(faults[:20])
         return history
 
-    def _end(self, process: subprocess.Popen[bytes]) -> None:
-        process.send_signal(signal.SIGTERM)
-        try:
-            process.wait(30)
-        except subprocess.TimeoutExpired:
-            process.kill()
-            process.wait()
-
     def close(self) -> None:
         for process in (self._writer, self._watcher):
-            if process.poll() is None:
-                self._end(process)
+            process.stop(seconds=30)

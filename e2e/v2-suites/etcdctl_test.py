@@ -1,258 +1,229 @@
-"""The commands of etcdctl 3.5 with ETCDCTL_API=2. What is expected here is what etcd 3.5 answers.
+"""Tests the commands of etcdctl 3.5 with ETCDCTL_API=2. The expected output is that of etcd 3.5.
 
-`backup` reads a data directory and asks no server. It is part of etcd 3.4's tests."""
-import json
-import os
-import pathlib
+`backup` reads a data directory instead of contacting a server, and is covered by etcd 3.4's tests."""
 import re
 import secrets
-import shlex
 
-from members import wait_for
-from v2_cluster import ClusterCase, get
+from harness import Member, wait_for
+from suites import write_server_script
+from v2_client import Etcdctl, get, kill_leader, wait_for_client_urls
 
-SERVER_ERROR, UNHEALTHY = 4, 5  # exit codes
-
-
-class Commands(ClusterCase):
-    def says(self, command, text="", code=0):
-        self.assertEqual(self.ctl(*shlex.split(command), code=code), text, command)
-
-    def refuses(self, command, error):
-        self.says(command, "Error:  " + error, SERVER_ERROR)
-
-    def reply(self, command):
-        return json.loads(self.ctl("-o", "json", *shlex.split(command)))
-
-    def index_of(self, command):
-        return self.reply(command)["node"]["modifiedIndex"]
+SUITE = "etcdctl"
+UNHEALTHY = 5  # the exit code of cluster-health
 
 
-class Keys(Commands):
-    def test_set_and_get(self):
-        self.refuses("get /set/a", "100: Key not found (/set)")
-        self.says("set /set/a 'Hello world'", "Hello world")
-        self.says("get /set/a", "Hello world")
-        self.says("get --quorum /set/a", "Hello world")
-        self.says("--no-sync get /set/a", "Hello world")
-        self.says("get /set", "/set: is a directory", 1)
-        self.refuses("set /set x", "102: Not a file (/set)")
-        self.refuses("set /set/a/b x", "104: Not a directory (/set/a)")
-        self.refuses("set / x", "107: Root is read only (/)")
+class TestKeys:
+    def test_set_and_get(self, ctl):
+        ctl.fails("get /set/a", "100: Key not found (/set)")
+        ctl.prints("set /set/a 'Hello world'", "Hello world")
+        ctl.prints("get /set/a", "Hello world")
+        ctl.prints("get --quorum /set/a", "Hello world")
+        ctl.prints("--no-sync get /set/a", "Hello world")
+        ctl.prints("get /set", "/set: is a directory", 1)
+        ctl.fails("set /set x", "102: Not a file (/set)")
+        ctl.fails("set /set/a/b x", "104: Not a directory (/set/a)")
+        ctl.fails("set / x", "107: Root is read only (/)")
 
-    def test_odd_keys_and_values(self):
+    def test_odd_keys_and_values(self, ctl):
         key, value = "/odd/a b+c?d#e%f&ü", 'a=b&c+d %20 "<ü>" \\\n\tend'
-        self.assertEqual(self.ctl("set", key, stdin=value), value)
-        self.assertEqual(self.ctl("get", key), value)
-        self.says("ls /odd", key)
-        self.says("set /odd/empty ''")
-        self.says("get /odd/empty")
+        assert ctl("set", key, stdin=value) == value
+        assert ctl("get", key) == value
+        ctl.prints("ls /odd", key)
+        ctl.prints("set /odd/empty ''")
+        ctl.prints("get /odd/empty")
 
-    def test_formats(self):
-        first = self.index_of("set /format one")
-        self.says("-o extended set /format two",
+    def test_formats(self, ctl):
+        first = ctl.index_of("set /format one")
+        ctl.prints("-o extended set /format two",
                   f"Key: /format\nCreated-Index: {first + 1}\nModified-Index: {first + 1}\nPrevNode.Value: one\nTTL: 0\n"
                   f"Index: {first + 1}\n\ntwo")
         node = {"key": "/format", "value": "two", "nodes": None, "createdIndex": first + 1, "modifiedIndex": first + 1}
-        self.assertEqual(self.reply("get /format"), {"action": "get", "node": node, "prevNode": None})
+        assert ctl.reply("get /format") == {"action": "get", "node": node, "prevNode": None}
 
-    def test_swap(self):
-        index = self.index_of("set /swap one")
-        self.refuses("set --swap-with-value two /swap three", "101: Compare failed ([two != one])")
-        self.refuses(f"set --swap-with-index {index + 9} /swap three", f"101: Compare failed ([{index + 9} != {index}])")
-        self.says(f"set --swap-with-index {index} /swap two", "two")
-        self.assertEqual(self.reply("set --swap-with-value two /swap three")["action"], "compareAndSwap")
-        self.refuses("set --swap-with-value one /swap-not two", "100: Key not found (/swap-not)")
+    def test_swap(self, ctl):
+        index = ctl.index_of("set /swap one")
+        ctl.fails("set --swap-with-value two /swap three", "101: Compare failed ([two != one])")
+        ctl.fails(f"set --swap-with-index {index + 9} /swap three", f"101: Compare failed ([{index + 9} != {index}])")
+        ctl.prints(f"set --swap-with-index {index} /swap two", "two")
+        assert ctl.reply("set --swap-with-value two /swap three")["action"] == "compareAndSwap"
+        ctl.fails("set --swap-with-value one /swap-not two", "100: Key not found (/swap-not)")
 
-    def test_mk_and_update(self):
-        self.refuses("update /mk one", "100: Key not found (/mk)")
-        created = self.index_of("mk /mk one")
-        self.refuses("mk /mk two", "105: Key already exists (/mk)")
-        self.says("update /mk two", "two")
-        self.assertEqual(self.reply("get /mk")["node"]["createdIndex"], created)
+    def test_mk_and_update(self, ctl):
+        ctl.fails("update /mk one", "100: Key not found (/mk)")
+        created = ctl.index_of("mk /mk one")
+        ctl.fails("mk /mk two", "105: Key already exists (/mk)")
+        ctl.prints("update /mk two", "two")
+        assert ctl.reply("get /mk")["node"]["createdIndex"] == created
 
-    def test_mk_in_order(self):
-        indexes = [self.index_of(f"mk --in-order /queue job{n}") for n in range(3)]
-        self.says("ls --sort /queue", "\n".join(f"/queue/{index:020}" for index in indexes))
-        self.says(f"get /queue/{indexes[1]:020}", "job1")
+    def test_mk_in_order(self, ctl):
+        indexes = [ctl.index_of(f"mk --in-order /queue job{n}") for n in range(3)]
+        ctl.prints("ls --sort /queue", "\n".join(f"/queue/{index:020}" for index in indexes))
+        ctl.prints(f"get /queue/{indexes[1]:020}", "job1")
 
-    def test_rm(self):
-        self.says("set /rm/a one", "one")
-        self.says("rm /rm/a", "PrevNode.Value: one")
-        self.refuses("rm /rm/a", "100: Key not found (/rm/a)")
-        index = self.index_of("set /rm/a two")
-        self.refuses("rm --with-value one /rm/a", "101: Compare failed ([one != two])")
-        self.assertEqual(self.reply(f"rm --with-index {index} /rm/a")["action"], "compareAndDelete")
-        self.says("set /rm/b/c three", "three")
-        self.refuses("rm /rm", "102: Not a file (/rm)")
-        self.refuses("rm --dir /rm", "108: Directory not empty (/rm)")
-        self.says("rm --recursive /rm")
-        self.refuses("get /rm/b/c", "100: Key not found (/rm)")
+    def test_rm(self, ctl):
+        ctl.prints("set /rm/a one", "one")
+        ctl.prints("rm /rm/a", "PrevNode.Value: one")
+        ctl.fails("rm /rm/a", "100: Key not found (/rm/a)")
+        index = ctl.index_of("set /rm/a two")
+        ctl.fails("rm --with-value one /rm/a", "101: Compare failed ([one != two])")
+        assert ctl.reply(f"rm --with-index {index} /rm/a")["action"] == "compareAndDelete"
+        ctl.prints("set /rm/b/c three", "three")
+        ctl.fails("rm /rm", "102: Not a file (/rm)")
+        ctl.fails("rm --dir /rm", "108: Directory not empty (/rm)")
+        ctl.prints("rm --recursive /rm")
+        ctl.fails("get /rm/b/c", "100: Key not found (/rm)")
 
-    def test_directories(self):
-        self.says("mkdir /dir/a")
-        self.refuses("mkdir /dir/a", "105: Key already exists (/dir/a)")
-        self.refuses("setdir /dir/a", "102: Not a file (/dir/a)")
-        self.says("setdir /dir/b")
-        self.refuses("rmdir /dir", "108: Directory not empty (/dir)")
-        self.says("rmdir /dir/a")
-        self.says("ls /dir", "/dir/b")
+    def test_directories(self, ctl):
+        ctl.prints("mkdir /dir/a")
+        ctl.fails("mkdir /dir/a", "105: Key already exists (/dir/a)")
+        ctl.fails("setdir /dir/a", "102: Not a file (/dir/a)")
+        ctl.prints("setdir /dir/b")
+        ctl.fails("rmdir /dir", "108: Directory not empty (/dir)")
+        ctl.prints("rmdir /dir/a")
+        ctl.prints("ls /dir", "/dir/b")
 
-    def test_updatedir(self):
-        self.refuses("updatedir --ttl 600 /updatedir", "100: Key not found (/updatedir)")
-        self.says("mkdir /updatedir")
-        self.says("updatedir --ttl 600 /updatedir")
-        self.assertIn(self.reply("ls /updatedir")["node"]["ttl"], range(1, 601))
+    def test_updatedir(self, ctl):
+        ctl.fails("updatedir --ttl 600 /updatedir", "100: Key not found (/updatedir)")
+        ctl.prints("mkdir /updatedir")
+        ctl.prints("updatedir --ttl 600 /updatedir")
+        assert ctl.reply("ls /updatedir")["node"]["ttl"] in range(1, 601)
 
-    def test_ls(self):
+    def test_ls(self, ctl):
         for key in "/ls/b/c", "/ls/a", "/ls/_hidden":
-            self.says(f"set {key} x", "x")
-        self.says("ls --sort /ls", "/ls/a\n/ls/b")
-        self.says("ls --sort --recursive -p --quorum /ls", "/ls/a\n/ls/b/\n/ls/b/c")
-        self.says("ls /ls/a", "/ls/a")
-        self.says("get /ls/_hidden", "x")
-        self.assertIn("/ls", self.ctl("ls").split())
+            ctl.prints(f"set {key} x", "x")
+        ctl.prints("ls --sort /ls", "/ls/a\n/ls/b")
+        ctl.prints("ls --sort --recursive -p --quorum /ls", "/ls/a\n/ls/b/\n/ls/b/c")
+        ctl.prints("ls /ls/a", "/ls/a")
+        ctl.prints("get /ls/_hidden", "x")
+        assert "/ls" in ctl("ls").split()
 
-    def test_ttl(self):
-        self.assertIn(self.reply("set --ttl 600 /ttl/key one")["node"]["ttl"], range(1, 601))
-        self.assertNotIn("ttl", self.reply("update /ttl/key two")["node"])
-        index = self.index_of("update --ttl 1 /ttl/key three")
-        event = self.reply(f"watch --after-index {index} /ttl/key")
-        self.assertEqual((event["action"], event["prevNode"]["value"]), ("expire", "three"))
-        self.refuses("get /ttl/key", "100: Key not found (/ttl/key)")
+    def test_ttl(self, ctl):
+        assert ctl.reply("set --ttl 600 /ttl/key one")["node"]["ttl"] in range(1, 601)
+        assert "ttl" not in ctl.reply("update /ttl/key two")["node"]
+        index = ctl.index_of("update --ttl 1 /ttl/key three")
+        event = ctl.reply(f"watch --after-index {index} /ttl/key")
+        assert (event["action"], event["prevNode"]["value"]) == ("expire", "three")
+        ctl.fails("get /ttl/key", "100: Key not found (/ttl/key)")
 
-    def test_watch(self):
-        watch = self.start_ctl("watch", "/watch")
-        wait_for("the watcher", lambda: get(self.members[0].url + "/v2/stats/store")["watchers"] == 1)
-        self.says("set /watch/not-this one", "one")
-        self.says("rm -r /watch")  # the command passes over directories
-        wait_for("the next watcher", lambda: self.ctl("set", "/watch", "two") and watch.poll() is not None)
-        self.assertEqual((watch.returncode, watch.stdout.read()), (0, "two\n"))
+    def test_watch(self, cluster, ctl):
+        watch = ctl.start("watch", "/watch")
+        wait_for("the watcher", lambda: get(cluster[0].url + "/v2/stats/store")["watchers"] == 1)
+        ctl.prints("set /watch/not-this one", "one")
+        ctl.prints("rm -r /watch")  # the command skips directories
+        wait_for("the next watcher", lambda: ctl("set", "/watch", "two") and watch.poll() is not None)
+        assert (watch.returncode, watch.stdout.read()) == (0, "two\n")
 
-    def test_watch_forever(self):
-        index = self.index_of("set /forever/a one")
-        self.says("set /forever/a two", "two")
-        watch = self.start_ctl("watch", "--forever", "--recursive", "--after-index", str(index), "/forever")
-        # Only a waiting watcher passes over hidden keys. The history has them.
-        wait_for("the watcher", lambda: get(self.members[0].url + "/v2/stats/store")["watchers"] == 1)
-        self.says("set /forever/_hidden three", "three")
-        self.says("mk /forever/b/c four", "four")
-        self.says("rm /forever/a", "PrevNode.Value: two")
-        self.assertEqual("".join(watch.stdout.readline() for _ in range(6)),
-                         "[set] /forever/a\ntwo\n[create] /forever/b/c\nfour\n[delete] /forever/a\nPrevNode.Value: two\n")
+    def test_watch_forever(self, cluster, ctl):
+        index = ctl.index_of("set /forever/a one")
+        ctl.prints("set /forever/a two", "two")
+        watch = ctl.start("watch", "--forever", "--recursive", "--after-index", str(index), "/forever")
+        # Only a waiting watcher skips hidden keys. The history has them.
+        wait_for("the watcher", lambda: get(cluster[0].url + "/v2/stats/store")["watchers"] == 1)
+        ctl.prints("set /forever/_hidden three", "three")
+        ctl.prints("mk /forever/b/c four", "four")
+        ctl.prints("rm /forever/a", "PrevNode.Value: two")
+        assert "".join(watch.stdout.readline() for _ in range(6)) == (
+            "[set] /forever/a\ntwo\n[create] /forever/b/c\nfour\n[delete] /forever/a\nPrevNode.Value: two\n")
 
-    def test_exec_watch(self):
-        index = self.index_of("mkdir /exec")
-        watch = self.start_ctl("exec-watch", "--recursive", "--after-index", str(index), "/exec", "--", "sh", "-c",
+    def test_exec_watch(self, ctl):
+        index = ctl.index_of("mkdir /exec")
+        watch = ctl.start("exec-watch", "--recursive", "--after-index", str(index), "/exec", "--", "sh", "-c",
                                "echo $ETCD_WATCH_ACTION $ETCD_WATCH_KEY $ETCD_WATCH_VALUE $ETCD_WATCH_MODIFIED_INDEX")
-        self.says("set /exec/a one", "one")
-        self.assertEqual(watch.stdout.readline(), f"set /exec/a one {index + 1}\n")
+        ctl.prints("set /exec/a one", "one")
+        assert watch.stdout.readline() == f"set /exec/a one {index + 1}\n"
 
 
-class Users(Commands):
-    def test_users_roles_and_auth(self):
+class TestUsers:
+    def test_users_roles_and_auth(self, ctl):
         root, ann = (f"{name}:{secrets.token_hex(8)}" for name in ("root", "ann"))
         denied = "110: The request requires user authentication (Insufficient credentials)"
-        self.says("auth enable", "auth: No root user available, please create one", 1)
-        self.says(f"user add {root}", "User root created")
-        self.says(f"user add {ann}", "User ann created")
-        self.says("role add app", "Role app created")
-        self.says("role grant --path '/app/*' --readwrite app", "Role app updated")
-        self.says("role grant --path /shared --read app", "Role app updated")
-        self.says("role get app", "Role: app\nKV Read:\n\t/app/*\n\t/shared\nKV Write:\n\t/app/*")
-        self.says("user grant --roles app ann", "User ann updated")
-        self.says("user get ann", "User: ann\nRoles:  app")
-        self.says("user list", "ann\nroot")
-        self.says("auth enable", "Authentication Enabled")
+        ctl.prints("auth enable", "auth: No root user available, please create one", 1)
+        ctl.prints(f"user add {root}", "User root created")
+        ctl.prints(f"user add {ann}", "User ann created")
+        ctl.prints("role add app", "Role app created")
+        ctl.prints("role grant --path '/app/*' --readwrite app", "Role app updated")
+        ctl.prints("role grant --path /shared --read app", "Role app updated")
+        ctl.prints("role get app", "Role: app\nKV Read:\n\t/app/*\n\t/shared\nKV Write:\n\t/app/*")
+        ctl.prints("user grant --roles app ann", "User ann updated")
+        ctl.prints("user get ann", "User: ann\nRoles:  app")
+        ctl.prints("user list", "ann\nroot")
+        ctl.prints("auth enable", "Authentication Enabled")
 
-        self.says("set /shared one", "one")  # as the role guest
-        self.says("user list", "Insufficient credentials", 1)
-        self.says(f"-u {root} role list", "app\nguest\nroot")
-        self.says(f"-u {root} role revoke --path '/*' --readwrite guest", "Role guest updated")
-        self.refuses("get /shared", denied)
-        self.says(f"-u {ann} get /shared", "one")
-        self.refuses(f"-u {ann} set /shared two", denied)
-        self.says(f"-u {ann} set /app/a two", "two")
-        self.refuses(f"-u {ann}x get /app/a", denied)
-        self.says(f"-u {root} user revoke --roles app ann", "User ann updated")
-        self.refuses(f"-u {ann} get /app/a", denied)
-        self.says(f"-u {root} user remove root", "auth: Cannot delete root user while auth is enabled.", 1)
+        ctl.prints("set /shared one", "one")  # as the role guest
+        ctl.prints("user list", "Insufficient credentials", 1)
+        ctl.prints(f"-u {root} role list", "app\nguest\nroot")
+        ctl.prints(f"-u {root} role revoke --path '/*' --readwrite guest", "Role guest updated")
+        ctl.fails("get /shared", denied)
+        ctl.prints(f"-u {ann} get /shared", "one")
+        ctl.fails(f"-u {ann} set /shared two", denied)
+        ctl.prints(f"-u {ann} set /app/a two", "two")
+        ctl.fails(f"-u {ann}x get /app/a", denied)
+        ctl.prints(f"-u {root} user revoke --roles app ann", "User ann updated")
+        ctl.fails(f"-u {ann} get /app/a", denied)
+        ctl.prints(f"-u {root} user remove root", "auth: Cannot delete root user while auth is enabled.", 1)
 
-        self.says(f"-u {root} auth disable", "Authentication Disabled")
-        self.says("get /app/a", "two")
-        self.says("user remove ann", "User ann removed")
-        self.says("role remove app", "Role app removed")
-        self.says("user get ann", "auth: User ann does not exist.", 1)
+        ctl.prints(f"-u {root} auth disable", "Authentication Disabled")
+        ctl.prints("get /app/a", "two")
+        ctl.prints("user remove ann", "User ann removed")
+        ctl.prints("role remove app", "Role app removed")
+        ctl.prints("user get ann", "auth: User ann does not exist.", 1)
 
 
-class Members(Commands):
+class TestMembers:
     size = 3
 
-    def ids(self):
-        return {member["name"]: member["id"] for member in get(self.members[0].url + "/v2/members")["members"]}
-
-    def test_list_and_health(self):
-        ids = self.ids()
-        by_id = sorted(self.members, key=lambda member: int(ids[member.name], 16))
-        listed = self.ctl("member", "list")
-        self.assertEqual(listed.count("isLeader=true"), 1)
-        self.assertEqual(re.sub(r" isLeader=\w+", "", listed),
-                         "\n".join(f"{ids[m.name]}: name={m.name} peerURLs={m.peer_url} clientURLs={m.url}" for m in by_id))
+    def test_list_and_health(self, cluster, ctl):
+        ids = {member["name"]: member["id"] for member in get(cluster[0].url + "/v2/members")["members"]}
+        by_id = sorted(cluster, key=lambda member: int(ids[member.name], 16))
+        listed = ctl("member", "list")
+        assert listed.count("isLeader=true") == 1
+        assert re.sub(r" isLeader=\w+", "", listed) == (
+            "\n".join(f"{ids[m.name]}: name={m.name} peerURLs={m.peer_url} clientURLs={m.url}" for m in by_id))
         healthy = "".join(f"member {ids[m.name]} is healthy: got healthy result from {m.url}\n" for m in by_id) + "cluster is healthy"
-        self.says("cluster-health", healthy)
+        ctl.prints("cluster-health", healthy)
 
-    def test_loss_of_the_leader(self):
-        self.says("set /kept one", "one")
-        lost = self.leader()
-        lost.end(kill=True)
-        for member in self.members:
-            if member is not lost:
-                wait_for("a new leader", lambda member=member: get(member.url + "/v2/members/leader")["name"] != lost.name)
-                member.ready()
-        self.assertRegex(self.ctl("cluster-health", code=UNHEALTHY), r"(?s)is unreachable.*\ncluster is degraded$")
-        self.says("set --swap-with-value one /kept two", "two")
-        lost.start(pathlib.Path("etcd"))
-        self.assertEqual(get(lost.ready().url + "/v2/keys/kept?quorum=true")["node"]["value"], "two")
+    def test_loss_of_the_leader(self, cluster, ctl):
+        ctl.prints("set /kept one", "one")
+        lost = cluster.leader()
+        kill_leader(cluster, lost)
+        assert re.search(r"(?s)is unreachable.*\ncluster is degraded$", ctl("cluster-health", code=UNHEALTHY))
+        ctl.prints("set --swap-with-value one /kept two", "two")
+        lost.spawn()
+        assert get(lost.ready().url + "/v2/keys/kept?quorum=true")["node"]["value"] == "two"
 
 
-class Growth(Commands):
-    def test_add_update_and_remove(self):
-        first, new = self.members[0], self.new_member("new")
-        self.says("set /before one", "one")
-        added = self.ctl("member", "add", "new", new.peer_url)
-        new_id, cluster = re.fullmatch(r'Added member named new with ID (\w+) to cluster\n\nETCD_NAME="new"\n'
+class TestGrowth:
+    def test_add_update_and_remove(self, cluster, ctl):
+        first, new = cluster[0], cluster.new_member("new")
+        ctl.prints("set /before one", "one")
+        added = ctl("member", "add", "new", new.peer_url)
+        new_id, initial = re.fullmatch(r'Added member named new with ID (\w+) to cluster\n\nETCD_NAME="new"\n'
                                        r'ETCD_INITIAL_CLUSTER="(.*)"\nETCD_INITIAL_CLUSTER_STATE="existing"', added).groups()
-        self.assertCountEqual(cluster.split(","), [f"m0={first.peer_url}", f"new={new.peer_url}"])
-        new.start(pathlib.Path("etcd"), cluster, ("--initial-cluster-state", "existing"))
+        assert sorted(initial.split(",")) == sorted([f"m0={first.peer_url}", f"new={new.peer_url}"])
+        new.initial_cluster = initial
+        new.spawn("--initial-cluster-state=existing")
         for member in new, first:
-            self.await_published(member.ready())
-        self.assertEqual(get(new.url + "/v2/keys/before?quorum=true")["node"]["value"], "one")
+            wait_for_client_urls(member.ready())
+        assert get(new.url + "/v2/keys/before?quorum=true")["node"]["value"] == "one"
 
         urls = f"{new.peer_url},http://127.0.0.2:2380"
-        self.says(f"--no-sync member update {new_id} {urls}", f"Updated member with ID {new_id} in cluster")
-        self.assertIn(f"{new_id}: name=new peerURLs={urls} ", self.ctl("--no-sync", "member", "list"))
+        ctl.prints(f"--no-sync member update {new_id} {urls}", f"Updated member with ID {new_id} in cluster")
+        assert f"{new_id}: name=new peerURLs={urls} " in ctl("--no-sync", "member", "list")
         # etcd refuses until the members have been connected for five seconds.
-        wait_for("the removal", lambda: self.start_ctl("--no-sync", "member", "remove", new_id).wait() == 0)
-        self.says(f"--no-sync member remove {new_id}", f"Couldn't find a member in the cluster with an ID of {new_id}.", 1)
-        self.says("set /after two", "two")
+        wait_for("the removal", lambda: ctl.start("--no-sync", "member", "remove", new_id).wait() == 0)
+        ctl.prints(f"--no-sync member remove {new_id}", f"Couldn't find a member in the cluster with an ID of {new_id}.", 1)
+        ctl.prints("set /after two", "two")
 
 
-class ClientCertificates(Commands):
-    certificates = pathlib.Path(os.environ.get("CERTIFICATES", ""))
-    ca, cert, key = certificates / "ca.crt", certificates / "server.crt", certificates / "server.key.insecure"
-
-    @classmethod
-    def start_members(cls, cluster):
-        member = cls.members[0]
-        member.url = member.url.replace("http:", "https:")
-        member.start(pathlib.Path("etcd"), cluster,
-                     (f"--cert-file={cls.cert}", f"--key-file={cls.key}", f"--trusted-ca-file={cls.ca}", "--client-cert-auth"))
-
-    def test_only_with_a_certificate(self):
-        identity = f"--ca-file {self.ca} --cert-file {self.cert} --key-file {self.key}"
-        wait_for("the member", lambda: self.start_ctl(*identity.split(), "cluster-health").wait() == 0)
-        self.says(f"{identity} set /tls one", "one")
-        self.says(f"{identity} get /tls", "one")
-        stranger = self.start_ctl("--ca-file", str(self.ca), "set", "/tls", "two")
-        self.assertNotEqual(stranger.wait(), 0)
-        self.says(f"{identity} get /tls", "one")
+class TestClientCertificates:
+    def test_only_with_a_certificate(self, work, pki, server):
+        tls = pki.issue("server", cn="example.com")
+        member = Member(work, program=write_server_script(work, server), tls=tls, flags=tls.client_auth_flags()).spawn()
+        ctl = Etcdctl(work, member.url)
+        identity = f"--ca-file {tls.ca} --cert-file {tls.cert} --key-file {tls.key}"
+        wait_for("the member", lambda: ctl.start(*identity.split(), "cluster-health").wait() == 0)
+        ctl.prints(f"{identity} set /tls one", "one")
+        ctl.prints(f"{identity} get /tls", "one")
+        stranger = ctl.start("--ca-file", str(tls.ca), "set", "/tls", "two")
+        assert stranger.wait() != 0
+        ctl.prints(f"{identity} get /tls", "one")

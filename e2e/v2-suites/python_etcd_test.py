@@ -1,54 +1,36 @@
-"""Tests of Python's unittest with the interface of a Go test program, so that suites.py treats all suites alike.
-
-  run_unittest.py list MODULE...     prints MODULE.CLASS.TEST for each test
-  run_unittest.py run MODULE.CLASS   runs a class; prints `--- PASS: CLASS.TEST`, FAIL or SKIP for each test
-"""
+"""Runs the integration tests of python-etcd, one class at a time."""
+import collections
+import importlib
 import sys
 import unittest
-from collections.abc import Iterator
+
+import pytest
+from suites import listed_tests
+
+SUITE = "python-etcd"
+MODULES = ["etcd.tests.integration.test_simple", "etcd.tests.integration.test_ssl", "etcd.tests.test_auth"]
 
 
-def tests_of(suite: unittest.TestSuite) -> Iterator[unittest.TestCase]:
-    for test in suite:
-        if isinstance(test, unittest.TestSuite):
-            yield from tests_of(test)
-        elif getattr(getattr(test, test._testMethodName), "__test__", True):  # nose's @nottest
-            yield test
+def find_tests():
+    """Returns the names of the tests by module and class."""
+    found = collections.defaultdict(set)
+    for module in MODULES:
+        for group in unittest.TestLoader().loadTestsFromModule(importlib.import_module(module)):
+            for test in group:
+                _, unit, name = test.id().rsplit(".", 2)
+                if getattr(getattr(test, name), "__test__", True):  # nose's @nottest
+                    found[module, unit].add(f"{unit}.{name}")
+    return found
 
 
-def load(names: list[str]) -> unittest.TestSuite:
-    loader = unittest.TestLoader()
-    suite = loader.loadTestsFromNames(names)
-    if loader.errors:
-        sys.exit("\n".join(map(str, loader.errors)))
-    return unittest.TestSuite(tests_of(suite))
+TESTS = find_tests()
 
 
-class Outcomes(unittest.TestResult):
-    """A test that never starts, because its class could not be set up, has no line."""
-
-    def startTest(self, test: unittest.TestCase) -> None:
-        super().startTest(test)
-        self.before = len(self.errors) + len(self.failures), len(self.skipped)
-
-    def stopTest(self, test: unittest.TestCase) -> None:
-        super().stopTest(test)
-        bad, skipped = self.before
-        outcome = "FAIL" if len(self.errors) + len(self.failures) > bad else "SKIP" if len(self.skipped) > skipped else "PASS"
-        # The servers write to the same file, so a line may be open.
-        print(f"\n--- {outcome}: {'.'.join(test.id().split('.')[-2:])}", flush=True)
+def test_listed_tests_exist(server):
+    assert listed_tests(SUITE, server) <= set().union(*TESTS.values())
 
 
-def main() -> int:
-    verb, *names = sys.argv[1:]
-    if verb == "list":
-        print(*(test.id() for test in tests_of(load(names))), sep="\n")
-        return 0
-    result = load(names).run(Outcomes())
-    for test, trace in result.errors + result.failures:
-        print(f"\nFAIL: {test.id()}\n{trace}")
-    return 0 if result.wasSuccessful() else 1
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+@pytest.mark.parametrize("module, unit", TESTS, ids=[unit for _, unit in TESTS])
+def test_class(external, module, unit):
+    external.check(unit, TESTS[module, unit], [sys.executable, "-B", "-m", "pytest", "-p", "no:cacheprovider", "-rp", "--pyargs",
+                                               f"{module}::{unit}"])

@@ -1,79 +1,53 @@
-"""What etcdctl_test.py and ctdb_test.py share: members of the `etcd` in PATH, and the `etcdctl` in PATH with the v2 API."""
+"""Runs etcdctl 3.5 with the v2 API, and inspects a cluster through that API."""
 import json
-import os
-import pathlib
 import re
-import shutil
+import shlex
 import subprocess
-import tempfile
-import unittest
-import urllib.request
-from typing import Any, ClassVar
+from pathlib import Path
 
-from members import PATIENCE, Json, Member, wait_for
-from ports import free_ports
+from harness import TIMEOUT, Cluster, Json, Member, Process, programs, request, run, wait_for
 
-# A busy machine must not fail a command.
-TIMEOUTS = ("--timeout", "60s", "--total-timeout", "120s")
+SERVER_ERROR = 4  # etcdctl's exit code
 
 
 def get(url: str) -> Json:
-    with urllib.request.urlopen(url, timeout=PATIENCE) as reply:
-        answer: Json = json.loads(reply.read())
-        return answer
+    return dict(request("GET", url, timeout=TIMEOUT).check().json())
 
 
-def stop(process: subprocess.Popen[Any]) -> None:
-    with process:
-        process.kill()
+def wait_for_client_urls(member: Member) -> None:
+    wait_for("the members' URLs", lambda: all(m["clientURLs"] for m in get(member.url + "/v2/members")["members"]))
 
 
-class ClusterCase(unittest.TestCase):
-    """The tests of a class share `size` members."""
+def kill_leader(cluster: Cluster, leader: Member) -> None:
+    leader.kill()
+    wait_for("a new leader", lambda: all(get(m.url + "/v2/members/leader")["name"] != leader.name for m in cluster.running()))
+    for member in cluster.running():
+        member.ready()
 
-    size: ClassVar[int] = 1
-    work: ClassVar[pathlib.Path]
-    members: ClassVar[list[Member]]
-    maxDiff = None
 
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.work = pathlib.Path(tempfile.mkdtemp())
-        cls.addClassCleanup(shutil.rmtree, cls.work)
-        cls.members = [cls.new_member(f"m{n}") for n in range(cls.size)]
-        cls.start_members(",".join(f"{member.name}={member.peer_url}" for member in cls.members))
+class Etcdctl:
+    def __init__(self, work: Path, endpoints: str) -> None:
+        self.log = work / "etcdctl.log"
+        self.command = ["env", "ETCDCTL_API=2", programs.etcd("etcdctl", "3.5"), "--endpoints", endpoints,
+                        "--timeout", "60s", "--total-timeout", "120s"]  # the machine may be busy
 
-    @classmethod
-    def new_member(cls, name: str) -> Member:
-        member = Member(cls.work, name, *free_ports(2))
-        cls.addClassCleanup(lambda: print(f"the log of {name}:\n{member.log()}") if member.log_path.exists() else None)
-        cls.addClassCleanup(member.close)
-        return member
+    def start(self, *words: str) -> subprocess.Popen[str]:
+        return Process(self.log, *self.command, *words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True).spawn().popen
 
-    @classmethod
-    def start_members(cls, cluster: str) -> None:
-        for member in cls.members:
-            member.start(pathlib.Path("etcd"), cluster)
-        for member in cls.members:
-            cls.await_published(member.ready())
-
-    @classmethod
-    def await_published(cls, member: Member) -> None:
-        wait_for("the members' URLs", lambda: all(m["clientURLs"] for m in get(member.url + "/v2/members")["members"]))
-
-    def leader(self) -> Member:
-        return next(member for member in self.members if member.name == get(self.members[0].url + "/v2/members/leader")["name"])
-
-    def start_ctl(self, *words: str) -> subprocess.Popen[str]:
-        endpoints = ",".join(member.url for member in self.members)
-        process = subprocess.Popen(["etcdctl", "--endpoints", endpoints, *TIMEOUTS, *words], env={**os.environ, "ETCDCTL_API": "2"},
-                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        self.addCleanup(stop, process)
-        return process
-
-    def ctl(self, *words: str, code: int = 0, stdin: str = "") -> str:
-        """What it prints, without the last newline. The index at the end of an error is left out: the servers' first ones differ."""
-        process = self.start_ctl(*words)
-        text, _ = process.communicate(stdin, PATIENCE)
-        self.assertEqual(process.returncode, code, f"etcdctl {' '.join(words)}: {text}")
+    def __call__(self, *words: str, code: int = 0, stdin: str = "") -> str:
+        """Returns the output without its last newline. An error's index is removed, because the servers start at different indexes."""
+        text = run(*self.command, *words, code=code, input=stdin, stderr=subprocess.STDOUT).stdout
         return re.sub(r" \[\d+\]$", "", text.removesuffix("\n"))
+
+    def prints(self, command: str, text: str = "", code: int = 0) -> None:
+        output = self(*shlex.split(command), code=code)
+        assert output == text, f"{command}: printed {output!r}, not {text!r}"
+
+    def fails(self, command: str, error: str) -> None:
+        self.prints(command, "Error:  " + error, SERVER_ERROR)
+
+    def reply(self, command: str) -> Json:
+        return dict(json.loads(self("-o", "json", *shlex.split(command))))
+
+    def index_of(self, command: str) -> int:
+        return int(self.reply(command)["node"]["modifiedIndex"])

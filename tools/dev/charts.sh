@@ -2,7 +2,7 @@
 
 # module_files MODULE PATH: the folder with the files of this Go module, in the version that MODULE names.
 module_files() {
-  (cd "$go_modules/$1" && go mod download "$2" && go list -m -f '{{.Dir}}' "$2") || fail "the Go module $2 could not be had" "the reason is above"
+  (cd "$go_modules/$1" && go mod download "$2" && go list -m -f '{{.Dir}}' "$2") || fail "cannot download the Go module $2" "the reason is above"
 }
 
 charts_setup() {
@@ -12,9 +12,9 @@ charts_setup() {
   PROMETHEUS_OPERATOR=$(module_files prometheus-operator github.com/prometheus-operator/prometheus-operator)
   export HELM KUBERNETES PROMETHEUS_OPERATOR
 }
-charts_jobs() { job charts python3 -B "$root/e2e/charts/charts_test.py" "$@"; }
+charts_jobs() { pytest_job charts e2e/charts/charts_test.py "$@"; }
 
-# Three nodes with the images of this checkout, until this script ends.
+# Starts three nodes with this checkout's images. They are removed when the script exits.
 charts_kubernetes() {
   # shellcheck source=e2e.sh
   . "$root/tools/dev/e2e.sh"
@@ -41,12 +41,12 @@ test_charts() {
         charts_kubernetes
         set -- --live "$admin_kubeconfig"
       fi
-      [ -f "$2" ] || fail "the kubeconfig '$2' is no file" "eval \"\$(./dev e2e kube env)\" sets KUBECONFIG"
+      [ -f "$2" ] || fail "the kubeconfig '$2' does not exist" "eval \"\$(./dev e2e kube env)\" sets KUBECONFIG"
       PATH=$(module_dir kubernetes):$PATH
       command -v kubectl >/dev/null || fail "there is no kubectl" "put it into PATH; ./dev e2e kube up builds one"
       go_own writer "$root/build/e2e-writer"
-      job charts-live env "KUBECONFIG=$(realpath "$2")" "PATH=$PATH" "FAIRLEAD_WRITER=$root/build/e2e-writer" \
-        python3 -B "$root/e2e/charts/live_test.py"
+      pytest_job charts-live "KUBECONFIG=$(realpath "$2")" "PATH=$PATH" "FAIRLEAD_WRITER=$root/build/e2e-writer" \
+        -s e2e/charts/live_test.py
       ;;
     *) charts_jobs "$@" ;;
   esac

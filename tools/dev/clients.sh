@@ -16,7 +16,7 @@ client_cache() {
 }
 
 # setup_client_LANGUAGE: sets `client_command`, an array; and `client_variants` where there are several programs.
-# more_client_LANGUAGE, where there is one, runs further tests with options of lab.py, and ends with its score.
+# more_client_LANGUAGE, where there is one, runs further tests and prints their score.
 setup_client_go() {
   go_own clients/go "$root/build/client-go"
   client_command=("$root/build/client-go")
@@ -75,9 +75,9 @@ rust_crate_tests() {
 }
 more_client_rust() {
   local programs
-  mapfile -t programs < <(jq -r 'select(.executable and .target.kind == ["test"]).executable' "$log_dir/rust-built.json")
-  [ ${#programs[@]} -gt 0 ] || fail "etcd-client has no tests"
-  python3 -B "$clients_dir/rust/crate_tests.py" "$@" "${programs[@]}"
+  programs=$(jq -r 'select(.executable and .target.kind == ["test"]).executable' "$log_dir/rust-built.json")
+  [ -n "$programs" ] || fail "etcd-client has no tests"
+  run_pytest --isolated "CRATE_TESTS=$programs" e2e/clients/rust
 }
 
 # scored LOG COMMAND...: shows what it prints, and adds its score.
@@ -91,9 +91,8 @@ scored() {
 # run_client LANGUAGE [--reference]
 run_client() {
   local language=$1 variant name log
-  shift
-  export FAIRLEAD_BIN=$bin_dir ETCD_BIN
-  ETCD_BIN=$(etcd_bin_dir)
+  local -x CLIENT_SERVER=$bin_dir/fairlead
+  [ $# = 1 ] || CLIENT_SERVER=$(etcd_bin_dir)/etcd
   client_command=() client_variants=()
   say "Clients: $language"
   "setup_client_$language"
@@ -102,11 +101,11 @@ run_client() {
     name=$language
     [ -z "$variant" ] || name=$(basename "$variant" | sed "s/^cases_\(.*\)\..*/$language, \1/")
     log="$log_dir/clients/$name.log"
-    scored "$log" python3 -B "$clients_dir/lab.py" "$@" --logs "$log_dir/clients/$name" "$name" \
-      "${client_command[@]}" ${variant:+"$variant"}
+    note "$name:"
+    scored "$log" run_pytest "CLIENT_COMMAND=$(printf '%q ' "${client_command[@]}" ${variant:+"$variant"})" e2e/clients/clients_test.py
   done
   if declare -F "more_client_$language" >/dev/null; then
-    scored "$log_dir/clients/$language-more.log" "more_client_$language" "$@" --logs "$log_dir/clients/$language-more"
+    scored "$log_dir/clients/$language-more.log" "more_client_$language"
   fi
 }
 
@@ -121,7 +120,7 @@ test_clients() {
     esac
   done
   go_programs etcd
-  build_programs fairlead fairlead-operator
+  build_programs fairlead fairlead-operator fairlead-local
   [ ${#languages[@]} -gt 0 ] || languages=("${client_languages[@]}")
   for word in "${languages[@]}"; do run_client "$word" "${options[@]}"; done
 }

@@ -97,14 +97,20 @@ run_conformance() {
     test_kubernetes_storage "$@"
     return
   }
-  local dir reference folder name log server=ours ctl=original proxy="" tags=e2e rest=()
+  local dir reference folder name log server=ours ctl=original proxy="" tags=e2e rest=() run=. fresh="" short="" workers=2 results
   while [ $# -gt 0 ]; do
     case $1 in
-      --ctl | --server) [ $# -gt 1 ] || fail "$1 needs a value" ;;&
+      --ctl | --server | --run | --jobs) [ $# -gt 1 ] || fail "$1 needs a value" ;;&
       --ctl) ctl=$2 && shift ;;
       --ctl=*) ctl=${1#*=} ;;
       --server) server=$2 && shift ;;
       --server=*) server=${1#*=} ;;
+      --run) run=$2 && shift ;;
+      --run=*) run=${1#*=} ;;
+      --jobs) workers=$2 && shift ;;
+      --jobs=*) workers=${1#*=} ;;
+      --fresh) fresh=1 ;;
+      --short) short=1 ;;
       --proxy) proxy=-proxy tags=e2e,cluster_proxy ;;
       *) rest+=("$1") ;;
     esac
@@ -121,9 +127,11 @@ run_conformance() {
   conformance_suite "$dir" "$tags"
   reference=$(etcd_bin_dir)
   folder=$(cd "$root/e2e/conformance" && go list -m -f '{{.Dir}}' go.etcd.io/etcd/tests/v3)/common
-  nice python3 "$root/e2e/conformance/conformance.py" --suite "$dir/common.test" --folder "$folder" \
-    --reference "$reference" --ours "$(conformance_bin "$reference" "$server" "$ctl")" --baseline "$dir/baseline" \
-    --logs "$log_dir/conformance$proxy" --name "$name" --exceptions "$root/docs/conformance.md" "${rest[@]}" 2>&1 | tee "$log" |
-    sed -u '/^[0-9]* passed, [0-9]* failed$/d' || true
-  add_score "$log"
+  results=$log_dir/conformance$proxy/$name${short:+.short}.json
+  scored "$log" run_pytest --isolated "ETCD_BIN=$reference" "CONFORMANCE_SUITE=$dir/common.test" "CONFORMANCE_SOURCES=$folder" \
+    "CONFORMANCE_BIN=$(conformance_bin "$reference" "$server" "$ctl")" "CONFORMANCE_BASELINE=$dir/baseline${short:+.minimal}.json" \
+    "CONFORMANCE_LOGS=$log_dir/conformance$proxy/$name" "CONFORMANCE_RESULTS=$results" "CONFORMANCE_RUN=$run" "CONFORMANCE_FRESH=$fresh" \
+    -n "$workers" e2e/conformance ${short:+--short} "${rest[@]}"
+  [ ! -f "$results" ] || note "$name: $(jq -r '[to_entries[] | select(.key | contains("/") | not).value[0]] | group_by(.) |
+    map("\(length) \(.[0] | ascii_downcase)") | join(", ")' "$results"); each test: $results"
 }

@@ -81,7 +81,7 @@ verb_e2e() {
     "alerts "*)
       # shellcheck source=alerts.sh
       . "$root/tools/dev/alerts.sh"
-      run_alerts
+      run_alerts "${@:2}"
       ;;
     "operator "*)
       # shellcheck source=../operator/run.sh
@@ -89,8 +89,8 @@ verb_e2e() {
       run_operator "${@:2}"
       ;;
     "smoke "*)
-      # shellcheck source=smoke.sh
-      . "$root/tools/dev/smoke.sh"
+      # shellcheck source=../../e2e/smoke/smoke.sh
+      . "$root/e2e/smoke/smoke.sh"
       run_smoke
       ;;
     *) fail "'./dev e2e $*' is unknown" \

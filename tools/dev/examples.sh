@@ -22,8 +22,18 @@ examples_setup() {
   compile "$root/build" example-subscribe
 }
 
-# examples_jobs [NAME...]
-examples_jobs() { job examples env "FAIRLEAD_BIN=$bin_dir" "$root/e2e/examples/run.py" "$@"; }
+# examples_jobs [--list] [NAME...]: the tests mostly wait, so six run in parallel.
+examples_jobs() {
+  local word options=()
+  for word in "$@"; do
+    case $word in
+      --list) options+=(--collect-only) ;;
+      -*) options+=("$word") ;;
+      *) options+=("--example=$word") ;;
+    esac
+  done
+  pytest_job examples -n 6 e2e/examples "${options[@]}"
+}
 
 # test_examples [NAME...]
 test_examples() {

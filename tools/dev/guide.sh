@@ -1,7 +1,8 @@
-# The tests of docs/guide, a part of ./dev test docs.
+# ./dev test docs: the shell blocks, links and figures of the manual and the guide.
 
-# The tour needs a kubectl. Debian's is old, but there in seconds; the night builds today's.
-guide_setup() {
+# The guide needs kubectl. Debian's is old but quick to install; the nightly run builds the current one.
+docs_setup() {
+  go_programs etcd
   if [ -n "${FAIRLEAD_NIGHTLY:-}" ]; then
     go_programs kubernetes
     guide_kubectl_dir=$(module_dir kubernetes)
@@ -10,7 +11,9 @@ guide_setup() {
     guide_kubectl_dir=$cache_dir/debian-kubectl/usr/bin
   fi
 }
-guide_jobs() {
-  job docs-guide env "PATH=$guide_kubectl_dir:$PATH" python3 -B "$root/e2e/docs/blocks.py" --all "$root"/docs/guide/*.md
-  job docs-guide-figures counted module_tests "$root/bench/zookeeper_test.py"
+docs_jobs() {
+  pytest_job docs-manual -n 3 e2e/docs/manual_test.py -k 'not docs/guide/'
+  pytest_job docs-guide "PATH=$guide_kubectl_dir:$PATH" e2e/docs/manual_test.py -k docs/guide/
+  pytest_job docs-pages e2e/docs --ignore=e2e/docs/manual_test.py bench/
+  job docs-load "$root/e2e/docs/load_test.sh"
 }

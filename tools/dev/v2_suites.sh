@@ -18,7 +18,7 @@ v2_build_e2e() {
     GO111MODULE=off GOPATH=$1/usr/share/gocode go test -c -vet=off -o "$v2_e2e.new" go.etcd.io/etcd/tests/e2e && rm -rf "$1"
 }
 
-# v2_suites_setup SUITE...: what they need on our server.
+# v2_suites_setup SUITE...: installs the programs that these suites need.
 v2_suites_setup() {
   local suite
   go_programs etcd35
@@ -35,7 +35,7 @@ v2_suites_setup() {
 
 # test_v2_clients [SUITE...] [--reference] [--short] [--run REGEX]
 test_v2_clients() {
-  local suites=() options=() all=("${v2_suites[@]}") log=$log_dir/v2-suites.log
+  local suites=() options=() all=("${v2_suites[@]}") files
   while [ $# -gt 0 ]; do
     case $1 in
       --reference) options+=("$1") && unpack_packages "$v2_etcd34" etcd-server etcd-client ;;
@@ -47,7 +47,7 @@ test_v2_clients() {
         ;;
       *)
         [[ " ${v2_suites[*]} " == *" $1 "* ]] ||
-          fail "test v2-clients does not know '$1'" "it knows ${v2_suites[*]}, --reference, --short and --run REGEX"
+          fail "unknown argument '$1'" "test v2-clients accepts ${v2_suites[*]}, --reference, --short and --run REGEX"
         suites+=("$1")
         ;;
     esac
@@ -57,8 +57,7 @@ test_v2_clients() {
   say "Clients and tests of the v2 API: ${suites[*]}"
   v2_suites_setup "${suites[@]}"
   mkdir -p "$log_dir"
-  python3 -B "$root/e2e/v2-suites/suites.py" "${suites[@]}" "${options[@]}" --ours "$bin_dir" --etcd34 "$v2_etcd34/usr/bin" \
-    --etcd35 "$(module_dir etcd35)" --e2e "$v2_e2e" --ctdb "$v2_ctdb/usr/libexec/ctdb/ctdb_etcd_lock" --logs "$log_dir/v2-suites" \
-    --exceptions "$root/docs/conformance.md" 2>&1 | tee "$log" | sed -u '/^[0-9]* passed, [0-9]* failed$/d' || true
-  add_score "$log"
+  mapfile -t files < <(printf 'e2e/v2-suites/%s_test.py\n' "${suites[@]}" | sed 's/python-etcd/python_etcd/; s/etcd-3.4/etcd34/' | sort -u)
+  scored "$log_dir/v2-suites.log" run_pytest --isolated "ETCD34_TESTS=$v2_e2e" "CTDB_LOCK=$v2_ctdb/usr/libexec/ctdb/ctdb_etcd_lock" \
+    -n 2 "${files[@]}" "${options[@]}"
 }

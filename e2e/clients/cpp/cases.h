@@ -9,7 +9,7 @@
 namespace fairlead::clients {
 
 struct Lab {
-  std::string target, tls_endpoint, pki, control;  // what lab.py tells, see there
+  std::string target, tls_endpoint, pki, control;  // what clients_test.py tells, see there
   Status act(const std::string& path) const;       // POST
 };
 

@@ -1,4 +1,4 @@
-// fairlead-client-cases: runs inside e2e/clients/lab.py, which gives it servers and says where they are.
+// fairlead-client-cases: runs inside e2e/clients/clients_test.py, which gives it servers and says where they are.
 #include <httplib.h>
 
 #include <cstdio>
@@ -12,7 +12,7 @@ Status Lab::act(const std::string& path) const {
   httplib::Client door(control);
   door.set_read_timeout(120);
   auto answer = door.Post(path);
-  if (!answer) return unavailable("lab.py does not answer " + path);
+  if (!answer) return unavailable("clients_test.py does not answer " + path);
   return answer->status == 200 ? Status::ok() : internal_error(path + ": " + answer->body);
 }
 
@@ -26,7 +26,7 @@ std::string variable(const char* name) {
 int run() {
   std::string endpoints = variable("CLIENT_ENDPOINTS");
   if (endpoints.empty()) {
-    std::fprintf(stderr, "run it with e2e/clients/lab.py\n");
+    std::fprintf(stderr, "run it with e2e/clients/clients_test.py\n");
     return 2;
   }
   // One channel, three addresses: gRPC goes to the next when one is gone.

@@ -1,5 +1,5 @@
 // The cases of e2e/clients in Go: clientv3 with its packages concurrency, namespace, naming, leasing and ordering.
-// It runs inside lab.py, which gives it three members, one with TLS, and a way to break them.
+// It runs inside clients_test.py, which gives it three members, one with TLS, and a way to break them.
 package main
 
 import (

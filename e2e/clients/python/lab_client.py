@@ -1,4 +1,4 @@
-"""What both programs in Python share: where the servers are, the door of lab.py, and how a case is reported."""
+"""What both programs in Python share: where the servers are, the door of clients_test.py, and how a case is reported."""
 
 import os
 import pathlib

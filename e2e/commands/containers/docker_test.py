@@ -1,10 +1,5 @@
-"""The row docker-run, with Podman as `docker` and in a network of its own, as the blocks of our pages run (e2e/docs/blocks.py)."""
+"""The row docker-run. Like the shell blocks of the docs, it uses Podman as `docker` in a private network."""
 
-import pathlib
-import sys
-import tempfile
-
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "docs"))
 import blocks
 
 LINES = r"""
@@ -14,7 +9,7 @@ docker run -d -p 2379:2379 -p 2380:2380 --name etcd localhost/fairlead:dev
 docker exec etcd etcdctl --dial-timeout=2m --command-timeout=2m endpoint health
 docker exec etcd etcdctl member list | grep -E '^[0-9a-f]+, started, default, '
 
-# Beyond the container's loopback: at its own address, and at the published ports.
+# The member is reachable at the container's address and at the published ports.
 address=$(docker inspect -f '{{.NetworkSettings.IPAddress}}' etcd)
 for url in "$address:2379" 127.0.0.1:2379 127.0.0.1:2380; do
   curl -fsS --noproxy '*' --max-time 60 "http://$url/version" | grep etcdserver
@@ -26,7 +21,7 @@ docker exec etcd etcdctl put foo bar
 docker stop -t 120 etcd
 [ "$(docker inspect -f '{{.State.ExitCode}}' etcd)" = 0 ]
 
-# Podman would mount a /tmp of its own accord, and Docker does not.
+# Unlike Docker, Podman mounts a writable /tmp by default.
 docker run -d --read-only --read-only-tmpfs=false --volumes-from etcd --name read-only localhost/fairlead:dev
 [ "$(docker exec read-only etcdctl --dial-timeout=2m --command-timeout=2m get foo --print-value-only)" = bar ]
 docker exec read-only etcdctl put foo baz
@@ -34,8 +29,7 @@ docker stop -t 120 read-only
 [ "$(docker inspect -f '{{.State.ExitCode}}' read-only)" = 0 ]
 """
 
-if __name__ == "__main__":
-    with tempfile.TemporaryDirectory(prefix="fairlead-commands-") as work:
-        code, output = blocks.run(LINES, f"{work}/run", docker=True)
-    print(output, end="")
-    sys.exit(code)
+
+def test_docker_run(work):
+    code, output = blocks.run(LINES, f"{work}/run", docker=True)
+    assert code == 0, output

@@ -1,32 +1,32 @@
-"""kubernetes_test.py ROW: the rows helm-install, failures and probes. Started by `run`, which sets KUBECONFIG and PATH."""
+"""The rows helm-install, failures and probes. `run` starts a Kubernetes for them and sets KUBECONFIG and PATH."""
 
 import contextlib
 import json
 import os
-import pathlib
 import re
 import subprocess
-import sys
-import tempfile
-import urllib.error
 import urllib.parse
-import urllib.request
 
-E2E = pathlib.Path(__file__).resolve().parents[2]
-sys.path[1:1] = [str(E2E / folder) for folder in ("operator", "lib", "interop", "upgrade", "alerts", "charts")]
-import rules  # noqa: E402
-from backups import _check_history  # noqa: E402
-from cluster import Cluster, uids  # noqa: E402
-from helm import program_version  # noqa: E402
-from kube import is_true  # noqa: E402
-from lab import LOGS, OPERATOR, namespace, tell  # noqa: E402
-from members import wait_for  # noqa: E402
-from nodes import ROOT, node_of, power, signal  # noqa: E402
-from ports import free_ports  # noqa: E402
-from traffic import Traffic  # noqa: E402
+import pytest
+import rules
+from fairlead_cluster import KubeCluster, uids
+from harness import ROOT, request, wait_for
+from helm import program_version
+from kube import is_true
+from nodes import node_of, power, signal
+from prometheus import Prometheus
+from scenario import LOGS, OPERATOR, namespace, note
+from tasks import check_restored
+from traffic import Traffic
 
 METRIC = re.compile(r"\b(?:etcd|grpc_server|process)_\w+")
 EXTENSIVE = {"grpc_server_handling_seconds_bucket"}  # only with --metrics extensive, as in etcd; e2e/alerts has that
+
+
+@pytest.fixture(autouse=True)
+def kubernetes(monkeypatch):
+    assert "FAIRLEAD_WRITER" in os.environ, "run this test with ./dev test commands"
+    monkeypatch.setenv("no_proxy", "*")
 
 
 def sh(line):
@@ -64,7 +64,7 @@ def demo(name):
         install_operator()
     with own_namespace(name) as here:
         sh("helm install demo charts/fairlead --set spec.tls.allowHTTP=true")
-        cluster = Cluster.existing(here, "demo")
+        cluster = KubeCluster.existing(here, "demo")
         cluster.healthy(3)
         yield cluster
 
@@ -72,7 +72,7 @@ def demo(name):
 # ---- helm-install
 
 
-def helm_install():
+def test_helm_install():
     install_operator()
     with own_namespace("helm") as here:
         sh("helm install demo charts/fairlead")
@@ -99,7 +99,7 @@ def works(here):
     assert sh("kubectl exec svc/demo-client -- etcdctl put greeting hello") == "OK\n"
     assert sh("kubectl exec svc/demo-client -- etcdctl get greeting") == "greeting\nhello\n"
 
-    def as_the_members_say():
+    def columns_match():
         members = json.loads(here("exec", "svc/demo-client", "--", "etcdctl", "endpoint", "status", "--cluster", "-w", "json"))
         leaders = [one for one in members if one["Status"].get("leader") == one["Status"]["header"]["member_id"]]
         shown = columns(here)
@@ -109,7 +109,7 @@ def works(here):
         } for one in leaders)
 
     try:
-        wait_for("the columns to match the members' status", as_the_members_say)
+        wait_for("the columns to match the members' status", columns_match)
     finally:
         sh("kubectl get flc")
 
@@ -117,13 +117,13 @@ def works(here):
 # ---- failures
 
 
-def failures():
+def test_failures():
     with demo("failures") as cluster:
         with contextlib.closing(Traffic(cluster.endpoint(), LOGS / "failures")) as traffic:
             for step in (delete_pod, delete_volume, delete_node, change_replicas):
                 step(cluster)
-                traffic.goes_on()
-                tell(f"{step.__name__}: writes paused {traffic.gap()}")
+                traffic.wait_for_writes()
+                note(f"{step.__name__}: writes paused {traffic.gap()}")
             traffic.finish()
         snapshot_and_restore(cluster, traffic.writes())
 
@@ -173,13 +173,13 @@ def snapshot_and_restore(cluster, writes):
     cluster.healthy(3)
     restored = cluster.namespace.get("flr", "demo")["status"]["snapshot"]["revision"]
     assert restored >= max(write.revision for write in writes), "the snapshot lacks writes"
-    _check_history(cluster, writes)
+    check_restored(cluster, writes)
 
 
 # ---- probes
 
 
-def probes():
+def test_probes(work):
     with demo("probes") as cluster:
         pods = cluster.pods()
         targets = {name: f"{pod['status']['podIP']}:2381" for name, pod in pods.items()}
@@ -189,7 +189,7 @@ def probes():
             for path, answer in (("livez", "ok"), ("readyz", "ok"), ("health", '"health":"true"')):
                 assert answer in sh(f"curl -fsS -w '\\n' http://{targets[name]}/{path}")
         with contextlib.closing(Traffic(cluster.endpoint(), LOGS / "probes")):
-            scrape(list(targets.values()))
+            scrape(work, list(targets.values()))
         without_quorum(cluster, targets)
 
 
@@ -200,55 +200,39 @@ def etcds_metrics():
     return {name for expression in expressions for name in METRIC.findall(expression)}
 
 
-def scrape(targets):
+def scrape(work, targets):
     """Asserts that Prometheus gets every metric of etcd's alert rules and dashboard from every member."""
     wanted = etcds_metrics() - EXTENSIVE
     assert "etcd_server_has_leader" in wanted
-    address = f"127.0.0.1:{free_ports(1)[0]}"
+    prometheus = Prometheus(work, {"scrape_configs": [
+        {"job_name": "etcd", "scrape_interval": "5s", "static_configs": [{"targets": targets}]}]})
 
     def lacking():
-        query = urllib.parse.urlencode({"query": 'count by (__name__, instance) ({job="etcd"})'})
-        with urllib.request.urlopen(f"http://{address}/api/v1/query?{query}", timeout=30) as reply:
-            found = {(one["metric"]["__name__"], one["metric"]["instance"]) for one in json.load(reply)["data"]["result"]}
+        series = prometheus.query('count by (__name__, instance) ({job="etcd"})')
+        found = {(one["metric"]["__name__"], one["metric"]["instance"]) for one in series}
         return sorted({name for name in wanted for target in targets if (name, target) not in found})
 
-    with tempfile.TemporaryDirectory() as work, (LOGS / "probes/prometheus.txt").open("w") as log:
-        config = pathlib.Path(work, "prometheus.yml")
-        config.write_text(json.dumps({"scrape_configs": [
-            {"job_name": "etcd", "scrape_interval": "5s", "static_configs": [{"targets": targets}]}]}))
-        command = ["prometheus", f"--config.file={config}", f"--storage.tsdb.path={work}/data", f"--web.listen-address={address}"]
-        with subprocess.Popen(command, stdout=log, stderr=log) as prometheus:
-            try:
-                wait_for("the metrics", lambda: not lacking())
-            except AssertionError:
-                raise AssertionError(f"Prometheus lacks {', '.join(lacking())}") from None
-            finally:
-                prometheus.kill()
-    tell(f"Prometheus has {len(wanted)} metrics of etcd's alert rules and dashboard from {len(targets)} members")
+    with prometheus:
+        try:
+            wait_for("the metrics", lambda: not lacking())
+        except AssertionError:
+            pytest.fail(f"Prometheus lacks {', '.join(lacking())}")
+    note(f"Prometheus has {len(wanted)} metrics of etcd's alert rules and dashboard from {len(targets)} members")
 
 
 def without_quorum(cluster, targets):
     """A member without a quorum is live, but neither ready nor healthy."""
     def status(path):
-        try:
-            with urllib.request.urlopen(f"http://{targets[alone]}/{path}", timeout=60) as reply:
-                return reply.status
-        except urllib.error.HTTPError as error:
-            return error.code
+        return request("GET", f"http://{targets[alone]}/{path}", timeout=60).status
 
     alone, *others = targets
     for name in others:
         signal(cluster.pods()[name], "SIGSTOP")
     try:
-        wait_for("the probes to report the lost quorum", lambda: [status(path) for path in ("livez", "readyz", "health")] == [200, 503, 503])
-        tell(f"{alone} without a quorum: /livez 200, /readyz 503, /health 503")
+        wait_for("the probes to fail", lambda: [status(path) for path in ("livez", "readyz", "health")] == [200, 503, 503])
+        note(f"{alone} without a quorum: /livez 200, /readyz 503, /health 503")
     finally:
         for name in others:
             with contextlib.suppress(subprocess.CalledProcessError):  # its liveness probe may have restarted it
                 signal(cluster.pods()[name], "SIGCONT")
     cluster.healthy(3)
-
-
-if __name__ == "__main__":
-    os.environ["no_proxy"] = "*"
-    {"helm-install": helm_install, "failures": failures, "probes": probes}[sys.argv[1]]()

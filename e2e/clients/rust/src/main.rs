@@ -1,5 +1,5 @@
 //! The cases of e2e/clients with etcd-client, the client for Rust (tonic and hyper below it). The crate's own tests are run
-//! besides: crate_tests.py.
+//! besides: crate_test.py.
 
 mod basics;
 mod services;

@@ -7,7 +7,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
 
-/** The cases of e2e/clients with jetcd, the client for Java. It runs inside lab.py. */
+/** The cases of e2e/clients with jetcd, the client for Java. It runs inside clients_test.py. */
 public final class Cases {
   private interface Case {
     void run(Client client, String prefix) throws Exception;

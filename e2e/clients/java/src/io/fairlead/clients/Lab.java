@@ -24,7 +24,7 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 
-/** What every case uses: where the servers are, the door of lab.py, and plain words for the client's types. */
+/** What every case uses: where the servers are, the door of clients_test.py, and plain words for the client's types. */
 final class Lab {
   static final int CASE_SECONDS = 180;
   // So long the one that must wait is given to do the wrong thing; a slow machine makes the test weaker, never red.
@@ -35,7 +35,7 @@ final class Lab {
   private Lab() {}
 
   static String variable(String name) {
-    return Objects.requireNonNull(System.getenv(name), "run it with e2e/clients/lab.py");
+    return Objects.requireNonNull(System.getenv(name), "run it with e2e/clients/clients_test.py");
   }
 
   static ClientBuilder builder() {
