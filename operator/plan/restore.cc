@@ -135,7 +135,9 @@ class Restorer {
     if (PLANTED(kOperatorRestoresUnchecked)) return record({});
     const bool optional = q_.automatic && q_.newest && r_.journal.members.empty() && !r_.cluster.begins_with_restore;
     const bool failed = result.progress == Progress::kFailed;
-    if (optional && ((failed && job->no_data) || (PLANTED(kOperatorUnreadableIsEmpty) && failed)))
+    // no_data is also set for backups at revision 1, which may hold v2 data that the Job could not read.
+    const bool store_is_empty = job->no_data && result.reason == "NotFound";
+    if (optional && failed && (store_is_empty || PLANTED(kOperatorUnreadableIsEmpty)))
       return {Progress::kDone, "NoEarlierData", "the store has no backup of a cluster of this name"};
     if (failed) return refused(result.reason, result.message);
     if (result.progress == Progress::kWaiting) {

@@ -93,7 +93,8 @@ std::string SnapshotJobs::claim_uid(const Json& pod, const std::string& volume) 
 }
 
 Json SnapshotJobs::read_store(const Json& pod, RaftMembers::Contents* contents) const {
-  if (denies_reads) return failure("AccessDenied");
+  // This is the worst case: the manifests show revision 1, and the snapshots cannot be read.
+  if (denies_reads) return {{"reason", "AccessDenied"}, {"message", "as simulated"}, {"noData", true}};
   const auto source = command_of(pod)[3].get<std::string>();
   std::multimap<int64_t, std::string, std::greater<>> found;
   for (const auto& [url, s] : stored) {
