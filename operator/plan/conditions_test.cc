@@ -156,5 +156,15 @@ TEST_F(Conditions, OrphansAreAdoptedOnlyWithTheirIdentity) {
   }
 }
 
+TEST_F(Conditions, AServingPodWithAFailingSidecarIsReplacedOnlyWhileAllMembersServe) {
+  for (const std::string name : {"demo-a", "demo-b", "demo-c"})
+    given({"pod " + name + " image=v0 cause=OtherContainerFailed"});
+  EXPECT_EQ(action(), "PodCorrected");
+  given({"pod demo-a terminating"});
+  EXPECT_EQ(action(), "");
+  given({"pod demo-a", "endpoint demo-a silent=5"});
+  EXPECT_EQ(action(), "");
+}
+
 }  // namespace
 }  // namespace fairlead::plan

@@ -39,6 +39,13 @@ bool another_tries_target(const Round& r, const JournalMember& m) {
   });
 }
 
+bool all_members_serve(const Round& r) {
+  return std::all_of(r.journal.members.begin(), r.journal.members.end(), [&](const JournalMember& m) {
+    const Pod* pod = own_pod(r.o, m);
+    return serves(r.o, m) && (m.outside || (pod != nullptr && !pod->terminating));
+  });
+}
+
 }  // namespace
 
 bool cannot_run(const Pod& pod) { return lacks_image(pod) || finds_no_node(pod) || !pod.cause.empty(); }
@@ -122,6 +129,9 @@ bool take_turn(Round& r, const JournalMember& m) {
 
 void correct_pod(Round& r, const JournalMember& m, const Pod& pod) {
   if (!is_outdated(r.o, m)) return;
+  // If only a sidecar fails, the server is still part of the quorum. This case cannot be left to roll(), which waits for
+  // ready pods: the sidecar may fail in all of them.
+  if (serves(r.o, m) && !all_members_serve(r)) return;
   // The spec that it served with does not run any more, and the new one may be the cure.
   const bool needs_turn = pod.template_id == template_id(next_pod_target(r.journal, m.name));
   if (needs_turn && (another_tries_target(r, m) || !take_turn(r, m))) return;
