@@ -166,5 +166,13 @@ TEST_F(Conditions, AServingPodWithAFailingSidecarIsReplacedOnlyWhileAllMembersSe
   EXPECT_EQ(action(), "");
 }
 
+TEST_F(Conditions, AFailedPullSelectsTheDefaultImageOnlyDuringTheFirstBootstrap) {
+  given({"journal demo-a:Ma:Va", "pod demo-a Pending problem=ErrImagePull"});
+  EXPECT_EQ(implied_image(o_, "default"), "default");
+  o_.cluster.journal.operations = 1;
+  o_.cluster.journal.operation = Operation{OperationKind::kRestore, "demo-a"};
+  EXPECT_EQ(implied_image(o_, "default"), "v1");
+}
+
 }  // namespace
 }  // namespace fairlead::plan

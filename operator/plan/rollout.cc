@@ -81,7 +81,7 @@ std::string implied_image(const Observed& o, const std::string& default_image) {
   for (const JournalMember& m : journal.members) {
     const Pod* pod = own_pod(o, m);
     const bool no_image = pod != nullptr && lacks_image(*pod);
-    if (no_image && !any_member_started(journal)) return default_image;
+    if (no_image && journal.operations == 0 && !any_member_started(journal)) return default_image;
     const bool alone_and_broken = journal.members.size() == 1 && pod != nullptr && cannot_run(*pod);
     if (served_previous_image(journal, m) && (!m.updating || no_image || alone_and_broken))
       return journal.previous_image;
