@@ -3,6 +3,7 @@
 
 #include "operator/plan/notation.h"
 #include "operator/plan/plan.h"
+#include "operator/plan/round.h"
 
 namespace fairlead::plan {
 namespace {
@@ -172,6 +173,19 @@ TEST_F(Conditions, AFailedPullSelectsTheDefaultImageOnlyDuringTheFirstBootstrap)
   o_.cluster.journal.operations = 1;
   o_.cluster.journal.operation = Operation{OperationKind::kRestore, "demo-a"};
   EXPECT_EQ(implied_image(o_, "default"), "v1");
+}
+
+TEST_F(Conditions, OnlyARefusalForTheSuccessorEndsAMove) {
+  o_.cluster.journal.move.member = "demo-b";
+  const auto fails_after = [&](const char* refused) {
+    o_.refusals = {{refused, "forbidden"}};
+    return move_has_failed(o_, {"demo-d"});
+  };
+  EXPECT_FALSE(fails_after("ProtectVolume data-demo-a"));
+  EXPECT_FALSE(fails_after("ProtectVolume data-demo-d"));
+  EXPECT_TRUE(fails_after("CreateMember demo-d"));
+  EXPECT_TRUE(fails_after("CreateVolume data-demo-d"));
+  EXPECT_TRUE(fails_after("CreatePod demo-d"));
 }
 
 }  // namespace

@@ -68,7 +68,12 @@ bool move_has_failed(const Observed& o, const JournalMember& successor) {
   const JournalMember* moving = find_journal_member(o.cluster.journal, o.cluster.journal.move.member);
   if (moving == nullptr) return false;
   const Pod* pod = own_pod(o, successor);
-  if (pod == nullptr) return !o.refusals.empty();  // a quota has no room for one more
+  if (pod == nullptr) {  // A ResourceQuota may not allow another member.
+    return std::any_of(o.refusals.begin(), o.refusals.end(), [&](const Refusal& refusal) {
+      return refusal.action.ends_with(" " + successor.name) ||
+             refusal.action == describe(CreateVolume{volume_name(successor.name), "", ""});
+    });
+  }
   if (pod->node.empty()) return finds_no_node(*pod) && o.now_ms - pod->created_ms >= kPlacementMs;
   return !is_better(o, node_of(o, *moving), node_of(o, successor));
 }
