@@ -188,5 +188,13 @@ TEST_F(Conditions, OnlyARefusalForTheSuccessorEndsAMove) {
   EXPECT_TRUE(fails_after("CreatePod demo-d"));
 }
 
+TEST_F(Conditions, SurvivorsAreListedTogetherWithTheCause) {
+  given({"pod demo-b cause=OOMKilled", "endpoint demo-b gone", "pod demo-c gone", "endpoint demo-c gone",
+         "endpoint demo-a id=1", "list failed"});
+  EXPECT_EQ(condition("QuorumHealthy"), "False/OOMKilled");
+  const Condition quorum = decide().report.conditions[2];
+  EXPECT_NE(quorum.message.find("Data is left on demo-a"), std::string::npos) << quorum.message;
+}
+
 }  // namespace
 }  // namespace fairlead::plan

@@ -232,7 +232,7 @@ class Reporter {
                  finds_no_node(*pod) ? "Unschedulable"
                  : lacks_image(*pod) ? "ImagePullFailed"
                                      : pod->cause,
-                 m.name + ": " + pod->problem + "; " + counted());
+                 m.name + ": " + pod->problem + "; " + c.message);
     }
     return c;
   }
