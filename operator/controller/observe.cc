@@ -288,8 +288,7 @@ void note_orphan(const kube::Gvr& gvr, const Json& object, View* view) {
   const std::string& founder = view->observed.cluster.journal.founding_uid;
   if (founder.empty() || cluster_uid_of(object) != founder || !owner_of(object).empty() || kube::is_terminating(object))
     return;
-  view->observed.orphans.push_back(
-      {gvr.resource, kube::name_of(object), kube::uid_of(object), kube::resource_version_of(object)});
+  view->observed.orphans.push_back({kube::name_of(object), kube::uid_of(object), kube::resource_version_of(object)});
   view->orphans.emplace(kube::uid_of(object), std::pair(gvr, object));
 }
 

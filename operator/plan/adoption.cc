@@ -126,7 +126,7 @@ bool meet_predecessor(Round& r) {
 
 void adopt_orphans(Round& r) {
   for (const Orphan& orphan : r.o.orphans)
-    if (!r.acted()) r.act(Adopt{ref(orphan), orphan.resource}, "Adopted", "it has no owner", {15, 37});
+    if (!r.acted()) r.act(Adopt{ref(orphan)}, "Adopted", "it has no owner", {15, 37});
 }
 
 void confirm_adoption(Round& r) {

@@ -69,7 +69,6 @@ struct ProtectVolume : ObjectRef {
 };
 struct Adopt : ObjectRef {
   static constexpr std::string_view kName = "Adopt";
-  std::string resource;
 };
 struct CreatePod {
   static constexpr std::string_view kName = "CreatePod";

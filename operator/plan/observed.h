@@ -298,7 +298,7 @@ struct Node {
 
 // An object of the adopted cluster that has no owner yet.
 struct Orphan {
-  std::string resource, name, uid, resource_version;
+  std::string name, uid, resource_version;
 };
 
 // What earlier FairleadClusters of this name have left, besides members and claims.
