@@ -76,11 +76,11 @@ class BackupRound {
     ASSIGN_OR_RETURN(cluster_, crd::parse_cluster(*cluster));
     o_.cluster_uid = founding_uid(cluster_);
     o_.scaled_to_zero = cluster_.spec.replicas == 0;
-    o_.store = text_of(kube::at(*cluster, {"spec", "backup", "store"}));
+    o_.store = cluster_.spec.store;
     o_.reachable = !snapshot_endpoints(cluster_).empty();
     o_.available = o_.reachable && !cluster_.meta.terminating &&
                    read_condition(*cluster, "QuorumHealthy").progress == plan::Progress::kDone;
-    o_.restoring = !cluster_.status.journal.restore.is_null();
+    o_.restoring = cluster_.status.journal.restore.has_value();
     return {};
   }
 

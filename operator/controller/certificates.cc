@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "operator/controller/objects.h"
+#include "operator/controller/results.h"
 #include "operator/pki/pki.h"
 #include "operator/plan/plan.h"
 
@@ -29,8 +30,7 @@ std::string text_at(const Json& secret, const char* key) {
 Pair pair_at(const Json& secret) { return {text_at(secret, kCertificate), text_at(secret, kKey)}; }
 
 int64_t annotated_time(const Json& secret, const char* annotation) {
-  const Result<int64_t> ms = crd::parse_rfc3339(kube::string_at(secret, {"metadata", "annotations", annotation}));
-  return ms.is_ok() ? *ms : 0;
+  return time_at(secret, {"metadata", "annotations", annotation});
 }
 
 // Of one that was issued here: after two thirds of its life.
@@ -60,7 +60,8 @@ std::vector<std::string> names_of(const View& view) {
                                     "localhost",
                                     "127.0.0.1",
                                     "::1"};
-  const std::string& zone = view.parsed.spec.bootstrap.domain;  // members of an external zone are asked for by it
+  const std::string& zone =
+      view.parsed.spec.target.bootstrap.domain;  // members of an external zone are asked for by it
   if (!zone.empty()) names.push_back(zone);
   for (const std::vector<std::string>* more : {&view.service_names, &view.parsed.spec.tls.names}) {
     for (const std::string& name : *more) {
@@ -83,7 +84,7 @@ bool has_names(const Certificate& certificate, const std::vector<std::string>& n
 
 std::string given_name(const View& view) {
   const crd::Tls& tls = view.parsed.spec.tls;
-  return tls.mode == "CertManager" ? plan::issued_name(view.parsed.meta.name) : tls.secret_name;
+  return tls.mode == crd::TlsMode::kCertManager ? plan::issued_name(view.parsed.meta.name) : tls.secret_name;
 }
 
 void read_own_authority(const View& view, plan::Certificates* c) {
@@ -118,7 +119,8 @@ Status check_given(const View& view, const Pair& pair, const std::string& author
   const std::string& cluster = view.parsed.meta.name;
   const std::string peers = "*." + host_of(view, plan::peer_service_name(cluster));
   std::vector<std::string> names = {peers, host_of(view, plan::client_service_name(cluster))};
-  if (view.parsed.spec.bootstrap.mode == "DNSSRV") names.push_back(peers + "." + view.defaults.cluster_domain);
+  if (view.parsed.spec.target.bootstrap.mode == plan::BootstrapMode::kDnsSrv)
+    names.push_back(peers + "." + view.defaults.cluster_domain);
   for (const std::string& name : names) {
     if (!is_for(chain.front(), name)) return invalid_argument("the certificate is not for " + name);
   }
@@ -128,7 +130,7 @@ Status check_given(const View& view, const Pair& pair, const std::string& author
 void read_given(const View& view, plan::Certificates* c) {
   const std::string name = given_name(view);
   if (view.secrets.given.is_null()) {
-    c->pending = view.parsed.spec.tls.mode == "CertManager";
+    c->pending = view.parsed.spec.tls.mode == crd::TlsMode::kCertManager;
     c->error = "there is no Secret " + name + (c->pending ? " yet: cert-manager has not issued the certificate" : "");
     return;
   }
@@ -148,10 +150,7 @@ void read_trusted(const Json& secret, plan::Certificates* c) {
   if (!read.is_ok()) return;
   const Json since =
       Json::parse(kube::string_at(secret, {"metadata", "annotations", kTrustedSince}), nullptr, /*exceptions=*/false);
-  for (const Certificate& authority : *read) {
-    const Result<int64_t> ms = crd::parse_rfc3339(kube::string_at(since, {authority.id}));
-    c->trusted.push_back({authority.id, ms.is_ok() ? *ms : 0});
-  }
+  for (const Certificate& authority : *read) c->trusted.push_back({authority.id, time_at(since, {authority.id})});
 }
 
 void read_shown(const View& view, plan::Certificates* c) {
@@ -167,7 +166,7 @@ void read_shown(const View& view, plan::Certificates* c) {
     const bool right = pki::check(pair, text_at(view.secrets.authority, kCertificate), view.observed.now_ms).is_ok() &&
                        has_names(read->front(), names_of(view));
     c->due_ms = right ? renewal_of(read->front()) : 0;
-  } else if (view.parsed.spec.tls.mode == "Off") {
+  } else if (view.parsed.spec.tls.mode == crd::TlsMode::kOff) {
     for (const plan::TrustedAuthority& t : c->trusted) c->authorities.push_back(t.id);
     c->due_ms = kNever;
   } else {
@@ -231,7 +230,7 @@ Json secret_object(const View& view, const std::string& name, const char* type, 
 
 Status observe_certificates(kube::Api& api, const kube::ObjectKey& key, View* view) {
   const crd::Tls& tls = view->parsed.spec.tls;
-  if (tls.mode == "Off" && !view->observed.cluster.journal.secrets) return {};
+  if (tls.mode == crd::TlsMode::kOff && !view->observed.cluster.journal.secrets) return {};
   const auto read = [&](const std::string& name) { return read_secret(api, kube::gvr::kSecrets, {key.ns, name}); };
   Secrets& s = view->secrets;
   Result<Json> first = read(plan::authority_name(key.name));
@@ -247,8 +246,8 @@ Status observe_certificates(kube::Api& api, const kube::ObjectKey& key, View* vi
   ASSIGN_OR_RETURN(s.clients, read(plan::client_secret_name(key.name)));
   plan::Certificates& c = view->observed.certificates;
   // On the way back to http the spec does not say any more where certificates came from.
-  const bool ends = tls.mode == "Off";
-  c.own_authority = tls.mode == "Auto" || (ends && (!s.authority.is_null() || s.members.is_null()));
+  const bool ends = tls.mode == crd::TlsMode::kOff;
+  c.own_authority = tls.mode == crd::TlsMode::kAuto || (ends && (!s.authority.is_null() || s.members.is_null()));
   c.overlap_ms = tls.overlap_ms;
   for (const Json* secret : {&s.authority, &s.members, &s.clients}) note_orphan(kube::gvr::kSecrets, *secret, view);
   c.authority = own_secret(s.authority);
@@ -260,7 +259,7 @@ Status observe_certificates(kube::Api& api, const kube::ObjectKey& key, View* vi
     ASSIGN_OR_RETURN(s.given, read(given_name(*view)));
     read_given(*view, &c);
   }
-  if (tls.mode == "CertManager") {
+  if (tls.mode == crd::TlsMode::kCertManager) {
     ASSIGN_OR_RETURN(const Json live,
                      read_secret(api, gvr::kCertificates, {key.ns, plan::certificates_name(key.name)}));
     note_orphan(gvr::kCertificates, live, view);
@@ -307,14 +306,14 @@ Result<Json> members_secret(const View& view, const plan::ApplyCertificates& act
     const Result<std::vector<Certificate>> read = pki::read_certificates(pem);
     for (size_t i = 0; read.is_ok() && i < read->size(); ++i) known[(*read)[i].id] = (*read)[i].pem;
   }
-  const std::string now = crd::rfc3339(view.observed.now_ms);
+  const std::string now = kube::format_time(view.observed.now_ms);
   std::string trusted;
   Json since = Json::object();
   for (const std::string& id : action.authorities) {
     trusted += known[id];
     const auto& before = view.observed.certificates.trusted;
     const auto it = std::find_if(before.begin(), before.end(), [&](const auto& t) { return t.id == id; });
-    if (it != before.end() && it->since_ms != 0) since[id] = crd::rfc3339(it->since_ms);
+    if (it != before.end() && it->since_ms != 0) since[id] = kube::format_time(it->since_ms);
     if (it == before.end() && !before.empty()) since[id] = now;
   }
   Pair pair = pair_at(from.members);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/units.h"
 #include "operator/controller/container_status.h"
 #include "operator/controller/objects.h"
 #include "operator/controller/results.h"
@@ -14,28 +15,11 @@ namespace {
 
 using kube::Json;
 
-constexpr const char* kAddMember = "AddMember";
-constexpr const char* kRemoveMember = "RemoveMember";
-constexpr const char* kRecoverQuorum = "RecoverQuorum";
-constexpr const char* kRestore = "Restore";
 constexpr size_t kMessageBytesMax = 4096;  // the schema's limit for plan.why
 
 int64_t bytes_of(const std::string& quantity) {
   const Result<int64_t> bytes = crd::parse_quantity(quantity);
   return bytes.is_ok() ? *bytes : 0;  // the parser of the CRD has refused it before
-}
-
-plan::OperationKind kind_of(const std::string& name) {
-  return name == kAddMember      ? plan::OperationKind::kAddMember
-         : name == kRemoveMember ? plan::OperationKind::kRemoveMember
-         : name == kRestore      ? plan::OperationKind::kRestore
-                                 : plan::OperationKind::kRecoverQuorum;
-}
-const char* kind_name(plan::OperationKind kind) {
-  return kind == plan::OperationKind::kAddMember      ? kAddMember
-         : kind == plan::OperationKind::kRemoveMember ? kRemoveMember
-         : kind == plan::OperationKind::kRestore      ? kRestore
-                                                      : kRecoverQuorum;
 }
 
 uint64_t id_of(const std::string& hex) {
@@ -44,30 +28,6 @@ uint64_t id_of(const std::string& hex) {
 }
 
 std::string hex_or_empty(uint64_t id) { return id == 0 ? "" : crd::to_hex(id); }
-
-std::string text_of(const crd::AutoCompaction& compaction) {
-  return compaction.retention.empty() ? "" : compaction.mode + " " + compaction.retention;
-}
-crd::AutoCompaction compaction_of(const std::string& text) {
-  const size_t space = text.find(' ');
-  return text.empty() ? crd::AutoCompaction() : crd::AutoCompaction{text.substr(0, space), text.substr(space + 1)};
-}
-
-plan::Bootstrap to_plan(const crd::Bootstrap& b) {
-  const plan::BootstrapMode mode = b.mode == "Discovery"      ? plan::BootstrapMode::kDiscovery
-                                   : b.mode == "DNSSRV"       ? plan::BootstrapMode::kDnsSrv
-                                   : b.mode == "JoinExisting" ? plan::BootstrapMode::kJoinExisting
-                                                              : plan::BootstrapMode::kStatic;
-  return {mode, b.endpoints, b.token, b.domain, b.service_name, b.cluster_domain};
-}
-crd::Bootstrap to_crd(const plan::Bootstrap& b) {
-  const bool meets = b.mode == plan::BootstrapMode::kDiscovery;
-  const char* mode = meets                                          ? "Discovery"
-                     : b.mode == plan::BootstrapMode::kDnsSrv       ? "DNSSRV"
-                     : b.mode == plan::BootstrapMode::kJoinExisting ? "JoinExisting"
-                                                                    : "Static";
-  return {mode, b.endpoints, b.token, meets && b.endpoints.empty(), b.domain, b.service_name, b.cluster_domain};
-}
 
 const char* role_of(const plan::MemberReport& m) {
   if (m.version.empty()) return "Unknown";  // it did not answer
@@ -87,183 +47,27 @@ void read_start_state(const Json& pod, plan::Pod* p) {
   }
 }
 
-plan::PodSpec served_of(const Json& s) {
-  return {kube::string_at(s, {"image"}), ops::text_of(kube::at(s, {"resources"})),
-          kube::string_at(s, {"autoCompaction"}), ops::text_of(kube::at(s, {"pods"})),
-          kube::bool_at(s, {"fixPermissions"})};
-}
-Json served_json(const plan::PodSpec& s) {
-  return {{"image", s.image},
-          {"resources", json_of(s.resources)},
-          {"autoCompaction", s.auto_compaction},
-          {"pods", json_of(s.pods)},
-          {"fixPermissions", s.fix_permissions}};
-}
-
-void read_restores(const crd::Journal& journal, plan::Journal* out) {
-  if (const Json& r = journal.restore; !r.is_null()) {
-    out->restore = plan::Restore{kube::string_at(r, {"name"}), kube::string_at(r, {"uid"}), {}, snapshot_at(r)};
-    out->restore->member.name = kube::string_at(r, {"member"});
-    out->restore->member.member_uid = kube::string_at(r, {"memberUID"});
-    out->restore->member.volume_uid = kube::string_at(r, {"volumeUID"});
-  }
-  if (const Json& r = journal.last_restore; !r.is_null()) {
-    out->last_restore = plan::LastRestore{kube::string_at(r, {"name"}), kube::string_at(r, {"uid"}),
-                                          time_at(r, {"time"}), snapshot_at(r).value_or(plan::Snapshot())};
-  }
-}
-
-void write_restores(const plan::Journal& journal, crd::Journal* out) {
-  if (const std::optional<plan::Restore>& r = journal.restore) {
-    out->restore = {{"name", r->name}, {"uid", r->uid}, {"member", r->member.name}};
-    if (r->member.bound())
-      out->restore.update({{"memberUID", r->member.member_uid}, {"volumeUID", r->member.volume_uid}});
-    if (r->snapshot) out->restore["snapshot"] = to_json(*r->snapshot);
-  }
-  if (const std::optional<plan::LastRestore>& r = journal.last_restore) {
-    out->last_restore = {{"name", r->name}, {"uid", r->uid}, {"snapshot", to_json(r->snapshot)}};
-    put_time(out->last_restore, "time", r->time_ms);
-  }
-}
-
 }  // namespace
 
 plan::Transport transport_of(const std::string& protocol) {
-  return protocol == "HTTPS"  ? plan::Transport::kTls
-         : protocol == "Both" ? plan::Transport::kBoth
-                              : plan::Transport::kPlain;
+  for (const plan::Transport transport : {plan::Transport::kBoth, plan::Transport::kTls})
+    if (protocol == protocol_of(transport)) return transport;
+  return plan::Transport::kPlain;
 }
-const char* protocol_of(plan::Transport transport) {
-  return transport == plan::Transport::kTls ? "HTTPS" : transport == plan::Transport::kBoth ? "Both" : "HTTP";
-}
-
-// nlohmann's objects are sorted by key, so equal resources give equal text.
-std::string text_of(const Json& object) { return object.empty() ? "" : object.dump(); }
-Json json_of(const std::string& text) { return text.empty() ? Json::object() : Json::parse(text, nullptr, false); }
-
-plan::Target to_plan(const crd::JournalTarget& t) {
-  return {t.replicas,
-          t.image,
-          bytes_of(t.storage_size),
-          t.storage_class_name,
-          text_of(t.resources),
-          t.fix_permissions,
-          bytes_of(t.quota),
-          text_of(t.auto_compaction),
-          to_plan(t.bootstrap),
-          text_of(t.scheduling),
-          t.grown,
-          transport_of(t.peers),
-          transport_of(t.clients),
-          text_of(t.pods)};
-}
+const char* protocol_of(plan::Transport transport) { return crd::kProtocols.at(static_cast<size_t>(transport)); }
 
 // Without an image of its own a cluster keeps the one that it was made with: a new operator restarts nothing.
-plan::Target to_plan(const crd::ClusterSpec& s, const crd::Journal& journal, const Defaults& defaults) {
-  const std::string& made_with = journal.recorded ? journal.target.image : defaults.image;
-  plan::Bootstrap bootstrap = to_plan(s.bootstrap);
-  if (bootstrap.mode == plan::BootstrapMode::kDnsSrv) {
-    bootstrap.cluster_domain = journal.recorded ? journal.target.bootstrap.cluster_domain : defaults.cluster_domain;
+plan::Target to_plan(const crd::ClusterSpec& s, const plan::Journal& journal, const Defaults& defaults) {
+  plan::Target t = s.target;
+  if (t.image.empty()) t.image = journal.recorded ? journal.target.image : defaults.image;
+  if (t.bootstrap.mode == plan::BootstrapMode::kDnsSrv) {
+    t.bootstrap.cluster_domain = journal.recorded ? journal.target.bootstrap.cluster_domain : defaults.cluster_domain;
   }
-  const int64_t size = bytes_of(s.storage.size);
-  const plan::Transport peers = s.tls.mode == "Off" ? plan::Transport::kPlain : plan::Transport::kTls;
-  const int64_t quota = journal.recorded ? bytes_of(journal.target.quota) : plan::quota_for(size);
-  return {s.replicas,
-          s.image.empty() ? made_with : s.image,
-          size,
-          s.storage.storage_class_name,
-          text_of(s.resources),
-          s.storage.fix_permissions,
-          quota,
-          text_of(s.auto_compaction),
-          std::move(bootstrap),
-          text_of(s.scheduling),
-          journal.recorded && journal.target.grown,
-          peers,
-          peers == plan::Transport::kTls && s.tls.allow_http ? plan::Transport::kBoth : peers,
-          text_of(s.pods)};
-}
-
-plan::Journal to_plan(const crd::Journal& journal, const std::string& cluster_id) {
-  plan::Journal out;
-  out.recorded = journal.recorded;
-  out.token = journal.token;
-  out.target = to_plan(journal.target);
-  out.cluster_id = ClusterId(id_of(cluster_id));
-  for (const crd::JournalMember& m : journal.members) {
-    plan::JournalMember& member = out.members.emplace_back();
-    member = {m.name, m.member_uid,  m.volume_uid, MemberId(id_of(m.member_id)), m.started, m.joined,
-              {},     m.left_behind, m.outside};
-    if (!m.placed_by.is_null()) member.placed_by = text_of(m.placed_by);
-    if (!m.served.is_null()) member.served = served_of(m.served);
-    member.updating = m.updating;
-  }
-  for (const crd::FormerMember& m : journal.former) {
-    out.former.push_back({m.name, MemberId(id_of(m.member_id)), m.keep_volume, m.scratch});
-  }
-  out.operations = static_cast<uint64_t>(journal.operations);
-  out.secrets = journal.secrets;
-  out.resizes = journal.resizes;
-  out.credential = journal.credential;
-  out.revision = journal.revision;
-  out.founding_uid = journal.founding_uid;
-  out.previous_image = journal.previous_image;
-  out.restore_ids = journal.restore_ids;
-  out.move = {kube::string_at(journal.move, {"member"}), time_at(journal.move, {"time"}),
-              kube::string_at(journal.move, {"nodes"})};
-  read_restores(journal, &out);
-  if (const crd::Operation& op = journal.operation; !op.kind.empty()) {
-    const Result<int64_t> deadline = crd::parse_rfc3339(op.deadline);
-    out.operation = plan::Operation{kind_of(op.kind), op.member,  op.reason, deadline.is_ok() ? *deadline : 0,
-                                    op.survivor,      op.replaces};
-  }
-  return out;
-}
-
-crd::Journal to_crd(const plan::Journal& journal) {
-  crd::Journal out;
-  out.recorded = journal.recorded;
-  out.token = journal.token;
-  for (const plan::JournalMember& m : journal.members) {
-    out.members.push_back({m.name, m.member_uid, m.volume_uid, hex_or_empty(m.id.value), m.started, m.joined,
-                           m.placed_by ? json_of(*m.placed_by) : Json(), m.left_behind, m.outside,
-                           m.served ? served_json(*m.served) : Json(), m.updating});
-  }
-  for (const plan::FormerMember& m : journal.former) {
-    out.former.push_back({m.name, hex_or_empty(m.id.value), m.keep_volume, m.scratch});
-  }
-  const plan::Target& t = journal.target;
-  out.target = {t.replicas,
-                t.image,
-                crd::format_quantity(t.storage_size_bytes),
-                t.storage_class,
-                json_of(t.resources),
-                t.fix_permissions,
-                t.quota_bytes == 0 ? "" : crd::format_quantity(t.quota_bytes),
-                compaction_of(t.auto_compaction),
-                to_crd(t.bootstrap),
-                json_of(t.scheduling),
-                t.grown,
-                protocol_of(t.peers),
-                protocol_of(t.clients),
-                json_of(t.pods)};
-  out.operations = static_cast<int64_t>(journal.operations);
-  out.secrets = journal.secrets;
-  out.resizes = journal.resizes;
-  out.credential = journal.credential;
-  out.revision = journal.revision;
-  out.founding_uid = journal.founding_uid;
-  out.previous_image = journal.previous_image;
-  out.restore_ids = journal.restore_ids;
-  if (const plan::Move& move = journal.move; move.time_ms != 0)
-    out.move = {{"member", move.member}, {"time", kube::format_time(move.time_ms)}, {"nodes", move.nodes}};
-  write_restores(journal, &out);
-  if (journal.operation) {
-    const plan::Operation& op = *journal.operation;
-    out.operation = {kind_name(op.kind), op.member,  op.reason, op.deadline_ms == 0 ? "" : crd::rfc3339(op.deadline_ms),
-                     op.survivor,        op.replaces};
-  }
-  return out;
+  t.quota_bytes = journal.recorded ? journal.target.quota_bytes : plan::quota_for(t.storage_size_bytes);
+  t.grown = journal.recorded && journal.target.grown;
+  t.peers = s.tls.mode == crd::TlsMode::kOff ? plan::Transport::kPlain : plan::Transport::kTls;
+  t.clients = t.peers == plan::Transport::kTls && s.tls.allow_http ? plan::Transport::kBoth : t.peers;
+  return t;
 }
 
 plan::Cluster to_plan(const crd::Cluster& c, const Defaults& defaults) {
@@ -279,13 +83,13 @@ plan::Cluster to_plan(const crd::Cluster& c, const Defaults& defaults) {
   out.spec = to_plan(c.spec, c.status.journal, defaults);
   out.quota_for_size = plan::quota_for(out.spec.storage_size_bytes);
   out.paused = c.spec.paused;
-  out.has_store = c.spec.has_store;
-  out.begins_with_restore = c.spec.bootstrap.mode == kRestore;  // then as kStatic
-  out.restores_total_loss = c.spec.total_loss == "RestoreLatestVerified";
+  out.has_store = !c.spec.store.empty();
+  out.begins_with_restore = c.spec.begins_with_restore;
+  out.restores_total_loss = c.spec.restores_total_loss;
   out.restores_earlier_data = c.spec.restore_if_exists || out.restores_total_loss;
   out.deletion_protection = c.spec.deletion_protection;
-  out.reclaim = c.spec.storage.reclaim == "Retain" ? plan::Reclaim::kRetain : plan::Reclaim::kDelete;
-  out.journal = to_plan(c.status.journal, c.status.cluster_id);
+  out.reclaim = c.spec.reclaim;
+  out.journal = c.status.journal;
   return out;
 }
 
@@ -352,8 +156,8 @@ plan::Pod pod_to_plan(const Json& pod, int64_t now_ms) {
   if (p.image.empty())
     p.image = kube::string_at(own_container(kube::at(pod, {"spec", "containers"}), "fairlead"), {"image"});
   const Protocols protocols = protocols_of(pod);
-  p.peers = transport_of(protocols.peers);
-  p.clients = transport_of(protocols.clients);
+  p.peers = protocols.peers;
+  p.clients = protocols.clients;
   p.created_ms = time_at(pod, {"metadata", "creationTimestamp"});
   p.gone_by_ms = time_at(pod, {"metadata", "deletionTimestamp"});
   read_start_state(pod, &p);
@@ -382,8 +186,7 @@ crd::ClusterStatus make_status(const plan::Report& report, const plan::Journal& 
                                const crd::Cluster& previous, int64_t now_ms) {
   crd::ClusterStatus s;
   s.observed_generation = report.observed_generation;
-  s.cluster_id = hex_or_empty(journal.cluster_id.value);
-  s.journal = to_crd(journal);
+  s.journal = journal;
   s.replicas = report.replicas;
   s.ready_replicas = report.ready_replicas;
   s.voters = report.voters;
@@ -394,20 +197,14 @@ crd::ClusterStatus make_status(const plan::Report& report, const plan::Journal& 
              std::to_string(plan::quorum(report.voters)) + ")";
   s.version = report.version;
   s.fairlead_version = report.fairlead_version;
-  if (report.db_size_bytes != 0) s.db_size = crd::human_size(report.db_size_bytes);
+  if (report.db_size_bytes != 0) s.db_size = format_bytes(report.db_size_bytes);
   for (const plan::MemberReport& m : report.members) {
     s.members.push_back({m.name, hex_or_empty(m.id.value), m.healthy, role_of(m), m.version, m.volume_uid, m.reason,
                          m.fairlead_version});
   }
-  if (const std::optional<plan::LastRestore>& last = journal.last_restore) {
-    s.last_restore["name"] = last->name;
-    if (!last->snapshot.location.empty()) s.last_restore["location"] = last->snapshot.location;
-    put_time(s.last_restore, "snapshotTime", last->snapshot.time_ms);
-    put_time(s.last_restore, "time", last->time_ms);
-  }
   s.plan_next = decision.action ? plan::describe(decision.action->change) : "None";
   s.plan_why = decision.why.substr(0, kMessageBytesMax);
-  s.conditions = crd::merge_conditions(previous.status.conditions, conditions_of(report), crd::rfc3339(now_ms));
+  s.conditions = crd::merge_conditions(previous.status.conditions, conditions_of(report), kube::format_time(now_ms));
   return s;
 }
 
@@ -418,13 +215,13 @@ crd::MemberStatus make_member_status(const plan::MemberReport& report, const crd
   s.role = role_of(report);
   s.version = report.version;
   s.fairlead_version = report.fairlead_version;
-  if (report.db_size_bytes != 0) s.db_size = crd::human_size(report.db_size_bytes);
+  if (report.db_size_bytes != 0) s.db_size = format_bytes(report.db_size_bytes);
   s.pod_uid = report.pod_uid;
   s.volume_uid = report.volume_uid;
   s.conditions = crd::merge_conditions(
       previous.status.conditions,
       {{"Ready", report.healthy ? "True" : "False", report.reason, report.message, previous.meta.generation, ""}},
-      crd::rfc3339(now_ms));
+      kube::format_time(now_ms));
   return s;
 }
 

@@ -12,17 +12,10 @@
 
 namespace fairlead::ops {
 
-// An object as the text that the planners compare and pass on; an empty one is the empty text.
-std::string text_of(const kube::Json& object);
-kube::Json json_of(const std::string& text);
-
 plan::Transport transport_of(const std::string& protocol);  // HTTP, Both or HTTPS
 const char* protocol_of(plan::Transport transport);
 
-plan::Target to_plan(const crd::JournalTarget& target);
-plan::Target to_plan(const crd::ClusterSpec& spec, const crd::Journal& journal, const Defaults& defaults);
-plan::Journal to_plan(const crd::Journal& journal, const std::string& cluster_id);
-crd::Journal to_crd(const plan::Journal& journal);
+plan::Target to_plan(const crd::ClusterSpec& spec, const plan::Journal& journal, const Defaults& defaults);
 
 plan::Cluster to_plan(const crd::Cluster& cluster, const Defaults& defaults);
 plan::Member member_to_plan(const crd::Meta& meta, const kube::Json& member);

@@ -145,7 +145,7 @@ class Executor {
   }
   Result<Json> run(const plan::PrepareRegistry& a) {
     RETURN_IF_ERROR(cluster_unchanged());
-    const crd::Journal& journal = view_.parsed.status.journal;
+    const plan::Journal& journal = view_.parsed.status.journal;
     RETURN_IF_ERROR(members_.prepare_registry(registry_endpoints({ns_, view_.parsed.meta.name}, journal), a.token, a.size));
     return Json();
   }

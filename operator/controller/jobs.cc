@@ -3,7 +3,6 @@
 #include <array>
 
 #include "base/planted.h"
-#include "operator/controller/convert.h"
 #include "operator/controller/objects.h"
 #include "operator/controller/pod_settings.h"
 #include "operator/plan/plan.h"
@@ -27,12 +26,12 @@ std::string below(std::string folder, std::string path) {
 }
 
 // Backups go on while a rollout is stalled. A restored volume is for a pod of the target.
-crd::JournalTarget job_target(const crd::Journal& journal, plan::Task task) {
-  crd::JournalTarget target = journal.target;
-  const std::optional<plan::PodSpec> proven = plan::proven_spec(to_plan(journal, ""));
+plan::Target job_target(const plan::Journal& journal, plan::Task task) {
+  plan::Target target = journal.target;
+  const std::optional<plan::PodSpec> proven = plan::proven_spec(journal);
   if (!proven || task == plan::Task::kRestore) return target;
   target.image = proven->image;
-  target.resources = json_of(proven->resources);
+  target.resources = proven->resources;
   target.fix_permissions = proven->fix_permissions;
   return target;
 }
@@ -51,7 +50,7 @@ class JobBuilder {
                   {"terminationMessagePolicy", "FallbackToLogsOnError"},
                   {"securityContext", locked_down()}};
     // A restore holds the index in memory as a member does, and a ResourceQuota wants numbers of every pod.
-    if (!target_.resources.empty()) container_["resources"] = target_.resources;
+    if (!target_.resources.empty()) container_["resources"] = crd::json_of(target_.resources);
     order_search_domains({cluster.meta.name_space, cluster.meta.name}, defaults.cluster_domain, container_);
     pod_["restartPolicy"] = "Never";
     for (const std::string& secret : defaults.image_pull_secrets)
@@ -126,7 +125,7 @@ class JobBuilder {
   // On the members' nodes, since a restored volume stays where it was made. Also beside a member: there may be no
   // other.
   void place() {
-    set_scheduling({}, target_.scheduling, pod_);
+    set_scheduling({}, crd::json_of(target_.scheduling), pod_);
     pod_.erase("topologySpreadConstraints");
     pod_["affinity"].erase("podAntiAffinity");
   }
@@ -163,13 +162,15 @@ class JobBuilder {
   }
 
   const crd::Cluster& cluster_;
-  const crd::JournalTarget target_;
+  const plan::Target target_;
   const plan::Task task_;
   Json pod_, container_;
 };
 
 // On the way from http to https and back both are spoken; a cluster with authentication knows root by its certificate.
-bool asks_by_tls(const crd::Cluster& cluster) { return cluster.status.journal.target.clients != "HTTP"; }
+bool asks_by_tls(const crd::Cluster& cluster) {
+  return cluster.status.journal.target.clients != plan::Transport::kPlain;
+}
 
 void save(JobBuilder& job, const Json& backup, const crd::Cluster& cluster) {
   const bool safety = !string_at(backup, {"metadata", "labels", kLabelRestore}).empty();
@@ -202,7 +203,7 @@ std::string store_url(const Json& store, const std::string& path) {
 
 std::vector<std::string> snapshot_endpoints(const crd::Cluster& cluster) {
   std::vector<std::string> urls;
-  if (cluster.status.cluster_id.empty()) return urls;
+  if (!cluster.status.journal.cluster_id) return urls;
   for (const char* role : {"Follower", "Leader"}) {
     for (const crd::MemberSummary& m : cluster.status.members) {
       const bool has_pod = !m.volume_uid.empty();  // not so in a cluster that is taken over

@@ -50,7 +50,7 @@ std::vector<std::string> zones_of(const plan::Observed& o) {
 
 Status read_nodes(kube::Api& api, View* view) {
   plan::Observed& o = view->observed;
-  const Json& scheduling = view->parsed.status.journal.target.scheduling;
+  const Json scheduling = crd::json_of(view->parsed.status.journal.target.scheduling);
   size_t placed = 0;
   for (const plan::Pod& pod : o.pods) {
     if (pod.node.empty()) continue;

@@ -4,7 +4,6 @@
 
 #include "base/join.h"
 #include "base/planted.h"
-#include "operator/controller/convert.h"
 #include "operator/controller/pod_settings.h"
 #include "operator/plan/discovery_url.h"
 #include "operator/plan/plan.h"
@@ -39,26 +38,28 @@ Json owned(Json child, const Json& owner) {
   return child;
 }
 
-bool is_tls(const std::string& protocol) { return protocol == "HTTPS"; }
-bool needs_certificates(const crd::JournalTarget& target) { return target.peers != "HTTP" || target.clients != "HTTP"; }
+bool is_tls(plan::Transport protocol) { return protocol == plan::Transport::kTls; }
+bool needs_certificates(const plan::Target& target) {
+  return target.peers != plan::Transport::kPlain || target.clients != plan::Transport::kPlain;
+}
 
 std::string url_of(const std::string& ns, const std::string& cluster, const std::string& member,
-                   const crd::Journal& journal) {
+                   const plan::Journal& journal) {
   return plan::peer_url(ns, cluster, member, journal.target.bootstrap.cluster_domain, is_tls(journal.target.peers));
 }
 
 // As the cluster lists them: it may have been added by another URL than it would be now.
 std::vector<std::string> known_urls(const std::string& ns, const std::string& cluster, const std::string& member,
-                                    const crd::Journal& journal, const PodSettings& settings) {
+                                    const plan::Journal& journal, const PodSettings& settings) {
   const auto listed = settings.listed_urls.find(member);
   if (listed != settings.listed_urls.end()) return listed->second;
   return {url_of(ns, cluster, member, journal)};
 }
 
-std::string initial_cluster(const std::string& ns, const std::string& cluster, const crd::Journal& journal,
+std::string initial_cluster(const std::string& ns, const std::string& cluster, const plan::Journal& journal,
                             const PodSettings& settings) {
   std::string text;
-  for (const crd::JournalMember& m : journal.members) {
+  for (const plan::JournalMember& m : journal.members) {
     for (const std::string& url : known_urls(ns, cluster, m.name, journal, settings)) {
       text += (text.empty() ? "" : ",") + m.name + "=" + url;
     }
@@ -82,27 +83,27 @@ Json probe(const char* path, int period_seconds, int failures) {
 }
 
 // An IPv6 wildcard takes connections of both families, but needs a node that has IPv6.
-std::string listen_url(bool ipv6, int port, const std::string& protocol = "HTTP") {
+std::string listen_url(bool ipv6, int port, plan::Transport protocol = plan::Transport::kPlain) {
   const std::string address = std::string(ipv6 ? "[::]" : "0.0.0.0") + ":" + std::to_string(port);
-  if (protocol == "Both") return "https://" + address + ",http://" + address;
+  if (protocol == plan::Transport::kBoth) return "https://" + address + ",http://" + address;
   return (is_tls(protocol) ? "https://" : "http://") + address;
 }
 
 // How it finds the other members. They look for each other by the mode of spec.bootstrap until they are one cluster.
 // Then they are known: who has not run by then is given the list, and the token that its ID is made from.
-std::vector<std::string> member_arguments(const std::string& ns, const std::string& cluster, const crd::Journal& journal,
-                                          const PodSettings& settings) {
-  const crd::Bootstrap& bootstrap = journal.target.bootstrap;
+std::vector<std::string> member_arguments(const std::string& ns, const std::string& cluster,
+                                          const plan::Journal& journal, const PodSettings& settings) {
+  const plan::Bootstrap& bootstrap = journal.target.bootstrap;
   const bool meets = settings.state == plan::StartState::kNew && !settings.formed;
   const std::string token =
-      bootstrap.mode == "Discovery" ? plan::registry_token(to_plan(journal, "")) : journal.token;
+      bootstrap.mode == plan::BootstrapMode::kDiscovery ? plan::registry_token(journal) : journal.token;
   // By default a server that finds the cluster full becomes a proxy, and its pod would look like a member's.
   if (meets && plan::is_discovery_url(token)) return {"--discovery=" + token, "--discovery-fallback=exit"};
-  if (meets && bootstrap.mode == "Discovery") {
+  if (meets && bootstrap.mode == plan::BootstrapMode::kDiscovery) {
     return {"--discovery-token=" + token,
             "--discovery-endpoints=" + join(registry_endpoints({ns, cluster}, journal), ",")};
   }
-  if (meets && bootstrap.mode == "DNSSRV") {
+  if (meets && bootstrap.mode == plan::BootstrapMode::kDnsSrv) {
     const std::string own = plan::peer_service_name(cluster) + "." + ns + ".svc." + bootstrap.cluster_domain;
     std::vector<std::string> arguments = {
         "--discovery-srv=" + (bootstrap.domain.empty() ? own : bootstrap.domain),
@@ -116,17 +117,16 @@ std::vector<std::string> member_arguments(const std::string& ns, const std::stri
 
 // Any certificate of the cluster's own authorities is a client's. A member's must also have its name: an authority may
 // sign for others too.
-std::vector<std::string> tls_arguments(const std::string& ns, const std::string& cluster,
-                                       const crd::JournalTarget& target) {
+std::vector<std::string> tls_arguments(const std::string& ns, const std::string& cluster, const plan::Target& target) {
   const std::string certificate = std::string(kCertificatesPath) + "/tls.crt",
                     key = std::string(kCertificatesPath) + "/tls.key",
                     authorities = std::string(kCertificatesPath) + "/ca.crt";
   std::vector<std::string> arguments;
-  if (target.clients != "HTTP") {
+  if (target.clients != plan::Transport::kPlain) {
     arguments = {"--cert-file=" + certificate, "--key-file=" + key, "--trusted-ca-file=" + authorities,
                  "--client-cert-auth"};
   }
-  if (target.peers != "HTTP") {
+  if (target.peers != plan::Transport::kPlain) {
     arguments.insert(
         arguments.end(),
         {"--peer-cert-file=" + certificate, "--peer-key-file=" + key, "--peer-trusted-ca-file=" + authorities,
@@ -138,30 +138,27 @@ std::vector<std::string> tls_arguments(const std::string& ns, const std::string&
 }
 
 Json start_arguments(const std::string& ns, const std::string& cluster, const std::string& name,
-                     const crd::Journal& journal, const PodSettings& settings) {
+                     const plan::Journal& journal, const PodSettings& settings) {
   Json arguments = {"--name=" + name,
                     "--initial-advertise-peer-urls=" + join(known_urls(ns, cluster, name, journal, settings), ",")};
   for (std::string& argument : member_arguments(ns, cluster, journal, settings)) {
     arguments.push_back(std::move(argument));
   }
   arguments.push_back("--listen-metrics-urls=" + listen_url(settings.ipv6, kMetricsPort));
-  const crd::JournalTarget& target = journal.target;
+  const plan::Target& target = journal.target;
   for (std::string& argument : tls_arguments(ns, cluster, target)) arguments.push_back(std::move(argument));
-  if (!target.quota.empty()) {
-    const Result<int64_t> quota = crd::parse_quantity(target.quota);
-    if (quota.is_ok()) arguments.push_back("--quota-backend-bytes=" + std::to_string(*quota));
-  }
-  if (const crd::AutoCompaction& compaction = target.auto_compaction; !compaction.retention.empty()) {
+  if (target.quota_bytes != 0) arguments.push_back("--quota-backend-bytes=" + std::to_string(target.quota_bytes));
+  if (const std::string& compaction = target.auto_compaction; !compaction.empty()) {
     arguments.push_back(std::string("--auto-compaction-mode=") +
-                        (compaction.mode == "Revision" ? "revision" : "periodic"));
-    arguments.push_back("--auto-compaction-retention=" + compaction.retention);
+                        (compaction.starts_with("Revision") ? "revision" : "periodic"));
+    arguments.push_back("--auto-compaction-retention=" + compaction.substr(compaction.find(' ') + 1));
   }
   return arguments;
 }
 
 // What the image sets for people who run it by hand, set again: a flag would contradict the image's variable.
-Json variables(const std::string& ns, const std::string& cluster, const std::string& name,
-               const crd::JournalTarget& target, bool ipv6) {
+Json variables(const std::string& ns, const std::string& cluster, const std::string& name, const plan::Target& target,
+               bool ipv6) {
   const std::string state = std::string("metadata.annotations['") + kAnnotationState + "']";
   Json list = Json::array(
       {{{"name", "ETCD_DATA_DIR"}, {"value", "/var/lib/fairlead/data"}},
@@ -172,7 +169,7 @@ Json variables(const std::string& ns, const std::string& cluster, const std::str
        {{"name", "ETCD_FAIRLEAD_TERMINATION_LOG"}, {"value", "/dev/termination-log"}},
        {{"name", "ETCD_INITIAL_CLUSTER_STATE"},
         {"valueFrom", {{"fieldRef", {{"apiVersion", "v1"}, {"fieldPath", state}}}}}}});
-  if (target.clients == "HTTP") return list;
+  if (target.clients == plan::Transport::kPlain) return list;
   // For etcdctl in the container.
   const std::string folder = std::string(kCertificatesPath) + "/";
   for (const auto& [variable, value] :
@@ -194,7 +191,8 @@ Json certificates_volume(const std::string& cluster) {
 Json volume_mounts() { return Json::array({{{"name", "data"}, {"mountPath", kVolumePath}}}); }
 
 // Revisions jump, so that clients that remember later ones list anew.
-Json restorer(const std::string& ns, const std::string& cluster, const std::string& name, const crd::Journal& journal) {
+Json restorer(const std::string& ns, const std::string& cluster, const std::string& name,
+              const plan::Journal& journal) {
   std::vector<std::string> command = first_member_arguments({ns, cluster}, name, journal, journal.token);
   command.insert(command.begin(), {"fairleadctl", "snapshot", "restore", "/survivor/data"});
   command.insert(command.end(), {"--bump-revision=" + std::to_string(plan::kRecoveryBump), "--mark-compacted"});
@@ -220,7 +218,7 @@ Json anti_affinity(const Json& cluster) {
              Json::array({{{"weight", 100}, {"podAffinityTerm", term}}})}}}};
 }
 
-Json server_container(const Json& cluster, const std::string& name, const crd::Journal& journal,
+Json server_container(const Json& cluster, const std::string& name, const plan::Journal& journal,
                       const PodSettings& settings) {
   const std::string ns = kube::namespace_of(cluster), cluster_name = kube::name_of(cluster);
   Json container = {{"name", "fairlead"},
@@ -239,7 +237,7 @@ Json server_container(const Json& cluster, const std::string& name, const crd::J
                     {"securityContext", locked_down()},
                     {"volumeMounts", volume_mounts()}};
   if (needs_certificates(journal.target)) container["volumeMounts"].push_back(certificates_mount());
-  if (!journal.target.resources.empty()) container["resources"] = journal.target.resources;
+  if (!journal.target.resources.empty()) container["resources"] = crd::json_of(journal.target.resources);
   order_search_domains({ns, cluster_name}, settings.cluster_domain, container);
   return container;
 }
@@ -293,10 +291,10 @@ std::string client_url(const std::string& ns, const std::string& cluster, const 
   return (tls ? "https://" : "http://") + plan::host_name(ns, cluster, member) + ":" + std::to_string(kClientPort);
 }
 
-Json restricted_pod_spec(const crd::JournalTarget& target) {
+Json restricted_pod_spec(const plan::Target& target) {
   return {{"automountServiceAccountToken", false},
           {"enableServiceLinks", false},
-          {"securityContext", pod_security_context(target.pods)}};
+          {"securityContext", pod_security_context(crd::json_of(target.pods))}};
 }
 
 Json locked_down() {
@@ -305,8 +303,8 @@ Json locked_down() {
 
 // Host-path volumes belong to root and ignore fsGroup. Only with spec.storage.fixPermissions, and
 // outside what the "restricted" pod security standard allows.
-Json permission_fixer(const crd::JournalTarget& target, const char* volume, const std::string& path) {
-  const Json ids = pod_security_context(target.pods);
+Json permission_fixer(const plan::Target& target, const char* volume, const std::string& path) {
+  const Json ids = pod_security_context(crd::json_of(target.pods));
   const std::string owner =
       ids.value("runAsUser", Json(kServerUid)).dump() + ":" + ids.value("runAsGroup", Json(kServerUid)).dump();
   return {{"name", "fix-permissions"},
@@ -342,7 +340,7 @@ void set_scheduling(const Json& cluster, const Json& wanted, Json& pod_spec) {
 }
 
 std::vector<std::string> first_member_arguments(const kube::ObjectKey& cluster, const std::string& name,
-                                                const crd::Journal& journal, const std::string& token) {
+                                                const plan::Journal& journal, const std::string& token) {
   const std::string url = url_of(cluster.ns, cluster.name, name, journal);
   return {std::string("--data-dir=") + kVolumePath + "/data",
           "--skip-existing",
@@ -360,16 +358,16 @@ Json member_object(const Json& cluster, const std::string& name) {
 }
 
 Json volume_object(const Json& cluster, const std::string& member, const std::string& member_uid,
-                   const crd::JournalTarget& target) {
+                   const plan::Target& target) {
   Json v = object("v1", "PersistentVolumeClaim", cluster, plan::volume_name(member));
   v["metadata"]["labels"][kLabelMember] = member;
   v["metadata"]["labels"][kLabelMemberUid] = member_uid;
   v["metadata"]["labels"][kLabelVoters] = std::to_string(plan::VolumeLabels::kNoData);
   v["metadata"]["labels"].erase(kLabelInstance);
-  v["metadata"]["annotations"] = {{kAnnotationSize, target.storage_size},
-                                  {kAnnotationClass, target.storage_class_name}};
-  v["spec"] = {{"accessModes", {"ReadWriteOnce"}}, {"resources", {{"requests", {{"storage", target.storage_size}}}}}};
-  if (!target.storage_class_name.empty()) v["spec"]["storageClassName"] = target.storage_class_name;
+  const std::string size = crd::format_quantity(target.storage_size_bytes);
+  v["metadata"]["annotations"] = {{kAnnotationSize, size}, {kAnnotationClass, target.storage_class}};
+  v["spec"] = {{"accessModes", {"ReadWriteOnce"}}, {"resources", {{"requests", {{"storage", size}}}}}};
+  if (!target.storage_class.empty()) v["spec"]["storageClassName"] = target.storage_class;
   return v;
 }
 
@@ -381,27 +379,26 @@ Json pod_marks(plan::StartState state, bool voter, const std::string& certificat
 }
 
 Protocols protocols_of(const Json& pod) {
-  Protocols found{"HTTP", "HTTP"};
+  using enum plan::Transport;
+  Protocols found{kPlain, kPlain};
   for (const Json& container : kube::at(pod, {"spec", "containers"})) {
     for (const Json& one : kube::at(container, {"env"})) {
       const std::string name = kube::string_at(one, {"name"}), urls = kube::string_at(one, {"value"});
       if (name != kListenPeers && name != kListenClients) continue;
       const bool http = urls.find("http://") != std::string::npos, https = urls.find("https://") != std::string::npos;
-      (name == kListenPeers ? found.peers : found.clients) = !https ? "HTTP" : http ? "Both" : "HTTPS";
+      (name == kListenPeers ? found.peers : found.clients) = !https ? kPlain : http ? kBoth : kTls;
     }
   }
   return found;
 }
 
-Json pod_object(const Json& cluster, const Json& member, const crd::Journal& recorded, const PodSettings& settings) {
+Json pod_object(const Json& cluster, const Json& member, const plan::Journal& recorded, const PodSettings& settings) {
   const std::string name = kube::name_of(member);
   Json p = owned(object("v1", "Pod", cluster, name), member);
   p["metadata"].merge_patch(pod_marks(settings.state, settings.voter, settings.certificates));
   p["metadata"]["labels"][kLabelMember] = name;
-  plan::Journal planned = to_plan(recorded, "");
-  const plan::Target target = planned.target = plan::next_pod_target(planned, name);
-  crd::Journal journal = recorded;
-  journal.target = to_crd(planned).target;
+  plan::Journal journal = recorded;
+  const plan::Target& target = journal.target = plan::next_pod_target(recorded, name);
   p["metadata"]["annotations"][kAnnotationImage] = target.image;
   p["metadata"]["annotations"][kAnnotationTemplate] = plan::template_id(target);
   Json& spec = p["spec"];
@@ -413,7 +410,7 @@ Json pod_object(const Json& cluster, const Json& member, const crd::Journal& rec
           {"volumes", Json::array({volume("data", name)})}};
   spec.update(restricted_pod_spec(journal.target));
   if (needs_certificates(journal.target)) spec["volumes"].push_back(certificates_volume(kube::name_of(cluster)));
-  set_scheduling(cluster, json_of(target.scheduling), spec);
+  set_scheduling(cluster, crd::json_of(target.scheduling), spec);
   for (const std::string& secret : settings.pull_secrets) spec["imagePullSecrets"].push_back({{"name", secret}});
   if (journal.target.fix_permissions) {
     spec["initContainers"].push_back(permission_fixer(journal.target, "data", kVolumePath));
@@ -423,13 +420,13 @@ Json pod_object(const Json& cluster, const Json& member, const crd::Journal& rec
         restorer(kube::namespace_of(cluster), kube::name_of(cluster), name, journal));
     spec["volumes"].push_back(volume("survivor", settings.survivor));
   }
-  apply_pod_settings(journal.target.pods, p);
+  apply_pod_settings(crd::json_of(journal.target.pods), p);
   // The autoscaler does not know this pod's controller. It still respects the disruption budget.
   p["metadata"]["annotations"].emplace("cluster-autoscaler.kubernetes.io/safe-to-evict", "true");
   return p;
 }
 
-Json peer_service_object(const Json& cluster, const crd::JournalTarget& target) {
+Json peer_service_object(const Json& cluster, const plan::Target& target) {
   Json s = service(cluster, plan::peer_service_name(kube::name_of(cluster)));
   if (const Json& ids = kube::at(cluster, {"status", "intent", "restoreIDs"}); !ids.empty())
     s["metadata"]["annotations"][kAnnotationRestoreIds] = join(ids.get<std::vector<std::string>>(), ",");
@@ -461,20 +458,19 @@ Json budget_object(const Json& cluster, int min_available) {
 // As this cluster's members are made, with the least that a volume can be.
 Json registry_object(const Json& cluster, const std::string& name, const crd::Cluster& parsed) {
   crd::ClusterSpec spec;
-  spec.replicas = 1;
-  spec.image = parsed.status.journal.target.image;
-  spec.resources = parsed.spec.resources;
-  spec.storage = parsed.spec.storage;
-  spec.storage.size = crd::StorageSpec().size;
-  spec.storage.reclaim = "Delete";
-  spec.pods = parsed.spec.pods;
-  spec.scheduling = parsed.spec.scheduling;
+  spec.target.replicas = 1;
+  spec.target.image = parsed.status.journal.target.image;
+  spec.target.resources = parsed.spec.target.resources;
+  spec.target.storage_class = parsed.spec.target.storage_class;
+  spec.target.fix_permissions = parsed.spec.target.fix_permissions;
+  spec.target.pods = parsed.spec.target.pods;
+  spec.target.scheduling = parsed.spec.target.scheduling;
   Json r = owned(object(std::string(crd::kApiVersion), std::string(crd::kClusterKind), cluster, name), cluster);
   r["spec"] = crd::to_json(spec);
   return r;
 }
 
-std::vector<std::string> registry_endpoints(const kube::ObjectKey& cluster, const crd::Journal& journal) {
+std::vector<std::string> registry_endpoints(const kube::ObjectKey& cluster, const plan::Journal& journal) {
   const std::vector<std::string>& given = journal.target.bootstrap.endpoints;
   if (!given.empty()) return given;
   const std::string service = plan::client_service_name(plan::registry_name(cluster.name));

@@ -67,7 +67,7 @@ const std::string& founding_uid(const crd::Cluster& cluster);
 Json own_object(const std::string& api_version, const std::string& kind, const Json& cluster, const std::string& name);
 Json member_object(const Json& cluster, const std::string& name);
 Json volume_object(const Json& cluster, const std::string& member, const std::string& member_uid,
-                   const crd::JournalTarget& target);
+                   const plan::Target& target);
 struct PodSettings {
   plan::StartState state = plan::StartState::kExisting;
   bool voter = true;
@@ -80,30 +80,30 @@ struct PodSettings {
   std::string certificates;  // resourceVersion of the Secret that it mounts; empty: none
   std::string cluster_domain = "cluster.local";
 };
-Json pod_object(const Json& cluster, const Json& member, const crd::Journal& recorded, const PodSettings& settings);
+Json pod_object(const Json& cluster, const Json& member, const plan::Journal& recorded, const PodSettings& settings);
 // The part of its metadata that changes while it runs.
 Json pod_marks(plan::StartState state, bool voter, const std::string& certificates = "");
 // HTTP, HTTPS or Both, by the URLs that its server listens on.
 struct Protocols {
-  std::string peers, clients;
+  plan::Transport peers, clients;
 };
 Protocols protocols_of(const Json& pod);
-Json peer_service_object(const Json& cluster, const crd::JournalTarget& target = {});
+Json peer_service_object(const Json& cluster, const plan::Target& target = {});
 Json client_service_object(const Json& cluster, const crd::ClientService& wanted = {});
 Json budget_object(const Json& cluster, int min_available);
 // The FairleadCluster of one where the initial members meet, and where it or the one that the spec names is asked.
 Json registry_object(const Json& cluster, const std::string& name, const crd::Cluster& parsed);
-std::vector<std::string> registry_endpoints(const kube::ObjectKey& cluster, const crd::Journal& journal);
+std::vector<std::string> registry_endpoints(const kube::ObjectKey& cluster, const plan::Journal& journal);
 
 // What pods of members and of Jobs share.
-Json restricted_pod_spec(const crd::JournalTarget& target);
+Json restricted_pod_spec(const plan::Target& target);
 void order_search_domains(const kube::ObjectKey& cluster, const std::string& cluster_domain, Json& container);
 Json locked_down();  // a container's securityContext
-Json permission_fixer(const crd::JournalTarget& target, const char* volume, const std::string& path);
+Json permission_fixer(const plan::Target& target, const char* volume, const std::string& path);
 void set_scheduling(const Json& cluster, const Json& wanted, Json& pod_spec);
 // Of `fairleadctl snapshot restore`, for the only member of a new cluster. It may run again: then it has no effect.
 std::vector<std::string> first_member_arguments(const kube::ObjectKey& cluster, const std::string& name,
-                                                const crd::Journal& journal, const std::string& token);
+                                                const plan::Journal& journal, const std::string& token);
 
 // True when every field of `wanted` is in `live` with the same value, and every element of its
 // lists in some element. What only `live` has (defaults, other people's additions) does not count:

@@ -20,13 +20,14 @@ Json live_cluster() {
           {"metadata", {{"namespace", "ns"}, {"name", "demo"}, {"uid", "C"}}}};
 }
 
-crd::Journal journal_of_two() {
-  crd::Journal journal;
+plan::Journal journal_of_two() {
+  plan::Journal journal;
   journal.recorded = true;
   journal.token = "demo-C";
-  journal.members = {{"demo-a", "Ma", "Va", "", false, false}, {"demo-b", "Mb", "Vb", "", false, false}};
+  journal.members = {{"demo-a", "Ma", "Va", MemberId(), false, false},
+                     {"demo-b", "Mb", "Vb", MemberId(), false, false}};
   journal.target.image = "img:1";
-  journal.target.storage_size = "1Gi";
+  journal.target.storage_size_bytes = 1 << 30;
   return journal;
 }
 
@@ -76,9 +77,9 @@ TEST(Objects, AnIpv6PodListensOnIt) {
 }
 
 TEST(Objects, QuotaAndCompactionReachTheServer) {
-  crd::Journal journal = journal_of_two();
-  journal.target.quota = "341Mi";
-  journal.target.auto_compaction = {"Revision", "1000"};
+  plan::Journal journal = journal_of_two();
+  journal.target.quota_bytes = 341 << 20;
+  journal.target.auto_compaction = "Revision 1000";
   const Json pod = pod_object(live_cluster(), member_object(live_cluster(), "demo-a"), journal, {});
   const Json& arguments = at(pod, {"spec", "containers"})[0]["args"];
   for (const char* wanted :
@@ -88,7 +89,7 @@ TEST(Objects, QuotaAndCompactionReachTheServer) {
 }
 
 TEST(Objects, RootRunsOnlyWhenAskedFor) {
-  crd::Journal journal = journal_of_two();
+  plan::Journal journal = journal_of_two();
   journal.target.fix_permissions = true;
   const Json pod = pod_object(live_cluster(), member_object(live_cluster(), "demo-a"), journal, {});
   const Json& init = at(pod, {"spec", "initContainers"});
@@ -111,7 +112,7 @@ TEST(Objects, TheFirstMemberOfARecoveryReadsTheSurvivorsVolume) {
 
 TEST(Objects, MembersSpreadAndJobsMayRunBesideThem) {
   crd::Cluster cluster;
-  crd::Journal& journal = cluster.status.journal = journal_of_two();
+  plan::Journal& journal = cluster.status.journal = journal_of_two();
   const auto pod = [&] {
     return pod_object(live_cluster(), member_object(live_cluster(), "demo-a"), journal, {})["spec"];
   };
@@ -119,8 +120,9 @@ TEST(Objects, MembersSpreadAndJobsMayRunBesideThem) {
   EXPECT_EQ(pod()["affinity"]["podAntiAffinity"].size(), 1u);
   EXPECT_TRUE(pod()["affinity"]["podAntiAffinity"].contains("preferredDuringSchedulingIgnoredDuringExecution"));
   EXPECT_EQ(pod()["topologySpreadConstraints"][0]["topologyKey"], "topology.kubernetes.io/zone");
-  Json& wanted = journal.target.scheduling = Json::parse(R"({"tolerations": [{"key": "disk"}],
+  Json wanted = Json::parse(R"({"tolerations": [{"key": "disk"}],
       "affinity": {"nodeAffinity": {"a": 1}, "podAntiAffinity": {"b": 2}}, "nodeSelector": {"disk": "fast"}})");
+  journal.target.scheduling = wanted.dump();
   EXPECT_TRUE(holds(pod(), wanted));
   Json job = backup_job({}, plan::Task::kDrill, cluster, {})["spec"]["template"]["spec"];
   EXPECT_FALSE(job["affinity"].contains("podAntiAffinity"));
@@ -131,7 +133,7 @@ TEST(Objects, MembersSpreadAndJobsMayRunBesideThem) {
 TEST(Objects, ABackupAsksFollowersFirstAndReachesItsStore) {
   crd::Cluster cluster;
   cluster.meta = {"ns", "demo", "C"};
-  cluster.status.cluster_id = "1";
+  cluster.status.journal.cluster_id = ClusterId(1);
   cluster.status.ready_replicas = 2;
   cluster.status.members = {
       {"a", "", true, "Leader", "", "V"}, {"b", "", false, "Follower", "", "V"}, {"c", "", true, "Follower", "", "V"}};
@@ -148,12 +150,12 @@ TEST(Objects, ABackupAsksFollowersFirstAndReachesItsStore) {
 
 TEST(Objects, PodSettingsReachMembersAndJobs) {
   crd::Cluster cluster;
-  crd::Journal& journal = cluster.status.journal = journal_of_two();
-  journal.target.resources = {{"limits", {{"memory", "1Gi"}}}};
-  journal.target.pods = Json::parse(R"({"securityContext": {}, "env": [{"name": "ETCD_METRICS", "value": "basic"}]})");
+  plan::Journal& journal = cluster.status.journal = journal_of_two();
+  journal.target.resources = R"({"limits":{"memory":"1Gi"}})";
+  journal.target.pods = R"({"securityContext": {}, "env": [{"name": "ETCD_METRICS", "value": "basic"}]})";
   const Json pod = pod_object(live_cluster(), member_object(live_cluster(), "demo-d"), journal,
                               {plan::StartState::kExisting, true, false, "demo-a"});
-  EXPECT_EQ(pod["spec"]["initContainers"][0]["resources"], journal.target.resources);
+  EXPECT_EQ(pod["spec"]["initContainers"][0]["resources"].dump(), journal.target.resources);
   EXPECT_EQ(pod["metadata"]["annotations"]["cluster-autoscaler.kubernetes.io/safe-to-evict"], "true");
 
   cluster.spec.jobs = {{"serviceAccountName", "backups"}, {"priorityClassName", "batch"}};
@@ -193,7 +195,7 @@ TEST(Objects, AnnotationsOfOthersAreTheirs) {
 }
 
 TEST(Objects, TlsReachesTheServer) {
-  crd::Journal journal = journal_of_two();
+  plan::Journal journal = journal_of_two();
   const auto made = [&journal] {
     Json member = member_object(live_cluster(), "demo-a");
     member["metadata"]["uid"] = "Ma";
@@ -203,15 +205,15 @@ TEST(Objects, TlsReachesTheServer) {
     const Json& arguments = at(pod, {"spec", "containers"})[0]["args"];
     return std::find(arguments.begin(), arguments.end(), wanted) != arguments.end();
   };
-  EXPECT_EQ(protocols_of(made()).peers, "HTTP");
+  EXPECT_EQ(protocols_of(made()).peers, plan::Transport::kPlain);
   EXPECT_FALSE(argument(made(), "--client-cert-auth"));
-  for (const char* protocol : {"Both", "HTTPS"}) {
+  for (const plan::Transport protocol : {plan::Transport::kBoth, plan::Transport::kTls}) {
     journal.target.peers = journal.target.clients = protocol;
     const Json pod = made();
     EXPECT_EQ(protocols_of(pod).peers, protocol);
     EXPECT_EQ(protocols_of(pod).clients, protocol);
     EXPECT_TRUE(argument(pod, "--client-cert-auth") && argument(pod, "--peer-client-cert-auth"));
-    const std::string scheme = std::string_view(protocol) == "Both" ? "http" : "https";
+    const std::string scheme = protocol == plan::Transport::kBoth ? "http" : "https";
     EXPECT_TRUE(argument(pod, "--initial-advertise-peer-urls=" + scheme + "://demo-a.demo-peer.ns.svc:2380"));
     EXPECT_EQ(string_at(at(pod, {"spec", "volumes"})[1], {"secret", "secretName"}), "demo-members");
   }
@@ -254,33 +256,18 @@ TEST(Objects, APodWhoseDataIsGone) {
   EXPECT_EQ(ends_with("x").restarts, 2);
 }
 
-TEST(Convert, TheJournalSurvivesARoundTrip) {
-  crd::Journal journal = journal_of_two();
-  journal.members[0].member_id = "000000000000000b";
-  journal.members[0].started = journal.members[1].joined = true;
-  journal.former = {{"demo-x", "000000000000000a"}};
-  journal.operations = 3;
-  journal.operation = {"AddMember", "demo-b", "ScaledUp", "2026-11-21T16:00:00Z"};
-  journal.target = {3, "img", "1Gi", "fast", {{"limits", {{"memory", "1Gi"}}}}, true, "341Mi", {"Periodic", "1h"}};
-  const plan::Journal planned = to_plan(journal, "00000000000000ab");
-  EXPECT_EQ(planned.cluster_id, ClusterId(0xab));
-  EXPECT_EQ(planned.members[0].id, MemberId(11));
-  EXPECT_EQ(planned.operation->deadline_ms, 1795276800000);
-  EXPECT_EQ(to_plan(to_crd(planned), "00000000000000ab"), planned);
-}
-
 // Without an image in its spec a cluster keeps the one it was made with.
 TEST(Convert, ANewOperatorChangesNoImage) {
   const Defaults newer{"fairlead:2", "", {}};
   crd::ClusterSpec spec;
-  crd::Journal journal;
+  plan::Journal journal;
   EXPECT_EQ(to_plan(spec, journal, newer).image, "fairlead:2");
   EXPECT_EQ(to_plan(spec, journal, newer).quota_bytes, 341 << 20);
   journal.recorded = true;
   journal.target.image = "fairlead:1";
   EXPECT_EQ(to_plan(spec, journal, newer).image, "fairlead:1");
   EXPECT_EQ(to_plan(spec, journal, newer).quota_bytes, 0) << "made without one";
-  spec.image = "fairlead:3";
+  spec.target.image = "fairlead:3";
   EXPECT_EQ(to_plan(spec, journal, newer).image, "fairlead:3");
 }
 
@@ -296,27 +283,26 @@ std::vector<std::string> arguments_of(const Json& pod) { return pod["spec"]["con
 // Only members that never ran look for the others; later ones are told.
 TEST(Objects, InitialMembersFindEachOtherByTheModeOfTheSpec) {
   const Json member = member_object(live_cluster(), "demo-a");
-  const auto has = [&](const crd::Journal& journal, plan::StartState state, const std::string& argument,
+  const auto has = [&](const plan::Journal& journal, plan::StartState state, const std::string& argument,
                        bool formed = false) {
     const std::vector<std::string> all = arguments_of(pod_object(live_cluster(), member, journal, {.state = state, .survivor = "", .pull_secrets = {}, .formed = formed, .listed_urls = {}}));
     return std::find(all.begin(), all.end(), argument) != all.end();
   };
   using enum plan::StartState;
-  crd::Journal journal = journal_of_two();
+  plan::Journal journal = journal_of_two();
   const std::string known = "--initial-cluster=demo-a=http://demo-a.demo-peer.ns.svc:2380,demo-b=http://demo-b.demo-peer.ns.svc:2380";
   EXPECT_TRUE(has(journal, kNew, known));
-  journal.target.bootstrap.mode = "Discovery";
-  journal.target.bootstrap.embedded = true;
+  journal.target.bootstrap.mode = plan::BootstrapMode::kDiscovery;
   EXPECT_TRUE(has(journal, kNew, "--discovery-token=" + journal.token + ".demo-a"));
   EXPECT_TRUE(has(journal, kNew, "--discovery-endpoints=http://demo-discovery-client.ns.svc:2379"));
   EXPECT_FALSE(has(journal, kNew, known));
   EXPECT_TRUE(has(journal, kExisting, known));
   EXPECT_TRUE(has(journal, kNew, known, true)) << "one that has not run when the others are a cluster";
   EXPECT_TRUE(has(journal, kNew, "--initial-cluster-token=" + journal.token + ".demo-a", true)) << "its ID depends on it";
-  journal.target.bootstrap = {"Discovery", {"http://a:1", "http://b:1"}, "mine", false, "", "", ""};
+  journal.target.bootstrap = {plan::BootstrapMode::kDiscovery, {"http://a:1", "http://b:1"}, "mine", "", "", ""};
   EXPECT_TRUE(has(journal, kNew, "--discovery-token=mine"));
   EXPECT_TRUE(has(journal, kNew, "--discovery-endpoints=http://a:1,http://b:1"));
-  journal.target.bootstrap = {"DNSSRV", {}, "", false, "", "blue", "example.org"};
+  journal.target.bootstrap = {plan::BootstrapMode::kDnsSrv, {}, "", "", "blue", "example.org"};
   EXPECT_TRUE(has(journal, kNew, "--discovery-srv=demo-peer.ns.svc.example.org"));
   EXPECT_TRUE(has(journal, kNew, "--discovery-srv-name=blue"));
   EXPECT_TRUE(has(journal, kNew, "--fairlead-discovery-srv-size=2"));

@@ -199,12 +199,13 @@ void complete_journal(const std::vector<Json>& pods, View* view) {
   if (!journal.recorded || journal.secrets) return;
   for (const Json& pod : pods) {
     const Protocols found = protocols_of(pod);
-    if (found.peers == "HTTP" || plan::find_journal_member(journal, kube::name_of(pod)) == nullptr) continue;
-    crd::Journal& parsed = view->parsed.status.journal;
+    if (found.peers == plan::Transport::kPlain || plan::find_journal_member(journal, kube::name_of(pod)) == nullptr)
+      continue;
+    plan::Journal& parsed = view->parsed.status.journal;
     parsed.secrets = true;
     parsed.target.peers = found.peers;
     parsed.target.clients = found.clients;
-    journal = to_plan(parsed, view->parsed.status.cluster_id);
+    journal = parsed;
     return;
   }
 }
@@ -229,7 +230,7 @@ void choose_targets(const std::vector<Json>& pods, View* view) {
     if (ip.empty()) continue;
     const std::string host = ip.find(':') == std::string::npos ? ip : "[" + ip + "]";
     view->targets.push_back({p.name, host + ":" + std::to_string(kClientPort), p.uid,
-                             protocols_of(pod).clients == "HTTP" ? nullptr : credentials,
+                             protocols_of(pod).clients == plan::Transport::kPlain ? nullptr : credentials,
                              plan::host_name(o.cluster.name_space, o.cluster.name, p.name)});
   }
 }
@@ -358,7 +359,7 @@ Status observe(kube::Api& api, member::Client& members, const ObjectKey& key, Ob
   ASSIGN_OR_RETURN(const std::vector<Json> pods, list_and_get(api, kube::gvr::kPods, key, names));
   for (const Json& p : pods) o.pods.push_back(pod_to_plan(p, o.now_ms));
   complete_journal(pods, view);
-  if (view->parsed.spec.image.empty()) o.cluster.spec.image = plan::implied_image(o, view->defaults.image);
+  if (view->parsed.spec.target.image.empty()) o.cluster.spec.image = plan::implied_image(o, view->defaults.image);
   RETURN_IF_ERROR(observe_persistent_volumes(api, volumes, view));
   RETURN_IF_ERROR(observe_earlier_data(api, key, view));
   RETURN_IF_ERROR(observe_nodes(api, view));

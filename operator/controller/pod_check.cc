@@ -62,8 +62,8 @@ std::string dropped_field(const Json& wanted, const Json& live, const std::strin
 }
 
 Status dry_run(kube::Api& api, const Json& old_pod, View* view) {
-  crd::Journal journal = view->parsed.status.journal;
-  for (crd::JournalMember& m : journal.members) m.updating = true;
+  plan::Journal journal = view->parsed.status.journal;
+  for (plan::JournalMember& m : journal.members) m.updating = true;
   PodSettings settings;
   settings.pull_secrets = view->defaults.image_pull_secrets;
   const Json pod = pod_object(view->cluster, view->members.at(kube::name_of(old_pod)), journal, settings);
@@ -97,8 +97,8 @@ Status check_pods(kube::Api& api, const std::vector<Json>& pods, View* view) {
     if (plan::is_outdated(o, *m)) {
       outdated = &pods[i];
     } else if (!m->left_behind) {
-      o.pods[i].unknown_field =
-          dropped_field(view->parsed.status.journal.target.scheduling, at(pods[i], {"spec"}), "spec.scheduling");
+      o.pods[i].unknown_field = dropped_field(crd::json_of(view->parsed.status.journal.target.scheduling),
+                                              at(pods[i], {"spec"}), "spec.scheduling");
     }
   }
   return outdated == nullptr || o.cluster.terminating || o.cluster.paused ? Status() : dry_run(api, *outdated, view);

@@ -249,7 +249,8 @@ Status Reconciler::report_unobserved(const View& view, const Status& error) {
                           view.parsed.meta.generation, ""});
   }
   crd::ClusterStatus status = view.parsed.status;
-  status.conditions = crd::merge_conditions(status.conditions, std::move(conditions), crd::rfc3339(options_.now_ms()));
+  status.conditions =
+      crd::merge_conditions(status.conditions, std::move(conditions), kube::format_time(options_.now_ms()));
   const Json after = crd::to_json(status);
   if (kube::at(view.cluster, {"status"}) == after) return {};
   return write_status(api_, gvr::kClusters, view.cluster, after).status();
@@ -380,7 +381,7 @@ void Reconciler::tell_transitions(const Json& cluster, const crd::ClusterStatus&
     const bool changed = then == nullptr || then->status != now->status || then->reason != now->reason;
     if (!changed || now->reason == "NotRequested") continue;
     // While a cluster forms, nothing answers yet: no news.
-    const bool expected = after.cluster_id.empty() && std::string_view(w.type) == "Available";
+    const bool expected = !after.journal.cluster_id && std::string_view(w.type) == "Available";
     if (now->status == w.bad && !expected) {
       events_.emit(cluster, kube::EventType::kWarning, now->reason, now->message, options_.now_ms());
     } else if (std::string_view(w.type) == "Ready" && now->status == "True") {

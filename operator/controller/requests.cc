@@ -5,6 +5,7 @@
 #include "operator/controller/execute.h"
 #include "operator/controller/objects.h"
 #include "operator/controller/results.h"
+#include "operator/crd/tasks.h"
 #include "operator/crd/types.h"
 #include "operator/plan/plan.h"
 
@@ -14,27 +15,9 @@ namespace {
 using kube::Json;
 
 plan::Request request_to_plan(const Json& operation) {
-  plan::Request q;
-  q.name = kube::name_of(operation);
-  q.uid = kube::uid_of(operation);
-  q.resource_version = kube::resource_version_of(operation);
+  auto q = crd::read_task<plan::Request>(operation);
   q.terminating = kube::is_terminating(operation);
-  struct Task {
-    plan::RequestKind kind;
-    const char *name, *member;
-  };
-  for (const Task& task : {Task{plan::RequestKind::kMoveLeader, "moveLeader", "to"},
-                           {plan::RequestKind::kReplaceMember, "replaceMember", "name"},
-                           {plan::RequestKind::kRecoverQuorum, "recoverQuorum", "from"}}) {
-    const std::string member = kube::string_at(operation, {"spec", task.name, task.member});
-    if (member.empty()) continue;
-    q.kind = task.kind;
-    q.member = member;
-  }
-  if (!kube::at(operation, {"spec", "rotateCertificates"}).is_null()) q.kind = plan::RequestKind::kRotateCertificates;
-  q.created_ms = time_at(operation, {"metadata", "creationTimestamp"});
   q.finished_ms = finish_time_of(operation);
-  q.kept_ms = kube::int_at(operation, {"spec", "ttlSecondsAfterFinished"}) * 1000;
   return q;
 }
 

@@ -5,6 +5,7 @@
 #include "operator/controller/objects.h"
 #include "operator/controller/requests.h"
 #include "operator/controller/results.h"
+#include "operator/crd/tasks.h"
 #include "operator/plan/plan.h"
 
 namespace fairlead::ops {
@@ -69,19 +70,11 @@ Status observe_restore(kube::Api& api, const Json& object, View* view) {
   // That of an earlier cluster of this name is left to the garbage collector.
   if (kube::is_terminating(object) || (of_cluster && owner != view->parsed.meta.uid)) return {};
   const Json& spec = at(object, {"spec"});
-  plan::RestoreRequest& q = view->observed.restores.emplace_back();
-  q.name = kube::name_of(object);
-  q.uid = kube::uid_of(object);
-  q.resource_version = kube::resource_version_of(object);
+  plan::RestoreRequest& q = view->observed.restores.emplace_back(crd::read_task<plan::RestoreRequest>(object));
   q.finished_ms = finish_time_of(object);
   q.verdict = verdict_of(object);
   q.automatic = of_cluster;
   if (q.finished_ms != 0) return {};
-  q.dry_run = kube::bool_at(spec, {"dryRun"});
-  q.safety_backup = kube::bool_at(spec, {"safetyBackup"});
-  q.allow_other_cluster = kube::bool_at(spec, {"allowOtherCluster"});
-  q.id = string_at(spec, {"id"});
-  q.bump = kube::int_at(spec, {"bumpRevision"});
   View::Restore& seen = view->restores[q.name];
   seen.object = object;
   ASSIGN_OR_RETURN(q.source, find_source(api, *view, at(spec, {"source"}), &q, &seen.source));
@@ -123,7 +116,7 @@ Status report_restores(kube::Api& api, kube::EventRecorder& events, const View& 
   for (const plan::RestoreReport& report : reports) {
     const Json& object = view.restores.at(report.name).object;
     Json status = {{"conditions", make_conditions(object, report.verdict, view.observed.now_ms)}};
-    if (report.snapshot) status["snapshot"] = to_json(*report.snapshot);
+    if (report.snapshot) status["snapshot"] = crd::to_json(*report.snapshot);
     RETURN_IF_ERROR(report_status(api, gvr::kRestores, object, status));
     emit_end(events, object, report.verdict, view.observed.now_ms);
   }

@@ -144,10 +144,6 @@ int64_t time_at(const Json& object, std::initializer_list<std::string_view> path
   return ms.is_ok() ? *ms : 0;
 }
 
-void put_time(Json& object, const char* key, int64_t ms) {
-  if (ms != 0) object[key] = kube::format_time(ms);
-}
-
 void sort_oldest_first(std::vector<Json>& objects) {
   std::stable_sort(objects.begin(), objects.end(), [](const Json& a, const Json& b) {
     return string_at(a, {"metadata", "creationTimestamp"}) < string_at(b, {"metadata", "creationTimestamp"});
@@ -201,38 +197,6 @@ Json make_conditions(const Json& object, const Verdict& verdict, int64_t now_ms)
   if (verdict.progress != Progress::kDone)
     conditions.push_back(one(verdict.progress == Progress::kFailed ? "Stalled" : "Reconciling", verdict.progress));
   return conditions;
-}
-
-std::optional<plan::Snapshot> snapshot_at(const Json& parent) {
-  const Json& s = at(parent, {"snapshot"});
-  if (!s.is_object()) return std::nullopt;
-  return plan::Snapshot{.location = string_at(s, {"location"}),
-                        .time_ms = time_at(s, {"time"}),
-                        .cluster_uid = string_at(s, {"clusterUID"}),
-                        .revision = int_at(s, {"revision"}),
-                        .size_bytes = int_at(s, {"size"}),
-                        .stored_bytes = int_at(s, {"storedSize"}),
-                        .sha256 = string_at(s, {"sha256"}),
-                        .restored = s.contains("keys"),
-                        .keys = int_at(s, {"keys"}),
-                        .hash = int_at(s, {"hash"}),
-                        .skipped = int_at(s, {"skipped"})};
-}
-
-Json to_json(const plan::Snapshot& s) {
-  Json out = {{"revision", s.revision}};
-  put_time(out, "time", s.time_ms);
-  if (!s.location.empty()) out["location"] = s.location;
-  if (!s.cluster_uid.empty()) out["clusterUID"] = s.cluster_uid;
-  if (!s.sha256.empty()) out["sha256"] = s.sha256;
-  if (s.size_bytes != 0) out["size"] = s.size_bytes;
-  if (s.stored_bytes != 0) out["storedSize"] = s.stored_bytes;
-  if (s.skipped != 0) out["skipped"] = s.skipped;
-  if (s.restored) {
-    out["keys"] = s.keys;
-    out["hash"] = s.hash;
-  }
-  return out;
 }
 
 Result<std::vector<plan::Job>> observe_jobs(kube::Api& api, const kube::ObjectKey& cluster, int64_t now_ms) {

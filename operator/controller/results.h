@@ -10,7 +10,6 @@
 namespace fairlead::ops {
 
 int64_t time_at(const kube::Json& object, std::initializer_list<std::string_view> path);  // Unix ms; 0: none
-void put_time(kube::Json& object, const char* key, int64_t ms);                           // not if it is 0
 void sort_oldest_first(std::vector<kube::Json>& objects);
 
 const kube::Json& condition_of(const kube::Json& object, std::string_view type);  // null: it has none
@@ -23,9 +22,6 @@ kube::Json make_condition(const kube::Json& object, const char* type, const plan
 plan::Verdict verdict_of(const kube::Json& object);
 int64_t finish_time_of(const kube::Json& object);  // 0: not finished
 kube::Json make_conditions(const kube::Json& object, const plan::Verdict& verdict, int64_t now_ms);
-
-std::optional<plan::Snapshot> snapshot_at(const kube::Json& parent);  // its field "snapshot"
-kube::Json to_json(const plan::Snapshot& snapshot);
 
 // The Jobs that work for a cluster, each with what its last pod reported.
 Result<std::vector<plan::Job>> observe_jobs(kube::Api& api, const kube::ObjectKey& cluster, int64_t now_ms);

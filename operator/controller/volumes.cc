@@ -7,6 +7,7 @@
 #include "operator/controller/objects.h"
 #include "operator/controller/requests.h"
 #include "operator/controller/results.h"
+#include "operator/crd/tasks.h"
 #include "operator/plan/view.h"
 
 namespace fairlead::ops {
@@ -108,7 +109,7 @@ Status observe_earlier_data(kube::Api& api, const kube::ObjectKey& cluster, View
   int64_t newest_ms = -1;
   bool has_keys = false;
   for (const Json& backup : backups) {
-    const std::optional<plan::Snapshot> snapshot = snapshot_at(at(backup, {"status"}));
+    const std::optional<plan::Snapshot> snapshot = crd::read_task<plan::Backup>(backup).status.snapshot;
     if (!snapshot || verdict_of(backup).progress != plan::Progress::kDone || snapshot->time_ms < newest_ms ||
         string_at(backup, {"status", "clusterUID"}) == own || kube::bool_at(backup, {"status", "expired"}) ||
         at(backup, {"metadata", "labels"}).contains(kLabelRestore))

@@ -2,405 +2,330 @@
 
 #include <algorithm>
 
-#include "operator/crd/bootstrap.h"
-#include "operator/crd/reader.h"
-#include "operator/crd/tls.h"
+#include "operator/crd/tasks.h"
+#include "operator/plan/discovery_url.h"
 
 namespace fairlead::crd {
 namespace {
 
-void read_meta(const Reader& object, Meta* out) {
-  const Reader m = object.object("metadata");
-  m.read("name", &out->name);
-  m.read("namespace", &out->name_space);
-  m.read("uid", &out->uid);
-  m.read("resourceVersion", &out->resource_version);
-  m.read("creationTimestamp", &out->creation_timestamp);
-  m.read_int("generation", &out->generation);
-  out->terminating = !m.field("deletionTimestamp").is_null();
-  m.strings("finalizers", &out->finalizers);
-  if (const json& labels = m.field("labels"); labels.is_object()) {
-    for (const auto& [key, value] : labels.items()) {
-      if (value.is_string()) out->labels[key] = value.get<std::string>();
-    }
+// Each list of names is in the order of its enum.
+constexpr std::array kBootstrapModes = {"Static", "Discovery", "DNSSRV", "JoinExisting", "Restore"};
+constexpr std::array kOperationKinds = {"AddMember", "RemoveMember", "RecoverQuorum", "Restore"};
+constexpr std::array kTlsModes = {"Off", "Auto", "Secret", "CertManager"};
+
+// plan::Bootstrap stores a v2 discovery URL as both the token and the only endpoint.
+void map_discovery(Fields& f, plan::Bootstrap& b) {
+  const bool active = b.mode == plan::BootstrapMode::kDiscovery;
+  std::string url = plan::is_discovery_url(b.token) ? b.token : "";
+  bool embedded = !f.reading() && b.endpoints.empty();
+  f.field("discovery.url", url);
+  if (!f.reading() && !url.empty()) return;
+  f.field("discovery.endpoints", b.endpoints);
+  f.field("discovery.token", b.token);
+  f.field("discovery.embedded", embedded);
+  constexpr const char* kOneOf = "exactly one of url, endpoints and embedded: true is required";
+  if (plan::is_discovery_url(b.token)) f.reject("discovery.token", "must not be a URL; use the field url");
+  if (!url.empty()) {
+    if (!b.endpoints.empty() || !b.token.empty()) f.reject("discovery", kOneOf);
+    if (!plan::is_discovery_url(url)) f.reject("discovery.url", "expected http://HOST/TOKEN or https://HOST/TOKEN");
+    b.endpoints = {url};
+    b.token = url;
   }
-  m.each("ownerReferences", [&](const Reader& owner) {
-    bool controller = false;
-    owner.read("controller", &controller);
-    if (controller) owner.read("uid", &out->owner_uid);
-  });
-  if (out->name.empty()) m.note("metadata.name: want a string, got nothing");
+  if (active && b.endpoints.empty() != embedded) f.reject("discovery", kOneOf);
 }
 
-void read_conditions(const Reader& status, std::vector<Condition>* out) {
-  status.each("conditions", [&](const Reader& c) {
-    Condition condition;
-    c.read("type", &condition.type);
-    c.read("status", &condition.status);
-    c.read("reason", &condition.reason);
-    c.read("message", &condition.message);
-    c.read_int("observedGeneration", &condition.observed_generation);
-    c.read("lastTransitionTime", &condition.last_transition_time);
-    out->push_back(std::move(condition));
-  });
+// Maps the fields that are the same in spec and in status.intent.target.
+void map_shared_target(Fields& f, plan::Target& t) {
+  f.field("replicas", t.replicas, Emit::kAlways);
+  f.opaque("resources", t.resources);
+  f.opaque("pods", t.pods);
+  f.opaque("scheduling", t.scheduling);
+  if (!f.reading() && t.auto_compaction.empty()) return;
+  constexpr std::array kModes = {"Periodic", "Revision"};
+  size_t mode = t.auto_compaction.starts_with(kModes[1]) ? 1 : 0;
+  std::string retention = t.auto_compaction.substr(t.auto_compaction.find(' ') + 1);
+  f.choice("autoCompaction.mode", mode, kModes);
+  f.field("autoCompaction.retention", retention);
+  if (!retention.empty()) t.auto_compaction = kModes[mode] + (" " + retention);
 }
 
-void read_auto_compaction(const Reader& in, AutoCompaction* out) {
-  in.read("mode", &out->mode);
-  in.read("retention", &out->retention);
-}
-
-void read_cluster_spec(const Reader& spec, ClusterSpec* out) {
-  spec.read_int("replicas", &out->replicas);
-  if (out->replicas < 0 || out->replicas > kReplicasMax) {
-    spec.note("spec.replicas: want 0 to " + std::to_string(kReplicasMax) + ", got " + std::to_string(out->replicas));
-  }
-  spec.read("image", &out->image);
-  read_bootstrap(spec.object("bootstrap"), &out->bootstrap);
-  spec.object("bootstrap").read("restoreIfExists", &out->restore_if_exists);
-  const Reader storage = spec.object("storage");
-  storage.read_quantity("size", &out->storage.size);
-  storage.read("storageClassName", &out->storage.storage_class_name);
-  storage.read("reclaim", &out->storage.reclaim);
-  storage.read("fixPermissions", &out->storage.fix_permissions);
-  if (out->storage.reclaim != "Delete" && out->storage.reclaim != "Retain") {
-    spec.note("spec.storage.reclaim: want Delete or Retain, got \"" + out->storage.reclaim + "\"");
-  }
-  spec.read_raw_object("resources", &out->resources);
-  read_auto_compaction(spec.object("autoCompaction"), &out->auto_compaction);
-  spec.read_raw_object("pods", &out->pods);
-  spec.read_raw_object("jobs", &out->jobs);
-  spec.read_raw_object("scheduling", &out->scheduling);
-  const Reader service = spec.object("clientService");
-  service.read("type", &out->client_service.type);
-  service.read("annotations", &out->client_service.annotations);
-  read_tls(spec.object("tls"), &out->tls);
-  spec.object("auth").read("rootSecretName", &out->root_secret);
-  spec.read("deletionProtection", &out->deletion_protection);
-  spec.read("paused", &out->paused);
-  out->has_store = !spec.object("backup").field("store").is_null();
-  spec.object("repair").read("totalLoss", &out->total_loss);
-}
-
-void check_hex(const Reader& at, const char* key, const std::string& id) {
-  if (!id.empty() && !parse_hex(id).is_ok()) at.note(at.child(key) + ": \"" + id + "\" is not a hex ID");
-}
-
-void read_journal_members(const Reader& journal, Journal* out) {
-  journal.each("members", [&](const Reader& m) {
-    JournalMember member;
-    m.read("name", &member.name);
-    m.read("memberUID", &member.member_uid);
-    m.read("volumeUID", &member.volume_uid);
-    m.read("memberID", &member.member_id);
-    check_hex(m, "memberID", member.member_id);
-    // The first release had no such field, and recorded an ID only when it had heard the member.
-    member.started = !member.member_id.empty();
-    m.read("started", &member.started);
-    m.read("joined", &member.joined);
-    m.read_raw_object("placedBy", &member.placed_by);
-    m.read("leftBehind", &member.left_behind);
-    m.read("outside", &member.outside);
-    m.read_raw_object("served", &member.served);
-    m.read("updating", &member.updating);
-    if (member.name.empty()) m.note(m.child("name") + ": want a string, got nothing");
-    out->members.push_back(std::move(member));
-  });
-  journal.each("formerMembers", [&](const Reader& m) {
-    FormerMember member;
-    m.read("name", &member.name);
-    m.read("memberID", &member.member_id);
-    check_hex(m, "memberID", member.member_id);
-    m.read("keepVolume", &member.keep_volume);
-    m.read("scratch", &member.scratch);
-    out->former.push_back(std::move(member));
-  });
-}
-
-void read_journal(const Reader& journal, Journal* out) {
-  journal.read("token", &out->token);
-  out->recorded = !out->token.empty();
-  read_journal_members(journal, out);
-  const Reader target = journal.object("target");
-  target.read_int("replicas", &out->target.replicas);
-  target.read("image", &out->target.image);
-  target.read_quantity("storageSize", &out->target.storage_size);
-  target.read("storageClassName", &out->target.storage_class_name);
-  target.read_raw_object("resources", &out->target.resources);
-  target.read("fixPermissions", &out->target.fix_permissions);
-  target.read_quantity("quota", &out->target.quota);
-  read_auto_compaction(target.object("autoCompaction"), &out->target.auto_compaction);
-  read_bootstrap(target.object("bootstrap"), &out->target.bootstrap);
-  target.read_raw_object("pods", &out->target.pods);
-  target.read_raw_object("scheduling", &out->target.scheduling);
-  target.read("grown", &out->target.grown);
-  const Reader protocols = target.object("protocols");
-  protocols.read("peers", &out->target.peers);
-  protocols.read("clients", &out->target.clients);
-  journal.read_int("operations", &out->operations);
-  journal.read("secrets", &out->secrets);
-  journal.read("resizes", &out->resizes);
-  journal.read("credential", &out->credential);
-  journal.read_int("revision", &out->revision);
-  journal.read_raw_object("restore", &out->restore);
-  journal.read_raw_object("lastRestore", &out->last_restore);
-  journal.read_raw_object("move", &out->move);
-  journal.read("foundingUID", &out->founding_uid);
-  journal.read("previousImage", &out->previous_image);
-  journal.strings("restoreIDs", &out->restore_ids);
-  const Reader operation = journal.object("operation");
-  operation.read("kind", &out->operation.kind);
-  operation.read("member", &out->operation.member);
-  operation.read("reason", &out->operation.reason);
-  operation.read("deadline", &out->operation.deadline);
-  operation.read("survivor", &out->operation.survivor);
-  operation.read("replaces", &out->operation.replaces);
-  const std::string& kind = out->operation.kind;
-  if (!kind.empty() && kind != "AddMember" && kind != "RemoveMember" && kind != "RecoverQuorum" && kind != "Restore") {
-    operation.note(operation.child("kind") + ": \"" + kind + "\" is of a newer operator: update this one");
-  }
-}
-
-void read_cluster_status(const Reader& status, ClusterStatus* out) {
-  status.read_int("observedGeneration", &out->observed_generation);
-  status.read("clusterID", &out->cluster_id);
-  check_hex(status, "clusterID", out->cluster_id);
-  read_journal(status.object("intent"), &out->journal);
-  status.read_int("replicas", &out->replicas);
-  status.read_int("readyReplicas", &out->ready_replicas);
-  status.read_int("voters", &out->voters);
-  status.read("selector", &out->selector);
-  status.read("leader", &out->leader);
-  status.read("quorum", &out->quorum);
-  status.read("version", &out->version);
-  status.read("fairleadVersion", &out->fairlead_version);
-  status.read("dbSize", &out->db_size);
-  status.each("members", [&](const Reader& m) {
-    MemberSummary member;
-    m.read("name", &member.name);
-    m.read("id", &member.id);
-    m.read("ready", &member.ready);
-    m.read("role", &member.role);
-    m.read("version", &member.version);
-    m.read("fairleadVersion", &member.fairlead_version);
-    m.read("volumeUID", &member.volume_uid);
-    m.read("reason", &member.reason);
-    out->members.push_back(std::move(member));
-  });
-  status.read("operatorLease", &out->operator_lease);
-  const Reader plan = status.object("plan");
-  plan.read("next", &out->plan_next);
-  plan.read("why", &out->plan_why);
-  status.read_raw_object("lastRestore", &out->last_restore);
-  read_conditions(status, &out->conditions);
-}
-
-json conditions_json(const std::vector<Condition>& conditions) {
-  json list = json::array();
-  for (const Condition& condition : conditions) list.push_back(to_json(condition));
-  return list;
-}
-
-json to_json(const AutoCompaction& compaction) {
-  return {{"mode", compaction.mode}, {"retention", compaction.retention}};
-}
-
-json journal_json(const Journal& journal) {
-  json members = json::array();
-  for (const JournalMember& m : journal.members) {
-    json member = {{"name", m.name}, {"started", m.started}};
-    put(member, "memberUID", m.member_uid);
-    put(member, "volumeUID", m.volume_uid);
-    put(member, "memberID", m.member_id);
-    if (m.joined) member["joined"] = true;
-    if (!m.placed_by.is_null()) member["placedBy"] = m.placed_by;
-    if (m.left_behind) member["leftBehind"] = true;
-    if (m.outside) member["outside"] = true;
-    if (!m.served.is_null()) member["served"] = m.served;
-    if (m.updating) member["updating"] = true;
-    members.push_back(std::move(member));
-  }
-  json target = {{"replicas", journal.target.replicas},
-                 {"image", journal.target.image},
-                 {"fixPermissions", journal.target.fix_permissions}};
-  put(target, "storageSize", journal.target.storage_size);
-  put(target, "storageClassName", journal.target.storage_class_name);
-  put(target, "quota", journal.target.quota);
-  if (!journal.target.resources.empty()) target["resources"] = journal.target.resources;
-  if (!journal.target.auto_compaction.retention.empty()) {
-    target["autoCompaction"] = to_json(journal.target.auto_compaction);
-  }
-  if (!journal.target.pods.empty()) target["pods"] = journal.target.pods;
-  if (!journal.target.scheduling.empty()) target["scheduling"] = journal.target.scheduling;
-  if (journal.target.grown) target["grown"] = true;
-  if (journal.target.peers != "HTTP" || journal.target.clients != "HTTP") {
-    target["protocols"] = {{"peers", journal.target.peers}, {"clients", journal.target.clients}};
-  }
-  if (journal.target.bootstrap != Bootstrap()) target["bootstrap"] = to_json(journal.target.bootstrap);
-  json object = {{"token", journal.token}, {"members", std::move(members)}, {"target", std::move(target)}};
-  if (!journal.former.empty()) {
-    json former = json::array();
-    for (const FormerMember& m : journal.former) {
-      json member = {{"name", m.name}};
-      put(member, "memberID", m.member_id);
-      if (m.keep_volume) member["keepVolume"] = true;
-      if (m.scratch) member["scratch"] = true;
-      former.push_back(std::move(member));
-    }
-    object["formerMembers"] = std::move(former);
-  }
-  if (journal.operations != 0) object["operations"] = journal.operations;
-  if (journal.secrets) object["secrets"] = true;
-  if (journal.resizes) object["resizes"] = true;
-  put(object, "credential", journal.credential);
-  if (journal.revision != 0) object["revision"] = journal.revision;
-  if (!journal.restore.is_null()) object["restore"] = journal.restore;
-  if (!journal.last_restore.is_null()) object["lastRestore"] = journal.last_restore;
-  if (!journal.move.is_null()) object["move"] = journal.move;
-  put(object, "foundingUID", journal.founding_uid);
-  put(object, "previousImage", journal.previous_image);
-  if (!journal.restore_ids.empty()) object["restoreIDs"] = journal.restore_ids;
-  if (const Operation& op = journal.operation; !op.kind.empty()) {
-    object["operation"] = {{"kind", op.kind}, {"member", op.member}, {"reason", op.reason}};
-    put(object["operation"], "deadline", op.deadline);
-    put(object["operation"], "survivor", op.survivor);
-    put(object["operation"], "replaces", op.replaces);
-  }
-  return object;
+template <typename T>
+Result<T> parse(const json& object) {
+  T value;
+  RETURN_IF_ERROR(read_fields(object, value));
+  return value;
 }
 
 }  // namespace
 
+// The overloads of map_fields() are static because argument-dependent lookup does not search an unnamed namespace.
+
+// ---- spec ----
+
+static void map_fields(Fields& f, plan::Bootstrap& b) {
+  using enum plan::BootstrapMode;
+  f.choice("mode", b.mode, kBootstrapModes);
+  if (f.input("mode") == "Restore") b.mode = kStatic;  // See ClusterSpec::begins_with_restore.
+  const auto in_mode = [&](plan::BootstrapMode mode) { return f.reading() || b.mode == mode; };
+  json block = json::object();
+  if (in_mode(kStatic)) f.field("static", block, Emit::kAlways);
+  if (in_mode(kDiscovery)) map_discovery(f, b);
+  if (in_mode(kJoinExisting)) f.field("joinExisting.endpoints", b.endpoints, Emit::kAlways);
+  if (b.mode == kJoinExisting && b.endpoints.empty())
+    f.reject("joinExisting.endpoints", "the client URLs of the running members are required");
+  if (in_mode(kDnsSrv)) {
+    if (!f.reading()) f.field("dnsSRV", block, Emit::kAlways);
+    f.field("dnsSRV.domain", b.domain);
+    f.field("dnsSRV.serviceName", b.service_name);
+  }
+  f.field("clusterDomain", b.cluster_domain);
+}
+
+static void map_fields(Fields& f, Issuer& issuer) {
+  f.field("name", issuer.name);
+  f.field("kind", issuer.kind);
+  f.field("group", issuer.group);
+}
+
+static void map_fields(Fields& f, Tls& tls) {
+  f.choice("mode", tls.mode, kTlsModes);
+  f.field("secretName", tls.secret_name);
+  f.field("issuerRef", tls.issuer);
+  f.field("names", tls.names);
+  f.field("allowHTTP", tls.allow_http);
+  f.duration("lifetime", tls.lifetime_ms);
+  f.duration("overlap", tls.overlap_ms);
+  if (tls.mode == TlsMode::kSecret && tls.secret_name.empty()) f.reject("secretName", "required in mode Secret");
+  if (tls.mode == TlsMode::kCertManager && tls.issuer.name.empty())
+    f.reject("issuerRef", "required in mode CertManager");
+}
+
+void map_fields(Fields& f, ClusterSpec& s) {
+  plan::Target& t = s.target;
+  map_shared_target(f, t);
+  if (t.replicas < 0 || t.replicas > kReplicasMax)
+    f.reject("replicas", "expected 0 to " + std::to_string(kReplicasMax) + ", got " + std::to_string(t.replicas));
+  f.field("image", t.image);
+  f.field("bootstrap", t.bootstrap, Emit::kAlways);
+  f.field("bootstrap.restoreIfExists", s.restore_if_exists);
+  s.begins_with_restore = f.input("bootstrap.mode") == "Restore";
+  f.quantity("storage.size", t.storage_size_bytes);
+  f.field("storage.storageClassName", t.storage_class);
+  f.choice("storage.reclaim", s.reclaim, std::array{"Delete", "Retain"});
+  f.field("storage.fixPermissions", t.fix_permissions, Emit::kAlways);
+  f.field("jobs", s.jobs);
+  f.field("clientService.type", s.client_service.type);
+  f.field("clientService.annotations", s.client_service.annotations);
+  f.field("tls", s.tls);
+  f.field("auth.rootSecretName", s.root_secret);
+  f.field("deletionProtection", s.deletion_protection, Emit::kAlways);
+  f.field("paused", s.paused);
+  f.opaque("backup.store", s.store);
+  f.choice("repair.totalLoss", s.restores_total_loss, std::array{"Wait", "RestoreLatestVerified"}, Emit::kIfSet);
+}
+
+// ---- status.intent ----
+
+static void map_fields(Fields& f, plan::Target& t) {
+  map_shared_target(f, t);
+  f.field("image", t.image, Emit::kAlways);
+  f.field("bootstrap", t.bootstrap);
+  f.quantity("storageSize", t.storage_size_bytes, Emit::kAlways);
+  f.field("storageClassName", t.storage_class);
+  f.field("fixPermissions", t.fix_permissions, Emit::kAlways);
+  f.quantity("quota", t.quota_bytes);
+  f.field("grown", t.grown);
+  if (!f.reading() && t.peers == plan::Transport::kPlain && t.clients == plan::Transport::kPlain) return;
+  f.choice("protocols.peers", t.peers, kProtocols);
+  f.choice("protocols.clients", t.clients, kProtocols);
+}
+
+static void map_fields(Fields& f, plan::PodSpec& s) {
+  f.field("image", s.image, Emit::kAlways);
+  f.opaque("resources", s.resources, Emit::kAlways);
+  f.field("autoCompaction", s.auto_compaction, Emit::kAlways);
+  f.opaque("pods", s.pods, Emit::kAlways);
+  f.field("fixPermissions", s.fix_permissions, Emit::kAlways);
+}
+
+static void map_fields(Fields& f, plan::JournalMember& m) {
+  f.field("name", m.name);
+  if (m.name.empty()) f.reject("name", "required");
+  f.field("memberUID", m.member_uid);
+  f.field("volumeUID", m.volume_uid);
+  f.hex_id("memberID", m.id.value);
+  // The first release had no field "started", and recorded an ID only after the member had responded.
+  if (f.reading()) m.started = static_cast<bool>(m.id);
+  f.field("started", m.started, Emit::kAlways);
+  f.field("joined", m.joined);
+  if (!f.input("placedBy").is_null()) m.placed_by.emplace();
+  if (m.placed_by) f.opaque("placedBy", *m.placed_by, Emit::kAlways);
+  f.field("leftBehind", m.left_behind);
+  f.field("outside", m.outside);
+  f.field("served", m.served);
+  f.field("updating", m.updating);
+}
+
+static void map_fields(Fields& f, plan::FormerMember& m) {
+  f.field("name", m.name);
+  f.hex_id("memberID", m.id.value);
+  f.field("keepVolume", m.keep_volume);
+  f.field("scratch", m.scratch);
+}
+
+static void map_fields(Fields& f, plan::Operation& op) {
+  f.choice("kind", op.kind, kOperationKinds);
+  f.field("member", op.member, Emit::kAlways);
+  f.field("reason", op.reason, Emit::kAlways);
+  f.time("deadline", op.deadline_ms);
+  f.field("survivor", op.survivor);
+  f.field("replaces", op.replaces);
+}
+
+static void map_fields(Fields& f, plan::Restore& r) {
+  f.field("name", r.name, Emit::kAlways);
+  f.field("uid", r.uid, Emit::kAlways);
+  f.field("member", r.member.name, Emit::kAlways);
+  f.field("memberUID", r.member.member_uid);
+  f.field("volumeUID", r.member.volume_uid);
+  f.field("snapshot", r.snapshot);
+}
+
+static void map_fields(Fields& f, plan::LastRestore& r) {
+  f.field("name", r.name, Emit::kAlways);
+  f.field("uid", r.uid, Emit::kAlways);
+  f.time("time", r.time_ms);
+  f.field("snapshot", r.snapshot, Emit::kAlways);
+}
+
+static void map_fields(Fields& f, plan::Move& move) {
+  f.field("member", move.member, Emit::kAlways);
+  f.time("time", move.time_ms);
+  f.field("nodes", move.nodes, Emit::kAlways);
+}
+
+static void map_fields(Fields& f, plan::Journal& j) {
+  f.field("token", j.token, Emit::kAlways);
+  j.recorded = !j.token.empty();
+  f.field("members", j.members, Emit::kAlways);
+  f.field("formerMembers", j.former);
+  f.field("target", j.target, Emit::kAlways);
+  f.field("operations", j.operations);
+  f.field("operation", j.operation);
+  f.field("secrets", j.secrets);
+  f.field("resizes", j.resizes);
+  f.field("credential", j.credential);
+  f.field("revision", j.revision);
+  f.field("restore", j.restore);
+  f.field("lastRestore", j.last_restore);
+  f.field("move", j.move);
+  f.field("foundingUID", j.founding_uid);
+  f.field("previousImage", j.previous_image);
+  f.field("restoreIDs", j.restore_ids);
+}
+
+// ---- status ----
+
+void map_fields(Fields& f, Condition& c) {
+  f.field("type", c.type, Emit::kAlways);
+  f.field("status", c.status, Emit::kAlways);
+  f.field("reason", c.reason, Emit::kAlways);
+  f.field("message", c.message, Emit::kAlways);
+  f.field("observedGeneration", c.observed_generation, Emit::kAlways);
+  f.field("lastTransitionTime", c.last_transition_time, Emit::kAlways);
+}
+
+static void map_fields(Fields& f, MemberSummary& m) {
+  f.field("name", m.name, Emit::kAlways);
+  f.field("id", m.id);
+  f.field("ready", m.ready, Emit::kAlways);
+  f.field("role", m.role, Emit::kAlways);
+  f.field("version", m.version);
+  f.field("fairleadVersion", m.fairlead_version);
+  f.field("volumeUID", m.volume_uid);
+  f.field("reason", m.reason);
+}
+
+void map_fields(Fields& f, ClusterStatus& s) {
+  f.field("observedGeneration", s.observed_generation, Emit::kAlways);
+  f.hex_id("clusterID", s.journal.cluster_id.value);
+  if (f.reading() || s.journal.recorded) f.field("intent", s.journal, Emit::kAlways);
+  f.field("replicas", s.replicas, Emit::kAlways);
+  f.field("readyReplicas", s.ready_replicas, Emit::kAlways);
+  f.field("voters", s.voters, Emit::kAlways);
+  f.field("selector", s.selector);
+  f.field("leader", s.leader);
+  f.field("quorum", s.quorum);
+  f.field("version", s.version);
+  f.field("fairleadVersion", s.fairlead_version);
+  f.field("dbSize", s.db_size);
+  f.field("members", s.members, Emit::kAlways);
+  f.field("operatorLease", s.operator_lease);
+  f.field("plan.next", s.plan_next);
+  f.field("plan.why", s.plan_why, s.plan_next.empty() ? Emit::kIfSet : Emit::kAlways);
+  // This is a summary of intent.lastRestore, so the values read are discarded.
+  plan::LastRestore last = s.journal.last_restore.value_or(plan::LastRestore());
+  f.field("lastRestore.name", last.name);
+  f.field("lastRestore.location", last.snapshot.location);
+  f.time("lastRestore.snapshotTime", last.snapshot.time_ms);
+  f.time("lastRestore.time", last.time_ms);
+  f.field("conditions", s.conditions, Emit::kAlways);
+}
+
+void map_fields(Fields& f, MemberSpec& s) {
+  f.field("clusterRef.name", s.cluster_name, Emit::kAlways);
+  f.field("volumeName", s.volume_name, Emit::kAlways);
+}
+
+void map_fields(Fields& f, MemberStatus& s) {
+  f.field("observedGeneration", s.observed_generation, Emit::kAlways);
+  f.field("memberID", s.member_id);
+  f.field("role", s.role);
+  f.field("version", s.version);
+  f.field("fairleadVersion", s.fairlead_version);
+  f.field("dbSize", s.db_size);
+  f.field("podUID", s.pod_uid);
+  f.field("volumeUID", s.volume_uid);
+  f.field("conditions", s.conditions, Emit::kAlways);
+}
+
+// ---- complete objects ----
+
+static void map_fields(Fields& f, Meta& m) {
+  f.field("metadata.name", m.name);
+  f.field("metadata.namespace", m.name_space);
+  f.field("metadata.uid", m.uid);
+  f.field("metadata.resourceVersion", m.resource_version);
+  f.field("metadata.generation", m.generation);
+  f.field("metadata.finalizers", m.finalizers);
+  m.terminating = !f.input("metadata.deletionTimestamp").is_null();
+  for (const json& owner : f.input("metadata.ownerReferences")) {
+    Status ignored;
+    if (Fields o(owner, &ignored); o.input("controller") == true) o.field("uid", m.owner_uid);
+  }
+  if (m.name.empty()) f.reject("metadata.name", "required");
+}
+
+void map_fields(Fields& f, Cluster& c) {
+  map_fields(f, c.meta);
+  f.field("spec", c.spec);
+  f.field("status", c.status);
+  if (c.meta.name.size() > kNameLengthMax)
+    f.reject("metadata.name", "must have at most " + std::to_string(kNameLengthMax) + " characters");
+}
+
+void map_fields(Fields& f, Member& m) {
+  map_fields(f, m.meta);
+  f.field("spec", m.spec);
+  f.field("status", m.status);
+}
+
+Result<Meta> parse_meta(const json& object) { return parse<Meta>(object); }
+Result<Cluster> parse_cluster(const json& object) { return parse<Cluster>(object); }
+Result<Member> parse_member(const json& object) { return parse<Member>(object); }
+
 bool Meta::has_finalizer(std::string_view wanted) const {
   return std::find(finalizers.begin(), finalizers.end(), wanted) != finalizers.end();
-}
-
-Result<Meta> parse_meta(const json& object) {
-  Status error;
-  Meta meta;
-  read_meta(Reader(object, "", &error), &meta);
-  RETURN_IF_ERROR(error);
-  return meta;
-}
-
-Result<Cluster> parse_cluster(const json& object) {
-  Status error;
-  Cluster cluster;
-  const Reader root(object, "", &error);
-  read_meta(root, &cluster.meta);
-  read_cluster_spec(root.object("spec"), &cluster.spec);
-  read_cluster_status(root.object("status"), &cluster.status);
-  if (cluster.meta.name.size() > kNameLengthMax) {
-    root.note("metadata.name: at most " + std::to_string(kNameLengthMax) + " characters");
-  }
-  RETURN_IF_ERROR(error);
-  return cluster;
-}
-
-Result<Member> parse_member(const json& object) {
-  Status error;
-  Member member;
-  const Reader root(object, "", &error);
-  read_meta(root, &member.meta);
-  const Reader spec = root.object("spec");
-  spec.object("clusterRef").read("name", &member.spec.cluster_name);
-  spec.read("volumeName", &member.spec.volume_name);
-  const Reader status = root.object("status");
-  status.read_int("observedGeneration", &member.status.observed_generation);
-  status.read("memberID", &member.status.member_id);
-  status.read("role", &member.status.role);
-  status.read("version", &member.status.version);
-  status.read("fairleadVersion", &member.status.fairlead_version);
-  status.read("dbSize", &member.status.db_size);
-  status.read("podUID", &member.status.pod_uid);
-  status.read("volumeUID", &member.status.volume_uid);
-  read_conditions(status, &member.status.conditions);
-  RETURN_IF_ERROR(error);
-  return member;
-}
-
-json to_json(const ClusterSpec& spec) {
-  json storage = {
-      {"size", spec.storage.size}, {"reclaim", spec.storage.reclaim}, {"fixPermissions", spec.storage.fix_permissions}};
-  put(storage, "storageClassName", spec.storage.storage_class_name);
-  json object = {{"replicas", spec.replicas},
-                 {"deletionProtection", spec.deletion_protection},
-                 {"bootstrap", to_json(spec.bootstrap)},
-                 {"storage", std::move(storage)}};
-  put(object, "image", spec.image);
-  if (!spec.resources.empty()) object["resources"] = spec.resources;
-  if (!spec.pods.empty()) object["pods"] = spec.pods;
-  if (!spec.jobs.empty()) object["jobs"] = spec.jobs;
-  if (!spec.scheduling.empty()) object["scheduling"] = spec.scheduling;
-  if (spec.client_service != ClientService()) {
-    json& service = object["clientService"] = json::object();
-    put(service, "type", spec.client_service.type);
-    if (!spec.client_service.annotations.empty()) service["annotations"] = spec.client_service.annotations;
-  }
-  if (spec.tls != Tls()) object["tls"] = to_json(spec.tls);
-  if (!spec.root_secret.empty()) object["auth"] = {{"rootSecretName", spec.root_secret}};
-  if (spec.paused) object["paused"] = true;
-  if (!spec.auto_compaction.retention.empty()) object["autoCompaction"] = to_json(spec.auto_compaction);
-  return object;
-}
-
-json to_json(const ClusterStatus& status) {
-  json object = {{"observedGeneration", status.observed_generation},
-                 {"replicas", status.replicas},
-                 {"readyReplicas", status.ready_replicas},
-                 {"voters", status.voters},
-                 {"conditions", conditions_json(status.conditions)}};
-  put(object, "clusterID", status.cluster_id);
-  put(object, "operatorLease", status.operator_lease);
-  put(object, "selector", status.selector);
-  put(object, "leader", status.leader);
-  put(object, "quorum", status.quorum);
-  put(object, "version", status.version);
-  put(object, "fairleadVersion", status.fairlead_version);
-  put(object, "dbSize", status.db_size);
-  if (status.journal.recorded) object["intent"] = journal_json(status.journal);
-  if (!status.last_restore.is_null()) object["lastRestore"] = status.last_restore;
-  json members = json::array();
-  for (const MemberSummary& m : status.members) {
-    json member = {{"name", m.name}, {"ready", m.ready}, {"role", m.role}};
-    put(member, "id", m.id);
-    put(member, "version", m.version);
-    put(member, "fairleadVersion", m.fairlead_version);
-    put(member, "volumeUID", m.volume_uid);
-    put(member, "reason", m.reason);
-    members.push_back(std::move(member));
-  }
-  object["members"] = std::move(members);
-  if (!status.plan_next.empty() || !status.plan_why.empty()) {
-    object["plan"] = {{"next", status.plan_next}, {"why", status.plan_why}};
-  }
-  return object;
-}
-
-json to_json(const Condition& condition) {
-  return {{"type", condition.type},
-          {"status", condition.status},
-          {"reason", condition.reason},
-          {"message", condition.message},
-          {"observedGeneration", condition.observed_generation},
-          {"lastTransitionTime", condition.last_transition_time}};
-}
-
-json to_json(const MemberSpec& spec) {
-  return {{"clusterRef", {{"name", spec.cluster_name}}}, {"volumeName", spec.volume_name}};
-}
-
-json to_json(const MemberStatus& status) {
-  json object = {{"observedGeneration", status.observed_generation},
-                 {"conditions", conditions_json(status.conditions)}};
-  put(object, "memberID", status.member_id);
-  put(object, "role", status.role);
-  put(object, "version", status.version);
-  put(object, "fairleadVersion", status.fairlead_version);
-  put(object, "dbSize", status.db_size);
-  put(object, "podUID", status.pod_uid);
-  put(object, "volumeUID", status.volume_uid);
-  return object;
 }
 
 std::vector<Condition> merge_conditions(const std::vector<Condition>& previous, std::vector<Condition> next,

@@ -1,12 +1,12 @@
 // The two kinds of fairlead.io/v1alpha1 as C++ types: FairleadCluster (flc) and FairleadMember
 // (flm).
 //
-// parse_*: from the API server's JSON, with an error that names the field ("spec.replicas: want an
-// integer, got a string"). Unknown fields are ignored: a newer CRD may have them. Absent fields get
-// the defaults of the schema. to_json: the shape that the schema in manifests/crds accepts. IDs are
-// 16 hex digits, times RFC 3339, sizes quantities.
+// The schemas in manifests/crds are the definition; operator/sim/crd_fields_test.cc checks these types against them.
+// Parse errors name the field ("spec.replicas: expected integer, got string"). Unknown fields are ignored, because a newer
+// CRD may have them. Absent fields get the defaults of the schema. IDs are 16 hex digits, times RFC 3339, sizes quantities.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -16,15 +16,14 @@
 #include <nlohmann/json.hpp>
 
 #include "base/status.h"
+#include "operator/crd/fields.h"
+#include "operator/plan/observed.h"
 
 namespace fairlead::crd {
 
-inline constexpr std::string_view kGroup = "fairlead.io";
 inline constexpr std::string_view kApiVersion = "fairlead.io/v1alpha1";
 inline constexpr std::string_view kClusterKind = "FairleadCluster";
-inline constexpr std::string_view kClusterPlural = "fairleadclusters";
 inline constexpr std::string_view kMemberKind = "FairleadMember";
-inline constexpr std::string_view kMemberPlural = "fairleadmembers";
 inline constexpr std::string_view kOperationKind = "FairleadOperation";
 inline constexpr std::string_view kBackupKind = "FairleadBackup";
 inline constexpr std::string_view kScheduleKind = "FairleadBackupSchedule";
@@ -33,6 +32,7 @@ inline constexpr std::string_view kClusterFinalizer = "fairlead.io/cluster";
 inline constexpr std::string_view kMemberFinalizer = "fairlead.io/member";
 inline constexpr int kReplicasMax = 7;
 inline constexpr size_t kNameLengthMax = 52;  // <name>-<suffix> must fit a DNS label
+inline constexpr std::array kProtocols = {"HTTP", "Both", "HTTPS"};  // indexed by plan::Transport
 
 // The parts of metadata that the operator looks at, of any object.
 struct Meta {
@@ -40,44 +40,12 @@ struct Meta {
   std::string name;
   std::string uid;
   std::string resource_version;
-  std::string creation_timestamp;
   int64_t generation = 0;
   bool terminating = false;  // deletionTimestamp is set
   std::vector<std::string> finalizers;
-  std::map<std::string, std::string> labels;
   std::string owner_uid;  // of the owner with controller: true; empty: none
 
   bool has_finalizer(std::string_view name) const;
-};
-
-struct StorageSpec {
-  std::string size = "1Gi";
-  std::string storage_class_name;  // empty: the default class
-  std::string reclaim = "Delete";  // Delete | Retain
-  // An init container running as root hands the volume to the server\'s user.
-  bool fix_permissions = false;
-};
-
-struct AutoCompaction {
-  std::string mode = "Periodic";  // Periodic | Revision
-  std::string retention;          // "1h", or a number of revisions; empty: off
-
-  bool operator==(const AutoCompaction&) const = default;
-};
-
-// How the initial members find each other. What belongs to another mode is empty.
-struct Bootstrap {
-  std::string mode = "Static";  // Static | Discovery | DNSSRV | JoinExisting | Restore
-  // Discovery: a v3 registry and its token. `embedded`: the operator provides one. JoinExisting: the running members.
-  std::vector<std::string> endpoints;
-  std::string token;  // empty: the operator makes one
-  bool embedded = false;
-  // DNSSRV: --discovery-srv and --discovery-srv-name; empty: the records of the cluster's own Service
-  std::string domain;
-  std::string service_name;
-  std::string cluster_domain;  // in the journal: what the names in these records end with
-
-  bool operator==(const Bootstrap&) const = default;
 };
 
 struct Issuer {  // of cert-manager
@@ -88,8 +56,10 @@ struct Issuer {  // of cert-manager
   bool operator==(const Issuer&) const = default;
 };
 
+enum class TlsMode : uint8_t { kOff, kAuto, kSecret, kCertManager };
+
 struct Tls {
-  std::string mode = "Off";        // Off | Auto | Secret | CertManager
+  TlsMode mode = TlsMode::kOff;
   std::string secret_name;         // Secret: has tls.crt, tls.key and ca.crt
   Issuer issuer;                   // CertManager
   std::vector<std::string> names;  // DNS names and addresses of the certificate, beside those of the cluster's Services
@@ -108,22 +78,23 @@ struct ClientService {  // how clients outside of this Kubernetes come in
 };
 
 struct ClusterSpec {
-  int replicas = 3;
-  std::string image;  // empty: the operator's default
-  Bootstrap bootstrap;
-  StorageSpec storage;
-  nlohmann::json resources = nlohmann::json::object();  // corev1.ResourceRequirements
-  nlohmann::json scheduling = nlohmann::json::object();  // fields of a pod's spec: which nodes it may run on
-  AutoCompaction auto_compaction;
+  ClusterSpec() {
+    target.replicas = 3;
+    target.storage_size_bytes = int64_t{1} << 30;
+  }
+
+  plan::Target target;  // The controller adds the default image, the quota and the transports.
+  plan::Reclaim reclaim = plan::Reclaim::kDelete;
   ClientService client_service;
   Tls tls;
   std::string root_secret;  // with root's password; empty: no authentication
   bool deletion_protection = false;
   bool paused = false;
-  bool has_store = false;           // spec.backup.store
-  std::string total_loss = "Wait";  // Wait | RestoreLatestVerified
-  nlohmann::json pods = nlohmann::json::object(), jobs = nlohmann::json::object();  // settings of their pods
-  bool restore_if_exists = false;                                                   // spec.bootstrap.restoreIfExists
+  std::string store;                 // spec.backup.store as canonical text
+  bool begins_with_restore = false;  // Bootstrap mode Restore, which otherwise works like Static.
+  bool restore_if_exists = false;
+  bool restores_total_loss = false;
+  json jobs = json::object();  // pod settings for Jobs
 };
 
 struct Condition {
@@ -133,66 +104,6 @@ struct Condition {
   std::string message;
   int64_t observed_generation = 0;
   std::string last_transition_time;
-};
-
-// status.intent, the operator's journal: what was promised before it was done. See operator/plan/observed.h.
-struct JournalMember {
-  std::string name;
-  std::string member_uid;
-  std::string volume_uid;
-  std::string member_id;  // hex
-  bool started = false;
-  bool joined = false;
-  nlohmann::json placed_by;  // null: not recorded
-  bool left_behind = false;
-  bool outside = false;  // of a running cluster that is taken over
-  nlohmann::json served = {};  // null: none
-  bool updating = false;
-};
-struct FormerMember {
-  std::string name;
-  std::string member_id;  // hex
-  bool keep_volume = false;
-  bool scratch = false;
-};
-struct JournalTarget {
-  int replicas = 0;
-  std::string image;
-  std::string storage_size;
-  std::string storage_class_name;
-  nlohmann::json resources = nlohmann::json::object();
-  bool fix_permissions = false;
-  std::string quota;  // empty: the server's default
-  AutoCompaction auto_compaction;
-  Bootstrap bootstrap;
-  nlohmann::json scheduling = nlohmann::json::object();
-  bool grown = false;                            // the volumes got another size, and the quota with them
-  std::string peers = "HTTP", clients = "HTTP";  // HTTP | Both | HTTPS
-  nlohmann::json pods = nlohmann::json::object();
-};
-struct Operation {
-  std::string kind;  // AddMember | RemoveMember | RecoverQuorum | Restore; empty: none
-  std::string member;
-  std::string reason;
-  std::string deadline;  // RFC 3339, or empty
-  std::string survivor;  // RecoverQuorum: the member whose data it starts with
-  std::string replaces;  // AddMember: who leaves once the new member votes
-};
-struct Journal {
-  bool recorded = false;
-  std::string token;
-  std::vector<JournalMember> members;
-  std::vector<FormerMember> former;
-  JournalTarget target;
-  int64_t operations = 0;
-  Operation operation;
-  bool secrets = false;
-  bool resizes = false;
-  std::string credential;
-  int64_t revision = 0;
-  nlohmann::json restore, last_restore, move;  // null: none
-  std::string founding_uid, previous_image;
-  std::vector<std::string> restore_ids;
 };
 
 struct MemberSummary {  // status.members[]
@@ -208,8 +119,7 @@ struct MemberSummary {  // status.members[]
 
 struct ClusterStatus {
   int64_t observed_generation = 0;
-  std::string cluster_id;  // hex; empty until every first member reported the same
-  Journal journal;
+  plan::Journal journal;  // status.intent and status.clusterID
   int replicas = 0;
   int ready_replicas = 0;
   int voters = 0;
@@ -222,7 +132,6 @@ struct ClusterStatus {
   std::string plan_next;
   std::string plan_why;
   std::string operator_lease;
-  nlohmann::json last_restore;  // null: none
   std::vector<Condition> conditions;
 };
 
@@ -256,16 +165,18 @@ Result<Meta> parse_meta(const nlohmann::json& object);
 Result<Cluster> parse_cluster(const nlohmann::json& object);
 Result<Member> parse_member(const nlohmann::json& object);
 
-nlohmann::json to_json(const ClusterSpec& spec);
-nlohmann::json to_json(const ClusterStatus& status);
-nlohmann::json to_json(const Condition& condition);
-nlohmann::json to_json(const MemberSpec& spec);
-nlohmann::json to_json(const MemberStatus& status);
+// Field lists for to_json() and read_fields().
+void map_fields(Fields& f, Cluster& c);
+void map_fields(Fields& f, ClusterSpec& s);
+void map_fields(Fields& f, ClusterStatus& s);
+void map_fields(Fields& f, Condition& c);
+void map_fields(Fields& f, Member& m);
+void map_fields(Fields& f, MemberSpec& s);
+void map_fields(Fields& f, MemberStatus& s);
 
 // "1Gi", "500M", "1073741824", "1.5Gi" -> bytes, rounded up.
 Result<int64_t> parse_quantity(std::string_view text);
 std::string format_quantity(int64_t bytes);  // exact: "1Gi", "1500Ki", "1001"
-std::string human_size(int64_t bytes);       // for a column: "20 KiB", "1.5 GiB"
 
 std::string to_hex(uint64_t id);  // 16 digits
 Result<uint64_t> parse_hex(std::string_view text);
@@ -274,8 +185,5 @@ Result<uint64_t> parse_hex(std::string_view text);
 // change.
 std::vector<Condition> merge_conditions(const std::vector<Condition>& previous, std::vector<Condition> next,
                                         const std::string& now_rfc3339);
-
-std::string rfc3339(int64_t unix_ms);                  // "2026-11-21T16:00:00Z"
-Result<int64_t> parse_rfc3339(std::string_view text);  // Unix milliseconds; UTC only
 
 }  // namespace fairlead::crd

@@ -12,12 +12,12 @@ json minimal() { return {{"metadata", {{"name", "demo"}, {"namespace", "ns"}, {"
 TEST(Types, DefaultsOfAnEmptySpec) {
   auto cluster = parse_cluster(minimal());
   ASSERT_TRUE(cluster.is_ok()) << cluster.status().to_string();
-  EXPECT_EQ(cluster->spec.replicas, 3);
-  EXPECT_EQ(cluster->spec.image, "");
+  EXPECT_EQ(cluster->spec.target.replicas, 3);
+  EXPECT_EQ(cluster->spec.target.image, "");
   EXPECT_FALSE(cluster->spec.deletion_protection);
-  EXPECT_EQ(cluster->spec.storage.size, "1Gi");
-  EXPECT_EQ(cluster->spec.storage.reclaim, "Delete");
-  EXPECT_FALSE(cluster->spec.storage.fix_permissions);
+  EXPECT_EQ(cluster->spec.target.storage_size_bytes, 1 << 30);
+  EXPECT_EQ(cluster->spec.reclaim, plan::Reclaim::kDelete);
+  EXPECT_FALSE(cluster->spec.target.fix_permissions);
   EXPECT_FALSE(cluster->status.journal.recorded);
   EXPECT_EQ(cluster->meta.generation, 2);
   EXPECT_FALSE(cluster->meta.terminating);
@@ -25,22 +25,24 @@ TEST(Types, DefaultsOfAnEmptySpec) {
 
 TEST(Types, ErrorsNameTheField) {
   const std::pair<json, std::string> cases[] = {
-      {{{"replicas", "three"}}, "spec.replicas: want an integer, got a string"},
-      {{{"replicas", 8}}, "spec.replicas: want 0 to 7, got 8"},
+      {{{"replicas", "three"}}, "spec.replicas: expected integer, got string"},
+      {{{"replicas", 8}}, "spec.replicas: expected 0 to 7, got 8"},
       {{{"storage", {{"size", "much"}}}}, "spec.storage.size: \"much\" is not a quantity"},
-      {{{"storage", 7}}, "spec.storage: want an object, got a number"},
-      {{{"storage", {{"reclaim", "Burn"}}}}, "spec.storage.reclaim: want Delete or Retain, got \"Burn\""},
+      {{{"storage", 7}}, "spec.storage: expected object, got integer"},
+      {{{"storage", {{"reclaim", "Burn"}}}},
+       "spec.storage.reclaim: unsupported value \"Burn\" (supported: Delete, Retain)"},
       {{{"bootstrap", {{"mode", "Magic"}}}},
-       "spec.bootstrap.mode: want Static, Discovery, DNSSRV, JoinExisting or Restore, got \"Magic\""},
+       "spec.bootstrap.mode: unsupported value \"Magic\" (supported: Static, Discovery, DNSSRV, JoinExisting, "
+       "Restore)"},
       {{{"bootstrap", {{"mode", "Discovery"}}}},
-       "spec.bootstrap.discovery: want one of url, endpoints and embedded: true"},
+       "spec.bootstrap.discovery: exactly one of url, endpoints and embedded: true is required"},
       {{{"bootstrap", {{"mode", "Discovery"}, {"discovery", {{"url", "http://a/t"}, {"embedded", true}}}}}},
-       "spec.bootstrap.discovery: want one of url, endpoints and embedded: true"},
+       "spec.bootstrap.discovery: exactly one of url, endpoints and embedded: true is required"},
       {{{"bootstrap", {{"mode", "Discovery"}, {"discovery", {{"url", "http://a/t"}, {"token", "t"}}}}}},
-       "spec.bootstrap.discovery: want one of url, endpoints and embedded: true"},
+       "spec.bootstrap.discovery: exactly one of url, endpoints and embedded: true is required"},
       {{{"bootstrap", {{"mode", "Discovery"}, {"discovery", {{"url", "a/t"}}}}}},
-       "spec.bootstrap.discovery.url: want http://HOST/TOKEN or https://HOST/TOKEN"},
-      {{{"image", json::array()}}, "spec.image: want a string, got a array"},
+       "spec.bootstrap.discovery.url: expected http://HOST/TOKEN or https://HOST/TOKEN"},
+      {{{"image", json::array()}}, "spec.image: expected string, got array"},
   };
   for (const auto& [spec, message] : cases) {
     json object = minimal();
@@ -49,33 +51,45 @@ TEST(Types, ErrorsNameTheField) {
     ASSERT_FALSE(cluster.is_ok()) << spec;
     EXPECT_EQ(cluster.status().message().substr(0, message.size()), message);
   }
-  EXPECT_EQ(parse_cluster(json::array()).status().message(), ": want an object, got a array");
+  EXPECT_EQ(parse_cluster(json::array()).status().message(), ": expected object, got array");
 }
 
+// Released operators read this format, so it also matters which empty fields are written.
 TEST(Types, StatusSurvivesARoundTrip) {
-  ClusterStatus status;
-  status.observed_generation = 3;
-  status.cluster_id = "00000000000000ab";
-  status.journal.recorded = true;
-  status.journal.token = "demo-u1";
-  status.journal.members = {{"demo-a", "m1", "v1", "000000000000000b", true, false}, {"demo-b", "", "", "", false, true}};
-  status.journal.members[0].placed_by = {{"nodeSelector", {{"zone", "a"}}}};
-  status.journal.members[0].left_behind = true;
-  status.journal.members.push_back({"old-0", "", "", "000000000000000c", true, true, {}, false, true});
-  status.journal.resizes = true;
-  status.journal.former = {{"demo-x", "000000000000000a"}, {"demo-y", ""}};
-  status.journal.target = {3, "img:1", "1Gi", "fast", {{"limits", {{"cpu", "1"}}}}, false, "341Mi", {"Periodic", "1h"}};
-  status.journal.operations = 4;
-  status.journal.operation = {"AddMember", "demo-b", "ScaledUp", "2026-11-21T16:10:00Z"};
-  status.ready_replicas = 2;
-  status.leader = "demo-a";
-  status.members = {{"demo-a", "000000000000000b", true, "Leader", "3.7.1", "v1", "Healthy"}};
-  status.conditions = {{"Ready", "False", "MemberNotReady", "m", 3, "2026-11-21T16:00:00Z"}};
   json object = minimal();
-  object["status"] = to_json(status);
+  object["status"] = json::parse(R"({
+    "observedGeneration": 3, "clusterID": "00000000000000ab", "replicas": 0, "readyReplicas": 2, "voters": 0,
+    "leader": "a", "plan": {"next": "None", "why": ""}, "lastRestore": {"name": "q", "time": "2026-11-21T16:00:00Z"},
+    "members": [{"name": "a", "id": "000000000000000b", "ready": false, "role": "Leader", "version": "3.7.1",
+                 "volumeUID": "v1", "reason": "Healthy"}],
+    "conditions": [{"type": "Ready", "status": "False", "reason": "R", "message": "", "observedGeneration": 0,
+                    "lastTransitionTime": "2026-11-21T16:00:00Z"}],
+    "intent": {
+      "token": "demo-u1", "resizes": true, "operations": 4, "restoreIDs": ["once"],
+      "members": [
+        {"name": "a", "memberUID": "m1", "volumeUID": "v1", "memberID": "000000000000000b", "started": true,
+         "placedBy": {"nodeSelector": {"zone": "a"}}, "leftBehind": true},
+        {"name": "b", "started": false, "joined": true, "placedBy": {}, "updating": true,
+         "served": {"image": "", "resources": {}, "autoCompaction": "", "pods": {}, "fixPermissions": false}},
+        {"name": "old-0", "memberID": "000000000000000c", "started": false, "outside": true}],
+      "formerMembers": [{"name": "x", "memberID": "000000000000000a"}, {"name": "y", "keepVolume": true}],
+      "target": {"replicas": 0, "image": "img:1", "storageSize": "1Gi", "storageClassName": "fast", "quota": "341Mi",
+                 "resources": {"limits": {"cpu": "1"}}, "fixPermissions": false,
+                 "autoCompaction": {"mode": "Periodic", "retention": "1h"},
+                 "protocols": {"peers": "Both", "clients": "HTTP"},
+                 "bootstrap": {"mode": "DNSSRV", "dnsSRV": {}, "clusterDomain": "cluster.local"}},
+      "operation": {"kind": "AddMember", "member": "b", "reason": "", "deadline": "2026-11-21T16:00:00Z"},
+      "move": {"member": "", "time": "2026-11-21T16:00:00Z", "nodes": "n"},
+      "restore": {"name": "r", "uid": "u", "member": "c", "snapshot": {"revision": 1, "keys": 0, "hash": 0}},
+      "lastRestore": {"name": "q", "uid": "u", "time": "2026-11-21T16:00:00Z", "snapshot": {"revision": 0}}}})");
   auto cluster = parse_cluster(object);
   ASSERT_TRUE(cluster.is_ok()) << cluster.status().to_string();
-  EXPECT_TRUE(cluster->status.journal.recorded);
+  const plan::Journal& journal = cluster->status.journal;
+  EXPECT_TRUE(journal.recorded);
+  EXPECT_EQ(journal.cluster_id, ClusterId(0xab));
+  EXPECT_EQ(journal.members[0].id, MemberId(11));
+  EXPECT_EQ(journal.operation->deadline_ms, 1795276800000);
+  EXPECT_EQ(journal.target.auto_compaction, "Periodic 1h");
   EXPECT_EQ(to_json(cluster->status), object["status"]);
 }
 
@@ -109,13 +123,13 @@ TEST(Types, AJournalOfTheFirstReleaseIsUnderstood) {
         {"target", {{"replicas", 3}, {"image", "img:1"}, {"storageSize", "1Gi"}, {"fixPermissions", true}}}}}};
   const auto cluster = parse_cluster(object);
   ASSERT_TRUE(cluster.is_ok()) << cluster.status().to_string();
-  const Journal& journal = cluster->status.journal;
+  const plan::Journal& journal = cluster->status.journal;
   EXPECT_TRUE(journal.members[0].started);
   EXPECT_FALSE(journal.members[1].started);
   EXPECT_FALSE(journal.members[0].joined);
-  EXPECT_EQ(journal.operations, 0);
-  EXPECT_TRUE(journal.operation.kind.empty());
-  EXPECT_EQ(journal.target.quota, "") << "the server's default, as before";
+  EXPECT_EQ(journal.operations, 0u);
+  EXPECT_FALSE(journal.operation);
+  EXPECT_EQ(journal.target.quota_bytes, 0) << "the server's default, as before";
 }
 
 TEST(Types, ABrokenIntentIsRefusedNotGuessed) {
@@ -123,10 +137,11 @@ TEST(Types, ABrokenIntentIsRefusedNotGuessed) {
   object["status"] = {{"intent", {{"token", "t"}, {"members", {{{"name", "a"}, {"memberID", "zz"}}}}}}};
   EXPECT_EQ(parse_cluster(object).status().message(), "status.intent.members[0].memberID: \"zz\" is not a hex ID");
   object["status"] = {{"intent", {{"token", "t"}, {"members", {{{"volumeUID", "v"}}}}}}};
-  EXPECT_EQ(parse_cluster(object).status().message(), "status.intent.members[0].name: want a string, got nothing");
+  EXPECT_EQ(parse_cluster(object).status().message(), "status.intent.members[0].name: required");
   object["status"] = {{"intent", {{"token", "t"}, {"operation", {{"kind", "Upgrade"}}}}}};
   EXPECT_EQ(parse_cluster(object).status().message(),
-            "status.intent.operation.kind: \"Upgrade\" is of a newer operator: update this one");
+            "status.intent.operation.kind: unsupported value \"Upgrade\" (supported: AddMember, RemoveMember, "
+            "RecoverQuorum, Restore); it may need a newer operator");
 }
 
 TEST(Types, OnlyTheControllerOwnerCounts) {
@@ -152,25 +167,12 @@ TEST(Quantity, ParsesAndFormats) {
   EXPECT_EQ(format_quantity(1 << 30), "1Gi");
   EXPECT_EQ(format_quantity(1536), "1536");
   EXPECT_EQ(format_quantity(0), "0");
-  EXPECT_EQ(human_size(20480), "20 KiB");
-  EXPECT_EQ(human_size(1610612736), "1.5 GiB");
 }
 
 TEST(Hex, RoundTrip) {
   EXPECT_EQ(to_hex(0xab), "00000000000000ab");
   EXPECT_EQ(*parse_hex("cdf818194e3a8c32"), 0xcdf818194e3a8c32u);
   for (const char* bad : {"", "0x1", "AB", "00000000000000000"}) EXPECT_FALSE(parse_hex(bad).is_ok()) << bad;
-}
-
-TEST(Time, RoundTrip) {
-  for (const char* text :
-       {"1970-01-01T00:00:00Z", "2024-02-29T23:59:59Z", "2026-11-21T16:00:00Z", "2026-12-31T00:00:01Z"}) {
-    auto ms = parse_rfc3339(text);
-    ASSERT_TRUE(ms.is_ok());
-    EXPECT_EQ(rfc3339(*ms), text);
-  }
-  EXPECT_EQ(*parse_rfc3339("2026-11-21T16:00:00Z"), 1795276800000);
-  EXPECT_FALSE(parse_rfc3339("2026-11-21 16:00").is_ok());
 }
 
 TEST(Conditions, TransitionTimeMovesOnlyWithTheStatus) {

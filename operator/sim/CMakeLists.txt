@@ -7,7 +7,7 @@ if(FAIRLEAD_TESTS)
     DEPS fairlead_controller fairlead_apiserver fairlead_raft fairlead_state GTest::gtest)
   fairlead_test(apisim_test SOURCES sim_test.cc DEPS fairlead_operator_testing)
   fairlead_test(raft_members_test SOURCES raft_members_test.cc DEPS fairlead_operator_testing)
-  fairlead_test(crd_contract_test SOURCES crd_contract_test.cc DEPS fairlead_operator_testing)
+  fairlead_test(crd_contract_test SOURCES crd_contract_test.cc crd_fields_test.cc DEPS fairlead_operator_testing)
   fairlead_test(operator_reconcile_test SOURCES operations_test.cc reconcile_test.cc tls_test.cc DEPS fairlead_operator_testing)
   # One program, several ctest entries, so that they run side by side.
   fairlead_binary(operator_crash_matrix_test

@@ -200,10 +200,10 @@ void make_cluster_of_the_first_release(World& world) {
   };
   world.user(kube::Verb::kMergePatch, gvr::kClusters, {{"metadata", {{"finalizers", {crd::kClusterFinalizer}}}}});
   const Json cluster = *world.server.find(gvr::kClusters, kKey);
-  crd::Journal journal;
+  plan::Journal journal;
   journal.token = "demo-" + kube::uid_of(cluster);
   journal.target.image = "fairlead:first";
-  journal.target.storage_size = "1Gi";
+  journal.target.storage_size_bytes = 1 << 30;
   std::map<std::string, Json> records;
   Json members = Json::array();
   for (const char* name : {"demo-aaaaa", "demo-bbbbb", "demo-ccccc"}) {
@@ -212,7 +212,7 @@ void make_cluster_of_the_first_release(World& world) {
     const Json claim =
         create(kube::gvr::kPersistentVolumeClaims, ops::volume_object(cluster, name, uid, journal.target));
     members.push_back({{"name", name}, {"memberUID", uid}, {"volumeUID", kube::uid_of(claim)}});
-    journal.members.push_back({name, uid, kube::uid_of(claim), "", false, false});
+    journal.members.push_back({name, uid, kube::uid_of(claim), MemberId(), false, false});
   }
   for (const auto& [name, record] : records) {
     Json pod = ops::pod_object(cluster, record, journal, {plan::StartState::kNew, true, false});

@@ -1,0 +1,33 @@
+// Field lists of FairleadOperation, FairleadBackup, FairleadBackupSchedule and FairleadRestore. The controller adds
+// metadata and conditions, and passes the fields that only concern Jobs directly to those.
+#pragma once
+
+#include "operator/crd/fields.h"
+#include "operator/plan/backups.h"
+
+namespace fairlead::crd {
+
+// These map a complete object, and are only used for reading.
+void map_fields(Fields& f, plan::Request& q);
+void map_fields(Fields& f, plan::Backup& b);
+void map_fields(Fields& f, plan::Schedule& s);
+void map_fields(Fields& f, plan::RestoreRequest& q);
+
+void map_fields(Fields& f, plan::Snapshot& s);
+void map_fields(Fields& f, plan::BackupStatus& s);
+void map_fields(Fields& f, plan::ScheduleStatus& s);
+
+// Reads one of the four kinds. An invalid field keeps its default, so that one object cannot block its cluster.
+template <typename Task>
+Task read_task(const json& object) {
+  Task task;
+  Status ignored;
+  Fields f(object, &ignored);
+  f.field("metadata.name", task.name);
+  f.field("metadata.uid", task.uid);
+  f.field("metadata.resourceVersion", task.resource_version);
+  map_fields(f, task);
+  return task;
+}
+
+}  // namespace fairlead::crd
