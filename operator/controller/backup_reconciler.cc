@@ -126,7 +126,7 @@ class BackupRound {
     // A second Job after the first one's result would save a second snapshot that nobody knows.
     ASSIGN_OR_RETURN(const Json now, api_.get(gvr::kBackups, {key_.ns, a.name}));
     if (kube::resource_version_of(now) != kube::resource_version_of(backup)) {
-      return {Code::kAborted, "FairleadBackup " + a.name + " has changed since it was looked at"};
+      return {Code::kAborted, "FairleadBackup " + a.name + " has changed since it was read"};
     }
     Status created = create(gvr::kJobs, backup_job(backup, a.task, cluster_, defaults_));
     if (!is_refusal(created) || a.task == plan::Task::kDelete) return created;

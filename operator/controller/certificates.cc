@@ -95,7 +95,7 @@ void read_own_authority(const View& view, plan::Certificates* c) {
   const Result<std::vector<Certificate>> read = pki::read_certificates(own);
   if (!status.is_ok() || !read.is_ok()) {
     c->error = "Secret " + kube::name_of(secret) + ": " + std::string(status.message()) +
-               "; delete it, and another authority is made";
+               "; delete the Secret to generate a new CA";
     return;
   }
   c->authorities = {read->front().id};
@@ -104,17 +104,17 @@ void read_own_authority(const View& view, plan::Certificates* c) {
 }
 
 Status check_given(const View& view, const Pair& pair, const std::string& authorities) {
-  if (authorities.empty()) return invalid_argument("it has no ca.crt, by which members know each other");
+  if (authorities.empty()) return invalid_argument("ca.crt is missing; members need it to verify each other");
   RETURN_IF_ERROR(pki::check(pair, authorities, view.observed.now_ms));
   ASSIGN_OR_RETURN(const std::vector<Certificate> chain, pki::read_certificates(pair.certificate));
   if (!view.parsed.spec.root_secret.empty() && chain.front().common_name != "root") {
     return invalid_argument(
-        "with spec.auth the certificate needs the common name root, by which the operator may change "
-        "members, and not \"" +
+        "with spec.auth, the operator can change membership only if the certificate's common name is root, but it is "
+        "\"" +
         chain.front().common_name + "\"");
   }
   if (!chain.front().for_servers || !chain.front().for_clients) {
-    return invalid_argument("the certificate must be for servers and for clients: members are both");
+    return invalid_argument("the certificate must allow both server and client authentication");
   }
   const std::string& cluster = view.parsed.meta.name;
   const std::string peers = "*." + host_of(view, plan::peer_service_name(cluster));
@@ -122,7 +122,7 @@ Status check_given(const View& view, const Pair& pair, const std::string& author
   if (view.parsed.spec.target.bootstrap.mode == plan::BootstrapMode::kDnsSrv)
     names.push_back(peers + "." + view.defaults.cluster_domain);
   for (const std::string& name : names) {
-    if (!is_for(chain.front(), name)) return invalid_argument("the certificate is not for " + name);
+    if (!is_for(chain.front(), name)) return invalid_argument("the certificate is not valid for " + name);
   }
   return {};
 }
@@ -131,7 +131,8 @@ void read_given(const View& view, plan::Certificates* c) {
   const std::string name = given_name(view);
   if (view.secrets.given.is_null()) {
     c->pending = view.parsed.spec.tls.mode == crd::TlsMode::kCertManager;
-    c->error = "there is no Secret " + name + (c->pending ? " yet: cert-manager has not issued the certificate" : "");
+    c->error =
+        "Secret " + name + " not found" + (c->pending ? ": cert-manager has not issued the certificate yet" : "");
     return;
   }
   const std::string authorities = text_at(view.secrets.given, kAuthorities);
@@ -236,8 +237,8 @@ Status observe_certificates(kube::Api& api, const kube::ObjectKey& key, View* vi
   Result<Json> first = read(plan::authority_name(key.name));
   if (first.code() == Code::kPermissionDenied) {
     view->observed.certificates.error =
-        "the operator may not read Secrets: apply the roles of this release, with its chart or "
-        "its manifests; " +
+        "the operator is not allowed to read Secrets: apply the RBAC roles from the chart or manifests of this "
+        "release; " +
         std::string(first.status().message());
     return {};
   }

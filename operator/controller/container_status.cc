@@ -81,7 +81,7 @@ bool read_failure(const Json& container, bool is_server, int64_t now_ms, plan::P
     p->problem = "CrashLoopBackOff: " + who + read_exit(ended).message;
     if (code != 1)
       p->problem += " (exit code " + std::to_string(code) +
-                    (code == 0 || code == 137 ? ": it was stopped, as after a failed probe)" : ")");
+                    (code == 0 || code == 137 ? ": the container was stopped, for example after a failed probe)" : ")");
   }
   return true;
 }

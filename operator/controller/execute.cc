@@ -17,9 +17,7 @@ namespace {
 using kube::Json;
 using kube::ObjectKey;
 
-Status moved_on(const std::string& what) {
-  return Status(Code::kAborted, what + " has changed since it was looked at");
-}
+Status moved_on(const std::string& what) { return Status(Code::kAborted, what + " has changed since it was read"); }
 
 Json finalizers_patch(const Json& object, std::string_view finalizer, bool present) {
   Json list = Json::array();

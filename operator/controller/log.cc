@@ -21,7 +21,7 @@ Result<LogLevel> parse_log_level(std::string_view text) {
   for (size_t i = 0; i < std::size(kNames); ++i) {
     if (kNames[i] == text) return static_cast<LogLevel>(i);
   }
-  return invalid_argument("unknown log level \"" + std::string(text) + "\": want debug, info, warn or error");
+  return invalid_argument("unknown log level \"" + std::string(text) + "\": expected debug, info, warn or error");
 }
 
 void set_log_level(LogLevel level) { g_level.store(level, std::memory_order_relaxed); }

@@ -18,22 +18,22 @@ void add_schedule(const ScheduleFacts& f, prometheus::Registry& registry) {
         .Add({{"namespace", f.cluster.ns}, {"name", f.cluster.name}, {"schedule", f.name}})
         .Set(static_cast<double>(value));
   };
-  set("fairlead_operator_backups", "FairleadBackups of a schedule that have a snapshot.", f.backups);
-  set("fairlead_operator_backup_stored_bytes", "What they take in the store.", f.stored_bytes);
-  set("fairlead_operator_backup_last_failed", "1 if the last backup that has ended failed.",
+  set("fairlead_operator_backups", "Number of FairleadBackups of a schedule that have a snapshot.", f.backups);
+  set("fairlead_operator_backup_stored_bytes", "Total size of a schedule's backups in the store.", f.stored_bytes);
+  set("fairlead_operator_backup_last_failed", "1 if the most recently finished backup failed.",
       f.status.last_backup.progress == plan::Progress::kFailed ? 1 : 0);
   if (f.status.last_success_ms != 0) {
-    set("fairlead_operator_backup_last_success_timestamp_seconds", "When the newest good backup was taken.",
+    set("fairlead_operator_backup_last_success_timestamp_seconds", "Time of the last successful backup.",
         f.status.last_success_ms / 1000);
   }
   if (!f.suspended) {
-    set("fairlead_operator_backup_due_timestamp_seconds", "When the backup after the newest good one is or was due.",
-        f.due_ms / 1000);
+    set("fairlead_operator_backup_due_timestamp_seconds",
+        "Scheduled time of the first backup after the last successful one.", f.due_ms / 1000);
   }
   if (const std::optional<plan::Drill>& drill = f.status.last_drill) {
     set("fairlead_operator_backup_drill_succeeded", "1 if the last restore drill succeeded.", drill->succeeded ? 1 : 0);
-    set("fairlead_operator_backup_drill_keys", "Keys that it restored.", drill->keys);
-    set("fairlead_operator_backup_drill_hash", "HashKV of what it restored.", drill->hash);
+    set("fairlead_operator_backup_drill_keys", "Number of keys restored by the last restore drill.", drill->keys);
+    set("fairlead_operator_backup_drill_hash", "HashKV of the data restored by the last restore drill.", drill->hash);
   }
 }
 
@@ -43,21 +43,21 @@ struct Metrics::Impl {
   prometheus::Registry registry;
   prometheus::Family<prometheus::Counter>& rounds = prometheus::BuildCounter()
                                                         .Name("fairlead_operator_reconcile_total")
-                                                        .Help("Rounds of reconciliation, by result.")
+                                                        .Help("Number of reconciliations, by result.")
                                                         .Register(registry);
   prometheus::Family<prometheus::Counter>& actions = prometheus::BuildCounter()
                                                          .Name("fairlead_operator_actions_total")
-                                                         .Help("Actions tried, by kind and result.")
+                                                         .Help("Number of attempted actions, by kind and result.")
                                                          .Register(registry);
   prometheus::Histogram& seconds =
       prometheus::BuildHistogram()
           .Name("fairlead_operator_reconcile_duration_seconds")
-          .Help("Duration of a round, reads and probes included.")
+          .Help("Duration of a reconciliation, including reads and probes.")
           .Register(registry)
           .Add({}, prometheus::Histogram::BucketBoundaries{0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10});
   prometheus::Gauge& leader = prometheus::BuildGauge()
                                   .Name("fairlead_operator_leader")
-                                  .Help("1 while this process is the one that acts.")
+                                  .Help("1 if this operator instance is the leader.")
                                   .Register(registry)
                                   .Add({});
 };
@@ -79,16 +79,17 @@ std::string Metrics::scrape(const Sources& sources) const {
   const auto gauge = [&now](const char* name, const char* help) -> prometheus::Family<prometheus::Gauge>& {
     return prometheus::BuildGauge().Name(name).Help(help).Register(now);
   };
-  auto& clusters = gauge("fairlead_operator_clusters", "FairleadClusters known.");
+  auto& clusters = gauge("fairlead_operator_clusters", "Number of managed FairleadClusters.");
   auto& members = gauge("fairlead_operator_cluster_members", "Members of a cluster, by health.");
-  auto& conditions = gauge("fairlead_operator_cluster_condition", "1 for the status that a condition has.");
-  gauge("fairlead_operator_queue_depth", "Clusters that wait for a round.")
+  auto& conditions =
+      gauge("fairlead_operator_cluster_condition", "1 for the current status of each cluster condition.");
+  gauge("fairlead_operator_queue_depth", "Number of clusters waiting to be reconciled.")
       .Add({})
       .Set(static_cast<double>(sources.queue_depth()));
-  gauge("fairlead_operator_event_write_failures", "Events that could not be written since the start.")
+  gauge("fairlead_operator_event_write_failures", "Number of Kubernetes Events that could not be written.")
       .Add({})
       .Set(static_cast<double>(sources.event_failures()));
-  gauge("fairlead_operator_events_dropped", "Events that were not written since the start, because too many waited.")
+  gauge("fairlead_operator_events_dropped", "Number of Kubernetes Events dropped because the queue was full.")
       .Add({})
       .Set(static_cast<double>(sources.events_dropped()));
   const auto facts = sources.facts();

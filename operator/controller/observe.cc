@@ -156,11 +156,12 @@ Status observe_auth(kube::Api& api, member::Client& members, const ObjectKey& ke
       o.auth.credential = kube::resource_version_of(*secret);
     }
     if (view->root_password.empty()) {
-      o.auth.error = secret ? "Secret " + name + " has no password" : "there is no Secret " + name;
+      o.auth.error = secret ? "Secret " + name + " has no password" : "Secret " + name + " not found";
       return {};
     }
     if (!view->secrets.members.is_null() && !is_root(*view)) {
-      o.auth.error = "the members' certificate has not the common name root, by which the operator may change members";
+      o.auth.error =
+          "the member certificate must have the common name root, which the operator needs to change membership";
       return {};
     }
   }

@@ -24,7 +24,7 @@ void Operator::add_informer(const kube::Gvr& gvr, const std::string& selector) {
   options.label_selector = selector;
   options.seed = informers_.size() + 1;
   options.on_error = [resource = gvr.to_string()](const Status& status) {
-    log_warn("cannot follow the API server; trying again", {{"resource", resource}, {"error", status.to_string()}});
+    log_warn("failed to list or watch; retrying", {{"resource", resource}, {"error", status.to_string()}});
   };
   informers_.push_back(std::make_unique<kube::Informer>(
       api_, gvr, options, [this](const auto& before, const auto& after) { return wake(after ? after : before); }));
@@ -61,7 +61,7 @@ std::string Operator::unready() const {
   for (size_t i = 0; i < needed_; ++i) {
     if (informers_[i]->synced()) continue;
     const Status why = informers_[i]->last_error();
-    return "the first lists are not complete" + (why.is_ok() ? "" : ": " + std::string(why.message()));
+    return "informer caches have not synced" + (why.is_ok() ? "" : ": " + std::string(why.message()));
   }
   return informers_.empty() ? "not started" : "";
 }
@@ -70,7 +70,7 @@ std::string Operator::unhealthy() const {
   const int64_t now = kube::steady_now_ms();
   for (const auto& busy : busy_since_) {
     const int64_t since = busy->load(std::memory_order_relaxed);
-    if (since != 0 && now - since > kRoundStuckMs) return "a round has been running for over two minutes";
+    if (since != 0 && now - since > kRoundStuckMs) return "a reconciliation has been running for over two minutes";
   }
   return "";
 }
@@ -118,7 +118,7 @@ void Operator::round(const std::string& key) {
     // line already.
     const bool known = outcome.status.code() == Code::kAborted || !outcome.action.empty();
     const LogLevel level = known ? LogLevel::kDebug : LogLevel::kWarn;
-    log_line(level, "round failed", {{"cluster", key}, {"error", outcome.status.to_string()}});
+    log_line(level, "reconciliation failed", {{"cluster", key}, {"error", outcome.status.to_string()}});
     queue_.add_retry(key, now, kube::retry_after(outcome.status).value_or(std::chrono::milliseconds(0)));
     return;
   }

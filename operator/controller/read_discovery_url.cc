@@ -37,7 +37,7 @@ Result<Json> get_node(kube::HttpConnection& connection, const std::string& path,
                   "HTTP status " + std::to_string(result.http_code));
   }
   const Json& node = kube::at(response, {"node"});
-  if (!node.is_object()) return unavailable("the response is not one of the v2 keys API");
+  if (!node.is_object()) return unavailable("the response is not a valid v2 keys API response");
   return node;
 }
 

@@ -205,7 +205,7 @@ Outcome Reconciler::round(const kube::ObjectKey& key, uint64_t events, Memory* m
   }
   if (!observed.is_ok()) {
     const Status said = report_unobserved(*seen, observed);
-    if (!said.is_ok()) log_warn("status not written", {{"cluster", key.to_string()}, {"error", said.to_string()}});
+    if (!said.is_ok()) log_warn("failed to update status", {{"cluster", key.to_string()}, {"error", said.to_string()}});
     return {observed, 0, false, ""};
   }
   const View& view = *seen;

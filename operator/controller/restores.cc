@@ -27,11 +27,11 @@ Result<Verdict> find_backup(kube::Api& api, const kube::ObjectKey& key, RestoreS
   if (!backup) return unusable("there is no " + what + " in this namespace");
   const Json& status = at(*backup, {"status"});
   if (verdict_of(*backup).progress == Progress::kWaiting) {
-    return Verdict{Progress::kWaiting, "BackupRuns", what + " has not ended yet"};
+    return Verdict{Progress::kWaiting, "BackupRuns", what + " has not finished yet"};
   }
   if (kube::bool_at(status, {"expired"})) return unusable(what + " has expired");
   *source = {at(status, {"store"}), string_at(status, {"snapshot", "location"}), ""};
-  return source->url.empty() ? unusable(what + " has saved nothing") : found();
+  return source->url.empty() ? unusable(what + " has no snapshot") : found();
 }
 
 Result<Verdict> find_volume(kube::Api& api, const kube::ObjectKey& key, plan::RestoreRequest* q) {
@@ -42,7 +42,7 @@ Result<Verdict> find_volume(kube::Api& api, const kube::ObjectKey& key, plan::Re
   const std::string member = string_at(*claim, {"metadata", "labels", kLabelMember});
   if (member.empty()) return found();
   ASSIGN_OR_RETURN(const std::optional<Json> pod, get_optional(api, kube::gvr::kPods, {key.ns, member}));
-  return pod ? unusable("pod " + member + " still runs on " + what) : found();
+  return pod ? unusable("pod " + member + " is still using " + what) : found();
 }
 
 Result<Verdict> find_source(kube::Api& api, const View& view, const Json& given, plan::RestoreRequest* q,
@@ -52,7 +52,8 @@ Result<Verdict> find_source(kube::Api& api, const View& view, const Json& given,
   source->claim = string_at(given, {"dataVolume"});
   if (!source->claim.empty()) return find_volume(api, {cluster.name_space, source->claim}, q);
   source->store = given.contains("store") ? at(given, {"store"}) : store_of(view);
-  if (source->store.is_null()) return unusable("it names no source, and the cluster has no spec.backup.store");
+  if (source->store.is_null())
+    return unusable("spec.source specifies no backup, volume or store, and the cluster has no spec.backup.store");
   std::string path = string_at(given, {"path"});
   q->newest = path.empty();
   if (q->newest) {

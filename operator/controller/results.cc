@@ -40,7 +40,7 @@ void read_result(const Json& result, plan::Job* job) {
   if (complete || job->task == plan::Task::kDelete) {
     job->verdict = {Progress::kDone, kComplete, ""};
   } else {
-    job->verdict = {Progress::kFailed, "JobFailed", "its pod, which had the result, is gone or did not write one"};
+    job->verdict = {Progress::kFailed, "JobFailed", "the Job's pod was deleted or did not write a result"};
   }
 }
 
@@ -77,7 +77,7 @@ Json words_of(const Json& pod) {
 Verdict not_started(const Json& job, std::string problem, int64_t age_ms) {
   constexpr int64_t kSlowStartMs = 30'000;
   if (problem.empty() && age_ms >= kSlowStartMs) {
-    problem = "its pod does not start, and kubectl get events says why";
+    problem = "the Job's pod has not started; see kubectl get events";
     for (const Json& volume : at(job, {"spec", "template", "spec", "volumes"})) {
       const std::string secret = string_at(volume, {"secret", "secretName"});
       const std::string claim = string_at(volume, {"persistentVolumeClaim", "claimName"});

@@ -40,7 +40,7 @@ bool has_ipv6() {
 
 Result<std::unique_ptr<StatusServer>> StatusServer::start(const std::string& address, Pages pages) {
   const size_t colon = address.rfind(':');
-  if (colon == std::string::npos) return invalid_argument("\"" + address + "\": want host:port");
+  if (colon == std::string::npos) return invalid_argument("\"" + address + "\": expected host:port");
   std::string host = address.substr(0, colon);
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
   // A socket of IPv6 serves IPv4 as well (httplib sees to that), where the node has both.

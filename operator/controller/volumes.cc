@@ -32,7 +32,7 @@ Json protection_labels(const Json& claim) {
 // Anybody in the namespace can write a volumeName into a claim.
 Result<Json> bound_volume(kube::Api& api, const Json& claim) {
   const std::string name = string_at(claim, {"spec", "volumeName"});
-  if (name.empty()) return not_found("PersistentVolumeClaim " + kube::name_of(claim) + " names no volume");
+  if (name.empty()) return not_found("PersistentVolumeClaim " + kube::name_of(claim) + " is not bound");
   ASSIGN_OR_RETURN(Json volume, api.get(kube::gvr::kPersistentVolumes, {"", name}));
   if (string_at(volume, {"spec", "claimRef", "uid"}) != kube::uid_of(claim))
     return not_found("PersistentVolume " + name + " is bound to another claim");

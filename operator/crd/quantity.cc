@@ -31,7 +31,8 @@ constexpr std::array<Suffix, 14> kSuffixes = {{{"Ki", kKi},
                                                {"E", 1e18}}};
 
 Status bad_quantity(std::string_view text) {
-  return invalid_argument("\"" + std::string(text) + "\" is not a quantity: want a number with a suffix such as Gi");
+  return invalid_argument("\"" + std::string(text) +
+                          "\" is not a quantity: expected a number with a suffix such as Gi");
 }
 
 }  // namespace
@@ -79,7 +80,7 @@ std::string to_hex(uint64_t id) {
 
 Result<uint64_t> parse_hex(std::string_view text) {
   uint64_t value = 0;
-  if (text.empty() || text.size() > 16) return invalid_argument("an ID has 1 to 16 hex digits");
+  if (text.empty() || text.size() > 16) return invalid_argument("an ID must have 1 to 16 hex digits");
   for (const char c : text) {
     const int digit = c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
     if (digit < 0) return invalid_argument("\"" + std::string(text) + "\" is not a hex ID");

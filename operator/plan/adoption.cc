@@ -17,15 +17,15 @@ bool is_of_predecessor(const Round& r, const std::string& label) { return !label
 
 // Empty if the FairleadMember, its claim, its pod and its server belong together.
 std::string identity_error(const Observed& o, const Member& m, const std::string& founder) {
-  if (m.cluster_uid != founder) return "it belongs to another cluster than the other members";
+  if (m.cluster_uid != founder) return "the FairleadMembers belong to different clusters";
   const Volume* v = find_volume(o, volume_name(m.name));
   if (v != nullptr &&
       (v->member_uid != m.uid || v->cluster_uid != founder || (!m.volume_uid.empty() && v->uid != m.volume_uid)))
-    return "its PersistentVolumeClaim is not the one that was made for it";
+    return "the PersistentVolumeClaim was not created for this member";
   const Pod* pod = find_pod(o, m.name);
-  if (pod != nullptr && pod->owner_uid != m.uid) return "the pod of its name is not its own";
+  if (pod != nullptr && pod->owner_uid != m.uid) return "the pod with this member's name has a different owner";
   const Endpoint* e = find_endpoint(o, m.name);
-  if (e != nullptr && e->answered && m.id && e->member_id != m.id) return "its server reports another member ID";
+  if (e != nullptr && e->answered && m.id && e->member_id != m.id) return "the server reports a different member ID";
   return cluster_ids_differ(o) ? "the members report different cluster IDs" : "";
 }
 
@@ -93,12 +93,13 @@ bool meet_predecessor(Round& r) {
   std::erase_if(orphans, [&](const Member& m) { return !is_of_predecessor(r, m.cluster_uid); });
   if (const std::string object = leftover(r, !orphans.empty()); !object.empty()) {
     r.block("", "PredecessorExists",
-            object + " belongs to an earlier cluster of this name; no member starts until it is deleted", {37}, false);
+            object + " belongs to an earlier cluster with this name; waiting for its deletion before starting members",
+            {37}, false);
     return true;
   }
   if (orphans.empty()) return false;
   const auto refuse = [&r](const std::string& member, const std::string& why) {
-    r.block(member, "AdoptionBlocked", "the members of an earlier cluster of this name cannot be adopted: " + why,
+    r.block(member, "AdoptionBlocked", "cannot adopt the members of an earlier cluster with this name: " + why,
             {15, 37}, true);
     return true;
   };
@@ -117,16 +118,16 @@ bool meet_predecessor(Round& r) {
   }
   if (members.empty()) return refuse("", "none of them has ever run; delete their FairleadMembers and Services");
   if (members.size() > kMembersMax + 1)
-    return refuse("", "they are too many; delete the FairleadMembers that have left");
+    return refuse("", "there are too many; delete the FairleadMembers of removed members");
   Journal journal = adopted_journal(r, orphans[0].cluster_uid, std::move(members));
   journal.former = std::move(former);
-  r.write(std::move(journal), "Adopted", "the orphaned members of an earlier cluster are this cluster's now", {6, 37});
+  r.write(std::move(journal), "Adopted", "adopting the orphaned members of an earlier cluster", {6, 37});
   return true;
 }
 
 void adopt_orphans(Round& r) {
   for (const Orphan& orphan : r.o.orphans)
-    if (!r.acted()) r.act(Adopt{ref(orphan)}, "Adopted", "it has no owner", {15, 37});
+    if (!r.acted()) r.act(Adopt{ref(orphan)}, "Adopted", "adopting the orphaned object", {15, 37});
 }
 
 void confirm_adoption(Round& r) {
@@ -157,7 +158,7 @@ void confirm_adoption(Round& r) {
     next.members.push_back({l.name, kLostUid, kLostUid, l.id, true, true, {}});
   }
   if (next.members.empty()) return;
-  r.write(std::move(next), "ClusterFormed", "a quorum of the adopted members agrees on their list", {7, 10, 37});
+  r.write(std::move(next), "ClusterFormed", "a quorum of the adopted members confirmed the member list", {7, 10, 37});
 }
 
 }  // namespace fairlead::plan

@@ -22,24 +22,27 @@ void keep_auth(Round& r) {
   if (!auth.answered || via.empty()) return;  // what the members lack is said elsewhere
   if (!auth.wanted) {
     if (auth.enabled) {
-      return r.act(DisableAuth{r.cluster.name, via}, "AuthDisabled", "spec.auth was taken away", {18});
+      return r.act(DisableAuth{r.cluster.name, via}, "AuthDisabled",
+                   "disabling authentication because spec.auth was removed", {18});
     }
-    return record_credential(r, "", "AuthEnded", "no password is needed any more");
+    return record_credential(r, "", "AuthEnded", "authentication is disabled");
   }
   if (auth.enabled && auth.credential == r.journal.credential) return;
   for (const JournalMember& m : r.journal.members) {
     if (r.journal.target.clients != Transport::kPlain && serves_as_made(r.o, m)) continue;
-    return r.block("", "AuthWaitsForTLS", "the operator is root by its certificate: first all members speak https",
-                   {36}, false);
+    return r.block(
+        "", "AuthWaitsForTLS",
+        "waiting for all members to serve HTTPS, because the operator authenticates as root with a client certificate",
+        {36}, false);
   }
   if (r.journal.credential.empty()) {
-    return record_credential(r, kNoCredentialYet, "AuthPlanned",
-                             "authentication is the operator's to enable and disable");
+    return record_credential(r, kNoCredentialYet, "AuthPlanned", "the operator now manages authentication");
   }
   if (!auth.enabled || !auth.accepted) {
-    return r.act(EnableAuth{r.cluster.name, via}, "AuthEnabled", "root has the password of the Secret", {18, 19});
+    return r.act(EnableAuth{r.cluster.name, via}, "AuthEnabled",
+                 "enabling authentication with the root password from the Secret", {18, 19});
   }
-  record_credential(r, auth.credential, "RootPasswordSet", "root logs in with the password of the Secret");
+  record_credential(r, auth.credential, "RootPasswordSet", "the root password matches the Secret");
 }
 
 }  // namespace fairlead::plan

@@ -26,8 +26,9 @@ bool finds_no_data(const Observed& o, const Pod& pod) {
 
 void retry(Round& r, const RestoreRequest& q) {
   const TimeMs due = q.finished_ms + kRestoreRetryMs;
-  if (r.o.now_ms >= due) return r.act(DeleteRestore{ref(q)}, "RestoreRetried", "it failed; another one tries", {19});
-  r.block("", "RestoreFailed", "FairleadRestore " + q.name + " failed, and is tried again: " + q.verdict.message, {30},
+  if (r.o.now_ms >= due)
+    return r.act(DeleteRestore{ref(q)}, "RestoreRetried", "deleting the failed FairleadRestore to retry it", {19});
+  r.block("", "RestoreFailed", "FairleadRestore " + q.name + " failed and will be retried: " + q.verdict.message, {30},
           true);
   r.wake_at(due);
 }
@@ -55,7 +56,7 @@ bool keep_automatic_restore(Round& r) {
   for (const RestoreRequest& q : r.o.restores) {
     const bool carried_out = r.journal.last_restore && r.journal.last_restore->uid == q.uid;
     if (q.automatic && q.name != wanted && !carried_out) {
-      r.act(DeleteRestore{ref(q)}, "Cleanup", "the cluster does not need it any more", {20, 27});
+      r.act(DeleteRestore{ref(q)}, "Cleanup", "the FairleadRestore is no longer needed", {20, 27});
       if (r.acted() || q.finished_ms == 0) return false;
     }
     if (q.automatic && q.name == wanted) own = &q;
@@ -74,9 +75,10 @@ bool keep_automatic_restore(Round& r) {
   } else if (own != nullptr) {
     retry(r, *own);
   } else if (r.journal.members.empty()) {
-    r.act(CreateRestore{wanted}, "BootstrapPlanned", "the first member begins with a snapshot", {19, 30});
+    r.act(CreateRestore{wanted}, "BootstrapPlanned", "bootstrapping the first member from a snapshot", {19, 30});
   } else {
-    r.act(CreateRestore{wanted}, "TotalLoss", "no member has data: restore the newest good backup", {27, 30});
+    r.act(CreateRestore{wanted}, "TotalLoss", "all members have lost their data; restoring the newest valid backup",
+          {27, 30});
   }
   return !r.acted();
 }
@@ -89,11 +91,12 @@ void await_first_restore(Round& r) {
     Journal next = r.journal;
     next.secrets = wanted.peers != Transport::kPlain;
     next.target = std::move(wanted);
-    return r.write(std::move(next), "SpecCorrected", "no member was made from the spec before", {20});
+    return r.write(std::move(next), "SpecCorrected", "applying the changed spec before creating the first member",
+                   {20});
   }
   restore(r);
   if (!r.acted() && !r.journal.restore && wanted_restore(r).empty())
-    begin_empty(r, r.journal, "the spec no longer asks for a restore");
+    begin_empty(r, r.journal, "the spec no longer requests a restore");
   if (!r.acted()) clean_up_former_members(r);
 }
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/units.h"
 #include "operator/plan/round.h"
 
 namespace fairlead::plan {
@@ -28,10 +29,12 @@ Verdict under_way(const char* reason, const std::string& text, const Job* job) {
   const bool hindered = job != nullptr && !job->verdict.message.empty();
   return {Progress::kWaiting, reason, hindered ? "Job " + job->name + ": " + job->verdict.message : text};
 }
-Verdict saving(const Job* job) { return under_way("Saving", "a Job saves the snapshot and reads it back", job); }
-Verdict drilling(const Job* job) { return under_way("Verifying", "a Job restores it into a scratch directory", job); }
+Verdict saving(const Job* job) { return under_way("Saving", "a Job is saving and verifying the snapshot", job); }
+Verdict drilling(const Job* job) {
+  return under_way("Verifying", "a Job is restoring the snapshot into a temporary directory", job);
+}
 Verdict saved(const Snapshot& s) {
-  return {Progress::kDone, "Saved", "revision " + std::to_string(s.revision) + " is at " + s.location};
+  return {Progress::kDone, "Saved", "revision " + std::to_string(s.revision) + " is saved at " + s.location};
 }
 
 Step wait_for_cluster(const BackupsObserved& o, const Backup& b) {
@@ -53,7 +56,7 @@ Step save(const BackupsObserved& o, const Backup& b) {
   const Job* job = job_of(o, b, Task::kSave);
   if (job == nullptr) {
     if (o.cluster_uid != b.status.cluster_uid) {
-      return write(b, b.status, {Progress::kFailed, "ClusterNotFound", "the cluster was deleted meanwhile"});
+      return write(b, b.status, {Progress::kFailed, "ClusterNotFound", "the cluster was deleted during the backup"});
     }
     return o.reachable ? CreateBackupJob{b.name, Task::kSave} : wait_for_cluster(o, b);
   }
@@ -71,12 +74,14 @@ Step drill(const BackupsObserved& o, const Backup& b) {
   BackupStatus status = b.status;
   if (job->verdict.progress == Progress::kFailed) {
     status.drill = job->verdict;
-    return write(b, status, {Progress::kFailed, "DrillFailed", "saved, but not restored: " + job->verdict.message});
+    return write(b, status,
+                 {Progress::kFailed, "DrillFailed",
+                  "the snapshot was saved, but the restore drill failed: " + job->verdict.message});
   }
   const Snapshot& found = job->snapshot;
   status.snapshot = found;
   status.drill = {Progress::kDone, "DrillSucceeded",
-                  "restored " + std::to_string(found.keys) + " keys with hash " + std::to_string(found.hash)};
+                  "restored " + format_count(found.keys, "key") + " with hash " + std::to_string(found.hash)};
   return write(b, status, saved(found));
 }
 
@@ -115,12 +120,14 @@ Step next_step(const BackupsObserved& o, const Backup& b) {
 }  // namespace
 
 Verdict why_not_running(const BackupsObserved& o, Progress progress) {
-  if (o.cluster_uid.empty()) return {progress, "ClusterNotFound", "this namespace has no FairleadCluster of that name"};
-  return {progress, "ClusterUnavailable", "the cluster does not serve: see its condition Available"};
+  if (o.cluster_uid.empty())
+    return {progress, "ClusterNotFound", "the FairleadCluster in spec.clusterRef was not found in this namespace"};
+  return {progress, "ClusterUnavailable", "the cluster is unavailable; see its Available condition"};
 }
 
 Verdict no_store() {
-  return {Progress::kFailed, "NoStore", "neither this object nor spec.backup of the cluster names a store"};
+  return {Progress::kFailed, "NoStore",
+          "no backup store is configured: set spec.store, or spec.backup.store in the cluster"};
 }
 
 std::vector<BackupChange> plan_backups(const BackupsObserved& observed) {

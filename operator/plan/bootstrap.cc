@@ -3,6 +3,7 @@
 #include <set>
 
 #include "base/planted.h"
+#include "base/units.h"
 #include "operator/plan/round.h"
 
 namespace fairlead::plan {
@@ -11,8 +12,8 @@ namespace {
 void journal_lost(Round& r, const std::string& what) {
   r.block("", "JournalLost",
           what +
-              " belongs to this cluster, but status.intent, the record of its members, is gone; starting anew could "
-              "form a second cluster",
+              " belongs to this cluster, but status.intent, which records the members, is missing; bootstrapping again "
+              "could form a second cluster",
           {6, 13}, true);
 }
 
@@ -58,10 +59,10 @@ void begin_anew(Round& r) {
     next.target.storage_class = spec.storage_class;
     next.target.quota_bytes = r.cluster.quota_for_size;
   }
-  r.act(
-      WriteJournal{ref(r.cluster), std::move(next), std::move(pods)}, "BootstrapPlanned",
-      "the " + std::to_string(initial) + " members never formed a cluster: begin anew with " + std::to_string(replicas),
-      {5, 20, 23});
+  r.act(WriteJournal{ref(r.cluster), std::move(next), std::move(pods)}, "BootstrapPlanned",
+        "the cluster of " + format_count(initial, "member") + " never formed; bootstrapping again with " +
+            std::to_string(replicas),
+        {5, 20, 23});
 }
 
 }  // namespace
@@ -92,7 +93,7 @@ void begin_journal(Round& r) {
   }
   if (meet_predecessor(r)) return;
   const int replicas = r.cluster.spec.replicas;
-  if (replicas == 0) return r.block("", "ScaledToZero", "spec.replicas is 0: nothing is started", {}, false);
+  if (replicas == 0) return r.block("", "ScaledToZero", "spec.replicas is 0, so no members are started", {}, false);
   if (r.cluster.spec.bootstrap.mode == BootstrapMode::kJoinExisting) return begin_takeover(r);
   const bool looks_for_data = r.cluster.restores_earlier_data && !r.cluster.begins_with_restore;
   if (looks_for_data && resume_on_volumes(r)) return;
@@ -102,10 +103,9 @@ void begin_journal(Round& r) {
   journal.target = r.cluster.spec;
   journal.secrets = journal.target.peers != Transport::kPlain;
   if (r.cluster.begins_with_restore || (looks_for_data && (r.cluster.has_store || !r.o.earlier.backup.empty()))) {
-    return r.write(std::move(journal), "BootstrapPlanned", "write down what members are made from", {19, 20});
+    return r.write(std::move(journal), "BootstrapPlanned", "recording the member configuration", {19, 20});
   }
-  begin_empty(r, std::move(journal),
-              "write down names and token of " + std::to_string(replicas) + " initial member(s)");
+  begin_empty(r, std::move(journal), "recording the cluster token and " + format_count(replicas, "initial member"));
 }
 
 void begin_empty(Round& r, Journal journal, const std::string& text) {
@@ -125,22 +125,21 @@ void correct_target(Round& r) {
     }
     const bool corrected = image_corrected(r.o);
     return r.write(std::move(next), corrected ? "SpecCorrected" : "SpecChanged",
-                   corrected ? "nothing could run from the one before: take over the corrected image and resources"
-                             : "members are made from the changed image or settings, one after the other",
+                   corrected ? "applying the corrected spec, because no member could run with the previous one"
+                             : "starting a rolling update to the changed image or settings",
                    {18, 20});
   }
   if (replicas == 0 && runs_outside(r.journal)) {
-    return r.block(
-        "", "TakeoverBlocked",
-        "spec.replicas is 0 while a running cluster is taken over, which would cost it its quorum: set it back, "
-        "or delete the FairleadCluster",
-        {3, 18}, true);
+    return r.block("", "TakeoverBlocked",
+                   "cannot scale to 0 during a takeover, because the existing cluster would lose quorum: revert "
+                   "spec.replicas or delete the FairleadCluster",
+                   {3, 18}, true);
   }
   if (replicas != r.journal.target.replicas) {
     next.target.replicas = replicas;
     return r.write(
         std::move(next), replicas == 0 ? "ScaledToZero" : "SizeChanged",
-        "spec.replicas went from " + std::to_string(r.journal.target.replicas) + " to " + std::to_string(replicas),
+        "spec.replicas changed from " + std::to_string(r.journal.target.replicas) + " to " + std::to_string(replicas),
         {18, 20, 23});
   }
   if (!r.journal.cluster_id && replicas != 0 && r.journal.operations == 0 && r.journal.founding_uid.empty())
@@ -160,7 +159,8 @@ void record_started(Round& r) {
     Journal next = r.journal;
     next.members[i].started = true;
     if (heard && !m.id) next.members[i].id = e->member_id;
-    return r.write(std::move(next), "MemberStarted", m.name + " runs; from now on it is never started as new", {6, 10});
+    return r.write(std::move(next), "MemberStarted",
+                   m.name + " has started and will restart only as an existing member", {6, 10});
   }
 }
 
@@ -180,7 +180,7 @@ void record_cluster(Round& r) {
     m.id = listed->id;
   }
   next.cluster_id = id;
-  r.write(std::move(next), "ClusterFormed", "a quorum agrees on the initial members", {6, 7, 10});
+  r.write(std::move(next), "ClusterFormed", "a quorum confirmed the initial member list", {6, 7, 10});
 }
 
 }  // namespace fairlead::plan

@@ -20,12 +20,12 @@ bool speaks_tls(const Target& target) {
 bool usable(Round& r, const std::string& name, const OwnSecret& secret) {
   if (secret.uid.empty()) return true;
   if (secret.owner_uid != r.cluster.uid) {
-    r.block("", "SecretForeign", "Secret " + name + " exists and is not this cluster's; rename one of them", {15},
-            true);
+    r.block("", "SecretForeign",
+            "Secret " + name + " already exists and is not owned by this cluster; rename one of them", {15}, true);
     return false;
   }
   if (secret.terminating) {
-    r.block("", "ObjectTerminating", "Secret " + name + " is being deleted; made anew once it is gone", {17}, false);
+    r.block("", "ObjectTerminating", "Secret " + name + " is being deleted and will be recreated", {17}, false);
     return false;
   }
   return true;
@@ -51,9 +51,10 @@ void drop_certificates(Round& r) {
                                                           {authority_name(r.cluster.name), c.authority}};
   for (const auto& [name, secret] : all) {
     if (secret.uid.empty() || secret.owner_uid != r.cluster.uid || secret.terminating) continue;
-    return r.act(DeleteSecret{ref(name, secret)}, "CertificatesDeleted", "the cluster is without TLS again", {15});
+    return r.act(DeleteSecret{ref(name, secret)}, "CertificatesDeleted", "deleting the Secret because TLS is disabled",
+                 {15});
   }
-  record_secrets(r, false, "no certificate of the cluster is left");
+  record_secrets(r, false, "all certificate Secrets are deleted");
 }
 
 bool contains(const std::vector<std::string>& ids, const std::string& id) {
@@ -81,7 +82,7 @@ void complete_trust(Round& r, const std::string& name) {
   const Certificates& c = r.o.certificates;
   if (c.members.uid.empty()) {
     return r.act(ApplyCertificates{ref(name, c.members), c.authorities, true}, "CertificatesIssued",
-                 "members mount them", {19});
+                 "creating the Secret with the member certificate", {19});
   }
   std::vector<std::string> ids = trusted_ids(c);
   for (const std::string& id : c.authorities) {
@@ -89,7 +90,7 @@ void complete_trust(Round& r, const std::string& name) {
   }
   if (ids.size() == c.trusted.size()) return;
   r.act(ApplyCertificates{ref(name, c.members), std::move(ids), false}, "AuthorityTrusted",
-        "members and clients learn of the authority that signs the next certificates", {35});
+        "adding the new CA to the trust bundle of members and clients", {35});
 }
 
 void renew(Round& r, const std::string& name) {
@@ -98,28 +99,29 @@ void renew(Round& r, const std::string& name) {
     const TimeMs from = known_from(c);
     if (r.o.now_ms < from) return r.wake_at(from);
     return r.act(ApplyCertificates{ref(name, c.members), trusted_ids(c), true}, "CertificatesRenewed",
-                 "members take them over without a restart", {35});
+                 "renewing the certificate; members reload it without a restart", {35});
   }
   r.wake_at(c.due_ms);
   if (c.authorities.size() == c.trusted.size()) return;
   const TimeMs until = c.shown_since_ms + c.overlap_ms;
   if (r.o.now_ms < until) return r.wake_at(until);
   r.act(ApplyCertificates{ref(name, c.members), c.authorities, false}, "AuthorityForgotten",
-        "nobody shows a certificate from the former authority any more", {35});
+        "removing the old CA, whose certificates are no longer in use", {35});
 }
 
 }  // namespace
 
 void keep_certificates(Round& r) {
   if (!speaks_tls(r.cluster.spec) && !speaks_tls(r.journal.target)) return drop_certificates(r);
-  if (!r.journal.secrets) return record_secrets(r, true, "the cluster gets certificates");
+  if (!r.journal.secrets) return record_secrets(r, true, "preparing TLS certificates for the cluster");
   const Certificates& c = r.o.certificates;
   const std::string members = certificates_name(r.cluster.name), clients = client_secret_name(r.cluster.name),
                     authority = authority_name(r.cluster.name);
   if (!usable(r, members, c.members) || !usable(r, clients, c.clients)) return;
   if (c.request_due) {
     if (!usable(r, members, c.request)) return;
-    return r.act(RequestCertificate{ref(members, c.request)}, "CertificateRequested", "cert-manager issues it", {19});
+    return r.act(RequestCertificate{ref(members, c.request)}, "CertificateRequested",
+                 "requesting a certificate from cert-manager", {19});
   }
   if (!c.error.empty()) return r.block("", "CertificateUnusable", c.error, {20}, !c.pending);
   if (c.own_authority) {
@@ -128,14 +130,14 @@ void keep_certificates(Round& r) {
     const bool asked = rotation != nullptr && c.made_for != rotation->uid;
     if (c.authority.uid.empty() || r.o.now_ms >= c.authority_due_ms || asked) {
       return r.act(MakeAuthority{ref(authority, c.authority), rotation != nullptr ? rotation->uid : ""},
-                   "AuthorityMade", "it signs the next certificates of this cluster", {19});
+                   "AuthorityMade", "generating a new CA for the cluster", {19});
     }
     r.wake_at(c.authority_due_ms);
   }
   complete_trust(r, members);
   if (r.acted()) return;
   if (c.clients_as_wanted) return renew(r, members);
-  r.act(ApplyClientCertificates{ref(clients, c.clients)}, "ClientCertificates", "what clients need to connect",
+  r.act(ApplyClientCertificates{ref(clients, c.clients)}, "ClientCertificates", "writing the TLS Secret for clients",
         {19, 35});
 }
 

@@ -193,7 +193,7 @@ TEST_F(Conditions, SurvivorsAreListedTogetherWithTheCause) {
          "endpoint demo-a id=1", "list failed"});
   EXPECT_EQ(condition("QuorumHealthy"), "False/OOMKilled");
   const Condition quorum = decide().report.conditions[2];
-  EXPECT_NE(quorum.message.find("Data is left on demo-a"), std::string::npos) << quorum.message;
+  EXPECT_NE(quorum.message.find("Surviving members with data: demo-a"), std::string::npos) << quorum.message;
 }
 
 }  // namespace

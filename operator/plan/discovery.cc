@@ -3,6 +3,7 @@
 // member serves until this one is formed. A discovery URL (discovery_url.h) has its size already.
 #include <algorithm>
 
+#include "base/units.h"
 #include "operator/plan/discovery_url.h"
 #include "operator/plan/registry_refusal.h"
 #include "operator/plan/round.h"
@@ -17,16 +18,18 @@ bool registry_serves(Round& r) {
   const std::optional<RegistryCluster>& registry = r.o.registry_cluster;
   const std::string name = registry_name(r.cluster.name);
   if (!registry) {
-    r.act(CreateRegistry{name}, "DiscoveryStarted", "the initial members meet there", {6, 19});
+    r.act(CreateRegistry{name}, "DiscoveryStarted", "creating the embedded discovery service", {6, 19});
     return false;
   }
   if (registry->owner_uid != r.cluster.uid) {
-    r.block("", "RegistryForeign", "FairleadCluster " + name + " exists and is not this cluster's; rename one of them",
-            {15}, true);
+    r.block("", "RegistryForeign",
+            "FairleadCluster " + name + " already exists and is not owned by this cluster; rename one of them", {15},
+            true);
   } else if (registry->terminating) {
-    r.block("", "ObjectTerminating", name + " is being deleted; made anew once it is gone", {17}, false);
+    r.block("", "ObjectTerminating", name + " is being deleted and will be recreated", {17}, false);
   } else if (!registry->ready && !registry->as_wanted) {
-    r.act(DeleteRegistry{ref(name, registry)}, "DiscoveryCorrected", "made from a spec that was corrected since", {20});
+    r.act(DeleteRegistry{ref(name, registry)}, "DiscoveryCorrected",
+          "recreating the discovery service with the corrected spec", {20});
   } else if (!registry->ready) {
     r.block("", "DiscoveryStarting", "the initial members start when FairleadCluster " + name + " is ready", {6},
             false);
@@ -41,22 +44,21 @@ bool registry_serves(Round& r) {
 void check_url(Round& r) {
   const Registry& registry = r.o.registry;
   const std::string field = "spec.bootstrap.discovery.url", size = std::to_string(r.journal.members.size());
-  const std::string remedy = "set a new URL for " + size + " members";
+  const std::string remedy = "set a new URL for a cluster of size " + size;
   if (registry.error == kOthersRegistered) {
-    r.block(
-        "", "DiscoveryFull",
-        registry.error + " at " + field + ": " +
-            (any_member_started(r.journal) ? "delete the FairleadCluster, and make it anew with a new URL" : remedy),
-        {5, 6}, true);
+    r.block("", "DiscoveryFull",
+            registry.error + " at " + field + ": " +
+                (any_member_started(r.journal) ? "recreate the FairleadCluster with a new URL" : remedy),
+            {5, 6}, true);
   } else if (!registry.answered) {
     r.block("", "DiscoveryUnreachable", field + " cannot be read: " + registry.error, {14}, false);
     r.wake_at(r.o.now_ms + kRegistryCheckMs);
   } else if (registry.size == 0) {
     r.block("", "DiscoverySizeNotFound",
-            field + " has no _config/size, as when its token is mistyped or has expired: " + remedy, {6, 20}, true);
+            field + " has no _config/size; its token may be mistyped or expired: " + remedy, {6, 20}, true);
   } else if (registry.size != static_cast<int>(r.journal.members.size())) {
     r.block("", "DiscoverySizeDiffers",
-            field + " is for a cluster of " + std::to_string(registry.size) + " members: " + remedy, {5, 20}, true);
+            field + " is for a cluster of " + format_count(registry.size, "member") + ": " + remedy, {5, 20}, true);
   }
 }
 
@@ -70,7 +72,8 @@ void prepare_registry(Round& r) {
   const bool all_run =
       std::all_of(r.journal.members.begin(), r.journal.members.end(), [](const JournalMember& m) { return m.started; });
   if ((r.journal.cluster_id && all_run) || !bootstrap.endpoints.empty()) {
-    end_registry(r, r.journal.cluster_id ? "the cluster is formed" : "spec.bootstrap names another one");
+    end_registry(r, r.journal.cluster_id ? "the cluster is formed"
+                                         : "spec.bootstrap no longer uses the embedded discovery service");
   }
   if (r.journal.cluster_id || hibernated(r.journal) || r.acted()) return;
   if (r.o.registry.error.starts_with(kRegistryRefuses)) {
@@ -81,15 +84,15 @@ void prepare_registry(Round& r) {
   const int size = static_cast<int>(r.journal.members.size());
   const Registry& registry = r.o.registry;
   if (!registry.answered) {
-    r.block("", "DiscoveryUnreachable", "the discovery service does not answer: " + registry.error, {14}, false);
+    r.block("", "DiscoveryUnreachable", "the discovery service is unreachable: " + registry.error, {14}, false);
     r.wake_at(r.o.now_ms + kRegistryCheckMs);
   } else if (registry.size == 0) {
     r.act(PrepareRegistry{r.cluster.name, registry_token(r.journal), size}, "DiscoveryPrepared",
-          "the discovery service waits for " + std::to_string(size) + " members", {5, 6, 19});
+          "configuring the discovery token for " + format_count(size, "member"), {5, 6, 19});
   } else if (registry.size != size) {
     r.block("", "DiscoverySizeDiffers",
-            "the token in spec.bootstrap.discovery is for a cluster of " + std::to_string(registry.size) +
-                " members, and this one begins with " + std::to_string(size) + ": use another token",
+            "the token in spec.bootstrap.discovery is for a cluster of " + format_count(registry.size, "member") +
+                ", but this cluster starts with " + std::to_string(size) + ": use another token",
             {5, 20}, true);
   }
 }

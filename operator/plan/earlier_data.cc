@@ -40,20 +40,23 @@ bool resume_on_volumes(Round& r) {
   std::string obstacle;
   if (founders.size() > 1 || count > kMembersMax + 1) {
     obstacle =
-        "volumes of several earlier clusters exist, and the newer ones may be of a cluster that started empty: remove "
+        "volumes of several earlier clusters exist, and the newer ones may belong to a cluster that started empty: "
+        "remove "
         "the label fairlead.io/voters from the claims that you do not want";
   } else if (count >= quorum(voters)) {
     r.write(adopted_journal(r, *founders.begin(), std::move(members)), "Adopted",
-            "the members of an earlier cluster start again on their retained volumes", {6, 38});
+            "restarting the members of an earlier cluster on their retained volumes", {6, 38});
   } else if (!released.empty()) {
-    obstacle = "PersistentVolume " + released +
-               " has earlier data and no claim: create the claims again, or delete the PersistentVolumes";
+    obstacle =
+        "PersistentVolume " + released +
+        " holds data of an earlier cluster but has no claim: recreate the claims or delete the PersistentVolumes";
   } else if (!volumes.empty()) {
-    obstacle = "PersistentVolumeClaim " + volumes[0]->name + " has earlier data, which may be outdated: ";
-    obstacle += r.cluster.has_store || !r.o.earlier.backup.empty()
-                    ? "backups may be newer, and the newest is restored when you remove the label fairlead.io/cluster "
-                      "from such claims"
-                    : "restore from it with spec.bootstrap.mode Restore, or delete such claims to start empty";
+    obstacle =
+        "PersistentVolumeClaim " + volumes[0]->name + " holds data of an earlier cluster, which may be outdated: ";
+    obstacle +=
+        r.cluster.has_store || !r.o.earlier.backup.empty()
+            ? "backups may be newer; to restore the newest one, remove the label fairlead.io/cluster from these claims"
+            : "restore from it with spec.bootstrap.mode Restore, or delete these claims to start empty";
   }
   if (!obstacle.empty()) r.block("", "EarlierDataUnusable", obstacle, {38}, true);
   return !volumes.empty() || !released.empty();
@@ -62,7 +65,7 @@ bool resume_on_volumes(Round& r) {
 Condition earlier_data_condition(const Observed& o) {
   const std::string type = "EarlierData";
   const Journal& journal = o.cluster.journal;
-  if (journal.members.empty()) return {type, Truth::kUnknown, "Bootstrapping", "no member was started yet"};
+  if (journal.members.empty()) return {type, Truth::kUnknown, "Bootstrapping", "no member has started yet"};
   std::string found;
   const auto add = [&found](const char* kind, const std::string& name) {
     if (!name.empty()) found += (found.empty() ? "" : ", ") + (kind + name);
@@ -74,9 +77,9 @@ Condition earlier_data_condition(const Observed& o) {
   const bool began_empty = !journal.last_restore && journal.founding_uid.empty() &&
                            journal.target.bootstrap.mode != BootstrapMode::kJoinExisting;
   if (found.empty() || !began_empty || o.cluster.ignores_earlier_data)
-    return {type, Truth::kFalse, "NoEarlierData", "no data of an earlier cluster is known to be unused"};
+    return {type, Truth::kFalse, "NoEarlierData", "found no unused data of an earlier cluster"};
   return {type, Truth::kTrue, "StartedEmpty",
-          "the cluster started empty, but an earlier cluster of this name has data in " + found +
+          "the cluster started empty, but an earlier cluster with this name has data in " + found +
               ": restore it with a FairleadRestore that has allowOtherCluster: true, or set the annotation "
               "fairlead.io/ignore-earlier-data=true"};
 }

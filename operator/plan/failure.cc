@@ -11,7 +11,7 @@ namespace {
 Failure record_failure(const Observed& o, const JournalMember& m) {
   const Member* record = find_member(o, m.name);
   if (record == nullptr || record->uid != m.member_uid) {
-    return {"MemberRecordLost", "its FairleadMember is gone although it was started once", {6, 15}};
+    return {"MemberRecordLost", "the FairleadMember of a started member no longer exists", {6, 15}};
   }
   return {};
 }
@@ -19,50 +19,56 @@ Failure record_failure(const Observed& o, const JournalMember& m) {
 Failure volume_failure(const Observed& o, const JournalMember& m) {
   const Volume* v = find_volume(o, volume_name(m.name));
   if (v == nullptr && (o.cluster.deletion_protection || o.cluster.reclaim == Reclaim::kRetain))
-    return {"VolumeLost", "its claim is gone, but its PersistentVolume may have been retained", {6, 15, 24}};
+    return {"VolumeLost",
+            "the PersistentVolumeClaim is missing, but the PersistentVolume may have been retained",
+            {6, 15, 24}};
   if (v == nullptr)
-    return {"VolumeLost", "its volume is gone; on an empty one it would vote without memory", {6, 15, 24}};
+    return {"VolumeLost", "the volume is missing; the member cannot rejoin without its Raft log", {6, 15, 24}};
   if (v->uid != m.volume_uid) {
-    return {
-        "VolumeLost", "its volume was replaced by another of the same name; it would vote without memory", {6, 15, 24}};
+    return {"VolumeLost",
+            "the volume was replaced by one with the same name; the member cannot rejoin without its Raft log",
+            {6, 15, 24}};
   }
-  if (v->phase == VolumePhase::kLost) return {"VolumeLost", "the storage behind its volume is gone", {6, 24}};
+  if (v->phase == VolumePhase::kLost)
+    return {"VolumeLost", "the PersistentVolumeClaim has lost its PersistentVolume", {6, 24}};
   if (v->terminating)
-    return {
-        "VolumeTerminating", "its volume is marked for deletion and lost when its pod ends", {17}, serves(o, m), true};
+    return {"VolumeTerminating",
+            "the volume is marked for deletion and will be lost when the pod terminates",
+            {17},
+            serves(o, m),
+            true};
   return {};
 }
 
 Failure server_failure(const Observed& o, const JournalMember& m) {
   const Endpoint* e = find_endpoint(o, m.name);
   const bool answers = e != nullptr && e->answered;
-  if (answers && e->corrupt) return {"DataCorrupt", "its data differs from that of the others", {24}};
+  if (answers && e->corrupt) return {"DataCorrupt", "the member's data is inconsistent with the other members", {24}};
   const Pod* pod = own_pod(o, m);
   if (PLANTED(kOperatorRestartDeparts) && pod == nullptr && m.started && removable(o, m)) {
-    return {"PodMissing", "its pod is gone", {8}};
+    return {"PodMissing", "the pod is missing", {8}};
   }
   if (pod == nullptr || answers || pod->ready) return {};
   if (pod->terminating && o.now_ms > pod->gone_by_ms + kNodeLostAfterMs) {
     return {"NodeLost",
-            "its pod should have ended long ago: its node " + (pod->node.empty() ? "" : pod->node + " ") +
-                "does not answer",
+            "the pod is stuck terminating: its node " + (pod->node.empty() ? "" : pod->node + " ") + "is unreachable",
             {17, 26}};
   }
   if (pod->terminating) return {};
   if (m.left_behind && finds_no_node(*pod) && o.now_ms - pod->created_ms >= kCrashLoopMs) {
-    return {"LeftBehind", "no node takes it, neither by today's spec.scheduling nor by the former", {8, 24}};
+    return {"LeftBehind", "the pod is unschedulable with both the current and the previous spec.scheduling", {8, 24}};
   }
   const std::string& node = find_volume(o, volume_name(m.name))->backing.deleted_node;
   if (!node.empty() && finds_no_node(*pod) && o.now_ms - pod->created_ms >= kNodeLostAfterMs)
-    return {"NodeDeleted", "its volume is on node " + node + ", which was deleted", {24, 45}};
+    return {"NodeDeleted", "the volume is on node " + node + ", which was deleted", {24, 45}};
   const bool emptied = pod->volume_empty && m.started && !pod->cause.empty();
   if (!emptied && is_unproven(o, m, *pod)) return {};
-  if (pod->data_lost || emptied) return {"DataLost", "its server ended: " + pod->problem, {6, 24}};
-  if (PLANTED(kOperatorSilenceIsFailure) && e != nullptr) return {"Unreachable", "it does not answer", {24}};
+  if (pod->data_lost || emptied) return {"DataLost", "the server exited: " + pod->problem, {6, 24}};
+  if (PLANTED(kOperatorSilenceIsFailure) && e != nullptr) return {"Unreachable", "the member is unreachable", {24}};
   const bool silent = e != nullptr && o.now_ms - e->unknown_since_ms >= kCrashLoopMs;
   // Another member would run out of memory as well, and this one has its data.
   if (pod->restarts >= kCrashLoopRestarts && silent && pod->cause == "ContainerCrashed") {
-    return {"CrashLoop", "its server does not stay up: " + pod->problem, {24}};
+    return {"CrashLoop", "the server keeps crashing: " + pod->problem, {24}};
   }
   return {};
 }
@@ -76,30 +82,31 @@ Failure failure_of(const Observed& o, const JournalMember& m) {
   if (Failure f = volume_failure(o, m); !f.reason.empty()) return f;
   if (Failure f = server_failure(o, m); !f.reason.empty()) return f;
   if (find_member(o, m.name)->terminating) {
-    return {"MemberDeleted", "its FairleadMember is deleted: a new member takes its place", {8, 9}, true};
+    return {"MemberDeleted", "the FairleadMember was deleted, so the member will be replaced", {8, 9}, true};
   }
   if (replacement_requested(o, m.name)) {
-    return {"ReplacementRequested", "a FairleadOperation asks for a new member in its place", {8, 9}, true};
+    return {"ReplacementRequested", "a FairleadOperation requested the replacement of this member", {8, 9}, true};
   }
   return serves(o, m) ? misfit_of(o, m) : Failure();  // one that is down may come back and be replaced then
 }
 
 Failure misfit_of(const Observed& o, const JournalMember& m) {
-  if (m.outside)
-    return {"TakenOver", "it is of the cluster that is taken over: a new member takes its place", {8}, true};
+  if (m.outside) return {"TakenOver", "this external member will be replaced as part of the takeover", {8}, true};
   const Journal& journal = o.cluster.journal;
   const Target& target = journal.target;
   const Volume* v = find_volume(o, volume_name(m.name));
   if (v == nullptr || !m.bound()) return {};
   if (!target.storage_class.empty() && v->storage_class != target.storage_class) {
-    return {"StorageClassChanged", "its volume is not of the class that spec.storage names", {8, 18}, true};
+    return {"StorageClassChanged", "the volume's class differs from spec.storage.storageClassName", {8, 18}, true};
   }
   const bool settled = o.cluster.spec.storage_size_bytes == target.storage_size_bytes;
   if (journal.resizes && settled && !has_size(*v, target.storage_size_bytes)) {
-    return {"VolumeResized", "its volume has another size than spec.storage.size", {8, 18}, true};
+    return {"VolumeResized", "the volume's size differs from spec.storage.size", {8, 18}, true};
   }
-  if (m.left_behind) return {"LeftBehind", "it runs where spec.scheduling allows no member any more", {8, 18}, true};
-  if (journal.move.member == m.name) return {"Spreading", "it moves to a node or zone with fewer members", {45}, true};
+  if (m.left_behind)
+    return {"LeftBehind", "the pod runs on a node that spec.scheduling no longer allows", {8, 18}, true};
+  if (journal.move.member == m.name)
+    return {"Spreading", "moving the member to a node or zone with fewer members", {45}, true};
   return {};
 }
 

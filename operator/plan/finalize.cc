@@ -21,7 +21,7 @@ bool finalize_volume(Round& r, const Volume& v, const std::string& member, const
     r.block(member, "VolumeTerminating", "volume " + v.name + " is being deleted", {9, 17}, false);
   } else if (!unprotect(r, v)) {
     r.act(DeleteVolume{ref(v)}, "VolumeDeleted",
-          is_scratch(r.journal, member) ? "it was made for a restore or a move that did not take place"
+          is_scratch(r.journal, member) ? "the volume was created for a restore or member move that was not carried out"
                                         : std::string(why) + ", and spec.storage.reclaim is Delete",
           {9, 15});
   }
@@ -31,7 +31,7 @@ bool finalize_volume(Round& r, const Volume& v, const std::string& member, const
 void finalize_member(Round& r, const Member& m, const char* why, bool keep_volume) {
   const Pod* p = find_pod(r.o, m.name);
   if (p != nullptr && p->owner_uid == m.uid && !PLANTED(kOperatorVolumeFirst)) {
-    if (p->terminating) return r.block(m.name, "PodTerminating", "its pod is ending", {9, 17}, false);
+    if (p->terminating) return r.block(m.name, "PodTerminating", "the pod is terminating", {9, 17}, false);
     return r.act(DeletePod{ref(*p), false}, "PodLeaving", why, {9, 15});
   }
   if (!keep_volume) {
@@ -42,7 +42,7 @@ void finalize_member(Round& r, const Member& m, const char* why, bool keep_volum
   if (!m.terminating) return r.act(DeleteMember{ref(m)}, "MemberLeaving", why, {9, 15});
   if (!m.has_finalizer) return;
   r.act(ReleaseMember{ref(m), keep_volume}, "MemberLeft",
-        keep_volume ? "its pod is gone, its volume is kept" : "its pod and its volume are gone", {9});
+        keep_volume ? "the pod is deleted and the volume is retained" : "the pod and the volume are deleted", {9});
 }
 
 // Volumes of this cluster whose FairleadMember vanished, for example because its finalizer was
@@ -68,7 +68,8 @@ std::optional<Reclaim> reclaim_after_final_backup(Round& r) {
   if (!r.journal.founding_uid.empty() && !r.journal.cluster_id) return Reclaim::kRetain;
   const bool had_data = r.journal.cluster_id || begins_new_cluster(r.journal);
   if (!r.cluster.has_store || r.cluster.reclaim == Reclaim::kRetain || !had_data) return r.cluster.reclaim;
-  const std::string name = final_backup_name(r.cluster), text = "FairleadBackup " + name + " saves the data first";
+  const std::string name = final_backup_name(r.cluster),
+                    text = "FairleadBackup " + name + " is saving the data before the cluster is deleted";
   if (r.o.backup && r.o.backup->progress == Progress::kDone) return Reclaim::kDelete;
   const bool leaving = std::any_of(r.journal.members.begin(), r.journal.members.end(), [&](const JournalMember& m) {
     const Member* record = find_member(r.o, m.name);
@@ -110,8 +111,8 @@ void finalize_cluster(Round& r) {
     if (r.acted()) return;
   }
   if (r.cluster.orphaned) {
-    return r.act(ReleaseCluster{ref(r.cluster)}, "Orphaned", "deleted with --cascade=orphan: members and data stay",
-                 {9});
+    return r.act(ReleaseCluster{ref(r.cluster)}, "Orphaned",
+                 "deleted with --cascade=orphan; members and data are retained", {9});
   }
   if (leave_running_cluster(r)) return;
   const std::optional<Reclaim> reclaim = reclaim_after_final_backup(r);
@@ -119,8 +120,8 @@ void finalize_cluster(Round& r) {
   for (const Member& m : r.o.members) {
     if (m.owner_uid != r.cluster.uid || m.terminating) continue;
     return r.act(DeleteMember{ref(m)}, "MemberLeaving",
-                 reclaim == Reclaim::kDelete ? "the cluster is being deleted, and its volume with it"
-                                             : "the cluster is being deleted; its volume is kept",
+                 reclaim == Reclaim::kDelete ? "the cluster is being deleted, including this member's volume"
+                                             : "the cluster is being deleted; this member's volume is retained",
                  {9, 15});
   }
   bool members_left = false;
@@ -137,10 +138,10 @@ void finalize_cluster(Round& r) {
   if (drop<DeleteClientService>(r, r.o.client_service, client_service_name(r.cluster.name))) return;
   if (drop<DeletePeerService>(r, r.o.peer_service, peer_service_name(r.cluster.name))) return;
   if (reclaim != r.cluster.reclaim) {
-    return r.act(ReleaseCluster{ref(r.cluster)}, "VolumesKept", "no last backup could be taken, so its volumes stay",
-                 {9});
+    return r.act(ReleaseCluster{ref(r.cluster)}, "VolumesKept",
+                 "retaining the volumes because the final backup could not be taken", {9});
   }
-  r.act(ReleaseCluster{ref(r.cluster)}, "Deleted", "all its members have left", {9});
+  r.act(ReleaseCluster{ref(r.cluster)}, "Deleted", "all members are deleted", {9});
 }
 
 // What is left of a member of the cluster before a recovery is for people to delete.
@@ -151,7 +152,7 @@ void forget_kept_volumes(Round& r) {
   Journal next = r.journal;
   if (next.operation || std::erase_if(next.former, done) == 0) return;
   r.write(std::move(next), "VolumesKept",
-          "volumes of the members of the former cluster stay; delete those that nobody needs any more", {9, 27});
+          "the volumes of the previous cluster are retained; delete them when they are no longer needed", {9, 27});
 }
 
 void forget_scratch_volumes(Round& r) {
@@ -162,7 +163,7 @@ void forget_scratch_volumes(Round& r) {
   if (std::none_of(r.journal.former.begin(), r.journal.former.end(), done)) return;
   Journal next = r.journal;
   std::erase_if(next.former, done);
-  r.write(std::move(next), "RestoreEnded", "nothing is left of a restore or a move that did not take place", {9});
+  r.write(std::move(next), "RestoreEnded", "cleaned up after a restore or member move that was not carried out", {9});
 }
 
 void clean_up_former_members(Round& r) {
@@ -174,10 +175,10 @@ void clean_up_former_members(Round& r) {
     const Member* m = find_member(r.o, f.name);
     const Volume* v = find_volume(r.o, volume_name(f.name));
     if (m != nullptr && m->owner_uid == r.cluster.uid) {
-      finalize_member(r, *m, "it has left the cluster", keep_volume);
+      finalize_member(r, *m, "the member was removed from the cluster", keep_volume);
     } else if (m == nullptr && v != nullptr && v->cluster_uid == founding_uid(r.cluster) &&
                find_pod(r.o, f.name) == nullptr && !keep_volume) {
-      finalize_volume(r, *v, f.name, "it has left the cluster");
+      finalize_volume(r, *v, f.name, "the member was removed from the cluster");
     }
     if (r.acted()) return;
   }

@@ -11,7 +11,7 @@ namespace {
 template <typename Request>
 void ask(Round& r, Request request, std::string reason, std::string text, std::vector<int> rules) {
   if (request.via.empty()) {
-    return r.block("", "NoQuorum", "no voter that the operator can reach serves", {11}, false);
+    return r.block("", "NoQuorum", "the operator cannot reach a healthy voting member", {11}, false);
   }
   r.act(std::move(request), std::move(reason), std::move(text), std::move(rules));
 }
@@ -19,7 +19,7 @@ void ask(Round& r, Request request, std::string reason, std::string text, std::v
 JournalMember& member_of(Journal& journal, const std::string& name) {
   const auto it = std::find_if(journal.members.begin(), journal.members.end(),
                                [&](const JournalMember& m) { return m.name == name; });
-  CHECK(it != journal.members.end(), "an operation is about a member of the journal");
+  CHECK(it != journal.members.end(), "an operation must refer to a member in the journal");
   return *it;
 }
 
@@ -32,8 +32,7 @@ void forget_member(Round& r, const std::string& name, const std::string& reason,
     const auto done = std::find_if(next.former.begin(), next.former.end(),
                                    [&](const FormerMember& f) { return find_member(r.o, f.name) == nullptr; });
     if (done == next.former.end()) {
-      return r.block("", "CleanUpNeeded", "too many removed members still have pods on nodes that do not answer", {9},
-                     true);
+      return r.block("", "CleanUpNeeded", "too many removed members still have pods on unreachable nodes", {9}, true);
     }
     next.former.erase(done);
   }
@@ -52,7 +51,7 @@ void give_up(Round& r, const std::string& reason, const std::string& text) {
 void promote(Round& r, const JournalMember& m, const ListedMember& listed) {
   const Endpoint* e = find_endpoint(r.o, m.name);
   if (e == nullptr || !e->answered) {
-    std::string text = "the new member does not answer yet";
+    std::string text = "the new member is not responding yet";
     if (const Pod* pod = own_pod(r.o, m); pod != nullptr && !pod->problem.empty()) text += ": " + pod->problem;
     if (const Volume* v = find_volume(r.o, volume_name(m.name)); v != nullptr && v->phase == VolumePhase::kPending)
       text += "; PersistentVolumeClaim " + v->name + " is not bound";
@@ -62,22 +61,22 @@ void promote(Round& r, const JournalMember& m, const ListedMember& listed) {
   for (const Endpoint& other : r.o.endpoints) newest = std::max(newest, other.applied);
   // The server insists on the same share of the log; asking earlier would only be refused.
   if (e->applied.value * 10 < newest.value * 9) {
-    return r.block(m.name, "LearnerSyncing",
-                   "the new member receives the data: entry " + std::to_string(e->applied.value) + " of " +
-                       std::to_string(newest.value),
-                   {2}, false);
+    return r.block(
+        m.name, "LearnerSyncing",
+        "the learner is catching up: entry " + std::to_string(e->applied.value) + " of " + std::to_string(newest.value),
+        {2}, false);
   }
   const JournalMember* replaced = find_journal_member(r.journal, r.journal.operation->replaces);
   if (const std::string name = next_to_replace(r); !name.empty() && r.journal.operation->replaces.empty()) {
     Journal next = r.journal;
     next.operation->replaces = name;
     const Failure failure = failure_of(r.o, member_of(next, name));
-    return r.write(std::move(next), failure.reason, "replace " + name + " with " + m.name + ": " + failure.text,
+    return r.write(std::move(next), failure.reason, "replacing " + name + " with " + m.name + ": " + failure.text,
                    {1, 19});
   }
   const bool replaces = replaced != nullptr && find_listed(r.o, replaced->name, replaced->id) != nullptr;
   ask(r, PromoteLearner{m.name, any_voter(r), listed.id, replaces ? replaced->id : MemberId()}, "MemberPromoted",
-      "it is in sync with the leader", {1, 2, 12});
+      "promoting the learner, which is in sync with the leader", {1, 2, 12});
 }
 
 // Also while somebody whose place it takes does not answer for a moment.
@@ -114,7 +113,7 @@ void add_member(Round& r) {
       next.operation =
           Operation{OperationKind::kRemoveMember, op.replaces, reason.empty() ? "Replacing" : reason, 0, ""};
     }
-    return r.write(std::move(next), "MemberAdded", m.name + " is a voter", {1, 12, 19});
+    return r.write(std::move(next), " is now a voting member", m.name + " is a voter", {1, 12, 19});
   }
   if (op.replaces.empty() && !is_wanted(r.o, m) && !PLANTED(kOperatorNoWayBack)) {
     return give_up(
@@ -129,20 +128,21 @@ void add_member(Round& r) {
   if (op.replaces.empty() && move_has_failed(r.o, m))
     return give_up(r, "MoveFailed", "the scheduler found no better node for the new member");
   if (op.replaces.empty() && (e == nullptr || !e->answered) && repair_waits(r.o))
-    return give_up(r, "RepairFirst", "a failed member is removed first, which may free what the new one waits for");
+    return give_up(r, "RepairFirst", "removing a failed member first, which may free resources for the new member");
   const bool late = op.deadline_ms != 0 && r.o.now_ms > op.deadline_ms && !PLANTED(kOperatorLearnerWaitsForever);
   if ((e == nullptr || !e->answered) && late) {
-    return give_up(r, "JoinTimedOut", "the new member did not come up in time; another one is tried");
+    return give_up(r, "JoinTimedOut", "the new member did not start in time; retrying with another one");
   }
   if (!m.bound()) return;  // keep_members() makes its objects
-  if (listed == nullptr && m.id) return give_up(r, "LearnerRemoved", "somebody else removed the new member");
+  if (listed == nullptr && m.id)
+    return give_up(r, "LearnerRemoved", "the new member was removed outside of the operator");
   if (listed == nullptr) {
-    return ask(r, AddLearner{m.name, any_voter(r)}, "LearnerAdded", "it starts without a vote", {1, 2, 11});
+    return ask(r, AddLearner{m.name, any_voter(r)}, "LearnerAdded", "adding the member as a learner", {1, 2, 11});
   }
   if (!m.id) {
     Journal next = r.journal;
     member_of(next, m.name).id = listed->id;
-    return r.write(std::move(next), "LearnerListed", "the cluster knows " + m.name, {10, 12, 19});
+    return r.write(std::move(next), "LearnerListed", m.name + " is now in the member list", {10, 12, 19});
   }
   promote(r, m, *listed);
 }
@@ -152,16 +152,18 @@ void remove_member(Round& r) {
   const JournalMember& m = *find_journal_member(r.journal, op.member);
   const ListedMember* listed = find_listed(r.o, m.name, m.id);
   if (listed == nullptr || PLANTED(kOperatorBelievesRemoval)) {
-    return forget_member(r, m.name, "MemberRemoved", m.name + " is no member of the cluster any more", {1, 12, 19});
+    return forget_member(r, m.name, "MemberRemoved", m.name + " was removed from the cluster", {1, 12, 19});
   }
   if (!listed->learner && !removable(r.o, m)) {
     repair(r);  // without one that has failed meanwhile there may be a quorum again
     if (r.acted()) return;
-    return r.block(m.name, "QuorumAtRisk", "it leaves when a quorum of the others serves", {3}, false);
+    return r.block(m.name, "QuorumAtRisk",
+                   "the member will be removed when the remaining members have a healthy quorum", {3}, false);
   }
   if (leader_name(r.o) == m.name && serves(r.o, m) && !PLANTED(kOperatorLeaderNotMoved)) {
     if (const JournalMember* next = next_leader(r.o, m.name); next != nullptr) {
-      return ask(r, MoveLeader{next->name, m.name, next->id}, "LeaderMoved", "before " + m.name + " leaves", {4});
+      return ask(r, MoveLeader{next->name, m.name, next->id}, "LeaderMoved",
+                 "transferring leadership before removing " + m.name, {4});
     }
   }
   const MemberId id = PLANTED(kOperatorLastOfList) ? r.o.member_list.members.back().id : listed->id;
@@ -215,14 +217,15 @@ void continue_operation(Round& r) {
 
 bool members_unexpected(Round& r) {
   if (!r.o.member_list.answered) {
-    r.block("", "NoQuorum", "members are changed only while a quorum agrees on their list", {1, 3, 27}, false);
+    r.block("", "NoQuorum", "membership changes are blocked until a quorum confirms the member list", {1, 3, 27},
+            false);
     return true;
   }
   if (r.o.write_probe.fence > r.journal.operations && !PLANTED(kOperatorFenceIgnored)) {
     r.block("", "JournalOutdated",
-            "the members were last changed by operation " + std::to_string(r.o.write_probe.fence) +
-                ", and the record in status.intent ends at " + std::to_string(r.journal.operations) +
-                ": Kubernetes was restored to an older state; no member is added or removed",
+            "the membership was last changed by operation " + std::to_string(r.o.write_probe.fence) +
+                ", but status.intent ends at operation " + std::to_string(r.journal.operations) +
+                ": Kubernetes was restored to an older state; membership changes are blocked",
             {13, 19, 21}, true);
     return true;
   }
@@ -235,13 +238,13 @@ bool members_unexpected(Round& r) {
     // Asked for by an operation that was given up, and executed late.
     for (const FormerMember& f : r.journal.former) {
       if (!is_listed_as(r.o, l, f.name, f.id)) continue;
-      ask(r, RemoveMember{f.name, any_voter(r), l.id}, "MemberLeaves", "it was given up before it was added",
-          {2, 12, 19});
+      ask(r, RemoveMember{f.name, any_voter(r), l.id}, "MemberLeaves",
+          "removing a member that was added after its addition had been canceled", {2, 12, 19});
       return true;
     }
     r.block("", "MembershipUnexpected",
             "the cluster has a member that the operator did not add: " +
-                (l.name.empty() ? (l.peer_urls.empty() ? "without a name" : l.peer_urls[0]) : l.name) +
+                (l.name.empty() ? (l.peer_urls.empty() ? "(unnamed)" : l.peer_urls[0]) : l.name) +
                 "; remove it with fairleadctl, and scale with spec.replicas",
             {10, 12, 13}, true);
     return true;
@@ -250,7 +253,7 @@ bool members_unexpected(Round& r) {
     const bool under_way =
         r.journal.operation && (r.journal.operation->member == m.name || r.journal.operation->replaces == m.name);
     if (under_way || find_listed(r.o, m.name, m.id) != nullptr) continue;
-    forget_member(r, m.name, "MemberRemoved", "somebody else removed " + m.name + " from the cluster", {10, 12, 13});
+    forget_member(r, m.name, "MemberRemoved", m.name + " was removed outside of the operator", {10, 12, 13});
     return true;
   }
   return false;

@@ -40,11 +40,12 @@ void keep_placement(Round& r) {
     next.members[i].left_behind = !m.left_behind;
     if (m.left_behind) {
       return r.write(std::move(next), "LeftBehind",
-                     m.name + " finds no node where it ran either: both are tried in turn", {8, 18, 24});
+                     m.name + " is also unschedulable with the previous spec.scheduling; alternating between both",
+                     {8, 18, 24});
     }
     return r.write(std::move(next), "LeftBehind",
-                   "no node that spec.scheduling allows takes " + m.name +
-                       ": it goes back to where it ran until another member has taken its place",
+                   "the current spec.scheduling leaves no node for " + m.name +
+                       "; using the previous settings until the member is replaced",
                    {8, 18, 24});
   }
 }

@@ -66,9 +66,10 @@ Decision plan(const Observed& observed) {
   if (r.cluster.terminating) {
     finalize_cluster(r);
   } else if (!r.cluster.has_finalizer) {
-    r.act(AddFinalizer{ref(r.cluster)}, "Finalizer", "hold the cluster until its members have left", {9});
+    r.act(AddFinalizer{ref(r.cluster)}, "Finalizer",
+          "adding the finalizer, which delays deletion until the members are cleaned up", {9});
   } else if (r.cluster.paused) {
-    r.block("", "Paused", "spec.paused is true: nothing about the cluster is changed", {18}, false);
+    r.block("", "Paused", "reconciliation is paused by spec.paused", {18}, false);
     if (r.journal.secrets) keep_certificates(r);  // they would expire
     tell_restores(r, {Progress::kWaiting, "Paused", "spec.paused of the cluster is true"});
   } else if (!r.journal.recorded) {

@@ -118,7 +118,7 @@ TEST(Report, ALostQuorumNamesWhereDataIsLeft) {
   const auto quorum = std::find_if(report.conditions.begin(), report.conditions.end(),
                                    [](const Condition& c) { return c.type == "QuorumHealthy"; });
   EXPECT_EQ(quorum->reason, "QuorumLost");
-  EXPECT_NE(quorum->message.find("Data is left on demo-b (term 2, entry 95), demo-a (term 2, entry 90)"),
+  EXPECT_NE(quorum->message.find("Surviving members with data: demo-b (term 2, entry 95), demo-a (term 2, entry 90)"),
             std::string::npos)
       << quorum->message;
 }

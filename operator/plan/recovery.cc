@@ -46,14 +46,14 @@ std::string may_return(const Observed& o) {
 // Why the data of this member cannot be used; empty: it can.
 std::string unusable(const Observed& o, const std::string& name) {
   const Volume* v = find_volume(o, volume_name(name));
-  if (v == nullptr || v->cluster_uid != founding_uid(o.cluster)) return "there is no volume of a member " + name;
+  if (v == nullptr || v->cluster_uid != founding_uid(o.cluster)) return "found no volume for member " + name;
   if (const JournalMember* m = find_journal_member(o.cluster.journal, name)) {
     const Failure failure = failure_of(o, *m);
-    if (only_joins(o, *m)) return "it was only being added";
+    if (only_joins(o, *m)) return "the member had not finished joining";
     return is_usable(failure) ? "" : failure.text;
   }
-  if (v->terminating || v->phase == VolumePhase::kLost) return "its volume is lost";
-  return find_member(o, name) == nullptr ? "" : "it has not left yet";
+  if (v->terminating || v->phase == VolumePhase::kLost) return "the member's volume is lost";
+  return find_member(o, name) == nullptr ? "" : "the member is still being removed";
 }
 
 // The member that has more of the log; empty: none that answers. Who is silent cannot be compared: people decide.
@@ -104,10 +104,11 @@ RequestReport report_recovery(const Observed& o, const Request& q) {
   };
   if (const std::optional<Operation>& op = journal.operation; op && op->kind == OperationKind::kRecoverQuorum) {
     const std::string text = op->member + " has the data of " + op->survivor;
-    if (op->survivor != q.member) return say(Progress::kWaiting, "OtherRecovery", "another one is under way: " + text);
+    if (op->survivor != q.member)
+      return say(Progress::kWaiting, "OtherRecovery", "another recovery is in progress: " + text);
     if (!journal.cluster_id)
-      return say(Progress::kWaiting, "Recovering", op->member + " starts with the data of " + op->survivor);
-    return say(Progress::kDone, "QuorumRecovered", text + "; what only other members had is lost");
+      return say(Progress::kWaiting, "Recovering", op->member + " is starting with the data of " + op->survivor);
+    return say(Progress::kDone, "QuorumRecovered", text + "; writes that only other members had are lost");
   }
   if (hibernated(journal)) return say(Progress::kFailed, "ScaledToZero", "spec.replicas is 0: start the members first");
   if (o.member_list.answered) {
@@ -117,16 +118,16 @@ RequestReport report_recovery(const Observed& o, const Request& q) {
     const bool late = o.now_ms - q.created_ms > kRequestPatienceMs;
     return say(late ? Progress::kFailed : Progress::kWaiting, "MembersMayReturn",
                "the data of " + names +
-                   " is there, and they are a quorum: bring them back. Delete the PersistentVolumeClaim of a member "
-                   "whose data is lost for good");
+                   " still exists, which is enough for a quorum: bring these members back. If a member's data is "
+                   "permanently lost, delete its PersistentVolumeClaim");
   }
   if (const std::string why = unusable(o, q.member); !why.empty()) {
-    return say(Progress::kFailed, "NoData", "nothing can be recovered from " + q.member + ": " + why);
+    return say(Progress::kFailed, "NoData", "cannot recover from " + q.member + ": " + why);
   }
   if (const std::string newer = newer_than(o, q.member); !newer.empty()) {
     return say(Progress::kFailed, "NewerDataElsewhere", newer + " has newer data than " + q.member);
   }
-  return say(Progress::kWaiting, kReady, "a new cluster begins with the data of " + q.member);
+  return say(Progress::kWaiting, kReady, "starting a new cluster with the data of " + q.member);
 }
 
 void recover_quorum(Round& r) {
@@ -142,9 +143,10 @@ void recover_quorum(Round& r) {
                       r.cluster.name + "-" + founding_uid(r.cluster) + "-" + std::to_string(next.operations + 1));
     next.operation = Operation{OperationKind::kRecoverQuorum, names[0], "QuorumLost", 0, q.member};
     next.revision += kRecoveryBump;
-    return r.write(std::move(next), "QuorumRecovery",
-                   "FairleadOperation " + q.name + " accepts the loss: begin anew with the data of " + q.member,
-                   {5, 19, 27});
+    return r.write(
+        std::move(next), "QuorumRecovery",
+        "FairleadOperation " + q.name + " accepts data loss; starting a new cluster with the data of " + q.member,
+        {5, 19, 27});
   }
 }
 
@@ -156,7 +158,7 @@ void end_recovery(Round& r) {
   }
   Journal next = r.journal;
   next.operation.reset();
-  r.write(std::move(next), "QuorumRecovered", "the new cluster serves; the other members join it", {1, 27});
+  r.write(std::move(next), "QuorumRecovered", "the new cluster is serving; adding the remaining members", {1, 27});
 }
 
 }  // namespace fairlead::plan

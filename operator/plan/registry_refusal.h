@@ -4,6 +4,6 @@
 namespace fairlead::plan {
 
 // Registry::error begins with it then. Waiting does not help.
-inline constexpr const char* kRegistryRefuses = "the discovery service refuses to show the token: ";
+inline constexpr const char* kRegistryRefuses = "the discovery service denied access to the token: ";
 
 }  // namespace fairlead::plan

@@ -39,7 +39,7 @@ void repair(Round& r) {
     std::set<int> rules = {3, 5, 24};
     rules.insert(failure.rules.begin(), failure.rules.end());
     return begin_operation(r, OperationKind::kRemoveMember, m.name, failure.reason,
-                           "replace " + m.name + ": " + failure.text, {rules.begin(), rules.end()});
+                           "replacing " + m.name + ": " + failure.text, {rules.begin(), rules.end()});
   }
 }
 

@@ -4,12 +4,13 @@
 #include <tuple>
 
 #include "base/planted.h"
+#include "base/units.h"
 #include "operator/plan/view.h"
 
 namespace fairlead::plan {
 namespace {
 
-constexpr const char* kScaledToZero = "spec.replicas is 0: no member runs, the volumes stay";
+constexpr const char* kScaledToZero = "spec.replicas is 0: members are stopped and volumes are retained";
 
 // In coarse steps: a text that changes every second would be a write every second.
 std::string how_long(TimeMs now, TimeMs then) {
@@ -125,34 +126,34 @@ class Reporter {
     };
     if (m.outside) {
       r->healthy = serves(o_, m);
-      return say("TakenOver", r->healthy ? "it serves until a new member has taken its place"
-                                         : "no answer: a new member takes its place");
+      return say("TakenOver", r->healthy ? "this external member keeps serving until it is replaced"
+                                         : "this external member is not responding and will be replaced");
     }
-    if (pod == nullptr) return say("PodMissing", m.bound() ? "it has no pod" : "not started yet");
+    if (pod == nullptr) return say("PodMissing", m.bound() ? "the pod is missing" : "not started yet");
     if (const Node* node = find_node(o_, pod->node); node != nullptr && !node->ready && !serves(o_, m))
       return say("NodeNotReady", "its node " + node->name + " is not ready");
-    if (pod->terminating) return say("PodTerminating", "its pod is ending");
+    if (pod->terminating) return say("PodTerminating", "the pod is terminating");
     if (pod->phase == PodPhase::kFailed || pod->phase == PodPhase::kSucceeded)
-      return say("PodFailed", "its pod has ended" + (pod->problem.empty() ? "" : ": " + pod->problem));
-    if (!pod->cause.empty()) return say(pod->cause.c_str(), "its container fails: " + pod->problem);
+      return say("PodFailed", "the pod has terminated" + (pod->problem.empty() ? "" : ": " + pod->problem));
+    if (!pod->cause.empty()) return say(pod->cause.c_str(), "a container is failing: " + pod->problem);
     if (pod->phase != PodPhase::kRunning) {
-      return say("PodStarting",
-                 pod->problem.empty() ? "its pod is starting" : "its pod does not start: " + pod->problem);
+      return say("PodStarting", pod->problem.empty() ? "the pod is starting" : "the pod cannot start: " + pod->problem);
     }
-    if (e == nullptr) return say("NotProbed", "its pod has no address yet");
+    if (e == nullptr) return say("NotProbed", "the pod has no IP address yet");
     if (!e->answered) {
-      return say("Unreachable", "no answer" + (pod->node.empty() ? "" : " from node " + pod->node) +
+      return say("Unreachable", "no response" + (pod->node.empty() ? "" : " from node " + pod->node) +
                                     how_long(o_.now_ms, e->unknown_since_ms) + ": " + e->error +
                                     (pod->problem.empty() ? "" : " (" + pod->problem + ")"));
     }
     if (formed() && e->cluster_id != c_.journal.cluster_id)
-      return say("ClusterIDMismatch", "it reports another cluster ID");
-    if (m.id && e->member_id != m.id) return say("MemberIDMismatch", "it reports another member ID");
-    if (!e->leader_id) return say("NoLeader", "it knows no leader");
+      return say("ClusterIDMismatch", "the member reports a different cluster ID");
+    if (m.id && e->member_id != m.id) return say("MemberIDMismatch", "the member reports a different member ID");
+    if (!e->leader_id) return say("NoLeader", "the member has no leader");
     if (!pod->ready)
-      return say("NotReady", pod->problem.empty() ? "it answers, but its readiness probe fails" : pod->problem);
+      return say("NotReady",
+                 pod->problem.empty() ? "the member responds, but its readiness probe is failing" : pod->problem);
     r->healthy = true;
-    say("Healthy", e->learner ? "it answers (learner)" : "it answers and knows the leader");
+    say("Healthy", e->learner ? "the learner is responding" : "the member is responding and has a leader");
   }
 
   void summary() {
@@ -243,9 +244,9 @@ class Reporter {
   }
 
   std::string counted() const {
-    std::string text = std::to_string(census_.answering) + " of " + std::to_string(census_.voters) +
-                       " voters answer and know a leader, " + std::to_string(census_.needed()) + " needed";
-    if (census_.unknown != 0) text += "; " + std::to_string(census_.unknown) + " running without an answer";
+    std::string text = std::to_string(census_.answering) + " of " + format_count(census_.voters, "voter") +
+                       " responding with a leader, " + std::to_string(census_.needed()) + " needed";
+    if (census_.unknown != 0) text += "; " + std::to_string(census_.unknown) + " running but not responding";
     return text;
   }
 
@@ -254,13 +255,13 @@ class Reporter {
       return say(type, Truth::kFalse, space.reason, space.message);
     // A proposal that was committed proves more than a read: the leader's disk and a quorum take writes now.
     if (o_.write_probe.answered) {
-      return say(type, Truth::kTrue, "WriteCommitted", "a probe write was committed in this round");
+      return say(type, Truth::kTrue, "WriteCommitted", "the latest probe write was committed");
     }
     if (hibernated(c_.journal)) return say(type, Truth::kFalse, "ScaledToZero", kScaledToZero);
-    if (!c_.journal.recorded || r_.replicas == 0) return say(type, Truth::kFalse, "NoMembers", "no member runs");
+    if (!c_.journal.recorded || r_.replicas == 0) return say(type, Truth::kFalse, "NoMembers", "no member is running");
     if (!o_.write_probe.asked) {
-      if (census_.unknown == 0) return say(type, Truth::kFalse, "NoMembers", "no member runs yet");
-      return say(type, Truth::kUnknown, "NotProbed", "no member has an address yet");
+      if (census_.unknown == 0) return say(type, Truth::kFalse, "NoMembers", "no member is running yet");
+      return say(type, Truth::kUnknown, "NotProbed", "no member has an IP address yet");
     }
     const std::string failed = "a probe write failed: " + o_.write_probe.error;
     const bool somebody =
@@ -273,7 +274,7 @@ class Reporter {
 
   Condition quorum_healthy(std::string_view type) const {
     if (hibernated(c_.journal)) return say(type, Truth::kFalse, "ScaledToZero", kScaledToZero);
-    if (c_.journal.members.empty()) return say(type, Truth::kFalse, "Bootstrapping", "no member was started yet");
+    if (c_.journal.members.empty()) return say(type, Truth::kFalse, "Bootstrapping", "no member has started yet");
     if (census_.answering >= census_.needed()) return say(type, Truth::kTrue, "QuorumAnswers", counted());
     if (census_.answering + census_.unknown < census_.needed()) {
       return formed() ? say(type, Truth::kFalse, "QuorumLost", counted() + survivors())
@@ -292,7 +293,7 @@ class Reporter {
     std::sort(found.begin(), found.end(), [](const Endpoint* a, const Endpoint* b) {
       return std::tie(b->applied, b->term) < std::tie(a->applied, a->term);
     });
-    std::string text = ". Data is left on ";
+    std::string text = ". Surviving members with data: ";
     for (const Endpoint* e : found) {
       text += (e == found[0] ? "" : ", ") + e->name + " (term " + std::to_string(e->term.value) + ", entry " +
               std::to_string(e->applied.value) + ")";
@@ -303,16 +304,18 @@ class Reporter {
   Condition fault_tolerant(std::string_view type) const {
     const int spare = census_.answering - census_.needed();
     if (hibernated(c_.journal)) return say(type, Truth::kFalse, "ScaledToZero", kScaledToZero);
-    if (c_.journal.members.empty()) return say(type, Truth::kFalse, "Bootstrapping", "no member was started yet");
+    if (c_.journal.members.empty()) return say(type, Truth::kFalse, "Bootstrapping", "no member has started yet");
     if (const SharedDomain shared = shared_domain(o_); spare >= 1 && !shared.reason.empty()) {
       return say(type, Truth::kFalse, shared.reason,
                  std::to_string(shared.members) + " of " + std::to_string(census_.voters) + " voters run in " +
-                     shared.name + ", whose loss would cost the quorum");
+                     shared.name + ", and its failure would cause quorum loss");
     }
     if (spare >= 1) {
-      return say(type, Truth::kTrue, "SpareMembers", "can lose " + std::to_string(spare) + " more member(s)");
+      return say(type, Truth::kTrue, "SpareMembers", "can lose " + format_count(spare, "more member"));
     }
-    if (census_.voters < 3) return say(type, Truth::kFalse, "SingleMember", "a cluster of one survives no loss");
+    if (census_.voters < 3)
+      return say(type, Truth::kFalse, "SingleMember",
+                 "a cluster with fewer than 3 voters cannot tolerate a member failure");
     if (spare + census_.unknown < 1) return say(type, Truth::kFalse, "NoSpareMember", counted());
     return say(type, Truth::kUnknown, "Unreachable", counted());
   }
@@ -322,10 +325,9 @@ class Reporter {
       return say(type, Truth::kFalse, "ClusterIDMismatch", "members report different cluster IDs");
     if (!formed()) return say(type, Truth::kUnknown, "Bootstrapping", "not all members have reported a cluster ID yet");
     for (const Endpoint& e : o_.endpoints) {
-      if (e.answered)
-        return say(type, Truth::kTrue, "OneClusterID", "all members that answer belong to this cluster");
+      if (e.answered) return say(type, Truth::kTrue, "OneClusterID", "all responding members belong to this cluster");
     }
-    return say(type, Truth::kUnknown, "Unreachable", "no member answers");
+    return say(type, Truth::kUnknown, "Unreachable", "no member is responding");
   }
 
   // Pods that are still to be replaced; empty: none.
@@ -333,12 +335,12 @@ class Reporter {
     const std::vector<JournalMember>& members = c_.journal.members;
     const auto say = [&](const char* what, auto&& holds) {
       const auto count = std::count_if(members.begin(), members.end(), holds);
-      return count == 0 ? "" : std::to_string(count) + " of " + std::to_string(members.size()) + what;
+      return count == 0 ? "" : std::to_string(count) + " of " + format_count(members.size(), "member") + what;
     };
     const std::string pods =
-        say(" pods are made from an earlier spec", [&](const JournalMember& m) { return is_outdated(o_, m); });
+        say(" still to be updated to the current spec", [&](const JournalMember& m) { return is_outdated(o_, m); });
     if (!pods.empty()) return pods;
-    const std::string misfits = say(" members are replaced: their volumes or nodes are not those of the spec",
+    const std::string misfits = say(" still to be replaced to match spec.storage or node placement",
                                     [&](const JournalMember& m) { return !misfit_of(o_, m).reason.empty(); });
     return misfits.empty() && follows_spec(o_) ? "the spec has changed" : misfits;
   }
@@ -356,7 +358,7 @@ class Reporter {
       return text;
     }
     if (size == wanted) return outdated();
-    return "from " + std::to_string(size) + " to " + std::to_string(wanted) + " members";
+    return "scaling from " + std::to_string(size) + " to " + format_count(wanted, "member");
   }
 
   Condition reconciling(std::string_view type) const {
@@ -396,7 +398,7 @@ class Reporter {
   Condition degraded(std::string_view type) const {
     if (const Block* b = first_stalled()) return say(type, Truth::kTrue, b->reason, block_text(*b));
     if (hibernated(c_.journal)) return say(type, Truth::kFalse, "ScaledToZero", kScaledToZero);
-    if (!formed()) return say(type, Truth::kFalse, "Bootstrapping", "not formed yet");
+    if (!formed()) return say(type, Truth::kFalse, "Bootstrapping", "the cluster is not formed yet");
     for (const JournalMember& m : c_.journal.members) {
       if (const Failure f = failure_of(o_, m); !f.reason.empty() && (!f.keeps_data || f.ends_with_pod))
         return say(type, Truth::kTrue, f.reason, unhealthy());
@@ -410,7 +412,7 @@ class Reporter {
   Condition stalled(std::string_view type) const {
     if (const Block* b = first_stalled()) return say(type, Truth::kTrue, b->reason, block_text(*b));
     if (!gaps_.empty()) return say(type, Truth::kTrue, gaps_[0].reason, gap_text());
-    return say(type, Truth::kFalse, "NotStalled", "nothing waits for a person");
+    return say(type, Truth::kFalse, "NotStalled", "no manual intervention is needed");
   }
 
   std::string gap_text() const {
@@ -430,10 +432,11 @@ class Reporter {
   Condition spec_accepted(std::string_view type) const {
     if (!gaps_.empty()) return say(type, Truth::kFalse, gaps_[0].reason, gap_text());
     if (c_.paused && pending()) {
-      return say(type, Truth::kFalse, "Paused", "spec.paused is true: the changed spec is acted on when it is not");
+      return say(type, Truth::kFalse, "Paused", "the changed spec will be applied when spec.paused is false");
     }
     if (spec_changed(o_) && !follows_spec(o_)) {
-      return say(type, Truth::kFalse, "Pending", "it is acted on when no member joins or leaves");
+      return say(type, Truth::kFalse, "Pending",
+                 "the changed spec will be applied when no member is joining or leaving");
     }
     if (c_.journal.recorded && c_.spec.storage_size_bytes > c_.journal.target.storage_size_bytes) {
       return say(type, Truth::kFalse, "VolumesGrow", "the volumes are smaller than spec.storage.size");
@@ -448,10 +451,10 @@ class Reporter {
     const int wanted = c_.spec.replicas;
     if (wanted != 0 && wanted % 2 == 0) {
       return say(type, Truth::kTrue, "EvenNumberOfMembers",
-                 std::to_string(wanted) + " members survive the loss of " + std::to_string(wanted - quorum(wanted)) +
-                     ", as " + std::to_string(wanted - 1) + " do: one more or one less is better");
+                 std::to_string(wanted) + " members tolerate " + format_count(wanted - quorum(wanted), "failure") +
+                     ", the same as " + format_count(wanted - 1, "member") + "; use an odd number");
     }
-    return say(type, Truth::kTrue, "Accepted", "the members are made from this spec");
+    return say(type, Truth::kTrue, "Accepted", "the spec is accepted");
   }
 
   // Pods that cannot be told that their member has data.
@@ -462,11 +465,12 @@ class Reporter {
       if (pod != nullptr && pod->state_fixed && pod->state == StartState::kNew)
         old += (old.empty() ? "" : ", ") + m.name;
     }
-    if (old.empty()) return say(type, Truth::kTrue, "Current", "every pod is as this operator makes it");
+    if (old.empty())
+      return say(type, Truth::kTrue, "Current", "no pod from an earlier operator version needs replacing");
     return say(type, Truth::kFalse, "StartsAsNew",
                old +
-                   ": made by an earlier operator; if its volume were emptied, it would start as a new cluster. Delete "
-                   "these pods one at a time, each when the one before is ready again");
+                   ": created by an earlier operator version, and would bootstrap a new cluster if the volume were "
+                   "emptied. Delete these pods one at a time, and wait for each to become ready again");
   }
 
   Condition ready(std::string_view type) const {
@@ -485,9 +489,10 @@ class Reporter {
     if (c_.paused && pending()) return say(type, Truth::kFalse, "Paused", "spec.paused is true, and the spec has changed");
     if (const std::string text = change(); !text.empty()) return say(type, Truth::kFalse, "ChangingMembers", text);
     if (census_.healthy < census_.voters) return say(type, Truth::kFalse, "MemberNotHealthy", counted());
-    if (!o_.client_service) return say(type, Truth::kFalse, "ClientServiceMissing", "clients cannot find it yet");
+    if (!o_.client_service)
+      return say(type, Truth::kFalse, "ClientServiceMissing", "the client Service does not exist yet");
     const std::string healthy =
-        std::to_string(r_.ready_replicas) + " of " + std::to_string(r_.voters) + " members healthy";
+        std::to_string(r_.ready_replicas) + " of " + format_count(r_.voters, "member") + " healthy";
     // The first thing people look at says so when the cluster is not what they asked for.
     if (!gaps_.empty()) return say(type, Truth::kTrue, gaps_[0].reason, healthy + "; " + gap_text());
     return say(type, Truth::kTrue, "AllMembersHealthy", healthy);

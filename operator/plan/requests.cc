@@ -13,32 +13,35 @@ bool is_leaving(const Observed& o, const std::string& member) {
 }
 
 RequestReport report_move(const Observed& o, const Request& q, const JournalMember& m) {
-  if (leader_name(o) == m.name) return {q.name, Progress::kDone, "LeaderMoved", m.name + " leads"};
+  if (leader_name(o) == m.name) return {q.name, Progress::kDone, "LeaderMoved", m.name + " is the leader"};
   if (o.now_ms - q.created_ms > kRequestPatienceMs) {
-    return {q.name, Progress::kFailed, "TimedOut", m.name + " could not take over within 10 minutes"};
+    return {q.name, Progress::kFailed, "TimedOut", m.name + " did not become the leader within 10 minutes"};
   }
-  if (is_leaving(o, m.name)) return {q.name, Progress::kWaiting, "MemberLeaves", m.name + " leaves the cluster"};
+  if (is_leaving(o, m.name))
+    return {q.name, Progress::kWaiting, "MemberLeaves", m.name + " is being removed from the cluster"};
   if (!serves(o, m) || !m.id)
-    return {q.name, Progress::kWaiting, "MemberNotReady", m.name + " cannot lead yet: it does not serve"};
-  return {q.name, Progress::kWaiting, "LeaderMoving", "from " + leader_name(o) + " to " + m.name};
+    return {q.name, Progress::kWaiting, "MemberNotReady", m.name + " cannot become the leader until it is healthy"};
+  return {q.name, Progress::kWaiting, "LeaderMoving",
+          "transferring leadership from " + leader_name(o) + " to " + m.name};
 }
 
 RequestReport report_rotation(const Observed& o, const Request& q) {
   const Certificates& c = o.certificates;
   if (!c.own_authority || o.cluster.spec.peers == Transport::kPlain) {
     return {q.name, Progress::kFailed, "NoOwnAuthority",
-            "spec.tls.mode is not Auto: a given certificate is replaced where it comes from, and members take it over"};
+            "spec.tls.mode is not Auto: replace the certificate at its source, and the members will reload it"};
   }
-  if (c.made_for != q.uid) return {q.name, Progress::kWaiting, "RotationPending", "another authority is to be made"};
+  if (c.made_for != q.uid)
+    return {q.name, Progress::kWaiting, "RotationPending", "waiting for a new CA to be generated"};
   if (c.due_ms == 0 || c.members.uid.empty()) {
     return {q.name, Progress::kWaiting, "AuthorityTrusted",
-            "members and clients learn of the new authority; its certificates are shown after spec.tls.overlap"};
+            "distributing the new CA to members and clients; its certificates will be used after spec.tls.overlap"};
   }
   if (c.trusted.size() > c.authorities.size()) {
     return {q.name, Progress::kWaiting, "CertificatesRenewed",
-            "certificates of the new authority are in use; the former one is forgotten after spec.tls.overlap"};
+            "certificates from the new CA are in use; the old CA will be removed after spec.tls.overlap"};
   }
-  return {q.name, Progress::kDone, "CertificatesRotated", "the new authority alone is trusted"};
+  return {q.name, Progress::kDone, "CertificatesRotated", "only the new CA is trusted"};
 }
 
 }  // namespace
@@ -63,7 +66,7 @@ RequestReport report_request(const Observed& o, const Request& q) {
   if (!journal.cluster_id) return {q.name, Progress::kWaiting, "Bootstrapping", "the cluster is not formed yet"};
   if (const JournalMember* m = find_journal_member(journal, q.member)) {
     if (q.kind == RequestKind::kMoveLeader) return report_move(o, q, *m);
-    return {q.name, Progress::kWaiting, "Replacing", "a new member joins, then " + q.member + " leaves"};
+    return {q.name, Progress::kWaiting, "Replacing", "adding a new member before removing " + q.member};
   }
   const bool left = std::any_of(journal.former.begin(), journal.former.end(),
                                 [&](const FormerMember& f) { return f.name == q.member; });
@@ -73,7 +76,7 @@ RequestReport report_request(const Observed& o, const Request& q) {
   std::string members;
   for (const JournalMember& m : journal.members) members += (members.empty() ? "" : ", ") + m.name;
   return {q.name, Progress::kFailed, "NoSuchMember",
-          "no member is called " + q.member + "; there are " + (members.empty() ? "none" : members)};
+          "member " + q.member + " not found; current members: " + (members.empty() ? "none" : members)};
 }
 
 void move_leader(Round& r) {
@@ -82,8 +85,8 @@ void move_leader(Round& r) {
     const JournalMember* leader = find_journal_member(r.journal, leader_name(r.o));
     if (report_request(r.o, q).reason != "LeaderMoving" || leader == nullptr || !serves(r.o, *leader)) continue;
     const JournalMember& m = *find_journal_member(r.journal, q.member);
-    return r.act(MoveLeader{m.name, leader->name, m.id}, "LeaderMoved", "asked for by FairleadOperation " + q.name,
-                 {4, 11});
+    return r.act(MoveLeader{m.name, leader->name, m.id}, "LeaderMoved",
+                 "leadership transfer requested by FairleadOperation " + q.name, {4, 11});
   }
 }
 

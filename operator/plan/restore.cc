@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/planted.h"
+#include "base/units.h"
 #include "operator/plan/round.h"
 
 namespace fairlead::plan {
@@ -19,8 +20,8 @@ int64_t highest_revision(const Round& r) {
 }
 
 std::string contents(const Snapshot& s) {
-  return std::to_string(s.keys) + " keys of revision " + std::to_string(s.revision) +
-         (s.skipped == 0 ? "" : "; " + std::to_string(s.skipped) + " newer backup(s) are damaged");
+  return format_count(s.keys, "key") + " at revision " + std::to_string(s.revision) +
+         (s.skipped == 0 ? "" : "; skipped " + format_count(s.skipped, "newer damaged backup"));
 }
 
 // Otherwise the target follows the spec member by member, which takes members. The snapshot may need the larger volume.
@@ -51,14 +52,15 @@ class Restorer {
     return {Progress::kWaiting, std::move(reason), std::move(text)};
   }
   static Verdict refused(std::string reason, const std::string& text) {
-    return {Progress::kFailed, std::move(reason), text + ". The cluster was not touched"};
+    return {Progress::kFailed, std::move(reason), text + ". The cluster was not changed"};
   }
 
   Verdict next_step() {
     if (r_.journal.last_restore && r_.journal.last_restore->uid == q_.uid) return first_member();
     const std::vector<std::string>& done = r_.journal.restore_ids;
     if (!q_.dry_run && std::find(done.begin(), done.end(), q_.id) != done.end() && !PLANTED(kOperatorRestoresAgain))
-      return {Progress::kDone, "AlreadyRestored", "the restore with ID " + q_.id + " is done, and is not run again"};
+      return {Progress::kDone, "AlreadyRestored",
+              "the restore with ID " + q_.id + " has already completed and will not run again"};
     if (std::optional<Verdict> no = obstacle()) return *no;
     if (!restore_) return begin();
     if (!restore_->member.bound()) return make_volume();
@@ -73,9 +75,11 @@ class Restorer {
   std::optional<Verdict> obstacle() const {
     if (runs_outside(r_.journal)) return refused("TakeoverBlocked", "a running cluster is still being taken over");
     if (q_.dry_run) return std::nullopt;
-    if (hibernated(r_.journal)) return refused("ScaledToZero", "spec.replicas is 0: raise it first");
+    if (hibernated(r_.journal)) return refused("ScaledToZero", "spec.replicas is 0: scale the cluster up first");
     if (needs_safety_backup() && !q_.has_store && q_.source.progress == Progress::kDone) {
-      return refused("NoStore", "a safety backup needs spec.backup.store of the cluster; or set safetyBackup: false");
+      return refused(
+          "NoStore",
+          "no store for the safety backup: set spec.backup.store in the cluster, or set safetyBackup: false");
     }
     return std::nullopt;
   }
@@ -92,7 +96,7 @@ class Restorer {
     return act(WriteJournal{ref(r_.cluster), std::move(next), {}}, reason, text, std::move(rules));
   }
 
-  std::string preparing() const { return "a new volume is made for FairleadRestore " + q_.name; }
+  std::string preparing() const { return "creating a volume for FairleadRestore " + q_.name; }
 
   Verdict begin() {
     if (q_.source.progress != Progress::kDone) return q_.source;
@@ -111,7 +115,7 @@ class Restorer {
     if (record == nullptr) return act(CreateMember{name}, "PreparingVolume", preparing(), {16, 19});
     const Volume* v = find_volume(r_.o, volume_name(name));
     if (record->owner_uid != r_.cluster.uid || (v != nullptr && v->member_uid != record->uid)) {
-      return refused("MemberForeign", "somebody else's FairleadMember or volume has the name of " + name);
+      return refused("MemberForeign", "a FairleadMember or volume with a different owner already exists for " + name);
     }
     if (v == nullptr) {
       return act(CreateVolume{volume_name(name), name, record->uid}, "PreparingVolume", preparing(), {16, 19});
@@ -124,7 +128,7 @@ class Restorer {
 
   Verdict run_job() {
     const std::string& name = restore_->member.name;
-    const std::string text = "Job " + name + " restores the snapshot onto a new volume";
+    const std::string text = "Job " + name + " is restoring the snapshot to a new volume";
     const Job* job = find_job(r_.o, name);
     if (job == nullptr) {
       if (q_.source.progress != Progress::kDone) return q_.source;
@@ -138,7 +142,7 @@ class Restorer {
     // no_data is also set for backups at revision 1, which may hold v2 data that the Job could not read.
     const bool store_is_empty = job->no_data && result.reason == "NotFound";
     if (optional && failed && (store_is_empty || PLANTED(kOperatorUnreadableIsEmpty)))
-      return {Progress::kDone, "NoEarlierData", "the store has no backup of a cluster of this name"};
+      return {Progress::kDone, "NoEarlierData", "the store has no backup of a cluster with this name"};
     if (failed) return refused(result.reason, result.message);
     if (result.progress == Progress::kWaiting) {
       return waiting("Restoring", result.message.empty() ? text : text + ": " + result.message);
@@ -146,7 +150,7 @@ class Restorer {
     snapshot_ = job->snapshot;
     if (!q_.source_uid.empty()) snapshot_->cluster_uid = q_.source_uid;
     if (std::optional<Verdict> no = unfit(*job)) return *no;
-    if (q_.dry_run) return {Progress::kDone, "DryRunSucceeded", "it would restore " + contents(*snapshot_)};
+    if (q_.dry_run) return {Progress::kDone, "DryRunSucceeded", "dry run: would restore " + contents(*snapshot_)};
     return record(*snapshot_);
   }
 
@@ -157,23 +161,27 @@ class Restorer {
         uid == founding_uid(r_.cluster) || (q_.automatic && !uid.empty() && uid == predecessor(r_.cluster));
     if (!own && q_.newest && snapshot_->revision <= 1 && !job.has_v2 &&
         (!job.no_data || r_.cluster.begins_with_restore || !q_.automatic)) {
-      return refused("EmptySnapshot", "the newest backup, " + snapshot_->location +
-                                          ", is of a cluster that was never written to: name the right one in "
-                                          "source.path of a FairleadRestore; fairleadctl snapshot list shows all");
+      return refused("EmptySnapshot",
+                     "the newest backup, " + snapshot_->location +
+                         ", is from a cluster that was never written to: set source.path in a FairleadRestore to "
+                         "select another one; fairleadctl snapshot list shows all backups");
     }
     if (!own && !q_.allow_other_cluster && !r_.journal.members.empty()) {
-      return refused("OtherCluster", "the snapshot is not of this FairleadCluster: set allowOtherCluster to take it");
+      return refused("OtherCluster",
+                     "the snapshot is not from this FairleadCluster: set allowOtherCluster to restore it");
     }
     const Target& target = r_.journal.target;
     if (target.quota_bytes != 0 && job.data_bytes > target.quota_bytes) {
-      return refused("DataTooLarge", "its " + std::to_string(job.data_bytes >> 20) +
-                                         " MiB exceed the quota, a third of spec.storage.size: set a larger size");
+      return refused("DataTooLarge",
+                     "the restored data (" + format_bytes(job.data_bytes) +
+                         ") exceeds the quota, which is a third of spec.storage.size: set a larger size");
     }
     // The operator is root by its certificate. People need a password: their own of before, or that of spec.auth.
     const bool gets_in = target.clients != Transport::kPlain && (own || (r_.o.auth.wanted && r_.o.auth.error.empty()));
     if (job.auth_enabled && !gets_in && !PLANTED(kOperatorLocksOut)) {
-      return refused("AuthEnabledInSnapshot",
-                     "the snapshot asks for passwords: give the cluster spec.tls and spec.auth, or set users: Reset");
+      return refused(
+          "AuthEnabledInSnapshot",
+          "the snapshot has authentication enabled: set spec.tls and spec.auth in the cluster, or set users: Reset");
     }
     return std::nullopt;
   }
@@ -188,12 +196,13 @@ class Restorer {
     snapshot_ = restore_->snapshot;
     if (!needs_safety_backup()) return replace();
     const std::string name = safety_backup_name(r_.cluster.name, *restore_);
-    const std::string text = "FairleadBackup " + name + " saves the present data first";
+    const std::string text = "FairleadBackup " + name + " is saving the current data before the restore";
     const std::optional<Verdict>& backup = r_.o.backup;
     if (!backup) return act(CreateBackup{name, q_.name}, "SafetyBackup", text, {30});
     if (backup->progress == Progress::kWaiting) return waiting("SafetyBackup", text);
     if (backup->progress == Progress::kDone) return replace();
-    return refused("SafetyBackupFailed", backup->message + "; safetyBackup: false restores without one");
+    return refused("SafetyBackupFailed",
+                   backup->message + "; set safetyBackup: false to restore without a safety backup");
   }
 
   std::string token() const {
@@ -213,14 +222,15 @@ class Restorer {
     return write(std::move(next), "ReplacingMembers", replacing(), {5, 19, 30, 31});
   }
 
-  std::string replacing() const { return "a new cluster starts with " + contents(*snapshot_); }
+  std::string replacing() const { return "starting a new cluster with " + contents(*snapshot_); }
 
   Verdict first_member() {
     snapshot_ = r_.journal.last_restore->snapshot;
     if (r_.journal.cluster_id) return {Progress::kDone, "Restored", "the cluster serves " + contents(*snapshot_)};
     const Failure failure = failure_of(r_.o, r_.journal.members.front());
     if (failure.reason.empty() || failure.keeps_data) return waiting("ReplacingMembers", replacing());
-    return {Progress::kFailed, failure.reason, "its first member failed: " + failure.text + ". Restore once more"};
+    return {Progress::kFailed, failure.reason,
+            "the first restored member failed: " + failure.text + ". Create another FairleadRestore"};
   }
 
   Round& r_;
@@ -247,7 +257,7 @@ void give_up_volume(Round& r) {
   Journal next = r.journal;
   add_former(next, {next.restore->member.name, MemberId(), false, true});
   next.restore.reset();
-  r.write(std::move(next), "RestoreEnded", "FairleadRestore " + r.journal.restore->name + " needs its volume no more",
+  r.write(std::move(next), "RestoreEnded", "FairleadRestore " + r.journal.restore->name + " no longer needs its volume",
           {9, 19});
 }
 
@@ -262,7 +272,8 @@ void delete_restore_jobs(Round& r) {
   const std::optional<Restore>& restore = r.journal.restore;
   for (const Job& job : r.o.jobs) {
     const bool needed = restore && restore->member.name == job.name && !restore->snapshot && !r.cluster.terminating;
-    if (!needed && !r.acted()) r.act(DeleteJob{ref(job)}, "Cleanup", "its pod would hold on to the volumes", {15, 26});
+    if (!needed && !r.acted())
+      r.act(DeleteJob{ref(job)}, "Cleanup", "deleting the restore Job to release its volumes", {15, 26});
   }
 }
 
@@ -278,7 +289,7 @@ void restore(Round& r) {
   r.tell(report);
   r.block("", "Restoring", "FairleadRestore " + turn->name + ": " + report.verdict.message, {30}, false);
   r.wake_at(r.o.now_ms + kRestoreCheckMs);
-  tell_restores(r, {Progress::kWaiting, "OtherRestore", "FairleadRestore " + turn->name + " comes first"}, turn);
+  tell_restores(r, {Progress::kWaiting, "OtherRestore", "waiting for FairleadRestore " + turn->name}, turn);
 }
 
 void tell_restores(Round& r, const Verdict& verdict, const RestoreRequest* except) {
@@ -298,7 +309,7 @@ void end_restore(Round& r) {
   if (r.journal.last_restore && unfinished(r, r.journal.last_restore->uid) != nullptr) return;
   Journal next = r.journal;
   next.operation.reset();
-  r.write(std::move(next), "Restored", "the new cluster serves; the other members join it", {1});
+  r.write(std::move(next), "Restored", "the new cluster is serving; adding the remaining members", {1});
 }
 
 void record_revision(Round& r) {
@@ -308,7 +319,8 @@ void record_revision(Round& r) {
   if (revision - r.journal.revision < kRevisionStep || cluster_ids_differ(r.o)) return;
   Journal next = r.journal;
   next.revision = revision;
-  r.write(std::move(next), "RevisionRecorded", "a restore goes above it, also when no member is left to ask", {31});
+  r.write(std::move(next), "RevisionRecorded",
+          "recording the current revision, so that a restore can exceed it even if all members are lost", {31});
 }
 
 }  // namespace fairlead::plan

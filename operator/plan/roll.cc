@@ -39,18 +39,18 @@ void roll(Round& r) {
   for (const JournalMember& other : r.journal.members) {
     if (is_ready(r, other) ? serves(r.o, other) : other.name == m->name) continue;
     if (PLANTED(kOperatorRollsTogether)) continue;
-    return r.block("", "RollingUpdate", "the pod of " + m->name + " is replaced when " + other.name + " serves",
-                   {4, 24}, false);
+    return r.block("", "RollingUpdate",
+                   "the pod of " + m->name + " will be replaced when " + other.name + " is healthy", {4, 24}, false);
   }
   if (!take_turn(r, *m)) return;
   if (leader_name(r.o) == m->name) {
     if (const JournalMember* next = next_leader(r.o, m->name); next != nullptr) {
       return r.act(MoveLeader{next->name, m->name, next->id}, "LeaderMoved",
-                   "before the pod of " + m->name + " is replaced", {4});
+                   "transferring leadership before the pod of " + m->name + " is replaced", {4});
     }
   }
-  r.act(DeletePod{ref(*own_pod(r.o, *m))}, "RollingUpdate", "it is made from an earlier image or other settings",
-        {4, 18, 24});
+  r.act(DeletePod{ref(*own_pod(r.o, *m))}, "RollingUpdate",
+        "replacing the pod, which has an outdated image or settings", {4, 18, 24});
 }
 
 }  // namespace fairlead::plan

@@ -111,19 +111,19 @@ void record_served(Round& r) {
     m.updating = false;
   }
   forget_previous_image_if_done(next);
-  if (!(next == r.journal)) r.write(std::move(next), "MemberUpdated", "a member serves with the new spec", {42});
+  if (!(next == r.journal)) r.write(std::move(next), "MemberUpdated", "a member is ready with the new spec", {42});
 }
 
 bool take_turn(Round& r, const JournalMember& m) {
   if (!r.o.pod_rejection.empty() && !PLANTED(kOperatorNoDryRun)) {
-    r.block("", "ActionRefused", "no pod is replaced, because a new one would be rejected: " + r.o.pod_rejection, {44},
-            true);
+    r.block("", "ActionRefused",
+            "the rolling update is blocked because a new pod would be rejected: " + r.o.pod_rejection, {44}, true);
     return false;
   }
   if (!m.served || m.updating) return true;
   Journal next = r.journal;
   for (JournalMember& one : next.members) one.updating = one.name == m.name || (one.updating && !is_outdated(r.o, one));
-  r.write(std::move(next), "RollingUpdate", m.name + " gets the new spec next", {19, 42});
+  r.write(std::move(next), "RollingUpdate", m.name + " will be updated next", {19, 42});
   return false;
 }
 
@@ -135,8 +135,7 @@ void correct_pod(Round& r, const JournalMember& m, const Pod& pod) {
   // The spec that it served with does not run any more, and the new one may be the cure.
   const bool needs_turn = pod.template_id == template_id(next_pod_target(r.journal, m.name));
   if (needs_turn && (another_tries_target(r, m) || !take_turn(r, m))) return;
-  r.act(DeletePod{ref(pod)}, "PodCorrected", "made from a spec that was corrected since, and it does not run",
-        {4, 15, 20});
+  r.act(DeletePod{ref(pod)}, "PodCorrected", "replacing a failing pod that has an outdated spec", {4, 15, 20});
 }
 
 }  // namespace fairlead::plan

@@ -2,6 +2,7 @@
 #include <tuple>
 
 #include "base/planted.h"
+#include "base/units.h"
 #include "operator/plan/round.h"
 
 namespace fairlead::plan {
@@ -13,16 +14,17 @@ void grow(Round& r, int size) {
   if (const int serving = serving_voters(r.o); serving < needed) {
     return r.block(
         "", "WaitingForMembers",
-        "another member is added when " + std::to_string(needed) + " serve; " + std::to_string(serving) + " do", {3},
+        "adding a member requires " + format_count(needed, "healthy voter") + "; found " + std::to_string(serving), {3},
         false);
   }
   const std::vector<std::string> names = free_names(r, 1);
   if (names.empty()) return;  // the next round draws others
   const std::string& name = names[0];
-  if (PLANTED(kOperatorNoRecord)) return r.act(AddLearner{name, leader_name(r.o)}, "ScaledUp", "one more", {19});
-  begin_operation(r, OperationKind::kAddMember, name, "ScaledUp",
-                  "from " + std::to_string(size) + " members to " + std::to_string(size + 1) + " with " + name,
-                  {1, 2, 5});
+  if (PLANTED(kOperatorNoRecord)) return r.act(AddLearner{name, leader_name(r.o)}, "ScaledUp", "adding a member", {19});
+  begin_operation(
+      r, OperationKind::kAddMember, name, "ScaledUp",
+      "adding " + name + " to scale from " + std::to_string(size) + " to " + format_count(size + 1, "member"),
+      {1, 2, 5});
 }
 
 // Who does not serve leaves first, then members of a cluster that is taken over, then those that share a
@@ -47,11 +49,13 @@ void scale(Round& r) {
   if (size <= wanted) return;
   const JournalMember* leaver = choose_leaver(r);
   if (leaver == nullptr) {
-    return r.block("", "QuorumAtRisk", "a member leaves when a quorum of the others serves", {3}, false);
+    return r.block("", "QuorumAtRisk", "a member will be removed when the remaining members have a healthy quorum", {3},
+                   false);
   }
   begin_operation(
       r, OperationKind::kRemoveMember, leaver->name, "ScaledDown",
-      "from " + std::to_string(size) + " members to " + std::to_string(size - 1) + " without " + leaver->name, {1, 3});
+      "removing " + leaver->name + " to scale from " + std::to_string(size) + " to " + format_count(size - 1, "member"),
+      {1, 3});
 }
 
 }  // namespace fairlead::plan

@@ -31,8 +31,9 @@ class Scheduler {
     status_.next_ms = s_.suspend ? 0 : s_.next_ms;
     for (const Backup* b : own_) take_note(*b);
     if (status_.last_backup.reason.empty())
-      status_.last_backup = {Progress::kWaiting, "NoneYet", "no backup has ended"};
-    if (status_.verified.reason.empty()) status_.verified = {Progress::kWaiting, "NoneYet", "no drill has ended"};
+      status_.last_backup = {Progress::kWaiting, "NoneYet", "no backup has finished yet"};
+    if (status_.verified.reason.empty())
+      status_.verified = {Progress::kWaiting, "NoneYet", "no restore drill has finished yet"};
     status_.ready = begin_backup();
     for (const Backup* b : own_) {
       const Verdict& said = b->status.verdict;
@@ -69,14 +70,15 @@ class Scheduler {
       return {Progress::kDone, "ScaledToZero", "no backups are taken while the cluster has no pods"};
     if (!o_.available) return why_not_running(o_, Progress::kFailed);
     if (!s_.has_store && o_.store.empty()) return no_store();
-    Verdict on_time{Progress::kDone, "Scheduled", "backups are taken when they are due"};
+    Verdict on_time{Progress::kDone, "Scheduled", "backups are running on schedule"};
     const bool at_once = s_.immediate && status_.last_due_ms < s_.created_ms;
     const TimeMs due = std::max(s_.due_ms, at_once ? s_.created_ms : 0);
     if (due <= status_.last_due_ms) return on_time;
     if (!at_once && s_.deadline_ms != 0 && o_.now_ms - due > s_.deadline_ms) {
-      return {Progress::kDone, "RunMissed", "a backup was left out: it was later than spec.startingDeadlineSeconds"};
+      return {Progress::kDone, "RunMissed", "skipped a backup that missed spec.startingDeadlineSeconds"};
     }
-    if (const Backup* b = in_the_way()) return {Progress::kDone, "BackupRuns", "the next waits for " + b->name};
+    if (const Backup* b = in_the_way())
+      return {Progress::kDone, "BackupRuns", "the next backup is waiting for " + b->name};
     const bool doubted = status_.last_drill && !status_.last_drill->succeeded;
     const bool drill = s_.drill_every != 0 && (doubted || status_.runs % s_.drill_every == 0);
     // The name makes it happen once, however often it is asked for.
@@ -92,7 +94,7 @@ class Scheduler {
     const Backup& oldest = *active[0];
     if (s_.concurrency == Concurrency::kReplace && !oldest.status.snapshot && !changes(oldest)) {
       BackupStatus status = oldest.status;
-      status.verdict = {Progress::kFailed, "Replaced", "it had not ended when the next one was due"};
+      status.verdict = {Progress::kFailed, "Replaced", "canceled because the next scheduled backup was due"};
       changes_.push_back(WriteBackup{oldest.name, std::move(status)});
     }
     return &oldest;
@@ -151,7 +153,8 @@ class Scheduler {
     BackupStatus status = b.status;
     status.expired = true;
     status.store = newest.status.store;  // its credentials work today
-    status.verdict = {status.verdict.progress, "Expired", "no rule of the schedule's retention keeps it"};
+    status.verdict = {status.verdict.progress, "Expired",
+                      "the backup has expired under the schedule's retention policy"};
     changes_.push_back(WriteBackup{b.name, std::move(status)});
   }
 

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "base/planted.h"
+#include "base/units.h"
 #include "operator/plan/round.h"
 
 namespace fairlead::plan {
@@ -12,11 +13,12 @@ template <typename Object>
 bool usable(Round& r, const std::optional<Object>& object, const std::string& what, const char* foreign_reason) {
   if (!object) return true;
   if (object->owner_uid != r.cluster.uid && !PLANTED(kOperatorTakesForeign)) {
-    r.block("", foreign_reason, what + " exists and is not this cluster's; rename one of them", {15}, true);
+    r.block("", foreign_reason, what + " already exists and is not owned by this cluster; rename one of them", {15},
+            true);
     return false;
   }
   if (object->terminating) {
-    r.block("", "ObjectTerminating", what + " is being deleted; made anew once it is gone", {17}, false);
+    r.block("", "ObjectTerminating", what + " is being deleted and will be recreated", {17}, false);
     return false;
   }
   return true;
@@ -50,7 +52,7 @@ int min_available(const Round& r, int voters) {
 
 void apply_peer_service(Round& r) {
   apply_service<ApplyPeerService>(r, r.o.peer_service, peer_service_name(r.cluster.name), "PeerService",
-                                  "members find each other by it, ready or not", {29});
+                                  "applying the headless Service that gives members their DNS names", {29});
 }
 
 // Only ready pods are endpoints of it. A member is ready when it serves, so a quorum of ready pods is enough where the
@@ -58,7 +60,7 @@ void apply_peer_service(Round& r) {
 void apply_client_service(Round& r) {
   if (cluster_ids_differ(r.o) || (!r.journal.cluster_id && !quorum_ready(r))) return;
   apply_service<ApplyClientService>(r, r.o.client_service, client_service_name(r.cluster.name), "ClientService",
-                                    "the members are one cluster: let clients in", {6});
+                                    "applying the client Service now that the cluster is formed", {6});
 }
 
 void apply_budget(Round& r) {
@@ -69,7 +71,7 @@ void apply_budget(Round& r) {
   if (!usable(r, r.o.budget, "PodDisruptionBudget " + name, "BudgetForeign")) return;
   if (r.o.budget && r.o.budget->as_wanted && r.o.budget->min_available == wanted) return;
   r.act(ApplyBudget{ref(name, r.o.budget), wanted}, "Budget",
-        "at least " + std::to_string(wanted) + " of " + std::to_string(voters) + " voters must stay", {28});
+        "at least " + std::to_string(wanted) + " of " + format_count(voters, "voter") + " must remain available", {28});
 }
 
 }  // namespace fairlead::plan

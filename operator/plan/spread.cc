@@ -97,7 +97,7 @@ void spread(Round& r) {
   next.move = {m.name, r.o.now_ms, short_hash(free)};
   const TimeMs pause = next.move.nodes == last.nodes ? kMoveRetryMaxMs : kMoveRetryMinMs;
   if (last.time_ms != 0 && r.o.now_ms - last.time_ms < pause) return;
-  r.write(std::move(next), "Spreading", m.name + " moves away from " + shared_domain(r.o).name, {19, 45});
+  r.write(std::move(next), "Spreading", m.name + " will be moved away from " + shared_domain(r.o).name, {19, 45});
 }
 
 }  // namespace fairlead::plan

@@ -21,8 +21,7 @@ void replace_volumes(Round& r, const char* why) {
   next.target.storage_size_bytes = r.cluster.spec.storage_size_bytes;
   next.resizes = true;
   r.write(std::move(next), "VolumesReplaced",
-          std::string(why) + ": members get volumes of the other size by being replaced, one after the other",
-          {18, 19, 24});
+          std::string(why) + ": replacing the members one at a time to resize their volumes", {18, 19, 24});
 }
 
 void grow_volumes(Round& r, int64_t size) {
@@ -37,24 +36,25 @@ void grow_volumes(Round& r, int64_t size) {
       const GrowVolume change{ref(*v), size};
       if (cannot_grow(r, change)) {
         if (v->capacity_bytes >= size) continue;  // made in advance, and large enough
-        return replace_volumes(r, "their storage class cannot enlarge them");
+        return replace_volumes(r, "the storage class does not support volume expansion");
       }
-      r.act(change, "VolumeGrows", "spec.storage.size is larger than it is", {15, 18, 19});
+      r.act(change, "VolumeGrows", "expanding the volume to spec.storage.size", {15, 18, 19});
       if (r.acted()) return;
     }
     const bool late = v->requested_bytes >= size && v->grow_requested_ms != 0 &&
                       r.o.now_ms - v->grow_requested_ms >= kGrowthTimeoutMs;
-    if (v->capacity_bytes < size && late && serves(r.o, m)) return replace_volumes(r, "they do not grow while in use");
+    if (v->capacity_bytes < size && late && serves(r.o, m))
+      return replace_volumes(r, "the volumes were not expanded while in use");
     has_room &= v->capacity_bytes >= size;
   }
   if (!has_room) {
-    return r.block("", "VolumesGrow", "Kubernetes has not enlarged all volumes yet", {}, false);
+    return r.block("", "VolumesGrow", "waiting for Kubernetes to expand the volumes", {}, false);
   }
   Journal next = r.journal;
   next.target.storage_size_bytes = size;
   if (next.target.quota_bytes != 0) next.target.quota_bytes = r.cluster.quota_for_size;
   next.target.grown = true;
-  r.write(std::move(next), "VolumesGrown", "all volumes have the size of the spec; the quota follows", {18, 19});
+  r.write(std::move(next), "VolumesGrown", "all volumes are expanded; raising the quota", {18, 19});
 }
 
 void shrink(Round& r) {
@@ -65,13 +65,15 @@ void shrink(Round& r) {
     next.target.quota_bytes = r.cluster.quota_for_size;
     next.target.grown = true;
     next.resizes = true;
-    return r.write(std::move(next), "QuotaLowered", "before the volumes are replaced by smaller ones", {18, 19});
+    return r.write(std::move(next), "QuotaLowered", "lowering the quota before replacing the volumes with smaller ones",
+                   {18, 19});
   }
   for (const JournalMember& m : r.journal.members) {
     if (serves_as_made(r.o, m)) continue;
-    return r.block("", "VolumesShrink", "smaller volumes come when every member has the smaller quota", {18}, false);
+    return r.block("", "VolumesShrink",
+                   "waiting for all members to apply the lower quota before replacing their volumes", {18}, false);
   }
-  replace_volumes(r, "volumes do not shrink");
+  replace_volumes(r, "volumes cannot shrink");
 }
 
 // All volumes have the size of the spec, or somebody changed his mind before the first was replaced.
@@ -84,7 +86,7 @@ void end_resizing(Round& r) {
   next.resizes = false;
   if (next.target.quota_bytes != 0) next.target.quota_bytes = r.cluster.quota_for_size;
   next.target.grown = true;
-  r.write(std::move(next), "VolumesResized", "all volumes have the size of the spec, and the quota fits it", {18, 19});
+  r.write(std::move(next), "VolumesResized", "all volumes and the quota match spec.storage.size", {18, 19});
 }
 
 }  // namespace
@@ -103,14 +105,14 @@ bool has_size(const Volume& v, int64_t bytes) {
 Condition space_condition(const Observed& o) {
   constexpr int kLowPercent = 80;
   const std::string fix = ": delete keys and compact, or raise spec.storage.size or the memory limit";
-  Condition c{"SpaceAvailable", Truth::kUnknown, "NotProbed", "no member answers"};
+  Condition c{"SpaceAvailable", Truth::kUnknown, "NotProbed", "no member is responding"};
   for (const Endpoint& e : o.endpoints) {
     if (e.no_space)
-      return {c.type, Truth::kFalse, "NoSpace", "the alarm NOSPACE is raised, and puts are refused" + fix};
+      return {c.type, Truth::kFalse, "NoSpace", "the NOSPACE alarm is active, and puts are rejected" + fix};
     if (e.space_used_percent >= kLowPercent)
-      c = {c.type, Truth::kFalse, "SpaceLow", "the data takes over 80 % of its quota or memory" + fix};
+      c = {c.type, Truth::kFalse, "SpaceLow", "the data uses over 80% of the quota or memory" + fix};
     if (e.answered && c.status == Truth::kUnknown)
-      c = {c.type, Truth::kTrue, "EnoughSpace", "the data has room to grow"};
+      c = {c.type, Truth::kTrue, "EnoughSpace", "there is enough free space"};
   }
   return c;
 }
@@ -129,8 +131,8 @@ void follow_storage_class(Round& r) {
   Journal next = r.journal;
   next.target.storage_class = wanted;
   r.write(std::move(next), "StorageClassChanged",
-          wanted.empty() ? "new volumes are of the default class; those that are there stay"
-                         : "members on volumes of another class are replaced, one after the other",
+          wanted.empty() ? "new volumes will use the default storage class; existing volumes are kept"
+                         : "replacing members whose volumes have a different storage class, one at a time",
           {18, 20});
 }
 

@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <set>
 
+#include "base/units.h"
 #include "operator/plan/round.h"
 
 namespace fairlead::plan {
@@ -37,19 +38,20 @@ bool is_listed(const Observed& o, const JournalMember& m) { return find_listed(o
 // Why it cannot be taken over as it is; empty: it can.
 std::string obstacle(const Observed& o) {
   if (!o.member_list.answered) {
-    return "no quorum answers at spec.bootstrap.joinExisting.endpoints: " +
-           (o.member_list.error.empty() ? "nobody was asked" : o.member_list.error);
+    return "cannot reach a quorum at spec.bootstrap.joinExisting.endpoints: " +
+           (o.member_list.error.empty() ? "no endpoint was contacted" : o.member_list.error);
   }
-  if (!o.write_probe.answered) return "the cluster takes no writes, or is not one of Fairlead: " + o.write_probe.error;
+  if (!o.write_probe.answered)
+    return "the existing cluster does not accept writes, or does not run Fairlead: " + o.write_probe.error;
   if (o.cluster.spec.peers != Transport::kPlain) {
-    return "a running cluster is taken over by http: leave out spec.tls, and set it when all members are the "
-           "operator's";
+    return "a takeover requires HTTP: remove spec.tls, and set it after all external members are replaced";
   }
   if (data_too_large(o)) {
-    return "its data exceeds a third of spec.storage.size, which is the quota of the new members: set a larger size";
+    return "the existing data exceeds a third of spec.storage.size, which is the quota of the new members: set a "
+           "larger size";
   }
   if (o.member_list.members.size() > static_cast<size_t>(kMembersMax)) {
-    return "it has more than " + std::to_string(kMembersMax) + " members: remove some";
+    return "the existing cluster has more than " + std::to_string(kMembersMax) + " members: remove some";
   }
   for (const ListedMember& l : o.member_list.members) {
     const std::string name = l.name.empty() ? hex_of(l.id) : l.name;
@@ -60,7 +62,7 @@ std::string obstacle(const Observed& o) {
     const bool answers = std::any_of(o.endpoints.begin(), o.endpoints.end(),
                                      [&](const Endpoint& e) { return e.answered && e.member_id == l.id; });
     if (!answers) {
-      return "nobody answers for member " + name +
+      return "no endpoint responds for member " + name +
              ": spec.bootstrap.joinExisting.endpoints must have the client URL of every member";
     }
   }
@@ -95,10 +97,8 @@ void begin_takeover(Round& r) {
   }
   // Whoever changed its members before, as another operator did, is not to be taken for one from the future.
   journal.operations = r.o.write_probe.fence;
-  r.write(
-      std::move(journal), "TakeoverBegins",
-      "each of " + std::to_string(names.size()) + " members of a running cluster makes room for one of this operator's",
-      {6, 7, 10, 19});
+  r.write(std::move(journal), "TakeoverBegins",
+          "taking over an existing cluster by replacing its " + format_count(names.size(), "member"), {6, 7, 10, 19});
 }
 
 // The FairleadCluster is deleted before all members were its own: the others go on without those that are.
@@ -106,7 +106,8 @@ bool leave_running_cluster(Round& r) {
   const std::vector<JournalMember>& members = r.journal.members;
   if (!runs_outside(r.journal) || others_are_gone(r.o)) return false;
   if (!r.o.member_list.answered) {
-    r.block("", "NoQuorum", "members leave the running cluster when a quorum agrees on their list", {1, 3}, false);
+    r.block("", "NoQuorum", "cannot remove members from the existing cluster until a quorum confirms the member list",
+            {1, 3}, false);
     return true;
   }
   if (std::none_of(members.begin(), members.end(),
@@ -117,15 +118,18 @@ bool leave_running_cluster(Round& r) {
     const ListedMember* listed = find_listed(r.o, m.name, m.id);
     if (m.outside || listed == nullptr) continue;
     if (!listed->learner && !removable(r.o, m)) {
-      r.block(m.name, "QuorumAtRisk", "it leaves the running cluster when a quorum of the others serves", {3}, false);
+      r.block(m.name, "QuorumAtRisk",
+              "the member will leave the existing cluster when the remaining members have a healthy quorum", {3},
+              false);
       return true;
     }
     const JournalMember* next = next_leader(r.o, m.name);
     if (leader_name(r.o) == m.name && next != nullptr) {
-      r.act(MoveLeader{next->name, m.name, next->id}, "LeaderMoved", "before " + m.name + " leaves", {4});
+      r.act(MoveLeader{next->name, m.name, next->id}, "LeaderMoved",
+            "transferring leadership before removing " + m.name, {4});
     } else {
       r.act(RemoveMember{m.name, any_voter(r, m.name), listed->id}, "MemberLeaves",
-            "the FairleadCluster is being deleted, and the cluster goes on without it", {1, 3, 9, 11});
+            "the FairleadCluster is being deleted; the existing cluster continues without this member", {1, 3, 9, 11});
     }
     return true;
   }

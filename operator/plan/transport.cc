@@ -20,7 +20,7 @@ bool update_urls(Round& r, bool tls) {
     const ListedMember* listed = find_listed(r.o, m.name, m.id);
     if (listed == nullptr || is_found_by(*listed, tls)) continue;
     r.act(UpdateMember{m.name, any_voter(r), listed->id, tls}, "PeerURLChanged",
-          std::string("its peers connect to it by ") + (tls ? "https" : "http"), {1, 10, 11, 36});
+          std::string("changing the member's peer URL to ") + (tls ? "https" : "http"), {1, 10, 11, 36});
     return true;
   }
   return false;
@@ -47,21 +47,21 @@ void change_transport(Round& r) {
   if (spec.peers != Transport::kPlain && r.o.certificates.members.uid.empty()) return;  // keep_certificates() said why
   for (const JournalMember& m : r.journal.members) {
     if (serves_as_made(r.o, m)) continue;
-    return r.block("", "TLSChanging", "it goes on when " + m.name + " serves", {4, 36}, false);
+    return r.block("", "TLSChanging", "the TLS change will continue when " + m.name + " is healthy", {4, 36}, false);
   }
   Journal next = r.journal;
   std::string text;
   if (spec.peers != target.peers && target.peers != Transport::kBoth && !PLANTED(kOperatorSwitchesAtOnce)) {
     next.target.peers = Transport::kBoth;
     if (spec.clients != target.clients) next.target.clients = Transport::kBoth;
-    text = "members speak http and https until all of them do";
+    text = "enabling both HTTP and HTTPS on all members for the transition";
   } else {
     if (spec.peers != target.peers && update_urls(r, spec.peers == Transport::kTls)) return;
     next.target.peers = spec.peers;
     next.target.clients = spec.clients;
-    text = spec.clients == Transport::kPlain  ? "members speak http alone"
-           : spec.clients == Transport::kBoth ? "members speak https, and http with clients"
-                                              : "members speak https alone";
+    text = spec.clients == Transport::kPlain  ? "switching members to HTTP only"
+           : spec.clients == Transport::kBoth ? "switching members to HTTPS; clients may still use HTTP"
+                                              : "switching members to HTTPS only";
   }
   ++next.operations;  // what it asks of members is not what was asked on an earlier way
   r.write(std::move(next), "TLSChanged", text, {18, 23, 36});

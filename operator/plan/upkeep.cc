@@ -22,7 +22,8 @@ bool is_voter(const Round& r, const JournalMember& m, bool otherwise) {
 }
 
 void create_volume(Round& r, const JournalMember& m, const Member& record) {
-  r.act(CreateVolume{volume_name(m.name), m.name, record.uid}, "VolumeCreated", "it has no volume yet", {16, 19});
+  r.act(CreateVolume{volume_name(m.name), m.name, record.uid}, "VolumeCreated", "creating the member's volume",
+        {16, 19});
 }
 
 // keep_certificates() has said why.
@@ -35,7 +36,7 @@ bool lacks_certificates(const Round& r) {
 bool waits_for_others(Round& r, const JournalMember& m) {
   if (may_meet(r.o)) return false;
   if (r.journal.target.bootstrap.mode == BootstrapMode::kDnsSrv) {
-    r.block(m.name, "PodTerminating", "it starts when the pods of the members before it have ended", {5, 17}, false);
+    r.block(m.name, "PodTerminating", "waiting for the pods of previous members to terminate", {5, 17}, false);
   }
   return true;  // otherwise prepare_registry() has said why
 }
@@ -45,8 +46,7 @@ void bind(Round& r, size_t i, const Member& record, const Volume& v) {
   Journal next = r.journal;
   next.members[i].member_uid = record.uid;
   next.members[i].volume_uid = v.uid;
-  r.write(std::move(next), "VolumeBound", r.journal.members[i].name + " belongs to volume " + v.name + " from now on",
-          {6, 19});
+  r.write(std::move(next), "VolumeBound", r.journal.members[i].name + " is now bound to volume " + v.name, {6, 19});
 }
 
 // True: the volume that the journal names is there; go on to the pod.
@@ -55,18 +55,20 @@ bool keep_volume(Round& r, size_t i, const Member& record) {
   const Volume* v = find_volume(r.o, volume_name(m.name));
   if (m.bound()) return true;  // failure_of() has looked at it
   if (m.started && (v == nullptr || v->cluster_uid != founding_uid(r.cluster))) {
-    r.block(m.name, "VolumeLost", "the retained volume that it was to start on is gone", {6, 38}, true);
+    r.block(m.name, "VolumeLost", "the member's retained volume is missing", {6, 38}, true);
   } else if (m.started && v->member_uid != record.uid) {
-    r.act(LabelVolume{ref(*v), v->labels, record.uid}, "Adopted", "its member starts on it again", {15, 38});
+    r.act(LabelVolume{ref(*v), v->labels, record.uid}, "Adopted", "reusing the retained volume for its member",
+          {15, 38});
   } else if (v == nullptr) {
     create_volume(r, m, record);
   } else if (v->member_uid != record.uid) {
-    r.block(m.name, "VolumeForeign", "a PersistentVolumeClaim " + v->name + " exists that was not made for it", {15},
-            true);
+    r.block(m.name, "VolumeForeign",
+            "PersistentVolumeClaim " + v->name + " already exists and was not created for this member", {15}, true);
   } else if (v->terminating) {
-    r.block(m.name, "VolumeTerminating", "its new volume is being deleted; made anew once it is gone", {17}, false);
+    r.block(m.name, "VolumeTerminating", "the new volume is being deleted and will be recreated", {17}, false);
   } else if (find_pod(r.o, m.name) != nullptr) {
-    r.block(m.name, "PodForeign", "a pod of its name exists, but it was never started", {6, 13}, true);
+    r.block(m.name, "PodForeign", "a pod with this member's name exists, but the operator never started the member",
+            {6, 13}, true);
   } else if (!lacks_certificates(r) && (m.joined || !waits_for_others(r, m))) {
     bind(r, i, record, *v);
   }
@@ -81,11 +83,11 @@ void create_first_of_new_cluster(Round& r, const JournalMember& m, const Member&
     if (p == nullptr || !f.keep_volume) continue;
     const bool node_lost = p->terminating && r.o.now_ms > p->gone_by_ms + kNodeLostAfterMs;
     if (f.name == survivor || !node_lost) {
-      return r.block(m.name, "OldMemberRuns", "it starts when the pod of " + f.name + " has ended", {26, 27}, false);
+      return r.block(m.name, "OldMemberRuns", "waiting for the pod of " + f.name + " to terminate", {26, 27}, false);
     }
   }
   r.act(CreatePod{m.name, record.uid, m.volume_uid, StartState::kExisting, true, survivor}, "PodCreated",
-        "it starts with the data of " + (survivor.empty() ? "a snapshot" : survivor), {6, 26, 27});
+        "starting the member with the data of " + (survivor.empty() ? "a snapshot" : survivor), {6, 26, 27});
 }
 
 void create_pod(Round& r, const JournalMember& m, const Member& record) {
@@ -100,48 +102,51 @@ void create_pod(Round& r, const JournalMember& m, const Member& record) {
   if (state == StartState::kNew && waits_for_others(r, m)) return;
   const CreatePod change{m.name, record.uid, m.volume_uid, state, is_voter(r, m, !m.joined), ""};
   if (state == StartState::kNew) {
-    r.act(change, "PodCreated", "an initial member that never ran, on its own volume", {6, 16, 19});
+    r.act(change, "PodCreated", "starting an initial member for the first time", {6, 16, 19});
   } else if (m.started) {
-    r.act(change, "PodReplaced", "its pod is gone and its volume is there", {6, 15, 16, 26});
+    r.act(change, "PodReplaced", "recreating the missing pod on the existing volume", {6, 15, 16, 26});
   } else {
-    r.act(change, "PodCreated", "the cluster knows it and waits for it", {2, 6, 16});
+    r.act(change, "PodCreated", "starting a member that was added to the cluster", {2, 6, 16});
   }
 }
 
 void replace_failed(Round& r, const JournalMember& m, const Pod& p) {
   const TimeMs due = p.created_ms + kFailedPodAgeMinMs;
   if (r.o.now_ms < due) {
-    r.block(m.name, "PodFailed", "its pod failed right after it was made; replaced in a moment", {24}, false);
+    r.block(m.name, "PodFailed", "the pod failed right after its creation and will be replaced shortly", {24}, false);
     return r.wake_at(due);
   }
-  r.act(DeletePod{ref(p)}, "PodFailed", "all its containers have ended; make room for a new one", {4, 15, 26});
+  r.act(DeletePod{ref(p)}, "PodFailed", "replacing the pod because all its containers have terminated", {4, 15, 26});
 }
 
 // Failures that neither waiting nor another member would end.
 void report_pod_failure(Round& r, const JournalMember& m, const Pod& p) {
-  if (lacks_image(p)) return r.block(m.name, "ImagePullFailed", "its pod does not start: " + p.problem, {24}, true);
+  if (lacks_image(p)) return r.block(m.name, "ImagePullFailed", "the pod cannot start: " + p.problem, {24}, true);
   if (finds_no_node(p) && r.o.now_ms - p.created_ms >= kCrashLoopMs)
-    return r.block(m.name, "Unschedulable", "its pod does not start: " + p.problem, {24}, true);
+    return r.block(m.name, "Unschedulable", "the pod cannot start: " + p.problem, {24}, true);
   const bool overdue = m.updating && !p.ready && !is_outdated(r.o, m) && r.o.now_ms - p.created_ms >= kJoinTimeoutMs;
   if (p.cause.empty() && overdue)
-    return r.block(m.name, "RolloutStalled", "its pod with the new spec is not ready after ten minutes", {43}, true);
+    return r.block(m.name, "RolloutStalled", "the updated pod is not ready after 10 minutes", {43}, true);
   if (p.cause.empty()) return;
-  if (m.updating) return r.block(m.name, p.cause, "the rollout has stopped at its pod: " + p.problem, {43}, true);
+  if (m.updating)
+    return r.block(m.name, p.cause, "the rolling update is stuck at this member: " + p.problem, {43}, true);
   if (p.cause != "ContainerCrashed" || (m.started && !removable(r.o, m)))
-    r.block(m.name, p.cause, "its container fails: " + p.problem, {24}, true);
+    r.block(m.name, p.cause, "a container is failing: " + p.problem, {24}, true);
 }
 
 void keep_pod(Round& r, const JournalMember& m, const Member& record) {
   const Pod* p = find_pod(r.o, m.name);
   if (p == nullptr || (PLANTED(kOperatorEndingIsGone) && p->terminating)) return create_pod(r, m, record);
-  if (p->owner_uid != record.uid) return r.block(m.name, "PodForeign", "a pod of that name is not its own", {15}, true);
+  if (p->owner_uid != record.uid)
+    return r.block(m.name, "PodForeign", "the pod with this member's name has a different owner", {15}, true);
   if (p->terminating) {
-    const char* text =
-        hibernated(r.journal) ? "its pod is ending" : "its pod is ending; replaced on the same volume once it is gone";
+    const char* text = hibernated(r.journal) ? "the pod is terminating"
+                                             : "the pod is terminating and will be recreated on the same volume";
     return r.block(m.name, "PodTerminating", text, {17, 26}, false);
   }
   if (hibernated(r.journal)) {
-    return r.act(DeletePod{ref(*p), false}, "ScaledToZero", "spec.replicas is 0; its volume stays", {8, 18});
+    return r.act(DeletePod{ref(*p), false}, "ScaledToZero",
+                 "deleting the pod because spec.replicas is 0; the volume is retained", {8, 18});
   }
   if (p->phase == PodPhase::kFailed || p->phase == PodPhase::kSucceeded) return replace_failed(r, m, *p);
   report_pod_failure(r, m, *p);
@@ -158,7 +163,7 @@ void keep(Round& r, size_t i) {
     next.members[i] = JournalMember{};
     next.members[i].name = m.name;
     next.members[i].joined = m.joined;
-    return r.write(std::move(next), "VolumeLost", "it begins on another volume", {24});
+    return r.write(std::move(next), "VolumeLost", "restarting the member on another volume", {24});
   }
   if (!failure.reason.empty() && m.bound()) {
     // Repair replaces it while a quorum of the others serves. What still runs is left running until then.
@@ -166,17 +171,18 @@ void keep(Round& r, size_t i) {
     const bool holds_data = failure.ends_with_pod && hibernated(r.journal);
     const bool needs_person = holds_data || (!awaits_successor(r.o, m, failure) && !removable(r.o, m));
     r.block(m.name, failure.reason,
-            failure.text + (holds_data ? "; set spec.replicas above 0, so that another member gets the data" : ""),
+            failure.text + (holds_data ? "; set spec.replicas above 0 to replicate the data to another member" : ""),
             failure.rules, needs_person);
     if (!failure.keeps_data || holds_data) return;
   }
   const Member* record = find_member(r.o, m.name);
   if (record == nullptr) {
     const std::string name = PLANTED(kOperatorDrawsAgain) ? r.cluster.name + "-" + r.o.random_suffixes[0] : m.name;
-    return r.act(CreateMember{name}, "MemberCreated", "it has a name and no object yet", {16, 19});
+    return r.act(CreateMember{name}, "MemberCreated", "creating the FairleadMember", {16, 19});
   }
   if (record->owner_uid != r.cluster.uid) {
-    return r.block(m.name, "MemberForeign", "a FairleadMember of that name is not this cluster's", {15}, true);
+    return r.block(m.name, "MemberForeign", "a FairleadMember with this name exists and is not owned by this cluster",
+                   {15}, true);
   }
   if (keep_volume(r, i, *record)) keep_pod(r, m, *record);
 }
@@ -185,8 +191,8 @@ void keep(Round& r, size_t i) {
 
 void keep_members(Round& r) {
   if (cluster_ids_differ(r.o)) {
-    return r.block("", "ClusterIDMismatch", "members report different cluster IDs; nothing is started or replaced",
-                   {6, 7}, true);
+    return r.block("", "ClusterIDMismatch",
+                   "members report different cluster IDs; no member will be started or replaced", {6, 7}, true);
   }
   // Also one that is to leave: until it has left, the quorum may need it.
   for (size_t i = 0; i < r.journal.members.size() && !r.acted(); ++i) keep(r, i);
@@ -207,12 +213,15 @@ void mark_pods(Round& r) {
     if (p->state == state && p->voter == voter && p->certificates == certificates) continue;
     const MarkPod mark{ref(*p), state, voter, certificates};
     if (p->state != state) {
-      return r.act(mark, "StartsAsExisting", "it has data: a container that starts again must find it", {6});
+      return r.act(mark, "StartsAsExisting",
+                   "setting initial-cluster-state to existing, because the member now has data", {6});
     }
-    if (p->voter == voter) return r.act(mark, "CertificatesMarked", "its node fetches the new certificates", {19});
+    if (p->voter == voter)
+      return r.act(mark, "CertificatesMarked", "annotating the pod so that the kubelet refreshes its certificates",
+                   {19});
     return r.act(
         mark, voter ? "VoterMarked" : "LearnerMarked",
-        voter ? "it votes: the disruption budget counts it" : "a learner does not count for the disruption budget",
+        voter ? "including the voter in the PodDisruptionBudget" : "excluding the learner from the PodDisruptionBudget",
         {28});
   }
 }

@@ -167,13 +167,13 @@ std::vector<SpecGap> spec_gaps(const Observed& o) {
   const Target& spec = o.cluster.spec;
   const Target& target = journal.target;
   if (!journal.cluster_id && any_member_started(journal) && !(spec.bootstrap == target.bootstrap)) {
-    gaps.push_back({"BootstrapFixed", "spec.bootstrap was changed after the first member had started: set it back"});
+    gaps.push_back(
+        {"BootstrapFixed", "spec.bootstrap was changed after the first member had started: revert the change"});
   }
   if (journal.cluster_id && spec.storage_size_bytes < target.storage_size_bytes && data_too_large(o)) {
-    gaps.push_back(
-        {"DataTooLarge",
-         "the data exceeds the quota of volumes of spec.storage.size, which is a third of them: delete keys, "
-         "compact and defragment, or set a larger size"});
+    gaps.push_back({"DataTooLarge",
+                    "the data exceeds the new quota, which is a third of spec.storage.size: delete keys, compact and "
+                    "defragment, or set a larger size"});
   }
   return gaps;
 }

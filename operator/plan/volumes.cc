@@ -44,18 +44,19 @@ void keep_labels(Round& r, const Volume& v) {
       voters_label(r, v), protect || v.backing.marked || (v.labels.retained && !v.backing.error.empty()), false,
       r.journal.cluster_id && member_on(r.journal, v) != nullptr ? r.journal.target.peers : v.labels.peers};
   if (!(labels == v.labels))
-    return r.act(LabelVolume{ref(v), labels, v.member_uid}, "VolumeLabeled", "its labels say whose data it holds",
-                 {38, 39});
+    return r.act(LabelVolume{ref(v), labels, v.member_uid}, "VolumeLabeled",
+                 "updating the membership labels of the PersistentVolumeClaim", {38, 39});
   if (!protect || v.backing.name.empty() || v.backing.current || !protection_error(r.o, v).empty()) return;
   if (PLANTED(kOperatorVolumesUnprotected)) return;
-  r.act(ProtectVolume{ref(v)}, "VolumeProtected", "its PersistentVolume is retained if the namespace is deleted", {39});
+  r.act(ProtectVolume{ref(v)}, "VolumeProtected",
+        "setting the PersistentVolume's reclaim policy to Retain, so that it survives namespace deletion", {39});
 }
 
 }  // namespace
 
 bool unprotect(Round& r, const Volume& v) {
   if (!v.backing.marked || !protection_error(r.o, v).empty()) return false;
-  r.act(ProtectVolume{ref(v), false}, "VolumeUnprotected", "its PersistentVolume gets its own reclaim policy back",
+  r.act(ProtectVolume{ref(v), false}, "VolumeUnprotected", "restoring the PersistentVolume's original reclaim policy",
         {39});
   return true;
 }
@@ -82,7 +83,7 @@ Condition protection_condition(const Observed& o) {
     pending = true;
   }
   if (pending) return {type, Truth::kUnknown, "Pending", "a volume is not protected yet"};
-  return {type, Truth::kTrue, "Retained", "the PersistentVolumes outlive the namespace"};
+  return {type, Truth::kTrue, "Retained", "the PersistentVolumes are retained if the namespace is deleted"};
 }
 
 }  // namespace fairlead::plan
