@@ -5,6 +5,7 @@
 #include <map>
 
 #include "base/text.h"
+#include "base/time.h"
 #include "operator/controller/objects.h"
 #include "operator/controller/results.h"
 #include "operator/pki/pki.h"
@@ -196,15 +197,6 @@ bool client_pair_is_good(const View& view) {
   return pki::check(pair, text_at(view.secrets.authority, kCertificate), view.observed.now_ms).is_ok();
 }
 
-// As Go prints it, and cert-manager stores it: "2160h0m0s".
-std::string go_duration(int64_t ms) {
-  const int64_t seconds = ms / 1000, minutes = seconds / 60, hours = minutes / 60;
-  std::string text = std::to_string(seconds % 60) + "s";
-  if (minutes != 0) text = std::to_string(minutes % 60) + "m" + text;
-  if (hours != 0) text = std::to_string(hours) + "h" + text;
-  return text;
-}
-
 Result<Json> read_secret(kube::Api& api, const kube::Gvr& gvr, const kube::ObjectKey& key) {
   Result<Json> secret = api.get(gvr, key);
   return secret.code() == Code::kNotFound ? Json() : std::move(secret);
@@ -359,7 +351,7 @@ Json certificate_request(const View& view) {
       {"commonName", "root"},
       {"dnsNames", std::move(names)},
       {"ipAddresses", std::move(addresses)},
-      {"duration", go_duration(tls.lifetime_ms)},
+      {"duration", format_duration(tls.lifetime_ms * 1'000'000)},  // in the form that cert-manager stores
       {"usages", {"digital signature", "server auth", "client auth"}},
       {"privateKey", {{"algorithm", "ECDSA"}, {"size", 256}, {"rotationPolicy", "Always"}}},
       {"issuerRef", {{"name", tls.issuer.name}, {"kind", tls.issuer.kind}, {"group", tls.issuer.group}}}};

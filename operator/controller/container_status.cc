@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/exit_reason.h"
 #include "operator/controller/results.h"
 
 namespace fairlead::ops {
@@ -28,8 +29,9 @@ std::string shortened(std::string text) {
 std::string reason_of_released_server(const std::string& message) {
   const auto has = [&message](const char* words) { return message.find(words) != std::string::npos; };
   if (has("lost its data") || has("cannot fetch cluster info") || has("discovery URL should not be set when joining"))
-    return "DataMissing";
-  return has("with an empty data directory") || has("not part of its own cluster any more") ? "DataDamaged" : "";
+    return exit_reason::kDataMissing;
+  return has("with an empty data directory") || has("not part of its own cluster any more") ? exit_reason::kDataDamaged
+                                                                                            : "";
 }
 
 ServerExit read_exit(const Json& terminated) {
@@ -37,11 +39,11 @@ ServerExit read_exit(const Json& terminated) {
   while (text.ends_with('\n')) text.pop_back();
   text.erase(0, text.rfind('\n') + 1);
   const Json line = Json::parse(text, nullptr, false);
-  if (const std::string message = string_at(line, {"msg"}); !message.empty()) {
+  if (const std::string message = string_at(line, {exit_reason::kMessageField}); !message.empty()) {
     const std::string error = string_at(line, {"error"});
     text = error.empty() ? message : message + ": " + error;
   }
-  const std::string reason = string_at(line, {"exitReason"});
+  const std::string reason = string_at(line, {exit_reason::kReasonField});
   const bool killed = kube::int_at(terminated, {"exitCode"}) > 128;  // its last line is about something else
   return {reason.empty() && !killed ? reason_of_released_server(text) : reason, shortened(text)};
 }
@@ -98,10 +100,10 @@ const Json& own_container(const Json& list, std::string_view name) {
 void read_container_status(const Json& pod, int64_t now_ms, plan::Pod* p) {
   const Json& status = at(pod, {"status"});
   const Json& server = own_container(at(status, {"containerStatuses"}), "fairlead");
-  const std::string exit_reason = read_exit(last_termination(server)).reason;
+  const std::string reason = read_exit(last_termination(server)).reason;
   p->restarts = static_cast<int>(kube::int_at(server, {"restartCount"}));
   p->running_since_ms = time_at(server, {"state", "running", "startedAt"});
-  p->volume_empty = exit_reason == "DataMissing";
+  p->volume_empty = reason == exit_reason::kDataMissing;
   if (p->ready || p->terminating) return;
   if (const std::string evicted = string_at(status, {"reason"});
       p->phase == plan::PodPhase::kFailed && !evicted.empty()) {
@@ -109,7 +111,7 @@ void read_container_status(const Json& pod, int64_t now_ms, plan::Pod* p) {
     return;
   }
   if (read_failure(server, true, now_ms, p)) {
-    p->data_lost = exit_reason == "DataDamaged";
+    p->data_lost = reason == exit_reason::kDataDamaged;
     return;
   }
   for (const char* list : {"initContainerStatuses", "containerStatuses"})

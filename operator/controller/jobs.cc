@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "base/join.h"
 #include "base/planted.h"
 #include "operator/controller/objects.h"
 #include "operator/controller/pod_settings.h"
@@ -175,9 +176,7 @@ bool asks_by_tls(const crd::Cluster& cluster) {
 void save(JobBuilder& job, const Json& backup, const crd::Cluster& cluster) {
   const bool safety = !string_at(backup, {"metadata", "labels", kLabelRestore}).empty();
   const std::string folder = cluster.meta.name_space + "/" + cluster.meta.name + (safety ? ".safety" : "");
-  std::string endpoints;
-  for (const std::string& url : snapshot_endpoints(cluster)) endpoints += (endpoints.empty() ? "" : ",") + url;
-  job.add({"save", "--endpoints=" + endpoints, "--dial-timeout=10s",
+  job.add({"save", "--endpoints=" + join(snapshot_endpoints(cluster), ","), "--dial-timeout=10s",
            "--to=" + store_url(at(backup, {"status", "store"}), folder),
            "--name=" + (PLANTED(kOperatorBackupsByName) ? cluster.meta.name : founding_uid(cluster))});
   if (!asks_by_tls(cluster)) return;

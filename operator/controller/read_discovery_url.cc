@@ -4,7 +4,7 @@
 #include <charconv>
 #include <utility>
 
-#include "operator/kube/http_connection.h"
+#include "base/http/client.h"
 #include "operator/kube/object.h"
 #include "operator/plan/discovery_url.h"
 
@@ -17,24 +17,18 @@ constexpr int kHttpOk = 200, kHttpUnauthorized = 401, kHttpForbidden = 403, kHtt
 constexpr int kKeyNotFound = 100;  // errorCode of the v2 API
 
 // The "node" of the response; null: there is no such key.
-Result<Json> get_node(kube::HttpConnection& connection, const std::string& path, kube::SteadyTime deadline) {
-  std::string body;
-  kube::HttpRequest request;
-  request.method = "GET";
-  request.target = path;
-  request.on_data = [&body](std::string_view data) {
-    body += data;
-    return body.size() <= kDiscoveryResponseBytesMax;
-  };
-  const kube::HttpResult result = connection.exchange(request, deadline, kube::until(deadline));
-  if (body.size() > kDiscoveryResponseBytesMax) return unavailable("the response exceeds 1 MiB");
-  RETURN_IF_ERROR(result.error);
-  const Json response = Json::parse(body, nullptr, false);
-  if (result.http_code == kHttpNotFound && kube::at(response, {"errorCode"}) == kKeyNotFound) return Json();
-  if (result.http_code != kHttpOk) {
-    const bool refused = result.http_code == kHttpUnauthorized || result.http_code == kHttpForbidden;
+Result<Json> get_node(http::Client& client, const std::string& url, http::Clock::time_point deadline) {
+  const http::Response result =
+      client.send({.url = url, .deadline = deadline, .response_bytes_max = kDiscoveryResponseBytesMax});
+  if (result.error == http::Error::kInvalidUrl) return invalid_argument("the URL has no valid host and port");
+  if (result.error == http::Error::kTooLarge) return unavailable("the response exceeds 1 MiB");
+  if (!result.ok()) return unavailable(result.error_text);
+  const Json response = Json::parse(result.body, nullptr, false);
+  if (result.status == kHttpNotFound && kube::at(response, {"errorCode"}) == kKeyNotFound) return Json();
+  if (result.status != kHttpOk) {
+    const bool refused = result.status == kHttpUnauthorized || result.status == kHttpForbidden;
     return Status(refused ? Code::kPermissionDenied : Code::kUnavailable,
-                  "HTTP status " + std::to_string(result.http_code));
+                  "HTTP status " + std::to_string(result.status));
   }
   const Json& node = kube::at(response, {"node"});
   if (!node.is_object()) return unavailable("the response is not a valid v2 keys API response");
@@ -60,17 +54,10 @@ std::vector<std::string> registered_names(const Json& directory) {
 
 Result<int> read_discovery_url(const std::string& url, const std::vector<std::string>& names,
                                std::chrono::milliseconds timeout) {
-  const Result<kube::Endpoint> server = kube::parse_endpoint(url);
-  if (!server.is_ok()) return invalid_argument("the URL has no valid host and port");
-  const kube::Route route{*server, server->host, std::nullopt, false};
-  std::shared_ptr<const kube::TlsMaterial> tls;
-  if (server->tls) {
-    ASSIGN_OR_RETURN(tls, kube::TlsMaterial::parse("", "", ""));
-  }
-  kube::HttpConnection connection(route, std::move(tls));
-  const kube::SteadyTime deadline = std::chrono::steady_clock::now() + timeout;
+  http::Client client;
+  const http::Clock::time_point deadline = http::Clock::now() + timeout;
 
-  ASSIGN_OR_RETURN(const Json size_key, get_node(connection, "/_config/size", deadline));
+  ASSIGN_OR_RETURN(const Json size_key, get_node(client, url + "/_config/size", deadline));
   if (size_key.is_null()) return 0;
   const std::string text = kube::string_at(size_key, {"value"});
   int size = 0;
@@ -79,7 +66,7 @@ Result<int> read_discovery_url(const std::string& url, const std::vector<std::st
     return invalid_argument("the value of _config/size is not a positive number");
   }
 
-  ASSIGN_OR_RETURN(const Json directory, get_node(connection, "", deadline));
+  ASSIGN_OR_RETURN(const Json directory, get_node(client, url, deadline));
   std::vector<std::string> cluster = registered_names(directory);
   if (cluster.size() > static_cast<size_t>(size)) cluster.resize(static_cast<size_t>(size));
   for (const std::string& name : cluster) {

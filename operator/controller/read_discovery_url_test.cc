@@ -100,7 +100,7 @@ TEST_F(DiscoveryUrl, ResponsesOfOtherServers) {
   EXPECT_EQ(read(), "HTTP status 404");
   for (const char* body : {"<html>", "[]", R"({"node":7})"}) {
     serve("/_config/size", 200, body);
-    EXPECT_EQ(read(), "the response is not one of the v2 keys API") << body;
+    EXPECT_EQ(read(), "the response is not a valid v2 keys API response") << body;
   }
   serve("/_config/size", 200, std::string(kDiscoveryResponseBytesMax + 1, ' '));
   EXPECT_EQ(read(), "the response exceeds 1 MiB");
