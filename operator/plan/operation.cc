@@ -113,7 +113,7 @@ void add_member(Round& r) {
       next.operation =
           Operation{OperationKind::kRemoveMember, op.replaces, reason.empty() ? "Replacing" : reason, 0, ""};
     }
-    return r.write(std::move(next), " is now a voting member", m.name + " is a voter", {1, 12, 19});
+    return r.write(std::move(next), "MemberAdded", m.name + " is a voter", {1, 12, 19});
   }
   if (op.replaces.empty() && !is_wanted(r.o, m) && !PLANTED(kOperatorNoWayBack)) {
     return give_up(
