@@ -47,7 +47,7 @@ plan::Schedule schedule_to_plan(const Json& schedule, int64_t now_ms) {
   if (const Result<cron::Runs> runs = runs_of(schedule, std::max(s.created_ms, s.status.last_due_ms), now_ms);
       runs.is_ok()) {
     s.due_ms = runs->due_ms;
-    s.next_ms = runs->next_ms / 1000 * 1000;  // as the status holds it
+    s.next_ms = runs->next_ms / 1000 * 1000;  // The status stores only seconds.
   } else {
     s.error = runs.status().message();
   }

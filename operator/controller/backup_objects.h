@@ -1,4 +1,4 @@
-// FairleadBackups and FairleadBackupSchedules, between the API server's JSON and the planner's plain data.
+// Converts FairleadBackups and FairleadBackupSchedules between JSON and the planner's types.
 #pragma once
 
 #include "operator/kube/object.h"
@@ -8,7 +8,7 @@ namespace fairlead::ops {
 
 plan::Backup backup_to_plan(const kube::Json& backup);
 plan::Schedule schedule_to_plan(const kube::Json& schedule, int64_t now_ms);
-// When the first backup after the newest good one was due, or will be. A rule that is wrong makes it due at once.
+// Returns when the first backup after the last successful one is due. With an invalid schedule it is due immediately.
 int64_t backup_due_ms(const kube::Json& schedule);
 
 kube::Json status_json(const kube::Json& backup, const plan::BackupStatus& status, int64_t now_ms);

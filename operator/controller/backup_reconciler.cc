@@ -15,8 +15,8 @@ namespace fairlead::ops {
 namespace {
 
 constexpr int64_t kBusyPeriodMs = 2000;      // pods of Jobs are not watched
-constexpr int64_t kExpiryPeriodMs = 60'000;  // a removal that failed is tried again by time
-constexpr int64_t kIdlePeriodMs = 600'000;   // the wall clock may be set
+constexpr int64_t kExpiryPeriodMs = 60'000;  // interval for retrying failed deletions
+constexpr int64_t kIdlePeriodMs = 600'000;   // bounded because the wall clock may jump
 constexpr size_t kChangesPerRound = 32;      // other clusters wait for the same workers
 
 class BackupRound {
@@ -24,7 +24,7 @@ class BackupRound {
   BackupRound(kube::Api& api, kube::EventRecorder& events, const Defaults& defaults, const kube::ObjectKey& key)
       : api_(api), events_(events), defaults_(defaults), key_(key) {}
 
-  // Jobs before backups: a Job is deleted only when its backup has its result, so neither is missed.
+  // Reads Jobs before backups. A Job is deleted only after its result is in the backup, so no result is missed.
   Status observe(int64_t now_ms) {
     o_.now_ms = now_ms;
     ASSIGN_OR_RETURN(o_.jobs, observe_jobs(api_, key_, now_ms));
@@ -84,7 +84,7 @@ class BackupRound {
     return {};
   }
 
-  // Until the next round, if no event comes. Each write of this round is one.
+  // Returns the delay until the next reconciliation, unless a watch event arrives. Each write causes such an event.
   int64_t pause_ms() const {
     int64_t pause = -1;
     const auto within = [&pause](int64_t ms) { pause = pause < 0 ? ms : std::min(pause, ms); };
@@ -123,7 +123,7 @@ class BackupRound {
   }
   Status run(const plan::CreateBackupJob& a) {
     const Json& backup = backups_.at(a.name);
-    // A second Job after the first one's result would save a second snapshot that nobody knows.
+    // Reread the backup: a second Job after the first one finished would save an untracked snapshot.
     ASSIGN_OR_RETURN(const Json now, api_.get(gvr::kBackups, {key_.ns, a.name}));
     if (kube::resource_version_of(now) != kube::resource_version_of(backup)) {
       return {Code::kAborted, "FairleadBackup " + a.name + " has changed since it was read"};

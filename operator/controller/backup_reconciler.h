@@ -1,6 +1,7 @@
-// One round for the backups and schedules of one cluster: observe, plan (plan/backups.h), act.
+// Reconciles the backups and schedules of one cluster: reads them, calls the planner (plan/backups.h) and applies its
+// changes.
 //
-// Threads: as Reconciler. It remembers only what the metrics show.
+// Thread safety is the same as for Reconciler. The only state that it keeps is for metrics.
 #pragma once
 
 #include <functional>
@@ -21,9 +22,9 @@ struct ScheduleFacts {
   kube::ObjectKey cluster;
   std::string name;
   bool suspended = false;
-  int64_t due_ms = 0;  // backup_due_ms()
+  int64_t due_ms = 0;  // See backup_due_ms().
   int64_t backups = 0;
-  int64_t stored_bytes = 0;  // of all of them
+  int64_t stored_bytes = 0;  // total of the schedule's backups
   plan::ScheduleStatus status;
 };
 
@@ -41,7 +42,7 @@ class BackupReconciler {
   const std::function<int64_t()> now_ms_;
   const Defaults defaults_;
   mutable std::mutex mutex_;
-  std::map<kube::ObjectKey, std::vector<ScheduleFacts>> facts_;  // guarded by mutex_; of clusters with schedules
+  std::map<kube::ObjectKey, std::vector<ScheduleFacts>> facts_;  // by cluster; guarded by mutex_
 };
 
 }  // namespace fairlead::ops

@@ -19,7 +19,7 @@ using pki::Certificate;
 using pki::Pair;
 
 constexpr const char *kAuthorities = "ca.crt", *kCertificate = "tls.crt", *kKey = "tls.key", *kEndpoints = "endpoints";
-constexpr const char* kTrustedSince = "fairlead.io/trusted-since";  // JSON: id of an authority -> time
+constexpr const char* kTrustedSince = "fairlead.io/trusted-since";  // JSON map from CA ID to time
 constexpr const char* kShownSince = "fairlead.io/shown-since";
 constexpr const char* kMadeFor = "fairlead.io/made-for";
 constexpr int64_t kAuthorityLifetimeMs = 3650LL * 86'400'000;
@@ -34,7 +34,7 @@ int64_t annotated_time(const Json& secret, const char* annotation) {
   return time_at(secret, {"metadata", "annotations", annotation});
 }
 
-// Of one that was issued here: after two thirds of its life.
+// Certificates that the operator issues are renewed after two thirds of their lifetime.
 int64_t renewal_of(const Certificate& c) {
   const int64_t issued_ms = c.begins_ms + pki::kEarlyMs;
   return issued_ms + (c.ends_ms - issued_ms) / 3 * 2;
@@ -44,7 +44,7 @@ std::string host_of(const View& view, const std::string& service) {
   return service + "." + view.parsed.meta.name_space + ".svc";
 }
 
-// Whatever a member or a client may call a member.
+// Returns all names and addresses by which peers and clients may reach a member.
 std::vector<std::string> names_of(const View& view) {
   const std::string& cluster = view.parsed.meta.name;
   const std::string domain = "." + view.defaults.cluster_domain;
@@ -61,8 +61,7 @@ std::vector<std::string> names_of(const View& view) {
                                     "localhost",
                                     "127.0.0.1",
                                     "::1"};
-  const std::string& zone =
-      view.parsed.spec.target.bootstrap.domain;  // members of an external zone are asked for by it
+  const std::string& zone = view.parsed.spec.target.bootstrap.domain;  // external DNS zone of the members
   if (!zone.empty()) names.push_back(zone);
   for (const std::vector<std::string>* more : {&view.service_names, &view.parsed.spec.tls.names}) {
     for (const std::string& name : *more) {
@@ -81,7 +80,7 @@ bool has_names(const Certificate& certificate, const std::vector<std::string>& n
   return std::all_of(names.begin(), names.end(), [&](const std::string& name) { return is_for(certificate, name); });
 }
 
-// ---- where certificates come from ----
+// ---- certificate sources ----
 
 std::string given_name(const View& view) {
   const crd::Tls& tls = view.parsed.spec.tls;
@@ -145,7 +144,7 @@ void read_given(const View& view, plan::Certificates* c) {
   for (size_t i = 0; read.is_ok() && i < read->size(); ++i) c->authorities.push_back((*read)[i].id);
 }
 
-// ---- what is shown ----
+// ---- certificates in use ----
 
 void read_trusted(const Json& secret, plan::Certificates* c) {
   const Result<std::vector<Certificate>> read = pki::read_certificates(text_at(secret, kAuthorities));
@@ -162,7 +161,7 @@ void read_shown(const View& view, plan::Certificates* c) {
   c->shown_since_ms = annotated_time(secret, kShownSince);
   const Pair pair = pair_at(secret);
   const Result<std::vector<Certificate>> read = pki::read_certificates(pair.certificate);
-  if (!read.is_ok()) return;  // somebody has changed it: due at once
+  if (!read.is_ok()) return;  // The Secret was modified, so renewal is due immediately.
   c->ends_ms = read->front().ends_ms;
   if (c->own_authority) {
     const bool right = pki::check(pair, text_at(view.secrets.authority, kCertificate), view.observed.now_ms).is_ok() &&
@@ -182,11 +181,11 @@ std::string endpoints_of(const View& view) {
          std::to_string(kClientPort);
 }
 
-// Clients get a certificate of the same authority as members, and not before them.
+// Clients get a certificate from the same CA as the members, and only after them.
 bool client_pair_is_good(const View& view) {
   const plan::Certificates& c = view.observed.certificates;
   const Pair pair = pair_at(view.secrets.clients);
-  if (!c.own_authority) {  // one from before stays as long as members accept it
+  if (!c.own_authority) {  // An earlier certificate is kept as long as the members accept it.
     return pair.certificate.empty() ||
            pki::check(pair, text_at(view.secrets.members, kAuthorities), view.observed.now_ms).is_ok();
   }
@@ -238,7 +237,7 @@ Status observe_certificates(kube::Api& api, const kube::ObjectKey& key, View* vi
   ASSIGN_OR_RETURN(s.members, read(plan::certificates_name(key.name)));
   ASSIGN_OR_RETURN(s.clients, read(plan::client_secret_name(key.name)));
   plan::Certificates& c = view->observed.certificates;
-  // On the way back to http the spec does not say any more where certificates came from.
+  // While TLS is being disabled, the spec no longer contains the source of the certificates.
   const bool ends = tls.mode == crd::TlsMode::kOff;
   c.own_authority = tls.mode == crd::TlsMode::kAuto || (ends && (!s.authority.is_null() || s.members.is_null()));
   c.overlap_ms = tls.overlap_ms;
@@ -293,7 +292,7 @@ Result<Json> authority_secret(const View& view, const std::string& request) {
 Result<Json> members_secret(const View& view, const plan::ApplyCertificates& action) {
   const Secrets& from = view.secrets;
   const bool own = view.observed.certificates.own_authority;
-  std::map<std::string, std::string> known;  // authorities by id
+  std::map<std::string, std::string> known;  // CA certificates by ID
   for (const std::string& pem : {text_at(from.members, kAuthorities), text_at(from.authority, kCertificate),
                                  text_at(from.given, kAuthorities)}) {
     const Result<std::vector<Certificate>> read = pki::read_certificates(pem);
@@ -311,13 +310,13 @@ Result<Json> members_secret(const View& view, const plan::ApplyCertificates& act
   }
   Pair pair = pair_at(from.members);
   if (action.renew && own) {
-    ASSIGN_OR_RETURN(pair, issue(view, "root", names_of(view)));  // the user that the operator is, where users exist
+    ASSIGN_OR_RETURN(pair, issue(view, "root", names_of(view)));  // The operator authenticates as root.
   } else if (action.renew) {
     pair = pair_at(from.given);
   }
   Json s = secret_object(view, plan::certificates_name(view.parsed.meta.name), "kubernetes.io/tls", from.members,
                          {{kAuthorities, trusted}, {kCertificate, pair.certificate}, {kKey, pair.key}});
-  // Since when certificates of the present authority are shown.
+  // Record since when certificates from the current CA have been in use.
   const std::string shown = kube::string_at(from.members, {"metadata", "annotations", kShownSince});
   const std::string authority = own ? text_at(from.authority, kCertificate) : text_at(from.given, kAuthorities);
   const bool same = !shown.empty() && pki::check(pair_at(from.members), authority, view.observed.now_ms).is_ok();
@@ -331,7 +330,7 @@ Result<Json> clients_secret(const View& view) {
   if (!client_pair_is_good(view)) {
     pair = {};
     if (view.observed.certificates.own_authority) {
-      ASSIGN_OR_RETURN(pair, issue(view, "", {}));  // a common name would be a user's
+      ASSIGN_OR_RETURN(pair, issue(view, "", {}));  // A common name would be taken as a user name.
     }
   }
   std::map<const char*, std::string> data = {{kEndpoints, endpoints_of(view)},

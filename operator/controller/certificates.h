@@ -1,5 +1,4 @@
-// The Secrets of a cluster with TLS: what they say to the planner, and what is written into them. Their names come from
-// operator/plan.
+// Reads a cluster's TLS Secrets for the planner and builds their contents. operator/plan defines their names.
 #pragma once
 
 #include <memory>
@@ -14,18 +13,18 @@
 
 namespace fairlead::ops {
 
-// Reads them into view->secrets and view->observed.certificates; nothing for a cluster that has none and wants none.
+// Fills view->secrets and view->observed.certificates. Does nothing if the cluster neither uses nor requests TLS.
 Status observe_certificates(kube::Api& api, const kube::ObjectKey& key, View* view);
 
-// With what the operator connects to members; null: there are no certificates.
+// Returns the credentials with which the operator connects to members, or null if there are no certificates.
 std::shared_ptr<const member::Credentials> credentials_of(const View& view);
 
-bool is_root(const View& view);  // as a user: by the common name of the certificate
+bool is_root(const View& view);  // True if the member certificate has the common name root.
 
-// What an action writes. `request`: the FairleadOperation that asks for another authority, or empty.
+// These build the objects that actions write. `request` is the FairleadOperation that requested a CA rotation, if any.
 Result<kube::Json> authority_secret(const View& view, const std::string& request);
 Result<kube::Json> members_secret(const View& view, const plan::ApplyCertificates& action);
 Result<kube::Json> clients_secret(const View& view);
-kube::Json certificate_request(const View& view);  // of cert-manager
+kube::Json certificate_request(const View& view);  // a cert-manager Certificate
 
 }  // namespace fairlead::ops

@@ -44,7 +44,7 @@ ServerExit read_exit(const Json& terminated) {
     text = error.empty() ? message : message + ": " + error;
   }
   const std::string reason = string_at(line, {exit_reason::kReasonField});
-  const bool killed = kube::int_at(terminated, {"exitCode"}) > 128;  // its last line is about something else
+  const bool killed = kube::int_at(terminated, {"exitCode"}) > 128;  // Then the last log line is unrelated.
   return {reason.empty() && !killed ? reason_of_released_server(text) : reason, shortened(text)};
 }
 
@@ -53,7 +53,7 @@ const Json& last_termination(const Json& container) {
   return current.is_object() ? current : at(container, {"lastState", "terminated"});
 }
 
-// Returns whether the container fails. A single restart is no failure.
+// Returns whether the container is failing. A single restart does not count.
 bool read_failure(const Json& container, bool is_server, int64_t now_ms, plan::Pod* p) {
   constexpr int64_t kStartMs = 30'000;
   const std::string waiting = string_at(container, {"state", "waiting", "reason"});

@@ -1,4 +1,4 @@
-// Why a member's pod does not run, from the status of its containers.
+// Determines from the container statuses why a member's pod is not running.
 #pragma once
 
 #include <cstdint>
@@ -8,7 +8,7 @@
 
 namespace fairlead::ops {
 
-// The entry of that name in a list of containers or of their statuses, or the only one. The others are sidecars.
+// Returns the named entry, or the only entry, of a list of containers or container statuses. Others are sidecars.
 const kube::Json& own_container(const kube::Json& list, std::string_view name);
 
 // Sets problem, cause, data_lost, volume_empty, restarts and running_since_ms.

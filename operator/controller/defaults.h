@@ -1,4 +1,4 @@
-// What this operator adds to clusters that do not say it themselves: its flags.
+// Operator-wide defaults for clusters, set by command-line flags.
 #pragma once
 
 #include <string>
@@ -7,13 +7,13 @@
 namespace fairlead::ops {
 
 struct Defaults {
-  std::string image = "localhost/fairlead:dev";  // of the servers
-  std::string cluster_domain = "cluster.local";  // what the names of Services end with
-  std::vector<std::string> image_pull_secrets;   // Secrets of the cluster's namespace, for its pods
+  std::string image = "localhost/fairlead:dev";  // server image
+  std::string cluster_domain = "cluster.local";  // DNS suffix of Services
+  std::vector<std::string> image_pull_secrets;   // names of Secrets in the cluster's namespace
   std::string lease = {};  // NAMESPACE/NAME of the operator's Lease; empty without leader election
 };
 
-// By resolv.conf(5) of a pod, whose search list has "svc.DOMAIN"; elsewhere "cluster.local".
+// Returns DOMAIN if the search list of resolv.conf(5) contains "svc.DOMAIN", and otherwise "cluster.local".
 std::string cluster_domain_of(const std::string& resolv_conf);
 
 }  // namespace fairlead::ops

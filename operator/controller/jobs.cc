@@ -17,7 +17,7 @@ using kube::string_at;
 constexpr std::array<const char*, 4> kTaskNames = {"save", "drill", "delete", "restore"};  // by plan::Task
 constexpr const char* kStorePath = "/backup";
 constexpr int kRetries = 3;
-constexpr std::array<int, 4> kFinalExitCodes = {1, 3, 6, 128};  // of fairleadctl: another attempt would end alike
+constexpr std::array<int, 4> kFinalExitCodes = {1, 3, 6, 128};  // fairleadctl errors that a retry cannot fix
 
 const char* name_of(plan::Task task) { return kTaskNames.at(static_cast<size_t>(task)); }
 
@@ -26,7 +26,7 @@ std::string below(std::string folder, std::string path) {
   return path.empty() ? folder : folder + "/" + path;
 }
 
-// Backups go on while a rollout is stalled. A restored volume is for a pod of the target.
+// Backups use the last working spec, so they continue during a stalled rollout. Restores use the target spec.
 plan::Target job_target(const plan::Journal& journal, plan::Task task) {
   plan::Target target = journal.target;
   const std::optional<plan::PodSpec> proven = plan::proven_spec(journal);
@@ -50,7 +50,7 @@ class JobBuilder {
                   {"command", {"fairleadctl", "snapshot"}},
                   {"terminationMessagePolicy", "FallbackToLogsOnError"},
                   {"securityContext", locked_down()}};
-    // A restore holds the index in memory as a member does, and a ResourceQuota wants numbers of every pod.
+    // A restore holds the index in memory like a member, and a ResourceQuota requires resources on every pod.
     if (!target_.resources.empty()) container_["resources"] = crd::json_of(target_.resources);
     order_search_domains({cluster.meta.name_space, cluster.meta.name}, defaults.cluster_domain, container_);
     pod_["restartPolicy"] = "Never";
@@ -71,7 +71,7 @@ class JobBuilder {
   void mount_claim(const char* name, const std::string& path, const std::string& claim, bool read_only) {
     mount(name, path, {{"persistentVolumeClaim", {{"claimName", claim}}}}, read_only);
   }
-  // Returns its folder.
+  // Returns the mount path.
   std::string mount_secret(const char* name, const std::string& secret) {
     constexpr int kReadByGroup = 0440;
     std::string path = std::string("/etc/fairlead/") + name;
@@ -94,7 +94,7 @@ class JobBuilder {
       add({"--encryption-key-file=" + mount_secret("key", key) + "/key"});
   }
 
-  // `asker`: the object whose spec has the timeout.
+  // The timeout is taken from the spec of `requester`.
   Json finish(const std::string& name, const Json& owner, const Json& asker) {
     add({"--result-file=/dev/termination-log"});
     pod_["containers"] = Json::array({container_});
@@ -104,7 +104,7 @@ class JobBuilder {
     Json pod = {{"metadata", {{"labels", labels}}}, {"spec", pod_}};
     apply_pod_settings(cluster_.spec.jobs, pod);
     Json reference = kube::controller_reference(owner);
-    reference.erase("blockOwnerDeletion");  // it would take a permission, and nothing has to wait for a Job
+    reference.erase("blockOwnerDeletion");  // It needs an extra permission, and nothing waits for a Job.
     const Json rule = {
         {"action", "FailJob"},
         {"onExitCodes", {{"containerName", name_of(task_)}, {"operator", "In"}, {"values", kFinalExitCodes}}}};
@@ -123,8 +123,8 @@ class JobBuilder {
   }
 
  private:
-  // On the members' nodes, since a restored volume stays where it was made. Also beside a member: there may be no
-  // other.
+  // Uses the members' nodes, because a restored volume may be tied to its node. There is no anti-affinity, because
+  // every node may already run a member.
   void place() {
     set_scheduling({}, crd::json_of(target_.scheduling), pod_);
     pod_.erase("topologySpreadConstraints");
@@ -168,7 +168,7 @@ class JobBuilder {
   Json pod_, container_;
 };
 
-// On the way from http to https and back both are spoken; a cluster with authentication knows root by its certificate.
+// TLS is preferred when both protocols are served, because the Job authenticates as root with a certificate.
 bool asks_by_tls(const crd::Cluster& cluster) {
   return cluster.status.journal.target.clients != plan::Transport::kPlain;
 }
@@ -205,7 +205,7 @@ std::vector<std::string> snapshot_endpoints(const crd::Cluster& cluster) {
   if (!cluster.status.journal.cluster_id) return urls;
   for (const char* role : {"Follower", "Leader"}) {
     for (const crd::MemberSummary& m : cluster.status.members) {
-      const bool has_pod = !m.volume_uid.empty();  // not so in a cluster that is taken over
+      const bool has_pod = !m.volume_uid.empty();  // false for external members during a takeover
       if (m.role != role || !has_pod || (!m.ready && cluster.status.ready_replicas != 0)) continue;
       urls.push_back(client_url(cluster.meta.name_space, cluster.meta.name, m.name, asks_by_tls(cluster)));
     }
@@ -246,7 +246,7 @@ Json restore_job(const Json& owner, const crd::Cluster& cluster, const Defaults&
     job.add({"--bump-revision=" + std::to_string(bump), "--mark-compacted",
              "--min-revision=" + std::to_string(action.revision_min)});
   }
-  job.add({"--disarm"});  // alarms are about members that are no more
+  job.add({"--disarm"});  // Alarms in the snapshot refer to former members.
   if (string_at(restore, {"spec", "users"}) == "Reset") job.add({"--reset-auth"});
   return job.finish(action.name, owner, restore);
 }

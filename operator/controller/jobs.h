@@ -1,7 +1,8 @@
-// The Jobs that save, restore and remove snapshots: fairleadctl of the cluster's image, without an API token. Pure
-// functions.
+// Builds the Jobs that save, restore and delete snapshots. They run fairleadctl from the cluster's image, without an
+// API token. All functions are pure.
 //
-// A store is the JSON of spec.backup.store. Below its prefix a cluster's backups are in NAMESPACE/NAME/UID (rule 32).
+// A store is the JSON of spec.backup.store. A cluster's backups are in PREFIX/NAMESPACE/NAME/UID (rule 32 in
+// operator/plan/README.md).
 #pragma once
 
 #include <string>
@@ -14,27 +15,28 @@
 
 namespace fairlead::ops {
 
-// Not kLabelCluster: the cluster's Services would lead to these pods.
+// Used instead of kLabelCluster, so that the cluster's Services do not select Job pods.
 inline constexpr const char* kLabelJobOf = "fairlead.io/job-of";
 inline constexpr const char* kLabelTask = "fairlead.io/task";
 inline constexpr const char* kLabelSchedule = "fairlead.io/schedule";
-// Of a safety backup. It lies apart, in NAMESPACE/NAME.safety/UID: what a restore has replaced is never the newest
-// backup.
+// Marks the safety backup taken before a restore. It is stored in NAMESPACE/NAME.safety/UID, so that replaced data is
+// never selected as the newest backup.
 inline constexpr const char* kLabelRestore = "fairlead.io/restore";
 
 plan::Task task_of(const kube::Json& job);
 std::string store_url(const kube::Json& store, const std::string& path);
 
-// Whom a backup asks, in this order: followers spare the leader, and without a quorum any member that answers will do.
+// Returns the endpoints to back up from, with followers first to spare the leader. Without a quorum, it includes all
+// responding voters.
 std::vector<std::string> snapshot_endpoints(const crd::Cluster& cluster);
 
-// For a FairleadBackup whose status has the store. Of a cluster that is gone `cluster` has only namespace and name.
+// The backup's status must contain the store. If the cluster was deleted, `cluster` has only a namespace and a name.
 kube::Json backup_job(const kube::Json& backup, plan::Task task, const crd::Cluster& cluster, const Defaults& defaults);
 
 struct RestoreSource {
   kube::Json store;
-  std::string url;    // in that store
-  std::string claim;  // or the volume of a member
+  std::string url;    // location of the snapshot in `store`
+  std::string claim;  // a member's PersistentVolumeClaim, as an alternative source
 };
 kube::Json restore_job(const kube::Json& owner, const crd::Cluster& cluster, const Defaults& defaults,
                        const kube::Json& restore, const RestoreSource& source, const plan::CreateRestoreJob& action);

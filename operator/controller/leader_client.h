@@ -1,5 +1,5 @@
-// The members as the holder of the lease may use them. Asking includes a probe that they write, so who does not lead
-// does not ask.
+// A member::Client wrapper that contacts members only while this operator holds the leader election Lease. This
+// includes health checks, because they propose a probe write.
 #pragma once
 
 #include <memory>
@@ -33,7 +33,7 @@ class LeaderClient : public member::Client {
     RETURN_IF_ERROR(api_.permit());
     return members_->set_auth(voter, password);
   }
-  // Read here: operator/member has no HTTP.
+  // Implemented here because operator/member has no HTTP client.
   Result<int> discovery_url_size(const std::string& url, const std::vector<std::string>& names) override {
     return read_discovery_url(url, names);
   }

@@ -31,7 +31,7 @@ bool tolerates(const Json& tolerations, const Json& taint) {
   });
 }
 
-// With an affinity of its own the spec decides about the placement, and no member is moved.
+// If the spec has its own affinity rules, they control placement and no member is moved.
 plan::Node node_to_plan(const Json& node, const Json& scheduling) {
   const Json& taints = at(node, {"spec", "taints"});
   const bool ready = string_at(condition_of(node, "Ready"), {"status"}) == "True";
@@ -72,7 +72,7 @@ Status read_nodes(kube::Api& api, View* view) {
     return {};
   };
   if (o.nodes.size() < placed) RETURN_IF_ERROR(add_sample({}));
-  // One sample may hold a single zone, and three matter.
+  // A sample may cover only one zone, so keep sampling until three are known.
   for (size_t known = 0; zones_of(o).size() > known && zones_of(o).size() < std::min<size_t>(placed, 3);) {
     known = zones_of(o).size();
     RETURN_IF_ERROR(add_sample({kLabelZone, kLabelZone + " notin (" + join(zones_of(o), ",") + ")"}));

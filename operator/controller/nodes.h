@@ -1,5 +1,5 @@
-// Nodes, as far as the placement of members depends on them. An operator for one namespace may not read them, and
-// does without.
+// Reads the nodes that matter for member placement. A namespace-scoped operator lacks the permission to read nodes, and
+// works without them.
 #pragma once
 
 #include <string>
@@ -12,9 +12,9 @@ inline bool is_out_of_reach(const Status& status) {
   return status.code() == Code::kNotFound || status.code() == Code::kPermissionDenied;
 }
 
-Status observe_nodes(kube::Api& api, View* view);  // after the pods
+Status observe_nodes(kube::Api& api, View* view);  // Call after the pods have been read.
 
-// The node that a PersistentVolume is tied to, if that node does not exist. Otherwise empty.
+// Returns the node that a PersistentVolume is tied to if that node no longer exists, and otherwise an empty string.
 Result<std::string> deleted_node_of(kube::Api& api, const kube::Json& volume);
 
 }  // namespace fairlead::ops

@@ -1,4 +1,4 @@
-// The Kubernetes objects that the operator makes, and what it reads from those that are there.
+// Tests building Kubernetes objects and reading existing ones.
 #include "operator/controller/objects.h"
 
 #include <gtest/gtest.h>
@@ -184,7 +184,7 @@ TEST(Objects, HoldsIgnoresWhatOthersAdded) {
   EXPECT_FALSE(holds({{"a", 1}}, wanted));
 }
 
-// Clouds note on a Service what they have made for it.
+// Cloud controllers add their own annotations to Services.
 TEST(Objects, AnnotationsOfOthersAreTheirs) {
   for (const Json& wanted :
        {client_service_object(live_cluster()), client_service_object(live_cluster(), {"LoadBalancer", {{"a", "1"}}})}) {
@@ -240,7 +240,7 @@ TEST(Objects, WhyAPodDoesNotStart) {
   EXPECT_EQ(pod_to_plan(pod).problem, "Unschedulable: 0/3 nodes are available: 3 Insufficient cpu.");
 }
 
-// The words are those of server/node and server/storage.
+// Released servers report these messages instead of an exit reason.
 TEST(Objects, APodWhoseDataIsGone) {
   Json pod = {{"metadata", {{"name", "demo-a"}}}, {"status", {{"phase", "Running"}}}};
   const auto ends_with = [&](const char* error) {
@@ -280,7 +280,7 @@ TEST(Defaults, TheClusterDomainIsInResolvConf) {
 
 std::vector<std::string> arguments_of(const Json& pod) { return pod["spec"]["containers"][0]["args"]; }
 
-// Only members that never ran look for the others; later ones are told.
+// Only initial members that have never run use discovery. All others get the member list.
 TEST(Objects, InitialMembersFindEachOtherByTheModeOfTheSpec) {
   const Json member = member_object(live_cluster(), "demo-a");
   const auto has = [&](const plan::Journal& journal, plan::StartState state, const std::string& argument,

@@ -1,4 +1,4 @@
-// What a round of a reconciler tells the work queue.
+// The result of one reconciliation, which determines when the work queue runs the next one.
 #pragma once
 
 #include <cstdint>
@@ -9,13 +9,13 @@
 namespace fairlead::ops {
 
 struct Outcome {
-  Status status;            // an error: retry with backoff
-  int64_t again_in_ms = 0;  // look again after this long; 0: at once; -1: not at all (the cluster is gone)
+  Status status;            // Errors are retried with backoff.
+  int64_t again_in_ms = 0;  // Requeue delay. It is -1 if the cluster no longer exists.
   bool acted = false;
-  std::string action;  // name of the action taken or tried; empty: none
+  std::string action;  // name of the attempted action, if any
 };
 
-// Refused by the API server: repeating cannot help until somebody changes something (a quota, a policy, a permission).
+// True for API server rejections that persist until a quota, policy or permission is changed.
 inline bool is_refusal(const Status& status) {
   return status.code() == Code::kInvalidArgument || status.code() == Code::kPermissionDenied;
 }

@@ -19,7 +19,7 @@ double thousandths(std::string quantity) {
   return value.is_ok() ? static_cast<double>(*value) * (milli ? 1 : 1000) : 0;
 }
 
-// One part of "exceeded quota: q, requested: pods=1,cpu=100m, used: pods=3,cpu=1, limited: pods=3,cpu=1".
+// Parses one part of "exceeded quota: q, requested: pods=1,cpu=100m, used: pods=3,cpu=1, limited: pods=3,cpu=1".
 std::map<std::string, double> quota_amounts(const std::string& text, const std::string& part) {
   std::map<std::string, double> amounts;
   const size_t found = text.find(part);
@@ -50,7 +50,7 @@ double quota_usage(const Json& pod, std::string resource) {
 std::string dropped_field(const Json& wanted, const Json& live, const std::string& path) {
   if (wanted == Json(wanted.type())) return "";  // Kubernetes omits empty values
   if (live.is_null()) return path;
-  // In a list that admission has changed, positions mean nothing.
+  // If admission changed the length of a list, its elements cannot be compared by position.
   if (!wanted.is_structured() || wanted.type() != live.type() || (wanted.is_array() && wanted.size() != live.size()))
     return "";
   size_t index = 0;

@@ -1,4 +1,4 @@
-// What the API server makes of the pods that the spec asks for (rule 44).
+// Checks whether the API server accepts the pods built from the spec (rule 44 in operator/plan/README.md).
 #pragma once
 
 #include <string>
@@ -12,8 +12,8 @@ namespace fairlead::ops {
 // `pods` are in the order of view->observed.pods.
 Status check_pods(kube::Api& api, const std::vector<kube::Json>& pods, View* view);
 
-// A ResourceQuota counts the dry run on top of the pod that it would replace. True if `rejection` is of a quota that
-// has enough room once `old_pod` is gone.
+// A ResourceQuota counts the dry run in addition to the pod that it would replace. Returns true if `rejection` comes
+// from a quota that would admit the new pod after `old_pod` is deleted.
 bool fits_quota_without(const std::string& rejection, const kube::Json& old_pod);
 
 }  // namespace fairlead::ops

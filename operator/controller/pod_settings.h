@@ -5,10 +5,11 @@
 
 namespace fairlead::ops {
 
-// The pod's securityContext. `pods` is spec.pods.
+// Returns the pod's securityContext. `pods` is spec.pods.
 kube::Json pod_security_context(const kube::Json& pods);
 
-// Completes a pod or a pod template. The operator's labels and annotations win, and the user's variables do.
+// Applies `settings` to a pod or pod template. On conflict, the operator's labels and annotations take precedence, but
+// the user's environment variables override the operator's.
 void apply_pod_settings(const kube::Json& settings, kube::Json& pod);
 
 }  // namespace fairlead::ops

@@ -16,7 +16,7 @@ using kube::Json;
 constexpr int kHttpOk = 200, kHttpUnauthorized = 401, kHttpForbidden = 403, kHttpNotFound = 404;
 constexpr int kKeyNotFound = 100;  // errorCode of the v2 API
 
-// The "node" of the response; null: there is no such key.
+// Returns the "node" field of the response, or null if the key does not exist.
 Result<Json> get_node(http::Client& client, const std::string& url, http::Clock::time_point deadline) {
   const http::Response result =
       client.send({.url = url, .deadline = deadline, .response_bytes_max = kDiscoveryResponseBytesMax});
@@ -35,7 +35,7 @@ Result<Json> get_node(http::Client& client, const std::string& url, http::Clock:
   return node;
 }
 
-// In the order in which they registered.
+// Returns the member names in order of registration.
 std::vector<std::string> registered_names(const Json& directory) {
   std::vector<std::pair<uint64_t, std::string>> found;
   for (const Json& node : kube::at(directory, {"nodes"})) {

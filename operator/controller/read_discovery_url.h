@@ -1,8 +1,8 @@
-// Reads what a URL of the v2 discovery protocol holds: URL/_config/size, and below URL a key "NAME=PEER-URL" for each
-// member that has registered. The first `size` of them by createdIndex are the cluster.
+// Reads a v2 discovery URL: the cluster size at URL/_config/size, and one entry "NAME=PEER-URL" for each registered
+// member. The first `size` entries by createdIndex form the cluster.
 //
-// Blocking, at most kDiscoveryTimeout. As for the members, no proxy is used and https needs an authority of the system.
-// Errors reach the cluster's status. They quote neither the URL's path, which is a secret, nor a response.
+// The call blocks for at most kDiscoveryTimeout. Like the members, it uses no proxy and trusts only the system CAs.
+// Errors appear in the cluster's status, so they contain neither the URL's secret path nor the response.
 #pragma once
 
 #include <chrono>
@@ -17,7 +17,8 @@ namespace fairlead::ops {
 inline constexpr std::chrono::milliseconds kDiscoveryTimeout{5000};
 inline constexpr size_t kDiscoveryResponseBytesMax = 1 << 20;
 
-// The size; 0: the URL has none. Fails with plan::kOthersRegistered if a member of the cluster is not among `names`.
+// Returns the cluster size, or 0 if none is set. Fails with plan::kOthersRegistered if one of the first `size` members
+// is not in `names`.
 Result<int> read_discovery_url(const std::string& url, const std::vector<std::string>& names,
                                std::chrono::milliseconds timeout = kDiscoveryTimeout);
 

@@ -1,4 +1,4 @@
-// Responses that a discovery service may give. e2e/operator/modes.py has the real one.
+// Tests against a mock discovery service. The tests in e2e/operator use the real one.
 #include "operator/controller/read_discovery_url.h"
 
 #include <gtest/gtest.h>

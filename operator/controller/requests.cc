@@ -41,7 +41,7 @@ Result<std::vector<Json>> list_referring(kube::Api& api, const kube::Gvr& gvr, c
 Status report_status(kube::Api& api, const kube::Gvr& gvr, const Json& object, const Json& status) {
   if (kube::at(object, {"status"}) == status) return {};
   const Status written = write_status(api, gvr, object, status).status();
-  // Deleted or changed meanwhile; the next round sees what is there.
+  // If the object was deleted or changed concurrently, the next reconciliation handles it.
   return written.code() == Code::kNotFound || written.code() == Code::kAborted ? Status() : written;
 }
 

@@ -68,7 +68,7 @@ Result<Verdict> find_source(kube::Api& api, const View& view, const Json& given,
 Status observe_restore(kube::Api& api, const Json& object, View* view) {
   const std::string owner = string_at(kube::controller_of(object), {"uid"});
   const bool of_cluster = string_at(kube::controller_of(object), {"kind"}) == crd::kClusterKind;
-  // That of an earlier cluster of this name is left to the garbage collector.
+  // A restore owned by an earlier cluster with this name is left to the garbage collector.
   if (kube::is_terminating(object) || (of_cluster && owner != view->parsed.meta.uid)) return {};
   const Json& spec = at(object, {"spec"});
   plan::RestoreRequest& q = view->observed.restores.emplace_back(crd::read_task<plan::RestoreRequest>(object));
@@ -83,7 +83,7 @@ Status observe_restore(kube::Api& api, const Json& object, View* view) {
   return {};
 }
 
-// Empty: none.
+// Returns the name of the final or safety backup that the cluster waits for, if any.
 std::string awaited_backup(const plan::Cluster& cluster) {
   if (cluster.terminating) return cluster.has_store ? plan::final_backup_name(cluster) : "";
   const std::optional<plan::Restore>& restore = cluster.journal.restore;
@@ -106,7 +106,7 @@ Status observe_restores(kube::Api& api, const kube::ObjectKey& cluster, View* vi
   if (const std::string name = awaited_backup(o.cluster); !name.empty()) {
     const Result<Json> backup = api.get(gvr::kBackups, {cluster.ns, name});
     if (backup.is_ok()) o.backup = verdict_of(*backup);
-    // An older role refuses its creation too, and that is reported.
+    // An outdated RBAC role also denies creating the backup, which is reported instead.
     if (backup.code() != Code::kNotFound && backup.code() != Code::kPermissionDenied) return backup.status();
   }
   return {};

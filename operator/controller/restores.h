@@ -1,5 +1,5 @@
-// FairleadRestores as objects of the API server: read for the planner with all that they wait for, made, and told what
-// became of them.
+// Reads FairleadRestores with their sources, Jobs and safety backups for the planner, and updates their status. Also
+// builds the restores and backups that the operator creates itself.
 #pragma once
 
 #include <vector>

@@ -19,7 +19,7 @@ using plan::Verdict;
 constexpr const char* kComplete = "Complete";
 constexpr const char* kFailed = "Failed";
 
-// The form of fairleadctl's --result-file.
+// Parses the contents of fairleadctl's --result-file.
 void read_result(const Json& result, plan::Job* job) {
   const Json& restored = at(result, {"restored"});
   job->snapshot = {.location = string_at(result, {"location"}),
@@ -55,7 +55,7 @@ bool says_no_data(const Json& result) {
   return message.starts_with("there is no backup below ") && message.find("that is not damaged") == std::string::npos;
 }
 
-// What a pod has to say: its result, or what keeps it from one. Null: nothing.
+// Returns the pod's result, or the problem that prevents one, or null.
 Json words_of(const Json& pod) {
   const auto problem = [](const Json& state) {
     return Json{{"message", string_at(state, {"reason"}) + ": " + string_at(state, {"message"})}};
@@ -73,7 +73,7 @@ Json words_of(const Json& pod) {
   return string_at(scheduled, {"status"}) == "False" ? problem(scheduled) : Json();
 }
 
-// Kubernetes says only in Events that a volume cannot be mounted, or that a quota allows no pod.
+// Kubernetes reports mount failures and quota rejections only in Events.
 Verdict not_started(const Json& job, std::string problem, int64_t age_ms) {
   constexpr int64_t kSlowStartMs = 30'000;
   if (problem.empty() && age_ms >= kSlowStartMs) {
@@ -98,7 +98,7 @@ plan::Job job_to_plan(const Json& object, const std::vector<Json>& pods, int64_t
   job.finished_ms = finish_time_of(object);
   Json words;
   bool started = int_at(object, {"status", "failed"}) != 0;
-  bool runs = false;  // then the Job has ended only in the eyes of its controller, and the result is still to come
+  bool runs = false;  // A running pod may still write a result after the Job is marked as finished.
   for (const Json& pod : pods) {
     if (string_at(kube::controller_of(pod), {"uid"}) != job.uid) continue;
     if (Json said = words_of(pod); !said.is_null()) words = std::move(said);
@@ -193,7 +193,7 @@ Json make_conditions(const Json& object, const Verdict& verdict, int64_t now_ms)
     return make_condition(object, type, {holds, verdict.reason, verdict.message}, now_ms);
   };
   Json conditions = Json::array({one(kComplete, Progress::kDone), one(kFailed, Progress::kFailed)});
-  // For kstatus, which knows neither of the two.
+  // kstatus does not recognize Complete and Failed.
   if (verdict.progress != Progress::kDone)
     conditions.push_back(one(verdict.progress == Progress::kFailed ? "Stalled" : "Reconciling", verdict.progress));
   return conditions;
@@ -206,7 +206,7 @@ Result<std::vector<plan::Job>> observe_jobs(kube::Api& api, const kube::ObjectKe
   std::vector<plan::Job> jobs;
   ASSIGN_OR_RETURN(const kube::ObjectList listed, api.list(gvr::kJobs, options));
   if (listed.items.empty()) return jobs;
-  // Read after the Jobs: the pod of one that is complete has its result.
+  // Pods are read after Jobs, so that the pod of a completed Job contains its result.
   ASSIGN_OR_RETURN(kube::ObjectList pods, api.list(kube::gvr::kPods, options));
   sort_oldest_first(pods.items);
   for (const Json& job : listed.items) jobs.push_back(job_to_plan(job, pods.items, now_ms));

@@ -1,4 +1,4 @@
-// What becomes of a task, between JSON and the planners' plain data: conditions, snapshots, and what Jobs report.
+// Reads and writes the conditions of operations, backups and restores, and reads the results of their Jobs.
 #pragma once
 
 #include <string>
@@ -9,21 +9,22 @@
 
 namespace fairlead::ops {
 
-int64_t time_at(const kube::Json& object, std::initializer_list<std::string_view> path);  // Unix ms; 0: none
+// Returns Unix milliseconds, or 0 if the field is absent.
+int64_t time_at(const kube::Json& object, std::initializer_list<std::string_view> path);
 void sort_oldest_first(std::vector<kube::Json>& objects);
 
-const kube::Json& condition_of(const kube::Json& object, std::string_view type);  // null: it has none
-// One condition as a verdict: True is done, False is failed, anything else waits.
+const kube::Json& condition_of(const kube::Json& object, std::string_view type);  // Returns null if absent.
+// Maps a condition's status to a state: True is kDone, False is kFailed, and anything else is kWaiting.
 plan::Verdict read_condition(const kube::Json& object, std::string_view type);
-// It keeps its lastTransitionTime where `object` has it with the same status.
+// The inverse of read_condition(). Keeps the lastTransitionTime from `object` if the status is unchanged.
 kube::Json make_condition(const kube::Json& object, const char* type, const plan::Verdict& verdict, int64_t now_ms);
 
-// The conditions Complete and Failed, as a Job has them and kubectl wait knows them.
+// These read and build the conditions Complete and Failed, which work like those of a Job.
 plan::Verdict verdict_of(const kube::Json& object);
-int64_t finish_time_of(const kube::Json& object);  // 0: not finished
+int64_t finish_time_of(const kube::Json& object);  // Returns 0 if the task has not finished.
 kube::Json make_conditions(const kube::Json& object, const plan::Verdict& verdict, int64_t now_ms);
 
-// The Jobs that work for a cluster, each with what its last pod reported.
+// Lists a cluster's Jobs, each with the result of its latest pod.
 Result<std::vector<plan::Job>> observe_jobs(kube::Api& api, const kube::ObjectKey& cluster, int64_t now_ms);
 Status delete_job(kube::Api& api, const kube::ObjectKey& job, const std::string& uid);
 

@@ -21,7 +21,7 @@ constexpr const char* kLabelPeers = "fairlead.io/peers";
 constexpr const char* kLabelNamespace = "fairlead.io/namespace";
 constexpr const char* kAnnotationPolicy = "fairlead.io/original-reclaim-policy";
 
-// What a protected PersistentVolume carries, so that its claim can be created again. Absent labels are null.
+// Returns the labels from which a protected PersistentVolume's claim can be recreated. Absent labels are null.
 Json protection_labels(const Json& claim) {
   Json labels = {{kLabelNamespace, kube::namespace_of(claim)}};
   for (const char* name : {kLabelCluster, kLabelClusterUid, kLabelMember, kLabelVoters, kLabelPeers, kLabelRetained})
@@ -29,7 +29,7 @@ Json protection_labels(const Json& claim) {
   return labels;
 }
 
-// Anybody in the namespace can write a volumeName into a claim.
+// Verifies the binding, because any user of the namespace can set a claim's volumeName.
 Result<Json> bound_volume(kube::Api& api, const Json& claim) {
   const std::string name = string_at(claim, {"spec", "volumeName"});
   if (name.empty()) return not_found("PersistentVolumeClaim " + kube::name_of(claim) + " is not bound");

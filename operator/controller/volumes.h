@@ -1,4 +1,5 @@
-// The labels of claims, their PersistentVolumes, and what earlier clusters of the same name have left.
+// Reads and updates the labels of PersistentVolumeClaims, protects their PersistentVolumes from deletion, and finds
+// data left by earlier clusters with the same name.
 #pragma once
 
 #include "operator/controller/observe.h"
@@ -9,7 +10,7 @@ namespace fairlead::ops {
 plan::VolumeLabels read_volume_labels(const kube::Json& claim);
 kube::Json volume_labels_patch(const plan::LabelVolume& action);
 
-// After the pods. `claims` are in the order of view->observed.volumes.
+// Call after the pods have been read. `claims` are in the order of view->observed.volumes.
 Status observe_persistent_volumes(kube::Api& api, const std::vector<kube::Json>& claims, View* view);
 Status protect_volume(kube::Api& api, const std::string& ns, const plan::ProtectVolume& action);
 

@@ -1,4 +1,4 @@
-// What to do about a condition, by its reason. Condition messages and `kubectl fairlead why` use it.
+// Maps a condition's reason to a runbook and a diagnostic command, for condition messages and `kubectl fairlead why`.
 #pragma once
 
 #include <string>
@@ -7,7 +7,7 @@
 namespace fairlead::crd {
 
 struct Advice {
-  std::string runbook;  // a page of the manual with an anchor; empty if the reason is no problem
+  std::string runbook;  // documentation path with an anchor; empty if there is no runbook
   std::string command;  // arguments of kubectl, with {cluster}, {member} and {node} to fill in
 };
 Advice advice_for(std::string_view reason);

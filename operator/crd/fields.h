@@ -1,5 +1,6 @@
-// Converts between C++ types and the JSON of custom resources. Each type has one function, map_fields(Fields&, T&), that
-// lists its fields. The same list is used for reading, for writing, and by the test that compares it with the CRDs.
+// Converts between C++ types and the JSON of custom resources. Each type has one function, map_fields(Fields&, T&),
+// that lists its fields. The same list is used for reading, for writing, and by the test that compares it with the
+// CRDs.
 #pragma once
 
 #include <concepts>

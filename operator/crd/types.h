@@ -2,8 +2,8 @@
 // (flm).
 //
 // The schemas in manifests/crds are the definition; operator/sim/crd_fields_test.cc checks these types against them.
-// Parse errors name the field ("spec.replicas: expected integer, got string"). Unknown fields are ignored, because a newer
-// CRD may have them. Absent fields get the defaults of the schema. IDs are 16 hex digits, times RFC 3339, sizes quantities.
+// Parse errors name the field ("spec.replicas: expected integer, got string"). Unknown fields are ignored, because a
+// newer CRD may have them. Absent fields get the defaults of the schema.
 #pragma once
 
 #include <array>

@@ -1,4 +1,4 @@
-// Members of an earlier FairleadCluster of the same name, which was deleted with --cascade=orphan (rule 37).
+// Adopts the members of an earlier FairleadCluster with this name that was deleted with --cascade=orphan (rule 37).
 //
 // The first journal comes from their objects, so that missing pods can start. Every member counts as started, and is
 // therefore never granted initial-cluster-state=new. No member is added or removed until a quorum has confirmed the
@@ -29,7 +29,7 @@ std::string identity_error(const Observed& o, const Member& m, const std::string
   return cluster_ids_differ(o) ? "the members report different cluster IDs" : "";
 }
 
-// What is left of a predecessor and cannot be adopted. Empty: nothing.
+// Describes a leftover object of an earlier cluster that cannot be adopted, if there is one.
 std::string leftover(const Round& r, bool has_orphans) {
   for (const Member& m : r.o.members)
     if (is_of_predecessor(r, m.cluster_uid) && (m.terminating || !m.owner_uid.empty()))
@@ -43,7 +43,7 @@ std::string leftover(const Round& r, bool has_orphans) {
   return "";
 }
 
-// Takes from the running pods and the volumes what the spec does not say, or may have changed.
+// Takes settings from the running pods and volumes where the spec omits them or may have changed.
 void read_target(const Observed& o, const std::vector<JournalMember>& members, Target& target) {
   int64_t size = 0;
   const Pod* pod = nullptr;

@@ -1,6 +1,5 @@
-// Users: root gets the password of a Secret, then authentication is enabled. Both are repeated until root can log in,
-// and only then it is written down which content of the Secret it was. That it is the operator's to disable again is
-// written down before.
+// Sets the root password from a Secret and enables authentication. The journal first records that the operator manages
+// authentication. Both steps are then repeated until root can log in, and only then is the Secret's version recorded.
 #include "operator/plan/round.h"
 
 namespace fairlead::plan {
@@ -19,7 +18,7 @@ void keep_auth(Round& r) {
   if (!auth.wanted && r.journal.credential.empty()) return;
   if (!auth.error.empty()) return r.block("", "RootSecretUnusable", auth.error, {20}, true);
   const std::string via = any_voter(r);
-  if (!auth.answered || via.empty()) return;  // what the members lack is said elsewhere
+  if (!auth.answered || via.empty()) return;  // Other steps report unhealthy members.
   if (!auth.wanted) {
     if (auth.enabled) {
       return r.act(DisableAuth{r.cluster.name, via}, "AuthDisabled",

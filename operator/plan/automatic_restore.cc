@@ -1,5 +1,5 @@
-// The FairleadRestores that the operator asks for itself: of a cluster that begins with a snapshot, and of one that has
-// lost all its data where spec.repair allows it. They take the same way as those of people (restore.cc).
+// Creates FairleadRestores for a cluster that bootstraps from a snapshot, or that has lost all data and whose
+// spec.repair allows a restore. restore.cc runs them like those that users create.
 #include <algorithm>
 
 #include "base/planted.h"
@@ -8,7 +8,7 @@
 namespace fairlead::plan {
 namespace {
 
-// Empty: none. A changed spec makes another one, so that a correction needs no more than that.
+// Returns the name of the required restore, if any. The name changes with the spec, so a correction starts a new one.
 std::string wanted_restore(const Round& r) {
   const bool first = r.journal.members.empty();
   if (hibernated(r.journal) || (!first && !(r.cluster.restores_total_loss && all_data_lost(r.o)))) return "";
@@ -17,7 +17,7 @@ std::string wanted_restore(const Round& r) {
                     r.journal.token + "/" + std::to_string(r.cluster.generation));
 }
 
-// In its crash loop the server runs for moments. One that stays up has found data since.
+// A crash-looping server runs only briefly. If it stays up, it has found data since its last exit.
 bool finds_no_data(const Observed& o, const Pod& pod) {
   constexpr TimeMs kAttemptMs = 30'000;
   const bool empty = pod.volume_empty || (PLANTED(kOperatorDamagedIsEmpty) && pod.data_lost);
@@ -35,7 +35,7 @@ void retry(Round& r, const RestoreRequest& q) {
 
 }  // namespace
 
-// A node that is away, a crash loop and a volume that is only marked for deletion may all still have data.
+// Members on unreachable nodes, in crash loops or on terminating volumes may still have data.
 bool all_data_lost(const Observed& o) {
   const Journal& journal = o.cluster.journal;
   const auto lost = [&](const JournalMember& m) {
@@ -83,7 +83,7 @@ bool keep_automatic_restore(Round& r) {
   return !r.acted();
 }
 
-// Nothing was made from the target yet, so all of it may still be corrected.
+// No member exists yet, so every field of the target may still change.
 void await_first_restore(Round& r) {
   Target wanted = r.cluster.spec;
   wanted.quota_bytes = r.cluster.quota_for_size;

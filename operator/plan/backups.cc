@@ -1,5 +1,4 @@
-// The life of one FairleadBackup: saved, perhaps restored as a drill, and perhaps removed when it has expired. Each is
-// a Job.
+// The lifecycle of a FairleadBackup: saving, an optional restore drill, and deletion on expiry. Each step is a Job.
 #include "operator/plan/backups.h"
 
 #include <algorithm>
@@ -42,7 +41,7 @@ Step wait_for_cluster(const BackupsObserved& o, const Backup& b) {
   return write(b, b.status, why_not_running(o, late ? Progress::kFailed : Progress::kWaiting));
 }
 
-// The store is written down before a Job uses it: spec.backup of the cluster may change.
+// The store is recorded in the status before a Job uses it, because the cluster's spec.backup may change.
 Step begin(const BackupsObserved& o, const Backup& b) {
   if (!o.reachable) return wait_for_cluster(o, b);
   BackupStatus status = b.status;

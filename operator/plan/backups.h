@@ -1,9 +1,9 @@
-// The planner of the FairleadBackups and FairleadBackupSchedules of one cluster. It is apart from the cluster's own:
-// backups outlive a cluster, and hundreds of them must not slow its repair down.
+// Plans the FairleadBackups and FairleadBackupSchedules of one cluster. It is separate from the cluster planner,
+// because backups outlive their cluster and hundreds of them must not slow down repairs.
 //
-// Pure, like plan(). The status of each object is its journal: what a Job found is written there before the Job is
-// deleted, and a backup is marked as expired before its snapshot is. A round has at most one action for each object,
-// and none depends on another of the same round.
+// It is a pure function, like plan(). Progress is recorded in each object's status: a Job's result is written before
+// the Job is deleted, and a backup is marked as expired before its snapshot is deleted. One call returns at most one
+// change per object, and the changes are independent of each other.
 #pragma once
 
 #include <optional>
@@ -16,17 +16,17 @@
 
 namespace fairlead::plan {
 
-inline constexpr int kBackupsActiveMax = 3;    // of a schedule with concurrencyPolicy Allow
-inline constexpr int kBackupsExpiringMax = 3;  // of a schedule at a time
-inline constexpr int kFailedBackupsKept = 3;   // of a schedule
-inline constexpr int kBackupObjectsMax = 500;  // of a schedule that no retention applies to; their snapshots stay
+inline constexpr int kBackupsActiveMax = 3;    // per schedule, with concurrencyPolicy Allow
+inline constexpr int kBackupsExpiringMax = 3;  // concurrent deletions per schedule
+inline constexpr int kFailedBackupsKept = 3;   // per schedule
+inline constexpr int kBackupObjectsMax = 500;  // per schedule, outside of retention; the snapshots are kept
 inline constexpr TimeMs kExpiryRetryMs = 600'000;
 
 struct BackupStatus {
   Verdict verdict;
-  Verdict drill;            // no reason: none has ended
-  std::string cluster_uid;  // empty: it has not begun
-  std::string store;        // canonical text, opaque here
+  Verdict drill;            // Result of the test restore. Its reason is empty until one has finished.
+  std::string cluster_uid;  // empty until the backup starts
+  std::string store;        // canonical JSON, which the planner does not parse
   std::optional<Snapshot> snapshot;
   bool expired = false;
 
@@ -35,12 +35,12 @@ struct BackupStatus {
 
 struct Backup : ObjectRef {
   TimeMs created_ms = 0;
-  std::string schedule;  // empty: of none
-  TimeMs due_ms = 0;     // by its schedule
-  std::string store;     // empty: the cluster's
+  std::string schedule;  // empty for a manual backup
+  TimeMs due_ms = 0;     // scheduled time
+  std::string store;     // If empty, the cluster's store is used.
   bool drill = false;
   BackupStatus status;
-  std::string place;  // server or volume of status.store, which a location does not tell
+  std::string place;  // S3 endpoint or claim of status.store, which the snapshot's URL does not include
 };
 
 struct Drill {
@@ -60,7 +60,7 @@ struct ScheduleStatus {
   TimeMs last_success_ms = 0;
   int64_t runs = 0;
   std::optional<Drill> last_drill;
-  Verdict ready, last_backup, verified;  // its conditions: done is True, failed is False, waiting is Unknown
+  Verdict ready, last_backup, verified;  // Conditions: kDone is True, kFailed is False, kWaiting is Unknown.
 
   bool operator==(const ScheduleStatus&) const = default;
 };
@@ -70,25 +70,25 @@ enum class Concurrency { kForbid, kAllow, kReplace };
 struct Schedule : ObjectRef {
   int64_t generation = 0;
   TimeMs created_ms = 0;
-  std::string error;   // of its rule or time zone
-  TimeMs due_ms = 0;   // the latest time of its rule since the last backup; 0: none
-  TimeMs next_ms = 0;  // the first one after now
+  std::string error;   // set if the cron expression or the time zone is invalid
+  TimeMs due_ms = 0;   // latest scheduled time since the last backup, or 0
+  TimeMs next_ms = 0;  // next scheduled time
   bool suspend = false;
   bool immediate = false;
   bool has_store = false;
   Concurrency concurrency = Concurrency::kForbid;
-  TimeMs deadline_ms = 0;   // 0: none
-  int64_t drill_every = 0;  // 0: never
+  TimeMs deadline_ms = 0;   // 0 means no starting deadline.
+  int64_t drill_every = 0;  // 0 disables restore drills.
   std::optional<backup::Retention> retention;
   ScheduleStatus status;
 };
 
 struct BackupsObserved {
   TimeMs now_ms = 0;
-  std::string cluster_uid;  // empty: there is no such cluster
+  std::string cluster_uid;  // empty if the cluster does not exist
   std::string store;        // spec.backup.store
-  bool reachable = false;   // a member can be asked for a snapshot
-  bool available = false;   // and the members have a quorum, so that it is not an old one
+  bool reachable = false;   // At least one member can serve a snapshot.
+  bool available = false;   // The cluster also has a quorum, so the snapshot is not stale.
   bool scaled_to_zero = false;
   bool restoring = false;
   std::vector<Schedule> schedules;
@@ -103,10 +103,10 @@ struct WriteBackup {
 };
 struct CreateBackupJob {
   static constexpr std::string_view kName = "CreateBackupJob";
-  std::string name;  // of the FairleadBackup
+  std::string name;  // FairleadBackup name
   Task task = Task::kSave;
 };
-struct DeleteBackup : ObjectRef {  // the object, as it was seen
+struct DeleteBackup : ObjectRef {  // Deletes the object unless it has changed.
   static constexpr std::string_view kName = "DeleteBackup";
 };
 struct WriteSchedule {

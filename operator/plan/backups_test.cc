@@ -1,4 +1,4 @@
-// What a schedule begins and removes.
+// Tests which backups a schedule creates and deletes.
 #include "operator/plan/backups.h"
 
 #include <gtest/gtest.h>
@@ -15,7 +15,7 @@ class Schedules : public testing::Test {
     s.created_ms = 1000;
   }
 
-  // Of the schedule, an hour after the one before. Its name is that hour.
+  // Adds a scheduled backup one hour after the previous one, named after that hour.
   Backup& add(Progress progress, const std::string& folder = "a") {
     Backup& b = o.backups.emplace_back();
     b.name = std::to_string(o.backups.size());
@@ -26,7 +26,7 @@ class Schedules : public testing::Test {
     return b;
   }
 
-  // What is done once the status is written.
+  // Returns the changes that are planned after the status has been written.
   std::string planned() {
     std::vector<BackupChange> changes;
     plan_schedule(o, s, &changes);

@@ -1,4 +1,4 @@
-// The initial members: their names, their first start, and the moment from which on they are one cluster.
+// Names the initial members, and records their first start and the formation of the cluster.
 #include <algorithm>
 #include <set>
 
@@ -17,7 +17,7 @@ void journal_lost(Round& r, const std::string& what) {
           {6, 13}, true);
 }
 
-// Empty if too many of the drawn names are in use.
+// Returns an empty list if too many of the random names are in use.
 std::vector<JournalMember> new_members(const Round& r, int count) {
   std::vector<JournalMember> members;
   for (const std::string& name : free_names(r, count)) members.emplace_back().name = name;
@@ -25,7 +25,7 @@ std::vector<JournalMember> new_members(const Round& r, int count) {
   return members;
 }
 
-// Pods that never ran, if they are those of a majority: then the cluster has not acknowledged a single write.
+// Returns the pods that never ran if they are a majority, which proves that no write was acknowledged.
 std::vector<ObjectRef> pods_that_never_ran(const Round& r) {
   const std::vector<JournalMember>& members = r.journal.members;
   std::vector<ObjectRef> pods;
@@ -39,7 +39,7 @@ std::vector<ObjectRef> pods_that_never_ran(const Round& r) {
   return static_cast<int>(pods.size()) >= quorum(static_cast<int>(members.size())) ? pods : std::vector<ObjectRef>{};
 }
 
-// The size or the volumes of the spec were corrected, and nobody has begun with the earlier ones.
+// Restarts the bootstrap if the size or storage settings changed before the cluster formed.
 void begin_anew(Round& r) {
   const Target& spec = r.cluster.spec;
   Journal next = r.journal;
@@ -48,7 +48,7 @@ void begin_anew(Round& r) {
       spec.storage_size_bytes == next.target.storage_size_bytes && spec.storage_class == next.target.storage_class;
   if (replicas == initial && same_volumes) return;
   std::vector<ObjectRef> pods = pods_that_never_ran(r);
-  // Who belongs to no volume yet never had a pod. So it is where the registry waits for another number of members.
+  // Unbound members never had a pod. This happens when the discovery service expects a different cluster size.
   if (pods.empty() && any_member_bound(r.journal)) return;
   for (const JournalMember& m : r.journal.members) next.former.push_back({m.name, MemberId()});
   if (next.former.size() > kFormerMembersMax) return;  // until the earlier ones are cleaned up
@@ -83,7 +83,7 @@ std::vector<std::string> free_names(const Round& r, int count) {
   return names;
 }
 
-// Names are drawn and written down before anything carries them.
+// Random names are recorded in the journal before any object uses them.
 void begin_journal(Round& r) {
   for (const Member& m : r.o.members) {
     if (m.owner_uid == r.cluster.uid) return journal_lost(r, "FairleadMember " + m.name);
@@ -146,8 +146,7 @@ void correct_target(Round& r) {
     begin_anew(r);
 }
 
-// From here on it is never started as new again. A pod that was ready has served, also where its answers do not reach
-// the operator.
+// A started member is never bootstrapped again. A ready pod counts as started even if the operator cannot reach it.
 void record_started(Round& r) {
   if (cluster_ids_differ(r.o)) return;
   for (size_t i = 0; i < r.journal.members.size(); ++i) {
@@ -164,7 +163,7 @@ void record_started(Round& r) {
   }
 }
 
-// A linearizable list is confirmed by a quorum: it is one cluster, and these are its members.
+// A linearizable member list is confirmed by a quorum, which proves that the cluster has formed.
 void record_cluster(Round& r) {
   if (r.journal.cluster_id || cluster_ids_differ(r.o) || !r.o.member_list.answered) return;
   if (!r.journal.founding_uid.empty() && !begins_new_cluster(r.journal)) return;  // confirm_adoption() does it

@@ -1,7 +1,6 @@
-// The certificates of a cluster with TLS. Another authority takes the place of one in three steps, so that nobody is
-// shown a certificate from an authority that they do not know: it is trusted beside the old one, then its certificates
-// are shown, then the old one is forgotten. Between two steps members and clients have time to read their Secrets
-// again.
+// Issues and renews a cluster's certificates. A CA is rotated in three steps, so that no peer or client sees a
+// certificate from an unknown CA: trust the new CA, switch to its certificates, and remove the old CA. Between the
+// steps, members and clients have time to reload their Secrets.
 #include <algorithm>
 
 #include "base/planted.h"
@@ -16,7 +15,7 @@ bool speaks_tls(const Target& target) {
   return target.peers != Transport::kPlain || target.clients != Transport::kPlain;
 }
 
-// False, with a block, when a Secret of that name is not ours or is being deleted.
+// Returns false and adds a Block if the Secret has a different owner or is being deleted.
 bool usable(Round& r, const std::string& name, const OwnSecret& secret) {
   if (secret.uid.empty()) return true;
   if (secret.owner_uid != r.cluster.uid) {
@@ -31,14 +30,14 @@ bool usable(Round& r, const std::string& name, const OwnSecret& secret) {
   return true;
 }
 
-// Written before the first of them: only then they are looked for.
+// Recorded before the first Secret is created, so that the operator reads the Secrets from then on.
 void record_secrets(Round& r, bool there, const char* text) {
   Journal next = r.journal;
   next.secrets = there;
   r.write(std::move(next), there ? "TLSBegins" : "TLSEnded", text, {19});
 }
 
-// After the last pod that mounts them.
+// Deletes the Secrets when no pod mounts them.
 void drop_certificates(Round& r) {
   if (!r.journal.secrets) return;
   for (const JournalMember& m : r.journal.members) {
@@ -61,14 +60,14 @@ bool contains(const std::vector<std::string>& ids, const std::string& id) {
   return std::find(ids.begin(), ids.end(), id) != ids.end();
 }
 
-// From when on everybody knows the authorities of the certificates that are to be shown.
+// Returns the time from which all members and clients trust the CAs of the next certificates.
 TimeMs known_from(const Certificates& c) {
   TimeMs from = 0;
   for (const TrustedAuthority& t : c.trusted) {
     const bool at_once = t.since_ms == 0 || PLANTED(kOperatorNoOverlap);
     if (contains(c.authorities, t.id) && !at_once) from = std::max(from, t.since_ms + c.overlap_ms);
   }
-  return std::min(from, c.ends_ms - kSecretReadMs);  // an expired one helps nobody
+  return std::min(from, c.ends_ms - kSecretReadMs);  // Switch before the current certificate expires.
 }
 
 std::vector<std::string> trusted_ids(const Certificates& c) {
@@ -77,7 +76,7 @@ std::vector<std::string> trusted_ids(const Certificates& c) {
   return ids;
 }
 
-// Members know whoever signs the certificates that are to be shown.
+// Adds the CAs of the next certificates to the members' trust bundle.
 void complete_trust(Round& r, const std::string& name) {
   const Certificates& c = r.o.certificates;
   if (c.members.uid.empty()) {

@@ -1,5 +1,4 @@
-// What the planner is told about TLS: how members and clients speak, and the certificates of a cluster. No keys and no
-// PEM texts, which the executor has.
+// The TLS state of a cluster as input to the planner. It contains no keys or PEM data; only the controller has those.
 #pragma once
 
 #include <cstdint>
@@ -8,10 +7,10 @@
 
 namespace fairlead::plan {
 
-// kBoth: https, and http at the same port. Members go through it on the way from one to the other, one after the other.
+// kBoth serves HTTP and HTTPS on the same port. Members pass through it when TLS is enabled or disabled.
 enum class Transport : uint8_t { kPlain, kBoth, kTls };
 
-// A Secret of this cluster. uid empty: there is none.
+// A Secret that belongs to the cluster. `uid` is empty if it does not exist.
 struct OwnSecret {
   std::string uid;
   std::string resource_version;
@@ -21,32 +20,32 @@ struct OwnSecret {
 
 struct TrustedAuthority {
   std::string id;
-  int64_t since_ms = 0;  // 0: from the beginning
+  int64_t since_ms = 0;  // 0 if the CA has been trusted from the start
 };
 
-// Three Secrets: the cluster's own authority (mode Auto), what members show and whom they trust, and the same for
-// clients. Certificates and authorities are known by an id.
+// Describes three Secrets: the generated CA (mode Auto), the members' certificate and trust bundle, and the same for
+// clients. Certificates and CAs are identified by an ID.
 struct Certificates {
-  bool pending = false;                  // somebody else is issuing the first one
-  std::string error;                     // why there is nothing to issue or copy a certificate from; empty: there is
-  std::vector<std::string> authorities;  // whose certificates are to be shown: of the own authority, or as given
+  bool pending = false;                  // cert-manager has not issued the first certificate yet.
+  std::string error;                     // set if no certificate can be issued or copied
+  std::vector<std::string> authorities;  // IDs of the CAs, generated or provided, whose certificates should be in use
   bool own_authority = false;            // mode Auto
   OwnSecret authority;
-  int64_t authority_due_ms = 0;  // when another authority is to take its place
-  std::string made_for;          // UID of the FairleadOperation that asked for it
-  OwnSecret request;             // to cert-manager, in its mode
-  bool request_due = false;      // it is not there, or asks for something else than the spec
+  int64_t authority_due_ms = 0;  // when the CA must be rotated
+  std::string made_for;          // UID of the FairleadOperation that requested this CA
+  OwnSecret request;             // the cert-manager Certificate
+  bool request_due = false;      // The Certificate is missing or differs from the spec.
 
   OwnSecret members;
   std::vector<TrustedAuthority> trusted;
-  int64_t shown_since_ms = 0;  // when members got their present certificate
-  int64_t due_ms = 0;          // when it is to be replaced; 0: at once, it is not the right one
+  int64_t shown_since_ms = 0;  // when the members switched to certificates from the current CA
+  int64_t due_ms = 0;          // renewal time; 0 if the certificate must be replaced immediately
   int64_t ends_ms = 0;
 
   OwnSecret clients;
   bool clients_as_wanted = false;
 
-  int64_t overlap_ms = 0;  // how long members and clients have to learn of another authority, and to forget one
+  int64_t overlap_ms = 0;  // how long both CAs are trusted before and after the switch
 };
 
 }  // namespace fairlead::plan

@@ -1,6 +1,6 @@
-// Mode Discovery: the initial members meet in the key space of another cluster, as with etcd's --discovery-token. It
-// must know how many they are before the first one asks. Without endpoints of such a cluster, a FairleadCluster of one
-// member serves until this one is formed. A discovery URL (discovery_url.h) has its size already.
+// Bootstrap mode Discovery. The initial members register in another cluster, the registry, as with etcd's
+// --discovery-token. The cluster size must be stored there first. Without external endpoints, a single-member
+// FairleadCluster is the registry until this cluster has formed. A v2 URL (discovery_url.h) already has a size.
 #include <algorithm>
 
 #include "base/units.h"
@@ -13,7 +13,7 @@ namespace {
 
 constexpr TimeMs kRegistryCheckMs = 2000;
 
-// True when the FairleadCluster of one can be asked.
+// Returns true when the embedded discovery cluster is ready.
 bool registry_serves(Round& r) {
   const std::optional<RegistryCluster>& registry = r.o.registry_cluster;
   const std::string name = registry_name(r.cluster.name);
@@ -40,7 +40,7 @@ bool registry_serves(Round& r) {
   return false;
 }
 
-// The operator writes no size there: a mistyped URL would then look like a good one.
+// The operator never writes the size to a URL, because that would hide a mistyped one.
 void check_url(Round& r) {
   const Registry& registry = r.o.registry;
   const std::string field = "spec.bootstrap.discovery.url", size = std::to_string(r.journal.members.size());
@@ -67,8 +67,8 @@ void check_url(Round& r) {
 void prepare_registry(Round& r) {
   const Bootstrap& bootstrap = r.journal.target.bootstrap;
   if (bootstrap.mode != BootstrapMode::kDiscovery) return;
-  if (!r.journal.founding_uid.empty()) return;  // adopted members have met
-  if (r.journal.operation) return;  // a lost quorum is recovered: nobody meets
+  if (!r.journal.founding_uid.empty()) return;  // Adopted members need no discovery.
+  if (r.journal.operation) return;              // A quorum recovery needs no discovery.
   const bool all_run =
       std::all_of(r.journal.members.begin(), r.journal.members.end(), [](const JournalMember& m) { return m.started; });
   if ((r.journal.cluster_id && all_run) || !bootstrap.endpoints.empty()) {

@@ -1,5 +1,5 @@
-// Volumes and backups of an earlier FairleadCluster of the same name (rule 38). Members start again on retained
-// volumes, which loses no write. Backups take the way of automatic_restore.cc.
+// Handles volumes and backups of an earlier FairleadCluster with this name (rule 38). Members restart on retained
+// volumes, which loses no writes. Backups are restored by automatic_restore.cc.
 #include <algorithm>
 #include <set>
 

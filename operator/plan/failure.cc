@@ -1,5 +1,5 @@
-// Which members cannot go on. Only what lasts counts: a pod that restarts, a node that is busy or a network that is
-// slow come back by themselves (rule 24).
+// Detects members that must be replaced. Only persistent failures count; a restarting pod, a busy node or a slow
+// network recover on their own (rule 24).
 #include <algorithm>
 
 #include "base/planted.h"
@@ -66,7 +66,7 @@ Failure server_failure(const Observed& o, const JournalMember& m) {
   if (pod->data_lost || emptied) return {"DataLost", "the server exited: " + pod->problem, {6, 24}};
   if (PLANTED(kOperatorSilenceIsFailure) && e != nullptr) return {"Unreachable", "the member is unreachable", {24}};
   const bool silent = e != nullptr && o.now_ms - e->unknown_since_ms >= kCrashLoopMs;
-  // Another member would run out of memory as well, and this one has its data.
+  // OOM kills do not count: a replacement would also run out of memory, and this member still has its data.
   if (pod->restarts >= kCrashLoopRestarts && silent && pod->cause == "ContainerCrashed") {
     return {"CrashLoop", "the server keeps crashing: " + pod->problem, {24}};
   }

@@ -1,5 +1,5 @@
-// What goes away: the whole cluster, or the objects of members that have left it. Pod, then volume, then finalizer;
-// each only after the one before is gone from the API server (rule 9).
+// Deletes the objects of a deleted cluster or of removed members, in the order pod, volume, finalizer. Each step waits
+// until the previous object is gone from the API server (rule 9).
 #include <algorithm>
 #include <vector>
 
@@ -15,7 +15,7 @@ bool is_scratch(const Journal& journal, const std::string& member) {
                      [&](const FormerMember& f) { return f.scratch && f.name == member; });
 }
 
-// True while the volume is still there (an action or a block says how).
+// Returns true, and adds an action or a Block, while the volume exists.
 bool finalize_volume(Round& r, const Volume& v, const std::string& member, const char* why) {
   if (v.terminating) {
     r.block(member, "VolumeTerminating", "volume " + v.name + " is being deleted", {9, 17}, false);
@@ -60,11 +60,11 @@ bool stray_volumes(Round& r) {
   return false;
 }
 
-// With a store for backups, volumes go only when a last backup is there. Where none can be had they stay, and the
-// deletion goes on: it may be that of the whole namespace. None: not decided yet.
+// If the cluster has a backup store, volumes are deleted only after a final backup. If that fails, they are retained
+// and deletion continues, so that a namespace deletion is not blocked. Returns nullopt while the backup is pending.
 std::optional<Reclaim> reclaim_after_final_backup(Round& r) {
   constexpr TimeMs kBackupCheckMs = 1000;
-  // The data of an adoption that never completed is not this cluster's to delete.
+  // Data from an incomplete adoption does not belong to this cluster.
   if (!r.journal.founding_uid.empty() && !r.journal.cluster_id) return Reclaim::kRetain;
   const bool had_data = r.journal.cluster_id || begins_new_cluster(r.journal);
   if (!r.cluster.has_store || r.cluster.reclaim == Reclaim::kRetain || !had_data) return r.cluster.reclaim;
@@ -144,7 +144,7 @@ void finalize_cluster(Round& r) {
   r.act(ReleaseCluster{ref(r.cluster)}, "Deleted", "all members are deleted", {9});
 }
 
-// What is left of a member of the cluster before a recovery is for people to delete.
+// Volumes from before a recovery must be deleted manually.
 void forget_kept_volumes(Round& r) {
   const auto done = [&](const FormerMember& f) {
     return f.keep_volume && find_member(r.o, f.name) == nullptr && find_pod(r.o, f.name) == nullptr;

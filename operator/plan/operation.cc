@@ -1,4 +1,4 @@
-// One change of the members: its steps, each repeated until its effect is seen in the cluster's own list (rules 1, 19).
+// Carries out one membership change. Each step is repeated until the member list shows its effect (rules 1, 19).
 #include <algorithm>
 
 #include "base/check.h"
@@ -43,7 +43,8 @@ void forget_member(Round& r, const std::string& name, const std::string& reason,
   r.write(std::move(next), reason, text, std::move(rules));
 }
 
-// The new member will not be one: the same operation number could not undo what it asked for.
+// Cancels the addition of a member. This needs a new operation number, because an operation cannot undo its own
+// requests.
 void give_up(Round& r, const std::string& reason, const std::string& text) {
   begin_operation(r, OperationKind::kRemoveMember, r.journal.operation->member, reason, text, {2, 20, 23});
 }
@@ -59,7 +60,7 @@ void promote(Round& r, const JournalMember& m, const ListedMember& listed) {
   }
   Index newest;
   for (const Endpoint& other : r.o.endpoints) newest = std::max(newest, other.applied);
-  // The server insists on the same share of the log; asking earlier would only be refused.
+  // The server applies the same threshold and would reject an earlier promotion.
   if (e->applied.value * 10 < newest.value * 9) {
     return r.block(
         m.name, "LearnerSyncing",
@@ -79,7 +80,7 @@ void promote(Round& r, const JournalMember& m, const ListedMember& listed) {
       "promoting the learner, which is in sync with the leader", {1, 2, 12});
 }
 
-// Also while somebody whose place it takes does not answer for a moment.
+// A replacement is still needed while the member that it replaces is briefly unreachable.
 bool is_wanted(const Observed& o, const JournalMember& joins) {
   const Journal& journal = o.cluster.journal;
   const bool succeeds = std::any_of(journal.members.begin(), journal.members.end(), [&](const JournalMember& m) {
@@ -123,7 +124,7 @@ void add_member(Round& r) {
   if (const Failure f = failure_of(r.o, m); !f.reason.empty()) return give_up(r, f.reason, f.text);
   const Endpoint* e = find_endpoint(r.o, m.name);
   if (const Failure f = misfit_of(r.o, m); !f.reason.empty() && (e == nullptr || !e->answered)) {
-    return give_up(r, f.reason, f.text);  // its volume may be one that cannot be had
+    return give_up(r, f.reason, f.text);  // Its volume may be impossible to provision.
   }
   if (op.replaces.empty() && move_has_failed(r.o, m))
     return give_up(r, "MoveFailed", "the scheduler found no better node for the new member");
@@ -155,7 +156,7 @@ void remove_member(Round& r) {
     return forget_member(r, m.name, "MemberRemoved", m.name + " was removed from the cluster", {1, 12, 19});
   }
   if (!listed->learner && !removable(r.o, m)) {
-    repair(r);  // without one that has failed meanwhile there may be a quorum again
+    repair(r);  // Removing a member that has failed in the meantime may restore the quorum.
     if (r.acted()) return;
     return r.block(m.name, "QuorumAtRisk",
                    "the member will be removed when the remaining members have a healthy quorum", {3}, false);
@@ -172,7 +173,7 @@ void remove_member(Round& r) {
 
 }  // namespace
 
-// The leader saves a hop.
+// Prefers the leader, which saves a network hop.
 std::string any_voter(const Round& r, const std::string& except) {
   if (PLANTED(kOperatorAsksAnybody)) return r.journal.members.back().name;
   const std::string leader = leader_name(r.o);
@@ -197,7 +198,7 @@ void begin_operation(Round& r, OperationKind kind, const std::string& member, co
     m.joined = true;
     m.served = proven_spec(r.journal);
   } else if (r.journal.operation && r.journal.operation->member == member) {
-    next.move.member.clear();  // its successor is given up
+    next.move.member.clear();  // The move's new member is abandoned.
   }
   r.write(std::move(next), reason, text, std::move(rules));
 }
@@ -235,7 +236,7 @@ bool members_unexpected(Round& r) {
   };
   for (const ListedMember& l : r.o.member_list.members) {
     if (is_member(l)) continue;
-    // Asked for by an operation that was given up, and executed late.
+    // The request of a canceled addition may have been applied late.
     for (const FormerMember& f : r.journal.former) {
       if (!is_listed_as(r.o, l, f.name, f.id)) continue;
       ask(r, RemoveMember{f.name, any_voter(r), l.id}, "MemberLeaves",

@@ -1,12 +1,11 @@
-// A changed spec.scheduling may allow no node that can take a member, above all because its volume stays in its zone.
-// The member then goes back to where it ran, and another one takes its place by the new scheduling: at no time are
-// there fewer members than before.
+// A changed spec.scheduling may make a member unschedulable, usually because its volume is tied to a zone. The member
+// then returns to its previous settings until a new member has replaced it, so the cluster never shrinks.
 #include "operator/plan/round.h"
 
 namespace fairlead::plan {
 namespace {
 
-// Where it ran before need not be known any more.
+// Drops the previous scheduling settings of members that were scheduled with the current ones.
 bool record_placed(Round& r) {
   Journal next = r.journal;
   bool placed = false;
@@ -35,7 +34,7 @@ void keep_placement(Round& r) {
       r.wake_at(due);
       continue;
     }
-    if (m.left_behind && removable(r.o, m)) continue;  // failure_of() gives it up
+    if (m.left_behind && removable(r.o, m)) continue;  // failure_of() reports it as failed.
     Journal next = r.journal;
     next.members[i].left_behind = !m.left_behind;
     if (m.left_behind) {
@@ -50,7 +49,7 @@ void keep_placement(Round& r) {
   }
 }
 
-// What members were placed by, when spec.scheduling changes.
+// Records the members' previous settings when spec.scheduling changes.
 void remember_placement(Journal& journal, const std::string& scheduling) {
   if (scheduling == journal.target.scheduling) return;
   for (JournalMember& m : journal.members) {

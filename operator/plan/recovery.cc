@@ -1,5 +1,5 @@
-// A quorum that is lost for good: a new cluster begins with what one member of the old one has. Only when somebody asks
-// for it and accepts the loss, and only when the old members cannot form a quorum without it (rule 27).
+// Recovers from permanent quorum loss by starting a new cluster from one member's data. This happens only if a user
+// requests it and accepts data loss, and the old members cannot regain a quorum (rule 27).
 #include <algorithm>
 #include <tuple>
 
@@ -10,12 +10,12 @@ namespace {
 
 constexpr std::string_view kReady = "RecoveryPlanned";
 
-// Its volume can be read when its pod has ended.
+// Returns true if the member's volume is still readable after its pod has terminated.
 bool is_usable(const Failure& failure) {
   return failure.reason.empty() || (failure.keeps_data && !failure.ends_with_pod);
 }
 
-// Its data is there, as far as Kubernetes and its server tell.
+// Returns true unless Kubernetes or the server reports that the member's data is lost.
 bool has_data(const Observed& o, const JournalMember& m) {
   const Pod* pod = own_pod(o, m);
   const Endpoint* e = find_endpoint(o, m.name);
@@ -23,7 +23,7 @@ bool has_data(const Observed& o, const JournalMember& m) {
   return is_usable(failure_of(o, m)) || (pod != nullptr && pod->ready);
 }
 
-// It was being added when the quorum was lost, and does not vote.
+// Returns true for a non-voting member that was being added when the quorum was lost.
 bool only_joins(const Observed& o, const JournalMember& m) {
   const std::optional<Operation>& op = o.cluster.journal.operation;
   const Endpoint* e = find_endpoint(o, m.name);
@@ -31,7 +31,7 @@ bool only_joins(const Observed& o, const JournalMember& m) {
   return op && op->kind == OperationKind::kAddMember && op->member == m.name && (!m.started || learner);
 }
 
-// Who could form a quorum again; empty if they are too few.
+// Returns the names of the members that could regain a quorum, or an empty string if they are too few.
 std::string may_return(const Observed& o) {
   std::string names;
   int voters = 0, count = 0;
@@ -43,7 +43,7 @@ std::string may_return(const Observed& o) {
   return count >= quorum(voters) ? names : "";
 }
 
-// Why the data of this member cannot be used; empty: it can.
+// Returns why this member's data cannot be used, or an empty string.
 std::string unusable(const Observed& o, const std::string& name) {
   const Volume* v = find_volume(o, volume_name(name));
   if (v == nullptr || v->cluster_uid != founding_uid(o.cluster)) return "found no volume for member " + name;
@@ -56,7 +56,7 @@ std::string unusable(const Observed& o, const std::string& name) {
   return find_member(o, name) == nullptr ? "" : "the member is still being removed";
 }
 
-// The member that has more of the log; empty: none that answers. Who is silent cannot be compared: people decide.
+// Returns a responding member with a newer log, if any. Unreachable members cannot be compared.
 std::string newer_than(const Observed& o, const std::string& name) {
   const auto place = [](const Endpoint& e) { return std::tie(e.term, e.applied); };
   const Endpoint* best = find_endpoint(o, name);
@@ -82,10 +82,10 @@ void add_former(Journal& journal, FormerMember member) {
 
 void begin_new_cluster(Journal& journal, const JournalMember& first, std::string token) {
   ++journal.operations;
-  // Another token makes another cluster: members of the old one that come back are turned away.
+  // A new token gives a new cluster ID, so returning members of the old cluster are rejected.
   journal.token = std::move(token);
   journal.cluster_id = ClusterId();
-  for (FormerMember& f : journal.former) f.id = MemberId();  // of the old cluster
+  for (FormerMember& f : journal.former) f.id = MemberId();  // The IDs belong to the old cluster.
   for (const JournalMember& m : journal.members) add_former(journal, {m.name, MemberId(), true});
   journal.members = {first};
   journal.move = {};
@@ -150,7 +150,7 @@ void recover_quorum(Round& r) {
   }
 }
 
-// When whoever asked has been told.
+// Ends the operation after the FairleadOperation's status has been updated.
 void end_recovery(Round& r) {
   const std::string& survivor = r.journal.operation->survivor;
   for (const Request& q : r.o.requests) {

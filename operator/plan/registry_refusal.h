@@ -1,9 +1,9 @@
-// A discovery service may answer, and refuse to show a token, as when it asks for a user.
+// The error for a discovery service that denies access to a token, for example because it requires authentication.
 #pragma once
 
 namespace fairlead::plan {
 
-// Registry::error begins with it then. Waiting does not help.
+// Registry::error starts with this prefix. Retrying does not help.
 inline constexpr const char* kRegistryRefuses = "the discovery service denied access to the token: ";
 
 }  // namespace fairlead::plan

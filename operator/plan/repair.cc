@@ -1,4 +1,4 @@
-// Replaces members that cannot go on, one at a time: it leaves, and scale() adds another one (rule 24).
+// Replaces failed members one at a time. This step removes the member, and scale() adds a new one (rule 24).
 #include <algorithm>
 #include <set>
 
@@ -8,7 +8,7 @@ namespace fairlead::plan {
 
 namespace {
 
-// Who serves comes later, and its leader last: so it moves once.
+// Orders unhealthy members first and the leader last, so that leadership moves only once.
 std::vector<JournalMember> by_urgency(const Round& r) {
   std::vector<JournalMember> members = r.journal.members;
   const std::string leader = leader_name(r.o);
@@ -33,7 +33,7 @@ std::string next_to_replace(const Round& r) {
 void repair(Round& r) {
   for (const JournalMember& m : by_urgency(r)) {
     const Failure failure = failure_of(r.o, m);
-    if (failure.reason.empty() || !removable(r.o, m)) continue;  // keep_members() has said what is wrong
+    if (failure.reason.empty() || !removable(r.o, m)) continue;  // keep_members() reports the failure.
     const int size = static_cast<int>(r.journal.members.size());
     if (awaits_successor(r.o, m, failure) && size < wanted_members(r.o)) continue;  // scale() adds its successor
     std::set<int> rules = {3, 5, 24};

@@ -1,5 +1,5 @@
-// FairleadOperations: what people ask for once. A request is done when its effect is there, so that whoever goes on
-// after a crash needs no memory of it.
+// Handles FairleadOperations. An operation is complete when its effect is observed, so no state has to survive an
+// operator restart.
 #include <algorithm>
 
 #include "operator/plan/round.h"

@@ -1,6 +1,6 @@
-// A FairleadRestore: a Job restores the snapshot onto the volume of a member that does not run yet, while the cluster
-// goes on. That is the check of rule 30: what cannot be restored has touched nothing. After a safety backup one write
-// of the journal makes that member the first one of a new cluster, as in the recovery of a quorum.
+// Runs a FairleadRestore. A Job restores the snapshot to the volume of a new member while the cluster keeps serving, so
+// a failed restore changes nothing (rule 30). After a safety backup, one journal write makes that member the first of a
+// new cluster, as in a quorum recovery.
 #include <algorithm>
 
 #include "base/planted.h"
@@ -24,7 +24,7 @@ std::string contents(const Snapshot& s) {
          (s.skipped == 0 ? "" : "; skipped " + format_count(s.skipped, "newer damaged backup"));
 }
 
-// Otherwise the target follows the spec member by member, which takes members. The snapshot may need the larger volume.
+// Without members there can be no rolling update, and the snapshot may need the larger volume.
 void follow_spec_at_once(const Cluster& cluster, Target& target) {
   const Target& spec = cluster.spec;
   if (target.storage_size_bytes != spec.storage_size_bytes) target.quota_bytes = cluster.quota_for_size;
@@ -37,7 +37,7 @@ void follow_spec_at_once(const Cluster& cluster, Target& target) {
   target.fix_permissions = spec.fix_permissions;
 }
 
-// The request that has its turn, one step on.
+// Advances the active restore by one step.
 class Restorer {
  public:
   Restorer(Round& r, const RestoreRequest& q) : r_(r), q_(q), restore_(r.journal.restore) {}
@@ -84,7 +84,7 @@ class Restorer {
     return std::nullopt;
   }
 
-  // An action that the API server refuses is left out, and the request says why.
+  // If the API server recently rejected the action, it is skipped and the restore's status reports the error.
   Verdict act(Change change, const char* reason, const std::string& text, std::vector<int> rules) {
     for (const Refusal& refusal : r_.o.refusals) {
       if (refusal.action == describe(change)) return waiting("ActionRefused", refusal.text);
@@ -154,7 +154,7 @@ class Restorer {
     return record(*snapshot_);
   }
 
-  // Data that was restored, but that this cluster must not run on.
+  // Rejects restored data that this cluster must not use.
   std::optional<Verdict> unfit(const Job& job) const {
     const std::string& uid = snapshot_->cluster_uid;
     const bool own =
@@ -176,7 +176,7 @@ class Restorer {
                      "the restored data (" + format_bytes(job.data_bytes) +
                          ") exceeds the quota, which is a third of spec.storage.size: set a larger size");
     }
-    // The operator is root by its certificate. People need a password: their own of before, or that of spec.auth.
+    // The operator authenticates with its certificate. Users need their previous password or the one from spec.auth.
     const bool gets_in = target.clients != Transport::kPlain && (own || (r_.o.auth.wanted && r_.o.auth.error.empty()));
     if (job.auth_enabled && !gets_in && !PLANTED(kOperatorLocksOut)) {
       return refused(
@@ -218,7 +218,7 @@ class Restorer {
     if (next.restore_ids.size() > kRestoreIdsMax) next.restore_ids.erase(next.restore_ids.begin());
     next.last_restore = LastRestore{q_.name, q_.uid, r_.o.now_ms, *snapshot_};
     next.revision = std::max(highest_revision(r_), snapshot_->revision) + q_.bump;
-    if (!next.credential.empty()) next.credential = kNoCredentialYet;  // root may have had another password then
+    if (!next.credential.empty()) next.credential = kNoCredentialYet;  // The snapshot may have another root password.
     return write(std::move(next), "ReplacingMembers", replacing(), {5, 19, 30, 31});
   }
 
@@ -246,7 +246,7 @@ const RestoreRequest* unfinished(const Round& r, const std::string& uid) {
   return nullptr;
 }
 
-// The one that has replaced the members is not forgotten before it knows: it would be carried out twice.
+// A restore that has replaced the members stays active until its status is final. Otherwise it would run twice.
 const RestoreRequest* whose_turn(const Round& r) {
   if (r.journal.restore) return unfinished(r, r.journal.restore->uid);
   const RestoreRequest* last = r.journal.last_restore ? unfinished(r, r.journal.last_restore->uid) : nullptr;
@@ -299,7 +299,7 @@ void tell_restores(Round& r, const Verdict& verdict, const RestoreRequest* excep
 }
 
 void end_restore(Round& r) {
-  // Before the cluster grows, which may take long: the snapshot may ask for no password, or for an old one.
+  // Apply spec.auth before scaling up, which may take long. The snapshot may have no password or an old one.
   if (r.o.auth.wanted && r.o.auth.error.empty()) {
     const Pod* pod = own_pod(r.o, r.journal.members.front());
     if (pod == nullptr || !pod->ready || !r.o.auth.answered) return;
@@ -313,7 +313,7 @@ void end_restore(Round& r) {
 }
 
 void record_revision(Round& r) {
-  // Either shows that the CRD has the field. An older one would drop it, round after round.
+  // Either value proves that the CRD has the revision field. An older CRD would prune it after every write.
   if (!r.cluster.has_store && r.journal.revision == 0) return;
   const int64_t revision = highest_revision(r);
   if (revision - r.journal.revision < kRevisionStep || cluster_ids_differ(r.o)) return;

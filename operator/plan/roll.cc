@@ -1,5 +1,5 @@
-// A changed image, resources or settings reach the members one at a time: the pods are replaced, the leader's last, and
-// each when all the others serve (rules 4 and 24).
+// Rolling updates. Pods are replaced one at a time, the leader's last, and only while all other members are healthy
+// (rules 4 and 24).
 #include "base/planted.h"
 #include "operator/plan/round.h"
 
@@ -12,13 +12,13 @@ bool is_ready(const Round& r, const JournalMember& m) {
   return pod != nullptr && pod->ready && !pod->terminating;
 }
 
-// Its pod may be the last thing that holds its data.
+// Returns false if deleting the pod could lose the member's data.
 bool would_return(const Round& r, const JournalMember& m) {
   const Failure failure = failure_of(r.o, m);
   return failure.reason.empty() || (failure.keeps_data && !failure.ends_with_pod);
 }
 
-// Who is not ready comes first: the change may be what it needs.
+// Unready members come first, because the update may fix them.
 const JournalMember* choose(const Round& r) {
   const std::string leader = leader_name(r.o);
   const auto rank = [&](const JournalMember& m) {

@@ -1,5 +1,5 @@
-// Which spec each member's pod is made from during a rollout. A member keeps the spec that it last served with until
-// its turn, so a bad spec breaks one member at most (rules 42 to 44). roll.cc decides whose turn it is.
+// Selects the spec for each member's pod during a rollout. A member keeps its last working spec until the rollout
+// reaches it, so a bad spec breaks at most one member (rules 42 to 44). roll.cc decides the order.
 #include <algorithm>
 
 #include "base/planted.h"
@@ -29,7 +29,7 @@ void forget_previous_image_if_done(Journal& journal) {
     journal.previous_image.clear();
 }
 
-// Another member has its turn, and it is not known yet whether a pod of the target runs.
+// Returns true if another member is being updated and its new pod is not running yet.
 bool another_tries_target(const Round& r, const JournalMember& m) {
   return std::any_of(r.journal.members.begin(), r.journal.members.end(), [&](const JournalMember& other) {
     const Pod* pod = own_pod(r.o, other);
@@ -129,10 +129,10 @@ bool take_turn(Round& r, const JournalMember& m) {
 
 void correct_pod(Round& r, const JournalMember& m, const Pod& pod) {
   if (!is_outdated(r.o, m)) return;
-  // If only a sidecar fails, the server is still part of the quorum. This case cannot be left to roll(), which waits for
-  // ready pods: the sidecar may fail in all of them.
+  // If only a sidecar fails, the server is still part of the quorum. This case cannot be left to roll(), which waits
+  // for ready pods: the sidecar may fail in all of them.
   if (serves(r.o, m) && !all_members_serve(r)) return;
-  // The spec that it served with does not run any more, and the new one may be the cure.
+  // If the last working spec now fails, the new one may fix the pod.
   const bool needs_turn = pod.template_id == template_id(next_pod_target(r.journal, m.name));
   if (needs_turn && (another_tries_target(r, m) || !take_turn(r, m))) return;
   r.act(DeletePod{ref(pod)}, "PodCorrected", "replacing a failing pod that has an outdated spec", {4, 15, 20});

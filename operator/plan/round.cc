@@ -27,7 +27,7 @@ void Round::wake_at(TimeMs time) {
   decision_.wake_at_ms = decision_.wake_at_ms == 0 ? time : std::min(decision_.wake_at_ms, time);
 }
 
-// Nothing stands in the way and nothing is to be done: then the state is the reason.
+// Describes the cluster's state when there is neither an action nor a Block.
 std::string Round::summary() const {
   std::string text;
   for (const Condition& c : decision_.report.conditions) {

@@ -1,6 +1,6 @@
-// One round of planning: what is observed, and what comes of it. The steps are functions of it, tried in order; the
-// first that acts ends the round. What cannot be done becomes a Block and does not keep the steps behind it from being
-// tried: one lost volume must not hold up the repair of another member.
+// A Round holds the input and output of one call to the planner. The steps below run in order until one chooses an
+// action. A step that cannot proceed records a Block with the reason, and later steps still run, so that one lost
+// volume does not delay the repair of another member. README.md explains the journal and the numbered rules.
 #pragma once
 
 #include <string>
@@ -20,7 +20,7 @@ class Round {
   const Journal& journal;
 
   bool acted() const { return decision_.action.has_value(); }
-  // At most once a round. An action that the API server refused lately is left out, and blocks nothing but itself.
+  // Sets the round's only action. If the API server recently rejected it, a Block is recorded instead.
   void act(Change change, std::string reason, std::string text, std::vector<int> rules);
   void write(Journal next, std::string reason, std::string text, std::vector<int> rules);
   void block(std::string member, std::string reason, std::string text, std::vector<int> rules, bool stalled);
@@ -41,7 +41,7 @@ template <typename Object>
 ObjectRef ref(const Object& object) {
   return {object.name, object.uid, object.resource_version};
 }
-// Services and budgets are known by their role: their names are given.
+// For Services and PodDisruptionBudgets, whose observed state has no name.
 template <typename Object>
 ObjectRef ref(const std::string& name, const std::optional<Object>& object) {
   return object ? ObjectRef{name, object->uid, object->resource_version} : ObjectRef{name, "", ""};
@@ -49,21 +49,20 @@ ObjectRef ref(const std::string& name, const std::optional<Object>& object) {
 
 // ---- the steps ----
 
-// Names that nothing of the cluster has or had, as far as that can be seen; fewer than `count` where the drawn ones
-// are in use: the next round draws others.
+// Returns up to `count` random member names that the cluster has not used. The next round gets new candidates.
 std::vector<std::string> free_names(const Round& r, int count);
 
 // bootstrap.cc
 void begin_journal(Round& r);
-void correct_target(Round& r);  // a corrected spec before any member came up (rule 20)
-void record_started(Round& r);  // members that were heard or ready
-void record_cluster(Round& r);  // a quorum agrees on the initial members
+void correct_target(Round& r);  // Copies spec changes into the journal (rule 20).
+void record_started(Round& r);  // Marks members that responded or were ready as started.
+void record_cluster(Round& r);  // Records the cluster ID when a quorum confirms the member list.
 
 // Names the initial members of an empty cluster.
 void begin_empty(Round& r, Journal journal, const std::string& text);
 
 // adoption.cc: members of an earlier FairleadCluster of this name
-bool meet_predecessor(Round& r);  // true if there are any (an action or a block says what happens)
+bool meet_predecessor(Round& r);  // Returns true, and records an action or a Block, if any exist.
 Journal adopted_journal(const Round& r, const std::string& founder, std::vector<JournalMember> members);
 void adopt_orphans(Round& r);
 void confirm_adoption(Round& r);
@@ -78,17 +77,17 @@ bool unprotect(Round& r, const Volume& volume);  // true if it has acted
 // rollout.cc: which spec each member's pod is made from
 void change_pod_spec(Journal& journal, const Target& spec);
 void record_served(Round& r);
-// True if the member's pod may be deleted for one of the target. Otherwise an action or a block says why not.
+// Returns true if the member's pod may be replaced now. Otherwise records an action or a Block.
 bool take_turn(Round& r, const JournalMember& m);
-void correct_pod(Round& r, const JournalMember& m, const Pod& pod);  // one that does not run
+void correct_pod(Round& r, const JournalMember& m, const Pod& pod);  // Replaces a failing, outdated pod.
 
 // spread.cc
 void spread(Round& r);
 bool move_has_failed(const Observed& o, const JournalMember& successor);
 
-// takeover.cc: a running cluster that was there before
+// takeover.cc: taking over an existing external cluster
 void begin_takeover(Round& r);
-// True while members of ours are still to leave it (an action or a block says how).
+// Returns true, and records an action or a Block, while managed members must still leave the external cluster.
 bool leave_running_cluster(Round& r);
 
 // upkeep.cc: FairleadMembers, volumes and pods of the journal's members
@@ -100,47 +99,47 @@ void apply_peer_service(Round& r);
 void apply_client_service(Round& r);
 void apply_budget(Round& r);
 
-// certificates.cc: who signs, what members and clients show, whom they trust
+// certificates.cc: the CA, certificates and trust bundles
 void keep_certificates(Round& r);
 
-// transport.cc: from http to https and back
+// transport.cc: switching between HTTP and HTTPS
 void change_transport(Round& r);
 
 void keep_auth(Round& r);  // auth.cc
 
-// storage.cc: volumes of the size and class that the spec says
+// storage.cc: changes of volume size and storage class
 void size_volumes(Round& r);
 void follow_storage_class(Round& r);
 
-// placement.cc: members that find no node by a changed spec.scheduling
+// placement.cc: members that are unschedulable after a change of spec.scheduling
 void keep_placement(Round& r);
 void remember_placement(Journal& journal, const std::string& scheduling);
 
 // discovery.cc
 void prepare_registry(Round& r);
-// True while there still is one (an action or a block says how).
+// Deletes the embedded discovery cluster. Returns true while it exists.
 bool end_registry(Round& r, const char* why);
 
-// operation.cc: takes the journal's operation one step on
+// operation.cc: the membership change in progress
 void continue_operation(Round& r);
-// True if the list of members is not what the journal says, and no change may rest on it.
+// Returns true if the live member list is unavailable or differs from the journal, which blocks membership changes.
 bool members_unexpected(Round& r);
-// A voter that serves, to ask for changes; the leader if it can be. Empty: none that the operator can see.
+// Returns a healthy voter to send requests to, preferably the leader, or an empty string.
 std::string any_voter(const Round& r, const std::string& except = "");
 void begin_operation(Round& r, OperationKind kind, const std::string& member, const std::string& reason,
                      const std::string& text, std::vector<int> rules);
 
-// repair.cc: who leaves next, if that member waits for a successor; else empty
+// repair.cc: returns the next member to remove if it is waiting for its replacement, or an empty string
 std::string next_to_replace(const Round& r);
 
 void repair(Round& r);  // repair.cc
 void scale(Round& r);   // scale.cc
 void roll(Round& r);    // roll.cc
 
-// recovery.cc: a quorum that is lost for good, with somebody's consent
+// recovery.cc: recovery from permanent quorum loss, on request
 void recover_quorum(Round& r);
 void end_recovery(Round& r);
-// Its members become former ones whose volumes are kept.
+// Replaces all members in the journal with `first`. Their volumes are retained.
 void begin_new_cluster(Journal& journal, const JournalMember& first, std::string token);
 void add_former(Journal& journal, FormerMember member);
 
@@ -148,11 +147,12 @@ void add_former(Journal& journal, FormerMember member);
 void restore(Round& r);
 void end_restore(Round& r);
 void record_revision(Round& r);
-void delete_restore_jobs(Round& r);  // those that are not needed any more
-void tell_restores(Round& r, const Verdict& verdict, const RestoreRequest* except = nullptr);  // the unfinished ones
+void delete_restore_jobs(Round& r);  // Deletes the Jobs that are no longer needed.
+// Sets the status of all unfinished restores.
+void tell_restores(Round& r, const Verdict& verdict, const RestoreRequest* except = nullptr);
 
 // automatic_restore.cc
-bool keep_automatic_restore(Round& r);  // false: no restore may go on in this round
+bool keep_automatic_restore(Round& r);  // Returns false if restores must not proceed in this round.
 void await_first_restore(Round& r);     // the only step of a cluster without members
 
 // requests.cc

@@ -1,4 +1,4 @@
-// Adds or removes members, one at a time, until there are as many as wanted.
+// Adds or removes members one at a time until the cluster has the desired size.
 #include <tuple>
 
 #include "base/planted.h"
@@ -9,7 +9,7 @@ namespace fairlead::plan {
 namespace {
 
 void grow(Round& r, int size) {
-  // With the new one, which is promoted only when it serves too: the promotion must not cost the quorum.
+  // The larger cluster must have a quorum. The new member counts, because it is promoted only when healthy.
   const int needed = quorum(size + 1) - 1;
   if (const int serving = serving_voters(r.o); serving < needed) {
     return r.block(
@@ -18,7 +18,7 @@ void grow(Round& r, int size) {
         false);
   }
   const std::vector<std::string> names = free_names(r, 1);
-  if (names.empty()) return;  // the next round draws others
+  if (names.empty()) return;  // The next round has new random names.
   const std::string& name = names[0];
   if (PLANTED(kOperatorNoRecord)) return r.act(AddLearner{name, leader_name(r.o)}, "ScaledUp", "adding a member", {19});
   begin_operation(
@@ -27,8 +27,8 @@ void grow(Round& r, int size) {
       {1, 2, 5});
 }
 
-// Who does not serve leaves first, then members of a cluster that is taken over, then those that share a
-// node or a zone, then the newest; of equals the leader last.
+// Prefers unhealthy members, then external ones, then those that share a node or zone, then the newest. In a tie, the
+// leader is removed last.
 const JournalMember* choose_leaver(const Round& r) {
   const std::string leader = leader_name(r.o);
   const JournalMember* choice = nullptr;

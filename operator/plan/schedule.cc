@@ -1,4 +1,4 @@
-// A FairleadBackupSchedule: which backup is due, and which have expired.
+// Determines which backup of a FairleadBackupSchedule is due, and which have expired.
 #include <algorithm>
 
 #include "base/planted.h"
@@ -11,7 +11,7 @@ namespace {
 bool is(const Backup& b, Progress progress) { return b.status.verdict.progress == progress; }
 bool is_good(const Backup& b) { return is(b, Progress::kDone) && b.status.snapshot && !b.status.expired; }
 
-// It has the store and the cluster's UID. Empty: nothing was saved.
+// Returns the snapshot's directory, which identifies the store and the cluster UID. It is empty if nothing was saved.
 std::string folder_of(const Backup& b) {
   return b.status.snapshot ? b.place + b.status.snapshot->location.substr(0, b.status.snapshot->location.rfind('/'))
                            : "";
@@ -40,7 +40,7 @@ class Scheduler {
       if (said.reason != "RemovalFailed" || status_.ready.progress != Progress::kDone) continue;
       status_.ready = {Progress::kDone, said.reason, b->name + ": " + said.message};
     }
-    // What a backup says is in the status before the backup goes.
+    // Record a backup's result in the schedule's status before the backup can be deleted.
     if (!(status_ == s_.status)) return changes_.push_back(WriteSchedule{s_.name, status_});
     if (!s_.suspend && !o_.restoring) remove_old();
   }
@@ -81,7 +81,7 @@ class Scheduler {
       return {Progress::kDone, "BackupRuns", "the next backup is waiting for " + b->name};
     const bool doubted = status_.last_drill && !status_.last_drill->succeeded;
     const bool drill = s_.drill_every != 0 && (doubted || status_.runs % s_.drill_every == 0);
-    // The name makes it happen once, however often it is asked for.
+    // The deterministic name makes the creation idempotent.
     changes_.push_back(CreateScheduledBackup{s_.name + "-" + std::to_string(due / 1000), s_.name, due, drill});
     return on_time;
   }
@@ -106,8 +106,8 @@ class Scheduler {
     });
   }
 
-  // Retention sees only the backups beside the newest good one. So those of an empty successor of the same name never
-  // push out those of a cluster that was lost (rule 34).
+  // Retention applies only to the directory of the newest successful backup. Backups of an empty, recreated cluster
+  // therefore never displace those of a lost cluster with the same name (rule 34).
   void remove_old() {
     std::vector<const Backup*> good, saved;  // newest first; the latter also with those whose drill could not run
     int failed = 0, others = 0;
@@ -133,7 +133,7 @@ class Scheduler {
     apply_retention(saved, Progress::kFailed);
   }
 
-  // Only backups that ended as `which` expire: one that was never restored must not push out one that was.
+  // Only backups with the result `which` expire, so that an unverified backup cannot displace a verified one.
   void apply_retention(const std::vector<const Backup*>& backups, Progress which) {
     if (backups.empty()) return;
     std::vector<int64_t> times;
@@ -145,14 +145,14 @@ class Scheduler {
   }
 
   void expire(const Backup& b, const Backup& newest) {
-    // Those that are stuck in a store of the past hold nothing up.
+    // Deletions that are stuck in a previously configured store do not count.
     const auto under_way = std::count_if(own_.begin(), own_.end(), [&](const Backup* other) {
       return other->status.expired && other->status.store == newest.status.store;
     });
     if (under_way + ++expiring_ > kBackupsExpiringMax) return;
     BackupStatus status = b.status;
     status.expired = true;
-    status.store = newest.status.store;  // its credentials work today
+    status.store = newest.status.store;  // It has the current credentials.
     status.verdict = {status.verdict.progress, "Expired",
                       "the backup has expired under the schedule's retention policy"};
     changes_.push_back(WriteBackup{b.name, std::move(status)});

@@ -8,7 +8,7 @@
 namespace fairlead::plan {
 namespace {
 
-// False, with a block, when an object of that name is not ours or is being deleted.
+// Returns false and adds a Block if the object has a different owner or is being deleted.
 template <typename Object>
 bool usable(Round& r, const std::optional<Object>& object, const std::string& what, const char* foreign_reason) {
   if (!object) return true;
@@ -40,8 +40,8 @@ bool quorum_ready(const Round& r) {
   return std::count_if(members.begin(), members.end(), ready) >= quorum(static_cast<int>(members.size()));
 }
 
-// A cluster of one or two cannot lose a member without a pause, and a budget that forbids it would hold up every node
-// drain for ever.
+// A cluster of one or two cannot lose a member without downtime, but a budget that forbids this would block node drains
+// forever.
 int min_available(const Round& r, int voters) {
   if (hibernated(r.journal)) return 0;
   const bool small = voters <= 2 && r.journal.target.replicas <= 2 && !r.journal.operation;
@@ -55,8 +55,8 @@ void apply_peer_service(Round& r) {
                                   "applying the headless Service that gives members their DNS names", {29});
 }
 
-// Only ready pods are endpoints of it. A member is ready when it serves, so a quorum of ready pods is enough where the
-// operator itself cannot reach them, behind a NetworkPolicy for example.
+// The Service routes only to ready pods. A quorum of ready pods is therefore enough to create it, even if a
+// NetworkPolicy prevents the operator from reaching them.
 void apply_client_service(Round& r) {
   if (cluster_ids_differ(r.o) || (!r.journal.cluster_id && !quorum_ready(r))) return;
   apply_service<ApplyClientService>(r, r.o.client_service, client_service_name(r.cluster.name), "ClientService",

@@ -1,4 +1,4 @@
-// Snapshots, and the Jobs that save and restore them, as the planners of clusters and of backups see them.
+// Types for snapshots, restores and their Jobs, shared by the cluster planner and the backup planner.
 #pragma once
 
 #include <cstdint>
@@ -11,7 +11,7 @@ using TimeMs = int64_t;
 
 enum class Progress { kWaiting, kDone, kFailed };
 
-// What the conditions Complete and Failed of an object say.
+// The state of a Job, operation, backup or restore, as shown by its conditions Complete and Failed.
 struct Verdict {
   Progress progress = Progress::kWaiting;
   std::string reason;  // CamelCase
@@ -20,7 +20,7 @@ struct Verdict {
   bool operator==(const Verdict&) const = default;
 };
 
-// What fairleadctl reports of one. Empty or 0: it cannot tell, as of a snapshot of another tool.
+// Snapshot metadata from fairleadctl. Unknown fields, as for snapshots from other tools, are empty or 0.
 struct Snapshot {
   std::string location;
   TimeMs time_ms = 0;
@@ -29,10 +29,10 @@ struct Snapshot {
   int64_t size_bytes = 0;
   int64_t stored_bytes = 0;
   std::string sha256;
-  bool restored = false;  // then the rest is known
+  bool restored = false;  // The following fields are valid only if this is true.
   int64_t keys = 0;
   int64_t hash = 0;
-  int64_t skipped = 0;  // newer ones that are damaged
+  int64_t skipped = 0;  // number of newer backups skipped as damaged
 
   bool operator==(const Snapshot&) const = default;
 };
@@ -45,13 +45,13 @@ struct Job {
   std::string resource_version;
   std::string owner_uid;
   Task task = Task::kSave;
-  Verdict verdict;  // while it waits: what is in the way of its pod, or nothing
+  Verdict verdict;  // While waiting, the message describes any problem with the pod.
   TimeMs finished_ms = 0;
-  Snapshot snapshot;       // when it is done
-  int64_t data_bytes = 0;  // of restored data, as the quota counts
+  Snapshot snapshot;       // set when the Job has succeeded
+  int64_t data_bytes = 0;  // size of the restored data, as counted for the quota
   bool auth_enabled = false;
-  bool has_v2 = false;  // writes of the v2 API raise no revision
-  bool no_data = false;  // the store was read, and no backup in it holds a key
+  bool has_v2 = false;   // The snapshot has v2 API writes, which do not raise the revision.
+  bool no_data = false;  // The store was listed, and no backup in it has v3 keys.
 };
 
 // A FairleadRestore.
@@ -59,17 +59,17 @@ struct RestoreRequest {
   std::string name;
   std::string uid;
   std::string resource_version;
-  TimeMs finished_ms = 0;  // 0: not yet
+  TimeMs finished_ms = 0;  // 0 until finished
   Verdict verdict;
-  bool automatic = false;  // the operator made it, for spec.bootstrap or after a total loss
+  bool automatic = false;  // created by the operator, for spec.bootstrap or after total data loss
   bool dry_run = false;
   bool safety_backup = true;
   bool allow_other_cluster = false;
   int64_t bump = 0;
-  bool newest = false;     // it names no snapshot and no folder
-  Verdict source;          // done: a Job can be told where the snapshot is
-  std::string source_uid;  // of the cluster whose volume it is; empty: the snapshot says it
-  bool has_store = false;  // for a safety backup
+  bool newest = false;     // No path is specified, so the newest backup is used.
+  Verdict source;          // kDone once the snapshot's location is resolved
+  std::string source_uid;  // cluster UID of a source volume; empty for other sources
+  bool has_store = false;  // A store is available for the backup taken before the restore.
   std::string id;          // spec.id
 };
 

@@ -1,7 +1,6 @@
-// Volumes follow spec.storage. They grow in place: first each claim, and when Kubernetes has made room on all of them
-// the quota, for which the pods are replaced one after the other. Where they cannot grow, are to be smaller, or of
-// another class, members are replaced by others on new volumes (misfit_of() names them). The quota never promises more
-// than the smallest volume has: it goes down before the volumes do, and up after them.
+// Applies changes of spec.storage. Volumes are expanded in place, and then a rolling update raises the quota. If they
+// cannot be expanded, must shrink or need another class, the members are replaced (see misfit_of()). The quota always
+// fits the smallest volume: it is lowered before volumes shrink and raised after they grow.
 #include <algorithm>
 
 #include "operator/plan/round.h"
@@ -9,7 +8,7 @@
 namespace fairlead::plan {
 namespace {
 
-// The API server has refused it for good, because of their storage class.
+// Returns true if the API server rejected the expansion because the storage class does not support it.
 bool cannot_grow(const Round& r, const GrowVolume& change) {
   return std::any_of(r.o.refusals.begin(), r.o.refusals.end(), [&](const Refusal& refusal) {
     return refusal.action == describe(change) && refusal.text.find("must support resize") != std::string::npos;
@@ -29,13 +28,13 @@ void grow_volumes(Round& r, int64_t size) {
   for (const JournalMember& m : r.journal.members) {
     const Volume* v = find_volume(r.o, volume_name(m.name));
     if (v == nullptr || v->uid != m.volume_uid || v->terminating || v->phase != VolumePhase::kBound) {
-      has_room = false;  // it comes back, or is replaced
+      has_room = false;  // The member will recover or be replaced.
       continue;
     }
     if (v->requested_bytes < size) {
       const GrowVolume change{ref(*v), size};
       if (cannot_grow(r, change)) {
-        if (v->capacity_bytes >= size) continue;  // made in advance, and large enough
+        if (v->capacity_bytes >= size) continue;  // A pre-provisioned volume may already be large enough.
         return replace_volumes(r, "the storage class does not support volume expansion");
       }
       r.act(change, "VolumeGrows", "expanding the volume to spec.storage.size", {15, 18, 19});
@@ -58,7 +57,7 @@ void grow_volumes(Round& r, int64_t size) {
 }
 
 void shrink(Round& r) {
-  if (!r.o.member_list.answered || data_too_large(r.o)) return;  // spec_gaps() says so
+  if (!r.o.member_list.answered || data_too_large(r.o)) return;  // spec_gaps() reports this.
   const int64_t quota = r.journal.target.quota_bytes;  // 0: the server's default, which may be larger than any volume
   if (quota == 0 || quota > r.cluster.quota_for_size) {
     Journal next = r.journal;
@@ -76,7 +75,7 @@ void shrink(Round& r) {
   replace_volumes(r, "volumes cannot shrink");
 }
 
-// All volumes have the size of the spec, or somebody changed his mind before the first was replaced.
+// Runs when all volumes match the spec, which includes a change that was reverted before any replacement.
 void end_resizing(Round& r) {
   for (const JournalMember& m : r.journal.members) {
     const Volume* v = find_volume(r.o, volume_name(m.name));
@@ -91,9 +90,9 @@ void end_resizing(Round& r) {
 
 }  // namespace
 
-// In whole MiB, for people who read it.
+// The quota is rounded down to MiB for readability.
 int64_t quota_for(int64_t volume_bytes) {
-  // Live records, dead ones until the cleaner has been there, and the log (docs/sizing.md).
+  // A volume holds live records, dead records that await cleaning, and the log (docs/sizing.md).
   constexpr int64_t kVolumeSharesOfQuota = 3, kMiB = int64_t{1} << 20;
   return volume_bytes / kVolumeSharesOfQuota / kMiB * kMiB;
 }

@@ -1,6 +1,6 @@
-// A running cluster that the operator takes over (spec.bootstrap.joinExisting). Its members stand in the journal from
-// the beginning, as ones that have no objects here. Each makes room for a member of the operator's, which has joined
-// before (failure_of() asks for that); so the cluster is never smaller than it was.
+// Takes over a running cluster (spec.bootstrap.joinExisting). Its members are recorded in the journal as external
+// members without Kubernetes objects. Each is removed after a managed member has joined (see failure_of()), so the
+// cluster never shrinks.
 #include <algorithm>
 #include <cstdio>
 #include <set>
@@ -19,14 +19,14 @@ std::string hex_of(MemberId id) {
   return text;
 }
 
-// The journal tells members apart by name, and members are given it in --initial-cluster.
+// Names must be unique in the journal and valid in --initial-cluster.
 std::string name_for(const ListedMember& l, const std::set<std::string>& used) {
   const bool usable = !l.name.empty() && l.name.size() <= kNameBytesMax && used.count(l.name) == 0 &&
                       l.name.find_first_of(",= ") == std::string::npos;
   return usable ? l.name : hex_of(l.id);
 }
 
-// For so long that there is nothing left to go on.
+// Returns true if the external members have been unreachable long enough to be considered gone.
 bool others_are_gone(const Observed& o) {
   return std::all_of(o.endpoints.begin(), o.endpoints.end(), [&](const Endpoint& e) {
     return find_pod(o, e.name) != nullptr || (!e.answered && o.now_ms - e.unknown_since_ms >= kJoinTimeoutMs);
@@ -35,7 +35,7 @@ bool others_are_gone(const Observed& o) {
 
 bool is_listed(const Observed& o, const JournalMember& m) { return find_listed(o, m.name, m.id) != nullptr; }
 
-// Why it cannot be taken over as it is; empty: it can.
+// Returns why the cluster cannot be taken over, or an empty string.
 std::string obstacle(const Observed& o) {
   if (!o.member_list.answered) {
     return "cannot reach a quorum at spec.bootstrap.joinExisting.endpoints: " +
@@ -95,13 +95,13 @@ void begin_takeover(Round& r) {
   for (const Endpoint& e : r.o.endpoints) {
     if (e.answered) journal.cluster_id = e.cluster_id;
   }
-  // Whoever changed its members before, as another operator did, is not to be taken for one from the future.
+  // Continue from the fence of any previous operator, so that the journal does not appear outdated.
   journal.operations = r.o.write_probe.fence;
   r.write(std::move(journal), "TakeoverBegins",
           "taking over an existing cluster by replacing its " + format_count(names.size(), "member"), {6, 7, 10, 19});
 }
 
-// The FairleadCluster is deleted before all members were its own: the others go on without those that are.
+// If the FairleadCluster is deleted during the takeover, the managed members leave and the external ones continue.
 bool leave_running_cluster(Round& r) {
   const std::vector<JournalMember>& members = r.journal.members;
   if (!runs_outside(r.journal) || others_are_gone(r.o)) return false;
@@ -112,7 +112,7 @@ bool leave_running_cluster(Round& r) {
   }
   if (std::none_of(members.begin(), members.end(),
                    [&](const JournalMember& m) { return m.outside && is_listed(r.o, m); })) {
-    return false;  // nobody is left to go on
+    return false;  // No external member remains.
   }
   for (const JournalMember& m : members) {
     const ListedMember* listed = find_listed(r.o, m.name, m.id);

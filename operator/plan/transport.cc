@@ -1,6 +1,5 @@
-// From http to https and back, while clients work. Members first speak both, then their peers are told the other URLs,
-// then one of the two ends. Each step is a rolling change (roll.cc) or a change of one member's URL, and can be
-// reversed.
+// Switches between HTTP and HTTPS without downtime. Members first serve both, then their peer URLs are updated, and
+// then the old protocol is disabled. Each step is a rolling update (roll.cc) or one URL change, and is reversible.
 #include <algorithm>
 
 #include "base/planted.h"
@@ -14,7 +13,7 @@ bool is_found_by(const ListedMember& l, bool tls) {
                      [tls](const std::string& url) { return url.starts_with("https://") == tls; });
 }
 
-// True when there was something to do.
+// Returns true if a peer URL needed an update.
 bool update_urls(Round& r, bool tls) {
   for (const JournalMember& m : r.journal.members) {
     const ListedMember* listed = find_listed(r.o, m.name, m.id);
@@ -26,7 +25,7 @@ bool update_urls(Round& r, bool tls) {
   return false;
 }
 
-// The operator is root by its certificate: without TLS it could do nothing in a cluster that asks for passwords.
+// The operator authenticates with its certificate, so it needs TLS while authentication is enabled.
 bool may_leave_tls(Round& r) {
   if (!r.journal.credential.empty() || !r.o.auth.answered) return false;  // keep_auth() comes first
   if (!r.o.auth.enabled) return true;
@@ -40,11 +39,12 @@ bool may_leave_tls(Round& r) {
 void change_transport(Round& r) {
   const Target &spec = r.cluster.spec, &target = r.journal.target;
   if (spec.peers == target.peers && spec.clients == target.clients) {
-    update_urls(r, spec.peers == Transport::kTls);  // somebody may have changed one by hand
+    update_urls(r, spec.peers == Transport::kTls);  // A URL may have been changed manually.
     return;
   }
   if (spec.peers == Transport::kPlain && !may_leave_tls(r)) return;
-  if (spec.peers != Transport::kPlain && r.o.certificates.members.uid.empty()) return;  // keep_certificates() said why
+  // keep_certificates() reports this.
+  if (spec.peers != Transport::kPlain && r.o.certificates.members.uid.empty()) return;
   for (const JournalMember& m : r.journal.members) {
     if (serves_as_made(r.o, m)) continue;
     return r.block("", "TLSChanging", "the TLS change will continue when " + m.name + " is healthy", {4, 36}, false);
@@ -63,7 +63,7 @@ void change_transport(Round& r) {
            : spec.clients == Transport::kBoth ? "switching members to HTTPS; clients may still use HTTP"
                                               : "switching members to HTTPS only";
   }
-  ++next.operations;  // what it asks of members is not what was asked on an earlier way
+  ++next.operations;  // Distinguishes the requests from those of an earlier transition.
   r.write(std::move(next), "TLSChanged", text, {18, 23, 36});
 }
 

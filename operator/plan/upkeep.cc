@@ -1,4 +1,4 @@
-// FairleadMembers, volumes and pods of the members that the journal has.
+// Maintains the FairleadMember, volume and pod of each member in the journal.
 #include "base/planted.h"
 #include "operator/plan/round.h"
 
@@ -26,22 +26,22 @@ void create_volume(Round& r, const JournalMember& m, const Member& record) {
         {16, 19});
 }
 
-// keep_certificates() has said why.
+// keep_certificates() reports the cause.
 bool lacks_certificates(const Round& r) {
   const bool mounts = r.journal.target.peers != Transport::kPlain || r.journal.target.clients != Transport::kPlain;
   return mounts && r.o.certificates.members.uid.empty();
 }
 
-// An initial member: the others could not find it yet, or somebody else could.
+// Returns true if an initial member must wait because discovery is not ready or would find previous members.
 bool waits_for_others(Round& r, const JournalMember& m) {
   if (may_meet(r.o)) return false;
   if (r.journal.target.bootstrap.mode == BootstrapMode::kDnsSrv) {
     r.block(m.name, "PodTerminating", "waiting for the pods of previous members to terminate", {5, 17}, false);
   }
-  return true;  // otherwise prepare_registry() has said why
+  return true;  // In mode Discovery, prepare_registry() reports the cause.
 }
 
-// Written before its first pod: it will run on this volume and on no other, ever.
+// Permanently binds a member to its volume. This is recorded before its first pod is created.
 void bind(Round& r, size_t i, const Member& record, const Volume& v) {
   Journal next = r.journal;
   next.members[i].member_uid = record.uid;
@@ -49,11 +49,11 @@ void bind(Round& r, size_t i, const Member& record, const Volume& v) {
   r.write(std::move(next), "VolumeBound", r.journal.members[i].name + " is now bound to volume " + v.name, {6, 19});
 }
 
-// True: the volume that the journal names is there; go on to the pod.
+// Returns true if the member is bound to a volume, so that its pod can be handled.
 bool keep_volume(Round& r, size_t i, const Member& record) {
   const JournalMember& m = r.journal.members[i];
   const Volume* v = find_volume(r.o, volume_name(m.name));
-  if (m.bound()) return true;  // failure_of() has looked at it
+  if (m.bound()) return true;  // failure_of() has checked the volume.
   if (m.started && (v == nullptr || v->cluster_uid != founding_uid(r.cluster))) {
     r.block(m.name, "VolumeLost", "the member's retained volume is missing", {6, 38}, true);
   } else if (m.started && v->member_uid != record.uid) {
@@ -75,7 +75,7 @@ bool keep_volume(Round& r, size_t i, const Member& record) {
   return false;
 }
 
-// When nobody of the old cluster runs any more: on a node that does not answer it may, but no Service leads to it.
+// Waits until the old cluster's pods have terminated. Pods on unreachable nodes are ignored; no Service routes to them.
 void create_first_of_new_cluster(Round& r, const JournalMember& m, const Member& record) {
   const std::string survivor = survivor_for(r.journal, m);
   for (const FormerMember& f : r.journal.former) {
@@ -94,10 +94,10 @@ void create_pod(Round& r, const JournalMember& m, const Member& record) {
   if (hibernated(r.journal) || lacks_certificates(r)) return;
   if (begins_new_cluster(r.journal) && !m.started) return create_first_of_new_cluster(r, m, record);
   const StartState state = state_of(r, m);
-  // On an empty volume "existing" means: the cluster knows me and waits for me.
+  // To start as "existing" on an empty volume, the member must already be in the member list.
   const bool known = m.id || find_listed(r.o, m.name, m.id) != nullptr;
   if (state == StartState::kExisting && !m.started && !known) return;
-  // It is told where the members are that run elsewhere, which only the list says.
+  // The pod needs the URLs of the external members, which only the member list has.
   if (!m.started && runs_outside(r.journal) && !r.o.member_list.answered) return;
   if (state == StartState::kNew && waits_for_others(r, m)) return;
   const CreatePod change{m.name, record.uid, m.volume_uid, state, is_voter(r, m, !m.joined), ""};
@@ -119,7 +119,7 @@ void replace_failed(Round& r, const JournalMember& m, const Pod& p) {
   r.act(DeletePod{ref(p)}, "PodFailed", "replacing the pod because all its containers have terminated", {4, 15, 26});
 }
 
-// Failures that neither waiting nor another member would end.
+// Reports failures that neither waiting nor replacing the member would fix.
 void report_pod_failure(Round& r, const JournalMember& m, const Pod& p) {
   if (lacks_image(p)) return r.block(m.name, "ImagePullFailed", "the pod cannot start: " + p.problem, {24}, true);
   if (finds_no_node(p) && r.o.now_ms - p.created_ms >= kCrashLoopMs)
@@ -150,7 +150,7 @@ void keep_pod(Round& r, const JournalMember& m, const Member& record) {
   }
   if (p->phase == PodPhase::kFailed || p->phase == PodPhase::kSucceeded) return replace_failed(r, m, *p);
   report_pod_failure(r, m, *p);
-  // One that does not stay up is no part of a quorum, so this does not wait for one as roll() does.
+  // A server that is down does not contribute to the quorum, so its pod is replaced without waiting for roll().
   if (cannot_run(*p) || !(p->ready || m.started || r.journal.cluster_id)) correct_pod(r, m, *p);
 }
 
@@ -166,8 +166,8 @@ void keep(Round& r, size_t i) {
     return r.write(std::move(next), "VolumeLost", "restarting the member on another volume", {24});
   }
   if (!failure.reason.empty() && m.bound()) {
-    // Repair replaces it while a quorum of the others serves. What still runs is left running until then.
-    // Its pod is all that holds its data, so it runs on. There are successors above spec.replicas 0 only.
+    // repair() replaces the member when the others have a quorum; until then its pod keeps running. If the data would
+    // be lost with the pod, it also keeps running at spec.replicas 0, where no replacement is created.
     const bool holds_data = failure.ends_with_pod && hibernated(r.journal);
     const bool needs_person = holds_data || (!awaits_successor(r.o, m, failure) && !removable(r.o, m));
     r.block(m.name, failure.reason,
@@ -194,7 +194,7 @@ void keep_members(Round& r) {
     return r.block("", "ClusterIDMismatch",
                    "members report different cluster IDs; no member will be started or replaced", {6, 7}, true);
   }
-  // Also one that is to leave: until it has left, the quorum may need it.
+  // This includes a member that is being removed, because the quorum may still need it.
   for (size_t i = 0; i < r.journal.members.size() && !r.acted(); ++i) keep(r, i);
 }
 
@@ -204,9 +204,9 @@ void mark_pods(Round& r) {
     const Member* record = find_member(r.o, m.name);
     if (p == nullptr || p->terminating || record == nullptr || record->uid != p->owner_uid) continue;
     const bool voter = is_voter(r, m, p->voter);
-    // Never back to new: what is read of the journal may be older than the pod.
+    // Never revert to "new", because the observed journal may be older than the pod.
     const StartState state = p->state_fixed || p->state == StartState::kExisting ? p->state : state_of(r, m);
-    // A kubelet looks at the Secrets of a pod at once when the pod changes, and else within a minute or two.
+    // The kubelet refreshes mounted Secrets immediately when the pod changes, and otherwise within two minutes.
     const std::string& certificates = p->certificates.empty() || r.o.certificates.members.uid.empty()
                                           ? p->certificates
                                           : r.o.certificates.members.resource_version;

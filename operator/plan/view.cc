@@ -72,7 +72,7 @@ std::string leader_name(const Observed& o) {
     const auto votes = std::count_if(o.endpoints.begin(), o.endpoints.end(), [&](const Endpoint& e) {
       return e.answered && e.leader_id && e.leader_id == candidate.id;
     });
-    // A leader that was deposed and does not know it yet still calls itself one.
+    // A quorum must agree, because a deposed leader may still report itself as the leader.
     if (candidate.id && votes >= quorum(static_cast<int>(members.size()))) return candidate.name;
   }
   return "";
@@ -123,7 +123,7 @@ bool spec_changed(const Observed& o) {
   if (!journal.recorded) return false;
   Target wanted = o.cluster.spec;
   if (journal.cluster_id || any_member_started(journal)) {
-    wanted.bootstrap = journal.target.bootstrap;  // it is done
+    wanted.bootstrap = journal.target.bootstrap;  // Bootstrap settings no longer matter.
   }
   if (any_member_bound(journal)) {  // their URLs may be known: change_transport() does it in steps
     wanted.peers = journal.target.peers;
@@ -139,12 +139,12 @@ bool image_corrected(const Observed& o) {
   bool hopeless = false, runs = false;
   for (const Pod& p : o.pods) {
     const bool fails = p.template_id == made_from && cannot_run(p);
-    if (fails && journal.operation && journal.operation->member == p.name) return true;  // it cannot end
+    if (fails && journal.operation && journal.operation->member == p.name) return true;  // The operation cannot finish.
     hopeless |= fails;
     runs |= p.template_id == made_from && p.ready;
   }
   if (!o.pod_rejection.empty()) return true;
-  if (hopeless && !runs) return true;  // also when members made from something else are up
+  if (hopeless && !runs) return true;  // even if members with another spec are running
   if (journal.cluster_id || any_member_started(journal)) return false;
   return std::none_of(o.endpoints.begin(), o.endpoints.end(), [](const Endpoint& e) { return e.answered; });
 }

@@ -1,5 +1,5 @@
-// Data that outlives its FairleadCluster or its namespace (rules 38, 39). The labels of a claim tell a later cluster
-// whether it belonged to a member. A protected claim's PersistentVolume has the reclaim policy Retain.
+// Lets data outlive its FairleadCluster or namespace (rules 38, 39). A claim's labels record whether it belonged to a
+// member. The PersistentVolume of a protected claim has the reclaim policy Retain.
 #include "base/planted.h"
 #include "operator/plan/round.h"
 

@@ -19,7 +19,7 @@ constexpr char kNoNode[] = "Unschedulable: volume node affinity conflict";
 constexpr int64_t kSizeMax = 40;
 constexpr TimeMs kGraceMs = 30'000;
 constexpr TimeMs kOverlapMs = 20'000;
-constexpr TimeMs kLifetimeMs = 300'000;  // of certificates and authorities
+constexpr TimeMs kLifetimeMs = 300'000;  // lifetime of certificates and CAs
 
 template <typename T>
 T* find(std::vector<T>& all, const std::string& name) {
@@ -67,7 +67,7 @@ void World::live() {
 
 void World::remember() { history_ = o_; }
 
-// ---- what really happens to members ----
+// ---- member behavior ----
 
 void World::kubelet() {
   o_.now_ms += 2000;
@@ -98,15 +98,14 @@ void World::kubelet() {
   probe();
 }
 
-// A member that has written once and starts empty again has no memory of its votes: the one thing that must never
-// happen.
+// A member that has written data must never restart empty, because it would lose its votes.
 void World::start(Pod& p) {
   if (p.problem == kNoImage) return;
   const Volume* v = find(o_.volumes, volume_name(p.name));
   if (v == nullptr) return;
   p.problem = finds_node(p, *v) ? "" : kNoNode;
   if (!p.problem.empty()) return;
-  // A first start takes the list of its flags. One that no quorum ever ran on is void when the operator begins anew.
+  // The first start takes the member list from the flags. A new bootstrap discards a list that never had a quorum.
   const bool wanted = find(o_.cluster.journal.members, p.name) != nullptr;
   const bool nobody_ran = std::none_of(list_.begin(), list_.end(), [](const Listed& l) { return l.started; });
   const bool is_void =
@@ -133,7 +132,7 @@ void World::start(Pod& p) {
     holds_[v->uid] = p.name;
     has_written_.insert(p.name);
   }
-  if (l == nullptr) return;  // removed: it refuses
+  if (l == nullptr) return;  // A removed member fails to start.
   l->started = true;
   p.phase = PodPhase::kRunning;
   p.ready = true;
@@ -153,7 +152,7 @@ const Pod* World::running_pod(const Listed& l) const {
   return it == o_.pods.end() ? nullptr : &*it;
 }
 
-// Each finds the other at its URL. For https both need certificates.
+// Each member must reach the other at its peer URL. HTTPS requires certificates on both.
 bool World::connected(const Listed& a, const Listed& b) const {
   const Pod *first = running_pod(a), *second = running_pod(b);
   if (first == nullptr || second == nullptr) return false;
@@ -219,7 +218,7 @@ void World::probe() {
   }
 }
 
-// ---- what goes wrong ----
+// ---- faults ----
 
 void World::trouble() {
   switch (pick(22)) {
@@ -293,7 +292,7 @@ void World::trouble() {
         if (joins && has_written_.count(p.name) == 0 && p.phase == PodPhase::kPending) p.problem = kNoImage;
       }
       return;
-    case 18:  // somebody else's
+    case 18:  // an object with a different owner
       if (o_.client_service) o_.client_service = Service{fresh("s"), version(), "somebody", false, false};
       return;
     case 20:
@@ -305,7 +304,7 @@ void World::trouble() {
       o_.auth.accepted = false;
       o_.cluster.resource_version = version();
       return;
-    case 21:  // somebody wants others
+    case 21:  // a user requests new certificates
       o_.certificates.authority_due_ms = o_.now_ms;
       return;
     case 19:  // a disk of another cluster
@@ -319,7 +318,7 @@ void World::end(Pod& p) const {
   p.gone_by_ms = o_.now_ms + kGraceMs;
 }
 
-// The user's last word, and nothing goes wrong any more.
+// Applies the final spec and stops injecting faults.
 void World::settle() {
   calm_ = true;
   stranger_.clear();
@@ -330,9 +329,8 @@ void World::settle() {
   o_.cluster.resource_version = version();
 }
 
-// The claim vanishes with its data; sometimes somebody "helps" by making another of the same name
-// and labels. Not while a pod waits for it: a pod names its claim, not the claim's UID, so that
-// no planner could tell. There the server has to refuse (its peers know it as started).
+// Deletes a claim with its data, and sometimes recreates it with the same name and labels. It is not recreated while a
+// pod waits for it: pods refer to claims by name, so only the server can detect that case.
 void World::lose_volume(std::string name) {
   Volume copy = *find(o_.volumes, name);
   erase(o_.volumes, name);
@@ -344,7 +342,7 @@ void World::lose_volume(std::string name) {
   o_.volumes.push_back(copy);
 }
 
-// So many voters have lost their data that nobody can elect a leader any more.
+// Returns true if too many voters have lost their data to elect a leader.
 bool World::quorum_lost() {
   int voters = 0, alive = 0;
   // Before a quorum ever ran: a member whose volume is gone may have voted, and is never started on another one.
@@ -362,7 +360,7 @@ bool World::quorum_lost() {
       const auto held = holds_.find(v.uid);
       return held != holds_.end() && held->second == l.name && v.name == volume_name(l.name) && !v.terminating;
     });
-    // Who never ran may have voted all the same, as far as the operator can tell.
+    // The operator must assume that even a member that never ran may have voted.
     const JournalMember* m = find(o_.cluster.journal.members, l.name);
     const bool intact = m == nullptr || !m->bound() ||
                         std::any_of(o_.volumes.begin(), o_.volumes.end(),
@@ -378,7 +376,7 @@ bool World::quorum_lost() {
 void World::operator_step(bool stale, bool lose_write) {
   Observed seen = o_;
   if (stale && history_.cluster.uid == o_.cluster.uid) {  // each kind may lag on its own
-    if (chance(50)) {                                     // Secrets are read behind it
+    if (chance(50)) {                                     // Secrets are read after the cluster.
       seen.cluster = history_.cluster;
       if (chance(50)) seen.certificates = history_.certificates;
     }
@@ -387,7 +385,7 @@ void World::operator_step(bool stale, bool lose_write) {
     if (chance(50)) seen.pods = history_.pods;
   }
   for (std::string& suffix : seen.random_suffixes) suffix = fresh("n");
-  const Journal& journal = seen.cluster.journal;  // no field of the spec says these
+  const Journal& journal = seen.cluster.journal;  // These values are not in the spec.
   seen.cluster.spec.grown = journal.recorded && journal.target.grown;
   seen.cluster.spec.quota_bytes = journal.recorded ? journal.target.quota_bytes : seen.cluster.quota_for_size;
   const Decision d = plan(seen);
@@ -407,7 +405,7 @@ bool World::same_cluster(const Observed& seen) const {
          seen.cluster.terminating == o_.cluster.terminating;
 }
 
-// The executor's duty: the precondition holds at the moment of writing, or nothing is written.
+// Like the real executor, this writes only if the precondition still holds.
 void World::execute(const Observed& seen, const Action& action) {
   const bool same = same_cluster(seen);
   std::visit([&](const auto& change) { write(change, same); }, action.change);
@@ -499,7 +497,7 @@ void World::write(const DeletePod& w, bool) {
   end(*p);
 }
 
-// What is not there is made only for the cluster that was seen.
+// A missing object is created only if the cluster is unchanged.
 void World::write(const MakeAuthority& w, bool same) {
   Certificates& c = o_.certificates;
   if ((w.uid.empty() && !same) || c.authority.uid != w.uid || c.authority.resource_version != w.resource_version)
@@ -559,7 +557,7 @@ void World::write(const DeleteRegistry& w, bool) {
   if (o_.registry_cluster && o_.registry_cluster->uid == w.uid) o_.registry_cluster->terminating = true;
 }
 
-// The cluster checks the list that the change rests on, and the fence; here the world stood still since it was read.
+// A real cluster checks the member list and the fence. Here, `same` means that nothing changed since the read.
 void World::write(const AddLearner& w, bool same) {
   if (!same || !quorum_runs() || find(list_, w.name) != nullptr) return;  // peer URLs are unique
   const bool tls = o_.cluster.journal.target.peers == Transport::kTls;

@@ -1,6 +1,5 @@
-// A small model of one cluster for the property test: API objects, pods that start on volumes, and a member list that
-// changes as the cluster's members are asked to. It keeps its own account of which volume has data, and knows nothing
-// of the planner.
+// A small model of a cluster for the property test: API objects, pods that start on volumes, and a member list. It
+// tracks which volumes hold data independently of the planner.
 #pragma once
 
 #include <map>
@@ -18,12 +17,12 @@ class World {
  public:
   World(uint64_t seed, int replicas);
 
-  // Some time with trouble, then peace, in which it must come to rest.
+  // Runs with random faults and then without them, after which the cluster must converge.
   void live();
 
   std::set<std::string> seen_actions;
   bool deleted = false;
-  int replaced = 0;  // members that left and were not scaled away
+  int replaced = 0;  // members removed other than by scaling down
 
  private:
   struct Listed {
@@ -31,11 +30,11 @@ class World {
     std::string name;
     bool learner = false;
     bool started = false;
-    bool tls = false;  // its peers look for it by https
+    bool tls = false;  // The peer URL uses HTTPS.
   };
 
-  void trouble();  // something goes wrong, or a user changes something
-  void kubelet();  // time passes: pods start and end, members come up
+  void trouble();  // Injects a fault or a user's change.
+  void kubelet();  // Advances time, starting and stopping pods and members.
   void operator_step(bool stale, bool lose_write);
   void remember();  // later stale reads see this state
   void settle();
@@ -86,7 +85,7 @@ class World {
   void write(const EnableAuth& w, bool same);
   void write(const DisableAuth& w, bool same);
   void write(const DeleteRequest& w, bool same);
-  void write(const JudgedInSim auto&, bool) {}  // the judge has complained
+  void write(const JudgedInSim auto&, bool) {}  // judge() has already reported a failure.
   void write(const DeleteMember& w, bool same);
   void write(const DeleteVolume& w, bool same);
   void write(const ReleaseMember& w, bool same);
@@ -105,16 +104,16 @@ class World {
   bool formed_ = false;  // a quorum ran: there may be data
   int counter_ = 0;
   uint64_t fence_ = 0;
-  std::vector<Listed> list_;                  // the cluster's own; empty before the first start
+  std::vector<Listed> list_;                  // the member list; empty before the first start
   std::map<std::string, std::string> holds_;  // UID of a volume -> the member whose data it has
   std::set<std::string> has_written_;         // members that ever had data
   std::set<std::string> destroyed_;           // volumes that are gone with their data
   std::string leader_;
-  std::map<std::string, Transport> speaks_;  // UID of a pod -> how its server talks to peers
-  std::map<std::string, std::string> may_run_in_;  // UID of a pod -> a zone; empty: everywhere
-  bool volumes_grow_ = true;                       // their class allows it
-  std::map<std::string, std::string> zone_;        // UID of a volume -> where it is
-  std::map<std::string, int> registered_;  // token -> size, as the registry knows it
+  std::map<std::string, Transport> speaks_;        // peer protocol by pod UID
+  std::map<std::string, std::string> may_run_in_;  // required zone by pod UID; empty for any zone
+  bool volumes_grow_ = true;                       // The storage class supports expansion.
+  std::map<std::string, std::string> zone_;        // zone by volume UID
+  std::map<std::string, int> registered_;          // cluster size by discovery token
   std::string stranger_;                   // a member that reports another cluster's ID
 };
 

@@ -62,7 +62,7 @@ bool BackupJudge::by_operator(const WriteRecord& r, bool deleted) {
   return kind == "jobs" || kind == "fairleadbackups" || kind == "fairleadrestores" || kind == "fairleadbackupschedules";
 }
 
-// A volume that was emptied shows by its server's restarts.
+// An emptied volume is detected by its server's restarts.
 bool BackupJudge::has_data(const Json& cluster) {
   for (const Json& m : at(cluster, {"status", "intent", "members"})) {
     const std::string name = string_at(m, {"name"});

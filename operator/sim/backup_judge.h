@@ -1,4 +1,5 @@
-// The part of judge_log() that is about backups and restores: rules 30 to 34, and 27 for a total loss.
+// Checks the API server's write log against the safety rules for backups and restores (27 and 30 to 34 in
+// operator/plan/README.md). It is called by judge_log().
 #pragma once
 
 #include <functional>
@@ -9,7 +10,8 @@
 
 namespace fairlead::apisim {
 
-using JudgedWorld = std::map<std::string, std::map<ObjectKey, ObjectPtr>>;  // by resource, just before the write
+// Objects by resource, as they were just before the write.
+using JudgedWorld = std::map<std::string, std::map<ObjectKey, ObjectPtr>>;
 
 class BackupJudge {
  public:
@@ -17,7 +19,7 @@ class BackupJudge {
   BackupJudge(JudgedWorld& world, Demand demand) : world_(world), demand_(std::move(demand)) {}
 
   void by_anybody(const WriteRecord& r);
-  bool by_operator(const WriteRecord& r, bool deleted);  // true: the write is of a kind that only this part judges
+  bool by_operator(const WriteRecord& r, bool deleted);  // Returns true if no other check applies.
   void members_replaced(const Json& before, const Json& after);
 
  private:
@@ -30,8 +32,8 @@ class BackupJudge {
 
   JudgedWorld& world_;
   const Demand demand_;
-  std::map<std::string, Json> restored_;    // what Jobs reported, by the name of the claim that they filled
-  std::map<std::string, int> carried_out_;  // by the UID of a FairleadRestore, or the name of a scheduled backup
+  std::map<std::string, Json> restored_;    // restore Job results by claim name
+  std::map<std::string, int> carried_out_;  // run count by FairleadRestore UID or scheduled backup name
 };
 
 }  // namespace fairlead::apisim

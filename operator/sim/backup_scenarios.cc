@@ -131,7 +131,7 @@ void wipe_disks(TestWorld& w) {
     EXPECT_TRUE(w.members.restart_container(kube::key_of(*pod)).is_ok());
   }
 }
-// The one that has data does not run at the moment.
+// The only member with data is not running.
 void lose_all_but_one(TestWorld& w) {
   allow_repair(w);
   for (const size_t i : {0, 1, 2}) EXPECT_TRUE(w.kubelet.kill_pod({"ns", w.member(i)}).is_ok());
@@ -165,7 +165,7 @@ void lose_all_volumes(TestWorld& w) {
   const ObjectPtr cluster = w.server.find(kClusters, kKey);
   for (const Json& m : kube::at(*cluster, {"status", "intent", "members"})) {
     const std::string name = kube::string_at(m, {"name"});
-    // One that is being added may have neither.
+    // A joining member may not have a pod or a volume yet.
     (void)w.kubelet.kill_pod({kKey.ns, name});
     (void)w.kubelet.destroy_claim({kKey.ns, "data-" + name});
   }

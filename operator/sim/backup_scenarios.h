@@ -1,4 +1,4 @@
-// The crash matrix's scenarios of backups, schedules and restores, and what users do in them.
+// Crash matrix scenarios (see crash_scenarios.h) for backups, schedules and restores, and helpers for user actions.
 #pragma once
 
 #include <string>
@@ -10,11 +10,11 @@ namespace fairlead::apisim {
 
 std::vector<Scenario> backup_scenarios();
 
-// `spec` is JSON text. Objects of the other kinds refer to the world's cluster.
+// Creates an object that refers to the test cluster. `spec` is JSON text.
 void create(TestWorld& w, const kube::Gvr& kind, const std::string& name, const std::string& spec = "{}");
 void change(TestWorld& w, const kube::Gvr& kind, const std::string& name, const std::string& spec);
 void give_store(TestWorld& w);
-void back_up(TestWorld& w, const std::string& name = "b");  // with a store, and until it has ended
+void back_up(TestWorld& w, const std::string& name = "b");  // Configures a store and runs a backup.
 void lose_all_volumes(TestWorld& w);
 
 }  // namespace fairlead::apisim

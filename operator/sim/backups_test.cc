@@ -1,4 +1,4 @@
-// Backups, schedules and restores as the one who asks sees them, and all of it at random.
+// Tests backups, schedules and restores from the user's point of view, including random sequences.
 #include <gtest/gtest.h>
 
 #include <random>
@@ -26,7 +26,7 @@ class Backups : public testing::Test {
   std::string location(const std::string& backup) const {
     return string_at(get(kBackups, backup), {"status", "snapshot", "location"});
   }
-  // Returns the reason that it ends with.
+  // Runs a restore and returns its final reason.
   std::string restore(const std::string& spec) {
     const std::string name = "r" + std::to_string(w.count(kRestores));
     create(w, kRestores, name, spec);
@@ -250,7 +250,7 @@ TEST(RandomRestores, AreSafeAndEndHealthy) {
     }
     w.jobs.denies_saves = false;
     change(w, kSchedules, "s", R"({"suspend": true})");
-    for (int i = 0; i < 3; ++i) {  // what failed is tried again by time
+    for (int i = 0; i < 3; ++i) {  // Failed restores are retried after a delay.
       w.server.advance_ms(700'000);
       EXPECT_TRUE(w.drive());
     }

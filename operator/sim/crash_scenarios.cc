@@ -28,7 +28,7 @@ void lose_quorum(TestWorld& w) {
   lose_volume_of(w, 1);
   lose_volume_of(w, 2);
 }
-// Somebody "helps" with an empty claim of the same name and labels.
+// A user recreates the claim, empty, with the same name and labels.
 void replace_volume(TestWorld& w) {
   const ObjectKey key{"ns", "data-" + w.member(1)};
   const Json claim = *w.server.find(kube::gvr::kPersistentVolumeClaims, key);
@@ -57,7 +57,7 @@ void ask_for(TestWorld& w, Json task) {
 std::string follower(TestWorld& w) { return w.member(w.members.is_leader({"ns", w.member(0)}) ? 1 : 0); }
 void move_leader(TestWorld& w) { ask_for(w, {{"moveLeader", {{"to", follower(w)}}}}); }
 void replace_member(TestWorld& w) { ask_for(w, {{"replaceMember", {{"name", w.member(0)}}}}); }
-// When the operator has seen that two of three volumes are lost.
+// Requests a recovery after the operator has observed the loss of two of three volumes.
 void recover_quorum(TestWorld& w) {
   lose_quorum(w);
   EXPECT_TRUE(w.drive());
@@ -82,7 +82,7 @@ void recover_without_need(TestWorld& w) {
   delete_pod(w);
   ask_for(w, {{"recoverQuorum", {{"from", w.member(1)}, {"acceptDataLoss", true}}}});
 }
-// For a moment it neither answers nor is ready, as on a node that is busy.
+// The member is briefly unreachable and unready, as on a busy node.
 void pause_member(TestWorld& w) {
   const ObjectKey pod{"ns", w.member(1)};
   w.members.set_trouble(pod, {.unreachable = false, .isolated = false, .paused = true});
@@ -98,7 +98,7 @@ void stop_newcomer(TestWorld& w) {
   for (int i = 0; i < 50 && newcomer().empty(); ++i) w.drive_rounds(1);
   EXPECT_NE(newcomer(), "");
   w.members.set_trouble({"ns", newcomer()}, {.unreachable = false, .isolated = false, .paused = true});
-  w.drive_rounds(116);  // to shortly before it is given up
+  w.drive_rounds(116);  // until shortly before the join timeout
 }
 // Kubernetes was restored to an older state: the members have seen more changes than the journal knows.
 void outdate_journal(TestWorld& w) {
@@ -134,7 +134,7 @@ void move_zone_and_back(TestWorld& w) {
   w.drive_rounds(30);
   merge_spec(w, {{"scheduling", nullptr}});
 }
-// It waits until the new members are there.
+// The image change waits until the new members have joined.
 void change_image_and_size(TestWorld& w) {
   w.scale(5);
   w.drive_rounds(6);
@@ -187,7 +187,7 @@ void lose_budget_and_service(TestWorld& w) {
   w.user(kube::Verb::kDelete, kube::gvr::kPodDisruptionBudgets, {});
   w.user(kube::Verb::kDelete, kube::gvr::kServices, {}, {"ns", "demo-peer"});
 }
-// Members that somebody else runs, and that serve clients before the operator comes.
+// External members that serve clients before the takeover.
 constexpr int kRunningMembers = 3;
 std::string old_name(int i) { return "old-" + std::to_string(i); }
 std::string old_url(int i, int port) { return "http://" + old_name(i) + ".old:" + std::to_string(port); }
@@ -224,14 +224,14 @@ void start_running_cluster(TestWorld& w) {
   }
   EXPECT_TRUE(serves()) << "the running cluster does not run";
 }
-// The FairleadCluster is deleted when some members are its own: the running cluster goes on without them.
+// The FairleadCluster is deleted during the takeover, and the external cluster continues.
 void give_up_takeover(TestWorld& w) {
   const auto own = [&w] { return w.count(ops::gvr::kMembers); };
   for (int i = 0; i < 100 && own() < 2; ++i) w.drive_rounds(1);
   EXPECT_EQ(own(), 2u);
   delete_cluster(w);
 }
-// The operator that was at rest is the one that is needed.
+// The failure occurs while the operator is idle.
 void trouble_at_rest(TestWorld& w) {
   lose_budget_and_service(w);
   EXPECT_TRUE(w.drive());
@@ -239,12 +239,12 @@ void trouble_at_rest(TestWorld& w) {
   delete_pod(w);
 }
 
-// An answer of some changes ago disturbs only where it is another one.
+// A stale read is worth injecting only if its response differs from the current one.
 std::vector<Fault> read_faults(const Server& server, const kube::Request& read, uint64_t index) {
   const auto answer = [&](uint64_t depth) {
     Result<Json> answered = server.call_stale(read, depth);
     if (!answered.is_ok()) return Json(answered.status().to_string());
-    if (answered->contains("items")) answered->erase("metadata");  // of a list: its version
+    if (answered->contains("items")) answered->erase("metadata");  // Ignore the list's resourceVersion.
     return std::move(*answered);
   };
   std::vector<Fault> faults = {{FaultKind::kReadUnavailable, index, 0}};
@@ -380,7 +380,8 @@ std::vector<Scenario> crash_scenarios() {
       if (from == to) continue;
       const std::string pair = std::to_string(from) + " to " + std::to_string(to);
       const int distance = std::abs(to - from), sample = to == 0 ? 23 : 97 * distance;
-      // Larger clusters take the same steps, more often. Six faults belong to each write: no multiple of 2 or 3.
+      // Larger clusters repeat the same steps. Each write has six faults, so the interval must not be a multiple of 2
+      // or 3.
       const int full_sample = std::max(from, to) > 3 ? 5 : 1;
       all.push_back({"scale " + pair, from, [to](TestWorld& w) { w.scale(to); },
                      to == 0 ? scaled_to_zero(from) : healthy(to), sample});
@@ -407,8 +408,7 @@ std::vector<Scenario> crash_scenarios() {
 }
 
 std::unique_ptr<TestWorld> prepare(const Scenario& scenario) {
-  // Owners of fields would take half of the time. The operator asks for them only where a Service's settings are taken
-  // back.
+  // Tracking managedFields would double the run time. The operator needs them only to remove Service settings.
   auto world = std::make_unique<TestWorld>(Json::object({{"replicas", scenario.replicas},
                                                          {"storage", {{"reclaim", scenario.reclaim}}},
                                                          {"bootstrap", scenario.bootstrap},
@@ -464,11 +464,11 @@ std::string what_is_wrong(const RunResult& r, const std::string& right_end) {
   return wrong;
 }
 
-// The same again, with a fork for each fault. Reads after the last busy one only see what is there.
+// Repeats the run and forks for each fault. Reads after convergence are skipped.
 FaultRuns try_faults(TestWorld& world, const RunResult& calm, int every) {
   FaultForks forks(every);
   for (const uint64_t footprint : calm.footprints) forks.is_first(footprint);
-  // What a fault did to the members is not in the footprint.
+  // The fingerprint does not cover the effect of a fault on the members.
   bool runs_whole = false;
   world.operator_done = [&] {
     if (!forks.in_child() || std::exchange(runs_whole, true)) return;

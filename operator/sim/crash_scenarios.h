@@ -1,4 +1,5 @@
-// The scenarios of the crash matrix, and how one of them is run: undisturbed, then with a fault at each place.
+// The crash matrix runs each scenario once without faults, and then once for each fault that can be injected at an API
+// call of the operator. This file defines the scenarios and runs them.
 #pragma once
 
 #include <cstdint>
@@ -14,38 +15,38 @@ namespace fairlead::apisim {
 struct Scenario {
   std::string name;
   int replicas;
-  std::function<void(TestWorld&)> trouble;  // null: the bootstrap itself is what is disturbed
+  std::function<void(TestWorld&)> trouble;  // If null, faults are injected during bootstrap.
   std::string end;
-  int sample;  // every so manieth fault is tried
+  int sample;  // Every nth fault is tried.
   const char* reclaim = "Delete";
   Json bootstrap = {{"mode", "Static"}};
   const char* tls = "Off";
-  bool early = false;  // the trouble does not wait until the cluster is ready
-  int full_sample = 1;  // in the full matrix
+  bool early = false;   // Runs `trouble` before the cluster is ready.
+  int full_sample = 1;  // replaces `sample` in the full matrix
 };
 
 std::vector<Scenario> crash_scenarios();
-std::string healthy(int members, int kept_volumes = 0);  // as an end
+std::string healthy(int members, int kept_volumes = 0);  // Returns the expected end state.
 
 struct RunResult {
   uint64_t writes = 0, reads = 0, changes = 0;
   bool rested = false;
   std::string end, unsafe;
-  std::vector<uint64_t> footprints;  // of its rounds
+  std::vector<uint64_t> footprints;  // one per reconciliation
 };
 
-// A world in which the trouble has just happened, and a fresh operator.
+// Returns a world in which the scenario's event has just happened, with a newly started operator.
 std::unique_ptr<TestWorld> prepare(const Scenario& scenario);
 RunResult run(TestWorld& world);
-// Empty: nothing is.
+// Describes the safety violations, or returns an empty string.
 std::string what_is_unsafe(const TestWorld& world);
 std::string what_is_wrong(const RunResult& result, const std::string& right_end);
 struct FaultRuns {
   int all = 0;
-  int same = 0;  // ended early
+  int same = 0;  // runs that ended early as duplicates
 };
-// Runs it once more for every so manieth fault; what is wrong is a failure of the test. A run that leaves the same
-// footprint as another one, or as the calm run, ends there: the rest would be the same.
+// Repeats the scenario for every nth fault and reports violations as test failures. A run ends early when it reaches
+// the fingerprint of another run, because the rest would be identical.
 FaultRuns try_faults(TestWorld& world, const RunResult& calm, int every);
 
 }  // namespace fairlead::apisim

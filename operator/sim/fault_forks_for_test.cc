@@ -12,8 +12,8 @@
 namespace fairlead::apisim {
 namespace {
 
-constexpr size_t kReportBytesMax = 4096;  // what a pipe takes without a reader
-constexpr std::string_view kSame = "\n";  // as a report
+constexpr size_t kReportBytesMax = 4096;  // fits into the pipe buffer
+constexpr std::string_view kSame = "\n";  // the report of a duplicate run
 constexpr size_t kNumbersMax = size_t{1} << 16;
 constexpr size_t kNumbersBytes = kNumbersMax * sizeof(std::atomic<uint64_t>);
 
@@ -35,7 +35,7 @@ bool FaultForks::is_first(uint64_t number) {
     if (numbers_[(number + i) % kNumbersMax].compare_exchange_strong(there, number)) return true;
     if (there == number) return false;
   }
-  return true;  // no room: runs are done twice
+  return true;  // The table is full, so duplicates are not detected.
 }
 
 std::optional<Fault> FaultForks::choose(const std::vector<Fault>& faults, const char* prefix) {

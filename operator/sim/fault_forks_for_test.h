@@ -1,7 +1,7 @@
-// Tries every fault at the place where it happens: there the process forks, and the child goes on with the fault while
-// the parent goes on without. So what comes before the place runs once for all of them.
+// Injects faults by forking. At each injection point, a child process continues with the fault and the parent continues
+// without it, so the common prefix runs only once.
 //
-// Threads: none but the caller's may run.
+// The process must be single-threaded.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -21,23 +21,24 @@ namespace fairlead::apisim {
 
 class FaultForks {
  public:
-  // Tries the first of so many faults, the next one after as many, and so on.
+  // Tries every nth fault, starting with the first.
   explicit FaultForks(int every);
   ~FaultForks() { collect_all(); }
 
-  // In the parent: nothing, and one child runs for each of the faults. In a child: its fault, later nothing.
+  // Forks one child per fault. Returns the fault in that child, and nullopt in the parent and in the child's later
+  // calls.
   std::optional<Fault> choose(const std::vector<Fault>& faults, const char* prefix = "");
   bool in_child() const { return pipe_ >= 0; }
-  // False: somebody asked for the same number before, in this process or another one. Not for 0.
+  // Returns false if any of the processes has passed this number before. The number must not be 0.
   bool is_first(uint64_t number);
-  // In a child, at the end of its run. `wrong` empty: nothing is.
+  // Exits a child and reports its result. `wrong` is empty on success.
   [[noreturn]] void report(const std::string& wrong) const;
-  // Instead: the rest of its run would be that of another one.
+  // Exits a child whose remaining run would duplicate another one.
   [[noreturn]] void report_same() const;
-  // In the parent: waits for all children. What is wrong in one is a failure of the test.
+  // Waits for all children and reports their errors as test failures.
   void collect_all();
   int done() const { return done_; }
-  int same() const { return same_; }  // of those
+  int same() const { return same_; }  // number of duplicate runs
 
  private:
   struct Child {
@@ -50,10 +51,10 @@ class FaultForks {
   struct Unmap {
     void operator()(std::atomic<uint64_t>* numbers) const;
   };
-  const std::unique_ptr<std::atomic<uint64_t>[], Unmap> numbers_;  // shared by all processes; a hash table, 0: free
+  const std::unique_ptr<std::atomic<uint64_t>[], Unmap> numbers_;  // shared hash table; 0 is a free slot
   const int every_;
   int offered_ = 0, done_ = 0, same_ = 0;
-  int pipe_ = -1;  // in a child: to the parent
+  int pipe_ = -1;  // a child's pipe to the parent
   std::deque<Child> children_;
 };
 

@@ -1,4 +1,5 @@
-// Scenarios of the crash matrix for rules 37 to 46: clusters that are created again, bad rollouts, and placement.
+// Crash matrix scenarios (see crash_scenarios.h) for recreated clusters, failing rollouts and member placement. They
+// cover rules 37 to 46 in operator/plan/README.md.
 #pragma once
 
 #include <vector>

@@ -1,4 +1,4 @@
-// FairleadOperations from their creation to their end, as the one who asks sees them.
+// Tests the lifecycle of FairleadOperations from the user's point of view.
 #include <gtest/gtest.h>
 
 #include "operator/sim/api_judge.h"
@@ -59,7 +59,7 @@ TEST(Operations, WaitForTheirClusterAndGoWithIt) {
             "Complete=False/ClusterNotFound Failed=True/ClusterNotFound Stalled=True/ClusterNotFound");
 }
 
-// An operator whose role or whose kinds are older does everything else.
+// The operator keeps working if its RBAC role or CRDs predate FairleadOperations.
 TEST(Operations, NobodyNeedsThem) {
   TestWorld world(Json::object({{"replicas", 1}}));
   world.user(kube::Verb::kDelete, kube::gvr::kCustomResourceDefinitions, {}, {"", "fairleadoperations.fairlead.io"});

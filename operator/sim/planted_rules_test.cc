@@ -16,10 +16,10 @@ namespace fairlead::apisim {
 namespace {
 
 constexpr uint64_t kWorlds = 200;
-constexpr int kTimeoutMs = 1'200'000;  // for one rule that nobody notices, on a busy machine
+constexpr int kTimeoutMs = 1'200'000;  // for an undetected bug on a busy machine
 constexpr size_t kReportBytesMax = 600;
 
-// The first failure ends the process, and says what was tried and what was wrong.
+// Reports the first failure with its scenario, and exits.
 class FirstFailure : public testing::EmptyTestEventListener {
  public:
   explicit FirstFailure(int pipe) : pipe_(pipe) {}
@@ -33,7 +33,7 @@ class FirstFailure : public testing::EmptyTestEventListener {
   std::string trying;
 
  private:
-  // What our tests say; GoogleTest puts "Failed" or the values that it compared before it.
+  // Extracts the test's own message from GoogleTest's output.
   static std::string gist_of(std::string message) {
     constexpr std::string_view kFailed = "Failed\n";
     if (message.starts_with(kFailed))
@@ -59,7 +59,7 @@ void try_everything(FirstFailure& failure) {
   }
 }
 
-// Empty: nobody noticed. A process of its own, because the switch is one for all of it.
+// Returns the test that detects the bug, if any. It forks because the bug switch is process-wide.
 std::string who_notices([[maybe_unused]] PlantedBug bug) {
   int ends[2];
   CHECK(::pipe(ends) == 0, "a pipe can be made");

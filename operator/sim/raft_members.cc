@@ -14,7 +14,7 @@ using kube::at;
 using kube::string_at;
 
 constexpr int kHeartbeatsPerTick = 3;
-constexpr int kTurnsMax = 100'000;  // of all members until they are at rest
+constexpr int kTurnsMax = 100'000;  // limit on iterations until all members are idle
 
 int64_t restarts_of(const Json& pod) {
   const Json& statuses = at(pod, {"status", "containerStatuses"});
@@ -92,7 +92,7 @@ void RaftMembers::follow_pod(const Json& pod) {
     Container& container = *it->second;
     tls_->fetch_certificates(pod, container);
     const int64_t restarts = restarts_of(pod);
-    if (restarts > container.restarts) {  // somebody else ended it
+    if (restarts > container.restarts) {  // The container was killed externally.
       end_process(container);
       container.restarts = restarts;
       start(container, pod);
@@ -105,7 +105,7 @@ void RaftMembers::follow_pod(const Json& pod) {
     return;
   }
   const Result<MemberSettings> settings = read_settings(pod);
-  if (settings.is_ok() && settings->initial_cluster.empty() && !settings->discovers()) return;  // not our server
+  if (settings.is_ok() && settings->initial_cluster.empty() && !settings->discovers()) return;  // not a Fairlead server
   const ObjectPtr claim = server_.find(kube::gvr::kPersistentVolumeClaims, {key.ns, "data-" + key.name});
   if (claim == nullptr) return;
   auto container = std::make_unique<Container>();
@@ -151,7 +151,7 @@ Result<std::shared_ptr<MemberData>> RaftMembers::open_volume(const Container& co
   return volumes_[container.claim_uid] = std::make_shared<MemberData>(std::move(fresh));
 }
 
-// The init container reads another member's volume, which nobody else may use meanwhile.
+// The init container reads another member's volume, which must not be in use.
 Result<MemberData> RaftMembers::restore(const Container& container) {
   const std::string& name = container.settings.survivor_claim;
   const ObjectPtr claim = server_.find(kube::gvr::kPersistentVolumeClaims, {container.pod.ns, name});
@@ -161,7 +161,7 @@ Result<MemberData> RaftMembers::restore(const Container& container) {
     if (other->process != nullptr && other->claim_uid == found->first) return unavailable(name + " is in use");
   }
   const std::string& token = container.settings.token;
-  clients_[token].acknowledged = clients_[found->second->token].acknowledged;  // what they were told still counts
+  clients_[token].acknowledged = clients_[found->second->token].acknowledged;  // Acknowledged writes still count.
   return restore_cluster(container.settings, *found->second);
 }
 
@@ -212,7 +212,7 @@ void RaftMembers::end_process(Container& container) {
   container.process.reset();
 }
 
-// The kubelet's part: what became of containers that ended.
+// Reports container exits in the pod status, as the kubelet does.
 void RaftMembers::report_changes() {
   for (const auto& [key, container] : containers_) {
     if (!std::exchange(container->changed, false)) continue;
@@ -280,7 +280,7 @@ void RaftMembers::connect() {
       Container &a = *all[i], &b = *all[j];
       if (a.process == nullptr || b.process == nullptr) continue;
       const bool cut = a.trouble.isolated || b.trouble.isolated || a.trouble.paused || b.trouble.paused;
-      // Each speaks first to the other; who is refused for good has ended by the time of the next word.
+      // Both sides perform the handshake. A permanently rejected member exits before the next message.
       const bool accepted = !cut && tls_->finds(a, b) && tls_->finds(b, a) && !refused(a, b) && !refused(b, a);
       (accepted ? met : apart).emplace_back(&a, &b);
     }
@@ -337,7 +337,7 @@ void RaftMembers::write() {
   }
 }
 
-// Judged where a client could read: on voters that a quorum confirms, and that have applied what their leader has.
+// Checks where a client could read: on voters that have a quorum and have caught up with their leader.
 void RaftMembers::count_lost_writes() {
   for (Container* c : running()) {
     MemberProcess& process = *c->process;
@@ -371,7 +371,7 @@ uint64_t RaftMembers::lost_writes() const {
   return sum;
 }
 
-// ---- the test's hand on the world
+// ---- fault injection
 
 void RaftMembers::set_trouble(const ObjectKey& pod, Trouble trouble) {
   troubles_[pod] = trouble;
@@ -416,7 +416,7 @@ bool RaftMembers::is_ready(const Json& pod) const {
 MemberProcess* RaftMembers::find_process(const member::Target& target, Status* why_not) {
   for (const auto& [key, container] : containers_) {
     const std::vector<std::string>& urls = container->settings.client_urls;
-    const bool at_its_url = std::find(urls.begin(), urls.end(), target.key) != urls.end();  // of somebody else's pod
+    const bool at_its_url = std::find(urls.begin(), urls.end(), target.key) != urls.end();  // for external members
     if (container->pod_uid != target.key && !at_its_url) continue;
     const member::Credentials* credentials = target.credentials.get();
     if (!tls_->handshake(credentials, container->settings.clients, *container, credentials != nullptr)) {
@@ -442,7 +442,7 @@ bool RaftMembers::is_leader(const ObjectKey& pod) const {
   return it != containers_.end() && it->second->process != nullptr && it->second->process->raft().is_leader();
 }
 
-// Who has no certificate with that name is nobody, once passwords are asked for.
+// With authentication enabled, the caller needs a certificate with the common name root.
 bool RaftMembers::knows_caller(const MemberProcess& asked, const member::Credentials* credentials) {
   if (clients_[asked.data().token].root_password.empty()) return true;
   return credentials != nullptr && pki::read_certificates(credentials->certificate)->front().common_name == "root";

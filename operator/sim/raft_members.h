@@ -1,14 +1,12 @@
-// The servers of a simulated cluster: member::Client over our real Raft core and our real membership code, in one
-// thread. The members are the pods that the API server has: a container starts when its pod is Running, on the volume
-// of the claim "data-<pod>", with the arguments and variables of the pod, as our server reads them. Equal calls give
-// equal results.
+// Simulates the servers of a cluster behind member::Client, using the real Raft core and membership code. It is
+// single-threaded and deterministic. A member starts when its pod is Running in the simulated API server, with the
+// pod's arguments and environment, on the claim "data-<pod>".
 //
-// tick() lets time pass for the members: a few heartbeats, one write of a client to each cluster. A cluster forms
-// within a few ticks, finds a new leader within a few, and a learner is in sync some ticks after it has started.
+// tick() advances time by a few heartbeats and sends one client write to each cluster. Bootstrap, elections and learner
+// catch-up each take a few ticks.
 //
-// A container that refuses to start, or ends, is restarted with Kubernetes' back-off: restartCount, waiting reason and
-// the last words are in the pod's status. Readiness is the kubelet's; for that of our server, and for the pod of a
-// container that does not run to stay unready:
+// A container that exits is restarted with Kubernetes' backoff, and the pod's status gets the restartCount, waiting
+// reason and termination message. To make pod readiness follow the servers, call:
 //   kubelet.set_ready_policy([&](const Json& pod) { return members.is_ready(pod); });
 #pragma once
 
@@ -44,70 +42,70 @@ class RaftMembers : public member::Client {
 
   void tick();  // called by the test between the operator's rounds
 
-  // A target is found by its key, the pod's UID; one without an endpoint is not asked.
+  // Targets are identified by pod UID. Those without an endpoint are skipped.
   member::Round ask(const std::string& scope, const std::vector<member::Target>& targets, int64_t now_ms) override;
   void forget(const std::string& scope) override { silences_.forget(scope); }
   Result<member::Changed> change(const member::Target& voter, const member::Change& change) override;
   Result<member::AuthState> auth_state(const member::Target& voter, const std::string& password) override;
   Status set_auth(const member::Target& voter, const std::string& password) override;
-  // Of the FairleadCluster that serves as one, or at http://registry:2379, which always answers.
+  // Queries the embedded discovery cluster, or http://registry:2379, which is always available.
   Result<int> registry_size(const std::vector<std::string>& endpoints, const std::string& token) override;
   Status prepare_registry(const std::vector<std::string>& endpoints, const std::string& token, int size) override;
   Result<int> discovery_url_size(const std::string& url, const std::vector<std::string>& names) override;
 
-  // ---- for the Jobs that save and restore (raft_members_snapshots.cc) ----
+  // ---- for backup and restore Jobs ----
   struct Contents {
     uint64_t writes = 0;
     int64_t revision = 0;
     std::string root_password;
-    std::string origin;  // what it was restored from; empty: nothing
+    std::string origin;  // source of the restore, if any
   };
   std::optional<Contents> take_snapshot(const ObjectKey& pod, bool by_tls) const;
   std::optional<Contents> read_volume(const std::string& claim_uid) const;
-  // `arguments` name the only member of a new cluster. `bumped`: its revisions are to be above all before.
+  // `arguments` describe the only member of a new cluster. If `bumped`, its revision must exceed all earlier ones.
   Status fill_volume(const std::string& claim_uid, const Json& arguments, const Contents& contents, bool bumped);
   bool revision_fell() const { return revision_fell_; }
 
-  // ---- what goes wrong ----
+  // ---- fault injection ----
   struct Trouble {
-    bool unreachable = false;  // for the operator; it serves its peers and clients
-    bool isolated = false;     // from its peers
-    bool paused = false;       // it does nothing at all, and goes on later
-    bool damaged = false;      // it cannot read its data at its next start
+    bool unreachable = false;  // The operator cannot reach the member, but peers and clients can.
+    bool isolated = false;     // The member is partitioned from its peers.
+    bool paused = false;       // The process is frozen.
+    bool damaged = false;      // The data is unreadable at the next start.
   };
-  // Holds for whatever runs under this pod name, until it is replaced; {}: none.
+  // Applies to any pod with this name until the next call. Pass {} to clear it.
   void set_trouble(const ObjectKey& pod, Trouble trouble);
-  // The container ends without notice and is started again in the next tick, as Kubelet::crash_container() does it.
+  // Kills the container and restarts it in the next tick, like Kubelet::crash_container().
   Status restart_container(const ObjectKey& pod);
-  // The claim stays, what is on the volume is gone. A process that runs on it only finds out when it is restarted.
+  // Erases the volume but keeps the claim. A running process is affected only after a restart.
   void empty_volume(const std::string& claim_uid);
-  // Faults of change() and prepare_registry(), whose calls are counted from 1; the kinds of writes only. kConflict: refused as if somebody had
-  // changed the members first. `crash` is called by the crash faults: it stops the operator's other connections.
+  // Injects write faults into change() and prepare_registry(), whose calls are numbered from 1. kConflict simulates a
+  // concurrent membership change. Crash faults call `crash`, which closes the operator's other connections.
   void set_change_faults(std::vector<Fault> script, std::function<void()> crash = {});
-  // The same, asked before each change with its number.
+  // Alternatively, a callback chooses the fault for each call.
   using ChooseFault = std::function<std::optional<Fault>(uint64_t index)>;
   void choose_change_faults(ChooseFault choose, std::function<void()> crash);
 
-  // ---- for judges and tests ----
+  // ---- for assertions ----
   uint64_t changes() const { return changes_; }        // calls of change() since the faults were set
-  uint64_t faults_hit() const { return faults_hit_; }  // of those
+  uint64_t faults_hit() const { return faults_hit_; }  // calls that had a fault injected
   int amnesiacs() const { return amnesiacs_; }         // members started without the data that they once had
   uint64_t committed_writes() const;                   // acknowledged to the clients of all clusters
-  uint64_t lost_writes() const;                        // of those, missing in what a voter serves; must stay 0
-  bool asks_for_passwords() const;                     // some cluster that runs
-  bool is_ready(const Json& pod) const;                // as /readyz says: a voter, and the cluster has a quorum
+  uint64_t lost_writes() const;                        // acknowledged writes missing on a voter; must be 0
+  bool asks_for_passwords() const;                     // true if any running cluster has authentication enabled
+  bool is_ready(const Json& pod) const;                // like /readyz: a voter in a cluster with a quorum
   bool is_leader(const ObjectKey& pod) const;
 
  private:
   struct Container;
-  struct Registry {  // of one token
+  struct Registry {  // state of one discovery token
     int size = 0;
-    std::vector<std::pair<std::string, std::string>> members;  // name and URL, as they came
+    std::vector<std::pair<std::string, std::string>> members;  // name and URL, in order of registration
   };
-  struct Clients {  // of one cluster
+  struct Clients {  // client state of one cluster
     uint64_t acknowledged = 0;
     uint64_t lost = 0;
-    std::string root_password;  // empty: no authentication
+    std::string root_password;  // empty if authentication is disabled
     int64_t revision_base = 0;  // each write adds one
     bool bumped = false;
     std::string origin;
@@ -132,13 +130,13 @@ class RaftMembers : public member::Client {
   void count_lost_writes();
   bool knows_caller(const MemberProcess& asked, const member::Credentials* credentials);
 
-  // raft_members_discovery.cc: how initial members find each other. kUnavailable: not all are there yet
+  // raft_members_discovery.cc: returns kUnavailable until all initial members are discovered
   Result<MemberSettings> meet(const Container& container);
   Result<MemberSettings> meet_by_names(const Container& container) const;
   Result<MemberSettings> meet_by_token(const Container& container);
   bool registry_serves(const std::vector<std::string>& endpoints) const;
 
-  // raft_members_client.cc: what the operator asks
+  // raft_members_client.cc: requests from the operator
   Result<member::Changed> disturbed(const std::function<Result<member::Changed>()>& execute);
   MemberProcess* find_process(const member::Target& target, Status* why_not);
   void ask_cluster(const std::string& name, MemberProcess& process, member::Round* round);
@@ -158,7 +156,7 @@ class RaftMembers : public member::Client {
   std::set<MemberId> had_data_;
   std::map<ObjectKey, Trouble> troubles_;
   std::map<std::string, Clients> clients_;  // by the token that a cluster was formed with
-  uint64_t seen_version_ = 0;               // of the API server's objects
+  uint64_t seen_version_ = 0;               // last observed resourceVersion
   uint64_t stores_ = 0;
   int amnesiacs_ = 0;
   int64_t revision_max_ = 0;

@@ -1,5 +1,5 @@
-// What the operator asks of the simulated members, answered as server/api and server/node do. Where those
-// wait for others, here time passes inside the call.
+// Handles the operator's requests to simulated members like server/api and server/node. Where those would wait,
+// simulated time advances during the call.
 #include <algorithm>
 
 #include "operator/sim/raft_members.h"
@@ -15,7 +15,7 @@ using state::MemberChange;
 constexpr char kVersion[] = "3.7.1";
 constexpr int64_t kDbSizeBytes = 20480;
 constexpr int kHeartbeatsPerCall = 20;     // a call outlasts an election, as kChangeTimeoutMs does
-constexpr int64_t kHealthyAfterMs = 5000;  // so long a connection must have held: kHealthInterval of the server
+constexpr int64_t kHealthyAfterMs = 5000;  // minimum connection age, like the server's kHealthInterval
 constexpr size_t kLearnersMax = 1;
 constexpr double kLearnerReady = 0.9;  // of the leader's log
 
@@ -109,7 +109,7 @@ Status check(const MemberProcess& leader, const MemberChange& change, int64_t no
 
 }  // namespace
 
-// A learner serves neither the list nor the probe, and of the others the first that does both speaks for all.
+// The first voter that serves both the member list and the probe provides the result. Learners serve neither.
 void RaftMembers::ask_cluster(const std::string& name, MemberProcess& process, member::Round* round) {
   if (round->list.answered && round->write.answered) return;
   const ReadId read = process.read();
@@ -132,7 +132,7 @@ member::Round RaftMembers::ask(const std::string& scope, const std::vector<membe
     if (process != nullptr) {
       answer = status_of(*process);
       answer.revision = clients_[process->data().token].revision_base + static_cast<int64_t>(process->state().writes);
-      why_not = answer.learner ? not_for_learners() : no_answer();  // to the questions about the cluster
+      why_not = answer.learner ? not_for_learners() : no_answer();  // for the member list and the probe
       if (!answer.learner) ask_cluster(target.name, *process, &round);
     } else {
       answer.error = why_not.message();
@@ -165,7 +165,7 @@ Result<Changed> RaftMembers::disturbed(const std::function<Result<Changed>()>& e
   if (fault->kind == FaultKind::kConflict) {
     return failed_precondition("simulated: the members are not those that were expected");
   }
-  // Whoever crashes or hears nothing does not know what became of it.
+  // After a crash or timeout, the outcome is unknown to the caller.
   if (fault->kind == FaultKind::kCrashAfter || fault->kind == FaultKind::kTimeoutApplied) (void)execute();
   if (!crashes) return no_answer();
   if (crash_) crash_();
@@ -195,7 +195,7 @@ Result<Changed> RaftMembers::move_leader(MemberProcess& asked, MemberId to) {
   return Status(Code::kUnknown, "etcdserver: request timed out, leader transfer took too long");
 }
 
-// The leader checks and appends it, whoever was asked answers when it has applied it.
+// The leader validates and appends the change. The contacted member responds after applying it.
 Result<MemberId> RaftMembers::change_members(MemberProcess& asked, MemberChange change) {
   Result<MemberId> answer = MemberId();  // without an entry
   std::optional<MemberProcess::Place> place;

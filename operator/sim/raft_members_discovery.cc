@@ -1,5 +1,5 @@
-// How the initial members of a simulated cluster find each other: by SRV records, as Kubernetes keeps them for a
-// headless Service, in the registry of v3 discovery, or at a discovery URL, which is a registry with the URL for a token.
+// Simulates discovery of the initial members through the SRV records of a headless Service, v3 discovery, or a v2
+// discovery URL. The URL is modeled as a v3 token.
 #include <algorithm>
 
 #include "operator/controller/objects.h"
@@ -65,7 +65,7 @@ Result<MemberSettings> RaftMembers::meet_by_token(const Container& container) {
   return out;
 }
 
-// "http://demo-discovery-client.ns.svc:2379" is a Service; what is no such name is out of this world.
+// An endpoint such as "http://demo-discovery-client.ns.svc:2379" is a Service. Others are external.
 bool RaftMembers::registry_serves(const std::vector<std::string>& endpoints) const {
   for (const ObjectPtr& cluster : server_.all(ops::gvr::kClusters)) {
     const ObjectKey key = kube::key_of(*cluster);

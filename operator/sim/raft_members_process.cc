@@ -9,10 +9,10 @@ namespace fairlead::apisim {
 namespace {
 
 constexpr uint32_t kElectionTicks = 5;
-constexpr int kSnapshotTicks = 3;  // of the cluster
-constexpr size_t kLogMax = 256;    // then it is cut,
-constexpr size_t kLogKept = 128;   // down to this: who is farther behind needs a snapshot
-constexpr size_t kKindBytes = 1;   // what an entry is comes first
+constexpr int kSnapshotTicks = 3;  // duration of a snapshot transfer
+constexpr size_t kLogMax = 256;    // log length that triggers compaction
+constexpr size_t kLogKept = 128;   // entries kept; a follower further behind needs a snapshot
+constexpr size_t kKindBytes = 1;   // The first byte of an entry is its kind.
 
 enum Kind : uint8_t { kAttributes = 'a', kWrite = 'w', kProbe = 'p', kUpdate = 'u' };
 
@@ -20,7 +20,7 @@ std::string entry_of(Kind kind, std::string_view payload = {}) {
   return std::string(1, static_cast<char>(kind)).append(payload);
 }
 
-// Of a configuration entry, which the core has checked.
+// Decodes a configuration entry, which the Raft core has validated.
 state::MemberChange change_in(const raft::Entry& entry) {
   Result<raft::ConfigEntry> config = raft::ConfigEntry::decode(entry.data);
   CHECK(config.is_ok(), "a configuration entry is well formed");
@@ -29,7 +29,7 @@ state::MemberChange change_in(const raft::Entry& entry) {
   return *std::move(change);
 }
 
-// Of a member's URLs: nobody's vote depends on them.
+// Decodes a URL update, which does not affect voting.
 state::MemberChange update_in(std::string_view payload) {
   Result<state::MemberChange> change = state::decode_change(payload);
   CHECK(change.is_ok(), "an update is well formed");
@@ -296,7 +296,7 @@ void MemberProcess::publish() {
 
 void MemberProcess::hand_over() {
   const MemberId to = raft_->is_leader() ? raft_->transfer_candidate() : MemberId();
-  // Refused: another transfer is under way, which does as well.
+  // If this fails, another transfer is already in progress.
   if (to) (void)raft_->transfer_leader(to);
 }
 

@@ -1,7 +1,7 @@
-// One member of a simulated cluster: our Raft core, a log, and as state machine our membership code and a count of
-// writes. A write to its volume is durable at once, a message arrives at once or never.
+// One simulated member: the real Raft core, a log, and a state machine with the real membership code and a write
+// counter. Disk writes are durable immediately, and messages arrive immediately or never.
 //
-// Threads: one. Who owns the processes sets their links, and calls turn() on all until none has anything to do.
+// It is single-threaded. The owner links the processes and calls turn() on all of them until they are idle.
 #pragma once
 
 #include <cstdint>
@@ -19,39 +19,39 @@
 
 namespace fairlead::apisim {
 
-// What the log makes of a member: equal on all at equal `applied`.
+// The replicated state, which is identical on all members at the same applied index.
 struct ClusterState {
   Index applied;
   Term applied_term;
   state::MemberMap members;
   std::vector<MemberId> removed;
   state::ChangeLog changes;
-  uint64_t writes = 0;          // the clients' writes 1 to this one are here,
-  uint64_t writes_missing = 0;  // but for so many
+  uint64_t writes = 0;          // highest client write number applied
+  uint64_t writes_missing = 0;  // number of gaps below `writes`
 };
 
 // The data directory.
 struct MemberData {
   MemberId id;
   ClusterId cluster;
-  std::string token;  // that the cluster was formed with
+  std::string token;  // initial cluster token
   StoreId store;
   uint64_t starts = 0;
-  bool joining = false;  // it takes a snapshot first
+  bool joining = false;  // The member is waiting for its first snapshot.
   raft::HardState hard;
   Index log_start;  // the entry before the first of `log`
   Term log_start_term;
   std::vector<raft::Entry> log;
   ClusterState state;
 
-  // With what is in the log and not known to be committed: newcomers, and whose store is whose.
+  // Returns the membership including uncommitted log entries: new members and their store IDs.
   state::MemberMap members_to_come() const;
   ClusterState state_with_log() const;
 };
 
 class MemberProcess {
  public:
-  struct Place {  // of an entry
+  struct Place {  // position of a log entry
     Term term;
     Index index;
   };
@@ -64,32 +64,32 @@ class MemberProcess {
   MemberId id() const { return data_->id; }
 
   // ---- peers
-  // What this member says to a peer that connects, as our server does.
+  // The response to a peer's handshake, as in the real server.
   enum class Verdict : uint8_t { kAccepted, kUnknown, kRemoved, kAmnesiac };
   Verdict judge(const MemberData& peer) const;
-  void link(MemberProcess& peer, int64_t now_ms);  // no effect if it is there; each side has its own
+  void link(MemberProcess& peer, int64_t now_ms);  // idempotent; each side links separately
   void unlink(MemberId peer);
   bool linked(MemberId peer) const { return links_.contains(peer); }
   std::optional<int64_t> linked_since_ms(MemberId peer) const;
-  bool has_quorum() const;  // of links, itself included
-  // Whoever this member takes for the leader, if it can be reached; may be itself.
+  bool has_quorum() const;  // True if this member and its linked peers form a quorum.
+  // Returns this member's current leader, which may be itself, or null if it is unreachable.
   MemberProcess* leader();
 
   // ---- time
-  bool turn();  // false: there was nothing to do
+  bool turn();  // Processes pending work. Returns false if there was none.
   void tick() { raft_->tick(); }
-  void send_snapshots();  // once a tick of the cluster: a snapshot takes some
-  void publish();         // its name and its store, until they are in the replicated state
+  void send_snapshots();  // Call once per tick. A transfer takes several ticks.
+  void publish();         // Proposes the member's name and store ID until they are applied.
 
-  // ---- requests. What comes of them is known after the next turns of all.
-  std::optional<Place> propose_write(uint64_t number);                      // a client's; this member leads
-  std::optional<Place> propose_probe();                                     // by way of the leader
-  Result<raft::Proposed> propose_change(const state::MemberChange& change);  // checked; this member leads
+  // ---- requests; results are available after all members have run turn()
+  std::optional<Place> propose_write(uint64_t number);                       // leader only
+  std::optional<Place> propose_probe();                                      // forwarded to the leader
+  Result<raft::Proposed> propose_change(const state::MemberChange& change);  // leader only; already validated
   bool has_applied(const Place& place) const;
   ReadId read() { return raft_->read(); }
   bool has_read(ReadId id) const { return read_done_ >= id && state().applied >= read_index_; }
   Status transfer_leader(MemberId to) { return raft_->transfer_leader(to); }
-  void hand_over();  // before an orderly end
+  void hand_over();  // Transfers leadership before a graceful shutdown.
   bool leads_for_certain() const { return raft_->is_leader() && state().applied_term == raft_->term(); }
 
  private:

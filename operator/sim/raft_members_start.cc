@@ -21,7 +21,7 @@ std::string variable_name(const std::string& flag) {
   return out;
 }
 
-// The field paths of the downward API that name a text of the metadata.
+// Resolves a downward API path to a metadata string.
 Result<std::string> field_of(const Json& pod, const std::string& path) {
   if (path == "metadata.name") return kube::name_of(pod);
   if (path == "metadata.namespace") return kube::namespace_of(pod);
@@ -119,7 +119,7 @@ Result<MemberSettings> read_settings(const Json& pod) {
       out.survivor_claim = string_at(volume, {"persistentVolumeClaim", "claimName"});
     }
   }
-  out.is_new = state != "existing";  // an empty variable is as good as none, and then it is "new"
+  out.is_new = state != "existing";  // An empty or unset variable means "new".
   return out;
 }
 

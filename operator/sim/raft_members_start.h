@@ -1,5 +1,5 @@
-// What a container of our server does first: reads its settings from its pod, and on an empty volume makes the data of
-// a member. Functions of their arguments; the texts are our server's.
+// Simulates server startup: reads the settings from the pod and initializes an empty volume. The functions are pure,
+// and their errors are modeled on those of the real server.
 #pragma once
 
 #include <map>
@@ -12,7 +12,7 @@
 
 namespace fairlead::apisim {
 
-// By the URLs that it listens on.
+// The URL schemes that a member listens on.
 struct Speaks {
   bool http = true;
   bool https = false;
@@ -24,27 +24,27 @@ struct MemberSettings {
   std::vector<std::string> client_urls;
   std::map<std::string, std::vector<std::string>> initial_cluster;
   std::string token;
-  // How it finds the other members instead; empty: not so.
+  // Discovery settings, which are empty for a static bootstrap.
   std::string discovery_srv, discovery_token;
   size_t discovery_srv_size = 0;
   bool is_new = true;
   Speaks peers, clients;
-  std::string survivor_claim;  // its init container restores what is on this one; empty: there is none
+  std::string survivor_claim;  // the claim that the init container restores from, if any
 
   bool discovers() const { return !discovery_srv.empty() || !discovery_token.empty(); }
 };
 
-// From arguments "--flag=value", and where there is none from the variable ETCD_FLAG, whose value may be a field of the
-// pod: as of now, as the kubelet sets it at each start of a container.
+// Reads each setting from "--flag=value", or else from the variable ETCD_FLAG. Downward API values are resolved at the
+// time of the call, as the kubelet does at each container start.
 Result<MemberSettings> read_settings(const kube::Json& pod);
 
-// Empty volume, --initial-cluster-state=new: a member of the cluster that --initial-cluster and the token describe.
+// Initializes an empty volume for --initial-cluster-state=new, from --initial-cluster and the token.
 Result<MemberData> form_cluster(const MemberSettings& settings);
 
-// Empty volume, after `fairleadctl snapshot restore` from the data of `survivor`: all that is in its log counts.
+// Initializes an empty volume like `fairleadctl snapshot restore`, applying the entire log of `survivor`.
 Result<MemberData> restore_cluster(const MemberSettings& settings, const MemberData& survivor);
 
-// Empty volume, --initial-cluster-state=existing: `running` is the member of --initial-cluster that answered.
+// Initializes an empty volume for --initial-cluster-state=existing. `running` is the peer that responded.
 Result<MemberData> join_cluster(const MemberSettings& settings, const MemberData& running);
 
 }  // namespace fairlead::apisim

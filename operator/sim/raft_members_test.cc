@@ -1,4 +1,4 @@
-// The simulated members behave as our servers: forming, joining, changes with their guards, lost data, faults.
+// Tests that simulated members behave like real servers: bootstrap, joining, guarded changes, data loss and faults.
 #include "operator/sim/raft_members.h"
 
 #include <gtest/gtest.h>
@@ -224,7 +224,7 @@ TEST(RaftMembers, ARemovedMemberEndsAndRefusesToStartAgain) {
   EXPECT_EQ(world.members.change(world.target(leader), remove(id)).status().message(),
             state::err_member_not_found().message());
 
-  // The leader itself: the other one leads.
+  // When the leader is removed, the other member takes over.
   ASSERT_TRUE(world.members.change(world.target(leader), remove(world.id(leader))).is_ok());
   world.tick(3);
   const member::Round round = world.ask();
@@ -276,7 +276,7 @@ TEST(RaftMembers, AQuorumIsKept) {
   const std::string third = world.names[3 - world.index(leader) - world.index(away)];
   EXPECT_EQ(world.members.change(world.target(leader), remove(world.id(third))).status(), state::err_unhealthy());
   EXPECT_EQ(world.members.change(world.target(away), remove(world.id(away))).status().code(), Code::kDeadlineExceeded);
-  // Without a quorum nothing is written, and nobody says that it was not.
+  // Without a quorum nothing is committed, and the outcome is reported as unknown.
   world.members.set_trouble({"ns", third}, {.paused = true});
   const Result<Changed> lost = world.members.change(world.target(leader), add_learner("d"));
   EXPECT_EQ(lost.status().code(), Code::kDeadlineExceeded);
@@ -347,7 +347,7 @@ TEST(RaftMembers, WhoeverWasAwayCatchesUp) {
     const size_t at = world.index(old_leader);
     world.members.set_trouble({"ns", old_leader}, trouble);
     const uint64_t written = world.members.committed_writes();
-    world.tick(300);  // so long that the others' logs do not reach back
+    world.tick(300);  // long enough for the other members to compact their logs
     EXPECT_GT(world.members.committed_writes(), written + 290);
     EXPECT_FALSE(world.members.is_ready(world.pod(old_leader)));
     const member::Round apart = world.ask();
@@ -412,7 +412,7 @@ TEST(RaftMembers, ARestingClusterCostsLittle) {
   for (const int size : {3, 7}) {
     World world(size);
     constexpr int kTicks = 1000;
-    const std::clock_t begin = std::clock();  // of this process, whatever else the machine does
+    const std::clock_t begin = std::clock();  // CPU time, which is independent of machine load
     for (int i = 0; i < kTicks; ++i) world.members.tick();
     const double us = 1e6 * static_cast<double>(std::clock() - begin) / CLOCKS_PER_SEC / kTicks;
     std::printf("a tick of %d members: %.0f us of CPU\n", size, us);

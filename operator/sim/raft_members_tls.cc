@@ -39,7 +39,7 @@ bool RaftMembers::Tls::fetch_certificates(const Json& pod, Container& container)
 }
 
 bool RaftMembers::Tls::believes(const member::Credentials& who, const member::Credentials& whom) {
-  constexpr int64_t kHourMs = 3'600'000;  // remembered for so long: certificates expire
+  constexpr int64_t kHourMs = 3'600'000;  // cache lifetime, limited because certificates expire
   const std::string hour = std::to_string(server_.time_ms() / kHourMs);
   const auto [known, fresh] = believed_.try_emplace({hour + who.authorities, whom.certificate}, false);
   if (fresh) known->second = pki::check({whom.certificate, whom.key}, who.authorities, server_.time_ms()).is_ok();
@@ -53,7 +53,7 @@ bool RaftMembers::Tls::handshake(const member::Credentials* from, const Speaks& 
          believes(*to.certificates, *from);
 }
 
-// By the URL under which `from` knows it.
+// Returns true if `from` can connect to `to` at the peer URL in its member list.
 bool RaftMembers::Tls::finds(const Container& from, const Container& to) {
   const state::MemberMap& known = from.process->state().members;
   const auto it = known.find(to.process->id());

@@ -1,6 +1,5 @@
-// How simulated members speak with each other and with the operator: http, https or both, by their listen URLs, and
-// with the certificates of the Secret that their pod mounts. A node fetches a changed Secret when the pod changes, and
-// else after a minute, as a kubelet does.
+// Simulates TLS between members and with the operator, based on their listen URLs and mounted certificates. Like a
+// kubelet, a node refreshes a changed Secret when the pod changes, and otherwise after a minute.
 #pragma once
 
 #include <map>
@@ -15,7 +14,7 @@ class RaftMembers::Tls {
  public:
   explicit Tls(Server& server) : server_(server) {}
 
-  bool fetch_certificates(const Json& pod, Container& container) const;  // false: its Secret is not there yet
+  bool fetch_certificates(const Json& pod, Container& container) const;  // Returns false if the Secret is missing.
   bool handshake(const member::Credentials* from, const Speaks& speaks, const Container& to, bool https);
   bool finds(const Container& from, const Container& to);
 
@@ -23,7 +22,7 @@ class RaftMembers::Tls {
   bool believes(const member::Credentials& who, const member::Credentials& whom);
 
   Server& server_;
-  std::map<std::pair<std::string, std::string>, bool> believed_;  // authorities and a certificate
+  std::map<std::pair<std::string, std::string>, bool> believed_;  // cached results by CA bundle and certificate
 };
 
 }  // namespace fairlead::apisim

@@ -1,7 +1,5 @@
-// The members as the operator reaches them, and a record of what it asked and changed. Equal worlds answer equal calls
-// alike, so the answers are not in it.
-//
-// Threads: one.
+// A member::Client wrapper that records the operator's requests, so that test runs can be compared. Responses are
+// deterministic and are not recorded. It is not thread-safe.
 #pragma once
 
 #include <string>

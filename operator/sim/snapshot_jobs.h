@@ -1,5 +1,5 @@
-// `fairleadctl snapshot save`, `restore` and `delete` in the pods of Jobs, on simulated members and stores. It reads
-// the pod's command and volumes, and leaves the result where the real one does.
+// Simulates `fairleadctl snapshot save`, `restore` and `delete` in Job pods. It reads each pod's command and volumes,
+// and writes the result to the termination message.
 #pragma once
 
 #include <map>
@@ -14,7 +14,7 @@ class SnapshotJobs {
  public:
   SnapshotJobs(Server& server, RaftMembers& members) : server_(server), members_(members) {}
 
-  void tick();  // each pod that runs does its work and ends
+  void tick();  // Runs every running Job pod to completion.
 
   struct Stored {
     RaftMembers::Contents contents;
@@ -25,14 +25,14 @@ class SnapshotJobs {
   };
   std::map<std::string, Stored> stored;  // by URL
 
-  // ---- what goes wrong ----
+  // ---- fault injection ----
   bool denies_reads = false;
   bool denies_saves = false;
-  bool damages_saves = false;  // after they were read back
+  bool damages_saves = false;  // Corrupts snapshots after their verification.
   bool hangs = false;
   int64_t data_bytes = 4096;
   enum class Kill { kNever, kBeforeWork, kAfterWork };
-  Kill kill = Kill::kNever;  // the first pod of each Job
+  Kill kill = Kill::kNever;  // when to kill the first pod of each Job
 
   bool removed_last_good() const { return removed_last_good_; }
 

@@ -1,4 +1,4 @@
-// What a user of TLS is told, and what becomes of certificates that are given.
+// Tests TLS status reporting and the handling of user-provided certificates.
 #include <gtest/gtest.h>
 
 #include "base/text.h"
@@ -84,7 +84,7 @@ TEST(Tls, AGivenCertificateOfAnotherAuthorityIsShownWhenEverybodyKnowsIt) {
   ASSERT_TRUE(w.drive());
   EXPECT_EQ(given.shown(), second.certificate);
   EXPECT_EQ(w.said("Ready"), "True/AllMembersHealthy");
-  // A useless one does not reach the members.
+  // An invalid certificate is not passed to the members.
   given.put({second.certificate, first.key}, given.authority.certificate);
   w.restart();
   ASSERT_TRUE(w.drive());
@@ -118,7 +118,7 @@ TEST(Tls, CertificatesAreRenewedAndPodsStay) {
   EXPECT_EQ(w.said("Ready"), "True/AllMembersHealthy");
 }
 
-// It writes the status without the fields that it does not know.
+// An older operator drops unknown fields when it writes the status.
 TEST(Tls, AnOperatorFromBeforeTlsDoesNoLastingHarm) {
   TestWorld w(tls("Auto"));
   ASSERT_TRUE(w.drive());
@@ -187,7 +187,7 @@ TEST(Tls, CertificatesOfAPausedClusterAreRenewed) {
   EXPECT_NE(given.shown(), first);
 }
 
-// The roles of an earlier install, and no cert-manager: the rest of the operator's work goes on.
+// With outdated RBAC roles or without cert-manager, the operator continues its other work.
 TEST(Tls, WhatCannotBeMadeHoldsNothingElseUp) {
   TestWorld w(Json::object({{"replicas", 3}}));
   ASSERT_TRUE(w.drive());

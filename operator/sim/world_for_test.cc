@@ -10,7 +10,7 @@ namespace {
 
 constexpr int kRoundsMax = 900;
 constexpr int64_t kRoundMs = 5000;
-// Longer than a pod may take to end: after this much silence nothing comes any more.
+// This exceeds a pod's grace period, so no further change follows after this much inactivity.
 constexpr int64_t kGraceMs = 35'000;
 
 std::string end_of(const Json& task) {
@@ -63,7 +63,7 @@ void TestWorld::restart(std::vector<Fault> script) {
 }
 
 ops::Outcome TestWorld::reconcile(const ObjectKey& key) {
-  process->reconciler.touch(key);  // its informers would
+  process->reconciler.touch(key);  // as its informers would
   return process->reconciler.reconcile(key);
 }
 
@@ -72,7 +72,7 @@ ops::Outcome TestWorld::round() {
   asked.clear();
   round_began = server.resource_version();
   ops::Outcome outcome = reconcile(kKey);
-  // A cluster that was made for this one.
+  // Also reconcile the embedded discovery cluster.
   for (const ObjectPtr& other : server.all(ops::gvr::kClusters, kKey.ns)) {
     if (kube::key_of(*other) == kKey || client->crashed()) continue;
     outcome.acted |= reconcile(kube::key_of(*other)).acted;

@@ -1,4 +1,4 @@
-// A simulated Kubernetes with members of ours and one operator, for the tests of the whole operator.
+// A test fixture with a simulated Kubernetes, simulated members and one real operator.
 #pragma once
 
 #include <functional>
@@ -22,7 +22,7 @@ inline const ObjectKey kKey{"ns", "demo"};
 
 // The operator process: everything in it is lost in a crash.
 struct Process {
-  // Every process draws other names.
+  // Each process generates different random member names.
   Process(Server& server, kube::Api& api, member::Client& members, const std::string& name);
 
   kube::EventRecorder events;
@@ -37,10 +37,10 @@ struct TestWorld {
   void scale(int replicas) { user(kube::Verb::kMergePatch, ops::gvr::kClusters, {{"spec", {{"replicas", replicas}}}}); }
 
   void restart(std::vector<Fault> script = {});
-  // Rounds until the world comes to rest: nothing is done, nothing changes. False: it does not.
+  // Reconciles until nothing changes. Returns false if the cluster does not converge.
   bool drive();
   void drive_rounds(int count);
-  ops::Outcome round();  // one round of the operator, then some time for everybody else
+  ops::Outcome round();  // Reconciles once, then advances the simulation.
   ops::Outcome reconcile(const ObjectKey& key);
 
   std::string member(size_t i) const;  // name of the journal's i-th member
@@ -49,10 +49,10 @@ struct TestWorld {
   bool has_event(const std::string& reason) const;
   size_t count(const kube::Gvr& gvr) const { return server.all(gvr, "ns").size(); }
   int ready_pods() const;
-  // Of what the operator did in this round, and of what it remembers: worlds that were equal before the round and whose
-  // footprints are equal have the same future. None if that cannot be told.
+  // Hashes the operator's actions in this round and its in-memory state, or returns nullopt if that is not possible.
+  // Worlds that were equal before the round and have equal fingerprints behave identically afterwards.
   std::optional<uint64_t> footprint() const;
-  // What there is, without names and UIDs: they are drawn.
+  // Summarizes all objects, omitting the random names and UIDs.
   std::string end_state() const;
 
   Server server;
@@ -63,9 +63,9 @@ struct TestWorld {
   std::unique_ptr<Client> client;
   std::unique_ptr<Process> process;
   int processes = 0;
-  std::function<void()> operator_done;  // called in each round, before time passes for everybody else
+  std::function<void()> operator_done;  // called after each reconciliation, before the simulation advances
   uint64_t round_began = 0;             // the API server's resourceVersion
-  uint64_t busy_reads = 0;  // reads until the world came to rest; later ones only read the same again
+  uint64_t busy_reads = 0;              // number of reads until convergence
 };
 
 }  // namespace fairlead::apisim
