@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "operator/apiserver/cel.h"
 #include "operator/pki/pki.h"
-#include "operator/sim/backup_judge.h"
+#include "operator/sim/backup_checker.h"
 
 namespace fairlead::apisim {
 namespace {

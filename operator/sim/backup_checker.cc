@@ -1,4 +1,4 @@
-#include "operator/sim/backup_judge.h"
+#include "operator/sim/backup_checker.h"
 
 #include <algorithm>
 
