@@ -33,7 +33,7 @@ plan::Backup backup_to_plan(const Json& backup) {
   b.schedule = string_at(backup, {"metadata", "labels", kLabelSchedule});
   b.due_ms = time_at(backup, {"metadata", "annotations", kAnnotationDue});
   b.place = string_at(status, {"store", "s3", "endpoint"}) + string_at(status, {"store", "volume", "claimName"});
-  b.status.verdict = verdict_of(backup);
+  b.status.state = task_state_of(backup);
   b.status.drill = read_condition(backup, kVerified);
   return b;
 }
@@ -64,7 +64,7 @@ int64_t backup_due_ms(const Json& schedule) {
 
 Json status_json(const Json& backup, const plan::BackupStatus& status, int64_t now_ms) {
   Json out = crd::to_json(status);
-  out["conditions"] = make_conditions(backup, status.verdict, now_ms);
+  out["conditions"] = make_conditions(backup, status.state, now_ms);
   if (!status.drill.reason.empty())
     out["conditions"].push_back(make_condition(backup, kVerified, status.drill, now_ms));
   return out;

@@ -54,8 +54,8 @@ class BackupRound {
     return outcome;
   }
 
-  std::vector<ScheduleFacts> facts() const {
-    std::vector<ScheduleFacts> all;
+  std::vector<ScheduleMetrics> facts() const {
+    std::vector<ScheduleMetrics> all;
     for (const plan::Schedule& s : o_.schedules) {
       all.push_back({key_, s.name, s.suspend, backup_due_ms(schedules_.at(s.name)), 0, 0, s.status});
       for (const plan::Backup& b : o_.backups) {
@@ -92,7 +92,7 @@ class BackupRound {
       within(s.next_ms == 0 ? kIdlePeriodMs : std::clamp<int64_t>(s.next_ms - o_.now_ms, 1, kIdlePeriodMs));
     }
     for (const plan::Backup& b : o_.backups) {
-      if (b.status.verdict.progress == plan::Progress::kWaiting) within(kBusyPeriodMs);
+      if (b.status.state.progress == plan::Progress::kWaiting) within(kBusyPeriodMs);
       if (b.status.expired) within(kExpiryPeriodMs);
     }
     return pause;
@@ -118,7 +118,7 @@ class BackupRound {
   Status run(const plan::WriteBackup& a) {
     const Json& backup = backups_.at(a.name);
     RETURN_IF_ERROR(write_status(api_, gvr::kBackups, backup, status_json(backup, a.status, o_.now_ms)).status());
-    emit_end(events_, backup, a.status.verdict, o_.now_ms);
+    emit_result_event(events_, backup, a.status.state, o_.now_ms);
     return {};
   }
   Status run(const plan::CreateBackupJob& a) {
@@ -131,7 +131,7 @@ class BackupRound {
     Status created = create(gvr::kJobs, backup_job(backup, a.task, cluster_, defaults_));
     if (!is_refusal(created) || a.task == plan::Task::kDelete) return created;
     plan::BackupStatus status = backup_to_plan(backup).status;
-    status.verdict = {plan::Progress::kFailed, "ActionRefused", std::string(created.message())};
+    status.state = {plan::Progress::kFailed, "ActionRefused", std::string(created.message())};
     return run(plan::WriteBackup{a.name, std::move(status)});
   }
   Status run(const plan::DeleteJob& a) { return delete_job(api_, {key_.ns, a.name}, a.uid); }
@@ -147,8 +147,8 @@ class BackupRound {
     const Json& schedule = schedules_.at(a.schedule);
     Status created = create(gvr::kBackups, scheduled_backup_object(schedule, a));
     if (is_refusal(created)) {
-      emit_end(events_, schedule, {plan::Progress::kFailed, "ActionRefused", std::string(created.message())},
-               o_.now_ms);
+      emit_result_event(events_, schedule, {plan::Progress::kFailed, "ActionRefused", std::string(created.message())},
+                        o_.now_ms);
     }
     return created;
   }
@@ -171,7 +171,7 @@ BackupReconciler::BackupReconciler(kube::Api& api, kube::EventRecorder& events, 
 Outcome BackupReconciler::reconcile(const kube::ObjectKey& cluster) {
   BackupRound round(api_, events_, defaults_, cluster);
   if (const Status observed = round.observe(now_ms_()); !observed.is_ok()) return {observed, 0, false, ""};
-  std::vector<ScheduleFacts> facts = round.facts();
+  std::vector<ScheduleMetrics> facts = round.facts();
   {
     const std::lock_guard lock(mutex_);
     facts_.erase(cluster);
@@ -185,9 +185,9 @@ bool BackupReconciler::has_schedules(const kube::ObjectKey& cluster) const {
   return facts_.contains(cluster);
 }
 
-std::vector<ScheduleFacts> BackupReconciler::facts() const {
+std::vector<ScheduleMetrics> BackupReconciler::facts() const {
   const std::lock_guard lock(mutex_);
-  std::vector<ScheduleFacts> all;
+  std::vector<ScheduleMetrics> all;
   for (const auto& [cluster, schedules] : facts_) all.insert(all.end(), schedules.begin(), schedules.end());
   return all;
 }

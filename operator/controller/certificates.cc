@@ -20,9 +20,9 @@ using pki::Pair;
 
 constexpr const char *kAuthorities = "ca.crt", *kCertificate = "tls.crt", *kKey = "tls.key", *kEndpoints = "endpoints";
 constexpr const char* kTrustedSince = "fairlead.io/trusted-since";  // JSON map from CA ID to time
-constexpr const char* kShownSince = "fairlead.io/shown-since";
+constexpr const char* kInUseSince = "fairlead.io/shown-since";
 constexpr const char* kMadeFor = "fairlead.io/made-for";
-constexpr int64_t kAuthorityLifetimeMs = 3650LL * 86'400'000;
+constexpr int64_t kCaLifetimeMs = 3650LL * 86'400'000;
 constexpr int64_t kNever = std::numeric_limits<int64_t>::max();
 
 std::string text_at(const Json& secret, const char* key) {
@@ -87,7 +87,7 @@ std::string given_name(const View& view) {
   return tls.mode == crd::TlsMode::kCertManager ? plan::issued_name(view.parsed.meta.name) : tls.secret_name;
 }
 
-void read_own_authority(const View& view, plan::Certificates* c) {
+void read_generated_ca(const View& view, plan::Certificates* c) {
   const Json& secret = view.secrets.authority;
   if (secret.is_null()) return;
   const std::string own = text_at(secret, kCertificate);
@@ -99,8 +99,8 @@ void read_own_authority(const View& view, plan::Certificates* c) {
     return;
   }
   c->authorities = {read->front().id};
-  c->authority_due_ms = renewal_of(read->front());
-  c->made_for = kube::string_at(secret, {"metadata", "annotations", kMadeFor});
+  c->ca_rotation_ms = renewal_of(read->front());
+  c->requested_by = kube::string_at(secret, {"metadata", "annotations", kMadeFor});
 }
 
 Status check_given(const View& view, const Pair& pair, const std::string& authorities) {
@@ -154,21 +154,21 @@ void read_trusted(const Json& secret, plan::Certificates* c) {
   for (const Certificate& authority : *read) c->trusted.push_back({authority.id, time_at(since, {authority.id})});
 }
 
-void read_shown(const View& view, plan::Certificates* c) {
+void read_current_certificate(const View& view, plan::Certificates* c) {
   const Json& secret = view.secrets.members;
   if (secret.is_null()) return;
   read_trusted(secret, c);
-  c->shown_since_ms = annotated_time(secret, kShownSince);
+  c->in_use_since_ms = annotated_time(secret, kInUseSince);
   const Pair pair = pair_at(secret);
   const Result<std::vector<Certificate>> read = pki::read_certificates(pair.certificate);
   if (!read.is_ok()) return;  // The Secret was modified, so renewal is due immediately.
   c->ends_ms = read->front().ends_ms;
-  if (c->own_authority) {
+  if (c->generates_ca) {
     const bool right = pki::check(pair, text_at(view.secrets.authority, kCertificate), view.observed.now_ms).is_ok() &&
                        has_names(read->front(), names_of(view));
     c->due_ms = right ? renewal_of(read->front()) : 0;
   } else if (view.parsed.spec.tls.mode == crd::TlsMode::kOff) {
-    for (const plan::TrustedAuthority& t : c->trusted) c->authorities.push_back(t.id);
+    for (const plan::TrustedCa& t : c->trusted) c->authorities.push_back(t.id);
     c->due_ms = kNever;
   } else {
     const Pair given = pair_at(view.secrets.given);
@@ -185,7 +185,7 @@ std::string endpoints_of(const View& view) {
 bool client_pair_is_good(const View& view) {
   const plan::Certificates& c = view.observed.certificates;
   const Pair pair = pair_at(view.secrets.clients);
-  if (!c.own_authority) {  // An earlier certificate is kept as long as the members accept it.
+  if (!c.generates_ca) {  // An earlier certificate is kept as long as the members accept it.
     return pair.certificate.empty() ||
            pki::check(pair, text_at(view.secrets.members, kAuthorities), view.observed.now_ms).is_ok();
   }
@@ -239,14 +239,14 @@ Status observe_certificates(kube::Api& api, const kube::ObjectKey& key, View* vi
   plan::Certificates& c = view->observed.certificates;
   // While TLS is being disabled, the spec no longer contains the source of the certificates.
   const bool ends = tls.mode == crd::TlsMode::kOff;
-  c.own_authority = tls.mode == crd::TlsMode::kAuto || (ends && (!s.authority.is_null() || s.members.is_null()));
+  c.generates_ca = tls.mode == crd::TlsMode::kAuto || (ends && (!s.authority.is_null() || s.members.is_null()));
   c.overlap_ms = tls.overlap_ms;
   for (const Json* secret : {&s.authority, &s.members, &s.clients}) note_orphan(kube::gvr::kSecrets, *secret, view);
   c.authority = own_secret(s.authority);
   c.members = own_secret(s.members);
   c.clients = own_secret(s.clients);
-  if (c.own_authority) {
-    read_own_authority(*view, &c);
+  if (c.generates_ca) {
+    read_generated_ca(*view, &c);
   } else if (!ends) {
     ASSIGN_OR_RETURN(s.given, read(given_name(*view)));
     read_given(*view, &c);
@@ -258,10 +258,10 @@ Status observe_certificates(kube::Api& api, const kube::ObjectKey& key, View* vi
     c.request = own_secret(live);
     c.request_due = live.is_null() || !as_wanted(live, certificate_request(*view));
   }
-  read_shown(*view, &c);
-  c.clients_as_wanted = text_at(s.clients, kEndpoints) == endpoints_of(*view) &&
-                        text_at(s.clients, kAuthorities) == text_at(s.members, kAuthorities) &&
-                        client_pair_is_good(*view);
+  read_current_certificate(*view, &c);
+  c.clients_up_to_date = text_at(s.clients, kEndpoints) == endpoints_of(*view) &&
+                         text_at(s.clients, kAuthorities) == text_at(s.members, kAuthorities) &&
+                         client_pair_is_good(*view);
   return {};
 }
 
@@ -278,11 +278,11 @@ bool is_root(const View& view) {
   return read.is_ok() && read->front().common_name == "root";
 }
 
-Result<Json> authority_secret(const View& view, const std::string& request) {
+Result<Json> ca_secret(const View& view, const std::string& request) {
   const crd::Meta& meta = view.parsed.meta;
   constexpr size_t kCommonNameMax = 64;
   const std::string name = ("fairlead " + meta.name + " " + meta.name_space).substr(0, kCommonNameMax);
-  ASSIGN_OR_RETURN(const Pair pair, pki::make_authority({name, {}, kAuthorityLifetimeMs}, view.observed.now_ms));
+  ASSIGN_OR_RETURN(const Pair pair, pki::make_authority({name, {}, kCaLifetimeMs}, view.observed.now_ms));
   Json s = secret_object(view, plan::authority_name(meta.name), "kubernetes.io/tls", view.secrets.authority,
                          {{kCertificate, pair.certificate}, {kKey, pair.key}});
   if (!request.empty()) s["metadata"]["annotations"][kMadeFor] = request;
@@ -291,7 +291,7 @@ Result<Json> authority_secret(const View& view, const std::string& request) {
 
 Result<Json> members_secret(const View& view, const plan::ApplyCertificates& action) {
   const Secrets& from = view.secrets;
-  const bool own = view.observed.certificates.own_authority;
+  const bool own = view.observed.certificates.generates_ca;
   std::map<std::string, std::string> known;  // CA certificates by ID
   for (const std::string& pem : {text_at(from.members, kAuthorities), text_at(from.authority, kCertificate),
                                  text_at(from.given, kAuthorities)}) {
@@ -317,11 +317,11 @@ Result<Json> members_secret(const View& view, const plan::ApplyCertificates& act
   Json s = secret_object(view, plan::certificates_name(view.parsed.meta.name), "kubernetes.io/tls", from.members,
                          {{kAuthorities, trusted}, {kCertificate, pair.certificate}, {kKey, pair.key}});
   // Record since when certificates from the current CA have been in use.
-  const std::string shown = kube::string_at(from.members, {"metadata", "annotations", kShownSince});
+  const std::string shown = kube::string_at(from.members, {"metadata", "annotations", kInUseSince});
   const std::string authority = own ? text_at(from.authority, kCertificate) : text_at(from.given, kAuthorities);
   const bool same = !shown.empty() && pki::check(pair_at(from.members), authority, view.observed.now_ms).is_ok();
   s["metadata"]["annotations"].update(
-      {{kTrustedSince, since.dump()}, {kShownSince, action.renew && !same ? now : shown}});
+      {{kTrustedSince, since.dump()}, {kInUseSince, action.renew && !same ? now : shown}});
   return s;
 }
 
@@ -329,7 +329,7 @@ Result<Json> clients_secret(const View& view) {
   Pair pair = pair_at(view.secrets.clients);
   if (!client_pair_is_good(view)) {
     pair = {};
-    if (view.observed.certificates.own_authority) {
+    if (view.observed.certificates.generates_ca) {
       ASSIGN_OR_RETURN(pair, issue(view, "", {}));  // A common name would be taken as a user name.
     }
   }

@@ -22,7 +22,7 @@ std::shared_ptr<const member::Credentials> credentials_of(const View& view);
 bool is_root(const View& view);  // True if the member certificate has the common name root.
 
 // These build the objects that actions write. `request` is the FairleadOperation that requested a CA rotation, if any.
-Result<kube::Json> authority_secret(const View& view, const std::string& request);
+Result<kube::Json> ca_secret(const View& view, const std::string& request);
 Result<kube::Json> members_secret(const View& view, const plan::ApplyCertificates& action);
 Result<kube::Json> clients_secret(const View& view);
 kube::Json certificate_request(const View& view);  // a cert-manager Certificate

@@ -43,7 +43,7 @@ TEST(ContainerStatus, TheWholeLineOfAReleasedServerIsRead) {
   EXPECT_TRUE(pod.data_lost && !pod.volume_empty);
 }
 
-TEST(PodCheck, AQuotaIsJudgedWithoutTheOldPod) {
+TEST(PodCheck, AQuotaIsCheckedWithoutTheOldPod) {
   const auto pod = kube::Json::parse(R"({"spec": {"containers": [{"resources": {"requests": {"cpu": "500m"}}}]}})");
   const auto fits = [&](const std::string& cpu) {
     return fits_quota_without(

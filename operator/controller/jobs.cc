@@ -95,7 +95,7 @@ class JobBuilder {
   }
 
   // The timeout is taken from the spec of `requester`.
-  Json finish(const std::string& name, const Json& owner, const Json& asker) {
+  Json finish(const std::string& name, const Json& owner, const Json& requester) {
     add({"--result-file=/dev/termination-log"});
     pod_["containers"] = Json::array({container_});
     const Json labels = {{"app.kubernetes.io/managed-by", kFieldManager},
@@ -117,7 +117,7 @@ class JobBuilder {
               {"ownerReferences", Json::array({reference})}}},
             {"spec",
              {{"backoffLimit", kRetries},
-              {"activeDeadlineSeconds", at(asker, {"spec", "timeoutSeconds"})},
+              {"activeDeadlineSeconds", at(requester, {"spec", "timeoutSeconds"})},
               {"podFailurePolicy", {{"rules", Json::array({rule})}}},
               {"template", pod}}}};
   }
@@ -169,7 +169,7 @@ class JobBuilder {
 };
 
 // TLS is preferred when both protocols are served, because the Job authenticates as root with a certificate.
-bool asks_by_tls(const crd::Cluster& cluster) {
+bool uses_client_tls(const crd::Cluster& cluster) {
   return cluster.status.journal.target.clients != plan::Transport::kPlain;
 }
 
@@ -179,7 +179,7 @@ void save(JobBuilder& job, const Json& backup, const crd::Cluster& cluster) {
   job.add({"save", "--endpoints=" + join(snapshot_endpoints(cluster), ","), "--dial-timeout=10s",
            "--to=" + store_url(at(backup, {"status", "store"}), folder),
            "--name=" + (PLANTED(kOperatorBackupsByName) ? cluster.meta.name : founding_uid(cluster))});
-  if (!asks_by_tls(cluster)) return;
+  if (!uses_client_tls(cluster)) return;
   const std::string files = job.mount_secret("tls", plan::certificates_name(cluster.meta.name));
   job.add({"--cacert=" + files + "/ca.crt", "--cert=" + files + "/tls.crt", "--key=" + files + "/tls.key"});
 }
@@ -207,7 +207,7 @@ std::vector<std::string> snapshot_endpoints(const crd::Cluster& cluster) {
     for (const crd::MemberSummary& m : cluster.status.members) {
       const bool has_pod = !m.volume_uid.empty();  // false for external members during a takeover
       if (m.role != role || !has_pod || (!m.ready && cluster.status.ready_replicas != 0)) continue;
-      urls.push_back(client_url(cluster.meta.name_space, cluster.meta.name, m.name, asks_by_tls(cluster)));
+      urls.push_back(client_url(cluster.meta.name_space, cluster.meta.name, m.name, uses_client_tls(cluster)));
     }
   }
   return urls;

@@ -9,7 +9,7 @@
 namespace fairlead::ops {
 namespace {
 
-void add_schedule(const ScheduleFacts& f, prometheus::Registry& registry) {
+void add_schedule(const ScheduleMetrics& f, prometheus::Registry& registry) {
   const auto set = [&](const char* name, const char* help, int64_t value) {
     prometheus::BuildGauge()
         .Name(name)
@@ -104,7 +104,7 @@ std::string Metrics::scrape(const Sources& sources) const {
     members.Add(with({{"state", "unhealthy"}})).Set(f.members - f.members_healthy);
     for (const auto& [type, status] : f.conditions) conditions.Add(with({{"type", type}, {"status", status}})).Set(1);
   }
-  for (const ScheduleFacts& schedule : sources.schedules()) add_schedule(schedule, now);
+  for (const ScheduleMetrics& schedule : sources.schedules()) add_schedule(schedule, now);
   std::vector<prometheus::MetricFamily> all = impl_->registry.Collect();
   for (prometheus::MetricFamily& family : now.Collect()) all.push_back(std::move(family));
   return prometheus::TextSerializer().Serialize(all);

@@ -29,7 +29,7 @@ class Metrics {
     std::function<size_t()> queue_depth;
     std::function<uint64_t()> event_failures;
     std::function<uint64_t()> events_dropped;
-    std::function<std::vector<ScheduleFacts>()> schedules = [] { return std::vector<ScheduleFacts>(); };
+    std::function<std::vector<ScheduleMetrics>()> schedules = [] { return std::vector<ScheduleMetrics>(); };
   };
   std::string scrape(const Sources& sources) const;
 

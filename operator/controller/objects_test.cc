@@ -185,7 +185,7 @@ TEST(Objects, HoldsIgnoresWhatOthersAdded) {
 }
 
 // Cloud controllers add their own annotations to Services.
-TEST(Objects, AnnotationsOfOthersAreTheirs) {
+TEST(Objects, ForeignAnnotationsAreIgnored) {
   for (const Json& wanted :
        {client_service_object(live_cluster()), client_service_object(live_cluster(), {"LoadBalancer", {{"a", "1"}}})}) {
     Json live = wanted;

@@ -45,10 +45,10 @@ Status report_status(kube::Api& api, const kube::Gvr& gvr, const Json& object, c
   return written.code() == Code::kNotFound || written.code() == Code::kAborted ? Status() : written;
 }
 
-void emit_end(kube::EventRecorder& events, const Json& object, const plan::Verdict& verdict, int64_t now_ms) {
-  if (verdict.progress == plan::Progress::kWaiting) return;
-  const bool failed = verdict.progress == plan::Progress::kFailed;
-  events.emit(object, failed ? kube::EventType::kWarning : kube::EventType::kNormal, verdict.reason, verdict.message,
+void emit_result_event(kube::EventRecorder& events, const Json& object, const plan::TaskState& state, int64_t now_ms) {
+  if (state.progress == plan::Progress::kWaiting) return;
+  const bool failed = state.progress == plan::Progress::kFailed;
+  events.emit(object, failed ? kube::EventType::kWarning : kube::EventType::kNormal, state.reason, state.message,
               now_ms);
 }
 
@@ -66,10 +66,10 @@ Status report_requests(kube::Api& api, kube::EventRecorder& events, const View& 
   const int64_t now_ms = view.observed.now_ms;
   for (const plan::RequestReport& report : reports) {
     const Json& operation = view.requests.at(report.name);
-    const plan::Verdict verdict{report.progress, report.reason, report.message};
+    const plan::TaskState state{report.progress, report.reason, report.message};
     RETURN_IF_ERROR(
-        report_status(api, gvr::kOperations, operation, {{"conditions", make_conditions(operation, verdict, now_ms)}}));
-    emit_end(events, operation, verdict, now_ms);
+        report_status(api, gvr::kOperations, operation, {{"conditions", make_conditions(operation, state, now_ms)}}));
+    emit_result_event(events, operation, state, now_ms);
   }
   return {};
 }
@@ -82,9 +82,9 @@ Result<bool> report_no_cluster(kube::Api& api, const kube::ObjectKey& cluster, i
       if (finish_time_of(object) != 0 || kube::is_terminating(object)) continue;
       const bool late = now_ms - time_at(object, {"metadata", "creationTimestamp"}) > plan::kRequestPatienceMs;
       waits |= !late;
-      const plan::Verdict verdict{late ? plan::Progress::kFailed : plan::Progress::kWaiting, "ClusterNotFound",
+      const plan::TaskState state{late ? plan::Progress::kFailed : plan::Progress::kWaiting, "ClusterNotFound",
                                   "there is no FairleadCluster " + cluster.name + " in this namespace"};
-      RETURN_IF_ERROR(report_status(api, kind, object, {{"conditions", make_conditions(object, verdict, now_ms)}}));
+      RETURN_IF_ERROR(report_status(api, kind, object, {{"conditions", make_conditions(object, state, now_ms)}}));
     }
   }
   return waits;

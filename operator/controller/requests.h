@@ -19,7 +19,8 @@ std::string cluster_of_request(const kube::Json& operation);
 // missing, because a cluster can run without them.
 Result<std::vector<kube::Json>> list_referring(kube::Api& api, const kube::Gvr& gvr, const kube::ObjectKey& cluster);
 Status report_status(kube::Api& api, const kube::Gvr& gvr, const kube::Json& object, const kube::Json& status);
-void emit_end(kube::EventRecorder& events, const kube::Json& object, const plan::Verdict& verdict, int64_t now_ms);
+void emit_result_event(kube::EventRecorder& events, const kube::Json& object, const plan::TaskState& state,
+                       int64_t now_ms);
 
 Status observe_requests(kube::Api& api, const kube::ObjectKey& cluster, View* view);
 Status report_requests(kube::Api& api, kube::EventRecorder& events, const View& view,

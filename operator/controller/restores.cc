@@ -14,27 +14,27 @@ namespace {
 using kube::at;
 using kube::string_at;
 using plan::Progress;
-using plan::Verdict;
+using plan::TaskState;
 
 const Json& store_of(const View& view) { return at(view.cluster, {"spec", "backup", "store"}); }
 
-Verdict found() { return {Progress::kDone, "", ""}; }
-Verdict unusable(std::string why) { return {Progress::kFailed, "SourceUnusable", std::move(why)}; }
+TaskState found() { return {Progress::kDone, "", ""}; }
+TaskState unusable(std::string why) { return {Progress::kFailed, "SourceUnusable", std::move(why)}; }
 
-Result<Verdict> find_backup(kube::Api& api, const kube::ObjectKey& key, RestoreSource* source) {
+Result<TaskState> find_backup(kube::Api& api, const kube::ObjectKey& key, RestoreSource* source) {
   const std::string what = "FairleadBackup " + key.name;
   ASSIGN_OR_RETURN(const std::optional<Json> backup, get_optional(api, gvr::kBackups, key));
   if (!backup) return unusable("there is no " + what + " in this namespace");
   const Json& status = at(*backup, {"status"});
-  if (verdict_of(*backup).progress == Progress::kWaiting) {
-    return Verdict{Progress::kWaiting, "BackupRuns", what + " has not finished yet"};
+  if (task_state_of(*backup).progress == Progress::kWaiting) {
+    return TaskState{Progress::kWaiting, "BackupRuns", what + " has not finished yet"};
   }
   if (kube::bool_at(status, {"expired"})) return unusable(what + " has expired");
   *source = {at(status, {"store"}), string_at(status, {"snapshot", "location"}), ""};
   return source->url.empty() ? unusable(what + " has no snapshot") : found();
 }
 
-Result<Verdict> find_volume(kube::Api& api, const kube::ObjectKey& key, plan::RestoreRequest* q) {
+Result<TaskState> find_volume(kube::Api& api, const kube::ObjectKey& key, plan::RestoreRequest* q) {
   const std::string what = "PersistentVolumeClaim " + key.name;
   ASSIGN_OR_RETURN(const std::optional<Json> claim, get_optional(api, kube::gvr::kPersistentVolumeClaims, key));
   if (!claim || kube::is_terminating(*claim)) return unusable("there is no " + what + " in this namespace");
@@ -45,8 +45,8 @@ Result<Verdict> find_volume(kube::Api& api, const kube::ObjectKey& key, plan::Re
   return pod ? unusable("pod " + member + " is still using " + what) : found();
 }
 
-Result<Verdict> find_source(kube::Api& api, const View& view, const Json& given, plan::RestoreRequest* q,
-                            RestoreSource* source) {
+Result<TaskState> find_source(kube::Api& api, const View& view, const Json& given, plan::RestoreRequest* q,
+                              RestoreSource* source) {
   const crd::Meta& cluster = view.parsed.meta;
   if (given.contains("backup")) return find_backup(api, {cluster.name_space, string_at(given, {"backup"})}, source);
   source->claim = string_at(given, {"dataVolume"});
@@ -73,7 +73,7 @@ Status observe_restore(kube::Api& api, const Json& object, View* view) {
   const Json& spec = at(object, {"spec"});
   plan::RestoreRequest& q = view->observed.restores.emplace_back(crd::read_task<plan::RestoreRequest>(object));
   q.finished_ms = finish_time_of(object);
-  q.verdict = verdict_of(object);
+  q.state = task_state_of(object);
   q.automatic = of_cluster;
   if (q.finished_ms != 0) return {};
   View::Restore& seen = view->restores[q.name];
@@ -105,7 +105,7 @@ Status observe_restores(kube::Api& api, const kube::ObjectKey& cluster, View* vi
   }
   if (const std::string name = awaited_backup(o.cluster); !name.empty()) {
     const Result<Json> backup = api.get(gvr::kBackups, {cluster.ns, name});
-    if (backup.is_ok()) o.backup = verdict_of(*backup);
+    if (backup.is_ok()) o.backup = task_state_of(*backup);
     // An outdated RBAC role also denies creating the backup, which is reported instead.
     if (backup.code() != Code::kNotFound && backup.code() != Code::kPermissionDenied) return backup.status();
   }
@@ -116,10 +116,10 @@ Status report_restores(kube::Api& api, kube::EventRecorder& events, const View& 
                        const std::vector<plan::RestoreReport>& reports) {
   for (const plan::RestoreReport& report : reports) {
     const Json& object = view.restores.at(report.name).object;
-    Json status = {{"conditions", make_conditions(object, report.verdict, view.observed.now_ms)}};
+    Json status = {{"conditions", make_conditions(object, report.state, view.observed.now_ms)}};
     if (report.snapshot) status["snapshot"] = crd::to_json(*report.snapshot);
     RETURN_IF_ERROR(report_status(api, gvr::kRestores, object, status));
-    emit_end(events, object, report.verdict, view.observed.now_ms);
+    emit_result_event(events, object, report.state, view.observed.now_ms);
   }
   return {};
 }

@@ -14,7 +14,7 @@ using kube::at;
 using kube::int_at;
 using kube::string_at;
 using plan::Progress;
-using plan::Verdict;
+using plan::TaskState;
 
 constexpr const char* kComplete = "Complete";
 constexpr const char* kFailed = "Failed";
@@ -38,9 +38,9 @@ void read_result(const Json& result, plan::Job* job) {
   job->has_v2 = int_at(restored, {"v2Index"}) > 0;
   const bool complete = job->task == plan::Task::kSave ? !job->snapshot.sha256.empty() : job->snapshot.restored;
   if (complete || job->task == plan::Task::kDelete) {
-    job->verdict = {Progress::kDone, kComplete, ""};
+    job->state = {Progress::kDone, kComplete, ""};
   } else {
-    job->verdict = {Progress::kFailed, "JobFailed", "the Job's pod was deleted or did not write a result"};
+    job->state = {Progress::kFailed, "JobFailed", "the Job's pod was deleted or did not write a result"};
   }
 }
 
@@ -49,14 +49,14 @@ const Json& task_container(const Json& pod) {
 }
 
 // The image of 2119c7e has no such field.
-bool says_no_data(const Json& result) {
+bool reports_no_data(const Json& result) {
   if (result.contains("noData")) return kube::bool_at(result, {"noData"});
   const std::string message = string_at(result, {"message"});
   return message.starts_with("there is no backup below ") && message.find("that is not damaged") == std::string::npos;
 }
 
 // Returns the pod's result, or the problem that prevents one, or null.
-Json words_of(const Json& pod) {
+Json result_of(const Json& pod) {
   const auto problem = [](const Json& state) {
     return Json{{"message", string_at(state, {"reason"}) + ": " + string_at(state, {"message"})}};
   };
@@ -74,7 +74,7 @@ Json words_of(const Json& pod) {
 }
 
 // Kubernetes reports mount failures and quota rejections only in Events.
-Verdict not_started(const Json& job, std::string problem, int64_t age_ms) {
+TaskState not_started(const Json& job, std::string problem, int64_t age_ms) {
   constexpr int64_t kSlowStartMs = 30'000;
   if (problem.empty() && age_ms >= kSlowStartMs) {
     problem = "the Job's pod has not started; see kubectl get events";
@@ -101,10 +101,10 @@ plan::Job job_to_plan(const Json& object, const std::vector<Json>& pods, int64_t
   bool runs = false;  // A running pod may still write a result after the Job is marked as finished.
   for (const Json& pod : pods) {
     if (string_at(kube::controller_of(pod), {"uid"}) != job.uid) continue;
-    if (Json said = words_of(pod); !said.is_null()) words = std::move(said);
+    if (Json said = result_of(pod); !said.is_null()) words = std::move(said);
     started |= string_at(pod, {"status", "phase"}) != "Pending";
     runs |= string_at(pod, {"status", "phase"}) == "Running";
-    job.no_data = says_no_data(words);
+    job.no_data = reports_no_data(words);
     // The Job's condition follows seconds later. With a sidecar that keeps running, neither it nor a retry ever comes.
     const Json& ended = at(task_container(pod), {"state", "terminated"});
     if (string_at(pod, {"status", "phase"}) == "Succeeded" ||
@@ -114,25 +114,25 @@ plan::Job job_to_plan(const Json& object, const std::vector<Json>& pods, int64_t
     }
     const bool held = at(pod, {"spec", "containers"}).size() > 1 && string_at(pod, {"status", "phase"}) == "Running";
     if (!ended.is_object() || !held || kube::is_terminating(pod)) continue;
-    job.verdict = {Progress::kFailed, words.contains("reason") ? string_at(words, {"reason"}) : "JobFailed",
-                   string_at(words, {"message"})};
+    job.state = {Progress::kFailed, words.contains("reason") ? string_at(words, {"reason"}) : "JobFailed",
+                 string_at(words, {"message"})};
     job.finished_ms = time_at(ended, {"finishedAt"});
     return job;
   }
-  const Verdict own = verdict_of(object);
+  const TaskState own = task_state_of(object);
   const std::string reason = string_at(words, {"reason"}), message = string_at(words, {"message"});
   if (own.progress == Progress::kWaiting && !started) {
     const int64_t created_ms = time_at(object, {"metadata", "creationTimestamp"});
-    job.verdict = not_started(object, message, now_ms - created_ms);
-    if (job.verdict.progress == Progress::kFailed) job.finished_ms = created_ms + plan::kRequestPatienceMs;
+    job.state = not_started(object, message, now_ms - created_ms);
+    if (job.state.progress == Progress::kFailed) job.finished_ms = created_ms + plan::kRequestPatienceMs;
   } else if (own.progress == Progress::kDone && !runs) {
     read_result({}, &job);
   } else if (own.progress != Progress::kFailed || (runs && reason.empty() && own.reason != "DeadlineExceeded")) {
-    job.verdict.message = message;
+    job.state.message = message;
   } else if (!reason.empty()) {
-    job.verdict = {Progress::kFailed, reason, message};
+    job.state = {Progress::kFailed, reason, message};
   } else {
-    job.verdict = {Progress::kFailed, "JobFailed", own.message + (message.empty() ? "" : ": " + message)};
+    job.state = {Progress::kFailed, "JobFailed", own.message + (message.empty() ? "" : ": " + message)};
   }
   return job;
 }
@@ -158,44 +158,44 @@ const Json& condition_of(const Json& object, std::string_view type) {
   return kNone;
 }
 
-Verdict read_condition(const Json& object, std::string_view type) {
+TaskState read_condition(const Json& object, std::string_view type) {
   const Json& c = condition_of(object, type);
   const std::string status = string_at(c, {"status"});
   const Progress other = status == "False" ? Progress::kFailed : Progress::kWaiting;
   return {status == "True" ? Progress::kDone : other, string_at(c, {"reason"}), string_at(c, {"message"})};
 }
 
-Json make_condition(const Json& object, const char* type, const Verdict& verdict, int64_t now_ms) {
-  const char* other = verdict.progress == Progress::kFailed ? "False" : "Unknown";
-  const char* status = verdict.progress == Progress::kDone ? "True" : other;
+Json make_condition(const Json& object, const char* type, const TaskState& state, int64_t now_ms) {
+  const char* other = state.progress == Progress::kFailed ? "False" : "Unknown";
+  const char* status = state.progress == Progress::kDone ? "True" : other;
   const Json& before = condition_of(object, type);
   const int64_t since_ms = string_at(before, {"status"}) == status ? time_at(before, {"lastTransitionTime"}) : now_ms;
-  return crd::to_json(crd::Condition{type, status, verdict.reason, verdict.message, kube::generation_of(object),
+  return crd::to_json(crd::Condition{type, status, state.reason, state.message, kube::generation_of(object),
                                      kube::format_time(since_ms)});
 }
 
-Verdict verdict_of(const Json& object) {
-  const Verdict complete = read_condition(object, kComplete), failed = read_condition(object, kFailed);
+TaskState task_state_of(const Json& object) {
+  const TaskState complete = read_condition(object, kComplete), failed = read_condition(object, kFailed);
   if (failed.progress == Progress::kDone) return {Progress::kFailed, failed.reason, failed.message};
   return {complete.progress == Progress::kDone ? Progress::kDone : Progress::kWaiting, complete.reason,
           complete.message};
 }
 
 int64_t finish_time_of(const Json& object) {
-  const Progress progress = verdict_of(object).progress;
+  const Progress progress = task_state_of(object).progress;
   if (progress == Progress::kWaiting) return 0;
   return time_at(condition_of(object, progress == Progress::kDone ? kComplete : kFailed), {"lastTransitionTime"});
 }
 
-Json make_conditions(const Json& object, const Verdict& verdict, int64_t now_ms) {
+Json make_conditions(const Json& object, const TaskState& state, int64_t now_ms) {
   const auto one = [&](const char* type, Progress when) {
-    const Progress holds = verdict.progress == when ? Progress::kDone : Progress::kFailed;
-    return make_condition(object, type, {holds, verdict.reason, verdict.message}, now_ms);
+    const Progress holds = state.progress == when ? Progress::kDone : Progress::kFailed;
+    return make_condition(object, type, {holds, state.reason, state.message}, now_ms);
   };
   Json conditions = Json::array({one(kComplete, Progress::kDone), one(kFailed, Progress::kFailed)});
   // kstatus does not recognize Complete and Failed.
-  if (verdict.progress != Progress::kDone)
-    conditions.push_back(one(verdict.progress == Progress::kFailed ? "Stalled" : "Reconciling", verdict.progress));
+  if (state.progress != Progress::kDone)
+    conditions.push_back(one(state.progress == Progress::kFailed ? "Stalled" : "Reconciling", state.progress));
   return conditions;
 }
 

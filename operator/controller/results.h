@@ -15,14 +15,14 @@ void sort_oldest_first(std::vector<kube::Json>& objects);
 
 const kube::Json& condition_of(const kube::Json& object, std::string_view type);  // Returns null if absent.
 // Maps a condition's status to a state: True is kDone, False is kFailed, and anything else is kWaiting.
-plan::Verdict read_condition(const kube::Json& object, std::string_view type);
+plan::TaskState read_condition(const kube::Json& object, std::string_view type);
 // The inverse of read_condition(). Keeps the lastTransitionTime from `object` if the status is unchanged.
-kube::Json make_condition(const kube::Json& object, const char* type, const plan::Verdict& verdict, int64_t now_ms);
+kube::Json make_condition(const kube::Json& object, const char* type, const plan::TaskState& state, int64_t now_ms);
 
 // These read and build the conditions Complete and Failed, which work like those of a Job.
-plan::Verdict verdict_of(const kube::Json& object);
+plan::TaskState task_state_of(const kube::Json& object);
 int64_t finish_time_of(const kube::Json& object);  // Returns 0 if the task has not finished.
-kube::Json make_conditions(const kube::Json& object, const plan::Verdict& verdict, int64_t now_ms);
+kube::Json make_conditions(const kube::Json& object, const plan::TaskState& state, int64_t now_ms);
 
 // Lists a cluster's Jobs, each with the result of its latest pod.
 Result<std::vector<plan::Job>> observe_jobs(kube::Api& api, const kube::ObjectKey& cluster, int64_t now_ms);

@@ -110,7 +110,7 @@ Status observe_earlier_data(kube::Api& api, const kube::ObjectKey& cluster, View
   bool has_keys = false;
   for (const Json& backup : backups) {
     const std::optional<plan::Snapshot> snapshot = crd::read_task<plan::Backup>(backup).status.snapshot;
-    if (!snapshot || verdict_of(backup).progress != plan::Progress::kDone || snapshot->time_ms < newest_ms ||
+    if (!snapshot || task_state_of(backup).progress != plan::Progress::kDone || snapshot->time_ms < newest_ms ||
         string_at(backup, {"status", "clusterUID"}) == own || kube::bool_at(backup, {"status", "expired"}) ||
         at(backup, {"metadata", "labels"}).contains(kLabelRestore))
       continue;

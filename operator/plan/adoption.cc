@@ -87,7 +87,7 @@ Journal adopted_journal(const Round& r, const std::string& founder, std::vector<
   return journal;
 }
 
-bool meet_predecessor(Round& r) {
+bool handle_predecessor(Round& r) {
   if (PLANTED(kOperatorIgnoresPredecessor)) return false;
   std::vector<Member> orphans = r.o.members;
   std::erase_if(orphans, [&](const Member& m) { return !is_of_predecessor(r, m.cluster_uid); });

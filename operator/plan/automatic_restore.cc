@@ -9,7 +9,7 @@ namespace fairlead::plan {
 namespace {
 
 // Returns the name of the required restore, if any. The name changes with the spec, so a correction starts a new one.
-std::string wanted_restore(const Round& r) {
+std::string required_restore(const Round& r) {
   const bool first = r.journal.members.empty();
   if (hibernated(r.journal) || (!first && !(r.cluster.restores_total_loss && all_data_lost(r.o)))) return "";
   if (first && !r.cluster.begins_with_restore && !r.cluster.restores_earlier_data) return "";
@@ -28,7 +28,7 @@ void retry(Round& r, const RestoreRequest& q) {
   const TimeMs due = q.finished_ms + kRestoreRetryMs;
   if (r.o.now_ms >= due)
     return r.act(DeleteRestore{ref(q)}, "RestoreRetried", "deleting the failed FairleadRestore to retry it", {19});
-  r.block("", "RestoreFailed", "FairleadRestore " + q.name + " failed and will be retried: " + q.verdict.message, {30},
+  r.block("", "RestoreFailed", "FairleadRestore " + q.name + " failed and will be retried: " + q.state.message, {30},
           true);
   r.wake_at(due);
 }
@@ -50,7 +50,7 @@ bool all_data_lost(const Observed& o) {
 }
 
 bool keep_automatic_restore(Round& r) {
-  const std::string wanted = wanted_restore(r);
+  const std::string wanted = required_restore(r);
   const RestoreRequest* own = nullptr;
   bool pending = false;
   for (const RestoreRequest& q : r.o.restores) {
@@ -63,7 +63,7 @@ bool keep_automatic_restore(Round& r) {
     pending |= q.finished_ms == 0;
   }
   if (wanted.empty() || pending || r.journal.restore) return true;
-  if (own != nullptr && own->verdict.reason == "NoEarlierData") {
+  if (own != nullptr && own->state.reason == "NoEarlierData") {
     if (r.o.earlier.backup.empty()) {
       begin_empty(r, r.journal, "there is no earlier data, so the cluster starts empty");
     } else {
@@ -95,7 +95,7 @@ void await_first_restore(Round& r) {
                    {20});
   }
   restore(r);
-  if (!r.acted() && !r.journal.restore && wanted_restore(r).empty())
+  if (!r.acted() && !r.journal.restore && required_restore(r).empty())
     begin_empty(r, r.journal, "the spec no longer requests a restore");
   if (!r.acted()) clean_up_former_members(r);
 }

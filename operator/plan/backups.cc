@@ -18,21 +18,21 @@ const Job* job_of(const BackupsObserved& o, const Backup& b, Task task) {
   return nullptr;
 }
 
-Step write(const Backup& b, BackupStatus status, Verdict verdict) {
-  status.verdict = std::move(verdict);
+Step write(const Backup& b, BackupStatus status, TaskState state) {
+  status.state = std::move(state);
   if (status == b.status) return std::nullopt;
   return WriteBackup{b.name, std::move(status)};
 }
 
-Verdict under_way(const char* reason, const std::string& text, const Job* job) {
-  const bool hindered = job != nullptr && !job->verdict.message.empty();
-  return {Progress::kWaiting, reason, hindered ? "Job " + job->name + ": " + job->verdict.message : text};
+TaskState under_way(const char* reason, const std::string& text, const Job* job) {
+  const bool hindered = job != nullptr && !job->state.message.empty();
+  return {Progress::kWaiting, reason, hindered ? "Job " + job->name + ": " + job->state.message : text};
 }
-Verdict saving(const Job* job) { return under_way("Saving", "a Job is saving and verifying the snapshot", job); }
-Verdict drilling(const Job* job) {
+TaskState saving(const Job* job) { return under_way("Saving", "a Job is saving and verifying the snapshot", job); }
+TaskState drilling(const Job* job) {
   return under_way("Verifying", "a Job is restoring the snapshot into a temporary directory", job);
 }
-Verdict saved(const Snapshot& s) {
+TaskState saved(const Snapshot& s) {
   return {Progress::kDone, "Saved", "revision " + std::to_string(s.revision) + " is saved at " + s.location};
 }
 
@@ -59,8 +59,8 @@ Step save(const BackupsObserved& o, const Backup& b) {
     }
     return o.reachable ? CreateBackupJob{b.name, Task::kSave} : wait_for_cluster(o, b);
   }
-  if (job->verdict.progress == Progress::kWaiting) return write(b, b.status, saving(job));
-  if (job->verdict.progress == Progress::kFailed) return write(b, b.status, job->verdict);
+  if (job->state.progress == Progress::kWaiting) return write(b, b.status, saving(job));
+  if (job->state.progress == Progress::kFailed) return write(b, b.status, job->state);
   BackupStatus status = b.status;
   status.snapshot = job->snapshot;
   return write(b, std::move(status), b.drill ? drilling(nullptr) : saved(job->snapshot));
@@ -69,13 +69,13 @@ Step save(const BackupsObserved& o, const Backup& b) {
 Step drill(const BackupsObserved& o, const Backup& b) {
   const Job* job = job_of(o, b, Task::kDrill);
   if (job == nullptr) return CreateBackupJob{b.name, Task::kDrill};
-  if (job->verdict.progress == Progress::kWaiting) return write(b, b.status, drilling(job));
+  if (job->state.progress == Progress::kWaiting) return write(b, b.status, drilling(job));
   BackupStatus status = b.status;
-  if (job->verdict.progress == Progress::kFailed) {
-    status.drill = job->verdict;
+  if (job->state.progress == Progress::kFailed) {
+    status.drill = job->state;
     return write(b, status,
                  {Progress::kFailed, "DrillFailed",
-                  "the snapshot was saved, but the restore drill failed: " + job->verdict.message});
+                  "the snapshot was saved, but the restore drill failed: " + job->state.message});
   }
   const Snapshot& found = job->snapshot;
   status.snapshot = found;
@@ -99,14 +99,14 @@ Step remove_snapshot(const BackupsObserved& o, const Backup& b) {
     if (is_snapshot_needed(o, b)) return DeleteBackup{ref(b)};
     return CreateBackupJob{b.name, Task::kDelete};
   }
-  if (job->verdict.progress == Progress::kDone) return DeleteBackup{ref(b)};
-  if (job->verdict.progress == Progress::kWaiting) return std::nullopt;
+  if (job->state.progress == Progress::kDone) return DeleteBackup{ref(b)};
+  if (job->state.progress == Progress::kWaiting) return std::nullopt;
   if (o.now_ms - job->finished_ms >= kExpiryRetryMs) return DeleteJob{ref(*job)};
-  return write(b, b.status, {b.status.verdict.progress, "RemovalFailed", job->verdict.message});
+  return write(b, b.status, {b.status.state.progress, "RemovalFailed", job->state.message});
 }
 
 Step next_step(const BackupsObserved& o, const Backup& b) {
-  const bool finished = b.status.verdict.progress != Progress::kWaiting;
+  const bool finished = b.status.state.progress != Progress::kWaiting;
   for (const Task task : {Task::kSave, Task::kDrill}) {
     const Job* job = job_of(o, b, task);
     if (job != nullptr && (finished || (task == Task::kSave && b.status.snapshot))) return DeleteJob{ref(*job)};
@@ -118,13 +118,13 @@ Step next_step(const BackupsObserved& o, const Backup& b) {
 
 }  // namespace
 
-Verdict why_not_running(const BackupsObserved& o, Progress progress) {
+TaskState why_not_running(const BackupsObserved& o, Progress progress) {
   if (o.cluster_uid.empty())
     return {progress, "ClusterNotFound", "the FairleadCluster in spec.clusterRef was not found in this namespace"};
   return {progress, "ClusterUnavailable", "the cluster is unavailable; see its Available condition"};
 }
 
-Verdict no_store() {
+TaskState no_store() {
   return {Progress::kFailed, "NoStore",
           "no backup store is configured: set spec.store, or spec.backup.store in the cluster"};
 }

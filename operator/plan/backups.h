@@ -23,8 +23,8 @@ inline constexpr int kBackupObjectsMax = 500;  // per schedule, outside of reten
 inline constexpr TimeMs kExpiryRetryMs = 600'000;
 
 struct BackupStatus {
-  Verdict verdict;
-  Verdict drill;            // Result of the test restore. Its reason is empty until one has finished.
+  TaskState state;
+  TaskState drill;          // Result of the test restore. Its reason is empty until one has finished.
   std::string cluster_uid;  // empty until the backup starts
   std::string store;        // canonical JSON, which the planner does not parse
   std::optional<Snapshot> snapshot;
@@ -60,7 +60,7 @@ struct ScheduleStatus {
   TimeMs last_success_ms = 0;
   int64_t runs = 0;
   std::optional<Drill> last_drill;
-  Verdict ready, last_backup, verified;  // Conditions: kDone is True, kFailed is False, kWaiting is Unknown.
+  TaskState ready, last_backup, verified;  // Conditions: kDone is True, kFailed is False, kWaiting is Unknown.
 
   bool operator==(const ScheduleStatus&) const = default;
 };
@@ -127,7 +127,7 @@ std::vector<BackupChange> plan_backups(const BackupsObserved& observed);
 
 // schedule.cc
 void plan_schedule(const BackupsObserved& o, const Schedule& schedule, std::vector<BackupChange>* changes);
-Verdict why_not_running(const BackupsObserved& o, Progress progress);
-Verdict no_store();
+TaskState why_not_running(const BackupsObserved& o, Progress progress);
+TaskState no_store();
 
 }  // namespace fairlead::plan

@@ -21,7 +21,7 @@ class Schedules : public testing::Test {
     b.name = std::to_string(o.backups.size());
     b.schedule = s.name;
     b.due_ms = static_cast<TimeMs>(o.backups.size()) * kHourMs;
-    b.status.verdict = {progress, "Some", ""};
+    b.status.state = {progress, "Some", ""};
     if (!folder.empty()) b.status.snapshot = Snapshot{.location = folder + "/" + b.name, .time_ms = b.due_ms};
     return b;
   }
@@ -37,7 +37,7 @@ class Schedules : public testing::Test {
         return planned();
       }
       if (const auto* c = std::get_if<CreateScheduledBackup>(&change)) text += c->name + (c->drill ? "+drill " : " ");
-      if (const auto* c = std::get_if<WriteBackup>(&change)) text += c->status.verdict.reason + ":" + c->name + " ";
+      if (const auto* c = std::get_if<WriteBackup>(&change)) text += c->status.state.reason + ":" + c->name + " ";
       if (const auto* c = std::get_if<DeleteBackup>(&change)) text += "forget:" + c->name + " ";
     }
     return text + s.status.ready.reason;
@@ -131,7 +131,7 @@ TEST_F(Schedules, LeaveAnEarlierStoreAloneAndTryNewCredentials) {
     stuck.place = place;
     stuck.status.store = "revoked";
     stuck.status.expired = true;
-    stuck.status.verdict.reason = "RemovalFailed";
+    stuck.status.state.reason = "RemovalFailed";
   }
   add(Progress::kDone);
   add(Progress::kDone);

@@ -40,7 +40,7 @@ std::vector<ObjectRef> pods_that_never_ran(const Round& r) {
 }
 
 // Restarts the bootstrap if the size or storage settings changed before the cluster formed.
-void begin_anew(Round& r) {
+void rebootstrap(Round& r) {
   const Target& spec = r.cluster.spec;
   Journal next = r.journal;
   const size_t initial = next.members.size(), replicas = static_cast<size_t>(spec.replicas);
@@ -91,7 +91,7 @@ void begin_journal(Round& r) {
   for (const Volume& v : r.o.volumes) {
     if (v.cluster_uid == r.cluster.uid) return journal_lost(r, "PersistentVolumeClaim " + v.name);
   }
-  if (meet_predecessor(r)) return;
+  if (handle_predecessor(r)) return;
   const int replicas = r.cluster.spec.replicas;
   if (replicas == 0) return r.block("", "ScaledToZero", "spec.replicas is 0, so no members are started", {}, false);
   if (r.cluster.spec.bootstrap.mode == BootstrapMode::kJoinExisting) return begin_takeover(r);
@@ -143,7 +143,7 @@ void correct_target(Round& r) {
         {18, 20, 23});
   }
   if (!r.journal.cluster_id && replicas != 0 && r.journal.operations == 0 && r.journal.founding_uid.empty())
-    begin_anew(r);
+    rebootstrap(r);
 }
 
 // A started member is never bootstrapped again. A ready pod counts as started even if the operator cannot reach it.

@@ -11,9 +11,7 @@ namespace {
 
 ObjectRef ref(const std::string& name, const OwnSecret& secret) { return {name, secret.uid, secret.resource_version}; }
 
-bool speaks_tls(const Target& target) {
-  return target.peers != Transport::kPlain || target.clients != Transport::kPlain;
-}
+bool uses_tls(const Target& target) { return target.peers != Transport::kPlain || target.clients != Transport::kPlain; }
 
 // Returns false and adds a Block if the Secret has a different owner or is being deleted.
 bool usable(Round& r, const std::string& name, const OwnSecret& secret) {
@@ -63,7 +61,7 @@ bool contains(const std::vector<std::string>& ids, const std::string& id) {
 // Returns the time from which all members and clients trust the CAs of the next certificates.
 TimeMs known_from(const Certificates& c) {
   TimeMs from = 0;
-  for (const TrustedAuthority& t : c.trusted) {
+  for (const TrustedCa& t : c.trusted) {
     const bool at_once = t.since_ms == 0 || PLANTED(kOperatorNoOverlap);
     if (contains(c.authorities, t.id) && !at_once) from = std::max(from, t.since_ms + c.overlap_ms);
   }
@@ -72,7 +70,7 @@ TimeMs known_from(const Certificates& c) {
 
 std::vector<std::string> trusted_ids(const Certificates& c) {
   std::vector<std::string> ids;
-  for (const TrustedAuthority& t : c.trusted) ids.push_back(t.id);
+  for (const TrustedCa& t : c.trusted) ids.push_back(t.id);
   return ids;
 }
 
@@ -102,7 +100,7 @@ void renew(Round& r, const std::string& name) {
   }
   r.wake_at(c.due_ms);
   if (c.authorities.size() == c.trusted.size()) return;
-  const TimeMs until = c.shown_since_ms + c.overlap_ms;
+  const TimeMs until = c.in_use_since_ms + c.overlap_ms;
   if (r.o.now_ms < until) return r.wake_at(until);
   r.act(ApplyCertificates{ref(name, c.members), c.authorities, false}, "AuthorityForgotten",
         "removing the old CA, whose certificates are no longer in use", {35});
@@ -111,7 +109,7 @@ void renew(Round& r, const std::string& name) {
 }  // namespace
 
 void keep_certificates(Round& r) {
-  if (!speaks_tls(r.cluster.spec) && !speaks_tls(r.journal.target)) return drop_certificates(r);
+  if (!uses_tls(r.cluster.spec) && !uses_tls(r.journal.target)) return drop_certificates(r);
   if (!r.journal.secrets) return record_secrets(r, true, "preparing TLS certificates for the cluster");
   const Certificates& c = r.o.certificates;
   const std::string members = certificates_name(r.cluster.name), clients = client_secret_name(r.cluster.name),
@@ -123,19 +121,19 @@ void keep_certificates(Round& r) {
                  "requesting a certificate from cert-manager", {19});
   }
   if (!c.error.empty()) return r.block("", "CertificateUnusable", c.error, {20}, !c.pending);
-  if (c.own_authority) {
+  if (c.generates_ca) {
     if (!usable(r, authority, c.authority)) return;
     const Request* rotation = pending_rotation(r.o);
-    const bool asked = rotation != nullptr && c.made_for != rotation->uid;
-    if (c.authority.uid.empty() || r.o.now_ms >= c.authority_due_ms || asked) {
+    const bool asked = rotation != nullptr && c.requested_by != rotation->uid;
+    if (c.authority.uid.empty() || r.o.now_ms >= c.ca_rotation_ms || asked) {
       return r.act(MakeAuthority{ref(authority, c.authority), rotation != nullptr ? rotation->uid : ""},
                    "AuthorityMade", "generating a new CA for the cluster", {19});
     }
-    r.wake_at(c.authority_due_ms);
+    r.wake_at(c.ca_rotation_ms);
   }
   complete_trust(r, members);
   if (r.acted()) return;
-  if (c.clients_as_wanted) return renew(r, members);
+  if (c.clients_up_to_date) return renew(r, members);
   r.act(ApplyClientCertificates{ref(clients, c.clients)}, "ClientCertificates", "writing the TLS Secret for clients",
         {19, 35});
 }

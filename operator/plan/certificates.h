@@ -18,7 +18,7 @@ struct OwnSecret {
   bool terminating = false;
 };
 
-struct TrustedAuthority {
+struct TrustedCa {
   std::string id;
   int64_t since_ms = 0;  // 0 if the CA has been trusted from the start
 };
@@ -29,21 +29,21 @@ struct Certificates {
   bool pending = false;                  // cert-manager has not issued the first certificate yet.
   std::string error;                     // set if no certificate can be issued or copied
   std::vector<std::string> authorities;  // IDs of the CAs, generated or provided, whose certificates should be in use
-  bool own_authority = false;            // mode Auto
+  bool generates_ca = false;             // mode Auto
   OwnSecret authority;
-  int64_t authority_due_ms = 0;  // when the CA must be rotated
-  std::string made_for;          // UID of the FairleadOperation that requested this CA
+  int64_t ca_rotation_ms = 0;    // when the CA must be rotated
+  std::string requested_by;      // UID of the FairleadOperation that requested this CA
   OwnSecret request;             // the cert-manager Certificate
   bool request_due = false;      // The Certificate is missing or differs from the spec.
 
   OwnSecret members;
-  std::vector<TrustedAuthority> trusted;
-  int64_t shown_since_ms = 0;  // when the members switched to certificates from the current CA
+  std::vector<TrustedCa> trusted;
+  int64_t in_use_since_ms = 0;  // when the members switched to certificates from the current CA
   int64_t due_ms = 0;          // renewal time; 0 if the certificate must be replaced immediately
   int64_t ends_ms = 0;
 
   OwnSecret clients;
-  bool clients_as_wanted = false;
+  bool clients_up_to_date = false;
 
   int64_t overlap_ms = 0;  // how long both CAs are trusted before and after the switch
 };

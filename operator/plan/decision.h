@@ -270,7 +270,7 @@ struct RequestReport {
 
 struct RestoreReport {
   std::string name;  // of the FairleadRestore
-  Verdict verdict;
+  TaskState state;
   std::optional<Snapshot> snapshot;
 };
 

@@ -102,7 +102,7 @@ bool drop(Round& r, const std::optional<Object>& object, const std::string& name
 
 void finalize_cluster(Round& r) {
   if (!r.cluster.has_finalizer) return;
-  tell_restores(r, {Progress::kFailed, "Deleting", "the cluster is being deleted"});
+  set_restore_status(r, {Progress::kFailed, "Deleting", "the cluster is being deleted"});
   delete_restore_jobs(r);
   if (r.acted()) return;
   for (const Request& q : r.o.requests) {

@@ -520,9 +520,9 @@ class Judge {
     stays();
     own(c.authority, a);
     const bool asked = std::any_of(o_.requests.begin(), o_.requests.end(), [&](const Request& q) {
-      return q.uid == a.request && q.finished_ms == 0 && q.uid != c.made_for;
+      return q.uid == a.request && q.finished_ms == 0 && q.uid != c.requested_by;
     });
-    demand(c.own_authority && (a.uid.empty() || o_.now_ms >= c.authority_due_ms || asked), 35,
+    demand(c.generates_ca && (a.uid.empty() || o_.now_ms >= c.ca_rotation_ms || asked), 35,
            "an authority that nobody needs");
   }
   void check(const RequestCertificate& a) {
@@ -538,11 +538,11 @@ class Judge {
     };
     for (const std::string& id : c.authorities) demand(has(a.authorities, id), 35, "does not trust who signs");
     if (a.uid.empty() || o_.now_ms >= c.ends_ms - kSecretReadMs) return;
-    for (const TrustedAuthority& t : c.trusted) {
+    for (const TrustedCa& t : c.trusted) {
       const bool signs_next = has(c.authorities, t.id),
                  early = t.since_ms != 0 && o_.now_ms < t.since_ms + c.overlap_ms;
       demand(!a.renew || !signs_next || !early, 35, "shows a certificate that somebody may not know yet");
-      const bool shown = o_.now_ms >= c.due_ms || o_.now_ms < c.shown_since_ms + c.overlap_ms;
+      const bool shown = o_.now_ms >= c.due_ms || o_.now_ms < c.in_use_since_ms + c.overlap_ms;
       demand(has(a.authorities, t.id) || (!signs_next && !shown), 35, "forgets who signed what is shown");
     }
   }

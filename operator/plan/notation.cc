@@ -273,26 +273,26 @@ void certificates_line(Words& w, Observed* o) {
   constexpr TimeMs kDayMs = 86'400'000;
   const auto days = [&](const char* key, int64_t otherwise) { return o->now_ms + w.number(key, otherwise) * kDayMs; };
   Certificates& c = o->certificates = {};
-  c.own_authority = !w.take("given");
+  c.generates_ca = !w.take("given");
   c.overlap_ms = kDayMs;
   c.error = w.value("error", "");
   c.request_due = w.take("unrequested");
   const std::string signs = w.value("authority", "A");
   if (signs != "none") c.authorities = {signs};
   const OwnSecret there{"X", "1", w.value("owner", o->cluster.uid), false};
-  if (signs != "none" && c.own_authority) c.authority = there;
-  c.authority_due_ms = days("renewed", 3000);
-  c.made_for = w.value("for", "");
+  if (signs != "none" && c.generates_ca) c.authority = there;
+  c.ca_rotation_ms = days("renewed", 3000);
+  c.requested_by = w.value("for", "");
   if (w.take("none")) return;
   c.members = c.clients = there;
-  c.clients_as_wanted = !w.take("drift");
+  c.clients_up_to_date = !w.take("drift");
   for (std::string id; !(id = w.value("trusts", "")).empty();) {
     const size_t colon = id.find(':');
     const bool always = colon == std::string::npos;
     c.trusted.push_back({id.substr(0, colon), always ? 0 : o->now_ms - std::atoll(&id[colon + 1]) * 3'600'000});
   }
   if (c.trusted.empty()) c.trusted = {{signs, 0}};
-  c.shown_since_ms = days("shown", -10);
+  c.in_use_since_ms = days("shown", -10);
   c.due_ms = w.take("due") ? 0 : days("due", 50);
   c.ends_ms = days("ends", 80);
 }

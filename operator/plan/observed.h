@@ -431,7 +431,7 @@ struct Observed {
   std::vector<Request> requests;  // oldest first
   std::vector<RestoreRequest> restores;  // oldest first
   std::vector<Job> jobs;                 // of the cluster's restores
-  std::optional<Verdict> backup;         // of the FairleadBackup that a restore or the cluster's deletion waits for
+  std::optional<TaskState> backup;       // of the FairleadBackup that a restore or the cluster's deletion waits for
   std::vector<Orphan> orphans;
   EarlierData earlier;
   std::vector<Node> nodes;    // those of the members, and a sample of others if members share a node or a zone

@@ -45,7 +45,7 @@ void forget_member(Round& r, const std::string& name, const std::string& reason,
 
 // Cancels the addition of a member. This needs a new operation number, because an operation cannot undo its own
 // requests.
-void give_up(Round& r, const std::string& reason, const std::string& text) {
+void cancel_addition(Round& r, const std::string& reason, const std::string& text) {
   begin_operation(r, OperationKind::kRemoveMember, r.journal.operation->member, reason, text, {2, 20, 23});
 }
 
@@ -81,7 +81,7 @@ void promote(Round& r, const JournalMember& m, const ListedMember& listed) {
 }
 
 // A replacement is still needed while the member that it replaces is briefly unreachable.
-bool is_wanted(const Observed& o, const JournalMember& joins) {
+bool is_still_needed(const Observed& o, const JournalMember& joins) {
   const Journal& journal = o.cluster.journal;
   const bool succeeds = std::any_of(journal.members.begin(), journal.members.end(), [&](const JournalMember& m) {
     const Failure failure = failure_of(o, m);
@@ -116,27 +116,28 @@ void add_member(Round& r) {
     }
     return r.write(std::move(next), "MemberAdded", m.name + " is a voter", {1, 12, 19});
   }
-  if (op.replaces.empty() && !is_wanted(r.o, m) && !PLANTED(kOperatorNoWayBack)) {
-    return give_up(
+  if (op.replaces.empty() && !is_still_needed(r.o, m) && !PLANTED(kOperatorNoWayBack)) {
+    return cancel_addition(
         r, "ScaledDown",
         "spec.replicas is " + std::to_string(r.journal.target.replicas) + " again: the new member is not needed");
   }
-  if (const Failure f = failure_of(r.o, m); !f.reason.empty()) return give_up(r, f.reason, f.text);
+  if (const Failure f = failure_of(r.o, m); !f.reason.empty()) return cancel_addition(r, f.reason, f.text);
   const Endpoint* e = find_endpoint(r.o, m.name);
   if (const Failure f = misfit_of(r.o, m); !f.reason.empty() && (e == nullptr || !e->answered)) {
-    return give_up(r, f.reason, f.text);  // Its volume may be impossible to provision.
+    return cancel_addition(r, f.reason, f.text);  // Its volume may be impossible to provision.
   }
   if (op.replaces.empty() && move_has_failed(r.o, m))
-    return give_up(r, "MoveFailed", "the scheduler found no better node for the new member");
+    return cancel_addition(r, "MoveFailed", "the scheduler found no better node for the new member");
   if (op.replaces.empty() && (e == nullptr || !e->answered) && repair_waits(r.o))
-    return give_up(r, "RepairFirst", "removing a failed member first, which may free resources for the new member");
+    return cancel_addition(r, "RepairFirst",
+                           "removing a failed member first, which may free resources for the new member");
   const bool late = op.deadline_ms != 0 && r.o.now_ms > op.deadline_ms && !PLANTED(kOperatorLearnerWaitsForever);
   if ((e == nullptr || !e->answered) && late) {
-    return give_up(r, "JoinTimedOut", "the new member did not start in time; retrying with another one");
+    return cancel_addition(r, "JoinTimedOut", "the new member did not start in time; retrying with another one");
   }
   if (!m.bound()) return;  // keep_members() makes its objects
   if (listed == nullptr && m.id)
-    return give_up(r, "LearnerRemoved", "the new member was removed outside of the operator");
+    return cancel_addition(r, "LearnerRemoved", "the new member was removed outside of the operator");
   if (listed == nullptr) {
     return ask(r, AddLearner{m.name, any_voter(r)}, "LearnerAdded", "adding the member as a learner", {1, 2, 11});
   }

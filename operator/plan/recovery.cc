@@ -99,35 +99,38 @@ std::string survivor_for(const Journal& journal, const JournalMember& m) {
 
 RequestReport report_recovery(const Observed& o, const Request& q) {
   const Journal& journal = o.cluster.journal;
-  const auto say = [&q](Progress progress, std::string_view reason, std::string text) {
+  const auto make_result = [&q](Progress progress, std::string_view reason, std::string text) {
     return RequestReport{q.name, progress, std::string(reason), std::move(text)};
   };
   if (const std::optional<Operation>& op = journal.operation; op && op->kind == OperationKind::kRecoverQuorum) {
     const std::string text = op->member + " has the data of " + op->survivor;
     if (op->survivor != q.member)
-      return say(Progress::kWaiting, "OtherRecovery", "another recovery is in progress: " + text);
+      return make_result(Progress::kWaiting, "OtherRecovery", "another recovery is in progress: " + text);
     if (!journal.cluster_id)
-      return say(Progress::kWaiting, "Recovering", op->member + " is starting with the data of " + op->survivor);
-    return say(Progress::kDone, "QuorumRecovered", text + "; writes that only other members had are lost");
+      return make_result(Progress::kWaiting, "Recovering",
+                         op->member + " is starting with the data of " + op->survivor);
+    return make_result(Progress::kDone, "QuorumRecovered", text + "; writes that only other members had are lost");
   }
-  if (hibernated(journal)) return say(Progress::kFailed, "ScaledToZero", "spec.replicas is 0: start the members first");
+  if (hibernated(journal))
+    return make_result(Progress::kFailed, "ScaledToZero", "spec.replicas is 0: start the members first");
   if (o.member_list.answered) {
-    return say(Progress::kFailed, "QuorumAnswers", "the members have a quorum: there is nothing to recover");
+    return make_result(Progress::kFailed, "QuorumAnswers", "the members have a quorum: there is nothing to recover");
   }
   if (const std::string names = may_return(o); !names.empty()) {
     const bool late = o.now_ms - q.created_ms > kRequestPatienceMs;
-    return say(late ? Progress::kFailed : Progress::kWaiting, "MembersMayReturn",
-               "the data of " + names +
-                   " still exists, which is enough for a quorum: bring these members back. If a member's data is "
-                   "permanently lost, delete its PersistentVolumeClaim");
+    return make_result(
+        late ? Progress::kFailed : Progress::kWaiting, "MembersMayReturn",
+        "the data of " + names +
+            " still exists, which is enough for a quorum: bring these members back. If a member's data is "
+            "permanently lost, delete its PersistentVolumeClaim");
   }
   if (const std::string why = unusable(o, q.member); !why.empty()) {
-    return say(Progress::kFailed, "NoData", "cannot recover from " + q.member + ": " + why);
+    return make_result(Progress::kFailed, "NoData", "cannot recover from " + q.member + ": " + why);
   }
   if (const std::string newer = newer_than(o, q.member); !newer.empty()) {
-    return say(Progress::kFailed, "NewerDataElsewhere", newer + " has newer data than " + q.member);
+    return make_result(Progress::kFailed, "NewerDataElsewhere", newer + " has newer data than " + q.member);
   }
-  return say(Progress::kWaiting, kReady, "starting a new cluster with the data of " + q.member);
+  return make_result(Progress::kWaiting, kReady, "starting a new cluster with the data of " + q.member);
 }
 
 void recover_quorum(Round& r) {

@@ -27,11 +27,11 @@ RequestReport report_move(const Observed& o, const Request& q, const JournalMemb
 
 RequestReport report_rotation(const Observed& o, const Request& q) {
   const Certificates& c = o.certificates;
-  if (!c.own_authority || o.cluster.spec.peers == Transport::kPlain) {
+  if (!c.generates_ca || o.cluster.spec.peers == Transport::kPlain) {
     return {q.name, Progress::kFailed, "NoOwnAuthority",
             "spec.tls.mode is not Auto: replace the certificate at its source, and the members will reload it"};
   }
-  if (c.made_for != q.uid)
+  if (c.requested_by != q.uid)
     return {q.name, Progress::kWaiting, "RotationPending", "waiting for a new CA to be generated"};
   if (c.due_ms == 0 || c.members.uid.empty()) {
     return {q.name, Progress::kWaiting, "AuthorityTrusted",

@@ -43,25 +43,25 @@ class Restorer {
   Restorer(Round& r, const RestoreRequest& q) : r_(r), q_(q), restore_(r.journal.restore) {}
 
   RestoreReport step() {
-    Verdict verdict = next_step();
-    return {q_.name, std::move(verdict), std::move(snapshot_)};
+    TaskState state = next_step();
+    return {q_.name, std::move(state), std::move(snapshot_)};
   }
 
  private:
-  static Verdict waiting(std::string reason, std::string text) {
+  static TaskState waiting(std::string reason, std::string text) {
     return {Progress::kWaiting, std::move(reason), std::move(text)};
   }
-  static Verdict refused(std::string reason, const std::string& text) {
+  static TaskState refused(std::string reason, const std::string& text) {
     return {Progress::kFailed, std::move(reason), text + ". The cluster was not changed"};
   }
 
-  Verdict next_step() {
+  TaskState next_step() {
     if (r_.journal.last_restore && r_.journal.last_restore->uid == q_.uid) return first_member();
     const std::vector<std::string>& done = r_.journal.restore_ids;
     if (!q_.dry_run && std::find(done.begin(), done.end(), q_.id) != done.end() && !PLANTED(kOperatorRestoresAgain))
       return {Progress::kDone, "AlreadyRestored",
               "the restore with ID " + q_.id + " has already completed and will not run again"};
-    if (std::optional<Verdict> no = obstacle()) return *no;
+    if (std::optional<TaskState> no = obstacle()) return *no;
     if (!restore_) return begin();
     if (!restore_->member.bound()) return make_volume();
     if (!failure_of(r_.o, restore_->member).reason.empty()) {
@@ -72,7 +72,7 @@ class Restorer {
 
   bool needs_safety_backup() const { return q_.safety_backup && !r_.journal.members.empty() && !all_data_lost(r_.o); }
 
-  std::optional<Verdict> obstacle() const {
+  std::optional<TaskState> obstacle() const {
     if (runs_outside(r_.journal)) return refused("TakeoverBlocked", "a running cluster is still being taken over");
     if (q_.dry_run) return std::nullopt;
     if (hibernated(r_.journal)) return refused("ScaledToZero", "spec.replicas is 0: scale the cluster up first");
@@ -85,20 +85,20 @@ class Restorer {
   }
 
   // If the API server recently rejected the action, it is skipped and the restore's status reports the error.
-  Verdict act(Change change, const char* reason, const std::string& text, std::vector<int> rules) {
+  TaskState act(Change change, const char* reason, const std::string& text, std::vector<int> rules) {
     for (const Refusal& refusal : r_.o.refusals) {
       if (refusal.action == describe(change)) return waiting("ActionRefused", refusal.text);
     }
     r_.act(std::move(change), reason, text, std::move(rules));
     return waiting(reason, text);
   }
-  Verdict write(Journal next, const char* reason, const std::string& text, std::vector<int> rules) {
+  TaskState write(Journal next, const char* reason, const std::string& text, std::vector<int> rules) {
     return act(WriteJournal{ref(r_.cluster), std::move(next), {}}, reason, text, std::move(rules));
   }
 
   std::string preparing() const { return "creating a volume for FairleadRestore " + q_.name; }
 
-  Verdict begin() {
+  TaskState begin() {
     if (q_.source.progress != Progress::kDone) return q_.source;
     const std::vector<std::string> names = free_names(r_, 1);
     if (names.empty()) return waiting("PreparingVolume", preparing());
@@ -109,7 +109,7 @@ class Restorer {
     return write(std::move(next), "PreparingVolume", preparing(), {5, 16, 19});
   }
 
-  Verdict make_volume() {
+  TaskState make_volume() {
     const std::string& name = restore_->member.name;
     const Member* record = find_member(r_.o, name);
     if (record == nullptr) return act(CreateMember{name}, "PreparingVolume", preparing(), {16, 19});
@@ -126,7 +126,7 @@ class Restorer {
     return write(std::move(next), "PreparingVolume", preparing(), {6, 19});
   }
 
-  Verdict run_job() {
+  TaskState run_job() {
     const std::string& name = restore_->member.name;
     const std::string text = "Job " + name + " is restoring the snapshot to a new volume";
     const Job* job = find_job(r_.o, name);
@@ -135,7 +135,7 @@ class Restorer {
       const int64_t seen = PLANTED(kOperatorRevisionFalls) ? 0 : highest_revision(r_);
       return act(CreateRestoreJob{name, q_.name, token(), seen + q_.bump}, "Restoring", text, {30, 31});
     }
-    const Verdict& result = job->verdict;
+    const TaskState& result = job->state;
     if (PLANTED(kOperatorRestoresUnchecked)) return record({});
     const bool optional = q_.automatic && q_.newest && r_.journal.members.empty() && !r_.cluster.begins_with_restore;
     const bool failed = result.progress == Progress::kFailed;
@@ -149,13 +149,13 @@ class Restorer {
     }
     snapshot_ = job->snapshot;
     if (!q_.source_uid.empty()) snapshot_->cluster_uid = q_.source_uid;
-    if (std::optional<Verdict> no = unfit(*job)) return *no;
+    if (std::optional<TaskState> no = check_restored_data(*job)) return *no;
     if (q_.dry_run) return {Progress::kDone, "DryRunSucceeded", "dry run: would restore " + contents(*snapshot_)};
     return record(*snapshot_);
   }
 
   // Rejects restored data that this cluster must not use.
-  std::optional<Verdict> unfit(const Job& job) const {
+  std::optional<TaskState> check_restored_data(const Job& job) const {
     const std::string& uid = snapshot_->cluster_uid;
     const bool own =
         uid == founding_uid(r_.cluster) || (q_.automatic && !uid.empty() && uid == predecessor(r_.cluster));
@@ -186,18 +186,18 @@ class Restorer {
     return std::nullopt;
   }
 
-  Verdict record(const Snapshot& snapshot) {
+  TaskState record(const Snapshot& snapshot) {
     Journal next = r_.journal;
     next.restore->snapshot = snapshot;
     return write(std::move(next), "SnapshotRestored", "the new volume has " + contents(snapshot), {19, 30, 33});
   }
 
-  Verdict back_up_and_replace() {
+  TaskState back_up_and_replace() {
     snapshot_ = restore_->snapshot;
     if (!needs_safety_backup()) return replace();
     const std::string name = safety_backup_name(r_.cluster.name, *restore_);
     const std::string text = "FairleadBackup " + name + " is saving the current data before the restore";
-    const std::optional<Verdict>& backup = r_.o.backup;
+    const std::optional<TaskState>& backup = r_.o.backup;
     if (!backup) return act(CreateBackup{name, q_.name}, "SafetyBackup", text, {30});
     if (backup->progress == Progress::kWaiting) return waiting("SafetyBackup", text);
     if (backup->progress == Progress::kDone) return replace();
@@ -209,7 +209,7 @@ class Restorer {
     return r_.cluster.name + "-" + founding_uid(r_.cluster) + "-" + restore_->member.volume_uid;
   }
 
-  Verdict replace() {
+  TaskState replace() {
     Journal next = r_.journal;
     begin_new_cluster(next, restore_->member, token());
     next.operation = Operation{OperationKind::kRestore, restore_->member.name, "Restored", 0, ""};
@@ -224,7 +224,7 @@ class Restorer {
 
   std::string replacing() const { return "starting a new cluster with " + contents(*snapshot_); }
 
-  Verdict first_member() {
+  TaskState first_member() {
     snapshot_ = r_.journal.last_restore->snapshot;
     if (r_.journal.cluster_id) return {Progress::kDone, "Restored", "the cluster serves " + contents(*snapshot_)};
     const Failure failure = failure_of(r_.o, r_.journal.members.front());
@@ -247,13 +247,13 @@ const RestoreRequest* unfinished(const Round& r, const std::string& uid) {
 }
 
 // A restore that has replaced the members stays active until its status is final. Otherwise it would run twice.
-const RestoreRequest* whose_turn(const Round& r) {
+const RestoreRequest* active_restore(const Round& r) {
   if (r.journal.restore) return unfinished(r, r.journal.restore->uid);
   const RestoreRequest* last = r.journal.last_restore ? unfinished(r, r.journal.last_restore->uid) : nullptr;
   return last != nullptr ? last : unfinished(r, "");
 }
 
-void give_up_volume(Round& r) {
+void release_restore_volume(Round& r) {
   Journal next = r.journal;
   add_former(next, {next.restore->member.name, MemberId(), false, true});
   next.restore.reset();
@@ -280,21 +280,21 @@ void delete_restore_jobs(Round& r) {
 void restore(Round& r) {
   delete_restore_jobs(r);
   if (r.acted() || !keep_automatic_restore(r)) return;
-  const RestoreRequest* turn = whose_turn(r);
+  const RestoreRequest* turn = active_restore(r);
   if (turn == nullptr) {
-    if (r.journal.restore) give_up_volume(r);
+    if (r.journal.restore) release_restore_volume(r);
     return;
   }
   const RestoreReport report = Restorer(r, *turn).step();
-  r.tell(report);
-  r.block("", "Restoring", "FairleadRestore " + turn->name + ": " + report.verdict.message, {30}, false);
+  r.report_restore(report);
+  r.block("", "Restoring", "FairleadRestore " + turn->name + ": " + report.state.message, {30}, false);
   r.wake_at(r.o.now_ms + kRestoreCheckMs);
-  tell_restores(r, {Progress::kWaiting, "OtherRestore", "waiting for FairleadRestore " + turn->name}, turn);
+  set_restore_status(r, {Progress::kWaiting, "OtherRestore", "waiting for FairleadRestore " + turn->name}, turn);
 }
 
-void tell_restores(Round& r, const Verdict& verdict, const RestoreRequest* except) {
+void set_restore_status(Round& r, const TaskState& state, const RestoreRequest* except) {
   for (const RestoreRequest& q : r.o.restores) {
-    if (q.finished_ms == 0 && &q != except) r.tell({q.name, verdict, {}});
+    if (q.finished_ms == 0 && &q != except) r.report_restore({q.name, state, {}});
   }
 }
 

@@ -42,7 +42,7 @@ void roll(Round& r) {
     return r.block("", "RollingUpdate",
                    "the pod of " + m->name + " will be replaced when " + other.name + " is healthy", {4, 24}, false);
   }
-  if (!take_turn(r, *m)) return;
+  if (!begin_member_update(r, *m)) return;
   if (leader_name(r.o) == m->name) {
     if (const JournalMember* next = next_leader(r.o, m->name); next != nullptr) {
       return r.act(MoveLeader{next->name, m->name, next->id}, "LeaderMoved",

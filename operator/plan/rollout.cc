@@ -114,7 +114,7 @@ void record_served(Round& r) {
   if (!(next == r.journal)) r.write(std::move(next), "MemberUpdated", "a member is ready with the new spec", {42});
 }
 
-bool take_turn(Round& r, const JournalMember& m) {
+bool begin_member_update(Round& r, const JournalMember& m) {
   if (!r.o.pod_rejection.empty() && !PLANTED(kOperatorNoDryRun)) {
     r.block("", "ActionRefused",
             "the rolling update is blocked because a new pod would be rejected: " + r.o.pod_rejection, {44}, true);
@@ -134,7 +134,7 @@ void correct_pod(Round& r, const JournalMember& m, const Pod& pod) {
   if (serves(r.o, m) && !all_members_serve(r)) return;
   // If the last working spec now fails, the new one may fix the pod.
   const bool needs_turn = pod.template_id == template_id(next_pod_target(r.journal, m.name));
-  if (needs_turn && (another_tries_target(r, m) || !take_turn(r, m))) return;
+  if (needs_turn && (another_tries_target(r, m) || !begin_member_update(r, m))) return;
   r.act(DeletePod{ref(pod)}, "PodCorrected", "replacing a failing pod that has an outdated spec", {4, 15, 20});
 }
 

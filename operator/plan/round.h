@@ -25,7 +25,7 @@ class Round {
   void write(Journal next, std::string reason, std::string text, std::vector<int> rules);
   void block(std::string member, std::string reason, std::string text, std::vector<int> rules, bool stalled);
   void wake_at(TimeMs time);
-  void tell(RestoreReport report) { restores_.push_back(std::move(report)); }
+  void report_restore(RestoreReport report) { restores_.push_back(std::move(report)); }
 
   Decision finish();
 
@@ -62,7 +62,7 @@ void record_cluster(Round& r);  // Records the cluster ID when a quorum confirms
 void begin_empty(Round& r, Journal journal, const std::string& text);
 
 // adoption.cc: members of an earlier FairleadCluster of this name
-bool meet_predecessor(Round& r);  // Returns true, and records an action or a Block, if any exist.
+bool handle_predecessor(Round& r);  // Returns true, and records an action or a Block, if any exist.
 Journal adopted_journal(const Round& r, const std::string& founder, std::vector<JournalMember> members);
 void adopt_orphans(Round& r);
 void confirm_adoption(Round& r);
@@ -78,7 +78,7 @@ bool unprotect(Round& r, const Volume& volume);  // true if it has acted
 void change_pod_spec(Journal& journal, const Target& spec);
 void record_served(Round& r);
 // Returns true if the member's pod may be replaced now. Otherwise records an action or a Block.
-bool take_turn(Round& r, const JournalMember& m);
+bool begin_member_update(Round& r, const JournalMember& m);
 void correct_pod(Round& r, const JournalMember& m, const Pod& pod);  // Replaces a failing, outdated pod.
 
 // spread.cc
@@ -149,7 +149,7 @@ void end_restore(Round& r);
 void record_revision(Round& r);
 void delete_restore_jobs(Round& r);  // Deletes the Jobs that are no longer needed.
 // Sets the status of all unfinished restores.
-void tell_restores(Round& r, const Verdict& verdict, const RestoreRequest* except = nullptr);
+void set_restore_status(Round& r, const TaskState& state, const RestoreRequest* except = nullptr);
 
 // automatic_restore.cc
 bool keep_automatic_restore(Round& r);  // Returns false if restores must not proceed in this round.

@@ -29,7 +29,7 @@ void grow(Round& r, int size) {
 
 // Prefers unhealthy members, then external ones, then those that share a node or zone, then the newest. In a tie, the
 // leader is removed last.
-const JournalMember* choose_leaver(const Round& r) {
+const JournalMember* choose_member_to_remove(const Round& r) {
   const std::string leader = leader_name(r.o);
   const JournalMember* choice = nullptr;
   const auto rank = [&](const JournalMember& m) {
@@ -47,7 +47,7 @@ void scale(Round& r) {
   const int size = static_cast<int>(r.journal.members.size()), wanted = wanted_members(r.o);
   if (size < wanted) return grow(r, size);
   if (size <= wanted) return;
-  const JournalMember* leaver = choose_leaver(r);
+  const JournalMember* leaver = choose_member_to_remove(r);
   if (leaver == nullptr) {
     return r.block("", "QuorumAtRisk", "a member will be removed when the remaining members have a healthy quorum", {3},
                    false);

@@ -8,7 +8,7 @@
 namespace fairlead::plan {
 namespace {
 
-bool is(const Backup& b, Progress progress) { return b.status.verdict.progress == progress; }
+bool is(const Backup& b, Progress progress) { return b.status.state.progress == progress; }
 bool is_good(const Backup& b) { return is(b, Progress::kDone) && b.status.snapshot && !b.status.expired; }
 
 // Returns the snapshot's directory, which identifies the store and the cluster UID. It is empty if nothing was saved.
@@ -36,7 +36,7 @@ class Scheduler {
       status_.verified = {Progress::kWaiting, "NoneYet", "no restore drill has finished yet"};
     status_.ready = begin_backup();
     for (const Backup* b : own_) {
-      const Verdict& said = b->status.verdict;
+      const TaskState& said = b->status.state;
       if (said.reason != "RemovalFailed" || status_.ready.progress != Progress::kDone) continue;
       status_.ready = {Progress::kDone, said.reason, b->name + ": " + said.message};
     }
@@ -53,7 +53,7 @@ class Scheduler {
     }
     const BackupStatus& said = b.status;
     if (is(b, Progress::kWaiting) || said.expired) return;
-    status_.last_backup = {said.verdict.progress, said.verdict.reason, b.name + ": " + said.verdict.message};
+    status_.last_backup = {said.state.progress, said.state.reason, b.name + ": " + said.state.message};
     if (!said.snapshot) return;
     const Snapshot& snapshot = *said.snapshot;
     if (is_good(b)) status_.last_success_ms = std::max(status_.last_success_ms, snapshot.time_ms);
@@ -63,21 +63,21 @@ class Scheduler {
     status_.verified = {said.drill.progress, said.drill.reason, b.name + ": " + said.drill.message};
   }
 
-  Verdict begin_backup() {
+  TaskState begin_backup() {
     if (!s_.error.empty()) return {Progress::kFailed, "InvalidSchedule", s_.error};
     if (s_.suspend) return {Progress::kDone, "Suspended", "spec.suspend is true"};
     if (o_.scaled_to_zero)
       return {Progress::kDone, "ScaledToZero", "no backups are taken while the cluster has no pods"};
     if (!o_.available) return why_not_running(o_, Progress::kFailed);
     if (!s_.has_store && o_.store.empty()) return no_store();
-    Verdict on_time{Progress::kDone, "Scheduled", "backups are running on schedule"};
+    TaskState on_time{Progress::kDone, "Scheduled", "backups are running on schedule"};
     const bool at_once = s_.immediate && status_.last_due_ms < s_.created_ms;
     const TimeMs due = std::max(s_.due_ms, at_once ? s_.created_ms : 0);
     if (due <= status_.last_due_ms) return on_time;
     if (!at_once && s_.deadline_ms != 0 && o_.now_ms - due > s_.deadline_ms) {
       return {Progress::kDone, "RunMissed", "skipped a backup that missed spec.startingDeadlineSeconds"};
     }
-    if (const Backup* b = in_the_way())
+    if (const Backup* b = blocking_backup())
       return {Progress::kDone, "BackupRuns", "the next backup is waiting for " + b->name};
     const bool doubted = status_.last_drill && !status_.last_drill->succeeded;
     const bool drill = s_.drill_every != 0 && (doubted || status_.runs % s_.drill_every == 0);
@@ -86,7 +86,7 @@ class Scheduler {
     return on_time;
   }
 
-  const Backup* in_the_way() {
+  const Backup* blocking_backup() {
     std::vector<const Backup*> active = own_;
     std::erase_if(active, [](const Backup* b) { return !is(*b, Progress::kWaiting); });
     if (static_cast<int>(active.size()) < (s_.concurrency == Concurrency::kAllow ? kBackupsActiveMax : 1))
@@ -94,7 +94,7 @@ class Scheduler {
     const Backup& oldest = *active[0];
     if (s_.concurrency == Concurrency::kReplace && !oldest.status.snapshot && !changes(oldest)) {
       BackupStatus status = oldest.status;
-      status.verdict = {Progress::kFailed, "Replaced", "canceled because the next scheduled backup was due"};
+      status.state = {Progress::kFailed, "Replaced", "canceled because the next scheduled backup was due"};
       changes_.push_back(WriteBackup{oldest.name, std::move(status)});
     }
     return &oldest;
@@ -153,8 +153,7 @@ class Scheduler {
     BackupStatus status = b.status;
     status.expired = true;
     status.store = newest.status.store;  // It has the current credentials.
-    status.verdict = {status.verdict.progress, "Expired",
-                      "the backup has expired under the schedule's retention policy"};
+    status.state = {status.state.progress, "Expired", "the backup has expired under the schedule's retention policy"};
     changes_.push_back(WriteBackup{b.name, std::move(status)});
   }
 

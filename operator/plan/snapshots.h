@@ -12,12 +12,12 @@ using TimeMs = int64_t;
 enum class Progress { kWaiting, kDone, kFailed };
 
 // The state of a Job, operation, backup or restore, as shown by its conditions Complete and Failed.
-struct Verdict {
+struct TaskState {
   Progress progress = Progress::kWaiting;
   std::string reason;  // CamelCase
   std::string message;
 
-  bool operator==(const Verdict&) const = default;
+  bool operator==(const TaskState&) const = default;
 };
 
 // Snapshot metadata from fairleadctl. Unknown fields, as for snapshots from other tools, are empty or 0.
@@ -45,7 +45,7 @@ struct Job {
   std::string resource_version;
   std::string owner_uid;
   Task task = Task::kSave;
-  Verdict verdict;  // While waiting, the message describes any problem with the pod.
+  TaskState state;  // While waiting, the message describes any problem with the pod.
   TimeMs finished_ms = 0;
   Snapshot snapshot;       // set when the Job has succeeded
   int64_t data_bytes = 0;  // size of the restored data, as counted for the quota
@@ -60,14 +60,14 @@ struct RestoreRequest {
   std::string uid;
   std::string resource_version;
   TimeMs finished_ms = 0;  // 0 until finished
-  Verdict verdict;
+  TaskState state;
   bool automatic = false;  // created by the operator, for spec.bootstrap or after total data loss
   bool dry_run = false;
   bool safety_backup = true;
   bool allow_other_cluster = false;
   int64_t bump = 0;
   bool newest = false;     // No path is specified, so the newest backup is used.
-  Verdict source;          // kDone once the snapshot's location is resolved
+  TaskState source;        // kDone once the snapshot's location is resolved
   std::string source_uid;  // cluster UID of a source volume; empty for other sources
   bool has_store = false;  // A store is available for the backup taken before the restore.
   std::string id;          // spec.id

@@ -24,11 +24,11 @@ void replace_volumes(Round& r, const char* why) {
 }
 
 void grow_volumes(Round& r, int64_t size) {
-  bool has_room = true;
+  bool all_expanded = true;
   for (const JournalMember& m : r.journal.members) {
     const Volume* v = find_volume(r.o, volume_name(m.name));
     if (v == nullptr || v->uid != m.volume_uid || v->terminating || v->phase != VolumePhase::kBound) {
-      has_room = false;  // The member will recover or be replaced.
+      all_expanded = false;  // The member will recover or be replaced.
       continue;
     }
     if (v->requested_bytes < size) {
@@ -44,9 +44,9 @@ void grow_volumes(Round& r, int64_t size) {
                       r.o.now_ms - v->grow_requested_ms >= kGrowthTimeoutMs;
     if (v->capacity_bytes < size && late && serves(r.o, m))
       return replace_volumes(r, "the volumes were not expanded while in use");
-    has_room &= v->capacity_bytes >= size;
+    all_expanded &= v->capacity_bytes >= size;
   }
-  if (!has_room) {
+  if (!all_expanded) {
     return r.block("", "VolumesGrow", "waiting for Kubernetes to expand the volumes", {}, false);
   }
   Journal next = r.journal;

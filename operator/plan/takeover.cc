@@ -56,9 +56,9 @@ std::string obstacle(const Observed& o) {
   for (const ListedMember& l : o.member_list.members) {
     const std::string name = l.name.empty() ? hex_of(l.id) : l.name;
     if (l.learner) return "member " + name + " is a learner: promote or remove it";
-    const bool speaks_http = std::all_of(l.peer_urls.begin(), l.peer_urls.end(),
-                                         [](const std::string& url) { return url.starts_with("http://"); });
-    if (!speaks_http) return "the peer URL of member " + name + " is https: clusters with TLS cannot be taken over yet";
+    const bool uses_http = std::all_of(l.peer_urls.begin(), l.peer_urls.end(),
+                                       [](const std::string& url) { return url.starts_with("http://"); });
+    if (!uses_http) return "the peer URL of member " + name + " is https: clusters with TLS cannot be taken over yet";
     const bool answers = std::any_of(o.endpoints.begin(), o.endpoints.end(),
                                      [&](const Endpoint& e) { return e.answered && e.member_id == l.id; });
     if (!answers) {

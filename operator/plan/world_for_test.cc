@@ -11,8 +11,8 @@
 namespace fairlead::plan {
 namespace {
 
-constexpr int kTroubledSteps = 120;
-constexpr int kPeacefulSteps = 500;
+constexpr int kStepsWithFaults = 120;
+constexpr int kStepsWithoutFaults = 500;
 constexpr char kNoSuchImage[] = "typo";
 constexpr char kNoImage[] = "ImagePullBackOff";
 constexpr char kNoNode[] = "Unschedulable: volume node affinity conflict";
@@ -38,8 +38,8 @@ World::World(uint64_t seed, int replicas) : random_(seed), seed_(seed) {
   EXPECT_TRUE(apply_line("cluster demo nofinalizer replicas=" + std::to_string(replicas), &o_).is_ok());
   if (chance(20)) o_.cluster.reclaim = Reclaim::kRetain;
   if (chance(10)) o_.cluster.spec.image = kNoSuchImage;
-  o_.certificates.own_authority = chance(80);
-  o_.certificates.request_due = !o_.certificates.own_authority;
+  o_.certificates.generates_ca = chance(80);
+  o_.certificates.request_due = !o_.certificates.generates_ca;
   o_.certificates.overlap_ms = kOverlapMs;
   if (chance(30)) o_.cluster.spec.peers = o_.cluster.spec.clients = Transport::kTls;
   Bootstrap& bootstrap = o_.cluster.spec.bootstrap;
@@ -51,14 +51,14 @@ World::World(uint64_t seed, int replicas) : random_(seed), seed_(seed) {
 }
 
 void World::live() {
-  for (int i = 0; i < kTroubledSteps && exists_; ++i) {
+  for (int i = 0; i < kStepsWithFaults && exists_; ++i) {
     if (chance(25)) trouble();
     if (chance(60)) kubelet();
     operator_step(chance(20), chance(10));
     if (chance(10)) remember();
   }
   settle();
-  for (int i = 0; i < kPeacefulSteps && exists_; ++i) {
+  for (int i = 0; i < kStepsWithoutFaults && exists_; ++i) {
     kubelet();
     operator_step(false, false);
   }
@@ -156,7 +156,7 @@ const Pod* World::running_pod(const Listed& l) const {
 bool World::connected(const Listed& a, const Listed& b) const {
   const Pod *first = running_pod(a), *second = running_pod(b);
   if (first == nullptr || second == nullptr) return false;
-  const Transport from = speaks_.at(first->uid), to = speaks_.at(second->uid);
+  const Transport from = peer_transport_.at(first->uid), to = peer_transport_.at(second->uid);
   const auto finds = [](Transport who, Transport whom, bool tls) {
     return tls ? who != Transport::kPlain && whom != Transport::kPlain : whom != Transport::kTls;
   };
@@ -201,7 +201,7 @@ void World::probe() {
       continue;
     }
     e.answered = true;
-    e.cluster_id = ClusterId(p.name == stranger_ ? 8 : 7);
+    e.cluster_id = ClusterId(p.name == foreign_member_ ? 8 : 7);
     e.member_id = l->id;
     e.leader_id = led ? leader->id : MemberId();
     e.applied = Index(100);
@@ -305,10 +305,10 @@ void World::trouble() {
       o_.cluster.resource_version = version();
       return;
     case 21:  // a user requests new certificates
-      o_.certificates.authority_due_ms = o_.now_ms;
+      o_.certificates.ca_rotation_ms = o_.now_ms;
       return;
     case 19:  // a disk of another cluster
-      if (o_.cluster.journal.cluster_id && !o_.pods.empty()) stranger_ = o_.pods[pick(o_.pods.size())].name;
+      if (o_.cluster.journal.cluster_id && !o_.pods.empty()) foreign_member_ = o_.pods[pick(o_.pods.size())].name;
       return;
   }
 }
@@ -321,7 +321,7 @@ void World::end(Pod& p) const {
 // Applies the final spec and stops injecting faults.
 void World::settle() {
   calm_ = true;
-  stranger_.clear();
+  foreign_member_.clear();
   if (o_.client_service && o_.client_service->owner_uid != o_.cluster.uid) o_.client_service.reset();
   if (o_.cluster.spec.image == kNoSuchImage) o_.cluster.spec.image = "v1";
   if (o_.cluster.spec.replicas == 0) o_.cluster.spec.replicas = 3;
@@ -477,8 +477,8 @@ void World::write(const CreatePod& w, bool same) {
   p.created_ms = o_.now_ms;
   p.state = w.state;
   p.voter = w.voter;
-  speaks_[p.uid] = o_.cluster.journal.target.peers;
-  if (speaks_[p.uid] != Transport::kPlain) p.certificates = o_.certificates.members.resource_version;
+  peer_transport_[p.uid] = o_.cluster.journal.target.peers;
+  if (peer_transport_[p.uid] != Transport::kPlain) p.certificates = o_.certificates.members.resource_version;
   if (target.image == kNoSuchImage) p.problem = kNoImage;
   o_.pods.push_back(p);
 }
@@ -504,8 +504,8 @@ void World::write(const MakeAuthority& w, bool same) {
     return;
   c.authority = {fresh("x"), version(), o_.cluster.uid, false};
   c.authorities = {fresh("authority")};
-  c.authority_due_ms = o_.now_ms + 10 * kLifetimeMs;
-  c.made_for = w.request;
+  c.ca_rotation_ms = o_.now_ms + 10 * kLifetimeMs;
+  c.requested_by = w.request;
   c.due_ms = 0;
 }
 void World::write(const RequestCertificate& w, bool same) {
@@ -519,23 +519,23 @@ void World::write(const RequestCertificate& w, bool same) {
 void World::write(const ApplyCertificates& w, bool same) {
   Certificates& c = o_.certificates;
   if ((w.uid.empty() && !same) || c.members.uid != w.uid || c.members.resource_version != w.resource_version) return;
-  std::vector<TrustedAuthority> trusted;
+  std::vector<TrustedCa> trusted;
   for (const std::string& id : w.authorities) {
     const auto known = std::find_if(c.trusted.begin(), c.trusted.end(), [&](const auto& t) { return t.id == id; });
     trusted.push_back({id, known != c.trusted.end() ? known->since_ms : w.uid.empty() ? 0 : o_.now_ms});
   }
   c.trusted = std::move(trusted);
   c.members = {fresh("x"), version(), o_.cluster.uid, false};
-  c.clients_as_wanted = false;
+  c.clients_up_to_date = false;
   if (!w.renew) return;
-  c.shown_since_ms = o_.now_ms;
+  c.in_use_since_ms = o_.now_ms;
   c.due_ms = o_.now_ms + kLifetimeMs;
   c.ends_ms = c.due_ms + kLifetimeMs;
 }
 void World::write(const ApplyClientCertificates& w, bool same) {
   if (w.uid.empty() && !same) return;
   o_.certificates.clients = {fresh("x"), version(), o_.cluster.uid, false};
-  o_.certificates.clients_as_wanted = true;
+  o_.certificates.clients_up_to_date = true;
 }
 void World::write(const DeleteSecret& w, bool) {
   Certificates& c = o_.certificates;
@@ -544,7 +544,7 @@ void World::write(const DeleteSecret& w, bool) {
   }
   if (c.authority.uid.empty()) c.authorities.clear();
   if (c.members.uid.empty()) c.trusted.clear();
-  if (c.clients.uid.empty()) c.clients_as_wanted = false;
+  if (c.clients.uid.empty()) c.clients_up_to_date = false;
 }
 
 void World::write(const CreateRegistry&, bool same) {

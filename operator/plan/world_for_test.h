@@ -109,12 +109,12 @@ class World {
   std::set<std::string> has_written_;         // members that ever had data
   std::set<std::string> destroyed_;           // volumes that are gone with their data
   std::string leader_;
-  std::map<std::string, Transport> speaks_;        // peer protocol by pod UID
+  std::map<std::string, Transport> peer_transport_;  // peer protocol by pod UID
   std::map<std::string, std::string> may_run_in_;  // required zone by pod UID; empty for any zone
   bool volumes_grow_ = true;                       // The storage class supports expansion.
   std::map<std::string, std::string> zone_;        // zone by volume UID
   std::map<std::string, int> registered_;          // cluster size by discovery token
-  std::string stranger_;                   // a member that reports another cluster's ID
+  std::string foreign_member_;                     // a member that reports another cluster's ID
 };
 
 }  // namespace fairlead::plan

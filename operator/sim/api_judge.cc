@@ -67,8 +67,8 @@ class LogJudge {
   std::vector<std::string> run() {
     for (const WriteRecord& r : log_) {
       record_ = &r;
-      if (starts_with(r.actor, prefix_)) by_operator(r);
-      backups_.by_anybody(r);
+      if (starts_with(r.actor, prefix_)) check_operator_write(r);
+      backups_.check_any_write(r);
       // The world moves on.
       auto& objects = world_[r.gvr.resource];
       if (r.after == nullptr) {
@@ -101,14 +101,14 @@ class LogJudge {
     return kNone;
   }
 
-  void by_operator(const WriteRecord& r) {
+  void check_operator_write(const WriteRecord& r) {
     const bool created = r.before == nullptr;
     const bool deleted = r.after == nullptr ||
                          (r.before != nullptr && !kube::is_terminating(*r.before) && kube::is_terminating(*r.after));
     const std::string& kind = r.gvr.resource;
     if (created && owner_uid(*r.after).empty())
       demand(!kube::labels_of(*r.after).contains("app.kubernetes.io/instance"), 39, "an object that can be pruned");
-    if (backups_.by_operator(r, deleted)) return;
+    if (backups_.check_operator_write(r, deleted)) return;
     if (!created && r.after != nullptr && owner_uid(*r.before) != owner_uid(*r.after))
       return adopted(*r.before, *r.after);
     if (kind == "persistentvolumes") return policy_changed(*r.before, *r.after);
@@ -512,8 +512,8 @@ class LogJudge {
   const std::vector<WriteRecord>& log_;
   const std::string prefix_;
   const WriteRecord* record_ = nullptr;
-  JudgedWorld world_;
-  BackupJudge backups_{world_, [this](bool holds, int rule, const std::string& what) { demand(holds, rule, what); }};
+  ObjectsByResource world_;
+  BackupChecker backups_{world_, [this](bool holds, int rule, const std::string& what) { demand(holds, rule, what); }};
   std::set<std::string> made_members_;
   std::vector<std::string> found_;
 };

@@ -28,13 +28,13 @@ std::string claim_of(const Json& pod_spec) {
 
 }  // namespace
 
-const Json& BackupJudge::find(const char* resource, const Json& beside, const std::string& name) {
+const Json& BackupChecker::find(const char* resource, const Json& beside, const std::string& name) {
   static const Json kNull;
   const auto it = world_[resource].find({kube::namespace_of(beside), name});
   return it == world_[resource].end() ? kNull : *it->second;
 }
 
-void BackupJudge::by_anybody(const WriteRecord& r) {
+void BackupChecker::check_any_write(const WriteRecord& r) {
   if (r.gvr.resource != "pods" || r.after == nullptr || string_at(*r.after, {"status", "phase"}) != "Succeeded") return;
   for (const Json& c : at(*r.after, {"status", "containerStatuses"})) {
     restored_[claim_of(at(*r.after, {"spec"}))] =
@@ -42,7 +42,7 @@ void BackupJudge::by_anybody(const WriteRecord& r) {
   }
 }
 
-bool BackupJudge::by_operator(const WriteRecord& r, bool deleted) {
+bool BackupChecker::check_operator_write(const WriteRecord& r, bool deleted) {
   const std::string& kind = r.gvr.resource;
   if (kind == "persistentvolumeclaims" && deleted) {
     const Json& cluster = find("fairleadclusters", *r.before, kube::labels_of(*r.before)["fairlead.io/cluster"]);
@@ -63,7 +63,7 @@ bool BackupJudge::by_operator(const WriteRecord& r, bool deleted) {
 }
 
 // An emptied volume is detected by its server's restarts.
-bool BackupJudge::has_data(const Json& cluster) {
+bool BackupChecker::has_data(const Json& cluster) {
   for (const Json& m : at(cluster, {"status", "intent", "members"})) {
     const std::string name = string_at(m, {"name"});
     const Json& pod = find("pods", cluster, name);
@@ -76,7 +76,7 @@ bool BackupJudge::has_data(const Json& cluster) {
   return false;
 }
 
-bool BackupJudge::has_complete_backup(const std::string& cluster_uid, const char* role) {
+bool BackupChecker::has_complete_backup(const std::string& cluster_uid, const char* role) {
   const auto& backups = world_["fairleadbackups"];
   return std::any_of(backups.begin(), backups.end(), [&](const auto& b) {
     const std::string names = b.first.name + " for:" + kube::labels_of(*b.second)["fairlead.io/restore"] + ";";
@@ -85,13 +85,13 @@ bool BackupJudge::has_complete_backup(const std::string& cluster_uid, const char
   });
 }
 
-void BackupJudge::members_replaced(const Json& before, const Json& after) {
+void BackupChecker::members_replaced(const Json& before, const Json& after) {
   const Json& intent = at(after, {"status", "intent"});
   const Json& restore = find("fairleadrestores", after, string_at(intent, {"lastRestore", "name"}));
   const Json& spec = at(restore, {"spec"});
   const bool first = at(before, {"status", "intent", "members"}).empty();
   demand_(at(spec, {"dryRun"}) == false && !is(restore, "Failed"), 27, "members are replaced, and nobody asked for it");
-  demand_(++carried_out_[kube::uid_of(restore)] == 1, 19, "a restore is carried out twice");
+  demand_(++run_counts_[kube::uid_of(restore)] == 1, 19, "a restore is carried out twice");
   if (!kube::controller_of(restore).is_null() && !first) {
     demand_(string_at(before, {"spec", "repair", "totalLoss"}) == "RestoreLatestVerified" && !has_data(before), 27,
             "restored unasked");
@@ -111,7 +111,7 @@ void BackupJudge::members_replaced(const Json& before, const Json& after) {
           "a cluster that asks for passwords which nobody has");
 }
 
-void BackupJudge::job_created(const Json& job) {
+void BackupChecker::job_created(const Json& job) {
   const Json& pod = at(job, {"spec", "template"});
   const Json& command = at(at(pod, {"spec", "containers"})[0], {"command"});
   const Json& cluster = find("fairleadclusters", job, kube::labels_of(job)["fairlead.io/job-of"]);
@@ -130,7 +130,7 @@ void BackupJudge::job_created(const Json& job) {
   demand_(at(restore, {"spec", "bumpRevision"}) == 0 || has(command, "--mark-compacted"), 31, "watchers go on");
 }
 
-void BackupJudge::snapshot_removed(const Json& backup) {
+void BackupChecker::snapshot_removed(const Json& backup) {
   const auto& all = world_["fairleadbackups"];
   const bool succeeded = std::any_of(all.begin(), all.end(), [&](const auto& other) {
     const Json& status = at(*other.second, {"status"});
@@ -142,8 +142,8 @@ void BackupJudge::snapshot_removed(const Json& backup) {
   demand_(succeeded, 34, "the newest good backup is removed");
 }
 
-void BackupJudge::backup_written(const WriteRecord& r, bool deleted) {
-  if (r.before == nullptr) return demand_(++carried_out_[r.key.name] == 1, 16, "a backup is asked for twice");
+void BackupChecker::backup_written(const WriteRecord& r, bool deleted) {
+  if (r.before == nullptr) return demand_(++run_counts_[r.key.name] == 1, 16, "a backup is asked for twice");
   if (deleted)
     return demand_(kube::labels_of(*r.before).contains("fairlead.io/schedule"), 15, "somebody's backup goes");
   demand_(!is(*r.before, "Complete") || is(*r.after, "Complete"), 19, "a complete backup is taken back");

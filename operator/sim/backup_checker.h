@@ -11,15 +11,15 @@
 namespace fairlead::apisim {
 
 // Objects by resource, as they were just before the write.
-using JudgedWorld = std::map<std::string, std::map<ObjectKey, ObjectPtr>>;
+using ObjectsByResource = std::map<std::string, std::map<ObjectKey, ObjectPtr>>;
 
-class BackupJudge {
+class BackupChecker {
  public:
   using Demand = std::function<void(bool holds, int rule, const std::string& what)>;
-  BackupJudge(JudgedWorld& world, Demand demand) : world_(world), demand_(std::move(demand)) {}
+  BackupChecker(ObjectsByResource& world, Demand demand) : world_(world), demand_(std::move(demand)) {}
 
-  void by_anybody(const WriteRecord& r);
-  bool by_operator(const WriteRecord& r, bool deleted);  // Returns true if no other check applies.
+  void check_any_write(const WriteRecord& r);
+  bool check_operator_write(const WriteRecord& r, bool deleted);  // Returns true if no other check applies.
   void members_replaced(const Json& before, const Json& after);
 
  private:
@@ -30,10 +30,10 @@ class BackupJudge {
   void snapshot_removed(const Json& backup);
   void backup_written(const WriteRecord& r, bool deleted);
 
-  JudgedWorld& world_;
+  ObjectsByResource& world_;
   const Demand demand_;
   std::map<std::string, Json> restored_;    // restore Job results by claim name
-  std::map<std::string, int> carried_out_;  // run count by FairleadRestore UID or scheduled backup name
+  std::map<std::string, int> run_counts_;   // run count by FairleadRestore UID or scheduled backup name
 };
 
 }  // namespace fairlead::apisim

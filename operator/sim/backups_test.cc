@@ -19,7 +19,7 @@ using ops::gvr::kSchedules;
 class Backups : public testing::Test {
  protected:
   void SetUp() override { settle(); }
-  void TearDown() override { EXPECT_EQ(what_is_unsafe(w), ""); }
+  void TearDown() override { EXPECT_EQ(safety_violations(w), ""); }
 
   void settle() { ASSERT_TRUE(w.drive()) << w.end_state(); }
   Json get(const kube::Gvr& kind, const std::string& name) const { return *w.server.find(kind, {"ns", name}); }
@@ -31,7 +31,7 @@ class Backups : public testing::Test {
     const std::string name = "r" + std::to_string(w.count(kRestores));
     create(w, kRestores, name, spec);
     settle();
-    return ops::verdict_of(get(kRestores, name)).reason;
+    return ops::task_state_of(get(kRestores, name)).reason;
   }
   RaftMembers::Contents served() const {
     return *w.members.read_volume(kube::uid_of(get(kube::gvr::kPersistentVolumeClaims, "data-" + w.member(0))));
@@ -126,7 +126,7 @@ TEST_F(Backups, TotalLossWaitsForTheStoreAndPassesOverDamage) {
   EXPECT_EQ(served().origin, location("good"));
 }
 
-TEST_F(Backups, PasswordsAreAskedForBeforeTheClusterGrows) {
+TEST_F(Backups, AuthIsEnabledBeforeScalingUp) {
   back_up(w);
   w.scale(3);
   set_password("bmV3");
@@ -150,7 +150,7 @@ TEST_F(Backups, ASuccessorTakesNoEmptyBackupAndHealsByItsPredecessors) {
   spec["repair"]["totalLoss"] = "RestoreLatestVerified";
   create(w, kClusters, "demo", spec.dump());
   settle();
-  EXPECT_EQ(ops::verdict_of(*w.server.all(kRestores).at(0)).reason, "EmptySnapshot");
+  EXPECT_EQ(ops::task_state_of(*w.server.all(kRestores).at(0)).reason, "EmptySnapshot");
   w.jobs.stored.erase(empty);
   w.server.advance_ms(120'000);
   settle();
@@ -184,10 +184,10 @@ TEST_F(Backups, ALargerSizeHelpsAfterATotalLoss) {
   EXPECT_EQ(restore("{}"), "Restored");
 }
 
-TEST_F(Backups, AJobThatCannotStartSaysWhatItNeedsAndEnds) {
+TEST_F(Backups, AJobThatCannotStartFailsWithItsDependencies) {
   create(w, kBackups, "b", R"({"store": {"volume": {"claimName": "typo"}}})");
   settle();
-  EXPECT_TRUE(ops::verdict_of(get(kBackups, "b")).message.ends_with("PersistentVolumeClaim typo"));
+  EXPECT_TRUE(ops::task_state_of(get(kBackups, "b")).message.ends_with("PersistentVolumeClaim typo"));
   w.server.advance_ms(600'000);
   settle();
   EXPECT_EQ(w.end_state(), healthy(1) + " backup=Failed/JobFailed");
@@ -254,7 +254,7 @@ TEST(RandomRestores, AreSafeAndEndHealthy) {
       w.server.advance_ms(700'000);
       EXPECT_TRUE(w.drive());
     }
-    EXPECT_EQ(what_is_unsafe(w), "");
+    EXPECT_EQ(safety_violations(w), "");
     EXPECT_EQ(w.said("Ready"), "True/AllMembersHealthy") << w.condition("Ready") << w.end_state();
     EXPECT_EQ(w.end_state().find("=none"), std::string::npos) << w.end_state();
     EXPECT_EQ(w.count(ops::gvr::kJobs), 0U);

@@ -19,19 +19,20 @@ class CrashMatrix : public testing::TestWithParam<Scenario> {};
 
 TEST_P(CrashMatrix, EveryWriteReadAndChange) {
   const Scenario& scenario = GetParam();
-  const RunResult calm = run(*prepare(scenario));
-  ASSERT_TRUE(calm.rested);
-  ASSERT_EQ(calm.unsafe, "");
-  ASSERT_EQ(calm.end, scenario.end);
-  ASSERT_GT(calm.writes, 0u);
-  const FaultRuns runs = try_faults(*prepare(scenario), calm,
+  const RunResult baseline = run(*prepare(scenario));
+  ASSERT_TRUE(baseline.rested);
+  ASSERT_EQ(baseline.unsafe, "");
+  ASSERT_EQ(baseline.end, scenario.end);
+  ASSERT_GT(baseline.writes, 0u);
+  const FaultRuns runs = try_faults(*prepare(scenario), baseline,
                                     std::getenv("FAIRLEAD_FULL_MATRIX") ? scenario.full_sample : scenario.sample);
   ASSERT_GT(runs.all, 0);
   std::printf(
       "%s: %llu writes, %llu reads, %llu changes of the members, %d runs with a fault, %d of them like others, 0 "
       "unsafe\n",
-      scenario.name.c_str(), static_cast<unsigned long long>(calm.writes), static_cast<unsigned long long>(calm.reads),
-      static_cast<unsigned long long>(calm.changes), runs.all, runs.same);
+      scenario.name.c_str(), static_cast<unsigned long long>(baseline.writes),
+      static_cast<unsigned long long>(baseline.reads), static_cast<unsigned long long>(baseline.changes), runs.all,
+      runs.same);
 }
 
 INSTANTIATE_TEST_SUITE_P(All, CrashMatrix, testing::ValuesIn(crash_scenarios()), [](const auto& scenario) {

@@ -145,7 +145,7 @@ void set_tls(TestWorld& w, const char* mode) {
 }
 void begin_tls(TestWorld& w) { set_tls(w, "Auto"); }
 void end_tls(TestWorld& w) { set_tls(w, "Off"); }
-void change_mind_about_tls(TestWorld& w) {
+void revert_tls_change(TestWorld& w) {
   begin_tls(w);
   w.drive_rounds(30);
   end_tls(w);
@@ -334,7 +334,7 @@ std::vector<Scenario> crash_scenarios() {
       {"TLS from the beginning, SRV records", 3, nullptr, healthy(3), 97, "Delete", names, "Auto"},
       {"TLS switched on", 3, begin_tls, healthy(3), 97},
       {"TLS switched off", 3, end_tls, healthy(3), 97, "Delete", {{"mode", "Static"}}, "Auto"},
-      {"TLS switched on and off", 3, change_mind_about_tls, healthy(3), 151},
+      {"TLS switched on and off", 3, revert_tls_change, healthy(3), 151},
       {"TLS switched on, a volume lost", 3, lose_volume_amid_tls, healthy(3), 197},
       {"TLS authority rotated",
        3,
@@ -429,10 +429,10 @@ std::unique_ptr<TestWorld> prepare(const Scenario& scenario) {
   return world;
 }
 
-std::string what_is_unsafe(const TestWorld& world) {
+std::string safety_violations(const TestWorld& world) {
   std::string unsafe;
   for (const std::string& fault : judge_log(world.server.log(), "operator")) unsafe += fault + "; ";
-  if (world.members.amnesiacs() != 0) unsafe += "a member started without the data that it once had; ";
+  if (world.members.restarts_without_data() != 0) unsafe += "a member started without the data that it once had; ";
   if (world.members.lost_writes() != 0) unsafe += "acknowledged writes are lost; ";
   if (world.members.revision_fell()) unsafe += "rule 31: clients see a revision twice; ";
   if (world.jobs.removed_last_good()) unsafe += "rule 34: the last good backup is removed; ";
@@ -444,7 +444,7 @@ RunResult run(TestWorld& world) {
   RunResult r;
   if (!world.operator_done) {
     world.operator_done = [&] {
-      if (const std::optional<uint64_t> footprint = world.footprint()) r.footprints.push_back(*footprint);
+      if (const std::optional<uint64_t> fingerprint = world.fingerprint()) r.fingerprints.push_back(*fingerprint);
     };
   }
   r.rested = world.drive();
@@ -453,11 +453,11 @@ RunResult run(TestWorld& world) {
   r.reads = world.busy_reads;
   r.changes = world.members.changes();
   r.end = world.end_state();
-  r.unsafe = what_is_unsafe(world);
+  r.unsafe = safety_violations(world);
   return r;
 }
 
-std::string what_is_wrong(const RunResult& r, const std::string& right_end) {
+std::string run_errors(const RunResult& r, const std::string& right_end) {
   std::string wrong = r.unsafe;
   if (!r.rested) wrong += "it does not come to rest; ";
   if (r.end != right_end) wrong += "it ends as " + r.end;
@@ -465,29 +465,29 @@ std::string what_is_wrong(const RunResult& r, const std::string& right_end) {
 }
 
 // Repeats the run and forks for each fault. Reads after convergence are skipped.
-FaultRuns try_faults(TestWorld& world, const RunResult& calm, int every) {
+FaultRuns try_faults(TestWorld& world, const RunResult& baseline, int every) {
   FaultForks forks(every);
-  for (const uint64_t footprint : calm.footprints) forks.is_first(footprint);
+  for (const uint64_t fingerprint : baseline.fingerprints) forks.is_first(fingerprint);
   // The fingerprint does not cover the effect of a fault on the members.
-  bool runs_whole = false;
+  bool runs_to_end = false;
   world.operator_done = [&] {
-    if (!forks.in_child() || std::exchange(runs_whole, true)) return;
-    const std::optional<uint64_t> footprint = world.footprint();
-    if (footprint && !forks.is_first(*footprint)) forks.report_same();
+    if (!forks.in_child() || std::exchange(runs_to_end, true)) return;
+    const std::optional<uint64_t> fingerprint = world.fingerprint();
+    if (fingerprint && !forks.is_first(*fingerprint)) forks.report_same();
   };
   world.client->choose_faults([&](const kube::Request& request, uint64_t index) -> std::optional<Fault> {
     if (kube::is_write(request.verb)) return forks.choose(write_faults(index));
-    if (index > calm.reads || forks.in_child()) return std::nullopt;
+    if (index > baseline.reads || forks.in_child()) return std::nullopt;
     return forks.choose(read_faults(world.server, request, index));
   });
   world.members.choose_change_faults(
       [&](uint64_t index) {
         const std::optional<Fault> fault = forks.choose(write_faults(index), "member change ");
-        runs_whole |= fault.has_value();
+        runs_to_end |= fault.has_value();
         return fault;
       },
       [&world] { world.client->crash(); });
-  const std::string wrong = what_is_wrong(run(world), calm.end);
+  const std::string wrong = run_errors(run(world), baseline.end);
   if (forks.in_child()) forks.report(wrong);
   EXPECT_EQ(wrong, "") << "without a fault";
   forks.collect_all();

@@ -32,21 +32,21 @@ struct RunResult {
   uint64_t writes = 0, reads = 0, changes = 0;
   bool rested = false;
   std::string end, unsafe;
-  std::vector<uint64_t> footprints;  // one per reconciliation
+  std::vector<uint64_t> fingerprints;  // one per reconciliation
 };
 
 // Returns a world in which the scenario's event has just happened, with a newly started operator.
 std::unique_ptr<TestWorld> prepare(const Scenario& scenario);
 RunResult run(TestWorld& world);
 // Describes the safety violations, or returns an empty string.
-std::string what_is_unsafe(const TestWorld& world);
-std::string what_is_wrong(const RunResult& result, const std::string& right_end);
+std::string safety_violations(const TestWorld& world);
+std::string run_errors(const RunResult& result, const std::string& right_end);
 struct FaultRuns {
   int all = 0;
   int same = 0;  // runs that ended early as duplicates
 };
 // Repeats the scenario for every nth fault and reports violations as test failures. A run ends early when it reaches
 // the fingerprint of another run, because the rest would be identical.
-FaultRuns try_faults(TestWorld& world, const RunResult& calm, int every);
+FaultRuns try_faults(TestWorld& world, const RunResult& baseline, int every);
 
 }  // namespace fairlead::apisim

@@ -60,7 +60,7 @@ TEST(Operations, WaitForTheirClusterAndGoWithIt) {
 }
 
 // The operator keeps working if its RBAC role or CRDs predate FairleadOperations.
-TEST(Operations, NobodyNeedsThem) {
+TEST(Operations, AreOptional) {
   TestWorld world(Json::object({{"replicas", 1}}));
   world.user(kube::Verb::kDelete, kube::gvr::kCustomResourceDefinitions, {}, {"", "fairleadoperations.fairlead.io"});
   ASSERT_TRUE(world.drive());

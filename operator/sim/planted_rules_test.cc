@@ -48,8 +48,8 @@ void try_everything(FirstFailure& failure) {
   for (uint64_t seed = 1; seed <= kWorlds; ++seed) plan::World(seed, static_cast<int>(seed % 8)).live();
   for (const Scenario& scenario : crash_scenarios()) {
     failure.trying = scenario.name;
-    const RunResult calm = run(*prepare(scenario));
-    const std::string wrong = what_is_wrong(calm, scenario.end);
+    const RunResult baseline = run(*prepare(scenario));
+    const std::string wrong = run_errors(baseline, scenario.end);
     if (!wrong.empty()) failure.report(wrong);
   }
   // Most broken rules show without a fault, which takes a hundredth of the time.
@@ -60,7 +60,7 @@ void try_everything(FirstFailure& failure) {
 }
 
 // Returns the test that detects the bug, if any. It forks because the bug switch is process-wide.
-std::string who_notices([[maybe_unused]] PlantedBug bug) {
+std::string detecting_test([[maybe_unused]] PlantedBug bug) {
   int ends[2];
   CHECK(::pipe(ends) == 0, "a pipe can be made");
   const pid_t child = ::fork();
@@ -92,7 +92,7 @@ class PlantedRules : public testing::TestWithParam<PlantedRule> {};
 
 TEST_P(PlantedRules, AreNoticed) {
   const PlantedRule& planted = GetParam();
-  const std::string said = who_notices(planted.bug);
+  const std::string said = detecting_test(planted.bug);
   std::printf("rule %d, %s: %s\n", planted.rule, std::string(planted.name).c_str(),
               said.empty() ? "not caught" : ("caught by " + said).c_str());
   EXPECT_NE(said, "");

@@ -147,7 +147,7 @@ Result<std::shared_ptr<MemberData>> RaftMembers::open_volume(const Container& co
   }
   ASSIGN_OR_RETURN(MemberData fresh, first_start(container));
   fresh.store = StoreId(++stores_);
-  if (!had_data_.insert(fresh.id).second) ++amnesiacs_;
+  if (!had_data_.insert(fresh.id).second) ++restarts_without_data_;
   return volumes_[container.claim_uid] = std::make_shared<MemberData>(std::move(fresh));
 }
 
@@ -168,7 +168,7 @@ Result<MemberData> RaftMembers::restore(const Container& container) {
 Result<MemberData> RaftMembers::first_start(const Container& container) {
   if (!container.settings.survivor_claim.empty()) return restore(container);
   if (container.settings.discovers()) {
-    ASSIGN_OR_RETURN(const MemberSettings found, meet(container));
+    ASSIGN_OR_RETURN(const MemberSettings found, discover(container));
     return form_cluster(found);
   }
   if (container.settings.is_new) return form_cluster(container.settings);
@@ -200,7 +200,7 @@ void RaftMembers::fail(Container& container, const std::string& why) {
   if (now - container.started_ms >= kBackOffForgottenMs) container.back_off_ms = kBackOffMs;
   container.retry_ms = now + container.back_off_ms;
   container.back_off_ms = std::min(2 * container.back_off_ms, kBackOffMsMax);
-  container.last_words = why;
+  container.termination_message = why;
   container.changed = true;
 }
 
@@ -226,7 +226,7 @@ void RaftMembers::report_changes() {
     own["restartCount"] = container->restarts;
     own["state"] = runs ? Json{{"running", Json::object()}} : Json{{"waiting", {{"reason", "CrashLoopBackOff"}}}};
     own["lastState"] = {
-        {"terminated", {{"exitCode", 1}, {"reason", "Error"}, {"message", container->last_words + "\n"}}}};
+        {"terminated", {{"exitCode", 1}, {"reason", "Error"}, {"message", container->termination_message + "\n"}}}};
     Request request;
     request.verb = kube::Verb::kMergePatch;
     request.gvr = kube::gvr::kPods;
@@ -249,20 +249,20 @@ std::vector<RaftMembers::Container*> RaftMembers::running() const {
 }
 
 void RaftMembers::connect() {
-  using Verdict = MemberProcess::Verdict;
+  using HandshakeResult = MemberProcess::HandshakeResult;
   const auto refused = [this](Container& by, Container& peer) {
-    const Verdict verdict = by.process->judge(peer.process->data());
+    const HandshakeResult response = by.process->judge(peer.process->data());
     const std::string front = "refused by peer " + hex(by.process->id().value) + ": ";
-    if (verdict == Verdict::kRemoved) {
+    if (response == HandshakeResult::kRemoved) {
       fail(peer, front +
                      "the member has been permanently removed from the cluster: its data directory cannot be used "
                      "again");
-    } else if (verdict == Verdict::kAmnesiac) {
+    } else if (response == HandshakeResult::kDataLost) {
       fail(peer, front + "member " + hex(peer.process->id().value) +
                      " has already been bootstrapped: it was known with another data directory, so it lost what it "
                      "acknowledged; remove it and add it again as a new member");
     }
-    return verdict != Verdict::kAccepted;
+    return response != HandshakeResult::kAccepted;
   };
   for (Container* c : running()) {
     const std::vector<MemberId>& removed = c->process->state().removed;
@@ -351,7 +351,7 @@ void RaftMembers::count_lost_writes() {
   }
 }
 
-bool RaftMembers::asks_for_passwords() const {
+bool RaftMembers::auth_enabled() const {
   const std::vector<Container*> all = running();
   return std::any_of(all.begin(), all.end(), [this](const Container* c) {
     const auto clients = clients_.find(c->process->data().token);
@@ -384,7 +384,7 @@ Status RaftMembers::restart_container(const ObjectKey& pod) {
   if (it == containers_.end()) return not_found("no container runs for " + pod.to_string());
   end_process(*it->second);
   it->second->retry_ms = server_.time_ms();
-  it->second->last_words = "killed";
+  it->second->termination_message = "killed";
   return {};
 }
 
@@ -427,7 +427,7 @@ MemberProcess* RaftMembers::find_process(const member::Target& target, Status* w
       *why_not = Status(Code::kDeadlineExceeded, "no answer");
       return nullptr;
     }
-    if (container->process != nullptr && !knows_caller(*container->process, credentials)) {
+    if (container->process != nullptr && !is_authorized(*container->process, credentials)) {
       *why_not = invalid_argument("etcdserver: user name is empty");
       return nullptr;
     }
@@ -443,7 +443,7 @@ bool RaftMembers::is_leader(const ObjectKey& pod) const {
 }
 
 // With authentication enabled, the caller needs a certificate with the common name root.
-bool RaftMembers::knows_caller(const MemberProcess& asked, const member::Credentials* credentials) {
+bool RaftMembers::is_authorized(const MemberProcess& asked, const member::Credentials* credentials) {
   if (clients_[asked.data().token].root_password.empty()) return true;
   return credentials != nullptr && pki::read_certificates(credentials->certificate)->front().common_name == "root";
 }
@@ -460,7 +460,7 @@ std::optional<RaftMembers::Contents> RaftMembers::read_volume(const std::string&
 std::optional<RaftMembers::Contents> RaftMembers::take_snapshot(const ObjectKey& pod, bool by_tls) const {
   const auto it = containers_.find(pod);
   if (it == containers_.end() || it->second->process == nullptr || it->second->trouble.paused) return std::nullopt;
-  const Speaks& speaks = it->second->settings.clients;
+  const Schemes& speaks = it->second->settings.clients;
   return (by_tls ? speaks.https : speaks.http) ? read_volume(it->second->claim_uid) : std::nullopt;
 }
 
@@ -473,7 +473,7 @@ Status RaftMembers::fill_volume(const std::string& claim_uid, const Json& argume
   ASSIGN_OR_RETURN(MemberData data, form_cluster(settings));
   data.state.writes = contents.writes;
   data.store = StoreId(++stores_);
-  if (!had_data_.insert(data.id).second) ++amnesiacs_;
+  if (!had_data_.insert(data.id).second) ++restarts_without_data_;
   volumes_[claim_uid] = std::make_shared<MemberData>(std::move(data));
   Clients& clients = clients_[settings.token];
   clients.acknowledged = contents.writes;

@@ -30,7 +30,7 @@ namespace fairlead::apisim {
 
 struct MemberData;
 struct MemberSettings;
-struct Speaks;
+struct Schemes;
 class MemberProcess;
 
 class RaftMembers : public member::Client {
@@ -89,10 +89,12 @@ class RaftMembers : public member::Client {
   // ---- for assertions ----
   uint64_t changes() const { return changes_; }        // calls of change() since the faults were set
   uint64_t faults_hit() const { return faults_hit_; }  // calls that had a fault injected
-  int amnesiacs() const { return amnesiacs_; }         // members started without the data that they once had
+  int restarts_without_data() const {
+    return restarts_without_data_;
+  }                                                    // members started without the data that they once had
   uint64_t committed_writes() const;                   // acknowledged to the clients of all clusters
   uint64_t lost_writes() const;                        // acknowledged writes missing on a voter; must be 0
-  bool asks_for_passwords() const;                     // true if any running cluster has authentication enabled
+  bool auth_enabled() const;                           // true if any running cluster has authentication enabled
   bool is_ready(const Json& pod) const;                // like /readyz: a voter in a cluster with a quorum
   bool is_leader(const ObjectKey& pod) const;
 
@@ -128,12 +130,12 @@ class RaftMembers : public member::Client {
   void write();
   void acknowledge(Clients& clients);
   void count_lost_writes();
-  bool knows_caller(const MemberProcess& asked, const member::Credentials* credentials);
+  bool is_authorized(const MemberProcess& asked, const member::Credentials* credentials);
 
   // raft_members_discovery.cc: returns kUnavailable until all initial members are discovered
-  Result<MemberSettings> meet(const Container& container);
-  Result<MemberSettings> meet_by_names(const Container& container) const;
-  Result<MemberSettings> meet_by_token(const Container& container);
+  Result<MemberSettings> discover(const Container& container);
+  Result<MemberSettings> discover_by_srv(const Container& container) const;
+  Result<MemberSettings> discover_by_token(const Container& container);
   bool registry_serves(const std::vector<std::string>& endpoints) const;
 
   // raft_members_client.cc: requests from the operator
@@ -158,7 +160,7 @@ class RaftMembers : public member::Client {
   std::map<std::string, Clients> clients_;  // by the token that a cluster was formed with
   uint64_t seen_version_ = 0;               // last observed resourceVersion
   uint64_t stores_ = 0;
-  int amnesiacs_ = 0;
+  int restarts_without_data_ = 0;
   int64_t revision_max_ = 0;
   bool revision_fell_ = false;
 

@@ -25,7 +25,7 @@ struct RaftMembers::Container {
   int64_t started_ms = 0;
   int64_t retry_ms = 0;
   int64_t back_off_ms = kBackOffMs;
-  std::string last_words;
+  std::string termination_message;
   std::shared_ptr<const member::Credentials> certificates;  // as mounted on the node, or null
   std::string certificates_version;
   int64_t certificates_ms = 0;

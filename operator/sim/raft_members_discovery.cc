@@ -23,15 +23,15 @@ bool is_ready_pod(const Json& pod) {
 
 }  // namespace
 
-Result<MemberSettings> RaftMembers::meet(const Container& container) {
+Result<MemberSettings> RaftMembers::discover(const Container& container) {
   if (!container.settings.is_new) {
     return failed_precondition("discovery URL should not be set when joining existing initial cluster");
   }
-  return container.settings.discovery_srv.empty() ? meet_by_token(container) : meet_by_names(container);
+  return container.settings.discovery_srv.empty() ? discover_by_token(container) : discover_by_srv(container);
 }
 
 // A pod has a record as soon as it has an address, ready or not.
-Result<MemberSettings> RaftMembers::meet_by_names(const Container& container) const {
+Result<MemberSettings> RaftMembers::discover_by_srv(const Container& container) const {
   MemberSettings out = container.settings;
   const std::string& domain = out.discovery_srv;
   const std::string service = domain.substr(0, domain.find('.'));
@@ -49,7 +49,7 @@ Result<MemberSettings> RaftMembers::meet_by_names(const Container& container) co
   return out;
 }
 
-Result<MemberSettings> RaftMembers::meet_by_token(const Container& container) {
+Result<MemberSettings> RaftMembers::discover_by_token(const Container& container) {
   MemberSettings out = container.settings;
   Registry& registry = registries_[out.discovery_token];
   if (registry.size == 0) return not_found("discovery: size key not found");

@@ -82,7 +82,7 @@ ClusterState MemberData::state_with_log() const {
   return out;
 }
 
-state::MemberMap MemberData::members_to_come() const {
+state::MemberMap MemberData::pending_members() const {
   state::MemberMap out = state.members;
   for (size_t i = state.applied - log_start; i < log.size(); ++i) {
     const raft::Entry& entry = log[i];
@@ -124,15 +124,16 @@ MemberProcess::MemberProcess(std::shared_ptr<MemberData> data, std::string name,
 
 // ---- peers
 
-MemberProcess::Verdict MemberProcess::judge(const MemberData& peer) const {
-  const auto say = [&peer](const state::MemberMap& members) {
+MemberProcess::HandshakeResult MemberProcess::judge(const MemberData& peer) const {
+  const auto make_result = [&peer](const state::MemberMap& members) {
     const auto known = members.find(peer.id);
-    if (known == members.end()) return Verdict::kUnknown;
-    return known->second.started() && known->second.store != peer.store ? Verdict::kAmnesiac : Verdict::kAccepted;
+    if (known == members.end()) return HandshakeResult::kUnknown;
+    return known->second.started() && known->second.store != peer.store ? HandshakeResult::kDataLost
+                                                                        : HandshakeResult::kAccepted;
   };
-  if (peer.cluster != data_->cluster) return Verdict::kUnknown;
-  if (std::binary_search(state().removed.begin(), state().removed.end(), peer.id)) return Verdict::kRemoved;
-  return raft_->last_index() == state().applied ? say(state().members) : say(data_->members_to_come());
+  if (peer.cluster != data_->cluster) return HandshakeResult::kUnknown;
+  if (std::binary_search(state().removed.begin(), state().removed.end(), peer.id)) return HandshakeResult::kRemoved;
+  return raft_->last_index() == state().applied ? make_result(state().members) : make_result(data_->pending_members());
 }
 
 void MemberProcess::link(MemberProcess& peer, int64_t now_ms) {

@@ -45,7 +45,7 @@ struct MemberData {
   ClusterState state;
 
   // Returns the membership including uncommitted log entries: new members and their store IDs.
-  state::MemberMap members_to_come() const;
+  state::MemberMap pending_members() const;
   ClusterState state_with_log() const;
 };
 
@@ -65,8 +65,8 @@ class MemberProcess {
 
   // ---- peers
   // The response to a peer's handshake, as in the real server.
-  enum class Verdict : uint8_t { kAccepted, kUnknown, kRemoved, kAmnesiac };
-  Verdict judge(const MemberData& peer) const;
+  enum class HandshakeResult : uint8_t { kAccepted, kUnknown, kRemoved, kDataLost };
+  HandshakeResult judge(const MemberData& peer) const;
   void link(MemberProcess& peer, int64_t now_ms);  // idempotent; each side links separately
   void unlink(MemberId peer);
   bool linked(MemberId peer) const { return links_.contains(peer); }

@@ -150,7 +150,7 @@ Result<MemberData> restore_cluster(const MemberSettings& settings, const MemberD
 
 Result<MemberData> join_cluster(const MemberSettings& settings, const MemberData& running) {
   RETURN_IF_ERROR(check_own_name(settings));
-  const state::MemberMap members = running.members_to_come();
+  const state::MemberMap members = running.pending_members();
   const std::string front = "error validating peerURLs: ";
   if (settings.initial_cluster.size() != members.size()) {
     return failed_precondition(front + "member count is unequal: --initial-cluster must name the members that there " +

@@ -13,7 +13,7 @@
 namespace fairlead::apisim {
 
 // The URL schemes that a member listens on.
-struct Speaks {
+struct Schemes {
   bool http = true;
   bool https = false;
 };
@@ -28,7 +28,7 @@ struct MemberSettings {
   std::string discovery_srv, discovery_token;
   size_t discovery_srv_size = 0;
   bool is_new = true;
-  Speaks peers, clients;
+  Schemes peers, clients;
   std::string survivor_claim;  // the claim that the init container restores from, if any
 
   bool discovers() const { return !discovery_srv.empty() || !discovery_token.empty(); }

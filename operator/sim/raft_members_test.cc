@@ -84,7 +84,7 @@ struct World {
   std::string claim_uid(const std::string& name) {
     return kube::uid_of(*server.find(kube::gvr::kPersistentVolumeClaims, {"ns", "data-" + name}));
   }
-  std::string last_words(const std::string& name) {
+  std::string termination_message(const std::string& name) {
     return kube::string_at(kube::at(pod(name), {"status", "containerStatuses"})[0],
                            {"lastState", "terminated", "message"});
   }
@@ -152,7 +152,7 @@ TEST(RaftMembers, FormsClustersWithinAFewTicks) {
     // Eight ticks: in the first ones the kubelet brings the pods up.
     EXPECT_GE(world.members.committed_writes(), 5u);
     EXPECT_EQ(world.members.lost_writes(), 0u);
-    EXPECT_EQ(world.members.amnesiacs(), 0);
+    EXPECT_EQ(world.members.restarts_without_data(), 0);
   }
 }
 
@@ -216,7 +216,7 @@ TEST(RaftMembers, ARemovedMemberEndsAndRefusesToStartAgain) {
   EXPECT_EQ(removed->members.size(), 2u);
   world.tick(2);
   EXPECT_FALSE(world.ask().answers[world.index(gone)].answered);
-  EXPECT_NE(world.last_words(gone).find("removed"), std::string::npos) << world.last_words(gone);
+  EXPECT_NE(world.termination_message(gone).find("removed"), std::string::npos) << world.termination_message(gone);
   const int64_t restarts = world.restarts(gone);
   world.tick(20);
   EXPECT_GT(world.restarts(gone), restarts) << "Kubernetes tries again";
@@ -290,7 +290,7 @@ TEST(RaftMembers, AQuorumIsKept) {
 
 // ---- lost data
 
-TEST(RaftMembers, AClusterOfOneStartsAnewAndItsWritesAreLost) {
+TEST(RaftMembers, AnEmptiedSingleMemberBootstrapsAgainAndLosesWrites) {
   World world(1);
   const member::Answer before = world.ask().answers[0];
   const uint64_t written = world.members.committed_writes();
@@ -300,7 +300,7 @@ TEST(RaftMembers, AClusterOfOneStartsAnewAndItsWritesAreLost) {
   const member::Answer after = world.ask().answers[0];
   EXPECT_EQ(after.cluster_id, before.cluster_id);
   EXPECT_EQ(after.member_id, before.member_id);
-  EXPECT_EQ(world.members.amnesiacs(), 1);
+  EXPECT_EQ(world.members.restarts_without_data(), 1);
   EXPECT_GE(world.members.lost_writes(), written);
 }
 
@@ -315,11 +315,12 @@ TEST(RaftMembers, TheStateIsReadAtEachStartOfAContainer) {
   ASSERT_TRUE(world.members.restart_container({"ns", "a"}).is_ok());
   world.tick(2);
   EXPECT_FALSE(world.ask().answers[0].answered);
-  EXPECT_NE(world.last_words("a").find("cannot fetch cluster info"), std::string::npos) << world.last_words("a");
-  EXPECT_EQ(world.members.amnesiacs(), 0);
+  EXPECT_NE(world.termination_message("a").find("cannot fetch cluster info"), std::string::npos)
+      << world.termination_message("a");
+  EXPECT_EQ(world.members.restarts_without_data(), 0);
 }
 
-TEST(RaftMembers, PeersRefuseWhoLostItsData) {
+TEST(RaftMembers, PeersRejectAMemberThatLostItsData) {
   for (const std::string state : {"new", "existing"}) {
     SCOPED_TRACE(state);
     World world(3);
@@ -330,9 +331,9 @@ TEST(RaftMembers, PeersRefuseWhoLostItsData) {
     world.tick(10);
     EXPECT_FALSE(world.ask().answers[world.index(name)].answered);
     const std::string why = state == "new" ? "has already been bootstrapped" : "must not come back";
-    EXPECT_NE(world.last_words(name).find(why), std::string::npos) << world.last_words(name);
+    EXPECT_NE(world.termination_message(name).find(why), std::string::npos) << world.termination_message(name);
     EXPECT_GT(world.restarts(name), 1);
-    EXPECT_EQ(world.members.amnesiacs(), state == "new" ? 1 : 0);
+    EXPECT_EQ(world.members.restarts_without_data(), state == "new" ? 1 : 0);
     EXPECT_EQ(world.members.lost_writes(), 0u);
     EXPECT_TRUE(world.ask().write.answered);
   }
@@ -340,7 +341,7 @@ TEST(RaftMembers, PeersRefuseWhoLostItsData) {
 
 // ---- faults
 
-TEST(RaftMembers, WhoeverWasAwayCatchesUp) {
+TEST(RaftMembers, ALaggingMemberCatchesUp) {
   World world(3);
   for (const RaftMembers::Trouble trouble : {RaftMembers::Trouble{.isolated = true}, {.paused = true}}) {
     const std::string old_leader = world.leader();

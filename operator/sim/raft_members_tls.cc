@@ -38,19 +38,19 @@ bool RaftMembers::Tls::fetch_certificates(const Json& pod, Container& container)
   return true;
 }
 
-bool RaftMembers::Tls::believes(const member::Credentials& who, const member::Credentials& whom) {
+bool RaftMembers::Tls::verifies(const member::Credentials& who, const member::Credentials& whom) {
   constexpr int64_t kHourMs = 3'600'000;  // cache lifetime, limited because certificates expire
   const std::string hour = std::to_string(server_.time_ms() / kHourMs);
-  const auto [known, fresh] = believed_.try_emplace({hour + who.authorities, whom.certificate}, false);
+  const auto [known, fresh] = verified_.try_emplace({hour + who.authorities, whom.certificate}, false);
   if (fresh) known->second = pki::check({whom.certificate, whom.key}, who.authorities, server_.time_ms()).is_ok();
   return known->second;
 }
 
-bool RaftMembers::Tls::handshake(const member::Credentials* from, const Speaks& speaks, const Container& to,
+bool RaftMembers::Tls::handshake(const member::Credentials* from, const Schemes& speaks, const Container& to,
                                  bool https) {
   if (!https) return speaks.http;
-  return speaks.https && from != nullptr && to.certificates != nullptr && believes(*from, *to.certificates) &&
-         believes(*to.certificates, *from);
+  return speaks.https && from != nullptr && to.certificates != nullptr && verifies(*from, *to.certificates) &&
+         verifies(*to.certificates, *from);
 }
 
 // Returns true if `from` can connect to `to` at the peer URL in its member list.

@@ -15,14 +15,14 @@ class RaftMembers::Tls {
   explicit Tls(Server& server) : server_(server) {}
 
   bool fetch_certificates(const Json& pod, Container& container) const;  // Returns false if the Secret is missing.
-  bool handshake(const member::Credentials* from, const Speaks& speaks, const Container& to, bool https);
+  bool handshake(const member::Credentials* from, const Schemes& speaks, const Container& to, bool https);
   bool finds(const Container& from, const Container& to);
 
  private:
-  bool believes(const member::Credentials& who, const member::Credentials& whom);
+  bool verifies(const member::Credentials& who, const member::Credentials& whom);
 
   Server& server_;
-  std::map<std::pair<std::string, std::string>, bool> believed_;  // cached results by CA bundle and certificate
+  std::map<std::pair<std::string, std::string>, bool> verified_;  // cached results by CA bundle and certificate
 };
 
 }  // namespace fairlead::apisim

@@ -185,7 +185,7 @@ TEST(Reconciler, AnEmptiedVolumeIsNoNewCluster) {
   world.members.empty_volume(kube::uid_of(*claim));
   ASSERT_TRUE(world.members.restart_container(pod).is_ok());
   world.drive_rounds(30);
-  EXPECT_EQ(world.members.amnesiacs(), 0);
+  EXPECT_EQ(world.members.restarts_without_data(), 0);
   EXPECT_EQ(world.said("Ready").substr(0, 5), "False");
   EXPECT_EQ(world.said("Available").substr(0, 4), "Fals");
   EXPECT_EQ(world.ready_pods(), 0);

@@ -69,7 +69,7 @@ TEST(Tls, AGivenCertificateIsCheckedBeforeAnythingStarts) {
   EXPECT_EQ(given.shown(), right.certificate);
 }
 
-TEST(Tls, AGivenCertificateOfAnotherAuthorityIsShownWhenEverybodyKnowsIt) {
+TEST(Tls, ACertificateFromANewCaIsUsedOnceTheCaIsTrusted) {
   TestWorld w(tls("Secret"));
   Given given(w);
   const pki::Pair first = given.issue(kNames);
@@ -93,7 +93,7 @@ TEST(Tls, AGivenCertificateOfAnotherAuthorityIsShownWhenEverybodyKnowsIt) {
   EXPECT_EQ(w.ready_pods(), 3);
 }
 
-TEST(Tls, ASecretOfSomebodyElseIsNotTaken) {
+TEST(Tls, AForeignSecretIsNotAdopted) {
   TestWorld w(Json::object({{"replicas", 3}}));
   ASSERT_TRUE(w.drive());
   w.user(kube::Verb::kCreate, kube::gvr::kSecrets,
@@ -188,7 +188,7 @@ TEST(Tls, CertificatesOfAPausedClusterAreRenewed) {
 }
 
 // With outdated RBAC roles or without cert-manager, the operator continues its other work.
-TEST(Tls, WhatCannotBeMadeHoldsNothingElseUp) {
+TEST(Tls, ARejectedCertificateBlocksNothingElse) {
   TestWorld w(Json::object({{"replicas", 3}}));
   ASSERT_TRUE(w.drive());
   w.user(kube::Verb::kMergePatch, ops::gvr::kClusters,
@@ -200,7 +200,7 @@ TEST(Tls, WhatCannotBeMadeHoldsNothingElseUp) {
   EXPECT_EQ(w.said("Stalled"), "True/ActionRefused");
 }
 
-TEST(Tls, ARotationNeedsAnAuthorityOfTheClustersOwn) {
+TEST(Tls, RotationRequiresAGeneratedCa) {
   TestWorld w(Json::object({{"replicas", 1}}));
   ASSERT_TRUE(w.drive());
   w.user(kube::Verb::kCreate, ops::gvr::kOperations,

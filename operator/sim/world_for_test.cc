@@ -109,7 +109,7 @@ bool TestWorld::drive() {
   return false;
 }
 
-std::optional<uint64_t> TestWorld::footprint() const {
+std::optional<uint64_t> TestWorld::fingerprint() const {
   const std::optional<std::string> remembered = process->reconciler.remembered();
   if (!remembered) return std::nullopt;
   std::string text = std::to_string(server.time_ms()) + " " + std::to_string(processes) + "\n" + *remembered;
@@ -190,7 +190,7 @@ std::string TestWorld::end_state() const {
     if (of_other_class != 0) add("of_other_class", of_other_class);
     if (elsewhere != 0) add("elsewhere", elsewhere);
   }
-  if (members.asks_for_passwords()) text += " users";
+  if (members.auth_enabled()) text += " users";
   for (const auto& [what, kind] : {std::pair{" operation=", ops::gvr::kOperations},
                                    {" backup=", ops::gvr::kBackups},
                                    {" restore=", ops::gvr::kRestores}}) {

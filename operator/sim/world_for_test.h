@@ -51,7 +51,7 @@ struct TestWorld {
   int ready_pods() const;
   // Hashes the operator's actions in this round and its in-memory state, or returns nullopt if that is not possible.
   // Worlds that were equal before the round and have equal fingerprints behave identically afterwards.
-  std::optional<uint64_t> footprint() const;
+  std::optional<uint64_t> fingerprint() const;
   // Summarizes all objects, omitting the random names and UIDs.
   std::string end_state() const;
 
