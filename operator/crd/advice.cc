@@ -27,7 +27,7 @@ Advice advice_for(std::string_view reason) {
       {" ProtectionMissing ", "runbooks.md#the-namespace-was-deleted", "get pv"},
       {" SharedNode SharedZone ", "clusters.md#nodes-and-zones", "get nodes -L topology.kubernetes.io/zone"},
       {" RestoreFailed ", "backup.md#the-worst-day", "describe flr -l fairlead.io/cluster={cluster}"},
-      {" ActionRefused UnknownField ", "conditions.md#somebody-must-act", "edit flc/{cluster}"},
+      {" ActionRefused UnknownField ", "conditions.md#manual-intervention", "edit flc/{cluster}"},
       {" Deleting ", "runbooks.md#a-cluster-is-stuck-in-deletion", "get flm,pods,pvc -l fairlead.io/cluster={cluster}"},
   });
   for (const Entry& entry : kEntries)

@@ -53,10 +53,10 @@ TEST(Tls, AGivenCertificateIsCheckedBeforeAnythingStarts) {
     EXPECT_EQ(w.said("Stalled"), "True/CertificateUnusable");
     return kube::string_at(w.condition("Stalled"), {"message"});
   };
-  EXPECT_EQ(stalled(), "there is no Secret web. Runbook: docs/kubernetes/conditions.md");
+  EXPECT_EQ(stalled(), "Secret web not found. Runbook: docs/kubernetes/conditions.md");
   given.put(given.issue({"demo.example.com"}), given.authority.certificate);
   EXPECT_EQ(stalled(),
-            "Secret web: the certificate is not for *.demo-peer.ns.svc. Runbook: docs/kubernetes/conditions.md");
+            "Secret web: the certificate is not valid for *.demo-peer.ns.svc. Runbook: docs/kubernetes/conditions.md");
   given.put(given.issue(kNames), given.make().certificate);
   EXPECT_NE(stalled().find("Secret web: the certificate is not accepted"), std::string::npos);
   const pki::Pair right = given.issue(kNames);
