@@ -75,7 +75,7 @@ class BackupRound {
     if (!cluster) return {};
     ASSIGN_OR_RETURN(cluster_, crd::parse_cluster(*cluster));
     o_.cluster_uid = founding_uid(cluster_);
-    o_.scaled_to_zero = cluster_.spec.replicas == 0;
+    o_.scaled_to_zero = cluster_.spec.target.replicas == 0;
     o_.store = cluster_.spec.store;
     o_.reachable = !snapshot_endpoints(cluster_).empty();
     o_.available = o_.reachable && !cluster_.meta.terminating &&
