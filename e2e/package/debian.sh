@@ -168,7 +168,7 @@ deb_has_user_and_data_directory() {
     [ "$(in_chroot stat -c %U:%G /var/lib/fairlead)" = fairlead:fairlead ] &&
     in_chroot dpkg-query -W -f '${Conffiles}' fairlead | has_line /etc/default/fairlead
 }
-manual_has_no_dead_links() { "$root/e2e/docs/pages.py" "$tree/usr/share/doc/fairlead"; }
+manual_has_no_dead_links() { run_pytest "MANUAL=$tree/usr/share/doc/fairlead" e2e/docs/pages_test.py::test_links; }
 # systemd-analyze validates the unit without a running systemd.
 unit_is_valid() {
   in_chroot apt-get -q -y install --no-install-recommends systemd >>"$log_dir/package-apt.log" 2>&1 || return 1

@@ -16,7 +16,7 @@ namespace {
 
 using kube::Json;
 using pki::Certificate;
-using pki::Pair;
+using x509::KeyPair;
 
 constexpr const char *kAuthorities = "ca.crt", *kCertificate = "tls.crt", *kKey = "tls.key", *kEndpoints = "endpoints";
 constexpr const char* kTrustedSince = "fairlead.io/trusted-since";  // JSON map from CA ID to time
@@ -36,7 +36,7 @@ int64_t annotated_time(const Json& secret, const char* annotation) {
 
 // Certificates that the operator issues are renewed after two thirds of their lifetime.
 int64_t renewal_of(const Certificate& c) {
-  const int64_t issued_ms = c.begins_ms + pki::kEarlyMs;
+  const int64_t issued_ms = c.begins_ms + pki::kBackdateMs;
   return issued_ms + (c.ends_ms - issued_ms) / 3 * 2;
 }
 
@@ -77,7 +77,8 @@ plan::OwnSecret own_secret(const Json& live) {
 }
 
 bool has_names(const Certificate& certificate, const std::vector<std::string>& names) {
-  return std::all_of(names.begin(), names.end(), [&](const std::string& name) { return is_for(certificate, name); });
+  return std::all_of(names.begin(), names.end(),
+                     [&](const std::string& name) { return is_valid_for(certificate, name); });
 }
 
 // ---- certificate sources ----
@@ -122,7 +123,7 @@ Status check_given(const View& view, const Pair& pair, const std::string& author
   if (view.parsed.spec.target.bootstrap.mode == plan::BootstrapMode::kDnsSrv)
     names.push_back(peers + "." + view.defaults.cluster_domain);
   for (const std::string& name : names) {
-    if (!is_for(chain.front(), name)) return invalid_argument("the certificate is not valid for " + name);
+    if (!is_valid_for(chain.front(), name)) return invalid_argument("the certificate is not valid for " + name);
   }
   return {};
 }
@@ -282,7 +283,7 @@ Result<Json> ca_secret(const View& view, const std::string& request) {
   const crd::Meta& meta = view.parsed.meta;
   constexpr size_t kCommonNameMax = 64;
   const std::string name = ("fairlead " + meta.name + " " + meta.name_space).substr(0, kCommonNameMax);
-  ASSIGN_OR_RETURN(const Pair pair, pki::make_authority({name, {}, kCaLifetimeMs}, view.observed.now_ms));
+  ASSIGN_OR_RETURN(const Pair pair, pki::make_ca({name, {}, kCaLifetimeMs}, view.observed.now_ms));
   Json s = secret_object(view, plan::authority_name(meta.name), "kubernetes.io/tls", view.secrets.authority,
                          {{kCertificate, pair.certificate}, {kKey, pair.key}});
   if (!request.empty()) s["metadata"]["annotations"][kMadeFor] = request;
@@ -342,7 +343,7 @@ Result<Json> clients_secret(const View& view) {
 Json certificate_request(const View& view) {
   const crd::Tls& tls = view.parsed.spec.tls;
   Json names = Json::array(), addresses = Json::array();
-  for (const std::string& name : names_of(view)) (pki::is_address(name) ? addresses : names).push_back(name);
+  for (const std::string& name : names_of(view)) (x509::is_ip_address(name) ? addresses : names).push_back(name);
   Json request =
       own_object("cert-manager.io/v1", "Certificate", view.cluster, plan::certificates_name(view.parsed.meta.name));
   request["spec"] = {

@@ -24,7 +24,7 @@ Result<x509::Chain> parse(std::string_view pem) {
   return chain;
 }
 
-Status check_key(const Pair& pair, const X509* certificate) {
+Status check_key(const x509::KeyPair& pair, const X509* certificate) {
   static Memo<bool> memo(kMemoSizeMax);  // keyed by a hash, so that no private key is stored
   std::string digest(EVP_MAX_MD_SIZE, '\0');
   const std::string both = pair.certificate + '\0' + pair.key;
@@ -59,12 +59,12 @@ bool has_usage(X509* certificate, uint32_t usage) {
   return (X509_get_extended_key_usage(certificate) & (usage | XKU_ANYEKU)) != 0;
 }
 
-x509::CertificateSpec common_fields(const Wanted& wanted, int64_t now_ms) {
+x509::CertificateSpec common_fields(const CertificateSpec& spec, int64_t now_ms) {
   // RFC 5280, 4.1.2.6: the subject must not be empty, and Java enforces that. A common name would name a user.
-  return {.common_name = wanted.common_name,
-          .organization = wanted.common_name.empty() ? "fairlead" : "",
-          .not_before = (now_ms - kEarlyMs) / 1000,
-          .not_after = (now_ms + wanted.lifetime_ms) / 1000};
+  return {.common_name = spec.common_name,
+          .organization = spec.common_name.empty() ? "fairlead" : "",
+          .not_before = (now_ms - kBackdateMs) / 1000,
+          .not_after = (now_ms + spec.lifetime_ms) / 1000};
 }
 
 }  // namespace
@@ -82,7 +82,7 @@ Result<std::vector<Certificate>> read_certificates(std::string_view pem) {
   return out;
 }
 
-bool is_for(const Certificate& certificate, const std::string& given) {
+bool is_valid_for(const Certificate& certificate, const std::string& given) {
   const std::string host = x509::canonical_name(given);
   const size_t dot = host.find('.');
   const std::string wildcard = dot == std::string::npos ? "" : "*" + host.substr(dot);
@@ -90,10 +90,10 @@ bool is_for(const Certificate& certificate, const std::string& given) {
                      [&](const std::string& name) { return name == host || (!wildcard.empty() && name == wildcard); });
 }
 
-Status check(const Pair& pair, std::string_view authorities, int64_t now_ms) {
+Status check(const x509::KeyPair& pair, std::string_view ca_bundle, int64_t now_ms) {
   ASSIGN_OR_RETURN(const x509::Chain chain, parse(pair.certificate));
   RETURN_IF_ERROR(check_key(pair, chain[0].get()));
-  ASSIGN_OR_RETURN(const x509::Chain trusted, parse(authorities));
+  ASSIGN_OR_RETURN(const x509::Chain trusted, parse(ca_bundle));
   const std::shared_ptr<X509_STORE> store(X509_STORE_new(), X509_STORE_free);
   for (const auto& one : trusted) X509_STORE_add_cert(store.get(), one.get());
   const std::shared_ptr<STACK_OF(X509)> intermediates(sk_X509_new_null(), [](auto* stack) { sk_X509_free(stack); });
@@ -111,21 +111,21 @@ Status check(const Pair& pair, std::string_view authorities, int64_t now_ms) {
                           X509_verify_cert_error_string(X509_STORE_CTX_get_error(context.get())));
 }
 
-Result<Pair> make_authority(const Wanted& wanted, int64_t now_ms) {
-  x509::CertificateSpec fields = common_fields(wanted, now_ms);
+Result<x509::KeyPair> make_ca(const CertificateSpec& spec, int64_t now_ms) {
+  x509::CertificateSpec fields = common_fields(spec, now_ms);
   fields.basic_constraints = "critical,CA:TRUE";
   fields.key_usage = "critical,keyCertSign,cRLSign";
   fields.subject_key_id = "hash";
   return x509::issue(fields);
 }
 
-Result<Pair> issue(const Pair& ca, const Wanted& wanted, int64_t now_ms) {
-  x509::CertificateSpec fields = common_fields(wanted, now_ms);
-  fields.names = wanted.names;
+Result<x509::KeyPair> issue(const x509::KeyPair& ca, const CertificateSpec& spec, int64_t now_ms) {
+  x509::CertificateSpec fields = common_fields(spec, now_ms);
+  fields.names = spec.names;
   fields.basic_constraints = "critical,CA:FALSE";
   fields.key_usage = "critical,digitalSignature";
   // Members are also clients of each other.
-  fields.extended_key_usage = wanted.names.empty() ? "clientAuth" : "serverAuth,clientAuth";
+  fields.extended_key_usage = spec.names.empty() ? "clientAuth" : "serverAuth,clientAuth";
   fields.authority_key_id = "keyid:always";
   return x509::issue(fields, &ca);
 }

@@ -11,8 +11,6 @@
 
 namespace fairlead::pki {
 
-using Pair = x509::KeyPair;
-
 struct Certificate {
   std::string id;                      // the first 16 hex digits of its SHA-256 fingerprint
   int64_t begins_ms = 0, ends_ms = 0;  // Unix milliseconds
@@ -27,20 +25,20 @@ struct Certificate {
 Result<std::vector<Certificate>> read_certificates(std::string_view pem);
 
 // Matches the host against the certificate's DNS names, including wildcards, and its IP addresses.
-bool is_for(const Certificate& certificate, const std::string& host);
+bool is_valid_for(const Certificate& certificate, const std::string& host);
 
-// Verifies the certificate against `authorities` at the given time, and checks that the key matches it.
-Status check(const Pair& pair, std::string_view authorities, int64_t now_ms);
+// Verifies the certificate against `ca_bundle` at the given time, and checks that the key matches it.
+Status check(const x509::KeyPair& pair, std::string_view ca_bundle, int64_t now_ms);
 
-struct Wanted {
+struct CertificateSpec {
   std::string common_name;         // may be empty
   std::vector<std::string> names;  // DNS names and IP addresses; empty for a client certificate
   int64_t lifetime_ms = 0;
 };
 
 // Keys are ECDSA P-256. Certificates are backdated to allow for clock skew.
-inline constexpr int64_t kEarlyMs = 3'600'000;
-Result<Pair> make_authority(const Wanted& wanted, int64_t now_ms);
-Result<Pair> issue(const Pair& ca, const Wanted& wanted, int64_t now_ms);
+inline constexpr int64_t kBackdateMs = 3'600'000;
+Result<x509::KeyPair> make_ca(const CertificateSpec& spec, int64_t now_ms);
+Result<x509::KeyPair> issue(const x509::KeyPair& ca, const CertificateSpec& spec, int64_t now_ms);
 
 }  // namespace fairlead::pki

@@ -9,21 +9,21 @@ namespace {
 
 constexpr int64_t kNow = 1'800'000'000'000, kHour = 3'600'000;
 
-Pair authority(const std::string& name = "demo", int64_t lifetime_ms = 100 * kHour) {
-  Result<Pair> made = make_authority({name, {}, lifetime_ms}, kNow);
+x509::KeyPair ca(const std::string& name = "demo", int64_t lifetime_ms = 100 * kHour) {
+  Result<x509::KeyPair> made = make_ca({name, {}, lifetime_ms}, kNow);
   EXPECT_TRUE(made.is_ok()) << made.status().to_string();
-  return made.is_ok() ? *made : Pair();
+  return made.is_ok() ? *made : x509::KeyPair();
 }
 
-Pair leaf(const Pair& from, std::vector<std::string> names, int64_t lifetime_ms = 10 * kHour) {
-  Result<Pair> made = issue(from, {"root", std::move(names), lifetime_ms}, kNow);
+x509::KeyPair leaf(const x509::KeyPair& from, std::vector<std::string> names, int64_t lifetime_ms = 10 * kHour) {
+  Result<x509::KeyPair> made = issue(from, {"root", std::move(names), lifetime_ms}, kNow);
   EXPECT_TRUE(made.is_ok()) << made.status().to_string();
-  return made.is_ok() ? *made : Pair();
+  return made.is_ok() ? *made : x509::KeyPair();
 }
 
 TEST(Pki, IssuedCertificatesVerifyAgainstTheirCa) {
-  const Pair ca = authority(), other = authority();
-  const Pair one = leaf(ca, {"*.demo-peer.ns.svc", "127.0.0.1", "::1"});
+  const x509::KeyPair ca = ca(), other = ca();
+  const x509::KeyPair one = leaf(ca, {"*.demo-peer.ns.svc", "127.0.0.1", "::1"});
   EXPECT_TRUE(check(one, ca.certificate, kNow).is_ok()) << check(one, ca.certificate, kNow).to_string();
   EXPECT_TRUE(check(one, other.certificate + ca.certificate, kNow).is_ok()) << "one of two is enough";
   EXPECT_FALSE(check(one, other.certificate, kNow).is_ok()) << "another one of the same name";
@@ -32,8 +32,8 @@ TEST(Pki, IssuedCertificatesVerifyAgainstTheirCa) {
 }
 
 TEST(Pki, ReadsWhatWasWritten) {
-  const Pair ca = authority();
-  const Pair one = leaf(ca, {"*.demo-peer.ns.svc", "localhost", "127.0.0.1", "::1"});
+  const x509::KeyPair ca = ca();
+  const x509::KeyPair one = leaf(ca, {"*.demo-peer.ns.svc", "localhost", "127.0.0.1", "::1"});
   const Result<std::vector<Certificate>> read = read_certificates(one.certificate + ca.certificate);
   ASSERT_TRUE(read.is_ok()) << read.status().to_string();
   ASSERT_EQ(read->size(), 2u);
@@ -44,13 +44,13 @@ TEST(Pki, ReadsWhatWasWritten) {
   EXPECT_EQ(own.id.size(), 16u);
   EXPECT_EQ(own.common_name, "root");
   EXPECT_NE(own.id, (*read)[1].id);
-  EXPECT_TRUE(is_for(own, "demo-x.demo-peer.ns.svc"));
-  EXPECT_TRUE(is_for(own, "localhost"));
-  EXPECT_TRUE(is_for(own, "::1"));
-  EXPECT_TRUE(is_for(own, "*.demo-peer.ns.svc"));
+  EXPECT_TRUE(is_valid_for(own, "demo-x.demo-peer.ns.svc"));
+  EXPECT_TRUE(is_valid_for(own, "localhost"));
+  EXPECT_TRUE(is_valid_for(own, "::1"));
+  EXPECT_TRUE(is_valid_for(own, "*.demo-peer.ns.svc"));
   EXPECT_EQ(own.pem, one.certificate);
-  EXPECT_FALSE(is_for(own, "a.demo-x.demo-peer.ns.svc")) << "a wildcard is one label";
-  EXPECT_FALSE(is_for(own, "other"));
+  EXPECT_FALSE(is_valid_for(own, "a.demo-x.demo-peer.ns.svc")) << "a wildcard is one label";
+  EXPECT_FALSE(is_valid_for(own, "other"));
 }
 
 TEST(Pki, AFullMemoIsCleared) {
@@ -64,8 +64,8 @@ TEST(Pki, AFullMemoIsCleared) {
 }
 
 TEST(Pki, AClientNeedsNoName) {
-  const Pair ca = authority();
-  const Result<Pair> client = issue(ca, {"", {}, kHour}, kNow);
+  const x509::KeyPair ca = ca();
+  const Result<x509::KeyPair> client = issue(ca, {"", {}, kHour}, kNow);
   ASSERT_TRUE(client.is_ok()) << client.status().to_string();
   EXPECT_TRUE(check(*client, ca.certificate, kNow).is_ok());
   const Certificate read = read_certificates(client->certificate)->front();
@@ -76,7 +76,7 @@ TEST(Pki, AClientNeedsNoName) {
 
 TEST(Pki, ReportsMalformedPem) {
   EXPECT_EQ(read_certificates("").status().message(), "no PEM certificate found");
-  const Pair ca = authority();
+  const x509::KeyPair ca = ca();
   EXPECT_FALSE(read_certificates(ca.certificate.substr(0, ca.certificate.size() / 2)).is_ok());
   EXPECT_FALSE(read_certificates(ca.certificate + ca.certificate.substr(0, ca.certificate.size() / 2)).is_ok());
   EXPECT_FALSE(check({ca.certificate, "nothing"}, ca.certificate, kNow).is_ok());

@@ -13,11 +13,11 @@ constexpr int64_t kDayMs = 86'400'000;
 struct Given {
   explicit Given(TestWorld& world) : w(world), authority(make()) {}
 
-  pki::Pair make() const { return *pki::make_authority({"example", {}, 1000 * kDayMs}, w.server.time_ms()); }
-  pki::Pair issue(std::vector<std::string> names, const std::string& common_name = "") const {
+  x509::KeyPair make() const { return *pki::make_ca({"example", {}, 1000 * kDayMs}, w.server.time_ms()); }
+  x509::KeyPair issue(std::vector<std::string> names, const std::string& common_name = "") const {
     return *pki::issue(authority, {common_name, std::move(names), 90 * kDayMs}, w.server.time_ms());
   }
-  void put(const pki::Pair& pair, const std::string& authorities) {
+  void put(const x509::KeyPair& pair, const std::string& authorities) {
     const Json secret = {
         {"apiVersion", "v1"},
         {"kind", "Secret"},
@@ -33,7 +33,7 @@ struct Given {
   }
 
   TestWorld& w;
-  pki::Pair authority;
+  x509::KeyPair authority;
 };
 
 const std::vector<std::string> kNames = {"*.demo-peer.ns.svc", "demo-client.ns.svc"};
@@ -59,7 +59,7 @@ TEST(Tls, AGivenCertificateIsCheckedBeforeAnythingStarts) {
             "Secret web: the certificate is not valid for *.demo-peer.ns.svc. Runbook: docs/kubernetes/conditions.md");
   given.put(given.issue(kNames), given.make().certificate);
   EXPECT_NE(stalled().find("Secret web: the certificate is not accepted"), std::string::npos);
-  const pki::Pair right = given.issue(kNames);
+  const x509::KeyPair right = given.issue(kNames);
   given.put({right.certificate, given.authority.key}, given.authority.certificate);
   EXPECT_EQ(stalled(),
             "Secret web: the private key is not that of the certificate. Runbook: docs/kubernetes/conditions.md");
@@ -72,11 +72,11 @@ TEST(Tls, AGivenCertificateIsCheckedBeforeAnythingStarts) {
 TEST(Tls, ACertificateFromANewCaIsUsedOnceTheCaIsTrusted) {
   TestWorld w(tls("Secret"));
   Given given(w);
-  const pki::Pair first = given.issue(kNames);
+  const x509::KeyPair first = given.issue(kNames);
   given.put(first, given.authority.certificate);
   ASSERT_TRUE(w.drive());
   given.authority = given.make();
-  const pki::Pair second = given.issue(kNames);
+  const x509::KeyPair second = given.issue(kNames);
   given.put(second, given.authority.certificate);
   w.restart();
   w.drive_rounds(3);

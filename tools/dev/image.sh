@@ -47,8 +47,8 @@ write_images() {
 # shellcheck disable=SC2120 # smoke.sh passes --as-installed
 check_package_lists() {
   local code=0
-  python3 -B "$root/e2e/image/packages_test.py" "$@" "$image_dir"/{fairlead,fairlead-operator}.tar >"$log_dir/image-packages.log" || code=$?
-  sed '/: 0 findings$/d; s/^/   | /' "$log_dir/image-packages.log"
+  run_pytest "IMAGE_DIR=$image_dir" "AS_INSTALLED=${1:-}" -s e2e/image >"$log_dir/image-packages.log" || code=$?
+  sed '/^   ok /d; /^$/d; / passed, /d; s/^/   | /' "$log_dir/image-packages.log"
   case_result $code "the images list the Debian packages that their libraries are from"
 }
 
