@@ -103,8 +103,8 @@ TEST(S3List, RefusesATruncatedPageWithoutAToken) {
 
 TEST(S3List, RefusesATokenThatRepeats) {
   const std::string one = truncated_page("a", "1"), two = truncated_page("b", "2");
-  EXPECT_TRUE(is_unsupported(list_from({one, one}).status(), "repeats"));
-  EXPECT_TRUE(is_unsupported(list_from({one, two, one}).status(), "repeats"));
+  EXPECT_TRUE(is_unsupported(list_from({one, one}).status(), "repeated"));
+  EXPECT_TRUE(is_unsupported(list_from({one, two, one}).status(), "repeated"));
 }
 
 TEST(S3Find, NeedsNoToken) {
@@ -114,8 +114,8 @@ TEST(S3Find, NeedsNoToken) {
 }
 
 TEST(S3Get, RefusesAnEmptyRange) {
-  EXPECT_TRUE(is_unsupported(get_from({range("0-3/4", "")}), "no bytes"));
-  EXPECT_TRUE(is_unsupported(get_from({range("0-1/4", "ab"), range("2-3/4", "")}), "no bytes"));
+  EXPECT_TRUE(is_unsupported(get_from({range("0-3/4", "")}), "empty body"));
+  EXPECT_TRUE(is_unsupported(get_from({range("0-1/4", "ab"), range("2-3/4", "")}), "empty body"));
 }
 
 TEST(S3Get, TakesShortRangesAndEmptyObjects) {

@@ -47,10 +47,10 @@ TEST(Address, AnEndpointNamesItsPort) {
     const char *text, *wanted;
   };
   for (const Case& c : {
-           Case{"localhost", "write localhost:2379"},
-           {"http://host", "write http://host:2379"},
-           {"https://[::1]", "write https://[::1]:2379"},
-           {"2379", "write localhost:2379"},
+           Case{"localhost", "use localhost:2379"},
+           {"http://host", "use http://host:2379"},
+           {"https://[::1]", "use https://[::1]:2379"},
+           {"2379", "use localhost:2379"},
            {"http//127.0.0.1:2379", "has no port"},
            {"ftp://127.0.0.1:2379", "has the unsupported scheme ftp: use http:// or https://"},
            {"htp://127.0.0.1:2379", "has the unsupported scheme htp"},

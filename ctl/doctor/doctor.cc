@@ -80,7 +80,7 @@ std::vector<SeenCertificate> see_certificates(const Survey& survey, const TlsOpt
   std::vector<SeenCertificate> seen;
   auto client_side = [&](const MemberView& v) {
     if (v.endpoint.empty() || !parse_address(v.endpoint, wants_tls(tls)).secure) return;
-    SeenCertificate client = look_at(v.name() + ", client port", v.endpoint, tls);
+    SeenCertificate client = look_at(v.name() + ", clients", v.endpoint, tls);
     // Who does not answer at all is said elsewhere.
     if (v.answers || !client.chain.empty()) seen.push_back(std::move(client));
   };
@@ -89,7 +89,7 @@ std::vector<SeenCertificate> see_certificates(const Survey& survey, const TlsOpt
     client_side(v);
     for (const std::string& url : v.member.peerurls()) {
       if (!url.starts_with("https://")) continue;
-      SeenCertificate peer = look_at(v.name() + ", peer port", url, tls);
+      SeenCertificate peer = look_at(v.name() + ", members", url, tls);
       peer.verify.clear();  // members may have an authority of their own, which is not this tool's to know
       // Its peer URL may be in a network that is closed to clients.
       if (peer.error.empty()) seen.push_back(std::move(peer));

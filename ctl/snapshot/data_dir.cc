@@ -92,7 +92,7 @@ void migrate(Context& c) {
                            " is a Fairlead data directory, which etcd cannot read and whose format does not depend on "
                            "the etcd version. To move to etcd " +
                            state::to_short(target) +
-                           ", run `downgrade enable` and `snapshot save`, then restore with etcd's own etcdutl");
+                           ", run `downgrade enable`, `snapshot save` and etcd's own `etcdutl snapshot restore`");
     fprintf(stderr, "storage version up-to-date: Fairlead's data format does not depend on the etcd version\n");
     return;
   }

@@ -55,9 +55,9 @@ TEST(Dump, ExplainsInvalidInput) {
   const std::pair<std::string, std::string> cases[] = {
       {" \n", "it is empty"},
       {"HTTP/1.1 200 OK\r\n", "curl -i"},
-      {"404 page not found", "no JSON object"},
-      {"[]", "no JSON object"},
-      {"null", "no JSON object"},
+      {"404 page not found", "not a JSON object"},
+      {"[]", "not a JSON object"},
+      {"null", "not a JSON object"},
       {"{}", "no \"node\""},
       {std::string(kTree).substr(0, 70), "line 2"},
       {std::string(kTree) + kTree, "expected end of input"},
@@ -68,7 +68,7 @@ TEST(Dump, ExplainsInvalidInput) {
       {R"({"node":{"dir":true,"nodes":[[]]}})", "\"nodes\" has the wrong type"},
       {R"({"node":{"key":"/k"}})", "has no value"},
       {R"({"node":{"key":"k","value":""}})", "slash"},
-      {R"({"node":{"key":"/k","value":"","nodes":[{"key":"/k/l","value":""}]}})", "no directory"},
+      {R"({"node":{"key":"/k","value":"","nodes":[{"key":"/k/l","value":""}]}})", "not a directory"},
       {R"({"node":{"dir":true},"node":{"dir":true}})", "twice"},
       {R"({"dir":true,"nodes":[{"key":"/k","value":""},{"key":"/k","value":""}]})", "\"/k\" twice"}};
   for (const auto& [file, wanted] : cases) {

@@ -119,7 +119,7 @@ TEST(Offline, ALogIsNotADataDirectory) {
        {open_resting(outside.world, "fast").status(), OfflineClean::open(outside.world, "fast").status()}) {
     EXPECT_EQ(refused.code(), Code::kFailedPrecondition);
     EXPECT_EQ(refused.message(),
-              "fast is a member's log (--wal-dir), not its data directory: name that one (--data-dir)");
+              "fast is a WAL directory (--wal-dir); specify the member's data directory (--data-dir)");
   }
   EXPECT_EQ(disk.files("fast/").size(), files);
   EXPECT_TRUE(open_resting(outside.world, kDir).is_ok());
