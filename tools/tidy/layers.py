@@ -27,7 +27,8 @@ PLAN, CRD, KUBE, MEMBER = "operator/plan", "operator/crd", "operator/kube", "ope
 PKI, CRON, LOCAL = "operator/pki", "operator/cron", "operator/local"
 CONTROLLER, APISERVER = "operator/controller", "operator/apiserver"
 CONFIG, BOOTSTRAP, PROCESS, FAILPOINTS = "server/config", "server/bootstrap", "server/process", "server/failpoints"
-PROXY_COMMON, LEASING, PROXY_COMMANDS = "server/proxy/common", "server/proxy/leasing", "server/proxy/commands"
+PROXY_COMMON, LEASING = "server/proxy/common", "server/proxy/leasing"
+SETTINGS, COMMANDS = "server/process/settings", "server/process/commands"
 PROXIES = [PROXY_COMMON, LEASING, "server/proxy/tcp", "server/proxy/grpc", "server/proxy/http"]
 HTTP, X509, DNS = "base/http", "base/x509", "base/dns"
 BACKUP, CLI, CLIENT, DOCTOR, SNAPSHOT, VERBS = "ctl/backup", "ctl/cli", "ctl/client", "ctl/doctor", "ctl/snapshot", "ctl/verbs"
@@ -67,9 +68,10 @@ LAYERS = {
     CONFIG: [],
     FAILPOINTS: [CONFIG],
     BOOTSTRAP: SERVER + [CONFIG, DISCOVERY, IMPORT, DNS],
-    PROCESS: SERVER + [CONFIG, BOOTSTRAP, IMPORT],
-    PROXY_COMMANDS: SERVER + PROXIES + [CONFIG, BOOTSTRAP, PROCESS, DISCOVERY, IMPORT, DNS],
-    "server/main": SERVER + PROXIES + [CONFIG, BOOTSTRAP, PROCESS, FAILPOINTS, PROXY_COMMANDS, IMPORT],
+    PROCESS: [CONFIG, IO, REAL],
+    SETTINGS: SERVER + [CONFIG, PROCESS],
+    COMMANDS: SERVER + PROXIES + [CONFIG, BOOTSTRAP, PROCESS, SETTINGS, FAILPOINTS, DISCOVERY, IMPORT, DNS],
+    "server/main": SERVER + PROXIES + [CONFIG, PROCESS, FAILPOINTS, COMMANDS, IMPORT],
     "server/sim": SERVER + PROXIES + [DISCOVERY, "proto"],
     PLAN: [],
     CRD: [PLAN],
@@ -89,7 +91,7 @@ LAYERS = {
     CLIENT: [CLI, HTTP, X509, DNS, "proto"],
     DOCTOR: [CLIENT, CLI, HTTP, "proto"],
     SNAPSHOT: [CLIENT, CLI, BACKUP, IMPORT, BOLT, STORAGE, IO, REAL, STATE, MVCC, "proto"],
-    VERBS: [SNAPSHOT, CLIENT, CLI, "proto"],
+    VERBS: [SNAPSHOT, CLIENT, CLI, BACKUP, HTTP, "proto"],
     "ctl/v2": [VERBS, SNAPSHOT, CLIENT, CLI, BACKUP, HTTP, DNS, "proto"],
     "ctl": ["ctl/v2", VERBS, SNAPSHOT, DOCTOR, CLIENT, CLI],
     "bench": [NET, TLS, IO, REAL, "proto"],
@@ -117,7 +119,7 @@ OS_HEADERS = re.compile(
     r"^(sys/.*|unistd\.h|fcntl\.h|pthread\.h|time\.h|ctime|netinet/.*|arpa/.*|netdb\.h|signal\.h|poll\.h|"
     r"thread|condition_variable|future|random|fstream|filesystem|liburing\.h)$")
 OS_WORDS = re.compile(r"\b(\w+_clock::now|std::random_device|getenv)\b")
-OS_ALLOWED = [IO, REAL, CONFIG, BOOTSTRAP, PROCESS, FAILPOINTS, PROXY_COMMANDS, "server/main", "server/sim"]
+OS_ALLOWED = [IO, REAL, CONFIG, BOOTSTRAP, PROCESS, FAILPOINTS, SETTINGS, COMMANDS, "server/main", "server/sim"]
 
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]')
 LINES_MAX = 900
