@@ -4,6 +4,7 @@
 // Pure functions of their arguments. Errors: an empty optional, or 0 for a length. Threads: any.
 #pragma once
 
+#include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -18,6 +19,31 @@ std::string hex(uint64_t id);
 
 // The parts between separators: one more than there are of them.
 std::vector<std::string> split(std::string_view text, char separator);
+
+// Returns two lower-case hexadecimal digits for each byte.
+std::string encode_hex(std::string_view bytes);
+// Returns the value of a hexadecimal digit of either case, or -1.
+constexpr int hex_digit(char c) {
+  if (c >= '0' && c <= '9') return c - '0';
+  return (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10 : -1;
+}
+
+// Fails unless all of `text` is a number in the type's range. Whitespace and a plus sign are not accepted.
+template <typename Integer>
+std::optional<Integer> parse_integer(std::string_view text, int base = 10) {
+  Integer value = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value, base);
+  return error == std::errc() && end == text.data() + text.size() ? std::optional(value) : std::nullopt;
+}
+
+// Converts only ASCII letters.
+std::string lower_case(std::string_view text);
+// `from` must not be empty.
+std::string replace_all(std::string text, std::string_view from, std::string_view to);
+// Percent-encodes all bytes except letters, digits, "-._~" and those in `keep` (RFC 3986, section 2).
+std::string percent_encode(std::string_view text, std::string_view keep = "");
+// Returns the Levenshtein distance, for suggestions after a typo.
+size_t edit_distance(std::string_view a, std::string_view b);
 
 // --- UTF-8
 

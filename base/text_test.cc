@@ -106,6 +106,22 @@ TEST(Split, GivesOnePartMoreThanThereAreSeparators) {
   EXPECT_EQ(split("", ','), Parts{""});
 }
 
+TEST(Text, ParsesOnlyCompleteIntegers) {
+  EXPECT_EQ(parse_integer<int>("-12"), -12);
+  EXPECT_EQ(parse_integer<uint8_t>("fF", 16), 255);
+  for (const char* text : {"", "256", "-1", "+1", " 1", "1x"}) EXPECT_FALSE(parse_integer<uint8_t>(text)) << text;
+}
+
+TEST(Text, EncodesAndReplaces) {
+  EXPECT_EQ(encode_hex("\x01\xfe"), "01fe");
+  EXPECT_EQ(percent_encode("aZ9~/ @[\xc3", "/"), "aZ9~/%20%40%5B%C3");
+  EXPECT_EQ(lower_case("@AZ[\xc3"), "@az[\xc3");
+  EXPECT_EQ(replace_all("aba", "a", "aa"), "aabaa");
+  EXPECT_EQ(edit_distance("kitten", "sitting"), 3u);
+  EXPECT_EQ(hex_digit('B'), 11);
+  EXPECT_EQ(hex_digit('g'), -1);
+}
+
 TEST(Text, DurationsAreGos) {
   for (auto [text, nanos] : {std::pair<std::string_view, int64_t>{"0", 0},
                              {"-0", 0},

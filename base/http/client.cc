@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "base/http/curl.h"
+#include "base/text.h"
 #include "base/units.h"
 #include "base/url.h"
 
@@ -216,9 +217,7 @@ class Client::Transfer {
     if (line.starts_with("HTTP/")) {  // Another response follows a redirect or "100 Continue".
       response_.headers.clear();
     } else if (const size_t colon = line.find(':'); colon != std::string_view::npos) {
-      std::string name(line.substr(0, colon));
-      for (char& c : name) c = static_cast<char>(tolower(static_cast<unsigned char>(c)));
-      response_.headers[name] = trimmed(line.substr(colon + 1));
+      response_.headers[lower_case(line.substr(0, colon))] = trimmed(line.substr(colon + 1));
     }
   }
 

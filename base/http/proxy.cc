@@ -8,6 +8,8 @@
 #include <cstdlib>
 #include <optional>
 
+#include "base/text.h"
+
 namespace fairlead::http {
 
 namespace {
@@ -17,11 +19,6 @@ std::string from_environment(const char* upper, const char* lower) {
     if (const char* value = std::getenv(name); value != nullptr && *value != '\0') return value;
   }
   return "";
-}
-
-std::string lower_case(std::string text) {
-  for (char& c : text) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c;
-  return text;
 }
 
 struct Address {
@@ -105,12 +102,12 @@ bool entry_matches(const std::string& item, const std::string& host, const std::
 
 }  // namespace
 
-bool bypasses_proxy(std::string no_proxy, const Url& server) {
+bool bypasses_proxy(std::string_view no_proxy, const Url& server) {
   const std::string host = lower_case(server.host);
   const std::string port = !server.port.empty() ? server.port : server.secure() ? "443" : "80";
   const std::optional<Address> ip = parse_ip(host);
   if (server.is_socket() || host == "localhost" || (ip && is_loopback(*ip))) return true;
-  return std::ranges::any_of(split_items(lower_case(std::move(no_proxy))),
+  return std::ranges::any_of(split_items(lower_case(no_proxy)),
                              [&](const std::string& item) { return entry_matches(item, host, ip, port); });
 }
 

@@ -11,7 +11,7 @@ namespace fairlead::http {
 
 // Returns true if the server is a loopback host or matches `no_proxy`. Entries are "*", CIDR ranges, and addresses or
 // domains with an optional port. "a.b" matches itself and its subdomains; ".a.b" and "*.a.b" match only the subdomains.
-bool bypasses_proxy(std::string no_proxy, const Url& server);
+bool bypasses_proxy(std::string_view no_proxy, const Url& server);
 
 // Returns the value for Request::proxy: `proxy_url` if it is set, otherwise HTTPS_PROXY or HTTP_PROXY unless NO_PROXY
 // matches. An upper-case variable takes precedence over the lower-case one.
