@@ -122,8 +122,8 @@ Result<PruneResult> plan_pruning(Store& store, std::vector<Backup> all, const Re
 
 }  // namespace
 
-Result<std::vector<Backup>> list_backups(Store& store, const std::string& folder) {
-  ASSIGN_OR_RETURN(const std::vector<Object> objects, store.list(folder));
+Result<std::vector<Backup>> list_backups(Store& store, const std::string& dir) {
+  ASSIGN_OR_RETURN(const std::vector<Object> objects, store.list(dir));
   std::map<std::string, Object> by_name;
   for (const Object& o : objects) by_name[o.name] = o;
   std::vector<Backup> out, unreadable;
@@ -147,7 +147,7 @@ Result<std::vector<Backup>> list_backups(Store& store, const std::string& folder
   for (Backup& b : unreadable) {
     // A folder that was copied or renamed no longer has the name of its backups.
     const auto sibling =
-        std::ranges::find_if(out, [&](const Backup& other) { return folder_of(other.object) == folder_of(b.object); });
+        std::ranges::find_if(out, [&](const Backup& other) { return dir_of(other.object) == dir_of(b.object); });
     if (sibling != out.end()) b.manifest.name = sibling->manifest.name;
     out.push_back(std::move(b));
   }
@@ -166,13 +166,13 @@ Result<std::optional<Backup>> find_backup(Store& store, const std::string& name)
   return std::optional(std::move(backup));
 }
 
-Result<Backup> save_backup(Store& store, const std::string& folder, Manifest m, const std::optional<Key>& key,
+Result<Backup> save_backup(Store& store, const std::string& dir, Manifest m, const std::optional<Key>& key,
                            const Produce& produce) {
   if (key) {
     m.encryption = kCipher;
     m.key_id = key->id_text();
   }
-  const std::string object = folder + m.name + "/" + object_name(m);
+  const std::string object = dir + m.name + "/" + object_name(m);
   store.expect_size(m.snapshot_bytes);
   {
     ASSIGN_OR_RETURN(const std::unique_ptr<Sink> upload, store.put(object));
@@ -240,17 +240,17 @@ Status verify_object(Store& store, Backup& backup) {
   return {};
 }
 
-Result<PruneResult> prune_backups(Store& store, const std::string& folder, const std::string& name,
-                                  const Retention& rules, int64_t now, bool dry) {
-  const std::string own = folder + name + "/";
+Result<PruneResult> prune_backups(Store& store, const std::string& dir, const std::string& name, const Retention& rules,
+                                  int64_t now, bool dry_run) {
+  const std::string own = dir + name + "/";
   // Subdirectories hold backups with other names.
-  const NameFilter filter = [&](const std::string& object) { return folder_of(object) == own; };
+  const NameFilter filter = [&](const std::string& object) { return dir_of(object) == own; };
   ASSIGN_OR_RETURN(std::vector<Backup> all, list_backups(store, own));
   std::erase_if(all, [&](const Backup& b) { return !filter(b.object); });
   ASSIGN_OR_RETURN(PruneResult out, plan_pruning(store, std::move(all), rules));
   for (const PruneResult::Item& item : out.backups)
-    if (item.kept_by.empty() && !dry) RETURN_IF_ERROR(remove_backup(store, item.backup.object));
-  ASSIGN_OR_RETURN(out.left_over, remove_left_over(store, own, now, dry, filter));
+    if (item.kept_by.empty() && !dry_run) RETURN_IF_ERROR(remove_backup(store, item.backup.object));
+  ASSIGN_OR_RETURN(out.leftovers, remove_leftovers(store, own, now, dry_run, filter));
   return out;
 }
 
@@ -259,19 +259,19 @@ Status remove_backup(Store& store, const std::string& object) {
   return store.remove(object);
 }
 
-Result<std::vector<std::string>> remove_left_over(Store& store, const std::string& folder, int64_t now, bool dry,
+Result<std::vector<std::string>> remove_leftovers(Store& store, const std::string& dir, int64_t now, bool dry_run,
                                                   const NameFilter& filter) {
-  const Store::Stale stale = [&](const std::string& name, int64_t changed) {
+  const Store::StaleFilter stale = [&](const std::string& name, int64_t changed) {
     return changed < now - kLeftOverSeconds && filter(name);
   };
-  ASSIGN_OR_RETURN(std::vector<std::string> out, store.clean(folder, stale, dry));
-  ASSIGN_OR_RETURN(const std::vector<Object> objects, store.list(folder));
+  ASSIGN_OR_RETURN(std::vector<std::string> out, store.remove_stale_uploads(dir, stale, dry_run));
+  ASSIGN_OR_RETURN(const std::vector<Object> objects, store.list(dir));
   std::set<std::string> names;
   for (const Object& o : objects) names.insert(o.name);
   for (const Object& o : objects) {
     if (names.contains(manifest_of(o.name)) || !is_object_name(base_name(o.name)) || !stale(o.name, o.changed))
       continue;
-    if (!dry) RETURN_IF_ERROR(store.remove(o.name));
+    if (!dry_run) RETURN_IF_ERROR(store.remove(o.name));
     out.push_back(o.name);
   }
   return out;

@@ -25,16 +25,16 @@ struct Backup {
   bool is_damaged() const { return !problem.empty() && reason == Reason::kDamaged; }
 };
 
-// Lists the backups under `folder`, oldest first. An unreadable manifest is reported in Backup::problem; the call fails
+// Lists the backups under `dir`, oldest first. An unreadable manifest is reported in Backup::problem; the call fails
 // if no manifest is readable.
-Result<std::vector<Backup>> list_backups(Store& store, const std::string& folder);
+Result<std::vector<Backup>> list_backups(Store& store, const std::string& dir);
 // Returns the backup whose object or manifest has this name, if there is one.
 Result<std::optional<Backup>> find_backup(Store& store, const std::string& name);
 
-// Stores the snapshot that `produce` writes in a new object under `folder`, reads it back to verify it, and then writes
+// Stores the snapshot that `produce` writes in a new object under `dir`, reads it back to verify it, and then writes
 // the manifest. `metadata` holds the fields that are known in advance, and an estimate of the size.
 using Produce = std::function<Status(Sink&)>;
-Result<Backup> save_backup(Store& store, const std::string& folder, Manifest metadata, const std::optional<Key>& key,
+Result<Backup> save_backup(Store& store, const std::string& dir, Manifest metadata, const std::optional<Key>& key,
                            const Produce& produce);
 
 // Writes the snapshot to `to` and finishes it. Fails with kDamaged before finishing if it differs from the manifest.
@@ -46,9 +46,9 @@ Status verify_object(Store& store, Backup& backup);
 
 // Removes the manifest first, so that an interruption cannot leave a listed backup without its data.
 Status remove_backup(Store& store, const std::string& object);
-// Removes what interrupted saves left under `folder` over a day ago, if `filter` accepts it. Returns the names.
+// Removes what interrupted saves left under `dir` over a day ago, if `filter` accepts it. Returns the names.
 using NameFilter = std::function<bool(const std::string& name)>;
-Result<std::vector<std::string>> remove_left_over(Store& store, const std::string& folder, int64_t now, bool dry,
+Result<std::vector<std::string>> remove_leftovers(Store& store, const std::string& dir, int64_t now, bool dry_run,
                                                   const NameFilter& filter);
 
 struct PruneResult {
@@ -58,11 +58,11 @@ struct PruneResult {
   };
   std::vector<Item> backups;           // the intact backups, oldest first
   std::vector<Backup> damaged;         // these are never removed
-  std::vector<std::string> left_over;  // the removed objects and uploads of interrupted saves
+  std::vector<std::string> leftovers;  // the removed objects and uploads of interrupted saves
 };
-// Applies the retention rules to the backups named `name`, and calls remove_left_over(). All retained backups are
-// verified before any is removed. With `dry`, nothing is removed.
-Result<PruneResult> prune_backups(Store& store, const std::string& folder, const std::string& name,
-                                  const Retention& rules, int64_t now, bool dry);
+// Applies the retention rules to the backups named `name`, and calls remove_leftovers(). All retained backups are
+// verified before any is removed. With `dry_run`, nothing is removed.
+Result<PruneResult> prune_backups(Store& store, const std::string& dir, const std::string& name, const Retention& rules,
+                                  int64_t now, bool dry_run);
 
 }  // namespace fairlead::backup

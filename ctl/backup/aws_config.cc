@@ -1,6 +1,5 @@
 #include "ctl/backup/aws_config.h"
 
-#include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
@@ -8,6 +7,7 @@
 #include <fstream>
 #include <sstream>
 
+#include "base/text.h"
 #include "base/text_file.h"
 #include "base/url.h"
 #include "ctl/backup/reason.h"
@@ -27,7 +27,7 @@ std::string_view section_profile(std::string_view line, bool in_config) {
 
 // Returns whether the file has the profile.
 Result<bool> merge_profile(std::string path, bool is_config, Profile& profile) {
-  if (path.starts_with("~/")) path.replace(0, 1, variable({"HOME"}));
+  if (path.starts_with("~/")) path.replace(0, 1, env_value({"HOME"}));
   if (std::error_code error; !std::filesystem::exists(path, error)) return false;
   ASSIGN_OR_RETURN(const std::string text, read_credentials_file(path));
   std::istringstream lines(text);
@@ -47,8 +47,7 @@ Result<bool> merge_profile(std::string path, bool is_config, Profile& profile) {
     const size_t separator = line.find_first_of("=:"), indent = raw.find_first_not_of(" \t");
     if (separator == std::string_view::npos)  // the line is not shown, because it may be a secret
       return invalid_argument(path + ": profile " + profile.name + " has a line that is not NAME = VALUE");
-    std::string key(trimmed(line.substr(0, separator)));
-    std::ranges::transform(key, key.begin(), [](unsigned char c) { return static_cast<char>(tolower(c)); });
+    const std::string key = lower_case(trimmed(line.substr(0, separator)));
     if (indent <= parent_indent) parent.clear();
     if (const std::string_view value = trimmed(line.substr(separator + 1)); !value.empty()) {
       profile.settings[parent + key] = value;
@@ -62,7 +61,7 @@ Result<bool> merge_profile(std::string path, bool is_config, Profile& profile) {
 
 }  // namespace
 
-std::string variable(std::initializer_list<const char*> names, const std::string& fallback) {
+std::string env_value(std::initializer_list<const char*> names, const std::string& fallback) {
   for (const char* name : names)
     if (const char* value = getenv(name); value != nullptr && *value != '\0') return std::string(trimmed(value));
   return fallback;
@@ -78,8 +77,8 @@ Result<std::string> read_credentials_file(const std::string& path) {
 }
 
 Result<Profile> load_profile(const std::string& name) {
-  const std::string config = variable({"AWS_CONFIG_FILE"}, "~/.aws/config");
-  const std::string credentials = variable({"AWS_SHARED_CREDENTIALS_FILE"}, "~/.aws/credentials");
+  const std::string config = env_value({"AWS_CONFIG_FILE"}, "~/.aws/config");
+  const std::string credentials = env_value({"AWS_SHARED_CREDENTIALS_FILE"}, "~/.aws/credentials");
   Profile profile{name, {}}, overrides{name, {}};
   ASSIGN_OR_RETURN(const bool in_config, merge_profile(config, true, profile));
   ASSIGN_OR_RETURN(const bool in_credentials, merge_profile(credentials, false, overrides));
@@ -92,8 +91,8 @@ Result<Profile> load_profile(const std::string& name) {
 }
 
 Result<Profile> selected_profile() {
-  if (!variable({"AWS_ACCESS_KEY_ID"}).empty()) return Profile();
-  return load_profile(variable({"AWS_PROFILE", "AWS_DEFAULT_PROFILE"}, "default"));
+  if (!env_value({"AWS_ACCESS_KEY_ID"}).empty()) return Profile();
+  return load_profile(env_value({"AWS_PROFILE", "AWS_DEFAULT_PROFILE"}, "default"));
 }
 
 std::string aws_host(const std::string& service, const std::string& region) {

@@ -20,9 +20,9 @@ struct Profile {
 };
 
 // Returns the trimmed value of the first environment variable that is not empty, or `fallback`.
-std::string variable(std::initializer_list<const char*> names, const std::string& fallback = "");
+std::string env_value(std::initializer_list<const char*> names, const std::string& fallback = "");
 
-// Merges both files; the credentials file wins. Only "default" may be absent.
+// Merges both files; the credentials file takes precedence. A missing profile is an error, except for "default".
 Result<Profile> load_profile(const std::string& name);
 // Loads the profile that AWS_PROFILE selects. Returns an empty profile if AWS_ACCESS_KEY_ID is set.
 Result<Profile> selected_profile();

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/http/client.h"
+#include "base/text.h"
 #include "base/url.h"
 #include "ctl/backup/aws_config.h"
 #include "ctl/backup/aws_protocol.h"
@@ -25,13 +26,13 @@ constexpr std::chrono::milliseconds kCredentialDeadline{15'000};
 Result<Credentials> checked(Credentials credentials, const std::string& source, const std::string& expiration = "") {
   if (credentials.access_key.empty() || credentials.secret_key.empty())
     return failure(Reason::kAccessDenied, "the access key ID or the secret access key is missing from " + source);
-  credentials.expires = iso_time(expiration);
+  credentials.expires = parse_iso_time(expiration);
   return credentials;
 }
 
 Result<Credentials> from_variables() {
   return checked(
-      {variable({"AWS_ACCESS_KEY_ID"}), variable({"AWS_SECRET_ACCESS_KEY"}), variable({"AWS_SESSION_TOKEN"})},
+      {env_value({"AWS_ACCESS_KEY_ID"}), env_value({"AWS_SECRET_ACCESS_KEY"}), env_value({"AWS_SESSION_TOKEN"})},
       "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
 }
 
@@ -67,15 +68,15 @@ class CredentialChain {
       : region_(std::move(region)), http_({.ca = {.file = ca_file}}) {}
 
   Result<Credentials> find() {
-    if (!variable({"AWS_ACCESS_KEY_ID"}).empty()) return from_variables();
+    if (!env_value({"AWS_ACCESS_KEY_ID"}).empty()) return from_variables();
     ASSIGN_OR_RETURN(Profile profile, selected_profile());
-    sts_url_ = variable({"AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL"}, profile.get("endpoint_url"));
+    sts_url_ = env_value({"AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL"}, profile.get("endpoint_url"));
     if (sts_url_.empty()) sts_url_ = "https://" + aws_host("sts", region_);
     if (!sts_url_.ends_with('/')) sts_url_ += '/';
-    if (const std::string file = variable({"AWS_WEB_IDENTITY_TOKEN_FILE"}); !file.empty() && !has_source(profile)) {
+    if (const std::string file = env_value({"AWS_WEB_IDENTITY_TOKEN_FILE"}); !file.empty() && !has_source(profile)) {
       profile.settings["web_identity_token_file"] = file;
-      profile.settings["role_arn"] = variable({"AWS_ROLE_ARN"}, profile.get("role_arn"));
-      profile.settings["role_session_name"] = variable({"AWS_ROLE_SESSION_NAME"}, profile.get("role_session_name"));
+      profile.settings["role_arn"] = env_value({"AWS_ROLE_ARN"}, profile.get("role_arn"));
+      profile.settings["role_session_name"] = env_value({"AWS_ROLE_SESSION_NAME"}, profile.get("role_session_name"));
     }
     return from_profile(profile, 0);
   }
@@ -124,7 +125,7 @@ class CredentialChain {
   }
 
   static std::string parameter(const std::string& name, const std::string& value) {
-    return value.empty() ? "" : "&" + name + "=" + url_encoded(value, true);
+    return value.empty() ? "" : "&" + name + "=" + percent_encode(value);
   }
 
   Result<Credentials> call_sts(const Profile& profile, std::string form, const Credentials* caller) {
@@ -147,16 +148,16 @@ class CredentialChain {
 
   Result<Credentials> from_container() {
     constexpr const char* kFullUri = "AWS_CONTAINER_CREDENTIALS_FULL_URI";
-    const std::string relative = variable({"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"});
-    http::Request request{.url = relative.empty() ? variable({kFullUri}) : "http://169.254.170.2" + relative};
+    const std::string relative = env_value({"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"});
+    http::Request request{.url = relative.empty() ? env_value({kFullUri}) : "http://169.254.170.2" + relative};
     if (request.url.empty())
       return failure(Reason::kAccessDenied,
                      "no credentials found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, select a profile "
                      "with AWS_PROFILE, or give the pod's service account a role");
     if (!is_container_endpoint(request.url))
-      return invalid_argument(std::string(kFullUri) + " must use HTTPS, a loopback address or the agent of ECS or EKS");
-    std::string token = variable({"AWS_CONTAINER_AUTHORIZATION_TOKEN"});
-    if (const std::string file = variable({"AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"}); !file.empty()) {
+      return invalid_argument(std::string(kFullUri) + " must use HTTPS, a loopback address or the ECS or EKS agent");
+    std::string token = env_value({"AWS_CONTAINER_AUTHORIZATION_TOKEN"});
+    if (const std::string file = env_value({"AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"}); !file.empty()) {
       ASSIGN_OR_RETURN(token, read_credentials_file(file));
     }
     if (!token.empty()) request.headers["authorization"] = token;

@@ -1,6 +1,6 @@
 // Finds credentials in the order of the AWS CLI (docs/object-stores.md) and renews them before they expire.
 //
-// Errors: kAccessDenied, kInvalidArgument, and kUnreachable if another try may help. Threads: one at a time.
+// Fails with kAccessDenied or kInvalidArgument, or with kUnreachable if a retry may help. Not thread-safe.
 #pragma once
 
 #include <functional>
@@ -13,7 +13,7 @@ namespace fairlead::backup {
 // Nothing is cached between calls. The region and the CA file are used for STS.
 Result<Credentials> find_credentials(const std::string& region, const std::string& ca_file);
 
-// Whether an authorization token may be sent there: by HTTPS, to loopback, or to the agent of ECS or EKS.
+// Returns whether it is safe to send an authorization token to `url`: HTTPS, loopback, or the ECS or EKS agent.
 bool is_container_endpoint(const std::string& url);
 
 class CredentialCache {
@@ -29,7 +29,7 @@ class CredentialCache {
  private:
   Source source_;
   Credentials current_;
-  int64_t renew_at_ = 0;
+  int64_t renew_at_ = 0;  // Unix seconds
 };
 
 }  // namespace fairlead::backup

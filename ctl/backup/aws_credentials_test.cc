@@ -35,8 +35,8 @@ TEST(AwsCredentials, ATokenIsNotSentToOtherHostsInPlainText) {
 TEST(AwsCredentials, AnExpirationMayHaveFractionsAndAZone) {
   for (const char* text : {"1970-01-02T00:00:00Z", "1970-01-02T00:00:00.123Z", "1970-01-02T02:00:00.5+02:00",
                            "1970-01-02T02:00:00+0200", "1970-01-02T00:00:00"})
-    EXPECT_EQ(iso_time(text), 86400) << text;
-  EXPECT_EQ(iso_time(""), 0);
+    EXPECT_EQ(parse_iso_time(text), 86400) << text;
+  EXPECT_EQ(parse_iso_time(""), 0);
 }
 
 }  // namespace

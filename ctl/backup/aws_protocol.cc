@@ -42,7 +42,7 @@ std::string xml_text(std::string_view text, std::string_view name) {
   return parse_xml(text).find_node([&](pugi::xml_node node) { return node.name() == name; }).child_value();
 }
 
-int64_t iso_time(std::string text) {
+int64_t parse_iso_time(std::string text) {
   constexpr size_t kLengthWithoutOffset = 19;
   if (const size_t sign = text.find_first_of("+-", kLengthWithoutOffset);
       sign != std::string::npos && sign + 5 == text.size())

@@ -4,9 +4,9 @@
 
 #include <algorithm>
 #include <array>
-#include <map>
 
 #include "base/http/client.h"
+#include "base/text.h"
 #include "base/url.h"
 #include "ctl/backup/checksum.h"
 #include "ctl/backup/manifest.h"
@@ -17,7 +17,7 @@ namespace {
 std::string sha256_hex(std::string_view bytes) {
   Sha256 sha;
   sha.add(bytes);
-  return hex_of(sha.digest());
+  return encode_hex(sha.digest());
 }
 
 std::string hmac_sha256(const std::string& key, const std::string& text) {
@@ -34,21 +34,6 @@ std::string host_header(const std::string& origin) {
 }
 
 }  // namespace
-
-std::string url_encoded(std::string_view text, bool slashes_too) {
-  constexpr std::string_view kDigits = "0123456789ABCDEF";
-  std::string out;
-  for (char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    const bool plain = (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') ||
-                       std::string_view("-._~").find(c) != std::string_view::npos || (c == '/' && !slashes_too);
-    if (plain)
-      out += c;
-    else
-      out += {'%', kDigits[byte >> 4], kDigits[byte & 15]};
-  }
-  return out;
-}
 
 http::Request signed_request(http::Request request, const Credentials& credentials, const std::string& region,
                              const std::string& service, int64_t now) {
@@ -81,7 +66,7 @@ http::Request signed_request(http::Request request, const Credentials& credentia
   }
   const std::string mac = hmac_sha256(key, "AWS4-HMAC-SHA256\n" + time + "\n" + scope + "\n" + sha256_hex(canonical));
   request.headers["authorization"] = "AWS4-HMAC-SHA256 Credential=" + credentials.access_key + "/" + scope +
-                                     ", SignedHeaders=" + names + ", Signature=" + hex_of(mac);
+                                     ", SignedHeaders=" + names + ", Signature=" + encode_hex(mac);
   return request;
 }
 

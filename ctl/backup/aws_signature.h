@@ -17,9 +17,6 @@ struct Credentials {
   int64_t expires = 0;  // Unix seconds, or 0 if they never expire
 };
 
-// Percent-encodes all but the unreserved characters (RFC 3986, section 2.3). Keeps '/' unless `slashes_too` is set.
-std::string url_encoded(std::string_view text, bool slashes_too);
-
 // Adds the headers that authenticate the request. Its URL must have a path and be encoded, with the query sorted.
 http::Request signed_request(http::Request request, const Credentials& credentials, const std::string& region,
                              const std::string& service, int64_t now);

@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "base/text.h"
 #include "base/units.h"
 #include "ctl/backup/reason.h"
 
@@ -25,17 +26,6 @@ std::string Sha256::digest() const {
   CHECK(copy != nullptr && EVP_MD_CTX_copy_ex(copy.get(), context_.get()) == 1);
   CHECK(EVP_DigestFinal_ex(copy.get(), out.data(), &size) == 1 && size == kSha256Bytes);
   return {reinterpret_cast<const char*>(out.data()), size};
-}
-
-std::string hex_of(std::string_view bytes) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string out;
-  for (char c : bytes) {
-    const auto byte = static_cast<unsigned char>(c);
-    out += kDigits[byte >> 4];
-    out += kDigits[byte & 15];
-  }
-  return out;
 }
 
 Status HashingSink::write(std::string_view bytes) {
@@ -66,7 +56,7 @@ Status SnapshotVerifier::finish() {
                    "the snapshot is truncated: no trailing checksum after " + format_count(bytes_, "byte"));
   if (sha_.digest() != tail_) return failure(Reason::kDamaged, "the snapshot is damaged: checksum mismatch");
   sha_.add(tail_);
-  total_ = hex_of(sha_.digest());
+  sha256_ = encode_hex(sha_.digest());
   return next_.finish();
 }
 

@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 
+#include "base/text.h"
 #include "ctl/backup/sink.h"
 
 namespace fairlead::backup {
@@ -24,8 +25,6 @@ class Sha256 {
   std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> context_;
 };
 
-std::string hex_of(std::string_view bytes);
-
 // Forwards the stream and computes its size and hash.
 class HashingSink : public Sink {
  public:
@@ -34,7 +33,7 @@ class HashingSink : public Sink {
   Status finish() override { return next_.finish(); }
 
   uint64_t bytes() const { return bytes_; }
-  std::string sha256() const { return hex_of(sha_.digest()); }
+  std::string sha256() const { return encode_hex(sha_.digest()); }
 
  private:
   Sink& next_;
@@ -50,13 +49,13 @@ class SnapshotVerifier : public Sink {
   Status finish() override;
 
   uint64_t bytes() const { return bytes_; }
-  const std::string& sha256() const { return total_; }  // after finish()
+  const std::string& sha256() const { return sha256_; }  // after finish()
 
  private:
   Sink& next_;
   Sha256 sha_;         // covers everything except tail_
   std::string tail_;   // the last 32 bytes, which may be the checksum
-  std::string total_;  // hexadecimal
+  std::string sha256_;  // in hexadecimal
   uint64_t bytes_ = 0;
 };
 

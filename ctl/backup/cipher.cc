@@ -6,6 +6,7 @@
 #include <array>
 #include <string>
 
+#include "base/text.h"
 #include "ctl/backup/checksum.h"
 #include "ctl/backup/reason.h"
 
@@ -27,7 +28,7 @@ class Chunks {
  public:
   // The whole header is the salt: a change of any of its bits gives another key.
   Chunks(const Key& key, std::string_view header)
-      : key_(derive(key.bytes, header, kInfo)), context_(EVP_CIPHER_CTX_new(), EVP_CIPHER_CTX_free) {
+      : key_(derive_key(key.bytes, header, kInfo)), context_(EVP_CIPHER_CTX_new(), EVP_CIPHER_CTX_free) {
     CHECK(context_ != nullptr);
   }
 
@@ -152,8 +153,9 @@ class Decrypt : public Sink {
                      "unknown encryption format version: the data is damaged, or a newer fairleadctl wrote it");
     const std::string id = header_.substr(kCipherMagic.size() + 1, kKeyIdBytes);
     if (id != key_.id())
-      return failure(Reason::kWrongKey, "the backup is encrypted with key " + hex_of(id) + ", but the given key is " +
-                                            key_.id_text() + ": pass the matching key with --encryption-key-file");
+      return failure(Reason::kWrongKey, "the backup is encrypted with key " + encode_hex(id) +
+                                            ", but the given key is " + key_.id_text() +
+                                            ": pass the matching key with --encryption-key-file");
     chunks_ = std::make_unique<Chunks>(key_, header_);
     return {};
   }

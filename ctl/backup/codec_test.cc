@@ -115,7 +115,7 @@ TEST(Key, DerivationMatchesRfc5869) {
   std::string salt, info;
   for (char c = 0; c <= 0x0c; c++) salt += c;
   for (int c = 0xf0; c <= 0xf9; c++) info += static_cast<char>(c);
-  EXPECT_EQ(hex_of(derive(std::string(22, '\x0b'), salt, info)),
+  EXPECT_EQ(encode_hex(derive_key(std::string(22, '\x0b'), salt, info)),
             "3cb25f25faacd57a90434f64d0362f2a2d2d0a90cf1a5a4c5db02d56ecc4c5bf");
 }
 
@@ -126,13 +126,13 @@ TEST(Key, AcceptsRawHexAndBase64) {
     return key.is_ok() && key->bytes == raw;
   };
   EXPECT_TRUE(reads(raw));
-  EXPECT_TRUE(reads(hex_of(raw)));
-  EXPECT_TRUE(reads(hex_of(raw) + "\r\n"));
+  EXPECT_TRUE(reads(encode_hex(raw)));
+  EXPECT_TRUE(reads(encode_hex(raw) + "\r\n"));
   EXPECT_TRUE(reads(base64(raw)));
   EXPECT_TRUE(reads(base64(raw) + "\n"));
   EXPECT_TRUE(reads(base64url(raw)));
   for (const std::string& bad :
-       {std::string(), std::string("password"), raw + "x", hex_of(raw).substr(2), std::string(64, 'g')})
+       {std::string(), std::string("password"), raw + "x", encode_hex(raw).substr(2), std::string(64, 'g')})
     EXPECT_EQ(reason_of(parse_key(bad).status()), Reason::kInvalidArgument) << bad;
 }
 
@@ -194,7 +194,7 @@ TEST(Snapshot, RequiresItsChecksum) {
   };
   Sha256 all;
   all.add(whole);
-  EXPECT_EQ(check(whole), hex_of(all.digest()));
+  EXPECT_EQ(check(whole), encode_hex(all.digest()));
   EXPECT_EQ(check(pages), "Damaged");
   EXPECT_EQ(check(whole.substr(1)), "Damaged");
   EXPECT_EQ(check("x" + whole.substr(1)), "Damaged");

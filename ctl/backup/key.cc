@@ -19,8 +19,8 @@
 
 namespace fairlead::backup {
 
-std::string Key::id() const { return derive(bytes, "", "fairlead backup key id").substr(0, kKeyIdBytes); }
-std::string Key::id_text() const { return hex_of(id()); }
+std::string Key::id() const { return derive_key(bytes, "", "fairlead backup key id").substr(0, kKeyIdBytes); }
+std::string Key::id_text() const { return encode_hex(id()); }
 
 Result<Key> parse_key(std::string_view text) {
   if (text.size() == kKeyBytes) return Key{std::string(text)};
@@ -50,7 +50,7 @@ Result<Key> read_key(const std::string& path) {
   return key.is_ok() ? key : failure(Reason::kInvalidArgument, path + " " + std::string(key.status().message()));
 }
 
-std::string derive(std::string_view key, std::string_view salt, std::string_view info) {
+std::string derive_key(std::string_view key, std::string_view salt, std::string_view info) {
   std::unique_ptr<EVP_KDF, decltype(&EVP_KDF_free)> kdf(EVP_KDF_fetch(nullptr, "HKDF", nullptr), EVP_KDF_free);
   std::unique_ptr<EVP_KDF_CTX, decltype(&EVP_KDF_CTX_free)> context(EVP_KDF_CTX_new(kdf.get()), EVP_KDF_CTX_free);
   char digest[] = "SHA256";

@@ -14,7 +14,7 @@ constexpr size_t kKeyIdBytes = 4;
 struct Key {
   std::string bytes;
   std::string id() const;  // a fingerprint of kKeyIdBytes raw bytes that does not reveal the key
-  std::string id_text() const;
+  std::string id_text() const;  // id() in hexadecimal
 };
 
 // Both fail with kInvalidArgument if there is no valid key.
@@ -22,6 +22,6 @@ Result<Key> parse_key(std::string_view text);
 Result<Key> read_key(const std::string& path);
 
 // Derives 32 bytes with HKDF-SHA256 (RFC 5869).
-std::string derive(std::string_view key, std::string_view salt, std::string_view info);
+std::string derive_key(std::string_view key, std::string_view salt, std::string_view info);
 
 }  // namespace fairlead::backup

@@ -9,7 +9,7 @@
 
 #include "ctl/backup/aws_config.h"
 #include "ctl/backup/aws_protocol.h"
-#include "ctl/backup/folder_store.h"
+#include "ctl/backup/file_store.h"
 #include "ctl/backup/reason.h"
 
 namespace fairlead::backup {
@@ -26,13 +26,13 @@ std::string first_of(std::initializer_list<std::string> values) {
 Result<S3Settings> s3_settings(const S3Flags& flags) {
   ASSIGN_OR_RETURN(const Profile profile, selected_profile());
   S3Settings s;
-  s.endpoint = first_of({flags.endpoint, variable({"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"})});
+  s.endpoint = first_of({flags.endpoint, env_value({"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"})});
   if (s.endpoint.empty() && !profile.get("services").empty())
     return invalid_argument("profile " + profile.name +
                             " has a services section, which is not supported. Set --s3-endpoint");
   s.endpoint = first_of({s.endpoint, profile.get("s3.endpoint_url"), profile.get("endpoint_url")});
-  s.ca_file = first_of({flags.ca_file, variable({"AWS_CA_BUNDLE"}), profile.get("ca_bundle")});
-  s.region = first_of({flags.region, variable({"AWS_REGION", "AWS_DEFAULT_REGION"}), profile.get("region"), s.region});
+  s.ca_file = first_of({flags.ca_file, env_value({"AWS_CA_BUNDLE"}), profile.get("ca_bundle")});
+  s.region = first_of({flags.region, env_value({"AWS_REGION", "AWS_DEFAULT_REGION"}), profile.get("region"), s.region});
   s.addressing_style = first_of({flags.addressing_style, profile.get("s3.addressing_style"), s.addressing_style});
   s.kms_key_id = flags.kms_key_id;
   s.encryption = first_of({flags.encryption, s.kms_key_id.empty() ? "" : "aws:kms"});
@@ -60,7 +60,7 @@ Result<Location> open_bucket(const std::string& rest, const S3Flags& flags) {
   if (bucket.empty())
     return failure(Reason::kInvalidArgument, "the URL has no bucket name: expected s3://BUCKET/PREFIX");
   if (bucket.find_first_of("?#@\\ ") != std::string::npos)
-    return invalid_argument("'" + bucket + "' is not a valid bucket name: s3://BUCKET/PREFIX");
+    return invalid_argument("'" + bucket + "' is not a valid bucket name: expected s3://BUCKET/PREFIX");
   ASSIGN_OR_RETURN(const S3Settings settings, s3_settings(flags));
   const auto credentials = [settings] { return find_credentials(settings.region, settings.ca_file); };
   return Location{std::make_unique<S3Store>(settings, bucket, credentials), without_slashes(rest.substr(slash))};
@@ -88,7 +88,7 @@ Result<Location> open_location(const std::string& url, const S3Flags& flags) {
                             " for a local directory of that name");
   std::error_code error;
   const std::string absolute = std::filesystem::absolute(path, error).lexically_normal().string();
-  return Location{std::make_unique<FolderStore>(), without_slashes(absolute)};
+  return Location{std::make_unique<FileStore>(), without_slashes(absolute)};
 }
 
 }  // namespace fairlead::backup

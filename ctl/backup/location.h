@@ -1,7 +1,7 @@
 // Resolves a backup URL to a Store and a directory or object in it. The URL has one of these forms:
 //
 //   s3://BUCKET/PREFIX   with the settings and credentials of the AWS CLI
-//   /FOLDER, file:///FOLDER, and any other path
+//   /DIR, file:///DIR, and any other path
 #pragma once
 
 #include <memory>
@@ -16,7 +16,7 @@ struct Location {
   std::unique_ptr<Store> store;
   std::string name;  // a directory or object, without surrounding slashes; empty for the entire bucket
 
-  std::string folder() const { return name.empty() ? "" : name + "/"; }
+  std::string dir() const { return name.empty() ? "" : name + "/"; }
   std::string url() const { return store->url(name); }
 };
 

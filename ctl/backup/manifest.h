@@ -18,14 +18,14 @@ constexpr int64_t kManifestFormat = 1;
 constexpr std::string_view kManifestSuffix = ".json";
 
 struct Manifest {
-  std::string name;
+  std::string name;  // shared by a cluster's backups (--name)
   uint64_t cluster_id = 0;
   int64_t revision = 0;  // the snapshot is at this revision or a slightly later one
   int64_t created = 0;   // Unix seconds
   std::string server_version;
-  uint64_t snapshot_bytes = 0;
+  uint64_t snapshot_bytes = 0;  // before compression and encryption
   std::string snapshot_sha256;  // hashes are in hex
-  uint64_t object_bytes = 0;
+  uint64_t object_bytes = 0;    // as stored
   std::string object_sha256;
   std::string compression = "zstd";
   std::string encryption;  // empty if not encrypted

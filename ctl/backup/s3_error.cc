@@ -1,7 +1,6 @@
 #include "ctl/backup/s3_error.h"
 
 #include <algorithm>
-#include <array>
 #include <cstdlib>
 #include <string_view>
 

@@ -17,7 +17,7 @@ struct S3ErrorResponse {
   std::string bucket_region;   // the header x-amz-bucket-region
 };
 
-Status s3_error(const S3ErrorResponse& answer);
+Status s3_error(const S3ErrorResponse& response);
 // Returns whether the error is transient, so that a retry may succeed.
 bool s3_retryable(int status, const std::string& body);
 bool s3_not_implemented(int status, const std::string& body);

@@ -13,7 +13,6 @@
 
 #include "base/http/client.h"
 #include "base/text.h"
-#include "base/url.h"
 #include "ctl/backup/aws_config.h"
 #include "ctl/backup/aws_protocol.h"
 #include "ctl/backup/checksum.h"
@@ -67,7 +66,7 @@ std::string bucket_url(const S3Settings& settings, const std::string& bucket) {
   const bool in_host = settings.addressing_style == "auto"
                            ? settings.endpoint.empty() && bucket.find('.') == std::string::npos
                            : settings.addressing_style == "virtual";
-  return in_host ? url.insert(url.find("://") + 3, bucket + ".") : url + "/" + url_encoded(bucket, true);
+  return in_host ? url.insert(url.find("://") + 3, bucket + ".") : url + "/" + percent_encode(bucket);
 }
 
 uint64_t part_bytes(uint64_t expected_object_bytes) {
@@ -88,7 +87,7 @@ Result<http::Response> S3Store::send(const Call& call) {
       .method = call.method, .url = bucket_url(settings_, bucket_), .headers = call.headers, .body = call.body};
   // A bucket in the host's name has "/" for its path.
   const bool in_host = request.url.find('/', request.url.find("://") + 3) == std::string::npos;
-  if (in_host || !call.name.empty()) request.url += "/" + url_encoded(call.name, false);
+  if (in_host || !call.name.empty()) request.url += "/" + percent_encode(call.name, "/");
   if (!call.query.empty()) request.url += "?" + call.query;
   if (call.method == "PUT" || call.method == "POST") request.headers["content-type"] = "application/octet-stream";
   if (call.method == "PUT") add_content_md5(request);
@@ -175,15 +174,15 @@ Status S3Store::write_once(const Call& call, uint64_t bytes) {
 }
 
 Result<std::vector<Object>> S3Store::list_page(const std::string& prefix, int keys_max, std::string& token) {
-  const std::string from = token.empty() ? "" : "continuation-token=" + url_encoded(token, true) + "&";
+  const std::string from = token.empty() ? "" : "continuation-token=" + percent_encode(token) + "&";
   ASSIGN_OR_RETURN(const Outcome outcome,
                    send_checked({.query = from + "list-type=2&max-keys=" + std::to_string(keys_max) +
-                                          "&prefix=" + url_encoded(prefix, true)}));
+                                          "&prefix=" + percent_encode(prefix)}));
   std::vector<Object> out;
   const pugi::xml_document xml = parse_xml(outcome.reply.body);
   for (const pugi::xml_node item : xml.document_element().children("Contents"))
-    out.push_back(
-        {item.child_value("Key"), item.child("Size").text().as_ullong(), iso_time(item.child_value("LastModified"))});
+    out.push_back({item.child_value("Key"), item.child("Size").text().as_ullong(),
+                   parse_iso_time(item.child_value("LastModified"))});
   const bool truncated = xml.document_element().child("IsTruncated").text().as_bool();
   token = truncated ? xml.document_element().child_value("NextContinuationToken") : "";
   // find() asks for one key and needs no next page.
@@ -192,14 +191,14 @@ Result<std::vector<Object>> S3Store::list_page(const std::string& prefix, int ke
   return out;
 }
 
-Result<std::vector<Object>> S3Store::list(const std::string& folder) {
+Result<std::vector<Object>> S3Store::list(const std::string& dir) {
   std::vector<Object> out;
   std::string token;
   std::set<std::string> tokens_seen;
   do {
-    ASSIGN_OR_RETURN(std::vector<Object> page, list_page(folder, kKeysMax, token));
+    ASSIGN_OR_RETURN(std::vector<Object> page, list_page(dir, kKeysMax, token));
     if (!tokens_seen.insert(token).second)
-      return protocol_error("repeated a continuation token in the listing of " + url(folder));
+      return protocol_error("repeated a continuation token in the listing of " + url(dir));
     std::move(page.begin(), page.end(), std::back_inserter(out));
   } while (!token.empty());
   std::sort(out.begin(), out.end(), [](const Object& a, const Object& b) { return a.name < b.name; });
@@ -290,7 +289,7 @@ class S3Upload : public Sink {
           const S3Store::Outcome begun,
           store_.send_checked(
               {.method = "POST", .name = name_, .query = "uploads=", .headers = store_.encryption_headers()}));
-      id_ = url_encoded(xml_text(begun.reply.body, "UploadId"), true);
+      id_ = percent_encode(xml_text(begun.reply.body, "UploadId"));
       if (id_.empty())
         return failure(Reason::kUnsupported,
                        "the object store returned no multipart upload ID: it may not be S3-compatible");
@@ -326,17 +325,18 @@ Status S3Store::remove(const std::string& name) {
 }
 
 // Handles the first 1,000 uploads. The next call finds the rest.
-Result<std::vector<std::string>> S3Store::clean(const std::string& folder, const Stale& stale, bool dry) {
-  ASSIGN_OR_RETURN(const Outcome outcome, send_checked({.query = "prefix=" + url_encoded(folder, true) + "&uploads="}));
+Result<std::vector<std::string>> S3Store::remove_stale_uploads(const std::string& dir, const StaleFilter& stale,
+                                                               bool dry_run) {
+  ASSIGN_OR_RETURN(const Outcome outcome, send_checked({.query = "prefix=" + percent_encode(dir) + "&uploads="}));
   std::vector<std::string> out;
   const pugi::xml_document xml = parse_xml(outcome.reply.body);
   for (const pugi::xml_node item : xml.document_element().children("Upload")) {
     const std::string name = item.child_value("Key"), id = item.child_value("UploadId");
-    if (!name.starts_with(folder) || !stale(name, iso_time(item.child_value("Initiated")))) continue;
-    if (!dry) {
+    if (!name.starts_with(dir) || !stale(name, parse_iso_time(item.child_value("Initiated")))) continue;
+    if (!dry_run) {
       ASSIGN_OR_RETURN(
           const Outcome dropped,
-          send_with_retries({.method = "DELETE", .name = name, .query = "uploadId=" + url_encoded(id, true)}));
+          send_with_retries({.method = "DELETE", .name = name, .query = "uploadId=" + percent_encode(id)}));
       const Status error = success(dropped.reply) ? Status() : error_of(dropped.reply);
       if (!error.is_ok() && error.code() != Code::kNotFound) return error;
     }

@@ -25,7 +25,7 @@ struct S3Settings {
 // The URL of a bucket, without a trailing slash. "auto" puts the bucket in the path for custom endpoints, where
 // "BUCKET.HOST" often has no address, and for names with dots, which no certificate covers.
 std::string bucket_url(const S3Settings& settings, const std::string& bucket);
-// An object has at most 10,000 parts, and R2 requires that all but the last have the same size.
+// Returns the part size of a multipart upload. S3 allows 10,000 parts, and Cloudflare R2 requires equal sizes.
 uint64_t part_bytes(uint64_t expected_object_bytes);
 
 class S3Store : public Store {
@@ -33,13 +33,14 @@ class S3Store : public Store {
   S3Store(S3Settings settings, std::string bucket, CredentialCache::Source credentials);
   ~S3Store() override;
 
-  Result<std::vector<Object>> list(const std::string& folder) override;
+  Result<std::vector<Object>> list(const std::string& dir) override;
   Result<std::optional<Object>> find(const std::string& name) override;
   Status get(const std::string& name, Sink& to) override;
   Result<std::unique_ptr<Sink>> put(const std::string& name) override;
   void expect_size(uint64_t bytes) override { part_bytes_ = part_bytes(bytes); }
   Status remove(const std::string& name) override;
-  Result<std::vector<std::string>> clean(const std::string& folder, const Stale& stale, bool dry) override;
+  Result<std::vector<std::string>> remove_stale_uploads(const std::string& dir, const StaleFilter& stale,
+                                                        bool dry_run) override;
   std::string url(const std::string& name) const override { return "s3://" + bucket_ + "/" + name; }
 
  private:
@@ -65,8 +66,9 @@ class S3Store : public Store {
   Result<Outcome> send_with_retries(const Call& call);
   Result<Outcome> send_checked(const Call& call);  // also converts an error response to a Status
   Status error_of(const http::Response& reply) const;
+  // `token` is the continuation token; it is updated for the next page.
   Result<std::vector<Object>> list_page(const std::string& prefix, int keys_max, std::string& token);
-  Status write_once(const Call& call, uint64_t bytes);
+  Status write_once(const Call& call, uint64_t bytes);  // creates an object without overwriting one
 
   S3Settings settings_;
   std::string bucket_;

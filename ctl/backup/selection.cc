@@ -4,6 +4,7 @@
 #include <charconv>
 #include <set>
 
+#include "base/join.h"
 #include "ctl/backup/reason.h"
 #include "ctl/backup/unpack.h"
 
@@ -31,7 +32,7 @@ Result<std::vector<Candidate>> one_object(const Location& location, const std::s
 
 // Sorts oldest first, like in_folder(). The revisions in the names break ties.
 Result<std::vector<Candidate>> full_snapshots(const Location& location) {
-  ASSIGN_OR_RETURN(const std::vector<Object> objects, location.store->list(location.folder()));
+  ASSIGN_OR_RETURN(const std::vector<Object> objects, location.store->list(location.dir()));
   std::vector<Candidate> out;
   for (const Object& o : objects)
     if (full_snapshot_time(o.name)) out.push_back({o.name, {}});
@@ -42,7 +43,7 @@ Result<std::vector<Candidate>> full_snapshots(const Location& location) {
 }
 
 Result<std::vector<Candidate>> in_folder(const Location& location, const std::string& name) {
-  ASSIGN_OR_RETURN(const std::vector<Backup> all, list_backups(*location.store, location.folder()));
+  ASSIGN_OR_RETURN(const std::vector<Backup> all, list_backups(*location.store, location.dir()));
   if (all.empty() && matches_any_name(name)) return full_snapshots(location);
   std::vector<Candidate> out;
   for (const Backup& b : all)
@@ -53,8 +54,8 @@ Result<std::vector<Candidate>> in_folder(const Location& location, const std::st
 // etcd-backup-restore uses one directory per cluster. Its older layout adds a subdirectory per full snapshot.
 std::string name_of(const Candidate& one) {
   if (one.backup) return one.backup->manifest.name;
-  const std::string folder = folder_of(one.object);
-  return folder.substr(0, folder.rfind("/Backup-"));
+  const std::string dir = dir_of(one.object);
+  return dir.substr(0, dir.rfind("/Backup-"));
 }
 
 Status check_names(const Location& location, const std::string& name, const std::vector<Candidate>& all) {
@@ -66,10 +67,8 @@ Status check_names(const Location& location, const std::string& name, const std:
                                           location.url() + (all.empty() ? "" : " that is not damaged") +
                                           ". Run `fairleadctl snapshot list` to see the available backups");
   if (names.size() == 1 || name == kAnyName) return {};
-  std::string list;
-  for (const std::string& one : names) list += (list.empty() ? "" : ", ") + one;
-  return failure(Reason::kInvalidArgument,
-                 "there are backups with several names in " + location.url() + ": " + list + ". Choose one");
+  return failure(Reason::kInvalidArgument, "there are backups with several names in " + location.url() + ": " +
+                                               join(names, ", ") + ". Choose one");
 }
 
 }  // namespace

@@ -14,7 +14,7 @@ namespace fairlead::backup {
 constexpr std::string_view kAnyName = "*";
 
 struct Candidate {
-  std::string object;
+  std::string object;            // the object's name in the store
   std::optional<Backup> backup;  // empty if another tool wrote the object
   bool known_damaged = false;    // the directory listing already shows that it is damaged
 };

@@ -22,7 +22,7 @@ struct Object {
 };
 
 inline std::string base_name(const std::string& name) { return name.substr(name.rfind('/') + 1); }
-inline std::string folder_of(const std::string& name) { return name.substr(0, name.rfind('/') + 1); }
+inline std::string dir_of(const std::string& name) { return name.substr(0, name.rfind('/') + 1); }
 
 class Store {
  public:
@@ -31,8 +31,8 @@ class Store {
   Store(const Store&) = delete;
   Store& operator=(const Store&) = delete;
 
-  // Lists the objects with this prefix, sorted by name. `folder` is empty or ends in '/'.
-  virtual Result<std::vector<Object>> list(const std::string& folder) = 0;
+  // Lists the objects with this prefix, sorted by name. `dir` is empty or ends in '/'.
+  virtual Result<std::vector<Object>> list(const std::string& dir) = 0;
   virtual Result<std::optional<Object>> find(const std::string& name) = 0;
   // Writes the object to `to` without finishing it. Fails with kDamaged if the object changes during the read.
   virtual Status get(const std::string& name, Sink& to) = 0;
@@ -43,9 +43,10 @@ class Store {
   virtual void expect_size(uint64_t /*bytes*/) {}
   virtual Status remove(const std::string& name) = 0;  // succeeds if the object does not exist
 
-  // Returns the names of the unfinished uploads that `stale` accepts, and removes them unless `dry` is set.
-  using Stale = std::function<bool(const std::string& name, int64_t unix_seconds)>;
-  virtual Result<std::vector<std::string>> clean(const std::string& folder, const Stale& stale, bool dry) = 0;
+  // Returns the names of the unfinished uploads that `stale` accepts, and removes them unless `dry_run` is set.
+  using StaleFilter = std::function<bool(const std::string& name, int64_t unix_seconds)>;
+  virtual Result<std::vector<std::string>> remove_stale_uploads(const std::string& dir, const StaleFilter& stale,
+                                                                bool dry_run) = 0;
 
   virtual std::string url(const std::string& name) const = 0;  // in the form that the command line accepts
 };

@@ -6,10 +6,11 @@
 #include <filesystem>
 #include <fstream>
 
+#include "base/text.h"
 #include "ctl/backup/archive.h"
 #include "ctl/backup/aws_protocol.h"
 #include "ctl/backup/checksum.h"
-#include "ctl/backup/folder_store.h"
+#include "ctl/backup/file_store.h"
 #include "ctl/backup/reason.h"
 #include "ctl/backup/s3_error.h"
 #include "ctl/backup/selection.h"
@@ -47,7 +48,7 @@ class Archive : public testing::Test {
     metadata.revision = 7;
     metadata.created = created;
     metadata.server_version = "3.7.0";
-    return save_backup(store(), location_.folder(), metadata, key,
+    return save_backup(store(), location_.dir(), metadata, key,
                        [&](Sink& to) { return to.write(snapshot_of(content)); });
   }
   std::string path(const Backup& b) { return store().url(b.object); }
@@ -76,7 +77,7 @@ TEST_F(Archive, SavesAndFindsAndNeverOverwrites) {
   EXPECT_EQ(reason_of(save(kNow, "two", key_).status()), Reason::kAlreadyExists);
   EXPECT_EQ(files(), 2U);
 
-  Result<std::vector<Backup>> all = list_backups(store(), location_.folder());
+  Result<std::vector<Backup>> all = list_backups(store(), location_.dir());
   ASSERT_TRUE(all.is_ok());
   ASSERT_EQ(all->size(), 1U);
   EXPECT_EQ((*all)[0].problem, "");
@@ -92,7 +93,7 @@ TEST_F(Archive, SavesAndFindsAndNeverOverwrites) {
 TEST_F(Archive, AFailedSaveLeavesNothing) {
   Manifest metadata;
   metadata.name = "prod";
-  Result<Backup> broken = save_backup(store(), location_.folder(), metadata, {}, [&](Sink& to) {
+  Result<Backup> broken = save_backup(store(), location_.dir(), metadata, {}, [&](Sink& to) {
     RETURN_IF_ERROR(to.write("half"));
     return failure(Reason::kClusterUnavailable, "gone");
   });
@@ -100,21 +101,21 @@ TEST_F(Archive, AFailedSaveLeavesNothing) {
   // A truncated stream is rejected even if the producer reports no error.
   EXPECT_EQ(
       reason_of(
-          save_backup(store(), location_.folder(), metadata, {}, [&](Sink& to) { return to.write("half"); }).status()),
+          save_backup(store(), location_.dir(), metadata, {}, [&](Sink& to) { return to.write("half"); }).status()),
       Reason::kDamaged);
   EXPECT_EQ(files(), 0U);
 }
 
 // Behaves like a bucket without conditional writes: a finished upload replaces an existing object.
-class OverwritingStore : public FolderStore {
+class OverwritingStore : public FileStore {
  public:
   Result<std::unique_ptr<Sink>> put(const std::string& name) override {
-    ASSIGN_OR_RETURN(std::unique_ptr<Sink> file, FolderStore::put(name));
+    ASSIGN_OR_RETURN(std::unique_ptr<Sink> file, FileStore::put(name));
     return std::unique_ptr<Sink>(std::make_unique<Upload>(url(name), std::move(file)));
   }
   Status get(const std::string& name, Sink& to) override {
     if (before_next_get) std::exchange(before_next_get, nullptr)(name);
-    return FolderStore::get(name, to);
+    return FileStore::get(name, to);
   }
   std::function<void(const std::string&)> before_next_get;
 
@@ -138,7 +139,7 @@ TEST_F(Archive, ASlowerSaveOfTheSameNameDoesNotReplaceTheFaster) {
   OverwritingStore bucket;
   const Manifest metadata{.name = "prod", .revision = 7, .created = kNow};
   Backup faster;
-  const Result<Backup> slower = save_backup(bucket, location_.folder(), metadata, {}, [&](Sink& to) {
+  const Result<Backup> slower = save_backup(bucket, location_.dir(), metadata, {}, [&](Sink& to) {
     faster = *save(kNow, "faster");
     return to.write(snapshot_of("slower"));
   });
@@ -156,7 +157,7 @@ TEST_F(Archive, ASaveThatWasReplacedDoesNotRemoveTheOther) {
     other = *save(kNow, "other");
   };
   const Produce produce = [](Sink& to) { return to.write(snapshot_of("replaced")); };
-  EXPECT_EQ(save_backup(bucket, location_.folder(), metadata, {}, produce).code(), Code::kAlreadyExists);
+  EXPECT_EQ(save_backup(bucket, location_.dir(), metadata, {}, produce).code(), Code::kAlreadyExists);
   NullSink discard;
   EXPECT_TRUE(read_backup(bucket, other, {}, discard).is_ok());
 }
@@ -205,12 +206,11 @@ TEST_F(Archive, ChoosesTheNewestOfAName) {
 TEST_F(Archive, PrunesOneNameAndInterruptedSaves) {
   for (int64_t i = 0; i < 5; i++) ASSERT_TRUE(save(kNow - i * kDaySeconds).is_ok());
   ASSERT_TRUE(save(kNow - 99 * kDaySeconds, "x", {}, "test").is_ok());
-  const std::string folder = root_ + "/all/prod/";
-  const std::string unfinished = folder + "20200101T000000Z-r1.db.zst", part = folder + "a.1.part",
-                    foreign = folder + "etcd.db";
+  const std::string dir = root_ + "/all/prod/";
+  const std::string unfinished = dir + "20200101T000000Z-r1.db.zst", part = dir + "a.1.part", foreign = dir + "etcd.db";
   for (const std::string& file : {unfinished, part, foreign}) std::ofstream(file) << "x";
-  auto prune = [&](const Retention& rules, int64_t now, bool dry) {
-    return prune_backups(store(), location_.folder(), "prod", rules, now, dry);
+  auto prune = [&](const Retention& rules, int64_t now, bool dry_run) {
+    return prune_backups(store(), location_.dir(), "prod", rules, now, dry_run);
   };
 
   const size_t before = files();
@@ -221,26 +221,26 @@ TEST_F(Archive, PrunesOneNameAndInterruptedSaves) {
 
   pruned = prune({.last = 2}, time(nullptr), false);
   ASSERT_TRUE(pruned.is_ok());
-  EXPECT_TRUE(pruned->left_over.empty());  // a save may still be writing them
+  EXPECT_TRUE(pruned->leftovers.empty());  // a save may still be writing them
   EXPECT_EQ(files(), before - 6);
 
   pruned = prune({}, time(nullptr) + 2 * kDaySeconds, false);
   ASSERT_TRUE(pruned.is_ok());
-  EXPECT_EQ(pruned->left_over.size(), 2U);
+  EXPECT_EQ(pruned->leftovers.size(), 2U);
   EXPECT_TRUE(std::filesystem::exists(foreign));
   EXPECT_FALSE(std::filesystem::exists(unfinished));
-  EXPECT_EQ(list_backups(store(), location_.folder())->size(), 2U);  // the newest, and that of another name
+  EXPECT_EQ(list_backups(store(), location_.dir())->size(), 2U);  // the newest, and that of another name
 }
 
 TEST_F(Archive, PruningLeavesFoldersBelowAlone) {
   const Result<Backup> own = save(kNow - kDaySeconds);
-  const std::string folder = location_.folder();
+  const std::string dir = location_.dir();
   location_.name += "/prod";
   ASSERT_TRUE(save(kNow, "x", {}, "one").is_ok());
   ASSERT_TRUE(save(kNow + 1, "x", {}, "two").is_ok());
   std::ofstream(root_ + "/all/prod/one/20200101T000000Z-r1.db.zst") << "copied without its manifest";
   const size_t before = files();
-  ASSERT_TRUE(prune_backups(store(), folder, "prod", {.last = 1}, time(nullptr) + 2 * kDaySeconds, false).is_ok());
+  ASSERT_TRUE(prune_backups(store(), dir, "prod", {.last = 1}, time(nullptr) + 2 * kDaySeconds, false).is_ok());
   EXPECT_TRUE(std::filesystem::exists(path(*own)));
   EXPECT_EQ(files(), before);
 }
@@ -264,8 +264,8 @@ TEST(S3, AddressesOfBuckets) {
   EXPECT_EQ(bucket_url(own, "b"), "http://127.0.0.1:9000/b");
   EXPECT_EQ(bucket_url({.region = "eu-central-1"}, "b"), "https://b.s3.eu-central-1.amazonaws.com");
   EXPECT_EQ(bucket_url({.region = "cn-north-1"}, "a.b"), "https://s3.cn-north-1.amazonaws.com.cn/a.b");
-  EXPECT_EQ(url_encoded("a b/c+ü~", false), "a%20b/c%2B%C3%BC~");
-  EXPECT_EQ(url_encoded("a/b", true), "a%2Fb");
+  EXPECT_EQ(percent_encode("a b/c+ü~", "/"), "a%20b/c%2B%C3%BC~");
+  EXPECT_EQ(percent_encode("a/b"), "a%2Fb");
 }
 
 TEST(S3, TenThousandPartsHoldTheLargestObject) {

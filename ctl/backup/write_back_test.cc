@@ -1,4 +1,4 @@
-// Tests that FolderStore flushes a file while writing it, and syncs the directories that it creates.
+// Tests that FileStore flushes a file while writing it, and syncs the directories that it creates.
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <sys/syscall.h>
@@ -8,7 +8,7 @@
 #include <filesystem>
 #include <set>
 
-#include "ctl/backup/folder_store.h"
+#include "ctl/backup/file_store.h"
 #include "ctl/backup/reason.h"
 
 namespace {
@@ -50,7 +50,7 @@ class WriteBack : public testing::Test {
     std::filesystem::remove_all("/" + name_);
   }
 
-  FolderStore store_;
+  FileStore store_;
   const std::string name_ = testing::TempDir().substr(1) + "write_back." + std::to_string(getpid());
 };
 

@@ -26,9 +26,7 @@ std::string in_words_of(const std::string& program, std::string text) {
   const size_t end = std::min(text.find("\nFlags:\n"), text.size());
   std::string flags = text.substr(end);
   text.resize(end);
-  for (const auto& [theirs, ours] : words)
-    for (size_t at = 0; (at = text.find(theirs, at)) != std::string::npos; at += ours.size())
-      text.replace(at, theirs.size(), ours);
+  for (const auto& [from, to] : words) text = replace_all(std::move(text), from, to);
   return text + flags;
 }
 

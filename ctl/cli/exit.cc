@@ -58,7 +58,7 @@ void leave(int code) {
 void fail(int code, const std::string& message) {
   fflush(stdout);
   fprintf(stderr, "Error: %s\n", message.c_str());
-  note_failure(code, message);
+  record_failure(code, message);
   leave(code);
 }
 

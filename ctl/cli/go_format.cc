@@ -7,6 +7,8 @@
 #include <cmath>
 #include <cstdio>
 
+#include "base/text.h"
+
 namespace fairlead::ctl {
 namespace {
 
@@ -100,9 +102,8 @@ bool go_unquote(std::string_view& in, std::string& out) {
   auto hex = [&](size_t digits, uint32_t& value) {
     value = 0;
     for (size_t k = 0; k < digits; ++k, ++i) {
-      if (i >= in.size() || !isxdigit(static_cast<unsigned char>(in[i]))) return false;
-      char c = static_cast<char>(in[i] | 0x20);
-      value = value << 4 | static_cast<uint32_t>(c <= '9' ? c - '0' : c - 'a' + 10);
+      if (i >= in.size() || hex_digit(in[i]) < 0) return false;
+      value = value << 4 | static_cast<uint32_t>(hex_digit(in[i]));
     }
     return true;
   };
@@ -263,20 +264,6 @@ std::string table(const std::vector<std::string>& header, const std::vector<std:
     out += "\n";
   }
   return out + rule("\u2514", "\u2534", "\u2518");
-}
-
-size_t edit_distance(std::string_view a, std::string_view b) {
-  std::vector<size_t> row(b.size() + 1);
-  for (size_t j = 0; j <= b.size(); ++j) row[j] = j;
-  for (size_t i = 1; i <= a.size(); ++i) {
-    size_t diagonal = std::exchange(row[0], i);
-    for (size_t j = 1; j <= b.size(); ++j) {
-      size_t change = diagonal + (a[i - 1] != b[j - 1]);
-      diagonal = row[j];
-      row[j] = std::min({row[j] + 1, row[j - 1] + 1, change});
-    }
-  }
-  return row[b.size()];
 }
 
 }  // namespace fairlead::ctl

@@ -32,6 +32,4 @@ std::string go_text(const google::protobuf::Message& message);
 // A table with rules of box characters, headings in capitals, as tablewriter draws it.
 std::string table(const std::vector<std::string>& header, const std::vector<std::vector<std::string>>& rows);
 
-size_t edit_distance(std::string_view a, std::string_view b);
-
 }  // namespace fairlead::ctl

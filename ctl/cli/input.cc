@@ -20,7 +20,7 @@ void LineReader::detect_encoding() {
   encoding_ = Encoding::kUtf8;
 }
 
-bool LineReader::next_wide(std::string& line) {
+bool LineReader::next_utf16(std::string& line) {
   const bool big = encoding_ == Encoding::kUtf16Big;
   std::string bytes = big ? "\xfe\xff" : "\xff\xfe";
   const size_t mark = bytes.size();
@@ -38,7 +38,7 @@ bool LineReader::next(std::string& line) {
   const bool first = encoding_ == Encoding::kUnknown;
   if (first) detect_encoding();
   if (encoding_ != Encoding::kUtf8) {
-    bool got = next_wide(line);
+    bool got = next_utf16(line);
     if (line.ends_with('\n')) line.pop_back();  // plain_text() converted a trailing CR to LF
     return got;
   }

@@ -18,7 +18,7 @@ class LineReader {
  private:
   enum class Encoding { kUnknown, kUtf8, kUtf16Little, kUtf16Big };
   void detect_encoding();
-  bool next_wide(std::string& line);
+  bool next_utf16(std::string& line);
 
   std::istream& in_;
   Encoding encoding_ = Encoding::kUnknown;

@@ -3,6 +3,7 @@
 #include <cstdio>
 
 #include "base/join.h"
+#include "base/text.h"
 #include "ctl/cli/exit.h"
 #include "ctl/cli/go_format.h"
 
@@ -15,12 +16,8 @@ std::string number(uint64_t v) { return std::to_string(v); }
 const char* truth(bool b) { return b ? "true" : "false"; }
 
 std::string hex_bytes(std::string_view bytes) {
-  static const char* kDigits = "0123456789abcdef";
   std::string text;
-  for (char c : bytes) {
-    auto u = static_cast<unsigned char>(c);
-    text += {'\\', 'x', kDigits[u >> 4], kDigits[u & 15]};
-  }
+  for (const char& c : bytes) text.append("\\x").append(encode_hex({&c, 1}));
   return text;
 }
 

@@ -71,9 +71,9 @@ void begin_result(Context& context, Reason reason) {
 
 bool wants_result() { return !result_file().path.empty(); }
 
-void note_no_data(bool no_data) { result_file().more_fields = no_data ? R"(,"noData":true)" : R"(,"noData":false)"; }
+void record_no_data(bool no_data) { result_file().more_fields = no_data ? R"(,"noData":true)" : R"(,"noData":false)"; }
 
-void note_failure(int code, const std::string& message) {
+void record_failure(int code, const std::string& message) {
   if (!wants_result()) return;
   if (code == kExitBadArgs) result_file().reason = Reason::kInvalidArgument;
   const std::string why = take_explanation();

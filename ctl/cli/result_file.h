@@ -12,12 +12,12 @@ namespace fairlead::ctl {
 // After this call every failure is written to the file, with `reason` as the default reason, and SIGTERM makes the
 // program exit immediately with code 143.
 void begin_result(Context& context, backup::Reason reason);
-bool wants_result();
-// Adds "noData" to the result: whether the folder to restore from certainly holds no key.
-void note_no_data(bool no_data);
+bool wants_result();  // whether --result-file is set
+// Adds "noData" to the result: true if the data directory to restore from is known to contain no keys.
+void record_no_data(bool no_data);
 void write_result(const std::string& json);  // does nothing without --result-file
 // Called by fail(). Writes the message and its explanation (exit.h) to the result file, if there is one.
-void note_failure(int code, const std::string& message);
+void record_failure(int code, const std::string& message);
 // Exits with the code that corresponds to the status's reason.
 [[noreturn]] void fail_backup(const Status& status);
 // Like fail_backup() with --result-file. Otherwise exits with `code`, for compatibility with etcd's tools.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/text.h"
 #include "base/url.h"
 #include "ctl/cli/go_format.h"
 
@@ -15,12 +16,6 @@ constexpr size_t kPrefixLengthMin = 3;  // a shorter prefix matches too many nam
 // Maps command names from SQL, Redis, shells and the v2 API to their equivalents.
 constexpr std::pair<std::string_view, std::string_view> kOtherNames[] = {
     {"set", "put"}, {"delete", "del"}, {"rm", "del"}, {"ls", "get"}, {"health", "status"}};
-
-std::string lower_case(std::string_view text) {
-  std::string out(text);
-  std::transform(out.begin(), out.end(), out.begin(), [](char c) { return c >= 'A' && c <= 'Z' ? c + 32 : c; });
-  return out;
-}
 
 // A transposition counts as one edit.
 size_t typo_distance(const std::string& word, const std::string& name) {

@@ -197,9 +197,9 @@ size_t Bulk::handle_missing_lease(std::span<Change> batch, const grpc::Status& r
 }
 
 // Reports concurrent writes now, because a later run cannot distinguish them from other differences.
-void Bulk::stop(const std::string& why) const {
+void Bulk::stop(const std::string& reason) const {
   outcome_.report_failures();
-  fail(kExitError, why + "\nStopped after " + format_count(outcome_.put + outcome_.deleted, "key") +
+  fail(kExitError, reason + "\nStopped after " + format_count(outcome_.put + outcome_.deleted, "key") +
                        ". Run the same command again to continue." +
                        (outcome_.conflicts.empty() ? "" : " Doing so may overwrite the concurrent writes."));
 }

@@ -15,7 +15,7 @@
 
 namespace fairlead::ctl {
 
-// As make_client(), but unless --max-request-bytes is given only the server limits a request.
+// Like make_client(), but without a client-side request size limit unless --max-request-bytes is set.
 Client make_bulk_client(Context& context);
 
 // Returns whether --write-out is json. Exits if it is neither json nor simple.
@@ -24,7 +24,7 @@ bool wants_json(Context& context);
 struct WriteOutcome {
   size_t put = 0, deleted = 0;
   int64_t revision = 0;  // the revision of the last write
-  // Keys that were not written.
+  // Keys that were skipped because of a concurrent write, a missing lease, or their size.
   std::vector<std::string> conflicts, lease_gone, too_large;
 
   bool complete() const { return conflicts.empty() && too_large.empty(); }
@@ -57,11 +57,11 @@ class Bulk {
   size_t write_batch(std::span<Change> batch);
   size_t handle_rejection(std::span<Change> batch, const grpc::Status& status);
   size_t handle_missing_lease(std::span<Change> batch, const grpc::Status& rejection);
-  [[noreturn]] void stop(const std::string& why) const;
+  [[noreturn]] void stop(const std::string& reason) const;  // reports the progress so far and exits
 
   Client& client_;
   const LeaseGone lease_gone_;
-  size_t read_keys_ = kReadKeysMax;
+  size_t read_keys_ = kReadKeysMax;  // the number of keys per read transaction
   BatchLimit limit_;
   WriteOutcome outcome_;
 };

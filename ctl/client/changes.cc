@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cctype>
 
+#include "base/text.h"
+
 namespace fairlead::ctl {
 
 // The key occurs three times: in the comparison, in the write, and in the read of the failure branch.
@@ -34,9 +36,7 @@ std::string shell_quote(std::string_view text) {
     return isalnum(c) || std::string_view("/-_.:,@").find(static_cast<char>(c)) != std::string_view::npos;
   };
   if (!text.empty() && std::all_of(text.begin(), text.end(), plain)) return std::string(text);
-  std::string out = "'";
-  for (const char c : text) out += c == '\'' ? std::string("'\\''") : std::string(1, c);
-  return out + "'";
+  return "'" + replace_all(std::string(text), "'", "'\\''") + "'";
 }
 
 }  // namespace fairlead::ctl

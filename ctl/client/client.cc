@@ -332,7 +332,8 @@ void Client::explain_wait() {
   const std::vector<EndpointState> states = probe_endpoints(asked());
   if (!speaks_as_etcd) fprintf(stderr, "%sStill retrying; press Ctrl-C to stop.\n", outage_text(states).c_str());
   for (const EndpointState& state : states)
-    if (speaks_as_etcd && !state.why.empty()) fprintf(stderr, "%s: %s\n", state.endpoint.c_str(), state.why.c_str());
+    if (speaks_as_etcd && !state.reason.empty())
+      fprintf(stderr, "%s: %s\n", state.endpoint.c_str(), state.reason.c_str());
 }
 
 // A connection that breaks comes back; a leader may need help.

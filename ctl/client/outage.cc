@@ -81,14 +81,14 @@ std::string text_of(const EndpointState& state) {
     case EndpointState::kReachable:
       return "reachable";
     default:
-      return state.why == kRefused ? state.why + ", no server is listening" : state.why;
+      return state.reason == kRefused ? state.reason + ", no server is listening" : state.reason;
   }
 }
 
 // Collects all clients of the process that had a failure. `endpoint status` has one client per endpoint.
 struct Outages {
   std::mutex mutex;
-  std::string first;
+  std::string preamble;
   std::vector<ClientOptions> clients;
 };
 Outages& outages() {
@@ -99,7 +99,7 @@ Outages& outages() {
 std::string explain_all() {
   std::unique_lock lock(outages().mutex);
   const std::vector<ClientOptions> clients = outages().clients;
-  const std::string first = outages().first;
+  const std::string preamble = outages().preamble;
   lock.unlock();
   std::vector<EndpointState> states;
   std::vector<std::thread> threads;
@@ -114,7 +114,7 @@ std::string explain_all() {
   // Concurrent clients fail in arbitrary order.
   if (clients.size() > 1)
     std::sort(states.begin(), states.end(), [](const auto& a, const auto& b) { return a.endpoint < b.endpoint; });
-  return first + outage_text(states);
+  return preamble + outage_text(states);
 }
 
 }  // namespace
@@ -156,12 +156,12 @@ std::string outage_text(const std::vector<EndpointState>& states) {
   return out + "Run `fairleadctl doctor` with the same flags to find the cause.\n";
 }
 
-void record_outage(const ClientOptions& options, const std::string& first) {
+void record_outage(const ClientOptions& options, const std::string& preamble) {
   std::lock_guard lock(outages().mutex);
   std::vector<ClientOptions>& known = outages().clients;
   if (std::none_of(known.begin(), known.end(), [&](const auto& o) { return o.endpoints == options.endpoints; }))
     known.push_back(options);
-  if (!first.empty()) outages().first = first;
+  if (!preamble.empty()) outages().preamble = preamble;
   explain_error(explain_all);
 }
 

@@ -24,7 +24,7 @@ struct EndpointState {
     kHasLeader,      // reachable, with a leader
     kReachable,      // reachable, but it rejected the status request
   } kind = kUnreachable;
-  std::string why;  // the error and advice, for the first two kinds
+  std::string reason;  // the error and advice, for the first two kinds
 };
 std::vector<EndpointState> probe_endpoints(const ClientOptions& options);
 
@@ -32,7 +32,7 @@ std::vector<EndpointState> probe_endpoints(const ClientOptions& options);
 std::string outage_text(const std::vector<EndpointState>& states);
 
 // Records that a request failed because of a timeout or an unavailable member, so that these endpoints are probed on
-// exit. `first` is printed before the result.
-void record_outage(const ClientOptions& options, const std::string& first = "");
+// exit. `preamble` is printed before the result.
+void record_outage(const ClientOptions& options, const std::string& preamble = "");
 
 }  // namespace fairlead::ctl

@@ -31,7 +31,7 @@ TEST(Outage, AWrongEndpointIsNamedWithoutACall) {
   options.endpoints = {"localhost"};
   std::vector<EndpointState> states = probe_endpoints(options);
   ASSERT_EQ(states.size(), 1u);
-  EXPECT_EQ(states[0].why, "\"localhost\" has no port: use localhost:2379");
+  EXPECT_EQ(states[0].reason, "\"localhost\" has no port: use localhost:2379");
 }
 
 }  // namespace

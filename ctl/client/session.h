@@ -1,7 +1,7 @@
-// A lease that is renewed in the background, and its place in the queue of a lock or an election. The keys are those of
+// A lease that is renewed in the background, and its position in the queue of a lock or an election. The keys match
 // etcd's concurrency package, so its clients and the server's Lock service can wait in the same queue.
 //
-// Threads: a Session starts two that run until the process exits, so its owner must call leave() instead of returning.
+// A Session starts two threads that never stop, so the program must exit with leave() (cli/exit.h), not by returning.
 #pragma once
 
 #include <atomic>
@@ -18,9 +18,9 @@ std::chrono::nanoseconds lease_duration(int64_t ttl_seconds);
 
 struct Renewal {
   pb::LeaseKeepAliveResponse response;
-  Deadline sent;  // the lease lasts for at least its TTL from then
+  Deadline sent;  // when the request was sent; the lease lasts at least its TTL from that time
 };
-// Tries the endpoints in turn until one answers.
+// Tries the endpoints in turn until one responds.
 grpc::Status renew_lease(Client& client, int64_t id, Deadline until, Renewal& renewal);
 
 // Selects the oldest key of a lock or an election, which is the owner's.
@@ -37,7 +37,7 @@ class Session {
   grpc::Status release();
 
   std::chrono::nanoseconds ttl() const { return ttl_; }
-  // From then on another client may be the owner.
+  // Returns the time after which the lease may have expired and another client may hold the lock.
   Deadline expiry() const { return expiry_; }
   bool lost() const { return revoked_ || Deadline::clock::now() >= expiry(); }
 

@@ -135,7 +135,7 @@ grpc::Status WatchStream::receive(pb::WatchResponse& response, std::unique_lock<
 }
 
 void WatchStream::on_progress(int64_t revision) {
-  progress_answered_ = true;
+  progress_received_ = true;
   for (Watch& one : watches_)
     if (one.id) one.progress = revision;
   for (const auto& done : std::exchange(progress_waiters_, {})) done(revision);
@@ -162,7 +162,7 @@ void WatchStream::poll_progress(const std::stop_token& stop) {
   std::condition_variable_any timer;
   std::unique_lock guard(mutex_);
   for (auto pause = kProgressInterval; !timer.wait_for(guard, stop, pause, [&] { return stop.stop_requested(); });) {
-    pause = std::exchange(progress_answered_, false) ? kProgressInterval : std::min(2 * pause, kProgressIntervalMax);
+    pause = std::exchange(progress_received_, false) ? kProgressInterval : std::min(2 * pause, kProgressIntervalMax);
     send_progress_request();
   }
 }

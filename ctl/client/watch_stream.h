@@ -1,4 +1,4 @@
-// Watches that share one gRPC stream and survive it. After a broken connection or an expired token, each watch resumes
+// Multiplexes watches on one gRPC stream. After a broken connection or an expired token, each watch resumes
 // on the next endpoint without a missed or repeated event. Fragments are reassembled.
 //
 // Threads: one thread calls run(), which calls the handlers. Any thread may call the other methods.
@@ -34,7 +34,7 @@ class WatchStream {
     Handler handler;
     std::optional<int64_t> id;  // assigned by the server, for the current stream
     int64_t progress = 0;       // the last revision that the server reported as complete
-    pb::WatchResponse fragments;
+    pb::WatchResponse fragments;  // the parts of a fragmented response received so far
   };
 
   grpc::Status serve(const std::shared_ptr<grpc::Channel>& channel, bool until_empty);
@@ -51,7 +51,7 @@ class WatchStream {
   grpc::ClientReaderWriter<pb::WatchRequest, pb::WatchResponse>* stream_ = nullptr;
   bool creating_ = false;      // the first watch without an ID waits for the server's response
   bool token_is_new_ = false;  // no watch has been accepted since the last authentication
-  bool progress_answered_ = true;
+  bool progress_received_ = true;
   std::vector<std::function<void(int64_t)>> progress_waiters_;
 };
 

@@ -87,7 +87,7 @@ void judge_quorum(const Survey& s, Findings& out) {
                    "fairleadctl status"});
   else if (up < s.quorum())
     out.push_back({"quorum", Level::kFail, "",
-                   of + ", but the quorum is " + std::to_string(s.quorum()) + ": writes fail",
+                   of + ", but a quorum needs " + std::to_string(s.quorum()) + ": writes fail",
                    "restart the missing members; if their data is permanently lost, save a snapshot of a surviving "
                    "member and restore the cluster from it (docs/recovery.md)"});
   else if (up == s.quorum() && up < s.voters())

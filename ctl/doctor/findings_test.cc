@@ -38,7 +38,7 @@ Survey healthy() {
   return s;
 }
 
-Findings judged(const Survey& s, const Survey* earlier = nullptr) {
+Findings diagnose_all(const Survey& s, const Survey* earlier = nullptr) {
   Findings out = judge_service(s, Limits());
   for (Finding& f : judge_health(s, earlier, Limits())) out.push_back(std::move(f));
   return out;
@@ -58,7 +58,7 @@ std::vector<std::string> complaints(const Findings& findings) {
 using Lines = std::vector<std::string>;
 
 TEST(Findings, AHealthyClusterHasNone) {
-  Findings all = judged(healthy());
+  Findings all = diagnose_all(healthy());
   EXPECT_EQ(complaints(all), Lines());
   EXPECT_GE(all.size(), 8u) << "what was looked at is said";
 }
@@ -67,12 +67,13 @@ TEST(Findings, WhoDoesNotAnswer) {
   Survey s = healthy();
   s.members[1].answers = false;
   s.members[1].error = "connection refused";
-  EXPECT_EQ(complaints(judged(s)), (Lines{"fail members m2", "warn quorum"}));
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"fail members m2", "warn quorum"}));
   s.members[2].answers = false;
   s.list_may_be_old = true;
-  EXPECT_EQ(complaints(judged(s)), (Lines{"fail members m2", "fail members m3", "fail quorum"}));
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"fail members m2", "fail members m3", "fail quorum"}));
   s.members[0].answers = false;
-  EXPECT_EQ(complaints(judged(s)), (Lines{"fail members m1", "fail members m2", "fail members m3", "fail quorum"}));
+  EXPECT_EQ(complaints(diagnose_all(s)),
+            (Lines{"fail members m1", "fail members m2", "fail members m3", "fail quorum"}));
 }
 
 // Behind a load balancer or outside of Kubernetes.
@@ -83,15 +84,15 @@ TEST(Findings, MembersThatOnlyTheOthersReach) {
     s.members[i].error = "no answer in time";
   }
   s.list_may_be_old = false;
-  EXPECT_EQ(complaints(judged(s)), (Lines{"warn members m2", "warn members m3", "warn quorum"}));
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"warn members m2", "warn members m3", "warn quorum"}));
 }
 
 TEST(Findings, DamagedFilesAreNamed) {
   Survey s = healthy();
   s.members[1].status.add_errors("damaged data: seg-0000000000000007 at offset 4160: damaged block");
-  EXPECT_EQ(complaints(judged(s)), (Lines{"fail damage m2"}));
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"fail damage m2"}));
   s.members[1].status.set_errors(0, "memberID:2  alarm:NOSPACE");
-  EXPECT_EQ(complaints(judged(s)), Lines()) << "alarms have a rule of their own";
+  EXPECT_EQ(complaints(diagnose_all(s)), Lines()) << "alarms have a rule of their own";
 }
 
 TEST(Findings, MembersThatWereForgotten) {
@@ -99,32 +100,32 @@ TEST(Findings, MembersThatWereForgotten) {
   s.members.push_back(member(4));
   s.members[3].answers = false;
   s.members[3].member.clear_name();
-  EXPECT_EQ(complaints(judged(s)), (Lines{"warn members 4", "warn quorum", "warn size"}))
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"warn members 4", "warn quorum", "warn size"}))
       << "unstarted, and four votes";
   s.members[3] = member(4);
   s.members[3].member.set_islearner(true);
   s.members[3].status.set_islearner(true);
-  EXPECT_EQ(complaints(judged(s)), (Lines{"warn learners m4"}));
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"warn learners m4"}));
   s.members.resize(1);
-  EXPECT_EQ(complaints(judged(s)), (Lines{"warn size"}));
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"warn size"}));
 }
 
 TEST(Findings, LeaderReadsLagAndAnotherCluster) {
   Survey s = healthy();
   for (MemberView& v : s.members) v.status.set_leader(0);
-  EXPECT_EQ(complaints(judged(s)), (Lines{"fail leader m1", "fail leader m2", "fail leader m3"}));
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"fail leader m1", "fail leader m2", "fail leader m3"}));
   s = healthy();
   s.members[2].status.set_leader(2);
-  EXPECT_EQ(complaints(judged(s)), (Lines{"warn leader"}));
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"warn leader"}));
   s = healthy();
   s.members[2].read_error = "etcdserver: request timed out";
   s.members[1].status.set_raftappliedindex(14'999);
-  EXPECT_EQ(complaints(judged(s)), (Lines{"fail reads m3", "fail lag m2"}));
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"fail reads m3", "fail lag m2"}));
   s = healthy();
   MemberView other = member(9);
   other.status.mutable_header()->set_cluster_id(8);
   s.strangers.push_back(other);
-  EXPECT_EQ(complaints(judged(s)), (Lines{"fail cluster-id 10.0.0.9:2379"}));
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"fail cluster-id 10.0.0.9:2379"}));
 }
 
 TEST(Findings, AlarmsAndQuota) {
@@ -134,30 +135,30 @@ TEST(Findings, AlarmsAndQuota) {
   alarm.set_alarm(pb::NOSPACE);
   s.alarms = {alarm};
   s.members[1].status.set_dbsizeinuse(9900);
-  EXPECT_EQ(complaints(judged(s)), (Lines{"fail alarms m2", "fail quota m2"}));
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"fail alarms m2", "fail quota m2"}));
   s.alarms.clear();
   s.members[1].status.set_dbsizeinuse(8500);
-  EXPECT_EQ(complaints(judged(s)), (Lines{"warn quota m2"}));
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"warn quota m2"}));
   s.members[1].status.set_dbsizeinuse(500);
   s.members[1].status.set_dbsize(9900);
-  EXPECT_EQ(complaints(judged(s)), Lines()) << "files with dead records in them are not the quota's";
+  EXPECT_EQ(complaints(diagnose_all(s)), Lines()) << "files with dead records in them are not the quota's";
   s.members[1].metrics = Metrics("");
-  EXPECT_EQ(complaints(judged(s)), (Lines{"fail quota m2"})) << "but an etcd's file is";
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"fail quota m2"})) << "but an etcd's file is";
   alarm.set_alarm(pb::CORRUPT);
   s = healthy();
   s.alarms = {alarm};
-  EXPECT_EQ(complaints(judged(s)), (Lines{"fail alarms m2"}));
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"fail alarms m2"}));
 }
 
 TEST(Findings, ClocksThatAreSurelyApart) {
   Survey s = healthy();
   s.members[1].clock_ahead_seconds = 0.9;
-  EXPECT_EQ(complaints(judged(s)), (Lines{"warn clock m2"}));
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"warn clock m2"}));
   s.members[1].clock_ahead_seconds = -60;
-  EXPECT_EQ(complaints(judged(s)), (Lines{"fail clock m1"})) << "the one ahead is named";
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"fail clock m1"})) << "the one ahead is named";
   s.members[1].clock_ahead_seconds = 0.9;
   s.members[1].clock_error_seconds = 0.5;
-  EXPECT_EQ(complaints(judged(s)), Lines()) << "it may be the measurement";
+  EXPECT_EQ(complaints(diagnose_all(s)), Lines()) << "it may be the measurement";
 }
 
 std::string log_writes(int fast, int slow) {
@@ -170,20 +171,20 @@ std::string log_writes(int fast, int slow) {
 TEST(Findings, ASlowDiskNowOrEver) {
   Survey s = healthy(), before = healthy();
   s.members[0] = member(1, log_writes(900, 100));
-  EXPECT_EQ(complaints(judged(s)), (Lines{"warn disk m1"}));
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"warn disk m1"}));
   before.members[0] = member(1, log_writes(700, 100));
-  EXPECT_EQ(complaints(judged(s, &before)), Lines()) << "it was slow, and is no more";
+  EXPECT_EQ(complaints(diagnose_all(s, &before)), Lines()) << "it was slow, and is no more";
   before.members[0] = member(1, log_writes(900, 50));
-  EXPECT_EQ(complaints(judged(s, &before)), (Lines{"warn disk m1"}));
+  EXPECT_EQ(complaints(diagnose_all(s, &before)), (Lines{"warn disk m1"}));
   s.members[0] = member(1, log_writes(0, 5));
-  EXPECT_EQ(complaints(judged(s)), (Lines{"unknown disk m1"})) << "five writes say nothing";
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"unknown disk m1"})) << "five writes say nothing";
 }
 
 TEST(Findings, TheMemoryForDataWarnsAt80Percent) {
   Survey s = healthy();
   const std::string used = "fairlead_data_memory_limit_bytes 100\nfairlead_data_memory_bytes ";
   s.members = {member(1, used + "79\n"), member(2, used + "80\n"), member(3, used + "100\n")};
-  EXPECT_EQ(complaints(judged(s)), (Lines{"warn memory m2", "fail memory m3"}));
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"warn memory m2", "fail memory m3"}));
 }
 
 TEST(Findings, WhatMetricsSayOfAMachine) {
@@ -195,7 +196,7 @@ TEST(Findings, WhatMetricsSayOfAMachine) {
                         "fairlead_disk_free_bytes 1000\netcd_network_active_peers{Local=\"2\",Remote=\"1\"} 0\n"
                         "etcd_network_active_peers{Local=\"2\",Remote=\"3\"} 1\n");
   s.members[2].round_trip_seconds = 0.2;
-  EXPECT_EQ(complaints(judged(s)),
+  EXPECT_EQ(complaints(diagnose_all(s)),
             (Lines{"warn free-disk m2", "warn files m1", "fail memory m1", "fail peers m2", "warn network m3"}));
 }
 
@@ -205,7 +206,7 @@ TEST(Findings, RoundTripsBetweenMembers) {
   s.members[0] = member(1, name + "_bucket{To=\"3\",le=\"0.1\"} 2\n" + name + "_bucket{To=\"3\",le=\"0.4\"} 30\n" +
                                name + "_bucket{To=\"3\",le=\"+Inf\"} 30\n" + name + "_sum{To=\"3\"} 6\n" + name +
                                "_count{To=\"3\"} 30\n");
-  EXPECT_EQ(complaints(judged(s)), (Lines{"warn peers m1"}));
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"warn peers m1"}));
 }
 
 TEST(Findings, HistoryAndVersions) {
@@ -213,15 +214,15 @@ TEST(Findings, HistoryAndVersions) {
   s.members[0] = member(1, "etcd_debugging_mvcc_keys_total 10\n");
   s.members[0].metrics = Metrics(
       "fairlead_uptime_seconds 5\netcd_debugging_mvcc_current_revision 50000\netcd_debugging_mvcc_keys_total 10\n");
-  EXPECT_EQ(complaints(judged(s)), (Lines{"warn compaction"}));
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"warn compaction"}));
   s.members[0].metrics = Metrics(
       "fairlead_uptime_seconds 5\netcd_debugging_mvcc_current_revision 50000\n"
       "etcd_debugging_mvcc_compact_revision 49000\netcd_debugging_mvcc_keys_total 10\n");
-  EXPECT_EQ(complaints(judged(s)), Lines());
+  EXPECT_EQ(complaints(diagnose_all(s)), Lines());
   s.members[1].status.set_version("3.6.0");
-  EXPECT_EQ(complaints(judged(s)), (Lines{"warn version"}));
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"warn version"}));
   s.members[2].status.set_version("3.5.9");
-  EXPECT_EQ(complaints(judged(s)), (Lines{"fail version"}));
+  EXPECT_EQ(complaints(diagnose_all(s)), (Lines{"fail version"}));
 }
 
 TEST(Findings, Certificates) {
@@ -284,7 +285,7 @@ TEST(Findings, TextsUseBinaryUnitsAndCorrectPlurals) {
   s.members[0].status.set_dbsizequota(int64_t{2} << 30);
   s.members[0].status.set_dbsizeinuse(512 << 20);
   std::map<std::string, std::string> texts;
-  for (const Finding& f : judged(s)) texts[f.check] = f.text;
+  for (const Finding& f : diagnose_all(s)) texts[f.check] = f.text;
   EXPECT_EQ(texts["quota"], "512 MiB of the 2 GiB quota used (25%)");
   EXPECT_EQ(texts["size"], "3 voting members tolerate 1 failure");
   EXPECT_EQ(texts["disk"], "too few samples: only 1 WAL fsync measured");

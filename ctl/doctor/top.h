@@ -16,11 +16,11 @@ constexpr int kTopPrefixesMax = 200;  // the most that a member returns
 struct KeyRate {
   double reads = 0, writes = 0;  // per second
 };
-// The key is a prefix, and whether that is a complete key.
+// The map key is a key or prefix, and a flag that is true for a complete key.
 using KeyRates = std::map<std::pair<std::string, bool>, KeyRate>;
 
 // Adds one member's request rates between the first and the last of its `reports`. A member counts over 10 to 20
-// seconds and then drops the older half, so this sums the differences between consecutive reports and skips that step.
+// seconds and then drops the older half, so this sums the increases between consecutive reports, except across a drop.
 void add_key_rates(const std::vector<fairleadpb::TopResponse>& reports, KeyRates& rates);
 
 // Returns the member's row of the first table. `before` is its state `seconds` earlier, or null.

@@ -11,17 +11,17 @@
 namespace fairlead::ctl {
 namespace {
 
-struct Folder {
+struct Directory {
   std::unique_ptr<backup::Store> store;
   std::string name;
   std::set<std::string> objects;  // to be removed
 };
 
-std::map<std::string, Folder> folders_by_url(Context& c) {
-  std::map<std::string, Folder> out;
+std::map<std::string, Directory> folders_by_url(Context& c) {
+  std::map<std::string, Directory> out;
   for (const std::string& url : c.args()) {
     backup::Location location = open_location(c, url);
-    const std::string object = backup::object_of(location.name), name = backup::folder_of(object);
+    const std::string object = backup::object_of(location.name), name = backup::dir_of(object);
     if (!backup::is_object_name(backup::base_name(object)))
       fail_backup(
           invalid_argument(url + " is not the URL of a single backup. `fairleadctl snapshot list` shows the URLs"));
@@ -29,47 +29,47 @@ std::map<std::string, Folder> folders_by_url(Context& c) {
     const std::string path = location.store->url(name);
     std::error_code error;
     const std::string real = backup::is_url(path) ? path : std::filesystem::canonical(path, error).string();
-    Folder& folder = out[error ? path : real];
-    if (!folder.store) folder = {std::move(location.store), name, {}};
-    folder.objects.insert(folder.name + backup::base_name(object));
+    Directory& dir = out[error ? path : real];
+    if (!dir.store) dir = {std::move(location.store), name, {}};
+    dir.objects.insert(dir.name + backup::base_name(object));
   }
   return out;
 }
 
-Status check_one_remains(const Folder& folder) {
-  ASSIGN_OR_RETURN(std::vector<backup::Backup> all, backup::list_backups(*folder.store, folder.name));
-  std::erase_if(all, [&](const auto& b) { return b.is_damaged() || backup::folder_of(b.object) != folder.name; });
+Status check_one_remains(const Directory& dir) {
+  ASSIGN_OR_RETURN(std::vector<backup::Backup> all, backup::list_backups(*dir.store, dir.name));
+  std::erase_if(all, [&](const auto& b) { return b.is_damaged() || backup::dir_of(b.object) != dir.name; });
   std::string last;
   for (const backup::Backup& b : all)
-    if (folder.objects.contains(b.object)) last = b.object;
+    if (dir.objects.contains(b.object)) last = b.object;
   if (last.empty()) return {};
   for (auto b = all.rbegin(); b != all.rend(); ++b) {
-    if (folder.objects.contains(b->object)) continue;
+    if (dir.objects.contains(b->object)) continue;
     if (b->reason == backup::Reason::kUnsupported) return {};  // only the later release that wrote it can verify it
-    if (b->problem.empty()) RETURN_IF_ERROR(backup::verify_object(*folder.store, *b));
+    if (b->problem.empty()) RETURN_IF_ERROR(backup::verify_object(*dir.store, *b));
     if (b->problem.empty()) return {};
-    fprintf(stderr, "%s is not a good backup: %s\n", folder.store->url(b->object).c_str(), b->problem.c_str());
+    fprintf(stderr, "%s is not a good backup: %s\n", dir.store->url(b->object).c_str(), b->problem.c_str());
   }
   return invalid_argument(
-      folder.store->url(last) +
+      dir.store->url(last) +
       " is the last good backup in its directory; nothing was removed. Save another one first, or use --force");
 }
 
 // A backup may have been copied to any directory, where unfinished files of other programs must not be removed.
-bool is_backup_file(const Folder& folder, const std::string& name) {
+bool is_backup_file(const Directory& dir, const std::string& name) {
   const std::string base = backup::base_name(name), object = base.substr(0, base.find('.')) + ".db.zst";
-  return backup::folder_of(name) == folder.name && base.starts_with(object) && backup::is_object_name(object);
+  return backup::dir_of(name) == dir.name && base.starts_with(object) && backup::is_object_name(object);
 }
 
 // Returns how many leftovers of interrupted saves were also removed.
-Result<size_t> remove_from(const Folder& folder) {
-  backup::Store& store = *folder.store;
-  for (const std::string& object : folder.objects) {
+Result<size_t> remove_from(const Directory& dir) {
+  backup::Store& store = *dir.store;
+  for (const std::string& object : dir.objects) {
     RETURN_IF_ERROR(backup::remove_backup(store, object));
     printf("removed %s\n", store.url(object).c_str());
   }
-  const backup::NameFilter filter = [&](const std::string& name) { return is_backup_file(folder, name); };
-  ASSIGN_OR_RETURN(const auto left, backup::remove_left_over(store, folder.name, time(nullptr), false, filter));
+  const backup::NameFilter filter = [&](const std::string& name) { return is_backup_file(dir, name); };
+  ASSIGN_OR_RETURN(const auto left, backup::remove_leftovers(store, dir.name, time(nullptr), false, filter));
   for (const std::string& name : left) printf("removed %s (left by an interrupted save)\n", store.url(name).c_str());
   return left.size();
 }
@@ -79,18 +79,18 @@ Result<size_t> remove_from(const Folder& folder) {
 void delete_backups(Context& c) {
   begin_result(c, backup::Reason::kError);
   if (c.args().empty()) fail_backup(invalid_argument("snapshot delete requires the URL of at least one backup"));
-  const std::map<std::string, Folder> folders = folders_by_url(c);
+  const std::map<std::string, Directory> dirs = folders_by_url(c);
   if (!c.on("force"))
-    for (const auto& [url, folder] : folders)
-      if (Status s = check_one_remains(folder); !s.is_ok()) fail_backup(s);
-  size_t removed = 0, left_over = 0;
-  for (const auto& [url, folder] : folders) {
-    Result<size_t> left = remove_from(folder);
+    for (const auto& [url, dir] : dirs)
+      if (Status s = check_one_remains(dir); !s.is_ok()) fail_backup(s);
+  size_t removed = 0, leftovers = 0;
+  for (const auto& [url, dir] : dirs) {
+    Result<size_t> left = remove_from(dir);
     if (!left.is_ok()) fail_backup(left.status());
-    removed += folder.objects.size();
-    left_over += *left;
+    removed += dir.objects.size();
+    leftovers += *left;
   }
-  write_result("{\"removed\":" + std::to_string(removed) + ",\"leftOver\":" + std::to_string(left_over) + "}");
+  write_result("{\"removed\":" + std::to_string(removed) + ",\"leftOver\":" + std::to_string(leftovers) + "}");
 }
 
 }  // namespace fairlead::ctl

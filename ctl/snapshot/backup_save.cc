@@ -74,7 +74,7 @@ Result<backup::Backup> save_member(Client& client, const std::string& endpoint, 
   for (int tried = 1;; tried++) {
     ASSIGN_OR_RETURN(const backup::Manifest metadata, initial_manifest(client, *member, target.name));
     Result<backup::Backup> saved =
-        backup::save_backup(*target.location.store, target.location.folder(), metadata, target.key, produce);
+        backup::save_backup(*target.location.store, target.location.dir(), metadata, target.key, produce);
     if (saved.code() != Code::kAlreadyExists || tried == kNamesMax) return saved;
     std::this_thread::sleep_for(std::chrono::seconds(1));
   }
@@ -103,7 +103,7 @@ void reject_s3_flags(const Context& c) {
 
 }  // namespace
 
-void check_flags_of_file_save(Context& c) {
+void check_file_save_flags(Context& c) {
   if (c.given("encryption-key-file"))
     fail_backup(invalid_argument("a snapshot file cannot be encrypted. Use --to DIR with --encryption-key-file"));
   reject_s3_flags(c);

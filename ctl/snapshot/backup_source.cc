@@ -8,7 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "ctl/backup/checksum.h"
-#include "ctl/backup/folder_store.h"
+#include "ctl/backup/file_store.h"
 #include "ctl/backup/unpack.h"
 #include "ctl/cli/exit.h"
 #include "ctl/cli/progress.h"
@@ -116,7 +116,7 @@ std::string metadata_json(const std::string& location, uint64_t bytes, const std
 Result<std::string> file_metadata_json(const std::string& path, const std::string& location) {
   backup::NullSink discard;
   backup::HashingSink measure(discard);
-  RETURN_IF_ERROR(backup::FolderStore().get(std::filesystem::current_path().append(path).string().substr(1), measure));
+  RETURN_IF_ERROR(backup::FileStore().get(std::filesystem::current_path().append(path).string().substr(1), measure));
   return metadata_json(location, measure.bytes(), measure.sha256());
 }
 

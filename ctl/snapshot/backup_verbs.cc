@@ -73,7 +73,7 @@ void list_backups(Context& c) {
   begin_result(c, Reason::kError);
   const Printer printer(c);
   const Location location = location_argument(c, "list");
-  Result<std::vector<Backup>> all = backup::list_backups(*location.store, location.folder());
+  Result<std::vector<Backup>> all = backup::list_backups(*location.store, location.dir());
   if (!all.is_ok()) fail_backup(all.status());
   if (!c.text("name").empty()) std::erase_if(*all, [&](const Backup& b) { return b.manifest.name != c.text("name"); });
   print(*all, *location.store, printer.format());
@@ -118,14 +118,14 @@ void prune(Context& c) {
   if (!why.empty())
     fail_backup(invalid_argument(name.empty() ? "snapshot prune requires --name to select the backups" : why));
   const backup::Retention rules = rules_of(c);
-  const bool dry = c.on("dry-run");
+  const bool dry_run = c.on("dry-run");
   Result<backup::PruneResult> pruned =
-      backup::prune_backups(*location.store, location.folder(), name, rules, time(nullptr), dry);
+      backup::prune_backups(*location.store, location.dir(), name, rules, time(nullptr), dry_run);
   if (!pruned.is_ok()) fail_backup(pruned.status());
 
   if (pruned->backups.empty())
     fprintf(stderr, "there are no backups named %s in %s\n", name.c_str(), location.url().c_str());
-  const char* removed = dry ? "would remove" : "removed";
+  const char* removed = dry_run ? "would remove" : "removed";
   size_t kept = 0;
   for (const backup::PruneResult::Item& item : pruned->backups) {
     const std::string url = location.store->url(item.backup.object);
@@ -135,14 +135,14 @@ void prune(Context& c) {
     else
       printf("kept %s (%s)\n", url.c_str(), join(item.kept_by, ", ").c_str());
   }
-  for (const std::string& object : pruned->left_over)
+  for (const std::string& object : pruned->leftovers)
     printf("%s %s (left by an interrupted save)\n", removed, location.store->url(object).c_str());
   for (const Backup& b : pruned->damaged)
     fprintf(stderr, "skipped %s, which is %s: %s\n", location.store->url(b.object).c_str(),
             b.is_damaged() ? "damaged" : "unreadable", b.problem.c_str());
   write_result(nlohmann::ordered_json{{"kept", kept},
                                       {"removed", pruned->backups.size() - kept},
-                                      {"leftOver", pruned->left_over.size()},
+                                      {"leftOver", pruned->leftovers.size()},
                                       {"damaged", pruned->damaged.size()}}
                    .dump());
 }
@@ -156,29 +156,30 @@ void add_backup_verbs(Command& snapshot) {
       .flag(Kind::kString, "s3-sse-kms-key-id", "", "ID, alias or ARN of the KMS key; implies --s3-sse aws:kms")
       .flag(Kind::kString, "to", "",
             "save a backup to this location instead of a file: s3://BUCKET/PREFIX or a directory")
-      .flag(Kind::kString, "name", "", "name of the backups (default: the cluster's ID)");
+      .flag(Kind::kString, "name", "",
+            "with --to, the name that groups this cluster's backups (default: the cluster ID)");
   add_key_flag(add_store_flags(save));
 
   Command& restore = *snapshot.child("restore");
   restore
       .flag(Kind::kString, "backup-name", "",
-            "backup name to restore if <filename> is a location with several names; '*' for any")
+            "if <filename> is a bucket or directory, restore the newest backup saved with this --name ('*': any)")
       .flag(Kind::kBool, "skip-damaged", "false", "if the newest backup is damaged, try older ones")
-      .flag(Kind::kUint, "min-revision", "0", "raise --bump-revision so that the revision is at least this")
+      .flag(Kind::kUint, "min-revision", "0", "raise --bump-revision if needed to reach at least this revision")
       .flag(Kind::kBool, "disarm", "false", "clear the alarms in the restored data")
       .flag(Kind::kBool, "reset-auth", "false", "drop all users and roles, and disable authentication");
   add_key_flag(add_store_flags(restore));
 
   add_store_flags(snapshot.add("list <url>", "Lists the backups in a bucket or directory, oldest first", list_backups))
-      .flag(Kind::kString, "name", "", "list only backups with this name");
+      .flag(Kind::kString, "name", "", "list only the backups that were saved with this --name");
   add_key_flag(
       add_store_flags(snapshot.add(
           "verify <url>", "Verifies the checksums of a backup, or of the newest one in a bucket or directory", verify)))
-      .flag(Kind::kString, "name", "", "backup name to verify if the location has several");
+      .flag(Kind::kString, "name", "", "verify the newest backup that was saved with this --name");
   add_store_flags(snapshot.add("delete <url>...", "Deletes the given backups", delete_backups))
       .flag(Kind::kBool, "force", "false", "delete even the last good backup in a directory");
   add_store_flags(snapshot.add("prune <url>", "Deletes old backups by retention rules; always keeps the newest", prune))
-      .flag(Kind::kString, "name", "", "name of the backups")
+      .flag(Kind::kString, "name", "", "prune the backups that were saved with this --name (required)")
       .flag(Kind::kUint, "keep-last", "0", "keep the N newest backups")
       .flag(Kind::kDuration, "keep-within", "0s", "keep all backups taken within this duration before the newest")
       .flag(Kind::kUint, "keep-daily", "0", "keep the newest backup of each of the last N days that have one")

@@ -15,8 +15,8 @@ namespace fairlead::ctl {
 
 void add_backup_verbs(Command& snapshot);  // also adds the backup flags to save and restore
 void save_to_store(Context& context);      // snapshot save --to
-// For `snapshot save FILE`: exits if a flag asks for encryption or a bucket, and warns about other flags of --to.
-void check_flags_of_file_save(Context& c);
+// For `snapshot save FILE`: exits if a flag asks for encryption or a bucket, and warns about flags that need --to.
+void check_file_save_flags(Context& c);
 // Exits if the flag is given without a value, as happens with an unset shell variable.
 void reject_empty(const Context& c, const std::string& flag);
 void delete_backups(Context& context);  // snapshot delete

@@ -104,7 +104,8 @@ Status check_source_outside(std::string_view source, const std::string& temporar
   std::error_code error;
   for (fs::path at = fs::canonical(source, error); at.has_relative_path(); at = at.parent_path())
     if (fs::equivalent(at, temporary, error))
-      return invalid_argument("the restore uses " + temporary + " as a temporary path: rename that first");
+      return invalid_argument("the restore uses " + temporary +
+                              " as a temporary path: move the existing one away first");
   return {};
 }
 
@@ -213,14 +214,14 @@ Result<Report> restore_backup(Context& c, const RestoreArgs& args) {
     return invalid_argument("the restore uses " + scratch + " as a temporary path: rename that file");
   Result<std::vector<backup::Candidate>> found = backup::candidates(location, c.text("backup-name"));
   if (found.code() == Code::kNotFound) {
-    const auto objects = location.store->list(location.folder());
-    note_no_data(objects.is_ok() && objects->empty() && !has_unreadable_folder(location.url()));
+    const auto objects = location.store->list(location.dir());
+    record_no_data(objects.is_ok() && objects->empty() && !has_unreadable_folder(location.url()));
   }
   ASSIGN_OR_RETURN(const std::vector<backup::Candidate> all, std::move(found));
   const auto never_written = [](const backup::Candidate& one) {
     return one.backup && one.backup->problem.empty() && one.backup->manifest.revision <= 1;
   };
-  if (std::all_of(all.begin(), all.end(), never_written)) note_no_data(true);
+  if (std::all_of(all.begin(), all.end(), never_written)) record_no_data(true);
   size_t reads_left = c.on("skip-damaged") ? kBackupsReadMax : 1;
   for (size_t i = 0;; i++) {
     const auto get = [&]() -> Result<Source> {

@@ -9,6 +9,7 @@
 #include "base/http/client.h"
 #include "base/http/proxy.h"
 #include "base/text.h"
+#include "base/url.h"
 #include "ctl/cli/exit.h"
 #include "ctl/v2/documents.h"
 #include "ctl/v2/nodes.h"
@@ -118,7 +119,7 @@ Reply Cluster::send_one(const Url& endpoint, const Request& request, Clock::time
   const Result<std::string> proxy = http::select_proxy(endpoint);
   if (!proxy.is_ok()) return {Reply::Failure::kOther, message_of(proxy.status())};
   const char* socket_origin = endpoint.secure() ? "https://localhost" : "http://localhost";
-  const bool limited = settings_.header_timeout.count() > 0 && !request.waits();
+  const bool limited = settings_.header_timeout.count() > 0 && !request.is_watch();
   http::Response response =
       http_.send({.method = request.method,
                   .url = (endpoint.is_socket() ? socket_origin : endpoint.text()) + target(request),
@@ -139,7 +140,7 @@ Reply Cluster::send_one(const Url& endpoint, const Request& request, Clock::time
 }
 
 Reply Cluster::send(const Request& request) {
-  const Clock::time_point deadline = request.waits() ? kNever : after(settings_.total_timeout);
+  const Clock::time_point deadline = request.is_watch() ? kNever : after(settings_.total_timeout);
   std::vector<Url>& endpoints = settings_.endpoints;
   Reply all{Reply::Failure::kConnection, "client: etcd cluster is unavailable or misconfigured"};
   size_t without_v2 = 0;
@@ -156,8 +157,8 @@ Reply Cluster::send(const Request& request) {
     } else if (!reply.failed()) {
       if (reply.status < 300) explain("");
       return reply;
-    } else if (reply.failure == Reply::Failure::kDeadline || (request.once && reply.sent) ||
-               (request.waits() && ended_without_event(reply))) {
+    } else if (reply.failure == Reply::Failure::kDeadline || (request.at_most_once && reply.sent) ||
+               (request.is_watch() && ended_without_event(reply))) {
       return reply;
     }
     if (reply.failure != Reply::Failure::kConnection) all.failure = Reply::Failure::kOther;

@@ -1,8 +1,8 @@
 // Sends v2 API requests to a cluster, with failover between its endpoints.
 //
 // Endpoints are tried once each, in random order, and the one that responded is tried first afterwards. A request
-// marked `once` fails over only if it was never sent or the endpoint has no v2 API. Not thread-safe.
-#pragma once
+// marked `at_most_once` fails over only if it was never sent or the endpoint has no v2 API. Not thread-safe.
+#pragma at_most_once
 
 #include <cstdint>
 #include <string>

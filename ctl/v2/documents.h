@@ -1,7 +1,7 @@
 // Parses the v2 API's JSON responses for members, users, roles, health and errors.
 //
 // The parsers return nullopt if the text is not a JSON object. A missing or mistyped field is treated as empty.
-#pragma once
+#pragma at_most_once
 
 #include <optional>
 #include <string>
@@ -25,12 +25,12 @@ std::optional<User> parse_user(std::string_view text);
 
 struct Role {
   std::string name;
-  std::vector<std::string> read, write;
+  std::vector<std::string> read, write;  // the key patterns that the role may read and write
   bool operator==(const Role&) const = default;
 };
 std::optional<Role> parse_role(std::string_view text);
 
-// kind: "user" or "role".
+// Parses a list of users or roles and returns their names. `kind` is "user" or "role".
 std::optional<std::vector<std::string>> parse_names(std::string_view text, const std::string& kind);
 
 std::optional<bool> parse_health(std::string_view text);

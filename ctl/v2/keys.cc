@@ -116,7 +116,7 @@ void write_key(Context& c, Target target, Before before) {
   if (before != Before::kAny && !in_order) request.query["prevExist"] = before == Before::kPresent ? "true" : "false";
   add_conditions(request, c.text("swap-with-value"), c.number("swap-with-index"));
   request.body = encoded(form);
-  request.once = before == Before::kAbsent;
+  request.at_most_once = before == Before::kAbsent;
   const KeysResult result = keys_result(cluster.send(request));
   if (target == Target::kKey || !simple(c)) show(c, result);
 }
@@ -127,7 +127,7 @@ void remove_key(Context& c, bool dir) {
   if (dir) request.query["dir"] = "true";
   if (c.on("recursive")) request.query["recursive"] = "true";
   add_conditions(request, c.text("with-value"), c.number("with-index"));
-  request.once = true;
+  request.at_most_once = true;
   const KeysResult result = keys_result(cluster.send(request));
   if (!result.node().dir || !simple(c)) show(c, result);
 }

@@ -1,7 +1,6 @@
 // Implements the v2 commands member and cluster-health.
 #include <unistd.h>
 
-#include <algorithm>
 #include <cstdio>
 
 #include "base/join.h"
@@ -74,7 +73,7 @@ void add(Context& c) {
   Cluster cluster(c);
   const std::string& name = c.args()[0];
   Request request = json_request("POST", kMembers, peer_urls_json({c.args()[1]}));
-  request.once = true;
+  request.at_most_once = true;
   const Reply reply = cluster.send(request);
   expect(reply, 201);
   const std::string id = member_in(reply).id;

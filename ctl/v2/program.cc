@@ -21,7 +21,7 @@ constexpr const char* kVariable = "ETCDCTL_API";
 constexpr const char* kPrefix = "v2";
 
 void add_backup_verb(Command& root) {
-  root.add("backup", "Copies a data directory to start a new single-member cluster from", run_v2_backup)
+  root.add("backup", "Copies a data directory for use by a new single-member cluster", run_v2_backup)
       .flag(Kind::kString, "data-dir", "", "Fairlead or etcd data directory to copy; the member may be running")
       .flag(Kind::kString, "wal-dir", "", "WAL directory of the source, if separate")
       .flag(Kind::kString, "backup-dir", "", "the new data directory; must be absent or empty")

@@ -1,31 +1,12 @@
 #include "ctl/v2/request.h"
 
-#include <cctype>
 #include <utility>
 #include <vector>
 
+#include "base/join.h"
 #include "base/text.h"
 
 namespace fairlead::ctl::v2 {
-namespace {
-
-std::string escaped(std::string_view text, bool in_path) {
-  constexpr std::string_view kDigits = "0123456789ABCDEF";
-  const std::string_view plain = in_path ? "-_.~$&+,/:;=@" : "-_.~";
-  std::string out;
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (isalnum(byte) || plain.find(c) != std::string_view::npos)
-      out += c;
-    else if (c == ' ' && !in_path)
-      out += '+';
-    else
-      out += {'%', kDigits[byte >> 4], kDigits[byte & 15]};
-  }
-  return out;
-}
-
-}  // namespace
 
 Request plain_request(std::string method, std::string path) {
   Request request;
@@ -56,19 +37,19 @@ std::string canonical_path(std::string_view path) {
       kept.push_back(std::move(segment));
     }
   }
-  std::string out;
-  for (const std::string& segment : kept) out += "/" + segment;
-  return out.empty() || path.ends_with('/') ? out + "/" : out;
+  return "/" + join(kept, "/") + (!kept.empty() && path.ends_with('/') ? "/" : "");
 }
 
 std::string encoded(const Parameters& parameters) {
   std::string out;
-  for (const auto& [name, value] : parameters) out += (out.empty() ? "" : "&") + name + "=" + escaped(value, false);
+  for (const auto& [name, value] : parameters)
+    out += (out.empty() ? "" : "&") + name + "=" + replace_all(percent_encode(value, " "), " ", "+");
   return out;
 }
 
 std::string target(const Request& request) {
-  return escaped(canonical_path(request.path), true) + (request.query.empty() ? "" : "?" + encoded(request.query));
+  return percent_encode(canonical_path(request.path), "$&+,/:;=@") +
+         (request.query.empty() ? "" : "?" + encoded(request.query));
 }
 
 }  // namespace fairlead::ctl::v2

@@ -1,5 +1,5 @@
 // Builds v2 API requests and encodes their URLs as etcd's Go client does.
-#pragma once
+#pragma at_most_once
 
 #include <map>
 #include <string>
@@ -14,10 +14,10 @@ struct Request {
   std::string path;  // not yet escaped
   Parameters query;
   std::string body, content_type;
-  bool once = false;    // the request is not idempotent
+  bool at_most_once = false;  // the request is not idempotent
   bool secret = false;  // the body has a password
 
-  bool waits() const { return query.contains("wait"); }
+  bool is_watch() const { return query.contains("wait"); }
 };
 
 Request plain_request(std::string method, std::string path);

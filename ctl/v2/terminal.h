@@ -1,5 +1,5 @@
 // Terminal handling for the v2 commands: output, fatal errors, password prompts and Ctrl-C.
-#pragma once
+#pragma at_most_once
 
 #include <cstddef>
 #include <string>
@@ -26,6 +26,6 @@ void warn_extra_arguments(const Context& context, size_t used);
 // Prompts on standard output. Reads exactly one line, because a value may follow on standard input.
 std::string prompt_password(std::string_view prompt);
 
-void succeed_on_interrupt();
+void succeed_on_interrupt();  // makes Ctrl-C exit with code 0
 
 }  // namespace fairlead::ctl::v2

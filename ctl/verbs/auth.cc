@@ -14,6 +14,13 @@ void expect(Context& c, size_t count, const char* text) {
   if (c.args().size() != count) fail(kExitBadArgs, text);
 }
 
+// Sends a request that changes a user or role, and prints `message` on success.
+void apply_change(Context& c, auto method, const auto& request, const std::string& message) {
+  Client client = make_client(c);
+  Printer printer(c);
+  printer.done(message, must_call<pb::Auth>(client, method, request, false, false));
+}
+
 // ---- auth -----------------------------------------------------------------------------------------------------------
 
 void enable(Context& c) {
@@ -25,13 +32,11 @@ void enable(Context& c) {
   if (is_etcd_error(status, "root user does not have root role")) {
     pb::AuthRoleAddRequest role;
     role.set_name("root");
-    pb::AuthRoleAddResponse added;
-    must(client.call<pb::Auth>(&Auth::RoleAdd, role, &added, false));
+    must_call<pb::Auth>(client, &Auth::RoleAdd, role, false);
     pb::AuthUserGrantRoleRequest grant;
     grant.set_user("root");
     grant.set_role("root");
-    pb::AuthUserGrantRoleResponse granted;
-    must(client.call<pb::Auth>(&Auth::UserGrantRole, grant, &granted, false));
+    must_call<pb::Auth>(client, &Auth::UserGrantRole, grant, false);
     status = client.call<pb::Auth>(&Auth::AuthEnable, pb::AuthEnableRequest(), &response, false);
   }
   must(status);
@@ -42,8 +47,7 @@ void disable(Context& c) {
   expect(c, 0, "auth disable command does not accept any arguments");
   Client client = make_client(c);
   Printer printer(c);
-  pb::AuthDisableResponse response;
-  must(client.call<pb::Auth>(&Auth::AuthDisable, pb::AuthDisableRequest(), &response, false));
+  must_call<pb::Auth>(client, &Auth::AuthDisable, pb::AuthDisableRequest(), false);
   puts("Authentication Disabled");
 }
 
@@ -51,9 +55,7 @@ void auth_status(Context& c) {
   expect(c, 0, "auth status command does not accept any arguments");
   Client client = make_client(c);
   Printer printer(c);
-  pb::AuthStatusResponse response;
-  must(client.call<pb::Auth>(&Auth::AuthStatus, pb::AuthStatusRequest(), &response, true));
-  printer.auth_status(response);
+  printer.auth_status(must_call<pb::Auth>(client, &Auth::AuthStatus, pb::AuthStatusRequest(), true));
 }
 
 // ---- user -----------------------------------------------------------------------------------------------------------
@@ -90,30 +92,20 @@ void user_add(Context& c) {
       if (colon == 0) fail(kExitBadArgs, "empty user name is not allowed");
     }
   }
-  Client client = make_client(c);
-  Printer printer(c);
-  pb::AuthUserAddResponse response;
-  must(client.call<pb::Auth>(&Auth::UserAdd, request, &response, false, false));
-  printer.done("User " + request.name() + " created", response);
+  apply_change(c, &Auth::UserAdd, request, "User " + request.name() + " created");
 }
 
 void user_delete(Context& c) {
   expect(c, 1, "user delete command requires user name as its argument");
   pb::AuthUserDeleteRequest request;
   request.set_name(c.args()[0]);
-  Client client = make_client(c);
-  Printer printer(c);
-  pb::AuthUserDeleteResponse response;
-  must(client.call<pb::Auth>(&Auth::UserDelete, request, &response, false, false));
-  printer.done("User " + c.args()[0] + " deleted", response);
+  apply_change(c, &Auth::UserDelete, request, "User " + c.args()[0] + " deleted");
 }
 
 pb::AuthRoleGetResponse get_role(Client& client, const std::string& role) {
   pb::AuthRoleGetRequest request;
   request.set_role(role);
-  pb::AuthRoleGetResponse response;
-  must(client.call<pb::Auth>(&Auth::RoleGet, request, &response, true, false));
-  return response;
+  return must_call<pb::Auth>(client, &Auth::RoleGet, request, true, false);
 }
 
 void user_get(Context& c) {
@@ -123,8 +115,7 @@ void user_get(Context& c) {
   request.set_name(name);
   Client client = make_client(c);
   Printer printer(c);
-  pb::AuthUserGetResponse response;
-  must(client.call<pb::Auth>(&Auth::UserGet, request, &response, true, false));
+  const auto response = must_call<pb::Auth>(client, &Auth::UserGet, request, true, false);
   if (!c.on("detail")) return printer.user_get(name, response);
   printf("User: %s\n", name.c_str());
   for (const std::string& role : response.roles()) {
@@ -137,9 +128,7 @@ void user_list(Context& c) {
   expect(c, 0, "user list command requires no arguments");
   Client client = make_client(c);
   Printer printer(c);
-  pb::AuthUserListResponse response;
-  must(client.call<pb::Auth>(&Auth::UserList, pb::AuthUserListRequest(), &response, true, false));
-  printer.user_list(response);
+  printer.user_list(must_call<pb::Auth>(client, &Auth::UserList, pb::AuthUserListRequest(), true, false));
 }
 
 void user_passwd(Context& c) {
@@ -147,11 +136,7 @@ void user_passwd(Context& c) {
   pb::AuthUserChangePasswordRequest request;
   request.set_name(c.args()[0]);
   request.set_password(new_password(c, c.args()[0]));
-  Client client = make_client(c);
-  Printer printer(c);
-  pb::AuthUserChangePasswordResponse response;
-  must(client.call<pb::Auth>(&Auth::UserChangePassword, request, &response, false, false));
-  printer.done("Password updated", response);
+  apply_change(c, &Auth::UserChangePassword, request, "Password updated");
 }
 
 void user_grant(Context& c) {
@@ -159,11 +144,7 @@ void user_grant(Context& c) {
   pb::AuthUserGrantRoleRequest request;
   request.set_user(c.args()[0]);
   request.set_role(c.args()[1]);
-  Client client = make_client(c);
-  Printer printer(c);
-  pb::AuthUserGrantRoleResponse response;
-  must(client.call<pb::Auth>(&Auth::UserGrantRole, request, &response, false, false));
-  printer.done("Role " + c.args()[1] + " is granted to user " + c.args()[0], response);
+  apply_change(c, &Auth::UserGrantRole, request, "Role " + c.args()[1] + " is granted to user " + c.args()[0]);
 }
 
 void user_revoke(Context& c) {
@@ -171,11 +152,7 @@ void user_revoke(Context& c) {
   pb::AuthUserRevokeRoleRequest request;
   request.set_name(c.args()[0]);
   request.set_role(c.args()[1]);
-  Client client = make_client(c);
-  Printer printer(c);
-  pb::AuthUserRevokeRoleResponse response;
-  must(client.call<pb::Auth>(&Auth::UserRevokeRole, request, &response, false, false));
-  printer.done("Role " + c.args()[1] + " is revoked from user " + c.args()[0], response);
+  apply_change(c, &Auth::UserRevokeRole, request, "Role " + c.args()[1] + " is revoked from user " + c.args()[0]);
 }
 
 // ---- role -----------------------------------------------------------------------------------------------------------
@@ -184,22 +161,14 @@ void role_add(Context& c) {
   expect(c, 1, "role add command requires role name as its argument");
   pb::AuthRoleAddRequest request;
   request.set_name(c.args()[0]);
-  Client client = make_client(c);
-  Printer printer(c);
-  pb::AuthRoleAddResponse response;
-  must(client.call<pb::Auth>(&Auth::RoleAdd, request, &response, false, false));
-  printer.done("Role " + c.args()[0] + " created", response);
+  apply_change(c, &Auth::RoleAdd, request, "Role " + c.args()[0] + " created");
 }
 
 void role_delete(Context& c) {
   expect(c, 1, "role delete command requires role name as its argument");
   pb::AuthRoleDeleteRequest request;
   request.set_role(c.args()[0]);
-  Client client = make_client(c);
-  Printer printer(c);
-  pb::AuthRoleDeleteResponse response;
-  must(client.call<pb::Auth>(&Auth::RoleDelete, request, &response, false, false));
-  printer.done("Role " + c.args()[0] + " deleted", response);
+  apply_change(c, &Auth::RoleDelete, request, "Role " + c.args()[0] + " deleted");
 }
 
 void role_get(Context& c) {
@@ -213,9 +182,7 @@ void role_list(Context& c) {
   expect(c, 0, "role list command requires no arguments");
   Client client = make_client(c);
   Printer printer(c);
-  pb::AuthRoleListResponse response;
-  must(client.call<pb::Auth>(&Auth::RoleList, pb::AuthRoleListRequest(), &response, true, false));
-  printer.role_list(response);
+  printer.role_list(must_call<pb::Auth>(client, &Auth::RoleList, pb::AuthRoleListRequest(), true, false));
 }
 
 // [key, end) from arguments and flags. An empty key stands for the first one; "\0" as end for no end.
@@ -248,11 +215,7 @@ void role_grant(Context& c) {
   request.mutable_perm()->set_permtype(value);
   request.mutable_perm()->set_key(key);
   request.mutable_perm()->set_range_end(end);
-  Client client = make_client(c);
-  Printer printer(c);
-  pb::AuthRoleGrantPermissionResponse response;
-  must(client.call<pb::Auth>(&Auth::RoleGrantPermission, request, &response, false, false));
-  printer.done("Role " + c.args()[0] + " updated", response);
+  apply_change(c, &Auth::RoleGrantPermission, request, "Role " + c.args()[0] + " updated");
 }
 
 void role_revoke(Context& c) {
@@ -265,8 +228,7 @@ void role_revoke(Context& c) {
   request.set_range_end(end);
   Client client = make_client(c);
   Printer printer(c);
-  pb::AuthRoleRevokePermissionResponse response;
-  must(client.call<pb::Auth>(&Auth::RoleRevokePermission, request, &response, false, false));
+  const auto response = must_call<pb::Auth>(client, &Auth::RoleRevokePermission, request, false, false);
   printer.role_revoke(c.args()[0], c.args()[1], end, response);
 }
 

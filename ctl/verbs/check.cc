@@ -1,7 +1,6 @@
 // check perf, check datascale: loads of etcdctl's sizes on a cluster, judged as etcdctl judges them.
 #include <signal.h>
 
-#include <algorithm>
 #include <atomic>
 #include <cstdio>
 
@@ -61,8 +60,7 @@ void must_be_empty(Client& client, const std::string& prefix, const char* quote)
   request.set_key(prefix);
   request.set_range_end(prefix_end(prefix));
   request.set_limit(1);
-  pb::RangeResponse response;
-  must(client.call<pb::KV>(&pb::KV::Stub::Range, request, &response, true));
+  const auto response = must_call<pb::KV>(client, &pb::KV::Stub::Range, request, true);
   if (response.kvs_size() > 0)
     fail(kExitInvalidInput, "prefix " + go_quote(prefix) + " has keys. Delete with " + quote + "etcdctl del --prefix " +
                                 prefix + quote + " first");
@@ -84,8 +82,7 @@ void compact(Client& client, int64_t revision) {
   pb::CompactionRequest request;
   request.set_revision(revision);
   request.set_physical(true);
-  pb::CompactionResponse response;
-  must(client.call<pb::KV>(&pb::KV::Stub::Compact, request, &response, false));
+  must_call<pb::KV>(client, &pb::KV::Stub::Compact, request, false);
   printf("Compacted with revision %lld\n", static_cast<long long>(revision));
 }
 

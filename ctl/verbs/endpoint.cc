@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <cstring>
 
+#include "base/join.h"
 #include "base/time.h"
 #include "ctl/backup/checksum.h"
 #include "ctl/cli/go_format.h"
@@ -155,18 +156,14 @@ void move_leader(Context& c) {
   std::vector<std::string> endpoints = client_options(c).endpoints;
   for (const std::string& endpoint : endpoints) {
     Client client = make_client(c, endpoint);
-    pb::StatusResponse status;
-    must(client.call<pb::Maintenance>(&pb::Maintenance::Stub::Status, pb::StatusRequest(), &status, true));
+    const auto status = must_call<pb::Maintenance>(client, &pb::Maintenance::Stub::Status, pb::StatusRequest(), true);
     if (status.header().member_id() != status.leader()) continue;
     pb::MoveLeaderRequest request;
     request.set_targetid(target);
-    pb::MoveLeaderResponse response;
-    must(client.call<pb::Maintenance>(&pb::Maintenance::Stub::MoveLeader, request, &response, false));
+    const auto response = must_call<pb::Maintenance>(client, &pb::Maintenance::Stub::MoveLeader, request, false);
     return printer.move_leader(status.leader(), target, response);
   }
-  std::string list;
-  for (const std::string& e : endpoints) list += (list.empty() ? "" : " ") + e;
-  fail(kExitBadArgs, "no leader endpoint given at [" + list + "]");
+  fail(kExitBadArgs, "no leader endpoint given at [" + join(endpoints, " ") + "]");
 }
 
 // ---- alarms, downgrade ----------------------------------------------------------------------------------------------
@@ -175,8 +172,7 @@ void alarm(Context& c, pb::AlarmRequest::AlarmAction action, const char* verb) {
   if (!c.args().empty()) fail(kExitBadArgs, std::string("alarm ") + verb + " command accepts no arguments");
   Client client = make_client(c);
   Printer printer(c);
-  pb::AlarmResponse list;
-  must(client.call<pb::Maintenance>(&pb::Maintenance::Stub::Alarm, pb::AlarmRequest(), &list, true));
+  const auto list = must_call<pb::Maintenance>(client, &pb::Maintenance::Stub::Alarm, pb::AlarmRequest(), true);
   if (action == pb::AlarmRequest::GET) return printer.alarm(list);
   pb::AlarmResponse disarmed;
   for (const pb::AlarmMember& a : list.alarms()) {
@@ -184,8 +180,7 @@ void alarm(Context& c, pb::AlarmRequest::AlarmAction action, const char* verb) {
     request.set_action(action);
     request.set_memberid(a.memberid());
     request.set_alarm(a.alarm());
-    pb::AlarmResponse one;
-    must(client.call<pb::Maintenance>(&pb::Maintenance::Stub::Alarm, request, &one, true));
+    const auto one = must_call<pb::Maintenance>(client, &pb::Maintenance::Stub::Alarm, request, true);
     *disarmed.mutable_header() = one.header();
     disarmed.mutable_alarms()->MergeFrom(one.alarms());
   }
@@ -204,9 +199,7 @@ void downgrade(Context& c, pb::DowngradeRequest::DowngradeAction action, const c
   request.set_action(action);
   Client client = make_client(c);
   Printer printer(c);
-  pb::DowngradeResponse response;
-  must(client.call<pb::Maintenance>(&pb::Maintenance::Stub::Downgrade, request, &response, false));
-  printer.downgrade(verb, response);
+  printer.downgrade(verb, must_call<pb::Maintenance>(client, &pb::Maintenance::Stub::Downgrade, request, false));
 }
 
 // ---- snapshot -------------------------------------------------------------------------------------------------------
@@ -220,7 +213,7 @@ void downgrade(Context& c, pb::DowngradeRequest::DowngradeAction action, const c
 void snapshot_save(Context& c) {
   if (c.given("to")) return save_to_store(c);
   if (c.args().size() != 1) fail(kExitBadArgs, "snapshot save expects one argument <filename>");
-  check_flags_of_file_save(c);
+  check_file_save_flags(c);
   if (c.given("data-dir")) return save_directory(c);
   if (c.given("wal-dir")) fail(kExitBadArgs, "--wal-dir requires --data-dir");
   const std::string& path = c.args()[0];

@@ -5,6 +5,7 @@
 #include <iostream>
 #include <iterator>
 
+#include "base/text.h"
 #include "ctl/cli/go_format.h"
 #include "ctl/verbs/verbs.h"
 #include "proto/fairlead.grpc.pb.h"
@@ -14,11 +15,6 @@ namespace {
 
 const char* kBothPrefixAndFromKey = "`--prefix` and `--from-key` cannot be set at the same time, choose one";
 const char* kTooManyArguments = "too many arguments, only accept one argument when `--prefix` or `--from-key` is set";
-
-std::string upper(std::string text) {
-  for (char& c : text) c = static_cast<char>(toupper(c));
-  return text;
-}
 
 // --prefix and --from-key of get and del: from an empty key on, both mean everything.
 template <typename Request>
@@ -30,24 +26,24 @@ void set_range(Request& r, bool prefix, bool from_key) {
 }
 
 void set_sort(pb::RangeRequest& r, Context& c) {
-  std::string order = upper(c.text("order")), by = upper(c.text("sort-by"));
+  std::string order = lower_case(c.text("order")), by = lower_case(c.text("sort-by"));
   pb::RangeRequest::SortOrder sort = pb::RangeRequest::NONE;
-  if (order == "ASCEND")
+  if (order == "ascend")
     sort = pb::RangeRequest::ASCEND;
-  else if (order == "DESCEND")
+  else if (order == "descend")
     sort = pb::RangeRequest::DESCEND;
   else if (!order.empty())
     fail(kExitBadFeature, "bad sort order " + c.text("order"));
   pb::RangeRequest::SortTarget target = pb::RangeRequest::KEY;
-  if (by == "CREATE")
+  if (by == "create")
     target = pb::RangeRequest::CREATE;
-  else if (by == "MODIFY")
+  else if (by == "modify")
     target = pb::RangeRequest::MOD;
-  else if (by == "VALUE")
+  else if (by == "value")
     target = pb::RangeRequest::VALUE;
-  else if (by == "VERSION")
+  else if (by == "version")
     target = pb::RangeRequest::VERSION;
-  else if (!by.empty() && by != "KEY")
+  else if (!by.empty() && by != "key")
     fail(kExitBadFeature, "bad sort target " + c.text("sort-by"));
   // By key and upwards is the order in which keys come anyway.
   if (target == pb::RangeRequest::KEY && sort == pb::RangeRequest::ASCEND) sort = pb::RangeRequest::NONE;
@@ -124,18 +120,14 @@ void put(Context& c) {
   pb::PutRequest request = put_request(c);
   Client client = make_client(c);
   Printer printer(c);
-  pb::PutResponse response;
-  must(client.call<pb::KV>(&pb::KV::Stub::Put, request, &response, false));
-  printer.put(response);
+  printer.put(must_call<pb::KV>(client, &pb::KV::Stub::Put, request, false));
 }
 
 void del(Context& c) {
   pb::DeleteRangeRequest request = delete_request(c);
   Client client = make_client(c);
   Printer printer(c);
-  pb::DeleteRangeResponse response;
-  must(client.call<pb::KV>(&pb::KV::Stub::DeleteRange, request, &response, false));
-  printer.del(response);
+  printer.del(must_call<pb::KV>(client, &pb::KV::Stub::DeleteRange, request, false));
 }
 
 void compaction(Context& c) {
@@ -147,8 +139,7 @@ void compaction(Context& c) {
   request.set_physical(c.on("physical"));
   Client client = make_client(c);
   Printer printer(c);
-  pb::CompactionResponse response;
-  must(client.call<pb::KV>(&pb::KV::Stub::Compact, request, &response, false));
+  must_call<pb::KV>(client, &pb::KV::Stub::Compact, request, false);
   printf("compacted revision %lld\n", static_cast<long long>(revision));
 }
 

@@ -1,5 +1,4 @@
 // lease grant, revoke, timetolive, list, keep-alive.
-#include <algorithm>
 #include <chrono>
 #include <cstdio>
 

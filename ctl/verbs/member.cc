@@ -53,8 +53,7 @@ void add(Context& c) {
   request.set_islearner(c.on("learner"));
   Client client = make_client(c);
   Printer printer(c);
-  pb::MemberAddResponse response;
-  must(client.call<pb::Cluster>(&pb::Cluster::Stub::MemberAdd, request, &response, false));
+  const auto response = must_call<pb::Cluster>(client, &pb::Cluster::Stub::MemberAdd, request, false);
   printer.member_add(response);
   if (printer.simple()) print_start_settings(response, c.args()[0], urls);
 }
@@ -64,9 +63,7 @@ void remove(Context& c) {
   request.set_id(member_id(c));
   Client client = make_client(c);
   Printer printer(c);
-  pb::MemberRemoveResponse response;
-  must(client.call<pb::Cluster>(&pb::Cluster::Stub::MemberRemove, request, &response, false));
-  printer.member_remove(request.id(), response);
+  printer.member_remove(request.id(), must_call<pb::Cluster>(client, &pb::Cluster::Stub::MemberRemove, request, false));
 }
 
 void update(Context& c) {
@@ -77,9 +74,7 @@ void update(Context& c) {
   for (const std::string& url : checked(split(urls, ','))) request.add_peerurls(url);
   Client client = make_client(c);
   Printer printer(c);
-  pb::MemberUpdateResponse response;
-  must(client.call<pb::Cluster>(&pb::Cluster::Stub::MemberUpdate, request, &response, false));
-  printer.member_update(request.id(), response);
+  printer.member_update(request.id(), must_call<pb::Cluster>(client, &pb::Cluster::Stub::MemberUpdate, request, false));
 }
 
 void list_members(Context& c) {
@@ -90,9 +85,7 @@ void list_members(Context& c) {
   request.set_linearizable(consistency == "l");
   Client client = make_client(c);
   Printer printer(c);
-  pb::MemberListResponse response;
-  must(client.call<pb::Cluster>(&pb::Cluster::Stub::MemberList, request, &response, true));
-  printer.member_list(response);
+  printer.member_list(must_call<pb::Cluster>(client, &pb::Cluster::Stub::MemberList, request, true));
 }
 
 void promote(Context& c) {
@@ -100,8 +93,7 @@ void promote(Context& c) {
   request.set_id(member_id(c));
   Client client = make_client(c);
   Printer printer(c);
-  pb::MemberPromoteResponse response;
-  must(client.call<pb::Cluster>(&pb::Cluster::Stub::MemberPromote, request, &response, false));
+  const auto response = must_call<pb::Cluster>(client, &pb::Cluster::Stub::MemberPromote, request, false);
   printer.member_promote(request.id(), response);
 }
 
@@ -155,8 +147,7 @@ void wait_for_replacement(ClientOptions options, uint64_t replaced, uint64_t suc
 
 // --initial-cluster would take two members of one name for one member with the URLs of both.
 void check_name_is_free(Client& client, const std::string& name, const fairleadpb::ReplaceMemberRequest& request) {
-  pb::MemberListResponse list;
-  must(client.call<pb::Cluster>(&pb::Cluster::Stub::MemberList, pb::MemberListRequest(), &list, true));
+  const auto list = must_call<pb::Cluster>(client, &pb::Cluster::Stub::MemberList, pb::MemberListRequest(), true);
   const std::vector<std::string> urls = peer_urls({request.peer_urls().begin(), request.peer_urls().end()});
   for (const pb::Member& m : list.members())
     if (m.name() == name &&
@@ -222,8 +213,7 @@ void add_member_verbs(Command& root) {
   member.add("replace <memberID> <newMemberName> [options]", "Replaces a voting member with a new one", replace)
       .describe(
           "Adds the new member as a learner. Once it is started and in sync, the cluster promotes it and removes the "
-          "old "
-          "member. The command may be repeated. To cancel, remove the new member.")
+          "old member. The command may be repeated. To cancel, remove the new member.")
       .flag(Kind::kString, "peer-urls", "", "comma separated peer URLs for the new member.")
       .flag(Kind::kBool, "wait", "false", "wait until the old member is removed and the new one is promoted");
 }

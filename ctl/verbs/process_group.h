@@ -1,7 +1,7 @@
 // A command and its descendants in a process group that cannot outlive a deadline. A watchdog process kills the group
 // when the deadline passes or this process dies, so the limit also holds after SIGKILL or SIGSTOP.
 //
-// An interactive command gets the terminal, and job control passes through. Threads: one.
+// An interactive command gets the terminal, and job control passes through. Not thread-safe.
 #pragma once
 
 #include <sys/types.h>
@@ -23,7 +23,7 @@ class ProcessGroup {
   ProcessGroup() = default;
   ProcessGroup(const ProcessGroup&) = delete;
   ProcessGroup& operator=(const ProcessGroup&) = delete;
-  ~ProcessGroup();  // kills what is left
+  ~ProcessGroup();  // kills the remaining processes
 
   int start(std::vector<std::string> words, Time deadline);  // returns 0 or an errno value
   void set_deadline(Time deadline);
@@ -34,8 +34,8 @@ class ProcessGroup {
   std::optional<int> exit_code() const { return exit_code_; }
 
  private:
-  void on_stop(int signal);
-  bool move_terminal(pid_t from, pid_t to) const;
+  void on_stop(int signal);                        // handles a job control stop, such as Ctrl-Z
+  bool move_terminal(pid_t from, pid_t to) const;  // changes the terminal's foreground process group
 
   pid_t group_ = 0;
   int watchdog_fd_ = -1;

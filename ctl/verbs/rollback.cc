@@ -167,7 +167,7 @@ class Planner {
   // A listing without values has no leases, so the keys are read again.
   void plan_deletions() {
     for (const Bulk::Found& present : bulk_.read(std::exchange(created_, {}), plan_.from, check_)) {
-      if (!present) fail(kExitError, "a key is listed at the current revision, but cannot be read there");
+      if (!present) fail(kExitError, "the server listed a key at the current revision, but did not return its value");
       if (present->lease() != 0 && !include_leased_)
         plan_.leased.push_back(present->key());
       else
@@ -180,7 +180,7 @@ class Planner {
     const std::vector<Bulk::Found> now = bulk_.read(modified_, plan_.from, check_);
     for (size_t i = 0; i < modified_.size(); ++i) {
       if (!then[i])
-        fail(kExitError, go_quote(modified_[i]) + " is listed at the target revision, but cannot be read there");
+        fail(kExitError, go_quote(modified_[i]) + " exists at the target revision, but the server returned no value");
       compare(*then[i], now[i]);
     }
     modified_.clear();
@@ -288,14 +288,14 @@ void print_undo_command(const Context& c, const Plan& plan, bool json) {
 }
 
 void report(const Context& c, const Plan& plan, const WriteOutcome& outcome, bool json) {
-  const bool dry = c.on("dry-run");
+  const bool is_dry_run = c.on("dry-run");
   const auto to = static_cast<long long>(c.number("to-rev"));
   if (json) {
     printf(
         "{\"dryRun\":%s,\"toRevision\":%lld,\"undoRevision\":%lld,\"put\":%zu,\"deleted\":%zu,\"unchanged\":%zu,"
         "\"leaseGone\":%zu,\"leased\":%zu,%s}\n",
-        dry ? "true" : "false", to, static_cast<long long>(plan.from), outcome.put, outcome.deleted, plan.unchanged,
-        plan.lease_gone.size(), plan.leased.size(), outcome.json_fields().c_str());
+        is_dry_run ? "true" : "false", to, static_cast<long long>(plan.from), outcome.put, outcome.deleted,
+        plan.unchanged, plan.lease_gone.size(), plan.leased.size(), outcome.json_fields().c_str());
     return;
   }
   if (plan.changes.empty() && plan.unchanged == 0 && plan.lease_gone.empty() && plan.leased.empty()) {
@@ -303,7 +303,7 @@ void report(const Context& c, const Plan& plan, const WriteOutcome& outcome, boo
     return;
   }
   printf("%s to revision %lld: %zu put, %zu deleted, %zu unchanged.\n",
-         dry                  ? "Would roll back"
+         is_dry_run           ? "Would roll back"
          : outcome.complete() ? "Rolled back"
                               : "Partially rolled back",
          to, outcome.put, outcome.deleted, plan.unchanged);

@@ -161,9 +161,7 @@ void txn(Context& c) {
   bool writes = false;
   for (const auto* ops : {&request.success(), &request.failure()})
     for (const pb::RequestOp& op : *ops) writes |= !op.has_request_range();
-  pb::TxnResponse response;
-  must(client.call<pb::KV>(&pb::KV::Stub::Txn, request, &response, !writes, false));
-  printer.txn(response);
+  printer.txn(must_call<pb::KV>(client, &pb::KV::Stub::Txn, request, !writes, false));
 }
 
 }  // namespace
@@ -198,7 +196,8 @@ void add_txn_verb(Command& root) {
   root.add("txn [options]", "Txn processes all the requests in one transaction", txn)
       .describe(
           "Txn reads requests from standard input and applies them as one atomic transaction: a list of conditions,\n"
-          "the requests if all of them hold, the requests if one does not. Each list ends with an empty line.\n\n"
+          "the requests to run if all are true, and the requests to run otherwise. Each list ends with an empty "
+          "line.\n\n"
           "  mod(\"key1\") > \"0\"\n\n  put key1 \"overwrote-key1\"\n\n  put key1 \"created-key1\"\n")
       .flag(Kind::kBool, "interactive", "false", "Input transaction in interactive mode", 'i');
 }

@@ -25,6 +25,16 @@ void add_check_verbs(Command& root);
 void add_completion_verb(Command& root);
 void add_v2_to_completion(Command& root, const Command& v2);  // its verbs, behind the word "v2"
 
+// Like Client::call(), but returns the response and exits on failure.
+template <typename Service, typename Request, typename Response>
+Response must_call(Client& client,
+                   grpc::Status (Service::Stub::*method)(grpc::ClientContext*, const Request&, Response*),
+                   const Request& request, bool idempotent, bool timed = true) {
+  Response response;
+  must(client.call<Service>(method, request, &response, idempotent, timed));
+  return response;
+}
+
 // Requests from a line's flags and arguments; also used by txn.
 pb::RangeRequest range_request(Context& context);
 pb::PutRequest put_request(Context& context);

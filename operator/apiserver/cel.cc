@@ -8,6 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/text.h"
+
 namespace fairlead::apisim {
 
 struct CelExpression::Node {
@@ -437,11 +439,8 @@ class Evaluator {
     if (n.text == "int") {
       if (value.is_number()) return Json(static_cast<int64_t>(value.get<double>()));
       if (value.is_string()) {
-        const std::string& text = value.get_ref<const std::string&>();
-        int64_t whole = 0;
-        auto [p, e] = std::from_chars(text.data(), text.data() + text.size(), whole);
-        if (e != std::errc() || p != text.data() + text.size()) return invalid_argument("int(): not a number");
-        return Json(whole);
+        if (const auto number = parse_integer<int64_t>(value.get_ref<const std::string&>())) return Json(*number);
+        return invalid_argument("int(): not a number");
       }
     }
     if (n.text == "quantity") {
@@ -462,9 +461,7 @@ class Evaluator {
     }
     if (n.text == "size" && v.size() == 1) return size_of(v[0]);
     if (n.text == "lowerAscii" && v.size() == 1 && v[0].is_string()) {
-      std::string text = v[0].get<std::string>();
-      for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-      return Json(text);
+      return Json(lower_case(v[0].get<std::string>()));
     }
     if (v.size() != 2) return no_overload(n.text);
     if (v[0].is_string() && v[1].is_string()) {

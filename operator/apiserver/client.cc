@@ -84,7 +84,7 @@ Result<std::vector<Fault>> parse_faults(std::string_view text) {
     const size_t comma = text.find(',');
     const std::string_view part = text.substr(0, comma);
     text = comma == std::string_view::npos ? std::string_view() : text.substr(comma + 1);
-    const Status bad = invalid_argument("not a fault: '" + std::string(part) + "'");
+    const Status bad = invalid_argument("invalid fault specification '" + std::string(part) + "'");
     const size_t sign = part.find('@');
     if (sign == std::string_view::npos) return bad;
     Fault fault;
@@ -150,7 +150,7 @@ Result<Json> Client::write_with_fault(const Request& request, FaultKind kind) {
     case FaultKind::kUnavailable:
       return unavailable(kNoAnswer);
     default:
-      return internal_error("not a fault of writes");
+      return internal_error("this fault cannot be injected into a write");
   }
 }
 

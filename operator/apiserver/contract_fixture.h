@@ -203,7 +203,7 @@ class Contract : public testing::TestWithParam<const char*> {
       if (condition()) return;
       std::this_thread::sleep_for(std::chrono::milliseconds(10));
     }
-    ADD_FAILURE() << "did not happen";
+    ADD_FAILURE() << "timed out waiting for the condition";
   }
 
   Json widget(const std::string& name, Json spec = {{"replicas", 1}}) {

@@ -10,6 +10,8 @@
 #include <mutex>
 #include <thread>
 
+#include "base/text.h"
+
 namespace fairlead::apisim {
 
 using kube::at;
@@ -80,20 +82,10 @@ void answer_error(httplib::Response& response, const Status& status) {
   response.set_content(status_object(status).dump(), "application/json");
 }
 
-std::vector<std::string> split_path(const std::string& path) {
-  std::vector<std::string> parts;
-  size_t start = 0;
-  while (start < path.size()) {
-    const size_t end = std::min(path.find('/', start), path.size());
-    if (end > start) parts.push_back(path.substr(start, end - start));
-    start = end + 1;
-  }
-  return parts;
-}
-
 // /api/v1/... or /apis/GROUP/VERSION/..., then [namespaces/NS/]RESOURCE[/NAME[/SUBRESOURCE]].
 Result<Request> parse_target(const Server& server, const std::string& path) {
-  const std::vector<std::string> parts = split_path(path);
+  std::vector<std::string> parts = split(path, '/');
+  std::erase(parts, "");
   const Status unknown = not_found("the server could not find the requested resource " + path);
   if (parts.size() < 2 || (parts[0] != "api" && parts[0] != "apis")) return unknown;
   size_t i = 1;
@@ -122,11 +114,7 @@ HttpRequest read_request(const httplib::Request& http, int server_port) {
   request.path = http.path;
   request.body = http.body;
   request.params = {http.params.begin(), http.params.end()};
-  for (const auto& [name, value] : http.headers) {
-    std::string lower = name;
-    for (char& c : lower) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-    request.headers.emplace(std::move(lower), value);
-  }
+  for (const auto& [name, value] : http.headers) request.headers.emplace(lower_case(name), value);
   request.client_address = http.remote_addr;
   request.client_port = http.remote_port;
   request.server_port = server_port;

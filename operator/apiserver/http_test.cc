@@ -12,8 +12,8 @@
 #include "operator/apiserver/server.h"
 #include "operator/kube/http_api.h"
 #include "operator/kube/test_certificates.h"
-#include "operator/kube/test_folder.h"
 #include "operator/kube/test_proxy.h"
+#include "operator/kube/test_temp_dir.h"
 
 namespace fairlead::apisim {
 namespace {
@@ -56,7 +56,7 @@ TEST(HttpWatch, BrokenStreamsAreResumed) {
 // ---- who we are, and who the server is ----
 
 TEST(HttpIdentity, TokenFileIsReadAgainWhenItChanges) {
-  const kube::Folder folder;
+  const kube::TempDir folder;
   Server server;
   Client client(server, "op");
   HttpFrontOptions options;
@@ -105,7 +105,7 @@ class HttpTls : public testing::Test {
   }
 
   const x509::KeyPair ca_ = issue("the authority", "", nullptr), other_ca_ = issue("another", "", nullptr);
-  const kube::Folder folder_;
+  const kube::TempDir folder_;
   Server server_;
   Client client_{server_, "op"};
 };

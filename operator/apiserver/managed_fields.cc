@@ -4,6 +4,9 @@
 #include <map>
 #include <tuple>
 
+#include "base/join.h"
+#include "base/units.h"
+
 namespace fairlead::apisim {
 
 namespace {
@@ -422,10 +425,8 @@ Result<Json> apply_config(const ApplyInput& in, const Json& schema, std::vector<
     }
   }
   if (!conflicts.empty()) {
-    std::string message =
-        "Apply failed with " + std::to_string(conflicts.size()) + (conflicts.size() == 1 ? " conflict" : " conflicts");
-    for (const std::string& c : conflicts) message += "; " + c;
-    return Status(Code::kAborted, message);
+    return Status(Code::kAborted,
+                  "Apply failed with " + format_count(conflicts.size(), "conflict") + "; " + join(conflicts, "; "));
   }
 
   const Json part = ownable(in.config, in.subresource, in.status_apart);

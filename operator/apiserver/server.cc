@@ -3,10 +3,10 @@
 #include "operator/apiserver/server.h"
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <cstdio>
 
+#include "base/text.h"
 #include "operator/apiserver/builtin.h"
 #include "operator/apiserver/server_write.h"
 #include "operator/kube/yaml.h"
@@ -76,7 +76,7 @@ Result<Json> Server::call(const Request& request, const std::string& actor) {
     case kube::Verb::kDelete:
       return delete_locked(write);
     default:
-      return internal_error("not a write");
+      return internal_error("the request's verb is not a write verb");
   }
 }
 
@@ -162,7 +162,7 @@ Server::Collection Server::state_at_locked(const Gvr& gvr, uint64_t version) con
 }
 
 Result<Json> Server::call_stale(const Request& read, uint64_t versions) const {
-  CHECK(!kube::is_write(read.verb), "only reads can be stale");
+  CHECK(!kube::is_write(read.verb), "a write request cannot be served from a stale state");
   std::lock_guard lock(mutex_);
   ASSIGN_OR_RETURN(const ResourceInfo info, info_locked(read));
   if (versions == 0 || log_.empty()) return read_locked(read, info, collection_locked(read.gvr), version_);
@@ -195,10 +195,8 @@ kube::WatchEvent bookmark_of(const ResourceInfo& info, uint64_t version) {
 }
 
 Result<uint64_t> parse_version(const std::string& text) {
-  uint64_t version = 0;
-  auto [p, e] = std::from_chars(text.data(), text.data() + text.size(), version);
-  if (e != std::errc() || p != text.data() + text.size()) return invalid_argument("invalid resource version: " + text);
-  return version;
+  if (const auto version = parse_integer<uint64_t>(text)) return *version;
+  return invalid_argument("invalid resource version: " + text);
 }
 
 }  // namespace
@@ -303,7 +301,8 @@ Status Server::register_crd_locked(const Json& definition) {
   const Json& spec = at(definition, {"spec"});
   const Json& versions = at(spec, {"versions"});
   if (!versions.is_array() || versions.size() != 1) {
-    return Status(Code::kUnimplemented, kube::name_of(definition) + ": exactly one version is simulated");
+    return Status(Code::kUnimplemented,
+                  kube::name_of(definition) + ": only CRDs with exactly one version are supported");
   }
   const Json& version = versions[0];
   ResourceInfo info;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/join.h"
 #include "operator/apiserver/builtin.h"
 #include "operator/apiserver/managed_fields.h"
 
@@ -19,12 +20,16 @@ Status conflict(const Server::Write& w, const std::string& name, const std::stri
   return Status(Code::kAborted, "Operation cannot be fulfilled on " + w.resource() + " \"" + name + "\": " + why);
 }
 
+// Returns the existing object that the write modifies.
+Result<ObjectPtr> find_target(const Server::Write& w, const auto& collection) {
+  if (const auto it = collection.find(w.request.key); it != collection.end()) return it->second;
+  return not_found(w.resource() + " \"" + w.request.key.name + "\" not found");
+}
+
 Status invalid(const ResourceInfo& info, const std::string& name, const std::vector<std::string>& errors) {
   std::string text = info.kind;
   if (!info.gvr.group.empty()) text += "." + info.gvr.group;
-  text += " \"" + name + "\" is invalid: ";
-  for (size_t i = 0; i < errors.size(); i++) text += (i == 0 ? "" : ", ") + errors[i];
-  return invalid_argument(text);
+  return invalid_argument(text + " \"" + name + "\" is invalid: " + join(errors, ", "));
 }
 
 const char* const kModified =
@@ -249,10 +254,7 @@ Result<Json> Server::insert_locked(const Write& w, Json object) {
 
 Result<Json> Server::replace_locked(const Write& w) {
   const Request& r = w.request;
-  const Collection& state = collection_locked(w.info.gvr);
-  auto it = state.find(r.key);
-  if (it == state.end()) return not_found(w.resource() + " \"" + r.key.name + "\" not found");
-  const ObjectPtr before = it->second;
+  ASSIGN_OR_RETURN(const ObjectPtr before, find_target(w, collection_locked(w.info.gvr)));
   Json after;
   if (r.verb == kube::Verb::kReplace) {
     RETURN_IF_ERROR(check_body(w, r.body));
@@ -368,10 +370,7 @@ Result<Json> Server::apply_locked(const Write& w) {
 
 Result<Json> Server::delete_locked(const Write& w) {
   const Request& r = w.request;
-  const Collection& state = collection_locked(w.info.gvr);
-  auto it = state.find(r.key);
-  if (it == state.end()) return not_found(w.resource() + " \"" + r.key.name + "\" not found");
-  const ObjectPtr before = it->second;
+  ASSIGN_OR_RETURN(const ObjectPtr before, find_target(w, collection_locked(w.info.gvr)));
   if (r.uid && *r.uid != kube::uid_of(*before)) {
     return conflict(
         w, r.key.name,
@@ -418,10 +417,7 @@ Result<Json> Server::delete_locked(const Write& w) {
 
 Result<Json> Server::bind_locked(const Write& w) {
   const Request& r = w.request;
-  const Collection& state = collection_locked(w.info.gvr);
-  auto it = state.find(r.key);
-  if (it == state.end()) return not_found("pods \"" + r.key.name + "\" not found");
-  const ObjectPtr before = it->second;
+  ASSIGN_OR_RETURN(const ObjectPtr before, find_target(w, collection_locked(w.info.gvr)));
   const std::string node = string_at(r.body, {"target", "name"});
   const std::string bound = string_at(*before, {"spec", "nodeName"});
   if (node.empty()) return invalid_argument("Binding: target.name: Required value");
@@ -437,15 +433,12 @@ Result<Json> Server::bind_locked(const Write& w) {
 
 Result<Json> Server::scale_locked(const Write& w) {
   const Request& r = w.request;
-  const Collection& state = collection_locked(w.info.gvr);
-  auto it = state.find(r.key);
-  if (it == state.end()) return not_found(w.resource() + " \"" + r.key.name + "\" not found");
+  ASSIGN_OR_RETURN(const ObjectPtr before, find_target(w, collection_locked(w.info.gvr)));
   if (r.verb != kube::Verb::kReplace && r.verb != kube::Verb::kMergePatch) {
     return Status(Code::kUnimplemented, "scale: only replace and merge patch are simulated");
   }
   const Json& replicas = at(r.body, {"spec", "replicas"});
   if (!replicas.is_number_integer()) return invalid_argument("scale: spec.replicas: Required value");
-  const ObjectPtr before = it->second;
   RETURN_IF_ERROR(check_preconditions(w, r.body, *before));
   std::string pointer = w.info.scale_spec_path;
   std::replace(pointer.begin(), pointer.end(), '.', '/');

@@ -1,8 +1,6 @@
 #include "operator/cron/rule.h"
 
 #include <algorithm>
-#include <cctype>
-#include <charconv>
 #include <iterator>
 #include <sstream>
 
@@ -37,23 +35,15 @@ constexpr std::pair<std::string_view, const char*> kMacros[] = {
 
 bool is_wildcard(std::string_view text) { return text == "*" || text == "?"; }
 
-std::optional<int> parse_number(std::string_view text) {
-  int value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return value;
-}
-
-std::optional<int> parse_name(std::string text, const FieldKind& kind) {
-  for (char& c : text) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
-  const std::vector<std::string> names = split(kind.names, ' ');
-  const auto found = std::find(names.begin(), names.end(), text);
+std::optional<int> parse_name(std::string_view text, const FieldKind& kind) {
+  const std::vector<std::string> names = split(lower_case(kind.names), ' ');
+  const auto found = std::find(names.begin(), names.end(), lower_case(text));
   if (text.empty() || found == names.end()) return std::nullopt;
   return kind.all.first + static_cast<int>(found - names.begin());
 }
 
 Result<int> parse_value(const std::string& text, const FieldKind& kind) {
-  std::optional<int> value = parse_number(text);
+  std::optional<int> value = parse_integer<int>(text);
   if (!value) value = parse_name(text, kind);
   if (value && *value >= kind.all.first && *value <= kind.value_max) return *value;
   return invalid_argument("'" + text + "' is not a valid " + kind.name + ": use " + std::to_string(kind.all.first) +
@@ -75,7 +65,7 @@ Result<Range> parse_range(const std::string& text, bool has_step, const FieldKin
 Status add_item(const std::string& item, const FieldKind& kind, Field& field) {
   const size_t slash = item.find('/');
   const bool has_step = slash != std::string::npos;
-  const int step = has_step ? parse_number(item.substr(slash + 1)).value_or(0) : 1;
+  const int step = has_step ? parse_integer<int>(item.substr(slash + 1)).value_or(0) : 1;
   if (step < 1) return invalid_argument("the step of '" + item + "' must be a number above 0");
   const std::string range_text = item.substr(0, slash);
   ASSIGN_OR_RETURN(const Range range, parse_range(range_text, has_step, kind));

@@ -39,7 +39,7 @@ EventRecorder::~EventRecorder() { stop(std::chrono::milliseconds(0)); }
 
 void EventRecorder::start() {
   std::lock_guard lock(mutex_);
-  CHECK(!started_, "a recorder is started once");
+  CHECK(!started_, "the event recorder was already started");
   started_ = true;
   thread_ = std::thread([this] { run(); });
 }

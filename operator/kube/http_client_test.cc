@@ -34,7 +34,7 @@ TEST(Http, ATimeoutIsAnUnknownOutcomeAndNotRepeated) {
 }
 
 TEST(Http, BrokenConnectionIsAnUnknownOutcomeForWritesOnly) {
-  ScriptedServer server({"close", "close", http_answer(200, "{}")});
+  ScriptedServer server({"close", "close", http_response(200, "{}")});
   auto api = server.client();
   const Status status = api->call(request(Verb::kCreate)).status();
   EXPECT_EQ(status.code(), Code::kDeadlineExceeded) << status.to_string();
@@ -49,7 +49,7 @@ TEST(Http, ALogIsPlainText) {
   r.subresource = "log";
   r.body = {{"container", "c"}, {"previous", true}, {"tailLines", 5}};
   EXPECT_EQ(target_of(r), "/api/v1/namespaces/default/pods/a/log?container=c&previous=true&tailLines=5");
-  ScriptedServer server({http_answer(200, "one\ntwo\n"), http_answer(403, "{}")});
+  ScriptedServer server({http_response(200, "one\ntwo\n"), http_response(403, "{}")});
   EXPECT_EQ(server.client()->call(r).value(), "one\ntwo\n");
   EXPECT_EQ(server.client()->call(r).code(), Code::kPermissionDenied);
 }
@@ -66,9 +66,9 @@ TEST(Http, ARefusedConnectionIsADefiniteFailure) {
 
 TEST(Http, OverloadIsWaitedOutWithinBounds) {
   const std::string busy =
-      http_answer(429, R"({"kind":"Status","reason":"TooManyRequests","message":"busy"})", "Retry-After: 0\r\n");
+      http_response(429, R"({"kind":"Status","reason":"TooManyRequests","message":"busy"})", "Retry-After: 0\r\n");
   {
-    ScriptedServer server({busy, http_answer(503, "{}"), http_answer(201, "{}")});
+    ScriptedServer server({busy, http_response(503, "{}"), http_response(201, "{}")});
     EXPECT_TRUE(server.client()->call(request(Verb::kCreate)).is_ok());
     EXPECT_EQ(server.requests(), 3);
   }
@@ -79,12 +79,12 @@ TEST(Http, OverloadIsWaitedOutWithinBounds) {
 }
 
 std::string busy_for(const std::string& seconds) {
-  return http_answer(429, R"({"kind":"Status","reason":"TooManyRequests","message":"busy"})",
-                     "Retry-After: " + seconds + "\r\n");
+  return http_response(429, R"({"kind":"Status","reason":"TooManyRequests","message":"busy"})",
+                       "Retry-After: " + seconds + "\r\n");
 }
 
 TEST(Http, HonorsRetryAfter) {
-  ScriptedServer server({busy_for("2"), http_answer(201, "{}")});
+  ScriptedServer server({busy_for("2"), http_response(201, "{}")});
   const auto start = std::chrono::steady_clock::now();
   EXPECT_TRUE(server.client()->call(request(Verb::kCreate, milliseconds(60'000))).is_ok());
   EXPECT_GE(std::chrono::steady_clock::now() - start, milliseconds(2'000));
@@ -92,9 +92,9 @@ TEST(Http, HonorsRetryAfter) {
 
 // If Retry-After exceeds the deadline, the error reports the delay to the caller.
 TEST(Http, AWaitBeyondTheDeadlineIsLeftToTheCaller) {
-  for (const auto& [answer, seconds] :
-       {std::pair(busy_for("7"), 7), std::pair(http_answer(503, "{}", "Retry-After: 3600\r\n"), 3600)}) {
-    ScriptedServer server({answer, http_answer(201, "{}")});
+  for (const auto& [response, seconds] :
+       {std::pair(busy_for("7"), 7), std::pair(http_response(503, "{}", "Retry-After: 3600\r\n"), 3600)}) {
+    ScriptedServer server({response, http_response(201, "{}")});
     const Status status = server.client()->call(request(Verb::kCreate, milliseconds(6'500))).status();
     EXPECT_EQ(status.code(), Code::kResourceExhausted) << status.to_string();
     EXPECT_NE(status.message().find("retry after " + std::to_string(seconds) + " s"), std::string_view::npos)
@@ -106,7 +106,7 @@ TEST(Http, AWaitBeyondTheDeadlineIsLeftToTheCaller) {
 
 // A lease may be lost between two attempts, and while a connection is made.
 TEST(Http, EachAttemptOfAWriteNeedsItsPermit) {
-  ScriptedServer server({http_answer(503, "{}"), http_answer(201, "{}")});
+  ScriptedServer server({http_response(503, "{}"), http_response(201, "{}")});
   int asked = 0;
   Request create = request(Verb::kCreate);
   create.permit = [&] { return ++asked == 1 ? Status() : Status(Code::kCancelled, "no more"); };
@@ -117,7 +117,7 @@ TEST(Http, EachAttemptOfAWriteNeedsItsPermit) {
 }
 
 TEST(Http, AWriteWithoutAnswerOnAKeptConnectionIsNotRepeated) {
-  ScriptedServer server({http_answer(200, "{}"), "close", http_answer(201, "{}")});
+  ScriptedServer server({http_response(200, "{}"), "close", http_response(201, "{}")});
   auto api = server.client();
   EXPECT_TRUE(api->call(request(Verb::kGet)).is_ok());
   EXPECT_EQ(api->call(request(Verb::kCreate)).code(), Code::kDeadlineExceeded);
@@ -126,25 +126,25 @@ TEST(Http, AWriteWithoutAnswerOnAKeptConnectionIsNotRepeated) {
 
 TEST(Http, UnknownOutcomesOfTheServerAreNotRepeated) {
   for (int code : {500, 504}) {
-    ScriptedServer server({http_answer(code, "{}")});
+    ScriptedServer server({http_response(code, "{}")});
     EXPECT_TRUE(outcome_unknown(server.client()->call(request(Verb::kApply)).status()));
     EXPECT_EQ(server.requests(), 1);
   }
 }
 
 TEST(Http, GarbageAndFloodsAreRefused) {
-  ScriptedServer garbage({http_answer(200, "this is not JSON")});
+  ScriptedServer garbage({http_response(200, "this is not JSON")});
   EXPECT_EQ(garbage.client()->call(request(Verb::kCreate)).code(), Code::kInternal);
   ScriptedServer nonsense({"good morning\r\n\r\n"});
   EXPECT_EQ(nonsense.client()->call(request(Verb::kCreate, milliseconds(300))).code(), Code::kDeadlineExceeded);
-  ScriptedServer flood({http_answer(200, std::string(kResponseBytesMax + 1, ' '))});
+  ScriptedServer flood({http_response(200, std::string(kResponseBytesMax + 1, ' '))});
   const Status status = flood.client()->call(request(Verb::kCreate, milliseconds(120'000))).status();
   EXPECT_EQ(status.code(), Code::kInternal);
   EXPECT_NE(status.message().find("larger than"), std::string_view::npos) << status.to_string();
 }
 
 TEST(Http, RefusesToAddressACollectionByAccident) {
-  ScriptedServer server({http_answer(200, "{}")});
+  ScriptedServer server({http_response(200, "{}")});
   Request nameless = request(Verb::kDelete);
   nameless.key.name.clear();
   EXPECT_EQ(server.client()->call(nameless).code(), Code::kInvalidArgument);
@@ -208,33 +208,33 @@ TEST(HttpWatch, EndsAndBreaks) {
   const std::string event = R"({"type":"ADDED","object":{"metadata":{"name":"a","resourceVersion":"2"}}})"
                             "\n";
   {
-    ScriptedServer server({watch_answer(event + event, true)});
+    ScriptedServer server({watch_response(event + event, true)});
     const Watched w = watch_once(*server.client());
     EXPECT_TRUE(w.status.is_ok()) << w.status.to_string();
     EXPECT_EQ(w.events, 2u);
   }
   {
-    ScriptedServer server({watch_answer(event + event.substr(0, 20), true)});  // ends inside an event
+    ScriptedServer server({watch_response(event + event.substr(0, 20), true)});  // ends inside an event
     const Watched w = watch_once(*server.client());
     EXPECT_EQ(w.status.code(), Code::kUnavailable);
     EXPECT_EQ(w.events, 1u);
   }
   {
-    ScriptedServer server(
-        {watch_answer(R"({"type":"ERROR","object":{"kind":"Status","code":410,"reason":"Expired","message":"too old"}})"
-                      "\n",
-                      true)});
+    ScriptedServer server({watch_response(
+        R"({"type":"ERROR","object":{"kind":"Status","code":410,"reason":"Expired","message":"too old"}})"
+        "\n",
+        true)});
     EXPECT_EQ(watch_once(*server.client()).status.code(), Code::kOutOfRange);
   }
   {
-    ScriptedServer server({http_answer(410, R"({"kind":"Status","reason":"Expired"})")});
+    ScriptedServer server({http_response(410, R"({"kind":"Status","reason":"Expired"})")});
     EXPECT_EQ(watch_once(*server.client()).status.code(), Code::kOutOfRange);
   }
   {
-    ScriptedServer server({watch_answer("not an event\n", true)});
+    ScriptedServer server({watch_response("not an event\n", true)});
     EXPECT_EQ(watch_once(*server.client()).status.code(), Code::kInternal);
   }
-  ScriptedServer server({watch_answer(std::string(kWatchLineBytesMax + 1, 'x'), true)});
+  ScriptedServer server({watch_response(std::string(kWatchLineBytesMax + 1, 'x'), true)});
   EXPECT_EQ(watch_once(*server.client()).status.code(), Code::kInternal);
 }
 

@@ -1,26 +1,12 @@
 #include "operator/kube/http_request.h"
 
 #include <algorithm>
-#include <cctype>
+
+#include "base/text.h"
 
 namespace fairlead::kube {
 
 namespace {
-
-std::string percent_encoded(std::string_view text) {
-  static const char* const kHex = "0123456789ABCDEF";
-  std::string out;
-  for (unsigned char c : text) {
-    if (std::isalnum(c) || c == '-' || c == '_' || c == '.' || c == '~') {
-      out += static_cast<char>(c);
-    } else {
-      out += '%';
-      out += kHex[c >> 4];
-      out += kHex[c & 15];
-    }
-  }
-  return out;
-}
 
 class Query {
  public:
@@ -28,7 +14,7 @@ class Query {
     text_ += text_.empty() ? '?' : '&';
     text_ += name;
     text_ += '=';
-    text_ += percent_encoded(value);
+    text_ += percent_encode(value);
   }
   const std::string& text() const { return text_; }
 
@@ -39,9 +25,9 @@ class Query {
 std::string path_of(const Gvr& gvr, const std::string& ns, const std::string& name, const std::string& subresource) {
   std::string path = gvr.group.empty() ? "/api/" : "/apis/" + gvr.group + "/";
   path += gvr.version;
-  if (gvr.namespaced && !ns.empty()) path += "/namespaces/" + percent_encoded(ns);
+  if (gvr.namespaced && !ns.empty()) path += "/namespaces/" + percent_encode(ns);
   path += "/" + gvr.resource;
-  if (!name.empty()) path += "/" + percent_encoded(name);
+  if (!name.empty()) path += "/" + percent_encode(name);
   if (!subresource.empty()) path += "/" + subresource;
   return path;
 }

@@ -12,7 +12,7 @@ Informer::Informer(Api& api, Gvr gvr, InformerOptions options, ChangeHandler on_
 Informer::~Informer() { stop(); }
 
 void Informer::start() {
-  CHECK(!thread_.joinable(), "an informer is started once");
+  CHECK(!thread_.joinable(), "the informer was already started");
   thread_ = std::jthread([this](std::stop_token stop) { run(std::move(stop)); });
 }
 
@@ -57,7 +57,7 @@ void Informer::run(std::stop_token stop) {
 }
 
 Status Informer::poll() {
-  CHECK(!thread_.joinable(), "poll() is for an informer without a thread");
+  CHECK(!thread_.joinable(), "poll() must not be called after the informer's thread has started");
   offer_refused();
   Status status =
       resource_version().empty() ? list_once() : watch_once(std::chrono::milliseconds(0), std::stop_token());

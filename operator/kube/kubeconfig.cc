@@ -1,6 +1,5 @@
 // Loaders of ConnectionConfig.
 
-#include <algorithm>
 #include <cstdlib>
 #include <filesystem>
 #include <map>

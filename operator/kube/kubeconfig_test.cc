@@ -7,13 +7,13 @@
 
 #include "base/http/proxy.h"
 #include "operator/kube/http_api.h"
-#include "operator/kube/test_folder.h"
+#include "operator/kube/test_temp_dir.h"
 
 namespace fairlead::kube {
 namespace {
 
 TEST(Kubeconfig, InlineFilesAndContexts) {
-  const Folder folder;
+  const TempDir folder;
   const std::string path = folder.write("config", R"(
 apiVersion: v1
 kind: Config
@@ -59,7 +59,7 @@ contexts:
 
 // The first definition of a cluster or user wins. Paths are relative to the file that contains them.
 TEST(Kubeconfig, AListOfFilesIsMerged) {
-  const Folder folder;
+  const TempDir folder;
   const std::string clusters = folder.write("a/config", R"(
 clusters: [{name: c, cluster: {server: "https://first", certificate-authority: ca.pem}}]
 contexts: [{name: x, context: {cluster: c, user: u}}]
@@ -82,7 +82,7 @@ users: [{name: u, user: {tokenFile: token}}]
 }
 
 TEST(Kubeconfig, UnsupportedFieldsSuggestAnAlternative) {
-  const Folder folder;
+  const TempDir folder;
   for (const auto& [user, way_out] : {std::pair("auth-provider: {name: gcp}", "client certificate"),
                                       std::pair("{token: a, as: b}", "the permissions")}) {
     const std::string path = folder.write("config", R"(
@@ -100,7 +100,7 @@ users:
 }
 
 TEST(InCluster, ReadsTheMountedAccount) {
-  const Folder folder;
+  const TempDir folder;
   folder.write("namespace", "fairlead-system\n");
   ::unsetenv("KUBERNETES_SERVICE_HOST");
   EXPECT_EQ(load_in_cluster(folder.path()).code(), Code::kFailedPrecondition);

@@ -197,7 +197,7 @@ TEST(LeaseTest, AnExpiredLeaseStaysLost) {
     EXPECT_GT(lease.time_left(now).count(), 0);
     EXPECT_LE(lease.time_left(now), options.renew_deadline);
     EXPECT_EQ(lease.time_left(now + options.renew_deadline.count()).count(), 0);
-    EXPECT_EQ(lease.time_left(now).count(), 0) << "a write was refused: nobody may go on";
+    EXPECT_EQ(lease.time_left(now).count(), 0) << "once a write was refused, all later ones must be too";
     stop.request_stop();
   });
   EXPECT_TRUE(ended.is_ok()) << ended.to_string();

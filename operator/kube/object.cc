@@ -5,6 +5,7 @@
 #include <cstdio>
 
 #include "base/time.h"
+#include "base/url.h"
 
 namespace fairlead::kube {
 
@@ -98,12 +99,6 @@ Json controller_reference(const Json& owner) {
 
 namespace {
 
-std::string_view trim(std::string_view text) {
-  while (!text.empty() && std::isspace(static_cast<unsigned char>(text.front()))) text.remove_prefix(1);
-  while (!text.empty() && std::isspace(static_cast<unsigned char>(text.back()))) text.remove_suffix(1);
-  return text;
-}
-
 // Splits at commas that are not inside parentheses.
 std::vector<std::string_view> split_requirements(std::string_view text) {
   std::vector<std::string_view> parts;
@@ -111,7 +106,7 @@ std::vector<std::string_view> split_requirements(std::string_view text) {
   int depth = 0;
   for (size_t i = 0; i <= text.size(); i++) {
     if (i == text.size() || (text[i] == ',' && depth == 0)) {
-      parts.push_back(trim(text.substr(start, i - start)));
+      parts.push_back(trimmed(text.substr(start, i - start)));
       start = i + 1;
     } else if (text[i] == '(') {
       depth++;
@@ -129,7 +124,7 @@ bool is_label_key(std::string_view key) {
 }
 
 bool parse_value_set(std::string_view text, std::vector<std::string>* values) {
-  text = trim(text);
+  text = trimmed(text);
   if (text.size() < 2 || text.front() != '(' || text.back() != ')') return false;
   text = text.substr(1, text.size() - 2);
   for (std::string_view value : split_requirements(text)) values->emplace_back(value);
@@ -140,27 +135,27 @@ bool parse_value_set(std::string_view text, std::vector<std::string>* values) {
 
 Result<LabelSelector> LabelSelector::parse(std::string_view text) {
   LabelSelector selector;
-  if (trim(text).empty()) return selector;
+  if (trimmed(text).empty()) return selector;
   for (std::string_view part : split_requirements(text)) {
     Requirement r;
     if (size_t set = part.find('('); set != std::string_view::npos) {
-      std::string_view head = trim(part.substr(0, set));
+      std::string_view head = trimmed(part.substr(0, set));
       const bool negative = head.size() > 6 && head.substr(head.size() - 6) == " notin";
       const bool positive = head.size() > 3 && head.substr(head.size() - 3) == " in";
       if (!negative && !positive) return invalid_argument("invalid label selector '" + std::string(part) + "'");
       r.op = negative ? Op::kNotIn : Op::kIn;
-      r.key = std::string(trim(head.substr(0, head.size() - (negative ? 6 : 3))));
+      r.key = std::string(trimmed(head.substr(0, head.size() - (negative ? 6 : 3))));
       if (!parse_value_set(part.substr(set), &r.values)) {
         return invalid_argument("invalid label selector '" + std::string(part) + "'");
       }
     } else if (size_t ne = part.find("!="); ne != std::string_view::npos) {
-      r = {std::string(trim(part.substr(0, ne))), Op::kNotIn, {std::string(trim(part.substr(ne + 2)))}};
+      r = {std::string(trimmed(part.substr(0, ne))), Op::kNotIn, {std::string(trimmed(part.substr(ne + 2)))}};
     } else if (size_t eq = part.find('='); eq != std::string_view::npos) {
       size_t value = eq + 1;
       if (value < part.size() && part[value] == '=') value++;
-      r = {std::string(trim(part.substr(0, eq))), Op::kIn, {std::string(trim(part.substr(value)))}};
+      r = {std::string(trimmed(part.substr(0, eq))), Op::kIn, {std::string(trimmed(part.substr(value)))}};
     } else if (!part.empty() && part.front() == '!') {
-      r = {std::string(trim(part.substr(1))), Op::kNotExists, {}};
+      r = {std::string(trimmed(part.substr(1))), Op::kNotExists, {}};
     } else {
       r = {std::string(part), Op::kExists, {}};
     }

@@ -35,7 +35,7 @@ class ScriptedServer {
     socklen_t size = sizeof address;
     ::getsockname(listener_, reinterpret_cast<sockaddr*>(&address), &size);
     port_ = ntohs(address.sin_port);
-    acceptor_ = std::thread([this] { accept_all(); });
+    acceptor_ = std::thread([this] { accept_loop(); });
   }
   ~ScriptedServer() {
     stopping_ = true;
@@ -57,7 +57,7 @@ class ScriptedServer {
   int requests() const { return requests_; }  // the number of complete requests
 
  private:
-  void accept_all() {
+  void accept_loop() {
     while (!stopping_) {
       const int fd = ::accept(listener_, nullptr, nullptr);
       if (fd < 0) return;
@@ -71,22 +71,22 @@ class ScriptedServer {
     char buffer[4096];
     while (true) {
       const size_t head = input.find("\r\n\r\n");
-      size_t need = std::string::npos;
+      size_t request_bytes = std::string::npos;
       if (head != std::string::npos) {
         const size_t at = input.find("Content-Length: ");
-        need = head + 4 + (at < head ? std::strtoul(input.c_str() + at + 16, nullptr, 10) : 0);
+        request_bytes = head + 4 + (at < head ? std::strtoul(input.c_str() + at + 16, nullptr, 10) : 0);
       }
-      if (need <= input.size()) {
-        input.erase(0, need);
+      if (request_bytes <= input.size()) {
+        input.erase(0, request_bytes);
         requests_++;
-        std::string answer;
+        std::string response;
         {
           std::lock_guard lock(mutex_);
-          answer = script_.front();
+          response = script_.front();
           if (script_.size() > 1) script_.pop_front();
         }
-        if (answer == "close") break;
-        if (!answer.empty()) (void)!::send(fd, answer.data(), answer.size(), MSG_NOSIGNAL);
+        if (response == "close") break;
+        if (!response.empty()) (void)!::send(fd, response.data(), response.size(), MSG_NOSIGNAL);
         continue;
       }
       const ssize_t n = ::recv(fd, buffer, sizeof buffer, 0);
@@ -107,15 +107,15 @@ class ScriptedServer {
   int port_ = 0;
 };
 
-inline std::string http_answer(int code, const std::string& body, const std::string& headers = "") {
+inline std::string http_response(int code, const std::string& body, const std::string& headers = "") {
   return "HTTP/1.1 " + std::to_string(code) + " x\r\nContent-Length: " + std::to_string(body.size()) + "\r\n" +
          headers + "\r\n" + body;
 }
-inline std::string watch_answer(const std::string& body, bool ends) {
+inline std::string watch_response(const std::string& body, bool with_last_chunk) {
   char size[16];
   std::snprintf(size, sizeof size, "%zx", body.size());
   return "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n" + std::string(size) + "\r\n" + body + "\r\n" +
-         (ends ? "0\r\n\r\n" : "");
+         (with_last_chunk ? "0\r\n\r\n" : "");
 }
 
 }  // namespace fairlead::kube

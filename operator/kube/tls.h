@@ -27,8 +27,8 @@ class TlsSource {
 
   std::mutex mutex_;      // guards all other members
   http::Options latest_;  // not validated yet
-  std::vector<std::pair<ReloadedFile, http::Pem*>> files_;
-  std::shared_ptr<const http::Options> valid_;
+  std::vector<std::pair<ReloadedFile, http::Pem*>> files_;  // each file and the field of latest_ that it fills
+  std::shared_ptr<const http::Options> valid_;              // the last options that passed validation
 };
 
 }  // namespace fairlead::kube

@@ -7,6 +7,8 @@
 #include <fstream>
 #include <sstream>
 
+#include "base/text.h"
+
 namespace fairlead::kube {
 
 namespace {
@@ -21,8 +23,7 @@ Json scalar(const YAML::Node& node) {
   if (text == "false" || text == "False" || text == "FALSE") return false;
   const char* begin = text.data();
   const char* end = begin + text.size();
-  int64_t whole = 0;
-  if (auto [p, e] = std::from_chars(begin, end, whole); e == std::errc() && p == end) return whole;
+  if (const auto integer = parse_integer<int64_t>(text)) return *integer;
   const bool number_like = text.find_first_not_of("0123456789+-.eE") == std::string::npos;
   double real = 0;
   if (auto [p, e] = std::from_chars(begin, end, real); number_like && e == std::errc() && p == end) return real;

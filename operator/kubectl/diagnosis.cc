@@ -3,15 +3,11 @@
 #include <chrono>
 #include <iostream>
 
+#include "base/text.h"
 #include "operator/crd/advice.h"
 
 namespace fairlead::kubectl {
 namespace {
-
-void fill_in(std::string& text, const std::string& placeholder, const std::string& value) {
-  if (const size_t found = text.find(placeholder); found != std::string::npos)
-    text.replace(found, placeholder.size(), value);
-}
 
 Diagnosis explain(const Target& target, const char* type) {
   std::string reason = string_at(condition(target.cluster, type), {"reason"}),
@@ -32,9 +28,10 @@ Diagnosis explain(const Target& target, const char* type) {
     break;
   }
   crd::Advice advice = crd::advice_for(reason);
-  fill_in(advice.command, "{cluster}", target.name);
-  fill_in(advice.command, "{member}", member.empty() ? "-l fairlead.io/cluster=" + target.name : member);
-  fill_in(advice.command, "{node}", node);
+  advice.command = replace_all(advice.command, "{cluster}", target.name);
+  advice.command =
+      replace_all(advice.command, "{member}", member.empty() ? "-l fairlead.io/cluster=" + target.name : member);
+  advice.command = replace_all(advice.command, "{node}", node);
   return {cause, "kubectl -n " + target.ns + " " + advice.command,
           advice.runbook.empty() ? "docs/kubernetes/conditions.md" : advice.runbook};
 }

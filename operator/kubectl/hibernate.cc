@@ -49,7 +49,7 @@ Result<Json> scale(const Target& target, const Options& options, int64_t replica
   if (replicas == 0 && !options.yes) RETURN_IF_ERROR(confirm(warning, target.name));
   // The UID ensures that the patch does not apply to a new cluster of the same name.
   const Json patch = {{"metadata", {{"uid", kube::uid_of(target.cluster)}}}, {"spec", {{"replicas", replicas}}}};
-  return target.api.merge_patch(kClusters, {target.ns, target.name}, patch, kAsPlugin);
+  return target.api.merge_patch(kClusters, {target.ns, target.name}, patch, kPluginWriteOptions);
 }
 
 }  // namespace

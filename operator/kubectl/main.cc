@@ -116,7 +116,7 @@ void add_hibernate_flags(CLI::App& app, Options& o) {
   add_change_flags(app, o);
   add_yes_flag(app, o);
   CLI::Option* undo = app.add_flag("--undo", o.undo, "Start the members again");
-  app.add_option("--replicas", o.replicas, "Size of the cluster (default: the number of its members)")
+  app.add_option("--replicas", o.replicas, "Number of members after --undo (default: as before hibernation)")
       ->check(CLI::Range(1, 7))
       ->needs(undo);
 }

@@ -16,7 +16,7 @@ struct ConnectionOptions {
 
 struct StoreOptions {
   std::string bucket, endpoint, region, proxy, credentials_secret, ca_secret;
-  std::string claim;
+  std::string claim;  // a PersistentVolumeClaim to use instead of a bucket
   std::string prefix, encryption_key_secret;
 };
 
@@ -43,7 +43,7 @@ struct Options {
   std::string name;                                             // the name of the object to create
   std::string member;                                           // for move-leader and recover-quorum
   std::string verify;                                           // for backup
-  bool verbose = false;                                         // for why
+  bool verbose = false;                                         // for the `why` command
   bool undo = false;                                            // for hibernate
   int replicas = 0;                                             // for hibernate --undo; 0 keeps the member count
   StoreOptions store;

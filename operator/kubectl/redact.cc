@@ -1,7 +1,8 @@
 #include "operator/kubectl/redact.h"
 
 #include <algorithm>
-#include <cctype>
+
+#include "base/text.h"
 
 namespace fairlead::kubectl {
 
@@ -17,11 +18,6 @@ struct Span {
 
 size_t first_of(std::string_view text, std::string_view characters, size_t from) {
   return std::min(text.find_first_of(characters, from), text.size());
-}
-
-std::string lower_case(std::string text) {
-  for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return text;
 }
 
 // Finds each `marker`, in any case, and replaces the span that `secret_at` names for the marker's end.
@@ -67,7 +63,7 @@ void redact_field(const std::string& key, Json& value) {
   for (const auto& [name, item] : value.items()) {
     if (key == "annotations" && !name.starts_with("fairlead.io/")) item = kRedacted;
     if (key == "env" && item.contains("value")) item["value"] = kRedacted;
-    if ((key == "containers" || key.ends_with("Containers")) && !is_own_container(item)) {
+    if ((key == "containers" || key.ends_with("Containers")) && !is_fairlead_container(item)) {
       item = {{"name", at(item, {"name"})}, {"image", at(item, {"image"})}, {"resources", at(item, {"resources"})}};
     }
   }
@@ -75,7 +71,7 @@ void redact_field(const std::string& key, Json& value) {
 
 }  // namespace
 
-bool is_own_container(const Json& container) {
+bool is_fairlead_container(const Json& container) {
   const std::string name = string_at(container, {"name"});
   const Json& command = at(container, {"command"});
   const std::string program = command.empty() ? "" : string_at(command.front(), {});

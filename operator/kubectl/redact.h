@@ -9,18 +9,19 @@
 namespace fairlead::kubectl {
 
 // Returns false for injected sidecars, whose arguments and logs may contain unknown secrets.
-bool is_own_container(const Json& container);
+bool is_fairlead_container(const Json& container);
 
 class Redactor {
  public:
   // The cluster's tokens are removed wherever they appear.
   explicit Redactor(const Json& cluster);
 
-  std::string text(std::string text) const;
-  void object(Json& value) const;
+  std::string text(std::string text) const;  // returns the text with credentials masked
+  void object(Json& value) const;            // masks the credentials in a Kubernetes object
 
  private:
-  std::set<std::string, std::greater<>> tokens_;  // a token comes before its prefixes
+  // In descending order, so that a token is masked before any token that is its prefix.
+  std::set<std::string, std::greater<>> tokens_;
 };
 
 }  // namespace fairlead::kubectl

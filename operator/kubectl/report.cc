@@ -58,7 +58,7 @@ class Bundle {
     for (const auto& [specs, statuses] :
          {std::pair("initContainers", "initContainerStatuses"), {"containers", "containerStatuses"}}) {
       for (const Json& container : at(pod, {"spec", specs})) {
-        if (!is_own_container(container)) continue;
+        if (!is_fairlead_container(container)) continue;
         const std::string name = string_at(container, {"name"});
         add_log(pod, name, false);
         for (const Json& state : at(pod, {"status", statuses})) {

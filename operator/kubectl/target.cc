@@ -46,7 +46,7 @@ Result<ConnectionConfig> configure(const ConnectionOptions& o) {
   }
   if (!o.ns.empty()) config.default_namespace = o.ns;
   if (config.default_namespace.empty()) config.default_namespace = "default";
-  config.user_agent = kAsPlugin.field_manager;
+  config.user_agent = kPluginWriteOptions.field_manager;
   return config;
 }
 

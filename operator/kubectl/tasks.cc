@@ -32,7 +32,7 @@ Result<Json> create(const Target& target, const Options& options, const Task& ta
                  {"metadata", {{"namespace", target.ns}, {"name", name}}},
                  {"spec", task.spec}};
   object["spec"]["clusterRef"]["name"] = target.name;
-  Result<Json> created = target.api.create(task.gvr, object, kAsPlugin);
+  Result<Json> created = target.api.create(task.gvr, object, kPluginWriteOptions);
   if (created.code() == Code::kNotFound)
     return with_advice(created.status(), "Upgrade the operator and its CRDs to get " + task.kind + ".");
   if (!kube::outcome_unknown(created.status())) return created;

@@ -37,7 +37,7 @@ Status confirm(const std::string& warning, const std::string& cluster) {
   std::string answer;
   std::getline(std::cin, answer);
   if (trimmed(answer) != cluster)
-    return failed_precondition("nothing was changed: the answer was not '" + cluster + "'");
+    return failed_precondition("nothing was changed: the input did not match '" + cluster + "'");
   return {};
 }
 

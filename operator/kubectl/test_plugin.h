@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "operator/apiserver/http_front.h"
 #include "operator/kube/subprocess.h"
-#include "operator/kube/test_folder.h"
+#include "operator/kube/test_temp_dir.h"
 #include "operator/kube/yaml.h"
 #include "operator/kubectl/target.h"
 #include "operator/sim/world_for_test.h"
@@ -31,7 +31,7 @@ struct Output {
 
 class PluginTest : public testing::Test {
  protected:
-  // Lets a test act between two requests of the plugin, or answer one itself.
+  // Lets a test act between two requests of the plugin, or supply a response.
   struct Interceptor : apisim::Client {
     using Client::Client;
     Result<Json> call(const kube::Request& request) override {
@@ -64,7 +64,7 @@ class PluginTest : public testing::Test {
   }
   std::string file(const std::string& name) const { return kube::read_file(home_.path() + "/" + name).value(); }
 
-  kube::Folder home_;
+  kube::TempDir home_;
   apisim::TestWorld world_{yaml("replicas: 3")};
   Interceptor api_{world_.server, "plugin"};
   std::unique_ptr<apisim::HttpFront> front_ = apisim::HttpFront::start(world_.server, api_).value();

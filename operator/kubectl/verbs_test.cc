@@ -101,7 +101,7 @@ TEST_F(Verbs, TheClusterIsFoundOrTheChoicesAreNamed) {
   EXPECT_TRUE(plugin("status dmeo").is(1, "name one of: demo"));
   create(kClusters, "{kind: FairleadCluster, metadata: {name: status}, spec: {}}");
   EXPECT_TRUE(plugin("why").is(1, "name one of: demo status"));
-  EXPECT_TRUE(plugin("why status").is(3, "the operator has not seen"));
+  EXPECT_TRUE(plugin("why status").is(3, "the operator has not observed"));
   api_.handler = [](const Request&) { return not_found("no such resource"); };
   EXPECT_TRUE(plugin("status demo").is(1, "install the operator"));
 }
@@ -120,7 +120,7 @@ TEST_F(Verbs, AHealthyCluster) {
   EXPECT_FALSE(plugin("why --verbose").has("CONDITION"));
   EXPECT_EQ(api_.writes(), 0u);
   world_.scale(5);
-  EXPECT_TRUE(plugin("status").is(3, "has not seen this spec"));
+  EXPECT_TRUE(plugin("status").is(3, "has not observed this spec"));
 }
 
 TEST_F(Verbs, AFailingScheduleIsShown) {
@@ -183,7 +183,7 @@ TEST_F(Verbs, HibernateReportsWhatBlocksIt) {
   EXPECT_TRUE(plugin("hibernate new --undo --replicas 1 --wait=false").is(0));
   EXPECT_EQ(spec_of(kClusters, "new")["replicas"], 1);
   after_each_get([this](const Request&) { world_.scale(3); });
-  EXPECT_TRUE(plugin("hibernate demo -y").is(1, "somebody else set spec.replicas to 3"));
+  EXPECT_TRUE(plugin("hibernate demo -y").is(1, "another client set spec.replicas to 3"));
   patch("spec: {paused: true}");
   EXPECT_TRUE(plugin("hibernate demo -y").is(1, "spec.paused"));
 }
@@ -192,7 +192,7 @@ TEST_F(Verbs, DestructiveVerbsNeedConfirmation) {
   for (const std::string verb : {"restore demo --claim c", "hibernate demo", "recover-quorum demo --from m"}) {
     EXPECT_TRUE(plugin(verb).is(1, "confirm with --yes"));
     EXPECT_TRUE(plugin(verb + " --yes=false").is(1, "confirm with --yes"));
-    EXPECT_TRUE(at_terminal(verb, "y\n").is(1, "the answer was not 'demo'"));
+    EXPECT_TRUE(at_terminal(verb, "y\n").is(1, "the input did not match 'demo'"));
   }
   EXPECT_EQ(api_.writes(), 0u);
 }

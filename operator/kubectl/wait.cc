@@ -15,7 +15,8 @@ Result<Progress> poll(kube::Api& api, const Gvr& gvr, Json& object, const Check&
   if (fresh.code() == Code::kNotFound || (fresh.is_ok() && kube::uid_of(*fresh) != kube::uid_of(object))) {
     return not_found(reference(gvr, object) + " was deleted");
   }
-  if (!fresh.is_ok()) return with_advice(fresh.status(), "The operator continues with " + reference(gvr, object) + ".");
+  if (!fresh.is_ok())
+    return with_advice(fresh.status(), "The operator keeps processing " + reference(gvr, object) + ".");
   object = *std::move(fresh);
   return check(object);
 }

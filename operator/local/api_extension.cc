@@ -42,8 +42,8 @@ Result<std::optional<HttpAnswer>> ApiExtension::intercept(HttpRequest& request) 
                             ": connect directly to the IP address of the pod or Service");
   }
   if (of_pod == "log" && reads) {
-    ASSIGN_OR_RETURN(HttpAnswer answer, pod_logs(server_, node_, request));
-    return std::optional(std::move(answer));
+    ASSIGN_OR_RETURN(HttpAnswer response, pod_logs(server_, node_, request));
+    return std::optional(std::move(response));
   }
   RETURN_IF_ERROR(reads ? check_read(request) : admit_write(server_, request));
   return std::optional<HttpAnswer>();
@@ -59,10 +59,10 @@ bool ApiExtension::selects(const HttpRequest& request, const Json& object) {
   return true;
 }
 
-Json ApiExtension::present(const HttpRequest& request, Json answer) {
+Json ApiExtension::present(const HttpRequest& request, Json response) {
   if (request.header("accept").find("as=Table") == std::string::npos || request.target->subresource == "scale")
-    return answer;
-  return table_of(server_, request.target->gvr, answer);
+    return response;
+  return table_of(server_, request.target->gvr, response);
 }
 
 }  // namespace fairlead::local

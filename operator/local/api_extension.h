@@ -16,7 +16,7 @@ class ApiExtension : public apisim::FrontExtension {
 
   Result<std::optional<apisim::HttpAnswer>> intercept(apisim::HttpRequest& request) override;
   bool selects(const apisim::HttpRequest& request, const Json& object) override;
-  Json present(const apisim::HttpRequest& request, Json answer) override;
+  Json present(const apisim::HttpRequest& request, Json response) override;
 
  private:
   const apisim::Server& server_;

@@ -17,13 +17,6 @@ const std::string kRoot = "/proc/self/cwd";
 constexpr size_t kMessageBytesMax = 4096, kLogTailBytesMax = 2048;  // as kubelet
 constexpr size_t kWordBytesMax = 128 << 10;                         // as execve(2)
 
-std::string replace_all(std::string text, std::string_view from, std::string_view to) {
-  for (size_t i = text.find(from); i != std::string::npos; i = text.find(from, i + to.size())) {
-    text.replace(i, from.size(), to);
-  }
-  return text;
-}
-
 // ---- what may run ----
 
 Result<Path> program_of(const Sandbox& sandbox, const Json& container, const Words& words) {
@@ -41,7 +34,7 @@ Result<Path> program_of(const Sandbox& sandbox, const Json& container, const Wor
   static const std::set<std::string> kCommands = {"snapshot", "get", "put", "del", "endpoint", "member", "status"};
   if (words.size() > 1 && kCommands.contains(words[1])) return sandbox.node.bin_directory / "fairleadctl";
   return Status(Code::kPermissionDenied,
-                "local mode runs only snapshot, get, put, del, endpoint, member and status of " + name +
+                "local mode runs only the commands snapshot, get, put, del, endpoint, member and status of " + name +
                     ", given as its first argument");
 }
 
@@ -136,7 +129,7 @@ Result<Words> words_of(const Json& container, const Variables& variables) {
 // ---- paths ----
 
 Path root_of(const Sandbox& sandbox, const Json& container) {
-  return sandbox.node.pod(*sandbox.pod) / "roots" / string_at(container, {"name"});
+  return sandbox.node.pod_dir(*sandbox.pod) / "roots" / string_at(container, {"name"});
 }
 
 std::string message_path(const Json& container) {
@@ -220,10 +213,10 @@ Result<Launch> prepare_launch(const Sandbox& sandbox, const Json& container) {
   Launch launch;
   ASSIGN_OR_RETURN(launch.program, program_of(sandbox, container, words));
   launch.directory = root_of(sandbox, container);
-  launch.log = sandbox.node.log(*sandbox.pod, string_at(container, {"name"}));
+  launch.log = sandbox.node.log_file(*sandbox.pod, string_at(container, {"name"}));
   ASSIGN_OR_RETURN(const Words paths, mount(sandbox, container, launch));
   for (const std::string& word : words) launch.arguments.push_back(translate(word, paths, sandbox.ip));
-  launch.environment = {"FAIRLEAD_LOCAL_NAMES=" + sandbox.node.names().string(),
+  launch.environment = {"FAIRLEAD_LOCAL_NAMES=" + sandbox.node.dns_dir().string(),
                         "FAIRLEAD_LOCAL_SEARCH=." + kube::namespace_of(*sandbox.pod) + ".svc",
                         "GRPC_DNS_RESOLVER=native"};  // its default, c-ares, does not call getaddrinfo
   for (const auto& [name, value] : variables) {
@@ -241,7 +234,7 @@ bool only_changes_owner(const Json& container) {
 std::string termination_message(const Sandbox& sandbox, const Json& container, int exit_code) {
   std::string text = read_tail(root_of(sandbox, container) += message_path(container), kMessageBytesMax);
   if (text.empty() && exit_code != 0 && string_at(container, {"terminationMessagePolicy"}) == "FallbackToLogsOnError") {
-    text = read_tail(sandbox.node.log(*sandbox.pod, string_at(container, {"name"})), kLogTailBytesMax);
+    text = read_tail(sandbox.node.log_file(*sandbox.pod, string_at(container, {"name"})), kLogTailBytesMax);
   }
   return valid_utf8(replace_all(text, kRoot, ""));
 }

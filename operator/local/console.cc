@@ -2,6 +2,7 @@
 
 #include <cstdio>
 
+#include "base/text.h"
 #include "operator/local/volumes.h"
 
 namespace fairlead::local {
@@ -32,14 +33,12 @@ void print_line(const std::string& text) {
   std::fflush(stdout);
 }
 
-std::string shell_word(const std::string& text) {
+std::string shell_quote(const std::string& text) {
   const auto plain = [](unsigned char c) {
     return std::isalnum(c) != 0 || std::string_view("/.:_-").find(c) != std::string_view::npos;
   };
   if (std::all_of(text.begin(), text.end(), plain)) return text;
-  std::string quoted = "'";
-  for (const char c : text) quoted += c == '\'' ? "'\\''" : std::string(1, c);
-  return quoted + "'";
+  return "'" + replace_all(text, "'", "'\\''") + "'";
 }
 
 void Console::add_client_files(const Json& cluster, Files& files) const {
@@ -49,13 +48,13 @@ void Console::add_client_files(const Json& cluster, Files& files) const {
   const std::string protocol = string_at(cluster, {"status", "intent", "target", "protocols", "clients"});
   const bool tls = protocol == "HTTPS";
   const std::string url = (tls ? "https://" : "http://") + string_at(*service, {"spec", "clusterIP"}) + ":2379";
-  std::string& script = files[file_of(cluster, "env")] = "export ETCDCTL_ENDPOINTS=" + shell_word(url) + "\n";
+  std::string& script = files[file_of(cluster, "env")] = "export ETCDCTL_ENDPOINTS=" + shell_quote(url) + "\n";
   const Files data = tls && secret ? data_of(*secret) : Files();
   for (const auto& [variable, name] :
        Files{{"ETCDCTL_CACERT", "ca.crt"}, {"ETCDCTL_CERT", "tls.crt"}, {"ETCDCTL_KEY", "tls.key"}}) {
     if (data.contains(name)) {
       files[file_of(cluster, name)] = data.at(name);
-      script += "export " + variable + "=" + shell_word(node_.clients() / file_of(cluster, name)) + "\n";
+      script += "export " + variable + "=" + shell_quote(node_.client_config_dir() / file_of(cluster, name)) + "\n";
     } else {
       script += "unset " + variable + "\n";
     }
@@ -66,7 +65,7 @@ std::string Console::state_of(const Json& cluster) const {
   const Json& ready = condition_of(cluster, "Ready");
   if (ready.is_null()) return "";
   if (is_ready(cluster))
-    return "Ready. For fairleadctl: source " + shell_word(node_.clients() / file_of(cluster, "env"));
+    return "Ready. For fairleadctl: source " + shell_quote(node_.client_config_dir() / file_of(cluster, "env"));
   return string_at(ready, {"reason"}) + ": " + string_at(ready, {"message"});
 }
 
@@ -85,14 +84,14 @@ Status Console::step() {
   std::map<std::string, std::string> now = states();  // first, so that the files are at least as new as the lines
   Files files;
   for (const ObjectPtr& cluster : server_.all(kClusters)) add_client_files(*cluster, files);
-  Status written = sync_files(node_.clients(), files_, files);
+  Status written = sync_files(node_.client_config_dir(), files_, files);
   for (const auto& [name, state] : now) {
-    Seen& seen = seen_[name];
+    ObservedState& seen = observed_[name];
     if (std::exchange(seen.state, state) != state) seen.since = Clock::now();
     if (Clock::now() - seen.since < kSteady || std::exchange(seen.printed, state) == state || state.empty()) continue;
     print_line(kube::format_time(server_.time_ms()) + " " + name + ": " + state);
   }
-  std::erase_if(seen_, [&](const auto& entry) { return !now.contains(entry.first); });
+  std::erase_if(observed_, [&](const auto& entry) { return !now.contains(entry.first); });
   return written;
 }
 

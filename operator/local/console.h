@@ -10,17 +10,17 @@
 namespace fairlead::local {
 
 void print_line(const std::string& text);
-std::string shell_word(const std::string& text);  // quoted where necessary
+std::string shell_quote(const std::string& text);  // quoted where necessary
 
 class Console {
  public:
   Console(const apisim::Server& server, const Node& node) : server_(server), node_(node) {}
-  Status step();
+  Status step();  // updates the files and prints state changes
 
  private:
-  struct Seen {
-    std::string state, printed;
-    Clock::time_point since;
+  struct ObservedState {
+    std::string state, printed;  // the current state and the last one printed
+    Clock::time_point since;     // when `state` last changed
   };
 
   void add_client_files(const Json& cluster, Files& files) const;
@@ -30,7 +30,7 @@ class Console {
   const apisim::Server& server_;
   const Node& node_;
   Files files_;
-  std::map<std::string, Seen> seen_;  // by object
+  std::map<std::string, ObservedState> observed_;  // by kind and name, such as "pod NS/NAME"
 };
 
 }  // namespace fairlead::local

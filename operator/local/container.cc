@@ -33,22 +33,24 @@ Container::Container(const Sandbox& sandbox, Json spec, Restart restart)
 
 void Container::step(const Status& volumes) {
   supervise();
-  if (runs()) return probe();
+  if (is_running()) return probe();
   if (final_exit_code_ || Clock::now() < start_at_) return;
-  if (!volumes.is_ok()) return wait("ContainerCreating", volumes.message(), seconds(0));
-  if (const Status status = start(); !status.is_ok()) wait("CreateContainerConfigError", status.message(), kBackOffMin);
+  if (!volumes.is_ok()) return set_waiting("ContainerCreating", volumes.message(), seconds(0));
+  if (const Status status = start(); !status.is_ok())
+    set_waiting("CreateContainerConfigError", status.message(), kBackOffMin);
 }
 
 void Container::stop(seconds grace) {
   restart_ = Restart::kNever;
-  if (runs()) terminate(grace);
+  if (is_running()) terminate(grace);
   supervise();
 }
 
 Status Container::start() {
   if (!only_changes_owner(spec_)) {
     ASSIGN_OR_RETURN(Launch launch, prepare_launch(sandbox_, spec_));
-    RETURN_IF_ERROR(keep_previous_log(launch.log, sandbox_.node.log(*sandbox_.pod, string_at(spec_, {"name"}), true)));
+    RETURN_IF_ERROR(
+        keep_previous_log(launch.log, sandbox_.node.log_file(*sandbox_.pod, string_at(spec_, {"name"}), true)));
     ASSIGN_OR_RETURN(process_, Process::start(std::move(launch)));
     const std::string& ip = sandbox_.ip;
     probes_ = Probes{{spec_, "startupProbe", ip}, {spec_, "readinessProbe", ip}, {spec_, "livenessProbe", ip}};
@@ -56,7 +58,7 @@ Status Container::start() {
   starts_++;
   start_at_ = Clock::now();
   state_ = {{"running", {{"startedAt", kube::format_time(sandbox_.server.time_ms())}}}};
-  if (!runs()) ended(0, "skipped: in local mode volumes belong to the user");
+  if (!is_running()) on_exit(0, "skipped: in local mode volumes belong to the user");
   return {};
 }
 
@@ -78,15 +80,15 @@ void Container::terminate(seconds grace) {
 }
 
 void Container::supervise() {
-  if (!runs()) return;
+  if (!is_running()) return;
   if (const std::optional<int> code = process_->exit_code()) {
-    return ended(*code, termination_message(sandbox_, spec_, *code));
+    return on_exit(*code, termination_message(sandbox_, spec_, *code));
   }
   if (kill_at_ && Clock::now() >= *kill_at_) process_->signal(SIGKILL);
-  limit_log(sandbox_.node.log(*sandbox_.pod, string_at(spec_, {"name"})));
+  limit_log(sandbox_.node.log_file(*sandbox_.pod, string_at(spec_, {"name"})));
 }
 
-void Container::ended(int exit_code, const std::string& message) {
+void Container::on_exit(int exit_code, const std::string& message) {
   process_.reset();
   probes_.reset();
   kill_at_.reset();
@@ -103,12 +105,12 @@ void Container::ended(int exit_code, const std::string& message) {
   }
   last_state_ = state_;
   if (Clock::now() - start_at_ > kBackOffReset) back_off_ = seconds(0);
-  wait("CrashLoopBackOff", "back-off " + std::to_string(back_off_.count()) + "s restarting failed container",
-       back_off_);
+  set_waiting("CrashLoopBackOff", "back-off " + std::to_string(back_off_.count()) + "s restarting failed container",
+              back_off_);
   back_off_ = std::clamp(back_off_ * 2, kBackOffMin, kBackOffMax);
 }
 
-void Container::wait(const char* reason, std::string_view message, Clock::duration time) {
+void Container::set_waiting(const char* reason, std::string_view message, Clock::duration time) {
   state_ = {{"waiting", {{"reason", reason}, {"message", valid_utf8(message)}}}};
   start_at_ = Clock::now() + time;
 }
@@ -122,7 +124,7 @@ Json Container::status() const {
                  {"restartCount", std::max(starts_ - 1, 0)},
                  {"state", state_},
                  {"lastState", last_state_}};
-  if (runs()) status["containerID"] = "process://" + std::to_string(process_->pid());
+  if (is_running()) status["containerID"] = "process://" + std::to_string(process_->pid());
   return status;
 }
 

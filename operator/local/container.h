@@ -21,10 +21,10 @@ class Container {
   // Sends SIGTERM, then SIGKILL after the grace period. Call it instead of step() until the process has exited.
   void stop(std::chrono::seconds grace);
 
-  bool runs() const { return process_ != nullptr; }
+  bool is_running() const { return process_ != nullptr; }
   bool has_run() const { return starts_ > 0; }
   bool is_ready() const { return ready_; }
-  std::optional<int> final_exit_code() const { return final_exit_code_; }  // nullopt until it exits for good
+  std::optional<int> final_exit_code() const { return final_exit_code_; }  // nullopt until it exits without a restart
   Json status() const;                                                     // a ContainerStatus
 
  private:
@@ -35,9 +35,9 @@ class Container {
   Status start();
   void probe();
   void terminate(std::chrono::seconds grace);
-  void supervise();
-  void ended(int exit_code, const std::string& message);
-  void wait(const char* reason, std::string_view message, Clock::duration time);
+  void supervise();  // detects an exit, enforces the grace period and limits the log size
+  void on_exit(int exit_code, const std::string& message);
+  void set_waiting(const char* reason, std::string_view message, Clock::duration time);
 
   const Sandbox& sandbox_;
   Json spec_;
@@ -47,7 +47,7 @@ class Container {
   Json state_, last_state_ = Json::object();
   std::optional<int> final_exit_code_;
   int starts_ = 0;
-  bool started_ = false, ready_ = false;
+  bool started_ = false, ready_ = false;  // the results of the startup and readiness probes
   std::chrono::seconds back_off_{0};
   Clock::time_point start_at_;
   std::optional<Clock::time_point> kill_at_;

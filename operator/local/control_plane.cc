@@ -25,7 +25,7 @@ double quantity_of(const Json& value) {
 }
 
 bool is_bound(const Json& pod) { return !string_at(pod, {"spec", "nodeName"}).empty(); }
-bool occupies_node(const ObjectPtr& pod) { return is_bound(*pod) && !has_ended(*pod); }
+bool occupies_node(const ObjectPtr& pod) { return is_bound(*pod) && !has_terminated(*pod); }
 
 std::set<kube::ObjectKey> claims_of(const Json& pod) {
   std::set<kube::ObjectKey> keys;
@@ -70,14 +70,14 @@ void ControlPlane::sync_claims() {
     }
   }
   for (const std::string& uid : volumes_) {
-    if (!present.contains(uid)) remove_tree(node_.volume(uid));
+    if (!present.contains(uid)) remove_tree(node_.volume_dir(uid));
   }
   volumes_ = std::move(present);
 }
 
 // Also expands volumes, since a directory has no fixed size.
 void ControlPlane::provision(Json claim) {
-  const Path directory = node_.volume(kube::uid_of(claim));
+  const Path directory = node_.volume_dir(kube::uid_of(claim));
   if (!make_directories(directory).is_ok()) return;  // a pod that mounts it reports why
   claim["spec"]["volumeName"] = directory.filename().string();
   Result<Json> bound = api_.replace(kPersistentVolumeClaims, claim, kWriteSpec);
@@ -100,7 +100,7 @@ void ControlPlane::schedule_pods() {
   size_t running = std::count_if(pods.begin(), pods.end(), occupies_node);
   for (const ObjectPtr& pod : pods) {
     if (is_bound(*pod) || kube::is_terminating(*pod)) continue;
-    const std::string why = running >= kPodsMax ? "1 Too many pods" : why_unschedulable(*pod);
+    const std::string why = running >= kPodsMax ? "1 Too many pods" : unschedulable_reason(*pod);
     if (why.empty()) {
       running += bind(*pod);
       continue;
@@ -115,7 +115,7 @@ void ControlPlane::schedule_pods() {
 }
 
 // Requests are not added up, so that a spec for several nodes runs on this one.
-std::string ControlPlane::why_unschedulable(const Json& pod) const {
+std::string ControlPlane::unschedulable_reason(const Json& pod) const {
   for (const kube::ObjectKey& key : claims_of(pod)) {
     const ObjectPtr claim = server_.find(kPersistentVolumeClaims, key);
     if (claim && !kube::is_terminating(*claim)) continue;

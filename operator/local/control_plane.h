@@ -16,21 +16,21 @@ inline constexpr size_t kEventsMax = 1000;
 class ControlPlane {
  public:
   ControlPlane(apisim::Server& server, const Node& node);  // registers the Node
-  void step();
+  void step();                                             // runs each controller once
 
  private:
   void sync_claims();
   void provision(Json claim);
   void release(Json claim);
   void schedule_pods();
-  std::string why_unschedulable(const Json& pod) const;
+  std::string unschedulable_reason(const Json& pod) const;
   bool bind(const Json& pod);
   void expire_events();
 
   apisim::Server& server_;
   apisim::Client api_;
   const Node& node_;
-  const Json capacity_;
+  const Json capacity_;            // the Node's status.capacity
   std::set<std::string> volumes_;  // UIDs of the claims that may have a directory
 };
 

@@ -1,4 +1,4 @@
-// Files that are compiled into the program (embed.cmake), so that it needs no checkout.
+// Files that are compiled into the program (embed.cmake), so that it runs without the source tree.
 #pragma once
 
 #include <string_view>
@@ -6,6 +6,6 @@
 namespace fairlead::local {
 
 extern const std::string_view kCrdsYaml;            // manifests/crds/*.yaml
-extern const std::string_view kPodResolverLibrary;  // the shared object made of pod_resolver.cc
+extern const std::string_view kPodResolverLibrary;  // the shared object built from pod_resolver.cc
 
 }  // namespace fairlead::local

@@ -29,25 +29,25 @@ Json operator_pod() {
 }  // namespace
 
 Kubelet::Kubelet(apisim::Server& server, const Node& node) : server_(server), api_(server, "kubelet"), node_(node) {
-  keep_operator();
+  ensure_operator_pod();
 }
 
-void Kubelet::keep_operator() {
+void Kubelet::ensure_operator_pod() {
   if (server_.find(kPods, kOperatorPod)) return;
   server_.create_namespace(kOperatorPod.ns);
   if (const Result<Json> pod = api_.create(kPods, operator_pod()); pod.is_ok()) operator_uid_ = kube::uid_of(*pod);
 }
 
 void Kubelet::admit() {
-  keep_operator();
+  ensure_operator_pod();
   std::set<std::string> present;
   for (const ObjectPtr& object : server_.all(kPods)) {
     if (string_at(*object, {"spec", "nodeName"}) != kNodeName) continue;
     const std::string uid = kube::uid_of(*object);
     present.insert(uid);
     if (pods_.contains(uid)) continue;
-    const auto added = pods_.try_emplace(uid, Sandbox{server_, node_, object, free_ip(), uid == operator_uid_});
-    report(*object, added.first->second);
+    const auto added = pods_.try_emplace(uid, Sandbox{server_, node_, object, allocate_ip(), uid == operator_uid_});
+    report_status(*object, added.first->second);
   }
   std::erase_if(pods_, [&](const auto& entry) { return !present.contains(entry.first); });
 }
@@ -58,7 +58,7 @@ void Kubelet::step() {
     if (found == pods_.end()) continue;
     Pod& pod = found->second;
     pod.step(object);
-    if (!has_ended(*object)) report(*object, pod);
+    if (!has_terminated(*object)) report_status(*object, pod);
     if (!pod.may_be_removed()) continue;
     kube::DeleteOptions at_once;
     at_once.uid = found->first;
@@ -67,7 +67,7 @@ void Kubelet::step() {
   }
 }
 
-void Kubelet::report(const Json& object, const Pod& pod) {
+void Kubelet::report_status(const Json& object, const Pod& pod) {
   Json status = pod.status();
   if (status == at(object, {"status"})) return;
   Json changed = object;
@@ -76,7 +76,7 @@ void Kubelet::report(const Json& object, const Pod& pod) {
 }
 
 // Addresses are assigned round-robin, so that a connection meant for a deleted pod does not reach another one.
-std::string Kubelet::free_ip() {
+std::string Kubelet::allocate_ip() {
   constexpr uint32_t kPerByte = 254;
   CHECK(pods_.size() < kPerByte * kPerByte, "the node has more pods than addresses");
   while (true) {

@@ -16,12 +16,12 @@ class Kubelet {
 
   // Assigns addresses to new pods, so that their DNS names can be published before step() starts them.
   void admit();
-  void step();
+  void step();  // syncs every pod once
 
  private:
-  void keep_operator();
-  void report(const Json& object, const Pod& pod);
-  std::string free_ip();
+  void ensure_operator_pod();
+  void report_status(const Json& object, const Pod& pod);
+  std::string allocate_ip();
 
   apisim::Server& server_;
   apisim::Client api_;

@@ -132,7 +132,7 @@ class Instance {
     front_ = std::move(*front);
     RETURN_IF_ERROR(write_file(node_.kubeconfig(), kubeconfig_text(front_->url(), token_)));
     print_line("API server:  kubectl --server " + front_->url() + " get flc,pods");
-    print_line("or:          export KUBECONFIG=" + shell_word(node_.kubeconfig()));
+    print_line("or:          export KUBECONFIG=" + shell_quote(node_.kubeconfig()));
     print_line("Ctrl-C stops all clusters and deletes their data.");
     return {};
   }

@@ -31,7 +31,7 @@ inline const Json& condition_of(const Json& object, std::string_view type) {
 }
 inline bool is_ready(const Json& object) { return string_at(condition_of(object, "Ready"), {"status"}) == "True"; }
 
-inline bool has_ended(const Json& pod) {
+inline bool has_terminated(const Json& pod) {
   const std::string phase = string_at(pod, {"status", "phase"});
   return phase == "Succeeded" || phase == "Failed";
 }

@@ -11,7 +11,7 @@ constexpr std::chrono::milliseconds kTerminatingMin{500};
 bool all(const Containers& list, bool (*test)(const Container&)) { return std::all_of(list.begin(), list.end(), test); }
 bool has_succeeded(const Container& c) { return c.final_exit_code() == 0; }
 bool has_not_failed(const Container& c) { return c.final_exit_code().value_or(0) == 0; }
-bool is_idle(const Container& c) { return !c.runs(); }
+bool is_idle(const Container& c) { return !c.is_running(); }
 
 }  // namespace
 
@@ -28,14 +28,14 @@ Pod::Pod(Sandbox sandbox) : sandbox_(std::move(sandbox)), start_time_(kube::form
 Pod::~Pod() {
   init_containers_.clear();
   containers_.clear();
-  remove_tree(sandbox_.node.pod(*sandbox_.pod));
+  remove_tree(sandbox_.node.pod_dir(*sandbox_.pod));
 }
 
 void Pod::step(ObjectPtr object) {
   sandbox_.pod = std::move(object);
   const Json& pod = *sandbox_.pod;
   if (kube::is_terminating(pod) && !deleted_at_) deleted_at_ = Clock::now();
-  if (deleted_at_ || has_ended(pod)) {
+  if (deleted_at_ || has_terminated(pod)) {
     const std::chrono::seconds grace(int_at(pod, {"metadata", "deletionGracePeriodSeconds"}));
     for (Container& container : init_containers_) container.stop(grace);
     for (Container& container : containers_) container.stop(grace);
@@ -62,8 +62,8 @@ const char* Pod::phase() const {
   return all(containers_, [](const Container& c) { return c.has_run(); }) ? "Running" : "Pending";
 }
 
-Json Pod::condition(const char* type, bool holds) const {
-  const char* status = holds ? "True" : "False";
+Json Pod::condition(const char* type, bool is_true) const {
+  const char* status = is_true ? "True" : "False";
   const Json& before = condition_of(*sandbox_.pod, type);
   if (string_at(before, {"status"}) == status) return before;
   return {{"type", type}, {"status", status}, {"lastTransitionTime", kube::format_time(sandbox_.server.time_ms())}};

@@ -23,13 +23,13 @@ class Pod {
 
  private:
   const char* phase() const;
-  Json condition(const char* type, bool holds) const;
+  Json condition(const char* type, bool is_true) const;
 
   Sandbox sandbox_;
   const std::string start_time_;
   std::list<Container> init_containers_, containers_;
   std::optional<Clock::time_point> deleted_at_;
-  Status volumes_;
+  Status volumes_;                // the result of the last volume sync
   uint64_t volumes_version_ = 0;  // the resource version at which the volumes were last updated
 };
 

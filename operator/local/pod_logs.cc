@@ -52,7 +52,7 @@ Result<apisim::HttpAnswer> pod_logs(const apisim::Server& server, const Node& no
   std::string container = request.param("container");
   if (container.empty()) container = string_at(at(*pod, {"spec", "containers"}).front(), {"name"});
   const bool previous = request.param("previous") == "true";
-  Descriptor file = is_file_name(container) ? open_to_read(node.log(*pod, container, previous)) : Descriptor();
+  Descriptor file = is_file_name(container) ? open_to_read(node.log_file(*pod, container, previous)) : Descriptor();
   if (!file.is_open()) {
     return invalid_argument("container \"" + container + "\" in pod \"" + key.name + "\" has not been " +
                             (previous ? "restarted" : "started"));

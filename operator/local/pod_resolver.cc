@@ -53,12 +53,12 @@ extern "C" int getaddrinfo(const char* name, const char* service, const addrinfo
   return is_of_cluster(name) ? EAI_NONAME : next(name, service, hints, found);
 }
 
-extern "C" int res_nsearch(res_state state, const char* name, int dns_class, int type, unsigned char* answer,
+extern "C" int res_nsearch(res_state state, const char* name, int dns_class, int type, unsigned char* response,
                            int size) noexcept {
   const auto next = reinterpret_cast<decltype(&res_nsearch)>(dlsym(RTLD_NEXT, "res_nsearch"));
-  const ssize_t got = type == ns_t_srv ? read_record(name, answer, size) : -1;
+  const ssize_t got = type == ns_t_srv ? read_record(name, response, size) : -1;
   if (got > 0) return static_cast<int>(got);
-  if (!is_of_cluster(name)) return next(state, name, dns_class, type, answer, size);
+  if (!is_of_cluster(name)) return next(state, name, dns_class, type, response, size);
   state->res_h_errno = HOST_NOT_FOUND;
   return -1;
 }

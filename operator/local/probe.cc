@@ -22,15 +22,15 @@ Probe::Probe(const Json& container, std::string_view kind, std::string ip)
       port_(port_number(container, at(spec_, {"httpGet", "port"}))),
       next_request_(Clock::now() + seconds("initialDelaySeconds", 0)) {}
 
-std::chrono::seconds Probe::seconds(std::string_view field, int64_t otherwise) const {
+std::chrono::seconds Probe::seconds(std::string_view field, int64_t fallback) const {
   const int64_t given = std::min<int64_t>(int_at(spec_, {field}), INT32_MAX);
-  return std::chrono::seconds(given > 0 ? given : otherwise);
+  return std::chrono::seconds(given > 0 ? given : fallback);
 }
 
 Probe::State Probe::step() {
   if (spec_.is_null()) return State::kSuccess;
   if (request_.valid()) {
-    if (request_.wait_for(Clock::duration::zero()) == std::future_status::ready) count(request_.get());
+    if (request_.wait_for(Clock::duration::zero()) == std::future_status::ready) record_result(request_.get());
   } else if (Clock::now() >= next_request_) {
     next_request_ = Clock::now() + (state_ == State::kUnknown ? kFirstPeriod : seconds("periodSeconds", 10));
     request_ = std::async(std::launch::async, get_succeeds, ip_, port_, string_at(spec_, {"httpGet", "path"}),
@@ -39,7 +39,7 @@ Probe::State Probe::step() {
   return state_;
 }
 
-void Probe::count(bool success) {
+void Probe::record_result(bool success) {
   if (success) {
     failures_ = 0;
     if (++successes_ >= int_at(spec_, {"successThreshold"}, 1)) state_ = State::kSuccess;

@@ -14,18 +14,18 @@ class Probe {
 
   // `kind` is a field name such as "readinessProbe". A probe that the container does not define always succeeds.
   Probe(const Json& container, std::string_view kind, std::string ip);
-  State step();
+  State step();  // sends a request if one is due, and returns the current state
 
  private:
-  void count(bool success);
-  std::chrono::seconds seconds(std::string_view field, int64_t otherwise) const;
+  void record_result(bool success);
+  std::chrono::seconds seconds(std::string_view field, int64_t fallback) const;
 
   Json spec_;
   std::string ip_;
   int port_;
   State state_ = State::kUnknown;
   int64_t successes_ = 0, failures_ = 0;  // consecutive results
-  Clock::time_point next_request_, next_failure_;
+  Clock::time_point next_request_, next_failure_;  // the earliest times to send a request and to count a failure
   std::future<bool> request_;
 };
 

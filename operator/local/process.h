@@ -1,4 +1,4 @@
-// A child process that cannot outlive this one, resolves the cluster's names, and writes only where it is allowed to.
+// Runs a child process with cluster DNS and restricted write access. It is killed when this process exits.
 //
 // Use it only on the main thread, because the kernel kills a child when the thread that started it exits.
 #pragma once
@@ -16,14 +16,14 @@ namespace fairlead::local {
 
 struct Launch {
   Path program;
-  std::vector<std::string> arguments;    // with the program's name
+  std::vector<std::string> arguments;    // including argv[0]
   std::vector<std::string> environment;  // NAME=value; nothing is inherited
-  Path directory;
+  Path directory;                        // the working directory
   Path log;                    // standard output and error
-  std::vector<Path> writable;  // directories
+  std::vector<Path> writable;  // the only directories that the process may write to
 };
 
-// Whether the kernel enforces Launch::writable: Landlock of Linux 5.19 or later.
+// Returns whether the kernel enforces Launch::writable, which requires Landlock (Linux 5.19 or later).
 bool can_restrict_writes();
 
 class Process {

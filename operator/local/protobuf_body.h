@@ -1,4 +1,4 @@
-// `kubectl create secret`, `configmap` and `namespace` send Kubernetes' Protobuf encoding. This reads those three.
+// Converts the Protobuf request bodies of `kubectl create secret`, `configmap` and `namespace` to JSON.
 #pragma once
 
 #include <string_view>

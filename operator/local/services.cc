@@ -80,7 +80,7 @@ std::vector<ObjectPtr> Services::endpoints_of(const Json& service) const {
   const bool also_unready = bool_at(service, {"spec", "publishNotReadyAddresses"});
   std::vector<ObjectPtr> pods = server_.all(kube::gvr::kPods, kube::namespace_of(service));
   std::erase_if(pods, [&](const ObjectPtr& pod) {
-    if (!selects(service, *pod) || !ip_of(*pod).starts_with(node_.network) || has_ended(*pod)) return true;
+    if (!selects(service, *pod) || !ip_of(*pod).starts_with(node_.network) || has_terminated(*pod)) return true;
     return !also_unready && (!is_ready(*pod) || kube::is_terminating(*pod));
   });
   return pods;
@@ -103,7 +103,7 @@ Status Services::step() {
     }
   }
   std::erase_if(records, [](const auto& record) { return !is_file_name(record.first); });
-  RETURN_IF_ERROR(sync_files(node_.names(), records_, records));
+  RETURN_IF_ERROR(sync_files(node_.dns_dir(), records_, records));
   RETURN_IF_ERROR(proxy_.set_routes(routes));
   return refused;
 }

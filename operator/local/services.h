@@ -11,7 +11,7 @@ namespace fairlead::local {
 class Services {
  public:
   Services(const apisim::Server& server, const Node& node) : server_(server), node_(node) {}
-  Status step();
+  Status step();  // updates the routes and the DNS records
 
  private:
   std::vector<ObjectPtr> endpoints_of(const Json& service) const;

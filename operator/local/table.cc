@@ -154,21 +154,21 @@ Json value_at(const Json& object, std::string_view path) {
   return node != nullptr ? *node : Json();
 }
 
-Json table_of(const apisim::Server& server, const kube::Gvr& gvr, const Json& answer) {
+Json table_of(const apisim::Server& server, const kube::Gvr& gvr, const Json& response) {
   const Columns columns = columns_of(server, gvr);
   Json table = {{"apiVersion", "meta.k8s.io/v1"}, {"kind", "Table"}, {"rows", Json::array()}};
   for (const char* field : {"resourceVersion", "continue"})
-    table["metadata"][field] = string_at(answer, {"metadata", field});
+    table["metadata"][field] = string_at(response, {"metadata", field});
   for (const Column& column : columns) {
     table["columnDefinitions"].push_back({{"name", column.name},
                                           {"type", column.type},
                                           {"priority", column.priority},
                                           {"format", column.name == kNameColumn.name ? "name" : ""}});
   }
-  const bool is_list = kube::name_of(answer).empty();
-  std::string kind = string_at(answer, {"kind"});
+  const bool is_list = kube::name_of(response).empty();
+  std::string kind = string_at(response, {"kind"});
   if (is_list) kind = kind.substr(0, kind.rfind("List"));
-  for (Json& object : Json(is_list ? at(answer, {"items"}) : Json::array({answer}))) {
+  for (Json& object : Json(is_list ? at(response, {"items"}) : Json::array({response}))) {
     Json& row = table["rows"].emplace_back();
     for (const Column& column : columns) row["cells"].push_back(cell_of(column, object, server.time_ms()));
     object["apiVersion"] = gvr.api_version();  // the items of built-in lists lack both

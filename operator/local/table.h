@@ -10,7 +10,7 @@ namespace fairlead::local {
 // Evaluates the JSONPath of a printer column: fields, [N] and [?(@.field=="value")]. Returns null if nothing matches.
 Json value_at(const Json& object, std::string_view path);
 
-// `answer` is one object or a list.
-Json table_of(const apisim::Server& server, const kube::Gvr& gvr, const Json& answer);
+// `response` is one object or a list.
+Json table_of(const apisim::Server& server, const kube::Gvr& gvr, const Json& response);
 
 }  // namespace fairlead::local

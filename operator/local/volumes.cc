@@ -63,9 +63,9 @@ const Volumes::Volume* Volumes::find(const std::string& name) const {
 
 Status Volumes::sync_one(const Json& pod, const Json& spec) {
   const std::string name = string_at(spec, {"name"}), ns = kube::namespace_of(pod);
-  if (!is_file_name(name)) return invalid_argument("the name is not valid");
+  if (!is_file_name(name)) return invalid_argument("the volume name is not valid");
   Volume& volume = volumes_[name];
-  volume.path = node_.pod(pod) / "volumes" / name;
+  volume.path = node_.pod_dir(pod) / "volumes" / name;
   if (const Json& secret = at(spec, {"secret"}); secret.is_object()) {
     return project(kube::gvr::kSecrets, {ns, string_at(secret, {"secretName"})}, secret, volume);
   }
@@ -80,7 +80,7 @@ Status Volumes::sync_one(const Json& pod, const Json& spec) {
   }
   const ObjectPtr claim = server_.find(kube::gvr::kPersistentVolumeClaims, {ns, claim_name});
   if (!claim) return not_found("persistentvolumeclaim \"" + claim_name + "\" not found");
-  volume.path = node_.volume(kube::uid_of(*claim));
+  volume.path = node_.volume_dir(kube::uid_of(*claim));
   return make_directories(volume.path);
 }
 

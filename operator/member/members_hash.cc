@@ -16,11 +16,7 @@ std::string members_hash(std::vector<ListedMember> members) {
   unsigned char digest[EVP_MAX_MD_SIZE];
   unsigned int size = 0;
   CHECK(EVP_Digest(text.data(), text.size(), digest, &size, EVP_sha1(), nullptr) == 1 && size >= kBytes);
-  std::string out;
-  for (size_t i = 0; i < kBytes; ++i) {
-    for (const int half : {digest[i] >> 4, digest[i] & 15}) out += "0123456789abcdef"[half];
-  }
-  return out;
+  return encode_hex(std::string(digest, digest + kBytes));
 }
 
 }  // namespace fairlead::member

@@ -1,9 +1,9 @@
 #include "operator/member/registry.h"
 
-#include <charconv>
 #include <chrono>
 #include <functional>
 
+#include "base/text.h"
 #include "operator/member/channel.h"
 #include "operator/member/member.h"
 #include "proto/rpc.grpc.pb.h"
@@ -47,9 +47,8 @@ Result<int> read_registry_size(const std::vector<std::string>& endpoints, const 
   }));
   if (reply.kvs().empty()) return 0;
   const std::string& text = reply.kvs(0).value();
-  int size = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), size);
-  if (error != std::errc() || end != text.data() + text.size() || size <= 0) {
+  const int size = parse_integer<int>(text).value_or(0);
+  if (size <= 0) {
     return invalid_argument(size_key(token) + " is \"" + text + "\", which is not a valid cluster size");
   }
   return size;

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <memory>
 
+#include "base/text.h"
 #include "operator/pki/memo.h"
 
 namespace fairlead::pki {
@@ -39,11 +40,7 @@ std::string id_of(const X509* certificate) {
   unsigned char digest[EVP_MAX_MD_SIZE];
   unsigned int size = 0;
   X509_digest(certificate, EVP_sha256(), digest, &size);
-  std::string out;
-  for (size_t i = 0; i < kIdBytes; ++i) {
-    for (const int half : {digest[i] >> 4, digest[i] & 15}) out += "0123456789abcdef"[half];
-  }
-  return out;
+  return encode_hex(std::string(digest, digest + kIdBytes));
 }
 
 std::string common_name_of(const X509* certificate) {

@@ -13,12 +13,12 @@ namespace fairlead::pki {
 
 struct Certificate {
   std::string id;                      // the first 16 hex digits of its SHA-256 fingerprint
-  int64_t begins_ms = 0, ends_ms = 0;  // Unix milliseconds
+  int64_t begins_ms = 0, ends_ms = 0;  // notBefore and notAfter, in Unix milliseconds
   std::string common_name;
   std::vector<std::string> names;               // DNS names and IP addresses of subjectAltName, in canonical form
   bool for_servers = true, for_clients = true;  // from the extended key usage
   std::string pem;                              // this certificate without its chain
-  bool has_subject = true;
+  bool has_subject = true;                      // false if the subject name is empty
 };
 
 // Returns all certificates of a PEM text in order. Fails if there is none or one is malformed.

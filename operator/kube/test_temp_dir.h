@@ -10,19 +10,19 @@
 
 namespace fairlead::kube {
 
-class Folder {
+class TempDir {
  public:
-  Folder() {
+  TempDir() {
     std::string pattern = (std::filesystem::temp_directory_path() / "fairlead-kube-XXXXXX").string();
     CHECK(::mkdtemp(pattern.data()) != nullptr);
     path_ = pattern;
   }
-  ~Folder() {
+  ~TempDir() {
     std::error_code ignored;
     std::filesystem::remove_all(path_, ignored);
   }
-  Folder(const Folder&) = delete;
-  Folder& operator=(const Folder&) = delete;
+  TempDir(const TempDir&) = delete;
+  TempDir& operator=(const TempDir&) = delete;
 
   std::string write(const std::string& name, const std::string& text) const {
     const std::filesystem::path path = std::filesystem::path(path_) / name;

@@ -1,4 +1,4 @@
-#include "ctl/backup/folder_store.h"
+#include "ctl/backup/file_store.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -50,26 +50,26 @@ Status file_error(const std::string& what, int number) {
   }
 }
 
-Status sync_folder(const fs::path& folder) {
-  const int fd = open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd < 0) return file_error("open " + folder.string(), errno);
+Status sync_folder(const fs::path& dir) {
+  const int fd = open(dir.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (fd < 0) return file_error("open " + dir.string(), errno);
   // Some network file systems cannot sync a directory, because their directory operations are synchronous.
   const int code = fsync(fd) == 0 || errno == EINVAL || errno == ENOTSUP ? 0 : errno;
   close(fd);
-  return code == 0 ? Status() : file_error("sync " + folder.string(), code);
+  return code == 0 ? Status() : file_error("sync " + dir.string(), code);
 }
 
 // A new folder survives a power loss only once its parent is synced.
-Status make_folders(const fs::path& folder) {
+Status make_folders(const fs::path& dir) {
   std::error_code error;
   std::vector<fs::path> parents;
-  for (fs::path at = folder; at.has_relative_path() && !fs::exists(at, error); at = at.parent_path())
+  for (fs::path at = dir; at.has_relative_path() && !fs::exists(at, error); at = at.parent_path())
     parents.push_back(at.parent_path());
   // New directories are accessible only to their owner.
   const mode_t mask = umask(077);
-  fs::create_directories(folder, error);
+  fs::create_directories(dir, error);
   umask(mask);
-  if (error) return file_error("mkdir " + folder.string(), error.value());
+  if (error) return file_error("mkdir " + dir.string(), error.value());
   for (const fs::path& parent : parents) {
     // A drop box, which we may write but not read, cannot be opened for a sync.
     if (access(parent.c_str(), R_OK) != 0 && errno == EACCES) continue;
@@ -148,10 +148,10 @@ class FileSink : public Sink {
 };
 
 // Lists regular files recursively. A missing directory counts as empty.
-Result<std::vector<Object>> files_below(const std::string& folder) {
+Result<std::vector<Object>> files_below(const std::string& dir) {
   std::vector<Object> out;
   std::error_code error;
-  const fs::path root = path_of(folder);
+  const fs::path root = path_of(dir);
   if (!fs::exists(root, error) && !error) return out;
   if (access(root.c_str(), R_OK | X_OK) != 0) return file_error("read " + root.string(), errno);
   // Each folder is listed once. Symbolic links are followed last, so a folder with an alias keeps its own name, and
@@ -181,13 +181,13 @@ Result<std::vector<Object>> files_below(const std::string& folder) {
 
 }  // namespace
 
-Result<std::vector<Object>> FolderStore::list(const std::string& folder) {
-  ASSIGN_OR_RETURN(std::vector<Object> all, files_below(folder));
+Result<std::vector<Object>> FileStore::list(const std::string& dir) {
+  ASSIGN_OR_RETURN(std::vector<Object> all, files_below(dir));
   std::erase_if(all, [](const Object& o) { return o.name.ends_with(kPartSuffix); });
   return all;
 }
 
-Result<std::optional<Object>> FolderStore::find(const std::string& name) {
+Result<std::optional<Object>> FileStore::find(const std::string& name) {
   struct stat info {};
   if (stat(path_of(name).c_str(), &info) != 0) {
     if (errno == ENOENT || errno == ENOTDIR) return std::optional<Object>();
@@ -197,7 +197,7 @@ Result<std::optional<Object>> FolderStore::find(const std::string& name) {
   return std::optional(Object{name, static_cast<uint64_t>(info.st_size), info.st_mtime});
 }
 
-Status FolderStore::get(const std::string& name, Sink& to) {
+Status FileStore::get(const std::string& name, Sink& to) {
   const std::string path = path_of(name);
   std::unique_ptr<FILE, int (*)(FILE*)> file(fopen(path.c_str(), "rbe"), fclose);
   if (!file) return file_error("open " + path, errno);
@@ -207,7 +207,7 @@ Status FolderStore::get(const std::string& name, Sink& to) {
   return ferror(file.get()) != 0 ? file_error("read " + path, errno) : Status();
 }
 
-Result<std::unique_ptr<Sink>> FolderStore::put(const std::string& name) {
+Result<std::unique_ptr<Sink>> FileStore::put(const std::string& name) {
   const std::string path = path_of(name);
   RETURN_IF_ERROR(make_folders(fs::path(path).parent_path()));
   if (access(path.c_str(), F_OK) == 0) return file_error("write " + path, EEXIST);
@@ -218,17 +218,18 @@ Result<std::unique_ptr<Sink>> FolderStore::put(const std::string& name) {
   return std::unique_ptr<Sink>(std::make_unique<FileSink>(path, part, fd));
 }
 
-Status FolderStore::remove(const std::string& name) {
+Status FileStore::remove(const std::string& name) {
   const std::string path = path_of(name);
   return unlink(path.c_str()) == 0 || errno == ENOENT ? Status() : file_error("remove " + path, errno);
 }
 
-Result<std::vector<std::string>> FolderStore::clean(const std::string& folder, const Stale& stale, bool dry) {
+Result<std::vector<std::string>> FileStore::remove_stale_uploads(const std::string& dir, const StaleFilter& stale,
+                                                                 bool dry_run) {
   std::vector<std::string> out;
-  ASSIGN_OR_RETURN(const std::vector<Object> all, files_below(folder));
+  ASSIGN_OR_RETURN(const std::vector<Object> all, files_below(dir));
   for (const Object& o : all) {
     if (!o.name.ends_with(kPartSuffix) || !stale(o.name, o.changed)) continue;
-    if (!dry) RETURN_IF_ERROR(remove(o.name));
+    if (!dry_run) RETURN_IF_ERROR(remove(o.name));
     out.push_back(o.name);
   }
   return out;

@@ -8,14 +8,15 @@
 
 namespace fairlead::backup {
 
-class FolderStore : public Store {
+class FileStore : public Store {
  public:
-  Result<std::vector<Object>> list(const std::string& folder) override;
+  Result<std::vector<Object>> list(const std::string& dir) override;
   Result<std::optional<Object>> find(const std::string& name) override;
   Status get(const std::string& name, Sink& to) override;
   Result<std::unique_ptr<Sink>> put(const std::string& name) override;
   Status remove(const std::string& name) override;
-  Result<std::vector<std::string>> clean(const std::string& folder, const Stale& stale, bool dry) override;
+  Result<std::vector<std::string>> remove_stale_uploads(const std::string& dir, const StaleFilter& stale,
+                                                        bool dry_run) override;
   std::string url(const std::string& name) const override { return "/" + name; }
 };
 
