@@ -229,9 +229,9 @@ spec:
                 type: object
                 x-kubernetes-validations:
                 - rule: "has(self.secretName) == (self.mode == 'Secret')"
-                  message: "secretName is required in mode Secret and not allowed in other modes"
+                  message: "secretName is required when mode is Secret, and not allowed otherwise"
                 - rule: "has(self.issuerRef) == (self.mode == 'CertManager')"
-                  message: "issuerRef is required in mode CertManager and not allowed in other modes"
+                  message: "issuerRef is required when mode is CertManager, and not allowed otherwise"
                 - rule: "self.mode != 'CertManager' || !self.lifetime.matches('^[1-5][0-9]m$')"
                   message: "cert-manager requires a lifetime of at least 1h"
                 properties:
@@ -352,17 +352,17 @@ spec:
                 default: {mode: Static}
                 x-kubernetes-validations:
                 - rule: "!has(self.static) || self.mode == 'Static'"
-                  message: "static is only allowed in mode Static"
+                  message: "static is only allowed when mode is Static"
                 - rule: "has(self.discovery) == (self.mode == 'Discovery')"
-                  message: "discovery is required in mode Discovery and not allowed in other modes"
+                  message: "discovery is required when mode is Discovery, and not allowed otherwise"
                 - rule: "!has(self.dnsSRV) || self.mode == 'DNSSRV'"
-                  message: "dnsSRV is only allowed in mode DNSSRV"
+                  message: "dnsSRV is only allowed when mode is DNSSRV"
                 - rule: "!has(self.restore) || self.mode == 'Restore'"
-                  message: "restore is only allowed in mode Restore"
+                  message: "restore is only allowed when mode is Restore"
                 - rule: "!has(self.restoreIfExists) || !self.restoreIfExists || !(self.mode in ['JoinExisting', 'Restore'])"
                   message: "restoreIfExists does not apply to the modes JoinExisting and Restore, which never start empty"
                 - rule: "has(self.joinExisting) == (self.mode == 'JoinExisting')"
-                  message: "joinExisting is required in mode JoinExisting and not allowed in other modes"
+                  message: "joinExisting is required when mode is JoinExisting, and not allowed otherwise"
                 properties:
                   mode:
                     description: Static uses a fixed member list, Discovery a discovery service, and DNSSRV SRV records. JoinExisting takes over a running cluster by replacing its members. Restore starts from a snapshot. A change is rejected after bootstrap has started.

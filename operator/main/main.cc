@@ -186,7 +186,7 @@ class Process {
     while (!ended && signal <= 0 && (!leading_ || time_left().count() > 0)) {
       signal = sigtimedwait(&signals, nullptr, &tick);
     }
-    if (signal <= 0) end_at_once(ended ? result : Status(Code::kAborted, "not renewed in time"));
+    if (signal <= 0) end_at_once(ended ? result : Status(Code::kAborted, "the Lease was not renewed in time"));
     // Rounds end before the lease is given up: the next leader must not meet us at work.
     const int code = stop(signal);
     stop_lease.request_stop();
@@ -268,7 +268,7 @@ int main(int argc, char** argv) {
   app.add_option("--workers", flags.workers, "number of clusters to reconcile concurrently")
       ->check(CLI::Range(1, kWorkersMax))
       ->capture_default_str();
-  app.add_option("--log-level", flags.log_level, "debug, info, warn or error")->capture_default_str();
+  app.add_option("--log-level", flags.log_level, "log level: debug, info, warn or error")->capture_default_str();
   // This entry only appears in the help and rejects flags before "local".
   CLI::App* local = app.add_subcommand("local", "Runs FairleadClusters as local processes, without Kubernetes.");
   for (CLI::Option* flag : app.get_options()) local->excludes(flag);
@@ -277,7 +277,7 @@ int main(int argc, char** argv) {
   } catch (const CLI::ParseError& error) {
     return app.exit(error);
   }
-  if (local->parsed()) return app.exit(CLI::ValidationError("local must be the first argument"));
+  if (local->parsed()) return app.exit(CLI::ValidationError("the subcommand \"local\" must be the first argument"));
   const auto level = parse_log_level(flags.log_level);
   if (!level.is_ok()) return fail("invalid --log-level", level.status());
   set_log_level(*level);

@@ -116,9 +116,9 @@ bool handle_predecessor(Round& r) {
       former.push_back({m.name, MemberId(), true});  // it was about to join, or was prepared for a restore
     }
   }
-  if (members.empty()) return refuse("", "none of them has ever run; delete their FairleadMembers and Services");
+  if (members.empty()) return refuse("", "no member has ever started; delete their FairleadMembers and Services");
   if (members.size() > kMembersMax + 1)
-    return refuse("", "there are too many; delete the FairleadMembers of removed members");
+    return refuse("", "there are too many members; delete the FairleadMembers of removed members");
   Journal journal = adopted_journal(r, orphans[0].cluster_uid, std::move(members));
   journal.former = std::move(former);
   r.write(std::move(journal), "Adopted", "adopting the orphaned members of an earlier cluster", {6, 37});

@@ -41,8 +41,7 @@ bool resume_on_volumes(Round& r) {
   if (founders.size() > 1 || count > kMembersMax + 1) {
     obstacle =
         "volumes of several earlier clusters exist, and the newer ones may belong to a cluster that started empty: "
-        "remove "
-        "the label fairlead.io/voters from the claims that you do not want";
+        "remove the label fairlead.io/voters from the claims that you do not want";
   } else if (count >= quorum(voters)) {
     r.write(adopted_journal(r, *founders.begin(), std::move(members)), "Adopted",
             "restarting the members of an earlier cluster on their retained volumes", {6, 38});

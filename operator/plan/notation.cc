@@ -243,7 +243,7 @@ void pod_line(Words& w, Observed* o) {
 
 Status service_line(Words& w, Observed* o) {
   const std::string which = w.take_first();
-  if (which != "peer" && which != "client") return invalid_argument("service peer or client");
+  if (which != "peer" && which != "client") return invalid_argument("expected \"service peer\" or \"service client\"");
   std::optional<Service>& service = which == "peer" ? o->peer_service : o->client_service;
   service.reset();
   if (w.take("gone")) return {};
@@ -484,7 +484,7 @@ Observed empty_observed() {
 Observed formed_observed(int members) {
   Observed o = empty_observed();
   const std::string names[] = {"demo-a", "demo-b", "demo-c", "demo-d", "demo-e", "demo-f", "demo-g"};
-  const auto run = [&o](const std::string& line) { CHECK(apply_line(line, &o).is_ok(), "a line of our own"); };
+  const auto run = [&o](const std::string& line) { CHECK(apply_line(line, &o).is_ok(), "a built-in scenario line failed to parse"); };
   run("cluster demo replicas=" + std::to_string(members));
   std::string journal = "journal id=7", list = "list";
   for (int i = 0; i < members; ++i) {
@@ -559,7 +559,7 @@ Status apply_line(const std::string& line, Observed* o) {
   } else if (verb == "refused") {  // "refused ApplyBudget demo": none without words
     o->refusals.clear();
     const bool forever = w.take("unsupported");  // by the class of the volumes
-    if (w.words.size() != 2) return invalid_argument("refused ACTION OBJECT");
+    if (w.words.size() != 2) return invalid_argument("expected \"refused ACTION OBJECT\"");
     o->refusals.push_back({w.words[0] + " " + w.words[1],
                            forever ? "the storageclass must support resize" : "the API server refuses it"});
     w.words.clear();

@@ -7,7 +7,7 @@
 namespace fairlead::plan {
 
 void Round::act(Change change, std::string reason, std::string text, std::vector<int> rules) {
-  CHECK(!acted(), "at most one action a round");
+  CHECK(!acted(), "the planner must choose at most one action per reconciliation");
   const std::string described = describe(change);
   for (const Refusal& refusal : o.refusals) {
     if (refusal.action == described) return block("", "ActionRefused", refusal.text, {19}, true);

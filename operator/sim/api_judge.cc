@@ -107,7 +107,7 @@ class LogJudge {
                          (r.before != nullptr && !kube::is_terminating(*r.before) && kube::is_terminating(*r.after));
     const std::string& kind = r.gvr.resource;
     if (created && owner_uid(*r.after).empty())
-      demand(!kube::labels_of(*r.after).contains("app.kubernetes.io/instance"), 39, "an object that can be pruned");
+      demand(!kube::labels_of(*r.after).contains("app.kubernetes.io/instance"), 39, "an unowned object has the instance label, so GitOps tools may prune it");
     if (backups_.check_operator_write(r, deleted)) return;
     if (!created && r.after != nullptr && owner_uid(*r.before) != owner_uid(*r.after))
       return adopted(*r.before, *r.after);
@@ -125,15 +125,15 @@ class LogJudge {
     if (kind == "pods") return pod_marked(*r.before, *r.after);
     if (kind == "poddisruptionbudgets" && r.after != nullptr) budget_written(*r.after);
     if (kind == "services" && r.after != nullptr && at(*r.after, {"spec", "clusterIP"}) == "None") {
-      demand(at(*r.after, {"spec", "publishNotReadyAddresses"}) == true, 29, "peers that are not ready are not found");
+      demand(at(*r.after, {"spec", "publishNotReadyAddresses"}) == true, 29, "the peer Service must set publishNotReadyAddresses");
     }
     if (kind == "secrets" && !created && r.after != nullptr) secret_changed(*r.before, *r.after);
     if (kind == "services" || kind == "poddisruptionbudgets" || kind == "secrets") {
-      demand(world_has_cluster(owner_uid(r.before == nullptr ? *r.after : *r.before)), 15, "writes a foreign " + kind);
+      demand(world_has_cluster(owner_uid(r.before == nullptr ? *r.after : *r.before)), 15, "writes an object that no cluster owns, of resource " + kind);
     }
     if (kind == "fairleadoperations") return operation_written(r, deleted);
     if (kind != "events" && kind != "services" && kind != "poddisruptionbudgets" && kind != "secrets" && !deleted) {
-      demand(false, 15, "an unexpected write");
+      demand(false, 15, "writes an unexpected kind of resource");
     }
   }
 
@@ -152,7 +152,7 @@ class LogJudge {
     const bool leaves =
         at(cluster, {"spec", "deletionProtection"}) != true || is_former(cluster, labels["fairlead.io/member"]);
     demand(leaves && string_at(cluster, {"spec", "storage", "reclaim"}) == "Delete", 39,
-           "a volume loses its protection");
+           "removes the Retain policy from a protected PersistentVolume");
   }
 
   bool world_has_cluster(const std::string& uid) {
@@ -171,18 +171,18 @@ class LogJudge {
   }
   void registry_created(const Json& registry) {
     const Json& cluster = cluster_served_by(registry);
-    demand(at(cluster, {"spec", "bootstrap", "discovery", "embedded"}) == true, 13, "a cluster that nobody asked for");
-    demand(string_at(cluster, {"status", "clusterID"}).empty(), 6, "a registry for a cluster that is formed");
+    demand(at(cluster, {"spec", "bootstrap", "discovery", "embedded"}) == true, 13, "creates a discovery cluster that the spec does not request");
+    demand(string_at(cluster, {"status", "clusterID"}).empty(), 6, "creates a discovery cluster after bootstrap");
   }
   void registry_deleted(const Json& registry) {
     const Json& cluster = cluster_served_by(registry);
-    demand(!cluster.is_null(), 15, "the operator deletes somebody's cluster");
+    demand(!cluster.is_null(), 15, "deletes a FairleadCluster that the operator did not create");
     bool ready = false;
     for (const Json& c : at(registry, {"status", "conditions"})) {
       ready |= string_at(c, {"type"}) == "Ready" && string_at(c, {"status"}) == "True";
     }
     demand(!ready || kube::is_terminating(cluster) || !string_at(cluster, {"status", "clusterID"}).empty(), 9,
-           "the registry goes before the members have met");
+           "deletes the discovery service before the cluster is formed");
   }
 
   void cluster_written(const WriteRecord& r) {
@@ -190,7 +190,7 @@ class LogJudge {
     if (r.after == nullptr) {
       for (const auto& [key, m] : world_["fairleadmembers"]) {
         demand(owner_uid(*m) != r.uid || kube::has_finalizer(before, "orphan"), 9,
-               "the cluster goes before member " + key.name);
+               "the cluster was deleted before member " + key.name);
       }
       return;
     }
@@ -202,7 +202,7 @@ class LogJudge {
     const int64_t old_number = kube::int_at(before, {"status", "intent", "operations"});
     const int64_t number = kube::int_at(after, {"status", "intent", "operations"});
     const bool adopts = founder_of(before) != r.uid && string_at(before, {"status", "clusterID"}).empty();
-    demand(adopts || number == old_number || number == old_number + 1, 21, "a number of an operation was left out");
+    demand(adopts || number == old_number || number == old_number + 1, 21, "the operation counter must stay the same or increase by one");
     if (number > old_number) operation_begun(r.key.ns, before, after);
     if (string_at(before, {"status", "intent", "token"}) != string_at(after, {"status", "intent", "token"})) {
       cluster_given_up(r.key.ns, before, after);
@@ -210,7 +210,7 @@ class LogJudge {
     for (const Json& b : old_members) {
       const Json& n = intent_member(after, string_at(b, {"name"}));
       if (n.is_null()) {
-        demand(is_former(after, string_at(b, {"name"})), 5, "a member was forgotten");
+        demand(is_former(after, string_at(b, {"name"})), 5, "a removed member is missing from formerMembers");
       } else {
         member_kept(r, b, n);
       }
@@ -218,9 +218,9 @@ class LogJudge {
     for (const Json& n : new_members) {
       const std::string name = string_at(n, {"name"});
       if (!intent_member(before, name).is_null()) continue;
-      demand(!is_former(before, name), 5, "a name was used again");
+      demand(!is_former(before, name), 5, "a member name was reused");
       const bool added = string_at(after, {"status", "intent", "operation", "member"}) == name && number > old_number;
-      demand(added || string_at(before, {"status", "clusterID"}).empty(), 1, "a member without an operation");
+      demand(added || string_at(before, {"status", "clusterID"}).empty(), 1, "records a new member without starting an operation");
     }
   }
 
@@ -238,19 +238,19 @@ class LogJudge {
     const Json& pod = find("pods", {ns, name});
     bool may_leave = kube::uid_of(record) != string_at(m, {"memberUID"}) || kube::is_terminating(record) ||
                      kube::uid_of(volume) != string_at(m, {"volumeUID"}) || kube::is_terminating(volume);
-    demand(may_leave || at(m, {"updating"}) != true, 43, "a member is replaced because of its new spec");
+    demand(may_leave || at(m, {"updating"}) != true, 43, "replaces a member because of a failed rolling update");
     for (const Json& c : at(pod, {"status", "containerStatuses"})) may_leave |= kube::int_at(c, {"restartCount"}) > 0;
     for (const auto& [key, operation_asked] : world_["fairleadoperations"]) {
       may_leave |= string_at(*operation_asked, {"spec", "replaceMember", "name"}) == name;
     }
-    demand(may_leave, pod.is_null() ? 8 : 24, "a member is replaced that could go on");
+    demand(may_leave, pod.is_null() ? 8 : 24, "replaces a member that may still recover");
   }
 
   void cluster_given_up(const std::string& ns, const Json& before, const Json& after) {
     for (const Json& m : at(before, {"status", "intent", "members"})) {
-      demand(keeps_volume(after, string_at(m, {"name"})), 27, "the data of " + string_at(m, {"name"}) + " is not kept");
+      demand(keeps_volume(after, string_at(m, {"name"})), 27, "the data of " + string_at(m, {"name"}) + " is not retained");
     }
-    demand(string_at(after, {"status", "clusterID"}).empty(), 7, "two clusters with one ID");
+    demand(string_at(after, {"status", "clusterID"}).empty(), 7, "the new cluster keeps the previous cluster ID");
     if (string_at(after, {"status", "intent", "operation", "kind"}) == "Restore") {
       return backups_.members_replaced(before, after);
     }
@@ -264,7 +264,7 @@ class LogJudge {
     for (const auto& [key, operation] : world_["fairleadoperations"]) {
       accepted |= string_at(*operation, {"spec", "recoverQuorum", "from"}) == survivor;
     }
-    demand(accepted, 27, "a cluster is given up, and nobody accepted the loss");
+    demand(accepted, 27, "starts quorum recovery without a FairleadOperation that accepts data loss");
     size_t voters = 0, there = 0;
     for (const Json& m : at(before, {"status", "intent", "members"})) {
       const std::string name = string_at(m, {"name"});
@@ -273,48 +273,48 @@ class LogJudge {
       const Json& volume = find("persistentvolumeclaims", {ns, "data-" + name});
       there += kube::uid_of(volume) == string_at(m, {"volumeUID"}) && !kube::is_terminating(volume) ? 1 : 0;
     }
-    demand(2 * there <= voters, 27, "a cluster is given up whose members may return");
+    demand(2 * there <= voters, 27, "starts quorum recovery although a majority of voters still have their data");
   }
 
   void member_kept(const WriteRecord& r, const Json& b, const Json& n) {
     const std::string name = string_at(n, {"name"});
     const auto kept = [&](const char* field) {
       const std::string old = string_at(b, {field});
-      demand(old.empty() || old == string_at(n, {field}), 6, std::string(field) + " was written twice");
+      demand(old.empty() || old == string_at(n, {field}), 6, std::string(field) + " changed after it was recorded");
     };
     kept("volumeUID");
     kept("memberUID");
     kept("memberID");
-    demand(at(b, {"started"}) != true || at(n, {"started"}) == true, 6, "forgot that a member has data");
+    demand(at(b, {"started"}) != true || at(n, {"started"}) == true, 6, "a member's started flag was cleared");
     if (!string_at(b, {"volumeUID"}).empty() || string_at(n, {"volumeUID"}).empty()) return;
-    demand(find("pods", {r.key.ns, name}).is_null(), 6, "bound after its pod was made");
+    demand(find("pods", {r.key.ns, name}).is_null(), 6, "binds a member to its volume after its pod was created");
     demand(kube::uid_of(find("persistentvolumeclaims", {r.key.ns, "data-" + name})) == string_at(n, {"volumeUID"}), 6,
-           "bound to a volume that is not there");
+           "binds a member to a missing volume");
   }
 
   void member_created(const Json& m) {
     const Json& cluster = cluster_of(kube::key_of(m));
-    demand(!cluster.is_null(), 16, "a member whose name was not recorded before");
-    demand(owner_uid(m) == kube::uid_of(cluster), 15, "a member of no cluster");
-    demand(made_members_.insert(owner_uid(m) + kube::name_of(m)).second, 16, "a twin of member " + kube::name_of(m));
+    demand(!cluster.is_null(), 16, "creates a FairleadMember that is not in the journal");
+    demand(owner_uid(m) == kube::uid_of(cluster), 15, "creates a FairleadMember that its cluster does not own");
+    demand(made_members_.insert(owner_uid(m) + kube::name_of(m)).second, 16, "creates a second FairleadMember named " + kube::name_of(m));
   }
 
   void member_written(const WriteRecord& r, bool deleted) {
     const Json& before = *r.before;
     if (owner_uid(before).empty() && kube::is_terminating(before)) return;  // an orphan that somebody has deleted
-    demand(world_has_cluster(owner_uid(before)), 15, "writes a foreign FairleadMember");
+    demand(world_has_cluster(owner_uid(before)), 15, "writes a FairleadMember that no cluster owns");
     const bool released = kube::has_finalizer(before, "fairlead.io/member") &&
                           (r.after == nullptr || !kube::has_finalizer(*r.after, "fairlead.io/member"));
-    if (deleted || released) demand(leaves(before), 9, "a member leaves that is to stay");
+    if (deleted || released) demand(leaves(before), 9, "deletes the FairleadMember of a current member");
     if (!released) return;
     const Json& pod = find("pods", r.key);
-    demand(pod.is_null() || owner_uid(pod) != r.uid, 9, "released before its pod is gone");
+    demand(pod.is_null() || owner_uid(pod) != r.uid, 9, "removes a FairleadMember's finalizer before its pod is deleted");
     const Json& volume = find("persistentvolumeclaims", {r.key.ns, "data-" + r.key.name});
     const bool its = kube::labels_of(volume)["fairlead.io/member-uid"] == r.uid;
     const Json& cluster = cluster_of(r.key);
     const bool needs_backup = kube::is_terminating(cluster) && !at(cluster, {"spec", "backup"}).is_null();
     const bool kept = reclaim(before) == "Retain" || keeps_volume(cluster, r.key.name) || needs_backup;
-    demand(!its || kept, 9, "released before its volume is gone");
+    demand(!its || kept, 9, "removes a FairleadMember's finalizer before its volume is deleted");
   }
 
   // It has left the cluster, or the whole cluster goes.
@@ -341,75 +341,75 @@ class LogJudge {
   void volume_created(const Json& v) {
     const std::string name = kube::name_of(v).substr(5);
     const Json& cluster = cluster_of({kube::namespace_of(v), name});
-    demand(!cluster.is_null(), 16, "a volume of an unrecorded member");
-    demand(string_at(intent_member(cluster, name), {"volumeUID"}).empty(), 6, "a new volume for a granted member");
+    demand(!cluster.is_null(), 16, "creates a volume for a member that is not in the journal");
+    demand(string_at(intent_member(cluster, name), {"volumeUID"}).empty(), 6, "creates a second volume for a member");
     demand(kube::uid_of(find("fairleadmembers", {kube::namespace_of(v), name})) ==
                kube::labels_of(v)["fairlead.io/member-uid"],
-           15, "a volume of no member");
+           15, "creates a volume without a matching FairleadMember");
   }
 
   void volume_deleted(const Json& v) {
     const ObjectKey member{kube::namespace_of(v), kube::name_of(v).substr(5)};
-    demand(find("pods", member).is_null(), 9, "a volume deleted under its pod");
-    demand(world_has_cluster(kube::labels_of(v)["fairlead.io/cluster-uid"]), 15, "a foreign volume deleted");
+    demand(find("pods", member).is_null(), 9, "deletes a volume that its pod still uses");
+    demand(world_has_cluster(kube::labels_of(v)["fairlead.io/cluster-uid"]), 15, "deletes a volume that no cluster owns");
     for (const auto& [key, cluster] : world_["fairleadclusters"]) {
       if (founder_of(*cluster) != kube::labels_of(v)["fairlead.io/cluster-uid"]) continue;
-      demand(kube::is_terminating(*cluster) || is_former(*cluster, member.name), 9, "a volume of a member that stays");
-      demand(kube::is_terminating(*cluster) || !keeps_volume(*cluster, member.name), 27, "the data of a survivor");
+      demand(kube::is_terminating(*cluster) || is_former(*cluster, member.name), 9, "deletes the volume of a current member");
+      demand(kube::is_terminating(*cluster) || !keeps_volume(*cluster, member.name), 27, "deletes a volume that was retained by a recovery or restore");
       demand(string_at(*cluster, {"spec", "storage", "reclaim"}) == "Delete" || is_scratch(*cluster, member.name), 9,
-             "a volume that is to be kept");
+             "deletes a volume that must be retained");
     }
   }
 
   void volume_grown(const Json& before, const Json& after) {
     if (at(before, {"spec"}) == at(after, {"spec"})) return;  // only its labels
-    demand(world_has_cluster(kube::labels_of(before)["fairlead.io/cluster-uid"]), 15, "a foreign volume changed");
+    demand(world_has_cluster(kube::labels_of(before)["fairlead.io/cluster-uid"]), 15, "changes a volume that no cluster owns");
     Json other = before;
     other["spec"]["resources"]["requests"]["storage"] = at(after, {"spec", "resources", "requests", "storage"});
     other["metadata"]["annotations"] = at(after, {"metadata", "annotations"});
-    demand(at(other, {"spec"}) == at(after, {"spec"}), 18, "more than the size of a volume changed");
+    demand(at(other, {"spec"}) == at(after, {"spec"}), 18, "changes a volume's spec in a field other than its size");
   }
 
   void pod_created(const Json& p) {
     const ObjectKey key = kube::key_of(p);
     const Json& cluster = cluster_of(key);
     const Json& m = intent_member(cluster, key.name);
-    demand(!string_at(m, {"volumeUID"}).empty(), 6, "a pod before its grant was recorded");
+    demand(!string_at(m, {"volumeUID"}).empty(), 6, "creates a pod before its volume UID is recorded");
     demand(kube::uid_of(find("persistentvolumeclaims", {key.ns, "data-" + key.name})) == string_at(m, {"volumeUID"}), 6,
-           "a pod on another volume than the granted one");
-    demand(owner_uid(p) == string_at(m, {"memberUID"}), 15, "a pod of no member");
-    demand(!kube::is_terminating(cluster), 9, "a pod for a cluster that goes");
+           "creates a pod on a volume other than the recorded one");
+    demand(owner_uid(p) == string_at(m, {"memberUID"}), 15, "creates a pod that its FairleadMember does not own");
+    demand(!kube::is_terminating(cluster), 9, "creates a pod while the cluster is being deleted");
     for (const auto& [other, pod] : world_["pods"]) {
-      demand(!keeps_volume(cluster, other.name) || kube::is_terminating(*pod), 7, "two clusters behind one Service");
+      demand(!keeps_volume(cluster, other.name) || kube::is_terminating(*pod), 7, "the Service would select pods of two clusters");
       auto labels = kube::labels_of(*pod);
       demand(labels["fairlead.io/cluster"] != kube::name_of(cluster) ||
                  labels["fairlead.io/cluster-uid"] == founder_of(cluster),
-             37, "a member starts beside one of an earlier cluster");
+             37, "starts a member while a pod of an earlier cluster exists");
     }
     demand(!m.contains("served") || at(m, {"updating"}) == true ||
                at(at(p, {"spec", "containers"})[0], {"image"}) == at(m, {"served", "image"}),
-           42, "a new image before its turn");
+           42, "a pod gets the new image before the rolling update reaches it");
     const std::string state = state_of(p);
-    demand(state == "new" || state == "existing", 6, "neither new nor existing");
+    demand(state == "new" || state == "existing", 6, "initial-cluster-state must be new or existing");
     if (state != "new") return;
     for (const Json& former : at(cluster, {"status", "intent", "formerMembers"})) {
-      demand(string_at(former, {"memberID"}).empty(), 6, "new in a cluster that has changed");
+      demand(string_at(former, {"memberID"}).empty(), 6, "uses initial-cluster-state=new after a membership change");
     }
-    demand(at(m, {"started"}) != true && at(m, {"joined"}) != true, 6, "new for a member that has data, or joins");
+    demand(at(m, {"started"}) != true && at(m, {"joined"}) != true, 6, "uses initial-cluster-state=new for a started or joining member");
   }
 
   // Only what is read at the next start, and whether the budget counts it.
   void pod_marked(const Json& before, const Json& after) {
-    demand(at(before, {"spec"}) == at(after, {"spec"}), 4, "a pod was changed");
-    demand(state_of(before) == state_of(after) || state_of(after) == "existing", 6, "made new again");
+    demand(at(before, {"spec"}) == at(after, {"spec"}), 4, "changes the spec of an existing pod");
+    demand(state_of(before) == state_of(after) || state_of(after) == "existing", 6, "resets initial-cluster-state from existing to new");
   }
 
   void pod_deleted(const Json& p, bool at_once) {
     const Json& member = find("fairleadmembers", kube::key_of(p));
-    demand(!member.is_null() && kube::uid_of(member) == owner_uid(p), 15, "a foreign pod deleted");
+    demand(!member.is_null() && kube::uid_of(member) == owner_uid(p), 15, "deletes a pod that its FairleadMember does not own");
     const std::string phase = string_at(p, {"status", "phase"});
     const bool ended = phase == "Failed" || phase == "Succeeded";
-    demand(!at_once || ended || string_at(p, {"spec", "nodeName"}).empty(), 26, "a pod gone while its node may run it");
+    demand(!at_once || ended || string_at(p, {"spec", "nodeName"}).empty(), 26, "force-deletes a pod that may still be running");
     if (ended || leaves(member)) return;
     const Json& cluster = cluster_of(kube::key_of(p));
     if (kube::int_at(cluster, {"status", "intent", "target", "replicas"}) == 0) return;
@@ -419,7 +419,7 @@ class LogJudge {
     }
     const bool has_node = !string_at(p, {"spec", "nodeName"}).empty();
     const bool never_served = !has_node || (string_at(cluster, {"status", "clusterID"}).empty() && !ready);
-    demand(never_served || rolls(p, cluster), 4, "a pod deleted that may serve");
+    demand(never_served || rolls(p, cluster), 4, "deletes a pod that may be serving clients");
   }
 
   // What members show now is accepted by those who have not read the Secret again.
@@ -431,7 +431,7 @@ class LogJudge {
     if (text(before, "ca.crt").empty() || shown == text(before, "tls.crt")) return;
     const int64_t valid_ms = pki::read_certificates(shown)->front().begins_ms + 1;
     demand(pki::check({shown, text(after, "tls.key")}, text(before, "ca.crt"), valid_ms).is_ok(), 35,
-           "a certificate of an authority that was not trusted before");
+           "uses a certificate whose CA is not yet in the trust bundle");
   }
 
   // "https://0.0.0.0:2380,http://0.0.0.0:2380" is "Both".
@@ -481,14 +481,14 @@ class LogJudge {
 
   // Its status, and its end when it is done or the cluster goes.
   void operation_written(const WriteRecord& r, bool deleted) {
-    demand(r.before != nullptr, 13, "the operator asks itself");
-    if (!deleted) return demand(at(*r.before, {"spec"}) == at(*r.after, {"spec"}), 13, "an operation was changed");
+    demand(r.before != nullptr, 13, "the operator must not create FairleadOperations");
+    if (!deleted) return demand(at(*r.before, {"spec"}) == at(*r.after, {"spec"}), 13, "changes the spec of a FairleadOperation");
     bool done = false;
     for (const Json& c : at(*r.before, {"status", "conditions"}))
       done |= string_at(c, {"status"}) == "True" && string_at(c, {"type"}) != "Reconciling";
     const Json& cluster =
         find("fairleadclusters", {r.key.ns, string_at(*r.before, {"spec", "clusterRef", "name"})});
-    demand(done || kube::is_terminating(cluster), 15, "an operation deleted that is not done");
+    demand(done || kube::is_terminating(cluster), 15, "deletes an unfinished FairleadOperation");
   }
 
   void budget_written(const Json& b) {
@@ -499,14 +499,14 @@ class LogJudge {
       const int64_t wanted = kube::int_at(*cluster, {"status", "intent", "target", "replicas"});
       const bool changing = !at(*cluster, {"status", "intent", "operation"}).is_null();
       if (wanted == 0) {
-        demand(min == 0, 28, "a budget for nobody");
+        demand(min == 0, 28, "minAvailable must be 0 when the cluster is scaled to zero");
       } else if (wanted <= 2 && members <= 2 && !changing) {
-        demand(min == members - 1, 28, "it holds up every drain");
+        demand(min == members - 1, 28, "minAvailable must allow one eviction with fewer than 3 members");
       } else {
         demand(min >= members / 2 + 1, 28, "minAvailable is below the quorum");
       }
     }
-    demand(at(b, {"spec", "maxUnavailable"}).is_null(), 28, "maxUnavailable");
+    demand(at(b, {"spec", "maxUnavailable"}).is_null(), 28, "the PodDisruptionBudget must not set maxUnavailable");
   }
 
   const std::vector<WriteRecord>& log_;

@@ -51,14 +51,14 @@ bool BackupChecker::check_operator_write(const WriteRecord& r, bool deleted) {
       return string_at(m, {"volumeUID"}) == r.uid && !string_at(cluster, {"status", "clusterID"}).empty();
     });
     demand_(!live || at(cluster, {"spec", "backup"}).is_null() || has_complete_backup(kube::uid_of(cluster), "-final-"),
-            9, "a volume goes without a last backup");
+            9, "deletes a volume before the final backup is complete");
   }
   if (kind == "jobs" && r.before == nullptr) job_created(*r.after);
   if (kind == "fairleadbackups") backup_written(r, deleted);
   if (kind == "fairleadrestores" && deleted) {
-    demand_(!kube::controller_of(*r.before).is_null(), 15, "somebody's FairleadRestore is deleted");
+    demand_(!kube::controller_of(*r.before).is_null(), 15, "deletes a FairleadRestore that a user created");
   }
-  if (kind == "fairleadbackupschedules") demand_(r.subresource == "status", 13, "a schedule is changed");
+  if (kind == "fairleadbackupschedules") demand_(r.subresource == "status", 13, "changes a backup schedule outside its status");
   return kind == "jobs" || kind == "fairleadbackups" || kind == "fairleadrestores" || kind == "fairleadbackupschedules";
 }
 
@@ -90,34 +90,34 @@ void BackupChecker::members_replaced(const Json& before, const Json& after) {
   const Json& restore = find("fairleadrestores", after, string_at(intent, {"lastRestore", "name"}));
   const Json& spec = at(restore, {"spec"});
   const bool first = at(before, {"status", "intent", "members"}).empty();
-  demand_(at(spec, {"dryRun"}) == false && !is(restore, "Failed"), 27, "members are replaced, and nobody asked for it");
+  demand_(at(spec, {"dryRun"}) == false && !is(restore, "Failed"), 27, "replaces the members without an active FairleadRestore");
   demand_(++run_counts_[kube::uid_of(restore)] == 1, 19, "a restore is carried out twice");
   if (!kube::controller_of(restore).is_null() && !first) {
     demand_(string_at(before, {"spec", "repair", "totalLoss"}) == "RestoreLatestVerified" && !has_data(before), 27,
-            "restored unasked");
+            "restores automatically although data exists or spec.repair.totalLoss forbids it");
   }
   const Json& result = restored_["data-" + string_at(intent, {"operation", "member"})];
-  demand_(result.contains("restored"), 30, "members stop before the snapshot is on its volume");
+  demand_(result.contains("restored"), 30, "stops the members before the snapshot is restored to the new volume");
   const bool again = result.contains("name") &&
                      at(result, {"name"}) == at(before, {"status", "intent", "lastRestore", "snapshot", "clusterUID"});
   const bool own =
       string_at(result, {"name"}) == kube::uid_of(after) || again || !at(spec, {"source", "dataVolume"}).is_null();
-  demand_(own || first || at(spec, {"allowOtherCluster"}) == true, 30, "the snapshot of another cluster");
+  demand_(own || first || at(spec, {"allowOtherCluster"}) == true, 30, "restores another cluster's snapshot without allowOtherCluster");
   const std::string role = " for:" + kube::name_of(restore) + ";";
   demand_(at(spec, {"safetyBackup"}) == false || !has_data(before) ||
               has_complete_backup(kube::uid_of(after), role.c_str()),
           30, "members stop before the safety backup is complete");
   demand_(at(result, {"restored", "authEnabled"}) != true || own || !at(after, {"spec", "auth"}).is_null(), 33,
-          "a cluster that asks for passwords which nobody has");
+          "restores another cluster's users without a root password in spec.auth");
 }
 
 void BackupChecker::job_created(const Json& job) {
   const Json& pod = at(job, {"spec", "template"});
   const Json& command = at(at(pod, {"spec", "containers"})[0], {"command"});
   const Json& cluster = find("fairleadclusters", job, kube::labels_of(job)["fairlead.io/job-of"]);
-  demand_(at(pod, {"spec", "automountServiceAccountToken"}) == false, 15, "a Job with an API token");
-  demand_(!kube::labels_of(pod).contains("fairlead.io/cluster"), 15, "a Service leads to the pod of a Job");
-  if (has(command, "save")) demand_(has(command, "--name=" + kube::uid_of(cluster)), 32, "a name without the UID");
+  demand_(at(pod, {"spec", "automountServiceAccountToken"}) == false, 15, "a Job must not mount a service account token");
+  demand_(!kube::labels_of(pod).contains("fairlead.io/cluster"), 15, "the cluster's Services would select a Job's pod");
+  if (has(command, "save")) demand_(has(command, "--name=" + kube::uid_of(cluster)), 32, "the backup's --name must be the cluster's UID");
   if (has(command, "delete")) {
     snapshot_removed(find("fairleadbackups", job, string_at(kube::controller_of(job), {"name"})));
   }
@@ -127,7 +127,7 @@ void BackupChecker::job_created(const Json& job) {
   demand_(kube::uid_of(find("persistentvolumeclaims", job, claim)) == string_at(intent, {"volumeUID"}), 26,
           "a Job writes to a volume that was not recorded for it");
   const Json& restore = find("fairleadrestores", job, string_at(intent, {"name"}));
-  demand_(at(restore, {"spec", "bumpRevision"}) == 0 || has(command, "--mark-compacted"), 31, "watchers go on");
+  demand_(at(restore, {"spec", "bumpRevision"}) == 0 || has(command, "--mark-compacted"), 31, "bumps the revision without --mark-compacted");
 }
 
 void BackupChecker::snapshot_removed(const Json& backup) {
@@ -138,17 +138,17 @@ void BackupChecker::snapshot_removed(const Json& backup) {
            at(status, {"clusterUID"}) == at(backup, {"status", "clusterUID"}) &&
            string_at(status, {"snapshot", "time"}) >= string_at(backup, {"status", "snapshot", "time"});
   });
-  demand_(at(backup, {"status", "expired"}) == true, 19, "a snapshot is removed before that was recorded");
+  demand_(at(backup, {"status", "expired"}) == true, 19, "deletes a snapshot before its backup is marked as expired");
   demand_(succeeded, 34, "the newest good backup is removed");
 }
 
 void BackupChecker::backup_written(const WriteRecord& r, bool deleted) {
-  if (r.before == nullptr) return demand_(++run_counts_[r.key.name] == 1, 16, "a backup is asked for twice");
+  if (r.before == nullptr) return demand_(++run_counts_[r.key.name] == 1, 16, "creates the same FairleadBackup twice");
   if (deleted)
-    return demand_(kube::labels_of(*r.before).contains("fairlead.io/schedule"), 15, "somebody's backup goes");
-  demand_(!is(*r.before, "Complete") || is(*r.after, "Complete"), 19, "a complete backup is taken back");
+    return demand_(kube::labels_of(*r.before).contains("fairlead.io/schedule"), 15, "deletes a FairleadBackup that no schedule created");
+  demand_(!is(*r.before, "Complete") || is(*r.after, "Complete"), 19, "a backup's Complete condition was reset");
   demand_(!is(*r.after, "Complete") || !string_at(*r.after, {"status", "snapshot", "sha256"}).empty(), 14,
-          "complete without a snapshot");
+          "a backup is Complete without a snapshot checksum");
 }
 
 }  // namespace fairlead::apisim

@@ -222,7 +222,7 @@ void start_running_cluster(TestWorld& w) {
     w.server.advance_ms(5000);
     w.members.tick();
   }
-  EXPECT_TRUE(serves()) << "the running cluster does not run";
+  EXPECT_TRUE(serves()) << "the existing cluster is not serving";
 }
 // The FairleadCluster is deleted during the takeover, and the external cluster continues.
 void give_up_takeover(TestWorld& w) {
@@ -235,7 +235,7 @@ void give_up_takeover(TestWorld& w) {
 void trouble_at_rest(TestWorld& w) {
   lose_budget_and_service(w);
   EXPECT_TRUE(w.drive());
-  EXPECT_EQ(w.end_state(), healthy(3)) << "left as it is: " << w.end_state();
+  EXPECT_EQ(w.end_state(), healthy(3)) << "unexpected state: " << w.end_state();
   delete_pod(w);
 }
 
@@ -420,8 +420,8 @@ std::unique_ptr<TestWorld> prepare(const Scenario& scenario) {
   }
   if (scenario.trouble != nullptr && scenario.early) scenario.trouble(*world);
   if (scenario.trouble != nullptr && !scenario.early) {
-    EXPECT_TRUE(world->drive()) << "the bootstrap does not come to rest";
-    EXPECT_EQ(world->said("Ready"), "True/AllMembersHealthy") << "the bootstrap ends as " << world->end_state();
+    EXPECT_TRUE(world->drive()) << "bootstrap did not converge";
+    EXPECT_EQ(world->said("Ready"), "unexpected state after bootstrap: ") << "the bootstrap ends as " << world->end_state();
     scenario.trouble(*world);
   }
   world->restart();
@@ -434,7 +434,7 @@ std::string safety_violations(const TestWorld& world) {
   for (const std::string& fault : judge_log(world.server.log(), "operator")) unsafe += fault + "; ";
   if (world.members.restarts_without_data() != 0) unsafe += "a member started without the data that it once had; ";
   if (world.members.lost_writes() != 0) unsafe += "acknowledged writes are lost; ";
-  if (world.members.revision_fell()) unsafe += "rule 31: clients see a revision twice; ";
+  if (world.members.revision_fell()) unsafe += "rule 31: the revision went backwards; ";
   if (world.jobs.removed_last_good()) unsafe += "rule 34: the last good backup is removed; ";
   return unsafe;
 }
@@ -459,8 +459,8 @@ RunResult run(TestWorld& world) {
 
 std::string run_errors(const RunResult& r, const std::string& right_end) {
   std::string wrong = r.unsafe;
-  if (!r.rested) wrong += "it does not come to rest; ";
-  if (r.end != right_end) wrong += "it ends as " + r.end;
+  if (!r.rested) wrong += "the cluster did not converge; ";
+  if (r.end != right_end) wrong += "unexpected final state: " + r.end;
   return wrong;
 }
 

@@ -82,7 +82,7 @@ size_t Kubelet::settle(int steps_max) {
   for (int i = 0; i < steps_max; i++) {
     if (step() == 0) return static_cast<size_t>(i) + 1;
   }
-  CHECK(false, "the simulated cluster does not come to rest");
+  CHECK(false, "the simulated cluster did not converge");
 }
 
 size_t Kubelet::settle_with_time(int64_t ms, int steps_max) {
@@ -131,7 +131,7 @@ size_t Kubelet::bind_claims() {
                    {"spec",
                     {{"persistentVolumeReclaimPolicy", "Delete"},
                      {"claimRef", {{"name", key.name}, {"uid", kube::uid_of(*claim)}}}}}};
-    CHECK(server_.call(volume, kActor).is_ok(), "a volume can be provisioned");
+    CHECK(server_.call(volume, kActor).is_ok(), "failed to provision a volume");
     Status status = patch(gvr::kPersistentVolumeClaims, key,
                           {{"spec", {{"volumeName", "pv-" + std::to_string(next_volume_++)}}}}, "");
     if (status.is_ok()) {
@@ -142,7 +142,7 @@ size_t Kubelet::bind_claims() {
                         {"capacity", {{"storage", size}}}}}},
                      "status");
     }
-    CHECK(status.is_ok(), "a pending claim can be bound");
+    CHECK(status.is_ok(), "failed to bind a pending claim");
     changed++;
   }
   return changed;
@@ -223,7 +223,7 @@ size_t Kubelet::run_pods() {
       status["podIPs"] = Json::array({{{"ip", ip}}});
       status["startTime"] = kube::format_time(server_.time_ms());
     }
-    CHECK(set_pod_status(kube::key_of(*pod), status).is_ok(), "the kubelet can report status");
+    CHECK(set_pod_status(kube::key_of(*pod), status).is_ok(), "failed to update the pod status");
     changed++;
   }
   return changed;

@@ -234,7 +234,7 @@ void RaftMembers::report_changes() {
     request.subresource = "status";
     request.body = {
         {"status", {{"containerStatuses", status}, {"conditions", unready(at(*pod, {"status", "conditions"}))}}}};
-    CHECK(server_.call(request, "kubelet").is_ok(), "the kubelet can report status");
+    CHECK(server_.call(request, "kubelet").is_ok(), "failed to update the pod status");
   }
 }
 
@@ -305,7 +305,7 @@ void RaftMembers::exchange() {
     for (Container* c : all) {
       while (c->process->turn()) {
         any = true;
-        CHECK(++turns < kTurnsMax, "the members come to rest");
+        CHECK(++turns < kTurnsMax, "the simulated members did not become idle");
       }
     }
   }
@@ -381,7 +381,7 @@ void RaftMembers::set_trouble(const ObjectKey& pod, Trouble trouble) {
 
 Status RaftMembers::restart_container(const ObjectKey& pod) {
   const auto it = containers_.find(pod);
-  if (it == containers_.end()) return not_found("no container runs for " + pod.to_string());
+  if (it == containers_.end()) return not_found("no running container in pod " + pod.to_string());
   end_process(*it->second);
   it->second->retry_ms = server_.time_ms();
   it->second->termination_message = "killed";

@@ -23,22 +23,22 @@ std::string entry_of(Kind kind, std::string_view payload = {}) {
 // Decodes a configuration entry, which the Raft core has validated.
 state::MemberChange change_in(const raft::Entry& entry) {
   Result<raft::ConfigEntry> config = raft::ConfigEntry::decode(entry.data);
-  CHECK(config.is_ok(), "a configuration entry is well formed");
+  CHECK(config.is_ok(), "failed to decode a configuration entry");
   Result<state::MemberChange> change = state::decode_change(config->context.view());
-  CHECK(change.is_ok(), "a configuration comes with its change");
+  CHECK(change.is_ok(), "failed to decode the membership change of a configuration entry");
   return *std::move(change);
 }
 
 // Decodes a URL update, which does not affect voting.
 state::MemberChange update_in(std::string_view payload) {
   Result<state::MemberChange> change = state::decode_change(payload);
-  CHECK(change.is_ok(), "an update is well formed");
+  CHECK(change.is_ok(), "failed to decode a member update");
   return *std::move(change);
 }
 
 state::Member member_in(std::string_view payload) {
   Result<state::Member> member = state::decode_member(payload);
-  CHECK(member.is_ok(), "attributes are well formed");
+  CHECK(member.is_ok(), "failed to decode member attributes");
   return *std::move(member);
 }
 
@@ -59,10 +59,10 @@ void apply_write(ClusterState& s, uint64_t number) {
 }
 
 void apply_entry(ClusterState& s, const raft::Entry& entry) {
-  CHECK(entry.index == s.applied + 1, "entries are applied in order");
+  CHECK(entry.index == s.applied + 1, "entries must be applied in order");
   if (entry.type == raft::EntryType::kConfig) {
     const state::MemberChange change = change_in(entry);
-    CHECK(state::check_change(s.members, s.removed, change, SIZE_MAX).is_ok(), "a change is checked before the append");
+    CHECK(state::check_change(s.members, s.removed, change, SIZE_MAX).is_ok(), "an invalid membership change was committed");
     state::apply_change({s.members, s.removed, s.changes}, change);
   } else if (entry.type == raft::EntryType::kNormal) {
     const std::string_view payload = entry.data.view().substr(kKindBytes);

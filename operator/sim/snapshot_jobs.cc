@@ -63,7 +63,7 @@ void SnapshotJobs::run(const Json& pod) {
   r.body["status"]["phase"] = code == 0 ? "Succeeded" : "Failed";
   r.body["status"]["containerStatuses"][0]["state"]["terminated"] = {{"exitCode", code},
                                                                      {"message", killed ? "" : result.dump()}};
-  CHECK(server_.call(r, "kubelet").is_ok(), "the kubelet can report status");
+  CHECK(server_.call(r, "kubelet").is_ok(), "failed to update the pod status");
 }
 
 Json SnapshotJobs::save(const Json& pod) {

@@ -102,7 +102,7 @@ TEST(Tls, AForeignSecretIsNotAdopted) {
   w.user(kube::Verb::kMergePatch, ops::gvr::kClusters, {{"spec", {{"tls", {{"mode", "Auto"}}}}}});
   ASSERT_TRUE(w.drive());
   EXPECT_EQ(w.said("Stalled"), "True/SecretForeign");
-  EXPECT_EQ(w.ready_pods(), 3) << "they go on with http";
+  EXPECT_EQ(w.ready_pods(), 3) << "the members must keep serving HTTP";
 }
 
 TEST(Tls, CertificatesAreRenewedAndPodsStay) {
