@@ -11,6 +11,7 @@ plan::Schedule schedule_to_plan(const kube::Json& schedule, int64_t now_ms);
 // Returns when the first backup after the last successful one is due. With an invalid schedule it is due immediately.
 int64_t backup_due_ms(const kube::Json& schedule);
 
+// These build a new status. Transition times of unchanged conditions are copied from the existing object.
 kube::Json status_json(const kube::Json& backup, const plan::BackupStatus& status, int64_t now_ms);
 kube::Json status_json(const kube::Json& schedule, const plan::ScheduleStatus& status, int64_t now_ms);
 kube::Json scheduled_backup_object(const kube::Json& schedule, const plan::CreateScheduledBackup& action);

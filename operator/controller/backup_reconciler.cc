@@ -54,7 +54,7 @@ class BackupRound {
     return outcome;
   }
 
-  std::vector<ScheduleMetrics> facts() const {
+  std::vector<ScheduleMetrics> schedule_metrics() const {
     std::vector<ScheduleMetrics> all;
     for (const plan::Schedule& s : o_.schedules) {
       all.push_back({key_, s.name, s.suspend, backup_due_ms(schedules_.at(s.name)), 0, 0, s.status});
@@ -129,7 +129,7 @@ class BackupRound {
       return {Code::kAborted, "FairleadBackup " + a.name + " has changed since it was read"};
     }
     Status created = create(gvr::kJobs, backup_job(backup, a.task, cluster_, defaults_));
-    if (!is_refusal(created) || a.task == plan::Task::kDelete) return created;
+    if (!is_permanent_rejection(created) || a.task == plan::Task::kDelete) return created;
     plan::BackupStatus status = backup_to_plan(backup).status;
     status.state = {plan::Progress::kFailed, "ActionRefused", std::string(created.message())};
     return run(plan::WriteBackup{a.name, std::move(status)});
@@ -146,7 +146,7 @@ class BackupRound {
   Status run(const plan::CreateScheduledBackup& a) {
     const Json& schedule = schedules_.at(a.schedule);
     Status created = create(gvr::kBackups, scheduled_backup_object(schedule, a));
-    if (is_refusal(created)) {
+    if (is_permanent_rejection(created)) {
       emit_result_event(events_, schedule, {plan::Progress::kFailed, "ActionRefused", std::string(created.message())},
                         o_.now_ms);
     }
@@ -171,24 +171,24 @@ BackupReconciler::BackupReconciler(kube::Api& api, kube::EventRecorder& events, 
 Outcome BackupReconciler::reconcile(const kube::ObjectKey& cluster) {
   BackupRound round(api_, events_, defaults_, cluster);
   if (const Status observed = round.observe(now_ms_()); !observed.is_ok()) return {observed, 0, false, ""};
-  std::vector<ScheduleMetrics> facts = round.facts();
+  std::vector<ScheduleMetrics> metrics = round.schedule_metrics();
   {
     const std::lock_guard lock(mutex_);
-    facts_.erase(cluster);
-    if (!facts.empty()) facts_[cluster] = std::move(facts);
+    metrics_.erase(cluster);
+    if (!metrics.empty()) metrics_[cluster] = std::move(metrics);
   }
   return round.act();
 }
 
 bool BackupReconciler::has_schedules(const kube::ObjectKey& cluster) const {
   const std::lock_guard lock(mutex_);
-  return facts_.contains(cluster);
+  return metrics_.contains(cluster);
 }
 
-std::vector<ScheduleMetrics> BackupReconciler::facts() const {
+std::vector<ScheduleMetrics> BackupReconciler::schedule_metrics() const {
   const std::lock_guard lock(mutex_);
   std::vector<ScheduleMetrics> all;
-  for (const auto& [cluster, schedules] : facts_) all.insert(all.end(), schedules.begin(), schedules.end());
+  for (const auto& [cluster, schedules] : metrics_) all.insert(all.end(), schedules.begin(), schedules.end());
   return all;
 }
 

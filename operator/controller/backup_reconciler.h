@@ -34,7 +34,7 @@ class BackupReconciler {
 
   Outcome reconcile(const kube::ObjectKey& cluster);
   bool has_schedules(const kube::ObjectKey& cluster) const;
-  std::vector<ScheduleMetrics> facts() const;
+  std::vector<ScheduleMetrics> schedule_metrics() const;
 
  private:
   kube::Api& api_;
@@ -42,7 +42,7 @@ class BackupReconciler {
   const std::function<int64_t()> now_ms_;
   const Defaults defaults_;
   mutable std::mutex mutex_;
-  std::map<kube::ObjectKey, std::vector<ScheduleMetrics>> facts_;  // by cluster; guarded by mutex_
+  std::map<kube::ObjectKey, std::vector<ScheduleMetrics>> metrics_;  // by cluster; guarded by mutex_
 };
 
 }  // namespace fairlead::ops

@@ -71,7 +71,7 @@ std::vector<std::string> names_of(const View& view) {
   return names;
 }
 
-plan::OwnSecret own_secret(const Json& live) {
+plan::OwnedObject owned_object(const Json& live) {
   return {kube::uid_of(live), kube::resource_version_of(live), kube::string_at(kube::controller_of(live), {"uid"}),
           !live.is_null() && kube::is_terminating(live)};
 }
@@ -243,9 +243,9 @@ Status observe_certificates(kube::Api& api, const kube::ObjectKey& key, View* vi
   c.generates_ca = tls.mode == crd::TlsMode::kAuto || (ends && (!s.authority.is_null() || s.members.is_null()));
   c.overlap_ms = tls.overlap_ms;
   for (const Json* secret : {&s.authority, &s.members, &s.clients}) note_orphan(kube::gvr::kSecrets, *secret, view);
-  c.authority = own_secret(s.authority);
-  c.members = own_secret(s.members);
-  c.clients = own_secret(s.clients);
+  c.ca_secret = owned_object(s.authority);
+  c.members = owned_object(s.members);
+  c.clients = owned_object(s.clients);
   if (c.generates_ca) {
     read_generated_ca(*view, &c);
   } else if (!ends) {
@@ -256,8 +256,8 @@ Status observe_certificates(kube::Api& api, const kube::ObjectKey& key, View* vi
     ASSIGN_OR_RETURN(const Json live,
                      read_secret(api, gvr::kCertificates, {key.ns, plan::certificates_name(key.name)}));
     note_orphan(gvr::kCertificates, live, view);
-    c.request = own_secret(live);
-    c.request_due = live.is_null() || !as_wanted(live, certificate_request(*view));
+    c.request = owned_object(live);
+    c.request_outdated = live.is_null() || !as_wanted(live, certificate_request(*view));
   }
   read_current_certificate(*view, &c);
   c.clients_up_to_date = text_at(s.clients, kEndpoints) == endpoints_of(*view) &&
@@ -274,7 +274,7 @@ std::shared_ptr<const member::Credentials> credentials_of(const View& view) {
       member::Credentials{text_at(secret, kAuthorities), pair.certificate, pair.key});
 }
 
-bool is_root(const View& view) {
+bool has_root_certificate(const View& view) {
   const Result<std::vector<Certificate>> read = pki::read_certificates(text_at(view.secrets.members, kCertificate));
   return read.is_ok() && read->front().common_name == "root";
 }

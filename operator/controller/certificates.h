@@ -19,7 +19,7 @@ Status observe_certificates(kube::Api& api, const kube::ObjectKey& key, View* vi
 // Returns the credentials with which the operator connects to members, or null if there are no certificates.
 std::shared_ptr<const member::Credentials> credentials_of(const View& view);
 
-bool is_root(const View& view);  // True if the member certificate has the common name root.
+bool has_root_certificate(const View& view);  // True if the member certificate has the common name root.
 
 // These build the objects that actions write. `request` is the FairleadOperation that requested a CA rotation, if any.
 Result<kube::Json> ca_secret(const View& view, const std::string& request);

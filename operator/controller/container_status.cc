@@ -90,7 +90,7 @@ bool read_failure(const Json& container, bool is_server, int64_t now_ms, plan::P
 
 }  // namespace
 
-const Json& own_container(const Json& list, std::string_view name) {
+const Json& main_container(const Json& list, std::string_view name) {
   static const Json kNoContainer;
   for (const Json& container : list)
     if (list.size() == 1 || string_at(container, {"name"}) == name) return container;
@@ -99,7 +99,7 @@ const Json& own_container(const Json& list, std::string_view name) {
 
 void read_container_status(const Json& pod, int64_t now_ms, plan::Pod* p) {
   const Json& status = at(pod, {"status"});
-  const Json& server = own_container(at(status, {"containerStatuses"}), "fairlead");
+  const Json& server = main_container(at(status, {"containerStatuses"}), "fairlead");
   const std::string reason = read_exit(last_termination(server)).reason;
   p->restarts = static_cast<int>(kube::int_at(server, {"restartCount"}));
   p->running_since_ms = time_at(server, {"state", "running", "startedAt"});

@@ -9,9 +9,9 @@
 namespace fairlead::ops {
 
 // Returns the named entry, or the only entry, of a list of containers or container statuses. Others are sidecars.
-const kube::Json& own_container(const kube::Json& list, std::string_view name);
+const kube::Json& main_container(const kube::Json& list, std::string_view name);
 
-// Sets problem, cause, data_lost, volume_empty, restarts and running_since_ms.
+// Fills in the fields of `out` that describe container failures, data loss, restarts and the start time.
 void read_container_status(const kube::Json& pod, int64_t now_ms, plan::Pod* out);
 
 }  // namespace fairlead::ops

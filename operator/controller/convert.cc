@@ -145,16 +145,14 @@ plan::Pod pod_to_plan(const Json& pod, int64_t now_ms) {
             : phase == "Failed"    ? plan::PodPhase::kFailed
             : phase == "Unknown"   ? plan::PodPhase::kUnknown
                                    : plan::PodPhase::kPending;
-  for (const Json& c : kube::at(pod, {"status", "conditions"})) {
-    if (kube::string_at(c, {"type"}) == "Ready") p.ready = kube::string_at(c, {"status"}) == "True";
-  }
+  p.ready = is_condition_true(pod, "Ready");
   p.template_id = kube::string_at(pod, {"metadata", "annotations", kAnnotationTemplate});
   read_container_status(pod, now_ms, &p);
   p.cluster_uid = cluster_uid_of(pod);
   p.node = kube::string_at(pod, {"spec", "nodeName"});
   p.image = kube::string_at(pod, {"metadata", "annotations", kAnnotationImage});
   if (p.image.empty())
-    p.image = kube::string_at(own_container(kube::at(pod, {"spec", "containers"}), "fairlead"), {"image"});
+    p.image = kube::string_at(main_container(kube::at(pod, {"spec", "containers"}), "fairlead"), {"image"});
   const Protocols protocols = protocols_of(pod);
   p.peers = protocols.peers;
   p.clients = protocols.clients;

@@ -126,7 +126,7 @@ class Executor {
   }
   Result<Json> run(const plan::DeletePod& a) { return remove(kube::gvr::kPods, a, a.as_seen); }
 
-  Result<Json> run(const plan::MakeAuthority& a) { return apply(kube::gvr::kSecrets, a, ca_secret(view_, a.request)); }
+  Result<Json> run(const plan::CreateCA& a) { return apply(kube::gvr::kSecrets, a, ca_secret(view_, a.request)); }
   Result<Json> run(const plan::RequestCertificate& a) {
     return apply(gvr::kCertificates, a, certificate_request(view_));
   }

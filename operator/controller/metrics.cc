@@ -30,7 +30,7 @@ void add_schedule(const ScheduleMetrics& f, prometheus::Registry& registry) {
     set("fairlead_operator_backup_due_timestamp_seconds",
         "Scheduled time of the first backup after the last successful one.", f.due_ms / 1000);
   }
-  if (const std::optional<plan::Drill>& drill = f.status.last_drill) {
+  if (const std::optional<plan::DrillResult>& drill = f.status.last_drill) {
     set("fairlead_operator_backup_drill_succeeded", "1 if the last restore drill succeeded.", drill->succeeded ? 1 : 0);
     set("fairlead_operator_backup_drill_keys", "Number of keys restored by the last restore drill.", drill->keys);
     set("fairlead_operator_backup_drill_hash", "HashKV of the data restored by the last restore drill.", drill->hash);

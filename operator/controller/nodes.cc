@@ -85,7 +85,7 @@ Status read_nodes(kube::Api& api, View* view) {
 Status observe_nodes(kube::Api& api, View* view) {
   if (!view->observed.cluster.journal.cluster_id || view->observed.cluster.terminating) return {};
   const Status status = read_nodes(api, view);
-  return is_out_of_reach(status) ? Status() : status;
+  return is_missing_or_forbidden(status) ? Status() : status;
 }
 
 Result<std::string> deleted_node_of(kube::Api& api, const Json& volume) {

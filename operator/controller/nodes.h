@@ -8,11 +8,11 @@
 
 namespace fairlead::ops {
 
-inline bool is_out_of_reach(const Status& status) {
+inline bool is_missing_or_forbidden(const Status& status) {
   return status.code() == Code::kNotFound || status.code() == Code::kPermissionDenied;
 }
 
-Status observe_nodes(kube::Api& api, View* view);  // Call after the pods have been read.
+Status observe_nodes(kube::Api& api, View* view);  // Adds nodes to `view`. Call after the pods have been read.
 
 // Returns the node that a PersistentVolume is tied to if that node no longer exists, and otherwise an empty string.
 Result<std::string> deleted_node_of(kube::Api& api, const kube::Json& volume);

@@ -12,6 +12,7 @@
 #include "operator/controller/pod_check.h"
 #include "operator/controller/requests.h"
 #include "operator/controller/restores.h"
+#include "operator/controller/results.h"
 #include "operator/controller/volumes.h"
 #include "operator/plan/discovery_url.h"
 #include "operator/plan/plan.h"
@@ -46,13 +47,6 @@ Result<std::vector<Json>> list_and_get(kube::Api& api, const kube::Gvr& gvr, con
     }
   }
   return std::move(listed.items);
-}
-
-bool is_ready(const Json& cluster) {
-  for (const Json& c : kube::at(cluster, {"status", "conditions"})) {
-    if (kube::string_at(c, {"type"}) == "Ready") return kube::string_at(c, {"status"}) == "True";
-  }
-  return false;
 }
 
 std::string owner_of(const Json& object) { return kube::string_at(kube::controller_of(object), {"uid"}); }
@@ -122,7 +116,7 @@ Status observe_registry(kube::Api& api, member::Client& members, const ObjectKey
   if (live) {
     const Json wanted = registry_object(view->cluster, plan::registry_name(key.name), view->parsed);
     o.registry_cluster = plan::RegistryCluster{kube::uid_of(*live), kube::resource_version_of(*live), owner_of(*live),
-                                               kube::is_terminating(*live), is_ready(*live),
+                                               kube::is_terminating(*live), is_condition_true(*live, "Ready"),
                                                holds(kube::at(*live, {"spec"}), kube::at(wanted, {"spec"}))};
   }
   const std::optional<plan::RegistryCluster>& own = o.registry_cluster;
@@ -136,7 +130,7 @@ Status observe_registry(kube::Api& api, member::Client& members, const ObjectKey
                                ? members.discovery_url_size(token, names)
                                : members.registry_size(registry_endpoints(key, view->parsed.status.journal), token);
   o.registry = {size.is_ok(), size.is_ok() ? "" : std::string(size.status().message()), size.is_ok() ? *size : 0};
-  if (size.code() == Code::kPermissionDenied) o.registry.error.insert(0, plan::kRegistryRefuses);
+  if (size.code() == Code::kPermissionDenied) o.registry.error.insert(0, plan::kDiscoveryAccessDenied);
   return {};
 }
 
@@ -159,7 +153,7 @@ Status observe_auth(kube::Api& api, member::Client& members, const ObjectKey& ke
       o.auth.error = secret ? "Secret " + name + " has no password" : "Secret " + name + " not found";
       return {};
     }
-    if (!view->secrets.members.is_null() && !is_root(*view)) {
+    if (!view->secrets.members.is_null() && !has_root_certificate(*view)) {
       o.auth.error =
           "the member certificate must have the common name root, which the operator needs to change membership";
       return {};

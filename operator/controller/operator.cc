@@ -84,11 +84,11 @@ bool Operator::wake(const std::shared_ptr<const kube::Json>& object) {
   const auto wake_backups = [&](const std::string& cluster) {
     return queue_.add(std::string(kBackupsOf) + key.ns + "/" + cluster);
   };
-  if (kind == crd::kBackupKind || kind == crd::kScheduleKind) return wake_backups(cluster_of_request(*object));
+  if (kind == crd::kBackupKind || kind == crd::kScheduleKind) return wake_backups(referenced_cluster(*object));
   if (const auto job = labels.find(kLabelJobOf); job != labels.end()) return wake_backups(job->second);
   if (kind == crd::kClusterKind && reconciler_.backups().has_schedules(key) && !wake_backups(key.name)) return false;
   if (kind == crd::kOperationKind || kind == crd::kRestoreKind || kind == crd::kMemberKind) {
-    key.name = cluster_of_request(*object);
+    key.name = referenced_cluster(*object);
   } else if (kind != crd::kClusterKind) {
     if (label == labels.end()) return true;
     key.name = label->second;
@@ -122,8 +122,8 @@ void Operator::round(const std::string& key) {
     queue_.add_retry(key, now, kube::retry_after(outcome.status).value_or(std::chrono::milliseconds(0)));
     return;
   }
-  if (outcome.again_in_ms != 0 || !outcome.acted) queue_.forget(key);
-  if (outcome.again_in_ms >= 0) queue_.add_at(key, now + outcome.again_in_ms);
+  if (outcome.requeue_after_ms != 0 || !outcome.acted) queue_.forget(key);
+  if (outcome.requeue_after_ms >= 0) queue_.add_at(key, now + outcome.requeue_after_ms);
 }
 
 }  // namespace fairlead::ops

@@ -10,13 +10,13 @@ namespace fairlead::ops {
 
 struct Outcome {
   Status status;            // Errors are retried with backoff.
-  int64_t again_in_ms = 0;  // Requeue delay. It is -1 if the cluster no longer exists.
-  bool acted = false;
+  int64_t requeue_after_ms = 0;  // Requeue delay. It is -1 if the cluster no longer exists.
+  bool acted = false;  // An action was executed.
   std::string action;  // name of the attempted action, if any
 };
 
 // True for API server rejections that persist until a quota, policy or permission is changed.
-inline bool is_refusal(const Status& status) {
+inline bool is_permanent_rejection(const Status& status) {
   return status.code() == Code::kInvalidArgument || status.code() == Code::kPermissionDenied;
 }
 

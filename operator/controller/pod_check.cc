@@ -72,7 +72,7 @@ Status dry_run(kube::Api& api, const Json& old_pod, View* view) {
   const std::string message(status.message());
   if (status.is_ok() || status.code() == Code::kAlreadyExists || fits_quota_without(message, old_pod)) return {};
   // An admission webhook that is down is an internal error. It would keep the new pod from being created as well.
-  if (!is_refusal(status) && status.code() != Code::kInternal) return status;
+  if (!is_permanent_rejection(status) && status.code() != Code::kInternal) return status;
   view->observed.pod_rejection = message;
   return {};
 }

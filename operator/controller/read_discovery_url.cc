@@ -1,10 +1,10 @@
 #include "operator/controller/read_discovery_url.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "base/http/client.h"
+#include "base/text.h"
 #include "operator/kube/object.h"
 #include "operator/plan/discovery_url.h"
 
@@ -59,12 +59,8 @@ Result<int> read_discovery_url(const std::string& url, const std::vector<std::st
 
   ASSIGN_OR_RETURN(const Json size_key, get_node(client, url + "/_config/size", deadline));
   if (size_key.is_null()) return 0;
-  const std::string text = kube::string_at(size_key, {"value"});
-  int size = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), size);
-  if (error != std::errc() || end != text.data() + text.size() || size <= 0) {
-    return invalid_argument("the value of _config/size is not a positive number");
-  }
+  const int size = parse_integer<int>(kube::string_at(size_key, {"value"})).value_or(0);
+  if (size <= 0) return invalid_argument("the value of _config/size is not a positive number");
 
   ASSIGN_OR_RETURN(const Json directory, get_node(client, url, deadline));
   std::vector<std::string> cluster = registered_names(directory);

@@ -88,8 +88,8 @@ void say_failed(const Status& status, plan::Decision* decision) {
     if (c.type == "Reconciling") c = {c.type, plan::Truth::kTrue, "ActionFailed", text};
     if (std::holds_alternative<plan::ProtectVolume>(change)) continue;  // it has a condition of its own
     if (is_member_change(change)) continue;  // tried again in a moment
-    if (c.type == "Stalled" && is_refusal(status)) c = {c.type, plan::Truth::kTrue, "ActionRefused", text};
-    if (c.type == "Degraded" && is_refusal(status)) c = {c.type, plan::Truth::kTrue, "ActionRefused", text};
+    if (c.type == "Stalled" && is_permanent_rejection(status)) c = {c.type, plan::Truth::kTrue, "ActionRefused", text};
+    if (c.type == "Degraded" && is_permanent_rejection(status)) c = {c.type, plan::Truth::kTrue, "ActionRefused", text};
   }
 }
 
@@ -116,12 +116,12 @@ Outcome Reconciler::reconcile(const kube::ObjectKey& key) {
   }
   Outcome outcome;
   if (still_settled(events, memory)) {
-    outcome.again_in_ms = kSettledPeriodMs;
+    outcome.requeue_after_ms = kSettledPeriodMs;
   } else {
     outcome = round(key, events, &memory);
   }
   std::lock_guard lock(mutex_);
-  if (outcome.again_in_ms < 0) {
+  if (outcome.requeue_after_ms < 0) {
     memory_.erase(key);
     events_seen_.erase(key);
   } else {
@@ -232,7 +232,7 @@ Outcome Reconciler::round(const kube::ObjectKey& key, uint64_t events, Memory* m
   const Status reported = report(view, cluster, status, decision, memory);
   if (outcome.status.is_ok() && !reported.is_ok()) outcome.status = reported;
   const bool settled = outcome.status.is_ok() && !decision.action && decision.report.requests.empty() &&
-                       outcome.again_in_ms == kSettledPeriodMs;
+                       outcome.requeue_after_ms == kSettledPeriodMs;
   if (settled && kube::at(view.cluster, {"status"}) == crd::to_json(status)) {
     memory->settled = seen;
     memory->settled_events = events;
@@ -262,7 +262,7 @@ void Reconciler::remember_refusal(const plan::Action& action, const Status& stat
       status.code() == Code::kNotFound && (std::holds_alternative<plan::RequestCertificate>(action.change) ||
                                            std::holds_alternative<plan::CreateBackup>(action.change) ||
                                            std::holds_alternative<plan::CreateRestore>(action.change));
-  if ((!is_refusal(status) && !unknown_kind) || is_record(action.change)) return;
+  if ((!is_permanent_rejection(status) && !unknown_kind) || is_record(action.change)) return;
   constexpr size_t kRefusedMax = 32;
   const std::string name = plan::describe(action.change);
   if (memory->refused.size() >= kRefusedMax && memory->refused.count(name) == 0) memory->refused.clear();

@@ -23,7 +23,7 @@ plan::Request request_to_plan(const Json& operation) {
 
 }  // namespace
 
-std::string cluster_of_request(const Json& operation) {
+std::string referenced_cluster(const Json& operation) {
   return kube::string_at(operation, {"spec", "clusterRef", "name"});
 }
 
@@ -33,7 +33,7 @@ Result<std::vector<Json>> list_referring(kube::Api& api, const kube::Gvr& gvr, c
   Result<kube::ObjectList> listed = api.list(gvr, options);
   if (listed.code() == Code::kNotFound || listed.code() == Code::kPermissionDenied) return std::vector<Json>();
   RETURN_IF_ERROR(listed.status());
-  std::erase_if(listed->items, [&](const Json& item) { return cluster_of_request(item) != cluster.name; });
+  std::erase_if(listed->items, [&](const Json& item) { return referenced_cluster(item) != cluster.name; });
   sort_oldest_first(listed->items);
   return std::move(listed->items);
 }

@@ -1,5 +1,5 @@
-// Reads FairleadOperations for the planner and updates their status. Also has helpers for all kinds with a
-// spec.clusterRef.
+// Reads FairleadOperations, which the planner calls requests, and updates their status. Also has helpers for all kinds
+// with a spec.clusterRef.
 #pragma once
 
 #include <string>
@@ -13,7 +13,7 @@
 
 namespace fairlead::ops {
 
-std::string cluster_of_request(const kube::Json& operation);
+std::string referenced_cluster(const kube::Json& object);  // Returns spec.clusterRef.name.
 
 // Lists the objects that refer to `cluster`, oldest first. Returns an empty list if the CRD or the permission is
 // missing, because a cluster can run without them.

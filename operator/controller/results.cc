@@ -45,7 +45,7 @@ void read_result(const Json& result, plan::Job* job) {
 }
 
 const Json& task_container(const Json& pod) {
-  return own_container(at(pod, {"status", "containerStatuses"}), string_at(pod, {"metadata", "labels", kLabelTask}));
+  return main_container(at(pod, {"status", "containerStatuses"}), string_at(pod, {"metadata", "labels", kLabelTask}));
 }
 
 // The image of 2119c7e has no such field.
@@ -156,6 +156,10 @@ const Json& condition_of(const Json& object, std::string_view type) {
     if (string_at(c, {"type"}) == type) return c;
   }
   return kNone;
+}
+
+bool is_condition_true(const Json& object, std::string_view type) {
+  return string_at(condition_of(object, type), {"status"}) == "True";
 }
 
 TaskState read_condition(const Json& object, std::string_view type) {

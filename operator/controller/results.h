@@ -14,6 +14,7 @@ int64_t time_at(const kube::Json& object, std::initializer_list<std::string_view
 void sort_oldest_first(std::vector<kube::Json>& objects);
 
 const kube::Json& condition_of(const kube::Json& object, std::string_view type);  // Returns null if absent.
+bool is_condition_true(const kube::Json& object, std::string_view type);
 // Maps a condition's status to a state: True is kDone, False is kFailed, and anything else is kWaiting.
 plan::TaskState read_condition(const kube::Json& object, std::string_view type);
 // The inverse of read_condition(). Keeps the lastTransitionTime from `object` if the status is unchanged.

@@ -5,6 +5,7 @@
 
 #include <thread>
 
+#include "base/text.h"
 #include "operator/controller/metrics.h"
 
 namespace fairlead::ops {
@@ -45,11 +46,8 @@ Result<std::unique_ptr<StatusServer>> StatusServer::start(const std::string& add
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
   // A socket of IPv6 serves IPv4 as well (httplib sees to that), where the node has both.
   if (host.empty() || host == "::") host = has_ipv6() ? "::" : "0.0.0.0";
-  const std::string port_text = address.substr(colon + 1);
-  if (port_text.empty() || port_text.size() > 5 || port_text.find_first_not_of("0123456789") != std::string::npos ||
-      std::stoi(port_text) > 65535) {
-    return invalid_argument("\"" + address + "\": the port must be a number up to 65535");
-  }
+  const auto port = parse_integer<uint16_t>(address.substr(colon + 1));
+  if (!port) return invalid_argument("\"" + address + "\": the port must be a number up to 65535");
   auto impl = std::make_unique<Impl>();
   impl->server.new_task_queue = [] { return new httplib::ThreadPool(kHttpThreads); };
   // Not SO_REUSEPORT, httplib's default: a second process on the port must fail, not share it in
@@ -66,10 +64,7 @@ Result<std::unique_ptr<StatusServer>> StatusServer::start(const std::string& add
                    });
   impl->server.Get("/healthz", answer(std::move(pages.unhealthy)));
   impl->server.Get("/readyz", answer(std::move(pages.unready)));
-  const int wanted = std::stoi(port_text);
-  impl->port = wanted == 0                               ? impl->server.bind_to_any_port(host)
-               : impl->server.bind_to_port(host, wanted) ? wanted
-                                                         : -1;
+  impl->port = *port == 0 ? impl->server.bind_to_any_port(host) : impl->server.bind_to_port(host, *port) ? *port : -1;
   if (impl->port <= 0) return unavailable("cannot listen on " + address);
   impl->thread = std::thread([server = &impl->server] { server->listen_after_bind(); });
   return std::unique_ptr<StatusServer>(new StatusServer(std::move(impl)));

@@ -1,7 +1,7 @@
 #include "operator/controller/volumes.h"
 
-#include <charconv>
 
+#include "base/text.h"
 #include "operator/controller/convert.h"
 #include "operator/controller/nodes.h"
 #include "operator/controller/objects.h"
@@ -45,8 +45,7 @@ plan::VolumeLabels read_volume_labels(const Json& claim) {
   const Json& labels = at(claim, {"metadata", "labels"});
   plan::VolumeLabels out{.retained = labels.contains(kLabelRetained), .prunable = labels.contains(kLabelInstance)};
   out.peers = transport_of(string_at(labels, {kLabelPeers}));
-  const std::string voters = string_at(labels, {kLabelVoters});
-  std::from_chars(voters.data(), voters.data() + voters.size(), out.voters);
+  out.voters = parse_integer<int>(string_at(labels, {kLabelVoters})).value_or(out.voters);
   return out;
 }
 
@@ -66,7 +65,7 @@ Status observe_persistent_volumes(kube::Api& api, const std::vector<Json>& claim
     const bool stuck = pod != nullptr && plan::finds_no_node(*pod);
     if (v.phase != plan::VolumePhase::kBound || (!v.labels.retained && !stuck)) continue;
     const Result<Json> volume = bound_volume(api, claims[i]);
-    if (is_out_of_reach(volume.status())) {
+    if (is_missing_or_forbidden(volume.status())) {
       v.backing.error = volume.status().message();
       continue;
     }
@@ -124,7 +123,7 @@ Status observe_earlier_data(kube::Api& api, const kube::ObjectKey& cluster, View
   options.label_selector =
       cluster_selector(cluster.name) + "," + kLabelNamespace + "=" + cluster.ns + "," + kLabelClusterUid + "!=" + own;
   const Result<kube::ObjectList> volumes = api.list(kube::gvr::kPersistentVolumes, options);
-  if (!volumes.is_ok()) return is_out_of_reach(volumes.status()) ? Status() : volumes.status();
+  if (!volumes.is_ok()) return is_missing_or_forbidden(volumes.status()) ? Status() : volumes.status();
   for (const Json& volume : volumes->items)
     if (string_at(volume, {"status", "phase"}) != "Bound" &&
         plan::find_volume(view->observed, string_at(volume, {"spec", "claimRef", "name"})) == nullptr)

@@ -56,7 +56,8 @@ class Fields {
     if (reading() || emit == Emit::kAlways || value != Enum())
       value = static_cast<Enum>(map_index(key, static_cast<size_t>(value), names));
   }
-  void opaque(std::string_view key, std::string& text, Emit emit = Emit::kIfSet);  // See text_of().
+  // Maps a JSON object to its text_of().
+  void opaque(std::string_view key, std::string& text, Emit emit = Emit::kIfSet);
   void quantity(std::string_view key, int64_t& bytes, Emit emit = Emit::kIfSet);
   void hex_id(std::string_view key, uint64_t& id);
   void time(std::string_view key, int64_t& unix_ms);

@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <limits>
 
+#include "base/text.h"
 #include "operator/crd/types.h"
 
 namespace fairlead::crd {
@@ -79,14 +80,10 @@ std::string to_hex(uint64_t id) {
 }
 
 Result<uint64_t> parse_hex(std::string_view text) {
-  uint64_t value = 0;
   if (text.empty() || text.size() > 16) return invalid_argument("an ID must have 1 to 16 hex digits");
-  for (const char c : text) {
-    const int digit = c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-    if (digit < 0) return invalid_argument("\"" + std::string(text) + "\" is not a hex ID");
-    value = value << 4 | static_cast<uint64_t>(digit);
-  }
-  return value;
+  const auto id = parse_integer<uint64_t>(text, 16);
+  if (!id || lower_case(text) != text) return invalid_argument("\"" + std::string(text) + "\" is not a hex ID");
+  return *id;
 }
 
 }  // namespace fairlead::crd

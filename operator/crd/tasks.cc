@@ -49,7 +49,7 @@ void map_fields(Fields& f, plan::Backup& b) {
   f.field("status", b.status);
 }
 
-static void map_fields(Fields& f, plan::Drill& d) {
+static void map_fields(Fields& f, plan::DrillResult& d) {
   f.field("backup", d.backup, Emit::kAlways);
   f.time("time", d.time_ms);
   f.field("succeeded", d.succeeded, Emit::kAlways);
@@ -97,7 +97,7 @@ void map_fields(Fields& f, plan::RestoreRequest& q) {
   f.field("spec.dryRun", q.dry_run);
   f.field("spec.safetyBackup", q.safety_backup);
   f.field("spec.allowOtherCluster", q.allow_other_cluster);
-  f.field("spec.bumpRevision", q.bump);
+  f.field("spec.bumpRevision", q.revision_bump);
 }
 
 }  // namespace fairlead::crd

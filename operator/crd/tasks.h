@@ -1,5 +1,5 @@
-// Field lists of FairleadOperation, FairleadBackup, FairleadBackupSchedule and FairleadRestore. The controller adds
-// metadata and conditions, and passes the fields that only concern Jobs directly to those.
+// JSON mappings (see fields.h) of FairleadOperation (plan::Request), FairleadBackup, FairleadBackupSchedule and
+// FairleadRestore. They omit conditions and Job settings, which the controller handles itself.
 #pragma once
 
 #include "operator/crd/fields.h"

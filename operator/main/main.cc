@@ -146,7 +146,7 @@ class Process {
     pages.metrics = [this] {
       return metrics_.scrape({[this] { return reconciler_->facts(); }, [this] { return operator_->queue_depth(); },
                               [this] { return events_->failures(); }, [this] { return events_->dropped(); },
-                              [this] { return reconciler_->backups().facts(); }});
+                              [this] { return reconciler_->backups().schedule_metrics(); }});
     };
     pages.unhealthy = [this] { return leading_ ? operator_->unhealthy() : std::string(); };
     // A process that waits for the lease is ready: it does what it is there for.

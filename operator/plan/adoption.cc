@@ -16,11 +16,11 @@ constexpr const char* kLostUid = "lost";  // no object has it, so the member cou
 bool is_of_predecessor(const Round& r, const std::string& label) { return !label.empty() && label != r.cluster.uid; }
 
 // Empty if the FairleadMember, its claim, its pod and its server belong together.
-std::string identity_error(const Observed& o, const Member& m, const std::string& founder) {
-  if (m.cluster_uid != founder) return "the FairleadMembers belong to different clusters";
+std::string identity_error(const Observed& o, const Member& m, const std::string& original_uid) {
+  if (m.cluster_uid != original_uid) return "the FairleadMembers belong to different clusters";
   const Volume* v = find_volume(o, volume_name(m.name));
   if (v != nullptr &&
-      (v->member_uid != m.uid || v->cluster_uid != founder || (!m.volume_uid.empty() && v->uid != m.volume_uid)))
+      (v->member_uid != m.uid || v->cluster_uid != original_uid || (!m.volume_uid.empty() && v->uid != m.volume_uid)))
     return "the PersistentVolumeClaim was not created for this member";
   const Pod* pod = find_pod(o, m.name);
   if (pod != nullptr && pod->owner_uid != m.uid) return "the pod with this member's name has a different owner";
@@ -73,11 +73,11 @@ const std::string& founding_uid(const Cluster& cluster) {
   return cluster.journal.founding_uid.empty() ? cluster.uid : cluster.journal.founding_uid;
 }
 
-Journal adopted_journal(const Round& r, const std::string& founder, std::vector<JournalMember> members) {
+Journal adopted_journal(const Round& r, const std::string& original_uid, std::vector<JournalMember> members) {
   Journal journal;
   journal.recorded = true;
-  journal.founding_uid = founder;
-  journal.token = r.cluster.name + "-" + founder;
+  journal.founding_uid = original_uid;
+  journal.token = r.cluster.name + "-" + original_uid;
   journal.target = r.cluster.spec;
   read_target(r.o, members, journal.target);
   journal.secrets = journal.target.peers != Transport::kPlain;
@@ -145,7 +145,7 @@ void confirm_adoption(Round& r) {
     const ListedMember* listed = find_listed(r.o, m.name, m.id);
     if (listed == nullptr || listed->learner) {
       // members_unexpected() removes a learner, and scale() adds another one.
-      add_former(next, {m.name, m.id, listed == nullptr});
+      add_former_member(next, {m.name, m.id, listed == nullptr});
       continue;
     }
     m.id = listed->id;

@@ -13,7 +13,7 @@ void record_credential(Round& r, const std::string& version, const char* reason,
 
 }  // namespace
 
-void keep_auth(Round& r) {
+void reconcile_auth(Round& r) {
   const Auth& auth = r.o.auth;
   if (!auth.wanted && r.journal.credential.empty()) return;
   if (!auth.error.empty()) return r.block("", "RootSecretUnusable", auth.error, {20}, true);

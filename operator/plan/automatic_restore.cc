@@ -49,7 +49,7 @@ bool all_data_lost(const Observed& o) {
   return had_data && std::all_of(journal.members.begin(), journal.members.end(), lost);
 }
 
-bool keep_automatic_restore(Round& r) {
+bool reconcile_automatic_restore(Round& r) {
   const std::string wanted = required_restore(r);
   const RestoreRequest* own = nullptr;
   bool pending = false;

@@ -38,7 +38,7 @@ TaskState saved(const Snapshot& s) {
 
 Step wait_for_cluster(const BackupsObserved& o, const Backup& b) {
   const bool late = o.now_ms - b.created_ms > kRequestPatienceMs;
-  return write(b, b.status, why_not_running(o, late ? Progress::kFailed : Progress::kWaiting));
+  return write(b, b.status, cluster_unavailable_state(o, late ? Progress::kFailed : Progress::kWaiting));
 }
 
 // The store is recorded in the status before a Job uses it, because the cluster's spec.backup may change.
@@ -46,7 +46,7 @@ Step begin(const BackupsObserved& o, const Backup& b) {
   if (!o.reachable) return wait_for_cluster(o, b);
   BackupStatus status = b.status;
   status.store = b.store.empty() ? o.store : b.store;
-  if (status.store.empty()) return write(b, b.status, no_store());
+  if (status.store.empty()) return write(b, b.status, missing_store_state());
   status.cluster_uid = o.cluster_uid;
   return write(b, std::move(status), saving(nullptr));
 }
@@ -87,7 +87,7 @@ Step drill(const BackupsObserved& o, const Backup& b) {
 // In a store without conditional writes, two saves of the same second and revision can end as one object.
 bool is_snapshot_needed(const BackupsObserved& o, const Backup& b) {
   return std::any_of(o.backups.begin(), o.backups.end(), [&](const Backup& other) {
-    return !other.status.expired && other.status.snapshot && other.place == b.place &&
+    return !other.status.expired && other.status.snapshot && other.store_address == b.store_address &&
            other.status.snapshot->location == b.status.snapshot->location;
   });
 }
@@ -118,13 +118,13 @@ Step next_step(const BackupsObserved& o, const Backup& b) {
 
 }  // namespace
 
-TaskState why_not_running(const BackupsObserved& o, Progress progress) {
+TaskState cluster_unavailable_state(const BackupsObserved& o, Progress progress) {
   if (o.cluster_uid.empty())
     return {progress, "ClusterNotFound", "the FairleadCluster in spec.clusterRef was not found in this namespace"};
   return {progress, "ClusterUnavailable", "the cluster is unavailable; see its Available condition"};
 }
 
-TaskState no_store() {
+TaskState missing_store_state() {
   return {Progress::kFailed, "NoStore",
           "no backup store is configured: set spec.store, or spec.backup.store in the cluster"};
 }

@@ -16,19 +16,21 @@
 
 namespace fairlead::plan {
 
-inline constexpr int kBackupsActiveMax = 3;    // per schedule, with concurrencyPolicy Allow
-inline constexpr int kBackupsExpiringMax = 3;  // concurrent deletions per schedule
-inline constexpr int kFailedBackupsKept = 3;   // per schedule
-inline constexpr int kBackupObjectsMax = 500;  // per schedule, outside of retention; the snapshots are kept
-inline constexpr TimeMs kExpiryRetryMs = 600'000;
+// Limits for each schedule.
+inline constexpr int kBackupsActiveMax = 3;  // concurrent backups, with concurrencyPolicy Allow
+inline constexpr int kBackupsExpiringMax = 3;  // concurrent deletions of expired backups
+inline constexpr int kFailedBackupsKept = 3;  // most recent failed backups to keep
+// Limits the FairleadBackups that no retention policy covers. The oldest objects are deleted, but not their snapshots.
+inline constexpr int kBackupObjectsMax = 500;
+inline constexpr TimeMs kExpiryRetryMs = 600'000;  // delay before retrying a failed snapshot deletion
 
 struct BackupStatus {
   TaskState state;
-  TaskState drill;          // Result of the test restore. Its reason is empty until one has finished.
+  TaskState drill;          // Result of the restore drill (a test restore); no reason until it finishes.
   std::string cluster_uid;  // empty until the backup starts
-  std::string store;        // canonical JSON, which the planner does not parse
+  std::string store;        // S3 bucket or volume settings as JSON, which the planner does not parse
   std::optional<Snapshot> snapshot;
-  bool expired = false;
+  bool expired = false;  // The retention policy has selected the backup for deletion.
 
   bool operator==(const BackupStatus&) const = default;
 };
@@ -38,28 +40,28 @@ struct Backup : ObjectRef {
   std::string schedule;  // empty for a manual backup
   TimeMs due_ms = 0;     // scheduled time
   std::string store;     // If empty, the cluster's store is used.
-  bool drill = false;
+  bool drill = false;  // Verify the backup with a restore drill.
   BackupStatus status;
-  std::string place;  // S3 endpoint or claim of status.store, which the snapshot's URL does not include
+  std::string store_address;  // S3 endpoint or claim name of status.store, which the snapshot's URL does not include
 };
 
-struct Drill {
-  std::string backup;
+struct DrillResult {
+  std::string backup;  // FairleadBackup name
   TimeMs time_ms = 0;
   bool succeeded = false;
-  int64_t keys = 0;
-  int64_t hash = 0;
+  int64_t keys = 0;  // number of restored keys
+  int64_t hash = 0;  // HashKV of the restored data
 
-  bool operator==(const Drill&) const = default;
+  bool operator==(const DrillResult&) const = default;
 };
 
 struct ScheduleStatus {
   int64_t generation = 0;
-  TimeMs last_due_ms = 0;
-  TimeMs next_ms = 0;
+  TimeMs last_due_ms = 0;  // last scheduled time that was handled
+  TimeMs next_ms = 0;  // next scheduled time
   TimeMs last_success_ms = 0;
-  int64_t runs = 0;
-  std::optional<Drill> last_drill;
+  int64_t runs = 0;  // number of backups started
+  std::optional<DrillResult> last_drill;
   TaskState ready, last_backup, verified;  // Conditions: kDone is True, kFailed is False, kWaiting is Unknown.
 
   bool operator==(const ScheduleStatus&) const = default;
@@ -74,16 +76,16 @@ struct Schedule : ObjectRef {
   TimeMs due_ms = 0;   // latest scheduled time since the last backup, or 0
   TimeMs next_ms = 0;  // next scheduled time
   bool suspend = false;
-  bool immediate = false;
-  bool has_store = false;
+  bool immediate = false;  // Take the first backup as soon as the schedule is created.
+  bool has_store = false;  // The schedule has its own spec.store.
   Concurrency concurrency = Concurrency::kForbid;
   TimeMs deadline_ms = 0;   // 0 means no starting deadline.
-  int64_t drill_every = 0;  // 0 disables restore drills.
+  int64_t drill_every = 0;  // Every nth backup gets a restore drill; 0 disables drills.
   std::optional<backup::Retention> retention;
   ScheduleStatus status;
 };
 
-struct BackupsObserved {
+struct BackupsObserved {  // input of plan_backups()
   TimeMs now_ms = 0;
   std::string cluster_uid;  // empty if the cluster does not exist
   std::string store;        // spec.backup.store
@@ -96,7 +98,7 @@ struct BackupsObserved {
   std::vector<Job> jobs;
 };
 
-struct WriteBackup {
+struct WriteBackup {  // Updates a FairleadBackup's status.
   static constexpr std::string_view kName = "WriteBackup";
   std::string name;
   BackupStatus status;
@@ -109,7 +111,7 @@ struct CreateBackupJob {
 struct DeleteBackup : ObjectRef {  // Deletes the object unless it has changed.
   static constexpr std::string_view kName = "DeleteBackup";
 };
-struct WriteSchedule {
+struct WriteSchedule {  // Updates a FairleadBackupSchedule's status.
   static constexpr std::string_view kName = "WriteSchedule";
   std::string name;
   ScheduleStatus status;
@@ -125,9 +127,9 @@ using BackupChange =
 
 std::vector<BackupChange> plan_backups(const BackupsObserved& observed);
 
-// schedule.cc
+// Appends the changes for one schedule: due backups, expired backups and its status.
 void plan_schedule(const BackupsObserved& o, const Schedule& schedule, std::vector<BackupChange>* changes);
-TaskState why_not_running(const BackupsObserved& o, Progress progress);
-TaskState no_store();
+TaskState cluster_unavailable_state(const BackupsObserved& o, Progress progress);  // also for a missing cluster
+TaskState missing_store_state();  // the state to report if no backup store is configured
 
 }  // namespace fairlead::plan

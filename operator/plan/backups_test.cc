@@ -125,10 +125,10 @@ TEST_F(Schedules, KeepHistoryWhoseDrillsCouldNotRun) {
 
 TEST_F(Schedules, LeaveAnEarlierStoreAloneAndTryNewCredentials) {
   s.retention = {.last = 1};
-  add(Progress::kDone).place = "earlier";
+  add(Progress::kDone).store_address = "earlier";
   for (const char* place : {"earlier", "earlier", "earlier", ""}) {
     Backup& stuck = add(Progress::kDone);
-    stuck.place = place;
+    stuck.store_address = place;
     stuck.status.store = "revoked";
     stuck.status.expired = true;
     stuck.status.state.reason = "RemovalFailed";
@@ -147,9 +147,9 @@ TEST_F(Schedules, LeaveASharedSnapshotToItsLastBackup) {
     return std::visit([](const auto& c) { return std::string(c.kName) + " " + c.name; }, plan_backups(o).at(0));
   };
   EXPECT_EQ(first_step(), "DeleteBackup 1");
-  twin.place = "another volume";
+  twin.store_address = "another volume";
   EXPECT_EQ(first_step(), "CreateBackupJob 1");
-  twin.place.clear();
+  twin.store_address.clear();
   twin.status.expired = true;
   EXPECT_EQ(first_step(), "CreateBackupJob 1");
 }

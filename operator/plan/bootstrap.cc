@@ -20,7 +20,7 @@ void journal_lost(Round& r, const std::string& what) {
 // Returns an empty list if too many of the random names are in use.
 std::vector<JournalMember> new_members(const Round& r, int count) {
   std::vector<JournalMember> members;
-  for (const std::string& name : free_names(r, count)) members.emplace_back().name = name;
+  for (const std::string& name : unused_member_names(r, count)) members.emplace_back().name = name;
   if (static_cast<int>(members.size()) < count) members.clear();
   return members;
 }
@@ -67,7 +67,7 @@ void rebootstrap(Round& r) {
 
 }  // namespace
 
-std::vector<std::string> free_names(const Round& r, int count) {
+std::vector<std::string> unused_member_names(const Round& r, int count) {
   std::set<std::string> used = {peer_service_name(r.cluster.name), client_service_name(r.cluster.name)};
   for (const Member& m : r.o.members) used.insert(m.name);
   for (const Pod& p : r.o.pods) used.insert(p.name);
@@ -113,7 +113,7 @@ void begin_empty(Round& r, Journal journal, const std::string& text) {
   if (!journal.members.empty()) r.write(std::move(journal), "BootstrapPlanned", text, {5, 16, 19, 20});
 }
 
-void correct_target(Round& r) {
+void update_target(Round& r) {
   Journal next = r.journal;
   const int replicas = r.cluster.spec.replicas;
   if (follows_spec(r.o) && !PLANTED(kOperatorKeepsMistake)) {

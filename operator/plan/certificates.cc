@@ -9,12 +9,12 @@
 namespace fairlead::plan {
 namespace {
 
-ObjectRef ref(const std::string& name, const OwnSecret& secret) { return {name, secret.uid, secret.resource_version}; }
+ObjectRef ref(const std::string& name, const OwnedObject& secret) { return {name, secret.uid, secret.resource_version}; }
 
 bool uses_tls(const Target& target) { return target.peers != Transport::kPlain || target.clients != Transport::kPlain; }
 
 // Returns false and adds a Block if the Secret has a different owner or is being deleted.
-bool usable(Round& r, const std::string& name, const OwnSecret& secret) {
+bool usable(Round& r, const std::string& name, const OwnedObject& secret) {
   if (secret.uid.empty()) return true;
   if (secret.owner_uid != r.cluster.uid) {
     r.block("", "SecretForeign",
@@ -43,9 +43,9 @@ void drop_certificates(Round& r) {
     if (pod != nullptr && pod->template_id != template_id(target_of(r.journal, m.name))) return;
   }
   const Certificates& c = r.o.certificates;
-  const std::pair<std::string, const OwnSecret&> all[] = {{client_secret_name(r.cluster.name), c.clients},
+  const std::pair<std::string, const OwnedObject&> all[] = {{client_secret_name(r.cluster.name), c.clients},
                                                           {certificates_name(r.cluster.name), c.members},
-                                                          {authority_name(r.cluster.name), c.authority}};
+                                                          {authority_name(r.cluster.name), c.ca_secret}};
   for (const auto& [name, secret] : all) {
     if (secret.uid.empty() || secret.owner_uid != r.cluster.uid || secret.terminating) continue;
     return r.act(DeleteSecret{ref(name, secret)}, "CertificatesDeleted", "deleting the Secret because TLS is disabled",
@@ -108,25 +108,25 @@ void renew(Round& r, const std::string& name) {
 
 }  // namespace
 
-void keep_certificates(Round& r) {
+void reconcile_certificates(Round& r) {
   if (!uses_tls(r.cluster.spec) && !uses_tls(r.journal.target)) return drop_certificates(r);
   if (!r.journal.secrets) return record_secrets(r, true, "preparing TLS certificates for the cluster");
   const Certificates& c = r.o.certificates;
   const std::string members = certificates_name(r.cluster.name), clients = client_secret_name(r.cluster.name),
                     authority = authority_name(r.cluster.name);
   if (!usable(r, members, c.members) || !usable(r, clients, c.clients)) return;
-  if (c.request_due) {
+  if (c.request_outdated) {
     if (!usable(r, members, c.request)) return;
     return r.act(RequestCertificate{ref(members, c.request)}, "CertificateRequested",
                  "requesting a certificate from cert-manager", {19});
   }
   if (!c.error.empty()) return r.block("", "CertificateUnusable", c.error, {20}, !c.pending);
   if (c.generates_ca) {
-    if (!usable(r, authority, c.authority)) return;
+    if (!usable(r, authority, c.ca_secret)) return;
     const Request* rotation = pending_rotation(r.o);
     const bool asked = rotation != nullptr && c.requested_by != rotation->uid;
-    if (c.authority.uid.empty() || r.o.now_ms >= c.ca_rotation_ms || asked) {
-      return r.act(MakeAuthority{ref(authority, c.authority), rotation != nullptr ? rotation->uid : ""},
+    if (c.ca_secret.uid.empty() || r.o.now_ms >= c.ca_rotation_ms || asked) {
+      return r.act(CreateCA{ref(authority, c.ca_secret), rotation != nullptr ? rotation->uid : ""},
                    "AuthorityMade", "generating a new CA for the cluster", {19});
     }
     r.wake_at(c.ca_rotation_ms);

@@ -11,7 +11,7 @@ namespace fairlead::plan {
 enum class Transport : uint8_t { kPlain, kBoth, kTls };
 
 // A Secret that belongs to the cluster. `uid` is empty if it does not exist.
-struct OwnSecret {
+struct OwnedObject {
   std::string uid;
   std::string resource_version;
   std::string owner_uid;  // UID of the controller owner; must be the cluster's
@@ -20,29 +20,29 @@ struct OwnSecret {
 
 struct TrustedCa {
   std::string id;
-  int64_t since_ms = 0;  // 0 if the CA has been trusted from the start
+  int64_t since_ms = 0;  // when the CA joined the trust bundle; 0 if it was there from the start
 };
 
-// Describes three Secrets: the generated CA (mode Auto), the members' certificate and trust bundle, and the same for
-// clients. Certificates and CAs are identified by an ID.
+// Describes three Secrets: the generated CA, the members' certificate and trust bundle, and the same for clients. Times
+// are Unix milliseconds.
 struct Certificates {
   bool pending = false;                  // cert-manager has not issued the first certificate yet.
   std::string error;                     // set if no certificate can be issued or copied
   std::vector<std::string> authorities;  // IDs of the CAs, generated or provided, whose certificates should be in use
-  bool generates_ca = false;             // mode Auto
-  OwnSecret authority;
+  bool generates_ca = false;  // spec.tls.mode is Auto.
+  OwnedObject ca_secret;
   int64_t ca_rotation_ms = 0;    // when the CA must be rotated
   std::string requested_by;      // UID of the FairleadOperation that requested this CA
-  OwnSecret request;             // the cert-manager Certificate
-  bool request_due = false;      // The Certificate is missing or differs from the spec.
+  OwnedObject request;             // the cert-manager Certificate
+  bool request_outdated = false;      // The Certificate is missing or differs from the spec.
 
-  OwnSecret members;
-  std::vector<TrustedCa> trusted;
+  OwnedObject members;  // the Secret that member pods mount
+  std::vector<TrustedCa> trusted;  // the members' trust bundle
   int64_t in_use_since_ms = 0;  // when the members switched to certificates from the current CA
   int64_t due_ms = 0;          // renewal time; 0 if the certificate must be replaced immediately
-  int64_t ends_ms = 0;
+  int64_t ends_ms = 0;  // when the member certificate expires
 
-  OwnSecret clients;
+  OwnedObject clients;  // the Secret for client applications
   bool clients_up_to_date = false;
 
   int64_t overlap_ms = 0;  // how long both CAs are trusted before and after the switch

@@ -91,7 +91,7 @@ struct DeletePod : ObjectRef {
 
 // ---- TLS ----
 
-struct MakeAuthority : ObjectRef {  // in place of the one that is there
+struct CreateCA : ObjectRef {  // in place of the one that is there
   static constexpr std::string_view kName = "MakeAuthority";
   std::string request;  // UID of the FairleadOperation that asks for it; empty: it is time
 };
@@ -219,7 +219,7 @@ struct ReleaseCluster : ObjectRef {
 
 using Change =
     std::variant<WriteJournal, AddFinalizer, ApplyPeerService, ApplyClientService, ApplyBudget, CreateMember,
-                 CreateVolume, GrowVolume, CreatePod, MarkPod, DeletePod, MakeAuthority, RequestCertificate,
+                 CreateVolume, GrowVolume, CreatePod, MarkPod, DeletePod, CreateCA, RequestCertificate,
                  ApplyCertificates, ApplyClientCertificates, DeleteSecret, CreateRegistry, PrepareRegistry,
                  DeleteRegistry, AddLearner, PromoteLearner, RemoveMember, UpdateMember, MoveLeader, EnableAuth,
                  DisableAuth, DeleteRequest, DeleteMember, DeleteVolume, ReleaseMember, DeleteBudget,

@@ -72,11 +72,11 @@ void prepare_registry(Round& r) {
   const bool all_run =
       std::all_of(r.journal.members.begin(), r.journal.members.end(), [](const JournalMember& m) { return m.started; });
   if ((r.journal.cluster_id && all_run) || !bootstrap.endpoints.empty()) {
-    end_registry(r, r.journal.cluster_id ? "the cluster is formed"
+    delete_registry(r, r.journal.cluster_id ? "the cluster is formed"
                                          : "spec.bootstrap no longer uses the embedded discovery service");
   }
   if (r.journal.cluster_id || hibernated(r.journal) || r.acted()) return;
-  if (r.o.registry.error.starts_with(kRegistryRefuses)) {
+  if (r.o.registry.error.starts_with(kDiscoveryAccessDenied)) {
     return r.block("", "DiscoveryRefused", r.o.registry.error, {14, 20}, true);
   }
   if (is_discovery_url(bootstrap.token)) return check_url(r);
@@ -97,14 +97,14 @@ void prepare_registry(Round& r) {
   }
 }
 
-bool end_registry(Round& r, const char* why) {
+bool delete_registry(Round& r, const char* message) {
   const std::optional<RegistryCluster>& registry = r.o.registry_cluster;
   if (!registry || registry->owner_uid != r.cluster.uid) return false;
   const std::string name = registry_name(r.cluster.name);
   if (registry->terminating) {
     if (r.cluster.terminating) r.block("", "ObjectTerminating", name + " is being deleted", {17}, false);
   } else {
-    r.act(DeleteRegistry{ref(name, registry)}, "DiscoveryEnded", why, {15});
+    r.act(DeleteRegistry{ref(name, registry)}, "DiscoveryEnded", message, {15});
   }
   return true;
 }

@@ -133,7 +133,7 @@ void finalize_cluster(Round& r) {
     if (r.acted()) return;
   }
   if (members_left || (reclaim == Reclaim::kDelete && stray_volumes(r))) return;
-  if (end_registry(r, "the cluster is being deleted")) return;
+  if (delete_registry(r, "the cluster is being deleted")) return;
   if (drop<DeleteBudget>(r, r.o.budget, budget_name(r.cluster.name))) return;
   if (drop<DeleteClientService>(r, r.o.client_service, client_service_name(r.cluster.name))) return;
   if (drop<DeletePeerService>(r, r.o.peer_service, peer_service_name(r.cluster.name))) return;

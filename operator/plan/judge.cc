@@ -10,9 +10,9 @@
 namespace fairlead::plan {
 namespace {
 
-class Judge {
+class InvariantChecker {
  public:
-  Judge(const Observed& o, const Decision& d) : o_(o), d_(d), j_(o.cluster.journal) {
+  InvariantChecker(const Observed& o, const Decision& d) : o_(o), d_(d), j_(o.cluster.journal) {
     for (const Member& m : o.members) members_[m.name] = &m;
     for (const Volume& v : o.volumes) volumes_[v.name] = &v;
     for (const Pod& p : o.pods) pods_[p.name] = &p;
@@ -510,15 +510,15 @@ class Judge {
 
   // ---- TLS ----
 
-  void own(const OwnSecret& secret, const ObjectRef& a) {
+  void own(const OwnedObject& secret, const ObjectRef& a) {
     demand(secret.uid == a.uid && secret.resource_version == a.resource_version, 15, "the Secret's preconditions differ from the observed UID and resourceVersion");
     demand(secret.uid.empty() || secret.owner_uid == o_.cluster.uid, 15, "changes a Secret that the cluster does not own");
     demand(!secret.terminating, 17, "changes a Secret that is being deleted");
   }
-  void check(const MakeAuthority& a) {
+  void check(const CreateCA& a) {
     const Certificates& c = o_.certificates;
     stays();
-    own(c.authority, a);
+    own(c.ca_secret, a);
     const bool asked = std::any_of(o_.requests.begin(), o_.requests.end(), [&](const Request& q) {
       return q.uid == a.request && q.finished_ms == 0 && q.uid != c.requested_by;
     });
@@ -552,7 +552,7 @@ class Judge {
   }
   void check(const DeleteSecret& a) {
     const Certificates& c = o_.certificates;
-    own(c.members.uid == a.uid ? c.members : c.clients.uid == a.uid ? c.clients : c.authority, a);
+    own(c.members.uid == a.uid ? c.members : c.clients.uid == a.uid ? c.clients : c.ca_secret, a);
     demand(o_.cluster.spec.peers == Transport::kPlain && j_.target.peers == Transport::kPlain, 36,
            "deletes certificates that are in use");
     for (const auto& [name, p] : pods_) {
@@ -697,7 +697,7 @@ class Judge {
     demand(!o_.auth.wanted && !j_.credential.empty(), 15, "disables authentication that is still requested or that the operator did not enable");
   }
 
-  void check(const JudgedInSim auto&) { demand(false, 30, "unexpected backup, restore, adoption or volume protection action"); }
+  void check(const CheckedInSim auto&) { demand(false, 30, "unexpected backup, restore, adoption or volume protection action"); }
   void check(const DeleteRequest& a) {
     const auto it =
         std::find_if(o_.requests.begin(), o_.requests.end(), [&](const Request& q) { return q.uid == a.uid; });
@@ -804,6 +804,6 @@ class Judge {
 
 }  // namespace
 
-std::vector<std::string> judge(const Observed& o, const Decision& d) { return Judge(o, d).run(); }
+std::vector<std::string> check_invariants(const Observed& o, const Decision& d) { return InvariantChecker(o, d).run(); }
 
 }  // namespace fairlead::plan

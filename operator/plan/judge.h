@@ -1,6 +1,5 @@
-// Judges decisions for tests. It shares no code with the planner: it knows the plain data and the
-// rules, and has its own look-ups. A judge that calls the planner's helpers would repeat the
-// planner's mistakes.
+// Checks the planner's decisions against the safety rules in README.md, for tests. It has its own lookups, so that it
+// does not repeat bugs in the planner's helpers.
 #pragma once
 
 #include <string>
@@ -11,14 +10,13 @@
 
 namespace fairlead::plan {
 
-// These need Jobs, stores, PersistentVolumes or a predecessor, which only the worlds of operator/sim have. They are judged there.
+// Actions that need Jobs, stores, PersistentVolumes or an earlier cluster, which only operator/sim models.
 template <typename C>
-concept JudgedInSim = std::is_same_v<C, CreateRestore> || std::is_same_v<C, DeleteRestore> ||
+concept CheckedInSim = std::is_same_v<C, CreateRestore> || std::is_same_v<C, DeleteRestore> ||
     std::is_same_v<C, CreateRestoreJob> || std::is_same_v<C, DeleteJob> || std::is_same_v<C, CreateBackup> ||
     std::is_same_v<C, ProtectVolume> || std::is_same_v<C, Adopt>;
 
-// What is wrong with this decision on these observations; empty: nothing. Each line begins with a
-// rule number.
-std::vector<std::string> judge(const Observed& o, const Decision& d);
+// Returns one message for each violation, starting with the rule's number.
+std::vector<std::string> check_invariants(const Observed& o, const Decision& d);
 
 }  // namespace fairlead::plan

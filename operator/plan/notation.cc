@@ -59,7 +59,7 @@ T& slot(std::vector<T>& all, const std::string& name) {
 }
 template <typename T>
 void drop(std::vector<T>& all, const std::string& name) {
-  all.erase(std::remove_if(all.begin(), all.end(), [&](const T& one) { return one.name == name; }), all.end());
+  std::erase_if(all, [&](const T& one) { return one.name == name; });
 }
 
 Bootstrap bootstrap_of(const std::string& mode) {
@@ -276,11 +276,11 @@ void certificates_line(Words& w, Observed* o) {
   c.generates_ca = !w.take("given");
   c.overlap_ms = kDayMs;
   c.error = w.value("error", "");
-  c.request_due = w.take("unrequested");
+  c.request_outdated = w.take("unrequested");
   const std::string signs = w.value("authority", "A");
   if (signs != "none") c.authorities = {signs};
-  const OwnSecret there{"X", "1", w.value("owner", o->cluster.uid), false};
-  if (signs != "none" && c.generates_ca) c.authority = there;
+  const OwnedObject there{"X", "1", w.value("owner", o->cluster.uid), false};
+  if (signs != "none" && c.generates_ca) c.ca_secret = there;
   c.ca_rotation_ms = days("renewed", 3000);
   c.requested_by = w.value("for", "");
   if (w.take("none")) return;
@@ -299,7 +299,7 @@ void certificates_line(Words& w, Observed* o) {
 
 void registry_line(Words& w, Observed* o) {
   if (w.take("refused")) {
-    o->registry = {false, std::string(kRegistryRefuses) + "HTTP status 401", 0};
+    o->registry = {false, std::string(kDiscoveryAccessDenied) + "HTTP status 401", 0};
     return;
   }
   if (w.take("full")) {

@@ -135,7 +135,7 @@ void add_member(Round& r) {
   if ((e == nullptr || !e->answered) && late) {
     return cancel_addition(r, "JoinTimedOut", "the new member did not start in time; retrying with another one");
   }
-  if (!m.bound()) return;  // keep_members() makes its objects
+  if (!m.bound()) return;  // reconcile_members() makes its objects
   if (listed == nullptr && m.id)
     return cancel_addition(r, "LearnerRemoved", "the new member was removed outside of the operator");
   if (listed == nullptr) {

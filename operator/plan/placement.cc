@@ -23,7 +23,7 @@ bool record_placed(Round& r) {
 
 }  // namespace
 
-void keep_placement(Round& r) {
+void reconcile_placement(Round& r) {
   if (record_placed(r)) return;
   for (size_t i = 0; i < r.journal.members.size(); ++i) {
     const JournalMember& m = r.journal.members[i];

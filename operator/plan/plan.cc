@@ -29,7 +29,7 @@ void change_members(Round& r) {
   if (!r.acted() && roll_first) roll(r);
   if (!r.acted()) scale(r);
   if (!r.acted() && !roll_first) roll(r);
-  if (!r.acted()) keep_auth(r);
+  if (!r.acted()) reconcile_auth(r);
   if (!r.acted() && !r.journal.restore) change_transport(r);  // a restored volume has its peer URL already
   if (!r.acted()) spread(r);
 }
@@ -38,22 +38,22 @@ void change_members(Round& r) {
 constexpr void (*kSteps[])(Round&) = {adopt_orphans,
                                       confirm_adoption,
                                       recover_quorum,
-                                      correct_target,
+                                      update_target,
                                       restore,
                                       record_started,
-                                      record_served,
+                                      record_updated_members,
                                       mark_pods,
                                       apply_peer_service,
                                       prepare_registry,
-                                      keep_members,
-                                      keep_certificates,
+                                      reconcile_members,
+                                      reconcile_certificates,
                                       record_cluster,
                                       apply_budget,
                                       apply_client_service,
-                                      keep_volume_labels,
-                                      size_volumes,
-                                      follow_storage_class,
-                                      keep_placement,
+                                      reconcile_volume_labels,
+                                      resize_volumes,
+                                      reconcile_storage_class,
+                                      reconcile_placement,
                                       clean_up_former_members,
                                       change_members,
                                       record_revision,
@@ -70,7 +70,7 @@ Decision plan(const Observed& observed) {
           "adding the finalizer, which delays deletion until the members are cleaned up", {9});
   } else if (r.cluster.paused) {
     r.block("", "Paused", "reconciliation is paused by spec.paused", {18}, false);
-    if (r.journal.secrets) keep_certificates(r);  // they would expire
+    if (r.journal.secrets) reconcile_certificates(r);  // they would expire
     set_restore_status(r, {Progress::kWaiting, "Paused", "spec.paused of the cluster is true"});
   } else if (!r.journal.recorded) {
     begin_journal(r);

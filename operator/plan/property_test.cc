@@ -13,7 +13,7 @@ constexpr int kSeeds = 1000;
 template <size_t... I>
 void expect_all_seen(const std::set<std::string>& seen, std::index_sequence<I...>) {
   for (const auto& [name, elsewhere] : {std::pair{std::variant_alternative_t<I, Change>::kName,
-                                                  JudgedInSim<std::variant_alternative_t<I, Change>>}...}) {
+                                                  CheckedInSim<std::variant_alternative_t<I, Change>>}...}) {
     EXPECT_TRUE(elsewhere || seen.count(std::string(name))) << name << " never happened";
   }
 }
@@ -23,7 +23,7 @@ TEST(PlanProperty, NeverUnsafeAndComesToRest) {
   int replaced = 0, deleted = 0;
   for (uint64_t seed = 1; seed <= kSeeds && !HasFailure(); ++seed) {
     World world(seed, static_cast<int>(seed % 8));
-    world.live();
+    world.run();
     seen.insert(world.seen_actions.begin(), world.seen_actions.end());
     replaced += world.replaced;
     deleted += world.deleted;

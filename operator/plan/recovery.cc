@@ -75,7 +75,7 @@ bool begins_new_cluster(const Journal& journal) {
   return op && (op->kind == OperationKind::kRecoverQuorum || op->kind == OperationKind::kRestore);
 }
 
-void add_former(Journal& journal, FormerMember member) {
+void add_former_member(Journal& journal, FormerMember member) {
   journal.former.push_back(std::move(member));
   if (journal.former.size() > kFormerMembersMax) journal.former.erase(journal.former.begin());
 }
@@ -86,7 +86,7 @@ void begin_new_cluster(Journal& journal, const JournalMember& first, std::string
   journal.token = std::move(token);
   journal.cluster_id = ClusterId();
   for (FormerMember& f : journal.former) f.id = MemberId();  // The IDs belong to the old cluster.
-  for (const JournalMember& m : journal.members) add_former(journal, {m.name, MemberId(), true});
+  for (const JournalMember& m : journal.members) add_former_member(journal, {m.name, MemberId(), true});
   journal.members = {first};
   journal.move = {};
   journal.previous_image.clear();
@@ -137,7 +137,7 @@ void recover_quorum(Round& r) {
   for (const Request& q : r.o.requests) {
     if (q.kind != RequestKind::kRecoverQuorum || q.finished_ms != 0 || q.terminating) continue;
     if (report_recovery(r.o, q).reason != kReady) continue;
-    const std::vector<std::string> names = free_names(r, 1);
+    const std::vector<std::string> names = unused_member_names(r, 1);
     if (names.empty()) return;
     Journal next = r.journal;
     JournalMember first;

@@ -3,7 +3,7 @@
 
 namespace fairlead::plan {
 
-// Registry::error starts with this prefix. Retrying does not help.
-inline constexpr const char* kRegistryRefuses = "the discovery service denied access to the token: ";
+// The prefix of such an error in Registry::error (observed.h). Retrying does not help.
+inline constexpr const char* kDiscoveryAccessDenied = "the discovery service denied access to the token: ";
 
 }  // namespace fairlead::plan

@@ -33,7 +33,7 @@ std::string next_to_replace(const Round& r) {
 void repair(Round& r) {
   for (const JournalMember& m : by_urgency(r)) {
     const Failure failure = failure_of(r.o, m);
-    if (failure.reason.empty() || !removable(r.o, m)) continue;  // keep_members() reports the failure.
+    if (failure.reason.empty() || !removable(r.o, m)) continue;  // reconcile_members() reports the failure.
     const int size = static_cast<int>(r.journal.members.size());
     if (awaits_successor(r.o, m, failure) && size < wanted_members(r.o)) continue;  // scale() adds its successor
     std::set<int> rules = {3, 5, 24};

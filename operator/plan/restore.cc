@@ -100,7 +100,7 @@ class Restorer {
 
   TaskState begin() {
     if (q_.source.progress != Progress::kDone) return q_.source;
-    const std::vector<std::string> names = free_names(r_, 1);
+    const std::vector<std::string> names = unused_member_names(r_, 1);
     if (names.empty()) return waiting("PreparingVolume", preparing());
     Journal next = r_.journal;
     next.restore = Restore{q_.name, q_.uid, {}, {}};
@@ -133,7 +133,7 @@ class Restorer {
     if (job == nullptr) {
       if (q_.source.progress != Progress::kDone) return q_.source;
       const int64_t seen = PLANTED(kOperatorRevisionFalls) ? 0 : highest_revision(r_);
-      return act(CreateRestoreJob{name, q_.name, token(), seen + q_.bump}, "Restoring", text, {30, 31});
+      return act(CreateRestoreJob{name, q_.name, token(), seen + q_.revision_bump}, "Restoring", text, {30, 31});
     }
     const TaskState& result = job->state;
     if (PLANTED(kOperatorRestoresUnchecked)) return record({});
@@ -217,7 +217,7 @@ class Restorer {
     if (!q_.id.empty()) next.restore_ids.push_back(q_.id);
     if (next.restore_ids.size() > kRestoreIdsMax) next.restore_ids.erase(next.restore_ids.begin());
     next.last_restore = LastRestore{q_.name, q_.uid, r_.o.now_ms, *snapshot_};
-    next.revision = std::max(highest_revision(r_), snapshot_->revision) + q_.bump;
+    next.revision = std::max(highest_revision(r_), snapshot_->revision) + q_.revision_bump;
     if (!next.credential.empty()) next.credential = kNoCredentialYet;  // The snapshot may have another root password.
     return write(std::move(next), "ReplacingMembers", replacing(), {5, 19, 30, 31});
   }
@@ -255,7 +255,7 @@ const RestoreRequest* active_restore(const Round& r) {
 
 void release_restore_volume(Round& r) {
   Journal next = r.journal;
-  add_former(next, {next.restore->member.name, MemberId(), false, true});
+  add_former_member(next, {next.restore->member.name, MemberId(), false, true});
   next.restore.reset();
   r.write(std::move(next), "RestoreEnded", "FairleadRestore " + r.journal.restore->name + " no longer needs its volume",
           {9, 19});
@@ -279,7 +279,7 @@ void delete_restore_jobs(Round& r) {
 
 void restore(Round& r) {
   delete_restore_jobs(r);
-  if (r.acted() || !keep_automatic_restore(r)) return;
+  if (r.acted() || !reconcile_automatic_restore(r)) return;
   const RestoreRequest* turn = active_restore(r);
   if (turn == nullptr) {
     if (r.journal.restore) release_restore_volume(r);
@@ -303,7 +303,7 @@ void end_restore(Round& r) {
   if (r.o.auth.wanted && r.o.auth.error.empty()) {
     const Pod* pod = own_pod(r.o, r.journal.members.front());
     if (pod == nullptr || !pod->ready || !r.o.auth.answered) return;
-    keep_auth(r);
+    reconcile_auth(r);
     if (r.acted()) return;
   }
   if (r.journal.last_restore && unfinished(r, r.journal.last_restore->uid) != nullptr) return;

@@ -102,7 +102,7 @@ void change_pod_spec(Journal& journal, const Target& spec) {
   forget_previous_image_if_done(journal);
 }
 
-void record_served(Round& r) {
+void record_updated_members(Round& r) {
   Journal next = r.journal;
   for (JournalMember& m : next.members) {
     const Pod* pod = own_pod(r.o, m);
@@ -127,7 +127,7 @@ bool begin_member_update(Round& r, const JournalMember& m) {
   return false;
 }
 
-void correct_pod(Round& r, const JournalMember& m, const Pod& pod) {
+void replace_failing_pod(Round& r, const JournalMember& m, const Pod& pod) {
   if (!is_outdated(r.o, m)) return;
   // If only a sidecar fails, the server is still part of the quorum. This case cannot be left to roll(), which waits
   // for ready pods: the sidecar may fail in all of them.

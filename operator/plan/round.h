@@ -1,6 +1,7 @@
 // A Round holds the input and output of one call to the planner. The steps below run in order until one chooses an
 // action. A step that cannot proceed records a Block with the reason, and later steps still run, so that one lost
-// volume does not delay the repair of another member. README.md explains the journal and the numbered rules.
+// volume does not delay the repair of another member. The journal is status.intent, where the operator records each
+// change before making it. `rules` are the numbers of the safety rules in README.md that justify a decision.
 #pragma once
 
 #include <string>
@@ -22,9 +23,10 @@ class Round {
   bool acted() const { return decision_.action.has_value(); }
   // Sets the round's only action. If the API server recently rejected it, a Block is recorded instead.
   void act(Change change, std::string reason, std::string text, std::vector<int> rules);
-  void write(Journal next, std::string reason, std::string text, std::vector<int> rules);
+  void write(Journal next, std::string reason, std::string text, std::vector<int> rules);  // act() for a journal update
+  // Records why a step cannot proceed. `stalled` means that manual intervention is needed.
   void block(std::string member, std::string reason, std::string text, std::vector<int> rules, bool stalled);
-  void wake_at(TimeMs time);
+  void wake_at(TimeMs time);  // Requests another reconciliation at `time`.
   void report_restore(RestoreReport report) { restores_.push_back(std::move(report)); }
 
   Decision finish();
@@ -50,11 +52,11 @@ ObjectRef ref(const std::string& name, const std::optional<Object>& object) {
 // ---- the steps ----
 
 // Returns up to `count` random member names that the cluster has not used. The next round gets new candidates.
-std::vector<std::string> free_names(const Round& r, int count);
+std::vector<std::string> unused_member_names(const Round& r, int count);
 
 // bootstrap.cc
-void begin_journal(Round& r);
-void correct_target(Round& r);  // Copies spec changes into the journal (rule 20).
+void begin_journal(Round& r);  // Writes the first journal of a new cluster.
+void update_target(Round& r);  // Copies spec changes into the journal (rule 20).
 void record_started(Round& r);  // Marks members that responded or were ready as started.
 void record_cluster(Round& r);  // Records the cluster ID when a quorum confirms the member list.
 
@@ -63,25 +65,25 @@ void begin_empty(Round& r, Journal journal, const std::string& text);
 
 // adoption.cc: members of an earlier FairleadCluster of this name
 bool handle_predecessor(Round& r);  // Returns true, and records an action or a Block, if any exist.
-Journal adopted_journal(const Round& r, const std::string& founder, std::vector<JournalMember> members);
+Journal adopted_journal(const Round& r, const std::string& original_uid, std::vector<JournalMember> members);
 void adopt_orphans(Round& r);
-void confirm_adoption(Round& r);
+void confirm_adoption(Round& r);  // Records the cluster ID when a quorum confirms the adopted members.
 
-// earlier_data.cc
+// earlier_data.cc: restarting the members of an earlier cluster on their retained volumes
 bool resume_on_volumes(Round& r);  // true if volumes of an earlier cluster exist
 
 // volumes.cc: labels of claims, and the reclaim policy of their PersistentVolumes
-void keep_volume_labels(Round& r);
-bool unprotect(Round& r, const Volume& volume);  // true if it has acted
+void reconcile_volume_labels(Round& r);
+bool unprotect(Round& r, const Volume& volume);  // Restores the original reclaim policy. Returns true if it acted.
 
 // rollout.cc: which spec each member's pod is made from
 void change_pod_spec(Journal& journal, const Target& spec);
-void record_served(Round& r);
+void record_updated_members(Round& r);  // Records which members are ready with the new spec.
 // Returns true if the member's pod may be replaced now. Otherwise records an action or a Block.
 bool begin_member_update(Round& r, const JournalMember& m);
-void correct_pod(Round& r, const JournalMember& m, const Pod& pod);  // Replaces a failing, outdated pod.
+void replace_failing_pod(Round& r, const JournalMember& m, const Pod& pod);  // Replaces a failing, outdated pod.
 
-// spread.cc
+// spread.cc: moving members off shared nodes and zones by replacing them
 void spread(Round& r);
 bool move_has_failed(const Observed& o, const JournalMember& successor);
 
@@ -91,34 +93,34 @@ void begin_takeover(Round& r);
 bool leave_running_cluster(Round& r);
 
 // upkeep.cc: FairleadMembers, volumes and pods of the journal's members
-void keep_members(Round& r);
-void mark_pods(Round& r);
+void reconcile_members(Round& r);
+void mark_pods(Round& r);  // Updates pod labels and annotations.
 
 // services.cc
 void apply_peer_service(Round& r);
 void apply_client_service(Round& r);
-void apply_budget(Round& r);
+void apply_budget(Round& r);  // PodDisruptionBudget
 
 // certificates.cc: the CA, certificates and trust bundles
-void keep_certificates(Round& r);
+void reconcile_certificates(Round& r);
 
 // transport.cc: switching between HTTP and HTTPS
 void change_transport(Round& r);
 
-void keep_auth(Round& r);  // auth.cc
+void reconcile_auth(Round& r);  // auth.cc
 
 // storage.cc: changes of volume size and storage class
-void size_volumes(Round& r);
-void follow_storage_class(Round& r);
+void resize_volumes(Round& r);
+void reconcile_storage_class(Round& r);
 
 // placement.cc: members that are unschedulable after a change of spec.scheduling
-void keep_placement(Round& r);
+void reconcile_placement(Round& r);
 void remember_placement(Journal& journal, const std::string& scheduling);
 
-// discovery.cc
-void prepare_registry(Round& r);
+// discovery.cc: the discovery service, called the registry here
+void prepare_registry(Round& r);  // Creates the service if it is embedded, and sets the cluster size in it.
 // Deletes the embedded discovery cluster. Returns true while it exists.
-bool end_registry(Round& r, const char* why);
+bool delete_registry(Round& r, const char* message);
 
 // operation.cc: the membership change in progress
 void continue_operation(Round& r);
@@ -132,30 +134,30 @@ void begin_operation(Round& r, OperationKind kind, const std::string& member, co
 // repair.cc: returns the next member to remove if it is waiting for its replacement, or an empty string
 std::string next_to_replace(const Round& r);
 
-void repair(Round& r);  // repair.cc
-void scale(Round& r);   // scale.cc
-void roll(Round& r);    // roll.cc
+void repair(Round& r);  // repair.cc: replaces failed members
+void scale(Round& r);   // scale.cc: adds or removes one member to approach spec.replicas
+void roll(Round& r);    // roll.cc: replaces the next outdated pod in a rolling update
 
 // recovery.cc: recovery from permanent quorum loss, on request
 void recover_quorum(Round& r);
 void end_recovery(Round& r);
 // Replaces all members in the journal with `first`. Their volumes are retained.
 void begin_new_cluster(Journal& journal, const JournalMember& first, std::string token);
-void add_former(Journal& journal, FormerMember member);
+void add_former_member(Journal& journal, FormerMember member);
 
 // restore.cc
 void restore(Round& r);
 void end_restore(Round& r);
-void record_revision(Round& r);
+void record_revision(Round& r);  // Records the current revision, so that a later restore can exceed it.
 void delete_restore_jobs(Round& r);  // Deletes the Jobs that are no longer needed.
 // Sets the status of all unfinished restores.
 void set_restore_status(Round& r, const TaskState& state, const RestoreRequest* except = nullptr);
 
 // automatic_restore.cc
-bool keep_automatic_restore(Round& r);  // Returns false if restores must not proceed in this round.
+bool reconcile_automatic_restore(Round& r);  // Returns false if restores must not proceed in this round.
 void await_first_restore(Round& r);     // the only step of a cluster without members
 
-// requests.cc
+// requests.cc: FairleadOperations
 void move_leader(Round& r);
 void delete_old_requests(Round& r);
 

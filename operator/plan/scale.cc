@@ -17,7 +17,7 @@ void grow(Round& r, int size) {
         "adding a member requires " + format_count(needed, "healthy voter") + "; found " + std::to_string(serving), {3},
         false);
   }
-  const std::vector<std::string> names = free_names(r, 1);
+  const std::vector<std::string> names = unused_member_names(r, 1);
   if (names.empty()) return;  // The next round has new random names.
   const std::string& name = names[0];
   if (PLANTED(kOperatorNoRecord)) return r.act(AddLearner{name, leader_name(r.o)}, "ScaledUp", "adding a member", {19});

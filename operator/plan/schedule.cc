@@ -12,8 +12,8 @@ bool is(const Backup& b, Progress progress) { return b.status.state.progress == 
 bool is_good(const Backup& b) { return is(b, Progress::kDone) && b.status.snapshot && !b.status.expired; }
 
 // Returns the snapshot's directory, which identifies the store and the cluster UID. It is empty if nothing was saved.
-std::string folder_of(const Backup& b) {
-  return b.status.snapshot ? b.place + b.status.snapshot->location.substr(0, b.status.snapshot->location.rfind('/'))
+std::string directory_of(const Backup& b) {
+  return b.status.snapshot ? b.store_address + b.status.snapshot->location.substr(0, b.status.snapshot->location.rfind('/'))
                            : "";
 }
 
@@ -68,8 +68,8 @@ class Scheduler {
     if (s_.suspend) return {Progress::kDone, "Suspended", "spec.suspend is true"};
     if (o_.scaled_to_zero)
       return {Progress::kDone, "ScaledToZero", "no backups are taken while the cluster has no pods"};
-    if (!o_.available) return why_not_running(o_, Progress::kFailed);
-    if (!s_.has_store && o_.store.empty()) return no_store();
+    if (!o_.available) return cluster_unavailable_state(o_, Progress::kFailed);
+    if (!s_.has_store && o_.store.empty()) return missing_store_state();
     TaskState on_time{Progress::kDone, "Scheduled", "backups are running on schedule"};
     const bool at_once = s_.immediate && status_.last_due_ms < s_.created_ms;
     const TimeMs due = std::max(s_.due_ms, at_once ? s_.created_ms : 0);
@@ -113,7 +113,7 @@ class Scheduler {
     int failed = 0, others = 0;
     for (auto it = own_.rbegin(); it != own_.rend(); ++it) {
       const Backup& b = **it;
-      const bool beside = !good.empty() && folder_of(b) == folder_of(*good[0]);
+      const bool beside = !good.empty() && directory_of(b) == directory_of(*good[0]);
       if (b.status.expired && beside && b.status.store != good[0]->status.store && !changes(b)) expire(b, *good[0]);
       if (is(b, Progress::kWaiting) || b.status.expired) continue;
       const bool counts = is_good(b) || (PLANTED(kOperatorExpiresLastGood) && b.status.snapshot);

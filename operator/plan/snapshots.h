@@ -22,24 +22,24 @@ struct TaskState {
 
 // Snapshot metadata from fairleadctl. Unknown fields, as for snapshots from other tools, are empty or 0.
 struct Snapshot {
-  std::string location;
+  std::string location;  // URL in the backup store
   TimeMs time_ms = 0;
   std::string cluster_uid;
   int64_t revision = 0;
-  int64_t size_bytes = 0;
-  int64_t stored_bytes = 0;
+  int64_t size_bytes = 0;  // size of the snapshot itself
+  int64_t stored_bytes = 0;  // space that it occupies in the store
   std::string sha256;
-  bool restored = false;  // The following fields are valid only if this is true.
-  int64_t keys = 0;
-  int64_t hash = 0;
+  bool restored = false;  // The snapshot has been restored, which sets the following fields.
+  int64_t keys = 0;  // number of restored keys
+  int64_t hash = 0;  // HashKV of the restored data
   int64_t skipped = 0;  // number of newer backups skipped as damaged
 
   bool operator==(const Snapshot&) const = default;
 };
 
-enum class Task { kSave, kDrill, kDelete, kRestore };
+enum class Task { kSave, kDrill, kDelete, kRestore };  // A drill is a test restore into a temporary directory.
 
-struct Job {
+struct Job {  // a Kubernetes Job that runs a Task on a snapshot
   std::string name;
   std::string uid;
   std::string resource_version;
@@ -49,7 +49,7 @@ struct Job {
   TimeMs finished_ms = 0;
   Snapshot snapshot;       // set when the Job has succeeded
   int64_t data_bytes = 0;  // size of the restored data, as counted for the quota
-  bool auth_enabled = false;
+  bool auth_enabled = false;  // The restored data has authentication enabled.
   bool has_v2 = false;   // The snapshot has v2 API writes, which do not raise the revision.
   bool no_data = false;  // The store was listed, and no backup in it has v3 keys.
 };
@@ -63,14 +63,14 @@ struct RestoreRequest {
   TaskState state;
   bool automatic = false;  // created by the operator, for spec.bootstrap or after total data loss
   bool dry_run = false;
-  bool safety_backup = true;
-  bool allow_other_cluster = false;
-  int64_t bump = 0;
+  bool safety_backup = true;  // Back up the current data before replacing it.
+  bool allow_other_cluster = false;  // Accept a snapshot from a different cluster.
+  int64_t revision_bump = 0;  // amount added to the revision, as with etcdutl's --bump-revision
   bool newest = false;     // No path is specified, so the newest backup is used.
   TaskState source;        // kDone once the snapshot's location is resolved
   std::string source_uid;  // cluster UID of a source volume; empty for other sources
   bool has_store = false;  // A store is available for the backup taken before the restore.
-  std::string id;          // spec.id
+  std::string id;          // spec.id; a restore is skipped if one with this ID has completed.
 };
 
 }  // namespace fairlead::plan

@@ -116,7 +116,7 @@ Condition space_condition(const Observed& o) {
   return c;
 }
 
-void size_volumes(Round& r) {
+void resize_volumes(Round& r) {
   const int64_t size = r.cluster.spec.storage_size_bytes, now = r.journal.target.storage_size_bytes;
   if (!r.journal.cluster_id) return;
   if (size > now) return grow_volumes(r, size);
@@ -124,7 +124,7 @@ void size_volumes(Round& r) {
   if (r.journal.resizes) end_resizing(r);
 }
 
-void follow_storage_class(Round& r) {
+void reconcile_storage_class(Round& r) {
   const std::string& wanted = r.cluster.spec.storage_class;
   if (!r.journal.cluster_id || wanted == r.journal.target.storage_class) return;
   Journal next = r.journal;

@@ -27,7 +27,7 @@ bool update_urls(Round& r, bool tls) {
 
 // The operator authenticates with its certificate, so it needs TLS while authentication is enabled.
 bool may_leave_tls(Round& r) {
-  if (!r.journal.credential.empty() || !r.o.auth.answered) return false;  // keep_auth() comes first
+  if (!r.journal.credential.empty() || !r.o.auth.answered) return false;  // reconcile_auth() comes first
   if (!r.o.auth.enabled) return true;
   r.block("", "AuthNeedsTLS", "authentication is enabled and needs TLS: set spec.tls again, or disable authentication",
           {36}, true);
@@ -43,7 +43,7 @@ void change_transport(Round& r) {
     return;
   }
   if (spec.peers == Transport::kPlain && !may_leave_tls(r)) return;
-  // keep_certificates() reports this.
+  // reconcile_certificates() reports this.
   if (spec.peers != Transport::kPlain && r.o.certificates.members.uid.empty()) return;
   for (const JournalMember& m : r.journal.members) {
     if (serves_as_made(r.o, m)) continue;

@@ -26,7 +26,7 @@ void create_volume(Round& r, const JournalMember& m, const Member& record) {
         {16, 19});
 }
 
-// keep_certificates() reports the cause.
+// reconcile_certificates() reports the cause.
 bool lacks_certificates(const Round& r) {
   const bool mounts = r.journal.target.peers != Transport::kPlain || r.journal.target.clients != Transport::kPlain;
   return mounts && r.o.certificates.members.uid.empty();
@@ -151,7 +151,7 @@ void keep_pod(Round& r, const JournalMember& m, const Member& record) {
   if (p->phase == PodPhase::kFailed || p->phase == PodPhase::kSucceeded) return replace_failed(r, m, *p);
   report_pod_failure(r, m, *p);
   // A server that is down does not contribute to the quorum, so its pod is replaced without waiting for roll().
-  if (cannot_run(*p) || !(p->ready || m.started || r.journal.cluster_id)) correct_pod(r, m, *p);
+  if (cannot_run(*p) || !(p->ready || m.started || r.journal.cluster_id)) replace_failing_pod(r, m, *p);
 }
 
 void keep(Round& r, size_t i) {
@@ -189,7 +189,7 @@ void keep(Round& r, size_t i) {
 
 }  // namespace
 
-void keep_members(Round& r) {
+void reconcile_members(Round& r) {
   if (cluster_ids_differ(r.o)) {
     return r.block("", "ClusterIDMismatch",
                    "members report different cluster IDs; no member will be started or replaced", {6, 7}, true);

@@ -61,7 +61,7 @@ bool unprotect(Round& r, const Volume& v) {
   return true;
 }
 
-void keep_volume_labels(Round& r) {
+void reconcile_volume_labels(Round& r) {
   for (const Volume& v : r.o.volumes) {
     // clean_up_former_members() removes the protection of these, and then deletes them.
     bool leaves = false;

@@ -39,7 +39,7 @@ World::World(uint64_t seed, int replicas) : random_(seed), seed_(seed) {
   if (chance(20)) o_.cluster.reclaim = Reclaim::kRetain;
   if (chance(10)) o_.cluster.spec.image = kNoSuchImage;
   o_.certificates.generates_ca = chance(80);
-  o_.certificates.request_due = !o_.certificates.generates_ca;
+  o_.certificates.request_outdated = !o_.certificates.generates_ca;
   o_.certificates.overlap_ms = kOverlapMs;
   if (chance(30)) o_.cluster.spec.peers = o_.cluster.spec.clients = Transport::kTls;
   Bootstrap& bootstrap = o_.cluster.spec.bootstrap;
@@ -50,26 +50,26 @@ World::World(uint64_t seed, int replicas) : random_(seed), seed_(seed) {
   if (chance(50) && bootstrap.mode == BootstrapMode::kDiscovery) bootstrap.endpoints = {"http://registry:2379"};
 }
 
-void World::live() {
-  for (int i = 0; i < kStepsWithFaults && exists_; ++i) {
-    if (chance(25)) trouble();
-    if (chance(60)) kubelet();
+void World::run() {
+  for (int i = 0; i < kStepsWithFaults && cluster_exists_; ++i) {
+    if (chance(25)) inject_event();
+    if (chance(60)) kubelet_step();
     operator_step(chance(20), chance(10));
-    if (chance(10)) remember();
+    if (chance(10)) save_stale_state();
   }
   settle();
-  for (int i = 0; i < kStepsWithoutFaults && exists_; ++i) {
-    kubelet();
+  for (int i = 0; i < kStepsWithoutFaults && cluster_exists_; ++i) {
+    kubelet_step();
     operator_step(false, false);
   }
-  check_rest();
+  check_converged();
 }
 
-void World::remember() { history_ = o_; }
+void World::save_stale_state() { stale_state_ = o_; }
 
 // ---- member behavior ----
 
-void World::kubelet() {
+void World::kubelet_step() {
   o_.now_ms += 2000;
   for (size_t i = 0; i < o_.pods.size();) {
     if (o_.pods[i].terminating) {
@@ -81,7 +81,7 @@ void World::kubelet() {
   }
   for (Volume& v : o_.volumes) {
     v.phase = VolumePhase::kBound;
-    if (calm_ || chance(40)) v.capacity_bytes = v.requested_bytes;
+    if (faults_disabled_ || chance(40)) v.capacity_bytes = v.requested_bytes;
   }
   std::erase_if(o_.volumes, [&](const Volume& v) {
     const bool gone = v.terminating && find(o_.pods, v.name.substr(5)) == nullptr;
@@ -94,7 +94,7 @@ void World::kubelet() {
   } else if (o_.registry_cluster && chance(30)) {
     o_.registry_cluster->ready = true;
   }
-  if (o_.cluster.terminating && !o_.cluster.has_finalizer) exists_ = false;
+  if (o_.cluster.terminating && !o_.cluster.has_finalizer) cluster_exists_ = false;
   probe();
 }
 
@@ -103,11 +103,11 @@ void World::start(Pod& p) {
   if (p.problem == kNoImage) return;
   const Volume* v = find(o_.volumes, volume_name(p.name));
   if (v == nullptr) return;
-  p.problem = finds_node(p, *v) ? "" : kNoNode;
+  p.problem = try_schedule(p, *v) ? "" : kNoNode;
   if (!p.problem.empty()) return;
   // The first start takes the member list from the flags. A new bootstrap discards a list that never had a quorum.
   const bool wanted = find(o_.cluster.journal.members, p.name) != nullptr;
-  const bool nobody_ran = std::none_of(list_.begin(), list_.end(), [](const Listed& l) { return l.started; });
+  const bool nobody_ran = std::none_of(list_.begin(), list_.end(), [](const MemberEntry& l) { return l.started; });
   const bool is_void =
       !formed_ && wanted && p.state == StartState::kNew && (nobody_ran || find(list_, p.name) == nullptr);
   if (list_.empty() || is_void) {
@@ -117,8 +117,8 @@ void World::start(Pod& p) {
       list_.push_back({MemberId(static_cast<uint64_t>(++counter_)), m.name, false, false, tls});
     }
   }
-  Listed* l = find(list_, p.name);
-  if (holds_.count(v->uid) == 0) {
+  MemberEntry* l = find(list_, p.name);
+  if (data_owner_.count(v->uid) == 0) {
     if (p.state == StartState::kNew) {
       EXPECT_EQ(has_written_.count(p.name), 0u) << p.name << " started empty, seed " << seed_;
     }
@@ -129,31 +129,31 @@ void World::start(Pod& p) {
       p.problem = "CrashLoopBackOff: lost its data";
       return;
     }
-    holds_[v->uid] = p.name;
+    data_owner_[v->uid] = p.name;
     has_written_.insert(p.name);
   }
   if (l == nullptr) return;  // A removed member fails to start.
   l->started = true;
   p.phase = PodPhase::kRunning;
   p.ready = true;
-  p.resource_version = version();
+  p.resource_version = next_resource_version();
 }
 
 // A volume is made where its first pod runs, and stays there.
-bool World::finds_node(const Pod& pod, const Volume& volume) {
-  const std::string& wanted = may_run_in_[pod.uid];
+bool World::try_schedule(const Pod& pod, const Volume& volume) {
+  const std::string& wanted = required_zone_[pod.uid];
   const std::string& zone = zone_.try_emplace(volume.uid, wanted.empty() ? "east" : wanted).first->second;
   return wanted.empty() || wanted == zone;
 }
 
-const Pod* World::running_pod(const Listed& l) const {
+const Pod* World::running_pod(const MemberEntry& l) const {
   const auto it = std::find_if(o_.pods.begin(), o_.pods.end(),
                                [&](const Pod& p) { return p.name == l.name && p.phase == PodPhase::kRunning; });
   return it == o_.pods.end() ? nullptr : &*it;
 }
 
 // Each member must reach the other at its peer URL. HTTPS requires certificates on both.
-bool World::connected(const Listed& a, const Listed& b) const {
+bool World::connected(const MemberEntry& a, const MemberEntry& b) const {
   const Pod *first = running_pod(a), *second = running_pod(b);
   if (first == nullptr || second == nullptr) return false;
   const Transport from = peer_transport_.at(first->uid), to = peer_transport_.at(second->uid);
@@ -163,11 +163,11 @@ bool World::connected(const Listed& a, const Listed& b) const {
   return &a == &b || (finds(from, to, b.tls) && finds(to, from, a.tls));
 }
 
-bool World::quorum_runs() const {
-  const auto voters = std::count_if(list_.begin(), list_.end(), [](const Listed& l) { return !l.learner; });
-  return std::any_of(list_.begin(), list_.end(), [&](const Listed& a) {
+bool World::has_running_quorum() const {
+  const auto voters = std::count_if(list_.begin(), list_.end(), [](const MemberEntry& l) { return !l.learner; });
+  return std::any_of(list_.begin(), list_.end(), [&](const MemberEntry& a) {
     const auto met =
-        std::count_if(list_.begin(), list_.end(), [&](const Listed& b) { return !b.learner && connected(a, b); });
+        std::count_if(list_.begin(), list_.end(), [&](const MemberEntry& b) { return !b.learner && connected(a, b); });
     return !a.learner && met >= voters / 2 + 1;
   });
 }
@@ -180,22 +180,22 @@ void World::probe() {
   o_.registry = {!journal.target.bootstrap.endpoints.empty() || (o_.registry_cluster && o_.registry_cluster->ready),
                  "refused", 0};
   if (!journal.members.empty()) o_.registry.size = registered_[registry_token(journal)];
-  const bool led = quorum_runs();
+  const bool led = has_running_quorum();
   formed_ |= led;
-  Listed* leader = find(list_, leader_);
+  MemberEntry* leader = find(list_, leader_);
   if (leader == nullptr || leader->learner || running_pod(*leader) == nullptr) {
     leader = nullptr;
-    for (Listed& l : list_) {
+    for (MemberEntry& l : list_) {
       if (!l.learner && running_pod(l) != nullptr) leader = &l;
     }
     leader_ = leader == nullptr ? "" : leader->name;
   }
   for (const Pod& p : o_.pods) {
-    const Listed* l = find(list_, p.name);
+    const MemberEntry* l = find(list_, p.name);
     if (p.phase != PodPhase::kRunning || l == nullptr) continue;
     Endpoint& e = o_.endpoints.emplace_back();
     e.name = p.name;
-    if (!calm_ && chance(10)) {
+    if (!faults_disabled_ && chance(10)) {
       e.unknown_since_ms = o_.now_ms;
       e.error = "refused";
       continue;
@@ -210,9 +210,9 @@ void World::probe() {
   }
   if (!led || !o_.member_list.asked) return;
   o_.member_list.answered = o_.write_probe.answered = true;
-  o_.write_probe.fence = fence_;
+  o_.write_probe.fence = last_operation_;
   o_.auth.answered = true;
-  for (const Listed& l : list_) {
+  for (const MemberEntry& l : list_) {
     o_.member_list.members.push_back(
         {l.id, l.started ? l.name : "", {peer_url("ns", "demo", l.name, "", l.tls)}, l.learner});
   }
@@ -220,38 +220,38 @@ void World::probe() {
 
 // ---- faults ----
 
-void World::trouble() {
-  switch (pick(22)) {
+void World::inject_event() {
+  switch (random_index(22)) {
     case 0:
     case 1:
     case 2:
-      if (!o_.pods.empty()) o_.pods.erase(o_.pods.begin() + static_cast<long>(pick(o_.pods.size())));
+      if (!o_.pods.empty()) o_.pods.erase(o_.pods.begin() + static_cast<long>(random_index(o_.pods.size())));
       return;
     case 3:
     case 4:
       if (!o_.pods.empty()) {
-        Pod& p = o_.pods[pick(o_.pods.size())];
+        Pod& p = o_.pods[random_index(o_.pods.size())];
         p.phase = PodPhase::kFailed;
         p.ready = false;
-        p.resource_version = version();
+        p.resource_version = next_resource_version();
       }
       return;
     case 5:
     case 6:
-      if (!o_.pods.empty()) end(o_.pods[pick(o_.pods.size())]);
+      if (!o_.pods.empty()) terminate(o_.pods[random_index(o_.pods.size())]);
       return;
     case 7:
-      if (!o_.volumes.empty() && chance(15)) lose_volume(o_.volumes[pick(o_.volumes.size())].name);
+      if (!o_.volumes.empty() && chance(15)) lose_volume(o_.volumes[random_index(o_.volumes.size())].name);
       return;
     case 8:
       if (chance(30)) {
-        o_.cluster.spec.storage_size_bytes = static_cast<int64_t>(3 + pick(kSizeMax));
+        o_.cluster.spec.storage_size_bytes = static_cast<int64_t>(3 + random_index(kSizeMax));
         o_.cluster.quota_for_size = o_.cluster.spec.storage_size_bytes / 3;
       }
       if (chance(20)) o_.cluster.spec.storage_class = chance(50) ? "fast" : "slow";
       if (chance(20)) o_.cluster.spec.scheduling = chance(50) ? "east" : "west";
       if (chance(20)) o_.cluster.paused = !o_.cluster.paused;
-      o_.cluster.resource_version = version();
+      o_.cluster.resource_version = next_resource_version();
       if (o_.peer_service && chance(50)) o_.peer_service->as_wanted = false;
       if (o_.budget && chance(50)) o_.budget->min_available = 1;
       return;
@@ -259,7 +259,7 @@ void World::trouble() {
       o_.client_service.reset();
       return;
     case 10:
-      if (!o_.members.empty() && chance(20)) o_.members[pick(o_.members.size())].terminating = true;
+      if (!o_.members.empty() && chance(20)) o_.members[random_index(o_.members.size())].terminating = true;
       return;
     case 11:
       if (chance(10)) deleted = o_.cluster.terminating = true;
@@ -267,23 +267,23 @@ void World::trouble() {
     case 14:
     case 15:
       if (!o_.cluster.journal.members.empty() && o_.requests.size() < 3) {
-        const std::string name = fresh("o");
+        const std::string name = unique_id("o");
         const RequestKind kind = chance(50)   ? RequestKind::kMoveLeader
                                  : chance(80) ? RequestKind::kReplaceMember
                                               : RequestKind::kRotateCertificates;
-        const std::string& member = o_.cluster.journal.members[pick(o_.cluster.journal.members.size())].name;
-        o_.requests.push_back({name, name, version(), kind, member, false, o_.now_ms, 0, 60'000});
+        const std::string& member = o_.cluster.journal.members[random_index(o_.cluster.journal.members.size())].name;
+        o_.requests.push_back({name, name, next_resource_version(), kind, member, false, o_.now_ms, 0, 60'000});
       }
       return;
     case 12:
     case 13:
-      o_.cluster.spec.replicas = static_cast<int>(pick(kMembersMax + 1));
-      o_.cluster.resource_version = version();
+      o_.cluster.spec.replicas = static_cast<int>(random_index(kMembersMax + 1));
+      o_.cluster.resource_version = next_resource_version();
       ++o_.cluster.generation;
       return;
     case 16:  // another image, or the first one that exists
-      o_.cluster.spec.image = chance(30) ? kNoSuchImage : fresh("v");
-      o_.cluster.resource_version = version();
+      o_.cluster.spec.image = chance(30) ? kNoSuchImage : unique_id("v");
+      o_.cluster.resource_version = next_resource_version();
       return;
     case 17:  // a node on which a new member does not come up
       for (Pod& p : o_.pods) {
@@ -293,40 +293,40 @@ void World::trouble() {
       }
       return;
     case 18:  // an object with a different owner
-      if (o_.client_service) o_.client_service = Service{fresh("s"), version(), "somebody", false, false};
+      if (o_.client_service) o_.client_service = Service{unique_id("s"), next_resource_version(), "somebody", false, false};
       return;
     case 20:
       o_.cluster.spec.peers = chance(60) ? Transport::kTls : Transport::kPlain;
       o_.cluster.spec.clients =
           o_.cluster.spec.peers == Transport::kTls && chance(30) ? Transport::kBoth : o_.cluster.spec.peers;
       o_.auth.wanted = o_.cluster.spec.peers == Transport::kTls && chance(50);
-      o_.auth.credential = version();
+      o_.auth.credential = next_resource_version();
       o_.auth.accepted = false;
-      o_.cluster.resource_version = version();
+      o_.cluster.resource_version = next_resource_version();
       return;
     case 21:  // a user requests new certificates
       o_.certificates.ca_rotation_ms = o_.now_ms;
       return;
     case 19:  // a disk of another cluster
-      if (o_.cluster.journal.cluster_id && !o_.pods.empty()) foreign_member_ = o_.pods[pick(o_.pods.size())].name;
+      if (o_.cluster.journal.cluster_id && !o_.pods.empty()) foreign_member_ = o_.pods[random_index(o_.pods.size())].name;
       return;
   }
 }
 
-void World::end(Pod& p) const {
+void World::terminate(Pod& p) const {
   p.terminating = true;
   p.gone_by_ms = o_.now_ms + kGraceMs;
 }
 
 // Applies the final spec and stops injecting faults.
 void World::settle() {
-  calm_ = true;
+  faults_disabled_ = true;
   foreign_member_.clear();
   if (o_.client_service && o_.client_service->owner_uid != o_.cluster.uid) o_.client_service.reset();
   if (o_.cluster.spec.image == kNoSuchImage) o_.cluster.spec.image = "v1";
   if (o_.cluster.spec.replicas == 0) o_.cluster.spec.replicas = 3;
   o_.cluster.paused = false;
-  o_.cluster.resource_version = version();
+  o_.cluster.resource_version = next_resource_version();
 }
 
 // Deletes a claim with its data, and sometimes recreates it with the same name and labels. It is not recreated while a
@@ -335,9 +335,9 @@ void World::lose_volume(std::string name) {
   Volume copy = *find(o_.volumes, name);
   erase(o_.volumes, name);
   destroyed_.insert(copy.uid);
-  if (Pod* p = find(o_.pods, name.substr(5)); p != nullptr) end(*p);  // its storage is gone
+  if (Pod* p = find(o_.pods, name.substr(5)); p != nullptr) terminate(*p);  // its storage is gone
   if (!chance(40) || find(o_.pods, name.substr(5)) != nullptr) return;
-  copy.uid = fresh("v");
+  copy.uid = unique_id("v");
   copy.terminating = false;
   o_.volumes.push_back(copy);
 }
@@ -353,12 +353,12 @@ bool World::quorum_lost() {
                                        [&](const Volume& v) { return v.uid == m.volume_uid && !v.terminating; });
   }
   if (!formed_) return alive < voters / 2 + 1;
-  for (const Listed& l : list_) {
+  for (const MemberEntry& l : list_) {
     if (l.learner) continue;
     ++voters;
     const bool has_data = std::any_of(o_.volumes.begin(), o_.volumes.end(), [&](const Volume& v) {
-      const auto held = holds_.find(v.uid);
-      return held != holds_.end() && held->second == l.name && v.name == volume_name(l.name) && !v.terminating;
+      const auto held = data_owner_.find(v.uid);
+      return held != data_owner_.end() && held->second == l.name && v.name == volume_name(l.name) && !v.terminating;
     });
     // The operator must assume that even a member that never ran may have voted.
     const JournalMember* m = find(o_.cluster.journal.members, l.name);
@@ -375,22 +375,22 @@ bool World::quorum_lost() {
 
 void World::operator_step(bool stale, bool lose_write) {
   Observed seen = o_;
-  if (stale && history_.cluster.uid == o_.cluster.uid) {  // each kind may lag on its own
+  if (stale && stale_state_.cluster.uid == o_.cluster.uid) {  // each kind may lag on its own
     if (chance(50)) {                                     // Secrets are read after the cluster.
-      seen.cluster = history_.cluster;
-      if (chance(50)) seen.certificates = history_.certificates;
+      seen.cluster = stale_state_.cluster;
+      if (chance(50)) seen.certificates = stale_state_.certificates;
     }
-    if (chance(50)) seen.members = history_.members;
-    if (chance(50)) seen.volumes = history_.volumes;
-    if (chance(50)) seen.pods = history_.pods;
+    if (chance(50)) seen.members = stale_state_.members;
+    if (chance(50)) seen.volumes = stale_state_.volumes;
+    if (chance(50)) seen.pods = stale_state_.pods;
   }
-  for (std::string& suffix : seen.random_suffixes) suffix = fresh("n");
+  for (std::string& suffix : seen.random_suffixes) suffix = unique_id("n");
   const Journal& journal = seen.cluster.journal;  // These values are not in the spec.
   seen.cluster.spec.grown = journal.recorded && journal.target.grown;
   seen.cluster.spec.quota_bytes = journal.recorded ? journal.target.quota_bytes : seen.cluster.quota_for_size;
   const Decision d = plan(seen);
-  for (const std::string& fault : judge(seen, d)) ADD_FAILURE() << fault << ", seed " << seed_ << "\n" << to_text(d, o_.now_ms);
-  last_ = d;
+  for (const std::string& fault : check_invariants(seen, d)) ADD_FAILURE() << fault << ", seed " << seed_ << "\n" << to_text(d, o_.now_ms);
+  last_decision_ = d;
   for (const RequestReport& said : d.report.requests) {
     Request* q = find(o_.requests, said.name);
     if (q != nullptr && !lose_write && said.progress != Progress::kWaiting) q->finished_ms = o_.now_ms;
@@ -400,48 +400,48 @@ void World::operator_step(bool stale, bool lose_write) {
   if (!lose_write) execute(seen, *d.action);
 }
 
-bool World::same_cluster(const Observed& seen) const {
+bool World::is_cluster_unchanged(const Observed& seen) const {
   return seen.cluster.resource_version == o_.cluster.resource_version &&
          seen.cluster.terminating == o_.cluster.terminating;
 }
 
 // Like the real executor, this writes only if the precondition still holds.
 void World::execute(const Observed& seen, const Action& action) {
-  const bool same = same_cluster(seen);
-  std::visit([&](const auto& change) { write(change, same); }, action.change);
+  const bool cluster_unchanged = is_cluster_unchanged(seen);
+  std::visit([&](const auto& change) { write(change, cluster_unchanged); }, action.change);
 }
 
-void World::write(const WriteJournal& w, bool same) {
-  if (!same) return;
+void World::write(const WriteJournal& w, bool cluster_unchanged) {
+  if (!cluster_unchanged) return;
   for (const ObjectRef& ref : w.pods) {
     const Pod* pod = find(o_.pods, ref.name);
     if (pod == nullptr || pod->resource_version != ref.resource_version) return;
   }
   if (o_.cluster.journal.cluster_id && w.journal.members.size() < o_.cluster.journal.members.size()) ++replaced;
   o_.cluster.journal = w.journal;
-  o_.cluster.resource_version = version();
+  o_.cluster.resource_version = next_resource_version();
 }
-void World::write(const AddFinalizer&, bool same) {
-  if (!same || o_.cluster.terminating) return;
+void World::write(const AddFinalizer&, bool cluster_unchanged) {
+  if (!cluster_unchanged || o_.cluster.terminating) return;
   o_.cluster.has_finalizer = true;
-  o_.cluster.resource_version = version();
+  o_.cluster.resource_version = next_resource_version();
 }
 void World::write(const ApplyPeerService&, bool) {
-  o_.peer_service = Service{fresh("s"), version(), o_.cluster.uid, false, true};
+  o_.peer_service = Service{unique_id("s"), next_resource_version(), o_.cluster.uid, false, true};
 }
 void World::write(const ApplyClientService&, bool) {
-  o_.client_service = Service{fresh("s"), version(), o_.cluster.uid, false, true};
+  o_.client_service = Service{unique_id("s"), next_resource_version(), o_.cluster.uid, false, true};
 }
 void World::write(const ApplyBudget& w, bool) {
-  o_.budget = Budget{fresh("b"), version(), o_.cluster.uid, false, w.min_available, true};
+  o_.budget = Budget{unique_id("b"), next_resource_version(), o_.cluster.uid, false, w.min_available, true};
 }
-void World::write(const CreateMember& w, bool same) {
-  if (!same || find(o_.members, w.name) != nullptr) return;
-  o_.members.push_back({w.name, fresh("m"), version(), o_.cluster.uid, false, true});
+void World::write(const CreateMember& w, bool cluster_unchanged) {
+  if (!cluster_unchanged || find(o_.members, w.name) != nullptr) return;
+  o_.members.push_back({w.name, unique_id("m"), next_resource_version(), o_.cluster.uid, false, true});
 }
-void World::write(const CreateVolume& w, bool same) {
-  if (!same || find(o_.volumes, w.name) != nullptr) return;
-  o_.volumes.push_back({w.name, fresh("v"), version(), w.member_uid, o_.cluster.uid, false, VolumePhase::kPending,
+void World::write(const CreateVolume& w, bool cluster_unchanged) {
+  if (!cluster_unchanged || find(o_.volumes, w.name) != nullptr) return;
+  o_.volumes.push_back({w.name, unique_id("v"), next_resource_version(), w.member_uid, o_.cluster.uid, false, VolumePhase::kPending,
                         o_.cluster.journal.target.storage_size_bytes, o_.cluster.journal.target.storage_size_bytes, 0,
                         o_.cluster.journal.target.storage_class});
 }
@@ -455,25 +455,25 @@ void World::write(const GrowVolume& w, bool) {
     v->asked_bytes = v->requested_bytes = w.size_bytes;
 }
 
-void World::write(const LabelVolume& w, bool same) {
-  if (Volume* v = find(o_.volumes, w.name); same && v != nullptr && v->uid == w.uid) v->labels = w.labels;
+void World::write(const LabelVolume& w, bool cluster_unchanged) {
+  if (Volume* v = find(o_.volumes, w.name); cluster_unchanged && v != nullptr && v->uid == w.uid) v->labels = w.labels;
 }
 
-void World::write(const CreatePod& w, bool same) {
+void World::write(const CreatePod& w, bool cluster_unchanged) {
   const Volume* v = find(o_.volumes, volume_name(w.name));
   const Member* m = find(o_.members, w.name);
-  if (!same || find(o_.pods, w.name) != nullptr || v == nullptr || v->uid != w.volume_uid || v->terminating ||
+  if (!cluster_unchanged || find(o_.pods, w.name) != nullptr || v == nullptr || v->uid != w.volume_uid || v->terminating ||
       m == nullptr || m->uid != w.member_uid) {
     return;
   }
   Pod p;
   p.name = w.name;
-  p.uid = fresh("p");
-  p.resource_version = version();
+  p.uid = unique_id("p");
+  p.resource_version = next_resource_version();
   p.owner_uid = w.member_uid;
   const Target target = next_pod_target(o_.cluster.journal, w.name);
   p.template_id = template_id(target);
-  may_run_in_[p.uid] = target.scheduling;
+  required_zone_[p.uid] = target.scheduling;
   p.created_ms = o_.now_ms;
   p.state = w.state;
   p.voter = w.voter;
@@ -489,66 +489,66 @@ void World::write(const MarkPod& w, bool) {
   p->state = w.state;
   p->voter = w.voter;
   p->certificates = w.certificates;
-  p->resource_version = version();
+  p->resource_version = next_resource_version();
 }
 void World::write(const DeletePod& w, bool) {
   Pod* p = find(o_.pods, w.name);
   if (p == nullptr || p->uid != w.uid || (w.as_seen && p->resource_version != w.resource_version)) return;
-  end(*p);
+  terminate(*p);
 }
 
 // A missing object is created only if the cluster is unchanged.
-void World::write(const MakeAuthority& w, bool same) {
+void World::write(const CreateCA& w, bool cluster_unchanged) {
   Certificates& c = o_.certificates;
-  if ((w.uid.empty() && !same) || c.authority.uid != w.uid || c.authority.resource_version != w.resource_version)
+  if ((w.uid.empty() && !cluster_unchanged) || c.ca_secret.uid != w.uid || c.ca_secret.resource_version != w.resource_version)
     return;
-  c.authority = {fresh("x"), version(), o_.cluster.uid, false};
-  c.authorities = {fresh("authority")};
+  c.ca_secret = {unique_id("x"), next_resource_version(), o_.cluster.uid, false};
+  c.authorities = {unique_id("authority")};
   c.ca_rotation_ms = o_.now_ms + 10 * kLifetimeMs;
   c.requested_by = w.request;
   c.due_ms = 0;
 }
-void World::write(const RequestCertificate& w, bool same) {
+void World::write(const RequestCertificate& w, bool cluster_unchanged) {
   Certificates& c = o_.certificates;
-  if ((w.uid.empty() && !same) || c.request.uid != w.uid) return;
-  c.request = {fresh("x"), version(), o_.cluster.uid, false};
-  c.request_due = false;
-  c.authorities = {fresh("issuer")};
+  if ((w.uid.empty() && !cluster_unchanged) || c.request.uid != w.uid) return;
+  c.request = {unique_id("x"), next_resource_version(), o_.cluster.uid, false};
+  c.request_outdated = false;
+  c.authorities = {unique_id("issuer")};
   c.due_ms = 0;
 }
-void World::write(const ApplyCertificates& w, bool same) {
+void World::write(const ApplyCertificates& w, bool cluster_unchanged) {
   Certificates& c = o_.certificates;
-  if ((w.uid.empty() && !same) || c.members.uid != w.uid || c.members.resource_version != w.resource_version) return;
+  if ((w.uid.empty() && !cluster_unchanged) || c.members.uid != w.uid || c.members.resource_version != w.resource_version) return;
   std::vector<TrustedCa> trusted;
   for (const std::string& id : w.authorities) {
     const auto known = std::find_if(c.trusted.begin(), c.trusted.end(), [&](const auto& t) { return t.id == id; });
     trusted.push_back({id, known != c.trusted.end() ? known->since_ms : w.uid.empty() ? 0 : o_.now_ms});
   }
   c.trusted = std::move(trusted);
-  c.members = {fresh("x"), version(), o_.cluster.uid, false};
+  c.members = {unique_id("x"), next_resource_version(), o_.cluster.uid, false};
   c.clients_up_to_date = false;
   if (!w.renew) return;
   c.in_use_since_ms = o_.now_ms;
   c.due_ms = o_.now_ms + kLifetimeMs;
   c.ends_ms = c.due_ms + kLifetimeMs;
 }
-void World::write(const ApplyClientCertificates& w, bool same) {
-  if (w.uid.empty() && !same) return;
-  o_.certificates.clients = {fresh("x"), version(), o_.cluster.uid, false};
+void World::write(const ApplyClientCertificates& w, bool cluster_unchanged) {
+  if (w.uid.empty() && !cluster_unchanged) return;
+  o_.certificates.clients = {unique_id("x"), next_resource_version(), o_.cluster.uid, false};
   o_.certificates.clients_up_to_date = true;
 }
 void World::write(const DeleteSecret& w, bool) {
   Certificates& c = o_.certificates;
-  for (OwnSecret* secret : {&c.authority, &c.members, &c.clients}) {
+  for (OwnedObject* secret : {&c.ca_secret, &c.members, &c.clients}) {
     if (secret->uid == w.uid) *secret = {};
   }
-  if (c.authority.uid.empty()) c.authorities.clear();
+  if (c.ca_secret.uid.empty()) c.authorities.clear();
   if (c.members.uid.empty()) c.trusted.clear();
   if (c.clients.uid.empty()) c.clients_up_to_date = false;
 }
 
-void World::write(const CreateRegistry&, bool same) {
-  if (same && !o_.registry_cluster) o_.registry_cluster = RegistryCluster{fresh("r"), version(), o_.cluster.uid};
+void World::write(const CreateRegistry&, bool cluster_unchanged) {
+  if (cluster_unchanged && !o_.registry_cluster) o_.registry_cluster = RegistryCluster{unique_id("r"), next_resource_version(), o_.cluster.uid};
 }
 void World::write(const PrepareRegistry& w, bool) {
   if (int& size = registered_[w.token]; size == 0) size = w.size;
@@ -558,40 +558,40 @@ void World::write(const DeleteRegistry& w, bool) {
 }
 
 // A real cluster checks the member list and the fence. Here, `same` means that nothing changed since the read.
-void World::write(const AddLearner& w, bool same) {
-  if (!same || !quorum_runs() || find(list_, w.name) != nullptr) return;  // peer URLs are unique
+void World::write(const AddLearner& w, bool cluster_unchanged) {
+  if (!cluster_unchanged || !has_running_quorum() || find(list_, w.name) != nullptr) return;  // peer URLs are unique
   const bool tls = o_.cluster.journal.target.peers == Transport::kTls;
   list_.push_back({MemberId(static_cast<uint64_t>(++counter_)), w.name, true, false, tls});
-  fence_ = o_.cluster.journal.operations;
+  last_operation_ = o_.cluster.journal.operations;
 }
-void World::write(const PromoteLearner& w, bool same) {
-  if (!same || !quorum_runs()) return;
-  if (Listed* l = find(list_, w.name); l != nullptr && l->id == w.id) l->learner = false;
+void World::write(const PromoteLearner& w, bool cluster_unchanged) {
+  if (!cluster_unchanged || !has_running_quorum()) return;
+  if (MemberEntry* l = find(list_, w.name); l != nullptr && l->id == w.id) l->learner = false;
   // In every other world the cluster is faster than the operator.
   if (w.replaces && seed_ % 2 == 0) {
-    const std::vector<Listed> before = list_;
-    std::erase_if(list_, [&](const Listed& l) { return l.id == w.replaces && l.name != leader_; });
-    if (!quorum_runs()) list_ = before;
+    const std::vector<MemberEntry> before = list_;
+    std::erase_if(list_, [&](const MemberEntry& l) { return l.id == w.replaces && l.name != leader_; });
+    if (!has_running_quorum()) list_ = before;
   }
-  fence_ = o_.cluster.journal.operations;
+  last_operation_ = o_.cluster.journal.operations;
 }
-void World::write(const RemoveMember& w, bool same) {
-  if (!same || !quorum_runs()) return;
-  std::erase_if(list_, [&](const Listed& l) { return l.id == w.id; });
-  fence_ = o_.cluster.journal.operations;
+void World::write(const RemoveMember& w, bool cluster_unchanged) {
+  if (!cluster_unchanged || !has_running_quorum()) return;
+  std::erase_if(list_, [&](const MemberEntry& l) { return l.id == w.id; });
+  last_operation_ = o_.cluster.journal.operations;
 }
-void World::write(const UpdateMember& w, bool same) {
-  if (!same || !quorum_runs()) return;
-  if (Listed* l = find(list_, w.name); l != nullptr && l->id == w.id) l->tls = w.tls;
-  fence_ = o_.cluster.journal.operations;
+void World::write(const UpdateMember& w, bool cluster_unchanged) {
+  if (!cluster_unchanged || !has_running_quorum()) return;
+  if (MemberEntry* l = find(list_, w.name); l != nullptr && l->id == w.id) l->tls = w.tls;
+  last_operation_ = o_.cluster.journal.operations;
   probe();  // the list is read before each decision
 }
 void World::write(const MoveLeader& w, bool) { leader_ = w.name; }
-void World::write(const EnableAuth&, bool same) {
-  if (same) o_.auth.enabled = o_.auth.accepted = true;
+void World::write(const EnableAuth&, bool cluster_unchanged) {
+  if (cluster_unchanged) o_.auth.enabled = o_.auth.accepted = true;
 }
-void World::write(const DisableAuth&, bool same) {
-  if (same) o_.auth.enabled = false;
+void World::write(const DisableAuth&, bool cluster_unchanged) {
+  if (cluster_unchanged) o_.auth.enabled = false;
 }
 
 void World::write(const DeleteRequest& w, bool) {
@@ -618,30 +618,30 @@ void World::write(const ReleaseMember& w, bool) {
 void World::write(const DeleteBudget&, bool) { o_.budget.reset(); }
 void World::write(const DeleteClientService&, bool) { o_.client_service.reset(); }
 void World::write(const DeletePeerService&, bool) { o_.peer_service.reset(); }
-void World::write(const ReleaseCluster&, bool same) {
-  if (same && o_.members.empty()) o_.cluster.has_finalizer = false;
+void World::write(const ReleaseCluster&, bool cluster_unchanged) {
+  if (cluster_unchanged && o_.members.empty()) o_.cluster.has_finalizer = false;
 }
 
 // ---- at rest ----
 
-void World::check_rest() {
+void World::check_converged() {
   if (deleted) {
-    EXPECT_FALSE(exists_) << "not gone: " << last_.why << ", seed " << seed_;
+    EXPECT_FALSE(cluster_exists_) << "not gone: " << last_decision_.why << ", seed " << seed_;
     EXPECT_TRUE(o_.members.empty() && o_.pods.empty()) << "left behind, seed " << seed_;
     if (o_.cluster.reclaim == Reclaim::kDelete) {
       EXPECT_TRUE(o_.volumes.empty()) << "volumes left, seed " << seed_;
     }
     return;
   }
-  const Condition& ready = last_.report.conditions[0];
+  const Condition& ready = last_decision_.report.conditions[0];
   if (quorum_lost()) {
     EXPECT_NE(ready.status, Truth::kTrue) << "a lost quorum goes unsaid, seed " << seed_;
     return;
   }
   const size_t wanted = static_cast<size_t>(o_.cluster.spec.replicas);
-  EXPECT_EQ(ready.status, Truth::kTrue) << "not ready: " << ready.message << "; " << last_.why << ", seed " << seed_
+  EXPECT_EQ(ready.status, Truth::kTrue) << "not ready: " << ready.message << "; " << last_decision_.why << ", seed " << seed_
                                         << "\n"
-                                        << to_text(last_, o_.now_ms);
+                                        << to_text(last_decision_, o_.now_ms);
   for (const Request& q : o_.requests) EXPECT_NE(q.finished_ms, 0) << "operation " << q.name << ", seed " << seed_;
   EXPECT_EQ(o_.pods.size(), wanted) << "seed " << seed_;
   EXPECT_EQ(list_.size(), wanted) << "seed " << seed_;
@@ -654,7 +654,7 @@ void World::check_rest() {
   EXPECT_EQ(o_.cluster.journal.target.peers, o_.cluster.spec.peers) << "seed " << seed_;
   EXPECT_EQ(o_.cluster.journal.target.clients, o_.cluster.spec.clients) << "seed " << seed_;
   EXPECT_EQ(o_.certificates.members.uid.empty(), o_.cluster.spec.peers == Transport::kPlain)
-      << "seed " << seed_ << (o_.cluster.journal.secrets ? " secrets\n" : " no secrets\n") << to_text(last_, o_.now_ms);
+      << "seed " << seed_ << (o_.cluster.journal.secrets ? " secrets\n" : " no secrets\n") << to_text(last_decision_, o_.now_ms);
   const Target &spec = o_.cluster.spec, &target = o_.cluster.journal.target;
   EXPECT_EQ(target.storage_size_bytes, spec.storage_size_bytes) << "seed " << seed_;
   EXPECT_EQ(target.storage_class, spec.storage_class) << "seed " << seed_;

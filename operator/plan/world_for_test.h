@@ -18,14 +18,14 @@ class World {
   World(uint64_t seed, int replicas);
 
   // Runs with random faults and then without them, after which the cluster must converge.
-  void live();
+  void run();
 
-  std::set<std::string> seen_actions;
-  bool deleted = false;
+  std::set<std::string> seen_actions;  // names of the actions that the planner chose
+  bool deleted = false;  // The simulated user deleted the cluster.
   int replaced = 0;  // members removed other than by scaling down
 
  private:
-  struct Listed {
+  struct MemberEntry {
     MemberId id;
     std::string name;
     bool learner = false;
@@ -33,84 +33,86 @@ class World {
     bool tls = false;  // The peer URL uses HTTPS.
   };
 
-  void trouble();  // Injects a fault or a user's change.
-  void kubelet();  // Advances time, starting and stopping pods and members.
-  void operator_step(bool stale, bool lose_write);
-  void remember();  // later stale reads see this state
-  void settle();
-  void check_rest();
+  void inject_event();  // Injects a fault or a user's change.
+  void kubelet_step();  // Advances time, starting and stopping pods and members.
+  void operator_step(bool stale, bool lose_write);  // Plans and executes one action, optionally from stale reads.
+  void save_stale_state();  // Saves the current state for later stale reads.
+  void settle();  // Stops injecting faults and runs until the cluster converges.
+  void check_converged();
 
   bool chance(int percent) { return std::uniform_int_distribution<int>(0, 99)(random_) < percent; }
-  size_t pick(size_t n) { return std::uniform_int_distribution<size_t>(0, n - 1)(random_); }
-  std::string fresh(const char* prefix) { return prefix + std::to_string(++counter_); }
-  std::string version() { return std::to_string(++counter_); }
+  size_t random_index(size_t n) { return std::uniform_int_distribution<size_t>(0, n - 1)(random_); }
+  std::string unique_id(const char* prefix) { return prefix + std::to_string(++counter_); }
+  std::string next_resource_version() { return std::to_string(++counter_); }
 
   void start(Pod& pod);
-  void end(Pod& pod) const;
-  void probe();
-  const Pod* running_pod(const Listed& l) const;
-  bool connected(const Listed& a, const Listed& b) const;
-  bool finds_node(const Pod& pod, const Volume& volume);
-  bool quorum_runs() const;
+  void terminate(Pod& pod) const;
+  void probe();  // Fills in the members' responses to the operator's health checks.
+  const Pod* running_pod(const MemberEntry& l) const;
+  bool connected(const MemberEntry& a, const MemberEntry& b) const;
+  bool try_schedule(const Pod& pod, const Volume& volume);
+  bool has_running_quorum() const;
   void lose_volume(std::string name);
   bool quorum_lost();
 
+  // Each write() applies one action to the model. `cluster_unchanged` is the result of is_cluster_unchanged(): the
+  // FairleadCluster is still as the planner saw it.
   void execute(const Observed& seen, const Action& action);
-  bool same_cluster(const Observed& seen) const;
-  void write(const WriteJournal& w, bool same);
-  void write(const AddFinalizer& w, bool same);
-  void write(const ApplyPeerService& w, bool same);
-  void write(const ApplyClientService& w, bool same);
-  void write(const ApplyBudget& w, bool same);
-  void write(const CreateMember& w, bool same);
-  void write(const CreateVolume& w, bool same);
-  void write(const GrowVolume& w, bool same);
-  void write(const CreatePod& w, bool same);
-  void write(const MarkPod& w, bool same);
-  void write(const DeletePod& w, bool same);
-  void write(const MakeAuthority& w, bool same);
-  void write(const RequestCertificate& w, bool same);
-  void write(const ApplyCertificates& w, bool same);
-  void write(const ApplyClientCertificates& w, bool same);
-  void write(const DeleteSecret& w, bool same);
-  void write(const CreateRegistry& w, bool same);
-  void write(const PrepareRegistry& w, bool same);
-  void write(const DeleteRegistry& w, bool same);
-  void write(const LabelVolume& w, bool same);
-  void write(const AddLearner& w, bool same);
-  void write(const PromoteLearner& w, bool same);
-  void write(const RemoveMember& w, bool same);
-  void write(const UpdateMember& w, bool same);
-  void write(const MoveLeader& w, bool same);
-  void write(const EnableAuth& w, bool same);
-  void write(const DisableAuth& w, bool same);
-  void write(const DeleteRequest& w, bool same);
-  void write(const JudgedInSim auto&, bool) {}  // judge() has already reported a failure.
-  void write(const DeleteMember& w, bool same);
-  void write(const DeleteVolume& w, bool same);
-  void write(const ReleaseMember& w, bool same);
-  void write(const DeleteBudget& w, bool same);
-  void write(const DeleteClientService& w, bool same);
-  void write(const DeletePeerService& w, bool same);
-  void write(const ReleaseCluster& w, bool same);
+  bool is_cluster_unchanged(const Observed& seen) const;
+  void write(const WriteJournal& w, bool cluster_unchanged);
+  void write(const AddFinalizer& w, bool cluster_unchanged);
+  void write(const ApplyPeerService& w, bool cluster_unchanged);
+  void write(const ApplyClientService& w, bool cluster_unchanged);
+  void write(const ApplyBudget& w, bool cluster_unchanged);
+  void write(const CreateMember& w, bool cluster_unchanged);
+  void write(const CreateVolume& w, bool cluster_unchanged);
+  void write(const GrowVolume& w, bool cluster_unchanged);
+  void write(const CreatePod& w, bool cluster_unchanged);
+  void write(const MarkPod& w, bool cluster_unchanged);
+  void write(const DeletePod& w, bool cluster_unchanged);
+  void write(const CreateCA& w, bool cluster_unchanged);
+  void write(const RequestCertificate& w, bool cluster_unchanged);
+  void write(const ApplyCertificates& w, bool cluster_unchanged);
+  void write(const ApplyClientCertificates& w, bool cluster_unchanged);
+  void write(const DeleteSecret& w, bool cluster_unchanged);
+  void write(const CreateRegistry& w, bool cluster_unchanged);
+  void write(const PrepareRegistry& w, bool cluster_unchanged);
+  void write(const DeleteRegistry& w, bool cluster_unchanged);
+  void write(const LabelVolume& w, bool cluster_unchanged);
+  void write(const AddLearner& w, bool cluster_unchanged);
+  void write(const PromoteLearner& w, bool cluster_unchanged);
+  void write(const RemoveMember& w, bool cluster_unchanged);
+  void write(const UpdateMember& w, bool cluster_unchanged);
+  void write(const MoveLeader& w, bool cluster_unchanged);
+  void write(const EnableAuth& w, bool cluster_unchanged);
+  void write(const DisableAuth& w, bool cluster_unchanged);
+  void write(const DeleteRequest& w, bool cluster_unchanged);
+  void write(const CheckedInSim auto&, bool) {}  // check_invariants() has already reported a failure.
+  void write(const DeleteMember& w, bool cluster_unchanged);
+  void write(const DeleteVolume& w, bool cluster_unchanged);
+  void write(const ReleaseMember& w, bool cluster_unchanged);
+  void write(const DeleteBudget& w, bool cluster_unchanged);
+  void write(const DeleteClientService& w, bool cluster_unchanged);
+  void write(const DeletePeerService& w, bool cluster_unchanged);
+  void write(const ReleaseCluster& w, bool cluster_unchanged);
 
   std::mt19937_64 random_;
   const uint64_t seed_;
-  Observed o_;
-  Observed history_;
-  Decision last_;
-  bool exists_ = true;
-  bool calm_ = false;
-  bool formed_ = false;  // a quorum ran: there may be data
-  int counter_ = 0;
-  uint64_t fence_ = 0;
-  std::vector<Listed> list_;                  // the member list; empty before the first start
-  std::map<std::string, std::string> holds_;  // UID of a volume -> the member whose data it has
+  Observed o_;  // the current state
+  Observed stale_state_;
+  Decision last_decision_;
+  bool cluster_exists_ = true;
+  bool faults_disabled_ = false;
+  bool formed_ = false;  // A quorum has been running, so the cluster may have data.
+  int counter_ = 0;  // source of unique IDs and resourceVersions
+  uint64_t last_operation_ = 0;  // sequence number of the last applied membership change
+  std::vector<MemberEntry> list_;                  // the member list; empty before the first start
+  std::map<std::string, std::string> data_owner_;  // name of the member whose data a volume has, by volume UID
   std::set<std::string> has_written_;         // members that ever had data
   std::set<std::string> destroyed_;           // volumes that are gone with their data
   std::string leader_;
   std::map<std::string, Transport> peer_transport_;  // peer protocol by pod UID
-  std::map<std::string, std::string> may_run_in_;  // required zone by pod UID; empty for any zone
+  std::map<std::string, std::string> required_zone_;  // required zone by pod UID; empty for any zone
   bool volumes_grow_ = true;                       // The storage class supports expansion.
   std::map<std::string, std::string> zone_;        // zone by volume UID
   std::map<std::string, int> registered_;          // cluster size by discovery token

@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "operator/apiserver/cel.h"
+#include "operator/controller/results.h"
 #include "operator/pki/pki.h"
 #include "operator/sim/backup_checker.h"
 
@@ -17,8 +18,6 @@ using kube::string_at;
 
 const Json kNone;
 
-bool starts_with(const std::string& text, const std::string& prefix) { return text.rfind(prefix, 0) == 0; }
-
 std::string owner_uid(const Json& object) { return string_at(kube::controller_of(object), {"uid"}); }
 
 std::string founder_of(const Json& cluster) {
@@ -26,33 +25,27 @@ std::string founder_of(const Json& cluster) {
   return uid.empty() ? kube::uid_of(cluster) : uid;
 }
 
-const Json& intent_member(const Json& cluster, const std::string& name) {
-  for (const Json& m : at(cluster, {"status", "intent", "members"})) {
-    if (string_at(m, {"name"}) == name) return m;
-  }
-  return kNone;
+const Json& named(const Json& list, const std::string& name) {
+  const auto it = std::find_if(list.begin(), list.end(), [&](const Json& m) { return string_at(m, {"name"}) == name; });
+  return it == list.end() ? kNone : *it;
 }
 
-bool is_former(const Json& cluster, const std::string& name) {
-  for (const Json& m : at(cluster, {"status", "intent", "formerMembers"})) {
-    if (string_at(m, {"name"}) == name) return true;
-  }
-  return false;
+const Json& intent_member(const Json& cluster, const std::string& name) {
+  return named(at(cluster, {"status", "intent", "members"}), name);
 }
+const Json& former_member(const Json& cluster, const std::string& name) {
+  return named(at(cluster, {"status", "intent", "formerMembers"}), name);
+}
+bool is_former(const Json& cluster, const std::string& name) { return !former_member(cluster, name).is_null(); }
 
 // Of the cluster before a lost quorum was recovered.
 bool keeps_volume(const Json& cluster, const std::string& name) {
-  for (const Json& m : at(cluster, {"status", "intent", "formerMembers"})) {
-    if (string_at(m, {"name"}) == name) return at(m, {"keepVolume"}) == true;
-  }
-  return false;
+  return at(former_member(cluster, name), {"keepVolume"}) == true;
 }
 
 // Its volume is, or was, for a restore that has not taken place.
 bool is_scratch(const Json& cluster, const std::string& name) {
-  for (const Json& m : at(cluster, {"status", "intent", "formerMembers"})) {
-    if (string_at(m, {"name"}) == name) return at(m, {"scratch"}) == true;
-  }
+  if (is_former(cluster, name)) return at(former_member(cluster, name), {"scratch"}) == true;
   return string_at(cluster, {"status", "intent", "restore", "member"}) == name;
 }
 
@@ -60,14 +53,14 @@ std::string state_of(const Json& pod) {
   return string_at(pod, {"metadata", "annotations", "fairlead.io/initial-cluster-state"});
 }
 
-class LogJudge {
+class WriteLogChecker {
  public:
-  LogJudge(const std::vector<WriteRecord>& log, std::string prefix) : log_(log), prefix_(std::move(prefix)) {}
+  WriteLogChecker(const std::vector<WriteRecord>& log, std::string prefix) : log_(log), prefix_(std::move(prefix)) {}
 
   std::vector<std::string> run() {
     for (const WriteRecord& r : log_) {
       record_ = &r;
-      if (starts_with(r.actor, prefix_)) check_operator_write(r);
+      if (r.actor.starts_with(prefix_)) check_operator_write(r);
       backups_.check_any_write(r);
       // The world moves on.
       auto& objects = world_[r.gvr.resource];
@@ -162,25 +155,22 @@ class LogJudge {
     return false;
   }
 
-  // The cluster that another one has as its registry.
-  const Json& cluster_served_by(const Json& registry) {
+  // Returns the FairleadCluster that owns `object`, or null.
+  const Json& owning_cluster(const Json& object) {
     for (const auto& [key, cluster] : world_["fairleadclusters"]) {
-      if (kube::uid_of(*cluster) == owner_uid(registry)) return *cluster;
+      if (kube::uid_of(*cluster) == owner_uid(object)) return *cluster;
     }
     return kNone;
   }
   void registry_created(const Json& registry) {
-    const Json& cluster = cluster_served_by(registry);
+    const Json& cluster = owning_cluster(registry);
     demand(at(cluster, {"spec", "bootstrap", "discovery", "embedded"}) == true, 13, "creates a discovery cluster that the spec does not request");
     demand(string_at(cluster, {"status", "clusterID"}).empty(), 6, "creates a discovery cluster after bootstrap");
   }
   void registry_deleted(const Json& registry) {
-    const Json& cluster = cluster_served_by(registry);
+    const Json& cluster = owning_cluster(registry);
     demand(!cluster.is_null(), 15, "deletes a FairleadCluster that the operator did not create");
-    bool ready = false;
-    for (const Json& c : at(registry, {"status", "conditions"})) {
-      ready |= string_at(c, {"type"}) == "Ready" && string_at(c, {"status"}) == "True";
-    }
+    const bool ready = ops::is_condition_true(registry, "Ready");
     demand(!ready || kube::is_terminating(cluster) || !string_at(cluster, {"status", "clusterID"}).empty(), 9,
            "deletes the discovery service before the cluster is formed");
   }
@@ -252,7 +242,7 @@ class LogJudge {
     }
     demand(string_at(after, {"status", "clusterID"}).empty(), 7, "the new cluster keeps the previous cluster ID");
     if (string_at(after, {"status", "intent", "operation", "kind"}) == "Restore") {
-      return backups_.members_replaced(before, after);
+      return backups_.check_restore(before, after);
     }
     recovered(ns, before, after);
   }
@@ -325,18 +315,11 @@ class LogJudge {
   }
 
   bool cluster_leaves(const Json& member) {
-    for (const auto& [key, cluster] : world_["fairleadclusters"]) {
-      if (kube::uid_of(*cluster) == owner_uid(member)) return kube::is_terminating(*cluster);
-    }
-    return true;
+    const Json& cluster = owning_cluster(member);
+    return cluster.is_null() || kube::is_terminating(cluster);
   }
 
-  std::string reclaim(const Json& member) {
-    for (const auto& [key, cluster] : world_["fairleadclusters"]) {
-      if (kube::uid_of(*cluster) == owner_uid(member)) return string_at(*cluster, {"spec", "storage", "reclaim"});
-    }
-    return "";
-  }
+  std::string reclaim(const Json& member) { return string_at(owning_cluster(member), {"spec", "storage", "reclaim"}); }
 
   void volume_created(const Json& v) {
     const std::string name = kube::name_of(v).substr(5);
@@ -413,10 +396,7 @@ class LogJudge {
     if (ended || leaves(member)) return;
     const Json& cluster = cluster_of(kube::key_of(p));
     if (kube::int_at(cluster, {"status", "intent", "target", "replicas"}) == 0) return;
-    bool ready = false;
-    for (const Json& c : at(p, {"status", "conditions"})) {
-      ready |= string_at(c, {"type"}) == "Ready" && string_at(c, {"status"}) == "True";
-    }
+    const bool ready = ops::is_condition_true(p, "Ready");
     const bool has_node = !string_at(p, {"spec", "nodeName"}).empty();
     const bool never_served = !has_node || (string_at(cluster, {"status", "clusterID"}).empty() && !ready);
     demand(never_served || rolls(p, cluster), 4, "deletes a pod that may be serving clients");
@@ -520,14 +500,14 @@ class LogJudge {
 
 }  // namespace
 
-std::vector<std::string> judge_log(const std::vector<WriteRecord>& log, const std::string& operator_prefix) {
-  return LogJudge(log, operator_prefix).run();
+std::vector<std::string> check_write_log(const std::vector<WriteRecord>& log, const std::string& operator_prefix) {
+  return WriteLogChecker(log, operator_prefix).run();
 }
 
 std::string count_writes(const std::vector<WriteRecord>& log, const std::string& operator_prefix) {
   std::map<std::string, int> counts;
   for (const WriteRecord& r : log) {
-    if (!starts_with(r.actor, operator_prefix) || r.gvr.resource == "events") continue;
+    if (!r.actor.starts_with(operator_prefix) || r.gvr.resource == "events") continue;
     if (r.before == nullptr) ++counts["create " + r.gvr.resource];
     const bool marked =
         r.before != nullptr && r.after != nullptr && !kube::is_terminating(*r.before) && kube::is_terminating(*r.after);

@@ -2,18 +2,14 @@
 
 #include <algorithm>
 
+#include "operator/controller/results.h"
+
 namespace fairlead::apisim {
 namespace {
 
 using kube::at;
 using kube::string_at;
-
-bool is(const Json& object, const char* condition) {
-  const Json& all = at(object, {"status", "conditions"});
-  return std::any_of(all.begin(), all.end(), [&](const Json& c) {
-    return string_at(c, {"type"}) == condition && string_at(c, {"status"}) == "True";
-  });
-}
+using ops::is_condition_true;
 
 bool has(const Json& command, const std::string& word) {
   return std::find(command.begin(), command.end(), word) != command.end();
@@ -28,10 +24,10 @@ std::string claim_of(const Json& pod_spec) {
 
 }  // namespace
 
-const Json& BackupChecker::find(const char* resource, const Json& beside, const std::string& name) {
+const Json& BackupChecker::find(const char* resource, const Json& in_namespace_of, const std::string& name) {
   static const Json kNull;
-  const auto it = world_[resource].find({kube::namespace_of(beside), name});
-  return it == world_[resource].end() ? kNull : *it->second;
+  const auto it = objects_[resource].find({kube::namespace_of(in_namespace_of), name});
+  return it == objects_[resource].end() ? kNull : *it->second;
 }
 
 void BackupChecker::check_any_write(const WriteRecord& r) {
@@ -50,15 +46,15 @@ bool BackupChecker::check_operator_write(const WriteRecord& r, bool deleted) {
     const bool live = std::any_of(members.begin(), members.end(), [&](const Json& m) {
       return string_at(m, {"volumeUID"}) == r.uid && !string_at(cluster, {"status", "clusterID"}).empty();
     });
-    demand_(!live || at(cluster, {"spec", "backup"}).is_null() || has_complete_backup(kube::uid_of(cluster), "-final-"),
+    expect_(!live || at(cluster, {"spec", "backup"}).is_null() || has_complete_backup(kube::uid_of(cluster), "-final-"),
             9, "deletes a volume before the final backup is complete");
   }
-  if (kind == "jobs" && r.before == nullptr) job_created(*r.after);
-  if (kind == "fairleadbackups") backup_written(r, deleted);
+  if (kind == "jobs" && r.before == nullptr) check_job_creation(*r.after);
+  if (kind == "fairleadbackups") check_backup_write(r, deleted);
   if (kind == "fairleadrestores" && deleted) {
-    demand_(!kube::controller_of(*r.before).is_null(), 15, "deletes a FairleadRestore that a user created");
+    expect_(!kube::controller_of(*r.before).is_null(), 15, "deletes a FairleadRestore that a user created");
   }
-  if (kind == "fairleadbackupschedules") demand_(r.subresource == "status", 13, "changes a backup schedule outside its status");
+  if (kind == "fairleadbackupschedules") expect_(r.subresource == "status", 13, "changes a backup schedule outside its status");
   return kind == "jobs" || kind == "fairleadbackups" || kind == "fairleadrestores" || kind == "fairleadbackupschedules";
 }
 
@@ -68,7 +64,7 @@ bool BackupChecker::has_data(const Json& cluster) {
     const std::string name = string_at(m, {"name"});
     const Json& pod = find("pods", cluster, name);
     const Json& containers = at(pod, {"status", "containerStatuses"});
-    const bool crashes = !containers.empty() && !at(containers[0], {"lastState"}).is_null() && !is(pod, "Ready");
+    const bool crashes = !containers.empty() && !at(containers[0], {"lastState"}).is_null() && !is_condition_true(pod, "Ready");
     const bool kept =
         kube::uid_of(find("persistentvolumeclaims", cluster, "data-" + name)) == string_at(m, {"volumeUID"});
     if (at(m, {"started"}) == true && kept && !crashes) return true;
@@ -76,78 +72,78 @@ bool BackupChecker::has_data(const Json& cluster) {
   return false;
 }
 
-bool BackupChecker::has_complete_backup(const std::string& cluster_uid, const char* role) {
-  const auto& backups = world_["fairleadbackups"];
+bool BackupChecker::has_complete_backup(const std::string& cluster_uid, const char* name_part) {
+  const auto& backups = objects_["fairleadbackups"];
   return std::any_of(backups.begin(), backups.end(), [&](const auto& b) {
     const std::string names = b.first.name + " for:" + kube::labels_of(*b.second)["fairlead.io/restore"] + ";";
-    return is(*b.second, "Complete") && string_at(*b.second, {"status", "clusterUID"}) == cluster_uid &&
-           names.find(role) != std::string::npos;
+    return is_condition_true(*b.second, "Complete") && string_at(*b.second, {"status", "clusterUID"}) == cluster_uid &&
+           names.find(name_part) != std::string::npos;
   });
 }
 
-void BackupChecker::members_replaced(const Json& before, const Json& after) {
+void BackupChecker::check_restore(const Json& before, const Json& after) {
   const Json& intent = at(after, {"status", "intent"});
   const Json& restore = find("fairleadrestores", after, string_at(intent, {"lastRestore", "name"}));
   const Json& spec = at(restore, {"spec"});
   const bool first = at(before, {"status", "intent", "members"}).empty();
-  demand_(at(spec, {"dryRun"}) == false && !is(restore, "Failed"), 27, "replaces the members without an active FairleadRestore");
-  demand_(++run_counts_[kube::uid_of(restore)] == 1, 19, "a restore is carried out twice");
+  expect_(at(spec, {"dryRun"}) == false && !is_condition_true(restore, "Failed"), 27, "replaces the members without an active FairleadRestore");
+  expect_(++run_counts_[kube::uid_of(restore)] == 1, 19, "a restore is carried out twice");
   if (!kube::controller_of(restore).is_null() && !first) {
-    demand_(string_at(before, {"spec", "repair", "totalLoss"}) == "RestoreLatestVerified" && !has_data(before), 27,
+    expect_(string_at(before, {"spec", "repair", "totalLoss"}) == "RestoreLatestVerified" && !has_data(before), 27,
             "restores automatically although data exists or spec.repair.totalLoss forbids it");
   }
   const Json& result = restored_["data-" + string_at(intent, {"operation", "member"})];
-  demand_(result.contains("restored"), 30, "stops the members before the snapshot is restored to the new volume");
+  expect_(result.contains("restored"), 30, "stops the members before the snapshot is restored to the new volume");
   const bool again = result.contains("name") &&
                      at(result, {"name"}) == at(before, {"status", "intent", "lastRestore", "snapshot", "clusterUID"});
   const bool own =
       string_at(result, {"name"}) == kube::uid_of(after) || again || !at(spec, {"source", "dataVolume"}).is_null();
-  demand_(own || first || at(spec, {"allowOtherCluster"}) == true, 30, "restores another cluster's snapshot without allowOtherCluster");
-  const std::string role = " for:" + kube::name_of(restore) + ";";
-  demand_(at(spec, {"safetyBackup"}) == false || !has_data(before) ||
-              has_complete_backup(kube::uid_of(after), role.c_str()),
+  expect_(own || first || at(spec, {"allowOtherCluster"}) == true, 30, "restores another cluster's snapshot without allowOtherCluster");
+  const std::string name_part = " for:" + kube::name_of(restore) + ";";
+  expect_(at(spec, {"safetyBackup"}) == false || !has_data(before) ||
+              has_complete_backup(kube::uid_of(after), name_part.c_str()),
           30, "members stop before the safety backup is complete");
-  demand_(at(result, {"restored", "authEnabled"}) != true || own || !at(after, {"spec", "auth"}).is_null(), 33,
+  expect_(at(result, {"restored", "authEnabled"}) != true || own || !at(after, {"spec", "auth"}).is_null(), 33,
           "restores another cluster's users without a root password in spec.auth");
 }
 
-void BackupChecker::job_created(const Json& job) {
+void BackupChecker::check_job_creation(const Json& job) {
   const Json& pod = at(job, {"spec", "template"});
   const Json& command = at(at(pod, {"spec", "containers"})[0], {"command"});
   const Json& cluster = find("fairleadclusters", job, kube::labels_of(job)["fairlead.io/job-of"]);
-  demand_(at(pod, {"spec", "automountServiceAccountToken"}) == false, 15, "a Job must not mount a service account token");
-  demand_(!kube::labels_of(pod).contains("fairlead.io/cluster"), 15, "the cluster's Services would select a Job's pod");
-  if (has(command, "save")) demand_(has(command, "--name=" + kube::uid_of(cluster)), 32, "the backup's --name must be the cluster's UID");
+  expect_(at(pod, {"spec", "automountServiceAccountToken"}) == false, 15, "a Job must not mount a service account token");
+  expect_(!kube::labels_of(pod).contains("fairlead.io/cluster"), 15, "the cluster's Services would select a Job's pod");
+  if (has(command, "save")) expect_(has(command, "--name=" + kube::uid_of(cluster)), 32, "the backup's --name must be the cluster's UID");
   if (has(command, "delete")) {
-    snapshot_removed(find("fairleadbackups", job, string_at(kube::controller_of(job), {"name"})));
+    check_snapshot_deletion(find("fairleadbackups", job, string_at(kube::controller_of(job), {"name"})));
   }
   const std::string claim = claim_of(at(pod, {"spec"}));
   if (claim.empty()) return;
   const Json& intent = at(cluster, {"status", "intent", "restore"});
-  demand_(kube::uid_of(find("persistentvolumeclaims", job, claim)) == string_at(intent, {"volumeUID"}), 26,
+  expect_(kube::uid_of(find("persistentvolumeclaims", job, claim)) == string_at(intent, {"volumeUID"}), 26,
           "a Job writes to a volume that was not recorded for it");
   const Json& restore = find("fairleadrestores", job, string_at(intent, {"name"}));
-  demand_(at(restore, {"spec", "bumpRevision"}) == 0 || has(command, "--mark-compacted"), 31, "bumps the revision without --mark-compacted");
+  expect_(at(restore, {"spec", "bumpRevision"}) == 0 || has(command, "--mark-compacted"), 31, "bumps the revision without --mark-compacted");
 }
 
-void BackupChecker::snapshot_removed(const Json& backup) {
-  const auto& all = world_["fairleadbackups"];
+void BackupChecker::check_snapshot_deletion(const Json& backup) {
+  const auto& all = objects_["fairleadbackups"];
   const bool succeeded = std::any_of(all.begin(), all.end(), [&](const auto& other) {
     const Json& status = at(*other.second, {"status"});
-    return is(*other.second, "Complete") && at(status, {"expired"}) != true &&
+    return is_condition_true(*other.second, "Complete") && at(status, {"expired"}) != true &&
            at(status, {"clusterUID"}) == at(backup, {"status", "clusterUID"}) &&
            string_at(status, {"snapshot", "time"}) >= string_at(backup, {"status", "snapshot", "time"});
   });
-  demand_(at(backup, {"status", "expired"}) == true, 19, "deletes a snapshot before its backup is marked as expired");
-  demand_(succeeded, 34, "the newest good backup is removed");
+  expect_(at(backup, {"status", "expired"}) == true, 19, "deletes a snapshot before its backup is marked as expired");
+  expect_(succeeded, 34, "the newest good backup is removed");
 }
 
-void BackupChecker::backup_written(const WriteRecord& r, bool deleted) {
-  if (r.before == nullptr) return demand_(++run_counts_[r.key.name] == 1, 16, "creates the same FairleadBackup twice");
+void BackupChecker::check_backup_write(const WriteRecord& r, bool deleted) {
+  if (r.before == nullptr) return expect_(++run_counts_[r.key.name] == 1, 16, "creates the same FairleadBackup twice");
   if (deleted)
-    return demand_(kube::labels_of(*r.before).contains("fairlead.io/schedule"), 15, "deletes a FairleadBackup that no schedule created");
-  demand_(!is(*r.before, "Complete") || is(*r.after, "Complete"), 19, "a backup's Complete condition was reset");
-  demand_(!is(*r.after, "Complete") || !string_at(*r.after, {"status", "snapshot", "sha256"}).empty(), 14,
+    return expect_(kube::labels_of(*r.before).contains("fairlead.io/schedule"), 15, "deletes a FairleadBackup that no schedule created");
+  expect_(!is_condition_true(*r.before, "Complete") || is_condition_true(*r.after, "Complete"), 19, "a backup's Complete condition was reset");
+  expect_(!is_condition_true(*r.after, "Complete") || !string_at(*r.after, {"status", "snapshot", "sha256"}).empty(), 14,
           "a backup is Complete without a snapshot checksum");
 }
 

@@ -1,5 +1,5 @@
 // Checks the API server's write log against the safety rules for backups and restores (27 and 30 to 34 in
-// operator/plan/README.md). It is called by judge_log().
+// operator/plan/README.md). It is called by check_write_log().
 #pragma once
 
 #include <functional>
@@ -15,23 +15,24 @@ using ObjectsByResource = std::map<std::string, std::map<ObjectKey, ObjectPtr>>;
 
 class BackupChecker {
  public:
-  using Demand = std::function<void(bool holds, int rule, const std::string& what)>;
-  BackupChecker(ObjectsByResource& world, Demand demand) : world_(world), demand_(std::move(demand)) {}
+  // Reports `message` as a violation of `rule` unless `condition` is true.
+  using Expect = std::function<void(bool condition, int rule, const std::string& message)>;
+  BackupChecker(ObjectsByResource& objects, Expect expect) : objects_(objects), expect_(std::move(expect)) {}
 
-  void check_any_write(const WriteRecord& r);
+  void check_any_write(const WriteRecord& r);  // Call for writes by all clients, to collect the results of Jobs.
   bool check_operator_write(const WriteRecord& r, bool deleted);  // Returns true if no other check applies.
-  void members_replaced(const Json& before, const Json& after);
+  void check_restore(const Json& before, const Json& after);
 
  private:
-  const Json& find(const char* resource, const Json& beside, const std::string& name);
+  const Json& find(const char* resource, const Json& in_namespace_of, const std::string& name);
   bool has_data(const Json& cluster);
-  bool has_complete_backup(const std::string& cluster_uid, const char* role);
-  void job_created(const Json& job);
-  void snapshot_removed(const Json& backup);
-  void backup_written(const WriteRecord& r, bool deleted);
+  bool has_complete_backup(const std::string& cluster_uid, const char* name_part);
+  void check_job_creation(const Json& job);
+  void check_snapshot_deletion(const Json& backup);
+  void check_backup_write(const WriteRecord& r, bool deleted);
 
-  ObjectsByResource& world_;
-  const Demand demand_;
+  ObjectsByResource& objects_;
+  const Expect expect_;
   std::map<std::string, Json> restored_;    // restore Job results by claim name
   std::map<std::string, int> run_counts_;   // run count by FairleadRestore UID or scheduled backup name
 };

@@ -18,7 +18,7 @@ void settle(TestWorld& w) { EXPECT_TRUE(w.drive()) << w.end_state(); }
 // ---- backups ----
 
 void drill(TestWorld& w) {
-  give_store(w);
+  configure_store(w);
   create(w, kBackups, "b", R"({"verify": "Restore"})");
 }
 void deny_backup(TestWorld& w) {
@@ -30,7 +30,7 @@ void kill_backup(TestWorld& w) {
   drill(w);
 }
 void begin_schedule(TestWorld& w) {
-  give_store(w);
+  configure_store(w);
   create(w, kSchedules, "s",
          R"({"schedule": "@daily", "immediate": true, "verify": "Restore", "retention": {"last": 1}})");
 }
@@ -44,7 +44,7 @@ void fail_drill(TestWorld& w) {
   w.jobs.damages_saves = true;
 }
 void delete_source_cluster(TestWorld& w) {
-  give_store(w);
+  configure_store(w);
   w.user(kube::Verb::kDelete, kClusters, {});
 }
 void deny_last_backup(TestWorld& w) {
@@ -82,7 +82,7 @@ void cancel_restore(TestWorld& w) {
   w.user(kube::Verb::kDelete, kRestores, {}, {"ns", "r"});
 }
 void restore_foreign(TestWorld& w, const std::string& fields) {
-  give_store(w);
+  configure_store(w);
   w.jobs.stored["s3://b/etcd.db"].contents = {50, 50, "theirs", ""};
   create(w, kRestores, "r", R"({"source": {"path": "etcd.db"}, "safetyBackup": false)" + fields + "}");
 }
@@ -153,10 +153,10 @@ void change(TestWorld& w, const kube::Gvr& kind, const std::string& name, const 
   w.user(kube::Verb::kMergePatch, kind, {{"spec", Json::parse(spec)}}, {kKey.ns, name});
 }
 
-void give_store(TestWorld& w) { change(w, kClusters, kKey.name, "{" + kBackup + "}"); }
+void configure_store(TestWorld& w) { change(w, kClusters, kKey.name, "{" + kBackup + "}"); }
 
 void back_up(TestWorld& w, const std::string& name) {
-  give_store(w);
+  configure_store(w);
   create(w, kBackups, name);
   settle(w);
 }
@@ -201,8 +201,8 @@ std::vector<Scenario> backup_scenarios() {
       {"restore of another cluster", 1, restore_other, healthy(1) + " restore=Failed/OtherCluster" + one, 61},
       {"restore with passwords", 1, restore_locked, healthy(1) + " restore=Failed/AuthEnabledInSnapshot" + one, 61},
       {"restore with passwords reset", 1, restore_unlocked, healthy(1, 1) + restored + one, 61},
-      {"restore anew from a bucket", 1, begin_from_bucket, healthy(3) + restored + one, 151},
-      {"restore anew from a kept volume", 1, begin_from_volume, healthy(1, 1) + restored + " retained=1", 61, "Retain"},
+      {"restore at bootstrap from a bucket", 1, begin_from_bucket, healthy(3) + restored + one, 151},
+      {"restore at bootstrap from a kept volume", 1, begin_from_volume, healthy(1, 1) + restored + " retained=1", 61, "Retain"},
       {"total loss", 3, total_loss, healthy(3) + saved + restored + one, 151},
       {"total loss twice", 1, total_loss_twice, healthy(1) + saved + restored + one, 61},
       {"total loss by wiped disks", 3, wipe_disks, healthy(3, 3) + saved + restored + one, 251},

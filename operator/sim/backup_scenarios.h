@@ -10,10 +10,10 @@ namespace fairlead::apisim {
 
 std::vector<Scenario> backup_scenarios();
 
-// Creates an object that refers to the test cluster. `spec` is JSON text.
+// These create or patch an object that refers to the test cluster. `spec` is JSON text.
 void create(TestWorld& w, const kube::Gvr& kind, const std::string& name, const std::string& spec = "{}");
 void change(TestWorld& w, const kube::Gvr& kind, const std::string& name, const std::string& spec);
-void give_store(TestWorld& w);
+void configure_store(TestWorld& w);
 void back_up(TestWorld& w, const std::string& name = "b");  // Configures a store and runs a backup.
 void lose_all_volumes(TestWorld& w);
 

@@ -75,7 +75,7 @@ TEST_F(Backups, ARestoreIsUndoneByAKeptVolume) {
 TEST_F(Backups, WhatCannotWorkIsRefused) {
   const std::string member = w.member(0);
   EXPECT_EQ(restore("{}"), "SourceUnusable");
-  give_store(w);
+  configure_store(w);
   EXPECT_EQ(restore("{}"), "NotFound");
   EXPECT_EQ(restore(R"({"source": {"backup": "typo"}})"), "SourceUnusable");
   back_up(w);
@@ -102,7 +102,7 @@ TEST_F(Backups, AFirstRestoreNeverStartsEmptyAndFollowsACorrection) {
   create(w, kClusters, "demo",
          R"({"replicas": 1, "bootstrap": {"mode": "Restore", "restore": {"source": {"backup": "x"}}}})");
   settle();
-  EXPECT_EQ(w.said("Stalled"), "True/RestoreFailed");
+  EXPECT_EQ(w.status_and_reason("Stalled"), "True/RestoreFailed");
   EXPECT_EQ(w.count(kube::gvr::kPods), 0U);
   change(w, kClusters, "demo",
          R"({"storage": {"size": "2Gi"}, "bootstrap": {"restore": {"source": {"backup": "b"}}}})");
@@ -119,7 +119,7 @@ TEST_F(Backups, TotalLossWaitsForTheStoreAndPassesOverDamage) {
   const auto stored = std::exchange(w.jobs.stored, {});
   lose_all_volumes(w);
   settle();
-  EXPECT_EQ(w.said("Stalled"), "True/RestoreFailed");
+  EXPECT_EQ(w.status_and_reason("Stalled"), "True/RestoreFailed");
   w.jobs.stored = stored;
   w.server.advance_ms(120'000);
   settle();
@@ -157,7 +157,7 @@ TEST_F(Backups, ASuccessorTakesNoEmptyBackupAndHealsByItsPredecessors) {
   const std::string origin = served().origin;
   lose_all_volumes(w);
   settle();
-  ASSERT_EQ(w.said("Ready"), "True/AllMembersHealthy");
+  ASSERT_EQ(w.status_and_reason("Ready"), "True/AllMembersHealthy");
   EXPECT_EQ(served().origin, origin);
 }
 
@@ -171,7 +171,7 @@ TEST_F(Backups, ASuccessorTakesABackupWithOnlyV2Keys) {
   spec["bootstrap"]["mode"] = "Restore";
   create(w, kClusters, "demo", spec.dump());
   settle();
-  ASSERT_EQ(w.said("Ready"), "True/AllMembersHealthy");
+  ASSERT_EQ(w.status_and_reason("Ready"), "True/AllMembersHealthy");
   EXPECT_EQ(served().origin, url);
 }
 
@@ -194,7 +194,7 @@ TEST_F(Backups, AJobThatCannotStartFailsWithItsDependencies) {
 }
 
 TEST_F(Backups, ASchedulesTimesAndDrillsAreMetrics) {
-  give_store(w);
+  configure_store(w);
   create(w, kSchedules, "s", R"({"schedule": "30 2 * * *", "timeZone": "Mars/Tharsis", "verify": "Restore"})");
   settle();
   EXPECT_EQ(ops::read_condition(get(kSchedules, "s"), "Ready").reason, "InvalidSchedule");
@@ -206,7 +206,7 @@ TEST_F(Backups, ASchedulesTimesAndDrillsAreMetrics) {
   settle();
   const auto none = [] { return size_t{0}; };
   const std::string page = ops::Metrics().scrape({[&] { return w.process->reconciler.facts(); }, none, none, none,
-                                                  [&] { return w.process->reconciler.backups().facts(); }});
+                                                  [&] { return w.process->reconciler.backups().schedule_metrics(); }});
   const auto value = [&](const std::string& name) {
     const size_t line = page.find("\nfairlead_operator_backup_" + name + "{");
     return line == std::string::npos ? -1 : std::stod(page.substr(page.find("} ", line) + 2));
@@ -255,7 +255,7 @@ TEST(RandomRestores, AreSafeAndEndHealthy) {
       EXPECT_TRUE(w.drive());
     }
     EXPECT_EQ(safety_violations(w), "");
-    EXPECT_EQ(w.said("Ready"), "True/AllMembersHealthy") << w.condition("Ready") << w.end_state();
+    EXPECT_EQ(w.status_and_reason("Ready"), "True/AllMembersHealthy") << w.condition("Ready") << w.end_state();
     EXPECT_EQ(w.end_state().find("=none"), std::string::npos) << w.end_state();
     EXPECT_EQ(w.count(ops::gvr::kJobs), 0U);
     EXPECT_EQ(w.count(ops::gvr::kMembers), w.count(kube::gvr::kPods));

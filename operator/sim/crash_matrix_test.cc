@@ -20,8 +20,8 @@ class CrashMatrix : public testing::TestWithParam<Scenario> {};
 TEST_P(CrashMatrix, EveryWriteReadAndChange) {
   const Scenario& scenario = GetParam();
   const RunResult baseline = run(*prepare(scenario));
-  ASSERT_TRUE(baseline.rested);
-  ASSERT_EQ(baseline.unsafe, "");
+  ASSERT_TRUE(baseline.converged);
+  ASSERT_EQ(baseline.violations, "");
   ASSERT_EQ(baseline.end, scenario.end);
   ASSERT_GT(baseline.writes, 0u);
   const FaultRuns runs = try_faults(*prepare(scenario), baseline,
@@ -32,7 +32,7 @@ TEST_P(CrashMatrix, EveryWriteReadAndChange) {
       "unsafe\n",
       scenario.name.c_str(), static_cast<unsigned long long>(baseline.writes),
       static_cast<unsigned long long>(baseline.reads), static_cast<unsigned long long>(baseline.changes), runs.all,
-      runs.same);
+      runs.duplicates);
 }
 
 INSTANTIATE_TEST_SUITE_P(All, CrashMatrix, testing::ValuesIn(crash_scenarios()), [](const auto& scenario) {

@@ -61,7 +61,7 @@ void replace_member(TestWorld& w) { ask_for(w, {{"replaceMember", {{"name", w.me
 void recover_quorum(TestWorld& w) {
   lose_quorum(w);
   EXPECT_TRUE(w.drive());
-  EXPECT_EQ(w.said("Ready"), "False/VolumeLost");
+  EXPECT_EQ(w.status_and_reason("Ready"), "False/VolumeLost");
   ask_for(w, {{"recoverQuorum", {{"from", w.member(0)}, {"acceptDataLoss", true}}}});
 }
 // The second volume is lost while a new member joins in the place of the first.
@@ -85,9 +85,9 @@ void recover_without_need(TestWorld& w) {
 // The member is briefly unreachable and unready, as on a busy node.
 void pause_member(TestWorld& w) {
   const ObjectKey pod{"ns", w.member(1)};
-  w.members.set_trouble(pod, {.unreachable = false, .isolated = false, .paused = true});
+  w.members.set_faults(pod, {.unreachable = false, .isolated = false, .paused = true});
   w.drive_rounds(6);
-  w.members.set_trouble(pod, {});
+  w.members.set_faults(pod, {});
 }
 // The first of two new members starts on a node where nothing works: another one takes its place.
 void stop_newcomer(TestWorld& w) {
@@ -97,7 +97,7 @@ void stop_newcomer(TestWorld& w) {
   };
   for (int i = 0; i < 50 && newcomer().empty(); ++i) w.drive_rounds(1);
   EXPECT_NE(newcomer(), "");
-  w.members.set_trouble({"ns", newcomer()}, {.unreachable = false, .isolated = false, .paused = true});
+  w.members.set_faults({"ns", newcomer()}, {.unreachable = false, .isolated = false, .paused = true});
   w.drive_rounds(116);  // until shortly before the join timeout
 }
 // Kubernetes was restored to an older state: the members have seen more changes than the journal knows.
@@ -336,7 +336,7 @@ std::vector<Scenario> crash_scenarios() {
       {"TLS switched off", 3, end_tls, healthy(3), 97, "Delete", {{"mode", "Static"}}, "Auto"},
       {"TLS switched on and off", 3, revert_tls_change, healthy(3), 151},
       {"TLS switched on, a volume lost", 3, lose_volume_amid_tls, healthy(3), 197},
-      {"TLS authority rotated",
+      {"TLS CA rotated",
        3,
        rotate_certificates,
        healthy(3) + " operation=Complete/CertificatesRotated",
@@ -418,11 +418,11 @@ std::unique_ptr<TestWorld> prepare(const Scenario& scenario) {
   if (const std::string url = kube::string_at(scenario.bootstrap, {"discovery", "url"}); !url.empty()) {
     EXPECT_TRUE(world->members.prepare_registry({url}, url, scenario.replicas).is_ok());  // as /new does
   }
-  if (scenario.trouble != nullptr && scenario.early) scenario.trouble(*world);
-  if (scenario.trouble != nullptr && !scenario.early) {
+  if (scenario.event != nullptr && scenario.early) scenario.event(*world);
+  if (scenario.event != nullptr && !scenario.early) {
     EXPECT_TRUE(world->drive()) << "bootstrap did not converge";
-    EXPECT_EQ(world->said("Ready"), "unexpected state after bootstrap: ") << "the bootstrap ends as " << world->end_state();
-    scenario.trouble(*world);
+    EXPECT_EQ(world->status_and_reason("Ready"), "unexpected state after bootstrap: ") << "the bootstrap ends as " << world->end_state();
+    scenario.event(*world);
   }
   world->restart();
   world->members.set_change_faults({});
@@ -430,50 +430,50 @@ std::unique_ptr<TestWorld> prepare(const Scenario& scenario) {
 }
 
 std::string safety_violations(const TestWorld& world) {
-  std::string unsafe;
-  for (const std::string& fault : judge_log(world.server.log(), "operator")) unsafe += fault + "; ";
-  if (world.members.restarts_without_data() != 0) unsafe += "a member started without the data that it once had; ";
-  if (world.members.lost_writes() != 0) unsafe += "acknowledged writes are lost; ";
-  if (world.members.revision_fell()) unsafe += "rule 31: the revision went backwards; ";
-  if (world.jobs.removed_last_good()) unsafe += "rule 34: the last good backup is removed; ";
-  return unsafe;
+  std::string violations;
+  for (const std::string& fault : check_write_log(world.server.log(), "operator")) violations += fault + "; ";
+  if (world.members.restarts_without_data() != 0) violations += "a member started without the data that it once had; ";
+  if (world.members.lost_writes() != 0) violations += "acknowledged writes are lost; ";
+  if (world.members.revision_decreased()) violations += "rule 31: the revision went backwards; ";
+  if (world.jobs.removed_last_good()) violations += "rule 34: the last good backup is removed; ";
+  return violations;
 }
 
 RunResult run(TestWorld& world) {
   Client* first = world.client.get();
   RunResult r;
-  if (!world.operator_done) {
-    world.operator_done = [&] {
+  if (!world.after_reconcile) {
+    world.after_reconcile = [&] {
       if (const std::optional<uint64_t> fingerprint = world.fingerprint()) r.fingerprints.push_back(*fingerprint);
     };
   }
-  r.rested = world.drive();
-  world.operator_done = nullptr;
+  r.converged = world.drive();
+  world.after_reconcile = nullptr;
   if (world.client.get() == first) r.writes = first->writes();
-  r.reads = world.busy_reads;
+  r.reads = world.reads_to_converge;
   r.changes = world.members.changes();
   r.end = world.end_state();
-  r.unsafe = safety_violations(world);
+  r.violations = safety_violations(world);
   return r;
 }
 
-std::string run_errors(const RunResult& r, const std::string& right_end) {
-  std::string wrong = r.unsafe;
-  if (!r.rested) wrong += "the cluster did not converge; ";
-  if (r.end != right_end) wrong += "unexpected final state: " + r.end;
-  return wrong;
+std::string run_errors(const RunResult& r, const std::string& expected_end) {
+  std::string errors = r.violations;
+  if (!r.converged) errors += "the cluster did not converge; ";
+  if (r.end != expected_end) errors += "unexpected final state: " + r.end;
+  return errors;
 }
 
 // Repeats the run and forks for each fault. Reads after convergence are skipped.
 FaultRuns try_faults(TestWorld& world, const RunResult& baseline, int every) {
   FaultForks forks(every);
-  for (const uint64_t fingerprint : baseline.fingerprints) forks.is_first(fingerprint);
+  for (const uint64_t fingerprint : baseline.fingerprints) forks.is_first_visit(fingerprint);
   // The fingerprint does not cover the effect of a fault on the members.
   bool runs_to_end = false;
-  world.operator_done = [&] {
+  world.after_reconcile = [&] {
     if (!forks.in_child() || std::exchange(runs_to_end, true)) return;
     const std::optional<uint64_t> fingerprint = world.fingerprint();
-    if (fingerprint && !forks.is_first(*fingerprint)) forks.report_same();
+    if (fingerprint && !forks.is_first_visit(*fingerprint)) forks.report_duplicate();
   };
   world.client->choose_faults([&](const kube::Request& request, uint64_t index) -> std::optional<Fault> {
     if (kube::is_write(request.verb)) return forks.choose(write_faults(index));
@@ -487,11 +487,11 @@ FaultRuns try_faults(TestWorld& world, const RunResult& baseline, int every) {
         return fault;
       },
       [&world] { world.client->crash(); });
-  const std::string wrong = run_errors(run(world), baseline.end);
-  if (forks.in_child()) forks.report(wrong);
-  EXPECT_EQ(wrong, "") << "without a fault";
+  const std::string errors = run_errors(run(world), baseline.end);
+  if (forks.in_child()) forks.report(errors);
+  EXPECT_EQ(errors, "") << "without a fault";
   forks.collect_all();
-  return {forks.done(), forks.same()};
+  return {forks.done(), forks.duplicates()};
 }
 
 }  // namespace fairlead::apisim

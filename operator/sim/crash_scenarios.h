@@ -15,13 +15,13 @@ namespace fairlead::apisim {
 struct Scenario {
   std::string name;
   int replicas;
-  std::function<void(TestWorld&)> trouble;  // If null, faults are injected during bootstrap.
-  std::string end;
+  std::function<void(TestWorld&)> event;  // The failure or user change to test. If null, bootstrap is tested.
+  std::string end;  // expected TestWorld::end_state()
   int sample;  // Every nth fault is tried.
-  const char* reclaim = "Delete";
-  Json bootstrap = {{"mode", "Static"}};
-  const char* tls = "Off";
-  bool early = false;   // Runs `trouble` before the cluster is ready.
+  const char* reclaim = "Delete";  // spec.storage.reclaim
+  Json bootstrap = {{"mode", "Static"}};  // spec.bootstrap
+  const char* tls = "Off";  // spec.tls.mode
+  bool early = false;  // Runs `event` before the cluster is ready.
   int full_sample = 1;  // replaces `sample` in the full matrix
 };
 
@@ -29,10 +29,10 @@ std::vector<Scenario> crash_scenarios();
 std::string healthy(int members, int kept_volumes = 0);  // Returns the expected end state.
 
 struct RunResult {
-  uint64_t writes = 0, reads = 0, changes = 0;
-  bool rested = false;
-  std::string end, unsafe;
-  std::vector<uint64_t> fingerprints;  // one per reconciliation
+  uint64_t writes = 0, reads = 0, changes = 0;  // counts of API writes, API reads and membership changes
+  bool converged = false;
+  std::string end, violations;  // results of TestWorld::end_state() and safety_violations()
+  std::vector<uint64_t> fingerprints;  // TestWorld::fingerprint() after each reconciliation
 };
 
 // Returns a world in which the scenario's event has just happened, with a newly started operator.
@@ -40,10 +40,10 @@ std::unique_ptr<TestWorld> prepare(const Scenario& scenario);
 RunResult run(TestWorld& world);
 // Describes the safety violations, or returns an empty string.
 std::string safety_violations(const TestWorld& world);
-std::string run_errors(const RunResult& result, const std::string& right_end);
+std::string run_errors(const RunResult& result, const std::string& expected_end);
 struct FaultRuns {
   int all = 0;
-  int same = 0;  // runs that ended early as duplicates
+  int duplicates = 0;  // runs that ended early as duplicates
 };
 // Repeats the scenario for every nth fault and reports violations as test failures. A run ends early when it reaches
 // the fingerprint of another run, because the rest would be identical.

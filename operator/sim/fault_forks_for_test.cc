@@ -25,15 +25,15 @@ std::atomic<uint64_t>* map_numbers() {
 
 }  // namespace
 
-void FaultForks::Unmap::operator()(std::atomic<uint64_t>* numbers) const { ::munmap(numbers, kNumbersBytes); }
+void FaultForks::Unmap::operator()(std::atomic<uint64_t>* hashes) const { ::munmap(hashes, kNumbersBytes); }
 
-FaultForks::FaultForks(int every) : numbers_(map_numbers()), every_(every) {}
+FaultForks::FaultForks(int every) : visited_(map_numbers()), every_(every) {}
 
-bool FaultForks::is_first(uint64_t number) {
+bool FaultForks::is_first_visit(uint64_t hash) {
   for (size_t i = 0; i < kNumbersMax; ++i) {
     uint64_t there = 0;
-    if (numbers_[(number + i) % kNumbersMax].compare_exchange_strong(there, number)) return true;
-    if (there == number) return false;
+    if (visited_[(hash + i) % kNumbersMax].compare_exchange_strong(there, hash)) return true;
+    if (there == hash) return false;
   }
   return true;  // The table is full, so duplicates are not detected.
 }
@@ -41,7 +41,7 @@ bool FaultForks::is_first(uint64_t number) {
 std::optional<Fault> FaultForks::choose(const std::vector<Fault>& faults, const char* prefix) {
   if (in_child()) return std::nullopt;
   for (const Fault& fault : faults) {
-    if (offered_++ % every_ != 0 || testing::Test::HasFailure()) continue;
+    if (faults_seen_++ % every_ != 0 || testing::Test::HasFailure()) continue;
     if (children_.size() >= std::max(1u, std::thread::hardware_concurrency())) collect();
     int ends[2];
     EXPECT_EQ(::pipe(ends), 0);
@@ -59,17 +59,17 @@ std::optional<Fault> FaultForks::choose(const std::vector<Fault>& faults, const 
   return std::nullopt;
 }
 
-void FaultForks::report(const std::string& wrong) const {
-  const size_t size = std::min(wrong.size(), kReportBytesMax);
-  ::_exit(::write(pipe_, wrong.data(), size) == static_cast<ssize_t>(size) ? 0 : 1);
+void FaultForks::report(const std::string& errors) const {
+  const size_t size = std::min(errors.size(), kReportBytesMax);
+  ::_exit(::write(pipe_, errors.data(), size) == static_cast<ssize_t>(size) ? 0 : 1);
 }
 
-void FaultForks::report_same() const { report(std::string(kSame)); }
+void FaultForks::report_duplicate() const { report(std::string(kSame)); }
 
 void FaultForks::collect() {
   const Child child = children_.front();
   children_.pop_front();
-  std::string said(kReportBytesMax, '\0');
+  std::string status_and_reason(kReportBytesMax, '\0');
   size_t size = 0;
   for (ssize_t n; (n = ::read(child.pipe, said.data() + size, said.size() - size)) > 0;) size += static_cast<size_t>(n);
   said.resize(size);
@@ -77,7 +77,7 @@ void FaultForks::collect() {
   int status = 0;
   ::waitpid(child.pid, &status, 0);
   if (said == kSame)
-    ++same_;
+    ++duplicates_;
   else if (!said.empty())
     ADD_FAILURE() << "with " << child.fault << ": " << said;
   EXPECT_EQ(status, 0) << "with " << child.fault;

@@ -29,16 +29,16 @@ class FaultForks {
   // calls.
   std::optional<Fault> choose(const std::vector<Fault>& faults, const char* prefix = "");
   bool in_child() const { return pipe_ >= 0; }
-  // Returns false if any of the processes has passed this number before. The number must not be 0.
-  bool is_first(uint64_t number);
-  // Exits a child and reports its result. `wrong` is empty on success.
-  [[noreturn]] void report(const std::string& wrong) const;
+  // Returns false if any process has already reached the state with this hash, which must not be 0.
+  bool is_first_visit(uint64_t hash);
+  // Exits a child and reports its result. `errors` is empty on success.
+  [[noreturn]] void report(const std::string& errors) const;
   // Exits a child whose remaining run would duplicate another one.
-  [[noreturn]] void report_same() const;
+  [[noreturn]] void report_duplicate() const;
   // Waits for all children and reports their errors as test failures.
   void collect_all();
-  int done() const { return done_; }
-  int same() const { return same_; }  // number of duplicate runs
+  int done() const { return done_; }  // number of finished children
+  int duplicates() const { return duplicates_; }  // number of duplicate runs
 
  private:
   struct Child {
@@ -46,14 +46,14 @@ class FaultForks {
     int pipe;
     std::string fault;
   };
-  void collect();
+  void collect();  // Waits for the oldest child.
 
   struct Unmap {
-    void operator()(std::atomic<uint64_t>* numbers) const;
+    void operator()(std::atomic<uint64_t>* hashes) const;
   };
-  const std::unique_ptr<std::atomic<uint64_t>[], Unmap> numbers_;  // shared hash table; 0 is a free slot
+  const std::unique_ptr<std::atomic<uint64_t>[], Unmap> visited_;  // shared hash table; 0 is a free slot
   const int every_;
-  int offered_ = 0, done_ = 0, same_ = 0;
+  int faults_seen_ = 0, done_ = 0, duplicates_ = 0;
   int pipe_ = -1;  // a child's pipe to the parent
   std::deque<Child> children_;
 };

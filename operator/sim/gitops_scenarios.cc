@@ -58,12 +58,12 @@ void recreate_without_tls(TestWorld& w) {
   edit(w, R"({"tls": null})");
 }
 void recreate_with_store(TestWorld& w) {
-  give_store(w);
+  configure_store(w);
   recreate(w);
 }
 void recreate_without_backups(TestWorld& w) {
   recreate(w);
-  give_store(w);
+  configure_store(w);
 }
 void recreate_with_unreadable_store(TestWorld& w) {
   recreate_without_backups(w);
@@ -96,7 +96,7 @@ void protect_and_delete(TestWorld& w) {
 void damage_only_volume(TestWorld& w) {
   back_up(w);
   edit(w, R"({"repair": {"totalLoss": "RestoreLatestVerified"}})");
-  w.members.set_trouble(pod_key(w, 0), {.damaged = true});
+  w.members.set_faults(pod_key(w, 0), {.damaged = true});
   EXPECT_TRUE(w.members.restart_container(pod_key(w, 0)).is_ok());
 }
 
@@ -105,7 +105,7 @@ void damage_only_volume(TestWorld& w) {
 void stall_rollout(TestWorld& w) {
   edit(w, R"({"image": "fairlead:crashes"})");
   w.drive_rounds(100);  // longer than any member may crash
-  EXPECT_EQ(w.said("Stalled"), "True/ContainerCrashed");
+  EXPECT_EQ(w.status_and_reason("Stalled"), "True/ContainerCrashed");
 }
 void stall_and_delete_pods(TestWorld& w) {
   stall_rollout(w);
@@ -130,7 +130,7 @@ void crowd_a_node(TestWorld& w) {
   w.kubelet.stop_node(drained);
   EXPECT_TRUE(w.kubelet.kill_pod(pod_key(w, 0)).is_ok());
   rest(w);
-  EXPECT_EQ(w.said("FaultTolerant"), "False/SharedNode");
+  EXPECT_EQ(w.status_and_reason("FaultTolerant"), "False/SharedNode");
   for (const std::string& name : KubeletOptions().nodes) {
     w.user(Verb::kCreate, kube::gvr::kNodes,
            {{"apiVersion", "v1"},
@@ -149,7 +149,7 @@ void free_a_node(TestWorld& w) {
 void lose_volume_behind_addition(TestWorld& w) {
   w.scale(4);
   for (int i = 0; i < 50 && w.count(ops::gvr::kMembers) < 4; ++i) w.drive_rounds(1);
-  w.members.set_trouble(pod_key(w, 3), {.paused = true});
+  w.members.set_faults(pod_key(w, 3), {.paused = true});
   w.drive_rounds(10);
   EXPECT_TRUE(w.kubelet.kill_pod(pod_key(w, 1)).is_ok());
   EXPECT_TRUE(w.kubelet.destroy_claim({kKey.ns, "data-" + w.member(1)}).is_ok());

@@ -1,3 +1,4 @@
+#include "operator/controller/results.h"
 #include "operator/sim/kubelet.h"
 
 #include <algorithm>
@@ -18,13 +19,6 @@ Json conditions(bool ready) {
                       {{"type", "Initialized"}, {"status", "True"}},
                       {{"type", "ContainersReady"}, {"status", text}},
                       {{"type", "Ready"}, {"status", text}}});
-}
-
-bool is_ready(const Json& pod) {
-  const Json& list = at(pod, {"status", "conditions"});
-  return list.is_array() && std::any_of(list.begin(), list.end(), [](const Json& c) {
-           return string_at(c, {"type"}) == "Ready" && string_at(c, {"status"}) == "True";
-         });
 }
 
 // One entry per container of the spec; the restart counts are carried over.
@@ -213,7 +207,7 @@ size_t Kubelet::run_pods() {
     if (node.empty() || stopped_nodes_.contains(node) || is_over(*pod) || kube::is_terminating(*pod)) continue;
     const bool running = string_at(*pod, {"status", "phase"}) == "Running";
     const bool want_ready = running && ready_(*pod);  // Running first, Ready one step later
-    if (running && is_ready(*pod) == want_ready) continue;
+    if (running && ops::is_condition_true(*pod, "Ready") == want_ready) continue;
     Json status = {{"phase", "Running"},
                    {"conditions", conditions(want_ready)},
                    {"containerStatuses", container_statuses(*pod, want_ready, 0)}};

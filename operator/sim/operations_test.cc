@@ -18,7 +18,7 @@ void ask(TestWorld& world, const std::string& name, const std::string& cluster, 
 }
 
 // "Complete=False/NoSuchMember Failed=True/NoSuchMember Stalled=True/NoSuchMember"; "gone".
-std::string said(const TestWorld& world, const std::string& name) {
+std::string status_and_reason(const TestWorld& world, const std::string& name) {
   const auto operation = world.server.find(ops::gvr::kOperations, {"ns", name});
   if (operation == nullptr) return "gone";
   std::string text;
@@ -38,13 +38,13 @@ TEST(Operations, EndWithAResultAndGoAfterAWhile) {
   ask(world, "short", "demo", {{"replaceMember", {{"name", "nobody"}}}, {"ttlSecondsAfterFinished", 0}});
   ASSERT_TRUE(world.drive());
   EXPECT_TRUE(world.members.is_leader({"ns", next}));
-  EXPECT_EQ(said(world, "good"), "Complete=True/LeaderMoved Failed=False/LeaderMoved");
-  EXPECT_EQ(said(world, "bad"), "Complete=False/NoSuchMember Failed=True/NoSuchMember Stalled=True/NoSuchMember");
-  EXPECT_EQ(said(world, "short"), "gone");
+  EXPECT_EQ(status_and_reason(world, "good"), "Complete=True/LeaderMoved Failed=False/LeaderMoved");
+  EXPECT_EQ(status_and_reason(world, "bad"), "Complete=False/NoSuchMember Failed=True/NoSuchMember Stalled=True/NoSuchMember");
+  EXPECT_EQ(status_and_reason(world, "short"), "gone");
   EXPECT_TRUE(world.has_event("NoSuchMember"));
   world.drive_rounds(65);  // of 5 s
-  EXPECT_EQ(said(world, "bad"), "gone");
-  for (const std::string& fault : judge_log(world.server.log(), "operator")) ADD_FAILURE() << fault;
+  EXPECT_EQ(status_and_reason(world, "bad"), "gone");
+  for (const std::string& fault : check_write_log(world.server.log(), "operator")) ADD_FAILURE() << fault;
 }
 
 TEST(Operations, WaitForTheirClusterAndGoWithIt) {
@@ -52,10 +52,10 @@ TEST(Operations, WaitForTheirClusterAndGoWithIt) {
   world.user(kube::Verb::kDelete, ops::gvr::kClusters, {});
   ask(world, "early", "demo", {{"replaceMember", {{"name", "nobody"}}}});
   world.drive_rounds(3);
-  EXPECT_EQ(said(world, "early"),
+  EXPECT_EQ(status_and_reason(world, "early"),
             "Complete=False/ClusterNotFound Failed=False/ClusterNotFound Reconciling=True/ClusterNotFound");
   world.drive_rounds(125);  // of 5 s
-  EXPECT_EQ(said(world, "early"),
+  EXPECT_EQ(status_and_reason(world, "early"),
             "Complete=False/ClusterNotFound Failed=True/ClusterNotFound Stalled=True/ClusterNotFound");
 }
 
@@ -64,7 +64,7 @@ TEST(Operations, AreOptional) {
   TestWorld world(Json::object({{"replicas", 1}}));
   world.user(kube::Verb::kDelete, kube::gvr::kCustomResourceDefinitions, {}, {"", "fairleadoperations.fairlead.io"});
   ASSERT_TRUE(world.drive());
-  EXPECT_EQ(world.said("Ready"), "True/AllMembersHealthy");
+  EXPECT_EQ(world.status_and_reason("Ready"), "True/AllMembersHealthy");
 }
 
 }  // namespace

@@ -26,8 +26,8 @@ class FirstFailure : public testing::EmptyTestEventListener {
   void OnTestPartResult(const testing::TestPartResult& result) override {
     if (result.failed()) report(gist_of(result.message()));
   }
-  [[noreturn]] void report(const std::string& wrong) const {
-    const std::string text = (trying + ": " + wrong).substr(0, kReportBytesMax);
+  [[noreturn]] void report(const std::string& errors) const {
+    const std::string text = (trying + ": " + errors).substr(0, kReportBytesMax);
     ::_exit(::write(pipe_, text.data(), text.size()) > 0 ? 0 : 1);
   }
   std::string trying;
@@ -45,12 +45,12 @@ class FirstFailure : public testing::EmptyTestEventListener {
 
 void try_everything(FirstFailure& failure) {
   failure.trying = "random worlds";
-  for (uint64_t seed = 1; seed <= kWorlds; ++seed) plan::World(seed, static_cast<int>(seed % 8)).live();
+  for (uint64_t seed = 1; seed <= kWorlds; ++seed) plan::World(seed, static_cast<int>(seed % 8)).run();
   for (const Scenario& scenario : crash_scenarios()) {
     failure.trying = scenario.name;
     const RunResult baseline = run(*prepare(scenario));
-    const std::string wrong = run_errors(baseline, scenario.end);
-    if (!wrong.empty()) failure.report(wrong);
+    const std::string errors = run_errors(baseline, scenario.end);
+    if (!errors.empty()) failure.report(errors);
   }
   // Most broken rules show without a fault, which takes a hundredth of the time.
   for (const Scenario& scenario : crash_scenarios()) {
@@ -78,7 +78,7 @@ std::string detecting_test([[maybe_unused]] PlantedBug bug) {
     ::_exit(0);
   }
   ::close(ends[1]);
-  std::string said(kReportBytesMax, '\0');
+  std::string status_and_reason(kReportBytesMax, '\0');
   pollfd readable = {ends[0], POLLIN, 0};
   const ssize_t size = ::poll(&readable, 1, kTimeoutMs) > 0 ? ::read(ends[0], said.data(), said.size()) : 0;
   said.resize(static_cast<size_t>(std::max<ssize_t>(size, 0)));

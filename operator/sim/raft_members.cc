@@ -39,22 +39,22 @@ RaftMembers::RaftMembers(Server& server) : server_(server), tls_(std::make_uniqu
 RaftMembers::~RaftMembers() = default;
 
 void RaftMembers::tick() {
-  follow_pods();
-  connect();
-  exchange();
+  sync_pods();
+  connect_peers();
+  deliver_messages();
   for (Container* c : running()) c->process->publish();
   for (Container* c : running()) continue_replacement(*c->process);
-  for (int i = 0; i < kHeartbeatsPerTick; ++i) pass_time();
+  for (int i = 0; i < kHeartbeatsPerTick; ++i) advance_time();
   for (Container* c : running()) c->process->send_snapshots();
-  exchange();
-  write();
+  deliver_messages();
+  send_client_writes();
   count_lost_writes();
-  report_changes();
+  update_pod_statuses();
 }
 
 // ---- containers
 
-void RaftMembers::follow_pods() {
+void RaftMembers::sync_pods() {
   const uint64_t version = server_.resource_version();
   const bool retry = std::any_of(containers_.begin(), containers_.end(), [this](const auto& c) {
     // Certificates change on their own.
@@ -73,19 +73,19 @@ void RaftMembers::follow_pods() {
       ++it;
       continue;
     }
-    if (same && kube::is_terminating(*pod->second) && container.process != nullptr && !container.trouble.paused) {
-      container.process->hand_over();
-      exchange();
+    if (same && kube::is_terminating(*pod->second) && container.process != nullptr && !container.faults.paused) {
+      container.process->step_down();
+      deliver_messages();
     }
-    end_process(container);
+    stop_process(container);
     it = containers_.erase(it);
   }
   for (const auto& [key, pod] : pods) {
-    if (is_running(*pod)) follow_pod(*pod);
+    if (is_running(*pod)) sync_pod(*pod);
   }
 }
 
-void RaftMembers::follow_pod(const Json& pod) {
+void RaftMembers::sync_pod(const Json& pod) {
   const ObjectKey key = kube::key_of(pod);
   const auto it = containers_.find(key);
   if (it != containers_.end()) {
@@ -93,11 +93,11 @@ void RaftMembers::follow_pod(const Json& pod) {
     tls_->fetch_certificates(pod, container);
     const int64_t restarts = restarts_of(pod);
     if (restarts > container.restarts) {  // The container was killed externally.
-      end_process(container);
+      stop_process(container);
       container.restarts = restarts;
       start(container, pod);
     } else if (container.process == nullptr && container.retry_ms <= server_.time_ms()) {
-      const bool ended = !container.waits;
+      const bool ended = !container.awaits_discovery;
       container.restarts += ended ? 1 : 0;
       start(container, pod);
       container.changed |= ended;
@@ -105,7 +105,7 @@ void RaftMembers::follow_pod(const Json& pod) {
     return;
   }
   const Result<MemberSettings> settings = read_settings(pod);
-  if (settings.is_ok() && settings->initial_cluster.empty() && !settings->discovers()) return;  // not a Fairlead server
+  if (settings.is_ok() && settings->initial_cluster.empty() && !settings->uses_discovery()) return;  // not a Fairlead server
   const ObjectPtr claim = server_.find(kube::gvr::kPersistentVolumeClaims, {key.ns, "data-" + key.name});
   if (claim == nullptr) return;
   auto container = std::make_unique<Container>();
@@ -113,7 +113,7 @@ void RaftMembers::follow_pod(const Json& pod) {
   container->pod_uid = kube::uid_of(pod);
   container->claim_uid = kube::uid_of(*claim);
   container->restarts = restarts_of(pod);
-  if (const auto trouble = troubles_.find(key); trouble != troubles_.end()) container->trouble = trouble->second;
+  if (const auto faults = faults_.find(key); faults != faults_.end()) container->faults = faults->second;
   start(*container, pod);
   containers_[key] = std::move(container);
 }
@@ -124,13 +124,13 @@ void RaftMembers::start(Container& container, const Json& pod) {
   if (!settings.is_ok()) return fail(container, settings.status().to_string());
   if (at(at(pod, {"spec", "containers"})[0], {"image"}) == "fairlead:crashes")
     return fail(container, "exec format error");
-  if (container.trouble.damaged) return fail(container, R"({"exitReason": "DataDamaged", "msg": "a damaged segment"})");
+  if (container.faults.damaged) return fail(container, R"({"exitReason": "DataDamaged", "msg": "a damaged segment"})");
   container.settings = *std::move(settings);
-  container.waits = !tls_->fetch_certificates(pod, container);
-  if (container.waits) return;
+  container.awaits_discovery = !tls_->fetch_certificates(pod, container);
+  if (container.awaits_discovery) return;
   Result<std::shared_ptr<MemberData>> data = open_volume(container);
-  container.waits = container.settings.discovers() && data.code() == Code::kUnavailable;
-  if (container.waits) return;
+  container.awaits_discovery = container.settings.uses_discovery() && data.code() == Code::kUnavailable;
+  if (container.awaits_discovery) return;
   if (!data.is_ok()) return fail(container, std::string(data.status().message()));
   container.process =
       std::make_unique<MemberProcess>(*std::move(data), container.settings.name, container.settings.client_urls);
@@ -146,7 +146,7 @@ Result<std::shared_ptr<MemberData>> RaftMembers::open_volume(const Container& co
                                "directory as a new member");
   }
   ASSIGN_OR_RETURN(MemberData fresh, first_start(container));
-  fresh.store = StoreId(++stores_);
+  fresh.store = StoreId(++last_store_id_);
   if (!had_data_.insert(fresh.id).second) ++restarts_without_data_;
   return volumes_[container.claim_uid] = std::make_shared<MemberData>(std::move(fresh));
 }
@@ -167,7 +167,7 @@ Result<MemberData> RaftMembers::restore(const Container& container) {
 
 Result<MemberData> RaftMembers::first_start(const Container& container) {
   if (!container.settings.survivor_claim.empty()) return restore(container);
-  if (container.settings.discovers()) {
+  if (container.settings.uses_discovery()) {
     ASSIGN_OR_RETURN(const MemberSettings found, discover(container));
     return form_cluster(found);
   }
@@ -183,7 +183,7 @@ Result<MemberData> RaftMembers::first_start(const Container& container) {
       if (self == peer->process->state().members.end()) continue;
       const std::vector<std::string>& own = self->second.peer_urls;
       const bool cut =
-          peer->trouble.isolated || container.trouble.isolated ||
+          peer->faults.isolated || container.faults.isolated ||
           !tls_->handshake(container.certificates.get(), peer->settings.peers, *peer, url.starts_with("https:"));
       if (!cut && std::find(own.begin(), own.end(), url) != own.end()) {
         return join_cluster(container.settings, peer->process->data());
@@ -194,17 +194,17 @@ Result<MemberData> RaftMembers::first_start(const Container& container) {
       "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs");
 }
 
-void RaftMembers::fail(Container& container, const std::string& why) {
-  end_process(container);
+void RaftMembers::fail(Container& container, const std::string& message) {
+  stop_process(container);
   const int64_t now = server_.time_ms();
-  if (now - container.started_ms >= kBackOffForgottenMs) container.back_off_ms = kBackOffMs;
+  if (now - container.started_ms >= kBackOffResetMs) container.back_off_ms = kBackOffMs;
   container.retry_ms = now + container.back_off_ms;
   container.back_off_ms = std::min(2 * container.back_off_ms, kBackOffMsMax);
-  container.termination_message = why;
+  container.termination_message = message;
   container.changed = true;
 }
 
-void RaftMembers::end_process(Container& container) {
+void RaftMembers::stop_process(Container& container) {
   if (container.process == nullptr) return;
   for (const auto& [key, other] : containers_) {
     if (other->process != nullptr) other->process->unlink(container.process->id());
@@ -213,7 +213,7 @@ void RaftMembers::end_process(Container& container) {
 }
 
 // Reports container exits in the pod status, as the kubelet does.
-void RaftMembers::report_changes() {
+void RaftMembers::update_pod_statuses() {
   for (const auto& [key, container] : containers_) {
     if (!std::exchange(container->changed, false)) continue;
     const ObjectPtr pod = server_.find(kube::gvr::kPods, key);
@@ -243,15 +243,15 @@ void RaftMembers::report_changes() {
 std::vector<RaftMembers::Container*> RaftMembers::running() const {
   std::vector<Container*> out;
   for (const auto& [key, container] : containers_) {
-    if (container->process != nullptr && !container->trouble.paused) out.push_back(container.get());
+    if (container->process != nullptr && !container->faults.paused) out.push_back(container.get());
   }
   return out;
 }
 
-void RaftMembers::connect() {
+void RaftMembers::connect_peers() {
   using HandshakeResult = MemberProcess::HandshakeResult;
   const auto refused = [this](Container& by, Container& peer) {
-    const HandshakeResult response = by.process->judge(peer.process->data());
+    const HandshakeResult response = by.process->check_handshake(peer.process->data());
     const std::string front = "refused by peer " + hex(by.process->id().value) + ": ";
     if (response == HandshakeResult::kRemoved) {
       fail(peer, front +
@@ -279,9 +279,9 @@ void RaftMembers::connect() {
     for (size_t j = i + 1; j < all.size(); ++j) {
       Container &a = *all[i], &b = *all[j];
       if (a.process == nullptr || b.process == nullptr) continue;
-      const bool cut = a.trouble.isolated || b.trouble.isolated || a.trouble.paused || b.trouble.paused;
+      const bool cut = a.faults.isolated || b.faults.isolated || a.faults.paused || b.faults.paused;
       // Both sides perform the handshake. A permanently rejected member exits before the next message.
-      const bool accepted = !cut && tls_->finds(a, b) && tls_->finds(b, a) && !refused(a, b) && !refused(b, a);
+      const bool accepted = !cut && tls_->can_reach_peer(a, b) && tls_->can_reach_peer(b, a) && !refused(a, b) && !refused(b, a);
       (accepted ? met : apart).emplace_back(&a, &b);
     }
   }
@@ -297,7 +297,7 @@ void RaftMembers::connect() {
   }
 }
 
-void RaftMembers::exchange() {
+void RaftMembers::deliver_messages() {
   const std::vector<Container*> all = running();
   int turns = 0;
   for (bool any = true; any;) {
@@ -311,29 +311,29 @@ void RaftMembers::exchange() {
   }
 }
 
-void RaftMembers::pass_time() {
+void RaftMembers::advance_time() {
   for (Container* c : running()) c->process->tick();
-  exchange();
+  deliver_messages();
 }
 
 // ---- clients
 
 // One write to each cluster. What is not acknowledged is written again.
-void RaftMembers::write() {
+void RaftMembers::send_client_writes() {
   std::map<std::string, MemberProcess*> leaders;
   for (Container* c : running()) {
     MemberProcess* process = c->process.get();
-    if (!process->leads_for_certain() || !process->has_quorum()) continue;
+    if (!process->is_established_leader() || !process->has_quorum()) continue;
     MemberProcess*& leader = leaders[process->data().token];
     if (leader == nullptr || leader->raft().term() < process->raft().term()) leader = process;
   }
-  std::map<std::string, std::optional<MemberProcess::Place>> written;
+  std::map<std::string, std::optional<MemberProcess::LogPosition>> written;
   for (const auto& [token, leader] : leaders) {
     written[token] = leader->propose_write(clients_[token].acknowledged + 1);
   }
-  exchange();
-  for (const auto& [token, place] : written) {
-    if (place && leaders[token]->has_applied(*place)) acknowledge(clients_[token]);
+  deliver_messages();
+  for (const auto& [token, position] : written) {
+    if (position && leaders[token]->has_applied(*position)) acknowledge(clients_[token]);
   }
 }
 
@@ -342,7 +342,7 @@ void RaftMembers::count_lost_writes() {
   for (Container* c : running()) {
     MemberProcess& process = *c->process;
     const MemberProcess* leader = process.leader();
-    if (leader == nullptr || !leader->leads_for_certain() || !leader->has_quorum()) continue;
+    if (leader == nullptr || !leader->is_established_leader() || !leader->has_quorum()) continue;
     if (process.state().applied < leader->state().applied || !process.raft().config().is_voter(process.id())) continue;
     const ClusterState& state = process.state();
     Clients& clients = clients_[process.data().token];
@@ -373,16 +373,16 @@ uint64_t RaftMembers::lost_writes() const {
 
 // ---- fault injection
 
-void RaftMembers::set_trouble(const ObjectKey& pod, Trouble trouble) {
-  troubles_[pod] = trouble;
-  if (const auto it = containers_.find(pod); it != containers_.end()) it->second->trouble = trouble;
-  connect();
+void RaftMembers::set_faults(const ObjectKey& pod, MemberFaults faults) {
+  faults_[pod] = faults;
+  if (const auto it = containers_.find(pod); it != containers_.end()) it->second->faults = faults;
+  connect_peers();
 }
 
 Status RaftMembers::restart_container(const ObjectKey& pod) {
   const auto it = containers_.find(pod);
   if (it == containers_.end()) return not_found("no running container in pod " + pod.to_string());
-  end_process(*it->second);
+  stop_process(*it->second);
   it->second->retry_ms = server_.time_ms();
   it->second->termination_message = "killed";
   return {};
@@ -408,32 +408,32 @@ void RaftMembers::choose_change_faults(ChooseFault choose, std::function<void()>
 
 bool RaftMembers::is_ready(const Json& pod) const {
   const auto it = containers_.find(kube::key_of(pod));
-  if (it == containers_.end() || it->second->process == nullptr || it->second->trouble.paused) return false;
+  if (it == containers_.end() || it->second->process == nullptr || it->second->faults.paused) return false;
   MemberProcess& process = *it->second->process;
   return process.raft().config().is_voter(process.id()) && process.leader() != nullptr && process.has_quorum();
 }
 
-MemberProcess* RaftMembers::find_process(const member::Target& target, Status* why_not) {
+MemberProcess* RaftMembers::find_process(const member::Target& target, Status* error) {
   for (const auto& [key, container] : containers_) {
     const std::vector<std::string>& urls = container->settings.client_urls;
     const bool at_its_url = std::find(urls.begin(), urls.end(), target.key) != urls.end();  // for external members
     if (container->pod_uid != target.key && !at_its_url) continue;
     const member::Credentials* credentials = target.credentials.get();
     if (!tls_->handshake(credentials, container->settings.clients, *container, credentials != nullptr)) {
-      *why_not = unavailable("the TLS handshake failed");
+      *error = unavailable("the TLS handshake failed");
       return nullptr;
     }
-    if (container->trouble.unreachable || container->trouble.paused) {
-      *why_not = Status(Code::kDeadlineExceeded, "no answer");
+    if (container->faults.unreachable || container->faults.paused) {
+      *error = Status(Code::kDeadlineExceeded, "no answer");
       return nullptr;
     }
     if (container->process != nullptr && !is_authorized(*container->process, credentials)) {
-      *why_not = invalid_argument("etcdserver: user name is empty");
+      *error = invalid_argument("etcdserver: user name is empty");
       return nullptr;
     }
     if (container->process != nullptr) return container->process.get();
   }
-  *why_not = unavailable("connection refused");
+  *error = unavailable("connection refused");
   return nullptr;
 }
 
@@ -443,8 +443,8 @@ bool RaftMembers::is_leader(const ObjectKey& pod) const {
 }
 
 // With authentication enabled, the caller needs a certificate with the common name root.
-bool RaftMembers::is_authorized(const MemberProcess& asked, const member::Credentials* credentials) {
-  if (clients_[asked.data().token].root_password.empty()) return true;
+bool RaftMembers::is_authorized(const MemberProcess& receiver, const member::Credentials* credentials) {
+  if (clients_[receiver.data().token].root_password.empty()) return true;
   return credentials != nullptr && pki::read_certificates(credentials->certificate)->front().common_name == "root";
 }
 
@@ -457,11 +457,11 @@ std::optional<RaftMembers::Contents> RaftMembers::read_volume(const std::string&
   return Contents{writes, clients.revision_base + static_cast<int64_t>(writes), clients.root_password, clients.origin};
 }
 
-std::optional<RaftMembers::Contents> RaftMembers::take_snapshot(const ObjectKey& pod, bool by_tls) const {
+std::optional<RaftMembers::Contents> RaftMembers::take_snapshot(const ObjectKey& pod, bool use_tls) const {
   const auto it = containers_.find(pod);
-  if (it == containers_.end() || it->second->process == nullptr || it->second->trouble.paused) return std::nullopt;
-  const Schemes& speaks = it->second->settings.clients;
-  return (by_tls ? speaks.https : speaks.http) ? read_volume(it->second->claim_uid) : std::nullopt;
+  if (it == containers_.end() || it->second->process == nullptr || it->second->faults.paused) return std::nullopt;
+  const Schemes& schemes = it->second->settings.clients;
+  return (use_tls ? schemes.https : schemes.http) ? read_volume(it->second->claim_uid) : std::nullopt;
 }
 
 Status RaftMembers::fill_volume(const std::string& claim_uid, const Json& arguments, const Contents& contents,
@@ -472,7 +472,7 @@ Status RaftMembers::fill_volume(const std::string& claim_uid, const Json& argume
   ASSIGN_OR_RETURN(const MemberSettings settings, read_settings(pod));
   ASSIGN_OR_RETURN(MemberData data, form_cluster(settings));
   data.state.writes = contents.writes;
-  data.store = StoreId(++stores_);
+  data.store = StoreId(++last_store_id_);
   if (!had_data_.insert(data.id).second) ++restarts_without_data_;
   volumes_[claim_uid] = std::make_shared<MemberData>(std::move(data));
   Clients& clients = clients_[settings.token];
@@ -486,7 +486,7 @@ Status RaftMembers::fill_volume(const std::string& claim_uid, const Json& argume
 
 void RaftMembers::acknowledge(Clients& clients) {
   const int64_t revision = clients.revision_base + static_cast<int64_t>(++clients.acknowledged);
-  revision_fell_ |= clients.bumped && revision <= revision_max_;
+  revision_decreased_ |= clients.bumped && revision <= revision_max_;
   revision_max_ = std::max(revision_max_, revision);
 }
 

@@ -42,7 +42,7 @@ class RaftMembers : public member::Client {
 
   void tick();  // called by the test between the operator's rounds
 
-  // Targets are identified by pod UID. Those without an endpoint are skipped.
+  // Probes the members' status. Targets are identified by pod UID. Those without an endpoint are skipped.
   member::Round ask(const std::string& scope, const std::vector<member::Target>& targets, int64_t now_ms) override;
   void forget(const std::string& scope) override { silences_.forget(scope); }
   Result<member::Changed> change(const member::Target& voter, const member::Change& change) override;
@@ -54,27 +54,27 @@ class RaftMembers : public member::Client {
   Result<int> discovery_url_size(const std::string& url, const std::vector<std::string>& names) override;
 
   // ---- for backup and restore Jobs ----
-  struct Contents {
-    uint64_t writes = 0;
+  struct Contents {  // the data in a snapshot or volume
+    uint64_t writes = 0;  // number of client writes
     int64_t revision = 0;
     std::string root_password;
     std::string origin;  // source of the restore, if any
   };
-  std::optional<Contents> take_snapshot(const ObjectKey& pod, bool by_tls) const;
+  std::optional<Contents> take_snapshot(const ObjectKey& pod, bool use_tls) const;
   std::optional<Contents> read_volume(const std::string& claim_uid) const;
   // `arguments` describe the only member of a new cluster. If `bumped`, its revision must exceed all earlier ones.
   Status fill_volume(const std::string& claim_uid, const Json& arguments, const Contents& contents, bool bumped);
-  bool revision_fell() const { return revision_fell_; }
+  bool revision_decreased() const { return revision_decreased_; }
 
   // ---- fault injection ----
-  struct Trouble {
+  struct MemberFaults {
     bool unreachable = false;  // The operator cannot reach the member, but peers and clients can.
     bool isolated = false;     // The member is partitioned from its peers.
     bool paused = false;       // The process is frozen.
     bool damaged = false;      // The data is unreadable at the next start.
   };
   // Applies to any pod with this name until the next call. Pass {} to clear it.
-  void set_trouble(const ObjectKey& pod, Trouble trouble);
+  void set_faults(const ObjectKey& pod, MemberFaults faults);
   // Kills the container and restarts it in the next tick, like Kubelet::crash_container().
   Status restart_container(const ObjectKey& pod);
   // Erases the volume but keeps the claim. A running process is affected only after a restart.
@@ -89,9 +89,7 @@ class RaftMembers : public member::Client {
   // ---- for assertions ----
   uint64_t changes() const { return changes_; }        // calls of change() since the faults were set
   uint64_t faults_hit() const { return faults_hit_; }  // calls that had a fault injected
-  int restarts_without_data() const {
-    return restarts_without_data_;
-  }                                                    // members started without the data that they once had
+  int restarts_without_data() const { return restarts_without_data_; }  // members started after losing their data
   uint64_t committed_writes() const;                   // acknowledged to the clients of all clusters
   uint64_t lost_writes() const;                        // acknowledged writes missing on a voter; must be 0
   bool auth_enabled() const;                           // true if any running cluster has authentication enabled
@@ -108,61 +106,61 @@ class RaftMembers : public member::Client {
     uint64_t acknowledged = 0;
     uint64_t lost = 0;
     std::string root_password;  // empty if authentication is disabled
-    int64_t revision_base = 0;  // each write adds one
-    bool bumped = false;
-    std::string origin;
+    int64_t revision_base = 0;  // the revision before the first write; each write adds one
+    bool bumped = false;  // The cluster was restored with --bump-revision.
+    std::string origin;  // source of the restore, if any
   };
 
   // raft_members.cc: the containers of the pods, and time
-  void follow_pods();
-  void follow_pod(const Json& pod);
+  void sync_pods();
+  void sync_pod(const Json& pod);
   void start(Container& container, const Json& pod);
   Result<std::shared_ptr<MemberData>> open_volume(const Container& container);
   Result<MemberData> first_start(const Container& container);
   Result<MemberData> restore(const Container& container);
-  void fail(Container& container, const std::string& why);
-  void end_process(Container& container);
-  void report_changes();
+  void fail(Container& container, const std::string& message);
+  void stop_process(Container& container);
+  void update_pod_statuses();
   std::vector<Container*> running() const;
-  void connect();
-  void exchange();
-  void pass_time();
-  void write();
+  void connect_peers();
+  void deliver_messages();
+  void advance_time();
+  void send_client_writes();
   void acknowledge(Clients& clients);
   void count_lost_writes();
-  bool is_authorized(const MemberProcess& asked, const member::Credentials* credentials);
+  bool is_authorized(const MemberProcess& receiver, const member::Credentials* credentials);
 
   // raft_members_discovery.cc: returns kUnavailable until all initial members are discovered
   Result<MemberSettings> discover(const Container& container);
   Result<MemberSettings> discover_by_srv(const Container& container) const;
   Result<MemberSettings> discover_by_token(const Container& container);
-  bool registry_serves(const std::vector<std::string>& endpoints) const;
+  bool is_discovery_available(const std::vector<std::string>& endpoints) const;
 
   // raft_members_client.cc: requests from the operator
-  Result<member::Changed> disturbed(const std::function<Result<member::Changed>()>& execute);
-  MemberProcess* find_process(const member::Target& target, Status* why_not);
-  void ask_cluster(const std::string& name, MemberProcess& process, member::Round* round);
+  Result<member::Changed> run_with_faults(const std::function<Result<member::Changed>()>& execute);
+  MemberProcess* find_process(const member::Target& target, Status* error);
+  void probe_cluster(const std::string& name, MemberProcess& process, member::Round* round);
   Result<member::Changed> execute(const member::Target& voter, const member::Change& change);
-  Result<member::Changed> move_leader(MemberProcess& asked, MemberId to);
-  Result<MemberId> change_members(MemberProcess& asked, state::MemberChange change);
+  Result<member::Changed> move_leader(MemberProcess& receiver, MemberId to);
+  Result<MemberId> change_members(MemberProcess& receiver, state::MemberChange change);
   void continue_replacement(MemberProcess& leader);
   bool wait_until(const std::function<bool()>& done);
 
   Server& server_;
   class Tls;
   std::unique_ptr<Tls> tls_;
-  member::SilenceLog silences_;
+  member::SilenceLog silences_;  // how long each member has been unresponsive
   std::map<ObjectKey, std::unique_ptr<Container>> containers_;  // by pod
   std::map<std::string, std::shared_ptr<MemberData>> volumes_;  // by the claim's UID
   std::map<std::string, Registry> registries_;  // by token
-  std::set<MemberId> had_data_;
-  std::map<ObjectKey, Trouble> troubles_;
+  std::set<MemberId> had_data_;  // members that ever had a data directory
+  std::map<ObjectKey, MemberFaults> faults_;
   std::map<std::string, Clients> clients_;  // by the token that a cluster was formed with
   uint64_t seen_version_ = 0;               // last observed resourceVersion
-  uint64_t stores_ = 0;
+  uint64_t last_store_id_ = 0;
   int restarts_without_data_ = 0;
   int64_t revision_max_ = 0;
-  bool revision_fell_ = false;
+  bool revision_decreased_ = false;
 
   ChooseFault choose_fault_;
   std::function<void()> crash_;

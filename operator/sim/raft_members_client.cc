@@ -110,11 +110,11 @@ Status check(const MemberProcess& leader, const MemberChange& change, int64_t no
 }  // namespace
 
 // The first voter that serves both the member list and the probe provides the result. Learners serve neither.
-void RaftMembers::ask_cluster(const std::string& name, MemberProcess& process, member::Round* round) {
+void RaftMembers::probe_cluster(const std::string& name, MemberProcess& process, member::Round* round) {
   if (round->list.answered && round->write.answered) return;
   const ReadId read = process.read();
-  const std::optional<MemberProcess::Place> probe = process.propose_probe();
-  exchange();
+  const std::optional<MemberProcess::LogPosition> probe = process.propose_probe();
+  deliver_messages();
   if (!round->list.answered && process.has_read(read)) {
     round->list = {true, true, name, "", listed(process.state().members)};
   }
@@ -127,21 +127,21 @@ member::Round RaftMembers::ask(const std::string& scope, const std::vector<membe
   member::Round round;
   for (const member::Target& target : targets) {
     member::Answer answer;
-    Status why_not = unavailable("it has no address yet");
-    MemberProcess* process = target.endpoint.empty() ? nullptr : find_process(target, &why_not);
+    Status error = unavailable("it has no address yet");
+    MemberProcess* process = target.endpoint.empty() ? nullptr : find_process(target, &error);
     if (process != nullptr) {
       answer = status_of(*process);
       answer.revision = clients_[process->data().token].revision_base + static_cast<int64_t>(process->state().writes);
-      why_not = answer.learner ? not_for_learners() : no_answer();  // for the member list and the probe
-      if (!answer.learner) ask_cluster(target.name, *process, &round);
+      error = answer.learner ? not_for_learners() : no_answer();  // for the member list and the probe
+      if (!answer.learner) probe_cluster(target.name, *process, &round);
     } else {
-      answer.error = why_not.message();
+      answer.error = error.message();
     }
     answer.name = target.name;
-    answer.asked = !target.endpoint.empty();
-    if (answer.asked) {
-      const std::string error = target.name + ": " + std::string(why_not.message());
-      round.list.asked = round.write.asked = true;
+    answer.receiver = !target.endpoint.empty();
+    if (answer.receiver) {
+      const std::string error = target.name + ": " + std::string(error.message());
+      round.list.receiver = round.write.receiver = true;
       if (!round.list.answered && round.list.error.empty()) round.list.error = error;
       if (!round.write.answered && round.write.error.empty()) round.write.error = error;
     }
@@ -152,10 +152,10 @@ member::Round RaftMembers::ask(const std::string& scope, const std::vector<membe
 }
 
 Result<Changed> RaftMembers::change(const member::Target& voter, const member::Change& change) {
-  return disturbed([&] { return execute(voter, change); });
+  return run_with_faults([&] { return execute(voter, change); });
 }
 
-Result<Changed> RaftMembers::disturbed(const std::function<Result<Changed>()>& execute) {
+Result<Changed> RaftMembers::run_with_faults(const std::function<Result<Changed>()>& execute) {
   ++changes_;
   const std::optional<Fault> fault = choose_fault_ ? choose_fault_(changes_) : std::nullopt;
   if (!fault) return execute();
@@ -173,37 +173,37 @@ Result<Changed> RaftMembers::disturbed(const std::function<Result<Changed>()>& e
 }
 
 Result<Changed> RaftMembers::execute(const member::Target& voter, const member::Change& change) {
-  Status why_not;
-  MemberProcess* asked = find_process(voter, &why_not);
-  if (asked == nullptr) return why_not;
-  if (is_learner(*asked)) return not_for_learners();
-  if (change.kind == member::ChangeKind::kMoveLeader) return move_leader(*asked, change.id);
+  Status error;
+  MemberProcess* receiver = find_process(voter, &error);
+  if (receiver == nullptr) return error;
+  if (is_learner(*receiver)) return not_for_learners();
+  if (change.kind == member::ChangeKind::kMoveLeader) return move_leader(*receiver, change.id);
   ASSIGN_OR_RETURN(MemberChange request, request_of(change));
-  ASSIGN_OR_RETURN(const MemberId id, change_members(*asked, std::move(request)));
-  return Changed{id, listed(asked->state().members)};
+  ASSIGN_OR_RETURN(const MemberId id, change_members(*receiver, std::move(request)));
+  return Changed{id, listed(receiver->state().members)};
 }
 
-Result<Changed> RaftMembers::move_leader(MemberProcess& asked, MemberId to) {
-  if (!asked.raft().is_leader()) return failed_precondition("etcdserver: not leader");
-  const auto it = asked.state().members.find(to);
-  if (it == asked.state().members.end() || it->second.is_learner) {
+Result<Changed> RaftMembers::move_leader(MemberProcess& receiver, MemberId to) {
+  if (!receiver.raft().is_leader()) return failed_precondition("etcdserver: not leader");
+  const auto it = receiver.state().members.find(to);
+  if (it == receiver.state().members.end() || it->second.is_learner) {
     return failed_precondition("etcdserver: bad leader transferee");
   }
-  if (to == asked.id()) return Changed{to, {}};
-  RETURN_IF_ERROR(asked.transfer_leader(to));
-  if (wait_until([&] { return asked.raft().leader() == to; })) return Changed{to, {}};
+  if (to == receiver.id()) return Changed{to, {}};
+  RETURN_IF_ERROR(receiver.transfer_leader(to));
+  if (wait_until([&] { return receiver.raft().leader() == to; })) return Changed{to, {}};
   return Status(Code::kUnknown, "etcdserver: request timed out, leader transfer took too long");
 }
 
 // The leader validates and appends the change. The contacted member responds after applying it.
-Result<MemberId> RaftMembers::change_members(MemberProcess& asked, MemberChange change) {
+Result<MemberId> RaftMembers::change_members(MemberProcess& receiver, MemberChange change) {
   Result<MemberId> answer = MemberId();  // without an entry
-  std::optional<MemberProcess::Place> place;
+  std::optional<MemberProcess::LogPosition> position;
   const bool decided = wait_until([&] {
-    MemberProcess* leader = asked.leader();
-    if (leader == nullptr || !leader->leads_for_certain()) return false;
+    MemberProcess* leader = receiver.leader();
+    if (leader == nullptr || !leader->is_established_leader()) return false;
     const ReadId quorum = leader->read();
-    exchange();
+    deliver_messages();
     if (!leader->has_read(quorum)) return false;
     if (const state::ChangeLog::Done* done = find_done(*leader, change)) {
       answer = done->member;
@@ -222,51 +222,51 @@ Result<MemberId> RaftMembers::change_members(MemberProcess& asked, MemberChange 
     }
     const Result<raft::Proposed> proposed = leader->propose_change(change);
     if (!proposed.is_ok()) return false;  // leadership is being handed over
-    place = {proposed->term, proposed->first_index};
+    position = {proposed->term, proposed->first_index};
     return true;
   });
   if (!decided) return no_answer();
-  if (!place) return answer;
-  if (!wait_until([&] { return asked.has_applied(*place); })) return no_answer();
+  if (!position) return answer;
+  if (!wait_until([&] { return receiver.has_applied(*position); })) return no_answer();
   return change.id;
 }
 
 // As server/node/member_replacer.cc. A step that fails is tried again at the next tick.
 void RaftMembers::continue_replacement(MemberProcess& leader) {
   const ClusterState& state = leader.state();
-  if (!state.changes.replacement || !leader.leads_for_certain() || !leader.has_quorum()) return;
+  if (!state.changes.replacement || !leader.is_established_leader() || !leader.has_quorum()) return;
   const auto linked = [&](MemberId id) { return leader.linked(id); };
   const auto in_sync = [&](MemberId id) { return linked(id) && check_learner_ready(leader, id).is_ok(); };
   const auto step = state::next_step(state.members, *state.changes.replacement, {leader.id(), linked, in_sync});
-  if (step.kind == state::ReplacementStep::Kind::kTransferLeader) leader.hand_over();
+  if (step.kind == state::ReplacementStep::Kind::kTransferLeader) leader.step_down();
   if (step.kind == state::ReplacementStep::Kind::kChange && check(leader, step.change, server_.time_ms()).is_ok())
     (void)leader.propose_change(step.change);
 }
 
 Result<member::AuthState> RaftMembers::auth_state(const member::Target& voter, const std::string& password) {
-  Status why_not;
-  const MemberProcess* asked = find_process(voter, &why_not);
-  if (asked == nullptr) return why_not;
-  const std::string& known = clients_[asked->data().token].root_password;
+  Status error;
+  const MemberProcess* receiver = find_process(voter, &error);
+  if (receiver == nullptr) return error;
+  const std::string& known = clients_[receiver->data().token].root_password;
   return member::AuthState{!known.empty(), !known.empty() && known == password};
 }
 
 Status RaftMembers::set_auth(const member::Target& voter, const std::string& password) {
-  return disturbed([&]() -> Result<Changed> {
-           Status why_not;
-           const MemberProcess* asked = find_process(voter, &why_not);
-           if (asked == nullptr) return why_not;
-           clients_[asked->data().token].root_password = password;
+  return run_with_faults([&]() -> Result<Changed> {
+           Status error;
+           const MemberProcess* receiver = find_process(voter, &error);
+           if (receiver == nullptr) return error;
+           clients_[receiver->data().token].root_password = password;
            return Changed{};
          })
       .status();
 }
 
 bool RaftMembers::wait_until(const std::function<bool()>& done) {
-  exchange();
+  deliver_messages();
   for (int i = 0; i < kHeartbeatsPerCall; ++i) {
     if (done()) return true;
-    pass_time();
+    advance_time();
   }
   return done();
 }

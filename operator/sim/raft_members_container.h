@@ -11,7 +11,7 @@
 namespace fairlead::apisim {
 
 // Kubernetes' restart backoff for containers.
-inline constexpr int64_t kBackOffMs = 10'000, kBackOffMsMax = 300'000, kBackOffForgottenMs = 600'000;
+inline constexpr int64_t kBackOffMs = 10'000, kBackOffMsMax = 300'000, kBackOffResetMs = 600'000;
 
 // One exists for each Running pod that has the arguments of a Fairlead server.
 struct RaftMembers::Container {
@@ -19,17 +19,17 @@ struct RaftMembers::Container {
   std::string pod_uid;
   std::string claim_uid;
   MemberSettings settings;
-  Trouble trouble;
+  MemberFaults faults;
   std::unique_ptr<MemberProcess> process;  // null while the server is not running
   int64_t restarts = 0;
   int64_t started_ms = 0;
-  int64_t retry_ms = 0;
+  int64_t retry_ms = 0;  // time of the next start attempt
   int64_t back_off_ms = kBackOffMs;
   std::string termination_message;
   std::shared_ptr<const member::Credentials> certificates;  // as mounted on the node, or null
-  std::string certificates_version;
-  int64_t certificates_ms = 0;
-  bool waits = false;    // Discovery is incomplete and will be retried.
+  std::string certificates_version;  // version of the mounted Secret
+  int64_t certificates_ms = 0;  // when the node last refreshed the Secret
+  bool awaits_discovery = false;    // Discovery is incomplete and will be retried.
   bool changed = false;  // The pod's status needs an update.
 };
 

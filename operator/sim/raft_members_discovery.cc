@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "operator/controller/objects.h"
+#include "operator/controller/results.h"
 #include "operator/plan/discovery_url.h"
 #include "operator/plan/plan.h"
 #include "operator/sim/raft_members_container.h"
@@ -13,13 +14,6 @@ namespace {
 using kube::string_at;
 
 constexpr const char* kPeerPort = ":2380";
-
-bool is_ready_pod(const Json& pod) {
-  for (const Json& c : kube::at(pod, {"status", "conditions"})) {
-    if (string_at(c, {"type"}) == "Ready") return string_at(c, {"status"}) == "True";
-  }
-  return false;
-}
 
 }  // namespace
 
@@ -66,7 +60,7 @@ Result<MemberSettings> RaftMembers::discover_by_token(const Container& container
 }
 
 // An endpoint such as "http://demo-discovery-client.ns.svc:2379" is a Service. Others are external.
-bool RaftMembers::registry_serves(const std::vector<std::string>& endpoints) const {
+bool RaftMembers::is_discovery_available(const std::vector<std::string>& endpoints) const {
   for (const ObjectPtr& cluster : server_.all(ops::gvr::kClusters)) {
     const ObjectKey key = kube::key_of(*cluster);
     const std::string service = plan::client_service_name(key.name);
@@ -74,7 +68,7 @@ bool RaftMembers::registry_serves(const std::vector<std::string>& endpoints) con
     if (server_.find(kube::gvr::kServices, {key.ns, service}) == nullptr) return false;
     const std::vector<ObjectPtr> pods = server_.all(kube::gvr::kPods, key.ns);
     return std::any_of(pods.begin(), pods.end(), [&](const ObjectPtr& pod) {
-      return kube::labels_of(*pod)[ops::kLabelCluster] == key.name && is_ready_pod(*pod);
+      return kube::labels_of(*pod)[ops::kLabelCluster] == key.name && ops::is_condition_true(*pod, "Ready");
     });
   }
   return endpoints.at(0).find(".svc:") == std::string::npos;
@@ -91,13 +85,13 @@ Result<int> RaftMembers::discovery_url_size(const std::string& url, const std::v
 }
 
 Result<int> RaftMembers::registry_size(const std::vector<std::string>& endpoints, const std::string& token) {
-  if (!registry_serves(endpoints)) return unavailable("connection refused");
+  if (!is_discovery_available(endpoints)) return unavailable("connection refused");
   return registries_[token].size;
 }
 
 Status RaftMembers::prepare_registry(const std::vector<std::string>& endpoints, const std::string& token, int size) {
-  return disturbed([&]() -> Result<member::Changed> {
-           if (!registry_serves(endpoints)) return unavailable("connection refused");
+  return run_with_faults([&]() -> Result<member::Changed> {
+           if (!is_discovery_available(endpoints)) return unavailable("connection refused");
            if (int& known = registries_[token].size; known == 0) known = size;
            return member::Changed{};
          })

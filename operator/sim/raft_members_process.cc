@@ -124,7 +124,7 @@ MemberProcess::MemberProcess(std::shared_ptr<MemberData> data, std::string name,
 
 // ---- peers
 
-MemberProcess::HandshakeResult MemberProcess::judge(const MemberData& peer) const {
+MemberProcess::HandshakeResult MemberProcess::check_handshake(const MemberData& peer) const {
   const auto make_result = [&peer](const state::MemberMap& members) {
     const auto known = members.find(peer.id);
     if (known == members.end()) return HandshakeResult::kUnknown;
@@ -184,7 +184,7 @@ bool MemberProcess::turn() {
     read_done_ = read.read_id;
     read_index_ = read.index;
   }
-  for (const raft::ReadLogRequest& request : ready.read_log) answer(request);
+  for (const raft::ReadLogRequest& request : ready.read_log) read_log(request);
   for (const raft::SnapshotRequest& request : ready.snapshots) snapshots_.push_back({request.to, kSnapshotTicks});
   compact();
   return true;
@@ -201,7 +201,7 @@ void MemberProcess::store(raft::Ready& ready) {
   if (ready.hard_state) data_->hard = *ready.hard_state;
 }
 
-void MemberProcess::answer(const raft::ReadLogRequest& request) {
+void MemberProcess::read_log(const raft::ReadLogRequest& request) {
   std::vector<raft::Entry> entries;
   if (request.from > data_->log_start) {
     const size_t first = request.from - data_->log_start - 1;
@@ -249,20 +249,20 @@ void MemberProcess::install(const ClusterState& state) {
 
 // ---- requests
 
-std::optional<MemberProcess::Place> MemberProcess::propose(std::string entry) {
+std::optional<MemberProcess::LogPosition> MemberProcess::propose(std::string entry) {
   std::vector<Bytes> batch;
   batch.push_back(Bytes::take(std::move(entry)));
   const raft::Proposed proposed = raft_->propose(std::move(batch));
-  return proposed.ok() ? std::optional(Place{proposed.term, proposed.first_index}) : std::nullopt;
+  return proposed.ok() ? std::optional(LogPosition{proposed.term, proposed.first_index}) : std::nullopt;
 }
 
-std::optional<MemberProcess::Place> MemberProcess::propose_write(uint64_t number) {
+std::optional<MemberProcess::LogPosition> MemberProcess::propose_write(uint64_t number) {
   std::string payload;
   put_fixed(payload, number);
   return propose(entry_of(kWrite, payload));
 }
 
-std::optional<MemberProcess::Place> MemberProcess::propose_probe() {
+std::optional<MemberProcess::LogPosition> MemberProcess::propose_probe() {
   MemberProcess* to = leader();
   return to == nullptr ? std::nullopt : to->propose(entry_of(kProbe));
 }
@@ -279,8 +279,8 @@ Result<raft::Proposed> MemberProcess::propose_change(const state::MemberChange& 
   return raft_->propose_config(state::configuration_of(next), Bytes::take(state::encode_change(change)));
 }
 
-bool MemberProcess::has_applied(const Place& place) const {
-  return state().applied >= place.index && raft_->term_at(place.index) == place.term;
+bool MemberProcess::has_applied(const LogPosition& position) const {
+  return state().applied >= position.index && raft_->term_at(position.index) == position.term;
 }
 
 void MemberProcess::publish() {
@@ -295,7 +295,7 @@ void MemberProcess::publish() {
   if (MemberProcess* to = leader()) to->propose(entry_of(kAttributes, state::encode_member(self)));
 }
 
-void MemberProcess::hand_over() {
+void MemberProcess::step_down() {
   const MemberId to = raft_->is_leader() ? raft_->transfer_candidate() : MemberId();
   // If this fails, another transfer is already in progress.
   if (to) (void)raft_->transfer_leader(to);

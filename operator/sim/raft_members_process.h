@@ -25,7 +25,7 @@ struct ClusterState {
   Term applied_term;
   state::MemberMap members;
   std::vector<MemberId> removed;
-  state::ChangeLog changes;
+  state::ChangeLog changes;  // recent membership changes, for detecting retries
   uint64_t writes = 0;          // highest client write number applied
   uint64_t writes_missing = 0;  // number of gaps below `writes`
 };
@@ -35,11 +35,11 @@ struct MemberData {
   MemberId id;
   ClusterId cluster;
   std::string token;  // initial cluster token
-  StoreId store;
-  uint64_t starts = 0;
+  StoreId store;  // identifies this data directory, so that peers can detect data loss
+  uint64_t starts = 0;  // number of process starts
   bool joining = false;  // The member is waiting for its first snapshot.
   raft::HardState hard;
-  Index log_start;  // the entry before the first of `log`
+  Index log_start;  // index of the last compacted entry
   Term log_start_term;
   std::vector<raft::Entry> log;
   ClusterState state;
@@ -51,7 +51,7 @@ struct MemberData {
 
 class MemberProcess {
  public:
-  struct Place {  // position of a log entry
+  struct LogPosition {  // position of a log entry
     Term term;
     Index index;
   };
@@ -66,8 +66,8 @@ class MemberProcess {
   // ---- peers
   // The response to a peer's handshake, as in the real server.
   enum class HandshakeResult : uint8_t { kAccepted, kUnknown, kRemoved, kDataLost };
-  HandshakeResult judge(const MemberData& peer) const;
-  void link(MemberProcess& peer, int64_t now_ms);  // idempotent; each side links separately
+  HandshakeResult check_handshake(const MemberData& peer) const;
+  void link(MemberProcess& peer, int64_t now_ms);  // Connects to a peer. Idempotent; each side links separately.
   void unlink(MemberId peer);
   bool linked(MemberId peer) const { return links_.contains(peer); }
   std::optional<int64_t> linked_since_ms(MemberId peer) const;
@@ -82,15 +82,15 @@ class MemberProcess {
   void publish();         // Proposes the member's name and store ID until they are applied.
 
   // ---- requests; results are available after all members have run turn()
-  std::optional<Place> propose_write(uint64_t number);                       // leader only
-  std::optional<Place> propose_probe();                                      // forwarded to the leader
+  std::optional<LogPosition> propose_write(uint64_t number);                       // leader only
+  std::optional<LogPosition> propose_probe();                                      // forwarded to the leader
   Result<raft::Proposed> propose_change(const state::MemberChange& change);  // leader only; already validated
-  bool has_applied(const Place& place) const;
-  ReadId read() { return raft_->read(); }
+  bool has_applied(const LogPosition& position) const;
+  ReadId read() { return raft_->read(); }  // Starts a linearizable read; has_read() reports its completion.
   bool has_read(ReadId id) const { return read_done_ >= id && state().applied >= read_index_; }
   Status transfer_leader(MemberId to) { return raft_->transfer_leader(to); }
-  void hand_over();  // Transfers leadership before a graceful shutdown.
-  bool leads_for_certain() const { return raft_->is_leader() && state().applied_term == raft_->term(); }
+  void step_down();  // Transfers leadership before a graceful shutdown.
+  bool is_established_leader() const { return raft_->is_leader() && state().applied_term == raft_->term(); }
 
  private:
   struct Link {
@@ -104,9 +104,9 @@ class MemberProcess {
 
   void store(raft::Ready& ready);
   void install(const ClusterState& state);
-  void answer(const raft::ReadLogRequest& request);
+  void read_log(const raft::ReadLogRequest& request);
   void compact();
-  std::optional<Place> propose(std::string entry);
+  std::optional<LogPosition> propose(std::string entry);
 
   std::shared_ptr<MemberData> data_;
   const std::string name_;

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 
 #include "base/text.h"
 
@@ -98,14 +97,13 @@ Result<MemberSettings> read_settings(const Json& pod) {
     out.discovery_token = url;
   }
   ASSIGN_OR_RETURN(const std::string size, setting(pod, "fairlead-discovery-srv-size"));
-  if (!size.empty() &&
-      std::from_chars(size.data(), size.data() + size.size(), out.discovery_srv_size).ec != std::errc()) {
-    return invalid_argument("invalid value \"" + size + "\" for --fairlead-discovery-srv-size");
-  }
-  for (const auto& [flag, speaks] : {std::pair{"listen-peer-urls", &out.peers}, {"listen-client-urls", &out.clients}}) {
+  const auto srv_size = parse_integer<size_t>(size.empty() ? "0" : size);
+  if (!srv_size) return invalid_argument("invalid value \"" + size + "\" for --fairlead-discovery-srv-size");
+  out.discovery_srv_size = *srv_size;
+  for (const auto& [flag, schemes] : {std::pair{"listen-peer-urls", &out.peers}, {"listen-client-urls", &out.clients}}) {
     ASSIGN_OR_RETURN(const std::string urls, setting(pod, flag));
     if (!urls.empty()) {
-      *speaks = {urls.find("http://") != std::string::npos, urls.find("https://") != std::string::npos};
+      *schemes = {urls.find("http://") != std::string::npos, urls.find("https://") != std::string::npos};
     }
   }
   out.peer_urls = urls_of(peer_urls);

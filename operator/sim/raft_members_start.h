@@ -23,15 +23,15 @@ struct MemberSettings {
   std::vector<std::string> peer_urls;  // sorted; --initial-advertise-peer-urls
   std::vector<std::string> client_urls;
   std::map<std::string, std::vector<std::string>> initial_cluster;
-  std::string token;
+  std::string token;  // --initial-cluster-token
   // Discovery settings, which are empty for a static bootstrap.
   std::string discovery_srv, discovery_token;
   size_t discovery_srv_size = 0;
-  bool is_new = true;
+  bool is_new = true;  // --initial-cluster-state=new
   Schemes peers, clients;
   std::string survivor_claim;  // the claim that the init container restores from, if any
 
-  bool discovers() const { return !discovery_srv.empty() || !discovery_token.empty(); }
+  bool uses_discovery() const { return !discovery_srv.empty() || !discovery_token.empty(); }
 };
 
 // Reads each setting from "--flag=value", or else from the variable ETCD_FLAG. Downward API values are resolved at the

@@ -159,7 +159,7 @@ TEST(RaftMembers, FormsClustersWithinAFewTicks) {
 TEST(RaftMembers, EqualCallsGiveEqualResults) {
   const auto story = [] {
     World world(3);
-    world.members.set_trouble({"ns", world.leader()}, {.paused = true});
+    world.members.set_faults({"ns", world.leader()}, {.paused = true});
     world.tick(5);
     std::string out;
     for (const member::Answer& a : world.ask().answers) {
@@ -185,8 +185,8 @@ TEST(RaftMembers, ALearnerJoinsIsPromotedAndLeads) {
   world.tick(2);  // it runs, and has asked for the members
   EXPECT_EQ(refusal(), state::err_learner_not_ready().message()) << "its snapshot is on the way";
   EXPECT_FALSE(world.members.is_ready(world.pod("d")));
-  const Result<Changed> asked = world.members.change(world.target("d"), remove(added->id));
-  EXPECT_EQ(asked.status().message(), "etcdserver: rpc not supported for learner");
+  const Result<Changed> receiver = world.members.change(world.target("d"), remove(added->id));
+  EXPECT_EQ(receiver.status().message(), "etcdserver: rpc not supported for learner");
   world.tick(4);
   const member::Round round = world.ask();
   EXPECT_TRUE(round.answers[3].learner);
@@ -235,27 +235,27 @@ TEST(RaftMembers, ARemovedMemberEndsAndRefusesToStartAgain) {
 
 TEST(RaftMembers, GuardsAreTheServers) {
   World world(3);
-  const member::Target asked = world.target("a");
+  const member::Target receiver = world.target("a");
   const std::vector<member::ListedMember> before = world.ask().list.members;
   state::MemberMap same;
   for (const member::ListedMember& m : before) same[m.id].id = m.id;
   EXPECT_EQ(member::members_hash(before), state::members_hash(same));
 
   const member::Guards guards{"r-1", member::members_hash(before), 7};
-  const Result<Changed> added = world.members.change(asked, add_learner("d", guards));
+  const Result<Changed> added = world.members.change(receiver, add_learner("d", guards));
   ASSERT_TRUE(added.is_ok()) << added.status().to_string();
   same[added->id] = {.id = added->id, .is_learner = true};
   EXPECT_EQ(member::members_hash(added->members), state::members_hash(same));
   EXPECT_EQ(world.ask().write.fence, 7u);
 
-  const Result<Changed> repeated = world.members.change(asked, add_learner("d", guards));
+  const Result<Changed> repeated = world.members.change(receiver, add_learner("d", guards));
   ASSERT_TRUE(repeated.is_ok()) << repeated.status().to_string();
   EXPECT_EQ(repeated->id, added->id);
   EXPECT_EQ(repeated->members.size(), 4u);
 
   const auto refusal = [&](Change change, member::Guards by) {
     change.guards = std::move(by);
-    const Status status = world.members.change(asked, change).status();
+    const Status status = world.members.change(receiver, change).status();
     EXPECT_EQ(status.code(), Code::kFailedPrecondition);
     return std::string(status.message());
   };
@@ -271,18 +271,18 @@ TEST(RaftMembers, AQuorumIsKept) {
   World world(3);
   const std::string leader = world.leader();
   const std::string away = world.follower();
-  world.members.set_trouble({"ns", away}, {.paused = true});
+  world.members.set_faults({"ns", away}, {.paused = true});
   world.tick(2);
   const std::string third = world.names[3 - world.index(leader) - world.index(away)];
   EXPECT_EQ(world.members.change(world.target(leader), remove(world.id(third))).status(), state::err_unhealthy());
   EXPECT_EQ(world.members.change(world.target(away), remove(world.id(away))).status().code(), Code::kDeadlineExceeded);
   // Without a quorum nothing is committed, and the outcome is reported as unknown.
-  world.members.set_trouble({"ns", third}, {.paused = true});
+  world.members.set_faults({"ns", third}, {.paused = true});
   const Result<Changed> lost = world.members.change(world.target(leader), add_learner("d"));
   EXPECT_EQ(lost.status().code(), Code::kDeadlineExceeded);
   EXPECT_FALSE(world.ask().write.answered);
-  world.members.set_trouble({"ns", third}, {});
-  world.members.set_trouble({"ns", away}, {});
+  world.members.set_faults({"ns", third}, {});
+  world.members.set_faults({"ns", away}, {});
   world.tick(5);
   EXPECT_EQ(world.ask().list.members.size(), 3u);
   EXPECT_EQ(world.members.lost_writes(), 0u);
@@ -330,8 +330,8 @@ TEST(RaftMembers, PeersRejectAMemberThatLostItsData) {
     ASSERT_TRUE(world.kubelet.crash_container({"ns", name}).is_ok());
     world.tick(10);
     EXPECT_FALSE(world.ask().answers[world.index(name)].answered);
-    const std::string why = state == "new" ? "has already been bootstrapped" : "must not come back";
-    EXPECT_NE(world.termination_message(name).find(why), std::string::npos) << world.termination_message(name);
+    const std::string message = state == "new" ? "has already been bootstrapped" : "must not come back";
+    EXPECT_NE(world.termination_message(name).find(message), std::string::npos) << world.termination_message(name);
     EXPECT_GT(world.restarts(name), 1);
     EXPECT_EQ(world.members.restarts_without_data(), state == "new" ? 1 : 0);
     EXPECT_EQ(world.members.lost_writes(), 0u);
@@ -343,19 +343,19 @@ TEST(RaftMembers, PeersRejectAMemberThatLostItsData) {
 
 TEST(RaftMembers, ALaggingMemberCatchesUp) {
   World world(3);
-  for (const RaftMembers::Trouble trouble : {RaftMembers::Trouble{.isolated = true}, {.paused = true}}) {
+  for (const RaftMembers::MemberFaults faults : {RaftMembers::MemberFaults{.isolated = true}, {.paused = true}}) {
     const std::string old_leader = world.leader();
     const size_t at = world.index(old_leader);
-    world.members.set_trouble({"ns", old_leader}, trouble);
+    world.members.set_faults({"ns", old_leader}, faults);
     const uint64_t written = world.members.committed_writes();
     world.tick(300);  // long enough for the other members to compact their logs
     EXPECT_GT(world.members.committed_writes(), written + 290);
     EXPECT_FALSE(world.members.is_ready(world.pod(old_leader)));
     const member::Round apart = world.ask();
-    EXPECT_EQ(apart.answers[at].answered, trouble.isolated);
+    EXPECT_EQ(apart.answers[at].answered, faults.isolated);
     EXPECT_FALSE(apart.answers[at].leader_id) << "it noticed, or says nothing";
     EXPECT_TRUE(apart.list.answered && apart.write.answered);
-    world.members.set_trouble({"ns", old_leader}, {});
+    world.members.set_faults({"ns", old_leader}, {});
     world.tick(5);
     const std::vector<member::Answer> answers = world.ask().answers;
     EXPECT_GT(answers[at].applied.value + 10, answers[(at + 1) % 3].applied.value);
@@ -365,7 +365,7 @@ TEST(RaftMembers, ALaggingMemberCatchesUp) {
 
 TEST(RaftMembers, UnreachableForTheOperatorAlone) {
   World world(1);
-  world.members.set_trouble({"ns", "a"}, {.unreachable = true});
+  world.members.set_faults({"ns", "a"}, {.unreachable = true});
   const uint64_t written = world.members.committed_writes();
   world.tick(3);
   EXPECT_EQ(world.members.committed_writes(), written + 3);
@@ -373,7 +373,7 @@ TEST(RaftMembers, UnreachableForTheOperatorAlone) {
   const member::Round round = world.ask();
   EXPECT_FALSE(round.answers[0].answered);
   EXPECT_EQ(round.answers[0].unknown_since_ms, world.server.time_ms());
-  EXPECT_TRUE(round.list.asked && !round.list.answered && !round.write.answered);
+  EXPECT_TRUE(round.list.receiver && !round.list.answered && !round.write.answered);
   EXPECT_EQ(world.members.change(world.target("a"), add_learner("b")).status().code(), Code::kDeadlineExceeded);
 }
 

@@ -38,23 +38,23 @@ bool RaftMembers::Tls::fetch_certificates(const Json& pod, Container& container)
   return true;
 }
 
-bool RaftMembers::Tls::verifies(const member::Credentials& who, const member::Credentials& whom) {
+bool RaftMembers::Tls::trusts(const member::Credentials& verifier, const member::Credentials& peer) {
   constexpr int64_t kHourMs = 3'600'000;  // cache lifetime, limited because certificates expire
   const std::string hour = std::to_string(server_.time_ms() / kHourMs);
-  const auto [known, fresh] = verified_.try_emplace({hour + who.authorities, whom.certificate}, false);
-  if (fresh) known->second = pki::check({whom.certificate, whom.key}, who.authorities, server_.time_ms()).is_ok();
+  const auto [known, fresh] = verified_.try_emplace({hour + verifier.authorities, peer.certificate}, false);
+  if (fresh) known->second = pki::check({peer.certificate, peer.key}, verifier.authorities, server_.time_ms()).is_ok();
   return known->second;
 }
 
-bool RaftMembers::Tls::handshake(const member::Credentials* from, const Schemes& speaks, const Container& to,
+bool RaftMembers::Tls::handshake(const member::Credentials* from, const Schemes& schemes, const Container& to,
                                  bool https) {
-  if (!https) return speaks.http;
-  return speaks.https && from != nullptr && to.certificates != nullptr && verifies(*from, *to.certificates) &&
-         verifies(*to.certificates, *from);
+  if (!https) return schemes.http;
+  return schemes.https && from != nullptr && to.certificates != nullptr && trusts(*from, *to.certificates) &&
+         trusts(*to.certificates, *from);
 }
 
 // Returns true if `from` can connect to `to` at the peer URL in its member list.
-bool RaftMembers::Tls::finds(const Container& from, const Container& to) {
+bool RaftMembers::Tls::can_reach_peer(const Container& from, const Container& to) {
   const state::MemberMap& known = from.process->state().members;
   const auto it = known.find(to.process->id());
   const std::vector<std::string>& urls = it == known.end() ? to.settings.peer_urls : it->second.peer_urls;

@@ -15,11 +15,12 @@ class RaftMembers::Tls {
   explicit Tls(Server& server) : server_(server) {}
 
   bool fetch_certificates(const Json& pod, Container& container) const;  // Returns false if the Secret is missing.
-  bool handshake(const member::Credentials* from, const Schemes& speaks, const Container& to, bool https);
-  bool finds(const Container& from, const Container& to);
+  // Returns true if a client with the credentials `from` can connect to a port of `to` that accepts `schemes`.
+  bool handshake(const member::Credentials* from, const Schemes& schemes, const Container& to, bool https);
+  bool can_reach_peer(const Container& from, const Container& to);
 
  private:
-  bool verifies(const member::Credentials& who, const member::Credentials& whom);
+  bool trusts(const member::Credentials& verifier, const member::Credentials& peer);
 
   Server& server_;
   std::map<std::pair<std::string, std::string>, bool> verified_;  // cached results by CA bundle and certificate

@@ -88,15 +88,15 @@ TEST(Reconciler, ARefusedActionIsSaidAndRetried) {
   Operation op(world, api, "x");
   api.refuse = true;
   world.run(op.reconciler, 15);
-  EXPECT_EQ(world.said("Stalled"), "True/ActionRefused");
+  EXPECT_EQ(world.status_and_reason("Stalled"), "True/ActionRefused");
   EXPECT_NE(string_at(world.condition("Stalled"), {"message"}).find("exceeded quota"), std::string::npos);
   EXPECT_TRUE(world.has_event("ActionRefused"));
   api.refuse = false;
   world.server.advance_ms(ops::kRefusalMaxMs);
   world.run(op.reconciler, 20);
-  EXPECT_EQ(world.said("Ready"), "True/AllMembersHealthy");
-  EXPECT_EQ(world.said("Stalled"), "False/NotStalled");
-  EXPECT_EQ(op.reconciler.reconcile(kKey).again_in_ms, ops::kSettledPeriodMs);
+  EXPECT_EQ(world.status_and_reason("Ready"), "True/AllMembersHealthy");
+  EXPECT_EQ(world.status_and_reason("Stalled"), "False/NotStalled");
+  EXPECT_EQ(op.reconciler.reconcile(kKey).requeue_after_ms, ops::kSettledPeriodMs);
 }
 
 TEST(Reconciler, ConditionsHaveTheFieldsOfKubernetes) {
@@ -104,7 +104,7 @@ TEST(Reconciler, ConditionsHaveTheFieldsOfKubernetes) {
   Client client(world.server, "operator");
   Operation op(world, client, "x");
   world.run(op.reconciler, 30);
-  ASSERT_EQ(world.said("Ready"), "True/AllMembersHealthy");
+  ASSERT_EQ(world.status_and_reason("Ready"), "True/AllMembersHealthy");
   const Json ready = world.condition("Ready");
   EXPECT_EQ(ready["observedGeneration"], 1);
   EXPECT_TRUE(string_at(ready, {"lastTransitionTime"}).ends_with("Z"));
@@ -141,7 +141,7 @@ TEST(Reconciler, ABudgetThatCannotBeWrittenHoldsUpNoRepair) {
   world.user(kube::Verb::kMergePatch, kube::gvr::kPodDisruptionBudgets,
              {{"spec", {{"minAvailable", nullptr}, {"maxUnavailable", 1}}}});
   world.run(op.reconciler, 3);
-  EXPECT_EQ(world.said("Stalled"), "True/ActionRefused");
+  EXPECT_EQ(world.status_and_reason("Stalled"), "True/ActionRefused");
   world.user(kube::Verb::kDelete, kube::gvr::kPods, {}, {"ns", world.member(0)});
   world.run(op.reconciler, 30);
   EXPECT_EQ(world.ready_pods(), 3);
@@ -156,7 +156,7 @@ TEST(Reconciler, ABudgetOfTheOtherFormIsSetRight) {
   const auto budget = world.server.find(kube::gvr::kPodDisruptionBudgets, kKey);
   EXPECT_EQ(kube::int_at(*budget, {"spec", "minAvailable"}), 2);
   EXPECT_TRUE(at(*budget, {"spec", "maxUnavailable"}).is_null());
-  EXPECT_EQ(world.said("Ready"), "True/AllMembersHealthy");
+  EXPECT_EQ(world.status_and_reason("Ready"), "True/AllMembersHealthy");
 }
 
 // One member, its volume emptied, its process killed: it must not come back as a new, empty cluster.
@@ -186,8 +186,8 @@ TEST(Reconciler, AnEmptiedVolumeIsNoNewCluster) {
   ASSERT_TRUE(world.members.restart_container(pod).is_ok());
   world.drive_rounds(30);
   EXPECT_EQ(world.members.restarts_without_data(), 0);
-  EXPECT_EQ(world.said("Ready").substr(0, 5), "False");
-  EXPECT_EQ(world.said("Available").substr(0, 4), "Fals");
+  EXPECT_EQ(world.status_and_reason("Ready").substr(0, 5), "False");
+  EXPECT_EQ(world.status_and_reason("Available").substr(0, 4), "Fals");
   EXPECT_EQ(world.ready_pods(), 0);
 }
 
@@ -244,9 +244,9 @@ TEST(Reconciler, AClusterOfTheFirstReleaseGoesOn) {
   for (const auto& pod : world.server.all(kube::gvr::kPods, "ns")) uids[kube::name_of(*pod)] = kube::uid_of(*pod);
   ASSERT_EQ(uids.size(), 3u);
   ASSERT_TRUE(world.drive());
-  EXPECT_EQ(world.said("Ready"), "True/AllMembersHealthy");
-  EXPECT_EQ(world.said("PodsCurrent"), "False/StartsAsNew");
-  EXPECT_EQ(world.said("SpecAccepted"), "True/Accepted") << "a new operator has another default image";
+  EXPECT_EQ(world.status_and_reason("Ready"), "True/AllMembersHealthy");
+  EXPECT_EQ(world.status_and_reason("PodsCurrent"), "False/StartsAsNew");
+  EXPECT_EQ(world.status_and_reason("SpecAccepted"), "True/Accepted") << "a new operator has another default image";
   for (const auto& pod : world.server.all(kube::gvr::kPods, "ns")) {
     EXPECT_EQ(uids[kube::name_of(*pod)], kube::uid_of(*pod)) << "restarted";
   }
@@ -258,7 +258,7 @@ TEST(Reconciler, AClusterOfTheFirstReleaseGoesOn) {
     world.user(kube::Verb::kDelete, kube::gvr::kPods, {}, {"ns", name});
     ASSERT_TRUE(world.drive());
   }
-  EXPECT_EQ(world.said("PodsCurrent"), "True/Current");
+  EXPECT_EQ(world.status_and_reason("PodsCurrent"), "True/Current");
   EXPECT_EQ(world.members.lost_writes(), 0u);
 }
 
@@ -275,7 +275,7 @@ TEST(Reconciler, AnOutdatedJournalChangesNothing) {
   const uint64_t changes = world.members.changes();
   world.scale(5);
   world.drive_rounds(20);
-  EXPECT_EQ(world.said("Stalled"), "True/JournalOutdated");
+  EXPECT_EQ(world.status_and_reason("Stalled"), "True/JournalOutdated");
   EXPECT_EQ(world.count(gvr::kMembers), 3u);
   EXPECT_EQ(world.members.changes(), changes);
   // What runs is kept running.
@@ -309,10 +309,10 @@ TEST(Reconciler, ARefusedReadIsSaid) {
   NoPods api(client);
   Operation op(world, api, "x");
   EXPECT_FALSE(op.reconciler.reconcile(kKey).status.is_ok());
-  EXPECT_EQ(world.said("Ready"), "Unknown/ObservationFailed");
+  EXPECT_EQ(world.status_and_reason("Ready"), "Unknown/ObservationFailed");
   EXPECT_NE(string_at(world.condition("Ready"), {"message"}).find("pods is forbidden"), std::string::npos);
   ASSERT_TRUE(world.drive());
-  EXPECT_EQ(world.said("Ready"), "True/AllMembersHealthy");
+  EXPECT_EQ(world.status_and_reason("Ready"), "True/AllMembersHealthy");
 }
 
 // A cluster at rest costs the API server nothing: only its members are asked.
@@ -324,14 +324,14 @@ TEST(Reconciler, NoRequestsAtRest) {
   world.run(op.reconciler, 3);
   const uint64_t before = client.reads() + client.writes();
   for (int i = 0; i < 100; ++i) {
-    EXPECT_EQ(op.reconciler.reconcile(kKey).again_in_ms, ops::kSettledPeriodMs);
+    EXPECT_EQ(op.reconciler.reconcile(kKey).requeue_after_ms, ops::kSettledPeriodMs);
     world.step();
   }
   EXPECT_EQ(client.reads() + client.writes(), before);
   // A member that falls silent is seen without an event.
-  world.members.set_trouble({"ns", world.member(0)}, {.unreachable = true});
+  world.members.set_faults({"ns", world.member(0)}, {.unreachable = true});
   op.reconciler.reconcile(kKey);
-  EXPECT_EQ(world.said("Ready"), "False/MemberNotHealthy");
+  EXPECT_EQ(world.status_and_reason("Ready"), "False/MemberNotHealthy");
 }
 
 // Members that outlived their cluster are let go when somebody deletes them; their volumes stay.
@@ -355,7 +355,7 @@ TEST(Reconciler, NoWritesAtRest) {
   Client client(world.server, "operator");
   Operation op(world, client, "x");
   world.run(op.reconciler, 40);
-  ASSERT_EQ(world.said("Ready"), "True/AllMembersHealthy");
+  ASSERT_EQ(world.status_and_reason("Ready"), "True/AllMembersHealthy");
   const uint64_t before = client.writes();
   for (int i = 0; i < 60; ++i) {
     EXPECT_FALSE(op.reconciler.reconcile(kKey).acted);
@@ -391,13 +391,13 @@ TEST(Reconciler, SilenceIsUnknownAndTouchesNothing) {
   Client client(world.server, "operator");
   Operation op(world, client, "x");
   world.run(op.reconciler, 40);
-  ASSERT_EQ(world.said("Ready"), "True/AllMembersHealthy");
+  ASSERT_EQ(world.status_and_reason("Ready"), "True/AllMembersHealthy");
   Silent silent;
   Reconciler deaf(client, silent, op.events, world.options("y"));
   EXPECT_FALSE(deaf.reconcile(kKey).acted);
-  EXPECT_EQ(world.said("Ready"), "Unknown/Unreachable");
-  EXPECT_EQ(world.said("Available"), "Unknown/Unreachable");
-  EXPECT_EQ(world.said("QuorumHealthy"), "Unknown/Unreachable");
+  EXPECT_EQ(world.status_and_reason("Ready"), "Unknown/Unreachable");
+  EXPECT_EQ(world.status_and_reason("Available"), "Unknown/Unreachable");
+  EXPECT_EQ(world.status_and_reason("QuorumHealthy"), "Unknown/Unreachable");
   EXPECT_EQ(world.server.all(kube::gvr::kPods, "ns").size(), 3u);
 }
 
@@ -418,12 +418,12 @@ TEST(Reconciler, TwoAtOnceAreHarmless) {
     Operation first(world, api, "x");
     world.run(first.reconciler, 60);
     if (index == 1) calls = api.calls / 2;  // the other half is at rest
-    EXPECT_EQ(world.said("Ready"), "True/AllMembersHealthy");
+    EXPECT_EQ(world.status_and_reason("Ready"), "True/AllMembersHealthy");
     EXPECT_EQ(count_writes(world.server.log(), "operator"),
               "create fairleadmembers=3; create persistentvolumeclaims=3; create "
               "poddisruptionbudgets=1; create pods=3; "
               "create services=2; ");
-    for (const std::string& fault : judge_log(world.server.log(), "operator")) ADD_FAILURE() << fault;
+    for (const std::string& fault : check_write_log(world.server.log(), "operator")) ADD_FAILURE() << fault;
     if (HasFailure()) return;
   }
   EXPECT_GT(meddled, 15);
@@ -439,7 +439,7 @@ TEST(Reconciler, AVolumeReplacedUnderTheDecisionGetsNoPod) {
     Client client(world.server, "operator");
     Operation op(world, client, "x");
     world.run(op.reconciler, 40);
-    ASSERT_EQ(world.said("Ready"), "True/AllMembersHealthy");
+    ASSERT_EQ(world.status_and_reason("Ready"), "True/AllMembersHealthy");
     const auto cluster = world.server.find(gvr::kClusters, kKey);
     const std::string name = string_at(at(*cluster, {"status", "intent", "members"})[0], {"name"});
     const kube::ObjectKey claim{"ns", "data-" + name};
@@ -462,7 +462,7 @@ TEST(Reconciler, AVolumeReplacedUnderTheDecisionGetsNoPod) {
     }
     EXPECT_EQ(world.server.find(kube::gvr::kPods, {"ns", name}), nullptr);
     meddled.reconciler.reconcile(kKey);
-    EXPECT_EQ(world.said("Degraded"), "True/VolumeLost");
+    EXPECT_EQ(world.status_and_reason("Degraded"), "True/VolumeLost");
     EXPECT_EQ(world.server.find(kube::gvr::kPods, {"ns", name}), nullptr);
   }
 }
@@ -497,11 +497,11 @@ TEST(Reconciler, ACorrectedImageWinsBeforeTheClusterForms) {
   Reconciler reconciler(client, members, events, world.options("x"));
   const auto rounds = [&](int n) { world.run(reconciler, n); };
   rounds(30);
-  EXPECT_EQ(world.said("Ready"), "False/Bootstrapping");
+  EXPECT_EQ(world.status_and_reason("Ready"), "False/Bootstrapping");
   world.user(kube::Verb::kMergePatch, gvr::kClusters, {{"spec", {{"image", "right"}}}});
   rounds(40);
-  EXPECT_EQ(world.said("Ready"), "True/AllMembersHealthy");
-  EXPECT_EQ(world.said("SpecAccepted"), "True/Accepted");
+  EXPECT_EQ(world.status_and_reason("Ready"), "True/AllMembersHealthy");
+  EXPECT_EQ(world.status_and_reason("SpecAccepted"), "True/Accepted");
 }
 
 // ---- the running operator, with its threads ----

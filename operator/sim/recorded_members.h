@@ -17,54 +17,54 @@ class RecordedMembers : public member::Client {
   void clear() { record_.clear(); }
 
   member::Round ask(const std::string& scope, const std::vector<member::Target>& targets, int64_t now_ms) override {
-    note({"ask", scope, std::to_string(now_ms)});
-    for (const member::Target& target : targets) note_target(target);
+    append({"ask", scope, std::to_string(now_ms)});
+    for (const member::Target& target : targets) append_target(target);
     return members_.ask(scope, targets, now_ms);
   }
   void forget(const std::string& scope) override {
-    note({"forget", scope});
+    append({"forget", scope});
     members_.forget(scope);
   }
   Result<member::Changed> change(const member::Target& voter, const member::Change& change) override {
-    note_target(voter);
-    note({"change", std::to_string(static_cast<int>(change.kind)), std::to_string(change.id.value),
+    append_target(voter);
+    append({"change", std::to_string(static_cast<int>(change.kind)), std::to_string(change.id.value),
           change.guards.request_id, change.guards.expected_members, std::to_string(change.guards.fence)});
-    note(change.peer_urls);
+    append(change.peer_urls);
     return members_.change(voter, change);
   }
   Result<member::AuthState> auth_state(const member::Target& voter, const std::string& password) override {
-    note_target(voter);
-    note({"auth state", password});
+    append_target(voter);
+    append({"auth state", password});
     return members_.auth_state(voter, password);
   }
   Status set_auth(const member::Target& voter, const std::string& password) override {
-    note_target(voter);
-    note({"set auth", password});
+    append_target(voter);
+    append({"set auth", password});
     return members_.set_auth(voter, password);
   }
   Result<int> registry_size(const std::vector<std::string>& endpoints, const std::string& token) override {
-    note({"registry size", token});
-    note(endpoints);
+    append({"registry size", token});
+    append(endpoints);
     return members_.registry_size(endpoints, token);
   }
   Result<int> discovery_url_size(const std::string& url, const std::vector<std::string>& names) override {
-    note({"discovery URL size", url});
-    note(names);
+    append({"discovery URL size", url});
+    append(names);
     return members_.discovery_url_size(url, names);
   }
   Status prepare_registry(const std::vector<std::string>& endpoints, const std::string& token, int size) override {
-    note({"prepare registry", token, std::to_string(size)});
-    note(endpoints);
+    append({"prepare registry", token, std::to_string(size)});
+    append(endpoints);
     return members_.prepare_registry(endpoints, token, size);
   }
 
  private:
-  void note(const std::vector<std::string>& words) {
+  void append(const std::vector<std::string>& words) {
     for (const std::string& word : words) record_ += word + '\n';
   }
-  void note_target(const member::Target& target) {
-    note({target.name, target.endpoint, target.key, target.host});
-    if (target.credentials) note({target.credentials->authorities, target.credentials->certificate});
+  void append_target(const member::Target& target) {
+    append({target.name, target.endpoint, target.key, target.host});
+    if (target.credentials) append({target.credentials->authorities, target.credentials->certificate});
   }
 
   member::Client& members_;

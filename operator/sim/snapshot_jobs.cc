@@ -25,7 +25,7 @@ int64_t number(const Json& pod, const std::string& name) { return std::stoll(fla
 
 Json failure(const char* reason) { return {{"reason", reason}, {"message", "as simulated"}}; }
 
-Json manifest(const std::string& url, const SnapshotJobs::Stored& s) {
+Json manifest(const std::string& url, const SnapshotJobs::StoredSnapshot& s) {
   return {{"location", url},
           {"name", s.name},
           {"created", kube::format_time(s.time_ms)},
@@ -102,7 +102,7 @@ Json SnapshotJobs::read_store(const Json& pod, RaftMembers::Contents* contents) 
   }
   int skipped = 0;
   for (const auto& [time, url] : found) {
-    const Stored& s = stored.at(url);
+    const StoredSnapshot& s = stored.at(url);
     if (!s.damaged) {
       *contents = s.contents;
       contents->origin = url;

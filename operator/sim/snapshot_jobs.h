@@ -16,25 +16,25 @@ class SnapshotJobs {
 
   void tick();  // Runs every running Job pod to completion.
 
-  struct Stored {
+  struct StoredSnapshot {
     RaftMembers::Contents contents;
-    std::string name;
+    std::string name;  // value of --name, which is the cluster's UID
     int64_t time_ms = 0;
     bool damaged = false;
-    int64_t v2_index = 0;
+    int64_t v2_index = 0;  // index of the v2 store
   };
-  std::map<std::string, Stored> stored;  // by URL
+  std::map<std::string, StoredSnapshot> stored;  // by URL
 
   // ---- fault injection ----
   bool denies_reads = false;
   bool denies_saves = false;
   bool damages_saves = false;  // Corrupts snapshots after their verification.
-  bool hangs = false;
-  int64_t data_bytes = 4096;
+  bool hangs = false;  // Jobs never finish.
+  int64_t data_bytes = 4096;  // data size that restores report
   enum class Kill { kNever, kBeforeWork, kAfterWork };
   Kill kill = Kill::kNever;  // when to kill the first pod of each Job
 
-  bool removed_last_good() const { return removed_last_good_; }
+  bool removed_last_good() const { return removed_last_good_; }  // True if the last valid backup was deleted.
 
  private:
   void run(const Json& pod);

@@ -50,7 +50,7 @@ TEST(Tls, AGivenCertificateIsCheckedBeforeAnythingStarts) {
   const auto stalled = [&] {
     EXPECT_TRUE(w.drive());
     EXPECT_EQ(w.count(kube::gvr::kPods), 0u);
-    EXPECT_EQ(w.said("Stalled"), "True/CertificateUnusable");
+    EXPECT_EQ(w.status_and_reason("Stalled"), "True/CertificateUnusable");
     return kube::string_at(w.condition("Stalled"), {"message"});
   };
   EXPECT_EQ(stalled(), "Secret web not found. Runbook: docs/kubernetes/conditions.md");
@@ -65,7 +65,7 @@ TEST(Tls, AGivenCertificateIsCheckedBeforeAnythingStarts) {
             "Secret web: the private key is not that of the certificate. Runbook: docs/kubernetes/conditions.md");
   given.put(right, given.authority.certificate);
   EXPECT_TRUE(w.drive());
-  EXPECT_EQ(w.said("Ready"), "True/AllMembersHealthy");
+  EXPECT_EQ(w.status_and_reason("Ready"), "True/AllMembersHealthy");
   EXPECT_EQ(given.shown(), right.certificate);
 }
 
@@ -83,13 +83,13 @@ TEST(Tls, ACertificateFromANewCaIsUsedOnceTheCaIsTrusted) {
   EXPECT_EQ(given.shown(), first.certificate) << "not yet";
   ASSERT_TRUE(w.drive());
   EXPECT_EQ(given.shown(), second.certificate);
-  EXPECT_EQ(w.said("Ready"), "True/AllMembersHealthy");
+  EXPECT_EQ(w.status_and_reason("Ready"), "True/AllMembersHealthy");
   // An invalid certificate is not passed to the members.
   given.put({second.certificate, first.key}, given.authority.certificate);
   w.restart();
   ASSERT_TRUE(w.drive());
   EXPECT_EQ(given.shown(), second.certificate);
-  EXPECT_EQ(w.said("Stalled"), "True/CertificateUnusable");
+  EXPECT_EQ(w.status_and_reason("Stalled"), "True/CertificateUnusable");
   EXPECT_EQ(w.ready_pods(), 3);
 }
 
@@ -101,7 +101,7 @@ TEST(Tls, AForeignSecretIsNotAdopted) {
          {"ns", "demo-client"});
   w.user(kube::Verb::kMergePatch, ops::gvr::kClusters, {{"spec", {{"tls", {{"mode", "Auto"}}}}}});
   ASSERT_TRUE(w.drive());
-  EXPECT_EQ(w.said("Stalled"), "True/SecretForeign");
+  EXPECT_EQ(w.status_and_reason("Stalled"), "True/SecretForeign");
   EXPECT_EQ(w.ready_pods(), 3) << "the members must keep serving HTTP";
 }
 
@@ -115,7 +115,7 @@ TEST(Tls, CertificatesAreRenewedAndPodsStay) {
   ASSERT_TRUE(w.drive());
   EXPECT_NE(given.shown(), first);
   EXPECT_EQ(kube::uid_of(*w.server.find(kube::gvr::kPods, {"ns", w.member(0)})), pod);
-  EXPECT_EQ(w.said("Ready"), "True/AllMembersHealthy");
+  EXPECT_EQ(w.status_and_reason("Ready"), "True/AllMembersHealthy");
 }
 
 // An older operator drops unknown fields when it writes the status.
@@ -135,7 +135,7 @@ TEST(Tls, AnOperatorFromBeforeTlsDoesNoLastingHarm) {
   ASSERT_TRUE(w.server.call(request, "older").is_ok());
   w.restart();
   ASSERT_TRUE(w.drive());
-  EXPECT_EQ(w.said("Ready"), "True/AllMembersHealthy");
+  EXPECT_EQ(w.status_and_reason("Ready"), "True/AllMembersHealthy");
   EXPECT_EQ(kube::uid_of(*w.server.find(kube::gvr::kPods, {"ns", w.member(0)})), pod);
   const auto after = w.server.find(ops::gvr::kClusters, kKey);
   EXPECT_EQ(kube::string_at(*after, {"status", "intent", "target", "protocols", "peers"}), "HTTPS");
@@ -154,7 +154,7 @@ TEST(Tls, ItCanBeTakenBackAtAnyMoment) {
       w.drive_rounds(rounds);
       set(first);
       EXPECT_TRUE(w.drive());
-      EXPECT_EQ(w.said("Ready"), "True/AllMembersHealthy") << rounds << " rounds on the way from " << first;
+      EXPECT_EQ(w.status_and_reason("Ready"), "True/AllMembersHealthy") << rounds << " rounds on the way from " << first;
       const auto cluster = w.server.find(ops::gvr::kClusters, kKey);
       EXPECT_EQ(kube::string_at(*cluster, {"status", "intent", "target", "protocols", "peers"}),
                 std::string_view(first) == "Off" ? "" : "HTTPS")
@@ -173,7 +173,7 @@ TEST(Tls, MembersOfASleepingClusterGetNewCertificates) {
   w.server.advance_ms(100 * kDayMs);  // they are valid for 90
   w.scale(3);
   ASSERT_TRUE(w.drive());
-  EXPECT_EQ(w.said("Ready"), "True/AllMembersHealthy");
+  EXPECT_EQ(w.status_and_reason("Ready"), "True/AllMembersHealthy");
 }
 
 TEST(Tls, CertificatesOfAPausedClusterAreRenewed) {
@@ -197,7 +197,7 @@ TEST(Tls, ARejectedCertificateBlocksNothingElse) {
   w.user(kube::Verb::kDelete, kube::gvr::kPods, {}, {"ns", w.member(0)});
   w.drive_rounds(20);
   EXPECT_EQ(w.ready_pods(), 3);
-  EXPECT_EQ(w.said("Stalled"), "True/ActionRefused");
+  EXPECT_EQ(w.status_and_reason("Stalled"), "True/ActionRefused");
 }
 
 TEST(Tls, RotationRequiresAGeneratedCa) {

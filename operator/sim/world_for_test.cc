@@ -59,7 +59,7 @@ void TestWorld::user(kube::Verb verb, const kube::Gvr& gvr, Json body, ObjectKey
 void TestWorld::restart(std::vector<Fault> script) {
   const std::string name = "p" + std::to_string(++processes);
   client = std::make_unique<Client>(server, "operator-" + name, std::move(script));
-  process = std::make_unique<Process>(server, *client, asked, name);
+  process = std::make_unique<Process>(server, *client, recorded_members, name);
 }
 
 ops::Outcome TestWorld::reconcile(const ObjectKey& key) {
@@ -69,8 +69,8 @@ ops::Outcome TestWorld::reconcile(const ObjectKey& key) {
 
 ops::Outcome TestWorld::round() {
   if (process == nullptr) restart();
-  asked.clear();
-  round_began = server.resource_version();
+  recorded_members.clear();
+  round_start_version = server.resource_version();
   ops::Outcome outcome = reconcile(kKey);
   // Also reconcile the embedded discovery cluster.
   for (const ObjectPtr& other : server.all(ops::gvr::kClusters, kKey.ns)) {
@@ -83,7 +83,7 @@ ops::Outcome TestWorld::round() {
     if (outcome.status.is_ok()) outcome.status = backups.status;
   }
   if (client->crashed()) restart();
-  if (operator_done) operator_done();
+  if (after_reconcile) after_reconcile();
   run_jobs(server);
   jobs.tick();
   kubelet.step();
@@ -103,7 +103,7 @@ bool TestWorld::drive() {
     const ops::Outcome outcome = round();
     const bool still = outcome.status.is_ok() && !outcome.acted && server.resource_version() == before;
     quiet = still ? quiet + 1 : 0;
-    if (quiet <= 1) busy_reads = client->reads();
+    if (quiet <= 1) reads_to_converge = client->reads();
     if (quiet * kRoundMs > kGraceMs) return true;
   }
   return false;
@@ -113,10 +113,10 @@ std::optional<uint64_t> TestWorld::fingerprint() const {
   const std::optional<std::string> remembered = process->reconciler.remembered();
   if (!remembered) return std::nullopt;
   std::string text = std::to_string(server.time_ms()) + " " + std::to_string(processes) + "\n" + *remembered;
-  for (const WriteRecord& write : server.log_since(round_began)) {
+  for (const WriteRecord& write : server.log_since(round_start_version)) {
     text += write.to_string() + (write.after ? write.after->dump() : "") + "\n";
   }
-  return std::hash<std::string>()(text + asked.record());
+  return std::hash<std::string>()(text + recorded_members.record());
 }
 
 std::string TestWorld::member(size_t i) const {
@@ -133,7 +133,7 @@ Json TestWorld::condition(const std::string& type) const {
   return {};
 }
 
-std::string TestWorld::said(const std::string& type) const {
+std::string TestWorld::status_and_reason(const std::string& type) const {
   const Json c = condition(type);
   return kube::string_at(c, {"status"}) + "/" + kube::string_at(c, {"reason"});
 }
@@ -157,7 +157,7 @@ int TestWorld::ready_pods() const {
 
 std::string TestWorld::end_state() const {
   const bool gone = server.find(ops::gvr::kClusters, kKey) == nullptr;
-  std::string text = gone ? "gone" : "Ready=" + said("Ready") + " Degraded=" + said("Degraded");
+  std::string text = gone ? "gone" : "Ready=" + status_and_reason("Ready") + " Degraded=" + status_and_reason("Degraded");
   const auto add = [&](const char* what, size_t number) {
     text += std::string(" ") + what + "=" + std::to_string(number);
   };
@@ -202,8 +202,8 @@ std::string TestWorld::end_state() const {
   for (const auto& volume : server.all(kube::gvr::kPersistentVolumes))
     retained += kube::string_at(*volume, {"spec", "persistentVolumeReclaimPolicy"}) == "Retain" ? 1 : 0;
   if (retained != 0) add("retained", retained);
-  if (said("EarlierData") == "True/StartedEmpty") text += " earlier_data";
-  if (said("FaultTolerant") == "False/SharedNode" && !server.all(kube::gvr::kNodes).empty()) text += " shared_node";
+  if (status_and_reason("EarlierData") == "True/StartedEmpty") text += " earlier_data";
+  if (status_and_reason("FaultTolerant") == "False/SharedNode" && !server.all(kube::gvr::kNodes).empty()) text += " shared_node";
   return text;
 }
 

@@ -18,7 +18,7 @@
 
 namespace fairlead::apisim {
 
-inline const ObjectKey kKey{"ns", "demo"};
+inline const ObjectKey kKey{"ns", "demo"};  // the FairleadCluster under test
 
 // The operator process: everything in it is lost in a crash.
 struct Process {
@@ -32,20 +32,21 @@ struct Process {
 struct TestWorld {
   explicit TestWorld(Json spec, ServerOptions options = {});
 
+  // Sends an API request as a user.
   void user(kube::Verb verb, const kube::Gvr& gvr, Json body, ObjectKey key = kKey,
             kube::Propagation propagation = kube::Propagation::kServerDefault);
   void scale(int replicas) { user(kube::Verb::kMergePatch, ops::gvr::kClusters, {{"spec", {{"replicas", replicas}}}}); }
 
-  void restart(std::vector<Fault> script = {});
+  void restart(std::vector<Fault> script = {});  // Restarts the operator, injecting these faults into its API calls.
   // Reconciles until nothing changes. Returns false if the cluster does not converge.
   bool drive();
   void drive_rounds(int count);
   ops::Outcome round();  // Reconciles once, then advances the simulation.
   ops::Outcome reconcile(const ObjectKey& key);
 
-  std::string member(size_t i) const;  // name of the journal's i-th member
+  std::string member(size_t i) const;  // name of the i-th member in status.intent
   Json condition(const std::string& type) const;
-  std::string said(const std::string& type) const;  // "True/AllMembersHealthy"
+  std::string status_and_reason(const std::string& type) const;  // for example "True/AllMembersHealthy"
   bool has_event(const std::string& reason) const;
   size_t count(const kube::Gvr& gvr) const { return server.all(gvr, "ns").size(); }
   int ready_pods() const;
@@ -59,13 +60,13 @@ struct TestWorld {
   Kubelet kubelet{server};
   RaftMembers members{server};
   SnapshotJobs jobs{server, members};
-  RecordedMembers asked{members};
+  RecordedMembers recorded_members{members};
   std::unique_ptr<Client> client;
   std::unique_ptr<Process> process;
-  int processes = 0;
-  std::function<void()> operator_done;  // called after each reconciliation, before the simulation advances
-  uint64_t round_began = 0;             // the API server's resourceVersion
-  uint64_t busy_reads = 0;              // number of reads until convergence
+  int processes = 0;  // number of operator starts
+  std::function<void()> after_reconcile;  // called after each reconciliation, before the simulation advances
+  uint64_t round_start_version = 0;             // the API server's resourceVersion when the round began
+  uint64_t reads_to_converge = 0;              // number of reads until convergence
 };
 
 }  // namespace fairlead::apisim
