@@ -7,7 +7,7 @@
 #include <fstream>
 #include <sstream>
 
-#include "operator/plan/judge.h"
+#include "operator/plan/invariants.h"
 #include "operator/plan/notation.h"
 #include "operator/plan/plan.h"
 

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "operator/plan/judge.h"
+#include "operator/plan/invariants.h"
 #include "operator/plan/notation.h"
 #include "operator/plan/plan.h"
 

@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "operator/sim/api_judge.h"
+#include "operator/sim/write_log_checker.h"
 #include "operator/sim/backup_scenarios.h"
 #include "operator/sim/fault_forks_for_test.h"
 #include "operator/sim/gitops_scenarios.h"

@@ -1,7 +1,7 @@
 // Tests the lifecycle of FairleadOperations from the user's point of view.
 #include <gtest/gtest.h>
 
-#include "operator/sim/api_judge.h"
+#include "operator/sim/write_log_checker.h"
 #include "operator/sim/world_for_test.h"
 
 namespace fairlead::apisim {

@@ -10,7 +10,7 @@
 #include "operator/controller/objects.h"
 #include "operator/controller/operator.h"
 #include "operator/controller/reconciler.h"
-#include "operator/sim/api_judge.h"
+#include "operator/sim/write_log_checker.h"
 #include "operator/sim/world_for_test.h"
 
 namespace fairlead::apisim {

@@ -1,4 +1,4 @@
-#include "operator/sim/api_judge.h"
+#include "operator/sim/write_log_checker.h"
 
 #include <algorithm>
 #include <map>

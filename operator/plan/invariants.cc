@@ -1,4 +1,4 @@
-#include "operator/plan/judge.h"
+#include "operator/plan/invariants.h"
 
 #include <algorithm>
 #include <map>
