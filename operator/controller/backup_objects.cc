@@ -32,7 +32,8 @@ plan::Backup backup_to_plan(const Json& backup) {
   auto b = crd::read_task<plan::Backup>(backup);
   b.schedule = string_at(backup, {"metadata", "labels", kLabelSchedule});
   b.due_ms = time_at(backup, {"metadata", "annotations", kAnnotationDue});
-  b.store_address = string_at(status, {"store", "s3", "endpoint"}) + string_at(status, {"store", "volume", "claimName"});
+  b.store_address =
+      string_at(status, {"store", "s3", "endpoint"}) + string_at(status, {"store", "volume", "claimName"});
   b.status.state = task_state_of(backup);
   b.status.drill = read_condition(backup, kVerified);
   return b;

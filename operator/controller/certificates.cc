@@ -25,9 +25,6 @@ constexpr const char* kMadeFor = "fairlead.io/made-for";
 constexpr int64_t kCaLifetimeMs = 3650LL * 86'400'000;
 constexpr int64_t kNever = std::numeric_limits<int64_t>::max();
 
-std::string text_at(const Json& secret, const char* key) {
-  return decode_base64(kube::string_at(secret, {"data", key})).value_or("");
-}
 Pair pair_at(const Json& secret) { return {text_at(secret, kCertificate), text_at(secret, kKey)}; }
 
 int64_t annotated_time(const Json& secret, const char* annotation) {
@@ -220,6 +217,10 @@ Json secret_object(const View& view, const std::string& name, const char* type, 
 }
 
 }  // namespace
+
+std::string text_at(const Json& secret, const char* key) {
+  return decode_base64(kube::string_at(secret, {"data", key})).value_or("");
+}
 
 Status observe_certificates(kube::Api& api, const kube::ObjectKey& key, View* view) {
   const crd::Tls& tls = view->parsed.spec.tls;

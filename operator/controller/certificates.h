@@ -13,6 +13,8 @@
 
 namespace fairlead::ops {
 
+std::string text_at(const kube::Json& secret, const char* key);  // Returns a decoded value of a Secret's data.
+
 // Fills view->secrets and view->observed.certificates. Does nothing if the cluster neither uses nor requests TLS.
 Status observe_certificates(kube::Api& api, const kube::ObjectKey& key, View* view);
 

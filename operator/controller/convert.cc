@@ -1,7 +1,6 @@
 #include "operator/controller/convert.h"
 
-#include <algorithm>
-
+#include "base/text.h"
 #include "base/units.h"
 #include "operator/controller/container_status.h"
 #include "operator/controller/objects.h"
@@ -20,11 +19,6 @@ constexpr size_t kMessageBytesMax = 4096;  // the schema's limit for plan.why
 int64_t bytes_of(const std::string& quantity) {
   const Result<int64_t> bytes = crd::parse_quantity(quantity);
   return bytes.is_ok() ? *bytes : 0;  // the parser of the CRD has refused it before
-}
-
-uint64_t id_of(const std::string& hex) {
-  const Result<uint64_t> id = crd::parse_hex(hex);
-  return id.is_ok() ? *id : 0;
 }
 
 std::string hex_or_empty(uint64_t id) { return id == 0 ? "" : crd::to_hex(id); }
@@ -101,7 +95,7 @@ plan::Member member_to_plan(const crd::Meta& meta, const Json& member) {
           meta.terminating,
           meta.has_finalizer(crd::kMemberFinalizer),
           cluster_uid_of(member),
-          MemberId(id_of(kube::string_at(member, {"status", "memberID"}))),
+          MemberId(parse_integer<uint64_t>(kube::string_at(member, {"status", "memberID"}), 16).value_or(0)),
           kube::string_at(member, {"status", "volumeUID"})};
 }
 

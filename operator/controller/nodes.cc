@@ -34,7 +34,7 @@ bool tolerates(const Json& tolerations, const Json& taint) {
 // If the spec has its own affinity rules, they control placement and no member is moved.
 plan::Node node_to_plan(const Json& node, const Json& scheduling) {
   const Json& taints = at(node, {"spec", "taints"});
-  const bool ready = string_at(condition_of(node, "Ready"), {"status"}) == "True";
+  const bool ready = is_condition_true(node, "Ready");
   const bool usable = ready && !scheduling.contains("affinity") && !kube::bool_at(node, {"spec", "unschedulable"}) &&
                       std::all_of(taints.begin(), taints.end(),
                                   [&](const Json& t) { return tolerates(at(scheduling, {"tolerations"}), t); });

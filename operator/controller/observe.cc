@@ -115,8 +115,11 @@ Status observe_registry(kube::Api& api, member::Client& members, const ObjectKey
   ASSIGN_OR_RETURN(const auto live, get_optional(api, gvr::kClusters, {key.ns, plan::registry_name(key.name)}));
   if (live) {
     const Json wanted = registry_object(view->cluster, plan::registry_name(key.name), view->parsed);
-    o.registry_cluster = plan::RegistryCluster{kube::uid_of(*live), kube::resource_version_of(*live), owner_of(*live),
-                                               kube::is_terminating(*live), is_condition_true(*live, "Ready"),
+    o.registry_cluster = plan::RegistryCluster{kube::uid_of(*live),
+                                               kube::resource_version_of(*live),
+                                               owner_of(*live),
+                                               kube::is_terminating(*live),
+                                               is_condition_true(*live, "Ready"),
                                                holds(kube::at(*live, {"spec"}), kube::at(wanted, {"spec"}))};
   }
   const std::optional<plan::RegistryCluster>& own = o.registry_cluster;

@@ -1,7 +1,5 @@
 #include "operator/controller/requests.h"
 
-#include <algorithm>
-
 #include "operator/controller/execute.h"
 #include "operator/controller/objects.h"
 #include "operator/controller/results.h"

@@ -1,6 +1,5 @@
 #include "operator/controller/volumes.h"
 
-
 #include "base/text.h"
 #include "operator/controller/convert.h"
 #include "operator/controller/nodes.h"

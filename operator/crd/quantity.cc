@@ -1,7 +1,6 @@
 #include <array>
 #include <cctype>
 #include <cmath>
-#include <cstdio>
 #include <limits>
 
 #include "base/text.h"
@@ -71,12 +70,6 @@ std::string format_quantity(int64_t bytes) {
     ++unit;
   }
   return std::to_string(bytes) + kUnits[unit];
-}
-
-std::string to_hex(uint64_t id) {
-  char text[17];
-  std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(id));
-  return text;
 }
 
 Result<uint64_t> parse_hex(std::string_view text) {

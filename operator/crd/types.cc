@@ -95,7 +95,8 @@ static void map_fields(Fields& f, Tls& tls) {
   f.field("allowHTTP", tls.allow_http);
   f.duration("lifetime", tls.lifetime_ms);
   f.duration("overlap", tls.overlap_ms);
-  if (tls.mode == TlsMode::kSecret && tls.secret_name.empty()) f.reject("secretName", "required when spec.tls.mode is Secret");
+  if (tls.mode == TlsMode::kSecret && tls.secret_name.empty())
+    f.reject("secretName", "required when spec.tls.mode is Secret");
   if (tls.mode == TlsMode::kCertManager && tls.issuer.name.empty())
     f.reject("issuerRef", "required when spec.tls.mode is CertManager");
 }

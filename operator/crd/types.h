@@ -178,7 +178,7 @@ void map_fields(Fields& f, MemberStatus& s);
 Result<int64_t> parse_quantity(std::string_view text);
 std::string format_quantity(int64_t bytes);  // exact: "1Gi", "1500Ki", "1001"
 
-std::string to_hex(uint64_t id);  // 16 digits
+using plan::to_hex;
 Result<uint64_t> parse_hex(std::string_view text);
 
 // Writes `next` conditions over `previous` ones: lastTransitionTime stays where the status did not

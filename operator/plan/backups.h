@@ -17,9 +17,9 @@
 namespace fairlead::plan {
 
 // Limits for each schedule.
-inline constexpr int kBackupsActiveMax = 3;  // concurrent backups, with concurrencyPolicy Allow
+inline constexpr int kBackupsActiveMax = 3;    // concurrent backups, with concurrencyPolicy Allow
 inline constexpr int kBackupsExpiringMax = 3;  // concurrent deletions of expired backups
-inline constexpr int kFailedBackupsKept = 3;  // most recent failed backups to keep
+inline constexpr int kFailedBackupsKept = 3;   // most recent failed backups to keep
 // Limits the FairleadBackups that no retention policy covers. The oldest objects are deleted, but not their snapshots.
 inline constexpr int kBackupObjectsMax = 500;
 inline constexpr TimeMs kExpiryRetryMs = 600'000;  // delay before retrying a failed snapshot deletion
@@ -40,7 +40,7 @@ struct Backup : ObjectRef {
   std::string schedule;  // empty for a manual backup
   TimeMs due_ms = 0;     // scheduled time
   std::string store;     // If empty, the cluster's store is used.
-  bool drill = false;  // Verify the backup with a restore drill.
+  bool drill = false;    // Verify the backup with a restore drill.
   BackupStatus status;
   std::string store_address;  // S3 endpoint or claim name of status.store, which the snapshot's URL does not include
 };
@@ -58,7 +58,7 @@ struct DrillResult {
 struct ScheduleStatus {
   int64_t generation = 0;
   TimeMs last_due_ms = 0;  // last scheduled time that was handled
-  TimeMs next_ms = 0;  // next scheduled time
+  TimeMs next_ms = 0;      // next scheduled time
   TimeMs last_success_ms = 0;
   int64_t runs = 0;  // number of backups started
   std::optional<DrillResult> last_drill;

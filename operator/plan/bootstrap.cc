@@ -1,5 +1,4 @@
 // Names the initial members, and records their first start and the formation of the cluster.
-#include <algorithm>
 #include <set>
 
 #include "base/planted.h"

@@ -9,7 +9,9 @@
 namespace fairlead::plan {
 namespace {
 
-ObjectRef ref(const std::string& name, const OwnedObject& secret) { return {name, secret.uid, secret.resource_version}; }
+ObjectRef ref(const std::string& name, const OwnedObject& secret) {
+  return {name, secret.uid, secret.resource_version};
+}
 
 bool uses_tls(const Target& target) { return target.peers != Transport::kPlain || target.clients != Transport::kPlain; }
 
@@ -44,8 +46,8 @@ void drop_certificates(Round& r) {
   }
   const Certificates& c = r.o.certificates;
   const std::pair<std::string, const OwnedObject&> all[] = {{client_secret_name(r.cluster.name), c.clients},
-                                                          {certificates_name(r.cluster.name), c.members},
-                                                          {authority_name(r.cluster.name), c.ca_secret}};
+                                                            {certificates_name(r.cluster.name), c.members},
+                                                            {authority_name(r.cluster.name), c.ca_secret}};
   for (const auto& [name, secret] : all) {
     if (secret.uid.empty() || secret.owner_uid != r.cluster.uid || secret.terminating) continue;
     return r.act(DeleteSecret{ref(name, secret)}, "CertificatesDeleted", "deleting the Secret because TLS is disabled",
@@ -126,8 +128,8 @@ void reconcile_certificates(Round& r) {
     const Request* rotation = pending_rotation(r.o);
     const bool asked = rotation != nullptr && c.requested_by != rotation->uid;
     if (c.ca_secret.uid.empty() || r.o.now_ms >= c.ca_rotation_ms || asked) {
-      return r.act(CreateCA{ref(authority, c.ca_secret), rotation != nullptr ? rotation->uid : ""},
-                   "AuthorityMade", "generating a new CA for the cluster", {19});
+      return r.act(CreateCA{ref(authority, c.ca_secret), rotation != nullptr ? rotation->uid : ""}, "AuthorityMade",
+                   "generating a new CA for the cluster", {19});
     }
     r.wake_at(c.ca_rotation_ms);
   }

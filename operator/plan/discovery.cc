@@ -73,7 +73,7 @@ void prepare_registry(Round& r) {
       std::all_of(r.journal.members.begin(), r.journal.members.end(), [](const JournalMember& m) { return m.started; });
   if ((r.journal.cluster_id && all_run) || !bootstrap.endpoints.empty()) {
     delete_registry(r, r.journal.cluster_id ? "the cluster is formed"
-                                         : "spec.bootstrap no longer uses the embedded discovery service");
+                                            : "spec.bootstrap no longer uses the embedded discovery service");
   }
   if (r.journal.cluster_id || hibernated(r.journal) || r.acted()) return;
   if (r.o.registry.error.starts_with(kDiscoveryAccessDenied)) {

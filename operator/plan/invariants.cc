@@ -25,7 +25,8 @@ class InvariantChecker {
   std::vector<std::string> run() {
     if (d_.action) {
       const Action& a = *d_.action;
-      demand(!a.reason.empty() && !a.text.empty() && !a.rules.empty(), 19, "the action has no reason, message or rule numbers");
+      demand(!a.reason.empty() && !a.text.empty() && !a.rules.empty(), 19,
+             "the action has no reason, message or rule numbers");
       std::visit([this](const auto& change) { check(change); }, a.change);
     }
     report(d_.report);
@@ -36,7 +37,9 @@ class InvariantChecker {
   void demand(bool holds, int rule, const std::string& what) {
     if (!holds) found_.push_back("rule " + std::to_string(rule) + ": " + what);
   }
-  void stays() { demand(!o_.cluster.terminating, 9, "creates or updates an object while the cluster is being deleted"); }
+  void stays() {
+    demand(!o_.cluster.terminating, 9, "creates or updates an object while the cluster is being deleted");
+  }
 
   // ---- the journal ----
 
@@ -80,11 +83,8 @@ class InvariantChecker {
   // The old cluster is given up: somebody accepts that, and without the lost data it could not serve again.
   void recovery(const Journal& after) {
     const Operation& op = *after.operation;
-    demand(std::any_of(o_.requests.begin(), o_.requests.end(),
-                       [&](const Request& q) {
-                         return q.kind == RequestKind::kRecoverQuorum && q.member == op.survivor && q.finished_ms == 0;
-                       }),
-           27, "starts quorum recovery without a FairleadOperation that accepts data loss");
+    demand(is_requested(RequestKind::kRecoverQuorum, op.survivor), 27,
+           "starts quorum recovery without a FairleadOperation that accepts data loss");
     demand(!o_.member_list.answered, 27, "starts quorum recovery although the cluster has a quorum");
     size_t voters = 0, intact = 0;
     for (const auto& [name, m] : journal_) {
@@ -92,14 +92,11 @@ class InvariantChecker {
       const bool learns = e != endpoints_.end() && e->second->learner;
       if (under_way(OperationKind::kAddMember, name) && (!m->started || learns)) continue;  // it does not vote
       ++voters;
-      const auto v = volumes_.find("data-" + name);
       const auto p = pods_.find(name);
-      const bool there = v != volumes_.end() && v->second->uid == m->volume_uid && !v->second->terminating &&
-                         v->second->phase != VolumePhase::kLost;
       const bool broken = p != pods_.end() && (p->second->data_lost || p->second->restarts > 1 ||
                                                (p->second->terminating && o_.now_ms > p->second->gone_by_ms));
       const bool runs = p != pods_.end() && p->second->ready;
-      intact += runs || (there && !broken) ? 1 : 0;
+      intact += runs || (has_volume(*m) && !broken) ? 1 : 0;
     }
     demand(2 * intact <= voters, 27, "starts quorum recovery although a majority of voters still have their data");
     demand(volumes_.count("data-" + op.survivor) == 1, 27, "the surviving member has no volume");
@@ -112,9 +109,7 @@ class InvariantChecker {
                journal_.count(op.member) == 0,
            5, "the new member's name is already in use");
     for (const auto& [name, m] : journal_) {
-      demand(std::any_of(after.former.begin(), after.former.end(),
-                         [&n = name](const FormerMember& f) { return f.name == n && f.keep_volume; }),
-             27, "quorum recovery does not retain the volume of " + name);
+      demand(retains_volume(after, name), 27, "quorum recovery does not retain the volume of " + name);
     }
   }
 
@@ -135,16 +130,17 @@ class InvariantChecker {
     for (const auto& [name, m] : journal_) {
       const auto v = volumes_.find("data-" + name);
       const int64_t room = v == volumes_.end() ? 0 : v->second->capacity_bytes;
-      demand(next.quota_bytes <= now.quota_bytes || room >= next.quota_bytes * 3, 18, "raises the quota above a third of a volume's capacity");
+      demand(next.quota_bytes <= now.quota_bytes || room >= next.quota_bytes * 3, 18,
+             "raises the quota above a third of a volume's capacity");
       demand(after.resizes || next.storage_size_bytes == now.storage_size_bytes || room >= next.storage_size_bytes, 18,
              "records the new volume size before all volumes are expanded");
-      const auto p = pods_.find(name);
-      demand(!smaller || (p != pods_.end() && p->second->template_id == template_id(target_of(j_, name))), 18,
-             "shrinks volumes before " + name + " runs with the lower quota");
+      demand(!smaller || has_current_pod(name), 18, "shrinks volumes before " + name + " runs with the lower quota");
     }
-    demand(!smaller || next.quota_bytes * 3 <= next.storage_size_bytes, 18, "shrinks volumes below three times the quota");
+    demand(!smaller || next.quota_bytes * 3 <= next.storage_size_bytes, 18,
+           "shrinks volumes below three times the quota");
     for (const auto& [name, e] : endpoints_) {
-      demand(!smaller || e->db_size_bytes <= next.quota_bytes, 18, "shrinks volumes although the data exceeds the new quota");
+      demand(!smaller || e->db_size_bytes <= next.quota_bytes, 18,
+             "shrinks volumes although the data exceeds the new quota");
     }
   }
 
@@ -152,59 +148,57 @@ class InvariantChecker {
   void target(const Target& after) {
     const bool resized = after.replicas != j_.target.replicas;
     demand(!resized || after.replicas == o_.cluster.spec.replicas, 18, "the new replica count differs from the spec");
-    Target made_from = after;
-    made_from.replicas = j_.target.replicas;
     bool came_up = j_.cluster_id || !endpoints_.empty();
     for (const JournalMember& m : j_.members) came_up |= m.started;
     for (const Pod& p : o_.pods) came_up = came_up && !cannot_start(p) && p.cause.empty();
     // What the spec says, apart from the storage, when no other change is under way.
-    Target wanted = o_.cluster.spec;
-    wanted.replicas = j_.target.replicas;
-    wanted.storage_size_bytes = j_.target.storage_size_bytes;
-    wanted.storage_class = j_.target.storage_class;
-    wanted.quota_bytes = j_.target.quota_bytes;
-    wanted.bootstrap = j_.target.bootstrap;
-    wanted.peers = j_.target.peers;
-    wanted.clients = j_.target.clients;
-    if (after.peers != j_.target.peers || after.clients != j_.target.clients) {
-      if (came_up) transport(after);
-      made_from.peers = j_.target.peers;
-      made_from.clients = j_.target.clients;
+    Target wanted = o_.cluster.spec, made_from = after;
+    for (Target* t : {&wanted, &made_from}) {
+      t->replicas = j_.target.replicas;
+      t->storage_size_bytes = j_.target.storage_size_bytes;
+      t->storage_class = j_.target.storage_class;
+      t->quota_bytes = j_.target.quota_bytes;
+      t->peers = j_.target.peers;
+      t->clients = j_.target.clients;
     }
-    made_from.storage_size_bytes = j_.target.storage_size_bytes;
-    made_from.storage_class = j_.target.storage_class;
-    made_from.quota_bytes = j_.target.quota_bytes;
+    if (came_up && (after.peers != j_.target.peers || after.clients != j_.target.clients)) transport(after);
+    wanted.bootstrap = j_.target.bootstrap;
     made_from.grown = j_.target.grown;
     const bool on_purpose = j_.cluster_id && !j_.operation && made_from == wanted;
-    demand(!came_up || made_from == j_.target || on_purpose, 18, "changes the pod settings of running members outside a rolling update");
+    demand(!came_up || made_from == j_.target || on_purpose, 18,
+           "changes the pod settings of running members outside a rolling update");
   }
 
   // Whoever speaks one of the two only must find everybody else by it.
   void transport(const Target& after) {
     for (const auto& [name, m] : journal_) {
-      const auto pod = pods_.find(name);
-      demand(pod != pods_.end() && pod->second->ready && pod->second->template_id == template_id(target_of(j_, name)),
-             36, "changes the TLS mode before pod " + name + " is ready and up to date");
+      demand(has_current_pod(name) && pods_[name]->ready, 36,
+             "changes the TLS mode before pod " + name + " is ready and up to date");
     }
     const bool jumps = after.peers != Transport::kBoth && j_.target.peers != Transport::kBoth;
     demand(!jumps || after.peers == j_.target.peers, 36, "switches between HTTP and HTTPS without first serving both");
-    demand(after.peers != Transport::kPlain || j_.credential.empty(), 36, "disables TLS while the operator needs it to authenticate");
+    demand(after.peers != Transport::kPlain || j_.credential.empty(), 36,
+           "disables TLS while the operator needs it to authenticate");
     if (after.peers == Transport::kBoth) return;
     for (const ListedMember& l : o_.member_list.members) {
       for (const std::string& url : l.peer_urls) {
-        demand(url.starts_with("https:") == (after.peers == Transport::kTls), 36, "disables the protocol of peer URL " + url);
+        demand(url.starts_with("https:") == (after.peers == Transport::kTls), 36,
+               "disables the protocol of peer URL " + url);
       }
     }
   }
 
   // A running cluster is taken over as it is.
   void takeover(const Journal& after) {
-    demand(o_.member_list.answered && o_.member_list.members.size() == after.members.size(), 7, "the takeover does not record all members of the existing cluster");
+    demand(o_.member_list.answered && o_.member_list.members.size() == after.members.size(), 7,
+           "the takeover does not record all members of the existing cluster");
     std::set<uint64_t> ids;
     for (const auto& [name, e] : endpoints_) ids.insert(e->cluster_id.value);
-    demand(ids == std::set<uint64_t>{after.cluster_id.value}, 7, "the recorded cluster ID differs from the one that members report");
+    demand(ids == std::set<uint64_t>{after.cluster_id.value}, 7,
+           "the recorded cluster ID differs from the one that members report");
     for (const JournalMember& m : after.members) {
-      demand(m.outside && m.joined && m.volume_uid.empty() && listed(m.id) != nullptr, 10, "the takeover records a member that is not an external member of the cluster");
+      demand(m.outside && m.joined && m.volume_uid.empty() && listed(m.id) != nullptr, 10,
+             "the takeover records a member that is not an external member of the cluster");
     }
   }
 
@@ -214,21 +208,28 @@ class InvariantChecker {
     for (const JournalMember& m : after.members) {
       demand(names.insert(m.name).second, 16, "duplicate member name");
       demand(pods_.count(m.name) == 0 && members_.count(m.name) == 0, 5, "the new member's name is already in use");
-      demand(m.volume_uid.empty() && !m.id && !m.started && !m.joined, 6, "an initial member is recorded as already started, joined or having a volume or ID");
+      demand(m.volume_uid.empty() && !m.id && !m.started && !m.joined, 6,
+             "an initial member is recorded as already started, joined or having a volume or ID");
     }
-    for (const auto& [name, m] : members_) demand(m->owner_uid != o_.cluster.uid, 6, "bootstraps again although the cluster has FairleadMembers");
-    for (const auto& [name, v] : volumes_) demand(v->cluster_uid != o_.cluster.uid, 6, "bootstraps again although the cluster has volumes");
-    demand(static_cast<int>(after.members.size()) == o_.cluster.spec.replicas, 16, "the number of initial members differs from spec.replicas");
+    for (const auto& [name, m] : members_)
+      demand(m->owner_uid != o_.cluster.uid, 6, "bootstraps again although the cluster has FairleadMembers");
+    for (const auto& [name, v] : volumes_)
+      demand(v->cluster_uid != o_.cluster.uid, 6, "bootstraps again although the cluster has volumes");
+    demand(static_cast<int>(after.members.size()) == o_.cluster.spec.replicas, 16,
+           "the number of initial members differs from spec.replicas");
   }
 
   void kept(const JournalMember& b, const JournalMember& n) {
     demand(b.joined == n.joined, 6, "a member's joined flag changed");
     if (!b.volume_uid.empty()) {
-      demand(b.volume_uid == n.volume_uid && b.member_uid == n.member_uid, 6, "a member's recorded volume UID or FairleadMember UID changed");
+      demand(b.volume_uid == n.volume_uid && b.member_uid == n.member_uid, 6,
+             "a member's recorded volume UID or FairleadMember UID changed");
     } else if (!n.volume_uid.empty()) {
       const auto v = volumes_.find("data-" + n.name);
-      demand(v != volumes_.end() && v->second->uid == n.volume_uid && !v->second->terminating, 6, "binds a member to a missing or terminating volume");
-      demand(v != volumes_.end() && v->second->member_uid == n.member_uid, 15, "binds a member to another member's volume");
+      demand(v != volumes_.end() && v->second->uid == n.volume_uid && !v->second->terminating, 6,
+             "binds a member to a missing or terminating volume");
+      demand(v != volumes_.end() && v->second->member_uid == n.member_uid, 15,
+             "binds a member to another member's volume");
       demand(pods_.count(n.name) == 0, 6, "binds a member to its volume after its pod was created");
     }
     if (b.id) demand(b.id == n.id, 10, "a member's recorded ID changed");
@@ -245,13 +246,16 @@ class InvariantChecker {
 
   // Names come by an operation, or all at once before anything ran.
   void appeared(const JournalMember& n, const Journal& after) {
-    demand(pods_.count(n.name) == 0 && members_.count(n.name) == 0 && !was_former(n.name), 5, "the new member's name is already in use");
-    demand(n.volume_uid.empty() && !n.id && !n.started, 6, "a new member is recorded as already started or having a volume or ID");
+    demand(pods_.count(n.name) == 0 && members_.count(n.name) == 0 && !was_former(n.name), 5,
+           "the new member's name is already in use");
+    demand(n.volume_uid.empty() && !n.id && !n.started, 6,
+           "a new member is recorded as already started or having a volume or ID");
     if (!n.joined) return demand(never_formed(), 6, "adds an initial member to a cluster that may have data");
     demand(after.operation && after.operation->kind == OperationKind::kAddMember && after.operation->member == n.name &&
                !j_.operation && after.operations == j_.operations + 1,
            1, "records a new member without starting an AddMember operation");
-    demand(o_.member_list.answered && o_.write_probe.fence <= j_.operations, 1, "records a new member without a current member list");
+    demand(o_.member_list.answered && o_.write_probe.fence <= j_.operations, 1,
+           "records a new member without a current member list");
   }
 
   void left_out(const JournalMember& m, const Journal& after) {
@@ -271,7 +275,8 @@ class InvariantChecker {
         demand(static_cast<int>(j_.members.size()) > j_.target.replicas && expected->replaces != expected->member, 3,
                "replaces a member before its replacement was added");
       }
-      demand(!after.operation || after.operation == expected, 21, "starts an operation without incrementing the operation counter");
+      demand(!after.operation || after.operation == expected, 21,
+             "starts an operation without incrementing the operation counter");
       return;
     }
     if (after.target.peers != j_.target.peers || after.target.clients != j_.target.clients) return;  // of its own
@@ -280,7 +285,8 @@ class InvariantChecker {
     if (!j_.operation || !after.operation) return;
     if (after.operation->kind == OperationKind::kRemoveMember && after.operation->member == j_.operation->replaces) {
       const ListedMember* successor = listed_url(j_.operation->member);
-      return demand(successor != nullptr && !successor->learner, 1, "removes a member before its replacement is a voter");
+      return demand(successor != nullptr && !successor->learner, 1,
+                    "removes a member before its replacement is a voter");
     }
     // An addition may be taken back, and a removal give way to a more urgent one.
     const bool removes = j_.operation->kind == OperationKind::kRemoveMember;
@@ -291,16 +297,11 @@ class InvariantChecker {
 
   // A member is one too many, its addition is taken back, or it cannot go on for a reason that lasts.
   void may_leave(const std::string& name) {
-    if (j_.operation && j_.operation->replaces == name) return;  // judged when it was recorded
+    if (j_.operation && j_.operation->replaces == name) return;  // checked when it was recorded
     if (under_way(OperationKind::kAddMember, name) || static_cast<int>(j_.members.size()) > j_.target.replicas) return;
     const auto it = journal_.find(name);
     demand(it != journal_.end(), 10, "removes a member that is not in the journal");
-    if (it == journal_.end() || to_be_replaced(*it->second)) return;
-    const auto v = volumes_.find("data-" + name);
-    if (v == volumes_.end() || v->second->uid != it->second->volume_uid || v->second->terminating ||
-        v->second->phase == VolumePhase::kLost) {
-      return;
-    }
+    if (it == journal_.end() || to_be_replaced(*it->second) || !has_volume(*it->second)) return;
     TimeMs silent_ms = 0;
     for (const Endpoint& e : o_.endpoints) {
       if (e.name != name) continue;
@@ -310,9 +311,10 @@ class InvariantChecker {
     const auto p = pods_.find(name);
     if (p == pods_.end()) return demand(false, 8, "replaces a member only because its pod is missing");
     const Pod& pod = *p->second;
-    if (pod.terminating) return demand(o_.now_ms > pod.gone_by_ms, 8, "replaces a member only because its pod is terminating");
+    if (pod.terminating)
+      return demand(o_.now_ms > pod.gone_by_ms, 8, "replaces a member only because its pod is terminating");
     const bool crashes = pod.restarts > 1 && silent_ms > 60'000;
-    demand(pod.data_lost || crashes || !v->second->backing.deleted_node.empty(), 24,
+    demand(pod.data_lost || crashes || !volumes_.at("data-" + name)->backing.deleted_node.empty(), 24,
            "replaces a member that may still recover");
   }
 
@@ -321,9 +323,7 @@ class InvariantChecker {
     const auto record = members_.find(m.name);
     const bool recorded = record != members_.end() && record->second->uid == m.member_uid;
     return (m.bound() && (!recorded || record->second->terminating)) ||
-           std::any_of(o_.requests.begin(), o_.requests.end(), [&](const Request& q) {
-             return q.kind == RequestKind::kReplaceMember && q.member == m.name && q.finished_ms == 0;
-           });
+           is_requested(RequestKind::kReplaceMember, m.name);
   }
 
   // It is on a volume or node that the spec does not want any more.
@@ -354,7 +354,8 @@ class InvariantChecker {
   void formed(const Journal& after) {
     demand(o_.member_list.answered && o_.member_list.members.size() == after.members.size(), 6,
            "records the cluster ID before a quorum confirms the member list");
-    for (const JournalMember& m : after.members) demand(listed(m.id) != nullptr, 6, m.name + " is not in the member list");
+    for (const JournalMember& m : after.members)
+      demand(listed(m.id) != nullptr, 6, m.name + " is not in the member list");
     bool said = false;
     for (const auto& [name, e] : endpoints_) said |= e->cluster_id == after.cluster_id;
     demand(said, 6, "records a cluster ID that no member has reported");
@@ -383,11 +384,13 @@ class InvariantChecker {
     owned(o_.budget);
     const int wanted = j_.target.replicas;
     const int voters = std::max(static_cast<int>(j_.members.size()), voters_now());
-    if (wanted == 0) return demand(a.min_available == 0, 28, "minAvailable must be 0 when the cluster is scaled to zero");
+    if (wanted == 0)
+      return demand(a.min_available == 0, 28, "minAvailable must be 0 when the cluster is scaled to zero");
     if (wanted <= 2 && voters <= 2 && !j_.operation) {
       return demand(a.min_available == voters - 1, 28, "minAvailable must allow one eviction with fewer than 3 voters");
     }
-    demand(2 * a.min_available > voters && 2 * (a.min_available - 1) <= voters, 28, "minAvailable differs from the quorum size");
+    demand(2 * a.min_available > voters && 2 * (a.min_available - 1) <= voters, 28,
+           "minAvailable differs from the quorum size");
   }
 
   void check(const CreateMember& a) {
@@ -402,7 +405,8 @@ class InvariantChecker {
     stays();
     demand(volumes_.count(a.name) == 0, 16, "creates a volume that already exists");
     const std::string name = a.name.substr(std::string("data-").size());
-    demand(journal_.count(name) == 1 && journal_[name]->volume_uid.empty(), 6, "creates a volume for a member that is unknown or already has one");
+    demand(journal_.count(name) == 1 && journal_[name]->volume_uid.empty(), 6,
+           "creates a volume for a member that is unknown or already has one");
     demand(
         members_.count(name) == 1 && members_[name]->uid == a.member_uid && members_[name]->owner_uid == o_.cluster.uid,
         15, "creates a volume without a FairleadMember owned by the cluster");
@@ -413,7 +417,8 @@ class InvariantChecker {
     const auto v = volumes_.find(a.name);
     demand(v != volumes_.end() && v->second->uid == a.uid && v->second->cluster_uid == o_.cluster.uid, 15,
            "expands a volume that the cluster does not own");
-    demand(v == volumes_.end() || a.size_bytes > v->second->requested_bytes, 18, "the volume expansion does not increase the size");
+    demand(v == volumes_.end() || a.size_bytes > v->second->requested_bytes, 18,
+           "the volume expansion does not increase the size");
     demand(a.size_bytes == o_.cluster.spec.storage_size_bytes, 18, "the new volume size differs from the spec");
   }
 
@@ -434,15 +439,14 @@ class InvariantChecker {
     const auto m = journal_.find(a.name);
     demand(m != journal_.end() && !m->second->volume_uid.empty(), 6, "creates a pod before its volume UID is recorded");
     if (m == journal_.end()) return;
-    const auto v = volumes_.find("data-" + a.name);
-    demand(v != volumes_.end() && v->second->uid == m->second->volume_uid && a.volume_uid == v->second->uid &&
-               v->second->phase != VolumePhase::kLost && !v->second->terminating,
-           6, "creates a pod although its recorded volume is unavailable");
+    demand(has_volume(*m->second) && a.volume_uid == m->second->volume_uid, 6,
+           "creates a pod although its recorded volume is unavailable");
     demand(
         members_.count(a.name) == 1 && members_[a.name]->uid == a.member_uid && a.member_uid == m->second->member_uid,
         15, "creates a pod without its recorded FairleadMember");
     if (a.state == StartState::kNew) {
-      demand(!m->second->started && !m->second->joined, 6, "uses initial-cluster-state=new for a started or joining member");
+      demand(!m->second->started && !m->second->joined, 6,
+             "uses initial-cluster-state=new for a started or joining member");
       bool changed = false;
       for (const auto& [name, other] : journal_) changed |= other->joined;
       for (const FormerMember& f : j_.former) changed |= static_cast<bool>(f.id);
@@ -456,7 +460,8 @@ class InvariantChecker {
       demand(pods_.count(a.survivor) == 0 && volumes_.count("data-" + a.survivor) == 1, 26,
              "the surviving member's volume is missing or still in use");
     } else if (!m->second->started) {
-      demand(m->second->id || listed_url(a.name) != nullptr, 2, "starts a joining member before it is in the member list");
+      demand(m->second->id || listed_url(a.name) != nullptr, 2,
+             "starts a joining member before it is in the member list");
     }
     demand(one_cluster_id(), 7, "creates a pod while members report different cluster IDs");
   }
@@ -464,7 +469,8 @@ class InvariantChecker {
   void check(const MarkPod& a) {
     stays();
     own_pod(a);
-    demand(a.state == StartState::kExisting || pods_[a.name]->state == StartState::kNew, 6, "resets initial-cluster-state from existing to new");
+    demand(a.state == StartState::kExisting || pods_[a.name]->state == StartState::kNew, 6,
+           "resets initial-cluster-state from existing to new");
     if (o_.member_list.answered && journal_.count(a.name) == 1) {
       const ListedMember* l = journal_[a.name]->id ? listed(journal_[a.name]->id) : listed_url(a.name);
       if (l != nullptr) demand(a.voter == !l->learner, 28, "the pod's voter label disagrees with the member list");
@@ -476,7 +482,8 @@ class InvariantChecker {
     demand(it != pods_.end() && it->second->uid == a.uid && !a.uid.empty() && !a.resource_version.empty(), 15,
            "changes a pod without UID and resourceVersion preconditions");
     if (it == pods_.end()) return;
-    demand(members_.count(a.name) == 1 && members_[a.name]->uid == it->second->owner_uid, 15, "changes a pod that its FairleadMember does not own");
+    demand(members_.count(a.name) == 1 && members_[a.name]->uid == it->second->owner_uid, 15,
+           "changes a pod that its FairleadMember does not own");
     demand(!it->second->terminating, 17, "changes a terminating pod");
   }
 
@@ -511,8 +518,10 @@ class InvariantChecker {
   // ---- TLS ----
 
   void own(const OwnedObject& secret, const ObjectRef& a) {
-    demand(secret.uid == a.uid && secret.resource_version == a.resource_version, 15, "the Secret's preconditions differ from the observed UID and resourceVersion");
-    demand(secret.uid.empty() || secret.owner_uid == o_.cluster.uid, 15, "changes a Secret that the cluster does not own");
+    demand(secret.uid == a.uid && secret.resource_version == a.resource_version, 15,
+           "the Secret's preconditions differ from the observed UID and resourceVersion");
+    demand(secret.uid.empty() || secret.owner_uid == o_.cluster.uid, 15,
+           "changes a Secret that the cluster does not own");
     demand(!secret.terminating, 17, "changes a Secret that is being deleted");
   }
   void check(const CreateCA& a) {
@@ -536,14 +545,17 @@ class InvariantChecker {
     const auto has = [](const std::vector<std::string>& ids, const std::string& id) {
       return std::find(ids.begin(), ids.end(), id) != ids.end();
     };
-    for (const std::string& id : c.authorities) demand(has(a.authorities, id), 35, "the trust bundle lacks the issuing CA");
+    for (const std::string& id : c.authorities)
+      demand(has(a.authorities, id), 35, "the trust bundle lacks the issuing CA");
     if (a.uid.empty() || o_.now_ms >= c.ends_ms - kSecretReadMs) return;
     for (const TrustedCa& t : c.trusted) {
       const bool signs_next = has(c.authorities, t.id),
                  early = t.since_ms != 0 && o_.now_ms < t.since_ms + c.overlap_ms;
-      demand(!a.renew || !signs_next || !early, 35, "uses a certificate from the new CA before spec.tls.overlap has passed");
+      demand(!a.renew || !signs_next || !early, 35,
+             "uses a certificate from the new CA before spec.tls.overlap has passed");
       const bool shown = o_.now_ms >= c.due_ms || o_.now_ms < c.in_use_since_ms + c.overlap_ms;
-      demand(has(a.authorities, t.id) || (!signs_next && !shown), 35, "removes a CA whose certificates may still be in use");
+      demand(has(a.authorities, t.id) || (!signs_next && !shown), 35,
+             "removes a CA whose certificates may still be in use");
     }
   }
   void check(const ApplyClientCertificates& a) {
@@ -556,7 +568,7 @@ class InvariantChecker {
     demand(o_.cluster.spec.peers == Transport::kPlain && j_.target.peers == Transport::kPlain, 36,
            "deletes certificates that are in use");
     for (const auto& [name, p] : pods_) {
-      demand(journal_.count(name) == 0 || p->template_id == template_id(target_of(j_, name)), 36,
+      demand(journal_.count(name) == 0 || has_current_pod(name), 36,
              "deletes a Secret that may still be mounted by pod " + name);
     }
   }
@@ -569,17 +581,18 @@ class InvariantChecker {
   }
   void check(const PrepareRegistry& a) {
     stays();
-    demand(o_.registry.answered && o_.registry.size == 0, 19, "sets the discovery token's size although it may already be set");
+    demand(o_.registry.answered && o_.registry.size == 0, 19,
+           "sets the discovery token's size although it may already be set");
     demand(!is_discovery_url(a.token), 6, "writes the cluster size to a read-only v2 discovery URL");
-    demand(a.size == static_cast<int>(j_.members.size()) && !j_.cluster_id, 6, "the discovery token's size is wrong, or is set after bootstrap");
+    demand(a.size == static_cast<int>(j_.members.size()) && !j_.cluster_id, 6,
+           "the discovery token's size is wrong, or is set after bootstrap");
   }
   void check(const DeleteRegistry& a) {
     demand(o_.registry_cluster && o_.registry_cluster->uid == a.uid && o_.registry_cluster->owner_uid == o_.cluster.uid,
            15, "deletes a discovery cluster that this cluster does not own");
     demand(o_.cluster.terminating || j_.cluster_id || !j_.target.bootstrap.endpoints.empty() ||
                !o_.registry_cluster->ready,
-           9,
-           "deletes the discovery service before the cluster is formed");
+           9, "deletes the discovery service before the cluster is formed");
   }
 
   // ---- changes of the members ----
@@ -627,11 +640,13 @@ class InvariantChecker {
     change(a.via);
     demand(under_way(OperationKind::kAddMember, a.name), 19, "adds a member without a recorded AddMember operation");
     demand(listed_url(a.name) == nullptr, 2, "adds a member twice");
-    for (const ListedMember& l : o_.member_list.members) demand(!l.learner, 2, "adds a learner while another learner exists");
+    for (const ListedMember& l : o_.member_list.members)
+      demand(!l.learner, 2, "adds a learner while another learner exists");
   }
   void check(const PromoteLearner& a) {
     change(a.via);
-    demand(under_way(OperationKind::kAddMember, a.name), 19, "promotes a member without a recorded AddMember operation");
+    demand(under_way(OperationKind::kAddMember, a.name), 19,
+           "promotes a member without a recorded AddMember operation");
     const ListedMember* l = listed(a.id);
     demand(l != nullptr && l->learner, 10, "promotes a member that is not a learner");
     its_own(a.name, a.id);
@@ -646,7 +661,8 @@ class InvariantChecker {
     demand(decided || static_cast<int>(j_.members.size()) <= j_.target.replicas + (successor ? 1 : 0), 23,
            "promotes a member that is no longer needed");
     demand(endpoints_.count(a.name) == 1, 2, "promotes a learner that is not responding");
-    demand(o_.budget && o_.budget->min_available >= (voters_now() + 1) / 2 + 1, 28, "promotes a learner before raising the PodDisruptionBudget");
+    demand(o_.budget && o_.budget->min_available >= (voters_now() + 1) / 2 + 1, 28,
+           "promotes a learner before raising the PodDisruptionBudget");
   }
   void check(const RemoveMember& a) {
     change(a.via);
@@ -685,27 +701,42 @@ class InvariantChecker {
 
   void check(const EnableAuth& a) {
     change(a.via);
-    demand(o_.auth.wanted && j_.target.clients != Transport::kPlain, 36, "enables authentication without spec.auth or without client TLS");
+    demand(o_.auth.wanted && j_.target.clients != Transport::kPlain, 36,
+           "enables authentication without spec.auth or without client TLS");
     for (const auto& [name, m] : journal_) {
-      const auto pod = pods_.find(name);
-      demand(pod != pods_.end() && pod->second->template_id == template_id(target_of(j_, name)), 36,
-             "enables authentication before the TLS settings are applied to pod " + name);
+      demand(has_current_pod(name), 36, "enables authentication before the TLS settings are applied to pod " + name);
     }
   }
   void check(const DisableAuth& a) {
     change(a.via);
-    demand(!o_.auth.wanted && !j_.credential.empty(), 15, "disables authentication that is still requested or that the operator did not enable");
+    demand(!o_.auth.wanted && !j_.credential.empty(), 15,
+           "disables authentication that is still requested or that the operator did not enable");
   }
 
-  void check(const CheckedInSim auto&) { demand(false, 30, "unexpected backup, restore, adoption or volume protection action"); }
+  void check(const CheckedInSim auto&) {
+    demand(false, 30, "unexpected backup, restore, adoption or volume protection action");
+  }
   void check(const DeleteRequest& a) {
     const auto it =
         std::find_if(o_.requests.begin(), o_.requests.end(), [&](const Request& q) { return q.uid == a.uid; });
     demand(it != o_.requests.end(), 15, "deletes a FairleadOperation with an unknown UID");
     if (it == o_.requests.end() || o_.cluster.terminating) return;
-    demand(it->finished_ms != 0 && o_.now_ms >= it->finished_ms + it->kept_ms, 15, "deletes a FairleadOperation before its TTL has expired");
+    demand(it->finished_ms != 0 && o_.now_ms >= it->finished_ms + it->kept_ms, 15,
+           "deletes a FairleadOperation before its TTL has expired");
   }
 
+  bool is_requested(RequestKind kind, const std::string& name) const {
+    return std::any_of(o_.requests.begin(), o_.requests.end(),
+                       [&](const Request& q) { return q.kind == kind && q.member == name && q.finished_ms == 0; });
+  }
+  bool has_volume(const JournalMember& m) const {
+    const auto v = volumes_.find("data-" + m.name);
+    return v != volumes_.end() && v->second->uid == m.volume_uid && !v->second->terminating &&
+           v->second->phase != VolumePhase::kLost;
+  }
+  bool has_current_pod(const std::string& name) const {
+    return pods_.contains(name) && pods_.at(name)->template_id == template_id(target_of(j_, name));
+  }
   bool under_way(OperationKind kind, const std::string& name) const {
     return j_.operation && j_.operation->kind == kind && j_.operation->member == name;
   }
@@ -726,8 +757,8 @@ class InvariantChecker {
            "deletes an object of current member " + name);
     demand(!o_.cluster.orphaned, 9, "deletes an object despite --cascade=orphan");
   }
-  bool kept_for_people(const std::string& name) const {
-    return std::any_of(j_.former.begin(), j_.former.end(),
+  static bool retains_volume(const Journal& journal, const std::string& name) {
+    return std::any_of(journal.former.begin(), journal.former.end(),
                        [&](const FormerMember& f) { return f.name == name && f.keep_volume; });
   }
   void check(const DeleteMember& a) {
@@ -738,32 +769,35 @@ class InvariantChecker {
   }
   void check(const DeleteVolume& a) {
     leaves(a.name.substr(5));
-    demand(o_.cluster.reclaim == Reclaim::kDelete && (o_.cluster.terminating || !kept_for_people(a.name.substr(5))), 9,
-           "deletes a volume that must be retained");
+    demand(o_.cluster.reclaim == Reclaim::kDelete && (o_.cluster.terminating || !retains_volume(j_, a.name.substr(5))),
+           9, "deletes a volume that must be retained");
     const auto it = volumes_.find(a.name);
     demand(it != volumes_.end() && it->second->uid == a.uid && !a.uid.empty(), 15,
            "deletes a volume without a matching UID precondition");
     if (it == volumes_.end()) return;
     demand(it->second->cluster_uid == o_.cluster.uid, 15, "deletes a volume that the cluster does not own");
     for (const auto& [name, pod] : pods_) {
-      demand("data-" + name != a.name || pod->owner_uid != it->second->member_uid, 9, "deletes a volume that its pod still uses");
+      demand("data-" + name != a.name || pod->owner_uid != it->second->member_uid, 9,
+             "deletes a volume that its pod still uses");
     }
   }
   void check(const ReleaseMember& a) {
     leaves(a.name);
     const auto it = members_.find(a.name);
-    demand(it != members_.end() && it->second->uid == a.uid, 15, "removes the finalizer of a FairleadMember with an unknown UID");
+    demand(it != members_.end() && it->second->uid == a.uid, 15,
+           "removes the finalizer of a FairleadMember with an unknown UID");
     if (it == members_.end()) return;
     demand(it->second->terminating, 9, "removes the finalizer of a FairleadMember that is not being deleted");
     demand(pods_.count(a.name) == 0 || pods_[a.name]->owner_uid != a.uid, 9,
            "removes a FairleadMember's finalizer before its pod is deleted");
-    if (o_.cluster.reclaim == Reclaim::kRetain || kept_for_people(a.name)) return;
+    if (o_.cluster.reclaim == Reclaim::kRetain || retains_volume(j_, a.name)) return;
     for (const auto& [name, v] : volumes_)
       demand(v->member_uid != a.uid, 9, "removes a FairleadMember's finalizer before its volume is deleted");
   }
-  void check(const DeleteBudget&) { demand(o_.cluster.terminating, 9, "deletes a live cluster's PodDisruptionBudget"); }
-  void check(const DeleteClientService&) { demand(o_.cluster.terminating, 9, "deletes a live cluster's client Service"); }
-  void check(const DeletePeerService&) { demand(o_.cluster.terminating, 9, "deletes a live cluster's peer Service"); }
+  void check(const DeleteBudget&) { only_on_deletion("PodDisruptionBudget"); }
+  void check(const DeleteClientService&) { only_on_deletion("client Service"); }
+  void check(const DeletePeerService&) { only_on_deletion("peer Service"); }
+  void only_on_deletion(const std::string& kind) { demand(o_.cluster.terminating, 9, "deletes a required " + kind); }
   void check(const ReleaseCluster&) {
     demand(o_.cluster.terminating, 9, "removes the finalizer of a cluster that is not being deleted");
     if (o_.cluster.orphaned) return;
@@ -781,10 +815,13 @@ class InvariantChecker {
       demand(!c.reason.empty(), 14, c.type + " condition has no reason");
       if (c.status != Truth::kTrue) continue;
       if (c.type == "Ready" && o_.cluster.spec.replicas == 0 && r.replicas == 0) continue;
-      if (c.type == "Available" || c.type == "Ready") demand(o_.write_probe.answered, 14, c.type + " is True without a successful probe write");
-      if (c.type == "Ready") demand(answering >= voters && voters > 0, 14, "Ready is True although not all voters respond");
+      if (c.type == "Available" || c.type == "Ready")
+        demand(o_.write_probe.answered, 14, c.type + " is True without a successful probe write");
+      if (c.type == "Ready")
+        demand(answering >= voters && voters > 0, 14, "Ready is True although not all voters respond");
       if (c.type == "QuorumHealthy") demand(2 * answering > voters, 14, "QuorumHealthy is True without a quorum");
-      if (c.type == "FaultTolerant") demand(2 * (answering - 1) > voters, 14, "FaultTolerant is True although one failure would lose quorum");
+      if (c.type == "FaultTolerant")
+        demand(2 * (answering - 1) > voters, 14, "FaultTolerant is True although one failure would lose quorum");
     }
     demand(r.conditions.size() == std::size(kConditionTypes), 14, "a status condition is missing");
     demand(r.observed_generation == o_.cluster.generation, 14, "observedGeneration differs from metadata.generation");

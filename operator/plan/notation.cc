@@ -484,7 +484,9 @@ Observed empty_observed() {
 Observed formed_observed(int members) {
   Observed o = empty_observed();
   const std::string names[] = {"demo-a", "demo-b", "demo-c", "demo-d", "demo-e", "demo-f", "demo-g"};
-  const auto run = [&o](const std::string& line) { CHECK(apply_line(line, &o).is_ok(), "a built-in scenario line failed to parse"); };
+  const auto run = [&o](const std::string& line) {
+    CHECK(apply_line(line, &o).is_ok(), "a built-in scenario line failed to parse");
+  };
   run("cluster demo replicas=" + std::to_string(members));
   std::string journal = "journal id=7", list = "list";
   for (int i = 0; i < members; ++i) {

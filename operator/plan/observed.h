@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/text.h"
 #include "operator/plan/certificates.h"
 #include "operator/plan/snapshots.h"
 
@@ -439,5 +440,8 @@ struct Observed {
   // Distinct, at least as many as a cluster may have members: for the names of new members.
   std::vector<std::string> random_suffixes;
 };
+
+// Formats a member or cluster ID as 16 hexadecimal digits.
+inline std::string to_hex(uint64_t id) { return std::string(16 - hex(id).size(), '0') + hex(id); }
 
 }  // namespace fairlead::plan

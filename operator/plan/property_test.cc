@@ -1,5 +1,5 @@
 // Random worlds: the planner drives a small model of a cluster while pods die, volumes vanish, reads are stale, writes
-// are lost, and users delete things and change their mind about the size. The judge reads every decision. At the end
+// are lost, and users delete things and change their mind about the size. Every decision is checked. At the end
 // the world is left in peace and must come to rest in the right place.
 #include <gtest/gtest.h>
 

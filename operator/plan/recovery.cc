@@ -1,6 +1,5 @@
 // Recovers from permanent quorum loss by starting a new cluster from one member's data. This happens only if a user
 // requests it and accepts data loss, and the old members cannot regain a quorum (rule 27).
-#include <algorithm>
 #include <tuple>
 
 #include "operator/plan/round.h"

@@ -55,8 +55,8 @@ ObjectRef ref(const std::string& name, const std::optional<Object>& object) {
 std::vector<std::string> unused_member_names(const Round& r, int count);
 
 // bootstrap.cc
-void begin_journal(Round& r);  // Writes the first journal of a new cluster.
-void update_target(Round& r);  // Copies spec changes into the journal (rule 20).
+void begin_journal(Round& r);   // Writes the first journal of a new cluster.
+void update_target(Round& r);   // Copies spec changes into the journal (rule 20).
 void record_started(Round& r);  // Marks members that responded or were ready as started.
 void record_cluster(Round& r);  // Records the cluster ID when a quorum confirms the member list.
 
@@ -148,7 +148,7 @@ void add_former_member(Journal& journal, FormerMember member);
 // restore.cc
 void restore(Round& r);
 void end_restore(Round& r);
-void record_revision(Round& r);  // Records the current revision, so that a later restore can exceed it.
+void record_revision(Round& r);      // Records the current revision, so that a later restore can exceed it.
 void delete_restore_jobs(Round& r);  // Deletes the Jobs that are no longer needed.
 // Sets the status of all unfinished restores.
 void set_restore_status(Round& r, const TaskState& state, const RestoreRequest* except = nullptr);

@@ -13,8 +13,9 @@ bool is_good(const Backup& b) { return is(b, Progress::kDone) && b.status.snapsh
 
 // Returns the snapshot's directory, which identifies the store and the cluster UID. It is empty if nothing was saved.
 std::string directory_of(const Backup& b) {
-  return b.status.snapshot ? b.store_address + b.status.snapshot->location.substr(0, b.status.snapshot->location.rfind('/'))
-                           : "";
+  return b.status.snapshot
+             ? b.store_address + b.status.snapshot->location.substr(0, b.status.snapshot->location.rfind('/'))
+             : "";
 }
 
 class Scheduler {

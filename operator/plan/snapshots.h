@@ -26,12 +26,12 @@ struct Snapshot {
   TimeMs time_ms = 0;
   std::string cluster_uid;
   int64_t revision = 0;
-  int64_t size_bytes = 0;  // size of the snapshot itself
+  int64_t size_bytes = 0;    // size of the snapshot itself
   int64_t stored_bytes = 0;  // space that it occupies in the store
   std::string sha256;
   bool restored = false;  // The snapshot has been restored, which sets the following fields.
-  int64_t keys = 0;  // number of restored keys
-  int64_t hash = 0;  // HashKV of the restored data
+  int64_t keys = 0;       // number of restored keys
+  int64_t hash = 0;       // HashKV of the restored data
   int64_t skipped = 0;  // number of newer backups skipped as damaged
 
   bool operator==(const Snapshot&) const = default;
@@ -63,9 +63,9 @@ struct RestoreRequest {
   TaskState state;
   bool automatic = false;  // created by the operator, for spec.bootstrap or after total data loss
   bool dry_run = false;
-  bool safety_backup = true;  // Back up the current data before replacing it.
+  bool safety_backup = true;         // Back up the current data before replacing it.
   bool allow_other_cluster = false;  // Accept a snapshot from a different cluster.
-  int64_t revision_bump = 0;  // amount added to the revision, as with etcdutl's --bump-revision
+  int64_t revision_bump = 0;         // amount added to the revision, as with etcdutl's --bump-revision
   bool newest = false;     // No path is specified, so the newest backup is used.
   TaskState source;        // kDone once the snapshot's location is resolved
   std::string source_uid;  // cluster UID of a source volume; empty for other sources

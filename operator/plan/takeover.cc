@@ -2,7 +2,6 @@
 // members without Kubernetes objects. Each is removed after a managed member has joined (see failure_of()), so the
 // cluster never shrinks.
 #include <algorithm>
-#include <cstdio>
 #include <set>
 
 #include "base/units.h"
@@ -13,17 +12,11 @@ namespace {
 
 constexpr size_t kNameBytesMax = 63;
 
-std::string hex_of(MemberId id) {
-  char text[17];
-  std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(id.value));
-  return text;
-}
-
 // Names must be unique in the journal and valid in --initial-cluster.
 std::string name_for(const ListedMember& l, const std::set<std::string>& used) {
   const bool usable = !l.name.empty() && l.name.size() <= kNameBytesMax && used.count(l.name) == 0 &&
                       l.name.find_first_of(",= ") == std::string::npos;
-  return usable ? l.name : hex_of(l.id);
+  return usable ? l.name : to_hex(l.id.value);
 }
 
 // Returns true if the external members have been unreachable long enough to be considered gone.
@@ -54,7 +47,7 @@ std::string obstacle(const Observed& o) {
     return "the existing cluster has more than " + std::to_string(kMembersMax) + " members: remove some";
   }
   for (const ListedMember& l : o.member_list.members) {
-    const std::string name = l.name.empty() ? hex_of(l.id) : l.name;
+    const std::string name = l.name.empty() ? to_hex(l.id.value) : l.name;
     if (l.learner) return "member " + name + " is a learner: promote or remove it";
     const bool uses_http = std::all_of(l.peer_urls.begin(), l.peer_urls.end(),
                                        [](const std::string& url) { return url.starts_with("http://"); });

@@ -293,7 +293,8 @@ void World::inject_event() {
       }
       return;
     case 18:  // an object with a different owner
-      if (o_.client_service) o_.client_service = Service{unique_id("s"), next_resource_version(), "somebody", false, false};
+      if (o_.client_service)
+        o_.client_service = Service{unique_id("s"), next_resource_version(), "somebody", false, false};
       return;
     case 20:
       o_.cluster.spec.peers = chance(60) ? Transport::kTls : Transport::kPlain;
@@ -308,7 +309,8 @@ void World::inject_event() {
       o_.certificates.ca_rotation_ms = o_.now_ms;
       return;
     case 19:  // a disk of another cluster
-      if (o_.cluster.journal.cluster_id && !o_.pods.empty()) foreign_member_ = o_.pods[random_index(o_.pods.size())].name;
+      if (o_.cluster.journal.cluster_id && !o_.pods.empty())
+        foreign_member_ = o_.pods[random_index(o_.pods.size())].name;
       return;
   }
 }
@@ -389,7 +391,8 @@ void World::operator_step(bool stale, bool lose_write) {
   seen.cluster.spec.grown = journal.recorded && journal.target.grown;
   seen.cluster.spec.quota_bytes = journal.recorded ? journal.target.quota_bytes : seen.cluster.quota_for_size;
   const Decision d = plan(seen);
-  for (const std::string& fault : check_invariants(seen, d)) ADD_FAILURE() << fault << ", seed " << seed_ << "\n" << to_text(d, o_.now_ms);
+  for (const std::string& fault : check_invariants(seen, d))
+    ADD_FAILURE() << fault << ", seed " << seed_ << "\n" << to_text(d, o_.now_ms);
   last_decision_ = d;
   for (const RequestReport& said : d.report.requests) {
     Request* q = find(o_.requests, said.name);
@@ -441,9 +444,9 @@ void World::write(const CreateMember& w, bool cluster_unchanged) {
 }
 void World::write(const CreateVolume& w, bool cluster_unchanged) {
   if (!cluster_unchanged || find(o_.volumes, w.name) != nullptr) return;
-  o_.volumes.push_back({w.name, unique_id("v"), next_resource_version(), w.member_uid, o_.cluster.uid, false, VolumePhase::kPending,
-                        o_.cluster.journal.target.storage_size_bytes, o_.cluster.journal.target.storage_size_bytes, 0,
-                        o_.cluster.journal.target.storage_class});
+  o_.volumes.push_back({w.name, unique_id("v"), next_resource_version(), w.member_uid, o_.cluster.uid, false,
+                        VolumePhase::kPending, o_.cluster.journal.target.storage_size_bytes,
+                        o_.cluster.journal.target.storage_size_bytes, 0, o_.cluster.journal.target.storage_class});
 }
 
 void World::write(const GrowVolume& w, bool) {
@@ -462,8 +465,8 @@ void World::write(const LabelVolume& w, bool cluster_unchanged) {
 void World::write(const CreatePod& w, bool cluster_unchanged) {
   const Volume* v = find(o_.volumes, volume_name(w.name));
   const Member* m = find(o_.members, w.name);
-  if (!cluster_unchanged || find(o_.pods, w.name) != nullptr || v == nullptr || v->uid != w.volume_uid || v->terminating ||
-      m == nullptr || m->uid != w.member_uid) {
+  if (!cluster_unchanged || find(o_.pods, w.name) != nullptr || v == nullptr || v->uid != w.volume_uid ||
+      v->terminating || m == nullptr || m->uid != w.member_uid) {
     return;
   }
   Pod p;
@@ -500,7 +503,8 @@ void World::write(const DeletePod& w, bool) {
 // A missing object is created only if the cluster is unchanged.
 void World::write(const CreateCA& w, bool cluster_unchanged) {
   Certificates& c = o_.certificates;
-  if ((w.uid.empty() && !cluster_unchanged) || c.ca_secret.uid != w.uid || c.ca_secret.resource_version != w.resource_version)
+  if ((w.uid.empty() && !cluster_unchanged) || c.ca_secret.uid != w.uid ||
+      c.ca_secret.resource_version != w.resource_version)
     return;
   c.ca_secret = {unique_id("x"), next_resource_version(), o_.cluster.uid, false};
   c.authorities = {unique_id("authority")};
@@ -518,7 +522,9 @@ void World::write(const RequestCertificate& w, bool cluster_unchanged) {
 }
 void World::write(const ApplyCertificates& w, bool cluster_unchanged) {
   Certificates& c = o_.certificates;
-  if ((w.uid.empty() && !cluster_unchanged) || c.members.uid != w.uid || c.members.resource_version != w.resource_version) return;
+  if ((w.uid.empty() && !cluster_unchanged) || c.members.uid != w.uid ||
+      c.members.resource_version != w.resource_version)
+    return;
   std::vector<TrustedCa> trusted;
   for (const std::string& id : w.authorities) {
     const auto known = std::find_if(c.trusted.begin(), c.trusted.end(), [&](const auto& t) { return t.id == id; });
@@ -548,7 +554,8 @@ void World::write(const DeleteSecret& w, bool) {
 }
 
 void World::write(const CreateRegistry&, bool cluster_unchanged) {
-  if (cluster_unchanged && !o_.registry_cluster) o_.registry_cluster = RegistryCluster{unique_id("r"), next_resource_version(), o_.cluster.uid};
+  if (cluster_unchanged && !o_.registry_cluster)
+    o_.registry_cluster = RegistryCluster{unique_id("r"), next_resource_version(), o_.cluster.uid};
 }
 void World::write(const PrepareRegistry& w, bool) {
   if (int& size = registered_[w.token]; size == 0) size = w.size;
@@ -639,8 +646,8 @@ void World::check_converged() {
     return;
   }
   const size_t wanted = static_cast<size_t>(o_.cluster.spec.replicas);
-  EXPECT_EQ(ready.status, Truth::kTrue) << "not ready: " << ready.message << "; " << last_decision_.why << ", seed " << seed_
-                                        << "\n"
+  EXPECT_EQ(ready.status, Truth::kTrue) << "not ready: " << ready.message << "; " << last_decision_.why << ", seed "
+                                        << seed_ << "\n"
                                         << to_text(last_decision_, o_.now_ms);
   for (const Request& q : o_.requests) EXPECT_NE(q.finished_ms, 0) << "operation " << q.name << ", seed " << seed_;
   EXPECT_EQ(o_.pods.size(), wanted) << "seed " << seed_;
@@ -654,7 +661,8 @@ void World::check_converged() {
   EXPECT_EQ(o_.cluster.journal.target.peers, o_.cluster.spec.peers) << "seed " << seed_;
   EXPECT_EQ(o_.cluster.journal.target.clients, o_.cluster.spec.clients) << "seed " << seed_;
   EXPECT_EQ(o_.certificates.members.uid.empty(), o_.cluster.spec.peers == Transport::kPlain)
-      << "seed " << seed_ << (o_.cluster.journal.secrets ? " secrets\n" : " no secrets\n") << to_text(last_decision_, o_.now_ms);
+      << "seed " << seed_ << (o_.cluster.journal.secrets ? " secrets\n" : " no secrets\n")
+      << to_text(last_decision_, o_.now_ms);
   const Target &spec = o_.cluster.spec, &target = o_.cluster.journal.target;
   EXPECT_EQ(target.storage_size_bytes, spec.storage_size_bytes) << "seed " << seed_;
   EXPECT_EQ(target.storage_class, spec.storage_class) << "seed " << seed_;

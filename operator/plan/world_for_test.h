@@ -21,7 +21,7 @@ class World {
   void run();
 
   std::set<std::string> seen_actions;  // names of the actions that the planner chose
-  bool deleted = false;  // The simulated user deleted the cluster.
+  bool deleted = false;                // The simulated user deleted the cluster.
   int replaced = 0;  // members removed other than by scaling down
 
  private:
@@ -33,11 +33,11 @@ class World {
     bool tls = false;  // The peer URL uses HTTPS.
   };
 
-  void inject_event();  // Injects a fault or a user's change.
-  void kubelet_step();  // Advances time, starting and stopping pods and members.
+  void inject_event();                              // Injects a fault or a user's change.
+  void kubelet_step();                              // Advances time, starting and stopping pods and members.
   void operator_step(bool stale, bool lose_write);  // Plans and executes one action, optionally from stale reads.
-  void save_stale_state();  // Saves the current state for later stale reads.
-  void settle();  // Stops injecting faults and runs until the cluster converges.
+  void save_stale_state();                          // Saves the current state for later stale reads.
+  void settle();                                    // Stops injecting faults and runs until the cluster converges.
   void check_converged();
 
   bool chance(int percent) { return std::uniform_int_distribution<int>(0, 99)(random_) < percent; }
@@ -103,9 +103,9 @@ class World {
   Decision last_decision_;
   bool cluster_exists_ = true;
   bool faults_disabled_ = false;
-  bool formed_ = false;  // A quorum has been running, so the cluster may have data.
-  int counter_ = 0;  // source of unique IDs and resourceVersions
-  uint64_t last_operation_ = 0;  // sequence number of the last applied membership change
+  bool formed_ = false;                            // A quorum has been running, so the cluster may have data.
+  int counter_ = 0;                                // source of unique IDs and resourceVersions
+  uint64_t last_operation_ = 0;                    // sequence number of the last applied membership change
   std::vector<MemberEntry> list_;                  // the member list; empty before the first start
   std::map<std::string, std::string> data_owner_;  // name of the member whose data a volume has, by volume UID
   std::set<std::string> has_written_;         // members that ever had data

@@ -54,7 +54,8 @@ bool BackupChecker::check_operator_write(const WriteRecord& r, bool deleted) {
   if (kind == "fairleadrestores" && deleted) {
     expect_(!kube::controller_of(*r.before).is_null(), 15, "deletes a FairleadRestore that a user created");
   }
-  if (kind == "fairleadbackupschedules") expect_(r.subresource == "status", 13, "changes a backup schedule outside its status");
+  if (kind == "fairleadbackupschedules")
+    expect_(r.subresource == "status", 13, "changes a backup schedule outside its status");
   return kind == "jobs" || kind == "fairleadbackups" || kind == "fairleadrestores" || kind == "fairleadbackupschedules";
 }
 
@@ -64,7 +65,8 @@ bool BackupChecker::has_data(const Json& cluster) {
     const std::string name = string_at(m, {"name"});
     const Json& pod = find("pods", cluster, name);
     const Json& containers = at(pod, {"status", "containerStatuses"});
-    const bool crashes = !containers.empty() && !at(containers[0], {"lastState"}).is_null() && !is_condition_true(pod, "Ready");
+    const bool crashes =
+        !containers.empty() && !at(containers[0], {"lastState"}).is_null() && !is_condition_true(pod, "Ready");
     const bool kept =
         kube::uid_of(find("persistentvolumeclaims", cluster, "data-" + name)) == string_at(m, {"volumeUID"});
     if (at(m, {"started"}) == true && kept && !crashes) return true;
@@ -86,7 +88,8 @@ void BackupChecker::check_restore(const Json& before, const Json& after) {
   const Json& restore = find("fairleadrestores", after, string_at(intent, {"lastRestore", "name"}));
   const Json& spec = at(restore, {"spec"});
   const bool first = at(before, {"status", "intent", "members"}).empty();
-  expect_(at(spec, {"dryRun"}) == false && !is_condition_true(restore, "Failed"), 27, "replaces the members without an active FairleadRestore");
+  expect_(at(spec, {"dryRun"}) == false && !is_condition_true(restore, "Failed"), 27,
+          "replaces the members without an active FairleadRestore");
   expect_(++run_counts_[kube::uid_of(restore)] == 1, 19, "a restore is carried out twice");
   if (!kube::controller_of(restore).is_null() && !first) {
     expect_(string_at(before, {"spec", "repair", "totalLoss"}) == "RestoreLatestVerified" && !has_data(before), 27,
@@ -98,7 +101,8 @@ void BackupChecker::check_restore(const Json& before, const Json& after) {
                      at(result, {"name"}) == at(before, {"status", "intent", "lastRestore", "snapshot", "clusterUID"});
   const bool own =
       string_at(result, {"name"}) == kube::uid_of(after) || again || !at(spec, {"source", "dataVolume"}).is_null();
-  expect_(own || first || at(spec, {"allowOtherCluster"}) == true, 30, "restores another cluster's snapshot without allowOtherCluster");
+  expect_(own || first || at(spec, {"allowOtherCluster"}) == true, 30,
+          "restores another cluster's snapshot without allowOtherCluster");
   const std::string name_part = " for:" + kube::name_of(restore) + ";";
   expect_(at(spec, {"safetyBackup"}) == false || !has_data(before) ||
               has_complete_backup(kube::uid_of(after), name_part.c_str()),
@@ -111,9 +115,11 @@ void BackupChecker::check_job_creation(const Json& job) {
   const Json& pod = at(job, {"spec", "template"});
   const Json& command = at(at(pod, {"spec", "containers"})[0], {"command"});
   const Json& cluster = find("fairleadclusters", job, kube::labels_of(job)["fairlead.io/job-of"]);
-  expect_(at(pod, {"spec", "automountServiceAccountToken"}) == false, 15, "a Job must not mount a service account token");
+  expect_(at(pod, {"spec", "automountServiceAccountToken"}) == false, 15,
+          "a Job must not mount a service account token");
   expect_(!kube::labels_of(pod).contains("fairlead.io/cluster"), 15, "the cluster's Services would select a Job's pod");
-  if (has(command, "save")) expect_(has(command, "--name=" + kube::uid_of(cluster)), 32, "the backup's --name must be the cluster's UID");
+  if (has(command, "save"))
+    expect_(has(command, "--name=" + kube::uid_of(cluster)), 32, "the backup's --name must be the cluster's UID");
   if (has(command, "delete")) {
     check_snapshot_deletion(find("fairleadbackups", job, string_at(kube::controller_of(job), {"name"})));
   }
@@ -123,7 +129,8 @@ void BackupChecker::check_job_creation(const Json& job) {
   expect_(kube::uid_of(find("persistentvolumeclaims", job, claim)) == string_at(intent, {"volumeUID"}), 26,
           "a Job writes to a volume that was not recorded for it");
   const Json& restore = find("fairleadrestores", job, string_at(intent, {"name"}));
-  expect_(at(restore, {"spec", "bumpRevision"}) == 0 || has(command, "--mark-compacted"), 31, "bumps the revision without --mark-compacted");
+  expect_(at(restore, {"spec", "bumpRevision"}) == 0 || has(command, "--mark-compacted"), 31,
+          "bumps the revision without --mark-compacted");
 }
 
 void BackupChecker::check_snapshot_deletion(const Json& backup) {
@@ -141,10 +148,12 @@ void BackupChecker::check_snapshot_deletion(const Json& backup) {
 void BackupChecker::check_backup_write(const WriteRecord& r, bool deleted) {
   if (r.before == nullptr) return expect_(++run_counts_[r.key.name] == 1, 16, "creates the same FairleadBackup twice");
   if (deleted)
-    return expect_(kube::labels_of(*r.before).contains("fairlead.io/schedule"), 15, "deletes a FairleadBackup that no schedule created");
-  expect_(!is_condition_true(*r.before, "Complete") || is_condition_true(*r.after, "Complete"), 19, "a backup's Complete condition was reset");
-  expect_(!is_condition_true(*r.after, "Complete") || !string_at(*r.after, {"status", "snapshot", "sha256"}).empty(), 14,
-          "a backup is Complete without a snapshot checksum");
+    return expect_(kube::labels_of(*r.before).contains("fairlead.io/schedule"), 15,
+                   "deletes a FairleadBackup that no schedule created");
+  expect_(!is_condition_true(*r.before, "Complete") || is_condition_true(*r.after, "Complete"), 19,
+          "a backup's Complete condition was reset");
+  expect_(!is_condition_true(*r.after, "Complete") || !string_at(*r.after, {"status", "snapshot", "sha256"}).empty(),
+          14, "a backup is Complete without a snapshot checksum");
 }
 
 }  // namespace fairlead::apisim

@@ -4,10 +4,10 @@
 
 #include <utility>
 
-#include "operator/sim/write_log_checker.h"
 #include "operator/sim/backup_scenarios.h"
 #include "operator/sim/fault_forks_for_test.h"
 #include "operator/sim/gitops_scenarios.h"
+#include "operator/sim/write_log_checker.h"
 
 namespace fairlead::apisim {
 namespace {
@@ -421,7 +421,8 @@ std::unique_ptr<TestWorld> prepare(const Scenario& scenario) {
   if (scenario.event != nullptr && scenario.early) scenario.event(*world);
   if (scenario.event != nullptr && !scenario.early) {
     EXPECT_TRUE(world->drive()) << "bootstrap did not converge";
-    EXPECT_EQ(world->status_and_reason("Ready"), "unexpected state after bootstrap: ") << "the bootstrap ends as " << world->end_state();
+    EXPECT_EQ(world->status_and_reason("Ready"), "unexpected state after bootstrap: ")
+        << "the bootstrap ends as " << world->end_state();
     scenario.event(*world);
   }
   world->restart();

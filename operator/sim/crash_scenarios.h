@@ -16,12 +16,12 @@ struct Scenario {
   std::string name;
   int replicas;
   std::function<void(TestWorld&)> event;  // The failure or user change to test. If null, bootstrap is tested.
-  std::string end;  // expected TestWorld::end_state()
+  std::string end;                        // expected TestWorld::end_state()
   int sample;  // Every nth fault is tried.
-  const char* reclaim = "Delete";  // spec.storage.reclaim
+  const char* reclaim = "Delete";         // spec.storage.reclaim
   Json bootstrap = {{"mode", "Static"}};  // spec.bootstrap
-  const char* tls = "Off";  // spec.tls.mode
-  bool early = false;  // Runs `event` before the cluster is ready.
+  const char* tls = "Off";                // spec.tls.mode
+  bool early = false;                     // Runs `event` before the cluster is ready.
   int full_sample = 1;  // replaces `sample` in the full matrix
 };
 
@@ -31,7 +31,7 @@ std::string healthy(int members, int kept_volumes = 0);  // Returns the expected
 struct RunResult {
   uint64_t writes = 0, reads = 0, changes = 0;  // counts of API writes, API reads and membership changes
   bool converged = false;
-  std::string end, violations;  // results of TestWorld::end_state() and safety_violations()
+  std::string end, violations;         // results of TestWorld::end_state() and safety_violations()
   std::vector<uint64_t> fingerprints;  // TestWorld::fingerprint() after each reconciliation
 };
 

@@ -37,7 +37,7 @@ class FaultForks {
   [[noreturn]] void report_duplicate() const;
   // Waits for all children and reports their errors as test failures.
   void collect_all();
-  int done() const { return done_; }  // number of finished children
+  int done() const { return done_; }              // number of finished children
   int duplicates() const { return duplicates_; }  // number of duplicate runs
 
  private:

@@ -1,5 +1,5 @@
-#include "operator/controller/results.h"
 #include "operator/sim/kubelet.h"
+#include "operator/controller/results.h"
 
 #include <algorithm>
 

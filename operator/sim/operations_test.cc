@@ -1,8 +1,8 @@
 // Tests the lifecycle of FairleadOperations from the user's point of view.
 #include <gtest/gtest.h>
 
-#include "operator/sim/write_log_checker.h"
 #include "operator/sim/world_for_test.h"
+#include "operator/sim/write_log_checker.h"
 
 namespace fairlead::apisim {
 namespace {
@@ -39,7 +39,8 @@ TEST(Operations, EndWithAResultAndGoAfterAWhile) {
   ASSERT_TRUE(world.drive());
   EXPECT_TRUE(world.members.is_leader({"ns", next}));
   EXPECT_EQ(status_and_reason(world, "good"), "Complete=True/LeaderMoved Failed=False/LeaderMoved");
-  EXPECT_EQ(status_and_reason(world, "bad"), "Complete=False/NoSuchMember Failed=True/NoSuchMember Stalled=True/NoSuchMember");
+  EXPECT_EQ(status_and_reason(world, "bad"),
+            "Complete=False/NoSuchMember Failed=True/NoSuchMember Stalled=True/NoSuchMember");
   EXPECT_EQ(status_and_reason(world, "short"), "gone");
   EXPECT_TRUE(world.has_event("NoSuchMember"));
   world.drive_rounds(65);  // of 5 s

@@ -105,7 +105,8 @@ void RaftMembers::sync_pod(const Json& pod) {
     return;
   }
   const Result<MemberSettings> settings = read_settings(pod);
-  if (settings.is_ok() && settings->initial_cluster.empty() && !settings->uses_discovery()) return;  // not a Fairlead server
+  if (settings.is_ok() && settings->initial_cluster.empty() && !settings->uses_discovery())
+    return;  // not a Fairlead server
   const ObjectPtr claim = server_.find(kube::gvr::kPersistentVolumeClaims, {key.ns, "data-" + key.name});
   if (claim == nullptr) return;
   auto container = std::make_unique<Container>();
@@ -281,7 +282,8 @@ void RaftMembers::connect_peers() {
       if (a.process == nullptr || b.process == nullptr) continue;
       const bool cut = a.faults.isolated || b.faults.isolated || a.faults.paused || b.faults.paused;
       // Both sides perform the handshake. A permanently rejected member exits before the next message.
-      const bool accepted = !cut && tls_->can_reach_peer(a, b) && tls_->can_reach_peer(b, a) && !refused(a, b) && !refused(b, a);
+      const bool accepted =
+          !cut && tls_->can_reach_peer(a, b) && tls_->can_reach_peer(b, a) && !refused(a, b) && !refused(b, a);
       (accepted ? met : apart).emplace_back(&a, &b);
     }
   }

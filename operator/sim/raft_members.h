@@ -54,7 +54,7 @@ class RaftMembers : public member::Client {
   Result<int> discovery_url_size(const std::string& url, const std::vector<std::string>& names) override;
 
   // ---- for backup and restore Jobs ----
-  struct Contents {  // the data in a snapshot or volume
+  struct Contents {       // the data in a snapshot or volume
     uint64_t writes = 0;  // number of client writes
     int64_t revision = 0;
     std::string root_password;
@@ -107,8 +107,8 @@ class RaftMembers : public member::Client {
     uint64_t lost = 0;
     std::string root_password;  // empty if authentication is disabled
     int64_t revision_base = 0;  // the revision before the first write; each write adds one
-    bool bumped = false;  // The cluster was restored with --bump-revision.
-    std::string origin;  // source of the restore, if any
+    bool bumped = false;        // The cluster was restored with --bump-revision.
+    std::string origin;         // source of the restore, if any
   };
 
   // raft_members.cc: the containers of the pods, and time
@@ -149,11 +149,11 @@ class RaftMembers : public member::Client {
   Server& server_;
   class Tls;
   std::unique_ptr<Tls> tls_;
-  member::SilenceLog silences_;  // how long each member has been unresponsive
+  member::SilenceLog silences_;                                 // how long each member has been unresponsive
   std::map<ObjectKey, std::unique_ptr<Container>> containers_;  // by pod
   std::map<std::string, std::shared_ptr<MemberData>> volumes_;  // by the claim's UID
   std::map<std::string, Registry> registries_;  // by token
-  std::set<MemberId> had_data_;  // members that ever had a data directory
+  std::set<MemberId> had_data_;                 // members that ever had a data directory
   std::map<ObjectKey, MemberFaults> faults_;
   std::map<std::string, Clients> clients_;  // by the token that a cluster was formed with
   uint64_t seen_version_ = 0;               // last observed resourceVersion

@@ -27,9 +27,9 @@ struct RaftMembers::Container {
   int64_t back_off_ms = kBackOffMs;
   std::string termination_message;
   std::shared_ptr<const member::Credentials> certificates;  // as mounted on the node, or null
-  std::string certificates_version;  // version of the mounted Secret
-  int64_t certificates_ms = 0;  // when the node last refreshed the Secret
-  bool awaits_discovery = false;    // Discovery is incomplete and will be retried.
+  std::string certificates_version;                         // version of the mounted Secret
+  int64_t certificates_ms = 0;                              // when the node last refreshed the Secret
+  bool awaits_discovery = false;                            // Discovery is incomplete and will be retried.
   bool changed = false;  // The pod's status needs an update.
 };
 

@@ -62,7 +62,8 @@ void apply_entry(ClusterState& s, const raft::Entry& entry) {
   CHECK(entry.index == s.applied + 1, "entries must be applied in order");
   if (entry.type == raft::EntryType::kConfig) {
     const state::MemberChange change = change_in(entry);
-    CHECK(state::check_change(s.members, s.removed, change, SIZE_MAX).is_ok(), "an invalid membership change was committed");
+    CHECK(state::check_change(s.members, s.removed, change, SIZE_MAX).is_ok(),
+          "an invalid membership change was committed");
     state::apply_change({s.members, s.removed, s.changes}, change);
   } else if (entry.type == raft::EntryType::kNormal) {
     const std::string_view payload = entry.data.view().substr(kKindBytes);

@@ -25,7 +25,7 @@ struct ClusterState {
   Term applied_term;
   state::MemberMap members;
   std::vector<MemberId> removed;
-  state::ChangeLog changes;  // recent membership changes, for detecting retries
+  state::ChangeLog changes;     // recent membership changes, for detecting retries
   uint64_t writes = 0;          // highest client write number applied
   uint64_t writes_missing = 0;  // number of gaps below `writes`
 };
@@ -35,8 +35,8 @@ struct MemberData {
   MemberId id;
   ClusterId cluster;
   std::string token;  // initial cluster token
-  StoreId store;  // identifies this data directory, so that peers can detect data loss
-  uint64_t starts = 0;  // number of process starts
+  StoreId store;      // identifies this data directory, so that peers can detect data loss
+  uint64_t starts = 0;   // number of process starts
   bool joining = false;  // The member is waiting for its first snapshot.
   raft::HardState hard;
   Index log_start;  // index of the last compacted entry
@@ -82,8 +82,8 @@ class MemberProcess {
   void publish();         // Proposes the member's name and store ID until they are applied.
 
   // ---- requests; results are available after all members have run turn()
-  std::optional<LogPosition> propose_write(uint64_t number);                       // leader only
-  std::optional<LogPosition> propose_probe();                                      // forwarded to the leader
+  std::optional<LogPosition> propose_write(uint64_t number);                 // leader only
+  std::optional<LogPosition> propose_probe();                                // forwarded to the leader
   Result<raft::Proposed> propose_change(const state::MemberChange& change);  // leader only; already validated
   bool has_applied(const LogPosition& position) const;
   ReadId read() { return raft_->read(); }  // Starts a linearizable read; has_read() reports its completion.

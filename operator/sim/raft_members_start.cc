@@ -100,7 +100,8 @@ Result<MemberSettings> read_settings(const Json& pod) {
   const auto srv_size = parse_integer<size_t>(size.empty() ? "0" : size);
   if (!srv_size) return invalid_argument("invalid value \"" + size + "\" for --fairlead-discovery-srv-size");
   out.discovery_srv_size = *srv_size;
-  for (const auto& [flag, schemes] : {std::pair{"listen-peer-urls", &out.peers}, {"listen-client-urls", &out.clients}}) {
+  for (const auto& [flag, schemes] :
+       {std::pair{"listen-peer-urls", &out.peers}, {"listen-client-urls", &out.clients}}) {
     ASSIGN_OR_RETURN(const std::string urls, setting(pod, flag));
     if (!urls.empty()) {
       *schemes = {urls.find("http://") != std::string::npos, urls.find("https://") != std::string::npos};

@@ -1,10 +1,9 @@
 #include "operator/sim/raft_members_tls.h"
 
+#include "operator/controller/certificates.h"
 #include "operator/controller/objects.h"
 #include "operator/pki/pki.h"
 #include "operator/sim/raft_members_container.h"
-
-#include "base/text.h"
 
 namespace fairlead::apisim {
 namespace {
@@ -12,10 +11,6 @@ namespace {
 using kube::string_at;
 
 constexpr int64_t kSecretPeriodMs = 60'000;
-
-std::string text_at(const Json& secret, const char* key) {
-  return decode_base64(string_at(secret, {"data", key})).value_or("");
-}
 
 }  // namespace
 
@@ -30,8 +25,8 @@ bool RaftMembers::Tls::fetch_certificates(const Json& pod, Container& container)
     const bool told = string_at(pod, {"metadata", "annotations", ops::kAnnotationCertificates}) == version;
     const bool due = server_.time_ms() >= container.certificates_ms + kSecretPeriodMs;
     if (container.certificates != nullptr && !told && !due) return true;
-    container.certificates = std::make_shared<const member::Credentials>(
-        member::Credentials{text_at(*secret, "ca.crt"), text_at(*secret, "tls.crt"), text_at(*secret, "tls.key")});
+    container.certificates = std::make_shared<const member::Credentials>(member::Credentials{
+        ops::text_at(*secret, "ca.crt"), ops::text_at(*secret, "tls.crt"), ops::text_at(*secret, "tls.key")});
     container.certificates_version = version;
     container.certificates_ms = server_.time_ms();
   }

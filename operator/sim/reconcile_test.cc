@@ -10,8 +10,8 @@
 #include "operator/controller/objects.h"
 #include "operator/controller/operator.h"
 #include "operator/controller/reconciler.h"
-#include "operator/sim/write_log_checker.h"
 #include "operator/sim/world_for_test.h"
+#include "operator/sim/write_log_checker.h"
 
 namespace fairlead::apisim {
 namespace {

@@ -28,7 +28,7 @@ class RecordedMembers : public member::Client {
   Result<member::Changed> change(const member::Target& voter, const member::Change& change) override {
     append_target(voter);
     append({"change", std::to_string(static_cast<int>(change.kind)), std::to_string(change.id.value),
-          change.guards.request_id, change.guards.expected_members, std::to_string(change.guards.fence)});
+            change.guards.request_id, change.guards.expected_members, std::to_string(change.guards.fence)});
     append(change.peer_urls);
     return members_.change(voter, change);
   }

@@ -29,8 +29,8 @@ class SnapshotJobs {
   bool denies_reads = false;
   bool denies_saves = false;
   bool damages_saves = false;  // Corrupts snapshots after their verification.
-  bool hangs = false;  // Jobs never finish.
-  int64_t data_bytes = 4096;  // data size that restores report
+  bool hangs = false;          // Jobs never finish.
+  int64_t data_bytes = 4096;   // data size that restores report
   enum class Kill { kNever, kBeforeWork, kAfterWork };
   Kill kill = Kill::kNever;  // when to kill the first pod of each Job
 

@@ -154,7 +154,8 @@ TEST(Tls, ItCanBeTakenBackAtAnyMoment) {
       w.drive_rounds(rounds);
       set(first);
       EXPECT_TRUE(w.drive());
-      EXPECT_EQ(w.status_and_reason("Ready"), "True/AllMembersHealthy") << rounds << " rounds on the way from " << first;
+      EXPECT_EQ(w.status_and_reason("Ready"), "True/AllMembersHealthy")
+          << rounds << " rounds on the way from " << first;
       const auto cluster = w.server.find(ops::gvr::kClusters, kKey);
       EXPECT_EQ(kube::string_at(*cluster, {"status", "intent", "target", "protocols", "peers"}),
                 std::string_view(first) == "Off" ? "" : "HTTPS")

@@ -157,7 +157,8 @@ int TestWorld::ready_pods() const {
 
 std::string TestWorld::end_state() const {
   const bool gone = server.find(ops::gvr::kClusters, kKey) == nullptr;
-  std::string text = gone ? "gone" : "Ready=" + status_and_reason("Ready") + " Degraded=" + status_and_reason("Degraded");
+  std::string text =
+      gone ? "gone" : "Ready=" + status_and_reason("Ready") + " Degraded=" + status_and_reason("Degraded");
   const auto add = [&](const char* what, size_t number) {
     text += std::string(" ") + what + "=" + std::to_string(number);
   };
@@ -203,7 +204,8 @@ std::string TestWorld::end_state() const {
     retained += kube::string_at(*volume, {"spec", "persistentVolumeReclaimPolicy"}) == "Retain" ? 1 : 0;
   if (retained != 0) add("retained", retained);
   if (status_and_reason("EarlierData") == "True/StartedEmpty") text += " earlier_data";
-  if (status_and_reason("FaultTolerant") == "False/SharedNode" && !server.all(kube::gvr::kNodes).empty()) text += " shared_node";
+  if (status_and_reason("FaultTolerant") == "False/SharedNode" && !server.all(kube::gvr::kNodes).empty())
+    text += " shared_node";
   return text;
 }
 

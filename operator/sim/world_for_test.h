@@ -63,10 +63,10 @@ struct TestWorld {
   RecordedMembers recorded_members{members};
   std::unique_ptr<Client> client;
   std::unique_ptr<Process> process;
-  int processes = 0;  // number of operator starts
+  int processes = 0;                      // number of operator starts
   std::function<void()> after_reconcile;  // called after each reconciliation, before the simulation advances
-  uint64_t round_start_version = 0;             // the API server's resourceVersion when the round began
-  uint64_t reads_to_converge = 0;              // number of reads until convergence
+  uint64_t round_start_version = 0;       // the API server's resourceVersion when the round began
+  uint64_t reads_to_converge = 0;         // number of reads until convergence
 };
 
 }  // namespace fairlead::apisim

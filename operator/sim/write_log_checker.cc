@@ -4,8 +4,8 @@
 #include <map>
 #include <set>
 
-#include "base/text.h"
 #include "operator/apiserver/cel.h"
+#include "operator/controller/certificates.h"
 #include "operator/controller/results.h"
 #include "operator/pki/pki.h"
 #include "operator/sim/backup_checker.h"
@@ -100,7 +100,8 @@ class WriteLogChecker {
                          (r.before != nullptr && !kube::is_terminating(*r.before) && kube::is_terminating(*r.after));
     const std::string& kind = r.gvr.resource;
     if (created && owner_uid(*r.after).empty())
-      demand(!kube::labels_of(*r.after).contains("app.kubernetes.io/instance"), 39, "an unowned object has the instance label, so GitOps tools may prune it");
+      demand(!kube::labels_of(*r.after).contains("app.kubernetes.io/instance"), 39,
+             "an unowned object has the instance label, so GitOps tools may prune it");
     if (backups_.check_operator_write(r, deleted)) return;
     if (!created && r.after != nullptr && owner_uid(*r.before) != owner_uid(*r.after))
       return adopted(*r.before, *r.after);
@@ -118,11 +119,13 @@ class WriteLogChecker {
     if (kind == "pods") return pod_marked(*r.before, *r.after);
     if (kind == "poddisruptionbudgets" && r.after != nullptr) budget_written(*r.after);
     if (kind == "services" && r.after != nullptr && at(*r.after, {"spec", "clusterIP"}) == "None") {
-      demand(at(*r.after, {"spec", "publishNotReadyAddresses"}) == true, 29, "the peer Service must set publishNotReadyAddresses");
+      demand(at(*r.after, {"spec", "publishNotReadyAddresses"}) == true, 29,
+             "the peer Service must set publishNotReadyAddresses");
     }
     if (kind == "secrets" && !created && r.after != nullptr) secret_changed(*r.before, *r.after);
     if (kind == "services" || kind == "poddisruptionbudgets" || kind == "secrets") {
-      demand(world_has_cluster(owner_uid(r.before == nullptr ? *r.after : *r.before)), 15, "writes an object that no cluster owns, of resource " + kind);
+      demand(world_has_cluster(owner_uid(r.before == nullptr ? *r.after : *r.before)), 15,
+             "writes an object that no cluster owns, of resource " + kind);
     }
     if (kind == "fairleadoperations") return operation_written(r, deleted);
     if (kind != "events" && kind != "services" && kind != "poddisruptionbudgets" && kind != "secrets" && !deleted) {
@@ -164,7 +167,8 @@ class WriteLogChecker {
   }
   void registry_created(const Json& registry) {
     const Json& cluster = owning_cluster(registry);
-    demand(at(cluster, {"spec", "bootstrap", "discovery", "embedded"}) == true, 13, "creates a discovery cluster that the spec does not request");
+    demand(at(cluster, {"spec", "bootstrap", "discovery", "embedded"}) == true, 13,
+           "creates a discovery cluster that the spec does not request");
     demand(string_at(cluster, {"status", "clusterID"}).empty(), 6, "creates a discovery cluster after bootstrap");
   }
   void registry_deleted(const Json& registry) {
@@ -192,7 +196,8 @@ class WriteLogChecker {
     const int64_t old_number = kube::int_at(before, {"status", "intent", "operations"});
     const int64_t number = kube::int_at(after, {"status", "intent", "operations"});
     const bool adopts = founder_of(before) != r.uid && string_at(before, {"status", "clusterID"}).empty();
-    demand(adopts || number == old_number || number == old_number + 1, 21, "the operation counter must stay the same or increase by one");
+    demand(adopts || number == old_number || number == old_number + 1, 21,
+           "the operation counter must stay the same or increase by one");
     if (number > old_number) operation_begun(r.key.ns, before, after);
     if (string_at(before, {"status", "intent", "token"}) != string_at(after, {"status", "intent", "token"})) {
       cluster_given_up(r.key.ns, before, after);
@@ -210,7 +215,8 @@ class WriteLogChecker {
       if (!intent_member(before, name).is_null()) continue;
       demand(!is_former(before, name), 5, "a member name was reused");
       const bool added = string_at(after, {"status", "intent", "operation", "member"}) == name && number > old_number;
-      demand(added || string_at(before, {"status", "clusterID"}).empty(), 1, "records a new member without starting an operation");
+      demand(added || string_at(before, {"status", "clusterID"}).empty(), 1,
+             "records a new member without starting an operation");
     }
   }
 
@@ -238,7 +244,8 @@ class WriteLogChecker {
 
   void cluster_given_up(const std::string& ns, const Json& before, const Json& after) {
     for (const Json& m : at(before, {"status", "intent", "members"})) {
-      demand(keeps_volume(after, string_at(m, {"name"})), 27, "the data of " + string_at(m, {"name"}) + " is not retained");
+      demand(keeps_volume(after, string_at(m, {"name"})), 27,
+             "the data of " + string_at(m, {"name"}) + " is not retained");
     }
     demand(string_at(after, {"status", "clusterID"}).empty(), 7, "the new cluster keeps the previous cluster ID");
     if (string_at(after, {"status", "intent", "operation", "kind"}) == "Restore") {
@@ -286,7 +293,8 @@ class WriteLogChecker {
     const Json& cluster = cluster_of(kube::key_of(m));
     demand(!cluster.is_null(), 16, "creates a FairleadMember that is not in the journal");
     demand(owner_uid(m) == kube::uid_of(cluster), 15, "creates a FairleadMember that its cluster does not own");
-    demand(made_members_.insert(owner_uid(m) + kube::name_of(m)).second, 16, "creates a second FairleadMember named " + kube::name_of(m));
+    demand(made_members_.insert(owner_uid(m) + kube::name_of(m)).second, 16,
+           "creates a second FairleadMember named " + kube::name_of(m));
   }
 
   void member_written(const WriteRecord& r, bool deleted) {
@@ -298,7 +306,8 @@ class WriteLogChecker {
     if (deleted || released) demand(leaves(before), 9, "deletes the FairleadMember of a current member");
     if (!released) return;
     const Json& pod = find("pods", r.key);
-    demand(pod.is_null() || owner_uid(pod) != r.uid, 9, "removes a FairleadMember's finalizer before its pod is deleted");
+    demand(pod.is_null() || owner_uid(pod) != r.uid, 9,
+           "removes a FairleadMember's finalizer before its pod is deleted");
     const Json& volume = find("persistentvolumeclaims", {r.key.ns, "data-" + r.key.name});
     const bool its = kube::labels_of(volume)["fairlead.io/member-uid"] == r.uid;
     const Json& cluster = cluster_of(r.key);
@@ -334,11 +343,14 @@ class WriteLogChecker {
   void volume_deleted(const Json& v) {
     const ObjectKey member{kube::namespace_of(v), kube::name_of(v).substr(5)};
     demand(find("pods", member).is_null(), 9, "deletes a volume that its pod still uses");
-    demand(world_has_cluster(kube::labels_of(v)["fairlead.io/cluster-uid"]), 15, "deletes a volume that no cluster owns");
+    demand(world_has_cluster(kube::labels_of(v)["fairlead.io/cluster-uid"]), 15,
+           "deletes a volume that no cluster owns");
     for (const auto& [key, cluster] : world_["fairleadclusters"]) {
       if (founder_of(*cluster) != kube::labels_of(v)["fairlead.io/cluster-uid"]) continue;
-      demand(kube::is_terminating(*cluster) || is_former(*cluster, member.name), 9, "deletes the volume of a current member");
-      demand(kube::is_terminating(*cluster) || !keeps_volume(*cluster, member.name), 27, "deletes a volume that was retained by a recovery or restore");
+      demand(kube::is_terminating(*cluster) || is_former(*cluster, member.name), 9,
+             "deletes the volume of a current member");
+      demand(kube::is_terminating(*cluster) || !keeps_volume(*cluster, member.name), 27,
+             "deletes a volume that was retained by a recovery or restore");
       demand(string_at(*cluster, {"spec", "storage", "reclaim"}) == "Delete" || is_scratch(*cluster, member.name), 9,
              "deletes a volume that must be retained");
     }
@@ -346,7 +358,8 @@ class WriteLogChecker {
 
   void volume_grown(const Json& before, const Json& after) {
     if (at(before, {"spec"}) == at(after, {"spec"})) return;  // only its labels
-    demand(world_has_cluster(kube::labels_of(before)["fairlead.io/cluster-uid"]), 15, "changes a volume that no cluster owns");
+    demand(world_has_cluster(kube::labels_of(before)["fairlead.io/cluster-uid"]), 15,
+           "changes a volume that no cluster owns");
     Json other = before;
     other["spec"]["resources"]["requests"]["storage"] = at(after, {"spec", "resources", "requests", "storage"});
     other["metadata"]["annotations"] = at(after, {"metadata", "annotations"});
@@ -363,7 +376,8 @@ class WriteLogChecker {
     demand(owner_uid(p) == string_at(m, {"memberUID"}), 15, "creates a pod that its FairleadMember does not own");
     demand(!kube::is_terminating(cluster), 9, "creates a pod while the cluster is being deleted");
     for (const auto& [other, pod] : world_["pods"]) {
-      demand(!keeps_volume(cluster, other.name) || kube::is_terminating(*pod), 7, "the Service would select pods of two clusters");
+      demand(!keeps_volume(cluster, other.name) || kube::is_terminating(*pod), 7,
+             "the Service would select pods of two clusters");
       auto labels = kube::labels_of(*pod);
       demand(labels["fairlead.io/cluster"] != kube::name_of(cluster) ||
                  labels["fairlead.io/cluster-uid"] == founder_of(cluster),
@@ -378,21 +392,25 @@ class WriteLogChecker {
     for (const Json& former : at(cluster, {"status", "intent", "formerMembers"})) {
       demand(string_at(former, {"memberID"}).empty(), 6, "uses initial-cluster-state=new after a membership change");
     }
-    demand(at(m, {"started"}) != true && at(m, {"joined"}) != true, 6, "uses initial-cluster-state=new for a started or joining member");
+    demand(at(m, {"started"}) != true && at(m, {"joined"}) != true, 6,
+           "uses initial-cluster-state=new for a started or joining member");
   }
 
   // Only what is read at the next start, and whether the budget counts it.
   void pod_marked(const Json& before, const Json& after) {
     demand(at(before, {"spec"}) == at(after, {"spec"}), 4, "changes the spec of an existing pod");
-    demand(state_of(before) == state_of(after) || state_of(after) == "existing", 6, "resets initial-cluster-state from existing to new");
+    demand(state_of(before) == state_of(after) || state_of(after) == "existing", 6,
+           "resets initial-cluster-state from existing to new");
   }
 
   void pod_deleted(const Json& p, bool at_once) {
     const Json& member = find("fairleadmembers", kube::key_of(p));
-    demand(!member.is_null() && kube::uid_of(member) == owner_uid(p), 15, "deletes a pod that its FairleadMember does not own");
+    demand(!member.is_null() && kube::uid_of(member) == owner_uid(p), 15,
+           "deletes a pod that its FairleadMember does not own");
     const std::string phase = string_at(p, {"status", "phase"});
     const bool ended = phase == "Failed" || phase == "Succeeded";
-    demand(!at_once || ended || string_at(p, {"spec", "nodeName"}).empty(), 26, "force-deletes a pod that may still be running");
+    demand(!at_once || ended || string_at(p, {"spec", "nodeName"}).empty(), 26,
+           "force-deletes a pod that may still be running");
     if (ended || leaves(member)) return;
     const Json& cluster = cluster_of(kube::key_of(p));
     if (kube::int_at(cluster, {"status", "intent", "target", "replicas"}) == 0) return;
@@ -404,26 +422,19 @@ class WriteLogChecker {
 
   // What members show now is accepted by those who have not read the Secret again.
   void secret_changed(const Json& before, const Json& after) {
-    const auto text = [](const Json& secret, const char* key) {
-      return decode_base64(string_at(secret, {"data", key})).value_or("");
-    };
-    const std::string shown = text(after, "tls.crt");
-    if (text(before, "ca.crt").empty() || shown == text(before, "tls.crt")) return;
+    const std::string shown = ops::text_at(after, "tls.crt");
+    if (ops::text_at(before, "ca.crt").empty() || shown == ops::text_at(before, "tls.crt")) return;
     const int64_t valid_ms = pki::read_certificates(shown)->front().begins_ms + 1;
-    demand(pki::check({shown, text(after, "tls.key")}, text(before, "ca.crt"), valid_ms).is_ok(), 35,
+    demand(pki::check({shown, ops::text_at(after, "tls.key")}, ops::text_at(before, "ca.crt"), valid_ms).is_ok(), 35,
            "uses a certificate whose CA is not yet in the trust bundle");
   }
 
   // "https://0.0.0.0:2380,http://0.0.0.0:2380" is "Both".
   static bool speaks(const Json& container, const char* variable, std::string protocol) {
     if (protocol.empty()) protocol = "HTTP";
-    for (const Json& one : at(container, {"env"})) {
-      if (string_at(one, {"name"}) != variable) continue;
-      const std::string urls = string_at(one, {"value"});
-      return (urls.find("https:") != std::string::npos) == (protocol != "HTTP") &&
-             (urls.find("http:") != std::string::npos) == (protocol != "HTTPS");
-    }
-    return false;
+    const std::string urls = string_at(named(at(container, {"env"}), variable), {"value"});
+    return (urls.find("https:") != std::string::npos) == (protocol != "HTTP") &&
+           (urls.find("http:") != std::string::npos) == (protocol != "HTTPS");
   }
 
   static std::string zone_of(const Json& scheduling) {
@@ -462,7 +473,8 @@ class WriteLogChecker {
   // Its status, and its end when it is done or the cluster goes.
   void operation_written(const WriteRecord& r, bool deleted) {
     demand(r.before != nullptr, 13, "the operator must not create FairleadOperations");
-    if (!deleted) return demand(at(*r.before, {"spec"}) == at(*r.after, {"spec"}), 13, "changes the spec of a FairleadOperation");
+    if (!deleted)
+      return demand(at(*r.before, {"spec"}) == at(*r.after, {"spec"}), 13, "changes the spec of a FairleadOperation");
     bool done = false;
     for (const Json& c : at(*r.before, {"status", "conditions"}))
       done |= string_at(c, {"status"}) == "True" && string_at(c, {"type"}) != "Reconciling";
@@ -473,11 +485,10 @@ class WriteLogChecker {
 
   void budget_written(const Json& b) {
     const int64_t min = kube::int_at(b, {"spec", "minAvailable"});
-    for (const auto& [key, cluster] : world_["fairleadclusters"]) {
-      if (kube::uid_of(*cluster) != owner_uid(b)) continue;
-      const int64_t members = static_cast<int64_t>(at(*cluster, {"status", "intent", "members"}).size());
-      const int64_t wanted = kube::int_at(*cluster, {"status", "intent", "target", "replicas"});
-      const bool changing = !at(*cluster, {"status", "intent", "operation"}).is_null();
+    if (const Json& cluster = owning_cluster(b); !cluster.is_null()) {
+      const int64_t members = static_cast<int64_t>(at(cluster, {"status", "intent", "members"}).size());
+      const int64_t wanted = kube::int_at(cluster, {"status", "intent", "target", "replicas"});
+      const bool changing = !at(cluster, {"status", "intent", "operation"}).is_null();
       if (wanted == 0) {
         demand(min == 0, 28, "minAvailable must be 0 when the cluster is scaled to zero");
       } else if (wanted <= 2 && members <= 2 && !changing) {

@@ -1,6 +1,5 @@
-// Judges a run by the API server's own log of writes. It knows neither the planner nor the
-// reconciler: it replays the log, keeps the state of the world beside it, and asks of each write by
-// an operator whether it was safe at that moment.
+// Replays the API server's write log and checks each of the operator's writes against the safety rules in
+// operator/plan/README.md, independently of the planner.
 #pragma once
 
 #include <string>
@@ -10,8 +9,7 @@
 
 namespace fairlead::apisim {
 
-// What was wrong, each line beginning with a rule number; empty: nothing. `operator_prefix`: actors
-// whose names begin with it are operators.
+// Returns one message per violation. Only writes by actors whose names start with `operator_prefix` are checked.
 std::vector<std::string> check_write_log(const std::vector<WriteRecord>& log, const std::string& operator_prefix);
 
 // How many objects of each resource operators created and deleted: equal runs do equal work.
