@@ -40,7 +40,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (size == 0) return 0;
   std::string in(reinterpret_cast<const char*>(data) + 1, size - 1);
   if (data[0] == 0) {
-    CHECK(!jwt->verify(in, kNow), "a token that nobody signed is taken");
+    CHECK(!jwt->verify(in, kNow), "an unsigned token was accepted");
     return 0;
   }
   std::string header = R"({"alg":"HS256","typ":"JWT"})";
@@ -53,7 +53,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   std::string text = base64url(header) + "." + base64url(claims);
   std::optional<JwtClaims> got = jwt->verify(text + "." + base64url(hs256(text)), kNow);
   if (!got) return 0;
-  CHECK(got->expires == 0 || got->expires > kNow, "a token that is over is taken");
+  CHECK(got->expires == 0 || got->expires > kNow, "an expired token was accepted");
   CHECK(!jwt->verify(text + ".", kNow) && !jwt->verify(text + "." + base64url("x"), kNow));
   return 0;
 }

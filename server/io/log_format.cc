@@ -102,8 +102,7 @@ std::string_view log_level_name(LogLevel level) {
 }
 
 Result<LogLevel> parse_log_level(std::string_view text) {
-  std::string name(text);
-  for (char& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  const std::string name = lower_case(text);
   if (name == "debug") return LogLevel::kDebug;
   if (name == "info") return LogLevel::kInfo;
   if (name == "warn" || name == "warning") return LogLevel::kWarn;

@@ -10,11 +10,11 @@ namespace fairlead::io {
 
 class RateLimit {
  public:
-  bool allow(Nanos now, uint32_t per_second, uint32_t burst);
+  bool allow(Nanos now, uint32_t per_second, uint32_t burst);  // a rate of 0 means no limit
 
  private:
-  Nanos since_ = 0;
-  double tokens_ = -1;
+  Nanos since_ = 0;     // time of the last refill
+  double tokens_ = -1;  // negative until the first call
 };
 
 inline bool RateLimit::allow(Nanos now, uint32_t per_second, uint32_t burst) {

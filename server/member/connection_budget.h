@@ -25,7 +25,7 @@ class ConnectionBudget final : public net::MemoryGuard {
   ~ConnectionBudget() override { server_.set_memory_guard(nullptr); }
 
   bool admits_connection() override;
-  bool exhausted() override;
+  bool exhausted() override;  // whether connection buffers have used up the memory
   // Returns the memory limit for responses, including those that clients have not read yet.
   uint64_t response_bytes_max() const { return std::min(node_.memory().buffer_bytes_max(), measured_max_); }
 
@@ -34,7 +34,7 @@ class ConnectionBudget final : public net::MemoryGuard {
   node::Node& node_;
   net::Server& server_;
   MeasureMemory measure_;
-  uint64_t measured_max_ = UINT64_MAX;
+  uint64_t measured_max_ = UINT64_MAX;  // the response limit derived from the last measurement
   io::RateLimit log_;
 };
 

@@ -6,9 +6,9 @@
 namespace fairlead::server_member {
 namespace {
 
-Status cannot_listen(const Listener& listener, const Endpoint& at, const Status& why) {
-  return Status(why.code(), "--" + std::string(listener.flag) + ": cannot listen on " + at.address + ": " +
-                                std::string(why.message()));
+Status cannot_listen(const Listener& listener, const Endpoint& at, const Status& reason) {
+  return Status(reason.code(), "--" + std::string(listener.flag) + ": cannot listen on " + at.address + ": " +
+                                   std::string(reason.message()));
 }
 
 }  // namespace

@@ -109,13 +109,13 @@ Status Member::serve_clients() {
   const Listeners& listeners = settings_.listeners;
   RETURN_IF_ERROR(listen(*client_server_, listeners.client, client_router_, *world_.log).status());
   RETURN_IF_ERROR(listen(*client_server_, listeners.client_http, client_http_router_, *world_.log).status());
-  if (is_dedicated()) serve_admins();
+  if (is_dedicated()) serve_admin_socket();
   world_.log->info("ready to serve client requests");
   return {};
 }
 
 // Uses the peer server, which has the default limits. Discovery works without the socket, so a failure is only logged.
-void Member::serve_admins() {
+void Member::serve_admin_socket() {
   const std::string address = "unix:" + settings_.node.data_dir + "/" + std::string(kAdminSocketName);
   const Status status = peer_server_->listen(address, admin_router_).status();
   if (status.is_ok()) return world_.log->info("serving the admin socket", {{"address", address}});

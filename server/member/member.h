@@ -94,7 +94,7 @@ class Member {
   Status start_servers();
   void start_compactor();
   Status serve_clients();
-  void serve_admins();
+  void serve_admin_socket();
   void drain();
   void flush_traces();
   void finish_stop();

@@ -66,7 +66,7 @@ void ResponseBudget::resize(Reservation& reservation, size_t bytes) {
 }
 
 void ResponseBudget::wait(Waiter waiter) {
-  if (waiting_.size() >= limits_.waiting_max) return turn_away(waiter);
+  if (waiting_.size() >= limits_.waiting_max) return reject(waiter);
   ++counters_.waits;
   io::Nanos since = waiter.reservation->waiting_since.value_or(loop_.now());
   waiter.reservation->waiting_since = since;
@@ -74,7 +74,7 @@ void ResponseBudget::wait(Waiter waiter) {
   schedule_poll();
 }
 
-void ResponseBudget::turn_away(const Waiter& waiter) {
+void ResponseBudget::reject(const Waiter& waiter) {
   if (!waiter.wanted()) return waiter.resume({Code::kCancelled, "etcdserver: request canceled"});
   ++counters_.refused;
   waiter.resume(node::err_too_many_requests());
@@ -95,7 +95,7 @@ void ResponseBudget::poll() {
     if (next->second.bytes > free_bytes()) break;
     Waiter waiter = std::move(waiting_.extract(next).mapped());
     if (!waiter.wanted()) {
-      turn_away(waiter);
+      reject(waiter);
       continue;
     }
     admitted += waiter.bytes;
@@ -116,7 +116,7 @@ void ResponseBudget::sweep() {
     if (!one->second.wanted() || loop_.now() - one->first >= limits_.wait_max)
       ended.push_back(std::move(waiting_.extract(one).mapped()));
   }
-  for (const Waiter& waiter : ended) turn_away(waiter);
+  for (const Waiter& waiter : ended) reject(waiter);
   if (waiting_.empty()) return;
   const bool lacks_memory = waiting_.begin()->second.bytes > free_bytes();
   counters_.readers_dropped += server_.drop_slow_readers(lacks_memory ? kResponseBudgetMin : limits_.bytes_max);

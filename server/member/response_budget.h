@@ -24,8 +24,8 @@ constexpr size_t kResponseBudgetMin = 4 << 20;  // small responses alone should 
 struct ResponseLimits {
   size_t bytes_max = SIZE_MAX;
   size_t txn_extra_bytes_max = SIZE_MAX;  // see mvcc::ResponseLimit
-  size_t small_bytes = 256 << 10;
-  size_t waiting_max = 4096;
+  size_t small_bytes = 256 << 10;         // reads up to this size need no reservation
+  size_t waiting_max = 4096;              // maximum number of waiting reads
   io::Nanos wait_max = 60 * io::kSecond;
 };
 
@@ -48,10 +48,10 @@ class ResponseBudget final : public node::ReadBudget {
   size_t used_bytes() const { return reserved_bytes_ + server_.stats().unread_bytes; }
   size_t free_bytes() const;
   void resize(Reservation& reservation, size_t bytes);
-  void turn_away(const Waiter& waiter);
+  void reject(const Waiter& waiter);
   void schedule_poll();
-  void poll();
-  void sweep();
+  void poll();   // admits the waiting reads that now fit
+  void sweep();  // fails the waiting reads that were canceled or timed out
 
   io::Loop& loop_;
   node::Reads& reads_;

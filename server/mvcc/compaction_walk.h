@@ -17,7 +17,7 @@ class CompactionWalk {
   bool pending(int64_t target) const { return walking() || target > compacted_to_; }
   // Scans about `keys` more keys, unless that many are queued. A scan in progress keeps its original target.
   void find_keys(const KeyTree& tree, const SlotTable& slots, int64_t target, size_t keys);
-  int64_t target() const { return target_; }
+  int64_t target() const { return target_; }  // the compact revision of the current scan
 
   SlotId current() const { return queue_.empty() ? kNoSlot : queue_.front(); }
   void finish_key();
@@ -29,7 +29,7 @@ class CompactionWalk {
   int64_t compacted_to_;  // all keys are compacted up to this revision
   int64_t target_;
   std::string next_key_;
-  bool found_all_ = false;
+  bool found_all_ = false;  // the scan has reached the last key
   std::deque<SlotId> queue_;
 };
 

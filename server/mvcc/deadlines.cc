@@ -12,7 +12,7 @@ void Deadlines::set(Handle& handle, int64_t id, int64_t deadline_ms, int64_t dur
   if (handle == 0 && erased) return;
   if (handle == 0) handle = allocate();
   Node& node = nodes_[handle - 1];
-  node.own = {deadline_ms, id};
+  node.entry = {deadline_ms, id};
   node.duration_ms = duration_ms;
   node.epoch = epoch_;
   update(handle);
@@ -29,7 +29,7 @@ void Deadlines::restart(int64_t now_ms) {
 int64_t Deadlines::deadline_ms(Handle handle) const {
   if (handle == 0) return kNever;
   const Node& node = nodes_[handle - 1];
-  return node.epoch == epoch_ ? node.own.ms : after_restart(node.duration_ms);
+  return node.epoch == epoch_ ? node.entry.ms : after_restart(node.duration_ms);
 }
 
 Deadlines::Handle Deadlines::allocate() {
@@ -48,10 +48,10 @@ bool Deadlines::update(size_t at) {
   ++updates_total_;
   Node& node = nodes_[at - 1];
   const Node old = node;
-  if (node.epoch != epoch_) node.own.ms = after_restart(node.duration_ms);
+  if (node.epoch != epoch_) node.entry.ms = after_restart(node.duration_ms);
   node.epoch = epoch_;
-  node.earliest = std::min({node.own, earliest(2 * at), earliest(2 * at + 1)});
-  node.shortest = std::min({Entry{node.duration_ms, node.own.id}, shortest(2 * at), shortest(2 * at + 1)});
+  node.earliest = std::min({node.entry, earliest(2 * at), earliest(2 * at + 1)});
+  node.shortest = std::min({Entry{node.duration_ms, node.entry.id}, shortest(2 * at), shortest(2 * at + 1)});
   return node.epoch != old.epoch || node.earliest != old.earliest || node.shortest != old.shortest;
 }
 

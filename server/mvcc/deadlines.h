@@ -21,7 +21,7 @@ class Deadlines {
   using Handle = uint32_t;  // 0 means no entry
 
   struct Entry {
-    int64_t ms = kNever;
+    int64_t ms = kNever;  // the deadline, or the duration in Node::shortest
     int64_t id = 0;
     auto operator<=>(const Entry&) const = default;
   };
@@ -37,14 +37,14 @@ class Deadlines {
 
  private:
   struct Node {
-    Entry own;
+    Entry entry;
     int64_t duration_ms = kNever;
     uint64_t epoch = 0;  // the epoch of own.ms and earliest; never above the parent's
     Entry earliest;
     Entry shortest;
   };
   Handle allocate();
-  bool update(size_t at);
+  bool update(size_t at);  // recomputes a node; returns false if its ancestors are not affected
   Entry earliest(size_t at) const;
   Entry shortest(size_t at) const { return at <= nodes_.size() ? nodes_[at - 1].shortest : Entry{}; }
   int64_t after_restart(int64_t ms) const { return ms == kNever ? kNever : restart_ms_ + ms; }

@@ -59,7 +59,7 @@ class HistoryLimits {
   };
   // Returns a key whose history can be trimmed without dropping a pinned revision.
   std::optional<Trim> next_trim(int64_t lowest_pin) const;
-  void trimmed(const Trim& trim);
+  void trimmed(const Trim& trim);  // records that the trim is complete
 
  private:
   struct Entry {

@@ -177,18 +177,18 @@ TEST(KeepVersions, ADamagedOrStrayLimitIsRefusedAtAStart) {
 }
 
 TEST(KeepVersions, ALiveWatcherGetsEveryEvent) {
-  Watched w;
+  WatchFixture w;
   w.watch("a", "z", 0, true);
   w.apply(keep("k", "1", 1));
   for (const char* value : {"2", "3"}) {
     w.apply(put("k", value));
     trim(w.store());
   }
-  EXPECT_EQ(w.said(), "0@1 created; 0@2 k=1; 0@3 k=2[1]; 0@4 k=3[2]");
+  EXPECT_EQ(w.take_messages(), "0@1 created; 0@2 k=1; 0@3 k=2[1]; 0@4 k=3[2]");
 }
 
 TEST(KeepVersions, AHugeDeleteOfOtherKeysLeavesAWatcherLive) {
-  Watched w;
+  WatchFixture w;
   for (size_t i = 0; i <= kEventsMax; ++i) w.apply(put("m" + std::to_string(i), "v"));
   w.watch("k");
   w.watch("a", "m0");
@@ -200,7 +200,7 @@ TEST(KeepVersions, AHugeDeleteOfOtherKeysLeavesAWatcherLive) {
   EXPECT_EQ(w.hub.stats().cursors, 3U);
   for (const char* value : {"1", "2", "3"}) w.apply(keep("k", value, 1));
   w.catch_up();
-  EXPECT_EQ(w.said().find("canceled"), std::string::npos);
+  EXPECT_EQ(w.take_messages().find("canceled"), std::string::npos);
   EXPECT_EQ(w.hub.stats().events_total, 2 * 3U + 3U);
 }
 
@@ -215,32 +215,32 @@ TEST(KeepVersions, AReplacedMetadataRecordIsTrackedUntilTheNextCheckpoint) {
 }
 
 TEST(KeepVersions, AWatcherBelowAFloorOfItsRangeIsCanceled) {
-  Watched w;
+  WatchFixture w;
   w.apply(put("a", "1"));
   for (const char* value : {"1", "2", "3"}) w.apply(keep("k", value, 2));  // 3 to 5
   trim(w.store());
   w.watch("k", "", 3);
   w.watch("a", kFromKey, 2);
-  EXPECT_EQ(w.said(), "0@5 created; 0@0 canceled compacted 4; 1@5 created; 1@0 canceled compacted 4");
+  EXPECT_EQ(w.take_messages(), "0@5 created; 0@0 canceled compacted 4; 1@5 created; 1@0 canceled compacted 4");
   w.watch("a", "k", 2);
   w.watch("k", "", 4, true);
   w.catch_up();
-  EXPECT_EQ(w.said(), "2@5 created; 3@5 created; 3@5 k=2 k=3[2]; 2@5 a=1");
+  EXPECT_EQ(w.take_messages(), "2@5 created; 3@5 created; 3@5 k=2 k=3[2]; 2@5 a=1");
 }
 
 TEST(KeepVersions, ASlowWatcherIsCanceledWhenTheFloorHasPassedIt) {
-  Watched w;
+  WatchFixture w;
   w.watch("a", "z");
   w.hub.set_ready(w.stream, false);
   for (const char* value : {"1", "2", "3"}) w.apply(keep("k", value, 2));
   trim(w.store());
   w.hub.set_ready(w.stream, true);
   w.catch_up();
-  EXPECT_EQ(w.said(), "0@1 created; 0@0 canceled compacted 3");
+  EXPECT_EQ(w.take_messages(), "0@1 created; 0@0 canceled compacted 3");
 }
 
 TEST(KeepVersions, AWatcherIsCanceledWhenTheFloorPassesItDuringARead) {
-  Watched w({.cache_bytes_max = 0});
+  WatchFixture w({.cache_bytes_max = 0});
   for (const char* value : {"1", "2"}) w.apply(keep("k", value, 2));
   w.store().drop_cache();
   w.watch("a", "z", 2);
@@ -249,8 +249,8 @@ TEST(KeepVersions, AWatcherIsCanceledWhenTheFloorPassesItDuringARead) {
   w.apply(put("k", "3"));
   trim(w.store());
   w.store().checkpoint();
-  w.answer(reads[0]);
-  EXPECT_EQ(w.said(), "0@3 created; 0@0 canceled compacted 3");
+  w.complete_read(reads[0]);
+  EXPECT_EQ(w.take_messages(), "0@3 created; 0@0 canceled compacted 3");
 }
 
 }  // namespace

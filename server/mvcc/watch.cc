@@ -1,9 +1,7 @@
 #include "server/mvcc/watch.h"
 
 #include <algorithm>
-#include <map>
 #include <optional>
-#include <set>
 #include <utility>
 
 #include "base/planted.h"
@@ -47,7 +45,7 @@ void WatchHub::close_stream(StreamId id) {
   auto it = impl_->streams.find(id);
   CHECK(it != impl_->streams.end(), "watch stream closed twice");
   Stream& s = *it->second;
-  for (auto& [watch_id, w] : s.watchers) impl_->forget(*w);
+  for (auto& [watch_id, w] : s.watchers) impl_->unregister(*w);
   impl_->pending_events -= s.out.events.size();
   impl_->dirty.erase(std::remove(impl_->dirty.begin(), impl_->dirty.end(), &s), impl_->dirty.end());
   impl_->progress_waiting.erase(id);
@@ -117,7 +115,7 @@ void WatchHub::create(StreamId stream, const WatchCreateRequest& r) {
   s.watchers.emplace(w->id, std::move(w));
   impl_->add_live(watcher);  // new watchers count as live until shown to be behind
   if (watcher.start <= now) {
-    impl_->make_cursor(watcher, {watcher.start, 0});
+    impl_->resume_from(watcher, {watcher.start, 0});
     impl_->cancel_if_compacted(watcher);
   }
 }
@@ -127,7 +125,7 @@ void WatchHub::cancel(StreamId stream, int64_t watch_id) {
   if (s.watchers.contains(watch_id)) impl_->send_backlog(*s.watchers.at(watch_id));
   auto it = s.watchers.find(watch_id);
   if (it == s.watchers.end()) return;
-  impl_->forget(*it->second);
+  impl_->unregister(*it->second);
   s.watchers.erase(it);
   impl_->message(s, watch_id, impl_->keyspace->revision()).canceled = true;
 }
@@ -153,7 +151,7 @@ void WatchHub::Impl::add_live(Watcher& w) {
 // The fan-out itself may fill the stream. Its other watchers must not become cursors by that, which a compaction would
 // cancel. So it gets what applied() would have queued at once: stream_bytes_max, and one revision for each watcher.
 bool WatchHub::Impl::admit(Stream& s, int64_t revision, size_t previous_bytes) const {
-  if (can_take(s)) {
+  if (has_capacity(s)) {
     s.excess_bytes = 0;
     return true;
   }
@@ -178,7 +176,7 @@ size_t WatchHub::Impl::send_backlog(Watcher& w) {
     work += it->events.size() + bytes / kBytesPerWork;
     if (cold_prev || (bytes > 0 && !admit(*w.stream, it->revision, std::exchange(previous_bytes, bytes)))) {
       send_complete(w);
-      make_cursor(w, {it->revision, 0});
+      resume_from(w, {it->revision, 0});
       cancel_if_compacted(w);
       return work;
     }
@@ -214,7 +212,7 @@ void WatchHub::Impl::offer_event(const Event& event) {
     }
     // A stream that is full, or a previous value that is not in memory: the watcher continues from history, with the
     // whole of this revision.
-    if (!can_take(*w->stream) || live_memory > event_bytes_max || (w->prev_kv && cold_prev)) {
+    if (!has_capacity(*w->stream) || live_memory > event_bytes_max || (w->prev_kv && cold_prev)) {
       w->blocked = true;
       return;
     }
@@ -226,14 +224,14 @@ void WatchHub::Impl::offer_event(const Event& event) {
 void WatchHub::Impl::applied(const ApplyResult& result) {
   touched.clear();
   if (dirty.empty()) live_memory = 0;
-  if (result.events_omitted) demote_concerned(result);
+  if (result.events_omitted) demote_affected(result);
   for (const Event& event : result.events) offer_event(event);
   for (Watcher* w : touched) {
     w->listed = false;
     if (w->blocked) {
       w->blocked = false;
       clear_events(w->complete);
-      make_cursor(*w, {result.revision, 0});
+      resume_from(*w, {result.revision, 0});
     } else {
       send_complete(*w);
     }
@@ -251,12 +249,12 @@ void WatchHub::Impl::applied(const ApplyResult& result) {
 
 // An entry with too many events to go through in one turn: they are read from history, in steps.
 // Watchers of other keys stay live, because a floor may cancel a cursor.
-void WatchHub::Impl::demote_concerned(const ApplyResult& result) {
+void WatchHub::Impl::demote_affected(const ApplyResult& result) {
   step_fan_out(SIZE_MAX);
   for (auto& [id, s] : streams) {
     for (auto& [watch_id, w] : s->watchers) {
       if (w->state == State::kLive && w->overlaps(result.omitted_first, result.omitted_last))
-        make_cursor(*w, {result.revision, 0});
+        resume_from(*w, {result.revision, 0});
     }
   }
 }
@@ -285,7 +283,7 @@ void WatchHub::Impl::cancel_if_compacted(Watcher& w) {
 }
 
 void WatchHub::Impl::cancel_as_compacted(Watcher& w, int64_t compacted, std::string_view reason) {
-  forget(w);
+  unregister(w);
   WatchMessage& m = message(*w.stream, w.id, 0);
   m.canceled = true;
   m.compact_revision = compacted;
@@ -306,7 +304,7 @@ void WatchHub::continue_on(const Keyspace* later) {
   for (auto& [id, s] : impl_->streams) {
     for (auto& [watch_id, w] : s->watchers) {
       if (w->state == State::kLive) w->cursor = {seen + 1, 0};
-      impl_->settle(*w);
+      impl_->update_state(*w);
     }
   }
   impl_->compact_revision = later->compact_revision();
@@ -341,7 +339,7 @@ void WatchHub::request_progress(StreamId stream) {
   impl_->progress_waiting.insert(stream);
 }
 
-void WatchHub::Impl::answer_progress() {
+void WatchHub::Impl::send_requested_progress() {
   for (auto it = progress_waiting.begin(); it != progress_waiting.end();) {
     Stream& s = *streams.at(*it);
     if (!send_progress(s)) {
@@ -375,7 +373,7 @@ void WatchHub::progress_tick(StreamId stream) { impl_->tick(*impl_->streams.at(s
 // ---- Output ----
 
 std::vector<WatchBatch> WatchHub::take() {
-  impl_->answer_progress();
+  impl_->send_requested_progress();
   std::vector<WatchBatch> out;
   out.reserve(impl_->dirty.size());
   for (Stream* s : impl_->dirty) {

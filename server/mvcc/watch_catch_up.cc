@@ -32,7 +32,7 @@ WatchHub::Impl::Prev WatchHub::Impl::previous(const KeyRecord& r, const ColdReco
 
 // Delivers one historical record to all matching watchers that share the scan.
 template <typename Match>
-void WatchHub::Impl::see(Step& step, const KeyRecord& record, Match&& match) {
+void WatchHub::Impl::process_record(Step& step, const KeyRecord& record, Match&& match) {
   Encoded encoded{record, std::nullopt, {}, {}};
   std::optional<Prev> state;
   Position prev_at;
@@ -78,7 +78,7 @@ size_t WatchHub::Impl::step_one_key(Step& step, Watcher& w) {
       if (const auto* entry = step.values.find(p)) record = entry->record;
     }
     if (record) {
-      see(step, *record, [&](std::string_view, auto&& f) { f(&w); });
+      process_record(step, *record, [&](std::string_view, auto&& f) { f(&w); });
       continue;
     }
     request_record(step, w.key, p);
@@ -104,7 +104,7 @@ void WatchHub::Impl::step_memory(Step& step, const std::vector<Watcher*>& scan_w
   Position next = from, end{keyspace->revision() + 1, 0};
   while (records > 0 && step.bytes < limits.scan_bytes && next < end) {
     size_t some = std::min(records, kRecordsAtOnce);
-    next = keyspace->scan_memory(next, some, [&](const KeyRecord& record) { see(step, record, match); });
+    next = keyspace->scan_memory(next, some, [&](const KeyRecord& record) { process_record(step, record, match); });
     records -= some;
   }
   for (Watcher* w : scan_watchers) {
@@ -115,10 +115,10 @@ void WatchHub::Impl::step_memory(Step& step, const std::vector<Watcher*>& scan_w
 void WatchHub::Impl::step_records(Step& step, const std::vector<Watcher*>& scan_watchers, const Job& job) {
   auto match = [&](std::string_view key, auto&& f) {
     for (Watcher* w : scan_watchers) {
-      if (w->holds(key)) f(w);
+      if (w->contains(key)) f(w);
     }
   };
-  for (const auto& entry : job.records) see(step, entry.record, match);
+  for (const auto& entry : job.records) process_record(step, entry.record, match);
   for (Watcher* w : scan_watchers) {
     if (!w->blocked) advance(*w, job.next);
   }
@@ -139,7 +139,7 @@ uint64_t WatchHub::Impl::start_job(Job job, HistoryRead read) {
 void WatchHub::Impl::finish_step(Step& step, const std::vector<Watcher*>& scan_watchers, Job job) {
   for (Watcher* w : scan_watchers) {
     send_complete(*w);
-    if (!w->blocked) settle(*w);
+    if (!w->blocked) update_state(*w);
     w->blocked = false;
   }
   if (!step.blocked.empty()) {
@@ -166,10 +166,10 @@ void WatchHub::Impl::continue_job(uint64_t id) {
   for (Watcher* w : job.watchers) {
     w->read = 0;
     bool in_reach = w->one_key || job.scanned || w->cursor >= keyspace->history_in_memory_from();
-    if (in_reach && can_take(*w->stream)) {
+    if (in_reach && has_capacity(*w->stream)) {
       scan_watchers.push_back(w);
     } else {
-      settle(*w);  // its cursor has not moved
+      update_state(*w);  // its cursor has not moved
     }
   }
   if (scan_watchers.empty()) return;
@@ -228,7 +228,7 @@ std::vector<HistoryRead> WatchHub::Impl::catch_up(size_t records) {
   std::vector<Watcher*> keys, ranges, behind, lost;
   for (const auto& [sequence, w] : runnable) {
     if (keys.size() + ranges.size() + behind.size() + lost.size() >= limits.riders_per_step_max) break;
-    if (!can_take(*w->stream)) continue;
+    if (!has_capacity(*w->stream)) continue;
     if (compacted_at(*w) != 0) {
       lost.push_back(w);
     } else if (w->one_key) {
@@ -286,7 +286,7 @@ void WatchHub::feed_failed(uint64_t read) {
   CHECK(it != impl_->jobs.end(), "history read completed twice");
   std::vector<Watcher*> scan_watchers = std::move(it->second.watchers);
   impl_->jobs.erase(it);
-  for (Watcher* w : scan_watchers) impl_->settle(*w);
+  for (Watcher* w : scan_watchers) impl_->update_state(*w);
 }
 
 void WatchHub::feed_damaged(uint64_t read) {
@@ -296,7 +296,7 @@ void WatchHub::feed_damaged(uint64_t read) {
   for (Watcher* w : scan_watchers) {
     Stream& s = *w->stream;
     int64_t id = w->id;
-    impl_->forget(*w);
+    impl_->unregister(*w);
     s.watchers.erase(id);
     WatchMessage& m = impl_->message(s, id, impl_->keyspace->revision());
     m.canceled = true;

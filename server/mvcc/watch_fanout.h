@@ -22,7 +22,7 @@ namespace fairlead::mvcc {
 
 struct BacklogEvent {
   bool tombstone = false;
-  Bytes plain;
+  Bytes plain;      // encoded without the previous value
   Bytes with_prev;  // empty if the previous value is not in memory
 };
 
@@ -39,12 +39,12 @@ class WatchFanOut {
   using Order = std::pair<uint64_t, uint64_t>;  // by stream first, so that a step writes to few connections
   struct Group {
     std::string key, end;
-    bool one_key = false, open = false;
-    size_t at = 0;
+    bool one_key = false, open = false;  // `open` means that the range has no upper bound
+    size_t at = 0;                       // index in WatchMatcher's list
     std::map<Order, T*> watchers;
     std::deque<BacklogRevision> backlog;
     size_t round_revisions = 0;  // backlog length at the start of the round; 0 between rounds
-    Order round_next;
+    Order round_next;            // the next watcher to visit in this round
 
     auto backlog_from(int64_t revision) const {
       return std::partition_point(backlog.begin(), backlog.end(), [&](const auto& r) { return r.revision < revision; });

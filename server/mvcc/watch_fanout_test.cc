@@ -8,7 +8,7 @@ using namespace test;
 TEST(FanOut, AStepServesABoundedNumberOfWatchersAndStreams) {
   constexpr size_t kWatchers = 10'000;
   for (size_t per_stream : {size_t{1}, kWatchers}) {
-    Watched w;
+    WatchFixture w;
     for (size_t i = 0; i < kWatchers; ++i) {
       if (i % per_stream == 0) w.stream = w.hub.open_stream();
       w.watch("a");
@@ -25,23 +25,23 @@ TEST(FanOut, AStepServesABoundedNumberOfWatchersAndStreams) {
 }
 
 // Three watchers of "a", of which a step serves one.
-struct ThreeWatchers : Watched {
+struct ThreeWatchers : WatchFixture {
   explicit ThreeWatchers(size_t stream_bytes_max = 1 << 20)
-      : Watched({}, {.stream_bytes_max = stream_bytes_max,
-                     .direct_watchers_max = 2,
-                     .fan_out_step = 1,
-                     .backlog_revisions_max = 4,
-                     .backlog_bytes_max = 1000}) {
+      : WatchFixture({}, {.stream_bytes_max = stream_bytes_max,
+                          .direct_watchers_max = 2,
+                          .fan_out_step = 1,
+                          .backlog_revisions_max = 4,
+                          .backlog_bytes_max = 1000}) {
     for (int i = 0; i < 3; ++i) watch("a", "", 0, true);
-    said();
+    take_messages();
   }
   std::string step() {
     hub.catch_up(100);
-    return said();
+    return take_messages();
   }
   std::string finish() {
     catch_up();
-    return said();
+    return take_messages();
   }
 };
 
@@ -64,7 +64,7 @@ TEST(FanOut, AVisitServesAllThatTheWatcherLacksAndOtherRangesDoNotWait) {
   w.watch("a");
   w.watch("a", "b");
   w.apply(put("a", "2"));
-  EXPECT_EQ(w.said(), "3@2 created; 4@2 created; 4@3 a=2");
+  EXPECT_EQ(w.take_messages(), "3@2 created; 4@2 created; 4@3 a=2");
   EXPECT_EQ(w.finish(), "1@3 a=1 a=2[1]; 2@3 a=1 a=2[1]; 3@3 a=2; 0@3 a=2[1]");
 }
 
@@ -73,7 +73,7 @@ TEST(FanOut, CancelAndProgressComeAfterTheEvents) {
   w.apply(put("a", "1"));
   w.hub.cancel(w.stream, 1);
   w.hub.request_progress(w.stream);
-  EXPECT_EQ(w.said(), "1@2 a=1; 1@2 canceled; 0@2 a=1; 2@2 a=1; -1@2");
+  EXPECT_EQ(w.take_messages(), "1@2 a=1; 1@2 canceled; 0@2 a=1; 2@2 a=1; -1@2");
   EXPECT_EQ(w.finish(), "");
 }
 

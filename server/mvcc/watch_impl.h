@@ -27,7 +27,7 @@ inline void clear_events(std::vector<Bytes>& events) {
   if (events.capacity() > kKeptMax) events.shrink_to_fit();
 }
 
-struct Job {
+struct Job {  // a disk read of history, and the watchers that wait for it
   std::vector<Watcher*> watchers;
   bool scanned = false;  // `records` and `next` are valid
   std::vector<ColdRecords::Entry> records;
@@ -69,17 +69,17 @@ struct WatchHub::Impl {
   StreamId next_stream = 1;
   uint64_t next_sequence = 1;
   uint64_t next_read = 1;
-  WatchMatcher<Watcher> live;
+  WatchMatcher<Watcher> live;             // synced watchers, which receive events as entries are applied
   WatchFanOut<Watcher> fan_out;           // the synced watchers that are not in `live`
   std::map<uint64_t, Watcher*> runnable;  // by sequence
   std::map<uint64_t, Job> jobs;
   std::vector<HistoryRead> reads;  // to be returned by the next catch_up
-  std::vector<Stream*> dirty;
+  std::vector<Stream*> dirty;      // streams with pending output
   std::set<StreamId> progress_waiting;
-  std::vector<Watcher*> touched;
+  std::vector<Watcher*> touched;  // watchers that match the entry being applied
   int64_t compact_revision = -1;
   size_t watchers = 0;
-  size_t not_live = 0;
+  size_t not_live = 0;  // number of unsynced watchers
   uint64_t events_total = 0;
   uint64_t pending_events = 0;
   size_t watcher_bytes = 0, watcher_bytes_max = SIZE_MAX;
@@ -116,7 +116,7 @@ struct WatchHub::Impl {
     w.complete_bytes = 0;
     w.sent_since_tick = true;
   }
-  bool can_take(const Stream& s) const { return s.ready && s.out.bytes < limits.stream_bytes_max; }
+  bool has_capacity(const Stream& s) const { return s.ready && s.out.bytes < limits.stream_bytes_max; }
 
   // ---- States ----
   void add_live(Watcher& w);
@@ -138,21 +138,21 @@ struct WatchHub::Impl {
     if (state == State::kRunnable) runnable.emplace(w.sequence, &w);
   }
   // Moves an unsynced watcher to the state that matches its position and its stream.
-  void settle(Watcher& w) {
+  void update_state(Watcher& w) {
     w.read = 0;
-    bool seam_lost = PLANTED(kWatchGap) && w.partial.empty() && w.cursor.main == keyspace->revision();
-    if (w.cursor.main > keyspace->revision() || seam_lost) {
+    bool skips_revision = PLANTED(kWatchGap) && w.partial.empty() && w.cursor.main == keyspace->revision();
+    if (w.cursor.main > keyspace->revision() || skips_revision) {
       CHECK(w.partial.empty(), "a watcher must become synced at a revision boundary");
       set_state(w, State::kLive);
     } else {
       set_state(w, w.stream->ready ? State::kRunnable : State::kParked);
     }
   }
-  void make_cursor(Watcher& w, Position cursor) {
+  void resume_from(Watcher& w, Position cursor) {
     w.cursor = cursor;
-    settle(w);
+    update_state(w);
   }
-  void forget(Watcher& w) {  // call before destroying the watcher
+  void unregister(Watcher& w) {  // call before destroying the watcher
     if (w.state == State::kLive) {
       remove_live(w);
     } else {
@@ -193,15 +193,15 @@ struct WatchHub::Impl {
     clear_events(w.partial);
   }
 
-  void offer_event(const Event& event);
+  void offer_event(const Event& event);  // queues the event for the matching synced watchers
   void applied(const ApplyResult& result);
-  void demote_concerned(const ApplyResult& result);
+  void demote_affected(const ApplyResult& result);  // marks the watchers of a very large entry as unsynced
   void cancel_compacted();
   int64_t compacted_at(const Watcher& w) const;
   void cancel_if_compacted(Watcher& w);
   void cancel_as_compacted(Watcher& w, int64_t compacted, std::string_view reason);
   bool synced(const Stream& s) const;
-  void answer_progress();
+  void send_requested_progress();
   bool send_progress(Stream& s);
   void tick(Stream& s);
 
@@ -214,14 +214,14 @@ struct WatchHub::Impl {
     fan_out.step(budget, [this](Watcher& w) { return send_backlog(w); });
   }
   size_t send_backlog(Watcher& w);
-  bool admit(Stream& s, int64_t revision, size_t previous_bytes) const;
+  bool admit(Stream& s, int64_t revision, size_t previous_bytes) const;  // flow control for backlog events
 
   // ---- Catching up ----
-  enum class Prev : uint8_t { kNone, kHere, kMissing };
+  enum class Prev : uint8_t { kNone, kHere, kMissing };  // an event's previous value: none, in memory, or on disk
   Prev previous(const KeyRecord& r, const ColdRecords& values, std::optional<KeyRecord>& prev, Position& at) const;
-  struct Step {
+  struct Step {  // one bounded batch of catch-up work
     const ColdRecords& values;
-    std::vector<Watcher*> blocked;
+    std::vector<Watcher*> blocked;  // watchers that need a record from disk
     std::set<Position> missing;
     size_t bytes = 0;
     size_t missing_bytes = 0;
@@ -231,7 +231,7 @@ struct WatchHub::Impl {
     if (step.missing.insert(position).second) step.missing_bytes += keyspace->record_bytes(key, position);
   }
   template <typename Match>
-  void see(Step& step, const KeyRecord& record, Match&& match);
+  void process_record(Step& step, const KeyRecord& record, Match&& match);
   void advance(Watcher& w, Position next);
   size_t step_one_key(Step& step, Watcher& w);
   void step_memory(Step& step, const std::vector<Watcher*>& scan_watchers, size_t records);

@@ -12,7 +12,7 @@
 namespace fairlead::mvcc::watch_internal {
 
 enum class State : uint8_t {
-  kLive,
+  kLive,      // synced: receives events as entries are applied
   kRunnable,  // unsynced and able to make progress
   kParked,    // unsynced and blocked by its stream's flow control
   kReading,   // unsynced and waiting for a disk read
@@ -22,9 +22,9 @@ struct Stream;
 struct Watcher {
   Stream* stream = nullptr;
   int64_t id = 0;
-  uint64_t sequence = 0;
+  uint64_t sequence = 0;  // creation order across all streams
   std::string key, end;
-  bool one_key = false, open = false;
+  bool one_key = false, open = false;  // `open` means that the range has no upper bound
   bool prev_kv = false, no_put = false, no_delete = false, progress_notify = false, fragment = false;
   int64_t start = 0;        // earlier events are skipped
   int64_t requested_start = 0;  // the start revision in the request
@@ -36,29 +36,29 @@ struct Watcher {
   WatchFanOut<Watcher>::Group* group = nullptr;
   bool sent_since_tick = false;
   // These fields are scratch state for the current entry or step.
-  bool listed = false, blocked = false;
-  int64_t partial_main = 0;
+  bool listed = false, blocked = false;  // it is in WatchHub's `touched` list; it needs a record from disk
+  int64_t partial_main = 0;              // the revision of the events in `partial`
   std::vector<Bytes> partial;  // events of an incomplete revision
   std::vector<Bytes> complete;  // events ready to be sent, in one message
   size_t partial_bytes = 0, complete_bytes = 0;
   size_t partial_memory = 0;  // a shared event is charged to its first watcher
 
-  bool holds(std::string_view k) const { return one_key ? k == key : k >= key && (open || k < end); }
+  bool contains(std::string_view k) const { return one_key ? k == key : k >= key && (open || k < end); }
   bool overlaps(std::string_view first, std::string_view last) const {  // inclusive bounds
-    return key <= last && (key >= first || holds(first));
+    return key <= last && (key >= first || contains(first));
   }
   std::string_view range_end() const { return open ? std::string_view("\0", 1) : end; }
-  bool filters(bool tombstone) const { return tombstone ? no_delete : no_put; }
+  bool filters(bool tombstone) const { return tombstone ? no_delete : no_put; }  // true drops the event
 };
 
 struct Stream {
   StreamId id = 0;
-  bool ready = true;
-  bool dirty = false;
+  bool ready = true;   // flow control allows sending
+  bool dirty = false;  // `out` has pending messages
   bool progress_wanted = false;
   int64_t next_id = 0;
   std::map<int64_t, std::unique_ptr<Watcher>> watchers;
-  size_t not_live = 0;
+  size_t not_live = 0;      // number of unsynced watchers
   int64_t ready_until = 0;  // while not ready, the last revision at which the stream was ready
   size_t excess_bytes = 0;  // backlog bytes sent since the stream filled, excluding each watcher's last revision
   WatchBatch out;

@@ -47,28 +47,29 @@ TEST(Encode, KeyValueAndEventAreCanonicalProtobuf) {
 }
 
 TEST(Watch, FromNowOnSeesWhatIsAppliedAfterItsCreatedReply) {
-  Watched w;
+  WatchFixture w;
   w.apply(put("a", "old"));
   w.watch("a");
   w.apply(put("a", "1"));
   w.apply(put("b", "2"));
   w.apply(del("a"));
-  EXPECT_EQ(w.said(), "0@2 created; 0@3 a=1; 0@5 a!");
+  EXPECT_EQ(w.take_messages(), "0@2 created; 0@3 a=1; 0@5 a!");
 }
 
 TEST(Watch, WatchersBeyondTheirMemoryAreRefused) {
-  Watched w;
+  WatchFixture w;
   w.watch("a");
   w.hub.set_memory_limits(w.hub.stats().bytes, SIZE_MAX);
   w.watch("b");
   w.hub.cancel(w.stream, 0);
   w.watch("c");
-  EXPECT_EQ(w.said(), "0@1 created; -1@1 created canceled (etcdserver: too many watchers); 0@1 canceled; 1@1 created");
+  EXPECT_EQ(w.take_messages(),
+            "0@1 created; -1@1 created canceled (etcdserver: too many watchers); 0@1 canceled; 1@1 created");
   EXPECT_EQ(w.hub.stats().refused_total, 1u);
 }
 
 TEST(Watch, RangesFiltersAndIds) {
-  Watched w;
+  WatchFixture w;
   WatchCreateRequest r;
   r.key = "a";
   r.range_end = "c";
@@ -80,117 +81,117 @@ TEST(Watch, RangesFiltersAndIds) {
   r.watch_id = 0;
   r.range_end = kFromKey;
   w.hub.create(w.stream, r);
-  EXPECT_EQ(w.said(), "7@1 created; 0@1 created");
+  EXPECT_EQ(w.take_messages(), "7@1 created; 0@1 created");
   w.apply(put("b", "1"));
   w.apply(put("c", "2"));
   w.apply(del("a", "d"));
-  EXPECT_EQ(w.said(), "0@2 b=1; 0@3 c=2; 7@4 b!");
+  EXPECT_EQ(w.take_messages(), "0@2 b=1; 0@3 c=2; 7@4 b!");
   EXPECT_EQ(w.hub.stats().events_total, 3u);
 }
 
 TEST(Watch, EventsOfOneTxnAreOneMessage) {
-  Watched w;
+  WatchFixture w;
   w.watch("a", "z");
-  w.said();
+  w.take_messages();
   w.apply(txn({}, {{put("a", "1")}, {put("b", "2")}}));
-  EXPECT_EQ(w.said(), "0@2 a=1 b=2");
+  EXPECT_EQ(w.take_messages(), "0@2 a=1 b=2");
 }
 
 TEST(Watch, BadRequestsGetEtcdsReasonsAndIdMinusOne) {
-  Watched w;
+  WatchFixture w;
   w.watch("b", "a");
   w.watch("a", "", -1);
   w.watch("a", "", 0, false, 5);
   w.watch("a", "", 0, false, 5);
-  EXPECT_EQ(w.said(),
+  EXPECT_EQ(w.take_messages(),
             "-1@1 created canceled (mvcc: watcher range is empty); "
             "-1@1 created canceled (etcdserver: mvcc: required revision has been compacted); "
             "5@1 created; "
             "-1@1 created canceled (mvcc: duplicate watch ID provided on the WatchStream)");
   w.hub.cancel(w.stream, 99);
-  EXPECT_EQ(w.said(), "");
+  EXPECT_EQ(w.take_messages(), "");
   w.hub.cancel(w.stream, 5);
-  EXPECT_EQ(w.said(), "5@1 canceled");
+  EXPECT_EQ(w.take_messages(), "5@1 canceled");
   EXPECT_EQ(w.hub.stats().watchers, 0u);
 }
 
 TEST(Watch, AnEmptyKeyMeansTheSmallestOne) {
-  Watched w;
+  WatchFixture w;
   w.watch("", kFromKey);
-  w.said();
+  w.take_messages();
   w.apply(put("a", "1"));
-  EXPECT_EQ(w.said(), "0@2 a=1");
+  EXPECT_EQ(w.take_messages(), "0@2 a=1");
 }
 
 TEST(Watch, NumbersOfWatchersAreBounded) {
-  Watched w({}, {.watchers_per_stream_max = 2, .watchers_max = 3});
+  WatchFixture w({}, {.watchers_per_stream_max = 2, .watchers_max = 3});
   for (int i = 0; i < 3; ++i) w.watch("a");
-  EXPECT_EQ(w.said(), "0@1 created; 1@1 created; -1@1 created canceled (etcdserver: too many watchers)");
+  EXPECT_EQ(w.take_messages(), "0@1 created; 1@1 created; -1@1 created canceled (etcdserver: too many watchers)");
   w.stream = w.hub.open_stream();
   w.watch("a");
   w.watch("a");
-  EXPECT_EQ(w.said(), "0@1 created; -1@1 created canceled (etcdserver: too many watchers)");
+  EXPECT_EQ(w.take_messages(), "0@1 created; -1@1 created canceled (etcdserver: too many watchers)");
   w.hub.close_stream(w.stream);
   EXPECT_EQ(w.hub.stats().watchers, 2u);
 }
 
 TEST(Watch, ThePastIsReplayedThenItJoins) {
-  Watched w;
+  WatchFixture w;
   for (int i = 2; i <= 6; ++i) w.apply(put(i % 2 ? "b" : "a", std::to_string(i)));
   w.watch("a", "", 3);
   w.watch("a", "c", 4);
   EXPECT_EQ(w.hub.stats().cursors, 2u);
   w.catch_up();
-  EXPECT_EQ(w.said(), "0@6 created; 1@6 created; 0@6 a=4 a=6; 1@6 a=4 b=5 a=6");
+  EXPECT_EQ(w.take_messages(), "0@6 created; 1@6 created; 0@6 a=4 a=6; 1@6 a=4 b=5 a=6");
   EXPECT_EQ(w.hub.stats().cursors, 0u);
   w.apply(put("a", "7"));
-  EXPECT_EQ(w.said(), "0@7 a=7; 1@7 a=7");
+  EXPECT_EQ(w.take_messages(), "0@7 a=7; 1@7 a=7");
 }
 
 TEST(Watch, TheFutureIsAwaitedSilently) {
-  Watched w;
+  WatchFixture w;
   w.watch("a", "", 4);
   w.hub.request_progress(w.stream);
   w.apply(put("a", "2"));
   w.apply(put("a", "3"));
-  EXPECT_EQ(w.said(), "0@1 created");
+  EXPECT_EQ(w.take_messages(), "0@1 created");
   w.apply(put("a", "4"));
-  EXPECT_EQ(w.said(), "0@4 a=4; -1@4");
+  EXPECT_EQ(w.take_messages(), "0@4 a=4; -1@4");
 }
 
 TEST(Watch, PrevKvIsLeftOutForCreationsAndForEventsAtTheCompactRevision) {
-  Watched w;
+  WatchFixture w;
   w.watch("a", "", 0, true);
-  w.said();
+  w.take_messages();
   w.apply(put("a", "1"));  // 2
   w.apply(put("a", "2"));  // 3
   w.apply(del("a"));       // 4
   w.apply(put("a", "5"));  // 5
-  EXPECT_EQ(w.said(), "0@2 a=1; 0@3 a=2[1]; 0@4 a![2]; 0@5 a=5");
+  EXPECT_EQ(w.take_messages(), "0@2 a=1; 0@3 a=2[1]; 0@4 a![2]; 0@5 a=5");
   w.apply(CompactRequest{3});
   w.watch("a", "b", 3, true);
   w.watch("a", "", 3, true);
   w.catch_up();
-  EXPECT_EQ(w.said(), "1@5 created; 2@5 created; 2@5 a=2 a![2] a=5; 1@5 a=2 a![2] a=5");
+  EXPECT_EQ(w.take_messages(), "1@5 created; 2@5 created; 2@5 a=2 a![2] a=5; 1@5 a=2 a![2] a=5");
 }
 
 TEST(Watch, CompactionPastACursorCancelsItWithTheCompactRevision) {
-  Watched w;
+  WatchFixture w;
   for (int i = 2; i <= 6; ++i) w.apply(put("a", std::to_string(i)));
   w.hub.set_ready(w.stream, false);
   w.watch("a", "", 2);
   w.watch("a", "", 5);
   w.apply(CompactRequest{5});
-  EXPECT_EQ(w.said(), "0@6 created; 1@6 created; 0@0 canceled compacted 5");
+  EXPECT_EQ(w.take_messages(), "0@6 created; 1@6 created; 0@0 canceled compacted 5");
   w.watch("a", "", 4);
-  EXPECT_EQ(w.said(), "2@6 created; 2@0 canceled compacted 5");
+  EXPECT_EQ(w.take_messages(), "2@6 created; 2@0 canceled compacted 5");
   w.hub.set_ready(w.stream, true);
   w.catch_up();
-  EXPECT_EQ(w.said(), "1@6 a=5 a=6");
+  EXPECT_EQ(w.take_messages(), "1@6 a=5 a=6");
 }
 
 TEST(Watch, AFullStreamIsNotBufferedAndLosesNothing) {
-  Watched w;
+  WatchFixture w;
   w.watch("a", "b");
   w.apply(put("a", "2"));
   w.hub.set_ready(w.stream, false);
@@ -198,19 +199,19 @@ TEST(Watch, AFullStreamIsNotBufferedAndLosesNothing) {
   for (int i = 0; i < 500; ++i) w.apply(put("a", "x"));
   EXPECT_EQ(w.hub.stats().cursors, 1u);
   EXPECT_FALSE(w.hub.catching_up());
-  EXPECT_EQ(w.said(), "0@1 created; 0@2 a=2");
+  EXPECT_EQ(w.take_messages(), "0@1 created; 0@2 a=2");
   w.hub.set_ready(w.stream, true);
   EXPECT_TRUE(w.hub.catching_up());
   w.catch_up();
-  std::string all = w.said();
+  std::string all = w.take_messages();
   EXPECT_EQ(std::count(all.begin(), all.end(), '='), 501);
   EXPECT_EQ(all.find("0@503 a=3 a=x"), 0u);
   w.apply(put("a", "last"));
-  EXPECT_EQ(w.said(), "0@504 a=last");
+  EXPECT_EQ(w.take_messages(), "0@504 a=last");
 }
 
 TEST(Watch, WhoIsBehindIsNamed) {
-  Watched w;
+  WatchFixture w;
   w.watch("b", "c");
   w.watch("a");
   EXPECT_TRUE(w.hub.lags(100).empty());
@@ -233,7 +234,7 @@ TEST(Watch, WhoIsBehindIsNamed) {
 }
 
 TEST(Watch, BytesQueuedForAStreamAreBounded) {
-  Watched w({}, {.stream_bytes_max = 1000});
+  WatchFixture w({}, {.stream_bytes_max = 1000});
   w.watch("a", "b");
   for (int i = 0; i < 100; ++i) w.apply(put("a", std::string(100, 'x')));
   EXPECT_LE(w.hub.stats().pending_events, 10u);
@@ -252,7 +253,7 @@ TEST(Watch, BytesQueuedForAStreamAreBounded) {
 TEST(Watch, HistoryComesInMessagesOfLimitedSizeAndWholeRevisions) {
   constexpr size_t kMessageBytes = 1000, kValueBytes = 300;
   for (bool cold : {false, true}) {
-    Watched w({.cache_bytes_max = cold ? 0u : 1u << 20}, {.message_bytes = kMessageBytes, .scan_bytes = 100'000});
+    WatchFixture w({.cache_bytes_max = cold ? 0u : 1u << 20}, {.message_bytes = kMessageBytes, .scan_bytes = 100'000});
     std::string value(kValueBytes, 'x');
     for (int i = 0; i < 10; ++i) w.apply(put("a", value));
     w.apply(txn({}, {{put("b", value)}, {put("c", value)}, {put("d", value)}, {put("e", value)}, {put("f", value)}}));
@@ -260,15 +261,15 @@ TEST(Watch, HistoryComesInMessagesOfLimitedSizeAndWholeRevisions) {
     if (cold) w.store().drop_cache();
     w.watch("a", "z", 2);
     w.watch("a", "", 2);
-    w.said();
+    w.take_messages();
     size_t range_events = 0, key_events = 0, whole_txns = 0;
     for (int i = 0; i < 1000 && w.hub.catching_up(); ++i) {
-      for (const HistoryRead& read : w.hub.catch_up(100)) w.answer(read);
+      for (const HistoryRead& read : w.hub.catch_up(100)) w.complete_read(read);
       for (WatchBatch& batch : w.hub.take()) {
         for (const WatchMessage& m : batch.messages) {
           size_t count = m.events_end - m.events_begin, bytes = 0;
           for (size_t e = m.events_begin; e < m.events_end; ++e) bytes += batch.events[e].size();
-          bool whole_txn = count == 5 && Watched::words(batch.events[m.events_begin].view())[0] == 'b';
+          bool whole_txn = count == 5 && WatchFixture::format_event(batch.events[m.events_begin].view())[0] == 'b';
           whole_txns += whole_txn;
           EXPECT_TRUE(whole_txn || bytes <= kMessageBytes) << count << " events of " << bytes << " bytes";
           (m.watch_id == 0 ? range_events : key_events) += count;
@@ -283,11 +284,11 @@ TEST(Watch, HistoryComesInMessagesOfLimitedSizeAndWholeRevisions) {
 
 // Ten large values are read step by step, not all of them for one message.
 TEST(Watch, AStepOfHistoryIsBoundedByItsBytes) {
-  Watched w({}, {.message_bytes = 2000, .scan_bytes = 1000});
+  WatchFixture w({}, {.message_bytes = 2000, .scan_bytes = 1000});
   for (int i = 0; i < 100; ++i) w.apply(put("a", std::string(1000, 'x')));
   for (bool range : {false, true}) {
     w.watch("a", range ? "b" : "", 2);
-    w.said();
+    w.take_messages();
     size_t events = 0;
     for (int i = 0; i < 1000 && w.hub.catching_up(); ++i) {
       w.hub.catch_up(1000);
@@ -301,7 +302,7 @@ TEST(Watch, AStepOfHistoryIsBoundedByItsBytes) {
 }
 
 TEST(Watch, HistoryAndPreviousValuesComeFromStorageWhenMemoryIsShort) {
-  Watched w({.cache_bytes_max = 0});
+  WatchFixture w({.cache_bytes_max = 0});
   for (int i = 2; i <= 9; ++i) w.apply(put(i % 2 ? "b" : "a", std::to_string(i)));
   w.store().drop_cache();
   w.apply(put("a", "10"));
@@ -311,7 +312,7 @@ TEST(Watch, HistoryAndPreviousValuesComeFromStorageWhenMemoryIsShort) {
   w.watch("b", "c", 2);
   w.catch_up();
   EXPECT_EQ(w.hub.stats().cursors, 0u);
-  std::string all = w.said();
+  std::string all = w.take_messages();
   EXPECT_NE(all.find("0@10 a=2 a=4[2] a=6[4] a=8[6] a=10[8]"), std::string::npos) << all;
   EXPECT_NE(all.find("2@10 b=3 b=5 b=7 b=9"), std::string::npos) << all;
   std::string ones;  // of watcher 1, in whatever messages
@@ -323,20 +324,20 @@ TEST(Watch, HistoryAndPreviousValuesComeFromStorageWhenMemoryIsShort) {
   // live, but the previous value is not in memory: it takes the way over history, once
   w.apply(put("b", "11"));
   w.apply(put("a", "12"));
-  EXPECT_EQ(w.said(), "2@11 b=11");
+  EXPECT_EQ(w.take_messages(), "2@11 b=11");
   w.catch_up();
-  all = w.said();
+  all = w.take_messages();
   EXPECT_NE(all.find("0@12 a=12[10]"), std::string::npos) << all;
   EXPECT_NE(all.find("b=11[9]"), std::string::npos) << all;
 }
 
 TEST(Watch, AnEntryWithVeryManyEventsIsReadFromHistoryAndIsStillOneMessage) {
-  Watched w({}, {.scan_bytes = 20'000});
+  WatchFixture w({}, {.scan_bytes = 20'000});
   int n = static_cast<int>(kEventsMax) + 5000;
   for (int i = 0; i < n; ++i) w.apply(put("k" + std::to_string(i), "v"));
   w.watch("k", "l");
   w.watch("k7");
-  w.said();
+  w.take_messages();
   ApplyResult r = w.apply(del("k", "l"));
   EXPECT_TRUE(r.events_omitted);
   EXPECT_TRUE(r.events.empty());
@@ -355,7 +356,7 @@ TEST(Watch, AnEntryWithVeryManyEventsIsReadFromHistoryAndIsStillOneMessage) {
 }
 
 TEST(Progress, IsAnsweredOnceForAllWhenAllHaveCaughtUp) {
-  Watched w;
+  WatchFixture w;
   w.hub.request_progress(w.stream);  // no watcher: no answer
   EXPECT_FALSE(w.hub.has_output());
   w.apply(put("a", "1"));
@@ -363,14 +364,14 @@ TEST(Progress, IsAnsweredOnceForAllWhenAllHaveCaughtUp) {
   w.watch("a", "", 2);
   w.hub.request_progress(w.stream);
   w.hub.request_progress(w.stream);
-  EXPECT_EQ(w.said(), "0@2 created; 1@2 created");
+  EXPECT_EQ(w.take_messages(), "0@2 created; 1@2 created");
   w.catch_up();
-  EXPECT_EQ(w.said(), "1@2 a=1; -1@2");
-  EXPECT_EQ(w.said(), "");
+  EXPECT_EQ(w.take_messages(), "1@2 a=1; -1@2");
+  EXPECT_EQ(w.take_messages(), "");
 }
 
 TEST(Progress, TicksGoToThoseWhoAskedAndWereSentNothing) {
-  Watched w;
+  WatchFixture w;
   WatchCreateRequest r;
   r.key = "a";
   r.progress_notify = true;
@@ -379,12 +380,12 @@ TEST(Progress, TicksGoToThoseWhoAskedAndWereSentNothing) {
   w.hub.create(w.stream, r);
   r.progress_notify = false;
   w.hub.create(w.stream, r);
-  w.said();
+  w.take_messages();
   w.apply(put("a", "1"));
   w.hub.progress_tick();
-  EXPECT_EQ(w.said(), "0@2 a=1; 1@2");
+  EXPECT_EQ(w.take_messages(), "0@2 a=1; 1@2");
   w.hub.progress_tick(w.stream);
-  EXPECT_EQ(w.said(), "0@2; 1@2");
+  EXPECT_EQ(w.take_messages(), "0@2; 1@2");
 }
 
 // Random writes, compactions, checkpoints, evictions, slow streams, watchers that come and go. Each watcher must get
@@ -419,7 +420,7 @@ struct Follower {
 };
 
 // A member that lagged behind gets a snapshot: another state, ahead of its own by what `missed` applies.
-void install(Watched& w, const std::function<void(Store&)>& missed) {
+void install(WatchFixture& w, const std::function<void(Store&)>& missed) {
   w.store().checkpoint();
   auto ahead = std::make_unique<Store>(KeyspaceOptions{});
   ahead->disk = w.store().disk;
@@ -436,7 +437,7 @@ void install(Watched& w, const std::function<void(Store&)>& missed) {
 }
 
 TEST(Watch, GoesOnBehindWhatItHasSeenWhenASnapshotIsInstalled) {
-  Watched w;
+  WatchFixture w;
   StreamId slow = w.hub.open_stream();
   WatchCreateRequest all;
   all.key = "a";
@@ -450,53 +451,53 @@ TEST(Watch, GoesOnBehindWhatItHasSeenWhenASnapshotIsInstalled) {
   w.hub.create(w.stream, one);
   w.hub.create(w.stream, future);
   w.hub.create(slow, all);
-  w.said();
+  w.take_messages();
   w.apply(put("a", "1"));
-  EXPECT_EQ(w.said(), "0@2 a=1; 0@2 a=1");
+  EXPECT_EQ(w.take_messages(), "0@2 a=1; 0@2 a=1");
   w.hub.set_ready(slow, false);
   w.apply(put("b", "1"));
-  EXPECT_EQ(w.said(), "1@3 b=1; 0@3 b=1");
+  EXPECT_EQ(w.take_messages(), "1@3 b=1; 0@3 b=1");
   install(w, [](Store& ahead) {
     ahead.apply(put("a", "2"));
     ahead.apply(put("b", "2"));
   });
   w.catch_up();
-  EXPECT_EQ(w.said(), "1@5 b=2; 2@5 b=2; 0@5 a=2[1] b=2[1]");
+  EXPECT_EQ(w.take_messages(), "1@5 b=2; 2@5 b=2; 0@5 a=2[1] b=2[1]");
   w.apply(put("b", "3"));
   w.catch_up();
-  EXPECT_EQ(w.said(), "1@6 b=3; 2@6 b=3; 0@6 b=3[2]");
+  EXPECT_EQ(w.take_messages(), "1@6 b=3; 2@6 b=3; 0@6 b=3[2]");
   w.hub.set_ready(slow, true);
   w.catch_up();
-  EXPECT_EQ(w.said(), "0@6 b=1; 0@6 a=2[1] b=2[1]; 0@6 b=3[2]") << "the slow one goes on where it was";
+  EXPECT_EQ(w.take_messages(), "0@6 b=1; 0@6 a=2[1] b=2[1]; 0@6 b=3[2]") << "the slow one continues where it was";
 }
 
 TEST(Watch, IsCancelledWhenASnapshotsCompactionTookWhatItHasNotSeen) {
-  Watched w;
+  WatchFixture w;
   WatchCreateRequest a;
   a.key = "a";
   w.hub.create(w.stream, a);
   w.apply(put("a", "1"));
-  w.said();
+  w.take_messages();
   install(w, [](Store& ahead) {
     ahead.apply(put("a", "2"));
     ahead.apply(put("a", "3"));
     ahead.apply(CompactRequest{4});
   });
   w.catch_up();
-  EXPECT_EQ(w.said(), "0@0 canceled compacted 4");
+  EXPECT_EQ(w.take_messages(), "0@0 canceled compacted 4");
 }
 
 TEST(Watch, NothingIsLostBySnapshotOfTheSameRevision) {
-  Watched w;
+  WatchFixture w;
   WatchCreateRequest a;
   a.key = "a";
   w.hub.create(w.stream, a);
   w.apply(put("a", "1"));
-  w.said();
+  w.take_messages();
   install(w, [](Store&) {});
   EXPECT_FALSE(w.hub.catching_up());
   w.apply(put("a", "2"));
-  EXPECT_EQ(w.said(), "0@3 a=2");
+  EXPECT_EQ(w.take_messages(), "0@3 a=2");
 }
 
 class WatchRandom : public testing::TestWithParam<int> {};
@@ -515,7 +516,7 @@ TEST_P(WatchRandom, EveryWatcherSeesItsHistoryOnceAndInOrder) {
     limits.fan_out_step = 1 + rng() % 60;
     limits.backlog_revisions_max = size_t{2} << rng() % 8;
   }
-  Watched w(
+  WatchFixture w(
       {.cache_bytes_max = GetParam() % 3 ? 0 : size_t{2} << 20, .tombstone_bytes_max = GetParam() % 2 ? 1u << 20 : 0},
       limits);
   Reference ref;
@@ -751,7 +752,7 @@ TEST_P(WatchRandom, EveryWatcherSeesItsHistoryOnceAndInOrder) {
           if (rng() % 8 == 0) {
             w.hub.feed_failed(read.id);
           } else {
-            w.answer(read);
+            w.complete_read(read);
           }
         }
         break;
@@ -764,10 +765,10 @@ TEST_P(WatchRandom, EveryWatcherSeesItsHistoryOnceAndInOrder) {
     }
   }
   for (StreamId s : streams) w.hub.set_ready(s, true);
-  for (const auto& read : reads) w.answer(read);
+  for (const auto& read : reads) w.complete_read(read);
   for (int i = 0; i < 20'000; ++i) {
     auto more = w.hub.catch_up(50);
-    for (const auto& read : more) w.answer(read);
+    for (const auto& read : more) w.complete_read(read);
     receive();
     if (more.empty() && !w.hub.catching_up() && !w.hub.has_output()) break;
   }
@@ -785,7 +786,7 @@ INSTANTIATE_TEST_SUITE_P(Seeds, WatchRandom, testing::Range(1, 33));
 TEST(WatchHub, DamagedHistoryEndsItsWatchersAndNoOthers) {
   KeyspaceOptions options;
   options.cache_bytes_max = 0;
-  Watched w(options);
+  WatchFixture w(options);
   PutRequest put;
   put.value = "v";
   for (std::string_view key : {"a", "b", "c"}) {

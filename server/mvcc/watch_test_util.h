@@ -8,8 +8,8 @@
 namespace fairlead::mvcc::test {
 
 // A WatchHub on a test Store. The test decides when disk reads complete.
-struct Watched {
-  explicit Watched(KeyspaceOptions options = {}, WatchLimits limits = {})
+struct WatchFixture {
+  explicit WatchFixture(KeyspaceOptions options = {}, WatchLimits limits = {})
       : owned(std::make_unique<Store>(options)), hub(&owned->keyspace, limits) {
     stream = hub.open_stream();
   }
@@ -19,7 +19,7 @@ struct Watched {
     hub.applied(r);
     return r;
   }
-  void answer(const HistoryRead& read) {
+  void complete_read(const HistoryRead& read) {
     if (!read.scan) {
       ColdRecords values;
       for (Position p : read.positions) {
@@ -46,13 +46,13 @@ struct Watched {
   void catch_up() {
     for (int i = 0; i < 10'000; ++i) {
       auto reads = hub.catch_up(100);
-      for (const auto& read : reads) answer(read);
+      for (const auto& read : reads) complete_read(read);
       if (reads.empty() && !hub.catching_up()) return;
     }
     FAIL() << "catching up does not end";
   }
   // Returns all messages since the last call as text.
-  std::string said() {
+  std::string take_messages() {
     std::string out;
     for (WatchBatch& batch : hub.take()) {
       for (const WatchMessage& m : batch.messages) {
@@ -62,13 +62,13 @@ struct Watched {
         if (m.canceled) out += " canceled";
         if (m.compact_revision) out += " compacted " + std::to_string(m.compact_revision);
         if (!m.cancel_reason.empty()) out += " (" + std::string(m.cancel_reason) + ")";
-        for (size_t i = m.events_begin; i < m.events_end; ++i) out += " " + words(batch.events[i].view());
+        for (size_t i = m.events_begin; i < m.events_end; ++i) out += " " + format_event(batch.events[i].view());
       }
     }
     return out;
   }
   // Formats an event as key=value, or key! for a delete, followed by [previous value].
-  static std::string words(std::string_view field) {
+  static std::string format_event(std::string_view field) {
     EXPECT_EQ(field[0], 0x5a);
     Reader r(field.substr(1));
     std::string_view event = r.lengthed();

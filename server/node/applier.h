@@ -20,7 +20,7 @@ class Applier {
   struct Hooks {
     std::function<void(const state::Effects& effects, io::Nanos batch_began)> on_applied;
     // Called when an entry needs a damaged record. Returns true if a snapshot from another member will repair it.
-    std::function<bool(const Status& why)> awaits_repair;
+    std::function<bool(const Status& reason)> awaits_repair;
     // Returns true if queued watch events must be sent before more are produced.
     std::function<bool()> backlog_full;
     // Returns true if a checkpoint is being written and the next one is already due.
@@ -45,7 +45,7 @@ class Applier {
  private:
   struct Committed {
     raft::Entries entries;
-    io::Nanos at = 0;
+    io::Nanos at = 0;  // when the entries were committed
   };
   bool yields_to_watchers() const;
   bool apply_entry(const raft::Entry& entry);  // returns false if the entry must be retried later
@@ -57,7 +57,7 @@ class Applier {
   std::deque<Committed> queue_;
   size_t offset_ = 0;  // position in the first queued batch
   bool paused_ = false;
-  mvcc::ColdRecords cold_;
+  mvcc::ColdRecords cold_;  // records read from disk for the next entry
   state::Effects effects_;
   std::array<std::array<uint64_t, 2>, state::kOperationCount> batch_operations_{};  // failed, succeeded
   io::Nanos last_applied_at_ = 0;

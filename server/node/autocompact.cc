@@ -1,10 +1,10 @@
 #include "server/node/autocompact.h"
 
 #include <algorithm>
-#include <charconv>
 #include <memory>
 #include <optional>
 
+#include "base/text.h"
 #include "base/time.h"
 
 namespace fairlead::node {
@@ -29,12 +29,10 @@ Result<AutoCompaction> parse_auto_compaction(const std::string& mode, const std:
     return failed_precondition("undefined auto-compaction-mode");
   else if (mode != "periodic")
     return failed_precondition("unknown auto-compaction-mode \"" + mode + "\"");
-  int64_t number = 0;
-  auto [end, error] = std::from_chars(retention.data(), retention.data() + retention.size(), number);
-  bool whole = error == std::errc() && end == retention.data() + retention.size() && number >= 0;
-  if (whole && rule.mode == AutoCompaction::Mode::kRevision) {
+  const int64_t number = parse_integer<int64_t>(retention).value_or(-1);
+  if (number >= 0 && rule.mode == AutoCompaction::Mode::kRevision) {
     rule.revisions = number;
-  } else if (whole && number <= INT64_MAX / kHour) {
+  } else if (number >= 0 && number <= INT64_MAX / kHour) {
     rule.period = number * kHour;
   } else {
     std::optional<int64_t> period = parse_duration(retention);

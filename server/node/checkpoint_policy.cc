@@ -20,7 +20,7 @@ bool checkpoint_due(const Config& config, const Backlog& backlog) {
   return backlog.tail_bytes >= config.checkpoint_tail_bytes || backlog.since_checkpoint >= config.checkpoint_interval;
 }
 
-uint64_t log_bytes_worth(const LogUsage& log) {
+uint64_t log_retention_bytes(const LogUsage& log) {
   return std::min(log.bytes_max, std::max(kLogWorthLeast, 2 * log.store_bytes));
 }
 
@@ -31,7 +31,7 @@ bool log_has_grown(const Config& config, uint64_t grown) {
 bool log_needs_checkpoint(const Config& config, const LogUsage& log, uint64_t grown, io::Nanos since_checkpoint) {
   if (log.bytes >= log.bytes_max && grown >= std::min<uint64_t>(config.checkpoint_log_bytes, log.bytes_max) / 4)
     return true;
-  return since_checkpoint >= kLogHeavyAfter && grown >= kLogHeavyGrowth && log.bytes > log_bytes_worth(log);
+  return since_checkpoint >= kLogHeavyAfter && grown >= kLogHeavyGrowth && log.bytes > log_retention_bytes(log);
 }
 
 // Keeps the entries after the previous checkpoint unless they are too large, so that a member that was briefly down can
@@ -42,7 +42,7 @@ Index first_index_to_keep(const Config& config, const LogUsage& log, bool out_of
   if (log.bytes <= 2 * log.bytes_max) first = std::min(first, slowest);
   const bool has_space = !out_of_space && log.bytes <= kSnapshotLogFactorMax * log.bytes_max;
   if (has_space) first = std::min(first, needed - std::min(config.catchup_entries, readers.checkpoint.value));
-  first = std::max(first, std::min({readers.first_worth_keeping, slowest, needed}));
+  first = std::max(first, std::min({readers.first_retained, slowest, needed}));
   // Without the entries after its snapshot, the member would need another snapshot.
   if (has_space && readers.oldest_snapshot) first = std::min(first, *readers.oldest_snapshot + 1);
   return first;

@@ -29,16 +29,16 @@ struct LogUsage {
   uint64_t store_bytes = 0;  // total size of the data segments
 };
 // Returns how much log to keep for lagging members. Beyond this size, sending a snapshot is cheaper.
-uint64_t log_bytes_worth(const LogUsage& log);
+uint64_t log_retention_bytes(const LogUsage& log);
 // Prevents a checkpoint per entry while a long log is kept for a slow member. `grown` counts from the last checkpoint.
 bool log_has_grown(const Config& config, uint64_t grown);
 bool log_needs_checkpoint(const Config& config, const LogUsage& log, uint64_t grown, io::Nanos since_checkpoint);
 
-struct LogReaders {
+struct LogReaders {  // the positions that determine which log entries are still needed
   Index checkpoint;  // applied index of the checkpoint just written
   Index previous_checkpoint;
   Index slowest_follower;                // the lowest match index
-  Index first_worth_keeping;             // the entries from here on total log_bytes_worth()
+  Index first_retained;                  // the entries from here on total log_retention_bytes()
   std::optional<Index> oldest_snapshot;  // index of the oldest snapshot being sent
 };
 Index first_index_to_keep(const Config& config, const LogUsage& log, bool out_of_space, const LogReaders& readers);

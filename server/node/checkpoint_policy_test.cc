@@ -42,7 +42,7 @@ TEST(CheckpointPolicy, TheLargerTheLogTheFewerItIsKeptFor) {
   EXPECT_EQ(first(100), 801u);
   EXPECT_EQ(first(101), 991u);
   EXPECT_EQ(first(1, true), 1001u);
-  readers.first_worth_keeping = Index(2000);
+  readers.first_retained = Index(2000);
   EXPECT_EQ(first(1), 1001u) << "never beyond the checkpoint";
   readers.slowest_follower = Index(500);
   EXPECT_EQ(first(200), 501u);

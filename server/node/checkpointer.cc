@@ -110,7 +110,7 @@ void Checkpointer::release_log(Index applied) {
   const LogReaders readers{.checkpoint = applied,
                            .previous_checkpoint = std::exchange(previous_, applied),
                            .slowest_follower = replica_.raft->slowest_active_match(),
-                           .first_worth_keeping = replica_.log->start_within(log_bytes_worth(usage), kLogSegmentsMax),
+                           .first_retained = replica_.log->start_within(log_retention_bytes(usage), kLogSegmentsMax),
                            .oldest_snapshot = hooks_.oldest_snapshot()};
   const Index first = first_index_to_keep(replica_.config, usage, replica_.log->short_of_room(), readers);
   if (first <= replica_.log->first_index()) return;
@@ -141,8 +141,8 @@ void Checkpointer::serve_pins() {
     replica_.post([done = std::move(wait.done), state = storage::PinnedState{replica_.store->pin(), compacted_}] {
       done(state);
     });
-  Status why = replica_.stopping ? err_stopped() : err_timeout();
-  for (PinWait& wait : late) replica_.post([done = std::move(wait.done), why] { done(why); });
+  Status reason = replica_.stopping ? err_stopped() : err_timeout();
+  for (PinWait& wait : late) replica_.post([done = std::move(wait.done), reason] { done(reason); });
 }
 
 storage::Cleaner::Hooks Checkpointer::cleaner_hooks() {
@@ -153,7 +153,7 @@ storage::Cleaner::Hooks Checkpointer::cleaner_hooks() {
     return !replica_.install.switching && replica_.install.acknowledged && replica_.install.log_reset.value == 0 &&
            !replica_.failed() && replica_.store->state().applied <= replica_.raft->durable_index();
   };
-  hooks.on_fatal = [this](Status why) { replica_.fatal(why); };
+  hooks.on_fatal = [this](Status reason) { replica_.fatal(reason); };
   return hooks;
 }
 

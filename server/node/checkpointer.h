@@ -47,7 +47,7 @@ class Checkpointer {
   void start(io::Nanos now);
   void stop_cleaner() { cleaner_.stop(); }
   // Each of these is called once per loop iteration.
-  void serve_pins();
+  void serve_pins();  // completes waiting pin_applied() calls
   void maybe_checkpoint();
   void maybe_defragment();
   void on_state_replaced();
@@ -63,7 +63,7 @@ class Checkpointer {
   storage::Cleaner::Hooks cleaner_hooks();
   LogUsage log_usage() const;
   bool due() const;
-  storage::CheckpointArgs freeze();
+  storage::CheckpointArgs freeze();  // captures the state that the checkpoint writes
   void on_checkpoint(const Status& status, const storage::CheckpointArgs& args, bool compacted);
   void release_log(Index applied);
 
@@ -78,7 +78,7 @@ class Checkpointer {
   bool last_failed_ = false;
   Defragment defragment_ = Defragment::kNone;
   io::Nanos started_at_ = 0;
-  io::Nanos last_at_ = 0;
+  io::Nanos last_at_ = 0;  // time of the last checkpoint
   uint64_t log_bytes_after_last_ = 0;
   Index previous_;  // applied index of the last checkpoint that compacted the log
 };

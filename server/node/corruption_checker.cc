@@ -1,7 +1,6 @@
 #include "server/node/corruption_checker.h"
 
 #include <algorithm>
-#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -64,32 +63,32 @@ void CorruptionChecker::on_peer_call(const PeerCall& call, std::string_view payl
 }
 
 // Compares at the leader's current revision. A follower that has not reached it is skipped until a later check.
-void CorruptionChecker::periodic_check(std::function<void()> over) {
-  if (!replica_.raft->is_leader()) return over();
-  hasher_.hash_kv(0, [this, over](const Status& status, const HashReply& own) {
-    if (!status.is_ok()) return over();
-    request_hashes(own.kv.hash_revision, [this, over, own](const std::vector<PeerHash>& peers) {
+void CorruptionChecker::periodic_check(std::function<void()> on_finished) {
+  if (!replica_.raft->is_leader()) return on_finished();
+  hasher_.hash_kv(0, [this, on_finished](const Status& status, const HashReply& local) {
+    if (!status.is_ok()) return on_finished();
+    request_hashes(local.kv.hash_revision, [this, on_finished, local](const std::vector<PeerHash>& peers) {
       ++replica_.stats.hash_checks;
-      compare_hashes(own.kv, peers);
-      compare_compactions(peers, [this, over] { v2_check(over); });
+      compare_hashes(local.kv, peers);
+      compare_compactions(peers, [this, on_finished] { v2_check(on_finished); });
     });
   });
 }
 
 // Compares at the compact revision, which every member has regardless of replication lag.
-void CorruptionChecker::compact_check(std::function<void()> over) {
+void CorruptionChecker::compact_check(std::function<void()> on_finished) {
   int64_t revision = replica_.keyspace().compact_revision();
-  if (!replica_.raft->is_leader() || revision <= 0 || revision == compact_hash_checked_) return over();
-  hasher_.hash_kv(revision, [this, over, revision](const Status& status, const HashReply& own) {
-    if (!status.is_ok()) return over();
-    request_hashes(revision, [this, over, revision, own](const std::vector<PeerHash>& peers) {
+  if (!replica_.raft->is_leader() || revision <= 0 || revision == compact_hash_checked_) return on_finished();
+  hasher_.hash_kv(revision, [this, on_finished, revision](const Status& status, const HashReply& local) {
+    if (!status.is_ok()) return on_finished();
+    request_hashes(revision, [this, on_finished, revision, local](const std::vector<PeerHash>& peers) {
       ++replica_.stats.hash_checks;
       bool all = std::all_of(peers.begin(), peers.end(), [&](const PeerHash& p) {
-        return p.status.is_ok() && p.reply.kv.compact_revision == own.kv.compact_revision;
+        return p.status.is_ok() && p.reply.kv.compact_revision == local.kv.compact_revision;
       });
       if (all) compact_hash_checked_ = revision;
-      compare_hashes(own.kv, peers);
-      over();
+      compare_hashes(local.kv, peers);
+      on_finished();
     });
   });
 }
@@ -106,18 +105,18 @@ void CorruptionChecker::initial_check(io::Nanos deadline, std::function<void()> 
     });
     return;
   }
-  hasher_.hash_kv(0, [this, passed](const Status& status, const HashReply& own) {
+  hasher_.hash_kv(0, [this, passed](const Status& status, const HashReply& local) {
     if (replica_.stopping) return;
     if (!status.is_ok()) return replica_.fatal(status);
-    request_hashes(own.kv.hash_revision, [this, own, passed](const std::vector<PeerHash>& all) {
+    request_hashes(local.kv.hash_revision, [this, local, passed](const std::vector<PeerHash>& all) {
       if (replica_.stopping) return;
       size_t compared = 0;
       for (const PeerHash& p : all) {
-        if (!p.status.is_ok() || p.reply.kv.compact_revision != own.kv.compact_revision) continue;
+        if (!p.status.is_ok() || p.reply.kv.compact_revision != local.kv.compact_revision) continue;
         ++compared;
-        if (p.reply.kv.hash == own.kv.hash) continue;
+        if (p.reply.kv.hash == local.kv.hash) continue;
         return replica_.fatal(data_loss("found data inconsistency with peers: at revision " +
-                                        std::to_string(own.kv.hash_revision) +
+                                        std::to_string(local.kv.hash_revision) +
                                         " the data of this member differs from that of "
                                         "member " +
                                         std::to_string(p.id.value) + ": remove the corrupt member and add it again"));
@@ -153,13 +152,13 @@ void CorruptionChecker::request_hashes(int64_t revision, PeerHashesDone done) {
   replica_.post(finish);
 }
 
-void CorruptionChecker::compare_hashes(const storage::HashKv& own, const std::vector<PeerHash>& peers) {
+void CorruptionChecker::compare_hashes(const storage::HashKv& local, const std::vector<PeerHash>& peers) {
   Groups groups;
-  groups[own.hash].push_back(replica_.id());
+  groups[local.hash].push_back(replica_.id());
   size_t members = 1;
   for (const PeerHash& p : peers) {
     ++members;
-    if (p.status.is_ok() && p.reply.kv.compact_revision == own.compact_revision)
+    if (p.status.is_ok() && p.reply.kv.compact_revision == local.compact_revision)
       groups[p.reply.kv.hash].push_back(p.id);
   }
   if (groups.size() == 1) return;
@@ -168,29 +167,29 @@ void CorruptionChecker::compare_hashes(const storage::HashKv& own, const std::ve
       replica_.logger().error("found a hash mismatch between members", {{"member-id", hex(id.value)},
                                                                         {"name", replica_.name_of(id)},
                                                                         {"hash", hash},
-                                                                        {"revision", own.hash_revision},
-                                                                        {"compact-revision", own.compact_revision}});
+                                                                        {"revision", local.hash_revision},
+                                                                        {"compact-revision", local.compact_revision}});
   raise_for_minority(groups, members);
 }
 
-void CorruptionChecker::v2_check(std::function<void()> over) {
-  v2_.propose_hash([this, over = std::move(over)](std::optional<V2Store::Hash> own) {
-    if (!own) return over();
+void CorruptionChecker::v2_check(std::function<void()> on_finished) {
+  v2_.propose_hash([this, on_finished = std::move(on_finished)](std::optional<V2Store::Hash> local) {
+    if (!local) return on_finished();
     const std::vector<MemberId> voters = replica_.state().configuration().voters;
-    auto groups = std::make_shared<Groups>(Groups{{own->hash, {replica_.id()}}});
+    auto groups = std::make_shared<Groups>(Groups{{local->hash, {replica_.id()}}});
     auto left = std::make_shared<size_t>(1);  // one for this call itself
-    auto finish = [this, groups, left, members = voters.size(), over] {
+    auto finish = [this, groups, left, members = voters.size(), on_finished] {
       if (--*left > 0) return;
-      if (groups->size() == 1) return over();
+      if (groups->size() == 1) return on_finished();
       for (const auto& [hash, ids] : *groups)
         for (MemberId id : ids)
           replica_.logger().error("found a v2 store hash mismatch between members",
                                   {{"member-id", hex(id.value)}, {"name", replica_.name_of(id)}, {"hash", hex(hash)}});
       raise_for_minority(*groups, members);
-      over();
+      on_finished();
     };
     std::string payload;
-    put_fixed(payload, own->entry.value);
+    put_fixed(payload, local->entry.value);
     for (MemberId id : voters) {
       if (id == replica_.id()) continue;
       ++*left;
@@ -228,13 +227,13 @@ void CorruptionChecker::raise_for_minority(const Groups& groups, size_t members)
 
 // No member may be ahead of the leader. However, followers can apply entries before a new or busy leader does. The
 // leader therefore compares after a read barrier, when it has applied everything that the responses reflect.
-void CorruptionChecker::compare_compactions(std::vector<PeerHash> peers, std::function<void()> over) {
-  barrier_.wait([this, peers = std::move(peers), over = std::move(over)](const Status& status) {
+void CorruptionChecker::compare_compactions(std::vector<PeerHash> peers, std::function<void()> on_finished) {
+  barrier_.wait([this, peers = std::move(peers), on_finished = std::move(on_finished)](const Status& status) {
     for (const PeerHash& p : peers)
       if (status.is_ok() && p.status.is_ok() && replica_.raft->is_leader() &&
           p.reply.kv.compact_revision > replica_.keyspace().compact_revision())
         raise_corrupt(p.id);
-    over();
+    on_finished();
   });
 }
 

@@ -37,15 +37,15 @@ class CorruptionChecker {
     HashReply reply;
   };
   using PeerHashesDone = std::function<void(const std::vector<PeerHash>&)>;
-  using Check = void (CorruptionChecker::*)(std::function<void()> over);
+  using Check = void (CorruptionChecker::*)(std::function<void()> on_finished);
 
   void schedule(io::Nanos interval, Check check);
-  void periodic_check(std::function<void()> over);
-  void compact_check(std::function<void()> over);
+  void periodic_check(std::function<void()> on_finished);
+  void compact_check(std::function<void()> on_finished);
   void request_hashes(int64_t revision, PeerHashesDone done);  // queries all other voters
-  void compare_hashes(const storage::HashKv& own, const std::vector<PeerHash>& peers);
-  void compare_compactions(std::vector<PeerHash> peers, std::function<void()> over);
-  void v2_check(std::function<void()> over);
+  void compare_hashes(const storage::HashKv& local, const std::vector<PeerHash>& peers);
+  void compare_compactions(std::vector<PeerHash> peers, std::function<void()> on_finished);
+  void v2_check(std::function<void()> on_finished);
   void on_v2_hash_request(const PeerCall& call, std::string_view payload);
   // Groups the comparable members by hash. `members` is the number of members in the check.
   using Groups = std::map<uint64_t, std::vector<MemberId>>;

@@ -8,11 +8,13 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "server/node/memory_plan.h"
+
 namespace fairlead::node {
 
 constexpr uint64_t kLogShareOfDisk = 8;                 // the log may use 1/N of the available space
-constexpr uint64_t kLogShareLeast = uint64_t{4} << 20;  // a smaller log does not justify a checkpoint
-constexpr uint64_t kTightFloors = 4;
+constexpr uint64_t kLogShareMin = uint64_t{4} << 20;    // a smaller log does not justify a checkpoint
+constexpr uint64_t kTightFloors = 4;                    // space is scarce below this multiple of the floor
 
 class FreeSpace {
  public:
@@ -29,10 +31,10 @@ class FreeSpace {
 
   explicit FreeSpace(uint64_t floor_bytes) : floor_(floor_bytes) {}
 
-  void set_measurement(const Free& free, const Usage& then);
-  bool known() const { return known_; }
-  uint64_t for_data(const Usage& now) const;
-  uint64_t for_log(const Usage& now) const;
+  void set_measurement(const Free& free, const Usage& usage);
+  bool known() const { return known_; }       // false until the first measurement
+  uint64_t for_data(const Usage& now) const;  // free bytes for data segments
+  uint64_t for_log(const Usage& now) const;   // free bytes for the WAL
   uint64_t floor() const { return floor_; }
 
   // Space is low from when it drops below the floor until twice the floor is free. It is also low if `log_waits`, which
@@ -42,33 +44,31 @@ class FreeSpace {
   // Returns whether space is scarce enough to measure it every second.
   bool tight(const Usage& now) const;
   // Returns the log size limit, so that entries kept for lagging followers do not fill a small disk.
-  uint64_t log_share(const Usage& now, uint64_t most) const;
+  uint64_t log_share(const Usage& now, uint64_t limit) const;
 
  private:
-  static uint64_t clamped_sub(uint64_t a, uint64_t b) { return a > b ? a - b : 0; }
-
   uint64_t floor_;
   Free free_;
-  Usage then_;
+  Usage measured_usage_;
   bool known_ = false;
   bool low_ = false;
 };
 
-inline void FreeSpace::set_measurement(const Free& free, const Usage& then) {
+inline void FreeSpace::set_measurement(const Free& free, const Usage& usage) {
   free_ = free;
-  then_ = then;
+  measured_usage_ = usage;
   known_ = true;
 }
 
 // Space freed by deleting files is not counted until the next measurement.
 inline uint64_t FreeSpace::for_data(const Usage& now) const {
-  const uint64_t taken =
-      clamped_sub(now.segments, then_.segments) + (free_.separate_disks ? 0 : clamped_sub(now.log, then_.log));
-  return clamped_sub(free_.data, taken + now.waiting + now.waiting / 8);  // includes the segments' key indexes
+  const uint64_t written = saturating_sub(now.segments, measured_usage_.segments) +
+                           (free_.separate_disks ? 0 : saturating_sub(now.log, measured_usage_.log));
+  return saturating_sub(free_.data, written + now.waiting + now.waiting / 8);  // includes the segments' key indexes
 }
 
 inline uint64_t FreeSpace::for_log(const Usage& now) const {
-  return free_.separate_disks ? clamped_sub(free_.log, clamped_sub(now.log, then_.log)) : for_data(now);
+  return free_.separate_disks ? saturating_sub(free_.log, saturating_sub(now.log, measured_usage_.log)) : for_data(now);
 }
 
 inline bool FreeSpace::update_low(const Usage& now, bool log_waits) {
@@ -81,9 +81,9 @@ inline bool FreeSpace::tight(const Usage& now) const {
   return known_ && std::min(for_data(now), for_log(now)) < kTightFloors * floor_;
 }
 
-inline uint64_t FreeSpace::log_share(const Usage& now, uint64_t most) const {
-  if (!known_) return most;
-  return std::min(most, std::max(kLogShareLeast, (for_log(now) + now.log) / kLogShareOfDisk));
+inline uint64_t FreeSpace::log_share(const Usage& now, uint64_t limit) const {
+  if (!known_) return limit;
+  return std::min(limit, std::max(kLogShareMin, (for_log(now) + now.log) / kLogShareOfDisk));
 }
 
 }  // namespace fairlead::node

@@ -24,7 +24,7 @@ struct Hasher::Job {
 };
 
 void Hasher::hash_kv(int64_t revision, HashDone done) {
-  auto refuse = [&](const Status& why) { replica_.post([done = std::move(done), why] { done(why, {}); }); };
+  auto refuse = [&](const Status& reason) { replica_.post([done = std::move(done), reason] { done(reason, {}); }); };
   auto job = std::make_shared<Job>();
   job->compact = replica_.keyspace().compact_revision();
   job->reply.revision = replica_.keyspace().revision();
@@ -94,8 +94,8 @@ void Hasher::finish(Job& job, const Status& status) {
 }
 
 // Called at shutdown and before the state is replaced, because the pins belong to the old keyspace.
-void Hasher::fail_waiting(const Status& why) {
-  for (auto& job : std::exchange(waiting_, {})) finish(*job, why);
+void Hasher::fail_waiting(const Status& reason) {
+  for (auto& job : std::exchange(waiting_, {})) finish(*job, reason);
 }
 
 uint32_t Hasher::metadata_hash() const { return static_cast<uint32_t>(replica_.keyspace().side().hash()); }

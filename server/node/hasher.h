@@ -30,7 +30,7 @@ class Hasher {
   uint32_t metadata_hash() const;  // covers the unversioned state: leases, alarms and users
 
   void serve_waiting();  // called once per loop iteration
-  void fail_waiting(const Status& why);
+  void fail_waiting(const Status& reason);
 
  private:
   struct Job;

@@ -46,7 +46,7 @@ bool HistoryGuard::contradicts(const raft::Message& message) {
 }
 
 // Proposes the entry that identifies a new leader, ahead of all other proposals.
-void HistoryGuard::name_term() {
+void HistoryGuard::propose_term_leader() {
   if (replica_.state().feature_level() < state::kLevelIdentity || replica_.stopping) return;
   std::string payload;
   put_fixed(payload, replica_.start_guard->current().random);

@@ -26,7 +26,7 @@ class HistoryGuard {
   bool contradicts(const raft::Message& message);
 
   void start();
-  void name_term();
+  void propose_term_leader();  // proposes the entry that records this member as the leader of the term
   void tick();
 
  private:

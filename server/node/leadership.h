@@ -30,7 +30,7 @@ class Leadership {
   Replica& replica_;
   const Roster& roster_;
   raft::SoftState soft_;
-  std::vector<std::pair<MemberId, Done>> moves_;
+  std::vector<std::pair<MemberId, Done>> moves_;  // pending MoveLeader calls and their targets
   io::Nanos leaderless_since_ = 0;  // 0 while there is a leader
   io::Nanos logged_at_ = 0;
 };

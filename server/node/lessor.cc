@@ -152,13 +152,13 @@ void Lessor::keep_alive(int64_t id, KeepAliveDone done) {
 }
 
 // Renewals are idempotent, so they are retried as soon as a new leader is known. This lets a lease survive a failover.
-void Lessor::keep_alive_until(int64_t id, io::Nanos deadline, KeepAliveDone answer) {
-  auto done = [this, id, deadline, answer = std::move(answer)](const Status& status, int64_t ttl) {
+void Lessor::keep_alive_until(int64_t id, io::Nanos deadline, KeepAliveDone respond) {
+  auto done = [this, id, deadline, respond = std::move(respond)](const Status& status, int64_t ttl) {
     bool gone = status == err_no_leader() || status == err_leader_changed() || status == err_connection_lost();
-    if (!gone || replica_.stopping || replica_.now() >= deadline) return answer(status, ttl);
-    replica_.after(kLeaderRetry, [this, id, deadline, answer] { keep_alive_until(id, deadline, answer); });
+    if (!gone || replica_.stopping || replica_.now() >= deadline) return respond(status, ttl);
+    replica_.after(kLeaderRetry, [this, id, deadline, respond] { keep_alive_until(id, deadline, respond); });
   };
-  if (replica_.raft->is_leader()) return keep_alive_here(id, std::move(done));
+  if (replica_.raft->is_leader()) return keep_alive_on_leader(id, std::move(done));
   if (PLANTED(kFollowerRenews) && replica_.keyspace().lease(id))
     return replica_.post([done, ttl = replica_.keyspace().lease(id)->ttl] { done(Status(), ttl); });
   std::string payload;
@@ -174,7 +174,7 @@ void Lessor::keep_alive_until(int64_t id, io::Nanos deadline, KeepAliveDone answ
 // A renewal is valid only while this member is definitely the leader. One read barrier serves all keepalives of an
 // iteration. A quorum that confirmed it after `asked` elects no other leader for an election timeout. A confirmation
 // that is processed later than that, after a pause or network delay, is stale, so the caller must retry.
-void Lessor::keep_alive_here(int64_t id, KeepAliveDone done) {
+void Lessor::keep_alive_on_leader(int64_t id, KeepAliveDone done) {
   barrier_.wait([this, id, asked = replica_.now(), done = std::move(done)](const Status& status) {
     if (!status.is_ok()) return done(status, 0);
     if (replica_.now() - asked > replica_.config.election_timeout) return done(err_leader_changed(), 0);
@@ -191,13 +191,13 @@ void Lessor::keep_alive_here(int64_t id, KeepAliveDone done) {
       case mvcc::LeaseClock::Renewal::State::kCheckpointed:
         return checkpoint({{id, 0}}, [this, id, done](const Status& taken_back) {
           if (!taken_back.is_ok()) return done(taken_back, 0);
-          keep_alive_here(id, done);
+          keep_alive_on_leader(id, done);
         });
       case mvcc::LeaseClock::Renewal::State::kRevoking:
         break;
     }
     // The revocation has been proposed. Wait for its outcome, which takes a few seconds at most.
-    replica_.after(kRevokingRetry, [this, id, done] { keep_alive_here(id, done); });
+    replica_.after(kRevokingRetry, [this, id, done] { keep_alive_on_leader(id, done); });
   });
 }
 
@@ -207,20 +207,20 @@ void Lessor::time_to_live(const state::Caller& caller, int64_t id, bool keys, Ti
   if (!keys) return time_to_live(id, keys, std::move(done));
   time_to_live(id, keys, [this, caller, done = std::move(done)](const Status& status, const LeaseTimeToLive* t) {
     if (!status.is_ok() || !replica_.state().auth().enabled()) return done(status, t);
-    auto answer = std::make_shared<LeaseTimeToLive>(*t);
-    auto check = [this, caller, answer]() -> Status {
+    auto respond = std::make_shared<LeaseTimeToLive>(*t);
+    auto check = [this, caller, respond]() -> Status {
       if (replica_.state().check_admin(caller).is_ok() && !caller.anonymous()) return {};
-      for (const std::string& key : answer->keys) RETURN_IF_ERROR(replica_.state().check_read(caller, key, {}));
+      for (const std::string& key : respond->keys) RETURN_IF_ERROR(replica_.state().check_read(caller, key, {}));
       return {};
     };
-    barrier_.authorize(check, [answer, done](const Status& s) { done(s, s.is_ok() ? answer.get() : nullptr); });
+    barrier_.authorize(check, [respond, done](const Status& s) { done(s, s.is_ok() ? respond.get() : nullptr); });
   });
 }
 
 // The TTL comes from the leader. The keys could exceed the size limit of a peer call, so they are read locally after
 // the leader responds.
 void Lessor::time_to_live(int64_t id, bool keys, TimeToLiveDone done) {
-  if (replica_.raft->is_leader()) return time_to_live_here(id, keys, std::move(done));
+  if (replica_.raft->is_leader()) return time_to_live_on_leader(id, keys, std::move(done));
   std::string payload;
   put_varint(payload, zigzag(id));
   put_varint(payload, false);  // without keys
@@ -241,7 +241,7 @@ void Lessor::time_to_live(int64_t id, bool keys, TimeToLiveDone done) {
                           });
 }
 
-void Lessor::time_to_live_here(int64_t id, bool keys, TimeToLiveDone done) {
+void Lessor::time_to_live_on_leader(int64_t id, bool keys, TimeToLiveDone done) {
   barrier_.wait([this, id, keys, done = std::move(done)](const Status& status) {
     if (!status.is_ok()) return done(status, nullptr);
     if (!replica_.raft->is_leader()) return done(err_leader_changed(), nullptr);
@@ -283,14 +283,14 @@ void Lessor::on_peer_call(const PeerCall& call, std::string_view payload) {
   if (!replica_.raft->is_leader()) return peer_calls_.reply(call, err_leader_changed(), {});
   if (call.kind == kCallKeepAlive) {
     FAILPOINT(beforeServeHTTPLeaseRenew);
-    return keep_alive_here(id, [this, call](const Status& status, int64_t ttl) {
+    return keep_alive_on_leader(id, [this, call](const Status& status, int64_t ttl) {
       std::string reply;
       put_varint(reply, zigzag(ttl));
       peer_calls_.reply(call, status, reply);
     });
   }
   FAILPOINT(beforeLookupWhenForwardLeaseTimeToLive);
-  time_to_live_here(id, keys, [this, call](const Status& status, const LeaseTimeToLive* ttl) {
+  time_to_live_on_leader(id, keys, [this, call](const Status& status, const LeaseTimeToLive* ttl) {
     peer_calls_.reply(call, status, ttl ? encode_ttl(*ttl) : std::string());
   });
 }

@@ -44,15 +44,15 @@ class Lessor {
   void start();
   void on_applied(const mvcc::Command& command, const mvcc::ApplyResult& result);
   void on_state_loaded();
-  void maybe_promote(const raft::SoftState& soft);
+  void maybe_promote(const raft::SoftState& soft);  // starts tracking expiry on a new leader
   void demote() { clock_.demote(); }
 
  private:
   void tick();
   void checkpoint(const std::vector<std::pair<int64_t, int64_t>>& remaining, Done done);
-  void keep_alive_until(int64_t id, io::Nanos deadline, KeepAliveDone answer);
-  void keep_alive_here(int64_t id, KeepAliveDone done);
-  void time_to_live_here(int64_t id, bool keys, TimeToLiveDone done);
+  void keep_alive_until(int64_t id, io::Nanos deadline, KeepAliveDone respond);
+  void keep_alive_on_leader(int64_t id, KeepAliveDone done);
+  void time_to_live_on_leader(int64_t id, bool keys, TimeToLiveDone done);
   Status check_list(const state::Caller& caller, const std::vector<int64_t>& ids) const;
   void on_peer_call(const PeerCall& call, std::string_view payload);
   int64_t now_ms() const { return replica_.now() / io::kMillisecond; }

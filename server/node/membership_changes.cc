@@ -170,9 +170,9 @@ void MembershipChanges::tick() {
   for (uint64_t id : late) finish(id, err_timeout(), nullptr);
 }
 
-void MembershipChanges::fail_all(const Status& why) {
+void MembershipChanges::fail_all(const Status& reason) {
   tasks_.clear();
-  while (!calls_.empty()) finish(calls_.begin()->first, why, nullptr);
+  while (!calls_.empty()) finish(calls_.begin()->first, reason, nullptr);
 }
 
 // ---- the leader
@@ -195,7 +195,7 @@ void MembershipChanges::on_peer_call(const PeerCall& call, std::string_view payl
 void MembershipChanges::add_task(const PeerCall& requester, uint64_t request, state::MemberChange change,
                                  io::Nanos deadline) {
   auto task = std::make_shared<Task>(Task{requester, request, std::move(change), deadline, {}, {}});
-  if (tasks_.size() >= kMemberCallsMax) return answer_task(*task, refusal(err_too_many_requests()));
+  if (tasks_.size() >= kMemberCallsMax) return reply_to_task(*task, refusal(err_too_many_requests()));
   tasks_.push_back(task);
   barrier_.wait([this, task](const Status& status) {
     task->confirmed = true;
@@ -205,7 +205,7 @@ void MembershipChanges::add_task(const PeerCall& requester, uint64_t request, st
 }
 
 // The reply is always asynchronous.
-void MembershipChanges::answer_task(const Task& task, std::string reply) {
+void MembershipChanges::reply_to_task(const Task& task, std::string reply) {
   if (task.requester.from != replica_.id()) return peer_calls_.reply(task.requester, Status(), reply);
   replica_.post([this, id = task.request, reply = std::move(reply)] { on_outcome(id, reply); });
 }
@@ -228,7 +228,7 @@ void MembershipChanges::run_tasks() {
       if (reply.empty()) return;  // retry later
     }
     tasks_.pop_front();
-    answer_task(*task, std::move(reply));
+    reply_to_task(*task, std::move(reply));
   }
 }
 

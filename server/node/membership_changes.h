@@ -47,7 +47,7 @@ class MembershipChanges {
   void run_tasks();  // called once per loop iteration
   void on_applied(const state::Envelope& envelope, const state::MemberChange& change);
   void tick();
-  void fail_all(const Status& why);
+  void fail_all(const Status& reason);
 
  private:
   struct Call {
@@ -71,7 +71,7 @@ class MembershipChanges {
   // These run on the leader.
   void on_peer_call(const PeerCall& call, std::string_view payload);
   void add_task(const PeerCall& requester, uint64_t request, state::MemberChange change, io::Nanos deadline);
-  void answer_task(const Task& task, std::string reply);
+  void reply_to_task(const Task& task, std::string reply);
   std::string try_task(Task& task);
   Status validate(const state::MemberChange& change);
   Status check_learner_ready(MemberId id);

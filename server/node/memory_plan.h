@@ -12,8 +12,8 @@ struct MemoryPlan {
   static constexpr uint64_t kMiB = 1 << 20;
   uint64_t total = 0;
 
-  // Returns a buffer size of 1/divisor of the memory, at least 1 MiB and at most `most`.
-  uint64_t share(uint64_t divisor, uint64_t most) const { return std::min(most, std::max(kMiB, total / divisor)); }
+  // Returns a buffer size of 1/divisor of the memory, at least 1 MiB and at most `limit`.
+  uint64_t share(uint64_t divisor, uint64_t limit) const { return std::min(limit, std::max(kMiB, total / divisor)); }
 
   // Covers code, stacks, kernel structures, the page cache and fragmentation.
   uint64_t program() const { return 16 * kMiB + total / 32; }

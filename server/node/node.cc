@@ -27,7 +27,7 @@ void Node::iterate() {
   proposals_.submit();
   barrier_.submit();
   drain_ready();
-  install_.acknowledge_if_log_stays();
+  install_.acknowledge_if_log_kept();
   applier_.apply_committed();
   drain_ready();  // what applying released: more to hand out, reads that are through
   barrier_.release();
@@ -118,7 +118,7 @@ void Node::on_soft_state(const raft::SoftState& soft) {
   }
   if (leads && !led) {
     ++replica_->stats.elections_won;
-    histories_.name_term();
+    histories_.propose_term_leader();
     lessor_.maybe_promote(soft);
   } else if (!leads && replica_->stopping && soft.leader.value != 0) {
     finish_stop_soon();  // not before: until they know the successor, the others ask this member
@@ -137,7 +137,7 @@ void Node::housekeeping() {
   versions_.decide_version();
   versions_.raise_feature_level();
   checkpointer_.serve_pins();
-  space_.count_own_writes();
+  space_.count_local_writes();
   checkpointer_.maybe_checkpoint();
   checkpointer_.maybe_defragment();
   hasher_.serve_waiting();
@@ -366,7 +366,7 @@ void Node::finish_stop() {
   if (replica_->stopped || !stop_done_) return;
   replica_->world.loop->cancel_timer(std::exchange(stop_timer_, 0));
   proposals_.fail_all(err_stopped());
-  v2_.fail_held(err_stopped());
+  v2_.fail_queued(err_stopped());
   reads_.fail_all(err_stopped());
   membership_.fail_all(err_stopped());
   checkpointer_.serve_pins();

@@ -24,8 +24,8 @@ void PeerCalls::call(MemberId to, CallKind kind, std::string_view payload, io::N
   const uint64_t id = next_id_++;
   if (replica_.stopping || to.value == 0 || waiting_.size() >= kPeerCallsMax ||
       !replica_.transport->send_app(to, frame_head(kind, id).append(payload))) {
-    Status why = replica_.stopping ? err_stopped() : to.value == 0 ? err_no_leader() : err_connection_lost();
-    return replica_.post([done = std::move(done), why] { done(why, {}); });
+    Status reason = replica_.stopping ? err_stopped() : to.value == 0 ? err_no_leader() : err_connection_lost();
+    return replica_.post([done = std::move(done), reason] { done(reason, {}); });
   }
   waiting_.emplace(id, Waiting{to, std::move(done), replica_.now() + timeout});
 }
@@ -78,14 +78,14 @@ void PeerCalls::tick() {
 }
 
 // The callbacks may make new calls.
-void PeerCalls::fail_if(const std::function<bool(const Waiting&)>& which, const Status& why) {
+void PeerCalls::fail_if(const std::function<bool(const Waiting&)>& which, const Status& reason) {
   std::vector<ReplyDone> lost;
   std::erase_if(waiting_, [&](auto& entry) {
     if (!which(entry.second)) return false;
     lost.push_back(std::move(entry.second.done));
     return true;
   });
-  for (ReplyDone& done : lost) done(why, {});
+  for (ReplyDone& done : lost) done(reason, {});
 }
 
 }  // namespace fairlead::node

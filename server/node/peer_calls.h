@@ -58,7 +58,7 @@ class PeerCalls {
     ReplyDone done;
     io::Nanos deadline = 0;
   };
-  void fail_if(const std::function<bool(const Waiting&)>& which, const Status& why);
+  void fail_if(const std::function<bool(const Waiting&)>& which, const Status& reason);
 
   Replica& replica_;
   std::map<uint8_t, Handler> handlers_;

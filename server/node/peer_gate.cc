@@ -4,6 +4,7 @@
 #include <optional>
 #include <string_view>
 
+#include "base/join.h"
 #include "base/planted.h"
 #include "base/text.h"
 #include "server/node/v2_store.h"
@@ -37,13 +38,13 @@ void PeerGate::start(std::function<void(std::unique_ptr<peer::Channel>)> on_snap
   });
 
   peer::TransportCallbacks callbacks;
-  callbacks.hello = [this](MemberId to, peer::ChannelKind kind) { return own_hello(to, kind); };
+  callbacks.hello = [this](MemberId to, peer::ChannelKind kind) { return local_hello(to, kind); };
   callbacks.name = [this](MemberId id) { return replica_.name_of(id); };
-  callbacks.judge = [this](const peer::Hello& remote) { return validate(remote); };
+  callbacks.validate_hello = [this](const peer::Hello& remote) { return validate(remote); };
   callbacks.on_message = [this](raft::Message message) { on_message(std::move(message)); };
   callbacks.on_app = [this](MemberId from, std::string_view frame) { peer_calls_.on_frame(from, frame); };
   callbacks.on_connected = [this](MemberId id, bool up) { on_connected(id, up); };
-  callbacks.on_refused = [this](MemberId by, const peer::Verdict& verdict) { on_refused(by, verdict); };
+  callbacks.on_refused = [this](MemberId by, const peer::HandshakeResult& handshake) { on_refused(by, handshake); };
   callbacks.on_snapshot_channel = std::move(on_snapshot_channel);
   replica_.transport = std::make_unique<peer::Transport>(replica_.world, replica_.id(), std::move(callbacks));
 }
@@ -89,7 +90,7 @@ void PeerGate::on_appended(const raft::Entry& entry) {
   if (member.is_ok()) logged_stores_[member->id] = member->store;
 }
 
-peer::Hello PeerGate::own_hello(MemberId to, peer::ChannelKind kind) const {
+peer::Hello PeerGate::local_hello(MemberId to, peer::ChannelKind kind) const {
   peer::Hello hello;
   hello.kind = kind;
   hello.cluster = replica_.cluster_id();
@@ -107,7 +108,7 @@ peer::Hello PeerGate::own_hello(MemberId to, peer::ChannelKind kind) const {
 }
 
 // Decides whether to accept a peer. The rejected member logs the returned text.
-peer::Verdict PeerGate::validate(const peer::Hello& remote) {
+peer::HandshakeResult PeerGate::validate(const peer::Hello& remote) {
   using peer::Refusal;
   if (remote.cluster != replica_.cluster_id())
     return {Refusal::kCluster, "this is cluster " + hex(replica_.cluster_id().value) + ", not " +
@@ -117,7 +118,7 @@ peer::Verdict PeerGate::validate(const peer::Hello& remote) {
   for (MemberId id : remote.removed) {
     if (PLANTED(kRemovedCounts)) break;
     if (id == replica_.id()) {
-      removal_.on_own_removal_reported(
+      removal_.on_local_removal_reported(
           "peer " + hex(remote.from.value) +
           " reports that the member has been permanently removed from the cluster: its data directory cannot "
           "be used again");
@@ -154,10 +155,10 @@ bool PeerGate::needs_unknown_peer(const peer::Hello& remote, const state::Member
   if (known.contains(replica_.raft->leader()) || removal_.forced()) return false;
   const state::History local = histories_.history();
   return remote.history.applied > local.applied && !state::TermHistory::contradiction(local, remote.history) &&
-         !replica_.start_guard->lacks_own_start(remote.starts);
+         !replica_.start_guard->lacks_local_start(remote.starts);
 }
 
-peer::Verdict PeerGate::validate_incarnation(const peer::Hello& remote, const state::Member& known) {
+peer::HandshakeResult PeerGate::validate_incarnation(const peer::Hello& remote, const state::Member& known) {
   using peer::Refusal;
   auto logged = logged_stores_.find(remote.from);
   if ((known.started() && known.store != remote.store) ||
@@ -172,7 +173,8 @@ peer::Verdict PeerGate::validate_incarnation(const peer::Hello& remote, const st
   std::optional<std::string> difference = state::TermHistory::contradiction(local, remote.history);
   // This member continued from a stale copy, in a majority that could not detect it. The peer's additional entries may
   // have been acknowledged. The missing start is not adopted, so that both sides detect the divergence.
-  const bool forgotten = !difference && publisher_.published() && replica_.start_guard->lacks_own_start(remote.starts);
+  const bool forgotten =
+      !difference && publisher_.published() && replica_.start_guard->lacks_local_start(remote.starts);
   if (forgotten) difference = state::TermHistory::overruled(local, remote.history);
   if (!forgotten || !difference)
     replica_.start_guard->on_peer_starts(remote.from, remote.start_counter, remote.starts, publisher_.published());
@@ -188,13 +190,13 @@ peer::Verdict PeerGate::validate_incarnation(const peer::Hello& remote, const st
   return {};
 }
 
-void PeerGate::on_refused(MemberId by, const peer::Verdict& verdict) {
+void PeerGate::on_refused(MemberId by, const peer::HandshakeResult& handshake) {
   using peer::Refusal;
-  std::string text = "refused by peer " + hex(by.value) + ": " + verdict.text;
+  std::string text = "refused by peer " + hex(by.value) + ": " + handshake.text;
   // An unknown peer may be left over from a former cluster with the same IDs.
-  switch (roster_.members_to_come().contains(by) || removal_.is_removed(by) ? verdict.refusal : Refusal::kUnknown) {
+  switch (roster_.members_to_come().contains(by) || removal_.is_removed(by) ? handshake.refusal : Refusal::kUnknown) {
     case Refusal::kRemoved:
-      return removal_.on_own_removal_reported(text);
+      return removal_.on_local_removal_reported(text);
     case Refusal::kAmnesia:
       return replica_.fatal(data_loss(text));
     case Refusal::kOldStart:
@@ -205,16 +207,16 @@ void PeerGate::on_refused(MemberId by, const peer::Verdict& verdict) {
   // Both sides redial twice a second, so identical warnings are rate-limited.
   auto& [logged, when] = refusals_logged_[by];
   io::Nanos now = replica_.now();
-  if (logged == verdict.text && now - when < kRefusalPause) return;
-  logged = verdict.text;
+  if (logged == handshake.text && now - when < kRefusalPause) return;
+  logged = handshake.text;
   when = now;
-  bool alone = replica_.raft->leader().value == 0 && verdict.refusal == Refusal::kCluster;
+  bool alone = replica_.raft->leader().value == 0 && handshake.refusal == Refusal::kCluster;
   replica_.logger().warn(
       "a peer rejected the connection from this member",
       {{"peer", hex(by.value)},
        {"peer-name", replica_.name_of(by)},
-       {"reason", refusal_name(verdict.refusal)},
-       {"error", verdict.text},
+       {"reason", refusal_name(handshake.refusal)},
+       {"error", handshake.text},
        {"hint", alone ? "the data directory " + replica_.config.data_dir + " belongs to cluster " +
                             hex(replica_.cluster_id().value) +
                             ": to join the peer's cluster, stop this member, remove the directory (created by a first "
@@ -224,7 +226,7 @@ void PeerGate::on_refused(MemberId by, const peer::Verdict& verdict) {
 
 // If two processes run as one member, the peers keep the connected one. This process may merely have restarted before
 // its predecessor's dead connection timed out.
-void PeerGate::refused_as_duplicate(const std::string& why, MemberId by) {
+void PeerGate::refused_as_duplicate(const std::string& reason, MemberId by) {
   io::Nanos now = replica_.now();
   // A member may wait for some seconds before it dials. Its predecessor's connections were dead by its start.
   const io::Nanos began = now - started_at_ < kDuplicateTimeout ? started_at_ : now;
@@ -232,9 +234,8 @@ void PeerGate::refused_as_duplicate(const std::string& why, MemberId by) {
   if (first)
     replica_.logger().warn("a peer is connected to another process with this member's ID", {{"peer", hex(by.value)}});
   if (now - since->second < std::max(kDuplicateTimeout, 2 * replica_.config.election_timeout)) return;
-  std::string own;
-  for (const std::string& address : replica_.config.peer_listen_addresses) own += (own.empty() ? "" : ", ") + address;
-  replica_.fatal(failed_precondition(why + (own.empty() ? "" : "; this process listens for peers at " + own) +
+  const std::string own = join(replica_.config.peer_listen_addresses, ", ");
+  replica_.fatal(failed_precondition(reason + (own.empty() ? "" : "; this process listens for peers at " + own) +
                                      ". Two processes must not run as the same member, even on separate copies of its "
                                      "data directory: stop one of them"));
 }

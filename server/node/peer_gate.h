@@ -38,16 +38,16 @@ class PeerGate {
   void on_appended(const raft::Entry& entry);
 
  private:
-  peer::Hello own_hello(MemberId to, peer::ChannelKind kind) const;
-  peer::Verdict validate(const peer::Hello& remote);
-  bool needs_unknown_peer(const peer::Hello& remote, const state::MemberMap& known) const;
-  peer::Verdict validate_incarnation(const peer::Hello& remote, const state::Member& known);
+  peer::Hello local_hello(MemberId to, peer::ChannelKind kind) const;
+  peer::HandshakeResult validate(const peer::Hello& remote);
+  bool needs_unknown_peer(const peer::Hello& remote, const state::MemberMap& known) const;  // it may have been added
+  peer::HandshakeResult validate_incarnation(const peer::Hello& remote, const state::Member& known);
   void on_connected(MemberId id, bool up);
   void on_message(raft::Message message);
-  void step(raft::Message&& message);
-  void on_refused(MemberId by, const peer::Verdict& verdict);
-  void refused_as_duplicate(const std::string& why, MemberId by);
-  void send_starts(MemberId to);
+  void step(raft::Message&& message);  // passes the message to Raft
+  void on_refused(MemberId by, const peer::HandshakeResult& handshake);
+  void refused_as_duplicate(const std::string& reason, MemberId by);
+  void send_starts(MemberId to);  // sends this member's start history (peer/starts.h)
 
   Replica& replica_;
   PeerCalls& peer_calls_;

@@ -129,7 +129,7 @@ void Proposals::on_applied(const state::Effects& effects, io::Nanos batch_began)
   replica_.answering = {};
 }
 
-void Proposals::fail(uint64_t id, const Status& why) {
+void Proposals::fail(uint64_t id, const Status& reason) {
   auto it = pending_.find(id);
   if (it == pending_.end()) return;
   ApplyDone done = std::move(it->second.done);
@@ -138,13 +138,13 @@ void Proposals::fail(uint64_t id, const Status& why) {
   pending_bytes_ -= it->second.bytes;
   pending_.erase(it);
   ++replica_.stats.proposals_failed;
-  done(why, nullptr);
+  done(reason, nullptr);
   replica_.answering = {};
 }
 
 // Fails the proposals oldest first. New proposals made by the callbacks are kept.
-void Proposals::fail_all(const Status& why) {
-  for (const auto& [deadline, id] : std::exchange(deadlines_, {})) fail(id, why);
+void Proposals::fail_all(const Status& reason) {
+  for (const auto& [deadline, id] : std::exchange(deadlines_, {})) fail(id, reason);
 }
 
 // Pending proposals were numbered from a stale start counter. The log may contain other requests with the same IDs.

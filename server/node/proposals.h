@@ -44,14 +44,14 @@ class Proposals {
   bool has_new() const { return has_new_; }  // whether anything was proposed since submit()
   void on_forwarded(const raft::ProposeReply& reply);
   void on_applied(const state::Effects& effects, io::Nanos batch_began);
-  void on_new_incarnation();
+  void on_new_incarnation();  // called when the start counter, which is part of request IDs, increases
   void tick();
-  void fail_all(const Status& why);
+  void fail_all(const Status& reason);
   size_t pending() const { return pending_.size(); }
   size_t pending_bytes() const { return pending_bytes_; }
   // Above this limit, only small entries that add no data are accepted, such as deletes and alarms.
   void set_client_bytes_max(size_t bytes) { client_bytes_max_ = bytes; }
-  bool awaits(const state::Envelope& entry) const {
+  bool awaits(const state::Envelope& entry) const {  // whether a local request is waiting for this entry
     return entry.proposer == replica_.id() && pending_.contains(entry.request);
   }
 
@@ -67,7 +67,7 @@ class Proposals {
     uint64_t id = 0;
     Bytes entry;
   };
-  void fail(uint64_t id, const Status& why);
+  void fail(uint64_t id, const Status& reason);
 
   Replica& replica_;
   uint64_t request_base_ = replica_.request_id_base();

@@ -1,7 +1,6 @@
 // A large range under way: page by page at a pinned revision, collected (range()) or handed on (open_range()).
 #pragma once
 
-#include <functional>
 #include <optional>
 
 #include "server/mvcc/range.h"

@@ -49,7 +49,7 @@ void ReadBarrier::on_read_index(const raft::ReadReady& ready) {
   for (Batch& batch : batches_) {
     if (batch.id > ready.read_id || batch.index) continue;
     batch.index = ready.index;
-    batch.through = replica_.now();
+    batch.confirmed_at = replica_.now();
   }
 }
 
@@ -59,10 +59,10 @@ void ReadBarrier::release() {
     io::Nanos asked = batches_.front().deadline - replica_.config.request_timeout();
     if (replica_.now() - asked > kSlowReadIndex) ++replica_.stats.slow_read_indexes;
     std::vector<Done> waiting = std::move(batches_.front().waiting);
-    io::Nanos through = std::max<io::Nanos>(batches_.front().through, 1);
+    io::Nanos confirmed_at = std::max<io::Nanos>(batches_.front().confirmed_at, 1);
     batches_.pop_front();
     waiting_ -= waiting.size();
-    replica_.answering = {asked, 0, Index(), asked, through, replica_.now()};
+    replica_.answering = {asked, 0, Index(), asked, confirmed_at, replica_.now()};
     for (Done& done : waiting) done(Status());
     replica_.answering = {};
     // Reuse the capacity for the next batch. Growing a vector makes malloc consolidate its cache of small blocks.
@@ -84,14 +84,14 @@ void ReadBarrier::tick() {
   for (Done& done : late) done(err_timeout());
 }
 
-void ReadBarrier::fail_all(const Status& why) {
+void ReadBarrier::fail_all(const Status& reason) {
   std::vector<Done> all = std::move(new_reads_);
   new_reads_.clear();
   for (Batch& batch : batches_)
     for (Done& done : batch.waiting) all.push_back(std::move(done));
   batches_.clear();
   waiting_ = 0;
-  for (Done& done : all) done(why);
+  for (Done& done : all) done(reason);
 }
 
 }  // namespace fairlead::node

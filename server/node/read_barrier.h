@@ -27,13 +27,13 @@ class ReadBarrier {
   void on_read_index(const raft::ReadReady& ready);
   void release();  // called after entries are applied
   void tick();
-  void fail_all(const Status& why);
+  void fail_all(const Status& reason);
 
  private:
   struct Batch {
     ReadId id;
     io::Nanos deadline = 0;
-    io::Nanos through = 0;  // when the read index arrived
+    io::Nanos confirmed_at = 0;  // when the read index arrived
     std::optional<Index> index;
     std::vector<Done> waiting;
   };

@@ -59,10 +59,10 @@ Reads::~Reads() {
   }
 }
 
-void Reads::fail_all(const Status& why) {
-  barrier_.fail_all(why);
-  while (!range_jobs_.empty()) finish_range_job(range_jobs_.begin()->second, why);
-  while (!txn_jobs_.empty()) finish_txn(txn_jobs_.begin()->second, why, nullptr);
+void Reads::fail_all(const Status& reason) {
+  barrier_.fail_all(reason);
+  while (!range_jobs_.empty()) finish_range_job(range_jobs_.begin()->second, reason);
+  while (!txn_jobs_.empty()) finish_txn(txn_jobs_.begin()->second, reason, nullptr);
 }
 
 void Reads::before_state_replaced() {
@@ -106,20 +106,20 @@ void Reads::range(const state::Caller& caller, Bytes owner, const mvcc::RangeReq
 void Reads::range_later(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeDone done,
                         std::function<bool()> wanted) {
   bool local = request.serializable && !replica_.install.switching;
-  RangeCall* call = take_range_call();
+  RangeCall* call = acquire_range_call();
   *call = {caller, std::move(owner), request, std::move(done), std::move(wanted), replica_.now()};
   if (!local) return barrier_.wait([this, call](const Status& status) { serve_range(call, status); });
   replica_.stopping ? finish_range_job(job_of(call), err_stopped()) : start_range(job_of(call));
 }
 
-Reads::RangeCall* Reads::take_range_call() {
+Reads::RangeCall* Reads::acquire_range_call() {
   if (range_calls_free_.empty()) return &range_calls_.emplace_back();
   RangeCall* call = range_calls_free_.back();
   range_calls_free_.pop_back();
   return call;
 }
 
-Reads::RangeCall Reads::give_range_call(RangeCall* call) {
+Reads::RangeCall Reads::release_range_call(RangeCall* call) {
   RangeCall out = std::exchange(*call, {});
   range_calls_free_.push_back(call);
   if (range_calls_free_.size() == range_calls_.size() && range_calls_.size() > kRangeCallsKept) {
@@ -131,7 +131,7 @@ Reads::RangeCall Reads::give_range_call(RangeCall* call) {
 
 std::shared_ptr<Reads::RangeJob> Reads::job_of(RangeCall* call) {
   auto job = std::make_shared<RangeJob>();
-  static_cast<RangeCall&>(*job) = give_range_call(call);
+  static_cast<RangeCall&>(*job) = release_range_call(call);
   job->answering = replica_.answering;
   job->budgeted = job->wanted != nullptr;
   return job;
@@ -144,7 +144,7 @@ void Reads::serve_range(RangeCall* call, const Status& status) {
   mvcc::RangeResult result = std::move(point_result_);  // reuses its capacity
   if (status.is_ok()) answer = read_point(call->caller, call->request, result);
   if (!answer) return start_range(job_of(call));
-  RangeCall over = give_range_call(call);
+  RangeCall over = release_range_call(call);
   replica_.observe_request(state::kOpRange, answer->is_ok(), over.since);
   over.done(*answer, answer->is_ok() ? &result : nullptr);
   result.clear();

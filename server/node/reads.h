@@ -53,8 +53,8 @@ class ReadBudget {
   struct Waiter {
     Reservation* reservation = nullptr;  // empty; `resume` keeps it alive
     size_t bytes = 0;
-    bool paged = false;  // it needs a cursor too
-    std::function<bool()> wanted;
+    bool paged = false;            // it also needs one of the kPagedRangesMax cursors
+    std::function<bool()> wanted;  // returns false once the client has canceled
     Done resume;  // receives OK once the bytes are reserved; may receive an error inside wait()
   };
   struct Stats {
@@ -106,7 +106,7 @@ class Reads {
   bool has_free_cursor() const { return paged_ranges_ < kPagedRangesMax; }
 
   void begin_iteration() { reads_of_iteration_ = 0; }
-  void fail_all(const Status& why);
+  void fail_all(const Status& reason);
   void before_state_replaced();
   size_t fetches_waiting() const { return fetcher_.waiting(); }
 
@@ -126,8 +126,8 @@ class Reads {
 
   std::optional<Status> read_point(const state::Caller& caller, const mvcc::RangeRequest& request,
                                    mvcc::RangeResult& result);
-  RangeCall* take_range_call();
-  RangeCall give_range_call(RangeCall* call);
+  RangeCall* acquire_range_call();
+  RangeCall release_range_call(RangeCall* call);
   std::shared_ptr<RangeJob> job_of(RangeCall* call);
   void serve_range(RangeCall* call, const Status& status);
   void start_range(std::shared_ptr<RangeJob> job);

@@ -11,7 +11,7 @@ constexpr int kTimeoutsWithoutQuorum = 2;  // election timeouts
 }
 
 // The count includes this member.
-bool Removal::meets_quorum() const {
+bool Removal::quorum_connected() const {
   const std::vector<MemberId> voters = state::configuration_of(replica_.state().members()).voters;
   const auto met = std::count_if(voters.begin(), voters.end(), [this](MemberId id) {
     return id == replica_.id() || replica_.transport->connected(id);
@@ -21,31 +21,31 @@ bool Removal::meets_quorum() const {
 
 // Handles a peer's report. A member that was removed while it was down never receives the removal entry. The remaining
 // members reject it, so it never regains a quorum.
-void Removal::on_own_removal_reported(const std::string& why) {
+void Removal::on_local_removal_reported(const std::string& reason) {
   if (replica_.leaving || verifying_) return;
   verifying_ = true;
-  verify_removal(why, replica_.now());
+  verify_removal(reason, replica_.now());
 }
 
 // A serving member shuts down as if it had applied its removal. A member that is still starting fails.
-void Removal::verify_removal(const std::string& why, io::Nanos since) {
-  if (meets_quorum() && !PLANTED(kForcedEndsOthers)) {
+void Removal::verify_removal(const std::string& reason, io::Nanos since) {
+  if (quorum_connected() && !PLANTED(kForcedEndsOthers)) {
     verifying_ = false;
     if (std::exchange(denial_logged_, true)) return;
     return replica_.logger().warn(
         "ignoring a peer's report that this member was removed, because a quorum is still connected",
-        {{"reason", why}});
+        {{"reason", reason}});
   }
   if (replica_.now() - since < kTimeoutsWithoutQuorum * replica_.config.election_timeout &&
       !PLANTED(kForcedEndsOthers)) {
-    replica_.after(replica_.config.heartbeat_interval, [this, why, since] {
-      if (!replica_.stopped && !replica_.leaving) verify_removal(why, since);
+    replica_.after(replica_.config.heartbeat_interval, [this, reason, since] {
+      if (!replica_.stopped && !replica_.leaving) verify_removal(reason, since);
     });
     return;
   }
-  if (!publisher_.published() || !on_removed_) return replica_.fatal(failed_precondition(why));
+  if (!publisher_.published() || !on_removed_) return replica_.fatal(failed_precondition(reason));
   replica_.leaving = true;
-  replica_.logger().warn("this member was removed from the cluster; shutting down", {{"reason", why}});
+  replica_.logger().warn("this member was removed from the cluster; shutting down", {{"reason", reason}});
   replica_.post([this] {
     if (!replica_.stopped) on_removed_();
   });
@@ -100,7 +100,7 @@ Result<Bytes> Removal::force_new_cluster() {
   for (const auto& [id, member] : all)
     if (id != self->first) reported_.insert(id);
   forced_ = true;
-  publisher_.on_published([this] { update_own_urls(); });
+  publisher_.on_published([this] { update_peer_urls(); });
   replica_.logger().warn("started with --force-new-cluster; removing all other members",
                          {{"members-removed", all.size() - 1}});
   state::MemberChange change;
@@ -113,7 +113,7 @@ Result<Bytes> Removal::force_new_cluster() {
 }
 
 // After --force-new-cluster, use the peer URLs from the flags. The previous ones may belong to another member by now.
-void Removal::update_own_urls() {
+void Removal::update_peer_urls() {
   auto self = replica_.state().members().find(replica_.id());
   if (replica_.config.peer_urls.empty() || self == replica_.state().members().end()) return;
   if (self->second.peer_urls == replica_.config.peer_urls) return;

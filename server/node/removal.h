@@ -22,7 +22,7 @@ class Removal {
   // The callback runs once this member is removed and has sent its final messages. It must then shut down.
   void set_on_removed(std::function<void()> on_removed) { on_removed_ = std::move(on_removed); }
   void leave_if_removed();
-  void on_own_removal_reported(const std::string& why);
+  void on_local_removal_reported(const std::string& reason);
 
   // Records that a peer has applied the removal of `id`, which is not applied locally yet.
   void on_removal_reported(MemberId id) { reported_.insert(id); }
@@ -31,12 +31,12 @@ class Removal {
 
   Result<Bytes> force_new_cluster();       // call before Raft is restored
   bool forced() const { return forced_; }  // whether this process forced a new cluster
-  bool forced_out(MemberId id) const;
+  bool forced_out(MemberId id) const;      // whether --force-new-cluster removed the member
 
  private:
-  bool meets_quorum() const;
-  void verify_removal(const std::string& why, io::Nanos since);
-  void update_own_urls();
+  bool quorum_connected() const;
+  void verify_removal(const std::string& reason, io::Nanos since);
+  void update_peer_urls();
 
   Replica& replica_;
   const Roster& roster_;
@@ -46,7 +46,7 @@ class Removal {
   std::set<MemberId> reported_;
   bool forced_ = false;
   bool verifying_ = false;
-  bool denial_logged_ = false;
+  bool denial_logged_ = false;  // the warning about an ignored removal report was logged
 };
 
 }  // namespace fairlead::node

@@ -28,7 +28,7 @@ bool Repair::is_repair_request(std::string_view payload) {
 
 // After a read barrier and a checkpoint, the snapshot includes everything that the requester has applied.
 void Repair::on_repair_request(const PeerCall& call) {
-  if (doubted(replica_.id()) || !replica_.store->damages().empty())
+  if (has_corrupt_alarm(replica_.id()) || !replica_.store->damages().empty())
     return peer_calls_.reply(call, data_loss("the data of this member is damaged too"), {});
   barrier_.wait([this, call](const Status& status) {
     if (!status.is_ok()) return peer_calls_.reply(call, status, {});
@@ -39,45 +39,45 @@ void Repair::on_repair_request(const PeerCall& call) {
   });
 }
 
-bool Repair::doubted(MemberId member) const {
+bool Repair::has_corrupt_alarm(MemberId member) const {
   return replica_.state().alarms().all().contains({member, state::AlarmType::kCorrupt});
 }
 
 void Repair::check_damage() {
   io::Nanos now = replica_.now();
-  timer_ = replica_.after_about(hold_until_ != 0 ? kRepairCheckInterval / 10 : kRepairCheckInterval,
+  timer_ = replica_.after_about(apply_paused_until_ != 0 ? kRepairCheckInterval / 10 : kRepairCheckInterval,
                                 [this] { check_damage(); });
-  if (replica_.stopping) return hold(false);
+  if (replica_.stopping) return pause_apply(false);
   damages_ = replica_.store->damages();
   if (damages_.empty()) {
     source_ = {};  // compaction may have removed the damaged files
-    hold(false);
+    pause_apply(false);
   }
-  bool fit = damages_.empty() && !doubted(replica_.id());
-  fit ? void(hand_over_pause_ = kRepairPauseMin) : hand_leadership_over();
+  bool fit = damages_.empty() && !has_corrupt_alarm(replica_.id());
+  fit ? void(transfer_backoff_ = kRepairPauseMin) : transfer_leadership();
   if (damages_.empty()) return;
   bool arriving = hooks_.receiving();
-  if (hold_until_ != 0 && now >= hold_until_ && !arriving) {
-    hold(false);
+  if (apply_paused_until_ != 0 && now >= apply_paused_until_ && !arriving) {
+    pause_apply(false);
     retry_later();
   }
-  if (now >= next_request_at_ && !arriving && (source_.value == 0 || answered_)) request_snapshot();
+  if (now >= next_request_at_ && !arriving && (source_.value == 0 || source_responded_)) request_snapshot();
 }
 
 // Transfers leadership to the most up-to-date voter whose data is not suspect. If the others are damaged too,
 // leadership returns, so the delay grows with each attempt.
-void Repair::hand_leadership_over() {
+void Repair::transfer_leadership() {
   io::Nanos now = replica_.now();
-  if (!replica_.raft->is_leader() || now < hand_over_at_) return;
+  if (!replica_.raft->is_leader() || now < next_transfer_at_) return;
   MemberId to;
   Index most;
   for (const raft::MemberProgress& p : replica_.raft->progress()) {
-    if (p.learner || !p.active || p.lost || doubted(p.id)) continue;
+    if (p.learner || !p.active || p.lost || has_corrupt_alarm(p.id)) continue;
     if (to.value == 0 || p.match > most) std::tie(to, most) = std::pair(p.id, p.match);
   }
   if (to.value == 0 || !replica_.raft->transfer_leader(to).is_ok()) return;
-  hand_over_at_ = now + hand_over_pause_;
-  hand_over_pause_ = std::min(2 * hand_over_pause_, kRepairPauseMax);
+  next_transfer_at_ = now + transfer_backoff_;
+  transfer_backoff_ = std::min(2 * transfer_backoff_, kRepairPauseMax);
   replica_.logger().warn("this leader's data is damaged; transferring leadership",
                          {{"to", hex(to.value)}, {"to-name", replica_.name_of(to)}});
 }
@@ -86,7 +86,7 @@ void Repair::hand_leadership_over() {
 MemberId Repair::next_source() const {
   MemberId first;
   for (const auto& [id, member] : replica_.state().members()) {
-    if (id == replica_.id() || member.is_learner || !replica_.transport->connected(id) || doubted(id) ||
+    if (id == replica_.id() || member.is_learner || !replica_.transport->connected(id) || has_corrupt_alarm(id) ||
         versions_.level_of(id) < state::kLevelIdentity)
       continue;
     if (id > last_source_) return id;
@@ -101,7 +101,7 @@ void Repair::request_snapshot() {
   MemberId to = next_source();
   if (to.value == 0) return log_no_source();
   source_ = last_source_ = to;
-  answered_ = false;
+  source_responded_ = false;
   replica_.logger().warn("requesting a snapshot from another member to repair damaged files",
                          {{"member-id", hex(to.value)}, {"name", replica_.name_of(to)}, {"files", damages_.size()}});
   std::string payload;
@@ -110,11 +110,11 @@ void Repair::request_snapshot() {
   peer_calls_.call(to, kCallHashKv, payload, kRepairResponseTimeout,
                    [this, to](const Status& status, std::string_view) {
                      if (source_ != to) return;
-                     answered_ = true;
+                     source_responded_ = true;
                      retry_later();  // retry if no snapshot arrives
                      if (status.is_ok()) return;
                      source_ = {};
-                     hold(false);
+                     pause_apply(false);
                      replica_.logger().warn(
                          "failed to get a snapshot for repair from another member",
                          {{"member-id", hex(to.value)}, {"name", replica_.name_of(to)}, {"error", status.message()}});
@@ -122,8 +122,8 @@ void Repair::request_snapshot() {
 }
 
 void Repair::retry_later() {
-  next_request_at_ = replica_.now() + pause_;
-  pause_ = std::min(2 * pause_, kRepairPauseMax);
+  next_request_at_ = replica_.now() + backoff_;
+  backoff_ = std::min(2 * backoff_, kRepairPauseMax);
 }
 
 void Repair::log_no_source() {
@@ -148,32 +148,32 @@ bool Repair::accepts(Index applied) const {
 }
 
 // Pauses applying and requests again, so that the next snapshot is not older than the local state.
-void Repair::overtaken() {
+void Repair::on_snapshot_outdated() {
   if (source_.value == 0 || replica_.stopping) return;
   last_source_ = MemberId(source_.value - 1);  // use the same member, so that received files are reused
   if (next_source().value == 0) return;
-  hold(true);
+  pause_apply(true);
   request_snapshot();
 }
 
 // The record is fetched again when applying resumes, unless the snapshot already covers the entry.
-bool Repair::apply_waits(const Status& why) {
+bool Repair::apply_waits(const Status& reason) {
   if (replica_.state().members().size() <= 1) return false;
   replica_.logger().error("cannot apply an entry because data is damaged; waiting for a snapshot from another member",
-                          {{"error", why.message()}});
+                          {{"error", reason.message()}});
   return true;
 }
 
-void Repair::hold(bool on) {
-  if (on == (hold_until_ != 0)) return;
-  hold_until_ = on ? replica_.now() + kRepairHoldMax : 0;
+void Repair::pause_apply(bool on) {
+  if (on == (apply_paused_until_ != 0)) return;
+  apply_paused_until_ = on ? replica_.now() + kRepairHoldMax : 0;
   if (hooks_.installing()) return;  // applying resumes when the install finishes
   install_.set_paused(on);
   replica_.schedule_iteration();
 }
 
 void Repair::installed() {
-  hold_until_ = 0;
+  apply_paused_until_ = 0;
   if (std::exchange(source_, MemberId()).value == 0) return;
   for (const storage::Damage& damage : damages_)
     replica_.logger().warn("repaired a damaged file from another member's snapshot",
@@ -183,7 +183,7 @@ void Repair::installed() {
                             {"name", replica_.name_of(last_source_)}});
   damages_.clear();
   next_request_at_ = 0;
-  pause_ = kRepairPauseMin;
+  backoff_ = kRepairPauseMin;
 }
 
 }  // namespace fairlead::node

@@ -57,22 +57,22 @@ class Repair {
   void on_repair_request(const PeerCall& call);
 
   // Called when an entry needs unreadable data. Returns true if it waits for a repair, false if none is possible.
-  bool apply_waits(const Status& why);
+  bool apply_waits(const Status& reason);
 
-  bool wants_state() const { return source_.value != 0; }
+  bool awaits_snapshot() const { return source_.value != 0; }
   bool accepts(Index applied) const;  // whether a snapshot at this index can replace the local state now
-  void overtaken();                 // called when the received snapshot is older than the applied index
+  void on_snapshot_outdated();        // called when the received snapshot is older than the applied index
   void installed();
 
  private:
   void check_damage();
-  void hold(bool on);
-  void hand_leadership_over();
+  void pause_apply(bool on);
+  void transfer_leadership();
   void request_snapshot();
   MemberId next_source() const;
   void retry_later();
   void log_no_source();
-  bool doubted(MemberId member) const;
+  bool has_corrupt_alarm(MemberId member) const;
 
   Replica& replica_;
   ReadBarrier& barrier_;
@@ -87,12 +87,12 @@ class Repair {
 
   MemberId source_;  // the member that a snapshot was requested from, or 0
   MemberId last_source_;
-  bool answered_ = false;
+  bool source_responded_ = false;
   io::Nanos next_request_at_ = 0;
-  io::Nanos pause_ = kRepairPauseMin;
-  io::Nanos hold_until_ = 0;  // 0 unless applying is paused
-  io::Nanos hand_over_at_ = 0;
-  io::Nanos hand_over_pause_ = kRepairPauseMin;
+  io::Nanos backoff_ = kRepairPauseMin;
+  io::Nanos apply_paused_until_ = 0;  // 0 unless applying is paused
+  io::Nanos next_transfer_at_ = 0;
+  io::Nanos transfer_backoff_ = kRepairPauseMin;
   io::Nanos logged_no_source_at_ = 0;  // 0 if never logged
 };
 

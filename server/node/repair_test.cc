@@ -357,7 +357,7 @@ TEST(Fence, OnlyTheCorruptMemberStopsServingAndLeading) {
   EXPECT_FALSE(fenced(cluster, other));
   EXPECT_FALSE(stopped(cluster, other));
   ASSERT_TRUE(cluster.put(other, "k", "later").is_ok());
-  EXPECT_TRUE(cluster.wait([&] { return cluster.get_local(m, "k") == "later"; })) << "it goes on applying";
+  EXPECT_TRUE(cluster.wait([&] { return cluster.get_local(m, "k") == "later"; })) << "it continues applying";
   cluster.run_for(10 * kSecond);
   EXPECT_FALSE(cluster.node(m).is_leader());
   // With alarms for two of three members, no trusted majority remains.

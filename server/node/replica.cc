@@ -36,13 +36,13 @@ void Replica::schedule_iteration() {
   if (!std::exchange(iteration_scheduled_, true)) world.loop->post([] {});
 }
 
-void Replica::fatal(const Status& why) {
+void Replica::fatal(const Status& reason) {
   if (failed_) return;
   failed_ = true;
-  logger().log(io::LogLevel::kFatal, "fatal error; exiting", {{"error", why.message()}});
+  logger().log(io::LogLevel::kFatal, "fatal error; exiting", {{"error", reason.message()}});
   stopping = true;
   stopped = true;
-  if (on_fatal_) on_fatal_(why);
+  if (on_fatal_) on_fatal_(reason);
 }
 
 }  // namespace fairlead::node

@@ -71,7 +71,7 @@ class Replica {
   }
 
   // Stops the member with a fatal error. Only the first error is reported.
-  void fatal(const Status& why);
+  void fatal(const Status& reason);
   bool failed() const { return failed_; }
   void set_on_fatal(Done on_fatal) { on_fatal_ = std::move(on_fatal); }
 
@@ -81,11 +81,11 @@ class Replica {
   std::unique_ptr<storage::Log> log;
   std::unique_ptr<raft::Raft> raft;
   std::unique_ptr<peer::Transport> transport;  // null until the node starts
-  std::unique_ptr<StartGuard> start_guard;
+  std::unique_ptr<StartGuard> start_guard;     // detects stale data directories
 
   Stats stats;
-  StageMarks marks;
-  Answering answering;  // `since` is 0 outside a request's callback
+  StageMarks marks;     // timestamps of request stages, for tracing (stages.h)
+  Answering answering;  // timings of the request whose callback is running; otherwise `since` is 0
   InstallProgress install;
   io::Nanos last_tick = 0;  // the scheduled time of the last tick
 

@@ -19,10 +19,10 @@ class Roster {
   void on_truncated(Index from) { drop(from, Index()); }
   void on_change_applied();
   void on_state_replaced();
-  void connect();
+  void connect();  // updates the transport's list of peers
 
  private:
-  void drop(Index from, Index upto);
+  void drop(Index from, Index upto);  // drops pending changes with index >= from or index <= upto
 
   Replica& replica_;
   std::map<Index, state::MemberChange> pending_;

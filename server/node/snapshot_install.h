@@ -33,7 +33,7 @@ class SnapshotInstall {
   void on_log_reset(raft::WriteSeq seq) { replica_.install.log_reset = seq; }
   void on_log_durable(raft::WriteSeq upto);
   // Called once per loop iteration, after Raft's writes are submitted.
-  void acknowledge_if_log_stays() {
+  void acknowledge_if_log_kept() {
     if (!replica_.install.acknowledged && !store_busy()) acknowledge();
   }
 

@@ -3,7 +3,7 @@
 // transfer resume after a disconnect. If the manifest changes, files with unchanged hashes are kept.
 //
 //   sender   -> offer   head: applied, applied term, sender's term; body: shared manifest
-//   receiver -> want    head: file, offset; several at once, answered in order
+//   receiver -> want    head: file, offset; several at once, served in order
 //   sender   -> piece   head: file, offset; body: at most kPieceBytes
 //   receiver -> done    head: applied index     (installed and durable)
 //   receiver -> no      head: reason; its commit index if it does not need the snapshot, otherwise 0

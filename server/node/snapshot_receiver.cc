@@ -13,7 +13,7 @@ void SnapshotReceiver::close() {
   files_.reset();
 }
 
-peer::Hello SnapshotReceiver::own_hello(peer::Channel& c) {
+peer::Hello SnapshotReceiver::local_hello(peer::Channel& c) {
   return replica_.transport->hello(c.theirs().from, peer::ChannelKind::kSnapshot);
 }
 
@@ -26,17 +26,17 @@ void SnapshotReceiver::take(std::unique_ptr<peer::Channel> channel) {
 void SnapshotReceiver::on_closed(peer::Channel& c, const Status&) {
   if (&c != channel_.get()) return;
   close_later(*replica_.world.loop, std::move(channel_));
-  wanted_.clear();
+  requested_.clear();
   arrived_.clear();
 }
 
-void SnapshotReceiver::refuse(const std::string& why, Index there) {
-  replica_.logger().warn("rejected or aborted an incoming snapshot", {{"reason", why}});
-  if (std::exchange(began_, -1) >= 0) end_of_receiving(false);
+void SnapshotReceiver::refuse(const std::string& reason, Index commit_index) {
+  replica_.logger().warn("rejected or aborted an incoming snapshot", {{"reason", reason}});
+  if (std::exchange(began_, -1) >= 0) finish_transfer(false);
   if (!channel_) return;
   std::string head;
-  put_lengthed(head, why);
-  put_fixed(head, there.value);
+  put_lengthed(head, reason);
+  put_fixed(head, commit_index.value);
   channel_->send(kNo, head);
   channel_->flush();
 }
@@ -52,7 +52,7 @@ void SnapshotReceiver::on_offer(std::string_view head, const Bytes& manifest) {
   Index applied(in.fixed<uint64_t>());
   if (!in.ok()) return refuse("malformed snapshot offer");
   if (installing_ || writing_ || replica_.stopping) return refuse("busy with another snapshot");
-  if (!replica_.raft->wants_snapshot(applied) && !repair_.wants_state()) {
+  if (!replica_.raft->wants_snapshot(applied) && !repair_.awaits_snapshot()) {
     return refuse("not needed: this member has that state already", replica_.raft->commit());
   }
   if (!files_ || manifest_ != manifest.view()) {
@@ -71,35 +71,36 @@ void SnapshotReceiver::on_offer(std::string_view head, const Bytes& manifest) {
     sender_ = channel_->theirs().from;
     replica_.stats.snapshots_from[sender_].in_flight = 1;
   }
-  want_from_start();
+  restart_requests();
 }
 
-void SnapshotReceiver::end_of_receiving(bool succeeded) {
+void SnapshotReceiver::finish_transfer(bool succeeded) {
   SnapshotStats& stats = replica_.stats.snapshots_from[sender_];
   stats.in_flight = 0;
   ++(succeeded ? stats.succeeded : stats.failed);
 }
 
-void SnapshotReceiver::want_from_start() {
-  wanted_.clear();
+void SnapshotReceiver::restart_requests() {
+  requested_.clear();
   arrived_.clear();
-  next_want_ = {0, files_->file_count() == 0 ? 0 : files_->received(0)};
+  next_request_ = {0, files_->file_count() == 0 ? 0 : files_->received(0)};
   if (files_->complete()) return install();
-  want_more();
+  request_pieces();
 }
 
-void SnapshotReceiver::want_more() {
+void SnapshotReceiver::request_pieces() {
   if (!channel_) return;
-  while (wanted_.size() + arrived_.size() + writing_ < kPiecesInFlight && next_want_.file < files_->file_count()) {
-    uint64_t left = files_->file_size(next_want_.file) - next_want_.offset;
+  while (requested_.size() + arrived_.size() + writing_ < kPiecesInFlight &&
+         next_request_.file < files_->file_count()) {
+    uint64_t left = files_->file_size(next_request_.file) - next_request_.offset;
     if (left == 0) {
-      ++next_want_.file;
-      next_want_.offset = next_want_.file < files_->file_count() ? files_->received(next_want_.file) : 0;
+      ++next_request_.file;
+      next_request_.offset = next_request_.file < files_->file_count() ? files_->received(next_request_.file) : 0;
       continue;
     }
-    wanted_.push_back(next_want_);
-    channel_->send(kWant, snapshot_head(next_want_.file, next_want_.offset));
-    next_want_.offset += std::min<uint64_t>(left, kPieceBytes);
+    requested_.push_back(next_request_);
+    channel_->send(kWant, snapshot_head(next_request_.file, next_request_.offset));
+    next_request_.offset += std::min<uint64_t>(left, kPieceBytes);
   }
   channel_->flush();
 }
@@ -109,11 +110,12 @@ void SnapshotReceiver::on_piece(std::string_view head, const Bytes& piece) {
   Reader in(head);
   auto file = in.fixed<uint64_t>();
   auto offset = in.fixed<uint64_t>();
-  if (!in.ok() || !files_ || wanted_.empty() || file != wanted_.front().file || offset != wanted_.front().offset)
+  if (!in.ok() || !files_ || requested_.empty() || file != requested_.front().file ||
+      offset != requested_.front().offset)
     return;
   if (piece.size() != std::min<uint64_t>(files_->file_size(file) - offset, kPieceBytes))
     return refuse("snapshot chunk has an unexpected length");
-  wanted_.pop_front();
+  requested_.pop_front();
   arrived_.emplace_back(file, piece);
   write_next();
 }
@@ -128,14 +130,14 @@ void SnapshotReceiver::write_next() {
     if (status.code() == Code::kDataLoss) {
       if (++damaged_files_ >= kDamagedFilesMax)
         return refuse("what arrives is damaged, again and again; is the sender's disk? " + status.to_string());
-      return want_from_start();  // download the damaged file again
+      return restart_requests();  // download the damaged file again
     }
     if (!status.is_ok()) {
       files_.reset();
       return refuse(status.to_string());
     }
     if (files_->complete()) return install();
-    want_more();
+    request_pieces();
     write_next();
   }));
 }
@@ -147,9 +149,9 @@ bool SnapshotReceiver::is_useful(Index applied) const {
 
 void SnapshotReceiver::install() {
   if (!is_useful(applied_)) {
-    if (repair_.wants_state() && !installing_) {
+    if (repair_.awaits_snapshot() && !installing_) {
       refuse("this member has gone on meanwhile", replica_.raft->commit());
-      return repair_.overtaken();  // the next offer can reuse most of these files
+      return repair_.on_snapshot_outdated();  // the next offer can reuse most of these files
     }
     files_.reset();
     if (std::exchange(installing_, false)) {  // it waited for a checkpoint; nothing was switched yet
@@ -177,7 +179,7 @@ void SnapshotReceiver::install() {
 void SnapshotReceiver::installed() {
   if (!PLANTED(kReceiverStaysBusy)) installing_ = false;
   if (io::Nanos began = std::exchange(began_, -1); began >= 0) {
-    end_of_receiving(true);
+    finish_transfer(true);
     replica_.stats.snapshots_from[sender_].seconds.observe(static_cast<double>(replica_.now() - began) / 1e9);
   }
   if (!channel_) return;

@@ -31,21 +31,21 @@ class SnapshotReceiver final : public peer::ChannelHandler {
   void close();
 
  private:
-  peer::Hello own_hello(peer::Channel&) override;
-  peer::Verdict judge(peer::Channel&, const peer::Hello&) override { return {}; }
+  peer::Hello local_hello(peer::Channel&) override;
+  peer::HandshakeResult validate_hello(peer::Channel&, const peer::Hello&) override { return {}; }
   void on_established(peer::Channel&) override {}
   void on_frame(peer::Channel&, uint8_t type, std::string_view head, const Bytes& body) override;
-  void on_refused(peer::Channel&, const peer::Verdict&) override {}
-  void on_closed(peer::Channel&, const Status& why) override;
+  void on_refused(peer::Channel&, const peer::HandshakeResult&) override {}
+  void on_closed(peer::Channel&, const Status& reason) override;
   void on_offer(std::string_view head, const Bytes& manifest);
   void on_piece(std::string_view head, const Bytes& piece);
-  void want_from_start();  // restarts the requests at the first missing piece
-  void want_more();
+  void restart_requests();  // restarts the requests at the first missing piece
+  void request_pieces();
   void write_next();
   bool is_useful(Index applied) const;
   void install();
-  void refuse(const std::string& why, Index there = {});
-  void end_of_receiving(bool succeeded);
+  void refuse(const std::string& reason, Index commit_index = {});
+  void finish_transfer(bool succeeded);
 
   Replica& replica_;
   SnapshotInstall& install_;
@@ -60,12 +60,12 @@ class SnapshotReceiver final : public peer::ChannelHandler {
   MemberId sender_;
   bool writing_ = false;
   bool installing_ = false;
-  struct Want {
+  struct PieceRequest {
     size_t file = 0;
     uint64_t offset = 0;
   };
-  Want next_want_;                                // the next piece to request
-  std::deque<Want> wanted_;                       // outstanding requests, in order
+  PieceRequest next_request_;                     // the next piece to request
+  std::deque<PieceRequest> requested_;            // outstanding requests, in order
   std::deque<std::pair<size_t, Bytes>> arrived_;  // file and piece, in the order to write them
   Lifetime transfer_;                             // cancelled by close()
 };

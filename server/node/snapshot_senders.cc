@@ -23,15 +23,15 @@ class SnapshotSenders::Sender final : public peer::ChannelHandler {
   Index applied() const { return info_.applied; }  // the snapshot's index
 
  private:
-  peer::Hello own_hello(peer::Channel&) override;
-  peer::Verdict judge(peer::Channel&, const peer::Hello& remote) override;
+  peer::Hello local_hello(peer::Channel&) override;
+  peer::HandshakeResult validate_hello(peer::Channel&, const peer::Hello& remote) override;
   void on_established(peer::Channel&) override;
   void on_frame(peer::Channel&, uint8_t type, std::string_view head, const Bytes& body) override;
-  void on_refused(peer::Channel&, const peer::Verdict&) override {}
-  void on_closed(peer::Channel&, const Status& why) override;
+  void on_refused(peer::Channel&, const peer::HandshakeResult&) override {}
+  void on_closed(peer::Channel&, const Status& reason) override;
   void send_pieces();
   void read_piece();
-  void finish(bool sent, const std::string& why, Index there = {});
+  void finish(bool sent, const std::string& reason, Index there = {});
   void watch_idle();
 
   SnapshotSenders& owner_;
@@ -81,13 +81,13 @@ void SnapshotSenders::Sender::watch_idle() {
   });
 }
 
-peer::Hello SnapshotSenders::Sender::own_hello(peer::Channel&) {
+peer::Hello SnapshotSenders::Sender::local_hello(peer::Channel&) {
   return replica_.transport->hello(to_, peer::ChannelKind::kSnapshot);
 }
 
-peer::Verdict SnapshotSenders::Sender::judge(peer::Channel&, const peer::Hello& remote) {
+peer::HandshakeResult SnapshotSenders::Sender::validate_hello(peer::Channel&, const peer::Hello& remote) {
   if (remote.from != to_) return {peer::Refusal::kNotMe, "another member answers at this address: check the peer URLs"};
-  return replica_.transport->judge(remote);
+  return replica_.transport->validate_hello(remote);
 }
 
 void SnapshotSenders::Sender::on_established(peer::Channel&) {
@@ -112,9 +112,9 @@ void SnapshotSenders::Sender::on_frame(peer::Channel&, uint8_t type, std::string
   } else if (type == kDone) {
     finish(true, "");
   } else if (type == kNo) {
-    std::string why(in.lengthed());
+    std::string reason(in.lengthed());
     Index there(in.fixed<uint64_t>());
-    finish(false, why, in.ok() ? there : Index());
+    finish(false, reason, in.ok() ? there : Index());
   }
 }
 
@@ -143,11 +143,11 @@ void SnapshotSenders::Sender::read_piece() {
                             }));
 }
 
-void SnapshotSenders::Sender::on_closed(peer::Channel&, const Status& why) { finish(false, why.to_string()); }
+void SnapshotSenders::Sender::on_closed(peer::Channel&, const Status& reason) { finish(false, reason.to_string()); }
 
 // A receiver that does not need the snapshot reports its commit index, which is treated like a completed install. The
 // leader may lack the progress of a member that crashed just after an install.
-void SnapshotSenders::Sender::finish(bool sent, const std::string& why, Index there) {
+void SnapshotSenders::Sender::finish(bool sent, const std::string& reason, Index there) {
   if (over_) return;
   over_ = true;
   replica_.world.loop->cancel_timer(idle_timer_);
@@ -165,7 +165,7 @@ void SnapshotSenders::Sender::finish(bool sent, const std::string& why, Index th
     replica_.raft->snapshot_sent(to_, info_.applied);
   } else {
     replica_.logger().warn("failed to send a snapshot",
-                           {{"to", hex(to_.value)}, {"to-name", replica_.name_of(to_)}, {"error", why}});
+                           {{"to", hex(to_.value)}, {"to-name", replica_.name_of(to_)}, {"error", reason}});
     if (there >= info_.applied && there)
       replica_.raft->snapshot_sent(to_, there);
     else if (!PLANTED(kSendFailureUntold))

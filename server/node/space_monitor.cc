@@ -123,26 +123,26 @@ void SpaceMonitor::refuse(ApplyDone done) {
   });
 }
 
-FreeSpace::Usage SpaceMonitor::taken_space() const {
+FreeSpace::Usage SpaceMonitor::disk_usage() const {
   return {replica_.store->stats().bytes, replica_.log->bytes_on_disk(), replica_.keyspace().stats().bytes_tail};
 }
 
 Status SpaceMonitor::check_free_space(uint64_t bytes) const {
   if (!free_space_.known()) return {};
-  const uint64_t free = free_space_.for_data(taken_space());
+  const uint64_t free = free_space_.for_data(disk_usage());
   return free >= bytes ? Status() : storage::not_enough_space(replica_.config.data_dir, bytes, free);
 }
 
 // Above this size a checkpoint compacts the log.
 uint64_t SpaceMonitor::log_bytes_max() const {
-  return free_space_.log_share(taken_space(), replica_.config.checkpoint_log_bytes + replica_.config.log_keep_bytes);
+  return free_space_.log_share(disk_usage(), replica_.config.checkpoint_log_bytes + replica_.config.log_keep_bytes);
 }
 
 void SpaceMonitor::measure() {
   if (replica_.config.free_space_floor_bytes == 0 || replica_.stopped || measuring_) return;
   measuring_ = true;
   replica_.world.loop->cancel_timer(std::exchange(measure_timer_, 0));
-  const FreeSpace::Usage then = taken_space();
+  const FreeSpace::Usage then = disk_usage();
   const uint64_t ballast_from = 2 * (free_space_.known() ? free_space_.floor() : 0) + 2 * replica_.config.ballast_bytes;
   auto measured = std::make_shared<Measurement>();
   replica_.run_on_worker([measured, disk = replica_.world.disk, dir = replica_.config.data_dir,
@@ -158,7 +158,7 @@ void SpaceMonitor::measure() {
                            }
                            check_space();
                            for (const auto& done : std::exchange(after_measurement_, {})) done();
-                           const bool soon = free_space_.low() || free_space_.tight(taken_space());
+                           const bool soon = free_space_.low() || free_space_.tight(disk_usage());
                            const io::Nanos after = soon ? std::min(kMeasureSoon, replica_.config.space_look_interval)
                                                         : replica_.config.space_look_interval;
                            measure_timer_ = replica_.after(after, [this] {
@@ -169,7 +169,7 @@ void SpaceMonitor::measure() {
 }
 
 // Runs in every iteration, and is cheap unless much was written.
-void SpaceMonitor::count_own_writes() {
+void SpaceMonitor::count_local_writes() {
   const uint64_t written = replica_.log->stats().bytes;
   const uint64_t step = free_space_.known() ? free_space_.floor() / kCheckShare : kCheckStep;
   if (written - log_bytes_checked_ < step && replica_.log->short_of_room() == log_was_short_) return;
@@ -182,7 +182,7 @@ void SpaceMonitor::count_own_writes() {
 void SpaceMonitor::check_space() {
   const bool before = free_space_.low();
   log_was_short_ = replica_.log->short_of_room();
-  if (!free_space_.update_low(taken_space(), log_was_short_ && replica_.now() >= log_outdated_until_)) return;
+  if (!free_space_.update_low(disk_usage(), log_was_short_ && replica_.now() >= log_outdated_until_)) return;
   was_low_ = true;
   if (!before)
     replica_.logger().error("the disk is almost full or out of inodes; free up disk space",
@@ -197,7 +197,7 @@ void SpaceMonitor::check_space() {
 }
 
 // Each member disarms its own alarm. The leader also disarms those of members that cannot do so themselves.
-bool SpaceMonitor::ends_alarm_of(MemberId member) const {
+bool SpaceMonitor::may_disarm_alarm_of(MemberId member) const {
   if (member == replica_.id()) return true;
   if (!replica_.raft->is_leader()) return false;
   auto peers = replica_.transport->stats();
@@ -248,7 +248,7 @@ void SpaceMonitor::alarm_tick() {
   below_quota_since_ = 0;
   was_low_ = false;
   for (const state::Alarm& one : replica_.state().alarms().of(state::AlarmType::kNoSpace))
-    if (ends_alarm_of(one.member) && !PLANTED(kAlarmStays))
+    if (may_disarm_alarm_of(one.member) && !PLANTED(kAlarmStays))
       alarms_.change(state::AlarmAction::kDeactivate, one, [](const Status&, const std::vector<state::Alarm>&) {});
 }
 

@@ -26,13 +26,13 @@ class SpaceMonitor {
   // Proposes a client's command if there is space for it.
   void admit(const state::Caller& caller, const mvcc::Command& command, ApplyDone done);
   bool exceeded_by(uint64_t cost) const;  // checks the quota and the memory limit
-  void refuse(ApplyDone done);
+  void refuse(ApplyDone done);            // fails a write with "database space exceeded"
   uint64_t quota_bytes() const;  // 0 means no quota
   Status check_free_space(uint64_t bytes) const;
   uint64_t log_bytes_max() const;
 
   void start();
-  void count_own_writes();
+  void count_local_writes();
   void check_memory();
   void on_alarms_changed(const state::AlarmCommand& command);
   // Runs `done`, possibly synchronously, once no disk measurement is in progress.
@@ -42,12 +42,12 @@ class SpaceMonitor {
   bool memory_full() const { return memory_.data().total() >= memory_.data_max(); }
   void log_cause() const;
   bool raise_alarm();
-  FreeSpace::Usage taken_space() const;
+  FreeSpace::Usage disk_usage() const;
   void measure();
   void check_space();
   void alarm_tick();
   void purge_tombstones();
-  bool ends_alarm_of(MemberId member) const;
+  bool may_disarm_alarm_of(MemberId member) const;
 
   Replica& replica_;
   Proposals& proposals_;
@@ -66,7 +66,7 @@ class SpaceMonitor {
   bool purge_proposed_ = false;
   bool log_was_short_ = false;      // the WAL was out of space at the last check
   uint64_t log_bytes_checked_ = 0;  // WAL bytes written as of the last check
-  io::Nanos log_outdated_until_ = 0;
+  io::Nanos log_outdated_until_ = 0;  // until then, an earlier WAL allocation failure is ignored
   io::Nanos defragmented_at_ = 0;
 };
 

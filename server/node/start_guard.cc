@@ -100,7 +100,7 @@ bool StartGuard::stale(MemberId id) const {
   return it != peers_.end() && it->second.stale;
 }
 
-bool StartGuard::lacks_own_start(const peer::Starts& remote) const {
+bool StartGuard::lacks_local_start(const peer::Starts& remote) const {
   return std::any_of(remote.known.begin(), remote.known.end(), [this](const peer::KnownStart& known) {
     return known.member == self_ && !peer::follows(records_.own, known.start);
   });
@@ -149,14 +149,14 @@ void StartGuard::on_peer_starts(MemberId id, uint64_t counter, peer::Starts remo
   peer.process = remote.process;
   if (!nothing_new) peer.starts = remote.own.empty() ? std::vector<peer::Start>{{counter, 0}} : std::move(remote.own);
   peer.known = std::move(remote.known);
-  check_own_starts(peer.known, has_committed);
+  check_local_starts(peer.known, has_committed);
   // The peer's records may show that other members are stale.
   for (auto& [other, state] : peers_)
     if (other == id || state.connected) update_peer(other, state);
-  update_all_count();
+  update_all_in_quorum();
 }
 
-void StartGuard::check_own_starts(const std::vector<peer::KnownStart>& known, bool has_committed) {
+void StartGuard::check_local_starts(const std::vector<peer::KnownStart>& known, bool has_committed) {
   bool changed = false;
   for (const peer::KnownStart& k : known) {
     if (k.member != self_ || PLANTED(kOldCopyCounts) || peer::follows(records_.own, k.start)) continue;
@@ -178,7 +178,7 @@ void StartGuard::check_own_starts(const std::vector<peer::KnownStart>& known, bo
     changed = true;
   }
   if (!changed) return;
-  change();
+  mark_dirty();
   if (hooks_.renewed) hooks_.renewed();
   if (hooks_.changed) hooks_.changed();
 }
@@ -207,7 +207,7 @@ void StartGuard::update_peer(MemberId id, Peer& peer) {
   peer::Start& recorded = records_.peers[id];
   if (recorded == peer.starts.back()) return;
   recorded = peer.starts.back();
-  change();
+  mark_dirty();
   peer.recorded_by = changes_;
 }
 
@@ -215,12 +215,12 @@ void StartGuard::connected(MemberId id, bool up) {
   Peer& peer = peers_[id];
   peer.connected = up;
   if (!up) peer.held.clear();
-  update_all_count();
+  update_all_in_quorum();
 }
 
 void StartGuard::forget(MemberId id) {
   peers_.erase(id);
-  if (records_.peers.erase(id) > 0) change();
+  if (records_.peers.erase(id) > 0) mark_dirty();
 }
 
 void StartGuard::caught_up() {
@@ -228,14 +228,14 @@ void StartGuard::caught_up() {
   for (const peer::Start& missing : std::exchange(records_.missing_starts, {})) peer::add_start(records_.own, missing);
   world_.log->info("caught up with the leader; this member is included in the quorum again",
                    {{"local-member-id", hex(self_.value)}});
-  change();
+  mark_dirty();
   if (hooks_.changed) hooks_.changed();
 }
 
 // ---- messages
 
 bool StartGuard::receive(raft::Message& m) {
-  if (all_count_) return true;
+  if (all_in_quorum_) return true;
   auto it = peers_.find(m.from);
   if (it == peers_.end()) return true;
   Peer& peer = it->second;
@@ -255,7 +255,7 @@ bool StartGuard::send(raft::Message& m) const {
 
 // ---- the file
 
-void StartGuard::change() {
+void StartGuard::mark_dirty() {
   ++changes_;
   write();
 }
@@ -265,15 +265,15 @@ void StartGuard::write() {
   if (writing_ || retry_timer_ != 0) return;
   writing_ = true;
   auto status = std::make_shared<Status>();
-  world_.workers->run([disk = world_.disk, dir = dir_, bytes = encode(records_),
-                       status] { *status = write_file(*disk, dir, bytes); },
-                      [this, status, upto = changes_, alive = alive_] {
-                        if (*alive) written(*status, upto);
-                      });
+  world_.workers->run(
+      [disk = world_.disk, dir = dir_, bytes = encode(records_), status] { *status = write_file(*disk, dir, bytes); },
+      [this, status, upto = changes_, alive = alive_] {
+        if (*alive) on_written(*status, upto);
+      });
 }
 
 // A failed write is tried again in a new file. Until then the peers whose starts it holds do not count.
-void StartGuard::written(const Status& status, uint64_t upto) {
+void StartGuard::on_written(const Status& status, uint64_t upto) {
   writing_ = false;
   if (!status.is_ok()) {
     world_.log->error("failed to save the start history of this member and its peers; retrying",
@@ -292,14 +292,14 @@ void StartGuard::written(const Status& status, uint64_t upto) {
     for (raft::Message& m : peer.held) ready.push_back(std::move(m));
     peer.held.clear();
   }
-  update_all_count();
+  update_all_in_quorum();
   for (raft::Message& m : ready)
     if (hooks_.deliver) hooks_.deliver(std::move(m));
 }
 
-void StartGuard::update_all_count() {
-  all_count_ = std::all_of(peers_.begin(), peers_.end(),
-                           [this](const auto& p) { return !p.second.stale && p.second.recorded_by <= durable_; });
+void StartGuard::update_all_in_quorum() {
+  all_in_quorum_ = std::all_of(peers_.begin(), peers_.end(),
+                               [this](const auto& p) { return !p.second.stale && p.second.recorded_by <= durable_; });
 }
 
 }  // namespace fairlead::node

@@ -54,7 +54,7 @@ class StartGuard {
   std::vector<MemberId> stale_peers() const;
   bool stale(MemberId peer) const;
   // Returns whether a peer has recorded a start of this member that the local data directory lacks.
-  bool lacks_own_start(const peer::Starts& remote) const;
+  bool lacks_local_start(const peer::Starts& remote) const;
   bool has_recorded(MemberId peer, const peer::Start& start) const;  // durably
   peer::Starts advertised_starts() const;
 
@@ -63,8 +63,7 @@ class StartGuard {
   // Processes the starts that a peer advertises; release 0aa57c2 sends only the counter. `has_committed` means that a
   // proposal of this process has been committed.
   void on_peer_starts(MemberId peer, uint64_t counter, peer::Starts remote, bool has_committed);
-  void connected(MemberId peer,
-                 bool up);  // call after on_peer_starts(); a disconnected peer's current start is unknown
+  void connected(MemberId peer, bool up);  // call after on_peer_starts(); a disconnect clears the current start
   void forget(MemberId peer);              // called when the peer is removed
   void caught_up();                        // clears this member's stale state
 
@@ -74,38 +73,38 @@ class StartGuard {
 
  private:
   struct Peer {
-    uint64_t process = 0;
+    uint64_t process = 0;  // identifies the peer's running process
     std::vector<peer::Start> starts;
     std::vector<peer::KnownStart> known;  // the starts of other members that this peer has recorded
     bool connected = false;
     bool stale = false;
     uint64_t recorded_by = 0;  // the write that makes its start durable
-    std::deque<raft::Message> held;
+    std::deque<raft::Message> held;  // buffered until the peer's start is durable
   };
 
   StartGuard(const io::World& world, std::string dir, MemberId self)
       : world_(world), dir_(std::move(dir)), self_(self) {}
   Status begin(uint64_t start_counter, bool accept_old_data);
-  void check_own_starts(const std::vector<peer::KnownStart>& known, bool has_committed);
+  void check_local_starts(const std::vector<peer::KnownStart>& known, bool has_committed);
   bool lacks_known_start(MemberId id, const Peer& peer) const;
   void update_peer(MemberId id, Peer& peer);
-  void change();  // schedules a write of records_
+  void mark_dirty();  // schedules a write of records_
   void write();
-  void update_all_count();
-  void written(const Status& status, uint64_t upto);
+  void update_all_in_quorum();
+  void on_written(const Status& status, uint64_t upto);
   static Status write_file(io::Disk& disk, const std::string& dir, const std::string& bytes);
 
   io::World world_;
   std::string dir_;
   MemberId self_;
   Hooks hooks_;
-  uint64_t process_ = 0;
+  uint64_t process_ = 0;  // identifies this process to its peers
   peer::StartRecords records_;
   bool accept_old_data_ = false;  // for this start
   std::map<MemberId, Peer> peers_;
-  bool all_count_ = true;  // fast path: every peer's start is durable and no peer is stale
+  bool all_in_quorum_ = true;  // fast path: every peer's start is durable and no peer is stale
   uint64_t changes_ = 0;   // number of changes to records_
-  uint64_t durable_ = 0;
+  uint64_t durable_ = 0;   // number of those changes that are durable
   bool writing_ = false;
   io::TimerId retry_timer_ = 0;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

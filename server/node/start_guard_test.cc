@@ -114,9 +114,9 @@ class OldCopies : public ::testing::Test {
     cluster.start(member);
     return out;
   }
-  void put_back(size_t member, const io::sim::DiskCopy& old) {
+  void restore_copy(size_t member, const io::sim::DiskCopy& old) {
     if (cluster.running(member)) cluster.kill(member);
-    io::sim::put_back(cluster.world(), cluster.host(member), old, "/vol");
+    io::sim::restore_copy(cluster.world(), cluster.host(member), old, "/vol");
   }
   void put(size_t by, const std::string& prefix, int count) {
     for (int i = 0; i < count; ++i) ASSERT_TRUE(cluster.put(by, prefix + std::to_string(i), "x").is_ok());
@@ -133,7 +133,7 @@ TEST_F(OldCopies, DoNotVoteBeforeALeaderHasBroughtThemUpToDate) {
   cluster.kill(1);
   put(0, "key", 5);
   cluster.kill(0);
-  put_back(2, old);
+  restore_copy(2, old);
   cluster.start(2);
   cluster.start(1);
   cluster.run_for(10 * kSecond);
@@ -160,7 +160,7 @@ TEST_F(OldCopies, DoNotCompleteRequestsWithEarlierResults) {
   put(2, "before", 20);
   cluster.kill(0);
   cluster.kill(1);
-  put_back(2, old);
+  restore_copy(2, old);
   cluster.start(2);
   ASSERT_TRUE(cluster.wait([&] { return cluster.running(2); }));
   std::vector<Status> answers;
@@ -186,7 +186,7 @@ TEST_F(OldCopies, StayStaleAcrossARestart) {
   io::sim::DiskCopy old = copy(2);
   ASSERT_TRUE(serve({0, 1, 2}));
   cluster.kill(0);
-  put_back(2, old);
+  restore_copy(2, old);
   cluster.start(2);
   ASSERT_TRUE(cluster.wait([&] { return cluster.running(2) && cluster.node(2).start_guard().stale(); }));
   cluster.run_for(kSecond);
@@ -202,7 +202,7 @@ TEST_F(OldCopies, AreAcceptedWithTheFlag) {
   io::sim::DiskCopy old = copy(2);
   ASSERT_TRUE(serve({0, 1, 2}));
   cluster.kill(0);
-  put_back(2, old);
+  restore_copy(2, old);
   accept = 2;
   cluster.start(2);
   EXPECT_TRUE(serve({1, 2}));
@@ -213,7 +213,7 @@ TEST_F(OldCopies, ExitIfTheOriginalIsRunning) {
   io::sim::DiskCopy clone = copy(2);
   ASSERT_TRUE(serve({0, 1, 2}));
   put(0, "key", 3);
-  put_back(3, clone);
+  restore_copy(3, clone);
   cluster.start(3);
   EXPECT_TRUE(cluster.wait([&] { return !cluster.fatal(3).empty(); }));
   EXPECT_NE(cluster.fatal(3).find("another process of member"), std::string::npos) << cluster.fatal(3);
@@ -228,7 +228,7 @@ TEST_F(OldCopies, ExitPromptlyEvenIfTheyWaitToBeDialed) {
     if (cluster.node(m).member_id() > cluster.node(highest).member_id()) highest = m;
   io::sim::DiskCopy clone = copy(highest);
   ASSERT_TRUE(serve({0, 1, 2}));
-  put_back(3, clone);
+  restore_copy(3, clone);
   cluster.start(3);
   EXPECT_TRUE(cluster.wait([&] { return !cluster.fatal(3).empty(); }, 7500 * io::kMillisecond));
 }
@@ -241,7 +241,7 @@ TEST_F(OldCopies, YieldToTheOriginalWhileStale) {
   ASSERT_TRUE(serve({0, 1, 2}));
   cluster.kill(0);  // no majority could clear the copy
   cluster.kill(2);
-  put_back(3, clone);
+  restore_copy(3, clone);
   cluster.start(3);
   ASSERT_TRUE(cluster.wait([&] { return cluster.running(3) && cluster.node(3).start_guard().stale(); }));
   cluster.start(2);
@@ -265,8 +265,8 @@ TEST_F(OldCopies, MadeTogetherServeAndTheNewerMemberExits) {
   cluster.in_turn(0, [](Node& node) { node.checkpointer().request(); });
   ASSERT_TRUE(cluster.wait([&] { return cluster.node(0).store().state().applied == cluster.node(0).applied(); }));
   cluster.kill(0);
-  put_back(1, old[0]);
-  put_back(2, old[1]);
+  restore_copy(1, old[0]);
+  restore_copy(2, old[1]);
   cluster.start(1);
   cluster.start(2);
   ASSERT_TRUE(serve({1, 2}));

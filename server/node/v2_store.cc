@@ -51,9 +51,9 @@ void V2Store::write(v2::Command command, WriteDone done) {
     return refuse(std::move(done), std::string(err_request_too_large().message()));
   if (level_reached() || replica_.stopping) return propose(payload, OnFollower::kForward, std::move(done));
   // A new cluster serves clients a moment before its last member has connected.
-  if (held_.size() >= kV2WritesHeldMax || held_bytes_ >= kHeldBytesMax) return refuse_for_level(std::move(done));
-  held_bytes_ += payload.size();
-  held_.push_back({std::move(payload), std::move(done), replica_.now() + 2 * replica_.config.election_timeout});
+  if (queued_.size() >= kV2WritesHeldMax || queued_bytes_ >= kHeldBytesMax) return refuse_for_level(std::move(done));
+  queued_bytes_ += payload.size();
+  queued_.push_back({std::move(payload), std::move(done), replica_.now() + 2 * replica_.config.election_timeout});
 }
 
 void V2Store::propose(std::string_view payload, OnFollower on_follower, WriteDone done) {
@@ -78,23 +78,23 @@ void V2Store::refuse_for_level(WriteDone done) {
 
 void V2Store::on_feature_level_raised() {
   if (!level_reached()) return;
-  held_bytes_ = 0;
-  for (Held& held : std::exchange(held_, {})) {
+  queued_bytes_ = 0;
+  for (QueuedWrite& held : std::exchange(queued_, {})) {
     store_fixed(&held.payload[v2::kCommandTimeOffset], v2_time(*replica_.world.loop));
     propose(held.payload, OnFollower::kForward, std::move(held.done));
   }
 }
 
-void V2Store::fail_held(const Status& why) {
-  held_bytes_ = 0;
-  for (const Held& held : std::exchange(held_, {})) held.done(failure(std::string(why.message())));
+void V2Store::fail_queued(const Status& reason) {
+  queued_bytes_ = 0;
+  for (const QueuedWrite& held : std::exchange(queued_, {})) held.done(failure(std::string(reason.message())));
 }
 
 void V2Store::tick() {
-  while (!held_.empty() && held_.front().deadline <= replica_.now()) {
-    held_bytes_ -= held_.front().payload.size();
-    refuse_for_level(std::move(held_.front().done));
-    held_.pop_front();
+  while (!queued_.empty() && queued_.front().deadline <= replica_.now()) {
+    queued_bytes_ -= queued_.front().payload.size();
+    refuse_for_level(std::move(queued_.front().done));
+    queued_.pop_front();
   }
   expire();
 }

@@ -20,8 +20,7 @@ constexpr size_t kV2HashesKept = 16;
 
 // Counters since process start. The API layer updates those for reads and watchers.
 struct V2Stats {
-  std::array<std::array<uint64_t, 2>, state::v2::kActionCount>
-      actions{};                             // by action, then failed (0) or succeeded (1)
+  std::array<std::array<uint64_t, 2>, state::v2::kActionCount> actions{};  // per action: failed, succeeded
   std::array<uint64_t, 2> recursive_gets{};  // a subset of the kGet actions
   uint64_t watch_requests = 0;
   uint64_t watchers = 0;
@@ -67,13 +66,13 @@ class V2Store {
   std::optional<uint64_t> hash_at(Index entry) const;
 
   void tick();
-  void fail_held(const Status& why);
+  void fail_queued(const Status& reason);
   void on_applied(const state::v2::Outcome& outcome);  // called before the proposal completes
   void on_feature_level_raised();
   void on_state_replaced(uint64_t index_before);
 
  private:
-  struct Held {
+  struct QueuedWrite {
     std::string payload;
     WriteDone done;
     io::Nanos deadline = 0;
@@ -90,8 +89,8 @@ class V2Store {
   V2Listener* listener_ = nullptr;
   V2Stats stats_;
   const state::v2::Outcome* applied_ = nullptr;  // the outcome of the last v2 entry
-  std::deque<Held> held_;
-  size_t held_bytes_ = 0;
+  std::deque<QueuedWrite> queued_;
+  size_t queued_bytes_ = 0;
   std::deque<Hash> hashes_;
   bool expiring_ = false;
 };

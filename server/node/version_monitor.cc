@@ -31,7 +31,7 @@ void VersionMonitor::decide_version() {
   });
 }
 
-void VersionMonitor::note_version() {
+void VersionMonitor::record_version() {
   std::optional<state::ApiLevel> level = replica_.state().cluster_version().level();
   if (!level || std::ranges::binary_search(versions_seen_, *level) || versions_seen_.size() >= kVersionsSeenMax) return;
   versions_seen_.insert(std::upper_bound(versions_seen_.begin(), versions_seen_.end(), *level), *level);
@@ -40,7 +40,7 @@ void VersionMonitor::note_version() {
 }
 
 void VersionMonitor::on_version_changed(const state::VersionChanged& change) {
-  note_version();
+  record_version();
   const state::ClusterVersion& now = replica_.state().cluster_version();
   if (now.version != change.before)
     replica_.logger().info(change.before.empty() ? "set initial cluster version" : "updated cluster version",

@@ -35,10 +35,10 @@ class VersionMonitor {
   void on_appended(const raft::Entry& entry);
   void on_version_changed(const state::VersionChanged& change);
   void on_feature_level_raised();
-  void on_state_loaded() { note_version(); }
+  void on_state_loaded() { record_version(); }
 
  private:
-  void note_version();
+  void record_version();
 
   Replica& replica_;
   Proposals& proposals_;

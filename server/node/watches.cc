@@ -132,14 +132,14 @@ void Watches::scan_records(const mvcc::HistoryRead& read) {
 
 // Damage is permanent, so the affected watchers are canceled and can move to another member. Other errors are retried
 // after a delay, to avoid a busy loop.
-void Watches::history_failed(uint64_t read, const Status& why) {
-  if (why.code() == Code::kDataLoss) {
-    replica_.logger().error("watch history is damaged; canceling the affected watchers", {{"error", why.message()}});
+void Watches::history_failed(uint64_t read, const Status& reason) {
+  if (reason.code() == Code::kDataLoss) {
+    replica_.logger().error("watch history is damaged; canceling the affected watchers", {{"error", reason.message()}});
     hub_.feed_damaged(read);
     replica_.schedule_iteration();
     return;
   }
-  replica_.logger().error("failed to read history for a watcher; retrying", {{"error", why.message()}});
+  replica_.logger().error("failed to read history for a watcher; retrying", {{"error", reason.message()}});
   replica_.after(kHistoryRetry, history_reads_.guard([this, read] { hub_.feed_failed(read); }));
 }
 

@@ -52,7 +52,7 @@ class Watches {
   void count_sends(double seconds, const std::array<uint64_t, WatchSendStats::kKinds>& sent, uint64_t events);
   void read_records(const mvcc::HistoryRead& read);
   void scan_records(const mvcc::HistoryRead& read);
-  void history_failed(uint64_t read, const Status& why);
+  void history_failed(uint64_t read, const Status& reason);
 
   Replica& replica_;
   ReadBarrier& barrier_;

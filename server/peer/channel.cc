@@ -53,7 +53,7 @@ void Channel::on_connected() {
   }
 }
 
-void Channel::send_hello() { send(kFrameHello, encode(handler_->own_hello(*this))); }
+void Channel::send_hello() { send(kFrameHello, encode(handler_->local_hello(*this))); }
 
 Bytes frame_head(uint8_t type, std::string_view head, const Bytes& body, uint32_t body_crc) {
   BytesBuilder builder(kPrefixBytes + head.size());
@@ -109,12 +109,7 @@ void Channel::flush() {
 
 void Channel::close(const Status& why) {
   if (closed_) return;
-  closed_ = true;
-  stream_->set_handler(nullptr);
-  loop_.cancel_timer(handshake_timer_);
-  handshake_timer_ = 0;
-  out_.clear();
-  queued_bytes_ = 0;
+  abandon();
   handler_->on_closed(*this, why);
 }
 
@@ -202,7 +197,7 @@ bool Channel::parse_frame() {
 
 void Channel::dispatch(uint8_t type, std::string_view head, const Bytes& body) {
   if (type == kFrameHello && !hello_seen_) return on_hello(head);
-  if (type == kFrameVerdict) return on_verdict(head);
+  if (type == kFrameHandshakeResult) return on_handshake_result(head);
   if (!established_) return close(invalid_argument("a peer sent a frame before the handshake"));
   if (type == kFramePing) {
     send(kFramePong, head);
@@ -217,13 +212,13 @@ void Channel::on_hello(std::string_view head) {
   Result<Hello> hello = decode_hello(head);
   if (!hello.is_ok()) return close(hello.status());
   theirs_ = *hello;
-  Verdict verdict;
+  HandshakeResult handshake;
   if (theirs_.format_min > kFormatMax || theirs_.format_max < kFormatMin)
-    verdict = {Refusal::kFormat, "the two members' versions are too far apart: upgrade one version at a time"};
+    handshake = {Refusal::kFormat, "the two members' versions are too far apart: upgrade one version at a time"};
   else
-    verdict = handler_->judge(*this, theirs_);
-  send(kFrameVerdict, encode(verdict));
-  if (verdict.refusal != Refusal::kNone) {
+    handshake = handler_->validate_hello(*this, theirs_);
+  send(kFrameHandshakeResult, encode(handshake));
+  if (handshake.refusal != Refusal::kNone) {
     // Let the verdict reach them: they close, or the handshake timer does.
     close_when_flushed_ = true;
     flush();
@@ -238,12 +233,12 @@ void Channel::on_hello(std::string_view head) {
   if (approved_) establish();
 }
 
-void Channel::on_verdict(std::string_view head) {
-  Result<Verdict> verdict = decode_verdict(head);
-  if (!verdict.is_ok()) return close(verdict.status());
-  if (verdict->refusal != Refusal::kNone) {
-    handler_->on_refused(*this, *verdict);
-    if (!closed_) close(failed_precondition("refused by the peer: " + verdict->text));
+void Channel::on_handshake_result(std::string_view head) {
+  Result<HandshakeResult> handshake = decode_handshake_result(head);
+  if (!handshake.is_ok()) return close(handshake.status());
+  if (handshake->refusal != Refusal::kNone) {
+    handler_->on_refused(*this, *handshake);
+    if (!closed_) close(failed_precondition("refused by the peer: " + handshake->text));
     return;
   }
   approved_ = true;

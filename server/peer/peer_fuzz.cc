@@ -18,20 +18,20 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     if (!hello.is_ok()) return 0;
     std::string once = encode(*hello);
     Result<Hello> again = decode_hello(once);
-    CHECK(again.is_ok() && encode(*again) == once, "a hello is the same after it was written and read");
+    CHECK(again.is_ok() && encode(*again) == once, "a handshake changed in an encoding round trip");
   } else if (data[0] % 3 == 1) {
-    Result<Verdict> verdict = decode_verdict(in);
-    if (!verdict.is_ok()) return 0;
-    std::string once = encode(*verdict);
-    Result<Verdict> again = decode_verdict(once);
-    CHECK(again.is_ok() && encode(*again) == once, "a verdict is the same after it was written and read");
+    Result<HandshakeResult> handshake = decode_handshake_result(in);
+    if (!handshake.is_ok()) return 0;
+    std::string once = encode(*handshake);
+    Result<HandshakeResult> again = decode_handshake_result(once);
+    CHECK(again.is_ok() && encode(*again) == once, "a handshake result changed in an encoding round trip");
   } else {
     size_t head = std::min<size_t>(data[1], in.size());
     Result<raft::Message> message = decode_message(std::string_view(in).substr(0, head), Bytes::copy(in.substr(head)));
     if (!message.is_ok()) return 0;
     EncodedMessage once = MessageEncoder().encode(*message);
     Result<raft::Message> again = decode_message(once.head, once.body);
-    CHECK(again.is_ok(), "a message that is written can be read");
+    CHECK(again.is_ok(), "failed to decode an encoded message");
     EncodedMessage twice = MessageEncoder().encode(*again);
     CHECK(twice.head == once.head && twice.body.view() == once.body.view());
   }

@@ -85,7 +85,7 @@ std::string Invariants::check_commits(const Raft& m) {
     auto [known, is_new] = committed_.try_emplace(i, Committed{term, m.term()});
     known->second.seen_in = std::min(known->second.seen_in, m.term());
     if (known->second.term != term)
-      return at(m.id(), "committed another entry at " + str(i) + " than was committed before");
+      return at(m.id(), "committed a different entry at " + str(i) + " than was committed before");
     if (!is_new && m.commit() - i >= 64) break;
   }
   return "";

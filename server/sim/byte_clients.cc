@@ -224,7 +224,7 @@ void ByteClients::unary(net::Client& client, const char* path, const Request& re
     if (!status.is_ok()) {
       take_error(*answer, status);
     } else if (!reply.ParseFromString(in.to_string())) {
-      answer->error = "a reply that does not parse";
+      answer->error = "malformed response";
     } else {
       answer->outcome = Op::Outcome::kOk;
       take(*answer, reply);

@@ -102,7 +102,7 @@ class Judge {
       }
     }
     for (const auto& [rev, ops] : answers_at_) {
-      if (rev >= expected) return wrong("an answer from a revision that no watcher saw: " + describe(*ops[0]));
+      if (rev >= expected) return wrong("a response has a revision that no watcher saw: " + describe(*ops[0]));
     }
   }
 
@@ -138,7 +138,7 @@ class Judge {
     for (const SeenEvent& event : content.events) {
       if (!event.put) continue;
       auto it = by_id_.find(writer_of(event.kv.value));
-      if (it == by_id_.end()) return wrong("a value that nobody wrote: " + describe(event));
+      if (it == by_id_.end()) return wrong("found a value that no client wrote: " + describe(event));
       if (it->second->invoked > content.first_seen) {
         return wrong("revision " + std::to_string(rev) + " was seen before its write began: " + describe(*it->second));
       }
@@ -166,7 +166,7 @@ class Judge {
       std::vector<Kv> expected;
       for (const auto& [key, kv] : model_.kvs()) expected.push_back(kv);
       if (expected != final.kvs) {
-        return wrong("at the end " + final.member + " shows other contents than the history of revision " +
+        return wrong("at the end " + final.member + " has contents that differ from the history at revision " +
                      std::to_string(final.revision));
       }
     }
@@ -176,7 +176,7 @@ class Judge {
       if (op->kind == OpKind::kLeaseRevoke || op->kind == OpKind::kCompact) continue;
       Model::Outcome expected = model_.preview(*op);
       if (!expected.events.empty()) {
-        return wrong("answered as if it had no effect, but it must have one: " + describe(*op));
+        return wrong("the response reports no change, but the model expects one: " + describe(*op));
       }
       compare_answer(*op, expected);
       if (!wrong_.empty()) return;
@@ -187,7 +187,7 @@ class Judge {
     if (op.succeeded != expected.succeeded) return wrong("the wrong branch was taken: " + describe(op));
     for (size_t i = 0; i < expected.results.size(); ++i) {
       if (i < op.results.size() && op.results[i] == expected.results[i]) continue;
-      return wrong("wrong answer: " + describe(op) + "\n  part " + std::to_string(i) + " got " +
+      return wrong("wrong response: " + describe(op) + "\n  part " + std::to_string(i) + " got " +
                    (i < op.results.size() ? describe(op.results[i]) : "nothing") + "\n  want " +
                    describe(expected.results[i]));
     }
@@ -201,7 +201,7 @@ class Judge {
       const Op* writer = by_id_.at(writer_of(event.kv.value));
       if (op != nullptr && op != writer) {
         return wrong("lost write: revision " + std::to_string(rev) + " was acknowledged to\n  " + describe(*op) +
-                     "\n  but holds what was written by\n  " + describe(*writer));
+                     "\n  but contains the write of\n  " + describe(*writer));
       }
       op = writer;
     }
@@ -215,8 +215,8 @@ class Judge {
     if (op->kind == OpKind::kLeaseRevoke) return explain_revoke(rev, content, op->lease, op);
     Model::Outcome expected = model_.preview(*op);
     if (!same_events(expected.events, content.events)) {
-      return wrong("revision " + std::to_string(rev) + " is not what its operation does: " + describe(*op) +
-                   "\n  seen" + describe(content.events) + "\n  expected" + describe(expected.events));
+      return wrong("revision " + std::to_string(rev) + " does not match its operation: " + describe(*op) + "\n  seen" +
+                   describe(content.events) + "\n  expected" + describe(expected.events));
     }
     if (op->ok()) compare_answer(*op, expected);
   }
@@ -260,10 +260,10 @@ class Judge {
       }
     }
     auto key = model_.kvs().find(content.events[0].kv.key);
-    if (key == model_.kvs().end()) return wrong("a key is deleted that is not there, at " + std::to_string(rev));
+    if (key == model_.kvs().end()) return wrong("a nonexistent key was deleted at revision " + std::to_string(rev));
     int64_t lease = key->second.lease;
     if (lease == 0 || !deletes_lease(content, lease)) {
-      return wrong("nobody asked for the deletion at revision " + std::to_string(rev) + describe(content.events));
+      return wrong("no operation explains the deletion at revision " + std::to_string(rev) + describe(content.events));
     }
     gone_leases_[lease] = content.first_seen;
     check_not_early(lease, rev, content.first_seen);
@@ -300,7 +300,7 @@ class Judge {
   void check_acknowledged() {
     for (const auto& [rev, ops] : acked_at_) {
       if (!used_.count(ops[0]))
-        return wrong("lost write: acknowledged, but its revision is another's: " + describe(*ops[0]));
+        return wrong("lost write: acknowledged, but its revision belongs to another operation: " + describe(*ops[0]));
     }
   }
 
@@ -364,7 +364,8 @@ class Judge {
         if (!wrong_.empty()) return;
       }
     }
-    if (at < watch.seen.size()) wrong(name(watch) + " saw what never was: " + describe(watch.seen[at].event));
+    if (at < watch.seen.size())
+      wrong(name(watch) + " received an event that never happened: " + describe(watch.seen[at].event));
   }
 
   void compare_seen(const WatchLog& watch, const WatchLog::Seen& seen, const SeenEvent& expected) {

@@ -146,23 +146,24 @@ INSTANTIATE_TEST_SUITE_P(
         Broken{"LostTail", "lost write", [](Story& s) { s.history.revisions.erase(8); }},
         Broken{"Gap", "seen by no watcher", [](Story& s) { s.history.revisions.erase(5); }},
         Broken{"OtherWriter", "lost write", [](Story& s) { s.history.revisions[4].events[0].kv.value = "v1.x"; }},
-        Broken{"PhantomValue", "nobody wrote", [](Story& s) { s.history.revisions[4].events[0].kv.value = "v77.x"; }},
+        Broken{"PhantomValue", "no client wrote",
+               [](Story& s) { s.history.revisions[4].events[0].kv.value = "v77.x"; }},
         Broken{"FailedTookEffect", "failed operation",
                [](Story& s) { s.history.ops[5]->outcome = Op::Outcome::kFailed; }},
         Broken{"WrongRevision", "one revision", [](Story& s) { s.history.ops[1]->revision = 2; }},
         Broken{"StaleRead", "stale read", [](Story& s) { s.history.ops[2]->revision = 2; }},
-        Broken{"WrongRead", "wrong answer", [](Story& s) { s.history.ops[2]->results[0].kvs[0].value = "v4.x"; }},
-        Broken{"MissedKey", "wrong answer", [](Story& s) { s.history.ops[2]->results[0] = {}; }},
-        Broken{"WrongPast", "wrong answer", [](Story& s) { s.history.ops[7]->results[0].kvs[0].version = 9; }},
-        Broken{"PhantomDelete", "nobody asked", [](Story& s) { s.history.ops[6]->success[0].key = "z"; }},
-        Broken{"WrongPrev", "wrong answer", [](Story& s) { s.history.ops[3]->results[0].kvs.clear(); }},
+        Broken{"WrongRead", "wrong response", [](Story& s) { s.history.ops[2]->results[0].kvs[0].value = "v4.x"; }},
+        Broken{"MissedKey", "wrong response", [](Story& s) { s.history.ops[2]->results[0] = {}; }},
+        Broken{"WrongPast", "wrong response", [](Story& s) { s.history.ops[7]->results[0].kvs[0].version = 9; }},
+        Broken{"PhantomDelete", "no operation explains", [](Story& s) { s.history.ops[6]->success[0].key = "z"; }},
+        Broken{"WrongPrev", "wrong response", [](Story& s) { s.history.ops[3]->results[0].kvs.clear(); }},
         Broken{"TimeTravel", "real-time",
                [](Story& s) {
                  std::swap(s.history.ops[0]->invoked, s.history.ops[9]->invoked),
                      std::swap(s.history.ops[0]->returned, s.history.ops[9]->returned);
                }},
         Broken{"SeenBeforeAsked", "before its write began", [](Story& s) { s.history.revisions[6].first_seen = 0; }},
-        Broken{"FinalDiffers", "other contents", [](Story& s) { s.history.finals[0].kvs.pop_back(); }},
+        Broken{"FinalDiffers", "contents that differ", [](Story& s) { s.history.finals[0].kvs.pop_back(); }},
         Broken{"WatchMissed", "missed", [](Story& s) { s.history.watches[1]->seen.pop_back(); }},
         Broken{"WatchTwice", "should have seen",
                [](Story& s) {
@@ -172,7 +173,7 @@ INSTANTIATE_TEST_SUITE_P(
                [](Story& s) { std::swap(s.history.watches[1]->seen[1], s.history.watches[1]->seen[2]); }},
         Broken{"WatchPrev", "previous value", [](Story& s) { s.history.watches[1]->seen[2].event.prev.value = "v9"; }},
         Broken{"WatchNoPrev", "previous value", [](Story& s) { s.history.watches[1]->seen[2].event.has_prev = false; }},
-        Broken{"WatchPhantom", "never was",
+        Broken{"WatchPhantom", "never happened",
                [](Story& s) {
                  auto& seen = s.history.watches[1]->seen;
                  seen.push_back(seen.back());

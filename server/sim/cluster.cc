@@ -239,4 +239,9 @@ void Cluster::collect(const Machine& member) {
   counters_->watches_continued += stats.watchers_continued;
 }
 
+void Cluster::record_step(const char* source, const std::string& what, bool print) {
+  world_.scheduler().mix(what);
+  if (print) std::fprintf(stderr, "%.6f %s: %s\n", static_cast<double>(now()) / 1e9, source, what.c_str());
+}
+
 }  // namespace fairlead::sim

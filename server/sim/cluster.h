@@ -132,30 +132,30 @@ template <typename F>
 void for_each_counter(Counters& c, F&& f) {
   f("elections", c.elections), f("kills", c.kills), f("power cuts", c.power_cuts), f("crash points", c.crash_points);
   f("starts", c.starts), f("upgrades", c.upgrades), f("downgrades", c.downgrades);
-  f("old copies", c.old_copies), f("clones", c.clones), f("copied together", c.copied_together);
-  f("forced alone", c.forced_alone), f("rotten leaders", c.rotten_leaders);
+  f("old copies", c.old_copies), f("clones", c.clones), f("full cluster restores", c.copied_together);
+  f("forced new clusters", c.forced_alone), f("corrupted leaders", c.rotten_leaders);
   f("snapshots installed", c.snapshots_installed), f("checkpoints", c.checkpoints);
-  f("cleanings", c.cleanings), f("hash checks", c.hash_checks), f("space alarms", c.space_alarms);
+  f("defragmentations", c.cleanings), f("hash checks", c.hash_checks), f("space alarms", c.space_alarms);
   f("cold reads", c.cold_reads), f("leases expired", c.leases_expired), f("partitions", c.partitions),
       f("clogs", c.clogs);
   f("resets", c.resets), f("pauses", c.pauses), f("pauses tried", c.pauses_tried);
   f("slow disks", c.slow_disks), f("failed syncs", c.failed_syncs);
   f("transfers", c.transfers), f("wipes", c.wipes), f("messages repeated", c.messages_repeated);
-  f("failed writes", c.failed_writes), f("full disks", c.full_disks), f("rotten segments", c.rotten_segments);
-  f("rotten logs", c.rotten_logs), f("unreadable blocks", c.unreadable_blocks);
-  f("damage refused", c.damage_refused), f("drifting clocks", c.drifting_clocks), f("stalls", c.stalls),
+  f("failed writes", c.failed_writes), f("full disks", c.full_disks), f("corrupted segments", c.rotten_segments);
+  f("corrupted logs", c.rotten_logs), f("unreadable blocks", c.unreadable_blocks);
+  f("exits on corruption", c.damage_refused), f("drifting clocks", c.drifting_clocks), f("stalls", c.stalls),
       f("watches continued", c.watches_continued);
   f("members added", c.guests_added), f("members promoted", c.guests_promoted);
   f("members removed", c.guests_removed), f("changes refused", c.changes_refused);
   f("replacements begun", c.replacements);
-  f("operations through bytes", c.ops_bytes);
-  f("reads below a floor", c.reads_below_floor);
+  f("operations over gRPC", c.ops_bytes);
+  f("reads of trimmed versions", c.reads_below_floor);
   f("proposals repeated", c.proposals_repeated);
   f("messages lost", c.messages_lost), f("operations ok", c.ops_ok), f("operations failed", c.ops_failed);
   f("operations unknown", c.ops_unknown), f("watch events", c.watch_events), f("compactions", c.compactions);
   f("changes of users", c.auth_changes), f("operations denied", c.denied);
   f("v2 operations answered", c.v2_answered), f("v2 writes unknown", c.v2_unknown);
-  f("v2 compares failed", c.v2_compares_failed), f("v2 writes below the level", c.v2_below_level);
+  f("v2 compares failed", c.v2_compares_failed), f("v2 writes below the feature level", c.v2_below_level);
   f("v2 expiries", c.v2_expired), f("v2 watch events", c.v2_events), f("v2 histories cleared", c.v2_cleared);
 }
 
@@ -167,6 +167,8 @@ class Cluster {
   io::sim::SimWorld& world() { return world_; }
   io::sim::Prng& prng() { return world_.prng(); }
   io::Nanos now() const { return world_.now(); }
+  // Adds a step of a scenario to the run's hash, and prints it if `print` is set.
+  void record_step(const char* source, const std::string& what, bool print);
   io::sim::HostId host(size_t member) const { return members_[member].host; }
   static std::string client_address(size_t member);
   static std::string name(size_t member) { return "m" + std::to_string(member + 1); }

@@ -183,7 +183,7 @@ class Run {
       if (is_over()) return true;
       for (const Machine& m : machines_)
         if (!m.keeper && m.phase == Phase::kStarting && sim_.now() - m.spoke_at > kSilenceMax)
-          fail("a hang without a message: " + m.name);
+          fail("a server hangs without logging: " + m.name);
     }
     return false;
   }
@@ -205,7 +205,8 @@ class Run {
       administer("POST", base + "/v3/kv/put",
                  R"({"key":")" + base64("/_etcd/registry/t/_config/size") + R"(","value":")" + base64(size) + "\"}",
                  keep);
-    if (!run_until(kSettleMax, [&answer] { return answer.has_value(); })) return fail("no token was made");
+    if (!run_until(kSettleMax, [&answer] { return answer.has_value(); }))
+      return fail("failed to create the discovery token");
     if (has_service()) token_ = trimmed(has_url() ? *answer : answer->substr(answer->rfind('/') + 1));
   }
 
@@ -345,7 +346,7 @@ class Run {
     const bool lost_token = token_vanishes_ && (text.starts_with("discovery: token not found") ||
                                                 text.starts_with("discovery: size key not found") ||
                                                 text.find("unknown or has expired") != std::string::npos);
-    if (!lost_data && !lost_token) fail(m.name + " ended without a reason: " + text);
+    if (!lost_data && !lost_token) fail(m.name + " exited unexpectedly: " + text);
     note(lost_data ? "refused for lost data" : lost_token ? "ended for a lost token" : "ended", m.name + ": " + text);
     m.phase = Phase::kEnded;
     sim_.end_process(m.host, End::kKill);
@@ -437,7 +438,7 @@ class Run {
     for (const auto& [id, member] : node.members()) urls.insert(member.peer_urls.begin(), member.peer_urls.end());
     check_members(m, urls);
     if (stores_.emplace(identity.member, identity.store).first->second != identity.store)
-      fail("a member came back without its data: " + m.name);
+      fail("a member restarted without its data: " + m.name);
     note("member started", m.name);
   }
 
@@ -455,7 +456,7 @@ class Run {
   bool all_are_settled() {
     if (servers_in(Phase::kDown) + servers_in(Phase::kStarting) > 0) return false;
     if (servers_in(Phase::kEnded) == 0 && servers_in(Phase::kServes) != size_)
-      fail(std::to_string(servers_in(Phase::kServes)) + " members serve, of " + std::to_string(size_));
+      fail(std::to_string(servers_in(Phase::kServes)) + " members are serving; expected " + std::to_string(size_));
     if (servers_in(Phase::kEnded) == 0) note("cluster formed");
     return true;
   }

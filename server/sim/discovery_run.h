@@ -23,7 +23,7 @@ enum class DiscoveryBug : uint8_t {
 };
 
 struct DiscoveryOutcome {
-  std::string wrong;                       // empty if all checks passed
+  std::string failure;                     // empty if all checks passed
   std::map<std::string, uint64_t> counts;  // occurrences of each kind of event
   uint64_t trace_hash = 0;
 };

@@ -20,8 +20,8 @@ uint64_t from_environment(const char* name, uint64_t otherwise) {
 
 std::string first_finding(DiscoveryBug bug) {
   for (uint64_t seed = 1; seed <= kSeedsForABugMax; ++seed)
-    if (std::string wrong = run_discovery_seed(seed, bug).wrong; !wrong.empty())
-      return wrong + " (seed " + std::to_string(seed) + ")";
+    if (std::string failure = run_discovery_seed(seed, bug).failure; !failure.empty())
+      return failure + " (seed " + std::to_string(seed) + ")";
   return "nothing";
 }
 
@@ -33,8 +33,8 @@ TEST(DiscoveryRun, OneClusterAndNoSilentHang) {
   for (uint64_t seed = first; seed < first + seeds; ++seed) {
     std::fprintf(stderr, "seed %" PRIu64 "\n", seed);  // a failed CHECK ends the program
     const DiscoveryOutcome outcome = run_discovery_seed(seed, DiscoveryBug::kNone, replay);
-    EXPECT_EQ(outcome.wrong, "") << "again: FAIRLEAD_SEED=" << seed
-                                 << " build/tests/sim_discovery_test --gtest_filter='*OneCluster*'";
+    EXPECT_EQ(outcome.failure, "") << "again: FAIRLEAD_SEED=" << seed
+                                   << " build/tests/sim_discovery_test --gtest_filter='*OneCluster*'";
     for (const auto& [what, count] : outcome.counts) counts[what] += count;
   }
   for (const auto& [what, count] : counts) std::printf("%8" PRIu64 " %s\n", count, what.c_str());
@@ -44,8 +44,8 @@ TEST(DiscoveryRun, OneClusterAndNoSilentHang) {
 }
 
 TEST(DiscoveryRun, SeedsThatOnceFoundSomething) {
-  EXPECT_EQ(run_discovery_seed(11).wrong, "") << "two crashes before the first batch left the log without a segment";
-  EXPECT_EQ(run_discovery_seed(1065).wrong, "") << "after a killed first start the directory's name was never synced";
+  EXPECT_EQ(run_discovery_seed(11).failure, "") << "two crashes before the first batch left the log without a segment";
+  EXPECT_EQ(run_discovery_seed(1065).failure, "") << "after a killed first start the directory's name was never synced";
 }
 
 TEST(DiscoveryRun, ASeedRunsTheSameTwice) {
@@ -55,8 +55,8 @@ TEST(DiscoveryRun, ASeedRunsTheSameTwice) {
 
 TEST(DiscoveryRun, FindsPlantedBugs) {
   for (const auto& [bug, finding] : {std::pair{DiscoveryBug::kOwnEntryFirst, "two clusters"},
-                                     std::pair{DiscoveryBug::kClaimNotNeeded, "a member came back without its data"},
-                                     std::pair{DiscoveryBug::kNoTimeout, "a hang without a message"}}) {
+                                     std::pair{DiscoveryBug::kClaimNotNeeded, "a member restarted without its data"},
+                                     std::pair{DiscoveryBug::kNoTimeout, "hangs without logging"}}) {
     const std::string found = first_finding(bug);
     std::printf("planted: %s\n", found.c_str());
     EXPECT_TRUE(found.starts_with(finding)) << found;

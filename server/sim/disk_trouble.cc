@@ -1,8 +1,6 @@
 #include "server/sim/disk_trouble.h"
 
 #include <algorithm>
-#include <cstdio>
-#include <optional>
 #include <vector>
 
 #include "server/storage/log_format.h"
@@ -51,11 +49,6 @@ DiskTrouble::DiskTrouble(Cluster* cluster, Counters* counters, bool with_damage)
 
 void DiskTrouble::start() { plan_next(); }
 
-void DiskTrouble::say(const std::string& what) const {
-  cluster_->world().scheduler().mix(what);
-  if (trace) std::fprintf(stderr, "%.6f disk: %s\n", static_cast<double>(cluster_->now()) / 1e9, what.c_str());
-}
-
 void DiskTrouble::plan_next() {
   cluster_->world().scheduler().after(prng_.between(2000, 12000) * kMillisecond, nullptr, "disk.trouble", [this] {
     if (calm_) return;
@@ -76,7 +69,7 @@ void DiskTrouble::act() {
 
 void DiskTrouble::failing_writes(size_t member) {
   ++counters_->failed_writes;
-  say("failing write on " + Cluster::name(member));
+  record_step("failing write on " + Cluster::name(member));
   disk(member).fail_next_write(1 + prng_.below(3));
   failed_until_[member] = INT64_MAX;  // whenever it is met
 }
@@ -84,7 +77,7 @@ void DiskTrouble::failing_writes(size_t member) {
 void DiskTrouble::no_space(size_t member) {
   ++counters_->full_disks;
   uint64_t left = prng_.below(200'000);
-  say(std::to_string(left) + " bytes left on " + Cluster::name(member));
+  record_step(std::to_string(left) + " bytes left on " + Cluster::name(member));
   disk(member).faults.capacity_bytes = disk(member).used_bytes() + left;
   full_until_[member] = INT64_MAX;
   const io::Nanos lasts = prng_.between(500, prng_.chance(0.3) ? 25000 : 6000) * kMillisecond;
@@ -92,7 +85,7 @@ void DiskTrouble::no_space(size_t member) {
     if (calm_) return;
     disk(member).faults.capacity_bytes = kUnlimited;
     full_until_[member] = cluster_->now() + kGrace;
-    say("space again on " + Cluster::name(member));
+    record_step("space again on " + Cluster::name(member));
   });
 }
 
@@ -115,7 +108,7 @@ void DiskTrouble::damage() {
 void DiskTrouble::rot_segment(const std::string& path, uint64_t size) {
   auto member = static_cast<size_t>(victim_);
   uint64_t bits = 1 + prng_.below(20);
-  say("rot of " + std::to_string(bits) + " bits in " + path + " of " + Cluster::name(member));
+  record_step("rot of " + std::to_string(bits) + " bits in " + path + " of " + Cluster::name(member));
   ++counters_->rotten_segments;
   damaged_.insert(file_name(path));
   for (uint64_t i = 0; i < bits; ++i) {
@@ -134,7 +127,7 @@ bool DiskTrouble::rot_log() {
   const Batch& batch = batches[prng_.below(batches.size())];
   uint64_t offset =
       batch.header.offset + prng_.below(storage::kLogHeaderBytes + std::max<uint64_t>(batch.header.body_length, 1));
-  say("rot in " + batch.path + " of " + Cluster::name(member) + " at " + std::to_string(offset));
+  record_step("rot in " + batch.path + " of " + Cluster::name(member) + " at " + std::to_string(offset));
   ++counters_->rotten_logs;
   damaged_.insert(file_name(batch.path));
   return disk(member).flip_bit(batch.path, offset, static_cast<int>(prng_.below(8))).is_ok();
@@ -143,7 +136,7 @@ bool DiskTrouble::rot_log() {
 void DiskTrouble::make_unreadable(const std::string& path, uint64_t size) {
   auto member = static_cast<size_t>(victim_);
   uint64_t offset = prng_.below(size) / io::kDiskBlockBytes * io::kDiskBlockBytes;
-  say("a block of " + path + " of " + Cluster::name(member) + " cannot be read any more");
+  record_step("a block of " + path + " of " + Cluster::name(member) + " cannot be read any more");
   ++counters_->unreadable_blocks;
   damaged_.insert(file_name(path));
   [[maybe_unused]] Status there = disk(member).set_unreadable(path, offset, io::kDiskBlockBytes);

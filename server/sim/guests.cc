@@ -1,7 +1,6 @@
 #include "server/sim/guests.h"
 
 #include <algorithm>
-#include <cstdio>
 
 namespace fairlead::sim {
 
@@ -15,13 +14,8 @@ Guests::Guests(Cluster* cluster, Counters* counters, bool invited)
   cluster_->on_received = [this](const node::Node& by, const raft::Message& message) {
     const std::vector<MemberId>& removed = by.state().removed();
     if (std::binary_search(removed.begin(), removed.end(), message.from))
-      on_wrong("a removed member still speaks: " + raft::to_string(message));
+      on_wrong("a removed member sent a message: " + raft::to_string(message));
   };
-}
-
-void Guests::say(const std::string& what) const {
-  cluster_->world().scheduler().mix(what);
-  if (trace) std::fprintf(stderr, "%.6f guests: %s\n", static_cast<double>(cluster_->now()) / 1e9, what.c_str());
 }
 
 void Guests::start() {
@@ -72,7 +66,7 @@ void Guests::look(size_t machine) {
 void Guests::clear(size_t machine) {
   Guest& guest = guests_[machine - kMembers];
   ++counters_->guests_removed;
-  say(Cluster::name(machine) + " is no member any more");
+  record_step(Cluster::name(machine) + " is no member any more");
   cluster_->end(machine, End::kKill);
   cluster_->world().disk(cluster_->host(machine)).wipe();
   cluster_->world().disk(cluster_->host(machine)).make_durable_dir("/vol");
@@ -91,7 +85,7 @@ void Guests::invite(size_t machine, const node::Node& host) {
   if (!join.members.contains(guest.id)) return;  // this one does not know it yet
   // The page does not tell what tells members apart.
   for (auto& [id, member] : join.members) member.store = StoreId();
-  say(Cluster::name(machine) + " joins");
+  record_step(Cluster::name(machine) + " joins");
   guest.joined = true;
   cluster_->start_guest(machine, std::move(join));
 }
@@ -135,7 +129,7 @@ void Guests::act(size_t machine) {
   }
   if (prng_.chance(0.2) && cluster_->running(machine)) {
     bool power = prng_.chance(0.5);
-    say((power ? "power cut " : "kill ") + Cluster::name(machine));
+    record_step((power ? "power cut " : "kill ") + Cluster::name(machine));
     cluster_->end(machine, power ? End::kPowerCut : End::kKill);
   }
 }
@@ -154,8 +148,8 @@ void Guests::change(size_t machine, state::MemberChange change) {
   size_t by = prng_.below(kMembers);
   if (cluster_->node(by) == nullptr) return;
   constexpr std::array<const char*, 5> kNames = {"?", "add", "remove", "update", "promote"};
-  say(std::string(kNames[static_cast<size_t>(change.kind)]) + " " + Cluster::name(machine) + " by " +
-      Cluster::name(by) + (change.replaces ? ", as a successor" : ""));
+  record_step(std::string(kNames[static_cast<size_t>(change.kind)]) + " " + Cluster::name(machine) + " by " +
+              Cluster::name(by) + (change.replaces ? ", as a successor" : ""));
   guest.asking = true;
   uint64_t generation = ++guest.generation;
   auto over = [this, machine, generation] {
@@ -169,7 +163,7 @@ void Guests::change(size_t machine, state::MemberChange change) {
                                over();
                                if (!status.is_ok()) {
                                  ++counters_->changes_refused;
-                                 return say("refused: " + std::string(status.message()));
+                                 return record_step("refused: " + std::string(status.message()));
                                }
                                Guest& g = guests_[machine - kMembers];
                                if (done->kind == Kind::kAdd) ++counters_->guests_added;
@@ -183,13 +177,13 @@ void Guests::change(size_t machine, state::MemberChange change) {
 }
 
 void Guests::ended(size_t machine) {
-  if (trace) say(Cluster::name(machine) + " ended");
+  if (trace) record_step(Cluster::name(machine) + " ended");
 }
 
 // A guest gives up when it is told that it was removed, or when its disk fails.
 void Guests::gave_up(const Cluster::GaveUp& g) {
   bool expected = g.why.message().find("removed") != std::string_view::npos;
-  if (!expected) on_wrong(Cluster::name(g.member) + " gave up: " + g.why.to_string());
+  if (!expected) on_wrong(Cluster::name(g.member) + " exited with a fatal error: " + g.why.to_string());
 }
 
 }  // namespace fairlead::sim

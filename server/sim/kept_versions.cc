@@ -52,7 +52,7 @@ KeptVersions::KeptVersions(uint64_t seed, bool trace, Counters* counters)
   if (trace) cluster_.world().set_log(io::LogLevel::kDebug, true);
   cluster_.on_gave_up = [this](const Cluster::GaveUp& g) {
     const bool failed_sync = g.why.message().find("Input/output error") != std::string_view::npos;
-    if (!failed_sync) fail(Cluster::name(g.member) + " gave up: " + g.why.to_string());
+    if (!failed_sync) fail(Cluster::name(g.member) + " exited with a fatal error: " + g.why.to_string());
   };
   cluster_.on_ended = [this](size_t member, io::sim::End) {
     for (auto& watcher : watchers_) watcher->member_ended(member);
@@ -62,10 +62,10 @@ KeptVersions::KeptVersions(uint64_t seed, bool trace, Counters* counters)
 }
 
 std::string KeptVersions::run() {
-  form();
+  form_cluster();
   nemesis_.start();
   wait(kTrouble, [this] {
-    act();
+    run_random_operation();
     return false;
   });
   nemesis_.calm();
@@ -95,11 +95,11 @@ bool KeptVersions::all_members(const std::function<bool(const node::Node&)>& con
   return true;
 }
 
-void KeptVersions::form() {
+void KeptVersions::form_cluster() {
   for (size_t m = 0; m < kMembers; ++m) cluster_.start(m);
   auto ready = [](const node::Node& n) { return n.published() && n.state().feature_level() >= state::kLevelKeep; };
-  if (!wait(kSoon, [&] { return all_members(ready); })) fail("the members formed no cluster");
-  add_watcher(kFreeKey, "", &free_);
+  if (!wait(kSoon, [&] { return all_members(ready); })) fail("the members did not form a cluster");
+  add_watcher(kFreeKey, "", &unlimited_);
   add_watcher(limited_key(0), "", &limited_);
   add_watcher("a", "z", &limited_);
 }
@@ -114,7 +114,7 @@ void KeptVersions::add_watcher(const std::string& key, const std::string& range_
   watchers_.push_back(std::make_unique<Watcher>(&cluster_, history, counters_, std::move(log), -1));
 }
 
-void KeptVersions::act() {
+void KeptVersions::run_random_operation() {
   const bool limited = prng_.chance(0.8);
   const std::string key = limited ? limited_key(prng_.below(kLimitedKeys)) : kFreeKey;
   std::optional<uint16_t> keep;
@@ -145,11 +145,12 @@ void KeptVersions::put(const std::string& key, std::optional<uint16_t> keep) {
 void KeptVersions::read(const std::string& key, const std::string& range_end) {
   auto asked = std::make_shared<Read>(Read{key, range_end, std::max<int64_t>(1, newest_ - prng_.between(0, 30)), {}});
   auto answered = [this, asked](const Status& status, const mvcc::RangeResult* result) {
-    if (status == mvcc::err_compacted() && asked->revision >= free_.compact_asked) {
+    if (status == mvcc::err_compacted() && asked->revision >= unlimited_.compact_asked) {
       ++counters_->reads_below_floor;
       if (asked->key == kFreeKey) fail("a key without a limit has lost revision " + std::to_string(asked->revision));
     }
-    if (status.code() == Code::kNotFound || status.code() == Code::kDataLoss) fail("a read: " + status.to_string());
+    if (status.code() == Code::kNotFound || status.code() == Code::kDataLoss)
+      fail("a read failed: " + status.to_string());
     if (!status.is_ok()) return;
     for (const mvcc::KeyValue& kv : result->kvs.items)
       asked->found[std::string(kv.key)] = {std::string(kv.key), std::string(kv.value), 0, kv.mod_revision, 0, 0};
@@ -163,8 +164,8 @@ void KeptVersions::read(const std::string& key, const std::string& range_end) {
 }
 
 void KeptVersions::compact() {
-  free_.compact_asked = std::max(free_.compact_asked, newest_ - prng_.between(0, 100));
-  cluster_.in_turn(prng_.below(kMembers), [revision = free_.compact_asked](node::Node& node) {
+  unlimited_.compact_asked = std::max(unlimited_.compact_asked, newest_ - prng_.between(0, 100));
+  cluster_.in_turn(prng_.below(kMembers), [revision = unlimited_.compact_asked](node::Node& node) {
     node.propose(mvcc::CompactRequest{revision, false}, [](const Status&, const mvcc::ApplyResult*) {});
   });
 }
@@ -203,7 +204,7 @@ void KeptVersions::compare_members() {
   for (size_t m = 0; m < kMembers; ++m) {
     const node::Node* node = cluster_.node(m);
     if (node == nullptr || node->keyspace().unloaded()) continue;
-    if (node->state().alarms().any(state::AlarmType::kCorrupt)) fail("the alarm CORRUPT is raised");
+    if (node->state().alarms().any(state::AlarmType::kCorrupt)) fail("a CORRUPT alarm was raised");
     const uint64_t hash = node->state().hash();
     if (hashes.try_emplace(node->applied(), hash).first->second != hash)
       fail("members differ at applied index " + std::to_string(node->applied().value));

@@ -22,7 +22,7 @@ namespace fairlead::sim {
 
 class KeptVersions {
  public:
-  static bool runs_in(uint64_t seed);
+  static bool runs_in(uint64_t seed);  // whether this seed includes the scenario
   KeptVersions(uint64_t seed, bool trace, Counters* counters);
 
   std::string run();  // returns the failure, or "" on success
@@ -36,14 +36,14 @@ class KeptVersions {
     std::map<std::string, Kv> found;
   };
 
-  void form();
+  void form_cluster();
   void add_watcher(const std::string& key, const std::string& range_end, History* history);
-  void act();
+  void run_random_operation();
   void put(const std::string& key, std::optional<uint16_t> keep);
   void read(const std::string& key, const std::string& range_end);
   void compact();
   void request_hash();
-  void settle();
+  void settle();  // stops the faults and waits for the members to converge
   bool has_exactly(const std::string& key, uint16_t keep);
   void compare_members();
   void verify(const Read& read);
@@ -59,13 +59,13 @@ class KeptVersions {
   std::map<std::string, std::map<int64_t, std::string>> acknowledged_;  // values by key and revision
   std::vector<Read> reads_;
   std::map<std::pair<int64_t, int64_t>, uint32_t> hashes_;  // by revision and compact revision
-  int64_t newest_ = 1;
+  int64_t newest_ = 1;                                      // the highest known revision
   uint64_t puts_ = 0;
-  // These hold compact_asked, up to which watchers may be canceled, for the unlimited key and for the limited keys.
-  History free_, limited_;
+  // These record the revision up to which watchers may be canceled, for keys without and with a keep-versions limit.
+  History unlimited_, limited_;
   std::vector<std::unique_ptr<Watcher>> watchers_;
   Cluster cluster_;
-  Nemesis nemesis_;
+  Nemesis nemesis_;  // injects the faults
 };
 
 }  // namespace fairlead::sim

@@ -6,12 +6,13 @@
 #include <cstdlib>
 #include <cstring>
 #include <fstream>
+#include <optional>
 #include <sstream>
 #include <string>
-#include <vector>
 
 #include "base/check.h"
 #include "base/planted.h"
+#include "base/text.h"
 #include "server/sim/pool.h"
 #include "server/sim/simulation.h"
 
@@ -24,7 +25,7 @@ constexpr uint64_t kCountersJudgedFrom = 50;  // seeds: from here on a counter a
 constexpr const char* kUsage =
     "usage: fairlead-sim --seeds N [--first-seed S] [--seconds BUDGET] [--jobs J]\n"
     "       fairlead-sim --seed S [--trace]        replays one seed\n"
-    "       fairlead-sim --seed-list FILE          seeds that once found something\n"
+    "       fairlead-sim --seed-list FILE          runs the regression seeds in FILE\n"
     "       fairlead-sim planted [NAME]            finds the planted bugs (build with -DFAIRLEAD_PLANTED=ON)\n"
     "       ... --plant NAME                       runs with a planted bug (the same build)\n";
 
@@ -45,10 +46,9 @@ struct Options {
 }
 
 uint64_t number(const std::string& flag, const std::string& text) {
-  char* end = nullptr;
-  uint64_t value = std::strtoull(text.c_str(), &end, 10);
-  if (text.empty() || *end != 0 || text[0] == '-') usage_error(flag + " needs a number, not '" + text + "'");
-  return value;
+  const std::optional<uint64_t> value = parse_integer<uint64_t>(text);
+  if (!value) usage_error(flag + " needs a number, not '" + text + "'");
+  return *value;
 }
 
 Options parse(int argc, char** argv) {
@@ -145,7 +145,7 @@ int run_seeds(Options& options) {
     options.pool.first_seed = static_cast<uint64_t>(t.tv_sec) * 1000 + static_cast<uint64_t>(t.tv_nsec / 1000000);
   }
   if (!options.have_seeds) {
-    if (options.pool.seconds == 0) usage_error("say how many seeds (--seeds) or how long (--seconds)");
+    if (options.pool.seconds == 0) usage_error("--seeds or --seconds is required");
     options.pool.seeds = UINT64_MAX / 2;
   }
   std::printf("seeds from %llu\n", static_cast<unsigned long long>(options.pool.first_seed));
@@ -164,7 +164,7 @@ int run_seeds(Options& options) {
   if (result.passed + result.failed >= kCountersJudgedFrom) {
     for_each_counter(result.counters, [&](const char* name, uint64_t& value) {
       if (value > 0) return;
-      std::printf("BLIND: no '%s' in the whole run\n", name);
+      std::printf("BLIND: no seed exercised '%s'\n", name);
       blind = true;
     });
   }

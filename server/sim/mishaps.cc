@@ -1,6 +1,5 @@
 #include "server/sim/mishaps.h"
 
-#include <cstdio>
 #include <memory>
 
 #include "server/sim/v2_load.h"
@@ -38,28 +37,23 @@ Mishap::Mishap(uint64_t seed, bool trace, Counters* counters)
 Mishap::~Mishap() = default;
 
 std::string Mishap::run() {
-  form();
+  form_cluster();
   write(20);
   if (!failure_.empty()) return failure_;
   switch (prng_.below(4)) {
     case 0:
-      clone_beside_its_original();
+      start_duplicate_member();
       break;
     case 1:
-      copies_put_back_together();
+      restore_all_copies();
       break;
     case 2:
       forced_new_cluster();
       break;
     default:
-      rotten_leader();
+      corrupt_leader();
   }
   return failure_;
-}
-
-void Mishap::record_step(const std::string& what) {
-  cluster_.world().scheduler().mix(what);
-  if (trace_) std::fprintf(stderr, "%.6f mishap: %s\n", static_cast<double>(cluster_.now()) / 1e9, what.c_str());
 }
 
 void Mishap::fail(const std::string& what) {
@@ -76,7 +70,7 @@ bool Mishap::wait(io::Nanos limit, const std::function<bool()>& condition) {
   return true;
 }
 
-void Mishap::form() {
+void Mishap::form_cluster() {
   for (size_t m = 0; m < kMembers; ++m) cluster_.start(m);
   const bool formed = wait(kSoon, [this] {
     for (size_t m = 0; m < kMembers; ++m) {
@@ -85,7 +79,7 @@ void Mishap::form() {
     }
     return cluster_.leader() >= 0;
   });
-  if (!formed) fail("the members formed no cluster");
+  if (!formed) fail("the members did not form a cluster");
 }
 
 void Mishap::stop_all() {
@@ -101,7 +95,7 @@ void Mishap::catch_up(size_t member) {
     fail(Cluster::name(member) + " does not catch up");
 }
 
-void Mishap::cut_off(size_t member) {
+void Mishap::isolate(size_t member) {
   for (size_t other = 0; other < kMachines; ++other) {
     if (other == member) continue;
     cluster_.world().set_link(cluster_.host(member), cluster_.host(other), false);
@@ -111,51 +105,51 @@ void Mishap::cut_off(size_t member) {
 
 bool Mishap::put(size_t member, const std::string& key) {
   if (cluster_.node(member) == nullptr) return false;
-  auto answer = std::make_shared<int>(0);
+  auto reply = std::make_shared<int>(0);
   const std::string value = "value of " + key + std::string(prng_.below(2000), '.');
   if (v2_ && key.back() % 2 == 0) return put_v2(member, key, "value-of-" + key);
-  cluster_.in_turn(member, [key, value, answer](node::Node& node) {
+  cluster_.in_turn(member, [key, value, reply](node::Node& node) {
     mvcc::PutRequest request;
     request.key = key;
     request.value = value;
     node.propose(request,
-                 [answer](const Status& status, const mvcc::ApplyResult*) { *answer = status.is_ok() ? 1 : -1; });
+                 [reply](const Status& status, const mvcc::ApplyResult*) { *reply = status.is_ok() ? 1 : -1; });
   });
-  if (!wait(10 * kSecond, [&] { return *answer != 0; }) || *answer < 0) return false;
-  kept_[key] = value;
+  if (!wait(10 * kSecond, [&] { return *reply != 0; }) || *reply < 0) return false;
+  acknowledged_[key] = value;
   return true;
 }
 
 void Mishap::write(size_t keys) {
   for (size_t i = 0; i < keys; ++i) {
     const std::string key = "k" + std::to_string(1'000'000 + next_key_++);
-    if (!wait(kSoon, [&] { return put(any(), key); })) return fail("a write is never acknowledged");
+    if (!wait(kSoon, [&] { return put(random_member(), key); })) return fail("a write is never acknowledged");
   }
 }
 
 bool Mishap::read(size_t member, bool serializable, std::map<std::string, std::string>& found) {
-  struct Answer {
+  struct Reply {
     bool here = false;
     bool ok = false;
     std::map<std::string, std::string> kvs;
   };
-  auto answer = std::make_shared<Answer>();
-  cluster_.in_turn(member, [serializable, answer](node::Node& node) {
+  auto reply = std::make_shared<Reply>();
+  cluster_.in_turn(member, [serializable, reply](node::Node& node) {
     mvcc::RangeRequest request;
     request.key = "k";
     request.range_end = "l";
     request.serializable = serializable;
     node.reads().range(state::Caller::cluster(), Bytes(), request,
-                       [answer](const Status& status, const mvcc::RangeResult* range) {
-                         answer->here = true;
-                         answer->ok = status.is_ok();
-                         if (!answer->ok) return;
+                       [reply](const Status& status, const mvcc::RangeResult* range) {
+                         reply->here = true;
+                         reply->ok = status.is_ok();
+                         if (!reply->ok) return;
                          for (const auto& kv : range->kvs.items)
-                           answer->kvs[std::string(kv.key)] = std::string(kv.value);
+                           reply->kvs[std::string(kv.key)] = std::string(kv.value);
                        });
   });
-  if (!wait(10 * kSecond, [&] { return answer->here; }) || !answer->ok) return false;
-  found = std::move(answer->kvs);
+  if (!wait(10 * kSecond, [&] { return reply->here; }) || !reply->ok) return false;
+  found = std::move(reply->kvs);
   return !v2_ || read_v2(member, serializable, found);
 }
 
@@ -165,30 +159,30 @@ bool Mishap::put_v2(size_t member, const std::string& key, const std::string& va
   request.path = "/" + key;
   request.value = value;
   if (!request_v2(member, request)) return false;
-  kept_[key] = value;
+  acknowledged_[key] = value;
   return true;
 }
 
 bool Mishap::read_v2(size_t member, bool serializable, std::map<std::string, std::string>& found) {
   v2::Request request;
   request.quorum = !serializable;
-  const std::optional<v2::Answer> answer = request_v2(member, request);
-  if (!answer) return false;
-  for (const v2::Node& node : answer->listing)
+  const std::optional<v2::Reply> reply = request_v2(member, request);
+  if (!reply) return false;
+  for (const v2::Node& node : reply->listing)
     if (!node.dir) found[node.path.substr(1)] = node.value;
   return true;
 }
 
-std::optional<v2::Answer> Mishap::request_v2(size_t member, const v2::Request& request) {
-  std::optional<v2::Answer> answer;
+std::optional<v2::Reply> Mishap::request_v2(size_t member, const v2::Request& request) {
+  std::optional<v2::Reply> reply;
   bool ended = false;
   v2_->send_request(Cluster::client_address(member), request, [&](v2::Response& response, bool over) {
-    if (response.complete) answer = v2::parse_answer(response.body);
+    if (response.complete) reply = v2::parse_reply(response.body);
     ended = over;
   });
   wait(10 * kSecond, [&] { return ended; });
   v2_->close();
-  return answer && answer->error == 0 ? answer : std::nullopt;
+  return reply && reply->error == 0 ? reply : std::nullopt;
 }
 
 void Mishap::must_serve(size_t member, const char* when) {
@@ -198,13 +192,13 @@ void Mishap::must_serve(size_t member, const char* when) {
   std::map<std::string, std::string> found;
   if (!wait(kSoon, [&] { return read(member, false, found); }))
     return fail(Cluster::name(member) + " serves no reads " + when);
-  for (const auto& [name, value] : kept_)
+  for (const auto& [name, value] : acknowledged_)
     if (found[name] != value) return fail(Cluster::name(member) + " has lost " + name + " " + when);
 }
 
 // The other members have recorded a later start than the copy's, and the original is running.
-void Mishap::clone_beside_its_original() {
-  const size_t member = any();
+void Mishap::start_duplicate_member() {
+  const size_t member = random_member();
   ++counters_->clones;
   cluster_.end(member, io::sim::End::kKill);
   const io::sim::DiskCopy copy = io::sim::copy_files(cluster_.world().disk(cluster_.host(member)));
@@ -218,44 +212,44 @@ void Mishap::clone_beside_its_original() {
         return false;
     return true;
   });
-  if (!known) return fail(Cluster::name(member) + " does not come back");
+  if (!known) return fail(Cluster::name(member) + " did not rejoin after a restart");
   write(prng_.below(10));
   record_step("start a copy of " + Cluster::name(member) + " on another machine");
-  io::sim::put_back(cluster_.world(), cluster_.host(kCloneMachine), copy, kVolume);
+  io::sim::restore_copy(cluster_.world(), cluster_.host(kCloneMachine), copy, kVolume);
   cluster_.start(kCloneMachine);
   if (!wait(kSoon, [this] { return !fatal_errors_[kCloneMachine].empty(); }))
-    return fail("a copy of " + Cluster::name(member) + " runs beside its original");
+    return fail("a copy of " + Cluster::name(member) + " did not exit although the original is running");
   if (fatal_errors_[kCloneMachine].find("another process") == std::string::npos)
     return fail("a duplicate process exited with an unexpected error: " + fatal_errors_[kCloneMachine]);
   write(5);
-  for (size_t m = 0; m < kMembers; ++m) must_serve(m, "after a copy was started beside its original");
+  for (size_t m = 0; m < kMembers; ++m) must_serve(m, "after a duplicate member was started");
 }
 
-void Mishap::copies_put_back_together() {
+void Mishap::restore_all_copies() {
   ++counters_->copied_together;
   stop_all();
   std::array<io::sim::DiskCopy, kMembers> copies;
   for (size_t m = 0; m < kMembers; ++m) copies[m] = io::sim::copy_files(cluster_.world().disk(cluster_.host(m)));
-  const std::map<std::string, std::string> then = kept_;
+  const std::map<std::string, std::string> then = acknowledged_;
   for (size_t m = 0; m < kMembers; ++m) cluster_.start(m);
   write(1 + prng_.below(20));
-  const size_t kept_newer = prng_.below(2) == 0 ? any() : kMembers;  // this member's data is not restored
+  const size_t kept_newer = prng_.below(2) == 0 ? random_member() : kMembers;  // this member's data is not restored
   if (kept_newer < kMembers) catch_up(kept_newer);
   stop_all();
   record_step("put copies back, but not that of " + (kept_newer < kMembers ? Cluster::name(kept_newer) : "nobody"));
-  kept_ = then;
+  acknowledged_ = then;
   for (size_t m = 0; m < kMembers; ++m) {
     if (m == kept_newer) continue;
-    io::sim::put_back(cluster_.world(), cluster_.host(m), copies[m], kVolume);
+    io::sim::restore_copy(cluster_.world(), cluster_.host(m), copies[m], kVolume);
     cluster_.start(m);
   }
-  if (kept_newer < kMembers) other_history(kept_newer);
+  if (kept_newer < kMembers) expect_diverged_exit(kept_newer);
   for (size_t m = 0; m < kMembers; ++m)
-    if (m != kept_newer) must_serve(m, "after all copies were put back together");
+    if (m != kept_newer) must_serve(m, "after all copies were restored");
 }
 
 // The other members have formed a majority and continued from an earlier state.
-void Mishap::other_history(size_t member) {
+void Mishap::expect_diverged_exit(size_t member) {
   write(1 + prng_.below(10));
   cluster_.start(member);
   if (!wait(kSoon, [&] { return !fatal_errors_[member].empty(); }))
@@ -265,12 +259,12 @@ void Mishap::other_history(size_t member) {
 }
 
 void Mishap::forced_new_cluster() {
-  const size_t member = any();
+  const size_t member = random_member();
   ++counters_->forced_alone;
   catch_up(member);  // it keeps what its own disk has
   cluster_.end(member, io::sim::End::kKill);
-  cut_off(member);
-  const std::map<std::string, std::string> then = kept_;
+  isolate(member);
+  const std::map<std::string, std::string> then = acknowledged_;
   write(prng_.below(10));
   record_step("force " + Cluster::name(member) + " to go on alone");
   cluster_.adjust = [member](size_t m, node::Config& config) { config.force_new_cluster = m == member; };
@@ -283,21 +277,22 @@ void Mishap::forced_new_cluster() {
     return fail(Cluster::name(member) + " did not form a single-member cluster; " + fatal_errors_[member]);
   cluster_.world().heal_all_links();
   wait(30 * kSecond, [] { return false; });
-  const std::map<std::string, std::string> now = kept_;
+  const std::map<std::string, std::string> now = acknowledged_;
   for (size_t m = 0; m < kMembers; ++m) {
-    if (m == member) kept_ = then;
+    if (m == member) acknowledged_ = then;
     must_serve(m, "after a member was started with --force-new-cluster");
-    if (m == member) kept_ = now;
+    if (m == member) acknowledged_ = now;
   }
   if (!alone()) fail(Cluster::name(member) + " did not remain a single-member cluster");
 }
 
-void Mishap::rotten_leader() {
+void Mishap::corrupt_leader() {
   if (!wait(kSoon, [this] { return cluster_.leader() >= 0; })) return fail("no leader was elected");
   const auto leader = static_cast<size_t>(cluster_.leader());
   const uint64_t before = cluster_.node(leader)->stats().checkpoints;
   cluster_.in_turn(leader, [](node::Node& node) { node.checkpointer().request(); });
-  if (!wait(kSoon, [&] { return cluster_.node(leader)->stats().checkpoints > before; })) return fail("no checkpoint");
+  if (!wait(kSoon, [&] { return cluster_.node(leader)->stats().checkpoints > before; }))
+    return fail("checkpoint timed out");
   ++counters_->rotten_leaders;
   io::sim::DiskImage& disk = cluster_.world().disk(cluster_.host(leader));
   for (const auto& [path, size] : disk.files()) {

@@ -32,27 +32,27 @@ class Mishap {
   uint64_t events() { return cluster_.world().scheduler().events_run(); }
 
  private:
-  void clone_beside_its_original();
-  void copies_put_back_together();
-  void other_history(size_t member);
+  void start_duplicate_member();
+  void restore_all_copies();
+  void expect_diverged_exit(size_t member);
   void forced_new_cluster();
-  void rotten_leader();
+  void corrupt_leader();
 
-  void form();
+  void form_cluster();
   void write(size_t keys);  // writes through any serving member and records acknowledged keys
   bool put(size_t member, const std::string& key);
   bool read(size_t member, bool serializable, std::map<std::string, std::string>& found);
   bool put_v2(size_t member, const std::string& key, const std::string& value);
   bool read_v2(size_t member, bool serializable, std::map<std::string, std::string>& found);
-  std::optional<v2::Answer> request_v2(size_t member, const v2::Request& request);  // nullopt on failure
+  std::optional<v2::Reply> request_v2(size_t member, const v2::Request& request);  // nullopt on failure
   void must_serve(size_t member, const char* when);  // writes, then reads all acknowledged keys
   void stop_all();
   void catch_up(size_t member);
-  void cut_off(size_t member);
+  void isolate(size_t member);
   bool wait(io::Nanos limit, const std::function<bool()>& condition);
   void fail(const std::string& what);
-  void record_step(const std::string& what);
-  size_t any() { return prng_.below(kMembers); }
+  void record_step(const std::string& what) { cluster_.record_step("mishap", what, trace_); }
+  size_t random_member() { return prng_.below(kMembers); }
 
   static ClusterConfig choose_config(uint64_t seed);
 
@@ -60,7 +60,7 @@ class Mishap {
   Counters* counters_;
   io::sim::Prng prng_;
   std::string failure_;
-  std::map<std::string, std::string> kept_;  // acknowledged writes
+  std::map<std::string, std::string> acknowledged_;  // acknowledged writes
   std::array<std::string, kMachines> fatal_errors_;
   uint64_t next_key_ = 1;
   Cluster cluster_;

@@ -129,7 +129,7 @@ Model::Outcome Model::preview(const Op& op) const {
 void Model::commit(const std::vector<SeenEvent>& events) {
   ++revision_;
   for (const SeenEvent& event : events) {
-    CHECK(event.kv.mod_revision == revision_, "the judge's own revision");
+    CHECK(event.kv.mod_revision == revision_, "an event's revision differs from the model's");
     if (event.put)
       kvs_[event.kv.key] = event.kv;
     else

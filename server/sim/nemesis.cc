@@ -1,7 +1,5 @@
 #include "server/sim/nemesis.h"
 
-#include <cstdio>
-
 namespace fairlead::sim {
 
 using io::kMillisecond;
@@ -12,11 +10,6 @@ Nemesis::Nemesis(Cluster* cluster, Counters* counters, bool with_wipe)
     : cluster_(cluster), counters_(counters), prng_(cluster->prng().fork(33)), with_wipe_(with_wipe) {}
 
 void Nemesis::start() { plan_next(); }
-
-void Nemesis::say(const std::string& what) const {
-  cluster_->world().scheduler().mix(what);
-  if (trace) std::fprintf(stderr, "%.6f nemesis: %s\n", static_cast<double>(cluster_->now()) / 1e9, what.c_str());
-}
 
 void Nemesis::plan_next() {
   cluster_->world().scheduler().after(prng_.between(200, 2500) * kMillisecond, nullptr, "nemesis", [this] {
@@ -92,18 +85,18 @@ void Nemesis::end_one() {
   if (!cluster_->running(member)) return;
   uint64_t dice = prng_.below(5);
   if (dice == 0) {
-    say("stop " + Cluster::name(member));
+    record_step("stop " + Cluster::name(member));
     ++counters_->kills;
     return cluster_->stop_orderly(member);
   }
   bool power = dice < 3;
-  say((power ? "power cut " : "kill ") + Cluster::name(member));
+  record_step((power ? "power cut " : "kill ") + Cluster::name(member));
   ++(power ? counters_->power_cuts : counters_->kills);
   cluster_->end(member, power ? End::kPowerCut : End::kKill);
 }
 
 void Nemesis::end_all() {
-  say("power cut of all");
+  record_step("power cut of all");
   for (size_t m = 0; m < kMembers; ++m) {
     if (!cluster_->running(m)) continue;
     ++counters_->power_cuts;
@@ -114,7 +107,7 @@ void Nemesis::end_all() {
 void Nemesis::crash_point() {
   size_t member = leader_or_any();
   uint64_t n = 1 + prng_.below(prng_.chance(0.5) ? 10 : 200);
-  say("crash point " + std::to_string(n) + " in " + Cluster::name(member));
+  record_step("crash point " + std::to_string(n) + " in " + Cluster::name(member));
   ++counters_->crash_points;
   cluster_->world().set_crash_point_end(prng_.chance(0.7) ? End::kPowerCut : End::kKill);
   cluster_->world().disk(cluster_->host(member)).crash_at_operation(n, prng_.chance(0.5));
@@ -133,15 +126,15 @@ void Nemesis::partition() {
   size_t member = leader_or_any();
   uint64_t dice = prng_.below(5);
   if (dice < 2) {
-    say("isolate " + Cluster::name(member));
+    record_step("isolate " + Cluster::name(member));
     isolate(member, true, true);
   } else if (dice == 2) {
     bool incoming = prng_.chance(0.5);
-    say(std::string("isolate one way ") + (incoming ? "to " : "from ") + Cluster::name(member));
+    record_step(std::string("isolate one way ") + (incoming ? "to " : "from ") + Cluster::name(member));
     isolate(member, incoming, !incoming);
   } else {  // two that see the third but not each other; one way or both
     size_t a = (member + 1) % kMembers, b = (member + 2) % kMembers;
-    say("cut " + Cluster::name(a) + " from " + Cluster::name(b));
+    record_step("cut " + Cluster::name(a) + " from " + Cluster::name(b));
     cluster_->world().set_link(cluster_->host(a), cluster_->host(b), false);
     if (prng_.chance(0.7)) cluster_->world().set_link(cluster_->host(b), cluster_->host(a), false);
   }
@@ -152,13 +145,13 @@ void Nemesis::partition() {
 }
 
 void Nemesis::heal() {
-  say("heal");
+  record_step("heal");
   cluster_->world().heal_all_links();
 }
 
 void Nemesis::clog() {
   ++counters_->clogs;
-  say("clog");
+  record_step("clog");
   // Link by link, in any order; they clear one by one later.
   for (size_t a = 0; a < kMembers; ++a) {
     for (size_t b = 0; b < kMembers; ++b) {
@@ -174,7 +167,7 @@ void Nemesis::clog() {
 void Nemesis::reset() {
   ++counters_->resets;
   size_t a = any(), b = (a + 1 + prng_.below(kMembers - 1)) % kMembers;
-  say("break connections of " + Cluster::name(a) + " and " + Cluster::name(b));
+  record_step("break connections of " + Cluster::name(a) + " and " + Cluster::name(b));
   cluster_->world().reset_connections(cluster_->host(a), cluster_->host(b));
 }
 
@@ -182,7 +175,7 @@ void Nemesis::pause() {
   ++counters_->pauses;
   size_t member = leader_or_any();
   io::Nanos length = prng_.between(50, 4000) * kMillisecond;
-  say("pause " + Cluster::name(member) + " for " + std::to_string(length / kMillisecond) + " ms");
+  record_step("pause " + Cluster::name(member) + " for " + std::to_string(length / kMillisecond) + " ms");
   cluster_->world().pause(cluster_->host(member), length);
 }
 
@@ -191,13 +184,14 @@ void Nemesis::slow_disk() {
   io::sim::DiskImage& disk = cluster_->world().disk(cluster_->host(member));
   if (prng_.chance(0.25)) {
     ++counters_->failed_syncs;
-    say("failing sync on " + Cluster::name(member));
+    record_step("failing sync on " + Cluster::name(member));
     disk.fail_next_sync(1);
     return;
   }
   ++counters_->slow_disks;
   disk.faults.slow_factor = static_cast<double>(prng_.between(10, 3000));
-  say("slow disk of " + Cluster::name(member) + " x" + std::to_string(static_cast<int>(disk.faults.slow_factor)));
+  record_step("slow disk of " + Cluster::name(member) + " x" +
+              std::to_string(static_cast<int>(disk.faults.slow_factor)));
   cluster_->world().scheduler().after(prng_.between(200, 5000) * kMillisecond, nullptr, "nemesis.disk",
                                       [&disk] { disk.faults.slow_factor = 1; });
 }
@@ -209,7 +203,7 @@ void Nemesis::transfer() {
   size_t to = (static_cast<size_t>(leader) + 1 + prng_.below(kMembers - 1)) % kMembers;
   node::Node* target = cluster_->node(to);
   if (target == nullptr) return;
-  say("move leader to " + Cluster::name(to));
+  record_step("move leader to " + Cluster::name(to));
   cluster_->in_turn(static_cast<size_t>(leader), [id = target->member_id()](node::Node& node) {
     [[maybe_unused]] Status refused = node.transfer_leader(id);  // it may lead no more
   });
@@ -217,7 +211,7 @@ void Nemesis::transfer() {
 
 // Many short lives in a row: what was promised just before an end must hold just after it.
 void Nemesis::storm() {
-  say("storm");
+  record_step("storm");
   restarts_quick_ = true;
   uint64_t ends = 3 + prng_.below(8);
   io::Nanos at = 0;
@@ -244,7 +238,7 @@ void Nemesis::storm() {
 void Nemesis::isolate_long() {
   ++counters_->partitions;
   size_t member = any();
-  say("isolate " + Cluster::name(member) + " for long");
+  record_step("isolate " + Cluster::name(member) + " for long");
   isolate(member, true, true);
   for (size_t m = 0; m < kMembers; ++m) {
     if (m == member) continue;
@@ -258,7 +252,7 @@ void Nemesis::isolate_long() {
 }
 
 void Nemesis::disturb_messages() {
-  say("disturb messages");
+  record_step("disturb messages");
   cluster_->message_loss = prng_.chance(0.5) ? 0.2 * prng_.unit() : 0;
   cluster_->message_repeat = 0.3 * prng_.unit();
   cluster_->message_delay = 0.3 * prng_.unit();
@@ -276,13 +270,13 @@ void Nemesis::wipe() {
   size_t a = static_cast<size_t>(leader), b = (a + 1) % kMembers, c = (a + 2) % kMembers;
   if (prng_.chance(0.5)) std::swap(b, c);
   heal();
-  say("isolate " + Cluster::name(c) + ", then wipe " + Cluster::name(b));
+  record_step("isolate " + Cluster::name(c) + ", then wipe " + Cluster::name(b));
   isolate(c, true, true);
   cluster_->world().scheduler().after(3 * kSecond, nullptr, "nemesis.wipe", [this, a, b] {
     if (calm_) return;
     ++counters_->wipes;
     ++counters_->power_cuts;
-    say("wipe");
+    record_step("wipe");
     gone_[b] = true;  // unless it is let in again, against the rules
     cluster_->end(a, End::kPowerCut);
     cluster_->end(b, End::kPowerCut);
@@ -296,13 +290,13 @@ void Nemesis::wipe() {
 
 void Nemesis::replace(size_t member) {
   if (gone_[member]) return;
-  say("take out " + Cluster::name(member));
+  record_step("take out " + Cluster::name(member));
   gone_[member] = true;
   cluster_->end(member, End::kKill);
 }
 
 void Nemesis::calm() {
-  say("calm");
+  record_step("calm");
   calm_ = true;
   cluster_->world().heal_all_links();
   cluster_->message_loss = cluster_->message_repeat = cluster_->message_delay = 0;

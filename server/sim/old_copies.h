@@ -15,27 +15,27 @@ namespace fairlead::sim {
 
 class OldCopies {
  public:
-  OldCopies(Cluster* cluster, Counters* counters, bool wanted);
+  OldCopies(Cluster* cluster, Counters* counters, bool enabled);
 
   void start();
-  void calm();
+  void calm();  // ends fault injection and restarts the member
   // Called when the copy is restored, so that invariant checks discard the member's earlier messages.
-  std::function<void(size_t member)> on_put_back;
+  std::function<void(size_t member)> on_restored;
   bool trace = false;
 
  private:
   void make_copy();
-  void wait_until_known();
-  void put_back();
+  void wait_until_start_recorded();
+  void restore_copy();
   bool all_recorded_later_start() const;
-  void record_step(const std::string& what) const;
-  void later(io::Nanos low, io::Nanos high, std::function<void()> what);
+  void record_step(const std::string& what) const { cluster_->record_step("operator", what, trace); }
+  void after_random_delay(io::Nanos low, io::Nanos high, std::function<void()> what);
 
   Cluster* cluster_;
   Counters* counters_;
   io::sim::Prng prng_;
-  bool wanted_;
-  bool calm_ = false;
+  bool enabled_;
+  bool faults_stopped_ = false;
   size_t member_ = 0;
   io::sim::DiskCopy copy_;
   uint64_t counter_ = 0;  // the member's start counter when the copy was made

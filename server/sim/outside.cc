@@ -48,7 +48,7 @@ std::string NoOutside::first_call() {
   if (count == 0) return "";
   std::string out = first_function;
   Dl_info info;
-  if (dladdr(first_caller, &info) == 0) return out + " from an unknown place";
+  if (dladdr(first_caller, &info) == 0) return out + " from an unknown caller";
   char place[64];
   std::snprintf(place, sizeof place, "+0x%zx",
                 static_cast<size_t>(static_cast<char*>(first_caller) - static_cast<char*>(info.dli_fbase)));

@@ -63,7 +63,7 @@ void run_one(int out, uint64_t seed, bool twice) {
   if (twice && result.wrong.empty()) {
     alarm(kSeedWallSecondsMax);
     SeedResult again = run_seed(seed, false);
-    if (again.hash != result.hash) result.wrong = "two runs of the seed differ: something outside of it decides";
+    if (again.hash != result.hash) result.wrong = "two runs of the seed differ: the simulation is not deterministic";
   }
   alarm(0);
   Report report{seed, result.hash, result.counters, twice, static_cast<uint32_t>(result.wrong.size())};
@@ -116,10 +116,10 @@ class Pool {
 
   void spawn(Child& child) {
     int down[2], up[2];
-    CHECK(pipe(down) == 0 && pipe(up) == 0, "no pipe");
+    CHECK(pipe(down) == 0 && pipe(up) == 0, "failed to create a pipe");
     std::fflush(nullptr);
     child.pid = fork();
-    CHECK(child.pid >= 0, "no child process");
+    CHECK(child.pid >= 0, "failed to fork");
     if (child.pid == 0) {
       close(down[1]);
       close(up[0]);
@@ -200,10 +200,10 @@ class Pool {
     child.pid = -1;
     if (WIFSIGNALED(status)) {
       if (WTERMSIG(status) == SIGALRM)
-        return "stuck: no end within " + std::to_string(kSeedWallSecondsMax) + " s of real time";
+        return "stuck: did not finish within " + std::to_string(kSeedWallSecondsMax) + " s of real time";
       return std::string("the process died: ") + strsignal(WTERMSIG(status));
     }
-    return "the process ended with status " + std::to_string(WEXITSTATUS(status));
+    return "the process exited with status " + std::to_string(WEXITSTATUS(status));
   }
 
   const PoolOptions& options_;

@@ -26,8 +26,8 @@ class ProxyWorld {
       : options_(std::move(options)), cluster(seed, config, &counters_) {
     for (size_t p = 0; p < kProxies; ++p) proxies_[p].host = world().add_host(host_name(p));
     clients_host_ = world().add_host("10.0.2.1");
-    world().on_process_end = [this, of_members = world().on_process_end](io::sim::HostId host, io::sim::End how) {
-      of_members(host, how);
+    world().on_process_end = [this, previous_handler = world().on_process_end](io::sim::HostId host, io::sim::End how) {
+      previous_handler(host, how);
       if (host == clients_host_) clients_.clear();
       for (Proxy& proxy : proxies_)
         if (proxy.host == host) proxy.process.reset();
@@ -41,7 +41,7 @@ class ProxyWorld {
     run_for(io::kSecond);
   }
   ~ProxyWorld() {
-    over_ = true;
+    destroying_ = true;
     world().end_process(clients_host_, io::sim::End::kKill);
     for (size_t p = 0; p < kProxies; ++p) kill_proxy(p);
   }
@@ -104,7 +104,7 @@ class ProxyWorld {
             io::Nanos timeout, std::function<void(Result<Response>)> done) {
     as_client([=, this] {
       auto parse = [this, done](const Status& status, const Bytes& bytes) {
-        if (over_) return;
+        if (destroying_) return;
         if (!status.is_ok()) return done(status);
         Response response;
         EXPECT_TRUE(proto::parse(bytes, response).is_ok());
@@ -199,7 +199,7 @@ class ProxyWorld {
   io::sim::HostId clients_host_ = 0;
   io::World clients_world_;
   std::map<size_t, std::shared_ptr<net::Client>> clients_;
-  bool over_ = false;
+  bool destroying_ = false;
 
  public:
   Cluster cluster;  // declared last, because stopping its processes uses the fields above

@@ -51,7 +51,7 @@ class Simulation {
     if (trace) cluster_.world().set_log(io::LogLevel::kDebug, true);
     nemesis_.on_wiped = [this](size_t member) { raft_watch_.disk_wiped(member); };
     old_copies_.trace = trace;
-    old_copies_.on_put_back = [this](size_t member) { raft_watch_.disk_wiped(member); };
+    old_copies_.on_restored = [this](size_t member) { raft_watch_.disk_wiped(member); };
     cluster_.on_gave_up = [this](const Cluster::GaveUp& g) { gave_up(g); };
     cluster_.on_ended = [this](size_t member, io::sim::End) {
       if (Guests::is_guest(member)) return guests_.ended(member);
@@ -181,7 +181,7 @@ class Simulation {
     bool failed_sync = g.why.message().find("Input/output error") != std::string_view::npos;
     bool expected = nemesis_.gone_for_good(g.member) || failed_sync || disks_.explains(g.member, g.why);
     if (expected && disks_.is_damaged(g.member)) nemesis_.replace(g.member);
-    if (!expected) wrong(Cluster::name(g.member) + " gave up: " + g.why.to_string());
+    if (!expected) wrong(Cluster::name(g.member) + " exited with a fatal error: " + g.why.to_string());
   }
 
   // Runs until the condition holds; false if it does not within the time.
@@ -198,10 +198,10 @@ class Simulation {
   void step() {
     for (Nanos end = cluster_.now() + kStep; cluster_.now() < end;) {
       cluster_.world().run_for(kRaftStep);
-      if (v2_) v2_->look();
+      if (v2_) v2_->observe();
       if (const std::string& broken = raft_watch_.check(); !broken.empty()) return wrong("Raft: " + broken);
     }
-    if (cluster_.world().scheduler().events_run() > kEventsMax) wrong("too many events: something spins");
+    if (cluster_.world().scheduler().events_run() > kEventsMax) wrong("too many events: probably a busy loop");
     if (++steps_ % 20 == 0) compare_members();
     if (steps_ % 4 == 0) reattach_watchers();
   }
@@ -279,7 +279,7 @@ class Simulation {
       }
       return true;
     });
-    if (!formed) wrong("the members formed no cluster");
+    if (!formed) wrong("the members did not form a cluster");
   }
 
   void trouble() {
@@ -295,7 +295,7 @@ class Simulation {
       return cluster_.now() >= (kSeedSeconds - 8) * kSecond && workload_.ops_asked() >= kSeedOps &&
              result_.counters.faults() >= kSeedFaults;
     });
-    if (!enough) wrong("not enough happened");
+    if (!enough) wrong("the workload made too little progress");
   }
 
   // Faults stop: soon every member in service serves writes again, and leases that nobody renews end.
@@ -304,7 +304,7 @@ class Simulation {
     disks_.calm();
     guests_.calm();
     old_copies_.calm();
-    if (v2_) v2_->calm();
+    if (v2_) v2_->on_faults_stopped();
     for (size_t m = 0; m < kMembers; ++m) {
       if (disks_.is_damaged(m)) nemesis_.replace(m);  // as an operator would: it has lost what others still have
     }
@@ -315,7 +315,7 @@ class Simulation {
     bool everybody_in_service = true;
     for (size_t m = 0; m < kMembers; ++m) everybody_in_service &= in_service(m);
     if (everybody_in_service && !wait(90 * kSecond, [&] { return guests_.all_gone(); }))
-      wrong("guests cannot be sent away, long after faults have stopped");
+      wrong("the added members cannot be removed, long after faults have stopped");
     wait(std::max(6 * kSecond, kSeedSeconds * kSecond - cluster_.now()), [] { return false; });
     nobody_accused();
     for (size_t m = 0; m < kMembers; ++m) {
@@ -338,7 +338,7 @@ class Simulation {
     if (!wait_until_published()) wrong("a member does not publish its attributes, long after faults have stopped");
     workload_.stop();
     if (v2_) v2_->stop();
-    if (!wait(30 * kSecond, [&] { return workload_.idle(); })) wrong("operations never end");
+    if (!wait(30 * kSecond, [&] { return workload_.idle(); })) wrong("operations did not complete");
   }
 
   // A lost member cannot be restarted with more memory, and its limit applies until somebody removes it.
@@ -401,7 +401,7 @@ class Simulation {
           return false;
       return true;
     });
-    if (!risen) wrong("the feature level does not rise, though all members know it");
+    if (!risen) wrong("the feature level does not rise, although all members support it");
   }
 
   void try_one_fault() {
@@ -420,7 +420,7 @@ class Simulation {
       const node::Node* node = cluster_.node(m);
       if (node == nullptr) continue;
       for (const state::Alarm& alarm : node->state().alarms().all())
-        if (alarm.type == state::AlarmType::kCorrupt) wrong("the alarm CORRUPT stands at " + Cluster::name(m));
+        if (alarm.type == state::AlarmType::kCorrupt) wrong("a CORRUPT alarm is active on " + Cluster::name(m));
     }
   }
 
@@ -432,7 +432,7 @@ class Simulation {
       }
       return true;
     };
-    if (!wait(60 * kSecond, leases_over)) wrong("leases that nobody renews do not end");
+    if (!wait(60 * kSecond, leases_over)) wrong("unrenewed leases did not expire");
     auto agreed = [&] {
       const node::Node* first = nullptr;
       for (size_t m = 0; m < kMembers; ++m) {
@@ -443,7 +443,7 @@ class Simulation {
       }
       return true;
     };
-    if (!wait(30 * kSecond, agreed)) wrong("members do not come to the same applied index");
+    if (!wait(30 * kSecond, agreed)) wrong("members did not reach the same applied index");
     level_has_risen();
     compare_members();
     compare_hashes();
@@ -468,12 +468,12 @@ class Simulation {
       cluster_.in_turn(m, [this, m, &hashes, &answers](node::Node& node) {
         node.hasher().hash_kv(0, [this, m, &hashes, &answers](const Status& status, const node::HashReply& reply) {
           ++answers;
-          if (!status.is_ok()) return wrong("a hash fails: " + status.to_string());
+          if (!status.is_ok()) return wrong("HashKV failed: " + status.to_string());
           hashes[reply.kv.hash] += Cluster::name(m) + " ";
         });
       });
     }
-    if (!wait(60 * kSecond, [&] { return answers == wanted; })) wrong("hashes are not answered");
+    if (!wait(60 * kSecond, [&] { return answers == wanted; })) wrong("HashKV timed out");
     if (hashes.size() > 1) wrong("hashes differ: " + hashes.begin()->second + "from the others");
   }
 
@@ -503,7 +503,7 @@ class Simulation {
         node.reads()
             .range(state::Caller::cluster(), Bytes(), request,
                    [this, m](const Status& status, const mvcc::RangeResult* range) {
-                     if (!status.is_ok()) return wrong("a last read fails: " + status.to_string());
+                     if (!status.is_ok()) return wrong("a final read failed: " + status.to_string());
                      History::Final final{Cluster::name(m), range->revision, {}};
                      for (const auto& kv : range->kvs.items) {
                        final.kvs.push_back({std::string(kv.key), std::string(kv.value), kv.create_revision,
@@ -513,7 +513,7 @@ class Simulation {
                    });
       });
     }
-    if (!wait(20 * kSecond, [&] { return history_.finals.size() == wanted; })) wrong("last reads are not answered");
+    if (!wait(20 * kSecond, [&] { return history_.finals.size() == wanted; })) wrong("the final reads timed out");
   }
 
   void finish() {
@@ -522,7 +522,7 @@ class Simulation {
     for (auto& log : history_.watches) log->cut_off = log->inside && nemesis_.gone_for_good(log->id - 1);
     // What the members did wrong comes first; a history that ends early cannot be judged as if it were whole.
     if (result_.wrong.empty()) result_.wrong = check_history(history_);
-    if (result_.wrong.empty() && v2_) result_.wrong = v2_->judge();
+    if (result_.wrong.empty() && v2_) result_.wrong = v2_->check();
     result_.hash = cluster_.world().scheduler().trace_hash();
     result_.events = cluster_.world().scheduler().events_run();
   }
@@ -562,7 +562,7 @@ SeedResult run_seed(uint64_t seed, bool trace) {
     result.events += kept.events();
   }
   if (result.wrong.empty() && NoOutside::calls() > 0)
-    result.wrong = "something asked the system and not the simulation: " + NoOutside::first_call();
+    result.wrong = "a system call bypassed the simulation: " + NoOutside::first_call();
   return result;
 }
 

@@ -34,34 +34,34 @@ bool Trials::settled() {
   return led_by.config().voters.size() == kMembers && led_by.config().learners.empty();
 }
 
-Trials::Standstill Trials::choose() {
-  Standstill s;
+Trials::Pause Trials::choose() {
+  Pause s;
   s.length = prng_.between(100, 6000) * kMillisecond;
   size_t count = 1 + prng_.below(members_.size());
   std::vector<size_t> left = members_;
-  while (s.who.size() < count) {
+  while (s.members.size() < count) {
     size_t at = prng_.below(left.size());
-    s.who.push_back(left[at]);
+    s.members.push_back(left[at]);
     left.erase(left.begin() + static_cast<ptrdiff_t>(at));
   }
   return s;
 }
 
-std::string Trials::describe(const Standstill& s) const {
+std::string Trials::describe(const Pause& s) const {
   std::string out = "a pause of";
-  for (size_t m : s.who) out += " " + Cluster::name(m) + (m == leader_ ? " (the leader)" : "");
+  for (size_t m : s.members) out += " " + Cluster::name(m) + (m == leader_ ? " (the leader)" : "");
   return out + " for " + std::to_string(s.length / kMillisecond) + " ms";
 }
 
-void Trials::begin(const Standstill& s) {
-  for (size_t m : s.who) cluster_->world().pause(cluster_->host(m), s.length);
+void Trials::begin(const Pause& s) {
+  for (size_t m : s.members) cluster_->world().pause(cluster_->host(m), s.length);
   ++counters_->pauses_tried;
 }
 
 // Returns whether the running members can elect another leader, or the leader can lose its quorum.
-bool Trials::may_elect(const Standstill& s) const {
-  bool leader_pauses = std::find(s.who.begin(), s.who.end(), leader_) != s.who.end();
-  size_t running = members_.size() - s.who.size();
+bool Trials::may_elect(const Pause& s) const {
+  bool leader_pauses = std::find(s.members.begin(), s.members.end(), leader_) != s.members.end();
+  size_t running = members_.size() - s.members.size();
   size_t quorum = kMembers / 2 + 1;
   return leader_pauses ? running >= quorum : running < quorum;
 }
@@ -101,11 +101,11 @@ void Trials::standstill() {
       *granted = {lease.id, lease.ttl * kSecond};
     });
   });
-  if (!world_.wait(10 * kSecond, [&] { return granted->id != 0; })) return world_.wrong("no lease is granted");
+  if (!world_.wait(10 * kSecond, [&] { return granted->id != 0; })) return world_.fail("no lease is granted");
   io::Nanos promised = cluster_->now();
   world_.wait(prng_.between(0, 3000) * kMillisecond, [] { return false; });
 
-  Standstill s = choose();
+  Pause s = choose();
   std::string what = describe(s);
   bool may_change = may_elect(s);  // based on the current leader
   if (trace) std::fprintf(stderr, "%.6f trial: %s\n", static_cast<double>(cluster_->now()) / 1e9, what.c_str());
@@ -118,18 +118,18 @@ void Trials::standstill() {
       starts() != before)
     return;  // a member exited because of earlier damage
   auto ms = [](io::Nanos t) { return std::to_string(t / kMillisecond) + " ms"; };
-  if (!ended) return world_.wrong("after " + what + " a lease did not expire");
+  if (!ended) return world_.fail("after " + what + " a lease did not expire");
 
   bool other = cluster_->node(leader_)->raft().term() != term;
-  if (other && !may_change) return world_.wrong(what + " caused an election");
+  if (other && !may_change) return world_.fail(what + " caused an election");
   io::Nanos latest = promised + drifted(granted->ttl, 1);
   if (other) latest = over + kElectionsMax * election + drifted(granted->ttl + election, 1);
   latest = std::max(latest, over) + kEndsWithin;
   if (end > latest)
-    return world_.wrong("after " + what + " a lease of " + ms(granted->ttl) + " expired after " + ms(end - promised) +
-                        "; at most " + ms(latest - promised));
+    return world_.fail("after " + what + " a lease of " + ms(granted->ttl) + " expired after " + ms(end - promised) +
+                       "; expected at most " + ms(latest - promised));
   if (end < asked + drifted(granted->ttl, -1))
-    world_.wrong("after " + what + " a lease of " + ms(granted->ttl) + " expired after " + ms(end - asked));
+    world_.fail("after " + what + " a lease of " + ms(granted->ttl) + " expired after " + ms(end - asked));
 }
 
 // The leader answers the second call first: it validates changes later in an iteration.
@@ -147,7 +147,7 @@ void Trials::replies_out_of_order() {
                                });
   });
   if (world_.wait(20 * kSecond, [&] { return fits->has_value(); }) && !**fits)
-    world_.wrong("a lease that was never granted has a TTL");
+    world_.fail("a lease that was never granted has a TTL");
 }
 
 void Trials::move_leader() {
@@ -160,8 +160,8 @@ void Trials::move_leader() {
         to, [to, truthful, &node](const Status& status) { *truthful = !status.is_ok() || node.raft().leader() == to; });
   });
   if (!world_.wait(20 * kSecond, [&] { return truthful->has_value() || starts() != before; }))
-    return world_.wrong("MoveLeader did not complete");
-  if (!truthful->value_or(true)) world_.wrong("MoveLeader succeeds, but another member leads");
+    return world_.fail("MoveLeader did not complete");
+  if (!truthful->value_or(true)) world_.fail("MoveLeader succeeds, but another member leads");
 }
 
 }  // namespace fairlead::sim

@@ -17,28 +17,28 @@ class Trials {
  public:
   struct World {
     std::function<bool(io::Nanos limit, std::function<bool()> condition)> wait;  // returns false on timeout
-    std::function<void(std::string)> wrong;
+    std::function<void(std::string)> fail;
   };
   Trials(Cluster* cluster, Counters* counters, World world);
 
-  void standstill();
+  void standstill();            // runs the pause trial described above
   void move_leader();           // MoveLeader must complete, and succeed only if the target is leader
   void replies_out_of_order();  // each call to the leader must get its own reply
   bool trace = false;
 
  private:
-  struct Standstill {
-    std::vector<size_t> who;
+  struct Pause {
+    std::vector<size_t> members;
     io::Nanos length = 0;
   };
 
   bool settled();  // all members agree on a leader, and only the initial members exist
-  Standstill choose();
-  void begin(const Standstill& s);
-  bool may_elect(const Standstill& s) const;
-  std::string describe(const Standstill& s) const;
+  Pause choose();
+  void begin(const Pause& s);
+  bool may_elect(const Pause& s) const;
+  std::string describe(const Pause& s) const;
   bool lease_is_gone(int64_t id) const;
-  std::vector<uint64_t> starts() const;
+  std::vector<uint64_t> starts() const;  // the start counter of each member
 
   Cluster* cluster_;
   Counters* counters_;

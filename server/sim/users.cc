@@ -132,8 +132,8 @@ std::string Users::check(const Op& op) const {
       writes |= sub.kind != SubOp::Kind::kRange;
     }
   }
-  if (reads && no_read_since_ >= 0 && op.invoked >= no_read_since_) return "read without the right";
-  if (writes && no_write_since_ >= 0 && op.invoked >= no_write_since_) return "wrote without the right";
+  if (reads && no_read_since_ >= 0 && op.invoked >= no_read_since_) return "read without permission";
+  if (writes && no_write_since_ >= 0 && op.invoked >= no_write_since_) return "wrote without permission";
   return "";
 }
 
@@ -144,7 +144,7 @@ std::string Users::judge(const Op& op) {
   // What was asked before authentication was certainly on is nobody's.
   if (!op.ok() || enabled_since_ < 0 || op.invoked < enabled_since_) return "";
   std::string what = check(op);
-  return what.empty() ? "" : "the user low " + what + ": " + describe(op);
+  return what.empty() ? "" : "the restricted user " + what + ": " + describe(op);
 }
 
 }  // namespace fairlead::sim

@@ -11,7 +11,6 @@
 // never used again once it is gone or its making is in doubt: nothing that comes late can bring rights back.
 #pragma once
 
-#include <functional>
 #include <string>
 
 #include "server/sim/cluster.h"

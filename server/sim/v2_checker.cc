@@ -48,20 +48,19 @@ class Checker {
   void sort_in(const Op& op) {
     if (op.request.writes()) check_level(op);
     if (op.outcome == Op::Outcome::kUnknown && op.request.writes()) unknown_.push_back(&op);
-    if (op.outcome != Op::Outcome::kAnswered) return;
-    if (op.index > last_ || op.index < kEmptyIndex + (op.answer.change ? 1 : 0))
+    if (op.outcome != Op::Outcome::kExecuted) return;
+    if (op.index > last_ || op.index < kEmptyIndex + (op.reply.change ? 1 : 0))
       return fail("no member has the index of " + describe(op));
     if (op.last_read && op.index != last_) fail("a member stays behind " + at_index(last_) + ": " + describe(op));
     answered_[op.index].push_back(&op);
   }
 
   void check_level(const Op& op) {
-    const bool named = op.answer.cause.starts_with(kLevelRefusal);
+    const bool named = op.reply.cause.starts_with(kLevelRefusal);
     if (named && op.member_had_level) fail("refused by a member that has the feature level: " + describe(op));
     if (op.returned >= evidence_.level_proposed) return;
-    const bool other_error = op.answer.error == kInternal && !named && !op.answer.cause.ends_with("server stopped");
-    if (op.outcome == Op::Outcome::kAnswered || other_error)
-      fail("not refused by name below the feature level: " + describe(op));
+    const bool other_error = op.reply.error == kInternal && !named && !op.reply.cause.ends_with("server stopped");
+    if (op.outcome == Op::Outcome::kExecuted || other_error) fail("expected a feature level error: " + describe(op));
   }
 
   // Observing an index implies that all earlier changes have happened.
@@ -75,11 +74,11 @@ class Checker {
   // Checks the responses at the model's current index that changed nothing.
   void check_answers() {
     for (const Op* op : answered_[model_.index()]) {
-      if (op->answer.change) continue;
-      if (const Answer expected = model_.preview(op->request, 0); expected != op->answer)
-        fail(describe(*op) + "; the model says " + describe(expected));
+      if (op->reply.change) continue;
+      if (const Reply expected = model_.preview(op->request, 0); expected != op->reply)
+        fail(describe(*op) + "; the model expects " + describe(expected));
       if ((op->request.writes() || op->request.quorum) && known_at_[op->index + 1] < op->invoked)
-        fail("stale: " + describe(*op) + "; a later index was known before it was asked");
+        fail("stale: " + describe(*op) + "; a later index was known before the request was sent");
     }
   }
 
@@ -88,26 +87,26 @@ class Checker {
     const std::string what = at_index(index) + ", " + describe(here.change);
     std::vector<const Op*> owners;
     for (const Op* op : answered_[index])
-      if (op->answer.change) owners.push_back(op);
+      if (op->reply.change) owners.push_back(op);
     if (owners.size() > 1)
-      fail(at_index(index) + " was given twice: " + describe(*owners[0]) + "; " + describe(*owners[1]));
+      fail(at_index(index) + " was assigned twice: " + describe(*owners[0]) + "; " + describe(*owners[1]));
     else if (!owners.empty())
       check_owner(*owners[0], index);
     else if (here.change.action != "expire")
       find_unknown_owner(index, what);
     else if (model_.expiry(here.change.node.path, here.stamp) != here.change || !stamped_since(0, index))
-      fail("expired before its time: " + what);
+      fail("expired too early: " + what);
     gone_[index] = model_.commit(here.change);
   }
 
   void check_owner(const Op& op, uint64_t index) {
     const Applied& here = applied(index);
-    if (const Answer expected = model_.preview(op.request, here.stamp); expected != op.answer)
-      fail(describe(op) + "; the model says " + describe(expected));
-    if (op.answer.change != here.change || op.request.refresh != here.refresh)
+    if (const Reply expected = model_.preview(op.request, here.stamp); expected != op.reply)
+      fail(describe(op) + "; the model expects " + describe(expected));
+    if (op.reply.change != here.change || op.request.refresh != here.refresh)
       fail(describe(op) + "; the members have " + describe(here.change));
-    if (known_at_[index] < op.invoked) fail("its index was known before it was asked: " + describe(op));
-    if (!stamped_since(op.invoked, index)) fail("not stamped by the leader's clock of then: " + describe(op));
+    if (known_at_[index] < op.invoked) fail("its index was known before the request was sent: " + describe(op));
+    if (!stamped_since(op.invoked, index)) fail("the timestamp is not from the leader's clock: " + describe(op));
   }
 
   bool stamped_since(Nanos since, uint64_t index) const {
@@ -153,7 +152,7 @@ class Checker {
   void check_watch(const Watch& watch) {
     const std::string who = "the watcher of " + target_of(watch.request) + " at m" + std::to_string(watch.member + 1);
     if (watch.cleared_at != 0 && (watch.cleared_at > last_ || watch.cleared_at < watch.from + kEventsKept))
-      fail(who + " is told at " + at_index(watch.cleared_at) + " that its history is cleared");
+      fail(who + " was wrongly notified at " + at_index(watch.cleared_at) + " that its history is cleared");
     if (!watch.request.stream && watch.seen.size() > 1) fail(who + " gets more than one event");
     uint64_t next = std::max(watch.from, kEmptyIndex + 1);
     auto skip_to = [&](uint64_t end) {
@@ -161,14 +160,14 @@ class Checker {
         if (due(watch.request, next) == Due::kYes) fail(who + " misses " + describe(applied(next).change));
     };
     for (const Change& change : watch.seen) {
-      if (change.index() < next) return fail(who + " goes back to " + describe(change));
+      if (change.index() < next) return fail(who + " received the out-of-order event " + describe(change));
       if (change.index() > last_ || change != applied(change.index()).change ||
           due(watch.request, change.index()) == Due::kNo)
         return fail(who + " must not see " + describe(change));
       skip_to(change.index());
       ++next;
     }
-    if (watch.to_the_end) skip_to(last_ + 1);
+    if (watch.open_at_end) skip_to(last_ + 1);
   }
 
   const Evidence& evidence_;

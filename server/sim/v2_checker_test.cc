@@ -25,7 +25,7 @@ class V2Checker : public testing::Test {
  public:
   V2Checker() { evidence.level_proposed = 0; }
 
-  Op& ask(const Request& r, Op::Outcome outcome = Op::Outcome::kAnswered) {
+  Op& ask(const Request& r, Op::Outcome outcome = Op::Outcome::kExecuted) {
     now += kSecond;
     Op& op = evidence.ops.emplace_back();
     op.id = evidence.ops.size();
@@ -33,9 +33,9 @@ class V2Checker : public testing::Test {
     op.invoked = now;
     op.returned = now + kSecond / 2;
     op.outcome = outcome;
-    const Answer answer = model.preview(r, kUnixStart + now);
-    if (answer.change) apply(*answer.change, r.refresh);
-    if (outcome == Op::Outcome::kAnswered) op.answer = answer;
+    const Reply reply = model.preview(r, kUnixStart + now);
+    if (reply.change) apply(*reply.change, r.refresh);
+    if (outcome == Op::Outcome::kExecuted) op.reply = reply;
     op.index = model.index();
     return op;
   }
@@ -55,14 +55,15 @@ class V2Checker : public testing::Test {
   }
   Watch& watch_all() {
     Watch& watch = evidence.watches.emplace_back();
-    watch.request.recursive = watch.request.stream = watch.to_the_end = true;
+    watch.request.recursive = watch.request.stream = watch.open_at_end = true;
     watch.from = kEmptyIndex;
     for (const Applied& applied : evidence.applied) watch.seen.push_back(applied.change);
     return watch;
   }
   testing::AssertionResult finds(const char* words) const {
-    const std::string verdict = check_evidence(evidence);
-    return testing::AssertionResult(verdict.find(words) != std::string::npos) << "the verdict is '" << verdict << "'";
+    const std::string violation = check_evidence(evidence);
+    return testing::AssertionResult(violation.find(words) != std::string::npos)
+           << "the result is '" << violation << "'";
   }
 
   Evidence evidence;
@@ -72,9 +73,9 @@ class V2Checker : public testing::Test {
 
 TEST_F(V2Checker, AcceptsWhatIsRight) {
   set("/a/k", "1", 3);
-  EXPECT_EQ(ask(request("POST", "/a", "2")).answer.change->node.path, "/a/00000000000000000003");
-  EXPECT_EQ(ask(request("DELETE", "/a")).answer.error, kNotFile);
-  EXPECT_EQ(ask(request("GET", "/a")).answer.listing.size(), 3U);
+  EXPECT_EQ(ask(request("POST", "/a", "2")).reply.change->node.path, "/a/00000000000000000003");
+  EXPECT_EQ(ask(request("DELETE", "/a")).reply.error, kNotFile);
+  EXPECT_EQ(ask(request("GET", "/a")).reply.listing.size(), 3U);
   expire("/a/k", 1);
   ask(request("PUT", "/b", "3"), Op::Outcome::kUnknown);
   watch_all();
@@ -84,7 +85,7 @@ TEST_F(V2Checker, AcceptsWhatIsRight) {
 TEST_F(V2Checker, FindsAnIndexThatWasGivenTwice) {
   Op twin = set("/k", "1");
   evidence.ops.push_back(twin);
-  EXPECT_TRUE(finds("given twice"));
+  EXPECT_TRUE(finds("assigned twice"));
 }
 
 TEST_F(V2Checker, FindsALostWrite) {
@@ -120,9 +121,9 @@ TEST_F(V2Checker, FindsACompareThatFailedThoughEqual) {
   Request swap = request("PUT", "/k", "2");
   swap.prev_index = 7;
   Op& op = ask(swap);
-  EXPECT_EQ(op.answer.cause, "[7 != 2]");
+  EXPECT_EQ(op.reply.cause, "[7 != 2]");
   op.request.prev_index = 2;
-  EXPECT_TRUE(finds("the model says compareAndSwap"));
+  EXPECT_TRUE(finds("the model expects compareAndSwap"));
 }
 
 TEST_F(V2Checker, FindsAStaleReadOnlyIfItAskedForAQuorum) {
@@ -137,20 +138,20 @@ TEST_F(V2Checker, FindsAStaleReadOnlyIfItAskedForAQuorum) {
 TEST_F(V2Checker, FindsAnEarlyExpiry) {
   set("/k", "1", 3);
   expire("/k", 2);
-  EXPECT_TRUE(finds("before its time"));
+  EXPECT_TRUE(finds("too early"));
 }
 
 TEST_F(V2Checker, FindsAnExpiryByAStampFromTheFuture) {
   set("/k", "1", 3);
   expire("/k", 3);
   evidence.applied.back().first_seen -= kSecond;
-  EXPECT_TRUE(finds("before its time"));
+  EXPECT_TRUE(finds("too early"));
 }
 
 TEST_F(V2Checker, FindsAStampFromBeforeTheRequest) {
   set("/k", "1");
   evidence.stamps.begin()->second -= kSecond;
-  EXPECT_TRUE(finds("not stamped"));
+  EXPECT_TRUE(finds("timestamp is not from"));
 }
 
 TEST_F(V2Checker, FindsANodeThatNeverExpires) {
@@ -174,7 +175,7 @@ TEST_F(V2Checker, FindsEventsThatAreMissedRepeatedOrForeign) {
   watch.seen = {all[0]};
   EXPECT_TRUE(finds("misses"));
   watch.seen = {all[0], all[0], all[1]};
-  EXPECT_TRUE(finds("goes back"));
+  EXPECT_TRUE(finds("out-of-order"));
   watch.seen = all;
   watch.request.path = "/other";
   EXPECT_TRUE(finds("must not see"));
@@ -193,7 +194,7 @@ TEST_F(V2Checker, FindsAHistoryThatIsClearedTooSoon) {
 TEST_F(V2Checker, FindsAWriteBelowTheFeatureLevel) {
   set("/k", "1");
   evidence.level_proposed = kNever;
-  EXPECT_TRUE(finds("not refused by name"));
+  EXPECT_TRUE(finds("expected a feature level error"));
 }
 
 }  // namespace

@@ -27,13 +27,13 @@ bool is_refusal(const std::string& cause) {
 
 }  // namespace
 
-std::string any_file(io::sim::Prng& prng) { return kFiles.at(prng.below(kFiles.size())); }
-std::string any_directory(io::sim::Prng& prng) { return kDirectories.at(prng.below(kDirectories.size())); }
+std::string random_file(io::sim::Prng& prng) { return kFiles.at(prng.below(kFiles.size())); }
+std::string random_directory(io::sim::Prng& prng) { return kDirectories.at(prng.below(kDirectories.size())); }
 
 Clients::Clients(const Context& context, io::sim::Prng prng)
     : context_(context),
       prng_(prng),
-      think_(prng_.between(100, 300) * kMillisecond),
+      think_time_(prng_.between(100, 300) * kMillisecond),
       timeout_(prng_.between(1000, 6000) * kMillisecond),
       prober_(context.net) {
   for (size_t i = 0; i < kClients; ++i) clients_.emplace_back(context_.net).member = i % kMembers;
@@ -41,7 +41,7 @@ Clients::Clients(const Context& context, io::sim::Prng prng)
 
 void Clients::start() {
   running_ = true;
-  for (Client& client : clients_) next(client, false);
+  for (Client& client : clients_) schedule_next(client, false);
 }
 
 void Clients::burst() { burst_until_ = context_.evidence->last_index() + kBurstChanges; }
@@ -50,8 +50,8 @@ bool Clients::idle() const {
   return !running_ && !bursting() && std::ranges::all_of(clients_, [](const Client& c) { return c.op == nullptr; });
 }
 
-void Clients::next(Client& client, bool at_once) {
-  const Nanos pause = at_once ? 0 : prng_.delay(think_);
+void Clients::schedule_next(Client& client, bool at_once) {
+  const Nanos pause = at_once ? 0 : prng_.delay(think_time_);
   context_.cluster->world().scheduler().after(pause, nullptr, "v2.next", [this, &client] {
     if (!running_ && !bursting()) return;
     if (prng_.chance(0.02)) client.member = prng_.below(kMembers);
@@ -65,13 +65,13 @@ Request Clients::choose() {
   Request request;
   if (bursting()) {
     request.method = "PUT";
-    request.path = prng_.chance(0.8) ? kBurstFile : any_file(prng_);
+    request.path = prng_.chance(0.8) ? kBurstFile : random_file(prng_);
     request.value = new_value();
     return request;
   }
   // Now and then a file is treated as a directory, and the reverse.
   const bool directory = prng_.chance(0.25);
-  request.path = directory != prng_.chance(0.04) ? any_directory(prng_) : any_file(prng_);
+  request.path = directory != prng_.chance(0.04) ? random_directory(prng_) : random_file(prng_);
   if (prng_.chance(0.3)) {
     if (prng_.chance(0.2)) request.path.clear();
     request.recursive = prng_.chance(0.5);
@@ -147,9 +147,9 @@ Op& Clients::send_request(Client& client, Request request, Nanos timeout) {
   op.member_had_level = node != nullptr && node->state().feature_level() >= state::kLevelV2;
   client.op = &op;
   client.connection.send_request(Cluster::client_address(op.member), op.request,
-                                 [this, &client](Response& response, bool over) {
-                                   if (response.complete) take(*client.op, response);
-                                   if (over) finish(client);
+                                 [this, &client](Response& response, bool finished) {
+                                   if (response.complete) record_response(*client.op, response);
+                                   if (finished) finish(client);
                                  });
   context_.cluster->world().scheduler().after(timeout, nullptr, "v2.timeout", [this, &client, &op] {
     if (client.op != &op) return;
@@ -159,20 +159,20 @@ Op& Clients::send_request(Client& client, Request request, Nanos timeout) {
   return op;
 }
 
-void Clients::take(Op& op, const Response& response) const {
-  std::optional<Answer> answer = parse_answer(response.body);
-  if (!answer) {
-    op.answer.cause =
+void Clients::record_response(Op& op, const Response& response) const {
+  std::optional<Reply> reply = parse_reply(response.body);
+  if (!reply) {
+    op.reply.cause =
         "status " + std::to_string(response.status) + " " + response.body.substr(0, response.body.find('\n'));
     const bool older_program = response.status == 404 && op.invoked < context_.evidence->level_proposed;
     if (older_program) op.outcome = Op::Outcome::kRefused;
-    if (!older_program) context_.wrong("invalid v2 API response: " + describe(op));
+    if (!older_program) context_.fail("invalid v2 API response: " + describe(op));
     return;
   }
-  op.answer = *std::move(answer);
+  op.reply = *std::move(reply);
   op.index = response.index;
-  if (op.answer.error != kInternal) op.outcome = Op::Outcome::kAnswered;
-  if (op.answer.error == kInternal && is_refusal(op.answer.cause)) op.outcome = Op::Outcome::kRefused;
+  if (op.reply.error != kInternal) op.outcome = Op::Outcome::kExecuted;
+  if (op.reply.error == kInternal && is_refusal(op.reply.cause)) op.outcome = Op::Outcome::kRefused;
 }
 
 void Clients::finish(Client& client) {
@@ -181,15 +181,15 @@ void Clients::finish(Client& client) {
   if (!client.connection.request_sent()) op.outcome = Op::Outcome::kRefused;
   if (context_.trace) std::fprintf(stderr, "%.6f %s\n", static_cast<double>(op.returned) / 1e9, describe(op).c_str());
   Counters& counters = *context_.counters;
-  if (op.outcome == Op::Outcome::kAnswered) ++counters.v2_answered;
+  if (op.outcome == Op::Outcome::kExecuted) ++counters.v2_answered;
   if (op.outcome == Op::Outcome::kUnknown && op.request.writes()) ++counters.v2_unknown;
-  if (op.answer.error == kCompareFailed) ++counters.v2_compares_failed;
-  if (op.answer.cause.starts_with(kLevelRefusal)) ++counters.v2_below_level;
-  if (op.answer.change) last_seen_[op.answer.change->node.path] = op.answer.change->node;
-  for (const Node& node : op.answer.listing) last_seen_[node.path] = node;
+  if (op.reply.error == kCompareFailed) ++counters.v2_compares_failed;
+  if (op.reply.cause.starts_with(kLevelRefusal)) ++counters.v2_below_level;
+  if (op.reply.change) last_seen_[op.reply.change->node.path] = op.reply.change->node;
+  for (const Node& node : op.reply.listing) last_seen_[node.path] = node;
   if (&client == &prober_) return;
-  if (op.outcome != Op::Outcome::kAnswered) client.member = prng_.below(kMembers);
-  next(client, bursting() && op.outcome == Op::Outcome::kAnswered);
+  if (op.outcome != Op::Outcome::kExecuted) client.member = prng_.below(kMembers);
+  schedule_next(client, bursting() && op.outcome == Op::Outcome::kExecuted);
 }
 
 }  // namespace fairlead::sim::v2

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <deque>
-#include <functional>
 #include <map>
 #include <string>
 
@@ -21,12 +20,12 @@ struct Context {
   Counters* counters = nullptr;
   Evidence* evidence = nullptr;
   io::Net* net = nullptr;  // the client host's network
-  Wrong wrong;
+  ReportFailure fail;
   bool trace = false;
 };
 
-std::string any_file(io::sim::Prng& prng);
-std::string any_directory(io::sim::Prng& prng);
+std::string random_file(io::sim::Prng& prng);
+std::string random_directory(io::sim::Prng& prng);
 
 class Clients {
  public:
@@ -48,22 +47,22 @@ class Clients {
   };
 
   bool bursting() const { return context_.evidence->last_index() < burst_until_; }
-  void next(Client& client, bool at_once);
+  void schedule_next(Client& client, bool at_once);
   Request choose();
   void choose_file_write(Request& request);
   void choose_directory_write(Request& request);
   void add_condition(Request& request);
   std::string new_value();
   Op& send_request(Client& client, Request request, Nanos timeout);
-  void take(Op& op, const Response& response) const;
+  void record_response(Op& op, const Response& response) const;
   void finish(Client& client);
 
   Context context_;
   io::sim::Prng prng_;
-  Nanos think_;
+  Nanos think_time_;  // the scale of the delay between a client's requests
   Nanos timeout_;
   std::deque<Client> clients_;
-  Client prober_;
+  Client prober_;                          // used by probe()
   std::map<std::string, Node> last_seen_;  // nodes last seen by any client, used for conditions
   uint64_t burst_until_ = 0;               // the index at which the burst stops
   bool running_ = false;

@@ -30,24 +30,24 @@ class JsonReader {
  public:
   explicit JsonReader(std::string_view text) : rest_(text) {}
 
-  std::optional<Answer> answer() {
-    Answer answer;
+  std::optional<Reply> reply() {
+    Reply reply;
     std::string action;
     std::vector<Node> previous;
     object([&](const std::string& name) {
-      if (name == "node") return node(answer.listing);
+      if (name == "node") return node(reply.listing);
       if (name == "prevNode") return node(previous);
       std::string value = scalar();
-      if (name == "errorCode") answer.error = number_in<int>(value);
-      if (name == "cause") answer.cause = value;
+      if (name == "errorCode") reply.error = number_in<int>(value);
+      if (name == "cause") reply.cause = value;
       if (name == "action") action = value;
     });
-    if (!ok_ || rest_ != "\n" || (answer.error == 0) == answer.listing.empty()) return std::nullopt;
-    if (answer.error != 0 || action == "get") return answer;
-    answer.change = Change{action, answer.listing.back(), {}};
-    answer.listing.pop_back();
-    if (!previous.empty()) answer.change->previous = previous.front();
-    return answer;
+    if (!ok_ || rest_ != "\n" || (reply.error == 0) == reply.listing.empty()) return std::nullopt;
+    if (reply.error != 0 || action == "get") return reply;
+    reply.change = Change{action, reply.listing.back(), {}};
+    reply.listing.pop_back();
+    if (!previous.empty()) reply.change->previous = previous.front();
+    return reply;
   }
 
  private:
@@ -113,7 +113,7 @@ std::string_view header(std::string_view head, const std::string& name) {
 
 }  // namespace
 
-std::optional<Answer> parse_answer(std::string_view json) { return JsonReader(json).answer(); }
+std::optional<Reply> parse_reply(std::string_view json) { return JsonReader(json).reply(); }
 
 void Connection::send_request(const std::string& address, const Request& request, Progress progress) {
   if (progress_ || address != address_) close();
@@ -146,8 +146,8 @@ void Connection::on_readable() {
   const io::IoResult got = stream_->read(buffer);
   if (!progress_) return close();  // an idle connection has ended
   input_.append(buffer.data(), got.bytes);
-  if (response_.status == 0) take_head();
-  if (response_.status != 0) take_body();
+  if (response_.status == 0) parse_headers();
+  if (response_.status != 0) parse_body();
   const bool broken = got.eof || !got.error.is_ok();
   if (!broken && !response_.complete) return progress_(response_, false);
   const Progress progress = std::exchange(progress_, nullptr);
@@ -155,7 +155,7 @@ void Connection::on_readable() {
   progress(response_, true);
 }
 
-void Connection::take_head() {
+void Connection::parse_headers() {
   const size_t end = input_.find("\r\n\r\n");
   if (end == std::string::npos) return;
   const std::string_view head = std::string_view(input_).substr(0, end);
@@ -167,7 +167,7 @@ void Connection::take_head() {
   input_.erase(0, end + 4);
 }
 
-void Connection::take_body() {
+void Connection::parse_body() {
   if (length_) {
     response_.body += std::exchange(input_, {});
     response_.complete = response_.body.size() >= *length_;

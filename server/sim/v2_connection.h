@@ -20,12 +20,12 @@ struct Response {
 };
 
 // Returns nullopt if the text is not a valid error, event or listing.
-std::optional<Answer> parse_answer(std::string_view json);
+std::optional<Reply> parse_reply(std::string_view json);
 
 class Connection final : private io::StreamHandler {
  public:
-  // Called whenever data arrives, and finally with `over` set. It must not call into the connection.
-  using Progress = std::function<void(Response& response, bool over)>;
+  // Called whenever data arrives, and finally with `finished` set. It must not call into the connection.
+  using Progress = std::function<void(Response& response, bool finished)>;
 
   explicit Connection(io::Net* net) : net_(net) {}
 
@@ -38,8 +38,8 @@ class Connection final : private io::StreamHandler {
   void on_connected() override { on_writable(); }
   void on_writable() override;
   void on_readable() override;
-  void take_head();
-  void take_body();
+  void parse_headers();
+  void parse_body();
 
   io::Net* net_;
   std::string address_;

@@ -36,20 +36,20 @@ std::string describe(const Change& change) {
   return change.previous ? out + " (was " + describe_node(*change.previous) + ")" : out;
 }
 
-std::string describe(const Answer& answer) {
-  if (answer.change) return describe(*answer.change);
-  if (answer.listing.empty()) return "error " + std::to_string(answer.error) + " " + answer.cause;
+std::string describe(const Reply& reply) {
+  if (reply.change) return describe(*reply.change);
+  if (reply.listing.empty()) return "error " + std::to_string(reply.error) + " " + reply.cause;
   std::string out = "listing";
-  for (const Node& node : answer.listing) out += " " + describe_node(node);
+  for (const Node& node : reply.listing) out += " " + describe_node(node);
   return out;
 }
 
 std::string describe(const Op& op) {
   std::string out = "v2 op " + std::to_string(op.id) + " at m" + std::to_string(op.member + 1) + " ";
-  out += op.request.method + " " + target_of(op.request) + " asked at " + std::to_string(op.invoked / io::kMillisecond);
-  if (op.outcome == Op::Outcome::kAnswered)
-    return out + " ms: " + describe(op.answer) + ", index " + std::to_string(op.index);
-  return out + (op.outcome == Op::Outcome::kRefused ? " ms: refused, " : " ms: unknown, ") + op.answer.cause;
+  out += op.request.method + " " + target_of(op.request) + " sent at " + std::to_string(op.invoked / io::kMillisecond);
+  if (op.outcome == Op::Outcome::kExecuted)
+    return out + " ms: " + describe(op.reply) + ", index " + std::to_string(op.index);
+  return out + (op.outcome == Op::Outcome::kRefused ? " ms: refused, " : " ms: unknown, ") + op.reply.cause;
 }
 
 }  // namespace fairlead::sim::v2

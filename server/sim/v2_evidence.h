@@ -67,18 +67,18 @@ struct Request {
 };
 
 // An error, a change or a listing.
-struct Answer {
+struct Reply {
   int error = 0;
   std::string cause;
   std::optional<Change> change;
   std::vector<Node> listing;  // each directory before its children
-  bool operator==(const Answer&) const = default;
+  bool operator==(const Reply&) const = default;
 };
 
 struct Op {
   enum class Outcome {
     kUnknown,   // it may take effect once, now or later, or never
-    kAnswered,  // the tree executed it at `index`
+    kExecuted,  // the tree executed it at `index`
     kRefused,   // it never reaches the tree
   };
   uint64_t id = 0;
@@ -91,7 +91,7 @@ struct Op {
   Nanos returned = kNever;
   Outcome outcome = Outcome::kUnknown;
   uint64_t index = 0;
-  Answer answer;
+  Reply reply;
 };
 
 // One long poll or stream.
@@ -101,14 +101,14 @@ struct Watch {
   uint64_t from = 0;  // its waitIndex, or else the response's X-Etcd-Index plus one
   std::vector<Change> seen;
   uint64_t cleared_at = 0;  // the index of an error 401
-  bool to_the_end = false;  // it was still open long after the last change
+  bool open_at_end = false;  // it was still open long after the last change
 };
 
 // A change as recorded in the members' event history.
 struct Applied {
   Change change;
   bool refresh = false;
-  int64_t stamp = 0;
+  int64_t stamp = 0;  // the timestamp that the leader assigned
   Nanos first_seen = 0;
 };
 
@@ -125,7 +125,7 @@ struct Evidence {
 
 std::string target_of(const Request& request);  // path and query, as in the request line
 std::string describe(const Change& change);
-std::string describe(const Answer& answer);
+std::string describe(const Reply& reply);
 std::string describe(const Op& op);
 
 }  // namespace fairlead::sim::v2

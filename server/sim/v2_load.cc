@@ -47,8 +47,8 @@ io::Net* add_client_machine(Cluster& cluster) {
 
 Load::Load(uint64_t seed, Cluster* cluster, Counters* counters, World world, bool trace)
     : world_(std::move(world)),
-      context_{cluster, counters, &evidence_, add_client_machine(*cluster), world_.wrong, trace},
-      witness_(cluster, &evidence_, world_.wrong),
+      context_{cluster, counters, &evidence_, add_client_machine(*cluster), world_.fail, trace},
+      witness_(cluster, &evidence_, world_.fail),
       clients_(context_, io::sim::Prng(seed ^ 0x2C11E7)),
       watchers_(context_, io::sim::Prng(seed ^ 0x2A7C4)),
       burst_due_(kind_of(seed) == Kind::kBurst) {}
@@ -58,8 +58,8 @@ void Load::start() {
   watchers_.start();
 }
 
-void Load::look() {
-  witness_.look();
+void Load::observe() {
+  witness_.observe();
   for (size_t m = 0; m < kMembers && burst_due_; ++m) {
     const node::Node* node = context_.cluster->node(m);
     const bool behind = node != nullptr && node->published() && node->state().v2().index() < evidence_.last_index();
@@ -72,20 +72,20 @@ void Load::burst_once() {
   if (evidence_.last_index() > kEmptyIndex && std::exchange(burst_due_, false)) clients_.burst();
 }
 
-void Load::calm() {
+void Load::on_faults_stopped() {
   burst_once();
   burst_due_ = false;
-  watchers_.calm();
+  watchers_.on_faults_stopped();
 }
 
 // Retries the request. Returns null if it is never executed.
-Op* Load::insist(size_t member, const Request& request) {
+Op* Load::retry_request(size_t member, const Request& request) {
   for (int tries = 1;; ++tries) {
     Op& op = clients_.probe(member, request);
     if (!world_.wait(20 * kSecond, [&op] { return op.returned != kNever; })) return nullptr;
-    if (op.outcome == Op::Outcome::kAnswered) return &op;
+    if (op.outcome == Op::Outcome::kExecuted) return &op;
     if (tries == kTriesMax) {
-      world_.wrong("long after faults have stopped: " + describe(op));
+      world_.fail("a request still fails after the faults stopped: " + describe(op));
       return nullptr;
     }
     world_.wait(kSecond, [] { return false; });
@@ -105,31 +105,32 @@ bool Load::all_expired() const {
 }
 
 void Load::settle() {
-  if (!world_.wait(60 * kSecond, [this] { return clients_.idle(); })) return world_.wrong("v2 operations never end");
+  if (!world_.wait(60 * kSecond, [this] { return clients_.idle(); })) return world_.fail("v2 operations timed out");
   Request write;
   write.method = "PUT";
   write.path = "/end";
   write.ttl = 1;
   for (size_t m = 0; m < kMembers; ++m) {
     const node::Node* node = context_.cluster->node(m);
-    if (world_.in_service(m) && node != nullptr && node->state().feature_level() >= state::kLevelV2) insist(m, write);
+    if (world_.in_service(m) && node != nullptr && node->state().feature_level() >= state::kLevelV2)
+      retry_request(m, write);
   }
   // The clocks may be 6 s apart, and 4 % of the seed's time.
   const Nanos limit = (kTtlMax + 15) * kSecond + context_.cluster->now() / 25;
-  if (!world_.wait(limit, [this] { return all_expired(); })) return world_.wrong("v2 nodes with a TTL do not expire");
-  watchers_.go_back();
+  if (!world_.wait(limit, [this] { return all_expired(); })) return world_.fail("v2 nodes with a TTL do not expire");
+  watchers_.rewind();
   Request read;
   read.recursive = true;
   for (size_t m = 0; m < kMembers; ++m)
-    if (Op* op = world_.in_service(m) ? insist(m, read) : nullptr) op->last_read = true;
+    if (Op* op = world_.in_service(m) ? retry_request(m, read) : nullptr) op->last_read = true;
   world_.wait(200 * kMillisecond, [] { return false; });  // for events in flight
   if (!world_.wait(60 * kSecond,
                    [this] { return watchers_.quiet_since(context_.cluster->now() - 200 * kMillisecond); }))
-    return world_.wrong("v2 watchers are not served, long after faults have stopped");
-  watchers_.note_the_end();
+    return world_.fail("v2 watchers are not served, long after faults have stopped");
+  watchers_.mark_open_watches();
 }
 
-std::string Load::judge() {
+std::string Load::check() {
   for (const Applied& applied : evidence_.applied)
     if (applied.change.action == "expire") ++context_.counters->v2_expired;
   return check_evidence(evidence_);

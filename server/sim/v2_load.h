@@ -26,21 +26,21 @@ class Load {
   struct World {
     std::function<bool(Nanos limit, std::function<bool()> condition)> wait;  // returns false on timeout
     std::function<bool(size_t member)> in_service;
-    Wrong wrong;
+    ReportFailure fail;
   };
   Load(uint64_t seed, Cluster* cluster, Counters* counters, World world, bool trace);
 
   void start();
-  void look();  // called every few milliseconds
-  void calm();
+  void observe();            // called every few milliseconds
+  void on_faults_stopped();  // called when fault injection ends
   void stop() { clients_.stop(); }
   // Checks in a healthy cluster that every member accepts a write, all TTLs expire, and clients see the final state.
   void settle();
-  std::string judge();
+  std::string check();  // returns the first violation, or ""
 
  private:
   void burst_once();
-  Op* insist(size_t member, const Request& request);
+  Op* retry_request(size_t member, const Request& request);  // returns null if the request is never executed
   bool all_expired() const;
 
   World world_;

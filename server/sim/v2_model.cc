@@ -7,13 +7,13 @@ namespace {
 
 constexpr size_t kInOrderDigits = 20;
 
-Answer error(int code, std::string cause) { return {code, std::move(cause), {}, {}}; }
-Answer changed(Change change) { return {0, {}, std::move(change), {}}; }
+Reply error(int code, std::string cause) { return {code, std::move(cause), {}, {}}; }
+Reply changed(Change change) { return {0, {}, std::move(change), {}}; }
 
 bool compares(const Request& request) { return !request.prev_value.empty() || request.prev_index != 0; }
 
 // Returns an error, or nullopt if the conditions hold.
-std::optional<Answer> compare(const Request& request, const Node& node) {
+std::optional<Reply> compare(const Request& request, const Node& node) {
   if (node.dir) return error(kNotFile, node.path);
   std::string cause;
   if (!request.prev_value.empty() && request.prev_value != node.value)
@@ -39,7 +39,7 @@ const Node* Model::find(const std::string& path) const {
   return it == nodes_.end() ? nullptr : &it->second;
 }
 
-Answer Model::missing(const std::string& path) const {
+Reply Model::missing(const std::string& path) const {
   for (const std::string& above : ancestors(path)) {
     const Node* node = find(above);
     if (node == nullptr) return error(kNotFound, above);
@@ -48,7 +48,7 @@ Answer Model::missing(const std::string& path) const {
   return error(kNotFound, path);
 }
 
-Answer Model::preview(const Request& request, int64_t stamp) const {
+Reply Model::preview(const Request& request, int64_t stamp) const {
   if (!request.writes()) return list(request);
   if (request.method == "DELETE") return remove(request);
   const int64_t expiration = request.ttl == 0 ? 0 : stamp + request.ttl * io::kSecond;
@@ -64,22 +64,22 @@ Answer Model::preview(const Request& request, int64_t stamp) const {
   return create("set", request, std::move(node));
 }
 
-Answer Model::list(const Request& request) const {
+Reply Model::list(const Request& request) const {
   const Node root{"", "", true, 0, 0, 0};
   const Node* top = request.path.empty() ? &root : find(request.path);
   if (top == nullptr) return missing(request.path);
-  Answer answer;
-  answer.listing.push_back(*top);
+  Reply reply;
+  reply.listing.push_back(*top);
   for (const auto& [path, node] : nodes_)
     if (is_below(path, top->path) && (request.recursive || path.rfind('/') == top->path.size()))
-      answer.listing.push_back(node);
-  return answer;
+      reply.listing.push_back(node);
+  return reply;
 }
 
-Answer Model::create(const char* action, const Request& request, Node node) const {
+Reply Model::create(const char* action, const Request& request, Node node) const {
   const Node* old = find(node.path);
   if (old == nullptr) {
-    Answer why = missing(node.path);
+    Reply why = missing(node.path);
     if (why.error == kNotDir || request.refresh) return why;
     return changed({action, std::move(node), {}});
   }
@@ -88,16 +88,16 @@ Answer Model::create(const char* action, const Request& request, Node node) cons
   return changed({action, std::move(node), *old});
 }
 
-Answer Model::update(const Request& request, int64_t expiration) const {
+Reply Model::update(const Request& request, int64_t expiration) const {
   const Node* old = find(request.path);
   if (old == nullptr) return missing(request.path);
-  if (std::optional<Answer> differs = compares(request) ? compare(request, *old) : std::nullopt) return *differs;
+  if (std::optional<Reply> differs = compares(request) ? compare(request, *old) : std::nullopt) return *differs;
   if (old->dir && !request.value.empty()) return error(kNotFile, old->path);
   Node node{old->path, request.refresh ? old->value : request.value, old->dir, expiration, old->created, index_ + 1};
   return changed({compares(request) ? "compareAndSwap" : "update", std::move(node), *old});
 }
 
-Answer Model::remove(const Request& request) const {
+Reply Model::remove(const Request& request) const {
   const Node* old = find(request.path);
   if (old == nullptr) return missing(request.path);
   if (compares(request)) return compare(request, *old).value_or(changed(removal("compareAndDelete", *old)));

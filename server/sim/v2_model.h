@@ -19,7 +19,7 @@ inline bool is_below(const std::string& path, const std::string& directory) {
 class Model {
  public:
   // Returns the response that the request would get now, if its entry had this timestamp.
-  Answer preview(const Request& request, int64_t stamp) const;
+  Reply preview(const Request& request, int64_t stamp) const;
   std::optional<Change> expiry(const std::string& path, int64_t stamp) const;  // nullopt unless the node has expired
   std::vector<std::string> commit(const Change& change);                       // returns the removed paths
 
@@ -28,11 +28,11 @@ class Model {
 
  private:
   const Node* find(const std::string& path) const;
-  Answer missing(const std::string& path) const;
-  Answer list(const Request& request) const;
-  Answer create(const char* action, const Request& request, Node node) const;
-  Answer update(const Request& request, int64_t expiration) const;
-  Answer remove(const Request& request) const;
+  Reply missing(const std::string& path) const;  // the error for a path that does not exist
+  Reply list(const Request& request) const;
+  Reply create(const char* action, const Request& request, Node node) const;
+  Reply update(const Request& request, int64_t expiration) const;
+  Reply remove(const Request& request) const;
   Change removal(const char* action, const Node& old) const;
 
   std::map<std::string, Node> nodes_;

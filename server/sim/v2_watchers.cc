@@ -23,14 +23,14 @@ Watchers::Watchers(const Context& context, io::sim::Prng prng) : context_(contex
     request.wait = true;
     request.stream = watcher.stays || (i > kMembers && prng_.chance(0.4));
     request.recursive = watcher.stays || prng_.chance(0.7);
-    if (!watcher.stays) request.path = prng_.chance(0.5) ? any_directory(prng_) : any_file(prng_);
+    if (!watcher.stays) request.path = prng_.chance(0.5) ? random_directory(prng_) : random_file(prng_);
     if (prng_.chance(0.5)) request.wait_index = kEmptyIndex;
   }
 }
 
 void Watchers::start() {
   for (Watcher& watcher : watchers_) open(watcher);
-  tend();
+  check_connections();
 }
 
 void Watchers::open(Watcher& watcher) {
@@ -44,13 +44,13 @@ void Watchers::open(Watcher& watcher) {
   if (std::exchange(watcher.life, life) != life) watcher.connection.close();
   watcher.connection.send_request(
       Cluster::client_address(watcher.member), watcher.request,
-      [this, &watcher](Response& response, bool over) { progress(watcher, response, over); });
+      [this, &watcher](Response& response, bool finished) { progress(watcher, response, finished); });
 }
 
-void Watchers::progress(Watcher& watcher, Response& response, bool over) {
-  if (response.status == 200) take_events(watcher, response);
-  if (response.status != 200 && response.complete) take_error(watcher, response);
-  if (!over) return;
+void Watchers::progress(Watcher& watcher, Response& response, bool finished) {
+  if (response.status == 200) record_events(watcher, response);
+  if (response.status != 200 && response.complete) record_error(watcher, response);
+  if (!finished) return;
   const bool failed = !response.complete || response.status != 200;
   if (failed && context_.trace)
     print_trace(watcher, "ends, status " + std::to_string(response.status) + " " + response.body);
@@ -62,23 +62,23 @@ void Watchers::print_trace(const Watcher& watcher, const std::string& what) cons
                target_of(watcher.watch->request).c_str(), watcher.member + 1, what.c_str());
 }
 
-void Watchers::take_events(Watcher& watcher, Response& response) {
+void Watchers::record_events(Watcher& watcher, Response& response) {
   watcher.received_at = context_.cluster->now();
   if (watcher.watch->from == 0) watcher.request.wait_index = watcher.watch->from = response.index + 1;
   for (size_t end = response.body.find('\n'); end != std::string::npos; end = response.body.find('\n')) {
-    const std::optional<Answer> answer = parse_answer(std::string_view(response.body).substr(0, end + 1));
-    if (!answer || !answer->change) return context_.wrong("a v2 watcher gets no event: " + response.body);
+    const std::optional<Reply> reply = parse_reply(std::string_view(response.body).substr(0, end + 1));
+    if (!reply || !reply->change) return context_.fail("a v2 watcher received an invalid event: " + response.body);
     response.body.erase(0, end + 1);
-    if (context_.trace) print_trace(watcher, describe(*answer));
-    watcher.watch->seen.push_back(*answer->change);
-    watcher.request.wait_index = answer->change->index() + 1;
+    if (context_.trace) print_trace(watcher, describe(*reply));
+    watcher.watch->seen.push_back(*reply->change);
+    watcher.request.wait_index = reply->change->index() + 1;
     ++context_.counters->v2_events;
   }
 }
 
-void Watchers::take_error(Watcher& watcher, const Response& response) {
-  const std::optional<Answer> answer = parse_answer(response.body);
-  if (!answer || answer->error != kCleared) return;
+void Watchers::record_error(Watcher& watcher, const Response& response) {
+  const std::optional<Reply> reply = parse_reply(response.body);
+  if (!reply || reply->error != kCleared) return;
   ++context_.counters->v2_cleared;
   watcher.watch->cleared_at = response.index;
   watcher.request.wait_index = response.index + 1;
@@ -88,29 +88,29 @@ void Watchers::take_error(Watcher& watcher, const Response& response) {
 void Watchers::open_later(Watcher& watcher, bool elsewhere) {
   watcher.watch = nullptr;
   watcher.received_at = kNever;
-  if (elsewhere && (calm_ || !watcher.stays)) watcher.member = prng_.below(kMembers);
-  const Nanos pause = prng_.between(0, calm_ ? 20 * kMillisecond : kPauseMax * (elsewhere ? 4 : 1));
+  if (elsewhere && (faults_stopped_ || !watcher.stays)) watcher.member = prng_.below(kMembers);
+  const Nanos pause = prng_.between(0, faults_stopped_ ? 20 * kMillisecond : kPauseMax * (elsewhere ? 4 : 1));
   context_.cluster->world().scheduler().after(pause, nullptr, "v2.watch", [this, &watcher] { open(watcher); });
 }
 
-void Watchers::leave(Watcher& watcher) {
+void Watchers::reconnect(Watcher& watcher) {
   watcher.connection.close();
   open_later(watcher, true);
 }
 
 // Models TCP keepalive, because a host that loses power does not close its connections.
-void Watchers::tend() {
+void Watchers::check_connections() {
   for (Watcher& watcher : watchers_) {
     if (watcher.watch == nullptr) continue;
-    const bool moves = !calm_ && !watcher.stays && prng_.chance(0.05);
-    if (moves || !watcher.life || !watcher.life->alive) leave(watcher);
+    const bool moves = !faults_stopped_ && !watcher.stays && prng_.chance(0.05);
+    if (moves || !watcher.life || !watcher.life->alive) reconnect(watcher);
   }
-  context_.cluster->world().scheduler().after(kTendInterval, nullptr, "v2.tend", [this] { tend(); });
+  context_.cluster->world().scheduler().after(kTendInterval, nullptr, "v2.tend", [this] { check_connections(); });
 }
 
-void Watchers::go_back() {
+void Watchers::rewind() {
   Watcher& watcher = watchers_.back();
-  if (watcher.watch != nullptr) leave(watcher);
+  if (watcher.watch != nullptr) reconnect(watcher);
   watcher.request.wait_index = kEmptyIndex;
 }
 
@@ -120,8 +120,8 @@ bool Watchers::quiet_since(Nanos time) const {
   });
 }
 
-void Watchers::note_the_end() {
-  for (Watcher& watcher : watchers_) watcher.watch->to_the_end = true;
+void Watchers::mark_open_watches() {
+  for (Watcher& watcher : watchers_) watcher.watch->open_at_end = true;
 }
 
 }  // namespace fairlead::sim::v2

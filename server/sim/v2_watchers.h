@@ -14,10 +14,10 @@ class Watchers {
   Watchers(const Context& context, io::sim::Prng prng);
 
   void start();
-  void calm() { calm_ = true; }        // from now on, watchers switch members only if theirs is not serving
-  void go_back();                      // restarts the last watcher at the first index
+  void on_faults_stopped() { faults_stopped_ = true; }  // watchers then leave only members that are not serving
+  void rewind();                                        // restarts the last watcher at the first index
   bool quiet_since(Nanos time) const;  // all watchers are waiting and have received nothing since `time`
-  void note_the_end();
+  void mark_open_watches();            // sets Watch::open_at_end
 
  private:
   struct Watcher {
@@ -25,25 +25,25 @@ class Watchers {
     Connection connection;
     Request request;  // the next request
     size_t member = 0;
-    bool stays = false;
+    bool stays = false;      // never moves to another member
     Watch* watch = nullptr;  // the open watch
     io::sim::Life life;      // identifies the server process that it connected to
     Nanos received_at = kNever;
   };
 
   void open(Watcher& watcher);
-  void progress(Watcher& watcher, Response& response, bool over);
-  void take_events(Watcher& watcher, Response& response);
-  void take_error(Watcher& watcher, const Response& response);
+  void progress(Watcher& watcher, Response& response, bool finished);
+  void record_events(Watcher& watcher, Response& response);
+  void record_error(Watcher& watcher, const Response& response);
   void open_later(Watcher& watcher, bool elsewhere);
-  void leave(Watcher& watcher);
-  void tend();
+  void reconnect(Watcher& watcher);
+  void check_connections();  // periodically reconnects watchers, at random or if their server has exited
   void print_trace(const Watcher& watcher, const std::string& what) const;
 
   Context context_;
   io::sim::Prng prng_;
   std::deque<Watcher> watchers_;
-  bool calm_ = false;
+  bool faults_stopped_ = false;
 };
 
 }  // namespace fairlead::sim::v2

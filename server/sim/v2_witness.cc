@@ -24,15 +24,15 @@ Change to_change(const state::v2::Event& event) {
 
 }  // namespace
 
-Witness::Witness(Cluster* cluster, Evidence* evidence, Wrong wrong)
-    : cluster_(cluster), evidence_(evidence), wrong_(std::move(wrong)) {
+Witness::Witness(Cluster* cluster, Evidence* evidence, ReportFailure fail)
+    : cluster_(cluster), evidence_(evidence), fail_(std::move(fail)) {
   cluster_->on_received = [this, others = cluster_->on_received](const node::Node& by, const raft::Message& message) {
     if (others) others(by, message);
     received(by, message);
   };
 }
 
-void Witness::look() {
+void Witness::observe() {
   for (size_t m = 0; m < kMachines; ++m) {
     const node::Node* node = cluster_->node(m);
     if (node == nullptr) continue;
@@ -48,15 +48,15 @@ void Witness::look() {
 
 // Reads the stored record, because watchers see neither refreshes nor timestamps.
 void Witness::read_event(size_t machine, const node::Node& node, uint64_t index) {
-  auto wrong = [&](const char* what) { wrong_(Cluster::name(machine) + what + std::to_string(index)); };
+  auto fail = [&](const char* what) { fail_(Cluster::name(machine) + what + std::to_string(index)); };
   const std::string* record = node.keyspace().side().find(mvcc::SideKind::kV2Event, state::v2::event_record_id(index));
-  if (record == nullptr) return wrong(" has no event for v2 index ");
+  if (record == nullptr) return fail(" has no event for v2 index ");
   if (index <= evidence_->last_index()) {
-    if (*record != records_[index - kEmptyIndex - 1]) wrong(" has another change at v2 index ");
+    if (*record != records_[index - kEmptyIndex - 1]) fail(" has a different change at v2 index ");
     return;
   }
   const std::optional<state::v2::Event> event = state::v2::decode_event(*record);
-  if (!event || event->index() != evidence_->last_index() + 1) return wrong(" has a gap at v2 index ");
+  if (!event || event->index() != evidence_->last_index() + 1) return fail(" has a gap at v2 index ");
   records_.push_back(*record);
   evidence_->applied.push_back({to_change(*event), event->refresh, event->time, cluster_->now()});
 }
@@ -74,25 +74,25 @@ void Witness::received(const node::Node& by, const raft::Message& message) {
       evidence_->level_proposed = std::min(evidence_->level_proposed, cluster_->now());
     if (const auto command = state::envelope_if(state::kEntryV2, entry)) {
       check_may_see_v2(by);
-      note_stamp(message.from, entry, command->payload);
+      record_timestamp(message.from, entry, command->payload);
     }
   }
 }
 
 // Simulated older releases are the current code at a lower feature level, so they would not fail on v2 data.
 void Witness::check_may_see_v2(const node::Node& by) {
-  if (by.config().feature_level < state::kLevelV2) wrong_("v2 data reaches the older program of " + by.config().name);
-  if (evidence_->level_proposed == kNever) wrong_("v2 data reaches " + by.config().name + " below the feature level");
+  if (by.config().feature_level < state::kLevelV2) fail_("v2 data reached the older release on " + by.config().name);
+  if (evidence_->level_proposed == kNever) fail_("v2 data reaches " + by.config().name + " below the feature level");
 }
 
 // The first to send an entry is the leader that appended it.
-void Witness::note_stamp(MemberId sender, const raft::Entry& entry, std::string_view payload) {
+void Witness::record_timestamp(MemberId sender, const raft::Entry& entry, std::string_view payload) {
   if (!entries_.emplace(entry.term, entry.index).second) return;
   const std::optional<state::v2::Command> command = state::v2::decode_command(payload);
   const auto machine = machines_.find(sender);
-  if (!command || machine == machines_.end()) return wrong_("a v2 entry is malformed, or comes from an unknown member");
+  if (!command || machine == machines_.end()) return fail_("a v2 entry is malformed, or comes from an unknown member");
   if (command->method == state::v2::Method::kHash) return;
-  evidence_->stamps.emplace(command->time, cluster_->wall_clock(machine->second).world_when(command->time - 1));
+  evidence_->stamps.emplace(command->time, cluster_->wall_clock(machine->second).to_simulator_time(command->time - 1));
 }
 
 }  // namespace fairlead::sim::v2

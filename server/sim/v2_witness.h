@@ -18,23 +18,23 @@
 
 namespace fairlead::sim::v2 {
 
-using Wrong = std::function<void(std::string)>;
+using ReportFailure = std::function<void(std::string)>;  // reports a violation
 
 class Witness {
  public:
-  Witness(Cluster* cluster, Evidence* evidence, Wrong wrong);
+  Witness(Cluster* cluster, Evidence* evidence, ReportFailure fail);
 
-  void look();  // must be called long before the event history overflows
+  void observe();  // must be called long before the event history overflows
 
  private:
   void read_event(size_t machine, const node::Node& node, uint64_t index);
   void received(const node::Node& by, const raft::Message& message);
   void check_may_see_v2(const node::Node& by);
-  void note_stamp(MemberId sender, const raft::Entry& entry, std::string_view payload);
+  void record_timestamp(MemberId sender, const raft::Entry& entry, std::string_view payload);
 
   Cluster* cluster_;
   Evidence* evidence_;
-  Wrong wrong_;
+  ReportFailure fail_;
   std::vector<std::string> records_;             // the encoded form of evidence_->applied
   std::array<uint64_t, kMachines> read_upto_{};  // the last index read from each member
   std::map<MemberId, size_t> machines_;

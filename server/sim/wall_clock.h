@@ -16,7 +16,7 @@ struct WallClock {
   int64_t drift_ppm = 0;
 
   int64_t unix_ns(io::Nanos world) const { return kUnixStart + skew + world + world * drift_ppm / kMillion; }
-  io::Nanos world_when(int64_t unix_ns) const {
+  io::Nanos to_simulator_time(int64_t unix_ns) const {  // the inverse of unix_ns(): returns the simulator's time
     const int64_t since = unix_ns - kUnixStart - skew, rate = kMillion + drift_ppm;
     return since / rate * kMillion + since % rate * kMillion / rate;  // in two parts: the product would overflow
   }

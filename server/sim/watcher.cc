@@ -189,8 +189,10 @@ void Watcher::on_message(const Message& message) {
   }
   if (message.canceled) {
     if (message.compact_revision > 0) {
-      if (message.compact_revision > history_->compact_asked) broken("cancelled by a compaction that nobody asked for");
-      if (message.compact_revision <= log_->next) broken("cancelled by a compaction that it was past of");
+      if (message.compact_revision > history_->compact_asked)
+        broken("cancelled by a compaction that was never requested");
+      if (message.compact_revision <= log_->next)
+        broken("cancelled by a compaction of revisions it had already received");
       log_->gaps.push_back({log_->next, message.compact_revision});
       log_->next = std::max(log_->next, message.compact_revision);
     } else if (!message.reason.starts_with("fairlead: history is damaged") || !damaged ||
@@ -200,20 +202,21 @@ void Watcher::on_message(const Message& message) {
     detach();  // and goes on at another member, where it was
     return;
   }
-  if (!created_) broken("an event before the watch was created");
+  if (!created_) broken("received an event before the watch was created");
   for (const SeenEvent& event : message.events) on_event(event);
   if (message.events.empty()) {
     // Progress: nothing up to here is still to come.
     log_->next = std::max(log_->next, message.revision + 1);
   } else {
-    if (message.revision < message.events.back().kv.mod_revision) broken("a header older than its events");
+    if (message.revision < message.events.back().kv.mod_revision)
+      broken("the header revision is older than the events");
     log_->next = std::max(log_->next, message.events.back().kv.mod_revision + 1);
   }
 }
 
 void Watcher::on_event(SeenEvent event) {
   if (event.kv.mod_revision < log_->next) {
-    broken("event of revision " + std::to_string(event.kv.mod_revision) + " again or late");
+    broken("event of revision " + std::to_string(event.kv.mod_revision) + " is duplicated or out of order");
   }
   ++counters_->watch_events;
   if (inner_ >= 0) note(event);

@@ -126,7 +126,7 @@ void take_result(Op& op, const mvcc::ApplyResult& result) {
 
 Workload::Workload(Cluster* cluster, History* history, Counters* counters, WorkloadConfig config)
     : cluster_(cluster), history_(history), counters_(counters), config_(config), prng_(cluster->prng().fork(17)) {
-  CHECK(config_.keys <= 64, "each key has a place in last_mod_");
+  CHECK(config_.keys <= 64, "the workload supports at most 64 keys");
   for (uint32_t i = 0; i < config_.clients; ++i) {
     clients_.push_back(std::make_unique<Client>(Client{i + 1, i % kMembers, i < config_.byte_clients}));
   }
@@ -295,7 +295,7 @@ void Workload::ask(Client& client, std::shared_ptr<Op> op, std::function<void()>
     scheduler.after(prng_.delay(200 * io::kMicrosecond), nullptr, "client.ask", [this, member, op, c = &client] {
       if (cluster_->node(member) == nullptr) {  // connection refused: nobody has heard the request
         op->outcome = Op::Outcome::kFailed;
-        op->error = "no process there";
+        op->error = "the member is not running";
         change_member(*c);
         finish(op);
         return;
@@ -305,7 +305,7 @@ void Workload::ask(Client& client, std::shared_ptr<Op> op, std::function<void()>
   }
   scheduler.after(config_.timeout, nullptr, "client.timeout", [this, op, c = &client] {
     if (!waiting_.count(op->id)) return;
-    op->error = "no answer";
+    op->error = "no response";
     if (c->through_bytes) bytes_->give_up(op->id);
     change_member(*c);
     finish(op);

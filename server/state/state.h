@@ -75,7 +75,7 @@ class State {
 
   enum class Progress : uint8_t {
     kApplied,
-    kNeedsRecords,  // nothing has changed: add Effects::missing to `cold`, and call again
+    kNeedsRecords,  // nothing has changed: read Effects::missing from disk into `cold`, and call again
     kUnfinished,    // about `keys_max` keys have changed: call again with the same arguments
   };
   // `entry` is the one after applied().

@@ -44,7 +44,7 @@ Result<History> decode_history(std::string_view bytes) {
     t.start = in.fixed<uint64_t>();
     h.terms.push_back(t);
   }
-  if (!in.ok() || terms > kTermsMax) return invalid_argument("a peer's history is malformed");
+  if (!in.ok() || terms > kTermsMax) return invalid_argument("a peer's term history is malformed");
   return h;
 }
 

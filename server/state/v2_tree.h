@@ -61,8 +61,8 @@ class Tree {
   void remove_subtree(const Command& command, const Node& top, Outcome& out);
   void write_node(const Node& node);
   void erase_node(std::string_view path);
-  void count(const Node& node, std::string_view payload);
-  void discount(std::string_view path);
+  void count(const Node& node, std::string_view payload);  // adds the node to the totals, the hash and the expirations
+  void discount(std::string_view path);                    // reverses count()
   mvcc::SidePosition next_position() { return {position_.applied, position_.n++}; }
 
   mvcc::Keyspace* keyspace_ = nullptr;

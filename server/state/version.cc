@@ -1,8 +1,7 @@
 #include "server/state/version.h"
 
-#include <charconv>
-
 #include "base/codec.h"
+#include "base/text.h"
 
 namespace fairlead::state {
 namespace {
@@ -10,8 +9,8 @@ namespace {
 constexpr uint8_t kFormat = 1;
 
 bool parse_number(std::string_view in, int& out) {
-  auto [end, error] = std::from_chars(in.data(), in.data() + in.size(), out);
-  return !in.empty() && error == std::errc() && end == in.data() + in.size() && out >= 0;
+  out = parse_integer<int>(in).value_or(-1);
+  return out >= 0;
 }
 
 std::optional<ApiLevel> parse_three(std::string_view in) {

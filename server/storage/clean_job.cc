@@ -96,12 +96,7 @@ Status CleanJob::copy_record(Input& in, std::string_view record, Place place) {
 
 Status CleanJob::open_writer() {
   RETURN_IF_ERROR(FAILPOINT_STATUS(defragOpenFileError));
-  SegmentWriterArgs args;
-  args.dir = core_->dir_;
-  args.kind = kind_;
-  args.number = core_->take_number();
-  args.random_id = mixed_id(id_seed_);
-  args.block_bytes = core_->options_.block_bytes;
+  const SegmentWriterArgs args = core_->new_segment_args(kind_, mixed_id(id_seed_));
   written_.push_back(args.dir + "/" + segment_file_name(args.number));
   ASSIGN_OR_RETURN(writer_, SegmentWriter::create(*core_->world_.disk, args));
   return {};

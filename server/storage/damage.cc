@@ -6,7 +6,7 @@ std::string damage_text(const Damage& damage) {
   return std::string(kDamagedData) + damage.file + " at offset " + std::to_string(damage.offset) + ": " + damage.what;
 }
 
-void Damages::note(const std::string& path, uint64_t offset, const std::string& what) {
+void Damages::report(const std::string& path, uint64_t offset, const std::string& what) {
   const std::string file = path.substr(path.find_last_of('/') + 1);
   {
     std::lock_guard lock(mutex_);

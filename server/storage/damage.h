@@ -22,7 +22,7 @@ constexpr size_t kDamageLinesMax = 8;
 struct Damage {
   std::string file;  // its name in the data directory
   uint64_t offset = 0;
-  std::string what;
+  std::string what;     // describes the error
   uint64_t places = 1;  // damaged locations found, at most kDamageLinesMax
 };
 
@@ -33,9 +33,8 @@ std::string damage_text(const Damage& damage);
 class Damages {
  public:
   explicit Damages(io::Logger* log) : log_(log) {}
-  void note(const std::string& path, uint64_t offset, const std::string& what);
-  // Returns the damage in the given files, sorted by name. Drops the entries of other files, which are no longer in
-  // use.
+  void report(const std::string& path, uint64_t offset, const std::string& what);
+  // Returns the damage in the given files, sorted by name. Drops the entries of other files, which are now unused.
   std::vector<Damage> among(const std::set<std::string>& files);
   bool none() const;
 

@@ -12,7 +12,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "server/storage/log.h"
 #include "server/storage/log_format.h"

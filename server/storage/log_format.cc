@@ -1,11 +1,11 @@
 #include "server/storage/log_format.h"
 
-#include <charconv>
 #include <cstdio>
 #include <cstring>
 
 #include "base/codec.h"
 #include "base/crc32c.h"
+#include "base/text.h"
 
 namespace fairlead::storage {
 
@@ -113,9 +113,9 @@ std::string log_spare_name(uint64_t number) {
 namespace {
 
 bool parse_hex(std::string_view s, uint64_t& out) {
-  if (s.size() != 16) return false;
-  auto [end, error] = std::from_chars(s.data(), s.data() + s.size(), out, 16);
-  return error == std::errc() && end == s.data() + s.size();
+  const std::optional<uint64_t> value = parse_integer<uint64_t>(s, 16);
+  out = value.value_or(0);
+  return s.size() == 16 && value;
 }
 
 }  // namespace

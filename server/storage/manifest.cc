@@ -105,7 +105,7 @@ Status check_rules(const SharedManifest& m) {
       return impossible("segments that overlap or are out of order");
     uint64_t alive = s.records;
     for (const DeadRef& part : s.dead.parts) {
-      if (part.count > alive) return impossible("a segment has more obsolete records than records");
+      if (part.count > alive) return impossible("a segment has more obsolete records than total records");
       if (!dead_files.count(part.file)) return impossible("reference to an unlisted file of obsolete records");
       alive -= part.count;
     }

@@ -8,14 +8,13 @@ namespace fairlead::storage {
 // A file's content, independent of its name: the first size_ bytes of the underlying file, or a modified copy.
 class Overlay::Content {
  public:
-  explicit Content(std::unique_ptr<io::File> below = nullptr, uint64_t size = 0)
-      : below_(std::move(below)), size_(size) {}
+  explicit Content(std::unique_ptr<io::File> base = nullptr, uint64_t size = 0) : base_(std::move(base)), size_(size) {}
 
   Result<size_t> read_at(uint64_t offset, std::span<char> into) const {
     std::lock_guard lock(mutex_);
     if (offset >= size_) return size_t{0};
     into = into.first(std::min<uint64_t>(into.size(), size_ - offset));
-    if (below_) return below_->read_at(offset, into);
+    if (base_) return base_->read_at(offset, into);
     return own_.copy(into.data(), into.size(), offset);
   }
   Status write_at(uint64_t offset, std::string_view data) {
@@ -29,7 +28,7 @@ class Overlay::Content {
     std::lock_guard lock(mutex_);
     if (size > size_) RETURN_IF_ERROR(copy());
     size_ = size;
-    if (!below_) own_.resize(size);
+    if (!base_) own_.resize(size);
     return {};
   }
   uint64_t size() const {
@@ -39,16 +38,16 @@ class Overlay::Content {
 
  private:
   Status copy() {
-    if (!below_) return {};
+    if (!base_) return {};
     own_.resize(size_);
-    ASSIGN_OR_RETURN(size_t got, below_->read_at(0, own_));
+    ASSIGN_OR_RETURN(size_t got, base_->read_at(0, own_));
     if (got != size_) return data_loss("a file became shorter while it was read");
-    below_ = nullptr;
+    base_ = nullptr;
     return {};
   }
 
   mutable std::mutex mutex_;
-  std::unique_ptr<io::File> below_;
+  std::unique_ptr<io::File> base_;
   uint64_t size_;
   std::string own_;
 };
@@ -79,7 +78,7 @@ Result<std::shared_ptr<Overlay::Content>> Overlay::find(const std::string& path)
     if (!known->second) return not_found("open " + path + ": no such file");
     return known->second;
   }
-  ASSIGN_OR_RETURN(std::unique_ptr<io::File> file, below_.open(path, io::OpenMode::kRead));
+  ASSIGN_OR_RETURN(std::unique_ptr<io::File> file, base_.open(path, io::OpenMode::kRead));
   ASSIGN_OR_RETURN(uint64_t size, file->size());
   return files_[path] = std::make_shared<Content>(std::move(file), size);
 }
@@ -88,7 +87,7 @@ Result<std::unique_ptr<io::File>> Overlay::open(const std::string& path, io::Ope
   std::lock_guard lock(mutex_);
   const bool creates = mode == io::OpenMode::kCreate || mode == io::OpenMode::kLog;
   auto known = files_.find(path);
-  const bool there = known != files_.end() ? known->second != nullptr : below_.exists(path);
+  const bool there = known != files_.end() ? known->second != nullptr : base_.exists(path);
   if (there && mode == io::OpenMode::kCreate) return Status(Code::kAlreadyExists, "open " + path + ": file exists");
   if (!there && creates) files_[path] = std::make_shared<Content>();
   ASSIGN_OR_RETURN(std::shared_ptr<Content> content, find(path));
@@ -120,14 +119,14 @@ bool Overlay::exists(const std::string& path) {
   std::lock_guard lock(mutex_);
   if (dirs_.contains(path)) return true;
   auto known = files_.find(path);
-  return known != files_.end() ? known->second != nullptr : below_.exists(path);
+  return known != files_.end() ? known->second != nullptr : base_.exists(path);
 }
 
 Result<std::vector<std::string>> Overlay::list(const std::string& path) {
   std::lock_guard lock(mutex_);
   std::set<std::string> names;
-  if (!dirs_.contains(path) || below_.exists(path)) {
-    ASSIGN_OR_RETURN(std::vector<std::string> present, below_.list(path));
+  if (!dirs_.contains(path) || base_.exists(path)) {
+    ASSIGN_OR_RETURN(std::vector<std::string> present, base_.list(path));
     names.insert(present.begin(), present.end());
   }
   for (const auto& [file, content] : files_) {

@@ -17,7 +17,7 @@ namespace fairlead::storage {
 
 class Overlay final : public io::Disk {
  public:
-  Overlay(io::Disk& below, io::Loop& loop) : below_(below), loop_(loop) {}
+  Overlay(io::Disk& base, io::Loop& loop) : base_(base), loop_(loop) {}
 
   Result<std::unique_ptr<io::File>> open(const std::string& path, io::OpenMode mode) override;
   Status make_dirs(const std::string& path) override;
@@ -27,7 +27,7 @@ class Overlay final : public io::Disk {
   Result<std::vector<std::string>> list(const std::string& path) override;
   bool exists(const std::string& path) override;
   Result<uint64_t> free_bytes(const std::string&) override { return uint64_t{1} << 50; }
-  Result<std::unique_ptr<io::File>> lock(const std::string& path) override { return below_.lock(path); }
+  Result<std::unique_ptr<io::File>> lock(const std::string& path) override { return base_.lock(path); }
   std::string_view log_mode() const override { return "memory"; }
 
  private:
@@ -35,7 +35,7 @@ class Overlay final : public io::Disk {
   class Handle;
   Result<std::shared_ptr<Content>> find(const std::string& path);  // requires mutex_
 
-  io::Disk& below_;
+  io::Disk& base_;
   io::Loop& loop_;
   std::mutex mutex_;
   std::map<std::string, std::shared_ptr<Content>> files_;  // opened or changed, null if removed; guarded by mutex_

@@ -21,12 +21,12 @@ std::string content(io::Disk& disk, const std::string& path) {
 class OverlayTest : public ::testing::Test {
  protected:
   void SetUp() override {
-    ASSERT_TRUE(below.make_dirs("/d").is_ok());
+    ASSERT_TRUE(base.make_dirs("/d").is_ok());
     for (const char* name : {"/d/a", "/d/b", "/d/c"})
-      ASSERT_TRUE((*below.open(name, io::OpenMode::kCreate))->write_at(0, std::string("0123456789") + name).is_ok());
-    before = below.mutations;
+      ASSERT_TRUE((*base.open(name, io::OpenMode::kCreate))->write_at(0, std::string("0123456789") + name).is_ok());
+    before = base.mutations;
   }
-  void TearDown() override { EXPECT_EQ(below.mutations, before) << "the disk below has changed"; }
+  void TearDown() override { EXPECT_EQ(base.mutations, before) << "the disk below has changed"; }
   std::unique_ptr<io::File> open(const std::string& path, io::OpenMode mode) {
     auto file = disk.open(path, mode);
     EXPECT_TRUE(file.is_ok()) << file.status().to_string();
@@ -34,9 +34,9 @@ class OverlayTest : public ::testing::Test {
   }
 
   uint64_t before = 0;
-  FakeDisk below;
-  FakeProcess process{&below};
-  Overlay disk{below, process};
+  FakeDisk base;
+  FakeProcess process{&base};
+  Overlay disk{base, process};
 };
 
 TEST_F(OverlayTest, WritesDoNotReachTheDisk) {
@@ -49,7 +49,7 @@ TEST_F(OverlayTest, WritesDoNotReachTheDisk) {
   EXPECT_EQ(content(disk, "/d/a"), std::string("0123\0xyz", 8));
   ASSERT_TRUE(open("/d/b", io::OpenMode::kReadWrite)->write_at(1, "-").is_ok());
   EXPECT_EQ(content(disk, "/d/b"), "0-23456789/d/b");
-  EXPECT_EQ(content(below, "/d/b"), "0123456789/d/b");
+  EXPECT_EQ(content(base, "/d/b"), "0123456789/d/b");
 }
 
 TEST_F(OverlayTest, NameChangesDoNotReachTheDisk) {
@@ -67,7 +67,7 @@ TEST_F(OverlayTest, NameChangesDoNotReachTheDisk) {
   ASSERT_TRUE(disk.make_dirs("/d/e").is_ok());
   EXPECT_TRUE(disk.exists("/d/e"));
   EXPECT_TRUE(disk.list("/d/e")->empty());
-  EXPECT_EQ(*below.list("/d"), (std::vector<std::string>{"a", "b", "c"}));
+  EXPECT_EQ(*base.list("/d"), (std::vector<std::string>{"a", "b", "c"}));
 }
 
 TEST_F(OverlayTest, DurableWritesAreAnsweredLater) {

@@ -35,7 +35,7 @@ void key_record(std::string_view body) {
   if (!record.is_ok()) return;
   std::string again;
   mvcc::append_key_record(again, *record);
-  CHECK(again.size() <= bytes.size(), "a record is written in its shortest form");
+  CHECK(again.size() <= bytes.size(), "a re-encoded record must not be longer");
   std::string_view twice = again;
   Result<mvcc::KeyRecord> read = mvcc::decode_key_record(twice);
   CHECK(read.is_ok() && read->key == record->key && read->value == record->value && read->position == record->position);
@@ -76,13 +76,13 @@ void log_batch(std::string_view in) {
   char again[kLogHeaderBytes];
   BatchHeader copy = *header;
   encode_batch_header(again, copy);
-  CHECK(copy.crc == header->crc, "a header says all that its bytes say");
+  CHECK(copy.crc == header->crc, "a re-encoded header has a different checksum");
   Bytes body = Bytes::copy(std::string_view(bytes).substr(kLogHeaderBytes));
   auto entries = decode_log_body(*header, body);
   if (!entries) return;
   size_t size = 0;
   for (const raft::Entry& e : *entries) size += log_entry_size(e);
-  CHECK(size <= body.size(), "entries are written in their shortest form");
+  CHECK(size <= body.size(), "re-encoded entries must not be longer");
 }
 
 void command(std::string_view in) {
@@ -91,7 +91,7 @@ void command(std::string_view in) {
   std::string once;
   mvcc::append_command(once, *command);
   Result<mvcc::Command> read = mvcc::decode_command(once);
-  CHECK(read.is_ok(), "a command that is written can be read");
+  CHECK(read.is_ok(), "failed to decode an encoded command");
   std::string twice;
   mvcc::append_command(twice, *read);
   CHECK(once == twice);

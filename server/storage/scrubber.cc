@@ -16,7 +16,7 @@ struct Scrubber::File {
       if (segment.info.number != number) continue;
       // An open descriptor still works after the file is deleted, but the next start would fail.
       if (const std::string path = dir + "/" + segment_file_name(number); !disk.exists(path)) {
-        segment.reader->damages()->note(path, 0, "the file is missing");
+        segment.reader->damages()->report(path, 0, "the file is missing");
         return data_loss("the file is missing");
       }
       if (progress.offset == 0) segment.reader->drop_cache();
@@ -33,7 +33,7 @@ struct Scrubber::File {
   Status read_dead_lists(io::Disk& disk, const std::string& path, const Sha256& hash, uint64_t bytes,
                          Damages& damages) {
     auto damage = [&](uint64_t offset, const std::string& what) {
-      damages.note(path, offset, what);
+      damages.report(path, offset, what);
       return data_loss(what);
     };
     // Running out of file descriptors must not be reported as damage.

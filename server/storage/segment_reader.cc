@@ -33,7 +33,7 @@ struct SegmentReader::State {
   std::vector<Block> blocks;
 
   Status damage(uint64_t offset, const std::string& what) const {
-    if (damages) damages->note(path, offset, what);
+    if (damages) damages->report(path, offset, what);
     return data_loss(path + ": " + what + " at offset " + std::to_string(offset) +
                      "; this member's data is damaged: replace the member");
   }

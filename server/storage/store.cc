@@ -1,7 +1,6 @@
 #include "server/storage/store.h"
 
 #include <algorithm>
-#include <charconv>
 #include <set>
 
 #include "base/check.h"
@@ -164,9 +163,7 @@ uint64_t state_file_number(std::string_view name) {
     name.remove_prefix(5);
   else
     return 0;
-  uint64_t number = 0;
-  auto [end, error] = std::from_chars(name.data(), name.data() + name.size(), number, 16);
-  return name.size() == 16 && error == std::errc() && end == name.data() + name.size() ? number : 0;
+  return name.size() == 16 ? parse_integer<uint64_t>(name, 16).value_or(0) : 0;
 }
 
 }  // namespace
@@ -367,7 +364,7 @@ Result<std::shared_ptr<SegmentList>> Store::Core::open_list(const SharedManifest
     if (!f.guard) {
       const std::string path = dir_ + "/" + dead_file_name(info.number);
       if (!world_.disk->exists(path)) {
-        damages_->note(path, 0, "a file listed in the manifest is missing");
+        damages_->report(path, 0, "a file listed in the manifest is missing");
         return data_loss(path + ": a file listed in the manifest is missing: replace the member");
       }
       f.guard = std::make_shared<FileGuard>(reaper_, path);

@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <iterator>
 #include <map>
-#include <optional>
 #include <set>
 #include <utility>
 
@@ -83,12 +82,7 @@ class CheckpointJob {
   }
 
   Result<std::unique_ptr<SegmentWriter>> new_segment(SegmentKind kind) {
-    SegmentWriterArgs args;
-    args.dir = core_->dir_;
-    args.kind = kind;
-    args.number = core_->take_number();
-    args.random_id = mixed_id(id_seed_);
-    args.block_bytes = core_->options_.block_bytes;
+    const SegmentWriterArgs args = core_->new_segment_args(kind, mixed_id(id_seed_));
     written_.push_back(args.dir + "/" + segment_file_name(args.number));
     return SegmentWriter::create(*core_->world_.disk, args);
   }

@@ -12,6 +12,7 @@
 #include "server/storage/dead_list.h"
 #include "server/storage/manifest.h"
 #include "server/storage/segment_reader.h"
+#include "server/storage/segment_writer.h"
 #include "server/storage/store.h"
 
 namespace fairlead::storage {
@@ -118,6 +119,9 @@ class Store::Core : public std::enable_shared_from_this<Store::Core> {
   void adopt(Manifest manifest, std::shared_ptr<SegmentList> list);
 
   uint64_t take_number() { return next_file_.fetch_add(1); }  // any thread
+  SegmentWriterArgs new_segment_args(SegmentKind kind, uint64_t random_id) {
+    return {dir_, kind, take_number(), random_id, options_.block_bytes};
+  }
   Status write(const Manifest& manifest);                     // blocking, any thread: durable when ok
 
   Status load(mvcc::IndexLoader& loader) const;

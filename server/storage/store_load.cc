@@ -111,8 +111,7 @@ void Store::read(Pin pin, std::vector<mvcc::Position> positions, std::function<v
         pin = nullptr;
       },
       [core = core_, result, done = std::move(done)] {
-        if (core->closed_) return;
-        done(std::move(*result));
+        if (!core->closed_) done(std::move(*result));
       });
 }
 
@@ -161,8 +160,7 @@ void Store::scan(Pin pin, mvcc::Position from, mvcc::Position to, size_t bytes_m
         pin = nullptr;
       },
       [core = core_, result, done = std::move(done)] {
-        if (core->closed_) return;
-        done(std::move(*result));
+        if (!core->closed_) done(std::move(*result));
       });
 }
 

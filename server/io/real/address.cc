@@ -7,6 +7,8 @@
 #include <cstddef>
 #include <cstring>
 
+#include "base/text.h"
+
 namespace fairlead::io {
 namespace {
 
@@ -79,8 +81,7 @@ Result<HostPort> split_host_port(const std::string& address) {
     }
   }
   out.port = address.substr(colon + 1);
-  if (out.port.empty() || out.port.size() > 5 || out.port.find_first_not_of("0123456789") != std::string::npos ||
-      std::stoi(out.port) > 65535) {
+  if (out.port.size() > 5 || !parse_integer<uint16_t>(out.port)) {
     return invalid_argument("address " + address + ": the port must be a number from 0 to 65535");
   }
   return out;

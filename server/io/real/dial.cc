@@ -43,7 +43,7 @@ struct Dial::Attempt final : RealLoop::Pollable {
     int error = 0;
     socklen_t size = sizeof error;
     getsockopt(socket, SOL_SOCKET, SO_ERROR, &error, &size);
-    dial->answered(this, error);
+    dial->on_attempt_done(this, error);
   }
   Dial* dial;
   int socket;
@@ -57,11 +57,11 @@ void Dial::start(std::vector<SocketAddress> addresses, Done done) {
   addresses_ = interleave_families(std::move(addresses));
   done_ = std::move(done);
   last_error_ = unavailable("connect " + target_ + ": no address");
-  next();
+  try_next_address();
 }
 
 // Starts connecting to the next usable address. epoll reports success, even if it is immediate.
-void Dial::next() {
+void Dial::try_next_address() {
   loop_->cancel_timer(std::exchange(timer_, 0));
   while (next_address_ < addresses_.size()) {
     const SocketAddress& address = addresses_[next_address_++];
@@ -81,14 +81,14 @@ void Dial::next() {
     if (next_address_ < addresses_.size())
       timer_ = loop_->add_timer(loop_->now() + kNextAddressDelay, [this] {
         timer_ = 0;
-        next();
+        try_next_address();
       });
     return;
   }
   if (attempts_.empty()) end(last_error_);
 }
 
-void Dial::answered(Attempt* attempt, int error) {
+void Dial::on_attempt_done(Attempt* attempt, int error) {
   auto place = std::find_if(attempts_.begin(), attempts_.end(), [&](const auto& a) { return a.get() == attempt; });
   std::unique_ptr<Attempt> own = std::move(*place);
   attempts_.erase(place);
@@ -96,7 +96,7 @@ void Dial::answered(Attempt* attempt, int error) {
   own.reset();  // unregister before the new owner polls the socket
   if (error == 0) return end(connected);
   last_error_ = io_error("connect " + target_, error);
-  next();
+  try_next_address();
 }
 
 void Dial::end(Result<int> outcome) {

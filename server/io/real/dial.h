@@ -41,8 +41,8 @@ class Dial {
 
  private:
   struct Attempt;
-  void next();
-  void answered(Attempt* attempt, int error);
+  void try_next_address();
+  void on_attempt_done(Attempt* attempt, int error);
   void end(Result<int> outcome);
 
   RealLoop* loop_;

@@ -27,13 +27,13 @@ int open_append(const std::string& path) {
 
 // "dir/etcd.log" -> "dir/", "etcd", ".log"
 struct NameParts {
-  std::string folder, stem, extension;
+  std::string directory, stem, extension;
 };
-NameParts split(const std::string& path) {
+NameParts split_path(const std::string& path) {
   NameParts parts;
   size_t slash = path.rfind('/');
-  parts.folder = slash == std::string::npos ? "" : path.substr(0, slash + 1);
-  parts.stem = path.substr(parts.folder.size());
+  parts.directory = slash == std::string::npos ? "" : path.substr(0, slash + 1);
+  parts.stem = path.substr(parts.directory.size());
   size_t dot = parts.stem.rfind('.');
   if (dot != std::string::npos) {
     parts.extension = parts.stem.substr(dot);
@@ -134,11 +134,11 @@ bool LogSink::write_to(Target& target, std::string_view bytes, const std::atomic
 }
 
 void LogSink::rotate(Target& target) {
-  NameParts parts = split(target.path);
-  std::string backup = parts.folder + parts.stem + "-" + time_text(rotation_.local_time) + parts.extension;
+  NameParts parts = split_path(target.path);
+  std::string backup = parts.directory + parts.stem + "-" + time_text(rotation_.local_time) + parts.extension;
   for (int n = 1; access(backup.c_str(), F_OK) == 0 || access((backup + ".gz").c_str(), F_OK) == 0; ++n)
-    backup =
-        parts.folder + parts.stem + "-" + time_text(rotation_.local_time) + "-" + std::to_string(n) + parts.extension;
+    backup = parts.directory + parts.stem + "-" + time_text(rotation_.local_time) + "-" + std::to_string(n) +
+             parts.extension;
   if (rename(target.path.c_str(), backup.c_str()) != 0) return;
   int fd = open_append(target.path);
   if (fd < 0) {
@@ -155,11 +155,12 @@ void LogSink::rotate(Target& target) {
 
 void LogSink::remove_old(const std::string& path) {
   if (rotation_.backups_max <= 0 && rotation_.age_days_max <= 0) return;
-  NameParts parts = split(path);
+  NameParts parts = split_path(path);
   std::vector<std::string> backups;  // their names sort by time
-  std::unique_ptr<DIR, int (*)(DIR*)> folder(opendir(parts.folder.empty() ? "." : parts.folder.c_str()), closedir);
-  if (!folder) return;
-  while (dirent* entry = readdir(folder.get())) {
+  std::unique_ptr<DIR, int (*)(DIR*)> directory(opendir(parts.directory.empty() ? "." : parts.directory.c_str()),
+                                                closedir);
+  if (!directory) return;
+  while (dirent* entry = readdir(directory.get())) {
     std::string name = entry->d_name;
     std::string bare = name.ends_with(".gz") ? name.substr(0, name.size() - 3) : name;
     if (name.starts_with(parts.stem + "-2") && bare.ends_with(parts.extension)) backups.push_back(name);
@@ -167,7 +168,7 @@ void LogSink::remove_old(const std::string& path) {
   std::sort(backups.rbegin(), backups.rend());
   time_t oldest = time(nullptr) - static_cast<time_t>(rotation_.age_days_max * kDaySeconds);
   for (size_t i = 0; i < backups.size(); ++i) {
-    std::string full = parts.folder + backups[i];
+    std::string full = parts.directory + backups[i];
     struct stat status {};
     bool old = rotation_.age_days_max > 0 && stat(full.c_str(), &status) == 0 && status.st_mtime < oldest;
     bool too_many = rotation_.backups_max > 0 && i >= static_cast<size_t>(rotation_.backups_max);

@@ -13,8 +13,8 @@ NameResolver::Ticket NameResolver::find(const std::string& host, Found found) {
   if (known != names_.end()) {
     // The lookup is in progress or its result is cached.
     if (known->second.unclaimed)
-      loop_->post([this, alive = alive_, host, answer = *std::exchange(known->second.unclaimed, std::nullopt)] {
-        if (*alive) on_resolved(host, answer);
+      loop_->post([this, alive = alive_, host, result = *std::exchange(known->second.unclaimed, std::nullopt)] {
+        if (*alive) on_resolved(host, result);
       });
     return ticket;
   }
@@ -25,33 +25,33 @@ NameResolver::Ticket NameResolver::find(const std::string& host, Found found) {
     return ticket;
   }
   names_.emplace(host, Name());
-  auto answer = std::make_shared<std::optional<Addresses>>();
-  workers_->run([answer, host, resolve = resolve_] { *answer = resolve(host); },
-                [this, alive = alive_, answer, host] {
-                  if (*alive) on_resolved(host, **answer);
+  auto result = std::make_shared<std::optional<Addresses>>();
+  workers_->run([result, host, resolve = resolve_] { *result = resolve(host); },
+                [this, alive = alive_, result, host] {
+                  if (*alive) on_resolved(host, **result);
                 });
   return ticket;
 }
 
-void NameResolver::on_resolved(const std::string& host, const Addresses& answer) {
+void NameResolver::on_resolved(const std::string& host, const Addresses& result) {
   std::vector<Ticket> here;
   for (auto it = waiting_.lower_bound({host, 0}); it != waiting_.end() && it->first.first == host; ++it)
     here.push_back(it->first);
-  if (here.empty() && answer.is_ok())
-    names_[host] = {answer, loop_->now()};
+  if (here.empty() && result.is_ok())
+    names_[host] = {result, loop_->now()};
   else
     names_.erase(host);
   std::shared_ptr<bool> alive = alive_;
   for (const Ticket& ticket : here)
-    if (*alive) notify(ticket, answer);
+    if (*alive) notify(ticket, result);
 }
 
-void NameResolver::notify(const Ticket& ticket, const Addresses& answer) {
+void NameResolver::notify(const Ticket& ticket, const Addresses& result) {
   auto it = waiting_.find(ticket);
   if (it == waiting_.end()) return;  // canceled
   Found found = std::move(it->second);
   waiting_.erase(it);
-  found(answer);
+  found(result);
 }
 
 void NameResolver::drop_expired() {

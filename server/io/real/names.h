@@ -26,22 +26,22 @@ class NameResolver {
   using Addresses = Result<std::vector<SocketAddress>>;
   using Found = std::function<void(const Addresses&)>;
   using Resolve = std::function<Addresses(const std::string& host)>;  // blocking; runs on a worker
-  using Ticket = std::pair<std::string, uint64_t>;
+  using Ticket = std::pair<std::string, uint64_t>;  // identifies a request: host name and sequence number
 
   NameResolver(Loop* loop, Workers* workers, Resolve resolve);
   ~NameResolver() { *alive_ = false; }
   // `found` runs later on the event loop, unless the ticket is canceled first. The addresses have port 0.
   Ticket find(const std::string& host, Found found);
-  void give_back(const Ticket& ticket) { waiting_.erase(ticket); }
-  size_t looked_up() const { return names_.size(); }  // names being resolved or cached
+  void cancel(const Ticket& ticket) { waiting_.erase(ticket); }
+  size_t name_count() const { return names_.size(); }  // names being resolved or cached
 
  private:
   struct Name {
-    std::optional<Addresses> unclaimed;
+    std::optional<Addresses> unclaimed;  // a result that arrived after all requests were canceled
     Nanos resolved_at = 0;
   };
-  void on_resolved(const std::string& host, const Addresses& answer);
-  void notify(const Ticket& ticket, const Addresses& answer);
+  void on_resolved(const std::string& host, const Addresses& result);
+  void notify(const Ticket& ticket, const Addresses& result);
   void drop_expired();
 
   Loop* loop_;

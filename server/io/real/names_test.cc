@@ -61,7 +61,7 @@ TEST_F(NamesTest, RedialsShareOneLookup) {
   int found = 0, given_up = 0;
   for (int i = 0; i < 10000; ++i) {  // more than a worker queue can hold
     NameResolver::Ticket ticket = names.find("gone.example", [&](const auto&) { ++given_up; });
-    names.give_back(ticket);
+    names.cancel(ticket);
   }
   for (int i = 0; i < 3; ++i) names.find("gone.example", [&](const auto& a) { found += a.is_ok(); });
   ASSERT_TRUE(run_until([&] { return servers->asked() == 1; }));
@@ -69,7 +69,7 @@ TEST_F(NamesTest, RedialsShareOneLookup) {
   ASSERT_TRUE(run_until([&] { return found == 3; }));
   EXPECT_EQ(servers->asked(), 1);
   EXPECT_EQ(given_up, 0);
-  EXPECT_EQ(names.looked_up(), 0u);
+  EXPECT_EQ(names.name_count(), 0u);
 }
 
 TEST_F(NamesTest, ADeadNameDoesNotHoldUpOthers) {
@@ -82,11 +82,11 @@ TEST_F(NamesTest, ADeadNameDoesNotHoldUpOthers) {
 }
 
 TEST_F(NamesTest, ALateResultIsCachedForTheNextDial) {
-  names.give_back(names.find("slow.example", [](const auto&) {}));
-  names.give_back(names.find("no-slow.example", [](const auto&) {}));
+  names.cancel(names.find("slow.example", [](const auto&) {}));
+  names.cancel(names.find("no-slow.example", [](const auto&) {}));
   ASSERT_TRUE(run_until([&] { return servers->asked() == 2; }));
   servers->answer();
-  ASSERT_TRUE(run_until([&] { return names.looked_up() == 1; })) << "a failure is not kept";
+  ASSERT_TRUE(run_until([&] { return names.name_count() == 1; })) << "a failure is not kept";
   bool found = false;
   names.find("slow.example", [&](const auto& a) { found = a.is_ok(); });
   EXPECT_FALSE(found) << "not inside the call";

@@ -76,7 +76,7 @@ class RealStream final : public Stream, private RealLoop::Pollable {
   void update_interest();
   void connected(Result<int> outcome);
   void give_up_name() {
-    if (names_) names_->give_back(ticket_);
+    if (names_) names_->cancel(ticket_);
     names_.reset();
   }
   void tell_dead();

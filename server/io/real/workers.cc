@@ -5,7 +5,7 @@
 namespace fairlead::io {
 
 RealWorkers::RealWorkers(Loop* loop, int threads) : loop_(loop) {
-  CHECK(threads >= 1, "a pool without threads would never finish a job");
+  CHECK(threads >= 1, "a worker pool needs at least one thread");
   for (int i = 0; i < threads; ++i) threads_.emplace_back([this] { work_loop(); });
 }
 

@@ -337,7 +337,7 @@ class SimFile final : public File {
     if (!lock_.empty() && life_->alive) image_->locks_.erase(lock_);
     if (life_->alive) {
       for (const auto& write : image_->in_flight_) {
-        CHECK(write.node != node_ || mode_ != OpenMode::kLog, "a log file is closed while a write is under way");
+        CHECK(write.node != node_ || mode_ != OpenMode::kLog, "a log file was closed during a write");
       }
     }
   }
@@ -357,7 +357,7 @@ class SimFile final : public File {
   }
 
   Status write_at(uint64_t offset, std::string_view data) override {
-    CHECK(mode_ != OpenMode::kRead, "a file opened for reading is written");
+    CHECK(mode_ != OpenMode::kRead, "cannot write to a read-only file");
     return disk_->changing([&]() -> Status {
       ++image_->stats_.writes;
       if (offset + data.size() > node_->seen_size) {

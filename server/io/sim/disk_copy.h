@@ -18,7 +18,8 @@ inline DiskCopy copy_files(const DiskImage& disk) {
   return out;
 }
 
-inline Status write_back(Disk& disk, const std::string& path, const std::string& contents, const std::string& volume) {
+inline Status restore_file(Disk& disk, const std::string& path, const std::string& contents,
+                           const std::string& volume) {
   std::string parent = path.substr(0, path.rfind('/'));
   RETURN_IF_ERROR(disk.make_dirs(parent));
   {
@@ -32,7 +33,7 @@ inline Status write_back(Disk& disk, const std::string& path, const std::string&
 }
 
 // Replaces the disk's contents with the copy, which is durable on return.
-inline void put_back(SimWorld& world, HostId host, const DiskCopy& copy, const std::string& volume) {
+inline void restore_copy(SimWorld& world, HostId host, const DiskCopy& copy, const std::string& volume) {
   DiskImage& disk = world.disk(host);
   disk.crash_at_operation(0, false);  // cancel any crash scheduled for the previous process
   disk.fail_next_sync(0);
@@ -42,7 +43,7 @@ inline void put_back(SimWorld& world, HostId host, const DiskCopy& copy, const s
   disk.make_durable_dir(volume);
   World process = world.start_process(host);
   for (const auto& [path, contents] : copy) {
-    Status status = write_back(*process.disk, path, contents, volume);
+    Status status = restore_file(*process.disk, path, contents, volume);
     CHECK(status.is_ok(), status.to_string().c_str());
   }
   world.end_process(host, End::kKill);

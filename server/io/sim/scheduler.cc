@@ -18,7 +18,7 @@ bool Scheduler::step(Nanos limit) {
     Event event = std::move(queue_.back());
     queue_.pop_back();
     if (event.life && !event.life->alive) continue;
-    CHECK(event.time >= now_, "virtual time runs forward");
+    CHECK(event.time >= now_, "simulated time must not decrease");
     now_ = event.time;
     ++events_run_;
     mix(static_cast<uint64_t>(event.time));

@@ -104,7 +104,7 @@ HostId SimWorld::add_host(const std::string& address) {
 }
 
 void SimWorld::set_clock_drift(HostId host, int64_t ppm) {
-  CHECK(!running(host), "a clock's rate is set before its process starts");
+  CHECK(!running(host), "the clock rate of a host must be set before its process starts");
   impl_->hosts.at(host).clock.drift_ppm = ppm;
 }
 
@@ -117,7 +117,7 @@ Life SimWorld::life(HostId host) const {
 
 World SimWorld::start_process(HostId host) {
   Host& h = impl_->hosts.at(host);
-  CHECK(h.process == nullptr, "a host runs one process at a time");
+  CHECK(h.process == nullptr, "the host is already running a process");
   auto process = std::make_unique<Process>();
   process->life = std::make_shared<Incarnation>(Incarnation{host, ++h.lives, true});
   Prng own(impl_->seed ^ ((uint64_t{host} << 32 | h.lives) * 0xE7037ED1A0B428DBull));

@@ -94,7 +94,7 @@ class FakeDisk : public io::Disk {
     for (auto& [path, node] : seen_names_) settle(*node, keep);
   }
   std::string& content(const std::string& path) {
-    CHECK(seen_names_.count(path), "the test names a file that is there");
+    CHECK(seen_names_.count(path), "the file does not exist");
     return seen_names_[path]->seen;
   }
   void damage(const std::string& path, uint64_t offset, char mask) {  // durable damage
