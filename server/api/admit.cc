@@ -32,7 +32,7 @@ Admission::Admission(const io::World& world, const node::Node& node) : world_(wo
 Admission::~Admission() { world_.loop->cancel_timer(timer_); }
 
 Status Admission::admit(net::ServerCall& call, const Bytes* request) {
-  if (Status s = served_here(call.path()); !s.is_ok()) return s;
+  if (Status s = check_method_allowed(call.path()); !s.is_ok()) return s;
   std::string_view version = call.metadata("client-api-version");
   if (!version.empty() && !is_utf8(version)) return {Code::kInvalidArgument, "etcdserver: invalid client api version"};
   count_client_version(request != nullptr, version);
@@ -47,7 +47,7 @@ Status Admission::admit(net::ServerCall& call, const Bytes* request) {
   return {};
 }
 
-Status Admission::served_here(std::string_view path) const {
+Status Admission::check_method_allowed(std::string_view path) const {
   FAILPOINT(afterIsMemberExist);
   if (is_fenced(node_) && !served_when_fenced(path)) return state::err_fenced();
   if (!node_.is_learner()) return {};
@@ -72,14 +72,14 @@ void Admission::count_client_version(bool unary, std::string_view version) {
   client_versions_.push_back({unary, std::string(version), 1});
 }
 
-void Admission::end_streams(const Status& why, const std::function<bool(const OpenStream&)>& which) {
+void Admission::end_streams(const Status& reason, const std::function<bool(const OpenStream&)>& matches) {
   std::vector<net::CallRef> ended;  // what ends may open others
   std::erase_if(streams_, [&](const OpenStream& stream) {
-    if (!which(stream)) return false;
+    if (!matches(stream)) return false;
     ended.push_back(stream.call);
     return true;
   });
-  for (net::CallRef& call : ended) call->finish(why);
+  for (net::CallRef& call : ended) call->finish(reason);
 }
 
 void Admission::schedule_check() {
@@ -89,7 +89,8 @@ void Admission::schedule_check() {
     if (checks_without_leader_ >= kChecksWithoutLeaderMax)
       end_streams(node::err_no_leader(), [](const OpenStream& stream) { return stream.needs_leader; });
     if (is_fenced(node_))
-      end_streams(state::err_fenced(), [this](const OpenStream& s) { return !served_here(s.call->path()).is_ok(); });
+      end_streams(state::err_fenced(),
+                  [this](const OpenStream& s) { return !check_method_allowed(s.call->path()).is_ok(); });
     schedule_check();
   });
 }

@@ -45,16 +45,16 @@ class Admission {
   };
 
   // A learner serves Range (serializable), Status and Snapshot only.
-  Status served_here(std::string_view path) const;
+  Status check_method_allowed(std::string_view path) const;
   void count_client_version(bool unary, std::string_view version);
-  void end_streams(const Status& why, const std::function<bool(const OpenStream&)>& which);
+  void end_streams(const Status& reason, const std::function<bool(const OpenStream&)>& matches);
   void schedule_check();
 
   io::World world_;
   const node::Node& node_;
   std::vector<ClientVersion> client_versions_;
   std::vector<OpenStream> streams_;  // closed streams are removed at the next check
-  size_t streams_prune_at_ = 0;
+  size_t streams_prune_at_ = 0;      // closed streams are also removed when streams_ reaches this size
   int checks_without_leader_ = 0;
   io::TimerId timer_ = 0;
 };

@@ -88,7 +88,7 @@ class Api {
   void set_watchdog(const io::Watchdog* watchdog) { metrics_.set_watchdog(watchdog); }
   void set_tls(std::vector<TlsSide> sides) { metrics_.set_tls(std::move(sides)); }
   void set_features(std::vector<Feature> features) { metrics_.set_features(std::move(features)); }
-  void set_more_metrics(std::function<void(telemetry::Page&)> add) { metrics_.set_more(std::move(add)); }
+  void set_more_metrics(std::function<void(telemetry::Page&)> add) { metrics_.set_extra_metrics(std::move(add)); }
 
   // For pages that parts above the Api serve.
   AccessControl& access() { return access_; }

@@ -1,5 +1,6 @@
 #include "server/api/audit.h"
 
+#include "base/join.h"
 #include "base/text.h"
 
 namespace fairlead::api {
@@ -75,11 +76,9 @@ void log_auth_change(io::Logger& log, const Requester& requester, const state::A
 }
 
 void log_member_change(io::Logger& log, const Requester& requester, const state::MemberChange& change) {
-  std::string urls;
-  for (const std::string& url : change.peer_urls) urls += (urls.empty() ? "" : ",") + url;
   log.info("client changed the cluster membership", {{"change", change.replaces ? "replace" : change_name(change.kind)},
                                                      {"member-id", hex(change.id.value)},
-                                                     {"peer-urls", urls},
+                                                     {"peer-urls", join(change.peer_urls, ",")},
                                                      {"by-user", requester.user},
                                                      {"remote-address", requester.address}});
 }

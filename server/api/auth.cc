@@ -48,16 +48,16 @@ void wipe(std::string* secret) {
 
 }  // namespace
 
-struct AuthService::LogIn {
+struct AuthService::LoginAttempt {
   net::CallRef call;
   std::string name;
   std::string password;
   uint64_t auth_revision = 0;  // at which the password was checked
   int tries = 0;
-  ~LogIn() { wipe(&password); }
+  ~LoginAttempt() { wipe(&password); }
 };
 
-void AuthService::change_users(net::CallRef call, const state::AuthChange& change) {
+void AuthService::propose_change(net::CallRef call, const state::AuthChange& change) {
   Result<state::Caller> who = caller(call);
   if (!who.is_ok()) return call->finish(who.status());
   state::AuthChange logged = change;
@@ -70,20 +70,20 @@ void AuthService::change_users(net::CallRef call, const state::AuthChange& chang
                        });
 }
 
-void AuthService::change_users_hashed(net::CallRef call, std::string password, state::AuthChange change) {
+void AuthService::hash_password_and_propose(net::CallRef call, std::string password, state::AuthChange change) {
   passwords_.hash(std::move(password), [this, call, change = std::move(change)](Result<std::string> hash) mutable {
     if (call->done()) return;
     if (!hash.is_ok()) return call->finish(hash.status());
     change.password = std::move(*hash);
-    change_users(call, change);
+    propose_change(call, change);
   });
 }
 
 void AuthService::add_routes(net::Router& router) {
   router.add_unary("/etcdserverpb.Auth/AuthEnable",
-                   [this](net::CallRef call, Bytes) { change_users(call, change_of(Kind::kEnable)); });
+                   [this](net::CallRef call, Bytes) { propose_change(call, change_of(Kind::kEnable)); });
   router.add_unary("/etcdserverpb.Auth/AuthDisable",
-                   [this](net::CallRef call, Bytes) { change_users(call, change_of(Kind::kDisable)); });
+                   [this](net::CallRef call, Bytes) { propose_change(call, change_of(Kind::kDisable)); });
   router.add_unary("/etcdserverpb.Auth/AuthStatus", [this](net::CallRef call, Bytes) {
     access_.with_caller(call, [this, call](const Result<state::Caller>& who) {
       if (!who.is_ok()) return call->finish(who.status());
@@ -100,7 +100,7 @@ void AuthService::add_routes(net::Router& router) {
   router.add_unary("/etcdserverpb.Auth/Authenticate", [this](net::CallRef call, Bytes in) {
     AuthenticateRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
-    auto attempt = std::make_shared<LogIn>();
+    auto attempt = std::make_shared<LoginAttempt>();
     attempt->call = std::move(call);
     attempt->name = request.name();
     attempt->password = request.password();
@@ -117,7 +117,7 @@ void AuthService::add_routes(net::Router& router) {
 // ---- log-in
 
 // Whether the user exists or the password is wrong: the same time, the same words.
-void AuthService::log_in(std::shared_ptr<LogIn> attempt) {
+void AuthService::log_in(std::shared_ptr<LoginAttempt> attempt) {
   if (attempt->call->done()) return;
   if (!node_.state().auth().enabled()) return attempt->call->finish(mvcc::err_auth_not_enabled());
   if (++attempt->tries > kLogInTriesMax) return attempt->call->finish(mvcc::err_auth_old_revision());
@@ -130,11 +130,11 @@ void AuthService::log_in(std::shared_ptr<LogIn> attempt) {
       world_.log->warn("invalid authentication was requested", {{"user", attempt->name}});
       return attempt->call->finish(mvcc::err_auth_failed());
     }
-    give_token(attempt);
+    issue_token(attempt);
   });
 }
 
-void AuthService::give_token(std::shared_ptr<LogIn> attempt) {
+void AuthService::issue_token(std::shared_ptr<LoginAttempt> attempt) {
   auto reply_with = [this, attempt](const std::string& token) {
     // The password that was checked may be the user's no more.
     if (node_.state().auth().revision() != attempt->auth_revision) return log_in(attempt);
@@ -168,27 +168,27 @@ void AuthService::add_users(net::Router& router) {
     if (request.name().empty()) return call->finish(mvcc::err_user_empty());
     state::AuthChange change = change_of(Kind::kUserAdd, request.name());
     change.no_password = request.options().no_password();
-    if (change.no_password) return change_users(call, change);
+    if (change.no_password) return propose_change(call, change);
     std::string password = request.password();
     wipe(request.mutable_password());
-    change_users_hashed(call, std::move(password), std::move(change));
+    hash_password_and_propose(call, std::move(password), std::move(change));
   });
   router.add_unary("/etcdserverpb.Auth/UserChangePassword",
                    [this](net::CallRef call, Bytes in) { change_password(std::move(call), in); });
   router.add_unary("/etcdserverpb.Auth/UserDelete", [this](net::CallRef call, Bytes in) {
     AuthUserDeleteRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
-    change_users(call, change_of(Kind::kUserDelete, request.name()));
+    propose_change(call, change_of(Kind::kUserDelete, request.name()));
   });
   router.add_unary("/etcdserverpb.Auth/UserGrantRole", [this](net::CallRef call, Bytes in) {
     AuthUserGrantRoleRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
-    change_users(call, change_of(Kind::kUserGrant, request.user(), request.role()));
+    propose_change(call, change_of(Kind::kUserGrant, request.user(), request.role()));
   });
   router.add_unary("/etcdserverpb.Auth/UserRevokeRole", [this](net::CallRef call, Bytes in) {
     AuthUserRevokeRoleRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
-    change_users(call, change_of(Kind::kUserRevoke, request.name(), request.role()));
+    propose_change(call, change_of(Kind::kUserRevoke, request.name(), request.role()));
   });
   router.add_unary("/etcdserverpb.Auth/UserGet", [this](net::CallRef call, Bytes in) {
     AuthUserGetRequest request;
@@ -227,7 +227,7 @@ void AuthService::change_password(net::CallRef call, const Bytes& in) {
   if (!request.password().empty()) {
     std::string password = request.password();
     wipe(request.mutable_password());
-    return change_users_hashed(call, std::move(password), std::move(change));
+    return hash_password_and_propose(call, std::move(password), std::move(change));
   }
   if (std::optional<std::string> hash = decode_base64(request.hashedpassword())) {
     change.password = std::move(*hash);
@@ -236,7 +236,7 @@ void AuthService::change_password(net::CallRef call, const Bytes& in) {
     if (!user || !user->no_password)
       return call->finish(user ? mvcc::err_no_password_user() : mvcc::err_user_not_found());
   }
-  change_users(call, change);
+  propose_change(call, change);
 }
 
 // ---- roles
@@ -245,12 +245,12 @@ void AuthService::add_roles(net::Router& router) {
   router.add_unary("/etcdserverpb.Auth/RoleAdd", [this](net::CallRef call, Bytes in) {
     AuthRoleAddRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
-    change_users(call, change_of(Kind::kRoleAdd, request.name()));
+    propose_change(call, change_of(Kind::kRoleAdd, request.name()));
   });
   router.add_unary("/etcdserverpb.Auth/RoleDelete", [this](net::CallRef call, Bytes in) {
     AuthRoleDeleteRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
-    change_users(call, change_of(Kind::kRoleDelete, request.role()));
+    propose_change(call, change_of(Kind::kRoleDelete, request.role()));
   });
   router.add_unary("/etcdserverpb.Auth/RoleGrantPermission", [this](net::CallRef call, Bytes in) {
     AuthRoleGrantPermissionRequest request;
@@ -258,14 +258,14 @@ void AuthService::add_roles(net::Router& router) {
     if (!request.has_perm()) return call->finish(mvcc::err_permission_not_given());
     state::AuthChange change = change_of(Kind::kRoleGrant, request.name());
     change.permission = {request.perm().permtype(), request.perm().key(), request.perm().range_end()};
-    change_users(call, change);
+    propose_change(call, change);
   });
   router.add_unary("/etcdserverpb.Auth/RoleRevokePermission", [this](net::CallRef call, Bytes in) {
     AuthRoleRevokePermissionRequest request;
     if (Status s = parse(in, request); !s.is_ok()) return call->finish(s);
     state::AuthChange change = change_of(Kind::kRoleRevoke, request.role());
     change.permission = {0, request.key(), request.range_end()};
-    change_users(call, change);
+    propose_change(call, change);
   });
   router.add_unary("/etcdserverpb.Auth/RoleGet", [this](net::CallRef call, Bytes in) {
     AuthRoleGetRequest request;

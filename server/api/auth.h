@@ -17,15 +17,15 @@ class AuthService final : public Service {
   void add_routes(net::Router& router);
 
  private:
-  struct LogIn;
+  struct LoginAttempt;
 
   void add_users(net::Router& router);
   void add_roles(net::Router& router);
-  void change_users(net::CallRef call, const state::AuthChange& change);
-  void change_users_hashed(net::CallRef call, std::string password, state::AuthChange change);
+  void propose_change(net::CallRef call, const state::AuthChange& change);
+  void hash_password_and_propose(net::CallRef call, std::string password, state::AuthChange change);
   void change_password(net::CallRef call, const Bytes& in);
-  void log_in(std::shared_ptr<LogIn> attempt);
-  void give_token(std::shared_ptr<LogIn> attempt);
+  void log_in(std::shared_ptr<LoginAttempt> attempt);
+  void issue_token(std::shared_ptr<LoginAttempt> attempt);
 
   identity::Passwords passwords_;
 };

@@ -86,7 +86,8 @@ class Member {
 
   // Every call is answered in time, and no request makes the member give up, but one to remove it.
   void finish() {
-    CHECK(cluster_.wait([this] { return answered_ == asked_; }, 2 * kCallTimeout), "a call is never answered");
+    CHECK(cluster_.wait([this] { return answered_ == asked_; }, 2 * kCallTimeout),
+          "an RPC did not get a response in time");
     if (!cluster_.running(0)) CHECK(cluster_.fatal(0).find("removed") != std::string::npos, cluster_.fatal(0).c_str());
   }
 

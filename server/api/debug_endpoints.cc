@@ -5,7 +5,6 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text.h"
-#include "server/api/pages.h"
 #include "server/io/real/cpu_profile.h"
 #include "server/io/real/symbols.h"
 
@@ -16,18 +15,6 @@ constexpr int64_t kProfileSecondsDefault = 30;  // as Go's
 constexpr int64_t kProfileSecondsMax = 300;
 constexpr size_t kSymbolsMax = 100'000;  // asked for at once
 constexpr size_t kSymbolRequestsMax = 8;  // being made, each by a worker
-
-net::HttpResponse plain(int status, const std::string& text) {
-  net::HttpResponse r = net::HttpResponse::text(status, text);
-  r.headers.emplace_back("X-Content-Type-Options", "nosniff");
-  return r;
-}
-
-net::HttpResponse only(const std::string& methods) {
-  net::HttpResponse r = plain(405, "Method Not Allowed\n");
-  r.headers.emplace_back("Allow", methods);
-  return r;
-}
 
 constexpr std::string_view kIndex =
     "<html><head><title>/debug/pprof/</title></head><body>/debug/pprof/<ul>"
@@ -48,7 +35,7 @@ bool DebugEndpoints::serve(const net::HttpRequest& request, net::HttpReplyPtr& r
   if (path == "/debug/requests") return serve_slow_requests(request, std::move(reply)), true;
   if (!client_port) return false;
   if (path == "/debug/vars") {
-    if (request.method != "GET") return reply->send(only("GET")), true;
+    if (request.method != "GET") return reply->send(net::method_not_allowed("GET")), true;
     net::HttpResponse r = net::HttpResponse::json(200, vars_body());
     r.content_type = "application/json; charset=utf-8";
     return reply->send(std::move(r)), true;
@@ -59,10 +46,10 @@ bool DebugEndpoints::serve(const net::HttpRequest& request, net::HttpReplyPtr& r
   if (path == "/debug/pprof/cmdline") {
     std::string line;
     for (const std::string& word : options_.command_line) line += (line.empty() ? "" : std::string(1, '\0')) + word;
-    return reply->send(plain(200, line)), true;
+    return reply->send(net::plain_text(200, line)), true;
   }
   if (path != "/debug/pprof/" && path != "/debug/pprof") return false;
-  net::HttpResponse index = plain(200, std::string(kIndex));
+  net::HttpResponse index = net::plain_text(200, std::string(kIndex));
   index.content_type = "text/html; charset=utf-8";
   return reply->send(std::move(index)), true;
 }
@@ -72,28 +59,27 @@ bool DebugEndpoints::serve(const net::HttpRequest& request, net::HttpReplyPtr& r
 void DebugEndpoints::serve_log_level(const net::HttpRequest& request, net::HttpReplyPtr reply, bool client_port) {
   if (request.method == "GET")
     return reply->send(net::HttpResponse::json(200, nlohmann::json{{"Level", options_.log_level()}}.dump() + "\n"));
-  if (request.method != "PUT" || !client_port) return reply->send(only(client_port ? "GET, PUT" : "GET"));
+  if (request.method != "PUT" || !client_port)
+    return reply->send(net::method_not_allowed(client_port ? "GET, PUT" : "GET"));
   std::shared_ptr<net::HttpReply> shared(std::move(reply));
   access_.with_http_admin(
       request, request.peer_common_name, [this, shared, body = request.body](const Status& allowed) {
-        if (!allowed.is_ok()) return shared->send(plain(401, std::string(allowed.message()) + "\n"));
+        if (!allowed.is_ok()) return shared->send(net::plain_error(401, std::string(allowed.message())));
         auto json = nlohmann::json::parse(body, nullptr, false);
         if (!json.is_object() || !json.contains("Level") || !json["Level"].is_string())
-          return shared->send(plain(400, "expected a body such as {\"Level\":\"debug\"}\n"));
-        std::string level = json["Level"];
-        std::transform(level.begin(), level.end(), level.begin(), [](unsigned char c) { return std::tolower(c); });
+          return shared->send(net::plain_error(400, "expected a body such as {\"Level\":\"debug\"}"));
+        std::string level = lower_case(json["Level"].get<std::string>());
         if (level == "warning") level = "warn";
         if (Status s = options_.set_log_level(level); !s.is_ok())
-          return shared->send(plain(400, std::string(s.message()) + "\n"));
+          return shared->send(net::plain_error(400, std::string(s.message())));
         world_.log->log(io::LogLevel::kWarn, "the log level was changed", {{"level", level}});
-        net::HttpResponse done = plain(204, "");
-        shared->send(std::move(done));
+        shared->send(net::plain_text(204, ""));
       });
 }
 
 // Keys and addresses are shown where the debug pages are asked for; times always.
 void DebugEndpoints::serve_slow_requests(const net::HttpRequest& request, net::HttpReplyPtr reply) {
-  if (request.method != "GET" && request.method != "HEAD") return reply->send(only("GET"));
+  if (request.method != "GET" && request.method != "HEAD") return reply->send(net::method_not_allowed("GET"));
   std::vector<telemetry::SlowRequest> calls = requests_.slowest();
   if (!options_.enabled && !world_.log->enabled(io::LogLevel::kDebug))
     for (telemetry::SlowRequest& r : calls) r.content.clear(), r.peer.clear();
@@ -101,7 +87,7 @@ void DebugEndpoints::serve_slow_requests(const net::HttpRequest& request, net::H
   bool json = (!format.empty() && format[0] == "json") ||
               request.header("accept").find("application/json") != std::string_view::npos;
   if (json) return reply->send(net::HttpResponse::json(200, telemetry::slow_requests_json(calls)));
-  net::HttpResponse page = plain(200, telemetry::slow_requests_html(calls));
+  net::HttpResponse page = net::plain_text(200, telemetry::slow_requests_html(calls));
   page.content_type = "text/html; charset=utf-8";
   reply->send(std::move(page));
 }
@@ -121,20 +107,18 @@ std::string DebugEndpoints::vars_body() const {
 }
 
 void DebugEndpoints::serve_profile(const net::HttpRequest& request, net::HttpReplyPtr reply) {
-  int64_t seconds = kProfileSecondsDefault;
-  if (std::vector<std::string> asked = request.query_values("seconds"); !asked.empty()) {
-    auto [end, error] = std::from_chars(asked[0].data(), asked[0].data() + asked[0].size(), seconds);
-    if (error != std::errc() || *end != '\0' || seconds <= 0) seconds = kProfileSecondsDefault;
-  }
+  const std::vector<std::string> values = request.query_values("seconds");
+  int64_t seconds = values.empty() ? 0 : parse_integer<int64_t>(values[0]).value_or(0);
+  if (seconds <= 0) seconds = kProfileSecondsDefault;
   seconds = std::min(seconds, kProfileSecondsMax);
   if (Status s = io::start_cpu_profile(); !s.is_ok())
-    return reply->send(plain(500, "Could not enable CPU profiling: " + std::string(s.message()) + "\n"));
+    return reply->send(net::plain_error(500, "Could not enable CPU profiling: " + std::string(s.message())));
   std::shared_ptr<net::HttpReply> shared(std::move(reply));
   auto stop = [this, shared] {
     auto profile = std::make_shared<std::string>();
     world_.workers->run([profile] { *profile = io::stop_cpu_profile(); },
                         [shared, profile] {
-                          net::HttpResponse r = plain(200, "");
+                          net::HttpResponse r = net::plain_text(200, "");
                           r.body = Bytes::take(std::move(*profile));
                           r.content_type = "application/octet-stream";
                           r.headers.emplace_back("Content-Disposition", "attachment; filename=\"profile\"");
@@ -148,7 +132,8 @@ void DebugEndpoints::serve_profile(const net::HttpRequest& request, net::HttpRep
 // symbols there are, as pprof's tools ask first.
 void DebugEndpoints::serve_symbols(const net::HttpRequest& request, net::HttpReplyPtr reply) {
   std::string asked = request.method == "POST" ? request.body : request.query;
-  if (symbol_requests_ >= kSymbolRequestsMax) return reply->send(plain(503, "too many requests\n"));
+  if (symbol_requests_ >= kSymbolRequestsMax)
+    return reply->send(net::plain_error(503, "too many concurrent symbol requests"));
   ++symbol_requests_;
   std::shared_ptr<net::HttpReply> shared(std::move(reply));
   auto answer = std::make_shared<std::string>("num_symbols: 1\n");
@@ -168,7 +153,7 @@ void DebugEndpoints::serve_symbols(const net::HttpRequest& request, net::HttpRep
       },
       [shared, answer, release = lifetime_.guard([this] { --symbol_requests_; })] {
         release();
-        shared->send(plain(200, *answer));
+        shared->send(net::plain_text(200, *answer));
       });
 }
 

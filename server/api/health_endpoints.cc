@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "server/api/admit.h"
-#include "server/api/pages.h"
 
 namespace fairlead::api {
 namespace {
@@ -21,7 +20,7 @@ bool is_cluster_corrupt(const node::Node& node) {
 
 }  // namespace
 
-std::string answer_while_stalled(std::string_view path, io::Nanos stalled) {
+std::string stalled_probe_response(std::string_view path, io::Nanos stalled) {
   std::string why = "event loop has been blocked for " + std::to_string(stalled / io::kSecond) + "s";
   std::string body;
   for (std::string_view root : {"/livez", "/readyz"})
@@ -86,7 +85,7 @@ void HealthEndpoints::checks(const net::HttpRequest& request, net::HttpReplyPtr 
     if ((ready || !check.ready_only) && (only.empty() || only == check.name) &&
         std::find(excluded.begin(), excluded.end(), check.name) == excluded.end())
       names.push_back(check.name);
-  if (names.empty() && !only.empty()) return reply->send(page_not_found());
+  if (names.empty() && !only.empty()) return reply->send(net::page_not_found());
   std::shared_ptr<net::HttpReply> shared(std::move(reply));
   auto answer = [this, shared, names, verbose, root](const Status& linearizable) {
     std::string lines;
@@ -98,15 +97,12 @@ void HealthEndpoints::checks(const net::HttpRequest& request, net::HttpReplyPtr 
       if (name == "non_learner" && node_.status().is_learner) reason = "not supported for learner";
       ok &= reason.empty();
       CheckCount& count = health_checks_[{std::string(root.substr(1)), std::string(name)}];
-      count.last = reason.empty();
-      ++(count.last ? count.succeeded : count.failed);
+      count.last_succeeded = reason.empty();
+      ++(count.last_succeeded ? count.succeeded : count.failed);
       lines += reason.empty() ? "[+]" + std::string(name) + " ok\n"
                               : "[-]" + std::string(name) + " failed: " + reason + "\n";
     }
-    net::HttpResponse r =
-        net::HttpResponse::text(ok ? 200 : 503, ok ? (verbose ? lines + "ok\n" : "ok\n") : lines + "\n");
-    r.headers.emplace_back("X-Content-Type-Options", "nosniff");
-    shared->send(std::move(r));
+    shared->send(net::plain_text(ok ? 200 : 503, ok ? (verbose ? lines + "ok\n" : "ok\n") : lines + "\n"));
   };
   bool needs_barrier = std::find(names.begin(), names.end(), "linearizable_read") != names.end();
   if (!needs_barrier) return answer(Status());
@@ -121,7 +117,8 @@ void HealthEndpoints::add_metrics(telemetry::Page& page) const {
                static_cast<double>(health_failures_));
   auto labels = [](const auto& check) { return telemetry::Labels{{"type", check.first}, {"name", check.second}}; };
   for (const auto& [check, count] : health_checks_)
-    page.gauge("etcd_server_healthcheck", "The result of each kind of healthcheck.", count.last, labels(check));
+    page.gauge("etcd_server_healthcheck", "The result of each kind of healthcheck.", count.last_succeeded,
+               labels(check));
   for (const auto& [check, count] : health_checks_) {
     const char* help = "The total number of each kind of healthcheck.";
     for (bool ok : {true, false}) {

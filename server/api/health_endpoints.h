@@ -14,7 +14,7 @@
 namespace fairlead::api {
 
 // Returns the complete HTTP response to a probe while the event loop is blocked. Thread-safe.
-std::string answer_while_stalled(std::string_view path, io::Nanos stalled);
+std::string stalled_probe_response(std::string_view path, io::Nanos stalled);
 
 class HealthEndpoints {
  public:
@@ -27,11 +27,11 @@ class HealthEndpoints {
 
  private:
   struct CheckCount {
-    bool last = false;
+    bool last_succeeded = false;
     uint64_t succeeded = 0, failed = 0;
   };
 
-  std::string alarm_reason(const std::vector<std::string>& excluded) const;
+  std::string alarm_reason(const std::vector<std::string>& excluded) const;  // empty if no alarm applies
   std::string corruption_reason() const;
 
   node::Node& node_;

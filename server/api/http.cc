@@ -71,7 +71,7 @@ void HttpEndpoints::add_client_endpoints(net::Router& endpoints, net::Router& me
 
 void HttpEndpoints::add_metrics_endpoints(net::Router& router) {
   router.set_http([this](net::HttpRequest request, net::HttpReplyPtr reply) {
-    serve_page(std::move(request), std::move(reply), false);
+    serve_endpoint(std::move(request), std::move(reply), false);
   });
 }
 
@@ -80,14 +80,15 @@ void HttpEndpoints::serve_client(net::Router& router, net::HttpRequest request, 
   std::string_view host = host_of(request.header("host"));
   if (!request.secure && !allowed(options_.host_whitelist, host)) {
     world_.log->warn("rejecting HTTP request to prevent DNS rebinding attacks", {{"host", host}});
-    return reply->send(plain_error(421, unknown_host_text(host)));
+    return reply->send(net::plain_error(421, unknown_host_text(host)));
   }
   bool gateway = options_.gateway_enabled && gateway::is_gateway_path(request.path);
   // A certificate's name would be silently ignored there: nobody should believe otherwise.
   if (gateway && !request.peer_common_name.empty() && node_.state().auth().enabled())
-    return reply->send(plain_error(400,
-                                   "CommonName of client sending a request against gateway will be ignored and not "
-                                   "used as expected"));
+    return reply->send(
+        net::plain_error(400,
+                         "CommonName of client sending a request against gateway will be ignored and not "
+                         "used as expected"));
   std::string origin = allowed(options_.cors, "*") ? "*" : std::string(request.header("origin"));
   if (origin == "*" || allowed(options_.cors, origin))
     reply = std::make_unique<CorsReply>(std::move(reply), std::move(origin));
@@ -96,18 +97,14 @@ void HttpEndpoints::serve_client(net::Router& router, net::HttpRequest request, 
     return gateway::serve_gateway_socket(world_, router, options_.gateway, request, std::move(reply));
   if (gateway) return gateway::serve_gateway(world_, router, options_.gateway, std::move(request), std::move(reply));
   if (options_.serve_v2 && options_.serve_v2(request, reply)) return;
-  serve_page(std::move(request), std::move(reply), true);
+  serve_endpoint(std::move(request), std::move(reply), true);
 }
 
-void HttpEndpoints::serve_page(net::HttpRequest request, net::HttpReplyPtr reply, bool client_port) {
+void HttpEndpoints::serve_endpoint(net::HttpRequest request, net::HttpReplyPtr reply, bool client_port) {
   if (debug_.serve(request, reply, client_port)) return;
   bool known = request.path == "/health" || request.path == "/version" || request.path == "/metrics" ||
                request.path.starts_with("/livez") || request.path.starts_with("/readyz");
-  if (known && request.method != "GET" && request.method != "HEAD") {
-    net::HttpResponse r = net::HttpResponse::text(405, "Method Not Allowed\n");
-    r.headers.emplace_back("Allow", "GET");
-    return reply->send(std::move(r));
-  }
+  if (known && request.method != "GET" && request.method != "HEAD") return reply->send(net::only_get_allowed());
   if (request.path == "/health") return health_.health(request, std::move(reply));
   if (request.path == "/version") return reply->send(net::HttpResponse::json(200, version_body(node_)));
   if (request.path == "/metrics") return metrics_.serve(std::move(reply));
@@ -115,7 +112,7 @@ void HttpEndpoints::serve_page(net::HttpRequest request, net::HttpReplyPtr reply
     return health_.checks(request, std::move(reply), false);
   if (request.path == "/readyz" || request.path.starts_with("/readyz/"))
     return health_.checks(request, std::move(reply), true);
-  reply->send(page_not_found());
+  reply->send(net::page_not_found());
 }
 
 }  // namespace fairlead::api

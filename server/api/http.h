@@ -24,7 +24,7 @@ struct HttpOptions {
   gateway::GatewayOptions gateway;
   std::set<std::string> cors;
   std::set<std::string> host_whitelist;
-  EndpointHandler serve_v2;
+  EndpointHandler serve_v2;  // may be empty
 };
 
 class HttpEndpoints {
@@ -39,7 +39,7 @@ class HttpEndpoints {
 
  private:
   void serve_client(net::Router& router, net::HttpRequest request, net::HttpReplyPtr reply);
-  void serve_page(net::HttpRequest request, net::HttpReplyPtr reply, bool client_port);
+  void serve_endpoint(net::HttpRequest request, net::HttpReplyPtr reply, bool client_port);
 
   io::World world_;
   const node::Node& node_;

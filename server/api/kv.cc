@@ -183,7 +183,8 @@ void KvService::add_routes(net::Router& router) {
   router.add_unary(
       "/etcdserverpb.KV/Put", [this](net::CallRef call, Bytes in) { put(std::move(call), in); }, net::never_long);
   router.add_unary(
-      "/fairleadpb.KV/Put", [this](net::CallRef call, Bytes in) { put_keeping(std::move(call), in); }, net::never_long);
+      "/fairleadpb.KV/Put", [this](net::CallRef call, Bytes in) { put_with_version_limit(std::move(call), in); },
+      net::never_long);
   router.add_unary("/etcdserverpb.KV/DeleteRange",
                    [this](net::CallRef call, Bytes in) { delete_range(std::move(call), in); });
   // A transaction that reads a lot is seldom, and bounded as well, by twice as much.
@@ -228,7 +229,7 @@ void KvService::put(net::CallRef call, const Bytes& in) {
   propose_put(std::move(call), request);
 }
 
-void KvService::put_keeping(net::CallRef call, const Bytes& in) {
+void KvService::put_with_version_limit(net::CallRef call, const Bytes& in) {
   fairleadpb::PutRequest request;
   if (Status s = proto::parse(in, request); !s.is_ok()) return call->finish(s);
   if (request.keep_versions() > mvcc::kKeepVersionsMax)

@@ -1,4 +1,4 @@
-// The KV service (etcdserverpb.KV, fairleadpb.KV). Range, Put, DeleteRange and Txn never touch generated messages.
+// The KV service. For speed, Range, Put, DeleteRange and Txn use a hand-written codec instead of generated messages.
 #pragma once
 
 #include "base/lifetime.h"
@@ -18,7 +18,7 @@ class KvService final : public Service {
  private:
   void range(net::CallRef call, const Bytes& in);
   void put(net::CallRef call, const Bytes& in);
-  void put_keeping(net::CallRef call, const Bytes& in);
+  void put_with_version_limit(net::CallRef call, const Bytes& in);
   void propose_put(net::CallRef call, const mvcc::PutRequest& request);
   void delete_range(net::CallRef call, const Bytes& in);
   void txn(net::CallRef call, const Bytes& in);

@@ -1,7 +1,5 @@
 #include "server/api/members.h"
 
-#include <charconv>
-
 #include "base/text.h"
 #include "proto/fairlead.pb.h"
 #include "server/api/proto_util.h"
@@ -29,27 +27,26 @@ Status read_guards(const net::CallRef& call, MemberChange& change) {
   change.expected_members = call->metadata("fairlead-members");
   std::string_view fence = call->metadata("fairlead-fence");
   if (fence.empty()) return {};
-  auto [end, error] = std::from_chars(fence.data(), fence.data() + fence.size(), change.fence);
-  if (error != std::errc() || end != fence.data() + fence.size() || change.fence == 0)
-    return invalid_argument("fairlead: fairlead-fence must be a positive integer");
+  change.fence = parse_integer<decltype(change.fence)>(fence).value_or(0);
+  if (change.fence == 0) return invalid_argument("fairlead: fairlead-fence must be a positive integer");
   return {};
 }
 
 }  // namespace
 
-// Proposes the change; the reply has the members after it, and `shape` adds what else it has.
-template <typename Response, typename Shape>
-void ClusterService::change_members(net::CallRef call, MemberChange change, Shape shape) {
+// Proposes the change; the reply has the members after it, and `fill_response` adds what else it has.
+template <typename Response, typename FillResponse>
+void ClusterService::change_members(net::CallRef call, MemberChange change, FillResponse fill_response) {
   if (Status s = read_guards(call, change); !s.is_ok()) return call->finish(s);
   node_.membership().change(
       std::move(change), call->deadline(),
-      [this, call, shape, requester = access_.requester(call)](const Status& status, const MemberChange* done) {
+      [this, call, fill_response, requester = access_.requester(call)](const Status& status, const MemberChange* done) {
         if (!status.is_ok()) return call->finish(status);
         log_member_change(*world_.log, requester, *done);
         Response reply;
         fill(reply.mutable_header(), header(0));  // etcd leaves the revision out here
         for (const auto& [id, member] : node_.members()) *reply.add_members() = to_proto(member);
-        shape(reply, *done);
+        fill_response(reply, *done);
         call->reply(serialize(reply));
       });
 }

@@ -13,8 +13,8 @@ class ClusterService final : public Service {
 
  private:
   void replace_member(const net::CallRef& call, const Bytes& in);
-  template <typename Response, typename Shape>
-  void change_members(net::CallRef call, state::MemberChange change, Shape shape);
+  template <typename Response, typename FillResponse>
+  void change_members(net::CallRef call, state::MemberChange change, FillResponse fill_response);
 };
 
 }  // namespace fairlead::api

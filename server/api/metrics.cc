@@ -28,7 +28,8 @@ void add_server(telemetry::Page& page, const node::Node& node) {
     page.gauge("etcd_cluster_version",
                "Which version is running. 1 for 'cluster_version' label with current cluster version",
                node.state().cluster_version().level() == level, {{"cluster_version", state::to_short(level)}});
-  page.gauge("fairlead_feature_level", "The feature level that all members have agreed on.",
+  page.gauge("fairlead_feature_level",
+             "The feature level (version of Fairlead's replicated features) that all members have agreed on.",
              node.state().feature_level());
   page.gauge("fairlead_fenced", "1 if a CORRUPT alarm is active for this member, which then rejects client requests.",
              is_fenced(node));
@@ -147,9 +148,10 @@ void add_store(telemetry::Page& page, const node::Node& node) {
   page.counter("etcd_debugging_mvcc_db_compaction_keys_total", "Total number of db keys compacted.",
                static_cast<double>(k.compact_keys_dropped_total));
   page.gauge("fairlead_keep_versions_keys",
-             "Keys with a keep-versions limit, including removed limits that await compaction.",
+             "Keys with a limit on retained versions (keep-versions), including removed limits that await compaction.",
              static_cast<double>(k.keys_limited));
-  page.counter("fairlead_keep_versions_dropped_total", "Revisions dropped by keep-versions limits.",
+  page.counter("fairlead_keep_versions_dropped_total",
+               "Revisions dropped by per-key limits on retained versions (keep-versions).",
                static_cast<double>(k.versions_dropped_total));
   page.counter("etcd_debugging_mvcc_events_total", "Total number of events sent by this member.",
                static_cast<double>(w.events_total));
@@ -434,7 +436,7 @@ std::string Metrics::text() {
   page.gauge("fairlead_uptime_seconds", "Seconds since this process began to serve.",
              static_cast<double>(world_.loop->now() - started_at_) / 1e9);
   add_requests(page);
-  if (add_more_) add_more_(page);
+  if (add_extra_metrics_) add_extra_metrics_(page);
   telemetry::add_process_metrics(page, io::process_stats());
   page.gauge("fairlead_metrics_page_seconds", "Event loop time spent on the previous metrics scrape.", scrape_seconds_);
   scrape_seconds_ = static_cast<double>(world_.loop->now_precise() - began) / 1e9;

@@ -58,7 +58,7 @@ class Metrics {
   void set_watch_lines(const gateway::WatchLines* lines) { watch_lines_ = lines; }
   void set_tls(std::vector<TlsSide> sides) { tls_sides_ = std::move(sides); }
   void set_features(std::vector<Feature> features) { features_ = std::move(features); }
-  void set_more(std::function<void(telemetry::Page&)> add) { add_more_ = std::move(add); }
+  void set_extra_metrics(std::function<void(telemetry::Page&)> add) { add_extra_metrics_ = std::move(add); }
 
   void serve(net::HttpReplyPtr reply);
 
@@ -75,7 +75,7 @@ class Metrics {
   const gateway::WatchLines* watch_lines_ = nullptr;
   std::vector<TlsSide> tls_sides_;
   std::vector<Feature> features_;
-  std::function<void(telemetry::Page&)> add_more_;  // adds the metrics of a higher layer; may be empty
+  std::function<void(telemetry::Page&)> add_extra_metrics_;  // adds the metrics of a higher layer; may be empty
   io::Nanos started_at_;
   double scrape_seconds_ = 0;  // duration of the last scrape
 };

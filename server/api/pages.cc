@@ -5,14 +5,6 @@
 
 namespace fairlead::api {
 
-net::HttpResponse page_not_found() { return plain_error(404, "404 page not found"); }
-
-net::HttpResponse plain_error(int status, std::string_view text) {
-  net::HttpResponse r = net::HttpResponse::text(status, std::string(text) + "\n");
-  r.headers.emplace_back("X-Content-Type-Options", "nosniff");
-  return r;
-}
-
 std::string version_body(const node::Node& node) {
   const std::string& version = node.state().cluster_version().version;
   return "{\"etcdserver\":\"" + std::string(kEtcdVersion) + "\",\"etcdcluster\":\"" +

@@ -1,6 +1,5 @@
 #include "server/api/peer_endpoints.h"
 
-#include <charconv>
 #include <nlohmann/json.hpp>
 
 #include "base/text.h"
@@ -24,20 +23,15 @@ std::string members_body(const state::MemberMap& members) {
   return list.dump() + "\n";
 }
 
-net::HttpResponse method_not_allowed(std::string method) {
-  net::HttpResponse r = plain_error(405, "Method Not Allowed");
-  r.headers.emplace_back("Allow", std::move(method));
-  return r;
-}
-
 // The words of etcd's peers, who look at them.
 net::HttpResponse promotion_refused(const Status& status) {
   std::string text(status.message());
-  if (status == state::err_member_not_found()) return plain_error(404, "membership: ID not found");
-  if (status == state::err_not_a_learner()) return plain_error(412, "membership: can only promote a learner member");
-  if (status == state::err_learner_not_ready()) return plain_error(412, text);
-  if (status == node::err_timeout()) return plain_error(408, text);
-  return plain_error(500, text);
+  if (status == state::err_member_not_found()) return net::plain_error(404, "membership: ID not found");
+  if (status == state::err_not_a_learner())
+    return net::plain_error(412, "membership: can only promote a learner member");
+  if (status == state::err_learner_not_ready()) return net::plain_error(412, text);
+  if (status == node::err_timeout()) return net::plain_error(408, text);
+  return net::plain_error(500, text);
 }
 
 }  // namespace
@@ -51,12 +45,12 @@ void PeerEndpoints::add_routes(net::Router& router) {
     if (request.path == "/downgrade/enabled") return downgrade_enabled(request, std::move(reply));
     if (request.path == "/members/hashkv") return serve_hash_kv(request, std::move(reply));
     if (request.path == "/members") {
-      if (request.method != "GET") return reply->send(method_not_allowed("GET"));
+      if (request.method != "GET") return reply->send(net::method_not_allowed("GET"));
       // With those whose addition is not known to be committed yet: they may be needed to commit it.
       return reply->send(with_cluster_id(net::HttpResponse::json(200, members_body(node_.roster().members_to_come()))));
     }
     if (request.path.starts_with(kPromote)) return promote(request, std::move(reply));
-    reply->send(page_not_found());
+    reply->send(net::page_not_found());
   });
 }
 
@@ -66,18 +60,19 @@ net::HttpResponse PeerEndpoints::with_cluster_id(net::HttpResponse response) con
 }
 
 void PeerEndpoints::promote(const net::HttpRequest& request, net::HttpReplyPtr reply) {
-  if (request.method != "POST") return reply->send(method_not_allowed("POST"));
+  if (request.method != "POST") return reply->send(net::method_not_allowed("POST"));
   std::string_view text = std::string_view(request.path).substr(kPromote.size());
   state::MemberChange change;
   change.kind = state::MemberChange::Kind::kPromote;
-  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), change.id.value);
-  if (error != std::errc() || end != text.data() + text.size() || text.empty())
-    return reply->send(with_cluster_id(plain_error(404, "member " + std::string(text) + " not found in cluster")));
+  const std::optional<uint64_t> id = parse_integer<uint64_t>(text);
+  if (!id)
+    return reply->send(with_cluster_id(net::plain_error(404, "member " + std::string(text) + " not found in cluster")));
+  change.id.value = *id;
   std::shared_ptr<net::HttpReply> shared(std::move(reply));
   // Our own members ask on their Raft connections; etcd's hand their client's token on. A member's certificate names no
   // user.
   access_.with_http_admin(request, "", [this, shared, change](const Status& allowed) {
-    if (!allowed.is_ok()) return shared->send(with_cluster_id(plain_error(401, std::string(allowed.message()))));
+    if (!allowed.is_ok()) return shared->send(with_cluster_id(net::plain_error(401, std::string(allowed.message()))));
     node_.membership().change(change, 0, [this, shared](const Status& status, const state::MemberChange*) {
       if (!status.is_ok()) return shared->send(with_cluster_id(promotion_refused(status)));
       shared->send(with_cluster_id(net::HttpResponse::json(200, members_body(node_.members()))));
@@ -87,11 +82,7 @@ void PeerEndpoints::promote(const net::HttpRequest& request, net::HttpReplyPtr r
 
 // Whether a downgrade is under way, as of now.
 void PeerEndpoints::downgrade_enabled(const net::HttpRequest& request, net::HttpReplyPtr reply) {
-  if (request.method != "GET") {
-    net::HttpResponse r = net::HttpResponse::text(405, "Method Not Allowed\n");
-    r.headers.emplace_back("Allow", "GET");
-    return reply->send(std::move(r));
-  }
+  if (request.method != "GET") return reply->send(net::only_get_allowed());
   std::shared_ptr<net::HttpReply> shared(std::move(reply));
   node_.barrier().wait([this, shared](const Status& status) {
     if (!status.is_ok())
@@ -103,28 +94,20 @@ void PeerEndpoints::downgrade_enabled(const net::HttpRequest& request, net::Http
 
 // What etcd's members ask each other; the answer is theirs, so that tools that compare members work.
 void PeerEndpoints::serve_hash_kv(const net::HttpRequest& request, net::HttpReplyPtr reply) {
-  auto refuse = [&](int status, const std::string& text) {
-    net::HttpResponse r = net::HttpResponse::text(status, text + "\n");
-    r.headers.emplace_back("X-Content-Type-Options", "nosniff");
-    if (status == 405) r.headers.emplace_back("Allow", "GET");
-    reply->send(std::move(r));
-  };
   std::string cluster = hex(node_.cluster_id().value);
-  if (request.method != "GET") return refuse(405, "Method Not Allowed");
+  if (request.method != "GET") return reply->send(net::method_not_allowed("GET"));
   std::string_view theirs = request.header("x-etcd-cluster-id");
-  if (!theirs.empty() && theirs != cluster) return refuse(412, "cluster ID mismatch");
+  if (!theirs.empty() && theirs != cluster) return reply->send(net::plain_error(412, "cluster ID mismatch"));
   auto body = nlohmann::json::parse(request.body, nullptr, false);
   if (!body.is_object() || (body.contains("revision") && !body["revision"].is_number_integer()))
-    return refuse(400, "error unmarshalling request");
+    return reply->send(net::plain_error(400, "error unmarshalling request"));
   std::shared_ptr<net::HttpReply> shared(std::move(reply));
   node_.hasher().hash_kv(body.value("revision", int64_t{0}),
                          [shared, id = cluster](const Status& status, const node::HashReply& hash) {
                            if (!status.is_ok()) {
                              std::string_view text = status.message();
                              if (text.starts_with("etcdserver: mvcc")) text.remove_prefix(12);
-                             net::HttpResponse r = net::HttpResponse::text(400, std::string(text) + "\n");
-                             r.headers.emplace_back("X-Content-Type-Options", "nosniff");
-                             return shared->send(std::move(r));
+                             return shared->send(net::plain_error(400, text));
                            }
                            // By hand: etcd's order of fields, and no field that is 0.
                            std::string out = "{\"header\":{\"revision\":" + std::to_string(hash.revision) + "}";

@@ -15,7 +15,7 @@ class PeerEndpoints {
   void add_routes(net::Router& router);
 
  private:
-  net::HttpResponse with_cluster_id(net::HttpResponse response) const;
+  net::HttpResponse with_cluster_id(net::HttpResponse response) const;  // adds X-Etcd-Cluster-ID
   void promote(const net::HttpRequest& request, net::HttpReplyPtr reply);
   void downgrade_enabled(const net::HttpRequest& request, net::HttpReplyPtr reply);
   void serve_hash_kv(const net::HttpRequest& request, net::HttpReplyPtr reply);

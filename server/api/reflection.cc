@@ -41,10 +41,10 @@ class ReflectionCall final : public net::CallHandler {
         break;
       case ServerReflectionRequest::kFileContainingExtension:
       case ServerReflectionRequest::kAllExtensionNumbersOfType:
-        error(reply, kNotFound, "the protocol has no extensions");
+        error(reply, kNotFound, "the API defines no protobuf extensions");
         break;
       default:
-        error(reply, kUnimplemented, "unknown request");
+        error(reply, kUnimplemented, "unknown type of reflection request");
     }
     call.send_message(serialize(reply));
   }

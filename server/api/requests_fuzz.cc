@@ -60,7 +60,8 @@ void same(const pb::Compare& a, const mvcc::Compare& b) {
 void same(const pb::TxnRequest& a, const mvcc::TxnRequest& b);
 
 void same(const pb::RequestOp& a, const mvcc::RequestOp& b) {
-  CHECK(static_cast<size_t>(a.request_case()) == b.op.index(), "another operation");
+  CHECK(static_cast<size_t>(a.request_case()) == b.op.index(),
+        "the hand-written and generated decoders disagree on the operation type");
   if (a.has_request_range()) same(a.request_range(), std::get<mvcc::RangeRequest>(b.op));
   if (a.has_request_put()) same(a.request_put(), std::get<mvcc::PutRequest>(b.op));
   if (a.has_request_delete_range()) same(a.request_delete_range(), std::get<mvcc::DeleteRangeRequest>(b.op));
@@ -98,7 +99,7 @@ void compare(const std::string& bytes) {
                                             static_cast<int>(bytes.size()));
   in.SetRecursionLimit(10 * kNestingMax);
   if (theirs.ParseFromCodedStream(&in) && in.ConsumedEntireMessage()) return same(theirs, ours);
-  CHECK(has_long_varint(bytes), "taken here, refused by the generated code");
+  CHECK(has_long_varint(bytes), "the hand-written decoder accepted a request that the generated one rejects");
 }
 
 }  // namespace

@@ -284,11 +284,11 @@ TEST(RequestText, ShowsNoValues) {
 }
 
 TEST(StalledLoop, ProbesAreTold) {
-  std::string livez = answer_while_stalled("/livez", 7 * io::kSecond);
+  std::string livez = stalled_probe_response("/livez", 7 * io::kSecond);
   EXPECT_TRUE(livez.starts_with("HTTP/1.1 503 "));
   EXPECT_NE(livez.find("[-]serializable_read failed: event loop has been blocked for 7s\n\n"), std::string::npos);
-  EXPECT_NE(answer_while_stalled("/readyz/non_learner", 0).find("[-]serializable_read failed: "), std::string::npos);
-  EXPECT_NE(answer_while_stalled("/health", 0).find("{\"health\":\"false\""), std::string::npos);
+  EXPECT_NE(stalled_probe_response("/readyz/non_learner", 0).find("[-]serializable_read failed: "), std::string::npos);
+  EXPECT_NE(stalled_probe_response("/health", 0).find("{\"health\":\"false\""), std::string::npos);
 }
 
 TEST_F(RequestsTest, VersionsOfClientsAreBounded) {

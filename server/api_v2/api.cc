@@ -43,16 +43,16 @@ bool Api::serve(const net::HttpRequest& request, net::HttpReplyPtr& reply) {
 }
 
 void Api::route(const net::HttpRequest& request, std::string_view section, Reply reply) {
-  if (const v2::Error error = why_closed(section))
+  if (const v2::Error error = check_available(section))
     return reply->send(with_cluster_id(key_error(error, 0), node_.cluster_id()));
   if (section == "keys") return keys_.serve(request, std::move(reply));
   if (section == "members" || section == "machines") return members_.serve(request, std::move(reply));
   if (section == "stats") return stats_.serve(request, std::move(reply));
   if (section == "auth") return auth_.serve(request, std::move(reply));
-  reply->send(plain_error(404, "404 page not found"));
+  reply->send(net::page_not_found());
 }
 
-v2::Error Api::why_closed(std::string_view section) const {
+v2::Error Api::check_available(std::string_view section) const {
   const state::State& state = node_.state();
   // An administrator who enabled v3 authentication does not expect an unauthenticated v2 API.
   if (state.auth().enabled() && !options_.enabled && !auth_.enabled())

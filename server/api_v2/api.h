@@ -24,7 +24,7 @@ class Api {
 
  private:
   void route(const net::HttpRequest& request, std::string_view section, Reply reply);
-  v2::Error why_closed(std::string_view section) const;
+  v2::Error check_available(std::string_view section) const;  // `section` is the path segment after /v2/
 
   node::Node& node_;
   Options options_;

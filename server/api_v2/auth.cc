@@ -55,9 +55,9 @@ void Auth::require_root(const net::HttpRequest& request, Reply reply,
                         std::function<void(const std::string& user)> admitted) {
   auto check = [this, credentials = Credentials::of(request), reply = std::move(reply),
                 admitted = std::move(admitted)](const Status& barrier) {
-    if (!barrier.is_ok()) return answer(reply, barrier);
+    if (!barrier.is_ok()) return respond(reply, barrier);
     guard_.check(credentials, has_root_role, [this, reply, admitted](const Result<std::string>& user) {
-      user.is_ok() ? admitted(*user) : reply->send(failure(user.status()));
+      user.is_ok() ? admitted(*user) : reply->send(error_response(user.status()));
     });
   };
   if (request.method == "GET") return check(Status());
@@ -71,10 +71,10 @@ void Auth::serve(const net::HttpRequest& request, Reply reply) {
     return serve_records(request, &Auth::serve_users, std::move(reply));
   if (is_at_or_below(request.path, "/v2/auth/roles"))
     return serve_records(request, &Auth::serve_roles, std::move(reply));
-  if (request.path != "/v2/auth/enable") return reply->send(plain_error(404, "404 page not found"));
+  if (request.path != "/v2/auth/enable") return reply->send(net::page_not_found());
   if (!allow_method(request, *reply, {"GET", "PUT", "DELETE"})) return;
-  if (request.method != "GET") return admit(request, {}, &Auth::serve_switch, std::move(reply));
-  answer(reply, std::string(enabled() ? R"({"enabled":true})" : R"({"enabled":false})"));
+  if (request.method != "GET") return admit(request, {}, &Auth::serve_enable, std::move(reply));
+  respond(reply, std::string(enabled() ? R"({"enabled":true})" : R"({"enabled":false})"));
 }
 
 // Serves the list of users or roles, or the single record in the path.
@@ -99,21 +99,21 @@ void Auth::admit(const net::HttpRequest& request, std::string name, Handler hand
 
 // ---- endpoints
 
-void Auth::serve_switch(const Call& call) { change(call, call.method == "PUT" ? plan_enable : plan_disable); }
+void Auth::serve_enable(const Call& call) { change(call, call.method == "PUT" ? plan_enable : plan_disable); }
 
 void Auth::serve_users(const Call& call) {
   const v2::Tree& now = node_.state().v2();
   if (call.method == "GET")
-    return answer(call.reply, call.name.empty() ? users_listing(now) : user_listing(now, call.name));
+    return respond(call.reply, call.name.empty() ? users_listing(now) : user_listing(now, call.name));
   if (call.method == "PUT") return put_user(call);
   change(call, [name = call.name](const v2::Tree& tree) { return plan_delete_user(tree, name); });
 }
 
 void Auth::put_user(const Call& call) {
   const Result<User> request = read_user_request(call.name, call.body);
-  if (!request.is_ok()) return answer(call.reply, request.status());
+  if (!request.is_ok()) return respond(call.reply, request.status());
   auto hashed = [this, call, request](const Result<std::string>& hash) {
-    if (!hash.is_ok()) return answer(call.reply, hash.status());
+    if (!hash.is_ok()) return respond(call.reply, hash.status());
     User user = *request;
     user.password = *hash;
     change(call, [user](const v2::Tree& tree) { return plan_put_user(tree, user); });
@@ -125,32 +125,32 @@ void Auth::put_user(const Call& call) {
 void Auth::serve_roles(const Call& call) {
   const v2::Tree& now = node_.state().v2();
   if (call.method == "GET")
-    return answer(call.reply, call.name.empty() ? roles_listing(now) : role_listing(now, call.name));
+    return respond(call.reply, call.name.empty() ? roles_listing(now) : role_listing(now, call.name));
   if (call.method == "DELETE")
     return change(call, [name = call.name](const v2::Tree& tree) { return plan_delete_role(tree, name); });
   const Result<Role> request = read_role_request(call.name, call.body);
-  if (!request.is_ok()) return answer(call.reply, request.status());
+  if (!request.is_ok()) return respond(call.reply, request.status());
   change(call, [role = *request](const v2::Tree& tree) { return plan_put_role(tree, role); });
 }
 
 void Auth::change(const Call& call, AuthWriter::Planner planner) {
   writer_.change(std::move(planner), [this, name = call.name, by_user = call.by_user, address = call.address,
                                       reply = call.reply](const Result<AuthPlan>& plan) {
-    if (!plan.is_ok()) return answer(reply, plan.status());
+    if (!plan.is_ok()) return respond(reply, plan.status());
     log_.info(plan->event, {{"name", name}, {"result", plan->body}, {"by-user", by_user}, {"remote-address", address}});
-    answer(reply, plan->body, plan->status);
+    respond(reply, plan->body, plan->status);
   });
 }
 
 // ---- responses
 
-void Auth::answer(const Reply& reply, const Result<std::string>& body, int status) const {
-  net::HttpResponse response =
-      body.is_ok() ? net::HttpResponse::json(status, body->empty() ? *body : *body + "\n") : failure(body.status());
+void Auth::respond(const Reply& reply, const Result<std::string>& body, int status) const {
+  net::HttpResponse response = body.is_ok() ? net::HttpResponse::json(status, body->empty() ? *body : *body + "\n")
+                                            : error_response(body.status());
   reply->send(with_cluster_id(std::move(response), node_.cluster_id()));
 }
 
-net::HttpResponse Auth::failure(const Status& status) const {
+net::HttpResponse Auth::error_response(const Status& status) const {
   switch (status.code()) {
     case Code::kInvalidArgument:
       return message_error(400, status.message());

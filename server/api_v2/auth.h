@@ -31,7 +31,7 @@ class Auth {
   void require_key(const net::HttpRequest& request, std::string key, bool recursive, Reply reply,
                    std::function<void()> admitted);
   // Runs `admitted` if the user has the root role or authentication is disabled. Otherwise it responds with an error.
-  // Methods other than GET wait for the read barrier first.
+  // Methods other than GET first wait until this member has applied all committed writes.
   void require_root(const net::HttpRequest& request, Reply reply,
                     std::function<void(const std::string& user)> admitted);
 
@@ -41,21 +41,21 @@ class Auth {
     std::string method;
     std::string name;  // the user or role name in the path
     std::string body;
-    std::string address;
-    std::string by_user;
+    std::string address;  // the client's address
+    std::string by_user;  // the authenticated user
     Reply reply;
   };
   using Handler = void (Auth::*)(const Call&);
 
   void serve_records(const net::HttpRequest& request, Handler handler, Reply reply);
   void admit(const net::HttpRequest& request, std::string name, Handler handler, Reply reply);
-  void serve_switch(const Call& call);
+  void serve_enable(const Call& call);
   void serve_users(const Call& call);
   void serve_roles(const Call& call);
   void put_user(const Call& call);
   void change(const Call& call, AuthWriter::Planner planner);
-  void answer(const Reply& reply, const Result<std::string>& body, int status = 200) const;
-  net::HttpResponse failure(const Status& status) const;
+  void respond(const Reply& reply, const Result<std::string>& body, int status = 200) const;
+  net::HttpResponse error_response(const Status& status) const;
 
   io::Logger& log_;
   node::Node& node_;

@@ -1,7 +1,7 @@
 // Authenticates a v2 request and checks its user against an authorization rule.
 //
-// It uses this member's copy of the v2 tree. Before rejecting a request it waits for the read barrier and checks again,
-// because a user or permission added through another member may not be applied locally yet.
+// It uses this member's copy of the v2 store. Before rejecting a request it waits for a Raft read index and checks
+// again, because a user or permission added through another member may not be applied locally yet.
 // Threads: event loop only.
 #pragma once
 
@@ -46,13 +46,13 @@ class AuthGuard {
     Done done;
     std::optional<std::string> tried_hash;  // the hash that the password was last compared with
     bool password_matches = false;          // whether that comparison succeeded
-    bool caught_up = false;
+    bool caught_up = false;                 // the wait for the read index is over, so a rejection is final
   };
   using CheckRef = std::shared_ptr<Check>;
-  void decide(const CheckRef& check);
-  void decide_by_password(const CheckRef& check);
-  void conclude(const CheckRef& check, const User* user);
-  void refuse(const CheckRef& check);
+  void authenticate(const CheckRef& check);
+  void authenticate_password(const CheckRef& check);
+  void authorize(const CheckRef& check, const User* user);
+  void retry_or_reject(const CheckRef& check);
 
   node::Node& node_;
   VerifiedPasswords& passwords_;

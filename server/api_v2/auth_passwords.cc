@@ -23,7 +23,7 @@ VerifiedPasswords::Digest VerifiedPasswords::digest_of(const std::string& user, 
   return digest;
 }
 
-bool VerifiedPasswords::remembers(const std::string& user, const std::string& hash, const std::string& password) const {
+bool VerifiedPasswords::is_cached(const std::string& user, const std::string& hash, const std::string& password) const {
   const Digest digest = digest_of(user, hash, password);
   const auto known = verified_.find(hash);
   return known != verified_.end() && CRYPTO_memcmp(known->second.data(), digest.data(), digest.size()) == 0;
@@ -35,14 +35,14 @@ void VerifiedPasswords::verify(const std::string& user, const std::string& hash,
   std::vector<Done>& waiting = verifying_[digest];
   waiting.push_back(std::move(done));
   if (waiting.size() > 1) return;
-  passwords_.check(hash, password, [this, hash, digest](const Result<bool>& fits) {
-    if (fits.is_ok() && *fits) remember(hash, digest);
+  passwords_.check(hash, password, [this, hash, digest](const Result<bool>& matches) {
+    if (matches.is_ok() && *matches) add_to_cache(hash, digest);
     const auto waited = verifying_.extract(digest);
-    for (const Done& each : waited.mapped()) each(fits);
+    for (const Done& each : waited.mapped()) each(matches);
   });
 }
 
-void VerifiedPasswords::remember(const std::string& hash, const Digest& digest) {
+void VerifiedPasswords::add_to_cache(const std::string& hash, const Digest& digest) {
   if (!verified_.insert_or_assign(hash, digest).second) return;
   order_.push_back(hash);
   if (order_.size() <= entries_max_) return;

@@ -2,8 +2,7 @@
 //
 // An entry is a SHA-256 digest keyed by the stored hash, so a password change invalidates it. Concurrent requests with
 // the same credentials share one bcrypt run.
-// Bounds: kVerifiedPasswordsMax entries, oldest evicted first; the limits of identity::Passwords. Threads: event loop
-// only.
+// The oldest entry is evicted at kVerifiedPasswordsMax. Runs on the event loop.
 #pragma once
 
 #include <array>
@@ -21,20 +20,20 @@ constexpr size_t kVerifiedPasswordsMax = 10'000;
 
 class VerifiedPasswords {
  public:
-  using Done = std::function<void(const Result<bool>& fits)>;
+  using Done = std::function<void(const Result<bool>& matches)>;
 
   VerifiedPasswords(const io::World& world, int bcrypt_cost, size_t entries_max = kVerifiedPasswordsMax)
       : passwords_(world, bcrypt_cost), entries_max_(entries_max) {}
 
   identity::Passwords& bcrypt() { return passwords_; }
-  bool remembers(const std::string& user, const std::string& hash, const std::string& password) const;
+  bool is_cached(const std::string& user, const std::string& hash, const std::string& password) const;
   // Verifies the password with bcrypt. Pass an empty hash for an unknown user. `done` may run synchronously.
   void verify(const std::string& user, const std::string& hash, const std::string& password, Done done);
 
  private:
   using Digest = std::array<unsigned char, 32>;
   static Digest digest_of(const std::string& user, const std::string& hash, const std::string& password);
-  void remember(const std::string& hash, const Digest& digest);
+  void add_to_cache(const std::string& hash, const Digest& digest);
 
   identity::Passwords passwords_;  // cancels its callbacks when destroyed
   size_t entries_max_;

@@ -21,7 +21,7 @@ template <typename T>
 bool take_field(const json& object, std::string_view name, T& out) {
   if (!object.is_object()) return object.is_null();
   for (auto field = object.begin(); field != object.end(); ++field)
-    if (equal_ignoring_case(field.key(), name) && !take(field.value(), out)) return false;
+    if (lower_case(field.key()) == name && !take(field.value(), out)) return false;
   return true;
 }
 
@@ -39,7 +39,7 @@ bool take(const json& value, StringList& out) {
 bool take(const json& value, Permissions& out) {
   if (!value.is_object()) return value.is_null();
   for (auto field = value.begin(); field != value.end(); ++field) {
-    if (!equal_ignoring_case(field.key(), "kv")) continue;
+    if (lower_case(field.key()) != "kv") continue;
     if (!take_field(field.value(), "read", out.read) || !take_field(field.value(), "write", out.write)) return false;
   }
   return true;
@@ -109,11 +109,6 @@ std::string list_json(const std::vector<std::string>& list) {
   std::string out = "[";
   for (const std::string& item : list) out.append(out.size() > 1 ? "," : "").append(quote(item));
   return out + "]";
-}
-
-bool equal_ignoring_case(std::string_view text, std::string_view lower_case) {
-  return std::ranges::equal(text, lower_case,
-                            [](char c, char lower) { return (c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c) == lower; });
 }
 
 }  // namespace fairlead::api_v2

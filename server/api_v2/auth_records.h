@@ -10,7 +10,7 @@ namespace fairlead::api_v2 {
 
 // nullopt represents JSON null, which etcd and its clients distinguish from an empty list.
 using StringList = std::optional<std::vector<std::string>>;
-const std::vector<std::string>& items(const StringList& list);
+const std::vector<std::string>& items(const StringList& list);  // Treats null as an empty list.
 
 struct User {
   std::string name;
@@ -48,7 +48,5 @@ std::optional<Role> parse_role(std::string_view text, JsonSource source);
 std::string user_json(const User& user);  // without grant and revoke
 std::string role_json(const Role& role);
 std::string list_json(const std::vector<std::string>& list);
-
-bool equal_ignoring_case(std::string_view text, std::string_view lower_case);
 
 }  // namespace fairlead::api_v2

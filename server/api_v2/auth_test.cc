@@ -133,14 +133,14 @@ TEST_F(V2Auth, TheOldestVerifiedPasswordIsForgotten) {
     cluster_.in_turn(0, [&](node::Node&) {
       passwords.bcrypt().hash(password_, [&](const Result<std::string>& hash) {
         hashes.push_back(*hash);
-        passwords.verify("u", *hash, password_, [&](const Result<bool>& fits) { verified = *fits; });
+        passwords.verify("u", *hash, password_, [&](const Result<bool>& matches) { verified = *matches; });
       });
     });
     ASSERT_TRUE(cluster_.wait([&] { return verified; }));
-    EXPECT_EQ(passwords.remembers("u", hashes.front(), password_), i < 2);
+    EXPECT_EQ(passwords.is_cached("u", hashes.front(), password_), i < 2);
   }
-  EXPECT_TRUE(passwords.remembers("u", hashes[1], password_));
-  EXPECT_FALSE(passwords.remembers("u", hashes[1], password_ + "x"));
+  EXPECT_TRUE(passwords.is_cached("u", hashes[1], password_));
+  EXPECT_FALSE(passwords.is_cached("u", hashes[1], password_ + "x"));
 }
 
 TEST_F(V2Auth, WaitingChangesAreBounded) {

@@ -23,7 +23,7 @@ class AuthWriter {
 
   AuthWriter(io::Loop& loop, node::Node& node) : loop_(loop), node_(node) {}
 
-  // The caller must wait for the read barrier first. `done` may run synchronously.
+  // The caller must first wait until all committed writes are applied locally. `done` may run synchronously.
   void change(Planner planner, Done done);
 
  private:

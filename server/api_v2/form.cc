@@ -1,7 +1,6 @@
 #include "server/api_v2/form.h"
 
 #include <algorithm>
-#include <cctype>
 
 #include "base/text.h"
 #include "base/url.h"
@@ -10,12 +9,6 @@ namespace fairlead::api_v2 {
 namespace {
 
 constexpr std::string_view kFormType = "application/x-www-form-urlencoded";
-
-int hex_digit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  const int small = c | 0x20;
-  return small >= 'a' && small <= 'f' ? small - 'a' + 10 : -1;
-}
 
 // Quotes the three bytes of an escape sequence like Go's strconv.Quote().
 std::string quoted(std::string_view text) {
@@ -83,7 +76,7 @@ Result<bool> is_form(std::string_view content_type) {
     if (!take(rest, ';') || !take_token(rest) || !take(rest, '=') || !take_value(rest))
       return invalid_argument("mime: invalid media parameter");
   }
-  return std::ranges::equal(type, kFormType, [](char a, char b) { return std::tolower(static_cast<uint8_t>(a)) == b; });
+  return lower_case(type) == kFormType;
 }
 
 }  // namespace

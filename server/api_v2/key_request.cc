@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <utility>
 
+#include "base/text.h"
 #include "server/api_v2/form.h"
 #include "server/api_v2/path.h"
 
@@ -17,9 +17,9 @@ using v2::ErrorCode;
 // Returns false if the parameter is malformed. An absent parameter leaves `out` unchanged.
 bool read(const std::string* text, uint64_t& out) {
   if (text == nullptr) return true;
-  const char* end = text->data() + text->size();
-  const auto [stop, error] = std::from_chars(text->data(), end, out);
-  return error == std::errc() && stop == end;
+  const std::optional<uint64_t> value = parse_integer<uint64_t>(*text);
+  if (value) out = *value;
+  return value.has_value();
 }
 
 // Accepts the same values as Go's strconv.ParseBool().

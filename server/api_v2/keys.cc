@@ -10,7 +10,7 @@ namespace fairlead::api_v2 {
 void Keys::serve(const net::HttpRequest& request, Reply reply) {
   if (!allow_method(request, *reply, {"HEAD", "GET", "PUT", "POST", "DELETE"})) return;
   KeyRequest parsed;
-  if (const v2::Error error = parsed.parse(request)) return reply->send(failure(error, 0));
+  if (const v2::Error error = parsed.parse(request)) return reply->send(error_response(error, 0));
   parsed.quorum = parsed.quorum && request.method == "GET";
   if (!auth_.enabled()) return execute(std::move(parsed), std::move(reply));
   // Permissions apply to the normalized key.
@@ -27,17 +27,18 @@ void Keys::execute(KeyRequest request, Reply reply) {
   // As in etcd, quorum takes precedence over wait.
   if (PLANTED(kV2StaleRead)) return read(std::move(request), std::move(reply));
   node_.barrier().wait([this, request = std::move(request), reply = std::move(reply)](const Status& status) {
-    status.is_ok() ? read(request, reply) : reply->send(failure(status));
+    status.is_ok() ? read(request, reply) : reply->send(error_response(status));
   });
 }
 
 void Keys::write(const KeyRequest& request, Reply reply) {
   auto done = [this, no_value = request.no_value_on_success, reply = std::move(reply)](const v2::Outcome& outcome) {
-    if (outcome.error) return reply->send(failure(outcome.error, outcome.index));
+    if (outcome.error) return reply->send(error_response(outcome.error, outcome.index));
     const v2::Event event = outcome.changes.front().event();
     const bool created = !event.previous;
     const bool bare = no_value && !v2::removes(event.action);
-    reply->send(answer(created ? 201 : 200, outcome.index, bare ? action_json(event.action) : event_json(event)));
+    reply->send(
+        make_response(created ? 201 : 200, outcome.index, bare ? action_json(event.action) : event_json(event)));
   };
   node_.v2().write(request.command(), std::move(done));
 }
@@ -48,9 +49,9 @@ void Keys::wait(const KeyRequest& request, Reply reply) {
   if (const uint64_t start = tree.history().start_index(); request.wait_index != 0 && request.wait_index < start) {
     const std::string cause = "the requested history has been cleared [" + std::to_string(start) + "/" +
                               std::to_string(request.wait_index) + "]";
-    return reply->send(failure({v2::ErrorCode::kEventIndexCleared, cause}, tree.index()));
+    return reply->send(error_response({v2::ErrorCode::kEventIndexCleared, cause}, tree.index()));
   }
-  reply->send_head(answer(200, tree.index(), {}));
+  reply->send_head(make_response(200, tree.index(), {}));
   watchers_.add(request, std::move(reply));
 }
 
@@ -60,13 +61,14 @@ void Keys::read(KeyRequest request, Reply reply) {
   if (try_read(request, *reply, budget == nullptr ? SIZE_MAX : budget->small_bytes())) return;
   auto reservation = std::make_shared<node::ReadBudget::Reservation>();
   auto resume = [this, budget, reservation, request = std::move(request), reply](const Status& status) {
-    if (!status.is_ok()) return reply->send(failure(status));
+    if (!status.is_ok()) return reply->send(error_response(status));
     const uint64_t available = budget->available().bytes_max;
     if (!try_read(request, *reply, available))
-      reply->send(failure(available < budget->largest().bytes_max / 2
-                              ? node::err_too_many_requests()
-                              : Status(Code::kResourceExhausted,
-                                       "the listing does not fit into the member's memory; read smaller directories")));
+      reply->send(
+          error_response(available < budget->largest().bytes_max / 2
+                             ? node::err_too_many_requests()
+                             : Status(Code::kResourceExhausted,
+                                      "the listing does not fit into the member's memory; read smaller directories")));
     budget->release(*reservation);
   };
   const size_t bytes = budget->small_bytes() + 1;
@@ -81,9 +83,9 @@ bool Keys::try_read(const KeyRequest& request, net::HttpReply& reply, size_t byt
   if (node) {
     std::optional<std::string> body = listing_json(tree, *node, request.recursive, node::v2_time(loop_), bytes_max);
     if (!body) return false;
-    reply.send(answer(200, tree.index(), *std::move(body)));
+    reply.send(make_response(200, tree.index(), *std::move(body)));
   } else {
-    reply.send(failure(tree.why_missing(request.path), tree.index()));
+    reply.send(error_response(tree.why_missing(request.path), tree.index()));
   }
   node::V2Stats& stats = node_.v2().stats();
   ++stats.actions.at(static_cast<size_t>(v2::Action::kGet)).at(node ? 1 : 0);
@@ -91,7 +93,7 @@ bool Keys::try_read(const KeyRequest& request, net::HttpReply& reply, size_t byt
   return true;
 }
 
-net::HttpResponse Keys::answer(int status, uint64_t index, std::string body) const {
+net::HttpResponse Keys::make_response(int status, uint64_t index, std::string body) const {
   net::HttpResponse response{status, "application/json", {}, Bytes::take(std::move(body))};
   response.headers.reserve(8);  // includes the CORS headers
   response.headers.emplace_back("X-Etcd-Index", std::to_string(index));
@@ -100,12 +102,12 @@ net::HttpResponse Keys::answer(int status, uint64_t index, std::string body) con
   return with_cluster_id(std::move(response), node_.cluster_id());
 }
 
-net::HttpResponse Keys::failure(const v2::Error& error, uint64_t index) const {
+net::HttpResponse Keys::error_response(const v2::Error& error, uint64_t index) const {
   return with_cluster_id(key_error(error, index), node_.cluster_id());
 }
 
-net::HttpResponse Keys::failure(const Status& status) const {
-  return failure({v2::ErrorCode::kRaftInternal, std::string(status.message())}, 0);
+net::HttpResponse Keys::error_response(const Status& status) const {
+  return error_response({v2::ErrorCode::kRaftInternal, std::string(status.message())}, 0);
 }
 
 }  // namespace fairlead::api_v2

@@ -26,9 +26,9 @@ class Keys {
   void read(KeyRequest request, Reply reply);
   bool try_read(const KeyRequest& request, net::HttpReply& reply, size_t bytes_max);
 
-  net::HttpResponse answer(int status, uint64_t index, std::string body) const;
-  net::HttpResponse failure(const v2::Error& error, uint64_t index) const;
-  net::HttpResponse failure(const Status& status) const;
+  net::HttpResponse make_response(int status, uint64_t index, std::string body) const;
+  net::HttpResponse error_response(const v2::Error& error, uint64_t index) const;
+  net::HttpResponse error_response(const Status& status) const;
 
   io::Loop& loop_;
   node::Node& node_;

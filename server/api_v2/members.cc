@@ -1,7 +1,6 @@
 #include "server/api_v2/members.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -36,10 +35,7 @@ net::HttpResponse no_such_member(std::string_view id) {
 std::string media_type(std::string_view header) {
   const size_t semicolon = header.find(';');
   if (semicolon == std::string_view::npos) return std::string(header);
-  std::string type(trimmed(header.substr(0, semicolon)));
-  for (char& c : type)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  return type;
+  return lower_case(trimmed(header.substr(0, semicolon)));
 }
 
 // Returns an error response if the request is not a valid change.
@@ -47,9 +43,10 @@ std::optional<net::HttpResponse> parse_change(const net::HttpRequest& request, M
   change.kind = request.method == "POST" ? Kind::kAdd : request.method == "PUT" ? Kind::kUpdate : Kind::kRemove;
   if (change.kind != Kind::kAdd) {
     const std::string_view id = name_in(request.path);
-    if (id.empty()) return plain_error(405, "Method Not Allowed");
-    const auto [end, error] = std::from_chars(id.data(), id.data() + id.size(), change.id.value, 16);
-    if (error != std::errc() || end != id.data() + id.size()) return no_such_member(id);
+    if (id.empty()) return net::plain_error(405, "Method Not Allowed");
+    const std::optional<uint64_t> number = parse_integer<uint64_t>(id, 16);
+    if (!number) return no_such_member(id);
+    change.id.value = *number;
   }
   if (change.kind == Kind::kRemove) return std::nullopt;
   if (const std::string type = media_type(request.header("content-type")); type != "application/json")
@@ -73,7 +70,7 @@ net::HttpResponse success(const MemberChange& change) {
 void Members::serve(const net::HttpRequest& request, Reply reply) {
   if (request.path == "/v2/machines") return serve_machines(request, *reply);
   if (request.path != kMembersPath && !v2::is_below(request.path, kMembersPath))
-    return reply->send(plain_error(404, "404 page not found"));
+    return reply->send(net::page_not_found());
   if (!allow_method(request, *reply, {"GET", "POST", "DELETE", "PUT"})) return;
   if (request.method == "GET") return send(*reply, get(name_in(request.path)));
   auto admitted = lifetime_.guard([this, request, reply](const std::string& user) { change(request, user, reply); });
@@ -115,7 +112,7 @@ void Members::change(const net::HttpRequest& request, const std::string& user, c
   if (node_.is_learner()) return send(*reply, message_error(503, node::err_not_for_learner().message()));
   auto done = [this, wanted, user, address = request.peer_address, reply](const Status& status,
                                                                           const MemberChange* applied) {
-    if (!status.is_ok()) return send(*reply, failure(wanted, status));
+    if (!status.is_ok()) return send(*reply, error_response(wanted, status));
     audit(*applied, user, address);
     send(*reply, success(*applied));
   };
@@ -132,7 +129,7 @@ void Members::audit(const MemberChange& change, const std::string& user, const s
                                                       {"remote-address", address}});
 }
 
-net::HttpResponse Members::failure(const MemberChange& change, const Status& status) const {
+net::HttpResponse Members::error_response(const MemberChange& change, const Status& status) const {
   if (status == state::err_peer_urls_exist()) return message_error(409, "membership: peerURL exists");
   if (status == state::err_bad_member_urls()) return message_error(400, status.message());
   if (status != state::err_member_not_found()) return server_error(log_, status);

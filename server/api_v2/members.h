@@ -24,7 +24,7 @@ class Members {
   net::HttpResponse get(std::string_view name) const;
   void change(const net::HttpRequest& request, const std::string& user, const Reply& reply);
   void audit(const state::MemberChange& change, const std::string& user, const std::string& address) const;
-  net::HttpResponse failure(const state::MemberChange& change, const Status& status) const;
+  net::HttpResponse error_response(const state::MemberChange& change, const Status& status) const;
   void send(net::HttpReply& reply, net::HttpResponse response) const;
 
   io::Logger& log_;

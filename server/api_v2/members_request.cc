@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "base/text.h"
 #include "base/url.h"
 #include "server/api_v2/auth_records.h"
 
@@ -44,7 +45,7 @@ Result<std::vector<std::string>> strings_of(const json& object) {
   if (!object.is_object())
     return type_error(object, R"(value of type struct { PeerURLs []string "json:\"peerURLs\"" })");
   for (auto field = object.begin(); field != object.end(); ++field) {
-    if (!equal_ignoring_case(field.key(), "peerurls") || field->is_null()) continue;
+    if (lower_case(field.key()) != "peerurls" || field->is_null()) continue;
     if (!field->is_array()) return type_error(*field, "struct field .peerURLs of type []string");
     urls.clear();
     for (const json& url : *field) {

@@ -2,50 +2,16 @@
 
 #include <algorithm>
 
+#include "base/text.h"
+
 namespace fairlead::api_v2 {
 namespace {
 
 constexpr int kTemporaryRedirect = 307;
 
-// Keeps existing escapes, so that the redirect refers to the same key.
-std::string escaped(std::string_view text, std::string_view also) {
-  constexpr std::string_view kHex = "0123456789ABCDEF";
-  std::string out;
-  for (const char c : text) {
-    const auto byte = static_cast<uint8_t>(c);
-    if (byte > ' ' && byte <= '~' && also.find(c) == std::string_view::npos)
-      out += c;
-    else
-      out.append({'%', kHex[byte >> 4], kHex[byte & 15]});
-  }
-  return out;
-}
-
-std::string html_escaped(std::string_view text) {
-  std::string out;
-  for (const char c : text) {
-    switch (c) {
-      case '&':
-        out += "&amp;";
-        break;
-      case '<':
-        out += "&lt;";
-        break;
-      case '>':
-        out += "&gt;";
-        break;
-      case '"':
-        out += "&#34;";
-        break;
-      case '\'':
-        out += "&#39;";
-        break;
-      default:
-        out += c;
-    }
-  }
-  return out;
-}
+// These are not percent-encoded. '%' is among them, so that the redirect refers to the same key.
+constexpr std::string_view kPathCharacters = "!#$%&'()*+,/:;=?@[]";
+constexpr std::string_view kQueryCharacters = "!#$%&'()*+,/:;=?@[]\"<>\\^`{|}";
 
 }  // namespace
 
@@ -77,11 +43,12 @@ std::optional<net::HttpResponse> redirect_if_unclean(const net::HttpRequest& req
   std::string clean = clean_path(path);
   if (clean.empty() || path.ends_with('/')) clean += '/';
   if (clean == path) return std::nullopt;
-  std::string location = escaped(clean, "\"<>\\^`{|}");
-  if (!request.query.empty()) location.append("?").append(escaped(request.query, {}));
+  std::string location = percent_encode(clean, kPathCharacters);
+  if (!request.query.empty()) location.append("?").append(percent_encode(request.query, kQueryCharacters));
   const bool page = request.method == "GET" || request.method == "HEAD";
   net::HttpResponse response = net::HttpResponse::text(
-      kTemporaryRedirect, page ? "<a href=\"" + html_escaped(location) + "\">Temporary Redirect</a>.\n\n" : "");
+      kTemporaryRedirect,
+      page ? "<a href=\"" + net::html_escape(location, /*quotes=*/true) + "\">Temporary Redirect</a>.\n\n" : "");
   response.content_type = page ? "text/html; charset=utf-8" : "";
   response.headers.emplace_back("Location", std::move(location));
   return response;

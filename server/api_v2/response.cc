@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/join.h"
 #include "base/text.h"
 
 namespace fairlead::api_v2 {
@@ -56,12 +57,6 @@ ErrorText text_of(v2::ErrorCode code) {
 
 }  // namespace
 
-net::HttpResponse plain_error(int status, std::string_view text) {
-  net::HttpResponse response = net::HttpResponse::text(status, std::string(text).append("\n"));
-  response.headers.emplace_back("X-Content-Type-Options", "nosniff");
-  return response;
-}
-
 net::HttpResponse message_error(int status, std::string_view message) {
   return net::HttpResponse::json(status, "{\"message\":" + json_string(message, JsonEscapes::kHtml) + "}");
 }
@@ -87,11 +82,7 @@ net::HttpResponse with_cluster_id(net::HttpResponse response, ClusterId cluster)
 bool allow_method(const net::HttpRequest& request, net::HttpReply& reply,
                   std::initializer_list<std::string_view> methods) {
   if (std::ranges::find(methods, request.method) != methods.end()) return true;
-  std::string allowed;
-  for (std::string_view method : methods) allowed.append(allowed.empty() ? "" : ",").append(method);
-  net::HttpResponse response = plain_error(405, "Method Not Allowed");
-  response.headers.emplace_back("Allow", std::move(allowed));
-  reply.send(std::move(response));
+  reply.send(net::method_not_allowed(join(methods, ",")));
   return false;
 }
 

@@ -16,8 +16,6 @@ namespace v2 = state::v2;
 
 using Reply = std::shared_ptr<net::HttpReply>;  // shared, because callbacks must be copyable
 
-// Appends a newline, like Go's http.Error().
-net::HttpResponse plain_error(int status, std::string_view text);
 // Returns {"message":...}, the error format of /v2/members, /v2/stats and /v2/auth.
 net::HttpResponse message_error(int status, std::string_view message);
 // Returns {"errorCode":...}, the error format of /v2/keys.

@@ -43,24 +43,24 @@ Stats::Stats(const io::World& world, node::Node& node)
       total_{loop_.now(), {}, {}},
       newer_(total_),
       older_(total_),
-      hook_(loop_.add_turn_hook([this] { observe(); })) {}
+      hook_(loop_.add_turn_hook([this] { sample_raft(); })) {}
 
 Stats::~Stats() { loop_.remove_turn_hook(hook_); }
 
 void Stats::serve(const net::HttpRequest& request, Reply reply) {
   const bool self = request.path == "/v2/stats/self", leader = request.path == "/v2/stats/leader";
-  if (!self && !leader && request.path != "/v2/stats/store") return reply->send(plain_error(404, "404 page not found"));
+  if (!self && !leader && request.path != "/v2/stats/store") return reply->send(net::page_not_found());
   if (!allow_method(request, *reply, {"GET"})) return;
   if (leader && !node_.is_leader()) return reply->send(message_error(403, "not current leader"));
-  observe();
-  measure();
+  sample_raft();
+  sample_transport();
   reply->send(net::HttpResponse::json(200, self ? self_json() : leader ? leader_json() : store_json()));
 }
 
 // ---- measuring
 
 // Runs in every event loop iteration.
-void Stats::observe() {
+void Stats::sample_raft() {
   const raft::Raft& raft = node_.raft();
   const io::Nanos now = loop_.now();
   if (raft.leader() != leader_) {
@@ -73,11 +73,11 @@ void Stats::observe() {
     (raft.is_leader() ? total_.sent : total_.received).entries += last - last_index_;
   last_index_ = last;
   if (now - newer_.at < kSampleInterval || !node_.published()) return;  // a node that never starts has no transport
-  measure();
+  sample_transport();
   older_ = std::exchange(newer_, total_);
 }
 
-void Stats::measure() {
+void Stats::sample_transport() {
   const std::map<MemberId, peer::PeerStats> peers = node_.transport().stats();
   std::erase_if(latencies_, [&](const auto& known) { return !peers.contains(known.first); });
   total_.at = loop_.now();

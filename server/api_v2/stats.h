@@ -45,8 +45,8 @@ class Stats {
     std::string json() const;
   };
 
-  void observe();
-  void measure();
+  void sample_raft();
+  void sample_transport();
   std::string self_json() const;
   std::string flow_json(std::string_view direction, const Flow& now, const Flow& before) const;
   std::string leader_json() const;
@@ -59,11 +59,11 @@ class Stats {
   int64_t leader_start_time_;
   io::Nanos leader_since_;  // loop time
   Index last_index_;
-  Traffic total_;  // byte counts are updated by measure()
-  Traffic newer_;  // rates are computed since older_
-  Traffic older_;
+  Traffic total_;  // byte counts are updated by sample_transport()
+  Traffic newer_;  // a recent sample of total_, which later replaces older_
+  Traffic older_;  // the sample since which rates are computed
   std::map<MemberId, Latency> latencies_;
-  uint64_t hook_;
+  uint64_t hook_;  // the ID of the callback that runs in each loop iteration
 };
 
 }  // namespace fairlead::api_v2

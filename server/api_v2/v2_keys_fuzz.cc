@@ -24,13 +24,13 @@ net::HttpRequest request_of(const std::string& line) {
   return request;
 }
 
-void check_json(const std::string& text) { CHECK(nlohmann::json::accept(text), "an answer is JSON"); }
+void check_json(const std::string& text) { CHECK(nlohmann::json::accept(text), "the response is not valid JSON"); }
 
 void run(std::string_view input) {
   constexpr int64_t kSecond = 1'000'000'000;
   mvcc::Keyspace keyspace;
   v2::Tree tree, loaded;
-  CHECK(tree.load(keyspace).is_ok(), "an empty tree loads");
+  CHECK(tree.load(keyspace).is_ok(), "failed to load an empty v2 tree");
   v2::Outcome outcome;
   uint64_t entries = 0;
   int64_t now = 1'800'000'000 * kSecond;
@@ -48,7 +48,8 @@ void run(std::string_view input) {
     tree.apply(v2::decode_command(payload).value(), Index(++entries), outcome);
     for (const v2::Change& change : outcome.changes) check_json(event_json(change.event()));
   }
-  CHECK(loaded.load(keyspace).is_ok() && loaded.hash() == tree.hash(), "the records load as the same tree");
+  CHECK(loaded.load(keyspace).is_ok() && loaded.hash() == tree.hash(),
+        "the v2 tree differs after reloading its records");
 }
 
 }  // namespace

@@ -59,7 +59,7 @@ void Watchers::notify(std::string_view path, bool only_recursive, const v2::Even
     if (watcher.lagging || event.index() < watcher.next_index || (only_recursive && !watcher.recursive)) continue;
     if (watcher.reply->queued_bytes() > kStreamQueueBytesMax) {
       watcher.next_index = event.index();
-      lag(at);
+      mark_lagging(at);
       continue;
     }
     if (line.empty()) line = Bytes::take(event_json(event));
@@ -109,10 +109,10 @@ void Watchers::catch_up(Map::iterator at) {
     watcher.next_index = event->index() + 1;
     if (is_visible(*event, at->first) && !deliver(at, event->index(), line_from_history(*event))) return;
   }
-  lag(at);
+  mark_lagging(at);
 }
 
-void Watchers::lag(Map::iterator at) {
+void Watchers::mark_lagging(Map::iterator at) {
   at->second.lagging = true;
   lagging_.emplace(at->second.id, at);
   if (std::exchange(poll_scheduled_, true)) return;

@@ -38,7 +38,7 @@ class Watchers final : public node::V2Listener {
     uint64_t next_index = 0;  // earlier events are skipped
     bool recursive = false;
     bool stream = false;
-    bool lagging = false;
+    bool lagging = false;  // The client is slow, and gets its events from the history.
   };
   using Map = std::multimap<std::string, Watcher, std::less<>>;
 
@@ -47,7 +47,7 @@ class Watchers final : public node::V2Listener {
   bool deliver(Map::iterator at, uint64_t index, const Bytes& line);
   Bytes line_from_history(const v2::Event& event);
   void catch_up(Map::iterator at);
-  void lag(Map::iterator at);
+  void mark_lagging(Map::iterator at);
   void poll_lagging();
   void end(Map::iterator at);
   void erase(Map::iterator at);

@@ -48,7 +48,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   });
   // A page is read once: however the tree is bent, no more items than bytes for them, and no byte read twice but those
   // of overlapping items within a page.
-  CHECK(items <= size / kElementBytes, "more items than there is room for");
+  CHECK(items <= size / kElementBytes, "the reader returned more items than fit in the file");
   (void)s;
   (void)read;
   return 0;

@@ -1,7 +1,5 @@
 #include "server/bolt/etcd.h"
 
-#include <charconv>
-
 #include <nlohmann/json.hpp>
 
 #include "base/codec.h"
@@ -36,13 +34,6 @@ std::string big(uint64_t v) {
 }
 uint64_t load_big(const char* in) { return __builtin_bswap64(load_fixed<uint64_t>(in)); }
 
-std::optional<uint64_t> parse_hex(std::string_view in) {
-  uint64_t v = 0;
-  auto [end, error] = std::from_chars(in.data(), in.data() + in.size(), v, 16);
-  if (in.empty() || error != std::errc() || end != in.data() + in.size()) return std::nullopt;
-  return v;
-}
-
 using Items = std::map<std::string, std::string>;
 
 void write_bucket(Writer& writer, std::string_view name, const Items& items) {
@@ -57,12 +48,6 @@ std::string revision_item(int64_t revision) {
   return out;
 }
 
-json id_list(const std::vector<uint64_t>& ids) {
-  json out = json::array();
-  for (uint64_t id : ids) out.push_back(id);
-  return out;
-}
-
 Items meta_items(const EtcdState& s) {
   Items out;
   out[std::string(kConsistentIndex)] = big(s.consistent_index);
@@ -71,8 +56,8 @@ Items meta_items(const EtcdState& s) {
     out[std::string(kScheduledCompact)] = out[std::string(kFinishedCompact)] = revision_item(s.compact_revision);
   if (!s.storage_version.empty()) out[std::string(kStorageVersion)] = s.storage_version;
   if (!s.voters.empty()) {
-    json conf = {{"voters", id_list(s.voters)}, {"auto_leave", false}};
-    if (!s.learners.empty()) conf["learners"] = id_list(s.learners);
+    json conf = {{"voters", json(s.voters)}, {"auto_leave", false}};
+    if (!s.learners.empty()) conf["learners"] = json(s.learners);
     out[std::string(kConfState)] = conf.dump();
   }
   return out;
@@ -205,7 +190,7 @@ Status read_alarm(std::string_view key, EtcdState& s) {
 }
 
 Status read_member(std::string_view key, std::string_view value, EtcdState& s) {
-  std::optional<uint64_t> id = parse_hex(key);
+  std::optional<uint64_t> id = parse_integer<uint64_t>(key, 16);
   std::optional<json> object = parse_object(value);
   if (!id || !object) return bad("members", "a malformed member");
   EtcdMember m;
@@ -315,7 +300,7 @@ Result<EtcdState> read_state(const Reader& reader) {
   RETURN_IF_ERROR(reader.for_each("authRoles", keep(s.roles)));
   RETURN_IF_ERROR(reader.for_each("members", [&](auto key, auto value) { return read_member(key, value, s); }));
   RETURN_IF_ERROR(reader.for_each("members_removed", [&](std::string_view key, std::string_view) -> Status {
-    std::optional<uint64_t> id = parse_hex(key);
+    std::optional<uint64_t> id = parse_integer<uint64_t>(key, 16);
     if (!id) return bad("members_removed", "an invalid member ID");
     s.removed.push_back(*id);
     return {};

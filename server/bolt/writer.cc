@@ -31,8 +31,8 @@ Writer::Writer(const Layout& layout, std::string* out)
 }
 
 void Writer::begin_bucket(std::string_view name) {
-  CHECK(!in_bucket_, "one bucket at a time");
-  CHECK(buckets_.empty() || buckets_.back().name < name, "buckets come in order");
+  CHECK(!in_bucket_, "the previous bbolt bucket must be finished before the next one begins");
+  CHECK(buckets_.empty() || buckets_.back().name < name, "bbolt buckets must be written in name order");
   in_bucket_ = true;
   buckets_.push_back({std::string(name)});
   any_key_ = false;
@@ -62,13 +62,14 @@ Layout Writer::finish() {
   Layout layout;
   layout.root = close_tree();
   layout.pages = next_;
-  if (!counting_) CHECK(layout == promised_, "both passes over the content see the same sizes");
+  if (!counting_)
+    CHECK(layout == promised_, "the bbolt file layout differs between the sizing pass and the writing pass");
   return layout;
 }
 
 char* Writer::add_item(std::string_view key, size_t value_bytes, uint32_t flags) {
   CHECK(in_bucket_ && !key.empty() && key.size() <= kKeyBytesMax && value_bytes <= kValueBytesMax);
-  CHECK(!any_key_ || last_key_ < key, "items come in order");
+  CHECK(!any_key_ || last_key_ < key, "bbolt keys must be written in ascending order");
   any_key_ = true;
   last_key_.assign(key);
   size_t bytes = kElementBytes + key.size() + value_bytes;

@@ -1,7 +1,6 @@
 #include "server/bootstrap/join.h"
 
 #include <algorithm>
-#include <charconv>
 #include <nlohmann/json.hpp>
 #include <set>
 #include <utility>
@@ -59,9 +58,9 @@ bool same_urls(const std::vector<std::string>& listed, const std::vector<std::st
 
 Result<node::Config::Join> read_members_page(std::string_view body, std::string_view cluster_id_hex) {
   node::Config::Join out;
-  const char* end = cluster_id_hex.data() + cluster_id_hex.size();
-  auto [at, error] = std::from_chars(cluster_id_hex.data(), end, out.cluster.value, 16);
-  if (error != std::errc() || at != end) return invalid_argument("the response has no valid cluster ID");
+  const std::optional<uint64_t> cluster_id = fairlead::parse_integer<uint64_t>(cluster_id_hex, 16);
+  if (!cluster_id) return invalid_argument("the response has no valid cluster ID");
+  out.cluster.value = *cluster_id;
   nlohmann::json list = nlohmann::json::parse(body, nullptr, false);
   if (!list.is_array()) return invalid_argument("the response is not a valid member list");
   for (const nlohmann::json& one : list) {

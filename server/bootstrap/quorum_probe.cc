@@ -24,18 +24,18 @@ QuorumProbe::QuorumProbe(const io::World& world, const JoinQuestion::TlsOf& tls,
                           [this, peer = id, name](const auto& response) { on_response(peer, name, response); });
       if (!request.is_ok()) continue;  // Without a peer certificate, the other members would reject this one anyway.
       requests_.push_back(*std::move(request));
-      ++open_;
+      ++pending_requests_;
     }
   }
-  if (open_ == 0) world.loop->post(lifetime_.guard([this] { finish(); }));
+  if (pending_requests_ == 0) world.loop->post(lifetime_.guard([this] { finish(); }));
 }
 
 void QuorumProbe::on_response(MemberId id, const std::string& name, const Result<net::HttpResponse>& response) {
-  --open_;
+  --pending_requests_;
   if (response.is_ok() && response->status == 200 &&
       net::header_of(*response, "x-etcd-cluster-id") == hex(cluster_.value))
     reachable_[id] = name;
-  if (done_ && (open_ == 0 || has_quorum())) finish();
+  if (done_ && (pending_requests_ == 0 || has_quorum())) finish();
 }
 
 void QuorumProbe::finish() {

@@ -30,9 +30,9 @@ class QuorumProbe {
   ClusterId cluster_;
   size_t needed_ = 1;  // the number of peers that form a quorum with this member
   std::function<void(Status)> done_;
-  std::map<MemberId, std::string> reachable_;
+  std::map<MemberId, std::string> reachable_;                 // the names of the peers that responded
   std::vector<std::unique_ptr<net::HttpExchange>> requests_;  // one for each URL
-  size_t open_ = 0;
+  size_t pending_requests_ = 0;
   Lifetime lifetime_;
 };
 

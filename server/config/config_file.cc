@@ -8,6 +8,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/text.h"
 #include "base/text_file.h"
 #include "server/config/flags.h"
 #include "server/config/values.h"
@@ -147,7 +148,7 @@ Status set_section(const std::string& path, const YAML::Node& node, Options& opt
   if (!node.IsMap()) return failed_precondition("invalid " + path);
   const auto& keys = kSections.at(path);
   for (const auto& entry : node) {
-    std::string key = lower(entry.first.Scalar());
+    std::string key = lower_case(entry.first.Scalar());
     if (auto known = keys.find(key); known != keys.end())
       RETURN_IF_ERROR(set_flag(path + "." + key, known->second, entry.second, options));
     else if (kSections.contains(path + "/" + key))
@@ -161,7 +162,7 @@ Status set_section(const std::string& path, const YAML::Node& node, Options& opt
 }
 
 Status set_key(const std::string& name, const YAML::Node& node, Options& options) {
-  const std::string key = lower(name);  // capitals do not count, as in etcd
+  const std::string key = lower_case(name);  // capitals do not count, as in etcd
   if (kSections.contains(key)) return set_section(key, node, options);
   if (find_flag(key) && !has_no_key(key)) return set_flag(key, key, node, options);
   if (std::optional<std::string_view> now = renamed_flag(key)) {

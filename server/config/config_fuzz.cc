@@ -8,6 +8,6 @@
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (size > fairlead::server::kConfigFileBytesMax) return 0;
   auto options = fairlead::server::options_from_text({reinterpret_cast<const char*>(data), size});
-  if (!options.is_ok()) CHECK(!options.status().message().empty(), "an error says what is wrong");
+  if (!options.is_ok()) CHECK(!options.status().message().empty(), "a configuration error must have a message");
   return 0;
 }

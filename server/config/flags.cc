@@ -345,7 +345,7 @@ const Flag kFlags[] = {
     {"Fairlead", "fairlead-value-cache", Kind::kBytes, field<&Options::fairlead_value_cache_bytes>,
      "Size of the cache for recent values; other values are read from disk (0 uses a quarter of the memory limit, at most 64MiB).", "e2e/interop/flags_test.sh: fairlead-value-cache"},
     {"Fairlead", "fairlead-checkpoint-tail", Kind::kBytes, field<&Options::fairlead_checkpoint_tail_bytes>,
-     "Size of unflushed records that triggers a checkpoint. A member with little memory checkpoints earlier.", "e2e/interop/flags_test.sh: fairlead-checkpoint-tail"},
+     "Size of applied records that triggers a checkpoint, which writes them to the data files. A member with little memory checkpoints earlier.", "e2e/interop/flags_test.sh: fairlead-checkpoint-tail"},
     {"Fairlead", "fairlead-snapshot-rate", Kind::kBytes, field<&Options::fairlead_snapshot_rate_bytes>,
      "Total rate limit, in bytes per second, for sending snapshots to peers (at least 1MiB).",
      "server/node/repair_test.cc: ASnapshotKeepsItsRate"},
@@ -365,7 +365,7 @@ const Flag kFlags[] = {
      "Path to the server configuration file. Note that if a configuration file is provided, other command line flags and environment variables will be ignored.", "e2e/interop/flags_test.sh: config-file"},
     {"Other", "version", Kind::kBool, field<&Options::show_version>, "Print the version and exit.", "e2e/interop/flags_test.sh: version"},
     {"Other", "help", Kind::kBool, field<&Options::show_help>, "Print this text and exit.", "e2e/interop/flags_test.sh: help"},
-    {"Other", "fairlead-help-markdown", Kind::kBool, field<&Options::show_help_markdown>, "Print docs/flags.md and exit.", "server/config/options_test.cc: ThePageInDocsIsTheTable"},
+    {"Other", "fairlead-help-markdown", Kind::kBool, field<&Options::show_help_markdown>, "Print the flag reference as Markdown and exit.", "server/config/options_test.cc: ThePageInDocsIsTheTable"},
 };
 
 // etcd 3.5 called these experimental; a name with '=' is a gate of --feature-gates now.

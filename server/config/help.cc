@@ -1,4 +1,5 @@
 // --help in the shape of etcd's (tools look for "  --name" at the start of a line), and the page docs/flags.md.
+#include "base/text.h"
 #include "server/config/flags.h"
 #include "server/config/gates.h"
 #include "server/config/sub_command.h"
@@ -34,13 +35,6 @@ constexpr std::string_view kUsage = R"(Usage:
 This server is Fairlead. It accepts etcd's flags; each is also an environment variable: --data-dir is ETCD_DATA_DIR.
 )";
 
-std::string usage(std::string_view program) {
-  std::string out(kUsage);
-  for (size_t at = 0; (at = out.find(kProgram, at)) != std::string::npos; at += program.size())
-    out.replace(at, kProgram.size(), program);
-  return out;
-}
-
 const char* state_name(FlagState state) {
   switch (state) {
     case FlagState::kWorks:
@@ -53,19 +47,12 @@ const char* state_name(FlagState state) {
   return "";
 }
 
-std::string escaped(std::string_view text) {
-  std::string out;
-  for (char c : text) {
-    if (c == '|') out += '\\';
-    out += c;
-  }
-  return out;
-}
+std::string escaped(std::string_view text) { return replace_all(std::string(text), "|", "\\|"); }
 
 }  // namespace
 
 std::string help_text(std::string_view program) {
-  std::string out = usage(program);
+  std::string out = replace_all(std::string(kUsage), kProgram, program);
   std::string_view group;
   for (const Flag& flag : all_flags()) {
     if (flag.state == FlagState::kRefused) continue;  // tools add what they find here

@@ -1,5 +1,6 @@
 #include <nlohmann/json.hpp>
 
+#include "base/text.h"
 #include "server/config/options.h"
 #include "server/config/values.h"
 
@@ -17,7 +18,8 @@ Result<LogRotationConfig> parse_log_rotation(const std::string& json) {
   if (!parsed.is_object()) return bad("not a JSON object");
   LogRotationConfig out;
   for (const auto& [name, value] : parsed.items()) {
-    const std::string key = lower(name);  // --help writes them in small letters, etcd's own documentation in capitals
+    const std::string key =
+        lower_case(name);  // --help writes them in small letters, etcd's own documentation in capitals
     int64_t* number = key == "maxsize"      ? &out.size_mb_max
                       : key == "maxage"     ? &out.age_days_max
                       : key == "maxbackups" ? &out.backups_max

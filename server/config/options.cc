@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/text.h"
 #include "base/url.h"
 #include "server/config/config_file.h"
 #include "server/config/discovery_service_options.h"
@@ -12,21 +13,6 @@
 
 namespace fairlead::server {
 namespace {
-
-size_t edit_distance(std::string_view a, std::string_view b) {
-  std::vector<size_t> row(b.size() + 1);
-  for (size_t j = 0; j <= b.size(); ++j) row[j] = j;
-  for (size_t i = 1; i <= a.size(); ++i) {
-    size_t diagonal = row[0];
-    row[0] = i;
-    for (size_t j = 1; j <= b.size(); ++j) {
-      size_t above = row[j];
-      row[j] = std::min({row[j] + 1, row[j - 1] + 1, diagonal + (a[i - 1] != b[j - 1])});
-      diagonal = above;
-    }
-  }
-  return row[b.size()];
-}
 
 Status unknown_flag(std::string_view name) {
   constexpr std::string_view kOldPrefix = "experimental-";
@@ -291,7 +277,7 @@ Status complete_options(Options& o) {
   if (o.initial_cluster_state != "new" && o.initial_cluster_state != "existing")
     return invalid_argument("invalid value \"" + o.initial_cluster_state +
                             "\" for flag -initial-cluster-state: expected new or existing");
-  std::string level = lower(o.log_level);
+  std::string level = lower_case(o.log_level);
   o.log_level = level == "warning" ? "warn" : level.empty() ? "info" : level;
   if (!is_one_of(o.log_level, {"debug", "info", "warn", "error", "dpanic", "panic", "fatal"}))
     return failed_precondition("unrecognized log level: \"" + o.log_level + "\" (--log-level)");

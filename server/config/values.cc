@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "base/text.h"
 #include "base/time.h"
 
 namespace fairlead::server {
@@ -46,11 +47,9 @@ bool parse_integer(std::string_view text, int64_t& out) {
   int base = 10;
   std::string digits;
   if (!strip_base(text, base, digits)) return false;
-  uint64_t value = 0;
-  auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), value, base);
-  if (error != std::errc() || end != digits.data() + digits.size()) return false;
-  if (value > static_cast<uint64_t>(INT64_MAX)) return false;
-  out = negative ? -static_cast<int64_t>(value) : static_cast<int64_t>(value);
+  const std::optional<uint64_t> value = fairlead::parse_integer<uint64_t>(digits, base);
+  if (!value || *value > static_cast<uint64_t>(INT64_MAX)) return false;
+  out = negative ? -static_cast<int64_t>(*value) : static_cast<int64_t>(*value);
   return true;
 }
 
@@ -89,14 +88,8 @@ bool parse_bytes(std::string_view text, int64_t& out) {
   return true;
 }
 
-std::string lower(std::string_view text) {
-  std::string out(text);
-  for (char& c : out) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return out;
-}
-
 bool parse_yaml_bool(std::string_view text, bool& out) {
-  std::string word = lower(text), capital = word;
+  std::string word = lower_case(text), capital = word;
   if (!capital.empty()) capital[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(capital[0])));
   bool all_capitals = std::all_of(text.begin(), text.end(), [](unsigned char c) { return std::isupper(c); });
   if (text != word && text != capital && !all_capitals) return false;  // "yEs" is a text

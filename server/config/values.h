@@ -15,7 +15,6 @@ bool parse_duration_ms(std::string_view text, int64_t& out);
 std::string duration_text(int64_t ms);  // "1h30m0s", "300ms"; as Go prints it
 // "1048576", "64MiB", "2GiB".
 bool parse_bytes(std::string_view text, int64_t& out);
-std::string lower(std::string_view text);  // ASCII
 
 // ---- of the config file: YAML 1.1, as etcd reads it
 

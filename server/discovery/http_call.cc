@@ -62,7 +62,7 @@ HttpCall::HttpCall(const io::World& world, HttpRoute route, HttpRequest request,
 
 void HttpCall::dial() {
   const Url& next = route_.proxy ? *route_.proxy : request_.url;
-  std::unique_ptr<io::Stream> stream = secured(world_.net->connect(address_of(next)), next);
+  std::unique_ptr<io::Stream> stream = wrap_in_tls(world_.net->connect(address_of(next)), next);
   if (!route_.proxy || !request_.url.secure()) return send(std::move(stream), request_text(), &HttpCall::on_response);
   const std::string target = address_of(request_.url);
   send(std::move(stream),
@@ -83,7 +83,7 @@ void HttpCall::send(std::unique_ptr<io::Stream> stream, std::string text, Handle
                                                   request_.timeout > 0 ? left : 0, done, kResponseBytesMax);
 }
 
-std::unique_ptr<io::Stream> HttpCall::secured(std::unique_ptr<io::Stream> stream, const Url& url) const {
+std::unique_ptr<io::Stream> HttpCall::wrap_in_tls(std::unique_ptr<io::Stream> stream, const Url& url) const {
   if (!url.secure()) return stream;
   return tls::Stream::client(*world_.loop, std::move(stream), route_.tls.context, route_.tls.gate, url.host,
                              tls::kHttp1);
@@ -114,7 +114,7 @@ void HttpCall::on_connect_response(const net::HttpResponse& response) {
   if (response.status / 100 != 2)
     return finish(unavailable("the HTTP proxy " + route_.proxy->text() + " rejected CONNECT " +
                               address_of(request_.url) + " with status " + std::to_string(response.status)));
-  send(secured(std::make_unique<Tunnel>(*world_.loop, exchange_->take_stream()), request_.url), request_text(),
+  send(wrap_in_tls(std::make_unique<Tunnel>(*world_.loop, exchange_->take_stream()), request_.url), request_text(),
        &HttpCall::on_response);
 }
 

@@ -44,7 +44,7 @@ class HttpCall {
 
   void dial();
   void send(std::unique_ptr<io::Stream> stream, std::string text, Handler handler);
-  std::unique_ptr<io::Stream> secured(std::unique_ptr<io::Stream> stream, const Url& url) const;
+  std::unique_ptr<io::Stream> wrap_in_tls(std::unique_ptr<io::Stream> stream, const Url& url) const;
   std::string proxy_authorization() const;
   std::string request_text() const;
   void on_connect_response(const net::HttpResponse& response);

@@ -18,7 +18,7 @@ namespace fairlead::discovery {
 struct Entry {
   std::string id;        // the last part of its key: a member ID in hexadecimal
   std::string contents;  // "NAME=URL,NAME=URL"
-  uint64_t created = 0;  // index or revision
+  uint64_t created = 0;  // the v2 index or v3 revision at which it was created
   bool operator==(const Entry&) const = default;
 };
 
@@ -26,7 +26,7 @@ struct Listing {
   std::optional<std::string> size;  // the value of _config/size
   std::vector<Entry> entries;       // in any order
   uint64_t index = 0;               // the entries are as of this index or revision
-  uint64_t size_written = 0;        // index or revision
+  uint64_t size_written = 0;        // the index or revision at which `size` was last set
 };
 
 class Registry {

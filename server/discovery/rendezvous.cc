@@ -29,11 +29,11 @@ void Rendezvous::read() {
   registry_->read([this](Result<Listing> listing) {
     if (!listing.is_ok()) return failed(Step::kRead, listing.status());
     succeeded(Step::kRead);
-    if (Status s = decide(*listing); !s.is_ok()) finish(std::move(s));
+    if (Status s = process_listing(*listing); !s.is_ok()) finish(std::move(s));
   });
 }
 
-Status Rendezvous::decide(const Listing& listing) {
+Status Rendezvous::process_listing(const Listing& listing) {
   if (seen_ && !listing.size)
     return failed_precondition("discovery: token not found: " + registry_->token() +
                                " has expired or was deleted while this server waited for its peers. Start all "
@@ -130,8 +130,8 @@ void Rendezvous::succeeded(Step step) {
 }
 
 // Tries the next endpoint immediately, and backs off after all have failed.
-void Rendezvous::failed(Step step, const Status& why) {
-  if (why.code() != Code::kUnavailable) return finish(why);
+void Rendezvous::failed(Step step, const Status& error) {
+  if (error.code() != Code::kUnavailable) return finish(error);
   registry_->close();
   failed_step_ = step;
   ++failures_;
@@ -145,7 +145,7 @@ void Rendezvous::failed(Step step, const Status& why) {
                                                  : "waiting for other nodes";
   world_.log->warn("retry connecting to discovery service", {{"discovery-token", registry_->token()},
                                                              {"reason", reason},
-                                                             {"error", why.message()},
+                                                             {"error", error.message()},
                                                              {"backoff-ms", pause / io::kMillisecond}});
   at(world_.loop->now() + pause, [this] { read(); });
 }
@@ -158,10 +158,10 @@ void Rendezvous::at(io::Nanos time, std::function<void()> action) {
 // Calls `done` from a timer, so that it may destroy this object.
 void Rendezvous::finish(Result<PeerMap> result) {
   registry_->close();
-  if (const Status why = result.status(); !why.is_ok())
-    world_.log->log(is_cluster_full(why) ? io::LogLevel::kWarn : io::LogLevel::kError,
+  if (const Status error = result.status(); !error.is_ok())
+    world_.log->log(is_cluster_full(error) ? io::LogLevel::kWarn : io::LogLevel::kError,
                     "discovery failed to join cluster",
-                    {{"discovery-token", registry_->token()}, {"error", why.message()}});
+                    {{"discovery-token", registry_->token()}, {"error", error.message()}});
   at(world_.loop->now(), [done = std::move(done_), result = std::move(result)] { done(result); });
 }
 

@@ -44,14 +44,14 @@ class Rendezvous {
 
   void begin();
   void read();
-  Status decide(const Listing& listing);
+  Status process_listing(const Listing& listing);
   Status register_self();
   void registered(const Status& status, bool first_attempt);
   void wait(const Slots& slots, uint64_t index);
   void log_new_entries(const Slots& slots);
   void succeeded(Step step);
-  void failed(Step step, const Status& why);
-  void at(io::Nanos time, std::function<void()> action);
+  void failed(Step step, const Status& error);
+  void at(io::Nanos time, std::function<void()> action);  // Schedules the next step.
   void finish(Result<PeerMap> result);
 
   io::World world_;
@@ -66,7 +66,7 @@ class Rendezvous {
   Step failed_step_ = Step::kRead;
   size_t failures_ = 0;  // since that step last succeeded
   io::Nanos wait_began_ = 0;
-  std::optional<io::Nanos> waiting_logged_;
+  std::optional<io::Nanos> waiting_logged_;  // the time of the last "waiting for peers" message
   io::TimerId timer_ = 0;
 };
 

@@ -1,7 +1,6 @@
 #include "server/discovery/slots.h"
 
 #include <algorithm>
-#include <charconv>
 #include <map>
 #include <string_view>
 
@@ -73,8 +72,8 @@ Result<Slots> slots_of(const Listing& listing, const Registry& registry) {
                                registry.command_to_set_size() + ")");
   Slots slots;
   const std::string& text = *listing.size;
-  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), slots.size);
-  if (error != std::errc() || end != text.data() + text.size() || slots.size < 1 || slots.size > kClusterSizeMax)
+  slots.size = parse_integer<size_t>(text).value_or(0);
+  if (slots.size < 1 || slots.size > kClusterSizeMax)
     return failed_precondition("discovery: size key is bad: \"" + text.substr(0, 40) + "\" is not a number from 1 to " +
                                std::to_string(kClusterSizeMax) + ". Set it to the number of members (" +
                                registry.command_to_set_size() + ")");

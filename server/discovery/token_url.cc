@@ -1,7 +1,6 @@
 #include "server/discovery/token_url.h"
 
 #include <algorithm>
-#include <cctype>
 #include <charconv>
 #include <nlohmann/json.hpp>
 #include <utility>
@@ -65,18 +64,6 @@ std::optional<V2Response> parse_response(const net::HttpResponse& response) {
   return parsed;
 }
 
-std::string form_encoded(std::string_view text) {
-  constexpr std::string_view kDigits = "0123456789ABCDEF";
-  std::string out;
-  for (const unsigned char c : text) {
-    if ((c < 0x80 && std::isalnum(c) != 0) || c == '-' || c == '_' || c == '.')
-      out += static_cast<char>(c);
-    else
-      out += {'%', kDigits[c >> 4], kDigits[c & 0xF]};
-  }
-  return out;
-}
-
 class V2Registry final : public Registry {
  public:
   V2Registry(const io::World& world, Url url, std::string query, std::string credentials, HttpRoute route,
@@ -100,7 +87,7 @@ class V2Registry final : public Registry {
 
   void create(const Entry& entry, Done done) override {
     send(
-        "PUT", "/" + entry.id + "?prevExist=false", "value=" + form_encoded(entry.contents), timeout_,
+        "PUT", "/" + entry.id + "?prevExist=false", "value=" + percent_encode(entry.contents), timeout_,
         [this, done, id = entry.id](const Result<net::HttpResponse>& response) {
           Result<V2Response> parsed = check_response(response, {kNodeExists});
           if (!parsed.is_ok() || parsed->error == 0) return done(parsed.status());

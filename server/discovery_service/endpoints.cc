@@ -1,8 +1,8 @@
 #include "server/discovery_service/endpoints.h"
 
-#include <charconv>
 #include <optional>
 
+#include "base/text.h"
 #include "server/api_v2/auth_rules.h"
 #include "server/api_v2/form.h"
 #include "server/discovery_service/status_page.h"
@@ -15,10 +15,8 @@ constexpr size_t kHostBytesMax = 260;  // a DNS name and a port
 
 std::optional<size_t> parse_size(const std::string* text) {
   if (text == nullptr) return kSizeDefault;
-  size_t size = 0;
-  const char* end = text->data() + text->size();
-  const auto [stop, error] = std::from_chars(text->data(), end, size);
-  return error == std::errc() && stop == end && size > 0 ? std::optional(size) : std::nullopt;
+  const std::optional<size_t> size = parse_integer<size_t>(*text);
+  return size == 0U ? std::nullopt : size;
 }
 
 // The client controls the Host header, which ends up in a suggested command line.
@@ -51,9 +49,9 @@ void Endpoints::serve_new(const net::HttpRequest& request, const api_v2::Reply& 
          "`fairlead discovery`"},
         *reply);
   const std::string client = request.peer_address.substr(0, request.peer_address.rfind(':'));
-  if (!needs_root()) return make_token(*size, client, service_url(request), reply);
+  if (!needs_root()) return create_token(*size, client, service_url(request), reply);
   require_root_(request, [this, size = *size, client, url = service_url(request), reply](const Status& allowed) {
-    if (allowed.is_ok()) return make_token(size, client, url, reply);
+    if (allowed.is_ok()) return create_token(size, client, url, reply);
     if (allowed.code() == Code::kUnavailable) return reject(not_available(allowed.message()), *reply);
     reject({Reason::kUnauthenticated,
             "authentication is enabled: /new requires the auth token (in the Authorization header) or the client "
@@ -63,7 +61,8 @@ void Endpoints::serve_new(const net::HttpRequest& request, const api_v2::Reply& 
   });
 }
 
-void Endpoints::make_token(size_t size, const std::string& client, const std::string& url, const api_v2::Reply& reply) {
+void Endpoints::create_token(size_t size, const std::string& client, const std::string& url,
+                             const api_v2::Reply& reply) {
   auto rejected = [this, reply](const Rejection& rejection) { reject(rejection, *reply); };
   // Like discovery.etcd.io, send no trailing newline.
   auto made = [url, reply](const std::string& token) {
@@ -71,7 +70,7 @@ void Endpoints::make_token(size_t size, const std::string& client, const std::st
   };
   registry_.catch_up(
       [this, size, client, made, rejected, reply] {
-        if (reply->alive()) registry_.make_token(size, client, made, rejected);
+        if (reply->alive()) registry_.create_token(size, client, made, rejected);
       },
       rejected);
 }
@@ -89,7 +88,7 @@ void Endpoints::serve_status(const net::HttpRequest& request, const api_v2::Repl
 
 void Endpoints::reject(const Rejection& rejection, net::HttpReply& reply) {
   registry_.rejections().count(rejection.reason);
-  reply.send(uncached(api_v2::plain_error(codes_of(rejection.reason).http_status, rejection.cause)));
+  reply.send(uncached(net::plain_error(codes_of(rejection.reason).http_status, rejection.cause)));
 }
 
 // Anonymous clients must not write to a cluster with authentication, unless it is a dedicated discovery service.

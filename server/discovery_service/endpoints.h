@@ -23,7 +23,7 @@ class Endpoints {
   void serve_status(const net::HttpRequest& request, const api_v2::Reply& reply);
 
  private:
-  void make_token(size_t size, const std::string& client, const std::string& url, const api_v2::Reply& reply);
+  void create_token(size_t size, const std::string& client, const std::string& url, const api_v2::Reply& reply);
   void reject(const Rejection& rejection, net::HttpReply& reply);
   bool needs_root() const;
   std::string service_url(const net::HttpRequest& request) const;

@@ -18,11 +18,11 @@ struct Options {
   std::string url;         // Has no trailing slash. If empty, the request's scheme and host are used.
   io::Nanos token_ttl = 7 * 24 * 3600 * io::kSecond;
   size_t tokens_max = 10'000;
-  size_t size_max = 9;
+  size_t size_max = 9;  // the largest cluster size that a token may have
 
   // These limits apply per member.
   size_t writes_max = 1024;  // proposed but not yet applied
-  size_t waits_max = 10'000;
+  size_t waits_max = 10'000;  // open long polls and watches
   size_t waits_per_token_max = 256;
   io::Nanos wait_time_max = 600 * io::kSecond;  // Frees the waits of dead clients; live clients retry.
 };

@@ -85,7 +85,7 @@ bool Registry::at_client_limit(const std::string& client, size_t free) {
 }
 
 // The directory is created first. After a crash between the two writes, it is not a valid token and expires.
-void Registry::make_token(size_t size, const std::string& client, const Made& made, const Rejected& rejected) {
+void Registry::create_token(size_t size, const std::string& client, const Created& made, const Rejected& rejected) {
   if (size > options_.size_max)
     return rejected({Reason::kSizeLimit, "size must be at most " + std::to_string(options_.size_max)});
   if (tokens() + writing_.count("") >= options_.tokens_max)
@@ -102,7 +102,7 @@ void Registry::make_token(size_t size, const std::string& client, const Made& ma
     owners_[token].pending = false;
     if (outcome.error) return rejected(not_available(outcome.error.cause));
     tracker_.refresh(token);
-    ++stats_.tokens_made;
+    ++stats_.tokens_created;
     made(token);
   };
   const std::string path = path_of(token);

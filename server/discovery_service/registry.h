@@ -41,10 +41,10 @@ class Registry {
  public:
   using Rejected = std::function<void(const Rejection& rejection)>;
   using Written = std::function<void(const v2::Event& event)>;
-  using Made = std::function<void(const std::string& token)>;
+  using Created = std::function<void(const std::string& token)>;
 
   struct Stats {
-    uint64_t tokens_made = 0;
+    uint64_t tokens_created = 0;
     std::array<uint64_t, 2> registrations{};  // by Protocol
   };
 
@@ -56,7 +56,7 @@ class Registry {
   bool is_fenced() const;  // Returns whether this member's v2 tree may be corrupt.
 
   // Call catch_up() first.
-  void make_token(size_t size, const std::string& client, const Made& made, const Rejected& rejected);
+  void create_token(size_t size, const std::string& client, const Created& made, const Rejected& rejected);
   void add_entry(const Entry& entry, const Written& written, const Rejected& rejected);
   void remove_entry(const Entry& entry, const Written& written, const Rejected& rejected);
 
@@ -71,7 +71,7 @@ class Registry {
   using Applied = std::function<void(const v2::Outcome& outcome)>;
 
   std::string random_token();
-  bool at_client_limit(const std::string& client, size_t free);
+  bool at_client_limit(const std::string& client, size_t free);  // `free` is the number of tokens still available.
   std::optional<Rejection> check_write(const Entry& entry, const std::optional<Token>& token) const;
   std::optional<Rejection> check_writes_limit() const;
   void write(const v2::Command& command, const std::string& token, Applied applied);

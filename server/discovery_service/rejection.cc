@@ -28,7 +28,7 @@ Rejection unknown_token() {
   return {Reason::kUnknownToken, "the discovery token is unknown or has expired: get a new one from /new?size=N"};
 }
 
-Rejection not_available(std::string_view why) { return {Reason::kUnavailable, std::string(why)}; }
+Rejection not_available(std::string_view cause) { return {Reason::kUnavailable, std::string(cause)}; }
 
 Status Rejections::count_as_status(const Rejection& rejection) {
   count(rejection.reason);

@@ -18,7 +18,7 @@ enum class Reason : uint8_t {
   kUnknownToken,
   kUnknownKey,
   kDuplicateId,
-  kOtherProtocol,
+  kOtherProtocol,  // A token that is in use with v2 was used with v3, or the reverse.
   kForbidden,
   kUnauthenticated,
   kMalformed,
@@ -47,14 +47,14 @@ struct ReasonCodes {
 const ReasonCodes& codes_of(Reason reason);
 
 Rejection unknown_token();
-Rejection not_available(std::string_view why);
+Rejection not_available(std::string_view cause);
 
 // Counts rejected requests by reason.
 class Rejections {
  public:
   void count(Reason reason) { ++counts_.at(static_cast<size_t>(reason)); }
   uint64_t total(Reason reason) const { return counts_.at(static_cast<size_t>(reason)); }
-  Status count_as_status(const Rejection& rejection);
+  Status count_as_status(const Rejection& rejection);  // Counts it and returns its gRPC status.
 
  private:
   std::array<uint64_t, kReasonCount> counts_{};

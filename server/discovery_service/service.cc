@@ -95,7 +95,7 @@ void Service::add_metrics(telemetry::Page& page) {
   page.gauge("fairlead_discovery_waits", "Number of long polls and watches waiting for a member to register.",
              number(registry_.waits().size()));
   page.counter("fairlead_discovery_tokens_created_total", "Total number of tokens created by /new on this member.",
-               number(registry_.stats().tokens_made));
+               number(registry_.stats().tokens_created));
   for (const Protocol protocol : {Protocol::kV2, Protocol::kV3})
     page.counter("fairlead_discovery_registrations_total",
                  "Total number of discovery registrations handled by this member.",

@@ -6,6 +6,7 @@
 
 #include "base/time.h"
 #include "base/version.h"
+#include "server/net/http.h"
 
 namespace fairlead::discovery_service {
 namespace {
@@ -20,7 +21,7 @@ using Rows = std::vector<std::pair<std::string, std::string>>;
 Rows steps(const StatusInfo& info, const Options& options) {
   const std::string url(info.url), size = std::to_string(std::min<size_t>(3, options.size_max));
   const char* credentials = info.needs_root ? "-H \"Authorization: $ROOT_AUTH_TOKEN\" " : "";
-  return {{"Get a discovery URL for a cluster of " + size + ". Use it for one cluster only.",
+  return {{"Get a discovery URL for a cluster of size " + size + ". Use it for one cluster only.",
            "curl " + (credentials + ("'" + url)) + "/new?size=" + size + "'"},
           {"Start each member with it (Fairlead, or etcd up to 3.6):", "etcd --discovery " + url + "/TOKEN ..."},
           {"Or start each member with its token (Fairlead, or etcd from 3.6 on):",
@@ -40,12 +41,6 @@ Rows figures(const StatusInfo& info, const Options& options) {
 }
 
 // Escapes text for the content of an HTML element.
-std::string escaped(std::string_view text) {
-  std::string out;
-  for (const char c : text) out += c == '&' ? "&amp;" : c == '<' ? "&lt;" : c == '>' ? "&gt;" : std::string(1, c);
-  return out;
-}
-
 }  // namespace
 
 std::string status_text(const StatusInfo& info, const Options& options) {
@@ -65,10 +60,10 @@ std::string status_html(const StatusInfo& info, const Options& options) {
   out.append("<title>").append(kTitle).append("</title>\n<h1>").append(kTitle).append("</h1>\n");
   out.append("<p>").append(kPurpose).append("</p>\n");
   for (const auto& [what, command] : steps(info, options))
-    out += "<p>" + escaped(what) + "</p>\n<pre>" + escaped(command) + "</pre>\n";
+    out += "<p>" + net::html_escape(what) + "</p>\n<pre>" + net::html_escape(command) + "</pre>\n";
   out += "<table>\n";
   for (const auto& [name, value] : figures(info, options))
-    out += "<tr><th>" + escaped(name) + "</th><td>" + escaped(value) + "</td></tr>\n";
+    out += "<tr><th>" + net::html_escape(name) + "</th><td>" + net::html_escape(value) + "</td></tr>\n";
   return out + "</table>\n</html>\n";
 }
 

@@ -12,7 +12,7 @@ namespace fairlead::discovery_service {
 struct StatusInfo {
   std::string_view url;  // the public URL of the service
   size_t tokens = 0;
-  size_t waits = 0;
+  size_t waits = 0;         // open long polls and watches
   bool needs_root = false;  // /new requires the root role.
 };
 

@@ -28,7 +28,7 @@ constexpr size_t kTokenDigits = 32;
 
 struct Token {
   v2::Node size_node;
-  size_t size = 0;
+  size_t size = 0;                           // the expected number of members
   std::optional<std::string_view> protocol;  // unset until the first registration
   std::vector<v2::Node> entries;             // in the order of their creation
 };

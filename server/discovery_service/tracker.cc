@@ -13,7 +13,7 @@ Tracker::~Tracker() {
 void Tracker::start() {
   index_ = node_.state().v2().index();
   read_all();
-  turn_hook_ = loop_.add_turn_hook([this] { follow(); });
+  turn_hook_ = loop_.add_turn_hook([this] { process_new_events(); });
   sweep_later();
 }
 
@@ -39,7 +39,7 @@ void Tracker::written(const std::string& token) {
 }
 
 // Reads changes from the event history, which also works after a snapshot has replaced the tree.
-void Tracker::follow() {
+void Tracker::process_new_events() {
   const v2::Tree& tree = node_.state().v2();
   if (tree.index() == index_) return;
   const uint64_t before = std::exchange(index_, tree.index());
@@ -52,7 +52,7 @@ void Tracker::follow() {
     const std::string_view path = event->node.path;
     if (const std::string_view token = token_of_path(path); !token.empty()) {
       refresh(token);
-      tokens_.contains(token) ? waits_.notify(token, *event) : waits_.end_those_of(token);
+      tokens_.contains(token) ? waits_.notify(token, *event) : waits_.end_for_token(token);
     } else if (path == kRegistryPath || v2::is_below(kRegistryPath, path)) {
       read_all();
       waits_.end_all();

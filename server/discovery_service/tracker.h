@@ -1,8 +1,8 @@
 // Follows changes of the v2 tree to track the discovery tokens in use, wake their watchers and remove leftovers.
 //
 // A v2 write creates missing parent directories, so a registration that races with the expiry of its token leaves an
-// unreachable directory without a size or TTL. In a dedicated service, the leader removes such leftovers. Otherwise the
-// directory could belong to a user, so only the member that created it removes it.
+// unreachable directory without a size or TTL. In a dedicated service (`fairlead discovery`), the leader removes such
+// leftovers. Otherwise the directory could belong to a user, so only the member that created it removes it.
 //
 // Runs on the event loop and must be destroyed before the Node.
 #pragma once
@@ -39,11 +39,11 @@ class Tracker {
   void written(const std::string& token);  // Records that this member created a key under the token.
 
  private:
-  void follow();
+  void process_new_events();
   void read_all();
   bool is_leftover(std::string_view token) const;
   void remove(const std::string& token, std::function<void(bool removed)> done);
-  void sweep();
+  void sweep();  // Removes leftover directories.
   void sweep_later();
 
   io::Loop& loop_;
@@ -52,7 +52,7 @@ class Tracker {
   const bool dedicated_;
   std::set<std::string, std::less<>> tokens_, leftovers_;
   uint64_t index_ = 0;  // the last index of the tree that was processed
-  uint64_t turn_hook_ = 0;
+  uint64_t turn_hook_ = 0;  // the ID of the callback that runs in each loop iteration
   Lifetime lifetime_;
 };
 

@@ -89,7 +89,7 @@ void V2Protocol::read(const KeyRequest& request, net::HttpReply& reply) {
   const v2::Tree& tree = registry_.tree();
   const std::optional<v2::Node> node = tree.find(request.path);
   if (!node) return reject({Reason::kUnknownKey, request.path.substr(v2::kKeysRoot.size())}, reply);
-  reply.send(answer(200, *api_v2::listing_json(tree, *node, request.recursive, node::v2_time(loop_), SIZE_MAX)));
+  reply.send(make_response(200, *api_v2::listing_json(tree, *node, request.recursive, node::v2_time(loop_), SIZE_MAX)));
 }
 
 void V2Protocol::wait(const std::string& token, const KeyRequest& request, const Reply& reply) {
@@ -97,10 +97,10 @@ void V2Protocol::wait(const std::string& token, const KeyRequest& request, const
   const Interest interest{request.path, request.recursive,
                           request.wait_index == 0 ? tree.index() + 1 : request.wait_index};
   if (const std::optional<v2::Event> event = find_past_event(tree, token, interest))
-    return reply->send(answer(200, api_v2::event_json(*event)));
+    return reply->send(make_response(200, api_v2::event_json(*event)));
   Waits& waits = registry_.waits();
   if (const std::optional<Rejection> rejection = waits.check_capacity(token)) return reject(*rejection, *reply);
-  reply->send_head(answer(200, {}));
+  reply->send_head(make_response(200, {}));
   if (!reply->alive()) return;
 
   const auto id = std::make_shared<Waits::Id>();
@@ -127,8 +127,8 @@ void V2Protocol::write(const std::string& token, const KeyRequest& request, cons
   const Entry entry{token, request.path.substr(directory.size() + 1), request.value, Protocol::kV2};
   auto rejected = [this, reply](const Rejection& rejection) { reject(rejection, *reply); };
   auto written = [this, reply, bare = request.no_value_on_success](const v2::Event& event) {
-    if (v2::removes(event.action)) return reply->send(answer(200, api_v2::event_json(event)));
-    reply->send(answer(201, bare ? api_v2::action_json(event.action) : api_v2::event_json(event)));
+    if (v2::removes(event.action)) return reply->send(make_response(200, api_v2::event_json(event)));
+    reply->send(make_response(201, bare ? api_v2::action_json(event.action) : api_v2::event_json(event)));
   };
   if (request.method == v2::Method::kDelete) return registry_.remove_entry(entry, written, rejected);
   registry_.add_entry(entry, written, rejected);
@@ -137,13 +137,13 @@ void V2Protocol::write(const std::string& token, const KeyRequest& request, cons
 void V2Protocol::reject(const Rejection& rejection, net::HttpReply& reply) {
   registry_.rejections().count(rejection.reason);
   const ReasonCodes& codes = codes_of(rejection.reason);
-  reply.send(answer(codes.http_status, "{\"errorCode\":" + std::to_string(static_cast<int>(codes.error_code)) +
-                                           ",\"message\":" + json_string(codes.message) +
-                                           ",\"cause\":" + json_string(rejection.cause, JsonEscapes::kHtml) +
-                                           ",\"index\":" + std::to_string(registry_.tree().index()) + "}\n"));
+  reply.send(make_response(codes.http_status, "{\"errorCode\":" + std::to_string(static_cast<int>(codes.error_code)) +
+                                                  ",\"message\":" + json_string(codes.message) +
+                                                  ",\"cause\":" + json_string(rejection.cause, JsonEscapes::kHtml) +
+                                                  ",\"index\":" + std::to_string(registry_.tree().index()) + "}\n"));
 }
 
-net::HttpResponse V2Protocol::answer(int status, std::string body) const {
+net::HttpResponse V2Protocol::make_response(int status, std::string body) const {
   net::HttpResponse response{status, "application/json", {}, Bytes::take(std::move(body))};
   response.headers = {{"X-Etcd-Index", std::to_string(registry_.tree().index())},
                       {"X-Raft-Index", std::to_string(node_.raft().commit().value)},

@@ -26,7 +26,7 @@ class V2Protocol {
   void read(const api_v2::KeyRequest& request, net::HttpReply& reply);
   void wait(const std::string& token, const api_v2::KeyRequest& request, const Reply& reply);
   void write(const std::string& token, const api_v2::KeyRequest& request, const Reply& reply);
-  net::HttpResponse answer(int status, std::string body) const;
+  net::HttpResponse make_response(int status, std::string body) const;
 
   io::Loop& loop_;
   node::Node& node_;

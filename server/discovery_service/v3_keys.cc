@@ -49,7 +49,7 @@ void fill_header(const node::Node& node, etcdserverpb::ResponseHeader& header) {
   header.set_raft_term(node.raft().term().value);
 }
 
-Rejection outside_a_token() {
+Rejection key_outside_token() {
   return {Reason::kForbidden, "only keys below /_etcd/registry/TOKEN are served, with a token from /new?size=N"};
 }
 

@@ -33,34 +33,34 @@ bool is_plain(const PutRequest& r) { return r.lease() == 0 && !r.ignore_value() 
 
 }  // namespace
 
-net::UnaryMethod V3Protocol::range_method(net::UnaryMethod others) {
-  return unary_method(&V3Protocol::range, std::move(others));
+net::UnaryMethod V3Protocol::range_method(net::UnaryMethod fallback) {
+  return unary_method(&V3Protocol::range, std::move(fallback));
 }
 
-net::UnaryMethod V3Protocol::put_method(net::UnaryMethod others) {
-  return unary_method(&V3Protocol::put, std::move(others));
+net::UnaryMethod V3Protocol::put_method(net::UnaryMethod fallback) {
+  return unary_method(&V3Protocol::put, std::move(fallback));
 }
 
-net::StreamMethod V3Protocol::watch_method(net::StreamMethod others) {
-  return [this, others = std::move(others)](net::ServerCall&) {
-    return make_watch_handler(loop_, node_, registry_, others, std::bind_front(&V3Protocol::is_for_service, this));
+net::StreamMethod V3Protocol::watch_method(net::StreamMethod fallback) {
+  return [this, fallback = std::move(fallback)](net::ServerCall&) {
+    return make_watch_handler(loop_, node_, registry_, fallback, std::bind_front(&V3Protocol::is_for_service, this));
   };
 }
 
 template <typename Request>
-net::UnaryMethod V3Protocol::unary_method(Handler<Request> handler, net::UnaryMethod others) {
-  // The router keeps the method, and with it `others`, for as long as there are calls.
-  return [this, handler, others = std::move(others)](net::CallRef call, Bytes bytes) {
-    if (others && !may_name_a_token(bytes)) return others(std::move(call), std::move(bytes));
+net::UnaryMethod V3Protocol::unary_method(Handler<Request> handler, net::UnaryMethod fallback) {
+  // The router keeps the method, and with it `fallback`, for as long as there are calls.
+  return [this, handler, fallback = std::move(fallback)](net::CallRef call, Bytes bytes) {
+    if (fallback && !may_name_a_token(bytes)) return fallback(std::move(call), std::move(bytes));
     Request request;
     if (const Status status = proto::parse(bytes, request); !status.is_ok()) return call->finish(status);
     const std::string token(range_of(request).token());
-    if (token.empty() && others) return others(std::move(call), std::move(bytes));
+    if (token.empty() && fallback) return fallback(std::move(call), std::move(bytes));
     // A mistyped token gets the same response as an expired one.
-    if (range_of(request).name().empty()) return reject(call, outside_a_token());
-    auto answer = [this, handler, &others, call, bytes, token, request = std::move(request)] {
+    if (range_of(request).name().empty()) return reject(call, key_outside_token());
+    auto answer = [this, handler, &fallback, call, bytes, token, request = std::move(request)] {
       if (call->done()) return;
-      if (others && !is_for_service(*call, token)) return others(call, bytes);
+      if (fallback && !is_for_service(*call, token)) return fallback(call, bytes);
       if (!is_plain(request))
         return reject(call, {Reason::kMalformed, "the request has options that are not part of the protocol"});
       (this->*handler)(call, request);

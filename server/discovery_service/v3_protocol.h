@@ -20,15 +20,15 @@ class V3Protocol {
  public:
   V3Protocol(io::Loop& loop, node::Node& node, Registry& registry) : loop_(loop), node_(node), registry_(registry) {}
 
-  net::UnaryMethod range_method(net::UnaryMethod others);
-  net::UnaryMethod put_method(net::UnaryMethod others);
-  net::StreamMethod watch_method(net::StreamMethod others);
+  net::UnaryMethod range_method(net::UnaryMethod fallback);
+  net::UnaryMethod put_method(net::UnaryMethod fallback);
+  net::StreamMethod watch_method(net::StreamMethod fallback);
 
  private:
   template <typename Request>
   using Handler = void (V3Protocol::*)(const net::CallRef& call, const Request& request);
   template <typename Request>
-  net::UnaryMethod unary_method(Handler<Request> handler, net::UnaryMethod others);
+  net::UnaryMethod unary_method(Handler<Request> handler, net::UnaryMethod fallback);
 
   void range(const net::CallRef& call, const etcdserverpb::RangeRequest& request);
   void put(const net::CallRef& call, const etcdserverpb::PutRequest& request);

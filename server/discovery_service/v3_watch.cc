@@ -22,14 +22,14 @@ KeyRange range_of(const WatchCreateRequest& request) { return {request.key(), re
 
 class WatchHandler final : public net::CallHandler {
  public:
-  WatchHandler(io::Loop& loop, node::Node& node, Registry& registry, const net::StreamMethod& others,
+  WatchHandler(io::Loop& loop, node::Node& node, Registry& registry, const net::StreamMethod& fallback,
                IsForService is_for_service)
       : loop_(loop),
         node_(node),
         registry_(registry),
-        others_(others),
+        fallback_(fallback),
         is_for_service_(std::move(is_for_service)),
-        undecided_(others != nullptr) {}
+        undecided_(fallback != nullptr) {}
   ~WatchHandler() override { leave(); }
 
   void on_message(net::ServerCall& call, Bytes bytes) override {
@@ -45,7 +45,7 @@ class WatchHandler final : public net::CallHandler {
     if (request.has_cancel_request()) return cancel(request.cancel_request().watch_id());
     if (request.has_progress_request()) return send(response_for(kNoWatchId));
     if (!request.has_create_request()) return;
-    if (token.empty()) return reject_create(outside_a_token());
+    if (token.empty()) return reject_create(key_outside_token());
 
     call.pause_input(true);
     auto caught_up = [this, bytes, token, asked = request.create_request()] {
@@ -73,7 +73,7 @@ class WatchHandler final : public net::CallHandler {
  private:
   // The input resumes before the first request is delivered, because the keyspace's handler may pause it again.
   void hand_over(Bytes first) {
-    keyspace_ = others_(*call_);
+    keyspace_ = fallback_(*call_);
     if (!keyspace_) return;
     held_ = std::move(first);
     call_->pause_input(false);
@@ -169,7 +169,7 @@ class WatchHandler final : public net::CallHandler {
   io::Loop& loop_;
   node::Node& node_;
   Registry& registry_;
-  const net::StreamMethod& others_;
+  const net::StreamMethod& fallback_;
   IsForService is_for_service_;
   net::ServerCall* call_ = nullptr;  // set by the first request
   bool undecided_;                   // The stream may still be handed to the regular handler.
@@ -184,8 +184,8 @@ class WatchHandler final : public net::CallHandler {
 }  // namespace
 
 std::unique_ptr<net::CallHandler> make_watch_handler(io::Loop& loop, node::Node& node, Registry& registry,
-                                                     const net::StreamMethod& others, IsForService is_for_service) {
-  return std::make_unique<WatchHandler>(loop, node, registry, others, std::move(is_for_service));
+                                                     const net::StreamMethod& fallback, IsForService is_for_service) {
+  return std::make_unique<WatchHandler>(loop, node, registry, fallback, std::move(is_for_service));
 }
 
 }  // namespace fairlead::discovery_service

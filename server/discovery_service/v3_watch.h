@@ -20,8 +20,8 @@ constexpr io::Nanos kUnknownTokenPause = 5 * io::kSecond;
 
 using IsForService = std::function<bool(const net::ServerCall& call, std::string_view token)>;
 
-// `others` is the regular Watch handler, or empty. It must outlive the call.
+// `fallback` is the regular Watch handler, or empty. It must outlive the call.
 std::unique_ptr<net::CallHandler> make_watch_handler(io::Loop& loop, node::Node& node, Registry& registry,
-                                                     const net::StreamMethod& others, IsForService is_for_service);
+                                                     const net::StreamMethod& fallback, IsForService is_for_service);
 
 }  // namespace fairlead::discovery_service

@@ -42,7 +42,7 @@ void Waits::notify(std::string_view token, const v2::Event& event) {
   }
 }
 
-void Waits::end_those_of(std::string_view token) {
+void Waits::end_for_token(std::string_view token) {
   for (const Id id : ids_of(token)) end(id);
 }
 

@@ -36,7 +36,7 @@ class Waits {
   size_t size() const { return waits_.size(); }
 
   void notify(std::string_view token, const v2::Event& event);
-  void end_those_of(std::string_view token);
+  void end_for_token(std::string_view token);
   void end_all();
 
  private:

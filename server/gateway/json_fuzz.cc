@@ -39,10 +39,10 @@ const Message* const kMessages[] = {
 std::unique_ptr<Message> read(const Message& kind, std::string_view json) {
   std::string_view rest = json;
   Result<std::optional<std::string_view>> value = take_json(rest);
-  CHECK(value.is_ok() && *value && rest.empty(), "what is written as JSON is JSON");
+  CHECK(value.is_ok() && *value && rest.empty(), "the encoder produced invalid JSON");
   std::unique_ptr<Message> message(kind.New());
   Status status = from_json(**value, *message);
-  CHECK(status.is_ok(), "what is written as JSON can be read");
+  CHECK(status.is_ok(), "cannot decode the JSON that the encoder produced");
   return message;
 }
 
@@ -58,12 +58,12 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     size_t before = rest.size();
     Result<std::optional<std::string_view>> value = take_json(rest);
     if (!value.is_ok() || !*value) break;
-    CHECK(rest.size() < before, "a value takes room");
+    CHECK(rest.size() < before, "parsing a JSON value must consume input");
     std::string alone(**value);
     std::unique_ptr<Message> message(kind.New());
     if (!from_json(alone, *message).is_ok()) continue;
     std::string json = to_json(*message);
-    CHECK(to_json(*read(kind, json)) == json, "JSON, read and written, is the same");
+    CHECK(to_json(*read(kind, json)) == json, "the JSON changed in a decode and encode round trip");
   }
   return 0;
 }

@@ -14,7 +14,7 @@ constexpr size_t kEntryOverheadBytes = 128;  // a node of the map, and its alloc
 etcdserverpb::WatchResponse parse(const Bytes& part, int events) {
   etcdserverpb::WatchResponse response;
   CHECK(response.ParseFromArray(part.data(), static_cast<int>(part.size())) && response.events_size() == events,
-        "a watch response must consist of a head and one part per event");
+        "cannot parse an encoded watch response: expected its header fields, then one buffer per event");
   return response;
 }
 
@@ -33,13 +33,13 @@ Bytes WatchLines::line(const Bytes& head, std::span<const Bytes> events) {
   if (auto it = lines_.texts.find(key); it != lines_.texts.end()) return it->second;
   if (std::exchange(iteration_, loop_.now()) != loop_.now()) iteration_bytes_ = 0;
   if (has_space_ && !has_space_(iteration_bytes_)) return {};
-  Bytes text = print_line(head, events);
+  Bytes text = encode_line(head, events);
   iteration_bytes_ += text.size();
   if (!events.empty()) keep(lines_, key, events, text);
   return text;
 }
 
-Bytes WatchLines::print_line(const Bytes& head, std::span<const Bytes> events) {
+Bytes WatchLines::encode_line(const Bytes& head, std::span<const Bytes> events) {
   std::string out = "{\"result\":" + to_json(parse(head, 0));
   if (events.empty()) return Bytes::take(out + "}\n");
   out.pop_back();  // the events are the last field, so they go before this brace
@@ -59,7 +59,7 @@ Bytes WatchLines::print_line(const Bytes& head, std::span<const Bytes> events) {
 Bytes WatchLines::event_text(const Bytes& event) {
   std::string key = key_of({&event, 1});
   if (auto it = events_.texts.find(key); it != events_.texts.end()) return it->second;
-  ++events_printed_;
+  ++events_encoded_;
   Bytes text = Bytes::copy(to_json(parse(event, 1).events(0)));  // Copying drops the string's spare capacity.
   keep(events_, key, {&event, 1}, text);
   return text;
@@ -71,20 +71,20 @@ void WatchLines::keep(Table& table, const std::string& key, std::span<const Byte
   if (bytes > kWatchTableBytesMax) return;
   if (table.bytes + bytes > kWatchTableBytesMax) {
     // Watchers read a batch one after another. If its last events evicted its first, every lookup would miss.
-    if (table.begun == loop_.now()) return;
+    if (table.created_at == loop_.now()) return;
     table = Table();
   }
-  if (table.bytes == 0) table.begun = loop_.now();
+  if (table.bytes == 0) table.created_at = loop_.now();
   table.texts.emplace(key, text);
   table.sources.insert(table.sources.end(), sources.begin(), sources.end());
   table.bytes += bytes;
-  if (std::exchange(release_due_, true)) return;
+  if (std::exchange(expiry_scheduled_, true)) return;
   auto release = [this] {
-    release_due_ = false;
+    expiry_scheduled_ = false;
     events_ = Table();
     lines_ = Table();
   };
-  loop_.add_timer(loop_.now() + kWatchLinesKept, lifetime_.guard(release));
+  loop_.add_timer(loop_.now() + kWatchLinesTtl, lifetime_.guard(release));
 }
 
 }  // namespace fairlead::gateway

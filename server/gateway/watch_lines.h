@@ -4,7 +4,7 @@
 // Another watch ID, or another selection of events, costs a copy of the events' text. A line is never sent in parts: a
 // WebSocket message is one piece, and clients such as etcd3gw parse each HTTP chunk as one JSON value.
 //
-// Runs on the event loop. Events and lines each use at most kWatchTableBytesMax and expire after kWatchLinesKept.
+// Runs on the event loop. Events and lines each use at most kWatchTableBytesMax and expire after kWatchLinesTtl.
 #pragma once
 
 #include <functional>
@@ -20,7 +20,7 @@
 namespace fairlead::gateway {
 
 constexpr size_t kWatchTableBytesMax = 8 << 20;
-constexpr io::Nanos kWatchLinesKept = 100 * io::kMillisecond;
+constexpr io::Nanos kWatchLinesTtl = 100 * io::kMillisecond;
 
 class WatchLines {
  public:
@@ -32,7 +32,7 @@ class WatchLines {
   // events, and each of `events` is one complete `events` field (number 11).
   Bytes line(const Bytes& head, std::span<const Bytes> events);
 
-  uint64_t events_printed() const { return events_printed_; }
+  uint64_t events_encoded() const { return events_encoded_; }
   size_t held_bytes() const { return events_.bytes + lines_.bytes; }
 
  private:
@@ -40,19 +40,19 @@ class WatchLines {
     std::unordered_map<std::string, Bytes> texts;
     std::vector<Bytes> sources;  // Keeps the addresses in cache keys from being reused by other events.
     size_t bytes = 0;
-    io::Nanos begun = 0;
+    io::Nanos created_at = 0;
   };
-  Bytes print_line(const Bytes& head, std::span<const Bytes> events);
+  Bytes encode_line(const Bytes& head, std::span<const Bytes> events);
   Bytes event_text(const Bytes& event);
   void keep(Table& table, const std::string& key, std::span<const Bytes> sources, const Bytes& text);
 
   io::Loop& loop_;
   std::function<bool(size_t)> has_space_;
-  io::Nanos iteration_ = 0;
+  io::Nanos iteration_ = 0;  // the time of the loop iteration that iteration_bytes_ belongs to
   size_t iteration_bytes_ = 0;
   Table events_, lines_;  // separate, so that the lines of many watch IDs do not evict the events
-  uint64_t events_printed_ = 0;
-  bool release_due_ = false;
+  uint64_t events_encoded_ = 0;
+  bool expiry_scheduled_ = false;
   Lifetime lifetime_;
 };
 

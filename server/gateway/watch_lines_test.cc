@@ -45,7 +45,7 @@ TEST_F(WatchLinesTest, EqualTheGeneralPath) {
   for (const Bytes& first : {Bytes(), head(0), head(5), head(5, true), head(0)})
     for (const std::vector<Bytes>& events : selections)
       EXPECT_EQ(lines.line(first, events).view(), general_line(first, events));
-  EXPECT_EQ(lines.events_printed(), 3u);
+  EXPECT_EQ(lines.events_encoded(), 3u);
 }
 
 TEST_F(WatchLinesTest, EqualResponsesShareTheirLine) {
@@ -61,7 +61,7 @@ TEST_F(WatchLinesTest, ManyWatchIdsDoNotDisplaceTheEvent) {
     loop.advance(1);
     EXPECT_LE(lines.held_bytes(), 2 * kWatchTableBytesMax);
   }
-  EXPECT_EQ(lines.events_printed(), 1u);
+  EXPECT_EQ(lines.events_encoded(), 1u);
 }
 
 TEST_F(WatchLinesTest, ANewEventIsNotTakenForOneThatWasFreed) {
@@ -76,7 +76,7 @@ TEST_F(WatchLinesTest, ABatchAboveTheBoundSharesWhatFits) {
   std::vector<Bytes> events;
   for (int i = 0; i < 10; ++i) events.push_back(event(i, kWatchTableBytesMax / 20));  // eight fit with their text
   for (int i = 0; i < 2; ++i) EXPECT_TRUE(lines.line(head(0), events).view() == general_line(head(0), events));
-  EXPECT_EQ(lines.events_printed(), 12u);
+  EXPECT_EQ(lines.events_encoded(), 12u);
   EXPECT_LE(lines.held_bytes(), kWatchTableBytesMax);
 }
 
@@ -84,7 +84,7 @@ TEST_F(WatchLinesTest, ReleaseTheirMemory) {
   for (int i = 0; i < 2; ++i) {
     lines.line(head(0), std::vector{event(i, 100)});
     EXPECT_GT(lines.held_bytes(), 0u);
-    loop.advance(kWatchLinesKept);
+    loop.advance(kWatchLinesTtl);
     EXPECT_EQ(lines.held_bytes(), 0u);
     EXPECT_EQ(loop.timers(), 0u);
   }

@@ -42,9 +42,9 @@ Status check_survivor(io::Disk& disk, const std::string& dir) {
 }
 
 Survivor::Survivor(const io::World& world)
-    : silence_(std::make_unique<NullLogger>()), overlay_(*world.disk, *world.loop), world_(world) {
+    : null_logger_(std::make_unique<NullLogger>()), overlay_(*world.disk, *world.loop), world_(world) {
   world_.disk = &overlay_;
-  world_.log = silence_.get();
+  world_.log = null_logger_.get();
   world_.net = nullptr;
 }
 Survivor::~Survivor() = default;
@@ -136,7 +136,7 @@ void Survivor::pin() {
 }
 
 Result<Survivor::Content> Survivor::content() {
-  CHECK(pinned_, "replay() must be called first");
+  CHECK(pinned_, "the log must be replayed before the member's data is read");
   constexpr size_t kStepBytes = 4 << 20;
   const mvcc::Keyspace& keys = state_.keyspace();
   storage::HashKvJob job(overlay_, store_->dir(), pinned_->pin, keys.compact_revision(), keys.revision());
@@ -145,7 +145,7 @@ Result<Survivor::Content> Survivor::content() {
 }
 
 Status Survivor::write(io::File& file, const OnWrite& on_write) {
-  CHECK(pinned_, "replay() must be called first");
+  CHECK(pinned_, "the log must be replayed before the member's data is read");
   PublicSnapshot snapshot(overlay_, store_->dir(), *pinned_);
   for (bool ready = false; !ready;) {
     ASSIGN_OR_RETURN(ready, snapshot.prepare());

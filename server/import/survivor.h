@@ -61,17 +61,17 @@ class Survivor {
   class NullLogger;
   Status load(const std::string& dir, const std::string& wal_dir);
   void apply_entries();
-  void fetch_missing();
-  void pin();
+  void fetch_missing();  // Reads the values that the next entry needs from disk.
+  void pin();            // Takes the point-in-time view of the store that the snapshot is written from.
 
-  std::unique_ptr<NullLogger> silence_;
+  std::unique_ptr<NullLogger> null_logger_;
   storage::Overlay overlay_;
   io::World world_;
   std::unique_ptr<storage::Store> store_;
   std::unique_ptr<storage::Log> log_;
   state::State state_;
   std::deque<raft::Entry> entries_;  // not applied yet
-  mvcc::ColdRecords cold_;
+  mvcc::ColdRecords cold_;           // the values that fetch_missing() has read
   state::Effects effects_;
   bool older_copy_ = false;
   std::function<void(Status)> done_;

@@ -16,7 +16,7 @@ struct TakeOverArgs {
   std::string dir;
   std::string wal_dir;        // Holds both logs. If empty, they are in dir/member/wal and dir/log.
   bool drop_v2_keys = false;  // Skips the v2 store.
-  int64_t lease_ttl_min = 2;  // seconds: mvcc::min_ttl
+  int64_t lease_ttl_min = 2;  // the minimum lease TTL in seconds (mvcc::min_ttl)
 };
 struct TakenOver : Report {
   uint64_t entries = 0;  // WAL entries that were not yet applied to the database

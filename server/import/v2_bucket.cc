@@ -51,7 +51,7 @@ Result<bool> V2BucketWriter::write_some(const storage::PinReader& pin, bolt::Wri
       window_first_ = next_;
       Window window(next_, window_bytes_, window_);
       RETURN_IF_ERROR(pin.load(window, /*keys=*/false));
-      CHECK(!window_.empty(), "pinned records must not change");
+      CHECK(!window_.empty(), "v2 records disappeared while the snapshot was being written");
     }
     const std::string& item = window_[next_ - window_first_];
     writer.add(item_key(next_), item);

@@ -20,10 +20,10 @@ constexpr std::string_view kFormatWithV2 = "2";
 
 constexpr size_t kV2WindowBytes = 32 << 20;
 
-// Holds one window of records in memory at a time, and rereads the pinned metadata segments for each window.
+// Holds one batch ("window") of records in memory at a time, and rereads the data files for each batch.
 class V2BucketWriter {
  public:
-  // `records` is the number of v2 records in the pinned state.
+  // `records` is the number of v2 records in the point-in-time view of the store that `pin` reads.
   explicit V2BucketWriter(uint64_t records, size_t window_bytes = kV2WindowBytes)
       : records_(records), window_bytes_(window_bytes) {}
 
@@ -33,7 +33,7 @@ class V2BucketWriter {
  private:
   uint64_t records_;
   size_t window_bytes_;
-  uint64_t next_ = 0;
+  uint64_t next_ = 0;  // the number of the next record to write
   uint64_t window_first_ = 0;
   std::vector<std::string> window_;
 };

@@ -78,7 +78,7 @@ uint64_t V2Cluster::change_members(std::string_view change) {
     removed_.insert(id);
     return 2;
   }
-  if (type > kAddLearner || is_taken(urls, id)) return 0;
+  if (type > kAddLearner || is_any_url_in_use(urls, id)) return 0;
   if (type == kUpdate) {
     member->second.peer_urls = urls;
     return 1;
@@ -89,7 +89,7 @@ uint64_t V2Cluster::change_members(std::string_view change) {
   return 1;
 }
 
-bool V2Cluster::is_taken(const std::vector<std::string>& peer_urls, uint64_t except) const {
+bool V2Cluster::is_any_url_in_use(const std::vector<std::string>& peer_urls, uint64_t except) const {
   return std::ranges::any_of(members_, [&](const auto& m) {
     return m.first != except && std::ranges::find_first_of(peer_urls, m.second.peer_urls) != peer_urls.end();
   });

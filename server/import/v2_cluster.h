@@ -27,7 +27,7 @@ class V2Cluster {
 
  private:
   uint64_t change_members(std::string_view change);
-  bool is_taken(const std::vector<std::string>& peer_urls, uint64_t except) const;
+  bool is_any_url_in_use(const std::vector<std::string>& peer_urls, uint64_t except) const;
 
   std::map<uint64_t, bolt::EtcdMember> members_;
   std::set<uint64_t> removed_;

@@ -25,8 +25,7 @@ class V2Records {
 
   // These modify only the records, so call check() before tree() or apply(). A record replaces one with the same ID.
   void add(mvcc::SideKind kind, std::string_view id, std::string_view payload);
-  void add_silent_event(
-      uint64_t index);  // The event is hidden from watchers. It represents a write to etcd's internal keys.
+  void add_silent_event(uint64_t index);  // Records a write to etcd's internal keys, hidden from watchers.
   void restart_history(uint64_t index);  // Drops all events and sets the index.
   void drop_users();                     // Also drops roles and the auth setting.
   Status check();                        // Walks all records; fails with kDataLoss unless they form a tree.

@@ -114,31 +114,31 @@ V2Replay::Step V2Replay::apply_request(const WalEntry& entry) {
     return {"", false};
   }
   if (v2::is_valid_path(command.path)) return fails_in_etcd(command) ? Step() : write(entry, request, command);
-  note_unknown(entry, "writes outside the v2 keyspace, to " + json_string(path));
+  record_unknown_effect(entry, "writes outside the v2 keyspace, to " + json_string(path));
   return {};
 }
 
 // etcd distinguishes invalid UTF-8 bytes, which are all U+FFFD here, until it restarts from a .snap file. The WAL does
 // not record whether it has.
 V2Replay::Step V2Replay::write(const WalEntry& entry, const V2Request& request, const v2::Command& command) {
-  if (has_replacement(command.path) && !is_only_spelling(request.path))
-    note_unknown(entry, "may write to one of several paths that differ only in invalid UTF-8 bytes: " +
-                            json_string(command.path));
+  if (has_replacement(command.path) && !is_unambiguous_path(request.path))
+    record_unknown_effect(entry, "may write to one of several paths that differ only in invalid UTF-8 bytes: " +
+                                     json_string(command.path));
   const std::optional<v2::Node> node = store_.records.tree().find(command.path);
   const uint64_t modified = node ? node->modified_index : 0;
   Step step = run(command);
   if (step.command.empty()) return step;
   const auto raw = raw_values_.extract(modified);
   if (has_replacement(command.prev_value) && (raw.empty() || raw.mapped() != request.previous_value))
-    note_unknown(entry, "has a prevValue that may differ from the value of " + json_string(command.path) +
-                            " in invalid UTF-8 bytes");
+    record_unknown_effect(entry, "has a prevValue that may differ from the value of " + json_string(command.path) +
+                                     " in invalid UTF-8 bytes");
   if (has_replacement(command.value)) raw_values_[store_.index] = request.value;
   return step;
 }
 
 // Returns whether the WAL has always used the same raw bytes for this path and its parents. The raw bytes of a node
 // from the .snap file are unknown.
-bool V2Replay::is_only_spelling(std::string_view path) {
+bool V2Replay::is_unambiguous_path(std::string_view path) {
   for (size_t begin = 0; begin < path.size();) {
     const size_t end = std::min(path.find('/', begin + 1), path.size());
     const std::string_view name = path.substr(begin, end - begin);
@@ -151,7 +151,7 @@ bool V2Replay::is_only_spelling(std::string_view path) {
   return true;
 }
 
-void V2Replay::note_unknown(const WalEntry& entry, const std::string& what) {
+void V2Replay::record_unknown_effect(const WalEntry& entry, const std::string& what) {
   if (unknown_.is_ok()) unknown_ = failed_precondition("entry " + std::to_string(entry.index) + " " + what);
 }
 

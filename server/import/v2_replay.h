@@ -40,8 +40,8 @@ class V2Replay {
  private:
   Step apply_request(const WalEntry& entry);
   Step write(const WalEntry& entry, const V2Request& request, const state::v2::Command& command);
-  bool is_only_spelling(std::string_view path);
-  void note_unknown(const WalEntry& entry, const std::string& what);
+  bool is_unambiguous_path(std::string_view path);
+  void record_unknown_effect(const WalEntry& entry, const std::string& what);
   Step run(const state::v2::Command& command);
   bool fails_in_etcd(const state::v2::Command& command) const;
 

@@ -24,8 +24,8 @@ struct V2Store {
   uint64_t entry_index = 0;
   uint64_t entry_term = 0;
   uint64_t index = 0;         // etcd's v2 index; the index of `records` may lag
-  uint64_t client_index = 0;  // the index of the last known write under /1 or /2, or 0
-  bool has_auth_root = false;
+  uint64_t client_index = 0;  // the index of the last known write to keys (/1) or auth data (/2), or 0
+  bool has_auth_root = false;  // The directory /2, which holds users and roles, exists.
   V2Cluster cluster;
   V2Records records;
 

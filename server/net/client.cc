@@ -6,6 +6,7 @@
 #include <cstring>
 
 #include "base/check.h"
+#include "base/text.h"
 #include "server/net/call.h"
 #include "server/net/deadlines.h"
 #include "server/net/grpc_wire.h"
@@ -441,10 +442,8 @@ void Client::Impl::end(WireCall& call, const Status& status) {
 
 void Client::Impl::on_header(WireCall& call, std::string_view name, std::string_view value) {
   if (name == "grpc-status") {
-    int code = -1;
-    auto [end, error] = std::from_chars(value.data(), value.data() + value.size(), code);
-    bool known = error == std::errc() && end == value.data() + value.size() && code >= 0 && code <= 16;
-    call.grpc_status = known ? code : static_cast<int>(Code::kUnknown);
+    const int code = parse_integer<int>(value).value_or(-1);
+    call.grpc_status = code >= 0 && code <= 16 ? code : static_cast<int>(Code::kUnknown);
   } else if (name == "grpc-message") {
     call.grpc_message = percent_decode(value.substr(0, kGrpcMessageBytesMax));
   } else if (name == ":status") {

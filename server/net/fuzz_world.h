@@ -63,12 +63,12 @@ class FuzzServer {
     settle();
     if (server_->stats().connections_open > 1) loop_.advance(3 * io::kSecond);  // for its last words
     neighbour_->received.clear();
-    CHECK(server_->stats().connections_open == 1, "a connection outlives its client");
-    CHECK(server_->stats().calls_open == 0, "a call outlives its connection");
-    CHECK(server_->stats().queued_bytes == 0, "bytes are queued for nobody");
-    CHECK(server_->stats().websockets_open == 0, "a WebSocket outlives its connection");
+    CHECK(server_->stats().connections_open == 1, "a connection is still open after its client disconnected");
+    CHECK(server_->stats().calls_open == 0, "an RPC is still open after its connection was closed");
+    CHECK(server_->stats().queued_bytes == 0, "bytes are still queued after the connection was closed");
+    CHECK(server_->stats().websockets_open == 0, "a WebSocket is still open after its connection was closed");
     socket_.reset();
-    CHECK(loop_.timers() <= kTimersOfServer, "timers are left behind");
+    CHECK(loop_.timers() <= kTimersOfServer, "timers were leaked");
   }
 
  private:
@@ -114,7 +114,7 @@ class FuzzServer {
 
   // An answer that makes the server turn for ever would be a finding too.
   void settle() {
-    for (int turns = 0; loop_.turn(); ++turns) CHECK(turns < 10'000, "the loop does not come to rest");
+    for (int turns = 0; loop_.turn(); ++turns) CHECK(turns < 10'000, "the event loop never becomes idle");
   }
 
   TestLoop loop_;

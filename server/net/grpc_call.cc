@@ -75,7 +75,8 @@ void GrpcCall::release() {
   stream_id_ = 0;
   DeadlineEntry::deadline = 0;
   done_ = finished_ = head_sent_ = deferred_ = paused_ = delivering_ = half_closed_ = false;
-  half_close_reported_ = have_request_ = is_post_ = is_grpc_ = bad_timeout_ = reset_after_end_ = in_drained_ = false;
+  half_close_reported_ = have_request_ = is_post_ = is_grpc_ = bad_timeout_ = reset_after_end_ =
+      drain_callback_pending_ = false;
   gzip_ = unknown_encoding_ = false;
   observed_ = ranked_large_ = false;
   note() = {};
@@ -89,7 +90,7 @@ void GrpcCall::end(const Status& status) {
     observer()->on_end(*this, *route_, status, reply_);
     note().request = Bytes();
   }
-  if (route_ && session_->core().options.measure_handling) count_handling();
+  if (route_ && session_->core().options.measure_handling) record_handling_time();
   session_->core().deadlines.remove(*this);
   release_headers();
   // It may be running right now: it goes at the end of the turn.
@@ -212,7 +213,7 @@ bool GrpcCall::check_request() {
   return true;
 }
 
-void GrpcCall::count_handling() {
+void GrpcCall::record_handling_time() {
   if (began_ < 0) return;
   double seconds = static_cast<double>(session_->core().loop.now_precise() - std::exchange(began_, -1)) / 1e9;
   auto bucket = std::lower_bound(kHandlingBucketsSeconds.begin(), kHandlingBucketsSeconds.end(), seconds);
@@ -397,7 +398,7 @@ void GrpcCall::reply(std::span<const Bytes> parts) {
   if (gzip_ && session_->core().packing) {
     size_t size = 0;
     for (const Bytes& part : parts) size += part.size();
-    if (size > kPackOnLoopMax) return pack_reply(parts, size);
+    if (size > kPackOnLoopMax) return compress_reply(parts, size);
   }
   push(parts);
   reply_ = parts;
@@ -407,7 +408,7 @@ void GrpcCall::reply(std::span<const Bytes> parts) {
 
 // Packing megabytes takes longer than the loop may. Meanwhile the call is over for its handler, and its client may
 // still give it up.
-void GrpcCall::pack_reply(std::span<const Bytes> parts, size_t size) {
+void GrpcCall::compress_reply(std::span<const Bytes> parts, size_t size) {
   compressing_bytes_ = size;
   session_->queued(static_cast<ptrdiff_t>(size), unary());
   if (handler_) session_->core().graveyard.push_back(std::move(handler_));
@@ -418,10 +419,10 @@ void GrpcCall::pack_reply(std::span<const Bytes> parts, size_t size) {
   auto job = std::make_shared<Job>(Job{{parts.begin(), parts.end()}, {}});
   session_->core().packing->run(
       false, [job] { job->as_gzip = gzip(job->parts); },
-      [call = CallRef(this), job] { static_cast<GrpcCall&>(*call).packed(job->parts, job->as_gzip); });
+      [call = CallRef(this), job] { static_cast<GrpcCall&>(*call).on_compressed(job->parts, job->as_gzip); });
 }
 
-void GrpcCall::packed(const std::vector<Bytes>& parts, const Bytes& as_gzip) {
+void GrpcCall::on_compressed(const std::vector<Bytes>& parts, const Bytes& as_gzip) {
   if (!session_) return;
   session_->queued(-static_cast<ptrdiff_t>(std::exchange(compressing_bytes_, 0)), unary());
   if (done_) return;
@@ -504,14 +505,14 @@ void GrpcCall::on_sent(size_t bytes) {
   session_->queued(-static_cast<ptrdiff_t>(bytes), unary());
   session_->on_data_sent();
   size_t now = out.bytes();
-  if (handler_ && !in_drained_ && now <= drain_mark_ && now + bytes > drain_mark_) {
-    in_drained_ = true;
+  if (handler_ && !drain_callback_pending_ && now <= drain_mark_ && now + bytes > drain_mark_) {
+    drain_callback_pending_ = true;
     session_->add_drained(*this);
   }
 }
 
 void GrpcCall::drained() {
-  in_drained_ = false;
+  drain_callback_pending_ = false;
   if (handler_ && !done_ && out.bytes() <= drain_mark_) handler_->on_drained(*this);
 }
 

@@ -52,10 +52,11 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   void cancel(const Status& reason, bool notify_client);
   ssize_t read_data(size_t length, uint32_t* flags);
   void on_sent(size_t bytes);
-  void drained();
+  void drained();  // notifies the handler that the send queue has shrunk to drain_mark_ bytes
   size_t held_bytes() const { return reader_.held_bytes() + held_.size() + request_.size(); }
   // The session bounds the queued responses of unary calls (over_queue()). Stream handlers do their own flow control.
   bool unary() const { return route_ && route_->kind == MethodKind::kUnary; }
+  // Returns whether the response may be large.
   bool may_be_long() const { return !route_->may_be_long || route_->may_be_long(request_); }
 
   CallPool* pool = nullptr;
@@ -63,16 +64,16 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
  private:
   void release() override;
   void push(std::span<const Bytes> parts);
-  void pack_reply(std::span<const Bytes> parts, size_t size);
-  void packed(const std::vector<Bytes>& parts, const Bytes& as_gzip);
+  void compress_reply(std::span<const Bytes> parts, size_t size);
+  void on_compressed(const std::vector<Bytes>& parts, const Bytes& as_gzip);
   void submit_head();
   void submit_trailers_only(const Status& status, const char* http_status);
   void submit_trailers();
   void refuse_http(const char* http_status, const Status& status);
   void deliver(std::string_view bytes);
   void take_message(Bytes message);
-  void account_held(size_t before);
-  void count_handling();
+  void account_held(size_t before);  // reports the change in held_bytes(), the buffered input, to the session
+  void record_handling_time();
   bool check_request();
   bool may_be_plain_http() const;
   void end(const Status& status);  // updates the metrics and frees the call's resources
@@ -91,8 +92,8 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   io::Nanos began_ = -1;  // set only if handling time is measured
   bool done_ = false;
   bool paused_ = false, delivering_ = false, half_close_reported_ = false, have_request_ = false;
-  bool is_post_ = false, is_grpc_ = false, bad_timeout_ = false, in_drained_ = false;
-  bool observed_ = false;
+  bool is_post_ = false, is_grpc_ = false, bad_timeout_ = false, drain_callback_pending_ = false;
+  bool observed_ = false;          // the router's CallObserver is notified about this call
   bool gzip_ = false;              // the request is compressed, so the response is too
   bool unknown_encoding_ = false;  // the response then lists the supported encodings
   size_t compressing_bytes_ = 0;   // size of the response that a worker is compressing

@@ -32,12 +32,12 @@ Bytef* bytes_of(const char* data) { return reinterpret_cast<Bytef*>(const_cast<c
 
 }  // namespace
 
-Result<Bytes> gunzip(std::string_view packed, size_t bytes_max) {
+Result<Bytes> gunzip(std::string_view compressed, size_t bytes_max) {
   static thread_local Inflater inflater;
   z_stream& z = inflater.z;
   inflateReset(&z);
-  z.next_in = bytes_of(packed.data());
-  z.avail_in = static_cast<uInt>(packed.size());
+  z.next_in = bytes_of(compressed.data());
+  z.avail_in = static_cast<uInt>(compressed.size());
   std::string out;
   size_t size = 0;
   for (int result = Z_OK; result != Z_STREAM_END || z.avail_in > 0;) {

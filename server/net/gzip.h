@@ -13,7 +13,7 @@ constexpr std::string_view kGzip = "gzip";
 
 // Returns kResourceExhausted if the output would exceed `bytes_max`, and kInternal if the input is not valid gzip. The
 // error messages match grpc-go.
-Result<Bytes> gunzip(std::string_view packed, size_t bytes_max);
+Result<Bytes> gunzip(std::string_view compressed, size_t bytes_max);
 Bytes gzip(std::span<const Bytes> parts);
 
 }  // namespace fairlead::net

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/text.h"
 #include "server/net/h2_session.h"
 #include "server/net/websocket.h"
 
@@ -13,7 +14,7 @@ class H2HttpRequest::Reply final : public HttpReply {
   explicit Reply(H2HttpRequest& page) : page_(&page) { page.reply_ = this; }
   ~Reply() override {
     if (page_ && !page_->head_sent_) send(HttpResponse::text(500, "Internal Server Error\n"));
-    if (page_) page_->break_off();
+    if (page_) page_->abort_response();
     forget();
   }
   void send(HttpResponse response) override {
@@ -69,13 +70,6 @@ constexpr io::Nanos kDiscardTime = io::kSecond;
 nghttp2_nv field(std::string_view name, std::string_view value) {
   return {reinterpret_cast<uint8_t*>(const_cast<char*>(name.data())),
           reinterpret_cast<uint8_t*>(const_cast<char*>(value.data())), name.size(), value.size(), NGHTTP2_NV_FLAG_NONE};
-}
-
-std::string lower(std::string_view text) {
-  std::string out(text);
-  for (char& c : out)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  return out;
 }
 
 }  // namespace
@@ -169,7 +163,7 @@ void H2HttpRequest::send_head(const HttpResponse& response, std::optional<size_t
   bool bodyless = response.status == 204 || response.status == 304;
   if (!response.content_type.empty() && !bodyless) all.emplace_back("content-type", response.content_type);
   if (size && !bodyless) all.emplace_back("content-length", std::to_string(*size));
-  for (const auto& [name, value] : response.headers) all.emplace_back(lower(name), value);
+  for (const auto& [name, value] : response.headers) all.emplace_back(lower_case(name), value);
   std::vector<nghttp2_nv> fields;
   fields.reserve(all.size());
   for (const auto& [name, value] : all) fields.push_back(field(name, value));
@@ -208,7 +202,7 @@ ssize_t H2HttpRequest::read_data(size_t length, uint32_t* flags) {
 }
 
 // The client must not take half a response for a whole one.
-void H2HttpRequest::break_off() {
+void H2HttpRequest::abort_response() {
   if (done()) return;
   nghttp2_submit_rst_stream(session_->h2(), NGHTTP2_FLAG_NONE, stream_id_, NGHTTP2_INTERNAL_ERROR);
   finish();

@@ -1,8 +1,8 @@
 // A non-gRPC request over HTTP/2, which is passed to the port's HTTP handler. Clients such as curl, browsers and
 // scrapers negotiate h2 over TLS. As in etcd, plaintext HTTP/2 serves only gRPC. Internal to server/net.
 //
-// Bounds: the body size (ServerOptions::http_body_bytes_max), the connection's incomplete requests (over_held()), and
-// its unsent responses (over_queue()). At the last limit, further requests wait, as unary calls do.
+// ServerOptions::http_body_bytes_max limits the body. H2Session limits the size of a connection's incomplete requests
+// and unsent responses. While too many responses are unsent, further requests wait, as unary calls do.
 #pragma once
 
 #include <memory>
@@ -17,7 +17,7 @@ namespace fairlead::net {
 
 class H2HttpRequest final : public H2Stream {
  public:
-  H2HttpRequest() : H2Stream(Kind::kPage) {}
+  H2HttpRequest() : H2Stream(Kind::kHttpRequest) {}
 
   // Creates a request that takes over the stream and headers of `from`. It lives at least until detach().
   static H2HttpRequest& attach(H2Stream& from);
@@ -28,20 +28,20 @@ class H2HttpRequest final : public H2Stream {
   ssize_t read_data(size_t length, uint32_t* flags);
   void on_sent(size_t bytes);
   bool done() const { return finished_ || !session_; }
-  bool may_be_long() const { return true; }
+  bool may_be_long() const { return true; }  // whether the response may be large
 
  private:
   class Reply;
 
   std::string take_body();
-  void discard(size_t bytes);
+  void discard(size_t bytes);  // drops request data that arrives after an early response
   void stop_discarding();
   void send_head(const HttpResponse& response, std::optional<size_t> size);
   void send_body(const Bytes& bytes);
   void send_body(std::shared_ptr<BodySource> source);
   void pull_body();
   size_t unread_bytes() const { return out.bytes() + (source_ ? source_->held_bytes() : 0); }
-  void break_off();
+  void abort_response();
   void finish();
 
   std::shared_ptr<H2HttpRequest> self_;  // the session's reference
@@ -49,7 +49,7 @@ class H2HttpRequest final : public H2Stream {
   std::string body_;              // the request body
   size_t discarded_bytes_ = 0;
   std::shared_ptr<BodySource> source_;  // produces the rest of the response, after `out`
-  bool head_only_ = false;
+  bool head_only_ = false;              // a HEAD request
 };
 
 }  // namespace fairlead::net

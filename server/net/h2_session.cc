@@ -26,7 +26,7 @@ Status bad_http2(int error) { return Status(Code::kInternal, std::string("HTTP/2
 // Runs the action on the stream as what it is.
 template <typename Action>
 void visit(H2Stream& stream, Action action) {
-  if (stream.is_page()) [[unlikely]]
+  if (stream.is_http_request()) [[unlikely]]
     return action(static_cast<H2HttpRequest&>(stream));
   action(static_cast<GrpcCall&>(stream));
 }
@@ -126,7 +126,7 @@ struct H2Callbacks {
                        nghttp2_data_source* source, void* user) {
     constexpr size_t kFrameHeadBytes = 9;
     H2Session& s = self(user);
-    CHECK(s.filling_, "DATA frames must be sent from fill()");
+    CHECK(s.filling_, "an HTTP/2 DATA frame was sent outside of H2Session::fill()");
     if (s.filling_->size() >= kFillBytes) {
       s.fill_stopped_ = true;
       return NGHTTP2_ERR_WOULDBLOCK;
@@ -318,7 +318,7 @@ void H2Session::lost(const Status& reason) {
   waiting_.clear();
   while (streams_) {
     H2Stream& stream = *streams_;
-    if (!stream.is_page()) {  // a page's handler is given no reason
+    if (!stream.is_http_request()) {  // a page's handler is given no reason
       auto& call = static_cast<GrpcCall&>(stream);
       if (!call.done()) call.cancel(reason, false);
     }

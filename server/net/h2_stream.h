@@ -27,16 +27,16 @@ class H2Stream {
   H2Stream(const H2Stream&) = delete;
   H2Stream& operator=(const H2Stream&) = delete;
 
-  bool is_page() const { return kind_ == Kind::kPage; }
+  bool is_http_request() const { return kind_ == Kind::kHttpRequest; }
   int32_t stream_id() const { return stream_id_; }
   bool reset_after_end() const { return reset_after_end_; }
 
-  MessageQueue out;
+  MessageQueue out;              // response data that has not been sent yet
   H2Stream* previous = nullptr;  // links the session's open streams
   H2Stream* next = nullptr;
 
  protected:
-  enum class Kind : uint8_t { kCall, kPage };
+  enum class Kind : uint8_t { kCall, kHttpRequest };
   struct Header {
     nghttp2_rcbuf *name_buffer = nullptr, *value_buffer = nullptr;
     std::string_view name, value;
@@ -126,7 +126,7 @@ class H2Stream {
   bool finished_ = false;      // the entire response is queued
   bool deferred_ = false;      // nghttp2 waits for resume()
   bool ranked_large_ = false;  // the priority last given to nghttp2
-  bool reset_after_end_ = false;
+  bool reset_after_end_ = false;  // the client is still sending, so RST_STREAM follows the response
 };
 
 }  // namespace fairlead::net

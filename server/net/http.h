@@ -4,6 +4,7 @@
 // Threads: the loop of the server.
 #pragma once
 
+#include <array>
 #include <functional>
 #include <memory>
 #include <string>
@@ -53,7 +54,37 @@ struct HttpResponse {
 
   static HttpResponse text(int status, std::string_view body);
   static HttpResponse json(int status, std::string_view body);
+  HttpResponse with_header(std::string_view name, std::string_view value) && {
+    headers.emplace_back(name, value);
+    return std::move(*this);
+  }
 };
+
+inline HttpResponse plain_text(int status, std::string_view text) {
+  return HttpResponse::text(status, text).with_header("X-Content-Type-Options", "nosniff");
+}
+// Appends a newline, like Go's http.Error().
+inline HttpResponse plain_error(int status, std::string_view text) {
+  return plain_text(status, std::string(text) + "\n");
+}
+inline HttpResponse page_not_found() { return plain_error(404, "404 page not found"); }
+inline HttpResponse method_not_allowed(std::string_view allowed) {
+  return plain_error(405, "Method Not Allowed").with_header("Allow", allowed);
+}
+inline HttpResponse only_get_allowed() {
+  return HttpResponse::text(405, "Method Not Allowed\n").with_header("Allow", "GET");
+}
+// Set `quotes` for the value of an attribute.
+inline std::string html_escape(std::string_view text, bool quotes = false) {
+  constexpr std::array kEntities = {"&amp;", "&lt;", "&gt;", "&#34;", "&#39;"};
+  const std::string_view special = quotes ? "&<>\"'" : "&<>";
+  std::string out;
+  for (const char c : text) {
+    const size_t at = special.find(c);
+    out += at == std::string_view::npos ? std::string_view(&c, 1) : kEntities[at];
+  }
+  return out;
+}
 
 // The one answer to a request. Dropping it unanswered answers 500.
 class HttpReply {

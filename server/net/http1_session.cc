@@ -10,6 +10,7 @@
 #include <cstdio>
 #include <optional>
 
+#include "base/text.h"
 #include "base/url.h"
 #include "server/net/connection.h"
 #include "server/net/grpc_wire.h"
@@ -25,14 +26,6 @@ namespace {
 
 constexpr size_t kAnswersAheadBytesMax = 256 * 1024;  // of pipelined requests, not yet handed to the connection
 constexpr size_t kHeadBytes = 480;                    // enough for most responses
-
-std::string lower(std::string_view text) {
-  std::string out(text);
-  for (char& c : out) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return out;
-}
 
 std::string_view reason_of(int status) {
   auto text = beast_http::obsolete_reason(beast_http::int_to_status(static_cast<unsigned>(status)));
@@ -305,7 +298,7 @@ void Http1Session::continue_100() {
   if (told_continue_) return;
   auto expect = parser_->get().find(beast_http::field::expect);
   told_continue_ = true;
-  if (expect == parser_->get().end() || lower({expect->value().data(), expect->value().size()}) != "100-continue")
+  if (expect == parser_->get().end() || lower_case({expect->value().data(), expect->value().size()}) != "100-continue")
     return;
   out_.push_back(Bytes::literal("HTTP/1.1 100 Continue\r\n\r\n"));
   out_bytes_ += out_.back().size();
@@ -330,7 +323,7 @@ HttpRequest Http1Session::take_request() {
   request.query = std::string(target.substr(std::min(question + 1, target.size())));
   request.headers.reserve(static_cast<size_t>(std::distance(message.begin(), message.end())));
   for (const auto& field : message) {
-    request.headers.emplace_back(lower({field.name_string().data(), field.name_string().size()}),
+    request.headers.emplace_back(lower_case({field.name_string().data(), field.name_string().size()}),
                                  std::string(field.value()));
   }
   request.body = std::move(message.body());

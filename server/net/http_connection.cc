@@ -70,7 +70,7 @@ HttpConnection::HttpConnection(io::Loop& loop, std::unique_ptr<io::Stream> strea
 HttpConnection::~HttpConnection() { loop_.cancel_timer(timer_); }
 
 void HttpConnection::send(Bytes request, bool head_only, OnPart on_part) {
-  CHECK(reusable(), "one request at a time");
+  CHECK(reusable(), "cannot send a request on an HTTP connection that is closed or busy");
   request_ = std::move(request);
   written_ = 0;
   parser_ = std::make_unique<Parser>(head_only);
@@ -143,10 +143,10 @@ void HttpConnection::set_timer(io::Nanos timeout, const char* what) {
   if (timeout > 0) timer_ = loop_.add_timer(loop_.now() + timeout, [this, what] { fail(unavailable(what)); });
 }
 
-void HttpConnection::fail(const Status& why) {
+void HttpConnection::fail(const Status& cause) {
   OnPart on_part = std::exchange(on_part_, nullptr);
   close();
-  if (on_part) on_part(why);
+  if (on_part) on_part(cause);
 }
 
 }  // namespace fairlead::net

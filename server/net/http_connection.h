@@ -60,7 +60,7 @@ class HttpConnection final : private io::StreamHandler {
   void on_readable() override;
   Status parse(bool eof);
   void set_timer(io::Nanos timeout, const char* what);
-  void fail(const Status& why);
+  void fail(const Status& cause);
 
   io::Loop& loop_;
   std::unique_ptr<io::Stream> stream_;

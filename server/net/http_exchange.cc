@@ -1,9 +1,9 @@
 #include "server/net/http_exchange.h"
 
 #include <algorithm>
-#include <cctype>
 #include <utility>
 
+#include "base/text.h"
 #include "base/time.h"
 #include "base/units.h"
 
@@ -31,8 +31,7 @@ void HttpExchange::on_part(Result<HttpConnection::Part> part) {
     return finish(Status(Code::kOutOfRange, "response is larger than " + format_bytes(body_bytes_max_)));
   body_ += part->body.view();
   if (!part->last) return;
-  for (auto& [name, value] : response_.headers)
-    std::ranges::transform(name, name.begin(), [](unsigned char c) { return std::tolower(c); });
+  for (auto& [name, value] : response_.headers) name = lower_case(name);
   response_.body = Bytes::take(std::move(body_));
   finish(std::move(response_));
 }

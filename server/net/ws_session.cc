@@ -17,11 +17,6 @@ bool is_token_char(char c) {
   return letter || (c >= '0' && c <= '9') || std::string_view("!#$%&'*+-.^_`|~").find(c) != std::string_view::npos;
 }
 
-bool same_word(std::string_view a, std::string_view b) {
-  auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; };
-  return std::equal(a.begin(), a.end(), b.begin(), b.end(), [&](char x, char y) { return lower(x) == lower(y); });
-}
-
 // Is `word` in the list of tokens? What stands behind something malformed does not count.
 bool has_token(const HttpRequest& request, std::string_view header, std::string_view word) {
   for (const auto& [name, value] : request.headers) {
@@ -34,7 +29,7 @@ bool has_token(const HttpRequest& request, std::string_view header, std::string_
       rest.remove_prefix(size);
       rest.remove_prefix(std::min(rest.find_first_not_of(" \t"), rest.size()));
       if (token.empty() || (!rest.empty() && rest.front() != ',')) break;
-      if (same_word(token, word)) return true;
+      if (lower_case(token) == word) return true;
       if (rest.empty()) break;
       rest.remove_prefix(1);
     }

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/time.h"
+#include "server/net/http.h"
 #include "server/node/node.h"
 #include "server/telemetry/request_text.h"
 #include "server/telemetry/tracer.h"
@@ -19,21 +20,6 @@ bool waits_on_purpose(const net::Router::Route& route) {
 bool faster(const SlowRequest& a, const SlowRequest& b) { return a.took > b.took; }
 
 std::string time_text(int64_t unix_ms) { return format_rfc3339(Timestamp::from_ms(unix_ms), 3); }
-
-std::string html_escape(std::string_view in) {
-  std::string out;
-  for (char c : in) {
-    if (c == '&')
-      out += "&amp;";
-    else if (c == '<')
-      out += "&lt;";
-    else if (c == '>')
-      out += "&gt;";
-    else
-      out.push_back(c);
-  }
-  return out;
-}
 
 }  // namespace
 
@@ -181,7 +167,7 @@ std::string slow_requests_html(const std::vector<SlowRequest>& calls) {
     out += text;
   };
   for (const SlowRequest& r : calls) {
-    out += "<tr><td class=l>" + time_text(r.began_unix_ms) + "<td class=l>" + html_escape(r.method);
+    out += "<tr><td class=l>" + time_text(r.began_unix_ms) + "<td class=l>" + net::html_escape(r.method);
     cell(r.took);
     cell(r.receive);
     if (r.stages) {
@@ -192,8 +178,8 @@ std::string slow_requests_html(const std::vector<SlowRequest>& calls) {
       out += "<td><td><td><td><td><td>";
     }
     cell(r.answer);
-    out += "<td class=l>" + std::to_string(static_cast<int>(r.code)) + "<td class=l>" + html_escape(r.peer) +
-           "<td class=l>" + html_escape(r.content) + "</tr>\n";
+    out += "<td class=l>" + std::to_string(static_cast<int>(r.code)) + "<td class=l>" + net::html_escape(r.peer) +
+           "<td class=l>" + net::html_escape(r.content) + "</tr>\n";
   }
   return out + "</table></body></html>\n";
 }

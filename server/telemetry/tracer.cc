@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "base/text.h"
 #include "base/url.h"
 #include "proto/rpc.pb.h"
 #include "proto/serialize.h"
@@ -14,17 +15,11 @@ using namespace etcdserverpb;
 
 constexpr io::Nanos kClockAnchorLife = 60 * io::kSecond;
 
-int hex_digit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  return -1;
-}
-
 // "0af7...-" from the front of `text`, lower case only; the dash is needed unless nothing follows.
 template <size_t N>
 bool take_hex(std::string_view& text, std::array<uint8_t, N>& out) {
   std::string_view part = text.substr(0, text.find('-'));
-  if (part.size() != 2 * N) return false;
+  if (part.size() != 2 * N || part.find_first_of("ABCDEF") != std::string_view::npos) return false;
   for (size_t i = 0; i < N; ++i) {
     int high = hex_digit(part[2 * i]), low = hex_digit(part[2 * i + 1]);
     if (high < 0 || low < 0) return false;

@@ -2,6 +2,8 @@
 
 #include <array>
 
+#include "base/join.h"
+
 namespace fairlead::tls {
 namespace {
 
@@ -50,9 +52,7 @@ constexpr std::string_view kDefault13 = "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_
 
 // As Go prints a list of strings with %q.
 std::string quoted(const std::vector<std::string>& list) {
-  std::string out = "[";
-  for (const std::string& s : list) out += (out.size() > 1 ? " \"" : "\"") + s + "\"";
-  return out + "]";
+  return list.empty() ? "[]" : "[\"" + join(list, "\" \"") + "\"]";
 }
 
 }  // namespace

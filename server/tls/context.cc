@@ -7,6 +7,8 @@
 
 #include <cstring>
 
+#include "base/text.h"
+#include "base/x509/x509.h"
 #include "base/x509_issuer.h"
 #include "server/tls/engine.h"
 #include "server/tls/gate.h"
@@ -18,18 +20,10 @@ template <typename T, void (*Free)(T*)>
 struct Deleter {
   void operator()(T* p) const { Free(p); }
 };
-using X509Ptr = std::unique_ptr<X509, Deleter<X509, X509_free>>;
-using KeyPtr = std::unique_ptr<EVP_PKEY, Deleter<EVP_PKEY, EVP_PKEY_free>>;
 using CrlPtr = std::unique_ptr<X509_CRL, Deleter<X509_CRL, X509_CRL_free>>;
 using CtxPtr = std::unique_ptr<SSL_CTX, Deleter<SSL_CTX, SSL_CTX_free>>;
-struct BioFree {
-  void operator()(BIO* b) const { BIO_free(b); }
-};
-using BioPtr = std::unique_ptr<BIO, BioFree>;
 
 constexpr unsigned char kSessionContext[] = "fairlead";
-
-BioPtr memory(std::string_view text) { return BioPtr(BIO_new_mem_buf(text.data(), static_cast<int>(text.size()))); }
 
 int no_password(char*, int, int, void*) { return 0; }
 
@@ -43,28 +37,20 @@ Result<std::string> read_file(io::Disk& disk, const std::string& path) {
   return out;
 }
 
-std::vector<X509Ptr> certificates_in(std::string_view pem) {
-  std::vector<X509Ptr> out;
-  BioPtr bio = memory(pem);
-  while (X509* one = PEM_read_bio_X509(bio.get(), nullptr, no_password, nullptr)) out.emplace_back(one);
-  ERR_clear_error();  // the end of the file is an error too
-  return out;
-}
-
 Status use_certificate(SSL_CTX* ctx, const std::string& cert_path, std::string_view cert_pem,
                        const std::string& key_path, std::string_view key_pem) {
-  std::vector<X509Ptr> chain = certificates_in(cert_pem);
-  if (chain.empty()) return invalid_argument("tls: failed to find any PEM data in certificate input " + cert_path);
-  BioPtr bio = memory(key_pem);
-  KeyPtr key(PEM_read_bio_PrivateKey(bio.get(), nullptr, no_password, nullptr));
-  if (!key) return invalid_argument("tls: failed to find a private key in " + key_path + tls_error_text(""));
+  const Result<x509::Chain> parsed = x509::parse_certificates(cert_pem, /*strict=*/false);
+  if (!parsed.is_ok()) return invalid_argument("tls: failed to find any PEM data in certificate input " + cert_path);
+  const x509::Chain& chain = *parsed;
+  const Result<std::shared_ptr<EVP_PKEY>> key = x509::parse_key(key_pem);
+  if (!key.is_ok()) return invalid_argument("tls: failed to find a private key in " + key_path);
   if (SSL_CTX_use_certificate(ctx, chain[0].get()) != 1)
     return invalid_argument("tls: cannot use the certificate " + cert_path + ": " + tls_error_text("unknown error"));
   for (size_t i = 1; i < chain.size(); ++i) {
     if (SSL_CTX_add1_chain_cert(ctx, chain[i].get()) != 1)
       return invalid_argument("tls: cannot use the chain in " + cert_path + ": " + tls_error_text("unknown error"));
   }
-  if (SSL_CTX_use_PrivateKey(ctx, key.get()) != 1 || SSL_CTX_check_private_key(ctx) != 1) {
+  if (SSL_CTX_use_PrivateKey(ctx, key->get()) != 1 || SSL_CTX_check_private_key(ctx) != 1) {
     ERR_clear_error();
     return invalid_argument("tls: private key does not match public key: " + cert_path + ", " + key_path);
   }
@@ -120,10 +106,10 @@ Status load_authorities(SSL_CTX* ctx, const Config& config, std::string_view pem
     X509_STORE_set_check_issued(store, has_issued);
     return {};
   }
-  std::vector<X509Ptr> list = certificates_in(pem);
-  if (list.empty()) return invalid_argument("tls: no certificate in " + config.trusted_ca_file);
+  const Result<x509::Chain> list = x509::parse_certificates(pem, /*strict=*/false);
+  if (!list.is_ok()) return invalid_argument("tls: no certificate in " + config.trusted_ca_file);
   std::set<unsigned long> names;  // hashes
-  for (X509Ptr& one : list) {
+  for (const std::shared_ptr<X509>& one : *list) {
     // A signature costs as much as the rest of the check, so it is looked at twice only where that decides something.
     if (!names.insert(X509_subject_name_hash(one.get())).second) X509_STORE_set_check_issued(store, has_issued);
     if (X509_STORE_add_cert(store, one.get()) != 1)
@@ -143,7 +129,7 @@ Status set_protocol(SSL_CTX* ctx, const Config& config) {
   if (!ciphers.tls12.empty() && SSL_CTX_set_cipher_list(ctx, ciphers.tls12.c_str()) != 1)
     return invalid_argument("--cipher-suites: none of the suites can be used: " + tls_error_text("unknown error"));
   if (SSL_CTX_set_ciphersuites(ctx, ciphers.tls13.c_str()) != 1)
-    return internal_error("TLS 1.3 cipher suites: " + tls_error_text("unknown error"));
+    return internal_error("cannot set the TLS 1.3 cipher suites: " + tls_error_text("unknown error"));
   SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_CIPHER_SERVER_PREFERENCE |
                                SSL_OP_PRIORITIZE_CHACHA);
   // An idle connection holds no record buffers.
@@ -158,10 +144,8 @@ Status check_no_common_name(SSL_CTX* ctx, const std::string& cert_path) {
 }
 
 int64_t not_after(SSL_CTX* ctx) {
-  tm when{};
-  X509* leaf = SSL_CTX_get0_certificate(ctx);
-  if (!leaf || ASN1_TIME_to_tm(X509_get0_notAfter(leaf), &when) != 1) return 0;
-  return static_cast<int64_t>(timegm(&when));
+  const X509* leaf = SSL_CTX_get0_certificate(ctx);
+  return leaf ? x509::unix_seconds(X509_get0_notAfter(leaf)) : 0;
 }
 
 std::string serial_of(const ASN1_INTEGER* number) {
@@ -169,21 +153,11 @@ std::string serial_of(const ASN1_INTEGER* number) {
           static_cast<size_t>(ASN1_STRING_length(number))};
 }
 
-std::string hex(std::string_view bytes) {
-  std::string out;
-  for (unsigned char c : bytes) {
-    constexpr char kDigits[] = "0123456789abcdef";
-    out.push_back(kDigits[c >> 4]);
-    out.push_back(kDigits[c & 15]);
-  }
-  return out;
-}
-
 Result<std::set<std::string>> revoked_in(std::string_view file, const std::string& path) {
   auto* start = reinterpret_cast<const unsigned char*>(file.data());
   CrlPtr crl(d2i_X509_CRL(nullptr, &start, static_cast<long>(file.size())));
   if (!crl) {
-    BioPtr bio = memory(file);
+    const std::shared_ptr<BIO> bio(BIO_new_mem_buf(file.data(), static_cast<int>(file.size())), BIO_free);
     crl.reset(PEM_read_bio_X509_CRL(bio.get(), nullptr, no_password, nullptr));
   }
   ERR_clear_error();
@@ -222,10 +196,7 @@ bool certificate_matches(x509_st* certificate, const std::string& host) {
   std::string address = host;
   if (address.size() > 2 && address.front() == '[' && address.back() == ']')
     address = address.substr(1, address.size() - 2);
-  if (ASN1_OCTET_STRING* ip = a2i_IPADDRESS(address.c_str())) {
-    ASN1_OCTET_STRING_free(ip);
-    return X509_check_ip_asc(certificate, address.c_str(), 0) == 1;
-  }
+  if (x509::is_ip_address(address)) return X509_check_ip_asc(certificate, address.c_str(), 0) == 1;
   ERR_clear_error();
   unsigned flags = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
   return X509_check_host(certificate, host.data(), host.size(), flags, nullptr) == 1;
@@ -240,7 +211,7 @@ std::string Material::refusal(x509_st* certificate, bool leaf) const {
   if (!crl_error_.empty()) return crl_error_;
   if (!revoked_.empty()) {
     std::string serial = serial_of(X509_get0_serialNumber(certificate));
-    if (revoked_.contains(serial)) return "transport: certificate serial " + hex(serial) + " revoked";
+    if (revoked_.contains(serial)) return "transport: certificate serial " + encode_hex(serial) + " revoked";
   }
   if (!leaf || (config_.allowed_names.empty() && config_.allowed_hostnames.empty())) return {};
   std::string name = common_name_of(certificate);

@@ -143,7 +143,7 @@ Engine::Engine(std::shared_ptr<const Material> material, bool server, const std:
                std::string_view protocol)
     : material_(std::move(material)), server_(server) {
   SSL_CTX* ctx = server ? material_->server() : material_->client();
-  CHECK(ctx != nullptr, "a server needs a certificate");
+  CHECK(ctx != nullptr, "cannot accept a TLS connection without a server certificate");
   ssl_ = SSL_new(ctx);
   BIO* bio = BIO_new(TlsBio::method());
   CHECK(ssl_ && bio, "out of memory");

@@ -1,6 +1,5 @@
 #include "server/process/commands/proxy_directory.h"
 
-#include <charconv>
 #include <nlohmann/json.hpp>
 #include <utility>
 
@@ -30,8 +29,9 @@ Result<proxy::Membership> decode(const std::string& text) {
   }
   if (id == file.end()) return out;  // etcd does not write this field.
   const std::string digits = id->is_string() ? id->get<std::string>() : "";
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), out.cluster_id, 16);
-  if (error != std::errc() || end != digits.data() + digits.size()) return invalid_argument("ClusterID is invalid");
+  const std::optional<uint64_t> cluster_id = fairlead::parse_integer<uint64_t>(digits, 16);
+  if (!cluster_id) return invalid_argument("ClusterID is invalid");
+  out.cluster_id = *cluster_id;
   return out;
 }
 

@@ -186,7 +186,7 @@ class ServerProcess {
 
   // The watchdog responds to probes on the plaintext --listen-metrics-urls while the event loop is blocked.
   Status start_watchdog() {
-    watchdog_ = std::make_unique<io::Watchdog>(*w_.loop, world_->logger(), api::answer_while_stalled);
+    watchdog_ = std::make_unique<io::Watchdog>(*w_.loop, world_->logger(), api::stalled_probe_response);
     member_->api().set_watchdog(watchdog_.get());
     for (const std::string& address : member_->plain_metrics_addresses()) {
       ASSIGN_OR_RETURN(int fd, world_->net().share_listener(address));

@@ -48,8 +48,8 @@ FetchMembers member_list_fetcher(const io::World& world, bool secure_by_default)
     net::ClientOptions options;
     options.authority = tls::authority_of(address);
     pending->client = std::make_unique<net::Client>(*world.loop, world.net->connect(address), options);
-    auto answered = [loop = world.loop, q = pending.get(), done = std::move(done)](const Status& status,
-                                                                                   const Bytes& reply) {
+    auto on_response = [loop = world.loop, q = pending.get(), done = std::move(done)](const Status& status,
+                                                                                      const Bytes& reply) {
       if (!status.message().ends_with("user name is empty")) return done(membership_of(status, reply));
       auto answered_again = q->lifetime.guard([done, status](const Status& second, const Bytes& endpoints) {
         done(membership_of(second.code() == Code::kUnimplemented ? status : second, endpoints));
@@ -58,7 +58,7 @@ FetchMembers member_list_fetcher(const io::World& world, bool secure_by_default)
         q->client->unary("/fairleadpb.Cluster/Endpoints", Bytes(), answered_again, {.timeout = kSyncRequestTimeout});
       }));
     };
-    pending->client->unary("/etcdserverpb.Cluster/MemberList", Bytes(), pending->lifetime.guard(std::move(answered)),
+    pending->client->unary("/etcdserverpb.Cluster/MemberList", Bytes(), pending->lifetime.guard(std::move(on_response)),
                            {.timeout = kSyncRequestTimeout});
     return std::shared_ptr<void>(pending);
   };
@@ -105,12 +105,12 @@ void EndpointSync::query(void (EndpointSync::*then)(const std::string&, Result<M
 }
 
 void EndpointSync::query_next() {
-  if (!queue_.empty()) return query(&EndpointSync::answered);
+  if (!queue_.empty()) return query(&EndpointSync::on_response);
   if (found_) return accept(*found_);
   fail_round();
 }
 
-void EndpointSync::answered(const std::string& url, Result<Membership> result) {
+void EndpointSync::on_response(const std::string& url, Result<Membership> result) {
   if (result.is_ok()) {
     if (known_.cluster_id == 0 || result->cluster_id == known_.cluster_id ||
         (options_.prefer_given && contains(options_.given, url)))
@@ -140,9 +140,9 @@ void EndpointSync::accept(Membership found) {
   verify_next();
 }
 
-void EndpointSync::verify_next() { queue_.empty() ? end_round() : query(&EndpointSync::verified); }
+void EndpointSync::verify_next() { queue_.empty() ? end_round() : query(&EndpointSync::on_verified); }
 
-void EndpointSync::verified(const std::string& url, Result<Membership> result) {
+void EndpointSync::on_verified(const std::string& url, Result<Membership> result) {
   if (!result.is_ok() || result->cluster_id != found_->cluster_id) {
     errors_ += (errors_.empty() ? "" : "; ") + url + ": " +
                std::string(result.is_ok() ? "it belongs to another cluster" : result.status().message());
@@ -161,7 +161,7 @@ void EndpointSync::end_round() {
   if (!std::exchange(synced_once_, true) || found_->client_urls != known_.client_urls) pause_ = 0;
   known_ = *found_;
   on_members_(known_);
-  wait(known_.complete);
+  schedule_next_round(known_.complete);
 }
 
 void EndpointSync::fail_round() {
@@ -174,10 +174,10 @@ void EndpointSync::fail_round() {
     sort_and_limit(all.client_urls);
     on_members_(all);
   }
-  wait(false);
+  schedule_next_round(false);
 }
 
-void EndpointSync::wait(bool settled) {
+void EndpointSync::schedule_next_round(bool settled) {
   const bool early = !synced_once_ && options_.initial_pause_max > 0;
   const io::Nanos most = early ? options_.initial_pause_max : options_.interval;
   pause_ = settled ? 0 : std::min(std::max(2 * pause_, kSyncPauseMin), most);

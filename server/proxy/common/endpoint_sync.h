@@ -65,14 +65,14 @@ class EndpointSync {
   const std::vector<std::string>& known_urls() const;
   void begin_round();
   void query_next();
-  void answered(const std::string& url, Result<Membership> result);
+  void on_response(const std::string& url, Result<Membership> result);
   void accept(Membership found);
   void verify_next();
   void query(void (EndpointSync::*then)(const std::string&, Result<Membership>));
-  void verified(const std::string& url, Result<Membership> result);
+  void on_verified(const std::string& url, Result<Membership> result);
   void end_round();
   void fail_round();
-  void wait(bool settled);
+  void schedule_next_round(bool settled);  // Waits for the full interval if `settled`; otherwise backs off.
 
   const io::World world_;
   const EndpointSyncOptions options_;
@@ -80,7 +80,7 @@ class EndpointSync {
   const OnMembers on_members_;
   Membership known_;
   bool synced_once_ = false;
-  io::Nanos pause_ = 0;
+  io::Nanos pause_ = 0;  // the current retry delay
   uint64_t failures_ = 0;
   std::string reported_;  // the errors last logged, to avoid repeating them
   // The state of the current round.

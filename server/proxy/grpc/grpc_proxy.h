@@ -35,7 +35,7 @@ struct GrpcProxyOptions {
   bool log_calls = false;  // --experimental-enable-grpc-logging
 };
 
-net::HttpResponse page_not_found();  // as Go's
+net::HttpResponse net::page_not_found();  // as Go's
 
 class GrpcProxy {
  public:

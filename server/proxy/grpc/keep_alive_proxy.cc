@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/join.h"
 #include "proto/rpc.pb.h"
 #include "proto/serialize.h"
 #include "server/proxy/common/forward.h"
@@ -279,7 +280,7 @@ void KeepAliveProxy::add_metrics(MetricsText& out) const {
   add("fairlead_proxy_keepalive_renewals_total", "counter", "Keep-alive requests sent to the cluster.", renewals_);
   add("fairlead_proxy_keepalive_streams", "gauge", "Keep-alive streams to the cluster.", groups_.size());
   add("fairlead_proxy_keepalive_streams_reopened_total", "counter",
-      "Keep-alive streams to the cluster that were replaced.", reopened_);
+      "Keep-alive streams to the cluster that were reopened after a failure.", reopened_);
   add("fairlead_proxy_keepalive_waiting", "gauge", "Clients waiting for a lease renewal, counted once per renewal.",
       waiters_);
   add("fairlead_proxy_keepalive_paused_total", "counter",

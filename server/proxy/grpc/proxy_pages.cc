@@ -53,12 +53,6 @@ void add_calls(MetricsText& out, const net::Router& router) {
 
 }  // namespace
 
-net::HttpResponse page_not_found() {
-  net::HttpResponse missing = net::HttpResponse::text(404, "404 page not found\n");
-  missing.headers.emplace_back("X-Content-Type-Options", "nosniff");
-  return missing;
-}
-
 void GrpcProxy::add_pages(net::Router& router, net::HttpHandler other) {
   router.set_http([this, other = std::move(other)](net::HttpRequest request, net::HttpReplyPtr reply) {
     page(std::move(request), std::move(reply), other);
@@ -67,11 +61,7 @@ void GrpcProxy::add_pages(net::Router& router, net::HttpHandler other) {
 
 void GrpcProxy::page(net::HttpRequest request, net::HttpReplyPtr reply, const net::HttpHandler& other) {
   bool is_health = request.path == "/health" || request.path == "/proxy/health";
-  if (is_health && request.method != "GET") {
-    net::HttpResponse no = net::HttpResponse::text(405, "Method Not Allowed\n");
-    no.headers.emplace_back("Allow", "GET");
-    return reply->send(std::move(no));
-  }
+  if (is_health && request.method != "GET") return reply->send(net::only_get_allowed());
   if (is_health) return health(request.path == "/proxy/health", std::move(reply));
   if (request.path == "/proxy/metrics") {
     net::HttpResponse ok = net::HttpResponse::text(200, own_metrics());
@@ -79,7 +69,7 @@ void GrpcProxy::page(net::HttpRequest request, net::HttpReplyPtr reply, const ne
     return reply->send(std::move(ok));
   }
   if (other) return other(std::move(request), std::move(reply));
-  reply->send(page_not_found());
+  reply->send(net::page_not_found());
 }
 
 void GrpcProxy::health(bool of_proxy, net::HttpReplyPtr reply) {

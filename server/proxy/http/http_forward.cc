@@ -27,12 +27,6 @@ bool contains(const std::vector<std::string>& list, const std::string& item) {
   return std::ranges::find(list, item) != list.end();
 }
 
-std::string lower_case(std::string text) {
-  for (char& c : text)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  return text;
-}
-
 // Removes the hop-by-hop headers (RFC 9110, 7.6.1) and Content-Length, which the sender sets.
 net::HttpHeaders end_to_end(net::HttpHeaders headers) {
   std::vector<std::string> named;
@@ -169,11 +163,7 @@ void HttpForward::watch_client(Request& r) {
 
 // Responds in the format of etcd's v2 proxy.
 void HttpForward::list_endpoints(const net::HttpRequest& request, net::HttpReply& reply) const {
-  if (request.method != "GET") {
-    net::HttpResponse no = net::HttpResponse::text(405, "Method Not Allowed\n");
-    no.headers.emplace_back("Allow", "GET");
-    return reply.send(std::move(no));
-  }
+  if (request.method != "GET") return reply.send(net::only_get_allowed());
   std::string list;
   for (const std::string& endpoint : endpoints_)
     if (!has_failed(endpoint)) list += (list.empty() ? "" : ",") + json_string(endpoint);
@@ -187,7 +177,7 @@ void HttpForward::try_next(Request& r) {
     r.tried.push_back(*endpoint);
     r.connection = connection_to(*endpoint);
     if (!r.blocks)
-      r.timer = world_.loop->add_timer(world_.loop->now() + kSilenceMax, [this, &r] {
+      r.timer = world_.loop->add_timer(world_.loop->now() + kResponseDelayMax, [this, &r] {
         mark_failed(r.tried.back(), "slow to respond");
         r.reply->alive() ? watch_client(r) : finish(r);
       });
@@ -271,12 +261,12 @@ void HttpForward::wait_for_client(Request& r) {
   });
 }
 
-void HttpForward::on_error(Request& r, const Status& why) {
+void HttpForward::on_error(Request& r, const Status& cause) {
   const std::string endpoint = r.tried.back();
-  mark_failed(endpoint, why.message());
+  mark_failed(endpoint, cause.message());
   if (r.responding) return finish(r);  // The client detects the truncated response.
   ++r.stats->dropped["failed_sending_request"];
-  r.last_error = endpoint + ": " + std::string(why.message());
+  r.last_error = endpoint + ": " + std::string(cause.message());
   if (!r.repeatable && r.connection->request_began())
     return drop(r, "failed_getting_response", 502,
                 "unable to get response from " + r.last_error + "; the request may have been applied");
@@ -325,9 +315,9 @@ bool HttpForward::has_failed(const std::string& endpoint) const {
   return at != failed_until_.end() && world_.loop->now() < at->second;
 }
 
-void HttpForward::mark_failed(const std::string& endpoint, std::string_view why) {
+void HttpForward::mark_failed(const std::string& endpoint, std::string_view cause) {
   if (!contains(endpoints_, endpoint) || has_failed(endpoint)) return;
-  world_.log->warn("marked endpoint unavailable", {{"endpoint", endpoint}, {"error", why}});
+  world_.log->warn("marked endpoint unavailable", {{"endpoint", endpoint}, {"error", cause}});
   failed_until_[endpoint] = world_.loop->now() + options_.failure_wait;
 }
 

@@ -1,8 +1,8 @@
 // A reverse proxy (RFC 9110, 7.6) that forwards HTTP requests to a member: the v2 API, the JSON gateway and /version.
 //
 // All requests go to one endpoint until it fails, so that a non-quorum v2 read sees the client's own writes. An
-// endpoint fails if its connection breaks, no response begins within kSilenceMax, or it returns 503, 504, or 500 from
-// the v2 API. It is then tried last for `failure_wait`.
+// endpoint fails if its connection breaks, no response begins within kResponseDelayMax, or it returns 503, 504, or 500
+// from the v2 API. It is then tried last for `failure_wait`.
 //
 // A request is retried on the next endpoint if none of it was sent, or if it is a GET or HEAD without a response yet.
 // Any other request has an unknown outcome, and the client gets 502.
@@ -31,7 +31,7 @@ constexpr size_t kHttpRequestsMax = 32 * 1024;
 constexpr size_t kIdleConnectionsMax = 128;
 // This is shorter than a member's idle timeout, which could race with a request.
 constexpr io::Nanos kIdleConnectionTime = 60 * io::kSecond;
-constexpr io::Nanos kSilenceMax = 3 * io::kSecond;
+constexpr io::Nanos kResponseDelayMax = 3 * io::kSecond;
 constexpr size_t kResponseQueueBytesMax = 1 << 20;
 
 struct HttpForwardOptions {
@@ -73,15 +73,15 @@ class HttpForward {
   void watch_client(Request& request);
   void try_next(Request& request);
   void on_part(Request& request, net::HttpConnection::Part part);
-  void relay(Request& request, const net::HttpResponse& head);
-  void on_error(Request& request, const Status& why);
+  void relay(Request& request, const net::HttpResponse& head);  // Switches to relaying a WebSocket.
+  void on_error(Request& request, const Status& cause);
   void wait_for_client(Request& request);
   void drop(Request& request, const char* reason, int status, const std::string& message);
   void finish(Request& request);
 
   const std::string* pick(const std::vector<std::string>& tried);  // Returns null if all endpoints were tried.
   bool has_failed(const std::string& endpoint) const;
-  void mark_failed(const std::string& endpoint, std::string_view why);
+  void mark_failed(const std::string& endpoint, std::string_view cause);
   std::unique_ptr<net::HttpConnection> connection_to(const std::string& endpoint);
   void release(const std::string& endpoint, std::unique_ptr<net::HttpConnection> connection);
   void discard(std::unique_ptr<net::HttpConnection> connection) const;

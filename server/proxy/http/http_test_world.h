@@ -23,14 +23,14 @@ constexpr std::string_view kOk = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok
 constexpr std::string_view kStreamHead = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n";
 
 // One end of a connection, on which a test reads and writes raw bytes.
-struct End final : io::StreamHandler {
-  explicit End(std::unique_ptr<io::Stream> s) : stream(std::move(s)) { stream->set_handler(this); }
+struct RawConnection final : io::StreamHandler {
+  explicit RawConnection(std::unique_ptr<io::Stream> s) : stream(std::move(s)) { stream->set_handler(this); }
   void on_connected() override { send(""); }
   void on_writable() override { send(""); }
   void on_readable() override {
     std::array<char, 16384> buffer{};
     const io::IoResult result = stream->read(buffer);
-    got.append(buffer.data(), result.bytes);
+    received.append(buffer.data(), result.bytes);
     closed = result.eof || !result.error.is_ok();
     if (closed) stream->pause_reading(true);
   }
@@ -39,10 +39,10 @@ struct End final : io::StreamHandler {
     const std::string_view rest = to_send;
     if (!rest.empty()) to_send.erase(0, stream->writev({&rest, 1}).bytes);
   }
-  bool has(std::string_view text) const { return got.find(text) != std::string::npos; }
+  bool has(std::string_view text) const { return received.find(text) != std::string::npos; }
 
   std::unique_ptr<io::Stream> stream;
-  std::string got, to_send;
+  std::string received, to_send;
   bool closed = false;
 };
 
@@ -62,7 +62,7 @@ class HttpForwardTest : public testing::Test {
   }
   void listen(size_t i) {
     listeners[i] = *member_worlds[i].net->listen(url(i).substr(7), [this, i](auto stream) {
-      members[i].push_back(std::make_unique<End>(std::move(stream)));
+      members[i].push_back(std::make_unique<RawConnection>(std::move(stream)));
       if (!members_read) members[i].back()->stream->pause_reading(true);
     });
   }
@@ -75,18 +75,18 @@ class HttpForwardTest : public testing::Test {
     server = std::make_unique<net::Server>(proxy_world, net::ServerOptions());
     ASSERT_TRUE(server->listen("10.0.0.1:2379", router).is_ok());
   }
-  End& ask(std::string_view request) {
-    clients.push_back(std::make_unique<End>(client_world.net->connect("10.0.0.1:2379")));
+  RawConnection& send_request(std::string_view request) {
+    clients.push_back(std::make_unique<RawConnection>(client_world.net->connect("10.0.0.1:2379")));
     clients.back()->send(request);
     sim.run_for(100 * kMillisecond);
     return *clients.back();
   }
-  void answer(size_t member, std::string_view bytes) {
+  void respond(size_t member, std::string_view bytes) {
     ASSERT_FALSE(members[member].empty());
     members[member].back()->send(bytes);
     sim.run_for(100 * kMillisecond);
   }
-  void hang_up(size_t member) {
+  void disconnect(size_t member) {
     members[member].clear();
     sim.run_for(100 * kMillisecond);
   }
@@ -100,9 +100,9 @@ class HttpForwardTest : public testing::Test {
   io::World proxy_world, client_world;
   std::array<io::World, 2> member_worlds;
   std::array<std::unique_ptr<io::Listener>, 2> listeners;
-  std::array<std::vector<std::unique_ptr<End>>, 2> members;
-  bool members_read = true;
-  std::vector<std::unique_ptr<End>> clients;
+  std::array<std::vector<std::unique_ptr<RawConnection>>, 2> members;  // the accepted connections
+  bool members_read = true;  // If false, members accept connections but do not read from them.
+  std::vector<std::unique_ptr<RawConnection>> clients;
   std::unique_ptr<HttpForward> forward;
   net::Router router;
   std::unique_ptr<net::Server> server;

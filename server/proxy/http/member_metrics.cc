@@ -35,12 +35,12 @@ void MemberMetrics::succeeded(RequestRef request, Bytes body) {
   requests_.erase(request);
 }
 
-void MemberMetrics::failed(RequestRef request, const std::string& why) {
+void MemberMetrics::failed(RequestRef request, const std::string& cause) {
   const std::vector<std::string>& addresses = request->addresses;
   ++failures_total_;
   if (!std::exchange(warned_, true))
     world_.log->warn("failed to fetch /metrics from a member",
-                     {{"address", addresses[request->failures]}, {"error", why}});
+                     {{"address", addresses[request->failures]}, {"error", cause}});
   current_ = addresses[++request->failures % addresses.size()];
   if (request->failures < std::min(addresses.size(), kMemberMetricsAttemptsMax)) return fetch(request);
   request->reply->send(net::HttpResponse::text(500, "Internal server error\n"));

@@ -39,7 +39,7 @@ class MemberMetrics {
 
   void fetch(RequestRef request);
   void succeeded(RequestRef request, Bytes body);
-  void failed(RequestRef request, const std::string& why);
+  void failed(RequestRef request, const std::string& cause);
 
   const io::World world_;
   const tls::DialOptions tls_;

@@ -108,7 +108,7 @@ LeasingSession* Leasing::session_for(const Miss& miss) {
   if (stopped_ || !waiters_.empty() || paused_readers_.contains(reader, now)) return nullptr;
   // Each run of a command-line client has a token of its own.
   if (!reader.empty() && !known_readers_.contains(reader, now)) {
-    known_readers_.add(reader, now + kReaderMemory);
+    known_readers_.add(reader, now + kRepeatReadWindow);
     return nullptr;
   }
   if (sessions_.size() >= sessions_max_ || !paused_readers_.has_space(reader)) {
@@ -118,7 +118,7 @@ LeasingSession* Leasing::session_for(const Miss& miss) {
   LeasingSession::Callbacks callbacks{
       .on_revision = [this](int64_t revision) { seen_revision(revision); },
       .on_released = [this](const std::string& owner_key) { writes_.on_released(owner_key); },
-      .on_end = [this, reader](const Status& why) { end_session(reader, why); }};
+      .on_end = [this, reader](const Status& cause) { end_session(reader, cause); }};
   auto& session = sessions_[reader];
   session =
       std::make_unique<LeasingSession>(world_, upstream_, protocol_, keys_, miss.credentials, std::move(callbacks));
@@ -128,17 +128,18 @@ LeasingSession* Leasing::session_for(const Miss& miss) {
 LeasingSession* Leasing::session_of(int64_t lease) {
   for (auto& [reader, session] : sessions_)
     if (session->lease() == lease) return session.get();
-  CHECK(false, "an owned key has no session");
+  CHECK(false, "a key in the leasing cache belongs to an unknown session");
   return nullptr;
 }
 
-void Leasing::end_session(const std::string& reader, const Status& why) {
+void Leasing::end_session(const std::string& reader, const Status& cause) {
   auto node = sessions_.extract(reader);
   int64_t lease = node.mapped()->lease();
   net::Metadata metadata = node.mapped()->credentials();
-  if (!why.is_ok())
-    world_.log->warn("a leasing session has ended; its keys are read from the cluster", {{"error", why.message()}});
-  bool refused = is_rejection(why) || why.code() == Code::kResourceExhausted;
+  if (!cause.is_ok())
+    world_.log->warn("the lease session of the proxy's read cache has ended; reads of its keys now go to the cluster",
+                     {{"error", cause.message()}});
+  bool refused = is_rejection(cause) || cause.code() == Code::kResourceExhausted;
   paused_readers_.add(node.key(), world_.loop->now() + (refused ? kRefusedSessionPause : kSessionPause));
   node.mapped().reset();
   ++sessions_ended_;

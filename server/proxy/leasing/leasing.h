@@ -5,8 +5,8 @@
 // miss is forwarded unchanged and its key is acquired afterwards, so a read never waits for a write or fails because of
 // leasing.
 //
-// Each set of credentials that reads repeatedly gets a session. All keys include the namespace prefix. LeasingLimits
-// bounds memory use. Runs on the event loop.
+// Each set of credentials (a "reader") that reads repeatedly gets a session, whose lease backs the proxy's ownership of
+// cached keys. All keys include the namespace prefix. LeasingLimits bounds memory use. Runs on the event loop.
 #pragma once
 
 #include <functional>
@@ -25,7 +25,7 @@ namespace fairlead::proxy {
 constexpr io::Nanos kSessionPause = io::kSecond;  // between two sessions of the same credentials
 constexpr io::Nanos kRefusedSessionPause = 10 * io::kSecond;
 // An auth token gets a session if it reads twice within this time.
-constexpr io::Nanos kReaderMemory = 60 * io::kSecond;
+constexpr io::Nanos kRepeatReadWindow = 60 * io::kSecond;
 constexpr size_t kReadersBytesMax = 1 << 20;
 constexpr io::Nanos kSessionRevokeTimeout = 2 * io::kSecond;
 constexpr io::Nanos kSessionRevokePause = 200 * io::kMillisecond;
@@ -61,7 +61,7 @@ class Leasing {
   }
   // Records a cluster revision. Cached responses carry the highest one.
   void seen_revision(int64_t revision) { revision_ = std::max(revision_, revision); }
-  // Ends all sessions and permits. `done` runs on the loop when the leases are revoked, or after
+  // Ends all sessions and drops cached read permissions. `done` runs on the loop when the leases are revoked, or after
   // kSessionRevokeTimeout.
   void release_all(std::function<void()> done);
   void stop(std::function<void()> done);  // Like release_all(), but also prevents new sessions.
@@ -70,7 +70,7 @@ class Leasing {
  private:
   LeasingSession* session_for(const Miss& miss);
   LeasingSession* session_of(int64_t lease);
-  void end_session(const std::string& reader, const Status& why);
+  void end_session(const std::string& reader, const Status& cause);
   void revoke(int64_t lease, const net::Metadata& credentials, int attempt);
   void run_waiter(uint64_t id);
   void tick();

@@ -129,10 +129,10 @@ TxnRequest LeasingProtocol::guarded(const RequestOp& op, const std::vector<Guard
   TxnRequest txn;
   for (const Guard& guard : guards) {
     // A key under the prefix without a lease has no owner, and would never be deleted.
-    if (guard.own_revision == 0)
+    if (guard.owner_revision == 0)
       if_without_lease(txn, guard.key, guard.range_end);
     else
-      if_created(txn, guard.key, Compare::LESS, guard.own_revision + 1);
+      if_created(txn, guard.key, Compare::LESS, guard.owner_revision + 1);
     etcdserverpb::RangeRequest& owners = *txn.add_failure()->mutable_request_range();
     owners.set_key(guard.key);
     owners.set_range_end(guard.range_end);

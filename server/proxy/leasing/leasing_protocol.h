@@ -29,7 +29,7 @@ constexpr int64_t kOwnersPerAttemptMax = 1024;  // owner keys returned by one fa
 // A range of owner keys that must have no other owner for a write to succeed.
 struct Guard {
   std::string key, range_end;
-  int64_t own_revision = 0;  // set if the range is a single key that this proxy owns
+  int64_t owner_revision = 0;  // set if the range is a single key that this proxy owns
 };
 
 class LeasingProtocol {
@@ -50,7 +50,7 @@ class LeasingProtocol {
 
   // Returns guards for every key that `op` may write, in any branch or nested transaction. A read needs none.
   std::vector<Guard> guards(const etcdserverpb::RequestOp& op) const;
-  static Guard covering(const std::vector<Guard>& guards);
+  static Guard covering(const std::vector<Guard>& guards);  // Merges them into one range.
   // Wraps `op` in a transaction. If the guards fail, its responses list the owner keys.
   static etcdserverpb::TxnRequest guarded(const etcdserverpb::RequestOp& op, const std::vector<Guard>& guards);
   // Extracts the response to `op` from that of a successful guarded() transaction.

@@ -26,9 +26,9 @@ void LeasingSession::call(const char* path, Bytes request, bool repeatable, Upst
                   lifetime_.guard(std::move(done)));
 }
 
-void LeasingSession::end(const Status& why) {
+void LeasingSession::end(const Status& cause) {
   auto on_end = callbacks_.on_end;  // it destroys this
-  on_end(why);
+  on_end(cause);
 }
 
 // ---- the lease
@@ -42,7 +42,7 @@ void LeasingSession::grant() {
          if (status.is_ok()) status = proto::parse(bytes, response);
          if (!status.is_ok()) return end(status);
          lease_ = response.id();
-         trust(sent_at, response.ttl());
+         extend_validity(sent_at, response.ttl());
          upstream_.when_ready(lifetime_.guard([this](const Status& ready, const Upstream::ClientPtr& client) {
            if (!ready.is_ok()) return end(ready);
            open_streams(client);
@@ -51,15 +51,15 @@ void LeasingSession::grant() {
 }
 
 // The cluster counts the TTL from some moment after the request was sent.
-void LeasingSession::trust(io::Nanos sent_at, int64_t ttl_seconds) {
-  trusted_until_ = sent_at + std::min(ttl_seconds, kSessionTtlSeconds) * io::kSecond * kSessionTrustPercent / 100;
-  keys_.session_renewed(lease_, trusted_until_, credentials_.empty());
+void LeasingSession::extend_validity(io::Nanos sent_at, int64_t ttl_seconds) {
+  valid_until_ = sent_at + std::min(ttl_seconds, kSessionTtlSeconds) * io::kSecond * kSessionValidPercent / 100;
+  keys_.session_renewed(lease_, valid_until_, credentials_.empty());
 }
 
 void LeasingSession::open_streams(const Upstream::ClientPtr& client) {
   net::Metadata metadata = credentials_;
   metadata.emplace_back("hasleader", "true");
-  auto on_end = [this](const Status& why) { end(why); };
+  auto on_end = [this](const Status& cause) { end(cause); };
   keep_alive_ = std::make_unique<MemberStream>(
       *world_.loop, client, "/etcdserverpb.Lease/LeaseKeepAlive", metadata,
       [this](const Bytes& bytes) { on_renewed(bytes); }, on_end);
@@ -75,7 +75,7 @@ void LeasingSession::open_streams(const Upstream::ClientPtr& client) {
 void LeasingSession::tick() {
   if (lease_ == 0) return;
   io::Nanos now = world_.loop->now();
-  if (now >= trusted_until_) return end(unavailable("the lease of the session was not renewed in time"));
+  if (now >= valid_until_) return end(unavailable("the lease of the session was not renewed in time"));
   if (now >= used_at_ + kSessionIdleMax) return end({});
   if (credentials_.empty()) check_authentication();
   if (!keep_alive_ || renewal_sent_at_) return;
@@ -89,18 +89,18 @@ void LeasingSession::on_renewed(const Bytes& bytes) {
   etcdserverpb::LeaseKeepAliveResponse response;
   if (!renewal_sent_at_ || !proto::parse(bytes, response).is_ok() || response.ttl() <= 0)
     return end(unavailable("the lease of the session has expired or was revoked"));
-  trust(*std::exchange(renewal_sent_at_, std::nullopt), response.ttl());
+  extend_validity(*std::exchange(renewal_sent_at_, std::nullopt), response.ttl());
   callbacks_.on_revision(response.header().revision());
 }
 
 // Older etcd releases renew leases without authentication, and keep watches created before it was enabled.
 void LeasingSession::check_authentication() {
-  if (std::exchange(checking_, true)) return;
+  if (std::exchange(checking_auth_, true)) return;
   etcdserverpb::RangeRequest request;
   request.set_key(protocol_.begin());
   request.set_count_only(true);
   call("/etcdserverpb.KV/Range", proto::serialize(request), true, [this](const Status& status, const Bytes&) {
-    checking_ = false;
+    checking_auth_ = false;
     if (is_rejection(status)) end(status);
   });
 }

@@ -22,7 +22,7 @@
 namespace fairlead::proxy {
 
 constexpr int64_t kSessionTtlSeconds = 10;    // how long writers wait for a crashed proxy
-constexpr int64_t kSessionTrustPercent = 90;  // The rest of the TTL is a margin for clock drift.
+constexpr int64_t kSessionValidPercent = 90;  // The rest of the TTL is a margin for clock drift.
 constexpr io::Nanos kSessionCallTimeout = 5 * io::kSecond;
 constexpr io::Nanos kSessionIdleMax = 300 * io::kSecond;
 constexpr size_t kReleasesMax = 1024;
@@ -33,7 +33,7 @@ class LeasingSession {
   struct Callbacks {
     std::function<void(int64_t revision)> on_revision;              // reports a cluster revision
     std::function<void(const std::string& owner_key)> on_released;  // by any owner
-    std::function<void(const Status& why)> on_end;                  // The status is OK if the session was idle.
+    std::function<void(const Status& cause)> on_end;                // The status is OK if the session was idle.
   };
 
   LeasingSession(const io::World& world, Upstream& upstream, const LeasingProtocol& protocol, OwnedKeys& keys,
@@ -51,13 +51,13 @@ class LeasingSession {
   void call(const char* path, Bytes request, bool repeatable, Upstream::Done done);
   void grant();
   void open_streams(const Upstream::ClientPtr& client);
-  void trust(io::Nanos sent_at, int64_t ttl_seconds);
+  void extend_validity(io::Nanos sent_at, int64_t ttl_seconds);
   void on_renewed(const Bytes& bytes);
   void on_watched(const Bytes& bytes);
   void on_event(const mvccpb::Event& event);
   void send_release(const std::string& key, int64_t revision, int attempt);
   void check_authentication();
-  void end(const Status& why);
+  void end(const Status& cause);
 
   const io::World world_;
   Upstream& upstream_;
@@ -66,14 +66,14 @@ class LeasingSession {
   const net::Metadata credentials_;
   const Callbacks callbacks_;
   int64_t lease_ = 0;
-  io::Nanos trusted_until_ = 0;
+  io::Nanos valid_until_ = 0;
   io::Nanos used_at_ = 0;
   std::optional<io::Nanos> renewal_sent_at_;
   std::unique_ptr<MemberStream> keep_alive_, watch_;
   bool watching_ = false;
-  bool checking_ = false;
+  bool checking_auth_ = false;
   std::string first_key_;        // acquired once the watch is established
-  std::set<int64_t> releasing_;  // revisions
+  std::set<int64_t> releasing_;  // the create revisions of the owner keys that are being deleted
   Lifetime lifetime_;
 };
 

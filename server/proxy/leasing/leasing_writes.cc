@@ -41,7 +41,7 @@ void LeasingWrites::run(net::CallRef call, etcdserverpb::RequestOp op, Answer th
 // An attempt continues if its client disconnects, because canceling it would make its outcome unknown.
 void LeasingWrites::attempt(const WritePtr& write) {
   for (Guard& guard : write->guards)
-    if (guard.range_end.empty()) guard.own_revision = keys_.begin_write(protocol_.key_of(guard.key));
+    if (guard.range_end.empty()) guard.owner_revision = keys_.begin_write(protocol_.key_of(guard.key));
   Bytes request = proto::serialize(LeasingProtocol::guarded(write->op, write->guards));
   UpstreamCall call = upstream_call(*write->call, kTxnPath, std::move(request), false);
   io::Nanos latest = world_.loop->now() + kWriteAttemptTimeout;
@@ -53,8 +53,8 @@ void LeasingWrites::attempt(const WritePtr& write) {
 
 void LeasingWrites::on_attempt(const WritePtr& write, Status status, const Bytes& bytes) {
   for (const Guard& guard : write->guards)
-    if (guard.own_revision > 0)
-      keys_.end_write(protocol_.key_of(guard.key), guard.own_revision, status.is_ok() || is_rejection(status));
+    if (guard.owner_revision > 0)
+      keys_.end_write(protocol_.key_of(guard.key), guard.owner_revision, status.is_ok() || is_rejection(status));
   if (write->call->done()) return finish(write, status);
   if (status.message() == "etcdserver: too many operations in txn request" && write->guards.size() > 1) {
     write->guards = {LeasingProtocol::covering(write->guards)};  // the guards count as operations
@@ -83,8 +83,8 @@ void LeasingWrites::wait(const WritePtr& write, const etcdserverpb::TxnResponse&
     const Guard& guard = write->guards[i];
     if (!guard.range_end.empty()) waiting_for_ranges_[write->id] = write;
     for (const mvccpb::KeyValue& owner : owners.responses(static_cast<int>(i)).response_range().kvs()) {
-      if (owner.create_revision() <= guard.own_revision || !protocol_.is_owner_key(owner.key())) continue;
-      if (owner.lease() == 0 && guard.own_revision == 0) continue;
+      if (owner.create_revision() <= guard.owner_revision || !protocol_.is_owner_key(owner.key())) continue;
+      if (owner.lease() == 0 && guard.owner_revision == 0) continue;
       if (owner.lease() == 0) {  // it has replaced the owner key of this proxy
         keys_.lost(protocol_.key_of(owner.key()), owner.create_revision());
         continue;
@@ -104,7 +104,7 @@ void LeasingWrites::wait(const WritePtr& write, const etcdserverpb::TxnResponse&
 void LeasingWrites::revoke(const WritePtr& write, const mvccpb::KeyValue& owner) {
   std::string key = protocol_.key_of(owner.key());
   keys_.pause(key, world_.loop->now() + kRevokedPause);
-  if (keys_.give_up(key, owner.create_revision())) return;
+  if (keys_.release_if_owned(key, owner.create_revision())) return;
   // Revoke again after a long wait, because etcd's proxy misses a revocation that arrives while it retries an
   // acquisition.
   if (owner.value() == kRevoke && write->pause < kWritePauseMax) return;

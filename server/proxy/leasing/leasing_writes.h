@@ -23,9 +23,9 @@ constexpr io::Nanos kWriteAttemptTimeout = 30 * io::kSecond;
 constexpr io::Nanos kRevocationTimeout = 5 * io::kSecond;
 
 struct LeasingWritesLimits {
-  size_t waiting = 4096;
+  size_t waiting = 4096;              // writes that wait for a key to be released
   size_t revocations = 4096;          // requests in flight; the rest are sent by a later attempt
-  io::Nanos wait = 90 * io::kSecond;  // the session of etcd's proxy lasts 60 s
+  io::Nanos wait = 90 * io::kSecond;  // maximum wait of a write; longer than the 60 s lease of etcd's proxy
 };
 
 class LeasingWrites {
@@ -66,7 +66,7 @@ class LeasingWrites {
   uint64_t last_id_ = 0;
   std::map<uint64_t, WritePtr> waiting_, waiting_for_ranges_;  // from their first failed attempt to their end
   std::set<std::pair<std::string, uint64_t>> sleeping_;        // by the owner key whose deletion wakes them
-  std::set<std::string> revoking_;
+  std::set<std::string> revoking_;                             // owner keys with a revocation request in flight
   Stats stats_;
   Lifetime lifetime_;
 };

@@ -62,7 +62,7 @@ void OwnedKeys::not_acquired(const std::string& key, io::Nanos now) {
 // ---- reads
 
 OwnedKeys::Hit OwnedKeys::find(const std::string& key, const std::string& reader, io::Nanos now) {
-  Position position = place_of(key);
+  Position position = position_of(key);
   if (position == order_.end()) return {};
   order_.splice(order_.begin(), order_, position);
   const Session& session = sessions_.at(position->lease);
@@ -81,7 +81,7 @@ bool OwnedKeys::lacks_value(const std::string& key) const {
 }
 
 void OwnedKeys::end_read(const Read& read, const RangeResponse* value) {
-  Position position = place_of(read.key);
+  Position position = position_of(read.key);
   if (position == order_.end()) return;
   if (read.changes >= permits_forgotten_at_) {
     std::string permit = permit_name(read.reader, read.key);
@@ -103,7 +103,7 @@ void OwnedKeys::forget_permits() {
 // ---- writes
 
 int64_t OwnedKeys::begin_write(const std::string& key) {
-  Position position = place_of(key);
+  Position position = position_of(key);
   if (position == order_.end()) return 0;
   ++position->writes;
   set_value(*position, std::nullopt);
@@ -111,7 +111,7 @@ int64_t OwnedKeys::begin_write(const std::string& key) {
 }
 
 void OwnedKeys::end_write(const std::string& key, int64_t revision, bool outcome_known) {
-  Position position = place_of(key);
+  Position position = position_of(key);
   if (position == order_.end() || position->revision != revision) return;
   if (!outcome_known) return release(position);
   --position->writes;
@@ -123,14 +123,14 @@ void OwnedKeys::end_write(const std::string& key, int64_t revision, bool outcome
 void OwnedKeys::lost(const std::string& key, int64_t revision) {
   if (auto at = acquiring_.find(key); at != acquiring_.end())
     at->second.lost_at = std::max(at->second.lost_at, revision);
-  Position position = place_of(key);
+  Position position = position_of(key);
   if (position == order_.end() || position->revision > revision) return;
   ++stats_.revoked;
   erase(position);
 }
 
-bool OwnedKeys::give_up(const std::string& key, int64_t revision) {
-  Position position = place_of(key);
+bool OwnedKeys::release_if_owned(const std::string& key, int64_t revision) {
+  Position position = position_of(key);
   if (position == order_.end() || position->revision != revision) return false;
   ++stats_.revoked;
   release(position);
@@ -142,7 +142,7 @@ void OwnedKeys::expire(io::Nanos now) {
   paused_.expire(now);
 }
 
-OwnedKeys::Position OwnedKeys::place_of(const std::string& key) {
+OwnedKeys::Position OwnedKeys::position_of(const std::string& key) {
   auto at = owned_.find(key);
   return at == owned_.end() ? order_.end() : at->second;
 }

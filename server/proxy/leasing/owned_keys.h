@@ -5,9 +5,10 @@
 // - A value is returned only while the lease of its session certainly exists in the cluster.
 // - A key is evicted before the deletion of its owner key is requested.
 // - A key has no value from the start of a write through this proxy until a read that began after its end.
-// - A write of unknown outcome may still be applied, so it ends the ownership. Its guard fails on any later one.
-// - A reader needs a *permit*: the cluster has allowed its own read of the key within kPermitTime. Keys of a session
-//   without credentials need none for readers without credentials: that session ends when authentication is enabled.
+// - A write with an unknown outcome may still be applied, so the key is released. The write is conditional on the old
+//   ownership, so it fails if it arrives after the key is acquired again.
+// - A cache hit needs a *permit*: the cluster has authorized a read of that key with the same credentials within
+//   kPermitTime. Anonymous reads of an anonymous session's keys need none; enabling authentication ends that session.
 //
 // When OwnedKeysLimits is reached, the least recently read key is released.
 #pragma once
@@ -33,9 +34,9 @@ constexpr size_t kOwnedKeyBytesMax = 1024;
 struct OwnedKeysLimits {
   size_t keys = 10'000;
   size_t bytes = 64 << 20;
-  size_t acquiring = 64;
+  size_t acquiring = 64;  // acquisitions in flight
   size_t permit_bytes = 16 << 20;
-  size_t pause_bytes = 4 << 20;
+  size_t pause_bytes = 4 << 20;  // memory for the keys that may temporarily not be acquired
 };
 
 class OwnedKeys {
@@ -52,7 +53,7 @@ class OwnedKeys {
   struct Read {
     std::string key, reader;
     io::Nanos sent_at = 0;
-    uint64_t changes = 0;
+    uint64_t changes = 0;  // the value of changes_ when the read began
   };
 
   OwnedKeys(OwnedKeysLimits limits, Release release);
@@ -84,8 +85,8 @@ class OwnedKeys {
   // The owner key was changed or deleted: an ownership that began at `revision` or before is over.
   void lost(const std::string& key, int64_t revision);
   // Releases the ownership with that revision. Returns false if this proxy does not hold it.
-  bool give_up(const std::string& key, int64_t revision);
-  void pause(const std::string& key, io::Nanos until) { paused_.add(key, until); }
+  bool release_if_owned(const std::string& key, int64_t revision);
+  void pause(const std::string& key, io::Nanos until) { paused_.add(key, until); }  // Delays its acquisition.
   void expire(io::Nanos now);
 
   size_t size() const { return order_.size(); }
@@ -112,7 +113,7 @@ class OwnedKeys {
   };
   using Position = std::list<Owned>::iterator;
 
-  Position place_of(const std::string& key);
+  Position position_of(const std::string& key);
   void set_value(Owned& owned, std::optional<etcdserverpb::RangeResponse> value);
   void evict();
   void release(Position position);

@@ -88,7 +88,7 @@ TEST(OwnedKeys, IgnoresEventsOfAnEarlierOwnership) {
   keys.own("a", 5);
   keys.lost("a", 4);
   keys.end_write("a", 3, false);
-  EXPECT_FALSE(keys.give_up("a", 3));
+  EXPECT_FALSE(keys.release_if_owned("a", 3));
   EXPECT_EQ(keys.get("a"), "old");
   keys.lost("a", 5);
   EXPECT_EQ(keys.get("a"), "miss");
