@@ -159,7 +159,8 @@ def measure_restore(work: Path) -> None:
     with cluster:
         print(f"restore {restore:.2f} s, then {time.monotonic() - begin:.2f} s until its member leads")
     result = json.loads((work / "result").read_text())
-    print(f"{result['restored']['keys']} keys, snapshot {result['snapshot']['bytes'] >> 20} MiB, stored {result['object']['bytes'] >> 20} MiB")
+    print(f"{result['restored']['keys']} keys, snapshot {result['snapshot']['bytes'] >> 20} MiB, "
+          f"stored {result['object']['bytes'] >> 20} MiB")
 
 
 def main() -> None:
