@@ -2,7 +2,7 @@
 //
 // Endpoints are tried once each, in random order, and the one that responded is tried first afterwards. A request
 // marked `at_most_once` fails over only if it was never sent or the endpoint has no v2 API. Not thread-safe.
-#pragma at_most_once
+#pragma once
 
 #include <cstdint>
 #include <string>

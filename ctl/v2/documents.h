@@ -1,7 +1,7 @@
 // Parses the v2 API's JSON responses for members, users, roles, health and errors.
 //
 // The parsers return nullopt if the text is not a JSON object. A missing or mistyped field is treated as empty.
-#pragma at_most_once
+#pragma once
 
 #include <optional>
 #include <string>

@@ -2,7 +2,7 @@
 //
 // A key gets the lease of whichever expires first, the key or one of its parent directories. The lease ID is derived
 // from that node, so a repeated import reuses the lease.
-#pragma at_most_once
+#pragma once
 
 #include <cstdint>
 #include <map>

@@ -1,7 +1,7 @@
 // Parses the command line for ETCDCTL_API=2 as etcdctl 3.5 does (urfave/cli 1.22 on Go's flag package), and stores the
 // flag values in the Command tree. Global flags precede the command. Flags take one dash or two. Commands cannot be
 // abbreviated. Flag parsing stops at the first positional argument, but known flags are moved to the front first.
-#pragma at_most_once
+#pragma once
 
 #include <cstdint>
 #include <string>

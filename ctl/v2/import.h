@@ -1,5 +1,5 @@
 // Registers `import v2`, which writes a v2 dump into the v3 keyspace. It is a v3 command.
-#pragma at_most_once
+#pragma once
 
 #include "ctl/cli/command.h"
 

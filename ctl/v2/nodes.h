@@ -1,7 +1,7 @@
 // Parses /v2/keys responses and formats them as etcdctl does.
 //
 // A tree is stored as a flat list in pre-order, so deep nesting cannot overflow the stack.
-#pragma at_most_once
+#pragma once
 
 #include <cstdint>
 #include <optional>

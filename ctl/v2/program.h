@@ -1,5 +1,5 @@
 // Registers the v2 commands and dispatches a command line to the v2 or the v3 commands.
-#pragma at_most_once
+#pragma once
 
 #include <string>
 #include <vector>

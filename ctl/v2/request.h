@@ -1,5 +1,5 @@
 // Builds v2 API requests and encodes their URLs as etcd's Go client does.
-#pragma at_most_once
+#pragma once
 
 #include <map>
 #include <string>

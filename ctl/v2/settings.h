@@ -1,5 +1,5 @@
 // Defines and reads the global flags of the v2 commands. A flag takes precedence over its environment variable.
-#pragma at_most_once
+#pragma once
 
 #include <string>
 #include <vector>

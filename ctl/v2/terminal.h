@@ -1,5 +1,5 @@
 // Terminal handling for the v2 commands: output, fatal errors, password prompts and Ctrl-C.
-#pragma at_most_once
+#pragma once
 
 #include <cstddef>
 #include <string>

@@ -1,5 +1,5 @@
 // Registers the commands of the v2 API.
-#pragma at_most_once
+#pragma once
 
 #include "ctl/cli/command.h"
 
