@@ -9,7 +9,7 @@ namespace {
 
 constexpr int64_t kNow = 1'800'000'000'000, kHour = 3'600'000;
 
-x509::KeyPair ca(const std::string& name = "demo", int64_t lifetime_ms = 100 * kHour) {
+x509::KeyPair new_ca(const std::string& name = "demo", int64_t lifetime_ms = 100 * kHour) {
   Result<x509::KeyPair> made = make_ca({name, {}, lifetime_ms}, kNow);
   EXPECT_TRUE(made.is_ok()) << made.status().to_string();
   return made.is_ok() ? *made : x509::KeyPair();
@@ -22,7 +22,7 @@ x509::KeyPair leaf(const x509::KeyPair& from, std::vector<std::string> names, in
 }
 
 TEST(Pki, IssuedCertificatesVerifyAgainstTheirCa) {
-  const x509::KeyPair ca = ca(), other = ca();
+  const x509::KeyPair ca = new_ca(), other = new_ca();
   const x509::KeyPair one = leaf(ca, {"*.demo-peer.ns.svc", "127.0.0.1", "::1"});
   EXPECT_TRUE(check(one, ca.certificate, kNow).is_ok()) << check(one, ca.certificate, kNow).to_string();
   EXPECT_TRUE(check(one, other.certificate + ca.certificate, kNow).is_ok()) << "one of two is enough";
@@ -32,7 +32,7 @@ TEST(Pki, IssuedCertificatesVerifyAgainstTheirCa) {
 }
 
 TEST(Pki, ReadsWhatWasWritten) {
-  const x509::KeyPair ca = ca();
+  const x509::KeyPair ca = new_ca();
   const x509::KeyPair one = leaf(ca, {"*.demo-peer.ns.svc", "localhost", "127.0.0.1", "::1"});
   const Result<std::vector<Certificate>> read = read_certificates(one.certificate + ca.certificate);
   ASSERT_TRUE(read.is_ok()) << read.status().to_string();
@@ -64,7 +64,7 @@ TEST(Pki, AFullMemoIsCleared) {
 }
 
 TEST(Pki, AClientNeedsNoName) {
-  const x509::KeyPair ca = ca();
+  const x509::KeyPair ca = new_ca();
   const Result<x509::KeyPair> client = issue(ca, {"", {}, kHour}, kNow);
   ASSERT_TRUE(client.is_ok()) << client.status().to_string();
   EXPECT_TRUE(check(*client, ca.certificate, kNow).is_ok());
@@ -76,7 +76,7 @@ TEST(Pki, AClientNeedsNoName) {
 
 TEST(Pki, ReportsMalformedPem) {
   EXPECT_EQ(read_certificates("").status().message(), "no PEM certificate found");
-  const x509::KeyPair ca = ca();
+  const x509::KeyPair ca = new_ca();
   EXPECT_FALSE(read_certificates(ca.certificate.substr(0, ca.certificate.size() / 2)).is_ok());
   EXPECT_FALSE(read_certificates(ca.certificate + ca.certificate.substr(0, ca.certificate.size() / 2)).is_ok());
   EXPECT_FALSE(check({ca.certificate, "nothing"}, ca.certificate, kNow).is_ok());
