@@ -55,7 +55,7 @@ TEST(Address, AnEndpointNamesItsPort) {
            {"ftp://127.0.0.1:2379", "has the unsupported scheme ftp: use http:// or https://"},
            {"htp://127.0.0.1:2379", "has the unsupported scheme htp"},
            {"::1:2379", "an IPv6 address needs brackets: [::1]:2379"},
-           {"a:1 b:2", "there is a space"},
+           {"a:1 b:2", "it contains a space"},
            {"127.0.0.1:", "the port must be a number"},
        }) {
     const std::string error = endpoint_error(c.text);

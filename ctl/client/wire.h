@@ -1,6 +1,6 @@
 // Probes a server to diagnose what gRPC does not report: whether it uses TLS, and which certificates it presents.
 // The handshake accepts any certificate, so that an invalid one can be described; verify() returns the error or "".
-// Calls block until one overall deadline. docs/decisions/0031-tls-probes-use-openssl.md explains why this is not libcurl.
+// Calls block until one overall deadline. libcurl cannot do this: docs/decisions/0027-tls-probes-use-openssl.md.
 #pragma once
 
 #include <openssl/ssl.h>

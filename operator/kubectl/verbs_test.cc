@@ -137,7 +137,7 @@ TEST_F(Verbs, TheRightToGetTheClusterIsEnoughToRead) {
     return r.verb == kube::Verb::kGet ? user_.call(r) : Status(Code::kPermissionDenied, "forbidden");
   };
   EXPECT_TRUE(plugin("status demo").is(0, "warning: forbidden"));
-  EXPECT_TRUE(plugin("report demo -o r.tar.gz").is(0, "left out pods"));
+  EXPECT_TRUE(plugin("report demo -o r.tar.gz").is(0, "skipped pods"));
   EXPECT_TRUE(shell("tar -xzf r.tar.gz && cat */missing.txt").is(0, "events: forbidden"));
   EXPECT_TRUE(plugin("move-leader demo").is(1, "error: forbidden"));
 }
