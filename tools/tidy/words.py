@@ -27,8 +27,8 @@ WORDS = {
     "shows? (a|no|its) certificate": "present a certificate",
 }
 PATTERN = re.compile("|".join(rf"\b(?P<w{i}>{word})\b" for i, word in enumerate(WORDS)), re.IGNORECASE)
-# These files quote the words, or record what earlier releases printed.
-SKIPPED = re.compile(r"tools/tidy/words|e2e/released/\w+/|fuzz/corpus/")
+# These files quote the words, or record what earlier releases print or send.
+SKIPPED = re.compile(r"tools/tidy/words|server/peer/wire_text|e2e/released/\w+/|fuzz/corpus/")
 
 
 def check_text(name: str, text: str, allowed: set[str]) -> Iterator[str]:
