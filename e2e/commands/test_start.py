@@ -64,8 +64,8 @@ def test_tokens(lab, etcd):
     assert first[0] != second[0] and not first[1] & second[1], f"expected: no ID in common: {first}, {second}"
 
     servers[2].end_with(signal.SIGKILL)
-    stranger = lab[2].start(as_member(first_line, 2)).prints("a peer refused this member")
-    servers[0].prints("a peer refused this member")
+    stranger = lab[2].start(as_member(first_line, 2)).prints("a peer rejected the connection from this member")
+    servers[0].prints("a peer rejected the connection from this member")
     assert_replicates(lab[0], lab[1])
     assert lab[0].out("etcdctl get cluster") == ""
     assert not lab[2].succeeds("ETCDCTL_COMMAND_TIMEOUT=1s ETCDCTL_DIAL_TIMEOUT=1s etcdctl get replicated"), (
@@ -102,8 +102,8 @@ def test_flags(lab, etcd, etcd_help):
     assert here.out("ls") == "data\n"
     server.end_with(signal.SIGTERM)
     assert {entry["level"] for entry in log_of(server)} - {"error"} == {"warn"}
-    assert "--snapshot-count has no effect here" in server.err
-    assert "--max-snapshots has no effect here" in server.err
+    assert "--snapshot-count has no effect in Fairlead" in server.err
+    assert "--max-snapshots has no effect in Fairlead" in server.err
 
     expected = {"name": "default", "data-dir": "${name}.etcd", "snapshot-count": "10000", "max-snapshots": "5", "heartbeat-interval": "100",
                 "election-timeout": "1000", "listen-peer-urls": "http://localhost:2380", "listen-client-urls": "http://localhost:2379",

@@ -317,7 +317,7 @@ def test_returns_early(cluster, name):
         wait_for("the other members to stay healthy", other.healthy)
         assert member.disarm(name) == 204
     else:
-        why = f"no room for {name}"
+        why = f"no space for {name}"
         member.arm(name, f'return("{why}")')
         wait_for("the cleaner to fail", lambda: clean(cluster, member) or why in member.log())
         assert member.disarm(name) == 204

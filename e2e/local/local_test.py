@@ -151,7 +151,7 @@ def test_jobs_write_to_their_volumes_only(local, tree):
     assert saved["exitCode"] == 0 and json.loads(saved["message"])["location"].startswith("/backup/"), saved
     verified = run_job(local, "verify", "verify", "file:///backup", read_only=True)
     assert verified["exitCode"] == 0 and json.loads(verified["message"])["revision"] == 2, verified
-    if "no Landlock" in local.log.read_text():
+    if "does not support Landlock" in local.log.read_text():
         pytest.skip("this kernel has no Landlock, so writes outside volumes were not tested")
     for name, folder in (("outside", home(tree)), ("read-only", "/backup/other")):
         refused = run_job(local, name, "save", f"--to={folder}", read_only=True)
@@ -177,10 +177,10 @@ def test_other_programs_and_clients_are_refused(local):
     local.text("POST", f"{CORE}/pods", named("Pod", "p", spec={"containers": [container("/bin/true")]}))
     wait_for("the refusal", lambda: "only fairlead and fairleadctl, not /bin/true" in str(status_of(local, "p")["state"]))
     create = functools.partial(local.text, "POST", CLUSTERS, cluster("demo"))
-    assert "no browsers" in error_of(lambda: create(Origin="http://page.test"))
-    assert "no browsers" in error_of(lambda: local.get(CLUSTERS, Host="page.test"))
+    assert "rejects browsers" in error_of(lambda: create(Origin="http://page.test"))
+    assert "rejects browsers" in error_of(lambda: local.get(CLUSTERS, Host="page.test"))
     assert "Content-Type" in error_of(lambda: create(**{"Content-Type": "text/plain"}))
-    assert "no dry run" in error_of(lambda: local.text("POST", f"{CLUSTERS}?dryRun=All", cluster("demo")))
+    assert "does not support server-side dry runs" in error_of(lambda: local.text("POST", f"{CLUSTERS}?dryRun=All", cluster("demo")))
     assert local.get(CLUSTERS)["items"] == []
     if os.getuid() == 0:
         response = subprocess.check_output(["curl", "-qs", "--noproxy", "*", local.url + CLUSTERS], text=True, user=USER - 1)
@@ -193,7 +193,7 @@ def test_startup_errors_name_the_cause(local, tree):
     (work / "large.yaml").write_text(json.dumps(cluster("demo", replicas=99)))
     for words, why in (("local -f typo.yaml", 'unknown field "spec.replica"'), ("local -f large.yaml", "spec.replicas"),
                        ("local -f absent.yaml", "absent.yaml"), ("local --dir .", "must name a new directory"),
-                       ("local --bin-dir .", "there is no program"), ("--workers 2 local", "excludes"),
+                       ("local --bin-dir .", "not found; set --bin-dir"), ("--workers 2 local", "excludes"),
                        (f"local --port {local.url.rpartition(':')[2]}", "choose another --port")):
         run = subprocess.run([tree / "build/bin/fairlead-operator", *words.split()], capture_output=True, text=True, cwd=work,
                              env={"TMPDIR": str(work)}, timeout=TIMEOUT)

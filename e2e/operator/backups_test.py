@@ -52,7 +52,7 @@ def test_worstday_commands_of_the_manual_work():
             assert set(cluster.claims()) == {f"data-{pod}" for pod in cluster.pods()}
             here("delete", "namespace", here.name, "--timeout=300s")
             here("create", "namespace", here.name)
-            page.run(here, "secrets", "anew")
+            page.run(here, "secrets", "new-cluster")
             check_restored(cluster, writes)
         assert page.done == set(page.steps), "a step of the page was not run"
 

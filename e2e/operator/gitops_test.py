@@ -145,7 +145,7 @@ def _waits(cluster: KubeCluster, upgrade: tuple[str, ...]) -> None:
     assert [argo_health(one) for one in here.all("flc,flbs")] == ["Healthy"] * 2
     OPERATOR("scale", "deployment/fairlead-operator", "--replicas=0")
     try:
-        wait_for("the plugin to report the missing operator", lambda: "the operator does not run" in plugin(here, "status", "c"))
+        wait_for("the plugin to report the missing operator", lambda: "the operator is not running" in plugin(here, "status", "c"))
         _helm("HELM4", here, "install", "unseen", str(ROOT / "charts/fairlead"), "--wait", "--timeout=5s", fails=True)
         assert argo_health(here.get("flc", "unseen")) == "Progressing"
         here("delete", "flc/unseen")

@@ -22,7 +22,7 @@ def test_kubectl_works_in_local_mode():
         _secrets(here)
         here("scale", "flc/demo", "--replicas=1")
         here("wait", "flc/demo", "--for=jsonpath={.status.replicas}=1", "--timeout=300s")
-        _refused(here, "no dry run", "delete", "flc/demo", "--dry-run=server")
+        _refused(here, "does not support server-side dry runs", "delete", "flc/demo", "--dry-run=server")
         here("delete", "-f", "-", "--timeout=300s", stdin=sample)
         assert not here.all("flc")
 
@@ -36,7 +36,7 @@ def _reads(here: Namespace) -> None:
     assert "Running" in here("describe", "pod", leader)
     assert "<integer>" in here("explain", "flc.spec.replicas")
     assert here("logs", leader, "--tail=1").count("\n") == 1
-    _refused(here, "no exec", "exec", leader, "--", "fairleadctl", "status")
+    _refused(here, "does not support exec", "exec", leader, "--", "fairleadctl", "status")
     with subprocess.Popen(["kubectl", "-n", here.name, "logs", "-f", leader], stdout=subprocess.PIPE) as logs:
         assert logs.stdout and logs.stdout.readline()
         here("delete", "pod", leader)

@@ -48,7 +48,7 @@ def test_discovery_urls():
         with namespace("token") as other:
             cluster = _begin(other, _by(endpoints=[service]))
             _wait_for_reason(cluster, "ActionRefused", stalled=True)
-            assert "/new has made" in cluster.condition("Stalled")["message"]
+            assert "create a token with the service's /new endpoint" in cluster.condition("Stalled")["message"]
             token = _http("GET", f"{service}/new?size=3").rpartition("/")[2]
             other.patch("flc", cluster.name, {"spec": {"bootstrap": _by(endpoints=[service], token=token)}})
             note(f"by endpoints and a token of /new: healthy after {cluster.healthy(3):.0f} s")
@@ -109,7 +109,7 @@ def _wait_for_reason(cluster: KubeCluster, reason: str, stalled: bool) -> None:
 
 def _bad_urls(here: Namespace, service: str, used: str) -> None:
     """Gives one cluster several unusable URLs in turn. The last becomes usable when its size key is set."""
-    with pytest.raises(CallError, match=re.escape("give the URL that /new?size=N responds with")):
+    with pytest.raises(CallError, match=re.escape("use the URL that /new?size=N returns")):
         _begin(here, _by(url=f"{service}/new?size=3"))
     cluster = _begin(here, _by(url=used))
     _wait_for_reason(cluster, "DiscoveryFull", stalled=True)

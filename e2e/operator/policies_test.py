@@ -47,9 +47,9 @@ def test_podsettings_survive_a_restore():
 def _check_refusals(cluster: KubeCluster) -> None:
     refused: dict[str, Json] = {
         "owns the data": {"pods": None},
-        "the operator sets": {"jobs": {"labels": {"fairlead.io/cluster": "a"}}},
+        "reserved for the operator": {"jobs": {"labels": {"fairlead.io/cluster": "a"}}},
         "invalid name": {"pods": {"labels": {"a b": "c"}}},
-        "manages this setting": {"pods": {"env": [{"name": "ETCD_DATA_DIR", "value": "/tmp"}]}},
+        "managed by the operator": {"pods": {"env": [{"name": "ETCD_DATA_DIR", "value": "/tmp"}]}},
         "at least 1h": {"tls": {"mode": "CertManager", "issuerRef": {"name": "a"}, "lifetime": "59m"}}}
     for message, spec in refused.items():
         with pytest.raises(CallError, match=message):

@@ -109,7 +109,8 @@ class Promises:
                 break
             off.add(refused[1])
         member.ready()
-        unknown = {key.replace("/", ".") for key in re.findall(r"config file.s key (\S+) is unknown", member.log())}
+        # Earlier releases log "config file's key".
+        unknown = {key.replace("/", ".") for key in re.findall(r"config file(?:'s)? key (\S+) is unknown", member.log())}
         member.kill()
         return keys, unknown
 
