@@ -25,7 +25,7 @@ constexpr const char* kMadeFor = "fairlead.io/made-for";
 constexpr int64_t kCaLifetimeMs = 3650LL * 86'400'000;
 constexpr int64_t kNever = std::numeric_limits<int64_t>::max();
 
-Pair pair_at(const Json& secret) { return {text_at(secret, kCertificate), text_at(secret, kKey)}; }
+KeyPair pair_at(const Json& secret) { return {text_at(secret, kCertificate), text_at(secret, kKey)}; }
 
 int64_t annotated_time(const Json& secret, const char* annotation) {
   return time_at(secret, {"metadata", "annotations", annotation});
@@ -101,7 +101,7 @@ void read_generated_ca(const View& view, plan::Certificates* c) {
   c->requested_by = kube::string_at(secret, {"metadata", "annotations", kMadeFor});
 }
 
-Status check_given(const View& view, const Pair& pair, const std::string& authorities) {
+Status check_given(const View& view, const KeyPair& pair, const std::string& authorities) {
   if (authorities.empty()) return invalid_argument("ca.crt is missing; members need it to verify each other");
   RETURN_IF_ERROR(pki::check(pair, authorities, view.observed.now_ms));
   ASSIGN_OR_RETURN(const std::vector<Certificate> chain, pki::read_certificates(pair.certificate));
@@ -157,7 +157,7 @@ void read_current_certificate(const View& view, plan::Certificates* c) {
   if (secret.is_null()) return;
   read_trusted(secret, c);
   c->in_use_since_ms = annotated_time(secret, kInUseSince);
-  const Pair pair = pair_at(secret);
+  const KeyPair pair = pair_at(secret);
   const Result<std::vector<Certificate>> read = pki::read_certificates(pair.certificate);
   if (!read.is_ok()) return;  // The Secret was modified, so renewal is due immediately.
   c->ends_ms = read->front().ends_ms;
@@ -169,7 +169,7 @@ void read_current_certificate(const View& view, plan::Certificates* c) {
     for (const plan::TrustedCa& t : c->trusted) c->authorities.push_back(t.id);
     c->due_ms = kNever;
   } else {
-    const Pair given = pair_at(view.secrets.given);
+    const KeyPair given = pair_at(view.secrets.given);
     c->due_ms = pair.certificate == given.certificate && pair.key == given.key ? kNever : 0;
   }
 }
@@ -182,7 +182,7 @@ std::string endpoints_of(const View& view) {
 // Clients get a certificate from the same CA as the members, and only after them.
 bool client_pair_is_good(const View& view) {
   const plan::Certificates& c = view.observed.certificates;
-  const Pair pair = pair_at(view.secrets.clients);
+  const KeyPair pair = pair_at(view.secrets.clients);
   if (!c.generates_ca) {  // An earlier certificate is kept as long as the members accept it.
     return pair.certificate.empty() ||
            pki::check(pair, text_at(view.secrets.members, kAuthorities), view.observed.now_ms).is_ok();
@@ -199,8 +199,8 @@ Result<Json> read_secret(kube::Api& api, const kube::Gvr& gvr, const kube::Objec
   return secret.code() == Code::kNotFound ? Json() : std::move(secret);
 }
 
-Result<Pair> issue(const View& view, const std::string& common_name, std::vector<std::string> names) {
-  const Pair authority = pair_at(view.secrets.authority);
+Result<KeyPair> issue(const View& view, const std::string& common_name, std::vector<std::string> names) {
+  const KeyPair authority = pair_at(view.secrets.authority);
   ASSIGN_OR_RETURN(const std::vector<Certificate> read, pki::read_certificates(authority.certificate));
   const int64_t now = view.observed.now_ms;
   const int64_t lifetime = std::min(view.parsed.spec.tls.lifetime_ms, read.front().ends_ms - now);
@@ -270,7 +270,7 @@ Status observe_certificates(kube::Api& api, const kube::ObjectKey& key, View* vi
 std::shared_ptr<const member::Credentials> credentials_of(const View& view) {
   const Json& secret = view.secrets.members;
   if (secret.is_null()) return nullptr;
-  const Pair pair = pair_at(secret);
+  const KeyPair pair = pair_at(secret);
   return std::make_shared<const member::Credentials>(
       member::Credentials{text_at(secret, kAuthorities), pair.certificate, pair.key});
 }
@@ -284,7 +284,7 @@ Result<Json> ca_secret(const View& view, const std::string& request) {
   const crd::Meta& meta = view.parsed.meta;
   constexpr size_t kCommonNameMax = 64;
   const std::string name = ("fairlead " + meta.name + " " + meta.name_space).substr(0, kCommonNameMax);
-  ASSIGN_OR_RETURN(const Pair pair, pki::make_ca({name, {}, kCaLifetimeMs}, view.observed.now_ms));
+  ASSIGN_OR_RETURN(const KeyPair pair, pki::make_ca({name, {}, kCaLifetimeMs}, view.observed.now_ms));
   Json s = secret_object(view, plan::authority_name(meta.name), "kubernetes.io/tls", view.secrets.authority,
                          {{kCertificate, pair.certificate}, {kKey, pair.key}});
   if (!request.empty()) s["metadata"]["annotations"][kMadeFor] = request;
@@ -310,7 +310,7 @@ Result<Json> members_secret(const View& view, const plan::ApplyCertificates& act
     if (it != before.end() && it->since_ms != 0) since[id] = kube::format_time(it->since_ms);
     if (it == before.end() && !before.empty()) since[id] = now;
   }
-  Pair pair = pair_at(from.members);
+  KeyPair pair = pair_at(from.members);
   if (action.renew && own) {
     ASSIGN_OR_RETURN(pair, issue(view, "root", names_of(view)));  // The operator authenticates as root.
   } else if (action.renew) {
@@ -328,7 +328,7 @@ Result<Json> members_secret(const View& view, const plan::ApplyCertificates& act
 }
 
 Result<Json> clients_secret(const View& view) {
-  Pair pair = pair_at(view.secrets.clients);
+  KeyPair pair = pair_at(view.secrets.clients);
   if (!client_pair_is_good(view)) {
     pair = {};
     if (view.observed.certificates.generates_ca) {

@@ -633,7 +633,7 @@ void World::write(const ReleaseCluster&, bool cluster_unchanged) {
 
 void World::check_converged() {
   if (deleted) {
-    EXPECT_FALSE(cluster_exists_) << "not gone: " << last_decision_.why << ", seed " << seed_;
+    EXPECT_FALSE(cluster_exists_) << "not deleted: " << last_decision_.why << ", seed " << seed_;
     EXPECT_TRUE(o_.members.empty() && o_.pods.empty()) << "left behind, seed " << seed_;
     if (o_.cluster.reclaim == Reclaim::kDelete) {
       EXPECT_TRUE(o_.volumes.empty()) << "volumes left, seed " << seed_;
@@ -642,7 +642,7 @@ void World::check_converged() {
   }
   const Condition& ready = last_decision_.report.conditions[0];
   if (quorum_lost()) {
-    EXPECT_NE(ready.status, Truth::kTrue) << "a lost quorum goes unsaid, seed " << seed_;
+    EXPECT_NE(ready.status, Truth::kTrue) << "quorum loss is not reported, seed " << seed_;
     return;
   }
   const size_t wanted = static_cast<size_t>(o_.cluster.spec.replicas);
@@ -655,7 +655,7 @@ void World::check_converged() {
   EXPECT_EQ(o_.members.size(), wanted) << "seed " << seed_;
   for (const Pod& p : o_.pods) {
     EXPECT_EQ(p.template_id, template_id(target_of(o_.cluster.journal, p.name)))
-        << p.name << " is made from an earlier spec, seed " << seed_;
+        << p.name << " has an outdated spec, seed " << seed_;
   }
   EXPECT_EQ(o_.cluster.journal.target.image, o_.cluster.spec.image) << "seed " << seed_;
   EXPECT_EQ(o_.cluster.journal.target.peers, o_.cluster.spec.peers) << "seed " << seed_;
@@ -671,7 +671,7 @@ void World::check_converged() {
     const Volume* v = find(o_.volumes, volume_name(m.name));
     ASSERT_NE(v, nullptr) << "seed " << seed_;
     EXPECT_GE(v->requested_bytes, spec.storage_size_bytes) << m.name << ", seed " << seed_;
-    EXPECT_GE(v->requested_bytes, 3 * target.quota_bytes) << m.name << " promises too much, seed " << seed_;
+    EXPECT_GE(v->requested_bytes, 3 * target.quota_bytes) << m.name << " is wrongly True, seed " << seed_;
     EXPECT_TRUE(spec.storage_class.empty() || v->storage_class == spec.storage_class) << m.name << ", seed " << seed_;
     EXPECT_TRUE(spec.scheduling.empty() || zone_[v->uid] == spec.scheduling) << m.name << ", seed " << seed_;
   }

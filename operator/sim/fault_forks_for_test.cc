@@ -69,17 +69,18 @@ void FaultForks::report_duplicate() const { report(std::string(kSame)); }
 void FaultForks::collect() {
   const Child child = children_.front();
   children_.pop_front();
-  std::string status_and_reason(kReportBytesMax, '\0');
+  std::string output(kReportBytesMax, '\0');
   size_t size = 0;
-  for (ssize_t n; (n = ::read(child.pipe, said.data() + size, said.size() - size)) > 0;) size += static_cast<size_t>(n);
-  said.resize(size);
+  for (ssize_t n; (n = ::read(child.pipe, output.data() + size, output.size() - size)) > 0;)
+    size += static_cast<size_t>(n);
+  output.resize(size);
   ::close(child.pipe);
   int status = 0;
   ::waitpid(child.pid, &status, 0);
-  if (said == kSame)
+  if (output == kSame)
     ++duplicates_;
-  else if (!said.empty())
-    ADD_FAILURE() << "with " << child.fault << ": " << said;
+  else if (!output.empty())
+    ADD_FAILURE() << "with " << child.fault << ": " << output;
   EXPECT_EQ(status, 0) << "with " << child.fault;
   ++done_;
 }

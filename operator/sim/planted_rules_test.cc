@@ -78,24 +78,24 @@ std::string detecting_test([[maybe_unused]] PlantedBug bug) {
     ::_exit(0);
   }
   ::close(ends[1]);
-  std::string status_and_reason(kReportBytesMax, '\0');
+  std::string output(kReportBytesMax, '\0');
   pollfd readable = {ends[0], POLLIN, 0};
-  const ssize_t size = ::poll(&readable, 1, kTimeoutMs) > 0 ? ::read(ends[0], said.data(), said.size()) : 0;
-  said.resize(static_cast<size_t>(std::max<ssize_t>(size, 0)));
+  const ssize_t size = ::poll(&readable, 1, kTimeoutMs) > 0 ? ::read(ends[0], output.data(), output.size()) : 0;
+  output.resize(static_cast<size_t>(std::max<ssize_t>(size, 0)));
   ::close(ends[0]);
   ::kill(child, SIGKILL);
   ::waitpid(child, nullptr, 0);
-  return said;
+  return output;
 }
 
 class PlantedRules : public testing::TestWithParam<PlantedRule> {};
 
 TEST_P(PlantedRules, AreNoticed) {
   const PlantedRule& planted = GetParam();
-  const std::string said = detecting_test(planted.bug);
+  const std::string output = detecting_test(planted.bug);
   std::printf("rule %d, %s: %s\n", planted.rule, std::string(planted.name).c_str(),
-              said.empty() ? "not caught" : ("caught by " + said).c_str());
-  EXPECT_NE(said, "");
+              output.empty() ? "not caught" : ("caught by " + output).c_str());
+  EXPECT_NE(output, "");
 }
 
 INSTANTIATE_TEST_SUITE_P(All, PlantedRules, testing::ValuesIn(kPlantedRules),

@@ -127,21 +127,21 @@ member::Round RaftMembers::ask(const std::string& scope, const std::vector<membe
   member::Round round;
   for (const member::Target& target : targets) {
     member::Answer answer;
-    Status error = unavailable("it has no address yet");
-    MemberProcess* process = target.endpoint.empty() ? nullptr : find_process(target, &error);
+    Status failure = unavailable("the member has no address yet");
+    MemberProcess* process = target.endpoint.empty() ? nullptr : find_process(target, &failure);
     if (process != nullptr) {
       answer = status_of(*process);
       answer.revision = clients_[process->data().token].revision_base + static_cast<int64_t>(process->state().writes);
-      error = answer.learner ? not_for_learners() : no_answer();  // for the member list and the probe
+      failure = answer.learner ? not_for_learners() : no_answer();  // for the member list and the probe
       if (!answer.learner) probe_cluster(target.name, *process, &round);
     } else {
-      answer.error = error.message();
+      answer.error = failure.message();
     }
     answer.name = target.name;
-    answer.receiver = !target.endpoint.empty();
-    if (answer.receiver) {
-      const std::string error = target.name + ": " + std::string(error.message());
-      round.list.receiver = round.write.receiver = true;
+    answer.asked = !target.endpoint.empty();
+    if (answer.asked) {
+      const std::string error = target.name + ": " + std::string(failure.message());
+      round.list.asked = round.write.asked = true;
       if (!round.list.answered && round.list.error.empty()) round.list.error = error;
       if (!round.write.answered && round.write.error.empty()) round.write.error = error;
     }

@@ -152,8 +152,8 @@ Result<MemberData> join_cluster(const MemberSettings& settings, const MemberData
   const state::MemberMap members = running.pending_members();
   const std::string front = "error validating peerURLs: ";
   if (settings.initial_cluster.size() != members.size()) {
-    return failed_precondition(front + "member count is unequal: --initial-cluster must name the members that there " +
-                               "are, with the new one");
+    return failed_precondition(front + "member count is unequal: --initial-cluster must list all existing members " +
+                               "and the new one");
   }
   MemberData out;
   size_t learners = 0;

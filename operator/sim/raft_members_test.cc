@@ -185,8 +185,8 @@ TEST(RaftMembers, ALearnerJoinsIsPromotedAndLeads) {
   world.tick(2);  // it runs, and has asked for the members
   EXPECT_EQ(refusal(), state::err_learner_not_ready().message()) << "its snapshot is on the way";
   EXPECT_FALSE(world.members.is_ready(world.pod("d")));
-  const Result<Changed> receiver = world.members.change(world.target("d"), remove(added->id));
-  EXPECT_EQ(receiver.status().message(), "etcdserver: rpc not supported for learner");
+  const Result<Changed> result = world.members.change(world.target("d"), remove(added->id));
+  EXPECT_EQ(result.status().message(), "etcdserver: rpc not supported for learner");
   world.tick(4);
   const member::Round round = world.ask();
   EXPECT_TRUE(round.answers[3].learner);
@@ -235,27 +235,27 @@ TEST(RaftMembers, ARemovedMemberEndsAndRefusesToStartAgain) {
 
 TEST(RaftMembers, GuardsAreTheServers) {
   World world(3);
-  const member::Target receiver = world.target("a");
+  const member::Target result = world.target("a");
   const std::vector<member::ListedMember> before = world.ask().list.members;
   state::MemberMap same;
   for (const member::ListedMember& m : before) same[m.id].id = m.id;
   EXPECT_EQ(member::members_hash(before), state::members_hash(same));
 
   const member::Guards guards{"r-1", member::members_hash(before), 7};
-  const Result<Changed> added = world.members.change(receiver, add_learner("d", guards));
+  const Result<Changed> added = world.members.change(result, add_learner("d", guards));
   ASSERT_TRUE(added.is_ok()) << added.status().to_string();
   same[added->id] = {.id = added->id, .is_learner = true};
   EXPECT_EQ(member::members_hash(added->members), state::members_hash(same));
   EXPECT_EQ(world.ask().write.fence, 7u);
 
-  const Result<Changed> repeated = world.members.change(receiver, add_learner("d", guards));
+  const Result<Changed> repeated = world.members.change(result, add_learner("d", guards));
   ASSERT_TRUE(repeated.is_ok()) << repeated.status().to_string();
   EXPECT_EQ(repeated->id, added->id);
   EXPECT_EQ(repeated->members.size(), 4u);
 
   const auto refusal = [&](Change change, member::Guards by) {
     change.guards = std::move(by);
-    const Status status = world.members.change(receiver, change).status();
+    const Status status = world.members.change(result, change).status();
     EXPECT_EQ(status.code(), Code::kFailedPrecondition);
     return std::string(status.message());
   };
@@ -373,7 +373,7 @@ TEST(RaftMembers, UnreachableForTheOperatorAlone) {
   const member::Round round = world.ask();
   EXPECT_FALSE(round.answers[0].answered);
   EXPECT_EQ(round.answers[0].unknown_since_ms, world.server.time_ms());
-  EXPECT_TRUE(round.list.receiver && !round.list.answered && !round.write.answered);
+  EXPECT_TRUE(round.list.asked && !round.list.answered && !round.write.answered);
   EXPECT_EQ(world.members.change(world.target("a"), add_learner("b")).status().code(), Code::kDeadlineExceeded);
 }
 

@@ -58,11 +58,11 @@ TEST(Tls, AGivenCertificateIsCheckedBeforeAnythingStarts) {
   EXPECT_EQ(stalled(),
             "Secret web: the certificate is not valid for *.demo-peer.ns.svc. Runbook: docs/kubernetes/conditions.md");
   given.put(given.issue(kNames), given.make().certificate);
-  EXPECT_NE(stalled().find("Secret web: the certificate is not accepted"), std::string::npos);
+  EXPECT_NE(stalled().find("Secret web: certificate verification failed"), std::string::npos);
   const x509::KeyPair right = given.issue(kNames);
   given.put({right.certificate, given.authority.key}, given.authority.certificate);
   EXPECT_EQ(stalled(),
-            "Secret web: the private key is not that of the certificate. Runbook: docs/kubernetes/conditions.md");
+            "Secret web: the private key does not match the certificate. Runbook: docs/kubernetes/conditions.md");
   given.put(right, given.authority.certificate);
   EXPECT_TRUE(w.drive());
   EXPECT_EQ(w.status_and_reason("Ready"), "True/AllMembersHealthy");
