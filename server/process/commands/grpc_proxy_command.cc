@@ -176,7 +176,7 @@ class GrpcProxyProgram {
     if (options_.endpoints_auto_sync_interval_ms > 0) follow_members(endpoints);
     proxy_->add_pages(metrics_router_, [this](const net::HttpRequest& request, net::HttpReplyPtr reply) {
       if (request.path == "/metrics") return serve_member_metrics(std::move(reply));
-      reply->send(proxy::net::page_not_found());
+      reply->send(net::page_not_found());
     });
     server_ = std::make_unique<net::Server>(world_, server_options());
     proxy_->start([this, list] {

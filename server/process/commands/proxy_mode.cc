@@ -178,7 +178,7 @@ class ProxyMode::Impl {
     metrics_router_.set_http([this](net::HttpRequest request, net::HttpReplyPtr reply) {
       for (std::string_view path : {"/metrics", "/health", "/livez", "/readyz"})
         if (request.path == path) return serve(std::move(request), std::move(reply));
-      reply->send(proxy::net::page_not_found());
+      reply->send(net::page_not_found());
     });
   }
 

@@ -35,8 +35,6 @@ struct GrpcProxyOptions {
   bool log_calls = false;  // --experimental-enable-grpc-logging
 };
 
-net::HttpResponse net::page_not_found();  // as Go's
-
 class GrpcProxy {
  public:
   GrpcProxy(const io::World& world, GrpcProxyOptions options);
