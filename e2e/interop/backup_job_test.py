@@ -241,7 +241,7 @@ def test_only_damaged_backups_are_skipped(work, member):
         fails(work, "Damaged", "restore", url, "--skip-damaged", *new_dir(work))
     result = job(work, *restore, *new_dir(work))
     assert (result["location"], result["restored"]["skipped"]) == (urls[0], 3)
-    assert snapshot(*restore, *new_dir(work)).stderr.count("skipped for an older one") == 3
+    assert snapshot(*restore, *new_dir(work)).stderr.count("trying an older backup") == 3
     for url in save_many(member, work, 8):
         flip_bit(url)
     assert job(work, *restore, *new_dir(work))["restored"]["skipped"] == 11

@@ -64,7 +64,7 @@ def test_encrypted_backup_round_trip_through_a_bucket(work, bucket, source):
 
     save(source, "s3://backups/nightly", *args, env=bucket.env)  # This backup includes the last put.
     for url in ("s3://backups/nightly", "s3://backups/nightly/prod", listed[0]["location"]):
-        assert "is whole" in snapshot("verify", url, "--encryption-key-file", key, env=bucket.env).stdout
+        assert "is intact" in snapshot("verify", url, "--encryption-key-file", key, env=bucket.env).stdout
     for n in range(2):
         data = f"{work}/new{n}"
         restore = ("restore", "s3://backups/nightly", "--backup-name", "prod", "--encryption-key-file", key, "--data-dir", f"{data}/data")
@@ -90,7 +90,7 @@ def test_round_trip_through_a_directory(work, source):
     snapshot(*restore)
     assert os.listdir(f"{work}/new") == ["data"], os.listdir(f"{work}/new")
     assert_restored(source, f"{work}/new")
-    assert "nothing is restored" in snapshot(*restore, "--skip-existing").stderr
+    assert "skipping the restore" in snapshot(*restore, "--skip-existing").stderr
     snapshot(*restore[:-1], f"{work}/split/data", "--wal-dir", f"{work}/split/wal", "--bump-revision", "1000", "--mark-compacted")
     assert sorted(os.listdir(f"{work}/split")) == ["data", "wal"]
 
@@ -143,7 +143,7 @@ def test_missing_bucket_or_backup(work, bucket, source):
 
 def test_clock_skew(work, bucket):
     fails(work, "ClockSkewed", "verify", "s3://backups/a", env=bucket.env, prefix=("faketime", "-f", "-20m"),
-          stderr=r"here it is 20\S+Z, there 20\S+Z")
+          stderr=r"local time 20\S+Z, server time 20\S+Z")
 
 
 def test_unreachable_store_or_proxy(work, bucket):
@@ -156,7 +156,7 @@ def test_unreachable_store_or_proxy(work, bucket):
 def test_unreachable_cluster(work, bucket):
     args = ("save", "--endpoints", f"http://127.0.0.1:{free_port()}", "--command-timeout", "1s", "--to", "s3://backups/a")
     # fairleadctl probes for the cause for only one second, which may be too short on a busy machine.
-    assert any("no server listens there" in fails(work, "ClusterUnavailable", *args, env=bucket.env) for _ in range(30))
+    assert any("no server is listening" in fails(work, "ClusterUnavailable", *args, env=bucket.env) for _ in range(30))
     assert bucket.files() == []
 
 
@@ -280,7 +280,7 @@ def test_killed_save_leaves_no_backup(work, bucket, source):
     save(source, "s3://backups/a", "--name", "prod", env=bucket.env)
     (left,) = (f for f in (bucket.root / "backups/.sgwtmp/multipart").glob("*/*") if f.is_dir())
     os.utime(left, (0, 0))
-    assert "no backup" in snapshot(*prune, env=bucket.env).stdout and not left.exists()
+    assert "left by an interrupted save" in snapshot(*prune, env=bucket.env).stdout and not left.exists()
     snapshot("verify", "s3://backups/a", env=bucket.env)
 
 
@@ -346,4 +346,4 @@ def test_a_restore_does_not_remove_its_source(work, scheme, name):
     file.parent.mkdir(exist_ok=True)
     file.write_text("the only copy")
     done = snapshot("restore", f"{scheme}{file}", "--data-dir", f"{work}/data", "--skip-existing", code=None)
-    assert file.exists() and done.returncode != 0 and "for itself" in done.stderr, done
+    assert file.exists() and done.returncode != 0 and "as a temporary path" in done.stderr, done

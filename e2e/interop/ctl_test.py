@@ -276,8 +276,8 @@ def leaderless(module_work):
 def test_a_call_that_is_not_served_says_why(tools, leaderless, verb):
     nobody = f"127.0.0.1:{free_port()}"
     refused = f"{nobody}: connection refused, no server listens there"
-    lost = [f"{leaderless}: answers, and knows no leader", "The cluster has no leader"]
-    for endpoints, wanted in ((leaderless, lost), (nobody, [refused, "See whether these members run"]), (f"{nobody},{leaderless}", [refused, *lost])):
+    lost = [f"{leaderless}: reachable, but has no leader", "The cluster has no leader"]
+    for endpoints, wanted in ((leaderless, lost), (nobody, [refused, "Check that these members are running"]), (f"{nobody},{leaderless}", [refused, *lost])):
         line = ["--endpoints", endpoints, "--command-timeout=1s", *verb.split()]
         code, error, before, _ = explained([*wanted, "`fairleadctl doctor`"], *line, stdin='value("a") = "1"\n\nput a b\n\n\n')
         assert code and error and (not before or verb == "endpoint health")
@@ -294,8 +294,8 @@ def test_a_call_without_an_end_says_what_it_waits_for(work, line):
 
 
 @pytest.mark.parametrize(("endpoints", "wanted"), [
-    ("localhost", "write localhost:2379"), ("http://host", "write http://host:2379"), ("ftp://127.0.0.1:1", "write http:// or https://"),
-    ("::1:2379", "an IPv6 address needs brackets: [::1]:2379"), ("127.0.0.1:1 127.0.0.1:2", "there is a space"), (",", "no available endpoints")])
+    ("localhost", "use localhost:2379"), ("http://host", "use http://host:2379"), ("ftp://127.0.0.1:1", "use http:// or https://"),
+    ("::1:2379", "an IPv6 address needs brackets: [::1]:2379"), ("127.0.0.1:1 127.0.0.1:2", "it contains a space"), (",", "no available endpoints")])
 def test_an_endpoint_that_is_none_is_named(endpoints, wanted):
     code, error, before, behind = error_lines(CTL, "get", "k", "--endpoints", endpoints)
     assert code in (1, 128) and not before and wanted in error and (endpoints in error or endpoints == ","), (endpoints, error)
@@ -317,9 +317,9 @@ def test_the_other_side_speaks_tls_or_does_not(work, pki, program):
     member, tls = Member(work, program=program), pki.issue("member")
     plain, secure = member.address, f"127.0.0.1:{free_port()}"
     member.start(f"--listen-client-urls=http://{plain},https://{secure}", *tls.server_flags())
-    for endpoint, wanted in ((f"https://{plain}", f"the server speaks plain HTTP: write http://{plain}"),
-                             (secure, f"the server speaks TLS: write https://{secure}"),
-                             (f"https://{secure}", "the server's certificate is refused"),
+    for endpoint, wanted in ((f"https://{plain}", f"the server does not use TLS: use http://{plain}"),
+                             (secure, f"the server requires TLS: use https://{secure}"),
+                             (f"https://{secure}", "cannot verify the server's certificate"),
                              (f"127.0.0.1:{member.peer_port}", "is this a peer URL?")):
         explained([wanted], "get", "k", "--command-timeout=1s", "--endpoints", endpoint)
     assert call(CTL, "get", "k", "--endpoints", f"https://{secure}", "--cacert", tls.ca) == (0, b"", b"")
@@ -332,7 +332,7 @@ COMPARISON = 'value("a") = "1"\n'
     ('value("a") == "1"\n', 1, "= (not ==)"), (COMPARISON + 'value(a) = "1"\n', 2, "TARGET"), (COMPARISON + 'color("a") = "1"\n', 2, "targets: value"),
     ('mod("a") > "x"\n', 1, "TARGET"), (COMPARISON + "put a b\n", 2, "An empty line ends the comparisons"), (COMPARISON + "\nput\n", 3, "`put KEY VALUE`"),
     (COMPARISON + "\nputt a b\n", 3, "`put KEY VALUE`"), (COMPARISON + "\nget a --prefx\n", 3, "did you mean --prefix?"),
-    (COMPARISON + "\nput a b\n\ndel a b c\n", 5, "`del KEY [RANGE_END]`"), (COMPARISON + "\nput a b\n", 4, "an empty line ends each")])
+    (COMPARISON + "\nput a b\n\ndel a b c\n", 5, "`del KEY [RANGE_END]`"), (COMPARISON + "\nput a b\n", 4, "each terminated by an empty line")])
 def test_a_line_of_a_txn_is_named(module_member, tools, lines, number, wanted):
     flags = ["--endpoints", module_member.address, "txn"]
     theirs, ours = (error_lines(tool, *flags, stdin=lines) for tool in (ETCDCTL, CTL))

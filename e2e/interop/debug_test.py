@@ -185,7 +185,7 @@ def test_stalled_loop(work):
     with OneThreadStopped(m.pid):  # the main thread has the loop
         def told():
             code, body = http(metrics + "/livez?verbose", timeout=2)
-            assert code == 503 and body.startswith(b"[-]serializable_read failed: the server's loop has not turned for "), (code, body)
+            assert code == 503 and body.startswith(b"[-]serializable_read failed: event loop has been blocked for "), (code, body)
             return True
         wait_for("answer of a stalled member", told)
         code, body = http(metrics + "/readyz", timeout=5)
@@ -195,8 +195,8 @@ def test_stalled_loop(work):
 
     wait_for("recovery", lambda: http(metrics + "/livez", timeout=5) == (200, b"ok\n"))
     ctl(m.url, "put", "after", "1")
-    wait_for("line of the stall", lambda: records(m, "the loop does not turn: nothing is served; probes are told so"))
-    wait_for("line", lambda: records(m, "the loop turns again"))
+    wait_for("line of the stall", lambda: records(m, "event loop is blocked; probes return 503"))
+    wait_for("line", lambda: records(m, "event loop is no longer blocked"))
     wait_for("count", lambda: b"fairlead_loop_stalls_total 1" in http(metrics + "/metrics")[1])
 
 

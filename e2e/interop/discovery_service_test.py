@@ -144,7 +144,7 @@ def test_one_client_cannot_take_all_tokens(work):
     service = new_service(work).start("--fairlead-discovery-tokens-max", "40")
     for _ in range(20):
         new_token(service, 1)
-    assert "holds its share" in expect(429, service.url + "/new")
+    assert "has reached the per-client token limit" in expect(429, service.url + "/new")
     with contextlib.closing(http.client.HTTPConnection(service.url.removeprefix("http://"), source_address=("127.0.0.9", 0))) as other:
         other.request("GET", "/new")
         assert other.getresponse().status == 200
@@ -164,7 +164,7 @@ def test_raising_the_size_creates_no_second_cluster(work, protocol, first_size, 
     spawn(work, FAIRLEAD, *flags[protocol]).wait_for_log("ready to serve|waiting for peers")
     set_size(3)
     for server in [spawn(work, FAIRLEAD, *flags[protocol]) for _ in range(2)]:
-        server.wait_for_log("ready to serve|founded the cluster")
+        server.wait_for_log("ready to serve|bootstrapped the cluster")
         assert ("ready to serve" in server.log()) == joins
 
 
@@ -328,7 +328,7 @@ def test_the_service_ignores_manually_created_keys(work):
     user = json.dumps({"user": "root", "password": secrets.token_hex(8)})
     expect(201, service.url + "/v2/auth/users/root", "PUT", user)
     expect(200, service.url + "/v2/auth/enable", "PUT")
-    assert "v2 authentication is on" in str(expect(403, service.url + "/new"))
+    assert "v2 authentication is enabled" in str(expect(403, service.url + "/new"))
 
 
 def test_a_service_never_becomes_a_proxy(work, service):
@@ -350,8 +350,8 @@ def test_a_put_returns_the_previous_entry(work, service):
 
 @pytest.mark.parametrize("command, text", [
     ("--fairlead-discovery-token-ttl 1h", "set --fairlead-discovery-service too"),
-    ("discovery --fairlead-discovery-service=false", "is the discovery service"), ("discovery --proxy on", "drop --proxy"),
-    ("discovery --fairlead-discovery-token-ttl 0", "from 1s"), ("discovery --fairlead-discovery-tokens-max 0", "above zero"),
+    ("discovery --fairlead-discovery-service=false", "always runs the discovery service"), ("discovery --proxy on", "remove --proxy"),
+    ("discovery --fairlead-discovery-token-ttl 0", "from 1s"), ("discovery --fairlead-discovery-tokens-max 0", "a positive integer"),
     ("discovery --fairlead-discovery-size-max 1025", "from 1 to"),
     ("discovery --fairlead-discovery-service-url example.com", "http[s]://HOST"),
 ])
@@ -363,5 +363,5 @@ def test_invalid_flags(work, command, text):
 
 def test_data_directory_too_long_for_the_admin_socket(work):
     service = new_service(work).start("--data-dir", "d" * 110)
-    service.wait_for_log("cannot serve administrators")
+    service.wait_for_log("failed to listen on the admin socket")
     new_token(service, 3)

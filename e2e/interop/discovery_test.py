@@ -219,7 +219,7 @@ def test_errors(work, registry_program):
     first = after_log(launch_new(work, "first", "-discovery", url, *TIMING), "waiting for peers")
     assert "found duplicate name" in error(url, "--name", "first")
     assert "found duplicate id" in error(url, "--initial-advertise-peer-urls", first.peer_url)
-    assert "letter for letter" in error(url + "/")
+    assert "exactly the same --discovery URL" in error(url + "/")
     identities([first, launch_new(work, "second", "-discovery", url, *TIMING)])
     assert "cluster is full" in error(url, "--discovery-fallback", "exit")
 
@@ -293,7 +293,7 @@ def test_errors_from_the_fairlead_discovery_service(work):
     first = after_log(launch_new(work, "first", "-discovery", url), "waiting for peers")
     for flags, expected in ((("-discovery", f"{service.url}/{'0' * len(token)}"), "size key not found"),
                             (("-discovery", url[:-1]), "size key not found"),
-                            (("-discovery", service.url + "/new?size=3"), "names no token"),
+                            (("-discovery", service.url + "/new?size=3"), "contains no token"),
                             (("--discovery-token", "0" * len(token), "--discovery-endpoints", service.url), "expired"),
                             (("--discovery-token", token, "--discovery-endpoints", service.url), "or the same --discovery-token")):
         assert expected in fatal_error(launch_new(work, "late", *flags))

@@ -197,4 +197,4 @@ def test_without_syncs(work):
     assert member.restart().get("k1") is None
     member.wait_for_log("ready to serve client requests")
     assert '"log-io":"no-sync"' in member.log()
-    assert "nothing is synced" in member.log()
+    assert "--unsafe-no-fsync is set: this member loses acknowledged writes" in member.log()

@@ -83,7 +83,7 @@ def test_a_healthy_cluster_has_no_finding(cluster):
     for word in ("MEMBER", "leader", "follower", "m0", "m1", "m2", "3.7.1"):
         assert word in screen.stdout, screen.stdout
     screen = ctl(cluster, "doctor", "--sample=0s", *CALM)
-    counts = re.match(r"0 failing, 0 to see to, (\d+) well, (\d+) unknown\n", screen.stdout)
+    counts = re.match(r"0 errors, 0 warnings, (\d+) OK, (\d+) unknown\n", screen.stdout)
     assert counts, screen.stdout
     for count, level in zip(counts.groups(), ("ok", "unknown")):
         assert len(re.findall(rf"^  {level} ", screen.stdout, re.M)) == int(count), screen.stdout
@@ -96,7 +96,7 @@ def test_members_that_do_not_answer(cluster):
     expect(cluster, ["fail members m2", "warn quorum"])
     done = ctl(cluster, "status", *CALM, code=1)
     assert done.stdout.startswith("The cluster is NOT fine.\n")
-    assert "m2: does not answer at " + cluster[2].url + ": connection refused" in done.stdout and "-> see whether" in done.stdout
+    assert "m2: is unreachable at " + cluster[2].url + ": connection refused" in done.stdout and "-> check its process" in done.stdout
     # Found without being named.
     code, found, _ = status(cluster[0])
     assert (code, found) == (1, ["fail members m2", "warn quorum"])
@@ -106,7 +106,7 @@ def test_members_that_do_not_answer(cluster):
     with follower.paused():
         code, found, out = status(cluster)
     assert (code, found) == (1, [f"fail members {follower.name}", "warn quorum"]), out
-    assert "does not answer at " in json.dumps(out), out  # in time, or no more: a busy machine breaks the connection first
+    assert "is unreachable at " in json.dumps(out), out  # in time, or no more: a busy machine breaks the connection first
 
 
 def test_a_lost_quorum(cluster):
@@ -203,9 +203,9 @@ def test_certificates(work, pki):
     code, found, out = check()
     wanted = ["fail certificates m1, clients", "fail members m1", "warn quorum"]
     assert code == 1 and [f for f in found if f != "warn leader"] == wanted, out  # it may lead
-    assert "ended 2 days ago" in json.dumps(out)
+    assert "expired 2 days ago" in json.dumps(out)
     pki.issue("m1", names="DNS:elsewhere.example")
-    wait_for("the wrong name", lambda: "it is not for 127.0.0.1" in json.dumps(check()[2]))
+    wait_for("the wrong name", lambda: "it is not valid for 127.0.0.1" in json.dumps(check()[2]))
 
 
 class SlowDisk:
@@ -247,9 +247,9 @@ def test_a_slow_disk(work, member):
         member.put("k", str(i))
     code, found, out = doctor(member, "--disk-limit=1us", *CALM[1:])
     assert code == 1 and "fail disk m0" in found, out
-    assert any("faster disk" in f.get("advice", "") for f in out["findings"])
+    assert any("dedicated local SSD" in f.get("advice", "") for f in out["findings"])
     code, found, out = doctor(member, f"--data-dir={work}")
-    assert code == 0 and any(f["check"] == "local-disk" and "durable writes" in f["text"] for f in out["findings"]), out
+    assert code == 0 and any(f["check"] == "local-disk" and "writes of 8 KiB" in f["text"] for f in out["findings"]), out
     assert not [name for name in os.listdir(work) if name.startswith("doctor-")], "nothing is left behind"
     code, found, out = doctor(member, "--disk-limit=1ns", *CALM[1:], f"--data-dir={work}")
     assert code == 1 and f"fail local-disk {work}" in found, out
@@ -303,7 +303,7 @@ def test_an_etcd(work):
     wait_for("a leader", lambda: status(cluster)[2]["leader"] in ("m0", "m2"))
     expect(cluster, ["fail members m1", "warn quorum"])
     top = top_once(cluster)
-    assert top["methods"] and "no Fairlead" in top["noKeys"], top
+    assert top["methods"] and "not supported by this server" in top["noKeys"], top
 
 
 def test_metrics_elsewhere(work):

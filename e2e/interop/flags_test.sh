@@ -343,7 +343,7 @@ wal_lost() {
   with fairlead wal_needed --wal-dir="$work/wal"
 }
 wal_needed() {
-  ctl put k v && not_again "--wal-dir" && not_again "is --wal-dir what it was?" --wal-dir="$work/nowhere" &&
+  ctl put k v && not_again "--wal-dir" && not_again "check whether --wal-dir has changed" --wal-dir="$work/nowhere" &&
     not_again "must not be the data directory" --wal-dir="$work/m.data" || return 1
   again --wal-dir="$work/wal" || return 1
   refused fairlead "LOCK" 1 --wal-dir="$work/wal" --listen-peer-urls="http://127.0.0.1:$(free_port)"
@@ -466,7 +466,7 @@ force_new_idle() { # of a directory without a cluster it says nothing
 
 v2_names() {
   refused fairlead "expected off, readonly or on" 2 --proxy=yes &&
-    refused fairlead "set --discovery too" 1 --discovery-proxy=http://127.0.0.1:1 &&
+    refused fairlead "--discovery-proxy requires --discovery" 1 --discovery-proxy=http://127.0.0.1:1 &&
     refused fairlead "expected exit or proxy" 2 --discovery-fallback=wait &&
     ours serves --enable-v2=false --proxy=off --discovery= --discovery-proxy= --discovery-fallback=exit
 }

@@ -1,5 +1,5 @@
 """Each limit of the client port, just below and just above it, beside etcd: what is answered, and that the server goes
-on serving. Limits that etcd does not have are asked of ours alone.
+on serving. Limits that etcd does not have are tested on Fairlead only.
 """
 
 import http.client

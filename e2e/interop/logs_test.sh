@@ -96,10 +96,10 @@ actions() {
   soon "$log" msg="^enabled authentication"
   soon "$log" msg="^deleted a user" user-name=ann by-user='^root$' remote-address=127.0.0.1
   soon "$log" msg="^deleted a role" role-name=readers by-user='^root$'
-  soon "$log" msg="^compacted for a client" compact-revision='^2$' by-user='^root$'
+  soon "$log" msg="^compacted at a client's request" compact-revision='^2$' by-user='^root$'
   soon "$log" msg="^starting defragment" by-user='^root$'
-  soon "$log" msg="^a client changed the members" change=add member-id="^$id" by-user='^root$'
-  soon "$log" msg="^a client changed the members" change=remove member-id="^$id" by-user='^root$'
+  soon "$log" msg="^client changed the cluster membership" change=add member-id="^$id" by-user='^root$'
+  soon "$log" msg="^client changed the cluster membership" change=remove member-id="^$id" by-user='^root$'
   soon "$log" msg="^disabled authentication" by-user='^root$'
   ! cat "$work"/m?.log | grep -n "secret-"
 }
@@ -136,9 +136,9 @@ wrong_state() {
   : >"$log"
   start_server late "$server" late "$port" "$peer" "$cluster,late=http://127.0.0.1:$peer" --initial-cluster-state=existing
   begin=$SECONDS
-  wait_for 60 "the hint" look "$log" msg="a peer refused this member" hint="remove the directory.*existing"
+  wait_for 60 "the hint" look "$log" msg="a peer rejected the connection from this member" hint="remove the directory.*existing"
   sleep 6
-  line=$(grep -c "a peer refused this member" "$log")
+  line=$(grep -c "a peer rejected the connection from this member" "$log")
   echo "$line warnings in $((SECONDS - begin)) s"
   [ "$line" -le $((9 * (1 + (SECONDS - begin) / 10))) ] # at most one for each peer in ten seconds, and each of its reasons
 }
@@ -188,7 +188,7 @@ config_file_alone() {
   printf 'name: filed\nauto-compaction-mode: monthly\nlisten-peer-urls: http://127.0.0.1:%s\nlisten-client-urls: http://127.0.0.1:%s\nadvertise-client-urls: http://127.0.0.1:%s\n' \
     "$a" "$b" "$b" >"$work/c.yaml"
   (cd "$work" && ! ETCD_NAME=y timeout 30 "$server" --config-file c.yaml --max-txn-ops=5 --data-dir "$work/x" >"$work/none.log" 2>&1) || return 1
-  look "$work/none.log" level=warn msg="c.yaml counts alone; ignored: --data-dir, --max-txn-ops, ETCD_NAME"
+  look "$work/none.log" level=warn msg="c.yaml overrides all flags and environment variables; ignored: --data-dir, --max-txn-ops, ETCD_NAME"
 }
 open_directory() {
   local a b

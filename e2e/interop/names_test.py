@@ -28,7 +28,7 @@ def ctl(private_network, work):
 @pytest.mark.parametrize("name", ["plain.example", "dual.example"])
 def test_name_in_the_hosts_file(ctl, member, name):
     assert ctl(f"{name}:{member.port}", "put", "a", "1") == "OK\n"
-    assert "no answer in time" not in ctl(f"{name}:{member.port}", "doctor")
+    assert "timed out" not in ctl(f"{name}:{member.port}", "doctor")
 
 
 def test_closed_port_is_reported(ctl):
@@ -39,7 +39,7 @@ def test_closed_port_is_reported(ctl):
 def test_two_cas_with_the_same_subject(ctl, work, pki, bundle):
     cas = {name: pki.ca(name, cn="same") for name in ("old", "new", "other")}
     certificate = pki.issue("member", ca="new")
-    # Sign it again without an authority key identifier, so that only the signature identifies the issuer.
+    # Sign it again without authorityKeyIdentifier, so that only the signature identifies the issuer.
     run("openssl", "x509", "-req", "-in", "member.csr", "-CA", "new.crt", "-CAkey", "new.key", "-out", certificate.cert,
         "-extfile", "/dev/stdin", input="subjectAltName=IP:127.0.0.1\nauthorityKeyIdentifier=none\n", cwd=pki.directory)
     member = Member(work, tls=certificate).start()

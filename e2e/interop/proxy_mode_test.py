@@ -96,7 +96,7 @@ def test_follows_membership(work):
     with ModeProxy(work, "follow", "--proxy=on", "--initial-cluster", "x=" + new.peer_url) as proxy:
         assert value_at(proxy.url) == "2"
     proxy = ModeProxy(work, "follow", "--advertise-client-urls=http://127.0.0.1:1")
-    assert value_at(proxy.url) == "2" and "remove the file to start a member" in proxy.log()
+    assert value_at(proxy.url) == "2" and "remove the file to start as a member" in proxy.log()
 
 
 def test_members_of_etcd(work):
@@ -109,7 +109,7 @@ def test_members_of_etcd(work):
 def test_started_before_its_cluster(work):
     member = Member(work)
     proxy = ModeProxy(work, "early", "--proxy=on", "--initial-cluster", member.initial_cluster)
-    proxy.wait_for_log("cannot learn the endpoints")
+    proxy.wait_for_log("failed to sync endpoints")
     member.spawn()
     wait_for("a write", lambda: try_set(proxy.url, "1"))
 
@@ -319,9 +319,9 @@ def test_gateway_follows_membership(work):
 def test_gateway_follows_with_tls(work, certs, secure):
     gateway = Gateway(work, secure.address, *certs.client.client_flags())
     plain, without = Gateway(work, secure.address), Gateway(work, secure.address, "--trusted-ca-file", work / "missing.crt")
-    assert "does not follow the members" in without.log()
+    assert "endpoint auto-sync is disabled" in without.log()
     with Gateway(work, secure.address, "--cacert", certs.ca, "--endpoints-auto-sync-interval=0") as fixed:
         assert "--cacert, --cert and --key have no effect" in fixed.log()
     gateway.wait_for_log("endpoints found")
-    plain.wait_for_log("cannot learn the endpoints")
+    plain.wait_for_log("failed to sync endpoints")
     ctl("https://" + plain.address, *certs.client.client_flags(), "put", "a", "b")

@@ -318,7 +318,7 @@ def test_dial_keepalive(work, member):
     ctl(pings.address, "put", "a", "1")
     ctl(quiet.address, "put", "a", "1")
     member.send_signal(signal.SIGSTOP)
-    pings.wait_for_log("no answer to a keepalive ping")
+    pings.wait_for_log("keepalive ping timed out")
     assert "keepalive" not in quiet.log(), "it has no call open"
     member.send_signal(signal.SIGCONT)
     wait_for("the endpoint again", lambda: try_ctl(pings.address, "put", "a", "2"))
@@ -329,7 +329,7 @@ def test_a_frozen_member_is_left_out_by_default(work, member, backend):
     proxy, gateway = Proxy(work, endpoints), Gateway(work, endpoints)
     wait_for("a write on the first endpoint", lambda: ctl(proxy.address, "put", "a", "1") and member.metrics()["etcd_mvcc_put_total"])
     member.send_signal(signal.SIGSTOP)
-    for address, process, line in ((proxy.address, proxy, "no answer to a keepalive ping"), (gateway.address, gateway, "does not answer")):
+    for address, process, line in ((proxy.address, proxy, "keepalive ping timed out"), (gateway.address, gateway, "the endpoint accepts connections but does not respond")):
         wait_for(line, lambda: ctl(address, "get", "a", "--command-timeout=2s", code=None) and line in process.log())
         for _ in range(4):
             ctl(address, "put", "a", "2")
@@ -407,7 +407,7 @@ def test_status_and_doctor_recognize_a_proxy(work, backend, kind):
     proxy = Proxy(work, addresses(backend), kind=kind)
     for verb in ("status", "doctor"):
         said = fairleadctl("--endpoints", proxy.address, "--dial-timeout=30s", verb, code=None).stdout
-        assert "is a gRPC proxy" in said and "cluster-id" not in said and "clear its data" not in said, said
+        assert "is a gRPC proxy" in said and "cluster-id" not in said and "delete its data" not in said, said
 
 
 def test_logging(work, backend):
@@ -423,7 +423,7 @@ def test_logging(work, backend):
 
 
 def test_what_is_not_there():
-    refused("fairlead", "--enable-pprof: the proxy has no profiling pages yet", "--enable-pprof")
+    refused("fairlead", "--enable-pprof: the proxy has no profiling endpoints yet", "--enable-pprof")
 
 
 def test_mistakes(backend, kind):

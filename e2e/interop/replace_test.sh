@@ -43,11 +43,11 @@ mistakes() {
   refused 'member not found' replace 0 abc 3 &&
     refused 'member not found' replace 0 0 3 &&
     refused 'expecting ID in Hex' replace 0 m2 3 &&
-    refused 'name of the new one' on 0 member replace abc &&
+    refused "the new member's name" on 0 member replace abc &&
     refused 'still runs at that peer URL' replace 0 "$(id_of 0 2)" 2 &&
     refused 'Peer URLs already exists' replace 0 "$(id_of 0 2)" 1 &&
     refused 'another name' on 0 member replace "$(id_of 0 2)" m2 --peer-urls="$(url 3)" &&
-    refused 'simple, json or protobuf' replace 0 "$(id_of 0 2)" 3 -w table &&
+    refused 'simple, json and protobuf' replace 0 "$(id_of 0 2)" 3 -w table &&
     refused 'member not found' on 0 member re abc && wait_for_voters 0 "m0 m1 m2"
 }
 canceled() {

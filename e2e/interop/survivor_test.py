@@ -41,7 +41,7 @@ def test_acknowledged_writes_are_saved(work, cluster):
     survivor.wait_until("the peer port", lambda: is_listening(survivor.peer_port))
     assert not is_listening(survivor.port)
     error = save(file, data, "--timeout", "300ms", code=2).stderr
-    assert "is locked" in error and "Leave --data-dir out" in error
+    assert "is locked" in error and "Omit --data-dir" in error
     assert not os.path.exists(file) and not os.path.exists(file + ".part")
 
     survivor.kill()
@@ -72,11 +72,11 @@ def test_repeated_restore_from_a_directory(work, member):
     os.makedirs(f"{target}.part/log")  # An interrupted restore leaves these files.
     Path(f"{target}.part/seg-1").write_bytes(b"half a segment")
     Path(f"{target}.part.snapshot").write_bytes(b"half a snapshot")
-    assert "revision 2, 1 revisions of keys" in restore(member.data, target, "--skip-existing").stderr
+    assert "revision 2, 1 key version," in restore(member.data, target, "--skip-existing").stderr
     assert os.listdir(work / "new") == ["data"]
     assert checksums(member.data) == before
     restored = checksums(target)
-    assert "is there already" in restore(member.data, target, "--skip-existing").stderr
+    assert "already exists: skipping the restore" in restore(member.data, target, "--skip-existing").stderr
     assert checksums(target) == restored
     assert start_in(work / "new").get("a") == "1"
     restore(member.data, f"{work}/a/b/")
@@ -120,10 +120,10 @@ def stopped(module_work):
     ("f --data-dir nowhere", 1, "no such file or directory"),
     ("f --data-dir file", 1, "Not a directory"),
     ("f --data-dir empty", 1, "is empty"),
-    ("f --data-dir .", 1, "no member's data directory"),
+    ("f --data-dir .", 1, "not a member's data directory"),
     ("f --data-dir etcd.data", 1, "--skip-hash-check"),
-    ("file --data-dir fairlead.data", 5, "exists: name another file"),
-    ("empty --data-dir fairlead.data", 5, "is a directory: name a file"),
+    ("file --data-dir fairlead.data", 5, "exists: remove it, or specify another file"),
+    ("empty --data-dir fairlead.data", 5, "is a directory: specify a new file"),
     ("nowhere/f --data-dir fairlead.data", 5, "could not open"),
     ("f --wal-dir fairlead.data", 128, "--data-dir"),
 ])

@@ -182,7 +182,7 @@ srv_verified() { # the certificate does not name this domain: --endpoints take i
   start_gateway fairlead --discovery-srv other.com --trusted-ca-file "$work/ca.crt" --endpoints=127.0.0.1:12371
   local code=0
   [ "$(reached)" = 1 ] || code=1
-  grep -q 'left out.*https://infra0.other.com' "$work/gateway-fairlead.log" || code=2
+  grep -q 'ignoring discovered endpoints that failed verification.*https://infra0.other.com' "$work/gateway-fairlead.log" || code=2
   stop_gateway
   return $code
 }

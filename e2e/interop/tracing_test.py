@@ -212,7 +212,7 @@ def test_unavailable_collector(work, message):
                                   response_deserializer=lambda b: b)
         for i in range(100):
             put(message("etcdserverpb.PutRequest")(key=b"k%d" % i, value=b"v"), timeout=TIMEOUT)
-        member.wait_for_log("cannot hand traces to the collector")
+        member.wait_for_log("failed to export traces to the collector")
         with contextlib.closing(Collector(port, message)) as collector:
             wait_for("spans", lambda: len([s for s in collector.all() if s.name == "put"]) == 100)
 

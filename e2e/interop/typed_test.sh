@@ -64,18 +64,18 @@ settings_after_the_first_start() {
   for i in 1 2; do member $i "$all"; done
   up 1
   up 2
-  in_log "$work/m1.log" "the cluster is formed anew"
+  in_log "$work/m1.log" "was never written to; bootstrapping again"
   [ "$(ctl member list | grep -c started)" = 2 ]
   ctl put shared yes
   stop_server "${members[1]}"
   member 1 "m1=$(peer 1)" # from now on --initial-cluster is ignored
   up 1
   [ "$(ctl get shared --print-value-only)" = yes ]
-  [ "$(grep -c "formed anew" "$work/m1.log")" = 1 ]
+  [ "$(grep -c "bootstrapping again" "$work/m1.log")" = 1 ]
   member 3 "m3=$(peer 3),m1=$(peer 1)"
   up 3
   [ "$("$FAIRLEAD_BIN/fairleadctl" --endpoints "$(client 3)" get a --print-value-only)" = b ]
-  ! grep "formed anew" "$work/m3.log"
+  ! grep "bootstrapping again" "$work/m3.log"
 }
 
 # config_file ENCODING: starts a member with a configuration file in that encoding.

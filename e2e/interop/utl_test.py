@@ -197,11 +197,11 @@ def test_a_directory_of_ours_is_cleaned(work, links):
     size = size_of(data)
     assert size > 4_000_000, size
     code, out, error = call(links / "etcdutl", f"defrag --data-dir {data}", work)
-    assert (code, out) == (0, b"") and b"dead records are gone" in error, (code, out, error)
+    assert (code, out) == (0, b"") and re.search(rb"removed \d+ obsolete records", error), (code, out, error)
     assert size_of(data) < size / 4, (size, size_of(data))
     assert call(links / "etcdutl", f"hashkv {data}", work) == hashed
     code, out, error = call(links / "fairleadctl", f"defrag --data-dir {data}", work)
-    assert code == 0 and b"nothing to clean" in error, (code, error)
+    assert code == 0 and b"nothing to defragment" in error, (code, error)
     ctl = ctl_of(start_in(work))
     assert ctl("get k1 --print-value-only") == b"again\n" and ctl("get last --print-value-only") == b"one\n"
     # While it serves, its directory is its own.

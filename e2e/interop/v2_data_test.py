@@ -172,7 +172,7 @@ def test_takeover_without_the_store(work):
     m.use(FAIRLEAD).start("--fairlead-drop-v2-keys")
     assert (m.keys("GET", "/k")[0], m.index(), m.v3("get", "v3", "--print-value-only")) == (404, 1, "kept")
     m.stop()
-    assert "keys of the v2 API are left behind" in m.log()
+    assert "skipped importing v2 keys" in m.log()
     assert m.use(ETCD["3.4"]).start().keys("PUT", "/k", value=2)[0] == 200  # A v2 write does not change etcd's bbolt file.
     m.stop()
     assert "etcd has run on" in m.startup_error()
@@ -190,12 +190,12 @@ def test_v2_store_of_3_6_is_not_imported(work):
     m.wait_until("cluster version 3.6", lambda: '"etcdcluster":"3.6' in m.request("GET", "/version").text)
     m.v3("put", "v3", "kept")
     m.stop()
-    assert "keeps no v2 store" in backup_error(m, backup)
+    assert "have no v2 store" in backup_error(m, backup)
     back_up(CTL, m, backup, "--with-v3")
     assert backup.use(FAIRLEAD).start("--force-new-cluster").v3("get", "v3", "--print-value-only") == "kept"
     assert (m.use(FAIRLEAD).start().index(), m.v3("get", "v3", "--print-value-only")) == (1, "kept")
     m.stop()
-    assert "v2 store is left behind" in m.log()
+    assert "skipped etcd's v2 store" in m.log()
 
 
 def snapshot_and_stop(m):
@@ -254,11 +254,11 @@ def test_duplicate_path_in_a_snap_file_is_read_as_etcd_reads_it(work):
     assert restored.use(FAIRLEAD).start().tree() == wanted
     assert m.use(FAIRLEAD).start().tree() == wanted
     m.stop()
-    assert "the last one is kept" in m.log()
+    assert "keeping the last one" in m.log()
 
 
 @pytest.mark.parametrize(("version", "message"), [("3.5", "--fairlead-drop-v2-keys"),
-                                                  ("3.4", "Keys of the v2 API are not in such a snapshot")], ids=["3.5", "3.4"])
+                                                  ("3.4", "Such a snapshot does not include v2 keys")], ids=["3.5", "3.4"])
 def test_purged_log_without_a_snap_file_is_rejected(work, version, message):
     m, backup = members(work, 2)
     m.use(ETCD[version]).start()
@@ -360,7 +360,7 @@ def test_mistyped_backups_are_refused(work):
     m, backup = members(work, 2)
     m.use(ETCD["3.5"]).start()
     for flags, message in ((("--data-dir", m.data, "--backup-dir", backup.data, "--backup-wal-dir", "--with-v3"), "needs an argument"),
-                       (("--data-dir", m.data / "member", "--backup-dir", backup.data), "the directory above it"),
+                       (("--data-dir", m.data / "member", "--backup-dir", backup.data), "pass its parent"),
                        (("--data-dir", m.data, "--backup-dir", backup.data, "--with-v3"), "Stop etcd")):
         done = run(CTL, "backup", *flags, code=None, env=V2)
         assert done.returncode != 0 and message in done.stderr, done.stderr

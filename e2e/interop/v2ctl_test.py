@@ -451,7 +451,7 @@ def test_rollback_and_undo(work, program):
 
     post(member, "kv/compaction", revision=at)
     at, oldest = revision(member), at
-    for code, text, line in ((1, f"oldest that is left is {oldest}.", f"--prefix / --to-rev {to}"),
+    for code, text, line in ((1, f"oldest available revision is {oldest}.", f"--prefix / --to-rev {to}"),
                              (1, "future", f"--prefix / --to-rev {at + 1}"),
                              (128, "--all-keys", f"--prefix '' --to-rev {oldest}"), (128, "--all-keys", f"--to-rev {oldest}"),
                              (128, "contradict", f"--all-keys --prefix / --to-rev {oldest}"), (128, "--to-rev", "--prefix /"),
