@@ -56,7 +56,7 @@ TEST(DiscoveryRun, ASeedRunsTheSameTwice) {
 TEST(DiscoveryRun, FindsPlantedBugs) {
   for (const auto& [bug, finding] : {std::pair{DiscoveryBug::kOwnEntryFirst, "two clusters"},
                                      std::pair{DiscoveryBug::kClaimNotNeeded, "a member restarted without its data"},
-                                     std::pair{DiscoveryBug::kNoTimeout, "hangs without logging"}}) {
+                                     std::pair{DiscoveryBug::kNoTimeout, "a server hangs without logging"}}) {
     const std::string found = first_finding(bug);
     std::printf("planted: %s\n", found.c_str());
     EXPECT_TRUE(found.starts_with(finding)) << found;
