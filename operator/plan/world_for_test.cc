@@ -671,7 +671,7 @@ void World::check_converged() {
     const Volume* v = find(o_.volumes, volume_name(m.name));
     ASSERT_NE(v, nullptr) << "seed " << seed_;
     EXPECT_GE(v->requested_bytes, spec.storage_size_bytes) << m.name << ", seed " << seed_;
-    EXPECT_GE(v->requested_bytes, 3 * target.quota_bytes) << m.name << " is wrongly True, seed " << seed_;
+    EXPECT_GE(v->requested_bytes, 3 * target.quota_bytes) << m.name << ": quota too large, seed " << seed_;
     EXPECT_TRUE(spec.storage_class.empty() || v->storage_class == spec.storage_class) << m.name << ", seed " << seed_;
     EXPECT_TRUE(spec.scheduling.empty() || zone_[v->uid] == spec.scheduling) << m.name << ", seed " << seed_;
   }
