@@ -30,7 +30,7 @@ class Comparison:
         return f"{min(self.ratios):.2f} to {max(self.ratios):.2f}" if len(self.ratios) > 1 else "one round"
 
     @property
-    def verdict(self) -> str:
+    def result(self) -> str:
         if self.ratio <= RATIO_MAX:
             return "pass"
         return "worse" if len(self.ratios) > 1 and min(self.ratios) > RATIO_MAX else "unclear"
@@ -49,15 +49,15 @@ def compare(rows: list[dict[str, Any]], scenarios: list[tuple[str, str]]) -> lis
     return found
 
 
-def verdicts(comparisons: list[Comparison]) -> list[tuple[bool, str]]:
-    return [(c.verdict == "pass", f"{c.text}: {c.ratio:.3f} of the baseline ({c.spread})") for c in comparisons]
+def results(comparisons: list[Comparison]) -> list[tuple[bool, str]]:
+    return [(c.result == "pass", f"{c.text}: {c.ratio:.3f} of the baseline ({c.spread})") for c in comparisons]
 
 
 def section(comparisons: list[Comparison], commit: str) -> list[str]:
     if not comparisons:
         return []
     rows = [[c.text, show(statistics.median(c.today), c.column), show(statistics.median(c.before), c.column), f"{c.ratio:.3f}", c.spread,
-             c.verdict if c.verdict == "pass" else f"**{c.verdict}**"] for c in comparisons]
+             c.result if c.result == "pass" else f"**{c.result}**"] for c in comparisons]
     mean = statistics.geometric_mean(c.ratio for c in comparisons)
     return [f"## Against the baseline, {commit}", "",
             "Except in the memory test both servers run at the same time on one CPU, and both load generators on another. So the "

@@ -26,7 +26,7 @@ def iteration_ms(figures: dict[str, float]) -> float:
     return figures.get("iteration_cpu_ms", figures["iteration_metric_ms"])
 
 
-def verdicts(table: Medians) -> list[tuple[bool, str]]:
+def results(table: Medians) -> list[tuple[bool, str]]:
     longest = {text: iteration_ms(table[name][US]) for name, text in ITERATIONS.items() if US in table.get(name, {})}
     return [(ms <= ITERATION_MS_MAX, f"{text}: longest iteration {ms:.1f} ms (at most {ITERATION_MS_MAX})") for text, ms in longest.items()]
 
@@ -46,8 +46,8 @@ def section(table: Medians) -> list[str]:
     if iterations:
         head = ["longest iteration, ms", *(f"{c}, {kind}" for kind in ("CPU", "metric") for c in contenders), f"at most {ITERATION_MS_MAX}"]
         lines += ["CPU is the event loop thread's time from one `epoll_wait` to the next, sampled by perf every 0.2 ms. The metric, "
-                  f"`fairlead_turn_longest_seconds`, is wall-clock time of only a part of an iteration. {US} is judged by CPU, "
-                  "or by the metric where perf cannot trace.", "", markdown_table(head, iterations)]
+                  "`fairlead_turn_longest_seconds`, is wall-clock time of only a part of an iteration. The limit applies to CPU, "
+                  "or to the metric where perf cannot trace.", "", markdown_table(head, iterations)]
     if others:
         lines.append(markdown_table(["load", "figure", *contenders], others))
     return ["## Bounds", "", *lines] if lines else []

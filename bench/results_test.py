@@ -17,14 +17,14 @@ def compare(rounds: dict[str, list[float]]) -> list[baseline.Comparison]:
 
 
 def test_rounds_are_compared_in_pairs() -> None:
-    for today, verdict in (([10.2, 20.4, 60], "pass"), ([10.4, 21, 32], "worse"), ([9, 21, 32], "unclear")):
+    for today, result in (([10.2, 20.4, 60], "pass"), ([10.4, 21, 32], "worse"), ([9, 21, 32], "unclear")):
         (found,) = compare({THEM: [100], US: today, BASELINE: [10, 20, 30]})
-        assert found.verdict == verdict
-        assert baseline.verdicts([found])[0][0] == (verdict == "pass")
+        assert found.result == result
+        assert baseline.results([found])[0][0] == (result == "pass")
 
 
 def test_one_round_shows_no_regression() -> None:
-    assert compare({US: [11], BASELINE: [10]})[0].verdict == "unclear"
+    assert compare({US: [11], BASELINE: [10]})[0].result == "unclear"
 
 
 def test_what_did_not_run_has_no_section() -> None:
@@ -35,7 +35,7 @@ def test_what_did_not_run_has_no_section() -> None:
 def test_the_metric_counts_only_without_perf() -> None:
     for figures, passes in (({"iteration_metric_ms": 1}, True), ({"iteration_metric_ms": 1, "iteration_cpu_ms": 6}, False)):
         table = {"bounds-compaction": {US: figures}}
-        assert bounds_report.verdicts(table)[0][0] == passes
+        assert bounds_report.results(table)[0][0] == passes
         assert ("**fail**" not in bounds_report.section(table)[-1]) == passes
 
 
