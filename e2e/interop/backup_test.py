@@ -136,7 +136,7 @@ def test_invalid_credentials(work, bucket, source, variable, value):
 
 
 def test_missing_bucket_or_backup(work, bucket, source):
-    save_fails(work, "NoSuchBucket", source, "s3://nowhere/a", env=bucket.env, stderr="no bucket nowhere")
+    save_fails(work, "NoSuchBucket", source, "s3://nowhere/a", env=bucket.env, stderr="bucket nowhere does not exist")
     fails(work, "NotFound", "verify", "s3://backups/a", env=bucket.env, stderr="snapshot list")
     assert bucket.files() == []
 

@@ -275,7 +275,7 @@ def leaderless(module_work):
                                   "member remove 1", "endpoint health", "alarm list", "user list", "lock l"])
 def test_a_call_that_is_not_served_says_why(tools, leaderless, verb):
     nobody = f"127.0.0.1:{free_port()}"
-    refused = f"{nobody}: connection refused, no server listens there"
+    refused = f"{nobody}: connection refused, no server is listening"
     lost = [f"{leaderless}: reachable, but has no leader", "The cluster has no leader"]
     for endpoints, wanted in ((leaderless, lost), (nobody, [refused, "Check that these members are running"]), (f"{nobody},{leaderless}", [refused, *lost])):
         line = ["--endpoints", endpoints, "--command-timeout=1s", *verb.split()]
@@ -290,7 +290,7 @@ def test_a_call_that_is_not_served_says_why(tools, leaderless, verb):
 def test_a_call_without_an_end_says_what_it_waits_for(work, line):
     nobody = f"127.0.0.1:{free_port()}"
     waiting = background(work, CTL, "--endpoints", nobody, "--dial-timeout=100ms", *line.split())
-    assert waiting.stderr.readline() == f"{nobody}: connection refused, no server listens there\n".encode()
+    assert waiting.stderr.readline() == f"{nobody}: connection refused, no server is listening\n".encode()
 
 
 @pytest.mark.parametrize(("endpoints", "wanted"), [

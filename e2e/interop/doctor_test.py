@@ -83,9 +83,9 @@ def test_a_healthy_cluster_has_no_finding(cluster):
     for word in ("MEMBER", "leader", "follower", "m0", "m1", "m2", "3.7.1"):
         assert word in screen.stdout, screen.stdout
     screen = ctl(cluster, "doctor", "--sample=0s", *CALM)
-    counts = re.match(r"0 errors, 0 warnings, (\d+) OK, (\d+) unknown\n", screen.stdout)
+    counts = re.match(r"0 errors, 0 warnings, (\d+) OK(?:, ([1-9]\d*) unknown)?\n", screen.stdout)
     assert counts, screen.stdout
-    for count, level in zip(counts.groups(), ("ok", "unknown")):
+    for count, level in zip(counts.groups("0"), ("ok", "unknown")):
         assert len(re.findall(rf"^  {level} ", screen.stdout, re.M)) == int(count), screen.stdout
     ctl(cluster, "status", "-w", "fields", code=4)
 

@@ -46,7 +46,7 @@ mistakes() {
     refused "the new member's name" on 0 member replace abc &&
     refused 'still runs at that peer URL' replace 0 "$(id_of 0 2)" 2 &&
     refused 'Peer URLs already exists' replace 0 "$(id_of 0 2)" 1 &&
-    refused 'another name' on 0 member replace "$(id_of 0 2)" m2 --peer-urls="$(url 3)" &&
+    refused 'choose a different name' on 0 member replace "$(id_of 0 2)" m2 --peer-urls="$(url 3)" &&
     refused 'simple, json and protobuf' replace 0 "$(id_of 0 2)" 3 -w table &&
     refused 'member not found' on 0 member re abc && wait_for_voters 0 "m0 m1 m2"
 }
