@@ -118,7 +118,7 @@ def test_new_and_the_status_page(service):
     assert text.headers["content-type"].startswith("text/plain") and "<" not in text.text, text
     assert html.headers["content-type"].startswith("text/html") and "<table>" in html.text, html
     for page in (text.text, html.text):
-        assert all(part in page for part in (f"curl '{service.url}/new?size=3'", "5 of 10000", "7 days", "version")), page
+        assert all(part in page for part in (f"curl '{service.url}/new?size=3'", "5 of 10000", "168h", "version")), page
     assert not re.search("[0-9a-f]{32}", text.text + html.text + service.log())
 
 
@@ -305,7 +305,7 @@ def test_in_a_cluster(work):
     root, other = ({"Authorization": call(service.url, "auth/authenticate", {"name": name, "password": password})["token"]}
                    for name in ("root", "other"))
     for headers in ({}, other):
-        assert "role root" in expect(401, service.url + "/new", headers=headers)
+        assert "root role" in expect(401, service.url + "/new", headers=headers)
     assert "Authorization" in expect(200, service.url + "/")
     v2_url, v3_url = (expect(200, service.url + "/new?size=2", headers=root) for _ in range(2))
     form_cluster(work, service, [programs.etcd(version="3.5")] * 2, ("--discovery", v2_url))

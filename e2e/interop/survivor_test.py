@@ -136,7 +136,7 @@ def test_invalid_arguments_change_nothing(stopped, args, code, message):
 def test_full_disk(tmpfs, stopped):
     disk = tmpfs("disk", "size=64k")
     done = save(disk / "f", stopped / "fairlead.data", code=5)
-    assert "No space left" in done.stderr and "another one" in done.stderr
+    assert "No space left" in done.stderr and "another disk" in done.stderr
     assert not done.stdout and not os.listdir(disk)
 
 
