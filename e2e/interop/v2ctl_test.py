@@ -454,7 +454,7 @@ def test_rollback_and_undo(work, program):
     for code, text, line in ((1, f"oldest available revision is {oldest}.", f"--prefix / --to-rev {to}"),
                              (1, "future", f"--prefix / --to-rev {at + 1}"),
                              (128, "--all-keys", f"--prefix '' --to-rev {oldest}"), (128, "--all-keys", f"--to-rev {oldest}"),
-                             (128, "contradict", f"--all-keys --prefix / --to-rev {oldest}"), (128, "--to-rev", "--prefix /"),
+                             (128, "mutually exclusive", f"--all-keys --prefix / --to-rev {oldest}"), (128, "--to-rev", "--prefix /"),
                              (128, "--to-rev", "--prefix / --to-rev -1"), (1, "0 arg", f"/p --all-keys --to-rev {oldest}"),
                              (0, "No key has this prefix", f"--prefix /typo --to-rev {oldest}")):
         done = v3(member, "rollback", *shlex.split(line))
