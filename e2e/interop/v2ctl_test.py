@@ -438,7 +438,8 @@ def test_rollback_and_undo(work, program):
     assert dry_run.startswith('put "/p q/changed"\nput "/p q/deleted"\nput "/p q/detached"\nput "/p q/leased"\ndelete "/p q/new"\n')
     assert revision(member) == at
     done = v3(member, *args)
-    assert done.returncode == 0 and b"4 put, 1 deleted, 2 unchanged" in done.stdout and b'was revoked: 1 key: "/p q/lock"' in done.stdout, done
+    assert done.returncode == 0 and b"4 put, 1 deleted, 2 unchanged" in done.stdout, done
+    assert b'was revoked: 1 key: "/p q/lock"' in done.stdout, done
     del then["/p q/lock"]
     assert content(member) == {**then, "/p q0": ("other", 0)} and revision(member) == at + 1
     assert summary(member, *args)["put"] == 0 and revision(member) == at + 1
@@ -504,7 +505,8 @@ def test_failed_rollback_reports_concurrent_writes(work):
         post(member, "maintenance/alarm", action="ACTIVATE", alarm="NOSPACE", memberID=1)  # This rejects puts but not deletes.
         output.read()
         text = p.stderr.read()
-        assert p.wait(TIMEOUT) == 1 and b"space exceeded" in text and b'another client: 1 key: "/p/a"' in text and b"may overwrite" in text, text
+        assert p.wait(TIMEOUT) == 1 and b"space exceeded" in text, text
+        assert b'another client: 1 key: "/p/a"' in text and b"may overwrite" in text, text
     assert content(member) == {"/p/a": ("other", 0)}
 
 
