@@ -14,6 +14,7 @@ int64_t backup_due_ms(const kube::Json& schedule);
 // These build a new status. Transition times of unchanged conditions are copied from the existing object.
 kube::Json status_json(const kube::Json& backup, const plan::BackupStatus& status, int64_t now_ms);
 kube::Json status_json(const kube::Json& schedule, const plan::ScheduleStatus& status, int64_t now_ms);
+// Builds the FairleadBackup for one run of a schedule.
 kube::Json scheduled_backup_object(const kube::Json& schedule, const plan::CreateScheduledBackup& action);
 
 }  // namespace fairlead::ops

@@ -1,7 +1,7 @@
 // Reconciles the backups and schedules of one cluster: reads them, calls the planner (plan/backups.h) and applies its
 // changes.
 //
-// Thread safety is the same as for Reconciler. The only state that it keeps is for metrics.
+// Different clusters may be reconciled concurrently. The only state that it keeps is for metrics.
 #pragma once
 
 #include <functional>
@@ -22,8 +22,8 @@ struct ScheduleMetrics {
   kube::ObjectKey cluster;
   std::string name;
   bool suspended = false;
-  int64_t due_ms = 0;  // See backup_due_ms().
-  int64_t backups = 0;
+  int64_t due_ms = 0;  // when the first backup after the last successful one is due
+  int64_t backups = 0;  // number of the schedule's backups that have a snapshot
   int64_t stored_bytes = 0;  // total of the schedule's backups
   plan::ScheduleStatus status;
 };

@@ -1,4 +1,4 @@
-// Reads a cluster's TLS Secrets for the planner and builds their contents. operator/plan defines their names.
+// Reads a cluster's TLS Secrets into the View (all that one reconciliation has read) and builds their new contents.
 #pragma once
 
 #include <memory>
@@ -23,7 +23,7 @@ std::shared_ptr<const member::Credentials> credentials_of(const View& view);
 
 bool has_root_certificate(const View& view);  // True if the member certificate has the common name root.
 
-// These build the objects that actions write. `request` is the FairleadOperation that requested a CA rotation, if any.
+// These build the objects to write. `request` is the FairleadOperation that requested a CA rotation, if any.
 Result<kube::Json> ca_secret(const View& view, const std::string& request);
 Result<kube::Json> members_secret(const View& view, const plan::ApplyCertificates& action);
 Result<kube::Json> clients_secret(const View& view);

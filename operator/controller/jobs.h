@@ -1,8 +1,8 @@
 // Builds the Jobs that save, restore and delete snapshots. They run fairleadctl from the cluster's image, without an
 // API token. All functions are pure.
 //
-// A store is the JSON of spec.backup.store. A cluster's backups are in PREFIX/NAMESPACE/NAME/UID (rule 32 in
-// operator/plan/README.md).
+// A store is the JSON of spec.backup.store: an S3 bucket or a volume. A cluster's backups are in
+// PREFIX/NAMESPACE/NAME/UID (rule 32 in operator/plan/README.md).
 #pragma once
 
 #include <string>
@@ -15,16 +15,16 @@
 
 namespace fairlead::ops {
 
-// Used instead of kLabelCluster, so that the cluster's Services do not select Job pods.
+// Names a Job's cluster. Used instead of fairlead.io/cluster, so that the cluster's Services do not select Job pods.
 inline constexpr const char* kLabelJobOf = "fairlead.io/job-of";
-inline constexpr const char* kLabelTask = "fairlead.io/task";
-inline constexpr const char* kLabelSchedule = "fairlead.io/schedule";
+inline constexpr const char* kLabelTask = "fairlead.io/task";  // the kind of work that a Job does
+inline constexpr const char* kLabelSchedule = "fairlead.io/schedule";  // the schedule that created a FairleadBackup
 // Marks the safety backup taken before a restore. It is stored in NAMESPACE/NAME.safety/UID, so that replaced data is
 // never selected as the newest backup.
 inline constexpr const char* kLabelRestore = "fairlead.io/restore";
 
 plan::Task task_of(const kube::Json& job);  // Returns the kind of work that the Job does.
-std::string store_url(const kube::Json& store, const std::string& path);
+std::string store_url(const kube::Json& store, const std::string& path);  // `path` is relative to PREFIX.
 
 // Returns the endpoints to back up from, with followers first to spare the leader. Without a quorum, it includes all
 // responding voters.
@@ -38,6 +38,7 @@ struct RestoreSource {
   std::string url;    // location of the snapshot in `store`
   std::string claim;  // a member's PersistentVolumeClaim, as an alternative source
 };
+// Builds the Job that fills a new member's volume for the FairleadRestore `restore`. `owner` is the FairleadCluster.
 kube::Json restore_job(const kube::Json& owner, const crd::Cluster& cluster, const Defaults& defaults,
                        const kube::Json& restore, const RestoreSource& source, const plan::CreateRestoreJob& action);
 

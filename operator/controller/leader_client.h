@@ -1,5 +1,6 @@
-// A member::Client wrapper that contacts members only while this operator holds the leader election Lease. This
-// includes health checks, because they propose a probe write.
+// Wraps the operator's client for cluster members so that it writes only while this operator holds the leader election
+// Lease, which api.permit() checks. Reads always pass. A registry is a v3 discovery service; the *_size() calls return
+// the cluster size that is configured for discovery, and prepare_registry() sets it.
 #pragma once
 
 #include <memory>
@@ -18,10 +19,11 @@ class LeaderClient : public member::Client {
   LeaderClient(std::unique_ptr<member::Client> members, const kube::LeaderApi& api)
       : members_(std::move(members)), api_(api) {}
 
+  // Health-checks the members of the cluster with the UID `scope`, which includes a write. A Round holds the results.
   member::Round ask(const std::string& scope, const std::vector<member::Target>& targets, int64_t now_ms) override {
     return api_.permit().is_ok() ? members_->ask(scope, targets, now_ms) : member::Round();
   }
-  void forget(const std::string& scope) override { members_->forget(scope); }
+  void forget(const std::string& scope) override { members_->forget(scope); }  // Drops a deleted cluster's state.
   Result<member::Changed> change(const member::Target& voter, const member::Change& change) override {
     RETURN_IF_ERROR(api_.permit());
     return members_->change(voter, change);

@@ -1,5 +1,5 @@
-// Reads the nodes that matter for member placement. A namespace-scoped operator lacks the permission to read nodes, and
-// works without them.
+// Reads the nodes that matter for member placement into the View (all that one reconciliation has read). A
+// namespace-scoped operator lacks the permission to read nodes, and works without them.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// Applies spec.pods and spec.jobs to the pods of members and Jobs.
+// Applies a FairleadCluster's spec.pods and spec.jobs to the pods of its members and Jobs.
 #pragma once
 
 #include "operator/kube/object.h"

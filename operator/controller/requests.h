@@ -1,5 +1,5 @@
-// Reads FairleadOperations, which the planner calls requests, and updates their status. Also has helpers for all kinds
-// with a spec.clusterRef.
+// Reads FairleadOperations, which the planner calls requests, into the View (all that one reconciliation has read). The
+// report_*() functions write status subresources. Also has helpers for all kinds with a spec.clusterRef.
 #pragma once
 
 #include <string>
@@ -20,7 +20,7 @@ std::string referenced_cluster(const kube::Json& object);  // Returns spec.clust
 Result<std::vector<kube::Json>> list_referring(kube::Api& api, const kube::Gvr& gvr, const kube::ObjectKey& cluster);
 Status report_status(kube::Api& api, const kube::Gvr& gvr, const kube::Json& object, const kube::Json& status);
 void emit_result_event(kube::EventRecorder& events, const kube::Json& object, const plan::TaskState& state,
-                       int64_t now_ms);
+                       int64_t now_ms);  // Does nothing until the task has succeeded or failed.
 
 Status observe_requests(kube::Api& api, const kube::ObjectKey& cluster, View* view);
 Status report_requests(kube::Api& api, kube::EventRecorder& events, const View& view,

@@ -1,5 +1,6 @@
-// Reads FairleadRestores with their sources, Jobs and safety backups for the planner, and updates their status. Also
-// builds the restores and backups that the operator creates itself.
+// Reads FairleadRestores with their sources, Jobs and safety backups (of the data that a restore replaces) into the
+// View, which holds all that one reconciliation has read. report_restores() updates their status. Also builds the
+// FairleadRestores and FairleadBackups that the operator creates itself.
 #pragma once
 
 #include <vector>

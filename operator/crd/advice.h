@@ -12,6 +12,6 @@ struct Advice {
 };
 Advice advice_for(std::string_view reason);
 
-inline constexpr std::string_view kRunbookPrefix = ". Runbook: ";  // at the end of a message
+inline constexpr std::string_view kRunbookPrefix = ". Runbook: ";  // precedes the runbook at the end of a message
 
 }  // namespace fairlead::crd

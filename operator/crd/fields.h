@@ -38,7 +38,7 @@ class Fields {
 
   bool reading() const { return in_ != nullptr; }
   const json& input(std::string_view key) const;  // Returns null if the field is absent, or when writing.
-  void reject(std::string_view key, const std::string& message) const;
+  void reject(std::string_view key, const std::string& message) const;  // Records that a field is invalid.
 
   // Maps a scalar, a raw JSON object, a type that has map_fields(), or a vector, map or optional of these.
   template <typename T>
@@ -58,7 +58,7 @@ class Fields {
   }
   // Maps a JSON object to its text_of().
   void opaque(std::string_view key, std::string& text, Emit emit = Emit::kIfSet);
-  void quantity(std::string_view key, int64_t& bytes, Emit emit = Emit::kIfSet);
+  void quantity(std::string_view key, int64_t& bytes, Emit emit = Emit::kIfSet);  // The JSON value is like "10Gi".
   void hex_id(std::string_view key, uint64_t& id);
   void time(std::string_view key, int64_t& unix_ms);
   void duration(std::string_view key, int64_t& ms);  // The JSON value is a string such as "24h".
@@ -101,14 +101,14 @@ class Fields {
 
   // A writer stores `value`. A reader returns whether the input is present and has the same type.
   bool expect(json value);
-  size_t map_index(std::string_view key, size_t index, std::span<const char* const> names);
-  Fields reader(const json& in, std::string path) const;
-  json& output(std::string_view key);
+  size_t map_index(std::string_view key, size_t index, std::span<const char* const> names);  // implements choice()
+  Fields reader(const json& in, std::string path) const;  // Creates a reader for a nested value.
+  json& output(std::string_view key);  // Returns the field to write, creating it if needed.
   std::string path_of(std::string_view key) const;
 
   const json* in_ = nullptr;
   json* out_ = nullptr;
-  std::string path_;
+  std::string path_;  // path of the input within the resource, for errors and trace_
   Status* error_ = nullptr;
   json* trace_ = nullptr;
 };

@@ -1,9 +1,9 @@
 // Plans the FairleadBackups and FairleadBackupSchedules of one cluster. It is separate from the cluster planner,
 // because backups outlive their cluster and hundreds of them must not slow down repairs.
 //
-// It is a pure function, like plan(). Progress is recorded in each object's status: a Job's result is written before
-// the Job is deleted, and a backup is marked as expired before its snapshot is deleted. One call returns at most one
-// change per object, and the changes are independent of each other.
+// plan_backups() is a pure function. Progress is recorded in each object's status: a Job's result is written before the
+// Job is deleted, and a backup is marked as expired before its snapshot is deleted. One call returns at most one change
+// per object, and the changes are independent of each other.
 #pragma once
 
 #include <optional>
@@ -56,13 +56,14 @@ struct DrillResult {
 };
 
 struct ScheduleStatus {
-  int64_t generation = 0;
+  int64_t generation = 0;  // observedGeneration
   TimeMs last_due_ms = 0;  // last scheduled time that was handled
   TimeMs next_ms = 0;      // next scheduled time
   TimeMs last_success_ms = 0;
   int64_t runs = 0;  // number of backups started
   std::optional<DrillResult> last_drill;
-  TaskState ready, last_backup, verified;  // Conditions: kDone is True, kFailed is False, kWaiting is Unknown.
+  // Conditions: kDone is True, kFailed is False, kWaiting is Unknown. `verified` is the last restore drill's result.
+  TaskState ready, last_backup, verified;
 
   bool operator==(const ScheduleStatus&) const = default;
 };
@@ -129,7 +130,8 @@ std::vector<BackupChange> plan_backups(const BackupsObserved& observed);
 
 // Appends the changes for one schedule: due backups, expired backups and its status.
 void plan_schedule(const BackupsObserved& o, const Schedule& schedule, std::vector<BackupChange>* changes);
-TaskState cluster_unavailable_state(const BackupsObserved& o, Progress progress);  // also for a missing cluster
+// Returns the state to report if the cluster is unavailable or missing.
+TaskState cluster_unavailable_state(const BackupsObserved& o, Progress progress);
 TaskState missing_store_state();  // the state to report if no backup store is configured
 
 }  // namespace fairlead::plan

@@ -10,7 +10,7 @@ namespace fairlead::plan {
 // kBoth serves HTTP and HTTPS on the same port. Members pass through it when TLS is enabled or disabled.
 enum class Transport : uint8_t { kPlain, kBoth, kTls };
 
-// A Secret that belongs to the cluster. `uid` is empty if it does not exist.
+// A Secret or cert-manager Certificate that belongs to the cluster. `uid` is empty if it does not exist.
 struct OwnedObject {
   std::string uid;
   std::string resource_version;
@@ -19,7 +19,7 @@ struct OwnedObject {
 };
 
 struct TrustedCa {
-  std::string id;
+  std::string id;  // prefix of the CA certificate's SHA-256 fingerprint
   int64_t since_ms = 0;  // when the CA joined the trust bundle; 0 if it was there from the start
 };
 
@@ -45,7 +45,7 @@ struct Certificates {
   OwnedObject clients;  // the Secret for client applications
   bool clients_up_to_date = false;
 
-  int64_t overlap_ms = 0;  // how long both CAs are trusted before and after the switch
+  int64_t overlap_ms = 0;  // how long the old and new CA are both trusted, before and after members switch
 };
 
 }  // namespace fairlead::plan

@@ -1,9 +1,9 @@
-// The error for a discovery service that denies access to a token, for example because it requires authentication.
+// The error for an etcd discovery service (the registry) that denies access, for example for lack of authentication.
 #pragma once
 
 namespace fairlead::plan {
 
-// The prefix of such an error in Registry::error (observed.h). Retrying does not help.
+// The planner recognizes such an error by this prefix. Retrying does not help.
 inline constexpr const char* kDiscoveryAccessDenied = "the discovery service denied access to the token: ";
 
 }  // namespace fairlead::plan

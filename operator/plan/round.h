@@ -16,7 +16,7 @@ class Round {
   explicit Round(const Observed& observed)
       : o(observed), cluster(observed.cluster), journal(observed.cluster.journal) {}
 
-  const Observed& o;
+  const Observed& o;  // the observed state of Kubernetes and the members
   const Cluster& cluster;
   const Journal& journal;
 
@@ -27,12 +27,12 @@ class Round {
   // Records why a step cannot proceed. `stalled` means that manual intervention is needed.
   void block(std::string member, std::string reason, std::string text, std::vector<int> rules, bool stalled);
   void wake_at(TimeMs time);  // Requests another reconciliation at `time`.
-  void report_restore(RestoreReport report) { restores_.push_back(std::move(report)); }
+  void report_restore(RestoreReport report) { restores_.push_back(std::move(report)); }  // Queues a status update.
 
-  Decision finish();
+  Decision finish();  // Returns the action, if any, and the new status.
 
  private:
-  std::string summary() const;
+  std::string summary() const;  // Describes the cluster's state if there is neither an action nor a Block.
 
   Decision decision_;
   std::vector<Block> blocks_;
@@ -66,7 +66,7 @@ void begin_empty(Round& r, Journal journal, const std::string& text);
 // adoption.cc: members of an earlier FairleadCluster of this name
 bool handle_predecessor(Round& r);  // Returns true, and records an action or a Block, if any exist.
 Journal adopted_journal(const Round& r, const std::string& original_uid, std::vector<JournalMember> members);
-void adopt_orphans(Round& r);
+void adopt_orphans(Round& r);  // Takes ownership of objects left by a deletion with --cascade=orphan.
 void confirm_adoption(Round& r);  // Records the cluster ID when a quorum confirms the adopted members.
 
 // earlier_data.cc: restarting the members of an earlier cluster on their retained volumes
@@ -77,7 +77,7 @@ void reconcile_volume_labels(Round& r);
 bool unprotect(Round& r, const Volume& volume);  // Restores the original reclaim policy. Returns true if it acted.
 
 // rollout.cc: which spec each member's pod is made from
-void change_pod_spec(Journal& journal, const Target& spec);
+void change_pod_spec(Journal& journal, const Target& spec);  // Records `spec` as the rolling update's goal.
 void record_updated_members(Round& r);  // Records which members are ready with the new spec.
 // Returns true if the member's pod may be replaced now. Otherwise records an action or a Block.
 bool begin_member_update(Round& r, const JournalMember& m);
@@ -85,7 +85,7 @@ void replace_failing_pod(Round& r, const JournalMember& m, const Pod& pod);  // 
 
 // spread.cc: moving members off shared nodes and zones by replacing them
 void spread(Round& r);
-bool move_has_failed(const Observed& o, const JournalMember& successor);
+bool move_has_failed(const Observed& o, const JournalMember& successor);  // The new member found no better node.
 
 // takeover.cc: taking over an existing external cluster
 void begin_takeover(Round& r);
@@ -115,6 +115,7 @@ void reconcile_storage_class(Round& r);
 
 // placement.cc: members that are unschedulable after a change of spec.scheduling
 void reconcile_placement(Round& r);
+// Records a new spec.scheduling, and each member's previous one as a fallback.
 void remember_placement(Journal& journal, const std::string& scheduling);
 
 // discovery.cc: the discovery service, called the registry here
@@ -140,14 +141,14 @@ void roll(Round& r);    // roll.cc: replaces the next outdated pod in a rolling 
 
 // recovery.cc: recovery from permanent quorum loss, on request
 void recover_quorum(Round& r);
-void end_recovery(Round& r);
+void end_recovery(Round& r);  // Clears the finished recovery from the journal.
 // Replaces all members in the journal with `first`. Their volumes are retained.
 void begin_new_cluster(Journal& journal, const JournalMember& first, std::string token);
-void add_former_member(Journal& journal, FormerMember member);
+void add_former_member(Journal& journal, FormerMember member);  // Records a removed member for cleanup.
 
 // restore.cc
-void restore(Round& r);
-void end_restore(Round& r);
+void restore(Round& r);  // Advances the active FairleadRestore by one step.
+void end_restore(Round& r);  // Clears the finished restore from the journal.
 void record_revision(Round& r);      // Records the current revision, so that a later restore can exceed it.
 void delete_restore_jobs(Round& r);  // Deletes the Jobs that are no longer needed.
 // Sets the status of all unfinished restores.
@@ -155,7 +156,7 @@ void set_restore_status(Round& r, const TaskState& state, const RestoreRequest* 
 
 // automatic_restore.cc
 bool reconcile_automatic_restore(Round& r);  // Returns false if restores must not proceed in this round.
-void await_first_restore(Round& r);     // the only step of a cluster without members
+void await_first_restore(Round& r);     // Runs the restore that creates a new cluster's first member.
 
 // requests.cc: FairleadOperations
 void move_leader(Round& r);

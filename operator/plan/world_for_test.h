@@ -1,5 +1,5 @@
-// A small model of a cluster for the property test: API objects, pods that start on volumes, and a member list. It
-// tracks which volumes hold data independently of the planner.
+// World is a small model of a cluster for the planner's property test: API objects, pods that start on volumes, and a
+// member list. It tracks which volumes hold data independently of the planner.
 #pragma once
 
 #include <map>
@@ -50,32 +50,32 @@ class World {
   void probe();  // Fills in the members' responses to the operator's health checks.
   const Pod* running_pod(const MemberEntry& l) const;
   bool connected(const MemberEntry& a, const MemberEntry& b) const;
-  bool try_schedule(const Pod& pod, const Volume& volume);
+  bool try_schedule(const Pod& pod, const Volume& volume);  // False if the volume is not in the pod's required zone.
   bool has_running_quorum() const;
   void lose_volume(std::string name);
-  bool quorum_lost();
+  bool quorum_lost();  // True if too many voters have lost their data to elect a leader.
 
   // Each write() applies one action to the model. `cluster_unchanged` is the result of is_cluster_unchanged(): the
   // FairleadCluster is still as the planner saw it.
   void execute(const Observed& seen, const Action& action);
   bool is_cluster_unchanged(const Observed& seen) const;
-  void write(const WriteJournal& w, bool cluster_unchanged);
+  void write(const WriteJournal& w, bool cluster_unchanged);  // updates status.intent, the operator's record
   void write(const AddFinalizer& w, bool cluster_unchanged);
   void write(const ApplyPeerService& w, bool cluster_unchanged);
   void write(const ApplyClientService& w, bool cluster_unchanged);
-  void write(const ApplyBudget& w, bool cluster_unchanged);
+  void write(const ApplyBudget& w, bool cluster_unchanged);  // Budget: the PodDisruptionBudget
   void write(const CreateMember& w, bool cluster_unchanged);
   void write(const CreateVolume& w, bool cluster_unchanged);
   void write(const GrowVolume& w, bool cluster_unchanged);
   void write(const CreatePod& w, bool cluster_unchanged);
-  void write(const MarkPod& w, bool cluster_unchanged);
+  void write(const MarkPod& w, bool cluster_unchanged);  // updates labels and annotations
   void write(const DeletePod& w, bool cluster_unchanged);
   void write(const CreateCA& w, bool cluster_unchanged);
   void write(const RequestCertificate& w, bool cluster_unchanged);
   void write(const ApplyCertificates& w, bool cluster_unchanged);
   void write(const ApplyClientCertificates& w, bool cluster_unchanged);
   void write(const DeleteSecret& w, bool cluster_unchanged);
-  void write(const CreateRegistry& w, bool cluster_unchanged);
+  void write(const CreateRegistry& w, bool cluster_unchanged);  // Registry: the discovery service
   void write(const PrepareRegistry& w, bool cluster_unchanged);
   void write(const DeleteRegistry& w, bool cluster_unchanged);
   void write(const LabelVolume& w, bool cluster_unchanged);
@@ -86,11 +86,11 @@ class World {
   void write(const MoveLeader& w, bool cluster_unchanged);
   void write(const EnableAuth& w, bool cluster_unchanged);
   void write(const DisableAuth& w, bool cluster_unchanged);
-  void write(const DeleteRequest& w, bool cluster_unchanged);
-  void write(const CheckedInSim auto&, bool) {}  // check_invariants() has already reported a failure.
+  void write(const DeleteRequest& w, bool cluster_unchanged);  // deletes a FairleadOperation
+  void write(const CheckedInSim auto&, bool) {}  // Actions that only operator/sim models; they fail this test earlier.
   void write(const DeleteMember& w, bool cluster_unchanged);
   void write(const DeleteVolume& w, bool cluster_unchanged);
-  void write(const ReleaseMember& w, bool cluster_unchanged);
+  void write(const ReleaseMember& w, bool cluster_unchanged);  // Release: removes the finalizer
   void write(const DeleteBudget& w, bool cluster_unchanged);
   void write(const DeleteClientService& w, bool cluster_unchanged);
   void write(const DeletePeerService& w, bool cluster_unchanged);

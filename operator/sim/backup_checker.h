@@ -1,4 +1,4 @@
-// Checks the API server's write log against the safety rules for backups and restores (27 and 30 to 34 in
+// Checks the simulated API server's log of writes against the safety rules for backups and restores (27 and 30 to 34 in
 // operator/plan/README.md). It is called by check_write_log().
 #pragma once
 
@@ -20,12 +20,15 @@ class BackupChecker {
   BackupChecker(ObjectsByResource& objects, Expect expect) : objects_(objects), expect_(std::move(expect)) {}
 
   void check_any_write(const WriteRecord& r);  // Call for writes by all clients, to collect the results of Jobs.
-  bool check_operator_write(const WriteRecord& r, bool deleted);  // Returns true if no other check applies.
+  // Returns true if the caller need not check the write further. `deleted` means that the write is a deletion.
+  bool check_operator_write(const WriteRecord& r, bool deleted);
+  // Checks the FairleadCluster update with which a restore replaces the members.
   void check_restore(const Json& before, const Json& after);
 
  private:
   const Json& find(const char* resource, const Json& in_namespace_of, const std::string& name);
-  bool has_data(const Json& cluster);
+  bool has_data(const Json& cluster);  // True if any started member still has its data.
+  // `name_part` must occur in "BACKUP for:RESTORE;", the names of the backup and of the restore that it precedes.
   bool has_complete_backup(const std::string& cluster_uid, const char* name_part);
   void check_job_creation(const Json& job);
   void check_snapshot_deletion(const Json& backup);

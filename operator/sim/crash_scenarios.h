@@ -1,5 +1,6 @@
 // The crash matrix runs each scenario once without faults, and then once for each fault that can be injected at an API
-// call of the operator. This file defines the scenarios and runs them.
+// call of the operator. This file defines the scenarios and runs them in a TestWorld: a simulated Kubernetes with one
+// cluster and its operator.
 #pragma once
 
 #include <cstdint>
@@ -16,33 +17,33 @@ struct Scenario {
   std::string name;
   int replicas;
   std::function<void(TestWorld&)> event;  // The failure or user change to test. If null, bootstrap is tested.
-  std::string end;                        // expected TestWorld::end_state()
-  int sample;  // Every nth fault is tried.
+  std::string end;                        // expected end state: a summary of conditions and object counts
+  int sample;  // Only one in this many faults is tried.
   const char* reclaim = "Delete";         // spec.storage.reclaim
   Json bootstrap = {{"mode", "Static"}};  // spec.bootstrap
   const char* tls = "Off";                // spec.tls.mode
   bool early = false;                     // Runs `event` before the cluster is ready.
-  int full_sample = 1;  // replaces `sample` in the full matrix
+  int full_sample = 1;  // replaces `sample` if FAIRLEAD_FULL_MATRIX is set
 };
 
 std::vector<Scenario> crash_scenarios();
-std::string healthy(int members, int kept_volumes = 0);  // Returns the expected end state.
+std::string healthy(int members, int kept_volumes = 0);  // Returns the end state of a healthy cluster.
 
 struct RunResult {
   uint64_t writes = 0, reads = 0, changes = 0;  // counts of API writes, API reads and membership changes
   bool converged = false;
   std::string end, violations;         // results of TestWorld::end_state() and safety_violations()
-  std::vector<uint64_t> fingerprints;  // TestWorld::fingerprint() after each reconciliation
+  std::vector<uint64_t> fingerprints;  // hash of the operator's actions and state after each reconciliation
 };
 
 // Returns a world in which the scenario's event has just happened, with a newly started operator.
 std::unique_ptr<TestWorld> prepare(const Scenario& scenario);
-RunResult run(TestWorld& world);
+RunResult run(TestWorld& world);  // Reconciles until nothing changes.
 // Describes the safety violations, or returns an empty string.
 std::string safety_violations(const TestWorld& world);
-std::string run_errors(const RunResult& result, const std::string& expected_end);
+std::string run_errors(const RunResult& result, const std::string& expected_end);  // empty if the run passed
 struct FaultRuns {
-  int all = 0;
+  int all = 0;  // number of runs with a fault
   int duplicates = 0;  // runs that ended early as duplicates
 };
 // Repeats the scenario for every nth fault and reports violations as test failures. A run ends early when it reaches

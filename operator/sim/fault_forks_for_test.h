@@ -26,7 +26,7 @@ class FaultForks {
   ~FaultForks() { collect_all(); }
 
   // Forks one child per fault. Returns the fault in that child, and nullopt in the parent and in the child's later
-  // calls.
+  // calls. `prefix` precedes the fault's description in failure messages.
   std::optional<Fault> choose(const std::vector<Fault>& faults, const char* prefix = "");
   bool in_child() const { return pipe_ >= 0; }
   // Returns false if any process has already reached the state with this hash, which must not be 0.

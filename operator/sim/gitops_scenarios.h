@@ -1,5 +1,5 @@
-// Crash matrix scenarios (see crash_scenarios.h) for recreated clusters, failing rollouts and member placement. They
-// cover rules 37 to 46 in operator/plan/README.md.
+// Scenarios for recreated clusters, failing rollouts and member placement, which tests repeat with a fault at each API
+// call of the operator. They cover safety rules 37 to 46 in operator/plan/README.md.
 #pragma once
 
 #include <vector>

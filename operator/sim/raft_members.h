@@ -40,15 +40,17 @@ class RaftMembers : public member::Client {
   RaftMembers(const RaftMembers&) = delete;
   RaftMembers& operator=(const RaftMembers&) = delete;
 
-  void tick();  // called by the test between the operator's rounds
+  void tick();  // called by the test between reconciliations
 
-  // Probes the members' status. Targets are identified by pod UID. Those without an endpoint are skipped.
+  // Probes the members of the cluster with the UID `scope`; a Round holds the results. Targets are identified by pod
+  // UID. Those without an endpoint are skipped.
   member::Round ask(const std::string& scope, const std::vector<member::Target>& targets, int64_t now_ms) override;
   void forget(const std::string& scope) override { silences_.forget(scope); }
   Result<member::Changed> change(const member::Target& voter, const member::Change& change) override;
   Result<member::AuthState> auth_state(const member::Target& voter, const std::string& password) override;
   Status set_auth(const member::Target& voter, const std::string& password) override;
-  // Queries the embedded discovery cluster, or http://registry:2379, which is always available.
+  // These get and set the cluster size in a discovery service (registry): the embedded one, or http://registry:2379,
+  // which is always available.
   Result<int> registry_size(const std::vector<std::string>& endpoints, const std::string& token) override;
   Status prepare_registry(const std::vector<std::string>& endpoints, const std::string& token, int size) override;
   Result<int> discovery_url_size(const std::string& url, const std::vector<std::string>& names) override;
@@ -62,7 +64,8 @@ class RaftMembers : public member::Client {
   };
   std::optional<Contents> take_snapshot(const ObjectKey& pod, bool use_tls) const;
   std::optional<Contents> read_volume(const std::string& claim_uid) const;
-  // `arguments` describe the only member of a new cluster. If `bumped`, its revision must exceed all earlier ones.
+  // Restores `contents` to a volume. `arguments` are flags that describe the only member of a new cluster. If `bumped`
+  // (--bump-revision), its revisions must exceed all earlier ones; revision_decreased() reports a violation.
   Status fill_volume(const std::string& claim_uid, const Json& arguments, const Contents& contents, bool bumped);
   bool revision_decreased() const { return revision_decreased_; }
 
@@ -116,8 +119,8 @@ class RaftMembers : public member::Client {
   void sync_pod(const Json& pod);
   void start(Container& container, const Json& pod);
   Result<std::shared_ptr<MemberData>> open_volume(const Container& container);
-  Result<MemberData> first_start(const Container& container);
-  Result<MemberData> restore(const Container& container);
+  Result<MemberData> first_start(const Container& container);  // Initializes an empty volume.
+  Result<MemberData> restore(const Container& container);  // Copies a surviving member's data.
   void fail(Container& container, const std::string& message);
   void stop_process(Container& container);
   void update_pod_statuses();
@@ -126,7 +129,7 @@ class RaftMembers : public member::Client {
   void deliver_messages();
   void advance_time();
   void send_client_writes();
-  void acknowledge(Clients& clients);
+  void acknowledge(Clients& clients);  // Counts one committed client write.
   void count_lost_writes();
   bool is_authorized(const MemberProcess& receiver, const member::Credentials* credentials);
 
@@ -143,10 +146,10 @@ class RaftMembers : public member::Client {
   Result<member::Changed> execute(const member::Target& voter, const member::Change& change);
   Result<member::Changed> move_leader(MemberProcess& receiver, MemberId to);
   Result<MemberId> change_members(MemberProcess& receiver, state::MemberChange change);
-  void continue_replacement(MemberProcess& leader);
+  void continue_replacement(MemberProcess& leader);  // Advances the replacement of a voter by a learner.
   bool wait_until(const std::function<bool()>& done);
 
-  Server& server_;
+  Server& server_;  // the simulated API server
   class Tls;
   std::unique_ptr<Tls> tls_;
   member::SilenceLog silences_;                                 // how long each member has been unresponsive
@@ -157,9 +160,9 @@ class RaftMembers : public member::Client {
   std::map<ObjectKey, MemberFaults> faults_;
   std::map<std::string, Clients> clients_;  // by the token that a cluster was formed with
   uint64_t seen_version_ = 0;               // last observed resourceVersion
-  uint64_t last_store_id_ = 0;
+  uint64_t last_store_id_ = 0;  // source of unique IDs for data directories
   int restarts_without_data_ = 0;
-  int64_t revision_max_ = 0;
+  int64_t revision_max_ = 0;  // highest revision acknowledged by any cluster
   bool revision_decreased_ = false;
 
   ChooseFault choose_fault_;

@@ -35,7 +35,7 @@ struct MemberData {
   MemberId id;
   ClusterId cluster;
   std::string token;  // initial cluster token
-  StoreId store;      // identifies this data directory, so that peers can detect data loss
+  StoreId store;      // The store ID identifies this data directory, so that peers can detect data loss.
   uint64_t starts = 0;   // number of process starts
   bool joining = false;  // The member is waiting for its first snapshot.
   raft::HardState hard;
@@ -46,7 +46,7 @@ struct MemberData {
 
   // Returns the membership including uncommitted log entries: new members and their store IDs.
   state::MemberMap pending_members() const;
-  ClusterState state_with_log() const;
+  ClusterState state_with_log() const;  // Returns `state` with all remaining log entries applied.
 };
 
 class MemberProcess {
@@ -83,7 +83,7 @@ class MemberProcess {
 
   // ---- requests; results are available after all members have run turn()
   std::optional<LogPosition> propose_write(uint64_t number);                 // leader only
-  std::optional<LogPosition> propose_probe();                                // forwarded to the leader
+  std::optional<LogPosition> propose_probe();                                // health check write, via the leader
   Result<raft::Proposed> propose_change(const state::MemberChange& change);  // leader only; already validated
   bool has_applied(const LogPosition& position) const;
   ReadId read() { return raft_->read(); }  // Starts a linearizable read; has_read() reports its completion.
@@ -97,13 +97,13 @@ class MemberProcess {
     MemberProcess* peer;
     int64_t since_ms = 0;
   };
-  struct Snapshot {
+  struct Snapshot {  // a snapshot transfer in progress
     MemberId to;
     int ticks_left = 0;
   };
 
-  void store(raft::Ready& ready);
-  void install(const ClusterState& state);
+  void store(raft::Ready& ready);  // Persists log entries and the HardState.
+  void install(const ClusterState& state);  // Installs a received snapshot.
   void read_log(const raft::ReadLogRequest& request);
   void compact();
   std::optional<LogPosition> propose(std::string entry);
@@ -114,8 +114,8 @@ class MemberProcess {
   std::unique_ptr<raft::Raft> raft_;
   std::map<MemberId, Link> links_;
   std::vector<Snapshot> snapshots_;
-  ReadId read_done_;
-  Index read_index_;
+  ReadId read_done_;  // the latest read that Raft has confirmed
+  Index read_index_;  // the index that must be applied to serve that read
 };
 
 }  // namespace fairlead::apisim

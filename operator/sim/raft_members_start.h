@@ -1,5 +1,5 @@
-// Simulates server startup: reads the settings from the pod and initializes an empty volume. The functions are pure,
-// and their errors are modeled on those of the real server.
+// Simulates server startup: reads the settings from the pod and creates a data directory (MemberData) on an empty
+// volume. The functions are pure, and their errors are modeled on those of the real server.
 #pragma once
 
 #include <map>
@@ -22,14 +22,14 @@ struct MemberSettings {
   std::string name;
   std::vector<std::string> peer_urls;  // sorted; --initial-advertise-peer-urls
   std::vector<std::string> client_urls;
-  std::map<std::string, std::vector<std::string>> initial_cluster;
+  std::map<std::string, std::vector<std::string>> initial_cluster;  // peer URLs by member name
   std::string token;  // --initial-cluster-token
   // Discovery settings, which are empty for a static bootstrap.
   std::string discovery_srv, discovery_token;
-  size_t discovery_srv_size = 0;
+  size_t discovery_srv_size = 0;  // number of members expected in the SRV records
   bool is_new = true;  // --initial-cluster-state=new
   Schemes peers, clients;
-  std::string survivor_claim;  // the claim that the init container restores from, if any
+  std::string survivor_claim;  // after quorum loss, the surviving member's claim that the init container restores from
 
   bool uses_discovery() const { return !discovery_srv.empty() || !discovery_token.empty(); }
 };

@@ -1,5 +1,6 @@
-// A member::Client wrapper that records the operator's requests, so that test runs can be compared. Responses are
-// deterministic and are not recorded. It is not thread-safe.
+// Wraps the operator's client for cluster members and records its requests, so that test runs can be compared.
+// Responses are deterministic and are not recorded. It is not thread-safe. A registry is a v3 discovery service; the
+// *_size() calls return the cluster size that is configured for discovery, and prepare_registry() sets it.
 #pragma once
 
 #include <string>
@@ -16,12 +17,13 @@ class RecordedMembers : public member::Client {
   const std::string& record() const { return record_; }
   void clear() { record_.clear(); }
 
+  // Health-checks the members of the cluster with the UID `scope`. A Round holds the results.
   member::Round ask(const std::string& scope, const std::vector<member::Target>& targets, int64_t now_ms) override {
     append({"ask", scope, std::to_string(now_ms)});
     for (const member::Target& target : targets) append_target(target);
     return members_.ask(scope, targets, now_ms);
   }
-  void forget(const std::string& scope) override {
+  void forget(const std::string& scope) override {  // Drops a deleted cluster's state.
     append({"forget", scope});
     members_.forget(scope);
   }

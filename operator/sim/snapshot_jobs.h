@@ -26,8 +26,8 @@ class SnapshotJobs {
   std::map<std::string, StoredSnapshot> stored;  // by URL
 
   // ---- fault injection ----
-  bool denies_reads = false;
-  bool denies_saves = false;
+  bool denies_reads = false;  // The backup store rejects reads with AccessDenied.
+  bool denies_saves = false;  // The same for saves and deletions.
   bool damages_saves = false;  // Corrupts snapshots after their verification.
   bool hangs = false;          // Jobs never finish.
   int64_t data_bytes = 4096;   // data size that restores report
@@ -38,13 +38,13 @@ class SnapshotJobs {
 
  private:
   void run(const Json& pod);
-  Json save(const Json& pod);
+  Json save(const Json& pod);  // Each command returns the JSON for the termination message.
   Json restore(const Json& pod);
   Json remove(const std::string& url);
   std::string claim_uid(const Json& pod, const std::string& volume) const;
-  Json read_store(const Json& pod, RaftMembers::Contents* contents) const;
+  Json read_store(const Json& pod, RaftMembers::Contents* contents) const;  // Loads the snapshot to restore.
 
-  Server& server_;
+  Server& server_;  // the simulated API server
   RaftMembers& members_;
   std::map<std::string, int> attempts_;  // by the Job's UID
   bool removed_last_good_ = false;

@@ -40,11 +40,11 @@ struct TestWorld {
   void restart(std::vector<Fault> script = {});  // Restarts the operator, injecting these faults into its API calls.
   // Reconciles until nothing changes. Returns false if the cluster does not converge.
   bool drive();
-  void drive_rounds(int count);
+  void drive_rounds(int count);  // Calls round() `count` times.
   ops::Outcome round();  // Reconciles once, then advances the simulation.
   ops::Outcome reconcile(const ObjectKey& key);
 
-  std::string member(size_t i) const;  // name of the i-th member in status.intent
+  std::string member(size_t i) const;  // name of the i-th member that the operator recorded in status.intent
   Json condition(const std::string& type) const;
   std::string status_and_reason(const std::string& type) const;  // for example "True/AllMembersHealthy"
   bool has_event(const std::string& reason) const;
@@ -56,17 +56,17 @@ struct TestWorld {
   // Summarizes all objects, omitting the random names and UIDs.
   std::string end_state() const;
 
-  Server server;
+  Server server;  // the simulated API server
   Kubelet kubelet{server};
   RaftMembers members{server};
   SnapshotJobs jobs{server, members};
   RecordedMembers recorded_members{members};
-  std::unique_ptr<Client> client;
+  std::unique_ptr<Client> client;  // the operator's connection to `server`
   std::unique_ptr<Process> process;
   int processes = 0;                      // number of operator starts
   std::function<void()> after_reconcile;  // called after each reconciliation, before the simulation advances
   uint64_t round_start_version = 0;       // the API server's resourceVersion when the round began
-  uint64_t reads_to_converge = 0;         // number of reads until convergence
+  uint64_t reads_to_converge = 0;         // number of API reads by the operator until convergence
 };
 
 }  // namespace fairlead::apisim

@@ -12,7 +12,7 @@ namespace fairlead::apisim {
 // Returns one message per violation. Only writes by actors whose names start with `operator_prefix` are checked.
 std::vector<std::string> check_write_log(const std::vector<WriteRecord>& log, const std::string& operator_prefix);
 
-// How many objects of each resource operators created and deleted: equal runs do equal work.
+// Counts the objects that operators created and deleted, by resource, as text such as "create pods=3; ".
 std::string count_writes(const std::vector<WriteRecord>& log, const std::string& operator_prefix);
 
 }  // namespace fairlead::apisim
