@@ -1,4 +1,5 @@
-// The names in the server's termination log, which the operator reads. See docs/formats/exit-reason.md.
+// The field names and exit reasons in the server's termination log, which the operator reads. See
+// docs/formats/exit-reason.md.
 #pragma once
 
 namespace fairlead::exit_reason {

@@ -28,7 +28,7 @@ struct Timestamp {
 // Accepts any number of fractional digits and any offset. Rejects dates that do not exist, and a missing offset.
 std::optional<Timestamp> parse_rfc3339(std::string_view text);
 
-// As `digits`, prints only the significant fractional digits, like Go's RFC3339Nano.
+// Makes format_rfc3339() print only the significant fractional digits, like Go's RFC3339Nano.
 constexpr int kSignificantDigits = -1;
 // Returns "2026-01-02T15:04:05Z", with `digits` fractional digits (at most 9).
 std::string format_rfc3339(Timestamp time, int digits = 0);

@@ -133,14 +133,14 @@ class Session final : public io::StreamHandler {
       ++load_.sessions_ready;
       return;
     }
-    if (pending_.empty() || int_at(packet, 0) != pending_.front().xid) return fail("a reply out of order");
+    if (pending_.empty() || int_at(packet, 0) != pending_.front().xid) return fail("a reply arrived out of order");
     Pending request = pending_.front();
     pending_.pop_front();
     --load_.open;
     int32_t error = int_at(packet, kErrorOffset);
     if (error != 0 && error != kNodeExists) return fail("ZooKeeper error " + std::to_string(error));
     if (request.op == Op::kGetData && packet.size() < kReplyHeaderBytes + load_.options.value_bytes)
-      return fail("a value is too short");
+      return fail("ZooKeeper returned a value shorter than --value-bytes");
     if (!request.counted) return;
     ++load_.operations;
     ++load_.operations_total;

@@ -25,7 +25,8 @@ inline void start_grpc() {
   }();
 }
 
-// The default policy waits 20 s for an unresponsive address before it tries the next. This one tries all at once.
+// Selects round_robin for DNS names, which dials all addresses at once. gRPC's default policy waits 20 s for an
+// unresponsive address before it tries the next.
 inline grpc::ChannelArguments channel_arguments(const std::string& host) {
   start_grpc();
   grpc::ChannelArguments arguments;

@@ -110,7 +110,7 @@ class Client {
 
   const Options options_;
   void* multi_ = nullptr;  // libcurl's multi handle, which owns the connections
-  std::set<int> sockets_;
+  std::set<int> sockets_;  // the descriptors of the open connections
 };
 
 // Loads libcurl, or returns an error that explains how to install it.

@@ -37,7 +37,7 @@ class Curl {
 
  private:
   Curl();
-  void* load(const char* name);
+  void* load(const char* name);  // returns the function's address, or sets load_error and returns null
 };
 
 }  // namespace fairlead::http

@@ -1,5 +1,5 @@
-// Saves, lists, reads and prunes the backups in a Store. A backup consists of a snapshot object and its manifest
-// (manifest.h). An object without a manifest was left by an interrupted save.
+// Saves, lists, reads and prunes the backups in a Store (a bucket or directory). A backup consists of a snapshot object
+// and a manifest with its metadata. An object without a manifest was left by an interrupted save.
 #pragma once
 
 #include <functional>

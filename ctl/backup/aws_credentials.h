@@ -10,7 +10,7 @@
 
 namespace fairlead::backup {
 
-// Nothing is cached between calls. The region and the CA file are used for STS.
+// Nothing is cached between calls. The region and the CA file are used for AWS's Security Token Service.
 Result<Credentials> find_credentials(const std::string& region, const std::string& ca_file);
 
 // Returns whether it is safe to send an authorization token to `url`: HTTPS, loopback, or the ECS or EKS agent.
@@ -23,7 +23,7 @@ class CredentialCache {
 
   // If a renewal fails, the old credentials are used until they expire.
   Result<Credentials> get(int64_t now);
-  // Forces a renewal, for when the store reports expired credentials. Returns whether they changed.
+  // Forces a renewal, for when the S3 server reports expired credentials. Returns whether they changed.
   Result<bool> renew(int64_t now);
 
  private:

@@ -10,7 +10,7 @@
 
 namespace fairlead::backup {
 
-// Sends the request and maps a transport error to a Reason; kUnreachable means that a retry may help.
+// Sends the request. Fails on a transport error, with Reason::kUnreachable if a retry may help.
 // `url_setting` is the flag or variable that error messages name as the source of the URL.
 Result<http::Response> send_request(http::Client& client, const http::Request& request, const std::string& url_setting);
 

@@ -1,5 +1,5 @@
-// A Store in a local or network file system. Object names are absolute paths without the leading slash. Files are
-// readable only by their owner, because they hold all the secrets of a cluster.
+// Stores backups in a local or network file system. Object names are absolute paths without the leading slash. Files
+// are readable only by their owner, because they hold all the secrets of a cluster.
 #pragma once
 
 #include <string>

@@ -20,7 +20,7 @@ struct Location {
   std::string url() const { return store->url(name); }
 };
 
-// These flags take precedence over the environment.
+// The values of the --s3-* flags, which take precedence over the environment.
 struct S3Flags {
   std::string endpoint, region, ca_file, addressing_style, encryption, kms_key_id;
 };

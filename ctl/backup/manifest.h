@@ -28,8 +28,8 @@ struct Manifest {
   uint64_t object_bytes = 0;    // as stored
   std::string object_sha256;
   std::string compression = "zstd";
-  std::string encryption;  // empty if not encrypted
-  std::string key_id;      // empty if not encrypted
+  std::string encryption;  // the cipher's name; empty if not encrypted
+  std::string key_id;      // the encryption key's fingerprint; empty if not encrypted
 };
 
 std::string to_json(const Manifest& manifest);
@@ -38,7 +38,7 @@ Result<Manifest> parse_manifest(std::string_view text);
 
 std::string compact_time(int64_t seconds);  // "20261220T223455Z"
 
-std::string object_name(const Manifest& manifest);  // returns the base name
+std::string object_name(const Manifest& manifest);  // returns the snapshot's name without "PREFIX/NAME/"
 bool is_object_name(std::string_view name);         // whether object_name() can return this name
 // Parses the time and the revision from an object's name, for backups whose manifest is unreadable.
 Manifest manifest_from_name(const std::string& name);

@@ -22,6 +22,6 @@ Status s3_error(const S3ErrorResponse& response);
 bool s3_retryable(int status, const std::string& body);
 bool s3_not_implemented(int status, const std::string& body);
 bool s3_credentials_expired(const std::string& body);
-bool s3_requires_virtual_host(const std::string& body);
+bool s3_requires_virtual_host(const std::string& body);  // whether the bucket must be in the host name
 
 }  // namespace fairlead::backup

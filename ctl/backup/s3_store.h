@@ -68,13 +68,13 @@ class S3Store : public Store {
   Status error_of(const http::Response& reply) const;
   // `token` is the continuation token; it is updated for the next page.
   Result<std::vector<Object>> list_page(const std::string& prefix, int keys_max, std::string& token);
-  Status write_once(const Call& call, uint64_t bytes);  // creates an object without overwriting one
+  Status write_once(const Call& call, uint64_t bytes);  // creates an object of size `bytes`; never overwrites one
 
   S3Settings settings_;
   std::string bucket_;
   CredentialCache credentials_;
   uint64_t part_bytes_ = part_bytes(0);
-  bool warned_of_encryption_ = false;
+  bool warned_of_encryption_ = false;  // warned that the server did not confirm server-side encryption
   http::Client http_;
   bool supports_if_none_match_ = true;
 };

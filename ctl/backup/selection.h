@@ -19,8 +19,8 @@ struct Candidate {
   bool known_damaged = false;    // the directory listing already shows that it is damaged
 };
 
-// Returns the candidates, newest first; at least one is not known to be damaged. `name` is a backup name or kAnyName.
-// It may be empty if all backups have the same name. Fails with kNotFound or kInvalidArgument.
+// Returns the candidates, newest first; at least one is not known to be damaged. `name` is the --name that they were
+// saved with, or kAnyName. It may be empty if all backups have the same name. Fails with kNotFound or kInvalidArgument.
 Result<std::vector<Candidate>> candidates(const Location& location, const std::string& name);
 // Returns the newest candidate that is not known to be damaged, without reading its data.
 Result<Candidate> choose_backup(const Location& location, const std::string& name);

@@ -18,7 +18,7 @@ namespace fairlead::backup {
 struct Object {
   std::string name;
   uint64_t bytes = 0;
-  int64_t changed = 0;  // Unix seconds, by the store's clock
+  int64_t changed = 0;  // the modification time in Unix seconds, by the store's clock
 };
 
 inline std::string base_name(const std::string& name) { return name.substr(name.rfind('/') + 1); }
@@ -44,6 +44,7 @@ class Store {
   virtual Status remove(const std::string& name) = 0;  // succeeds if the object does not exist
 
   // Returns the names of the unfinished uploads that `stale` accepts, and removes them unless `dry_run` is set.
+  // `unix_seconds` is when the upload began (S3) or was last written to (files).
   using StaleFilter = std::function<bool(const std::string& name, int64_t unix_seconds)>;
   virtual Result<std::vector<std::string>> remove_stale_uploads(const std::string& dir, const StaleFilter& stale,
                                                                 bool dry_run) = 0;

@@ -5,7 +5,7 @@
 
 namespace fairlead::ctl {
 
-// Exits if ignoring such a flag would weaken security or change the target, and warns otherwise.
+// Exits if ignoring such a flag would weaken security or change which data the command affects; warns otherwise.
 void check_ignored_flags(const Context& context);
 
 }  // namespace fairlead::ctl

@@ -13,10 +13,10 @@ namespace fairlead::ctl {
 // program exit immediately with code 143.
 void begin_result(Context& context, backup::Reason reason);
 bool wants_result();  // whether --result-file is set
-// Adds "noData" to the result: true if the data directory to restore from is known to contain no keys.
+// Adds "noData" to the result: true if the source of a restore is known to contain no keys.
 void record_no_data(bool no_data);
 void write_result(const std::string& json);  // does nothing without --result-file
-// Called by fail(). Writes the message and its explanation (exit.h) to the result file, if there is one.
+// Called on a fatal error. Writes the message and any advice for the user to the result file, if there is one.
 void record_failure(int code, const std::string& message);
 // Exits with the code that corresponds to the status's reason.
 [[noreturn]] void fail_backup(const Status& status);

@@ -15,7 +15,7 @@
 
 namespace fairlead::ctl {
 
-// Like make_client(), but without a client-side request size limit unless --max-request-bytes is set.
+// Creates a client from the flags. It has no request size limit unless --max-request-bytes is set.
 Client make_bulk_client(Context& context);
 
 // Returns whether --write-out is json. Exits if it is neither json nor simple.
@@ -28,7 +28,7 @@ struct WriteOutcome {
   std::vector<std::string> conflicts, lease_gone, too_large;
 
   bool complete() const { return conflicts.empty() && too_large.empty(); }
-  std::string json_fields() const;  // without braces
+  std::string json_fields() const;  // the outcome as a JSON object without its braces
   void report_failures() const;     // on standard error
 };
 
@@ -37,7 +37,7 @@ class Bulk {
   using Check = std::function<void(const grpc::Status&)>;
   using Found = std::optional<mvccpb::KeyValue>;
 
-  // Selects how to handle a put whose lease no longer exists.
+  // Selects whether a put whose lease no longer exists is skipped or written without a lease.
   enum class LeaseGone : uint8_t { kSkip, kWriteWithout };
 
   explicit Bulk(Client& client, LeaseGone lease_gone = LeaseGone::kSkip) : client_(client), lease_gone_(lease_gone) {}
@@ -54,6 +54,7 @@ class Bulk {
   static constexpr size_t kReadKeysMax = 64;
 
  private:
+  // These return how many changes at the front of `batch` were written or skipped. The rest must be sent again.
   size_t write_batch(std::span<Change> batch);
   size_t handle_rejection(std::span<Change> batch, const grpc::Status& status);
   size_t handle_missing_lease(std::span<Change> batch, const grpc::Status& rejection);

@@ -25,7 +25,7 @@ struct Change {
 class BatchLimit {
  public:
   size_t count(std::span<const Change> changes) const;  // how many fit in the next transaction; at least one
-  void shrink(std::span<const Change> batch, bool too_many_bytes);
+  void shrink(std::span<const Change> batch, bool too_many_bytes);  // halves bytes_ if true, otherwise operations_
 
  private:
   size_t operations_ = 128;

@@ -14,7 +14,7 @@
 
 namespace fairlead::ctl {
 
-std::chrono::nanoseconds lease_duration(int64_t ttl_seconds);
+std::chrono::nanoseconds lease_duration(int64_t ttl_seconds);  // converts a TTL, capped to prevent clock overflow
 
 struct Renewal {
   pb::LeaseKeepAliveResponse response;
@@ -34,7 +34,7 @@ class Session {
   // session was lost or `canceled` returned true. Call it once.
   std::optional<pb::RangeResponse> acquire(const std::string& name, const std::string& value,
                                            const std::function<bool()>& canceled);
-  grpc::Status release();
+  grpc::Status release();  // deletes this session's key, which gives up the lock or the leadership
 
   std::chrono::nanoseconds ttl() const { return ttl_; }
   // Returns the time after which the lease may have expired and another client may hold the lock.
@@ -43,6 +43,7 @@ class Session {
 
  private:
   void renew_forever();
+  // Retries transient errors. Returns false if the session was lost or `canceled` returned true.
   bool transact(const pb::TxnRequest& request, pb::TxnResponse& response, const std::function<bool()>& canceled);
   void watch_deletion(const std::string& key, int64_t revision, std::atomic<bool>& deleted);
 
@@ -53,7 +54,7 @@ class Session {
   std::string key_;
   std::atomic<Deadline> expiry_{};
   std::atomic<bool> revoked_{false};  // the lease or the key is gone
-  std::atomic<bool> predecessor_deleted_{false};
+  std::atomic<bool> predecessor_deleted_{false};  // the key just ahead of key_ in the queue is gone
 };
 
 }  // namespace fairlead::ctl

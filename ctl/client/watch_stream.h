@@ -1,5 +1,5 @@
-// Multiplexes watches on one gRPC stream. After a broken connection or an expired token, each watch resumes
-// on the next endpoint without a missed or repeated event. Fragments are reassembled.
+// Multiplexes watches on one gRPC stream. After a broken connection or an expired auth token, each watch resumes on the
+// next endpoint without a missed or repeated event. Fragments are reassembled.
 //
 // Threads: one thread calls run(), which calls the handlers. Any thread may call the other methods.
 #pragma once
@@ -37,12 +37,12 @@ class WatchStream {
     pb::WatchResponse fragments;  // the parts of a fragmented response received so far
   };
 
-  grpc::Status serve(const std::shared_ptr<grpc::Channel>& channel, bool until_empty);
-  void poll_progress(const std::stop_token& stop);
+  grpc::Status serve(const std::shared_ptr<grpc::Channel>& channel, bool until_empty);  // runs one stream until it ends
+  void poll_progress(const std::stop_token& stop);  // sends progress requests periodically
   // These require mutex_.
   grpc::Status receive(pb::WatchResponse& response, std::unique_lock<std::mutex>& lock);
   void on_progress(int64_t revision);
-  void create_next();
+  void create_next();  // sends the create request of the first watch without an ID
   void send_progress_request();
 
   Client& client_;
@@ -51,7 +51,7 @@ class WatchStream {
   grpc::ClientReaderWriter<pb::WatchRequest, pb::WatchResponse>* stream_ = nullptr;
   bool creating_ = false;      // the first watch without an ID waits for the server's response
   bool token_is_new_ = false;  // no watch has been accepted since the last authentication
-  bool progress_received_ = true;
+  bool progress_received_ = true;  // since the last periodic request; if not, poll_progress() backs off
   std::vector<std::function<void(int64_t)>> progress_waiters_;
 };
 

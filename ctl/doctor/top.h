@@ -11,7 +11,7 @@
 
 namespace fairlead::ctl {
 
-constexpr int kTopPrefixesMax = 200;  // the most that a member returns
+constexpr int kTopPrefixesMax = 200;  // the most key prefixes that a member reports
 
 struct KeyRate {
   double reads = 0, writes = 0;  // per second
@@ -19,11 +19,12 @@ struct KeyRate {
 // The map key is a key or prefix, and a flag that is true for a complete key.
 using KeyRates = std::map<std::pair<std::string, bool>, KeyRate>;
 
-// Adds one member's request rates between the first and the last of its `reports`. A member counts over 10 to 20
-// seconds and then drops the older half, so this sums the increases between consecutive reports, except across a drop.
+// Adds one member's request rates between the first and the last of its `reports`. A member's counters cover the last
+// 10 to 20 seconds: at 20, it discards the older 10. So this sums the increases between consecutive reports, and skips
+// the pairs with a discard in between.
 void add_key_rates(const std::vector<fairleadpb::TopResponse>& reports, KeyRates& rates);
 
-// Returns the member's row of the first table. `before` is its state `seconds` earlier, or null.
+// Returns the member's row in the table of members. `before` is its state `seconds` earlier, or null.
 std::vector<std::string> top_member_row(const MemberView& member, const MemberView* before, double seconds);
 
 }  // namespace fairlead::ctl

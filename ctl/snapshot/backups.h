@@ -1,5 +1,5 @@
-// Declares the backup commands and their shared helpers: flags, JSON results, and fetching a snapshot from a store or
-// from a compressed or encrypted file.
+// Declares the backup commands ("verbs") and their shared helpers: flags, JSON results, and fetching a snapshot from a
+// store (a bucket or directory of backups) or from a compressed or encrypted file.
 #pragma once
 
 #include <optional>
@@ -22,8 +22,8 @@ void reject_empty(const Context& c, const std::string& flag);
 void delete_backups(Context& context);  // snapshot delete
 void snapshot_restore(Context& context);
 
-Command& add_store_flags(Command& verb);
-Command& add_key_flag(Command& verb);
+Command& add_store_flags(Command& verb);  // adds the S3 connection flags and --result-file
+Command& add_key_flag(Command& verb);  // adds --encryption-key-file
 // These exit on errors.
 backup::Location open_location(Context& context, const std::string& url);
 std::optional<backup::Key> encryption_key(Context& context);

@@ -5,7 +5,7 @@
 
 namespace fairlead::ctl {
 
-// These commands come from etcdutl. `customize` adds the flags that depend on the name of the program.
+// These commands come from etcdutl. `customize` adds the flags that differ between running as etcdutl and fairleadctl.
 using Customize = std::function<void(Command& verb)>;
 void add_snapshot_file_verbs(Command& snapshot, const Customize& customize);  // status, restore
 void add_hashkv_verb(Command& root, const Customize& customize);

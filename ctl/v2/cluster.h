@@ -33,7 +33,7 @@ inline bool ended_without_event(const Reply& reply) { return reply.status == 200
 
 class Cluster {
  public:
-  enum class Sync : uint8_t { kUnlessDisabled, kNo };
+  enum class Sync : uint8_t { kUnlessDisabled, kNo };  // kUnlessDisabled syncs unless --no-sync is set
   // Syncing replaces the endpoints with the members' advertised client URLs. Exits if no endpoint is reachable.
   explicit Cluster(const Context& context, Sync sync = Sync::kUnlessDisabled);
 

@@ -23,7 +23,7 @@ struct Dump {
   std::vector<std::string> mangled;  // keys with U+FFFD, which replaces invalid UTF-8 in v2's JSON
 };
 
-// `file` is the raw content, in any encoding of base/text_file.h. Fails with kInvalidArgument.
+// `file` is the dump's content in UTF-8 or UTF-16. `prefix` is prepended to each key. Fails with kInvalidArgument.
 Result<Dump> read_dump(std::string_view file, std::string_view prefix);
 
 }  // namespace fairlead::ctl::v2

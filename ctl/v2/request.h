@@ -20,9 +20,9 @@ struct Request {
   bool is_watch() const { return query.contains("wait"); }
 };
 
-Request plain_request(std::string method, std::string path);
+Request plain_request(std::string method, std::string path);  // without a body
 Request json_request(std::string method, std::string path, std::string body);
-Request key_request(std::string method, const std::string& key);
+Request key_request(std::string method, const std::string& key);  // for /v2/keys/KEY
 
 // Returns an absolute path without ".", ".." and empty segments. A trailing slash is kept.
 std::string canonical_path(std::string_view path);

@@ -13,8 +13,8 @@ namespace fairlead::ctl::v2 {
 struct Settings {
   std::vector<Url> endpoints;
   http::Options http;
-  std::chrono::nanoseconds header_timeout{};  // does not apply to watches; 0 disables it
-  std::chrono::nanoseconds total_timeout{};
+  std::chrono::nanoseconds header_timeout{};  // for response headers, except in watches; 0 disables it
+  std::chrono::nanoseconds total_timeout{};  // for one request across all endpoints
   bool debug = false;
 };
 

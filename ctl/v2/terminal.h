@@ -20,7 +20,7 @@ void print(std::string_view text);  // binary-safe
 [[noreturn]] void fail_with(int code, const std::string& text);
 [[noreturn]] void fail_plain(const std::string& text);
 
-// Warns about extra arguments, such as a misplaced --endpoints, which etcdctl ignores silently.
+// Warns about arguments after the first `used`, such as a misplaced --endpoints, which etcdctl ignores silently.
 void warn_extra_arguments(const Context& context, size_t used);
 
 // Prompts on standard output. Reads exactly one line, because a value may follow on standard input.

@@ -25,7 +25,7 @@ class ProcessGroup {
   ProcessGroup& operator=(const ProcessGroup&) = delete;
   ~ProcessGroup();  // kills the remaining processes
 
-  int start(std::vector<std::string> words, Time deadline);  // returns 0 or an errno value
+  int start(std::vector<std::string> words, Time deadline);  // `words` is argv; returns 0 or an errno value
   void set_deadline(Time deadline);
   void send(int signal) const;
   // Reaps processes and handles job control. Returns whether any process of the group is left.

@@ -1,5 +1,5 @@
-// An Api whose token or client certificate comes from a credential plugin (client.authentication.k8s.io, v1 and
-// v1beta1).
+// A Kubernetes API client whose token or client certificate comes from a credential plugin
+// (client.authentication.k8s.io, v1 and v1beta1).
 //
 // The plugin runs before the first call, when its credential has expired, and after a 401, in which case the call is
 // retried once. A login may be interactive, so only the timeout in subprocess.h limits it, not Request::timeout or a

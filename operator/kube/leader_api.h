@@ -1,6 +1,6 @@
-// Wraps an Api so that only the elected leader can write. Just before a write is sent, it checks the remaining time of
-// the leader Lease. If none is left, the write fails with kCancelled; otherwise its timeout is limited to that time.
-// Reads are not restricted. The Lease itself is renewed through the wrapped Api. Thread-safe.
+// Wraps a Kubernetes client so that only the elected operator replica can write. Just before a write is sent, it checks
+// the remaining time of the leader Lease. If none is left, the write fails with kCancelled; otherwise its timeout is
+// limited to that time. Reads are not restricted. The Lease itself is renewed through the wrapped client. Thread-safe.
 #pragma once
 
 #include <chrono>

@@ -14,21 +14,22 @@ struct ConnectionOptions {
   std::string kubeconfig, context, ns, server, token, certificate_authority;
 };
 
-struct StoreOptions {
+struct StoreOptions {  // where backups are stored
   std::string bucket, endpoint, region, proxy, credentials_secret, ca_secret;
   std::string claim;  // a PersistentVolumeClaim to use instead of a bucket
   std::string prefix, encryption_key_secret;
 };
 
 struct RestoreOptions {
+  // The source (a FairleadBackup, a path in the store or a member's PVC), and whether to "Keep" or "Reset" its users.
   std::string backup, path, data_volume, users;
-  std::optional<int64_t> bump_revision;
+  std::optional<int64_t> bump_revision;  // the amount to add to the restored revision
   bool dry_run = false;
-  bool safety_backup = true;
-  bool allow_other_cluster = false;
+  bool safety_backup = true;  // backs up the current data first
+  bool allow_other_cluster = false;  // accepts a snapshot of another cluster
 };
 
-struct ReportOptions {
+struct ReportOptions {  // for the support bundle
   std::string output;
   std::string operator_namespace = "fairlead-system";
   int tail_lines = 10'000;
@@ -37,12 +38,12 @@ struct ReportOptions {
 struct Options {
   ConnectionOptions connection;
   std::string cluster;
-  bool yes = false;
+  bool yes = false;  // skips the confirmation prompt
   bool wait = true;
   std::chrono::nanoseconds timeout = std::chrono::minutes(30);  // 0 waits forever.
   std::string name;                                             // the name of the object to create
   std::string member;                                           // for move-leader and recover-quorum
-  std::string verify;                                           // for backup
+  std::string verify;                                           // how to verify a new backup: "Checksum" or "Restore"
   bool verbose = false;                                         // for the `why` command
   bool undo = false;                                            // for hibernate
   int replicas = 0;                                             // for hibernate --undo; 0 keeps the member count

@@ -13,7 +13,7 @@ bool is_fairlead_container(const Json& container);
 
 class Redactor {
  public:
-  // The cluster's tokens are removed wherever they appear.
+  // The FairleadCluster's bootstrap and discovery tokens are removed wherever they appear.
   explicit Redactor(const Json& cluster);
 
   std::string text(std::string text) const;  // returns the text with credentials masked

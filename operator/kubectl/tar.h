@@ -1,5 +1,5 @@
-// Writes a .tar.gz of plain files (POSIX ustar, with pax headers for long names). Debian's libarchive would add libxml2
-// and ICU to the release archive.
+// Writes a .tar.gz of plain files (POSIX ustar, with pax headers for long names). It avoids libarchive, because
+// Debian's build would add libxml2 and ICU to Fairlead's releases.
 #pragma once
 
 #include <zlib.h>

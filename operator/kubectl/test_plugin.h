@@ -1,4 +1,4 @@
-// Runs the plugin as a user does, against a simulated Kubernetes with the cluster ns/demo.
+// Runs kubectl-fairlead as a user does, against a simulated Kubernetes with the FairleadCluster ns/demo.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -65,9 +65,9 @@ class PluginTest : public testing::Test {
   std::string file(const std::string& name) const { return kube::read_file(home_.path() + "/" + name).value(); }
 
   kube::TempDir home_;
-  apisim::TestWorld world_{yaml("replicas: 3")};
+  apisim::TestWorld world_{yaml("replicas: 3")};  // the simulated Kubernetes
   Interceptor api_{world_.server, "plugin"};
-  std::unique_ptr<apisim::HttpFront> front_ = apisim::HttpFront::start(world_.server, api_).value();
+  std::unique_ptr<apisim::HttpFront> front_ = apisim::HttpFront::start(world_.server, api_).value();  // serves api_
   std::unique_lock<std::mutex> world_lock_{api_.mutex};  // held by the test, except while a command runs
 };
 

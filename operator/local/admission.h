@@ -1,5 +1,5 @@
-// Handles the parts of kubectl's writes that operator/apiserver lacks: strict field validation, more patch types and
-// deletion protection. Thread-safe.
+// Handles the parts of kubectl's writes that the built-in API server lacks: strict field validation, more patch types
+// and deletion protection. Thread-safe.
 #pragma once
 
 #include "operator/apiserver/http_front.h"

@@ -29,7 +29,7 @@ Result<Launch> prepare_launch(const Sandbox& sandbox, const Json& container);
 // Detects the init container of spec.storage.fixPermissions. It is skipped, because the user already owns the volumes.
 bool only_changes_owner(const Json& container);
 
-// Returns the termination message of the last process, with paths translated back to mount paths.
+// Returns the termination message of the container's last run, with host paths translated back to mount paths.
 std::string termination_message(const Sandbox& sandbox, const Json& container, int exit_code);
 
 }  // namespace fairlead::local

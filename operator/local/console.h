@@ -25,11 +25,11 @@ class Console {
 
   void add_client_files(const Json& cluster, Files& files) const;
   std::string state_of(const Json& cluster) const;
-  std::map<std::string, std::string> states() const;
+  std::map<std::string, std::string> states() const;  // the current states, keyed like observed_
 
   const apisim::Server& server_;
   const Node& node_;
-  Files files_;
+  Files files_;  // the client files on disk
   std::map<std::string, ObservedState> observed_;  // by kind and name, such as "pod NS/NAME"
 };
 

@@ -16,7 +16,7 @@ class Container {
 
   Container(const Sandbox& sandbox, Json spec, Restart restart);
 
-  // Advances the container's state. A new process starts only if `volumes` is OK.
+  // Advances the container's state. A process starts only if `volumes`, the result of the pod's volume setup, is OK.
   void step(const Status& volumes);
   // Sends SIGTERM, then SIGKILL after the grace period. Call it instead of step() until the process has exited.
   void stop(std::chrono::seconds grace);
@@ -37,20 +37,20 @@ class Container {
   void terminate(std::chrono::seconds grace);
   void supervise();  // detects an exit, enforces the grace period and limits the log size
   void on_exit(int exit_code, const std::string& message);
-  void set_waiting(const char* reason, std::string_view message, Clock::duration time);
+  void set_waiting(const char* reason, std::string_view message, Clock::duration time);  // delays the start by `time`
 
   const Sandbox& sandbox_;
   Json spec_;
   Restart restart_;
   std::optional<Probes> probes_;  // Declared before process_, because its destructor waits for requests to the process.
   std::unique_ptr<Process> process_;
-  Json state_, last_state_ = Json::object();
+  Json state_, last_state_ = Json::object();  // ContainerStatus.state and lastState
   std::optional<int> final_exit_code_;
   int starts_ = 0;
   bool started_ = false, ready_ = false;  // the results of the startup and readiness probes
   std::chrono::seconds back_off_{0};
-  Clock::time_point start_at_;
-  std::optional<Clock::time_point> kill_at_;
+  Clock::time_point start_at_;  // the earliest time to start the next process
+  std::optional<Clock::time_point> kill_at_;  // when the grace period ends
 };
 
 }  // namespace fairlead::local

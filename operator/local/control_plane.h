@@ -19,13 +19,13 @@ class ControlPlane {
   void step();                                             // runs each controller once
 
  private:
-  void sync_claims();
+  void sync_claims();  // reconciles the PersistentVolumeClaims
   void provision(Json claim);
-  void release(Json claim);
+  void release(Json claim);  // removes the pvc-protection finalizer
   void schedule_pods();
   std::string unschedulable_reason(const Json& pod) const;
-  bool bind(const Json& pod);
-  void expire_events();
+  bool bind(const Json& pod);  // assigns the pod to the node; returns whether that succeeded
+  void expire_events();  // keeps only the newest kEventsMax
 
   apisim::Server& server_;
   apisim::Client api_;

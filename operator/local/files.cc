@@ -19,7 +19,7 @@ Result<Path> temporary_beside(const Path& path) {
 }
 
 Status move_to(const Path& from, const Path& to) {
-  return ::rename(from.c_str(), to.c_str()) == 0 ? Status() : io_error("replace " + to.string(), errno);
+  return ::rename(from.c_str(), to.c_str()) == 0 ? Status() : io_error("cannot replace " + to.string(), errno);
 }
 
 }  // namespace
@@ -37,7 +37,7 @@ bool is_file_name(std::string_view name) {
 Status make_directories(const Path& path) {
   std::error_code error;
   std::filesystem::create_directories(path, error);
-  return error ? io_error("create " + path.string(), error.value()) : Status();
+  return error ? io_error("cannot create " + path.string(), error.value()) : Status();
 }
 
 void remove_tree(const Path& path) {
@@ -48,10 +48,10 @@ void remove_tree(const Path& path) {
 Status write_file(const Path& path, std::string_view content) {
   ASSIGN_OR_RETURN(const Path temporary, temporary_beside(path));
   const Descriptor file(::open(temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-  if (!file.is_open()) return io_error("create " + path.string(), errno);
+  if (!file.is_open()) return io_error("cannot create " + path.string(), errno);
   while (!content.empty()) {
     const ssize_t written = ::write(file.get(), content.data(), content.size());
-    if (written < 0) return io_error("write " + path.string(), errno);
+    if (written < 0) return io_error("cannot write " + path.string(), errno);
     content.remove_prefix(written);
   }
   return move_to(temporary, path);
@@ -59,7 +59,7 @@ Status write_file(const Path& path, std::string_view content) {
 
 Status write_link(const Path& path, const Path& target) {
   ASSIGN_OR_RETURN(const Path temporary, temporary_beside(path));
-  if (::symlink(target.c_str(), temporary.c_str()) != 0) return io_error("link " + path.string(), errno);
+  if (::symlink(target.c_str(), temporary.c_str()) != 0) return io_error("cannot link " + path.string(), errno);
   return move_to(temporary, path);
 }
 

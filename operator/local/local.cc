@@ -58,7 +58,7 @@ void set_limits() {
 Status find_programs(const Options& options, Node& node) {
   std::error_code error;
   node.operator_program = std::filesystem::read_symlink("/proc/self/exe", error).replace_filename("fairlead-operator");
-  if (error) return io_error("read /proc/self/exe", error.value());
+  if (error) return io_error("cannot read /proc/self/exe", error.value());
   if (::access(node.operator_program.c_str(), X_OK) != 0)
     return not_found(node.operator_program.string() + " not found; install it in the same directory as this program");
   node.bin_directory = options.bin_directory.empty() ? node.operator_program.parent_path()
@@ -77,9 +77,9 @@ Result<Path> make_directory(const std::string& given) {
   Path path = given;
   if (given.empty()) path = std::filesystem::temp_directory_path(error) / ("fairlead-local-" + random_text(8));
   if (!error) path = std::filesystem::absolute(path, error);
-  if (error) return io_error("find a directory for the volumes", error.value());
+  if (error) return io_error("cannot find a directory for the volumes", error.value());
   if (::mkdir(path.c_str(), 0700) == 0) return path;
-  if (errno != EEXIST) return io_error("create " + path.string(), errno);
+  if (errno != EEXIST) return io_error("cannot create " + path.string(), errno);
   return invalid_argument(path.string() + " exists: --dir must name a new directory, because it is removed on exit");
 }
 

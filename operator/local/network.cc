@@ -28,7 +28,7 @@ Status check_port(const std::string& ip, uint16_t port) {
   address.sin_port = htons(port);
   address.sin_addr.s_addr = ::inet_addr(ip.c_str());
   if (::bind(socket.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) == 0) return {};
-  if (errno != EADDRINUSE) return io_error("listen on " + ip, errno);
+  if (errno != EADDRINUSE) return io_error("cannot listen on " + ip, errno);
   return unavailable("another program listens on port " + std::to_string(port) +
                      " on all addresses, and members need that port: stop it, or bind it to 127.0.0.1 only");
 }

@@ -18,7 +18,7 @@ class Probe {
 
  private:
   void record_result(bool success);
-  std::chrono::seconds seconds(std::string_view field, int64_t fallback) const;
+  std::chrono::seconds seconds(std::string_view field, int64_t fallback) const;  // reads a duration from spec_
 
   Json spec_;
   std::string ip_;

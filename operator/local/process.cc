@@ -34,7 +34,7 @@ Status allow(const Descriptor& rules, const Path& path, uint64_t access) {
   if (file.is_open() && ::syscall(SYS_landlock_add_rule, rules.get(), LANDLOCK_RULE_PATH_BENEATH, &rule, 0) == 0) {
     return {};
   }
-  return io_error("allow writes to " + path.string(), errno);
+  return io_error("cannot allow writes to " + path.string(), errno);
 }
 
 Result<Descriptor> write_rules(const std::vector<Path>& writable) {
@@ -42,7 +42,7 @@ Result<Descriptor> write_rules(const std::vector<Path>& writable) {
   landlock_ruleset_attr handled{};
   handled.handled_access_fs = kAccessWrite | (landlock_version() >= 3 ? kAccessTruncate : 0);
   Descriptor rules(static_cast<int>(::syscall(SYS_landlock_create_ruleset, &handled, sizeof handled, 0)));
-  if (!rules.is_open()) return io_error("create Landlock rules", errno);
+  if (!rules.is_open()) return io_error("cannot create Landlock rules", errno);
   for (const Path& path : writable) RETURN_IF_ERROR(allow(rules, path, handled.handled_access_fs));
   RETURN_IF_ERROR(allow(rules, "/dev/null", LANDLOCK_ACCESS_FS_WRITE_FILE));
   return rules;
@@ -54,7 +54,7 @@ Result<Descriptor> resolver_library() {
   const std::string_view bytes = kPodResolverLibrary;
   if (!file.is_open() || ::write(file.get(), bytes.data(), bytes.size()) != std::ssize(bytes) ||
       ::fcntl(file.get(), F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_GROW | F_SEAL_SHRINK) != 0) {
-    return io_error("load the DNS resolver library for pods", errno);
+    return io_error("cannot load the DNS resolver library for pods", errno);
   }
   return file;
 }
@@ -105,7 +105,7 @@ bool can_restrict_writes() { return landlock_version() >= 2; }
 Result<std::unique_ptr<Process>> Process::start(Launch launch) {
   launch.environment.push_back("LD_PRELOAD=/proc/self/fd/" + std::to_string(kResolverFd));
   Descriptor log(::open(launch.log.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
-  if (!log.is_open()) return io_error("open " + launch.log.string(), errno);
+  if (!log.is_open()) return io_error("cannot open " + launch.log.string(), errno);
   ASSIGN_OR_RETURN(Descriptor resolver, resolver_library());
   ASSIGN_OR_RETURN(Descriptor rules, write_rules(launch.writable));
   const Child child{launch,
@@ -116,7 +116,7 @@ Result<std::unique_ptr<Process>> Process::start(Launch launch) {
                     std::move(resolver),
                     std::move(rules)};
   const pid_t pid = ::fork();
-  if (pid < 0) return io_error("start " + launch.program.string(), errno);
+  if (pid < 0) return io_error("cannot start " + launch.program.string(), errno);
   if (pid == 0) child.execute();
   return std::unique_ptr<Process>(new Process(pid));
 }

@@ -28,6 +28,7 @@ class Volumes {
 
  private:
   Status sync_one(const Json& pod, const Json& spec);
+  // Writes the keys of a Secret or ConfigMap as files. `source` is the volume's `secret` or `configMap` field.
   Status project(const kube::Gvr& gvr, const kube::ObjectKey& key, const Json& source, Volume& volume) const;
 
   const apisim::Server& server_;

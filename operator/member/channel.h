@@ -13,7 +13,7 @@
 namespace fairlead::member {
 
 // Each reconciliation opens a new channel. A cached one could still be in reconnect backoff long after the member has
-// recovered.
+// recovered. `host` is the name to verify in the member's certificate.
 inline std::shared_ptr<grpc::Channel> open_channel(const std::string& endpoint,
                                                    const Credentials* credentials = nullptr,
                                                    const std::string& host = "") {

@@ -1,5 +1,5 @@
-// Reads and writes the cluster size of a v3 discovery token, the key /_etcd/registry/TOKEN/_config/size. The endpoints
-// are tried in order. Each attempt blocks for at most kCallTimeoutMs.
+// Reads and writes the cluster size of a v3 discovery token, the key /_etcd/registry/TOKEN/_config/size in the
+// discovery service (the "registry"). Its endpoints are tried in order, each for at most kCallTimeoutMs.
 #pragma once
 
 #include <string>
