@@ -1,6 +1,6 @@
 // Tracks the progress of an incremental compaction and queues the keys to compact next.
 //
-// Only compaction frees index slots, so the queued slot IDs stay valid between steps.
+// A slot is a key's entry in the in-memory index. Only compaction frees slots, so queued IDs stay valid between steps.
 #pragma once
 
 #include <deque>
@@ -20,7 +20,7 @@ class CompactionWalk {
   int64_t target() const { return target_; }  // the compact revision of the current scan
 
   SlotId current() const { return queue_.empty() ? kNoSlot : queue_.front(); }
-  void finish_key();
+  void finish_key();  // removes current() from the queue
 
  private:
   bool walking() const { return target_ > compacted_to_; }

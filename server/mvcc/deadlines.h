@@ -39,7 +39,7 @@ class Deadlines {
   struct Node {
     Entry entry;
     int64_t duration_ms = kNever;
-    uint64_t epoch = 0;  // the epoch of own.ms and earliest; never above the parent's
+    uint64_t epoch = 0;  // when entry.ms and `earliest` were last updated; never above the parent's epoch
     Entry earliest;
     Entry shortest;
   };

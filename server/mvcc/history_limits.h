@@ -22,7 +22,7 @@
 
 namespace fairlead::mvcc {
 
-constexpr size_t kLimitedKeysMax = 10'000;  // affects apply results, so changing it needs a feature level
+constexpr size_t kLimitedKeysMax = 10'000;  // all members must agree on this, because it affects apply results
 
 struct HistoryLimit {
   uint16_t keep = 0;  // number of revisions, or 0 if the limit was removed
@@ -57,7 +57,7 @@ class HistoryLimits {
     std::string_view key;
     int64_t revision = 0;
   };
-  // Returns a key whose history can be trimmed without dropping a pinned revision.
+  // Returns a key with revisions below its floor to drop. `lowest_pin` is the oldest revision that a reader needs.
   std::optional<Trim> next_trim(int64_t lowest_pin) const;
   void trimmed(const Trim& trim);  // records that the trim is complete
 

@@ -23,8 +23,8 @@ enum class ReadScope : uint8_t { kNothing, kFewKeys, kManyKeys };
 ReadScope read_scope(const TxnRequest& txn);
 ReadScope read_scope(const Command& command);
 
-// Returns the size of the keys and values that the request loads, or nullopt if it exceeds the limit. If `values` lacks
-// a record that a compare needs, only the compares are counted.
+// Returns the size of the keys and values that the request loads, or nullopt if it exceeds the limit. `values` holds
+// records read from disk. If it lacks one that a compare needs, only the compares are counted.
 std::optional<uint64_t> response_bytes(const Keyspace& keyspace, const TxnRequest& txn, const ColdRecords& values,
                                        const ResponseLimit& limit);
 // Returns the bytes that puts with ignore_value rewrite in the larger branch. The result is equal on all members.
@@ -43,7 +43,7 @@ class CompareScan {
  private:
   std::vector<Position> scan(const KeyspaceImpl& index, const Compare& compare, const ColdRecords& values);
 
-  std::vector<bool> results_;
+  std::vector<bool> results_;  // of the compares evaluated so far
   std::string next_key_;  // where the first unevaluated compare resumes; empty at its start
 };
 

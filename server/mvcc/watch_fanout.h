@@ -32,7 +32,7 @@ struct BacklogRevision {
   size_t bytes = 0;
 };
 
-// T must meet WatchMatcher's requirements and have stream->id, uint64_t sequence and Group* group (set by this class).
+// T is the watcher type. It has Group's range fields, stream->id, `sequence` (creation order) and Group* group.
 template <typename T>
 class WatchFanOut {
  public:
@@ -147,7 +147,7 @@ class WatchFanOut {
   }
 
   std::map<Range, std::unique_ptr<Group>> groups_;  // a range points into its group
-  WatchMatcher<Group> matcher_;
+  WatchMatcher<Group> matcher_;  // finds the groups whose range contains a key
   std::deque<Group*> pending_;  // groups with a backlog, served round-robin
   size_t revisions_ = 0;
   size_t bytes_ = 0;

@@ -1,4 +1,6 @@
-// The state of WatchHub, shared by watch.cc and watch_catch_up.cc.
+// The state of WatchHub, which matches events to watchers. A synced ("live") watcher receives events as entries are
+// applied. An unsynced one reads history from its cursor. It collects the events of an incomplete revision in
+// `partial`, and moves them to `complete` to be sent. A Position is a main revision and a sub-revision.
 #pragma once
 
 #include <algorithm>
@@ -16,7 +18,7 @@ namespace fairlead::mvcc {
 namespace watch_internal {
 
 constexpr size_t kQueuedEventBytes = 128;  // per-watcher overhead of an event in a send queue
-constexpr size_t kEventBlockBytes = 64;
+constexpr size_t kEventBlockBytes = 64;  // allocation overhead of an encoded event
 // Estimates a watcher's memory, including its entries in the stream and in the matcher, which copies the range.
 inline size_t watcher_memory(std::string_view key, std::string_view end) { return 640 + 2 * (key.size() + end.size()); }
 
@@ -31,8 +33,8 @@ struct Job {  // a disk read of history, and the watchers that wait for it
   std::vector<Watcher*> watchers;
   bool scanned = false;  // `records` and `next` are valid
   std::vector<ColdRecords::Entry> records;
-  Position next;
-  ColdRecords values;
+  Position next;  // where the scan stopped
+  ColdRecords values;  // individual records read from disk
 };
 
 // Lazily encodes one event with and without its previous value.
@@ -70,12 +72,12 @@ struct WatchHub::Impl {
   uint64_t next_sequence = 1;
   uint64_t next_read = 1;
   WatchMatcher<Watcher> live;             // synced watchers, which receive events as entries are applied
-  WatchFanOut<Watcher> fan_out;           // the synced watchers that are not in `live`
-  std::map<uint64_t, Watcher*> runnable;  // by sequence
+  WatchFanOut<Watcher> fan_out;           // synced watchers of heavily watched ranges, served from a backlog
+  std::map<uint64_t, Watcher*> runnable;  // unsynced watchers that can make progress, in creation order
   std::map<uint64_t, Job> jobs;
   std::vector<HistoryRead> reads;  // to be returned by the next catch_up
   std::vector<Stream*> dirty;      // streams with pending output
-  std::set<StreamId> progress_waiting;
+  std::set<StreamId> progress_waiting;  // streams with an unanswered progress request
   std::vector<Watcher*> touched;  // watchers that match the entry being applied
   int64_t compact_revision = -1;
   size_t watchers = 0;
@@ -84,7 +86,7 @@ struct WatchHub::Impl {
   uint64_t pending_events = 0;
   size_t watcher_bytes = 0, watcher_bytes_max = SIZE_MAX;
   size_t partial_memory = 0;  // total over all unsynced watchers
-  size_t live_memory = 0;     // event memory of synced watchers since the last take()
+  size_t live_memory = 0;     // event memory of synced watchers since output was last collected
   size_t event_bytes_max = SIZE_MAX;
   uint64_t refused_total = 0, canceled_total = 0;
 
@@ -140,6 +142,7 @@ struct WatchHub::Impl {
   // Moves an unsynced watcher to the state that matches its position and its stream.
   void update_state(Watcher& w) {
     w.read = 0;
+    // Test-only bug.
     bool skips_revision = PLANTED(kWatchGap) && w.partial.empty() && w.cursor.main == keyspace->revision();
     if (w.cursor.main > keyspace->revision() || skips_revision) {
       CHECK(w.partial.empty(), "a watcher must become synced at a revision boundary");
@@ -197,13 +200,13 @@ struct WatchHub::Impl {
   void applied(const ApplyResult& result);
   void demote_affected(const ApplyResult& result);  // marks the watchers of a very large entry as unsynced
   void cancel_compacted();
-  int64_t compacted_at(const Watcher& w) const;
+  int64_t compacted_at(const Watcher& w) const;  // the revision that compacted its next events away, or 0
   void cancel_if_compacted(Watcher& w);
   void cancel_as_compacted(Watcher& w, int64_t compacted, std::string_view reason);
   bool synced(const Stream& s) const;
   void send_requested_progress();
   bool send_progress(Stream& s);
-  void tick(Stream& s);
+  void tick(Stream& s);  // sends the periodic progress notifications
 
   // ---- Fan-out ----
   bool backlog_full() const {
@@ -213,7 +216,7 @@ struct WatchHub::Impl {
   void step_fan_out(size_t budget) {
     fan_out.step(budget, [this](Watcher& w) { return send_backlog(w); });
   }
-  size_t send_backlog(Watcher& w);
+  size_t send_backlog(Watcher& w);  // returns the amount of work done
   bool admit(Stream& s, int64_t revision, size_t previous_bytes) const;  // flow control for backlog events
 
   // ---- Catching up ----
@@ -232,8 +235,8 @@ struct WatchHub::Impl {
   }
   template <typename Match>
   void process_record(Step& step, const KeyRecord& record, Match&& match);
-  void advance(Watcher& w, Position next);
-  size_t step_one_key(Step& step, Watcher& w);
+  void advance(Watcher& w, Position next);  // moves the cursor forward
+  size_t step_one_key(Step& step, Watcher& w);  // catches up a single-key watcher through the index
   void step_memory(Step& step, const std::vector<Watcher*>& scan_watchers, size_t records);
   void step_records(Step& step, const std::vector<Watcher*>& scan_watchers, const Job& job);
   void finish_step(Step& step, const std::vector<Watcher*>& scan_watchers, Job job);

@@ -1,4 +1,4 @@
-// The state of a watch stream and its watchers. Only WatchHub uses it.
+// The state of a watch stream and its watchers. Only WatchHub, which matches events to watchers, uses it.
 #pragma once
 
 #include <map>
@@ -29,12 +29,12 @@ struct Watcher {
   int64_t start = 0;        // earlier events are skipped
   int64_t requested_start = 0;  // the start revision in the request
   State state = State::kLive;
-  size_t at = 0;      // index in its matcher group
-  Position cursor;    // the next position to send, if unsynced or in the fan-out
-  uint64_t read = 0;  // the job ID in state kReading
-  // Set for a live watcher that is served from a backlog.
+  size_t at = 0;      // index in the WatchMatcher list that holds this watcher
+  Position cursor;    // the next revision and sub-revision to send, if unsynced or `group` is set
+  uint64_t read = 0;  // the ID of the disk read in state kReading
+  // Set if so many synced watchers share this range that its events are queued in a backlog and sent in steps.
   WatchFanOut<Watcher>::Group* group = nullptr;
-  bool sent_since_tick = false;
+  bool sent_since_tick = false;  // if set, the next periodic progress notification is skipped
   // These fields are scratch state for the current entry or step.
   bool listed = false, blocked = false;  // it is in WatchHub's `touched` list; it needs a record from disk
   int64_t partial_main = 0;              // the revision of the events in `partial`

@@ -25,7 +25,7 @@ class AlarmChanges {
   Replica& replica_;
   Proposals& proposals_;
   ReadBarrier& barrier_;
-  Index last_change_;
+  Index last_change_;  // log index of the last entry that changed an alarm
 };
 
 }  // namespace fairlead::node

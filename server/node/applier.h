@@ -23,9 +23,9 @@ class Applier {
     std::function<bool(const Status& reason)> awaits_repair;
     // Returns true if queued watch events must be sent before more are produced.
     std::function<bool()> backlog_full;
-    // Returns true if a checkpoint is being written and the next one is already due.
+    // Returns true if a checkpoint (a flush of applied state to disk) is running and the next one is already due.
     std::function<bool()> checkpoint_behind = [] { return false; };
-    decltype(state::Effects::response_limit) response_limit = {};
+    decltype(state::Effects::response_limit) response_limit = {};  // returns the size limit for an entry's response
   };
   Applier(Replica& replica, Hooks hooks) : replica_(replica), hooks_(std::move(hooks)) {
     effects_.response_limit = hooks_.response_limit;
@@ -33,7 +33,7 @@ class Applier {
 
   void on_committed(raft::Entries entries);
   void apply_committed();  // called once per loop iteration
-  bool compact_some();     // called once per loop iteration
+  bool compact_some();     // runs one step of a pending compaction; returns true if more remain
   bool has_work() const { return !queue_.empty() && !paused_ && !hooks_.checkpoint_behind(); }
   io::Nanos last_applied_at() const { return last_applied_at_; }
 
@@ -47,7 +47,7 @@ class Applier {
     raft::Entries entries;
     io::Nanos at = 0;  // when the entries were committed
   };
-  bool yields_to_watchers() const;
+  bool yields_to_watchers() const;  // whether applying waits for queued watch events to be sent
   bool apply_entry(const raft::Entry& entry);  // returns false if the entry must be retried later
   void fetch_missing();
   void count_batch(size_t entries, io::Nanos took);
@@ -61,7 +61,7 @@ class Applier {
   state::Effects effects_;
   std::array<std::array<uint64_t, 2>, state::kOperationCount> batch_operations_{};  // failed, succeeded
   io::Nanos last_applied_at_ = 0;
-  io::Nanos compaction_since_ = 0;
+  io::Nanos compaction_since_ = 0;  // when the current compaction began, or 0
   Lifetime fetches_;  // canceled when the state is replaced
 };
 

@@ -10,7 +10,7 @@ namespace fairlead::node {
 constexpr io::Nanos kIdleCheckpoint = 5 * io::kSecond;   // idle time before flushing records to free memory
 constexpr io::Nanos kFirstCheckpoint = 1 * io::kSecond;  // delay after startup if no checkpoint exists
 constexpr io::Nanos kCheckpointRetry = 1 * io::kSecond;  // delay after a failed checkpoint
-constexpr size_t kIdleCheckpointTailBytes = 1 << 20;
+constexpr size_t kIdleCheckpointTailBytes = 1 << 20;  // an idle member flushes only if Backlog::tail_bytes reaches this
 constexpr size_t kSnapshotLogFactorMax = 4;  // multiplies the log size limit while a snapshot is being sent
 
 struct Backlog {
@@ -30,7 +30,8 @@ struct LogUsage {
 };
 // Returns how much log to keep for lagging members. Beyond this size, sending a snapshot is cheaper.
 uint64_t log_retention_bytes(const LogUsage& log);
-// Prevents a checkpoint per entry while a long log is kept for a slow member. `grown` counts from the last checkpoint.
+// Returns whether `grown`, the bytes logged since the last checkpoint, justifies another. This prevents a checkpoint
+// per entry while a long log is kept for a slow member.
 bool log_has_grown(const Config& config, uint64_t grown);
 bool log_needs_checkpoint(const Config& config, const LogUsage& log, uint64_t grown, io::Nanos since_checkpoint);
 

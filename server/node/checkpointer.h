@@ -1,5 +1,6 @@
 // Writes the applied state to segment files in the background, and then reclaims the space of the Raft log and of
-// obsolete records (docs/formats/segments.md, "Life of a checkpoint"). checkpoint_policy.h decides when.
+// obsolete records (docs/formats/segments.md, "Life of a checkpoint"). checkpoint_policy.h decides when. The cleaner
+// defragments segments in the background. A pin keeps a checkpoint's files from being deleted while they are read.
 #pragma once
 
 #include <functional>
@@ -59,20 +60,20 @@ class Checkpointer {
     std::function<void(Result<storage::PinnedState>)> done;
   };
   // A requested defragmentation waits for a checkpoint that starts after the request, with no compaction pending.
-  enum class Defragment : uint8_t { kNone, kWanted, kFrozen, kWritten };
+  enum class Defragment : uint8_t { kNone, kWanted, kFrozen, kWritten };  // kFrozen: that checkpoint is running
   storage::Cleaner::Hooks cleaner_hooks();
   LogUsage log_usage() const;
   bool due() const;
   storage::CheckpointArgs freeze();  // captures the state that the checkpoint writes
   void on_checkpoint(const Status& status, const storage::CheckpointArgs& args, bool compacted);
-  void release_log(Index applied);
+  void release_log(Index applied);  // compacts the Raft log
 
   Replica& replica_;
   const Applier& applier_;
   const Hooks hooks_;
   storage::Cleaner cleaner_{replica_.world, *replica_.store, *replica_.log, replica_.config.cleaner, cleaner_hooks()};
   std::vector<PinWait> pin_waits_;
-  bool compacted_ = false;  // PinnedState::compacted for the last checkpoint
+  bool compacted_ = false;  // the last checkpoint marked all compacted revisions as obsolete
   bool running_ = false;
   bool wanted_ = false;
   bool last_failed_ = false;

@@ -1,6 +1,6 @@
-// Computes HashKV over this member's data. It waits for a checkpoint if the revision is not on disk yet, and then a
-// worker reads a pinned list of segments in steps. During the wait the keyspace is pinned at the current compact
-// revision, so that records visible at that revision are not marked obsolete.
+// Computes HashKV over this member's data. If the revision is not on disk yet, it waits for the next flush
+// (checkpoint), and meanwhile keeps compaction from dropping records that are visible at the current compact revision.
+// A worker then reads a fixed list of segment files in steps.
 #pragma once
 
 #include <functional>
@@ -40,7 +40,7 @@ class Hasher {
 
   Replica& replica_;
   Checkpointer& checkpointer_;
-  size_t hashes_ = 0;
+  size_t hashes_ = 0;  // jobs running or waiting
   std::vector<std::shared_ptr<Job>> waiting_;  // jobs waiting for a checkpoint
 };
 

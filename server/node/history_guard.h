@@ -17,20 +17,20 @@ class HistoryGuard {
   HistoryGuard(Replica& replica, Proposals& proposals, PeerCalls& peer_calls)
       : replica_(replica), proposals_(proposals), peer_calls_(peer_calls) {}
 
-  state::History history() const;  // sent in the peer handshake
+  state::History history() const;  // the leader and first index of recent terms, sent in the peer handshake
   // Records the result of comparing histories during a handshake.
   void set_difference(MemberId peer, const std::optional<std::string>& difference);
-  // No Raft messages are exchanged with such a peer, so both logs stay unchanged until one of the members exits.
+  // No Raft messages are exchanged with a contradicting peer, so both logs stay unchanged until one member exits.
   bool contradicts(MemberId peer) const { return contradictions_.contains(peer); }
   // Checks a message against the committed log. A contradiction may be a fatal error.
   bool contradicts(const raft::Message& message);
 
   void start();
   void propose_term_leader();  // proposes the entry that records this member as the leader of the term
-  void tick();
+  void tick();  // on a confirmed leader, tells contradicting peers to exit
 
  private:
-  bool is_confirmed_leader() const;
+  bool is_confirmed_leader() const;  // whether this member leads and has applied an entry of its term
   void exit_diverged(MemberId by, const std::string& difference);
 
   Replica& replica_;

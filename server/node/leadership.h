@@ -21,18 +21,18 @@ class Leadership {
 
   const raft::SoftState& soft_state() const { return soft_; }  // from Raft's last Ready
   void on_soft_state(const raft::SoftState& state);
-  void finish_moves(MemberId leader);
+  void finish_moves(MemberId leader);  // completes pending MoveLeader calls; `leader` is 0 if the transfer was aborted
   void log_no_leader(io::Nanos now);  // called on every tick
 
  private:
   std::string unreachable_voters(const state::MemberMap& members, size_t& connected) const;
 
   Replica& replica_;
-  const Roster& roster_;
+  const Roster& roster_;  // the member list
   raft::SoftState soft_;
   std::vector<std::pair<MemberId, Done>> moves_;  // pending MoveLeader calls and their targets
   io::Nanos leaderless_since_ = 0;  // 0 while there is a leader
-  io::Nanos logged_at_ = 0;
+  io::Nanos logged_at_ = 0;  // when log_no_leader() last logged
 };
 
 }  // namespace fairlead::node

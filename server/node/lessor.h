@@ -49,11 +49,11 @@ class Lessor {
 
  private:
   void tick();
-  void checkpoint(const std::vector<std::pair<int64_t, int64_t>>& remaining, Done done);
+  void checkpoint(const std::vector<std::pair<int64_t, int64_t>>& remaining, Done done);  // replicates (ID, TTL) pairs
   void keep_alive_until(int64_t id, io::Nanos deadline, KeepAliveDone respond);
   void keep_alive_on_leader(int64_t id, KeepAliveDone done);
   void time_to_live_on_leader(int64_t id, bool keys, TimeToLiveDone done);
-  Status check_list(const state::Caller& caller, const std::vector<int64_t>& ids) const;
+  Status check_list(const state::Caller& caller, const std::vector<int64_t>& ids) const;  // checks permission to list
   void on_peer_call(const PeerCall& call, std::string_view payload);
   int64_t now_ms() const { return replica_.now() / io::kMillisecond; }
 
@@ -62,7 +62,7 @@ class Lessor {
   ReadBarrier& barrier_;
   PeerCalls& peer_calls_;
   SpaceMonitor& space_;
-  mvcc::LeaseClock clock_;
+  mvcc::LeaseClock clock_;  // tracks expiry on the leader
 };
 
 }  // namespace fairlead::node

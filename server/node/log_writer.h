@@ -13,9 +13,9 @@ class LogWriter {
   explicit LogWriter(Replica& replica) : replica_(replica) {}
 
   void submit(const raft::Ready& ready);
-  void on_durable(raft::WriteSeq upto);
+  void on_durable(raft::WriteSeq upto);  // all writes up to this sequence number are synced
   void read_old_entries(const raft::ReadLogRequest& request);
-  void tick();
+  void tick();  // tells Raft if a write has been pending for more than an election timeout
 
  private:
   Replica& replica_;

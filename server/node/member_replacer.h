@@ -22,12 +22,13 @@ class MemberReplacer {
 
   Replica& replica_;
   MembershipChanges& changes_;
-  bool submitted_ = false;
-  // Raft thesis, 4.2.1: a member is in sync if it reaches a round's index within an election timeout.
+  bool submitted_ = false;  // a membership change is in flight
+  // Raft thesis, 4.2.1: catch-up is measured in rounds of one election timeout. A member is in sync if it reaches
+  // round_index_, the commit index at the start of the round.
   Index round_index_;
   io::Nanos round_ends_ = 0;
-  io::Nanos next_transfer_ = 0;
-  io::Nanos next_log_ = 0;
+  io::Nanos next_transfer_ = 0;  // earliest time of the next leadership transfer
+  io::Nanos next_log_ = 0;  // earliest time at which log_wait() logs again
 };
 
 }  // namespace fairlead::node

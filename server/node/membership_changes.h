@@ -40,7 +40,7 @@ class MembershipChanges {
         checkpointer_(checkpointer) {}
 
   // Completes when the change is applied locally or was definitely not appended. After a timeout the outcome is
-  // unknown. Nothing is appended after `deadline`, which is in loop time; 0 means no deadline.
+  // unknown. Nothing is appended after `deadline`, which is on the event loop's clock; 0 means no deadline.
   void change(state::MemberChange change, io::Nanos deadline, ChangeDone done);
 
   void start();
@@ -61,7 +61,7 @@ class MembershipChanges {
     state::MemberChange change;
     io::Nanos deadline = 0;
     bool confirmed = false;  // the read barrier has completed
-    Status failed;
+    Status failed;  // the read barrier's error, if any
   };
   // These run on the member that received the request.
   void forward_to_leader(uint64_t id);
@@ -72,7 +72,7 @@ class MembershipChanges {
   void on_peer_call(const PeerCall& call, std::string_view payload);
   void add_task(const PeerCall& requester, uint64_t request, state::MemberChange change, io::Nanos deadline);
   void reply_to_task(const Task& task, std::string reply);
-  std::string try_task(Task& task);
+  std::string try_task(Task& task);  // returns the encoded reply, or "" if the task must wait
   Status validate(const state::MemberChange& change);
   Status check_learner_ready(MemberId id);
   bool append(const Task& task);

@@ -20,7 +20,7 @@ class MemoryMonitor {
 
   const state::DataMemory& data() const { return data_; }
   uint64_t data_max() const { return data_max_; }  // the largest data size that fits on every voter
-  MemberId limiting_member() const { return limiting_member_; }
+  MemberId limiting_member() const { return limiting_member_; }  // the voter with the least memory
 
   uint64_t connection_bytes_max() const { return saturating_sub(client_bytes_max_, watcher_bytes_); }
   // Watchers leave memory for connections, so that an administrator can still connect.
@@ -34,7 +34,7 @@ class MemoryMonitor {
   uint64_t data_max_ = state::kUnlimitedMemory;
   MemberId limiting_member_;
   uint64_t connection_bytes_ = 0, watcher_bytes_ = 0;
-  uint64_t client_bytes_max_ = state::kUnlimitedMemory;
+  uint64_t client_bytes_max_ = state::kUnlimitedMemory;  // for connections and watchers together
   uint64_t buffer_bytes_max_ = state::kUnlimitedMemory;
   bool publishing_ = false;
 };

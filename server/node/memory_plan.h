@@ -19,7 +19,7 @@ struct MemoryPlan {
   uint64_t program() const { return 16 * kMiB + total / 32; }
   // Covers recent log entries, the current and the next checkpoint, and defragmentation.
   uint64_t write_path() const { return std::min(total / 32 * 3, 1024 * kMiB); }
-  uint64_t checkpoint() const { return share(40, 256 * kMiB); }
+  uint64_t checkpoint() const { return share(40, 256 * kMiB); }  // for records awaiting one flush to disk
   // The rest is for the data, connections and watchers, the value cache, and requests and responses.
   uint64_t usable() const { return saturating_sub(total, program() + write_path()); }
   // At this size of the data the cluster raises NOSPACE.

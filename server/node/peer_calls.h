@@ -20,9 +20,9 @@ enum CallKind : uint8_t {
   kCallTimeToLive = 3,
   kCallHashKv = 5,
   kCallMemberChange = 7,
-  kCallV2Hash = 9,  // payload: u64 index of a v2 hash command; reply: u64 hash; needs feature level 3
-  // Notifications have no reply. Release 0aa57c2 ignores them as replies to unknown calls.
-  kCallStarts = 32,        // payload: peer::Starts
+  kCallV2Hash = 9,  // payload: u64 log index; reply: u64 hash of the v2 tree there; needs feature level 3
+  // Notifications have no reply. The old release 0aa57c2 ignores them as replies to unknown calls.
+  kCallStarts = 32,        // payload: the sender's history of process starts (peer::Starts)
   kCallOtherHistory = 34,  // the leader makes a diverged member exit; payload: where the histories differ
 };
 

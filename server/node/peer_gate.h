@@ -30,7 +30,7 @@ class PeerGate {
         removal_(removal),
         histories_(histories) {}
 
-  // Creates the transport. `on_new_incarnation` is used as StartGuard::Hooks::renewed.
+  // Creates the transport. `on_new_incarnation` runs when this member's incarnation (process start counter) increases.
   void start(std::function<void(std::unique_ptr<peer::Channel>)> on_snapshot_channel,
              std::function<void()> on_new_incarnation);
   // Returns false if the message passed the filters but definitely could not be sent.
@@ -40,14 +40,15 @@ class PeerGate {
  private:
   peer::Hello local_hello(MemberId to, peer::ChannelKind kind) const;
   peer::HandshakeResult validate(const peer::Hello& remote);
-  bool needs_unknown_peer(const peer::Hello& remote, const state::MemberMap& known) const;  // it may have been added
+  // Returns whether to accept a peer that is not in `known`, because it may have been added while this member was down.
+  bool needs_unknown_peer(const peer::Hello& remote, const state::MemberMap& known) const;
   peer::HandshakeResult validate_incarnation(const peer::Hello& remote, const state::Member& known);
   void on_connected(MemberId id, bool up);
   void on_message(raft::Message message);
   void step(raft::Message&& message);  // passes the message to Raft
   void on_refused(MemberId by, const peer::HandshakeResult& handshake);
   void refused_as_duplicate(const std::string& reason, MemberId by);
-  void send_starts(MemberId to);  // sends this member's start history (peer/starts.h)
+  void send_starts(MemberId to);  // sends this member's history of process starts
 
   Replica& replica_;
   PeerCalls& peer_calls_;
@@ -57,8 +58,8 @@ class PeerGate {
   Removal& removal_;
   HistoryGuard& histories_;
   io::Nanos started_at_ = replica_.now();
-  std::map<MemberId, StoreId> logged_stores_;            // from attribute entries in the local log, applied or not
-  std::map<MemberId, uint64_t> incarnations_;            // latest start counter of each peer on release 0aa57c2
+  std::map<MemberId, StoreId> logged_stores_;            // data directory IDs published in the log, applied or not
+  std::map<MemberId, uint64_t> incarnations_;            // latest incarnation of peers on the old release 0aa57c2
   std::map<MemberId, io::Nanos> refused_as_duplicate_since_;               // keyed by the rejecting peer
   std::map<MemberId, std::pair<std::string, io::Nanos>> refusals_logged_;  // last message and time per peer
 };

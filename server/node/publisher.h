@@ -20,7 +20,7 @@ class Publisher {
   void on_published(std::function<void()> callback) { callbacks_.push_back(std::move(callback)); }
 
   void on_applied(const state::Member& member);
-  void on_state_replaced() { check_published(); }
+  void on_state_replaced() { check_published(); }  // called after a snapshot is installed
 
  private:
   void check_published();

@@ -1,4 +1,4 @@
-// Implements linearizable reads with ReadIndex (Raft thesis, 6.4). All reads of a loop iteration share one round.
+// Implements linearizable reads (Raft thesis, 6.4). All reads of an event loop iteration share one ReadIndex request.
 #pragma once
 
 #include <deque>
@@ -25,7 +25,7 @@ class ReadBarrier {
   void submit();  // called once per loop iteration
   bool has_new() const { return !new_reads_.empty(); }
   void on_read_index(const raft::ReadReady& ready);
-  void release();  // called after entries are applied
+  void release();  // completes the reads whose read index has been applied
   void tick();
   void fail_all(const Status& reason);
 

@@ -1,5 +1,5 @@
-// Serves ranges and read-only transactions, and checks their permissions. A large range is read at a pinned revision,
-// one page per event loop iteration.
+// Serves ranges and read-only transactions, and checks their permissions. A large range is read one page per event loop
+// iteration, at a revision that is pinned (protected from compaction).
 //
 // The caller must validate the request (mvcc::check). `owner` keeps the request's string views alive. A serializable
 // request may complete synchronously.
@@ -59,7 +59,7 @@ class ReadBudget {
   };
   struct Stats {
     uint64_t bytes_max = 0, bytes = 0;
-    uint64_t waiting = 0, waits = 0, refused = 0, readers_dropped = 0;
+    uint64_t waiting = 0, waits = 0, refused = 0, readers_dropped = 0;  // readers_dropped counts slow clients
   };
 
   virtual ~ReadBudget() = default;
@@ -140,10 +140,10 @@ class Reads {
   void finish_txn(std::shared_ptr<TxnJob> job, const Status& status, const mvcc::TxnResult* result);
   void fetch(std::shared_ptr<Job> job, std::vector<mvcc::Position> missing, Done done);
   void fetch_batch(std::shared_ptr<Job> job, storage::Pin pin, bool scan, Done done);
-  bool admit(Job& job, size_t held_bytes, size_t expected_bytes);
+  bool admit(Job& job, size_t held_bytes, size_t expected_bytes);  // returns whether the budget lets the job continue
   void release(Job& job);
   void wait_for_budget(Job& job, bool paged, const std::function<bool()>& wanted, Done resume);
-  void defer_range(std::shared_ptr<RangeJob> job);
+  void defer_range(std::shared_ptr<RangeJob> job);  // discards its results and waits for the budget
   void wait_for_cursor(std::shared_ptr<RangeJob> job);
   void defer_txn(std::shared_ptr<TxnJob> job);
 
@@ -158,7 +158,7 @@ class Reads {
   std::vector<RangeCall*> range_calls_free_;
   mvcc::RangeResult point_result_;
   std::vector<mvcc::Position> point_missing_;  // records that the last single-key lookup did not find in memory
-  uint32_t reads_of_iteration_ = 0;
+  uint32_t reads_of_iteration_ = 0;  // used to time only a sample of the reads
   double range_seconds_ = 0;  // duration of the last timed read
   std::map<uint64_t, std::shared_ptr<TxnJob>> txn_jobs_;
   uint64_t next_job_ = 1;

@@ -22,20 +22,20 @@ class Removal {
   // The callback runs once this member is removed and has sent its final messages. It must then shut down.
   void set_on_removed(std::function<void()> on_removed) { on_removed_ = std::move(on_removed); }
   void leave_if_removed();
-  void on_local_removal_reported(const std::string& reason);
+  void on_local_removal_reported(const std::string& reason);  // called when a peer says that this member was removed
 
   // Records that a peer has applied the removal of `id`, which is not applied locally yet.
   void on_removal_reported(MemberId id) { reported_.insert(id); }
   bool is_removed(MemberId id) const { return replica_.state().is_removed(id) || reported_.contains(id); }
-  std::vector<MemberId> removed_by_majority() const;
+  std::vector<MemberId> removed_by_majority() const;  // all removed members except those that are forced_out()
 
-  Result<Bytes> force_new_cluster();       // call before Raft is restored
+  Result<Bytes> force_new_cluster();       // returns the change that removes all others; call before Raft is restored
   bool forced() const { return forced_; }  // whether this process forced a new cluster
   bool forced_out(MemberId id) const;      // whether --force-new-cluster removed the member
 
  private:
   bool quorum_connected() const;
-  void verify_removal(const std::string& reason, io::Nanos since);
+  void verify_removal(const std::string& reason, io::Nanos since);  // accepts the report if no quorum connects in time
   void update_peer_urls();
 
   Replica& replica_;

@@ -5,8 +5,8 @@
 // acknowledged write is lost. The snapshot must be at or above the local applied index. The member keeps applying
 // during the transfer; if it passes the snapshot, applying pauses and only the difference is sent again.
 //
-// Only members whose feature level supports repair are contacted (feature_level.h). A single-member cluster logs that
-// it must be restored from a backup.
+// Only members whose release supports repair are contacted (feature_level.h). A single-member cluster logs that it must
+// be restored from a backup.
 //
 // Threads: event loop only. Bounds: one request at a time, with a backoff of up to kRepairPauseMax. Applying pauses for
 // at most kRepairHoldMax.
@@ -62,7 +62,7 @@ class Repair {
   bool awaits_snapshot() const { return source_.value != 0; }
   bool accepts(Index applied) const;  // whether a snapshot at this index can replace the local state now
   void on_snapshot_outdated();        // called when the received snapshot is older than the applied index
-  void installed();
+  void installed();  // called once a snapshot is installed
 
  private:
   void check_damage();
@@ -91,7 +91,7 @@ class Repair {
   io::Nanos next_request_at_ = 0;
   io::Nanos backoff_ = kRepairPauseMin;
   io::Nanos apply_paused_until_ = 0;  // 0 unless applying is paused
-  io::Nanos next_transfer_at_ = 0;
+  io::Nanos next_transfer_at_ = 0;  // earliest time of the next leadership transfer
   io::Nanos transfer_backoff_ = kRepairPauseMin;
   io::Nanos logged_no_source_at_ = 0;  // 0 if never logged
 };

@@ -28,7 +28,7 @@ using Done = std::function<void(const Status& status)>;
 // Only SnapshotInstall modifies this.
 struct InstallProgress {
   bool switching = false;    // the in-memory index may not match the segments on disk
-  raft::WriteSeq log_reset;  // the write that resets the log after the snapshot, until the manifest confirms it
+  raft::WriteSeq log_reset;  // the WAL write that resets the log, until it is recorded as durable; otherwise 0
   bool acknowledged = true;  // the last install was acknowledged to the sender
 };
 
@@ -41,7 +41,7 @@ class Replica {
   // Call this after recover(). `forced_change` is the entry for --force-new-cluster, or empty.
   void restore_raft(storage::RecoveredLog recovered, Bytes forced_change);
   bool is_first_start() const { return first_start_; }
-  // Loads the state in the store's manifest. Fails if this release is too old for it.
+  // Loads the state as of the last flush to disk. Fails if this release is too old for it.
   Result<state::State> load_state(std::unique_ptr<mvcc::Keyspace> loaded) const;
 
   const state::State& state() const { return state_; }
@@ -50,10 +50,10 @@ class Replica {
   ClusterId cluster_id() const { return store->identity().cluster; }
   std::string name_of(MemberId id) const;
   bool has_leader() const { return raft->leader().value != 0; }
-  // The start counter is in the high bits, so that a response to an earlier process never matches.
+  // The process start counter is in the high bits, so that a response to an earlier process never matches.
   uint64_t request_id_base() const { return start_guard->counter() << 40; }
 
-  io::Nanos now() const { return world.loop->now(); }
+  io::Nanos now() const { return world.loop->now(); }  // cached per event loop iteration
   io::Nanos now_precise() const { return world.loop->now_precise(); }
   io::Logger& logger() const { return *world.log; }
   std::function<void()> guard(std::function<void()> closure) const { return lifetime_.guard(std::move(closure)); }
@@ -75,7 +75,7 @@ class Replica {
   bool failed() const { return failed_; }
   void set_on_fatal(Done on_fatal) { on_fatal_ = std::move(on_fatal); }
 
-  io::World world;
+  io::World world;  // the I/O interfaces: event loop, network, disk, randomness, workers and logger
   const Config config;
   std::unique_ptr<storage::Store> store;
   std::unique_ptr<storage::Log> log;

@@ -18,7 +18,7 @@ class Roster {
   void on_appended(const raft::Entry& entry);
   void on_truncated(Index from) { drop(from, Index()); }
   void on_change_applied();
-  void on_state_replaced();
+  void on_state_replaced();  // called after a snapshot is installed
   void connect();  // updates the transport's list of peers
 
  private:

@@ -1,9 +1,9 @@
 // Installs a received snapshot, which is the only way to replace the state of a running member. The steps are:
 //   1. Applying, reads and checkpoints pause.
-//   2. The manifest is switched to the received files.
-//   3. A worker frees the old index, then builds the new one. The new State replaces the old one.
+//   2. The manifest, which lists the data files in use, is switched to the received files.
+//   3. A worker frees the old key index, then builds the new one. The new State replaces the old one.
 //   4. Raft resets the log to start after the snapshot, unless the log already contains its last entry.
-//   5. The manifest confirms that log. Only then is the snapshot acknowledged.
+//   5. The manifest records that the reset log is durable. Only then is the snapshot acknowledged.
 #pragma once
 
 #include <functional>
@@ -39,7 +39,7 @@ class SnapshotInstall {
 
  private:
   void load(Done done);
-  void confirm_log();
+  void confirm_log();  // step 5
   void acknowledge();
 
   Replica& replica_;

@@ -1,8 +1,8 @@
 // The protocol for sending a snapshot to a member that has fallen behind the leader's log. The receiver requests the
-// files of a pinned manifest piece by piece over a dedicated connection. This provides flow control, and lets a
-// transfer resume after a disconnect. If the manifest changes, files with unchanged hashes are kept.
+// files listed in the sender's manifest piece by piece over a dedicated connection. This provides flow control, and
+// lets a transfer resume after a disconnect. If the manifest changes, files with unchanged hashes are kept.
 //
-//   sender   -> offer   head: applied, applied term, sender's term; body: shared manifest
+//   sender   -> offer   head: applied index and term, sender's term; body: the manifest without member-local fields
 //   receiver -> want    head: file, offset; several at once, served in order
 //   sender   -> piece   head: file, offset; body: at most kPieceBytes
 //   receiver -> done    head: applied index     (installed and durable)
@@ -27,7 +27,7 @@ constexpr int kDamagedFilesMax = 2;  // per offer; more indicate damage on the s
 
 enum SnapshotFrame : uint8_t { kOffer = peer::kFrameFirstFree, kWant, kPiece, kDone, kNo };
 
-inline std::string snapshot_head(uint64_t a, uint64_t b) {
+inline std::string snapshot_head(uint64_t a, uint64_t b) {  // encodes a frame head, such as file and offset
   std::string out;
   put_fixed(out, a);
   put_fixed(out, b);

@@ -42,7 +42,7 @@ class SnapshotReceiver final : public peer::ChannelHandler {
   void restart_requests();  // restarts the requests at the first missing piece
   void request_pieces();
   void write_next();
-  bool is_useful(Index applied) const;
+  bool is_useful(Index applied) const;  // whether the snapshot is ahead of the log or repairs damaged files
   void install();
   void refuse(const std::string& reason, Index commit_index = {});
   void finish_transfer(bool succeeded);
@@ -53,8 +53,8 @@ class SnapshotReceiver final : public peer::ChannelHandler {
   Repair& repair_;
   std::unique_ptr<peer::Channel> channel_;
   std::unique_ptr<storage::Receiver> files_;
-  std::string manifest_;  // describes files_; an identical offer resumes the transfer
-  Index applied_;
+  std::string manifest_;  // the offered list of files; an identical offer resumes the transfer
+  Index applied_;  // the snapshot's applied index
   int damaged_files_ = 0;  // since the offer
   io::Nanos began_ = -1;   // start of the current transfer, across reconnects; -1 if idle
   MemberId sender_;
@@ -67,7 +67,7 @@ class SnapshotReceiver final : public peer::ChannelHandler {
   PieceRequest next_request_;                     // the next piece to request
   std::deque<PieceRequest> requested_;            // outstanding requests, in order
   std::deque<std::pair<size_t, Bytes>> arrived_;  // file and piece, in the order to write them
-  Lifetime transfer_;                             // cancelled by close()
+  Lifetime transfer_;                             // guards the transfer's callbacks; canceled by close()
 };
 
 }  // namespace fairlead::node

@@ -27,7 +27,7 @@ class SnapshotSenders {
   Replica& replica_;
   Checkpointer& checkpointer_;
   std::map<MemberId, std::shared_ptr<Sender>> senders_;
-  io::Nanos rate_used_until_ = 0;
+  io::Nanos rate_used_until_ = 0;  // the bytes charged so far use up the rate limit until this time
 };
 
 }  // namespace fairlead::node

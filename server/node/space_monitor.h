@@ -25,15 +25,15 @@ class SpaceMonitor {
 
   // Proposes a client's command if there is space for it.
   void admit(const state::Caller& caller, const mvcc::Command& command, ApplyDone done);
-  bool exceeded_by(uint64_t cost) const;  // checks the quota and the memory limit
+  bool exceeded_by(uint64_t cost) const;  // whether `cost` more bytes would exceed the quota or the memory limit
   void refuse(ApplyDone done);            // fails a write with "database space exceeded"
   uint64_t quota_bytes() const;  // 0 means no quota
   Status check_free_space(uint64_t bytes) const;
   uint64_t log_bytes_max() const;
 
   void start();
-  void count_local_writes();
-  void check_memory();
+  void count_local_writes();  // rechecks the free space once the WAL has grown enough
+  void check_memory();  // raises NOSPACE if the data has reached the memory limit
   void on_alarms_changed(const state::AlarmCommand& command);
   // Runs `done`, possibly synchronously, once no disk measurement is in progress.
   void after_measurement(std::function<void()> done);
@@ -41,12 +41,12 @@ class SpaceMonitor {
  private:
   bool memory_full() const { return memory_.data().total() >= memory_.data_max(); }
   void log_cause() const;
-  bool raise_alarm();
+  bool raise_alarm();  // returns whether it proposed the alarm
   FreeSpace::Usage disk_usage() const;
   void measure();
   void check_space();
-  void alarm_tick();
-  void purge_tombstones();
+  void alarm_tick();  // disarms NOSPACE once enough space has been free for a while
+  void purge_tombstones();  // under NOSPACE, frees the tombstones that a compaction kept at its own revision
   bool may_disarm_alarm_of(MemberId member) const;
 
   Replica& replica_;
@@ -57,9 +57,9 @@ class SpaceMonitor {
   FreeSpace free_space_{replica_.config.free_space_floor_bytes};
   std::vector<ApplyDone> refused_;   // rejected writes, completed once the alarm is active
   io::Nanos below_quota_since_ = 0;  // 0 while usage is too high
-  bool was_low_ = false;             // disk space was low since the alarm was last disarmed
+  bool was_low_ = false;             // disk space or memory was low since the alarm was last disarmed
   bool measuring_ = false;
-  bool measurement_outdated_ = false;
+  bool measurement_outdated_ = false;  // the measurement in progress must be repeated
   std::vector<std::function<void()>> after_measurement_;
   io::TimerId measure_timer_ = 0;
   bool alarm_proposed_ = false;

@@ -13,8 +13,8 @@
 //
 // Both the stale member and its peers enforce this, because the member may vote before it detects that it is stale.
 //
-// A stale copy is not detected if no reachable member has recorded a later start. Peers on release 0aa57c2 record only
-// start counters.
+// A stale copy is not detected if no reachable member has recorded a later start. A start is identified by a counter
+// and a random number; peers on the old release 0aa57c2 record only the counter.
 //
 // Threads: the event loop; workers write the file. Bounds: kHeldMax buffered messages per peer.
 #pragma once
@@ -78,7 +78,7 @@ class StartGuard {
     std::vector<peer::KnownStart> known;  // the starts of other members that this peer has recorded
     bool connected = false;
     bool stale = false;
-    uint64_t recorded_by = 0;  // the write that makes its start durable
+    uint64_t recorded_by = 0;  // its start is on disk once durable_ reaches this value
     std::deque<raft::Message> held;  // buffered until the peer's start is durable
   };
 
@@ -94,13 +94,13 @@ class StartGuard {
   void on_written(const Status& status, uint64_t upto);
   static Status write_file(io::Disk& disk, const std::string& dir, const std::string& bytes);
 
-  io::World world_;
+  io::World world_;  // the I/O interfaces
   std::string dir_;
   MemberId self_;
   Hooks hooks_;
   uint64_t process_ = 0;  // identifies this process to its peers
   peer::StartRecords records_;
-  bool accept_old_data_ = false;  // for this start
+  bool accept_old_data_ = false;  // --fairlead-accept-old-data: a stale directory may join the quorum
   std::map<MemberId, Peer> peers_;
   bool all_in_quorum_ = true;  // fast path: every peer's start is durable and no peer is stale
   uint64_t changes_ = 0;   // number of changes to records_

@@ -1,5 +1,6 @@
-// The node's part of the v2 API: it proposes commands, lets the leader expire nodes, and reports what was applied.
-// Reads go to state().v2() directly; a linearizable one waits for the ReadBarrier first.
+// Serves the v2 API on a member: it proposes commands, lets the leader expire keys, and reports what was applied. Reads
+// go to state().v2() directly; a linearizable one waits for the ReadBarrier first. Writes need the cluster's feature
+// level (the formats that all members support) to include v2.
 #pragma once
 
 #include <array>
@@ -56,7 +57,7 @@ class V2Store {
 
   // Sets the command's time and quota. Its views need to live only during the call.
   void write(state::v2::Command command, WriteDone done);
-  void set_memory_left(uint64_t bytes) { memory_left_ = bytes; }
+  void set_memory_left(uint64_t bytes) { memory_left_ = bytes; }  // free memory for data; lowers the quota
   void set_listener(V2Listener* listener) { listener_ = listener; }
   V2Stats& stats() { return stats_; }
   const V2Stats& stats() const { return stats_; }

@@ -1,4 +1,5 @@
-// On the leader, sets the cluster version (state/version.h) and raises the feature level (state/feature_level.h).
+// On the leader, sets etcd's cluster version and raises the feature level, which defines the log, file and message
+// formats that all members can read (state/feature_level.h).
 #pragma once
 
 #include <algorithm>
@@ -25,7 +26,7 @@ class VersionMonitor {
 
   // Returns the highest feature level that a peer supports, or 0 if it has never connected.
   uint32_t level_of(MemberId peer) const;
-  void on_hello(MemberId peer, uint32_t level) { peer_levels_[peer] = level; }
+  void on_hello(MemberId peer, uint32_t level) { peer_levels_[peer] = level; }  // called on a peer handshake
   // Peers must support a level as soon as its entry is in the local log.
   uint32_t required_level() const { return std::max(replica_.state().feature_level(), appended_level_); }
 
@@ -38,7 +39,7 @@ class VersionMonitor {
   void on_state_loaded() { record_version(); }
 
  private:
-  void record_version();
+  void record_version();  // adds the cluster version to versions_seen_
 
   Replica& replica_;
   Proposals& proposals_;

@@ -38,11 +38,11 @@ class Watches {
   void set_ready(mvcc::StreamId stream, bool ready) { hub_.set_ready(stream, ready); }
   const mvcc::WatchHub& hub() const { return hub_; }
 
-  void schedule_progress();
+  void schedule_progress();  // starts the timer for periodic progress notifications
   void on_applied(const mvcc::ApplyResult& result) { hub_.applied(result); }
   void read_history();  // called once per loop iteration
   void deliver();       // called once per loop iteration
-  void set_memory_limits(size_t watchers, size_t events) { hub_.set_memory_limits(watchers, events); }
+  void set_memory_limits(size_t watchers, size_t events) { hub_.set_memory_limits(watchers, events); }  // in bytes
   // When the keyspace is replaced, watchers read the events that they missed from the history of `next`.
   void end_history_reads() { history_reads_.cancel_callbacks(); }
   void before_state_replaced(const state::State& next);

@@ -1,5 +1,5 @@
-// Simulates puts with keep-versions under fault injection. It uses a separate cluster, because the main checker
-// reconstructs history from watchers, which keep-versions may cancel.
+// Simulates puts with keep-versions (a per-key limit on retained revisions) under fault injection. It uses a separate
+// cluster, because the main checker reconstructs history from watchers, which keep-versions may cancel.
 //
 // It checks that:
 //   - a historical read is correct or fails as compacted; a watcher sees each put or is canceled as compacted;
@@ -44,7 +44,7 @@ class KeptVersions {
   void compact();
   void request_hash();
   void settle();  // stops the faults and waits for the members to converge
-  bool has_exactly(const std::string& key, uint16_t keep);
+  bool has_exactly(const std::string& key, uint16_t keep);  // whether every member has `keep` revisions of the key
   void compare_members();
   void verify(const Read& read);
   void verify(const WatchLog& watch);

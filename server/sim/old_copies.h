@@ -1,5 +1,5 @@
 // Simulates an administrator who restores an older copy of one member's data directory, after the other members have
-// recorded a later start. No acknowledged write may be lost, and the member must serve again.
+// recorded a later process start of that member. No acknowledged write may be lost, and the member must serve again.
 //
 // The unsupported cases in docs/recovery.md are not simulated: no reachable member has recorded a later start, the
 // quorum needs the stale member (which membership changes can cause), or members run an older release.

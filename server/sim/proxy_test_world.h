@@ -46,7 +46,7 @@ class ProxyWorld {
     for (size_t p = 0; p < kProxies; ++p) kill_proxy(p);
   }
 
-  io::sim::SimWorld& world() { return cluster.world(); }
+  io::sim::SimWorld& world() { return cluster.world(); }  // the simulator
   io::Nanos now() const { return cluster.now(); }
   void run_for(io::Nanos duration) { world().run_for(duration); }
   bool wait(const std::function<bool()>& condition, io::Nanos limit = 30 * io::kSecond) {
@@ -197,7 +197,7 @@ class ProxyWorld {
   Counters counters_;
   std::array<Proxy, kProxies> proxies_;
   io::sim::HostId clients_host_ = 0;
-  io::World clients_world_;
+  io::World clients_world_;  // the I/O interfaces of the client process
   std::map<size_t, std::shared_ptr<net::Client>> clients_;
   bool destroying_ = false;
 

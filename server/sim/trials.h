@@ -15,7 +15,7 @@ namespace fairlead::sim {
 
 class Trials {
  public:
-  struct World {
+  struct World {  // callbacks into the running simulation
     std::function<bool(io::Nanos limit, std::function<bool()> condition)> wait;  // returns false on timeout
     std::function<void(std::string)> fail;
   };
@@ -35,10 +35,10 @@ class Trials {
   bool settled();  // all members agree on a leader, and only the initial members exist
   Pause choose();
   void begin(const Pause& s);
-  bool may_elect(const Pause& s) const;
+  bool may_elect(const Pause& s) const;  // whether the pause allows an election or costs the leader its quorum
   std::string describe(const Pause& s) const;
   bool lease_is_gone(int64_t id) const;
-  std::vector<uint64_t> starts() const;  // the start counter of each member
+  std::vector<uint64_t> starts() const;  // how often each member has been started
 
   Cluster* cluster_;
   Counters* counters_;

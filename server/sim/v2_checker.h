@@ -6,7 +6,7 @@
 //   - a write or quorum read is ordered after every change that was observed before it was sent;
 //   - a timestamp is from the clock of the leader that appended it, after the request and before the change was seen;
 //   - a watcher saw each event from its index on, once and in order, or that index had left the history;
-//   - no write succeeds below the feature level, and the error includes the level;
+//   - no write succeeds until all members support v2, and the error names the required feature level;
 //   - in the end every member lists the model's tree, and nothing in it has a TTL.
 // It returns a description of the first violation, or "" if there is none.
 #pragma once

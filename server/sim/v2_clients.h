@@ -18,7 +18,7 @@ constexpr int64_t kTtlMax = 8;  // seconds
 struct Context {
   Cluster* cluster = nullptr;
   Counters* counters = nullptr;
-  Evidence* evidence = nullptr;
+  Evidence* evidence = nullptr;  // the recorded history, for the checker
   io::Net* net = nullptr;  // the client host's network
   ReportFailure fail;
   bool trace = false;

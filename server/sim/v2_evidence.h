@@ -24,7 +24,7 @@ constexpr Nanos kNever = INT64_MAX;
 // etcd's errorCode.
 constexpr int kNotFound = 100, kCompareFailed = 101, kNotFile = 102, kNotDir = 104, kExists = 105, kNotEmpty = 108;
 constexpr int kInternal = 300, kCleared = 401;
-constexpr const char* kLevelRefusal = "v2 writes need feature level 3";
+constexpr const char* kLevelRefusal = "v2 writes need feature level 3";  // the error until all members support v2
 
 struct Node {
   std::string path;

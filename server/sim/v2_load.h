@@ -1,4 +1,4 @@
-// Runs the v2 workload of a simulation: clients and watchers on a separate host, the observer, and the final checks.
+// Runs the v2 workload of a simulation: clients and watchers on a separate host, and the final checks.
 #pragma once
 
 #include <functional>
@@ -23,7 +23,7 @@ io::Net* add_client_machine(Cluster& cluster);
 
 class Load {
  public:
-  struct World {
+  struct World {  // callbacks into the running simulation
     std::function<bool(Nanos limit, std::function<bool()> condition)> wait;  // returns false on timeout
     std::function<bool(size_t member)> in_service;
     ReportFailure fail;
@@ -44,9 +44,9 @@ class Load {
   bool all_expired() const;
 
   World world_;
-  Evidence evidence_;
+  Evidence evidence_;  // the recorded history that check() verifies
   Context context_;
-  Witness witness_;
+  Witness witness_;  // records the changes that the members apply
   Clients clients_;
   Watchers watchers_;
   bool burst_due_;

@@ -15,6 +15,7 @@ struct WallClock {
   io::Nanos skew = 0;
   int64_t drift_ppm = 0;
 
+  // Converts the simulator's global time, `world`, to this clock's reading.
   int64_t unix_ns(io::Nanos world) const { return kUnixStart + skew + world + world * drift_ppm / kMillion; }
   io::Nanos to_simulator_time(int64_t unix_ns) const {  // the inverse of unix_ns(): returns the simulator's time
     const int64_t since = unix_ns - kUnixStart - skew, rate = kMillion + drift_ppm;
@@ -35,6 +36,7 @@ class WallClockLoop final : public io::Loop {
   }
   void cancel_timer(io::TimerId id) override { loop_->cancel_timer(id); }
   void post(std::function<void()> closure) override { loop_->post(std::move(closure)); }
+  // A turn hook runs once per event loop iteration.
   uint64_t add_turn_hook(std::function<void()> hook) override { return loop_->add_turn_hook(std::move(hook)); }
   void remove_turn_hook(uint64_t handle) override { loop_->remove_turn_hook(handle); }
 

@@ -5,8 +5,8 @@
 // then, members can be downgraded. Afterwards, an older release rejects the data directory because of its manifest
 // format, and is rejected by its peers.
 //
-// The level is replicated and stored in every manifest. Each member reports its highest supported level in the peer
-// handshake; release 0aa57c2 reports 0. No I/O. Threads: event loop only.
+// The level is replicated and stored in the manifest, which lists the data files. Each member reports its highest
+// supported level in the peer handshake; the old release 0aa57c2 reports 0. No I/O. Threads: event loop only.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@
 namespace fairlead::state {
 
 constexpr uint32_t kLevelFirst = 0;     // release 0aa57c2
-constexpr uint32_t kLevelIdentity = 1;  // term history, start history and repair snapshots
+constexpr uint32_t kLevelIdentity = 1;  // detection of diverged and stale members; repair snapshots
 constexpr uint32_t kLevelReplace = 2;   // ReplaceMember; multi-part lists of obsolete records
 constexpr uint32_t kLevelV2 = 3;        // the v2 tree
 constexpr uint32_t kLevelKeep = 4;      // put with keep-versions

@@ -24,7 +24,7 @@ struct LeaderView {
 MemberId find_successor(const MemberMap& members, const std::vector<MemberId>& removed, const ChangeLog& log,
                         const MemberChange& change);
 
-// Validates a change that sets `replaces`. Call it in addition to check_change().
+// Validates a change that starts a replacement. Call it in addition to check_change(), which has the general rules.
 Status check_replacement(const MemberMap& members, const ChangeLog& log, const MemberChange& change,
                          const Connections& connections);
 

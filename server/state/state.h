@@ -29,7 +29,7 @@
 
 namespace fairlead::state {
 
-// The state that a manifest stores in addition to the keyspace.
+// The state that a checkpoint (a flush to disk) stores in its manifest file, in addition to the keyspace.
 struct Metadata {
   Index applied;
   Term applied_term;
@@ -46,7 +46,7 @@ struct V2Applied {};  // the details are in Effects::v2
 
 // The result of applying an entry. One object is reused for all entries. Its views live as long as the entry.
 struct Effects {
-  Envelope envelope;  // has kind 0 for Raft's no-op entry
+  Envelope envelope;  // the entry's kind, proposer, request ID and payload; kind 0 is Raft's no-op
   Operation operation = kOpUnknown;
   bool repeated = false;     // skipped as a duplicate (requests.h)
   mvcc::ApplyResult result;  // only the status is valid unless the entry is a command
@@ -90,7 +90,7 @@ class State {
   const Auth& auth() const { return auth_; }
   const Alarms& alarms() const { return alarms_; }
   const ClusterVersion& cluster_version() const { return version_; }
-  uint32_t feature_level() const { return feature_level_; }
+  uint32_t feature_level() const { return feature_level_; }  // the formats that all members can read
   const MemberMemory& member_memory() const { return memory_; }
   const TermHistory& terms() const { return terms_; }
 
@@ -116,10 +116,10 @@ class State {
   bool is_repeated(const Envelope& envelope) const;
   Progress apply_proposal(const raft::Entry& entry, const mvcc::ColdRecords& cold, size_t keys_max, Effects& out);
   Progress apply_command(Index index, const mvcc::ColdRecords& cold, size_t keys_max, Effects& out);
-  Status check_rewrites(const mvcc::Command& command) const;
+  Status check_rewrites(const mvcc::Command& command) const;  // limits the bytes that puts with ignore_value rewrite
   void limit_reads(mvcc::Command& command, mvcc::ReadScope scope, const mvcc::ColdRecords& cold, Effects& out);
-  void apply_purge(Index index, Effects& out);
-  void apply_memory(Index index, const Envelope& envelope);
+  void apply_purge(Index index, Effects& out);  // compacts at a new, empty revision to free tombstones
+  void apply_memory(Index index, const Envelope& envelope);  // records a member's memory limit
   void apply_configuration(const raft::Entry& entry, Effects& out);
   void apply_members(Effects& out);
   void apply_attributes(Effects& out);
@@ -129,7 +129,7 @@ class State {
   void apply_feature_level(Effects& out);
   void apply_v2(Index index, Effects& out);
   void apply_term(const raft::Entry& entry, const Envelope& envelope);
-  Status check_fresh(const Caller& caller) const;
+  Status check_fresh(const Caller& caller) const;  // rejects a JWT from another auth revision
 
   Index applied_;
   Term applied_term_;

@@ -25,7 +25,7 @@ struct TermLeader {
   Term term;
   Index index;
   MemberId leader;
-  uint64_t start = 0;  // peer::Start::random of the leader's process
+  uint64_t start = 0;  // a random number that identifies the leader's process
   bool operator==(const TermLeader&) const = default;
 };
 struct History {

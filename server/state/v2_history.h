@@ -23,7 +23,7 @@ constexpr uint64_t kFirstIndex = 1;
 class History {
  public:
   Status load(const mvcc::SideTable& records);
-  // `record` is the event with the next index.
+  // `record` is the event with the next index. `records` holds all metadata records; `position` orders writes to it.
   void add(mvcc::SideTable& records, std::string_view record, mvcc::SidePosition position);
 
   uint64_t index() const { return index_; }

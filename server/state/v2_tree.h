@@ -57,7 +57,7 @@ class Tree {
 
   Node deepest_ancestor(std::string_view path) const;
   Error check_quota(const Command& command, uint64_t added, uint64_t freed) const;
-  void publish(const Event& event, Outcome& out);
+  void publish(const Event& event, Outcome& out);  // adds the event to the history and to `out`
   void remove_subtree(const Command& command, const Node& top, Outcome& out);
   void write_node(const Node& node);
   void erase_node(std::string_view path);
@@ -71,7 +71,7 @@ class Tree {
   uint64_t nodes_ = 0;
   uint64_t bytes_ = 0;
   uint64_t node_hashes_ = 0;  // a sum, so that it can be updated incrementally
-  mvcc::SidePosition position_;
+  mvcc::SidePosition position_;  // orders metadata writes: the log index, and a counter within the entry
 };
 
 }  // namespace fairlead::state::v2

@@ -1,8 +1,8 @@
 // Periodically verifies every byte of the data files in use, so that damage is found while other members still have the
 // data. Like every reader, it reports damage to Store::damages().
 //
-// A pass covers the files that exist when it starts. It holds no pin between reads, so it never prevents space from
-// being freed. Files deleted meanwhile are skipped.
+// A pass covers the files that exist when it starts. It does not retain them between reads, so it never prevents space
+// from being freed. Files deleted meanwhile are skipped.
 //
 // Threads: the event loop; one piece at a time is read by a worker.
 #pragma once
@@ -16,7 +16,7 @@
 
 namespace fairlead::storage {
 
-constexpr io::Nanos kFirstScrub = 600 * io::kSecond;  // after a start, unless the interval is shorter
+constexpr io::Nanos kFirstScrub = 600 * io::kSecond;  // delay after startup, unless the interval is shorter
 
 struct ScrubberOptions {
   io::Nanos interval = 0;  // delay between passes; 0 disables scrubbing
@@ -43,10 +43,10 @@ class Scrubber {
   struct File;
   void begin_pass();
   void read_piece();
-  void on_piece(uint64_t from);
+  void on_piece(uint64_t from);  // called after the read that began at offset `from`
   void after(io::Nanos delay, void (Scrubber::*step)());
 
-  const io::World world_;
+  const io::World world_;  // the I/O interfaces
   const Store& store_;
   const ScrubberOptions options_;
   std::deque<std::shared_ptr<File>> files_;  // remaining in this pass; the first is being read

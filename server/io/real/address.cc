@@ -127,7 +127,7 @@ Result<std::vector<std::string>> names_of_address(const std::string& numeric) {
     char host[NI_MAXHOST];
     int error = getnameinfo(address.get(), address.length, host, sizeof host, nullptr, 0, NI_NAMEREQD);
     if (error == EAI_NONAME) continue;
-    if (error != 0) return unavailable("reverse lookup of " + numeric + ": " + gai_strerror(error));
+    if (error != 0) return unavailable("cannot look up the name of " + numeric + ": " + gai_strerror(error));
     out.emplace_back(host);
     if (out.back().ends_with('.')) out.back().pop_back();
   }

@@ -67,7 +67,7 @@ void Dial::try_next_address() {
     const SocketAddress& address = addresses_[next_address_++];
     int fd = socket(address.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) {
-      last_error_ = io_error("socket for " + target_, errno);
+      last_error_ = io_error("cannot create a socket for " + target_, errno);
       continue;
     }
     if (address.family() != AF_UNIX) set_tcp_options(fd);

@@ -81,14 +81,14 @@ class RealFile final : public File {
       const int fd = direct_ && is_aligned(offset + done, rest) ? direct_.get() : fd_.get();
       ssize_t n = pwrite(fd, rest.data(), rest.size(), static_cast<off_t>(offset + done));
       if (n < 0 && errno == EINTR) continue;
-      if (n <= 0) return io_error("write of " + at(path_, offset + done), n < 0 ? errno : EIO);
+      if (n <= 0) return io_error("cannot write " + at(path_, offset + done), n < 0 ? errno : EIO);
       done += static_cast<size_t>(n);
     }
     return Status::ok();
   }
 
   Status sync() override {
-    return !syncs_ || fdatasync(fd_.get()) == 0 ? Status::ok() : io_error("sync of " + path_, errno);
+    return !syncs_ || fdatasync(fd_.get()) == 0 ? Status::ok() : io_error("cannot sync " + path_, errno);
   }
 
   Status reserve(uint64_t size) override {
@@ -230,7 +230,7 @@ Status RealDisk::sync_dir(const std::string& path) {
   if (!fd) return open_error(path, errno);
   if (fsync(fd.get()) == 0) return {};
   // Never kResourceExhausted: names have changed already, whatever the reason.
-  return {Code::kUnknown, std::string(io_error("sync of directory " + path, errno).message())};
+  return {Code::kUnknown, std::string(io_error("cannot sync directory " + path, errno).message())};
 }
 
 Result<std::vector<std::string>> RealDisk::list(const std::string& path) {
@@ -254,7 +254,7 @@ bool RealDisk::exists(const std::string& path) { return access(path.c_str(), F_O
 
 Result<uint64_t> RealDisk::free_bytes(const std::string& path) {
   struct statvfs info;
-  if (statvfs(path.c_str(), &info) != 0) return io_error("free space of " + path, errno);
+  if (statvfs(path.c_str(), &info) != 0) return io_error("cannot get the free space of " + path, errno);
   if (info.f_files > 0 && info.f_favail < kInodesLeast) return uint64_t{0};  // some file systems count none
   return static_cast<uint64_t>(info.f_bavail) * info.f_frsize;
 }

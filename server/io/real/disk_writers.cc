@@ -33,7 +33,7 @@ struct LogWrite {
 };
 
 Status write_error(const LogWrite& write, int error_number) {
-  return io_error("write of " + write.path + " at " + std::to_string(write.offset + write.written), error_number);
+  return io_error("cannot write " + write.path + " at " + std::to_string(write.offset + write.written), error_number);
 }
 
 // --- a log thread ----------------------------------------------------------------------------------------------------
@@ -87,7 +87,7 @@ class ThreadWriter final : public LogWriter {
       if (n == 0) return write_error(write, EIO);
       write.written += static_cast<size_t>(n);
     }
-    if (syncs_ && !rwf_dsync_ && fdatasync(write.fd) != 0) return io_error("sync of " + write.path, errno);
+    if (syncs_ && !rwf_dsync_ && fdatasync(write.fd) != 0) return io_error("cannot sync " + write.path, errno);
     return Status::ok();
   }
 
@@ -132,7 +132,7 @@ class UringWriter final : public LogWriter, private RealLoop::Pollable {
     writer->event_fd_ = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     if (writer->event_fd_ < 0) return io_error("eventfd", errno);
     error = io_uring_register_eventfd(&writer->ring_, writer->event_fd_);
-    if (error != 0) return io_error("io_uring eventfd", -error);
+    if (error != 0) return io_error("cannot register an eventfd with io_uring", -error);
     writer->handle_ = loop->poll_add(writer->event_fd_, EPOLLIN, writer.get());
     writer->polled_ = true;
     return std::unique_ptr<LogWriter>(std::move(writer));
@@ -180,7 +180,7 @@ class UringWriter final : public LogWriter, private RealLoop::Pollable {
       io_uring_cqe_seen(&ring_, cqe);
     }
     close(fd);
-    return error == 0 ? Status::ok() : io_error("io_uring write", -error);
+    return error == 0 ? Status::ok() : io_error("cannot write with io_uring", -error);
   }
 
   void submit(LogWrite* write) {

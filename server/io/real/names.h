@@ -49,8 +49,8 @@ class NameResolver {
   Resolve resolve_;
   std::map<std::string, Name> names_;
   std::map<Ticket, Found> waiting_;
-  uint64_t last_number_ = 0;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  uint64_t last_number_ = 0;  // the sequence number of the last Ticket
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // lets pending callbacks detect destruction
 };
 
 }  // namespace fairlead::io

@@ -328,7 +328,7 @@ Result<int> listen_on(const SocketAddress& where, const std::string& address, bo
   int fd = socket(where.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0 && errno == EAFNOSUPPORT)
     return Status(Code::kUnimplemented, "listen " + address + ": address family not supported");
-  if (fd < 0) return io_error("socket for " + address, errno);
+  if (fd < 0) return io_error("cannot create a socket for " + address, errno);
   int on = 1, off = 0;
   setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
   if (where.family() != AF_UNIX) {

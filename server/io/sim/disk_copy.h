@@ -32,7 +32,7 @@ inline Status restore_file(Disk& disk, const std::string& path, const std::strin
   return {};
 }
 
-// Replaces the disk's contents with the copy, which is durable on return.
+// Durably replaces the contents of the host's disk with the copy. `volume` is the directory that contains all files.
 inline void restore_copy(SimWorld& world, HostId host, const DiskCopy& copy, const std::string& volume) {
   DiskImage& disk = world.disk(host);
   disk.crash_at_operation(0, false);  // cancel any crash scheduled for the previous process
