@@ -37,7 +37,7 @@ class DebugEndpoints {
   void serve_slow_requests(const net::HttpRequest& request, net::HttpReplyPtr reply);
   void serve_profile(const net::HttpRequest& request, net::HttpReplyPtr reply);
   void serve_symbols(const net::HttpRequest& request, net::HttpReplyPtr reply);
-  std::string vars_body() const;
+  std::string vars_body() const;  // the response to /debug/vars
 
   io::World world_;
   const node::Node& node_;

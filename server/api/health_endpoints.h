@@ -13,7 +13,7 @@
 
 namespace fairlead::api {
 
-// Returns the complete HTTP response to a probe while the event loop is blocked. Thread-safe.
+// Returns the complete HTTP response to a probe when the event loop has been blocked for `stalled`. Thread-safe.
 std::string stalled_probe_response(std::string_view path, io::Nanos stalled);
 
 class HealthEndpoints {
@@ -31,8 +31,8 @@ class HealthEndpoints {
     uint64_t succeeded = 0, failed = 0;
   };
 
-  std::string alarm_reason(const std::vector<std::string>& excluded) const;  // empty if no alarm applies
-  std::string corruption_reason() const;
+  std::string alarm_reason(const std::vector<std::string>& excluded) const;  // `excluded`: alarm types to ignore
+  std::string corruption_reason() const;  // like alarm_reason(), empty if no alarm applies
 
   node::Node& node_;
   uint64_t health_success_ = 0;

@@ -18,12 +18,11 @@ namespace fairlead::api {
 // If the handler serves the request, it takes ownership of the reply and returns true.
 using EndpointHandler = std::function<bool(const net::HttpRequest& request, net::HttpReplyPtr& reply)>;
 
-// ApiOptions documents these fields.
 struct HttpOptions {
-  bool gateway_enabled = true;
+  bool gateway_enabled = true;  // whether to serve the JSON gateway to the gRPC API
   gateway::GatewayOptions gateway;
-  std::set<std::string> cors;
-  std::set<std::string> host_whitelist;
+  std::set<std::string> cors;  // allowed origins; empty or "*" allows all
+  std::set<std::string> host_whitelist;  // allowed hosts of requests without TLS; empty or "*" allows all
   EndpointHandler serve_v2;  // may be empty
 };
 
@@ -33,7 +32,7 @@ class HttpEndpoints {
                 DebugEndpoints& debug, HttpOptions options)
       : world_(world), node_(node), health_(health), metrics_(metrics), debug_(debug), options_(std::move(options)) {}
 
-  // The gateway calls `methods`.
+  // Installs the HTTP handler in `endpoints`. The JSON gateway calls the gRPC methods in `methods`.
   void add_client_endpoints(net::Router& endpoints, net::Router& methods);
   void add_metrics_endpoints(net::Router& router);
 

@@ -55,7 +55,7 @@ class Metrics {
     client_router_ = client_router;
   }
   void set_watchdog(const io::Watchdog* watchdog) { watchdog_ = watchdog; }
-  void set_watch_lines(const gateway::WatchLines* lines) { watch_lines_ = lines; }
+  void set_watch_lines(const gateway::WatchLines* lines) { watch_lines_ = lines; }  // the gateway's JSON event cache
   void set_tls(std::vector<TlsSide> sides) { tls_sides_ = std::move(sides); }
   void set_features(std::vector<Feature> features) { features_ = std::move(features); }
   void set_extra_metrics(std::function<void(telemetry::Page&)> add) { add_extra_metrics_ = std::move(add); }
@@ -63,7 +63,7 @@ class Metrics {
   void serve(net::HttpReplyPtr reply);
 
  private:
-  std::string text();
+  std::string text();  // renders all metrics in the Prometheus text format
   void add_requests(telemetry::Page& page) const;
 
   io::World world_;

@@ -47,13 +47,13 @@ class Auth {
   };
   using Handler = void (Auth::*)(const Call&);
 
-  void serve_records(const net::HttpRequest& request, Handler handler, Reply reply);
-  void admit(const net::HttpRequest& request, std::string name, Handler handler, Reply reply);
+  void serve_records(const net::HttpRequest& request, Handler handler, Reply reply);  // routes user and role paths
+  void admit(const net::HttpRequest& request, std::string name, Handler handler, Reply reply);  // requires root
   void serve_enable(const Call& call);
   void serve_users(const Call& call);
   void serve_roles(const Call& call);
   void put_user(const Call& call);
-  void change(const Call& call, AuthWriter::Planner planner);
+  void change(const Call& call, AuthWriter::Planner planner);  // proposes the planner's writes and responds
   void respond(const Reply& reply, const Result<std::string>& body, int status = 200) const;
   net::HttpResponse error_response(const Status& status) const;
 

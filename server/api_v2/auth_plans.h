@@ -1,6 +1,6 @@
 // Pure functions that compute the writes and the response for a change to v2 users, roles or the auth-enabled flag.
 //
-// Each write is conditional on the node as it was read. If one fails, the change is planned again.
+// Each write requires that its v2 node is unchanged since it was read. If one fails, the change is planned again.
 // Errors use etcd's messages: kInvalidArgument is 400, kPermissionDenied 403, kNotFound 404, kAlreadyExists 409.
 #pragma once
 
@@ -25,7 +25,7 @@ struct AuthWrite {
 struct AuthPlan {
   std::vector<AuthWrite> writes;  // in order; at least one
   std::string_view event;         // the log message
-  int status = 200;
+  int status = 200;  // the HTTP status of the response
   std::string body;
 };
 

@@ -23,7 +23,7 @@ static_assert(v2::parent_of(kEnabledPath) == v2::kAuthRoot);
 constexpr std::string_view kRootName = "root";  // both a user name and a role name
 constexpr std::string_view kGuestRole = "guest";
 
-// Returns nullopt if the name would resolve to a different node.
+// Returns the path of a user or role, or nullopt if the name would resolve to a different node.
 std::optional<std::string> record_path(std::string_view directory, std::string_view name);
 
 // Returns true if the flag is set or malformed.
@@ -34,7 +34,7 @@ Role role_for_all_keys(std::string_view name);
 void attach_root_role(User& user);  // does nothing unless the user is root
 
 struct KeyAccess {
-  std::string key;  // without the namespace prefix
+  std::string key;  // without "/1", the internal directory of client keys
   bool write = false;
   bool recursive = false;
 };

@@ -33,7 +33,7 @@ class AuthWriter {
     io::Nanos deadline = 0;
   };
   void plan_next();
-  void write(size_t step);
+  void write(size_t step);  // `step` is an index into plan_.writes
   void on_written(size_t step, const v2::Error& error);
   void finish(const Result<AuthPlan>& result);
 

@@ -15,7 +15,7 @@ constexpr std::string_view kKeysPrefix = "/v2/keys";
 
 struct KeyRequest {
   std::optional<state::v2::Method> method;  // nullopt for GET and HEAD
-  std::string path;                         // includes the namespace prefix
+  std::string path;                         // the key, prefixed with "/1", the internal directory of client keys
   std::string value;
   std::string prev_value;
   uint64_t prev_index = 0;

@@ -24,9 +24,10 @@ class Keys {
   void write(const KeyRequest& request, Reply reply);
   void wait(const KeyRequest& request, Reply reply);
   void read(KeyRequest request, Reply reply);
+  // Responds, unless the listing exceeds `bytes_max`, in which case it returns false.
   bool try_read(const KeyRequest& request, net::HttpReply& reply, size_t bytes_max);
 
-  net::HttpResponse make_response(int status, uint64_t index, std::string body) const;
+  net::HttpResponse make_response(int status, uint64_t index, std::string body) const;  // `index` is the v2 index
   net::HttpResponse error_response(const v2::Error& error, uint64_t index) const;
   net::HttpResponse error_response(const Status& status) const;
 

@@ -21,7 +21,7 @@ class Members {
 
  private:
   void serve_machines(const net::HttpRequest& request, net::HttpReply& reply) const;
-  net::HttpResponse get(std::string_view name) const;
+  net::HttpResponse get(std::string_view name) const;  // `name` is "leader", or empty to list all members
   void change(const net::HttpRequest& request, const std::string& user, const Reply& reply);
   void audit(const state::MemberChange& change, const std::string& user, const std::string& address) const;
   net::HttpResponse error_response(const state::MemberChange& change, const Status& status) const;

@@ -23,7 +23,7 @@ class Stats {
   void serve(const net::HttpRequest& request, Reply reply);
 
  private:
-  struct Flow {
+  struct Flow {  // Raft traffic in one direction
     uint64_t entries = 0;
     uint64_t bytes = 0;
   };
@@ -41,7 +41,7 @@ class Stats {
     double minimum = 0;
     double maximum = 0;
 
-    void advance(const peer::PeerStats& peer);
+    void advance(const peer::PeerStats& peer);  // adds the pings since the last call
     std::string json() const;
   };
 
@@ -56,9 +56,9 @@ class Stats {
   node::Node& node_;
   int64_t start_time_;  // Unix nanoseconds
   MemberId leader_;
-  int64_t leader_start_time_;
-  io::Nanos leader_since_;  // loop time
-  Index last_index_;
+  int64_t leader_start_time_;  // when the leader last changed, in Unix nanoseconds
+  io::Nanos leader_since_;  // the same moment on the event loop's clock
+  Index last_index_;  // the last Raft log index at the previous sample
   Traffic total_;  // byte counts are updated by sample_transport()
   Traffic newer_;  // a recent sample of total_, which later replaces older_
   Traffic older_;  // the sample since which rates are computed

@@ -1,7 +1,7 @@
 // Serves the long polls and streams of /v2/keys?wait=true. Each event is encoded once for all watchers.
 //
 // Events are not buffered for a stream whose client is slow: it catches up from the tree's history. If that has been
-// cleared meanwhile, the response ends, and the client's next waitIndex gets error 401.
+// cleared meanwhile, the response ends, and the client's next waitIndex gets v2 error 401 (event index cleared).
 #pragma once
 
 #include <cstdint>
@@ -42,6 +42,7 @@ class Watchers final : public node::V2Listener {
   };
   using Map = std::multimap<std::string, Watcher, std::less<>>;
 
+  // Sends the event to the watchers of `path`. `line` caches the event's JSON between calls.
   void notify(std::string_view path, bool only_recursive, const v2::Event& event, Bytes& line);
   // Returns false if the watcher was closed.
   bool deliver(Map::iterator at, uint64_t index, const Bytes& line);
@@ -49,7 +50,7 @@ class Watchers final : public node::V2Listener {
   void catch_up(Map::iterator at);
   void mark_lagging(Map::iterator at);
   void poll_lagging();
-  void end(Map::iterator at);
+  void end(Map::iterator at);  // ends the response, then erases the watcher
   void erase(Map::iterator at);
 
   io::Loop& loop_;

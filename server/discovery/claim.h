@@ -20,7 +20,7 @@ class Claim {
   Claim(io::Disk& disk, std::string data_dir, const std::string& id);
 
   bool exists() const { return disk_.exists(path_); }
-  Status make();  // Also syncs an existing file, because the previous process may have exited before doing so.
+  Status make();  // Creates and syncs the marker. An existing one is synced too, as its creator may have crashed.
   Status remove();
 
  private:

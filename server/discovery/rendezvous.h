@@ -55,9 +55,9 @@ class Rendezvous {
   void finish(Result<PeerMap> result);
 
   io::World world_;
-  std::unique_ptr<Registry> registry_;
-  std::optional<Candidate> candidate_;
-  std::optional<Claim> claim_;
+  std::unique_ptr<Registry> registry_;  // the client of the discovery service
+  std::optional<Candidate> candidate_;  // this server's name and peer URLs
+  std::optional<Claim> claim_;  // a marker file that ties the registration to this data directory
   PeersFound done_;
   std::string possible_founder_;
   std::optional<std::vector<Entry>> seen_;  // the entries of the last listing

@@ -25,7 +25,7 @@ struct Candidate {
   std::function<MemberId(const std::vector<std::string>&)> id_of;  // Derives a member ID from peer URLs and the token.
   std::string data_dir;
 
-  Entry entry() const;
+  Entry entry() const;  // Returns the registration that this server submits.
 };
 
 struct Slots {
@@ -35,7 +35,7 @@ struct Slots {
   bool has(const std::string& id) const;
 };
 
-// `registry` is used only for error messages.
+// `registry`, the client of the discovery service, is used only for error messages.
 Result<Slots> slots_of(const Listing& listing, const Registry& registry);
 
 // Returns true if the candidate already has a slot, and false if it may register. `claimed` means that its data

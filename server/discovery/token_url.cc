@@ -155,7 +155,7 @@ class V2Registry final : public Registry {
         "status " + std::to_string(status) + " " + json_string(trimmed(response->body.view().substr(0, kExcerptBytes)));
     if (status >= 500 || status == 408 || status == 429) return unavailable("the service returned " + summary);
     if (status == 401 || status == 403)
-      return failed_precondition("discovery: " + token() + " rejected this server with " + summary +
+      return failed_precondition("discovery: the service at " + token() + " rejected this server with " + summary +
                                  ". If it requires authentication, set --discovery-user and --discovery-password");
     return bad_endpoint("it returned " + summary);
   }

@@ -11,7 +11,8 @@
 
 namespace fairlead::discovery_service {
 
-// Checks that a request comes from a user with the root role. All requests pass while authentication is disabled.
+// Checks that a request comes from a user with the root role, and passes the result to `use`. All requests pass while
+// authentication is disabled.
 using RequireRoot = std::function<void(const net::HttpRequest& request, std::function<void(const Status&)> use)>;
 
 class Endpoints {
@@ -25,11 +26,11 @@ class Endpoints {
  private:
   void create_token(size_t size, const std::string& client, const std::string& url, const api_v2::Reply& reply);
   void reject(const Rejection& rejection, net::HttpReply& reply);
-  bool needs_root() const;
+  bool needs_root() const;  // Returns whether /new requires the root role.
   std::string service_url(const net::HttpRequest& request) const;
 
   const node::Node& node_;
-  Registry& registry_;
+  Registry& registry_;  // creates and stores the tokens
   RequireRoot require_root_;
 };
 

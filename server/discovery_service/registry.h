@@ -28,10 +28,10 @@ namespace fairlead::discovery_service {
 enum class Protocol : uint8_t { kV2, kV3 };
 constexpr std::string_view name_of(Protocol protocol) { return protocol == Protocol::kV2 ? "v2" : "v3"; }
 
-struct Entry {
+struct Entry {  // one member's registration under a token
   std::string token;
   std::string member_id;
-  std::string value;
+  std::string value;  // "NAME=URL,NAME=URL"
   Protocol protocol = Protocol::kV2;
 
   std::string path() const { return path_of(token, "/" + member_id); }
@@ -49,7 +49,7 @@ class Registry {
   };
 
   Registry(const io::World& world, node::Node& node, const Options& options);
-  void start() { tracker_.start(); }  // See Tracker::start().
+  void start() { tracker_.start(); }  // Call it after the node starts and before the servers are created.
 
   // `ready` runs once tree() includes every write that any member acknowledged before this call.
   void catch_up(std::function<void()> ready, Rejected rejected);
@@ -79,8 +79,8 @@ class Registry {
   io::Random& random_;
   node::Node& node_;
   const Options& options_;
-  Waits waits_;
-  Tracker tracker_;
+  Waits waits_;  // the open long polls and watches
+  Tracker tracker_;  // follows the v2 tree to know which tokens exist
   std::multiset<std::string, std::less<>> writing_;  // the token of each pending write; "" for a new token
   struct Owner {
     std::string client;

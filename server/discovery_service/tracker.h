@@ -40,7 +40,7 @@ class Tracker {
 
  private:
   void process_new_events();
-  void read_all();
+  void read_all();  // Rebuilds tokens_ and leftovers_ from the tree.
   bool is_leftover(std::string_view token) const;
   void remove(const std::string& token, std::function<void(bool removed)> done);
   void sweep();  // Removes leftover directories.
@@ -48,7 +48,7 @@ class Tracker {
 
   io::Loop& loop_;
   node::Node& node_;
-  Waits& waits_;
+  Waits& waits_;  // the open long polls and watches
   const bool dedicated_;
   std::set<std::string, std::less<>> tokens_, leftovers_;
   uint64_t index_ = 0;  // the last index of the tree that was processed

@@ -24,13 +24,13 @@ class V2Protocol {
  private:
   void execute(const std::string& token, const api_v2::KeyRequest& request, const Reply& reply);
   void read(const api_v2::KeyRequest& request, net::HttpReply& reply);
-  void wait(const std::string& token, const api_v2::KeyRequest& request, const Reply& reply);
+  void wait(const std::string& token, const api_v2::KeyRequest& request, const Reply& reply);  // a long poll
   void write(const std::string& token, const api_v2::KeyRequest& request, const Reply& reply);
   net::HttpResponse make_response(int status, std::string body) const;
 
   io::Loop& loop_;
   node::Node& node_;
-  Registry& registry_;
+  Registry& registry_;  // stores the tokens and their registrations
 };
 
 }  // namespace fairlead::discovery_service

@@ -37,6 +37,6 @@ std::optional<mvccpb::KeyValue> key_value_of(const v2::Node& node);
 std::vector<mvccpb::KeyValue> key_values_in(const Token& token, const KeyRange& range);
 
 void fill_header(const node::Node& node, etcdserverpb::ResponseHeader& header);
-Rejection key_outside_token();
+Rejection key_outside_token();  // Returns the error for a key that is not under any token.
 
 }  // namespace fairlead::discovery_service

@@ -32,12 +32,13 @@ class V3Protocol {
 
   void range(const net::CallRef& call, const etcdserverpb::RangeRequest& request);
   void put(const net::CallRef& call, const etcdserverpb::PutRequest& request);
+  // Returns true if the token exists, or if authentication is enabled and the call has no credentials.
   bool is_for_service(const net::ServerCall& call, std::string_view token) const;
   void reject(const net::CallRef& call, const Rejection& rejection);
 
   io::Loop& loop_;
   node::Node& node_;
-  Registry& registry_;
+  Registry& registry_;  // stores the tokens and their registrations
 };
 
 }  // namespace fairlead::discovery_service

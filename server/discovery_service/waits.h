@@ -43,7 +43,7 @@ class Waits {
   using Index = std::multimap<std::string, Id, std::less<>>;
   struct Wait {
     Callbacks callbacks;
-    Index::iterator in_index;
+    Index::iterator in_index;  // its entry in by_token_
     io::TimerId timer = 0;
   };
 

@@ -44,12 +44,12 @@ class WatchLines {
   };
   Bytes encode_line(const Bytes& head, std::span<const Bytes> events);
   Bytes event_text(const Bytes& event);
-  void keep(Table& table, const std::string& key, std::span<const Bytes> sources, const Bytes& text);
+  void keep(Table& table, const std::string& key, std::span<const Bytes> sources, const Bytes& text);  // Caches text.
 
   io::Loop& loop_;
   std::function<bool(size_t)> has_space_;
   io::Nanos iteration_ = 0;  // the time of the loop iteration that iteration_bytes_ belongs to
-  size_t iteration_bytes_ = 0;
+  size_t iteration_bytes_ = 0;  // the size of the lines created in that iteration
   Table events_, lines_;  // separate, so that the lines of many watch IDs do not evict the events
   uint64_t events_encoded_ = 0;
   bool expiry_scheduled_ = false;

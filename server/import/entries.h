@@ -18,7 +18,8 @@ namespace fairlead::import {
 // Returns whether the entry is a v3 read or login.
 bool only_reads(const WalEntry& entry);
 
-// Wraps a command from V2Replay. The effect of a v2 request depends on the store, so EntryConverter emits a no-op.
+// Returns a log entry for `command`, which V2Replay derived from the v2 request in `entry`. The effect of such a
+// request depends on the v2 store, so EntryConverter itself converts it to a no-op.
 raft::Entry v2_command_entry(const WalEntry& entry, std::string_view command);
 
 class EntryConverter {

@@ -23,7 +23,7 @@ struct EtcdMemberData {
   std::unique_ptr<io::File> lock;  // bbolt's file lock
   std::unique_ptr<bolt::Reader> reader;
   bolt::EtcdState state;
-  Identity identity;
+  Identity identity;  // the cluster ID, member ID, membership and log position
   std::optional<V2Records> v2;
   uint64_t progress = 0;  // See etcd_progress().
 };

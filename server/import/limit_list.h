@@ -13,7 +13,7 @@ namespace fairlead::import {
 
 struct ListedLimit {
   uint16_t keep = 0;  // the number of versions to retain
-  // The key's create revision, because etcd keeps the list even if the key is deleted and recreated.
+  // The key's create revision. It reveals a stale limit: etcd keeps the list even if the key is deleted and recreated.
   int64_t create = 0;
   bool operator==(const ListedLimit&) const = default;
 };

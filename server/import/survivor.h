@@ -65,7 +65,7 @@ class Survivor {
   void pin();            // Takes the point-in-time view of the store that the snapshot is written from.
 
   std::unique_ptr<NullLogger> null_logger_;
-  storage::Overlay overlay_;
+  storage::Overlay overlay_;  // keeps writes from reaching the directory
   io::World world_;
   std::unique_ptr<storage::Store> store_;
   std::unique_ptr<storage::Log> log_;

@@ -34,7 +34,7 @@ class V2Records {
   void apply(const state::v2::Command& command, state::v2::Outcome& out);
   Status skip_to(uint64_t index);  // Advances the index with hidden events.
 
-  const mvcc::SideTable& table() const { return keyspace_->side(); }
+  const mvcc::SideTable& table() const { return keyspace_->side(); }  // the store's table of records other than v3 keys
   bool empty() const { return table().size() == 0; }
 
  private:
@@ -42,7 +42,7 @@ class V2Records {
 
   std::unique_ptr<mvcc::Keyspace> keyspace_;  // on the heap, because the tree points to it
   state::v2::Tree tree_;
-  uint64_t writes_ = 0;  // Replaces the log index, because a table requires increasing positions.
+  uint64_t writes_ = 0;  // Stands in for the log index, because table() needs an increasing position for each write.
 };
 
 // Visits the nodes, then the events, and stops if `f` fails.

@@ -40,18 +40,18 @@ class V2Replay {
  private:
   Step apply_request(const WalEntry& entry);
   Step write(const WalEntry& entry, const V2Request& request, const state::v2::Command& command);
-  bool is_unambiguous_path(std::string_view path);
+  bool is_unambiguous_path(std::string_view path);  // false if another raw path may have the same JSON form
   void record_unknown_effect(const WalEntry& entry, const std::string& what);
-  Step run(const state::v2::Command& command);
-  bool fails_in_etcd(const state::v2::Command& command) const;
+  Step run(const state::v2::Command& command);  // Applies the command to the tree.
+  bool fails_in_etcd(const state::v2::Command& command) const;  // etcd 3.5 rejects prevExist=true on a directory
 
   V2Store store_;
-  int64_t now_ = 0;
+  int64_t now_ = 0;  // the time of open(), in Unix nanoseconds
   bool by_3_5_ = false;
   Status damage_;  // the error from a newer, unreadable .snap file
   Status gap_;
   Status unknown_;  // the first entry whose effect is not known
-  // The raw bytes from the WAL for text in which the tree has U+FFFD.
+  // The original bytes from the WAL, where the tree has U+FFFD in place of invalid UTF-8.
   std::map<uint64_t, std::string> raw_values_;  // by modified index
   std::map<size_t, std::string> raw_names_;     // the last path segment, by the hash of the path in the tree
 };

@@ -1,7 +1,7 @@
 // Keeps client connections within the member's memory.
 //
-// Their number is limited by an estimate. Their buffers are limited by a measurement of the process, because many
-// connections may queue the same bytes, such as an event for a thousand watchers.
+// New connections are refused when the estimated memory of the open ones reaches its limit. Buffers are limited by
+// measuring the process's memory, because many connections may share the same queued bytes, such as one watch event.
 //
 // Threads: event loop only.
 #pragma once
@@ -35,7 +35,7 @@ class ConnectionBudget final : public net::MemoryGuard {
   net::Server& server_;
   MeasureMemory measure_;
   uint64_t measured_max_ = UINT64_MAX;  // the response limit derived from the last measurement
-  io::RateLimit log_;
+  io::RateLimit log_;  // limits the warnings about refused connections
 };
 
 }  // namespace fairlead::server_member

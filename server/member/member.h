@@ -4,7 +4,7 @@
 // the member has published itself to the cluster, so an accepted connection can be served.
 // Stop: stop the node, drain the clients, flush the traces. Peers and metrics are served until destruction.
 //
-// Threads: the event loop of its World. It may be destroyed in any state, but not inside one of its callbacks.
+// Threads: event loop only. It may be destroyed in any state, but not inside one of its callbacks.
 #pragma once
 
 #include <functional>
@@ -39,7 +39,7 @@ namespace fairlead::server_member {
 constexpr io::Nanos kDrainMax = 200 * io::kMillisecond;  // open streams, such as watches, are then closed
 constexpr io::Nanos kTraceFlushMax = 2 * io::kSecond;
 constexpr std::string_view kReasonRemoved = "removed from the cluster";  // the stop reason after a removal
-// A dedicated discovery service serves the etcd API on this socket in its data directory, not on the client port.
+// A dedicated discovery service (`fairlead discovery`) serves the etcd API only on this socket in its data directory.
 constexpr std::string_view kAdminSocketName = "admin.sock";
 
 struct Settings {

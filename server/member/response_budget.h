@@ -23,7 +23,7 @@ constexpr size_t kResponseBudgetMin = 4 << 20;  // small responses alone should 
 
 struct ResponseLimits {
   size_t bytes_max = SIZE_MAX;
-  size_t txn_extra_bytes_max = SIZE_MAX;  // see mvcc::ResponseLimit
+  size_t txn_extra_bytes_max = SIZE_MAX;  // for all operations of a transaction except its largest
   size_t small_bytes = 256 << 10;         // reads up to this size need no reservation
   size_t waiting_max = 4096;              // maximum number of waiting reads
   io::Nanos wait_max = 60 * io::kSecond;
@@ -37,8 +37,8 @@ class ResponseBudget final : public node::ReadBudget {
   ~ResponseBudget() override;
 
   size_t small_bytes() const override { return limits_.small_bytes; }
-  mvcc::ResponseLimit largest() const override;
-  mvcc::ResponseLimit available() const override;
+  mvcc::ResponseLimit largest() const override;  // the size limit of a response if no other response uses memory
+  mvcc::ResponseLimit available() const override;  // the size limit of a response at the current usage
   bool reserve(Reservation& reservation, size_t bytes) override;
   void release(Reservation& reservation) override;
   void wait(Waiter waiter) override;

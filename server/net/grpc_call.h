@@ -14,8 +14,8 @@
 
 namespace fairlead::net {
 
-// States: open -> done (finished or cancelled) -> detached (stream closed). The session holds one
-// reference until then.
+// States: open -> done (finished or cancelled) -> detached (stream closed). The session, which is the HTTP/2
+// connection, holds one reference until the call is detached.
 class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream {
  public:
   GrpcCall() : H2Stream(Kind::kCall) {}
@@ -50,11 +50,11 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   void on_end_of_input();
   void dispatch();  // runs a unary call once its request is complete
   void cancel(const Status& reason, bool notify_client);
-  ssize_t read_data(size_t length, uint32_t* flags);
+  ssize_t read_data(size_t length, uint32_t* flags);  // tells nghttp2 the size of the next DATA frame
   void on_sent(size_t bytes);
   void drained();  // notifies the handler that the send queue has shrunk to drain_mark_ bytes
   size_t held_bytes() const { return reader_.held_bytes() + held_.size() + request_.size(); }
-  // The session bounds the queued responses of unary calls (over_queue()). Stream handlers do their own flow control.
+  // The session bounds the queued responses of unary calls. Stream handlers do their own flow control.
   bool unary() const { return route_ && route_->kind == MethodKind::kUnary; }
   // Returns whether the response may be large.
   bool may_be_long() const { return !route_->may_be_long || route_->may_be_long(request_); }
@@ -62,19 +62,19 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   CallPool* pool = nullptr;
 
  private:
-  void release() override;
-  void push(std::span<const Bytes> parts);
+  void release() override;  // resets the call and returns it to `pool`
+  void push(std::span<const Bytes> parts);  // queues one response message
   void compress_reply(std::span<const Bytes> parts, size_t size);
   void on_compressed(const std::vector<Bytes>& parts, const Bytes& as_gzip);
   void submit_head();
   void submit_trailers_only(const Status& status, const char* http_status);
   void submit_trailers();
   void refuse_http(const char* http_status, const Status& status);
-  void deliver(std::string_view bytes);
-  void take_message(Bytes message);
+  void deliver(std::string_view bytes);  // splits input into messages for take_message()
+  void take_message(Bytes message);  // passes it to the stream handler, or stores a unary request
   void account_held(size_t before);  // reports the change in held_bytes(), the buffered input, to the session
   void record_handling_time();
-  bool check_request();
+  bool check_request();  // fails the call and returns false if its headers or method are invalid
   bool may_be_plain_http() const;
   void end(const Status& status);  // updates the metrics and frees the call's resources
   CallObserver* observer() const;

@@ -25,7 +25,7 @@ class H2HttpRequest final : public H2Stream {
   void on_data(std::string_view bytes, bool last_frame);
   void on_end_of_input();
   void dispatch();  // runs the handler once the request is complete
-  ssize_t read_data(size_t length, uint32_t* flags);
+  ssize_t read_data(size_t length, uint32_t* flags);  // tells nghttp2 the size of the next DATA frame
   void on_sent(size_t bytes);
   bool done() const { return finished_ || !session_; }
   bool may_be_long() const { return true; }  // whether the response may be large
@@ -35,11 +35,11 @@ class H2HttpRequest final : public H2Stream {
 
   std::string take_body();
   void discard(size_t bytes);  // drops request data that arrives after an early response
-  void stop_discarding();
+  void stop_discarding();  // resets the stream if the client is still sending
   void send_head(const HttpResponse& response, std::optional<size_t> size);
   void send_body(const Bytes& bytes);
   void send_body(std::shared_ptr<BodySource> source);
-  void pull_body();
+  void pull_body();  // moves the next piece of source_ to the send queue
   size_t unread_bytes() const { return out.bytes() + (source_ ? source_->held_bytes() : 0); }
   void abort_response();
   void finish();
@@ -48,7 +48,7 @@ class H2HttpRequest final : public H2Stream {
   Reply* reply_ = nullptr;        // set while the handler is responding
   std::string body_;              // the request body
   size_t discarded_bytes_ = 0;
-  std::shared_ptr<BodySource> source_;  // produces the rest of the response, after `out`
+  std::shared_ptr<BodySource> source_;  // produces the part of the response that is not queued yet
   bool head_only_ = false;              // a HEAD request
 };
 

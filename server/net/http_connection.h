@@ -38,7 +38,8 @@ class HttpConnection final : private io::StreamHandler {
   HttpConnection(io::Loop& loop, std::unique_ptr<io::Stream> stream, HttpTimeouts timeouts);
   ~HttpConnection() override;
 
-  // `request` is already serialized. `on_part` never runs inside this call, or after the last part or an error.
+  // `request` is already serialized. `head_only` means that the response has no body, as for HEAD. `on_part` never runs
+  // inside this call, or after the last part or an error.
   void send(Bytes request, bool head_only, OnPart on_part);
   void pause(bool paused);  // Also suspends the read timeout.
   void close();             // No callback runs afterwards.
@@ -59,7 +60,7 @@ class HttpConnection final : private io::StreamHandler {
   void on_writable() override;
   void on_readable() override;
   Status parse(bool eof);
-  void set_timer(io::Nanos timeout, const char* what);
+  void set_timer(io::Nanos timeout, const char* what);  // `what` is the error message if it expires.
   void fail(const Status& cause);
 
   io::Loop& loop_;

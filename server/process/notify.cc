@@ -32,7 +32,7 @@ Status notify_supervisor(const std::string& socket_path, std::string_view state)
   int error = errno;
   close(fd);
   if (sent >= 0) return {};
-  if (error == EAGAIN || error == ENOBUFS) return unavailable("NOTIFY_SOCKET: " + socket_path + " is full");
+  if (error == EAGAIN || error == ENOBUFS) return unavailable("NOTIFY_SOCKET: queue of " + socket_path + " is full");
   return io_error("NOTIFY_SOCKET: cannot send to " + socket_path, error);
 }
 

@@ -287,7 +287,7 @@ int run_server(const std::string& program, const std::vector<std::string>& args)
     return fail(s, 1);
 #endif
   if (options->memory_mlock && mlockall(MCL_CURRENT | MCL_FUTURE) != 0)
-    return fail(io_error("--memory-mlock: mlockall", errno), 1);
+    return fail(io_error("--memory-mlock: mlockall failed", errno), 1);
   Result<std::shared_ptr<io::LogSink>> log_sink = open_log_sink(*options);
   if (!log_sink.is_ok()) return fail(log_sink.status(), 1);
   io::RealWorld::Options world_options;

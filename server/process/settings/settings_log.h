@@ -7,6 +7,7 @@
 namespace fairlead::server {
 
 // Logs "starting an etcd server" with the effective settings, except secrets. A negative quota means no limit.
+// `initialized` means that the data directory already holds a member.
 void log_settings(io::Logger& log, const Options& options, int64_t quota_bytes, bool initialized);
 // Logs etcd's warning for each deprecated flag that is set.
 void log_deprecated_flags(io::Logger& log, const Options& options);

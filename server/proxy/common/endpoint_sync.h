@@ -6,8 +6,9 @@
 // queried, a new one is used only after it has returned the same cluster ID, because an advertised address may reach a
 // different server from here.
 //
-// After a round without a response, or with a member that is not usable yet, the retry delay doubles from kSyncPauseMin
-// up to the interval. At most kUpstreamEndpointsMax URLs of each kind are kept. Runs on the event loop.
+// Each refresh is a "round". After a round without a response, or with a member that is not usable yet, the retry
+// delay doubles from kSyncPauseMin up to the interval. At most kUpstreamEndpointsMax peer URLs and as many client URLs
+// are kept. Runs on the event loop.
 #pragma once
 
 #include <cstdint>
@@ -67,7 +68,7 @@ class EndpointSync {
   void query_next();
   void on_response(const std::string& url, Result<Membership> result);
   void accept(Membership found);
-  void verify_next();
+  void verify_next();  // Checks the cluster ID of the next new client URL.
   void query(void (EndpointSync::*then)(const std::string&, Result<Membership>));
   void on_verified(const std::string& url, Result<Membership> result);
   void end_round();
@@ -84,8 +85,8 @@ class EndpointSync {
   uint64_t failures_ = 0;
   std::string reported_;  // the errors last logged, to avoid repeating them
   // The state of the current round.
-  std::deque<std::string> queue_;
-  std::shared_ptr<void> pending_;
+  std::deque<std::string> queue_;  // the URLs still to query
+  std::shared_ptr<void> pending_;  // the request in flight
   std::optional<Membership> found_;
   std::string errors_;
   Lifetime lifetime_;

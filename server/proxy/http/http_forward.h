@@ -66,16 +66,16 @@ class HttpForward {
     std::map<int, uint64_t> handled;          // by status
     std::map<std::string, uint64_t> dropped;  // by reason
     std::array<uint64_t, 14> durations{};     // by bucket, not cumulative
-    double seconds = 0;
+    double seconds = 0;  // the sum of the durations
   };
 
   void list_endpoints(const net::HttpRequest& request, net::HttpReply& reply) const;
-  void watch_client(Request& request);
+  void watch_client(Request& request);  // Ends the request when its client disconnects.
   void try_next(Request& request);
   void on_part(Request& request, net::HttpConnection::Part part);
   void relay(Request& request, const net::HttpResponse& head);  // Switches to relaying a WebSocket.
   void on_error(Request& request, const Status& cause);
-  void wait_for_client(Request& request);
+  void wait_for_client(Request& request);  // Resumes reading the response once a slow client has caught up.
   void drop(Request& request, const char* reason, int status, const std::string& message);
   void finish(Request& request);
 
@@ -83,16 +83,16 @@ class HttpForward {
   bool has_failed(const std::string& endpoint) const;
   void mark_failed(const std::string& endpoint, std::string_view cause);
   std::unique_ptr<net::HttpConnection> connection_to(const std::string& endpoint);
-  void release(const std::string& endpoint, std::unique_ptr<net::HttpConnection> connection);
+  void release(const std::string& endpoint, std::unique_ptr<net::HttpConnection> connection);  // Pools or closes it.
   void discard(std::unique_ptr<net::HttpConnection> connection) const;
-  void close_idle(io::Nanos since_before);
+  void close_idle(io::Nanos since_before);  // Closes the connections that became idle before that time.
   void expire_idle();
 
   const io::World world_;
   const HttpForwardOptions options_;
   const std::string via_;  // identifies this process in the Via header
   std::vector<std::string> endpoints_;
-  std::string current_;
+  std::string current_;  // the endpoint that receives new requests
   std::map<std::string, io::Nanos> failed_until_;
   std::deque<Idle> idle_;  // connections to current_, oldest first
   std::map<Request*, std::unique_ptr<Request>> requests_;

@@ -48,7 +48,7 @@ struct RawConnection final : io::StreamHandler {
 
 class HttpForwardTest : public testing::Test {
  protected:
-  static constexpr io::sim::HostId kProxy = 0, kClient = 1, kFirst = 2;
+  static constexpr io::sim::HostId kProxy = 0, kClient = 1, kFirst = 2;  // kFirst is the host of member 0.
   static std::string url(size_t i) { return "http://10.0.1." + std::to_string(i) + ":2379"; }
 
   void SetUp() override {

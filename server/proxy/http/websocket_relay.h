@@ -27,7 +27,7 @@ class WebSocketRelay final : private io::StreamHandler {
   void on_writable() override;
   void send_to_member(net::WsOpcode opcode, std::string_view payload);
   void send_to_client(std::string_view frames);
-  void wait_for_client();
+  void wait_for_client();  // Pauses reading from the member until a slow client has caught up.
   void end();
 
   const io::World world_;

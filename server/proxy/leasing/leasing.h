@@ -23,10 +23,10 @@
 namespace fairlead::proxy {
 
 constexpr io::Nanos kSessionPause = io::kSecond;  // between two sessions of the same credentials
-constexpr io::Nanos kRefusedSessionPause = 10 * io::kSecond;
+constexpr io::Nanos kRefusedSessionPause = 10 * io::kSecond;  // used instead if the cluster rejected the session
 // An auth token gets a session if it reads twice within this time.
 constexpr io::Nanos kRepeatReadWindow = 60 * io::kSecond;
-constexpr size_t kReadersBytesMax = 1 << 20;
+constexpr size_t kReadersBytesMax = 1 << 20;  // for each of known_readers_ and paused_readers_
 constexpr io::Nanos kSessionRevokeTimeout = 2 * io::kSecond;
 constexpr io::Nanos kSessionRevokePause = 200 * io::kMillisecond;
 constexpr int kSessionRevokeAttemptsMax = 5;
@@ -73,7 +73,7 @@ class Leasing {
   void end_session(const std::string& reader, const Status& cause);
   void revoke(int64_t lease, const net::Metadata& credentials, int attempt);
   void run_waiter(uint64_t id);
-  void tick();
+  void tick();  // Runs once per second to renew sessions and drop expired entries.
 
   const io::World world_;
   Upstream& upstream_;
@@ -82,10 +82,11 @@ class Leasing {
   OwnedKeys keys_;
   LeasingWrites writes_;
   std::map<std::string, std::unique_ptr<LeasingSession>> sessions_;  // by reader
+  // The readers seen within kRepeatReadWindow, and those that must wait before their next session.
   ExpiringSet known_readers_{kReadersBytesMax}, paused_readers_{kReadersBytesMax};
   std::map<uint64_t, std::function<void()>> waiters_;  // callbacks of release_all()
   uint64_t last_waiter_ = 0;
-  size_t revoking_ = 0;
+  size_t revoking_ = 0;  // lease revocations in progress
   int64_t revision_ = 0;
   bool stopped_ = false;
   uint64_t hits_ = 0, misses_ = 0, sessions_ended_ = 0, sessions_declined_ = 0;

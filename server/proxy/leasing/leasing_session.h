@@ -1,5 +1,6 @@
-// A session of a leasing proxy. It holds a lease, watches for revocations, and acquires and releases keys. It uses the
-// credentials of the client that it was opened for, because the proxy has none.
+// A session of a leasing proxy, which may cache a key while it holds the key's "owner key" in the cluster. The session
+// holds a lease, watches for revocations, and acquires and releases keys. It uses the credentials of the client that it
+// was opened for, because the proxy has none.
 //
 // Keep-alives and the watch share one connection, so the lease cannot outlive the watch unnoticed. A broken stream or
 // an acquisition with an unknown outcome ends the session. The caller then revokes the lease, which deletes all its
@@ -43,12 +44,12 @@ class LeasingSession {
   int64_t lease() const { return lease_; }  // 0 until the lease is granted
   const net::Metadata& credentials() const { return credentials_; }
   void acquire(const std::string& key);
-  void release(const std::string& key, int64_t revision);
-  void used() { used_at_ = world_.loop->now(); }
+  void release(const std::string& key, int64_t revision);  // `revision` is the owner key's create revision.
+  void used() { used_at_ = world_.loop->now(); }  // Restarts the idle timeout.
   void tick();  // Call it once per second.
 
  private:
-  void call(const char* path, Bytes request, bool repeatable, Upstream::Done done);
+  void call(const char* path, Bytes request, bool repeatable, Upstream::Done done);  // `repeatable`: safe to retry
   void grant();
   void open_streams(const Upstream::ClientPtr& client);
   void extend_validity(io::Nanos sent_at, int64_t ttl_seconds);
@@ -56,7 +57,7 @@ class LeasingSession {
   void on_watched(const Bytes& bytes);
   void on_event(const mvccpb::Event& event);
   void send_release(const std::string& key, int64_t revision, int attempt);
-  void check_authentication();
+  void check_authentication();  // Ends an anonymous session once the cluster requires authentication.
   void end(const Status& cause);
 
   const io::World world_;

@@ -1,4 +1,5 @@
-// Runs writes through a leasing proxy. A write waits while other proxies own its keys (see leasing_protocol.h).
+// Runs writes through a leasing proxy, which may cache a key while it holds the key's "owner key" in the cluster. A
+// write is a transaction whose comparisons ("guards") fail, making it wait, while other proxies own its keys.
 //
 // An attempt whose guards fail has changed nothing and is retried; any other outcome is final. If the proxy has a
 // session, its watch triggers the retry as soon as the key is released. Otherwise the write retries with exponential
@@ -54,7 +55,7 @@ class LeasingWrites {
   void attempt(const WritePtr& write);
   void on_attempt(const WritePtr& write, Status status, const Bytes& bytes);
   void wait(const WritePtr& write, const etcdserverpb::TxnResponse& owners);
-  void revoke(const WritePtr& write, const mvccpb::KeyValue& owner);
+  void revoke(const WritePtr& write, const mvccpb::KeyValue& owner);  // Asks the owner to release the key.
   void wake(const WritePtr& write);
   void finish(const WritePtr& write, const Status& status, Bytes response = {});
 

@@ -1,5 +1,6 @@
-// The cache of a leasing proxy. It holds the keys that the proxy owns (see leasing_protocol.h), and decides whether a
-// read may be served from memory. It does no I/O: times are arguments, and keys are released through a callback.
+// The cache of a leasing proxy. The proxy owns a key while it holds the key's "owner key" in the cluster, attached to
+// the lease of a session. This class holds the owned keys, and decides whether a read may be served from memory. It
+// does no I/O: times are arguments, and keys are released through a callback.
 //
 // Invariants:
 // - A value is returned only while the lease of its session certainly exists in the cluster.
@@ -49,7 +50,7 @@ class OwnedKeys {
     uint64_t evicted = 0;   // keys released because the cache was full
     uint64_t declined = 0;  // acquisitions and permits skipped because of a limit
   };
-  // A linearizable read that goes to the cluster. `reader` is empty without credentials.
+  // A linearizable read that goes to the cluster. `reader` identifies its credentials, and is empty without any.
   struct Read {
     std::string key, reader;
     io::Nanos sent_at = 0;
@@ -75,10 +76,10 @@ class OwnedKeys {
   Read begin_read(std::string key, std::string reader, io::Nanos now) const;
   // Records a successful read. `value` is null if the read did not return the complete key and value.
   void end_read(const Read& read, const etcdserverpb::RangeResponse* value);
-  bool lacks_value(const std::string& key) const;
+  bool lacks_value(const std::string& key) const;  // Returns whether the key is owned but has no cached value.
   void forget_permits();
 
-  // Returns the revision of the ownership, for the guard and for end_write(), or 0 if the key is not owned.
+  // Returns the owner key's create revision, for the write's condition and end_write(), or 0 if the key is not owned.
   int64_t begin_write(const std::string& key);
   void end_write(const std::string& key, int64_t revision, bool outcome_known);
 
@@ -87,7 +88,7 @@ class OwnedKeys {
   // Releases the ownership with that revision. Returns false if this proxy does not hold it.
   bool release_if_owned(const std::string& key, int64_t revision);
   void pause(const std::string& key, io::Nanos until) { paused_.add(key, until); }  // Delays its acquisition.
-  void expire(io::Nanos now);
+  void expire(io::Nanos now);  // Frees expired permits and pauses.
 
   size_t size() const { return order_.size(); }
   size_t bytes() const { return bytes_; }
@@ -100,7 +101,7 @@ class OwnedKeys {
   };
   struct Acquiring {
     int64_t lease = 0;
-    int64_t lost_at = 0;  // The watch event can arrive before the response.
+    int64_t lost_at = 0;  // the highest revision passed to lost(), which can precede acquired()
   };
   struct Owned {
     std::string key;
@@ -128,7 +129,7 @@ class OwnedKeys {
   ExpiringSet permits_, paused_;
   size_t bytes_ = 0;
   uint64_t changes_ = 0;  // a logical clock that orders reads against invalidations
-  uint64_t permits_forgotten_at_ = 0;
+  uint64_t permits_forgotten_at_ = 0;  // the value of changes_ at the last forget_permits()
   Stats stats_;
 };
 
