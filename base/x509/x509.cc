@@ -14,6 +14,9 @@ namespace {
 
 constexpr int kSerialBits = 127;
 
+// Without a callback, OpenSSL would prompt for a password on the terminal.
+int no_password(char*, int, int, void*) { return -1; }
+
 std::shared_ptr<BIO> reader_of(std::string_view text) {
   return {BIO_new_mem_buf(text.empty() ? "" : text.data(), static_cast<int>(text.size())), BIO_free};
 }
@@ -108,7 +111,7 @@ Result<KeyPair> issue(const CertificateSpec& spec, const KeyPair* issuer) {
 Result<Chain> parse_certificates(std::string_view pem, bool strict) {
   Chain chain;
   const std::shared_ptr<BIO> in = reader_of(pem);
-  while (X509* one = PEM_read_bio_X509(in.get(), nullptr, nullptr, nullptr)) chain.emplace_back(one, X509_free);
+  while (X509* one = PEM_read_bio_X509(in.get(), nullptr, no_password, nullptr)) chain.emplace_back(one, X509_free);
   const bool at_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
   ERR_clear_error();
   if (chain.empty()) return invalid_argument("no PEM certificate found");
@@ -117,8 +120,6 @@ Result<Chain> parse_certificates(std::string_view pem, bool strict) {
 }
 
 Result<std::shared_ptr<EVP_PKEY>> parse_key(std::string_view pem) {
-  // Without a callback, OpenSSL would prompt for a password on the terminal.
-  const auto no_password = [](char*, int, int, void*) { return -1; };
   std::shared_ptr<EVP_PKEY> key(PEM_read_bio_PrivateKey(reader_of(pem).get(), nullptr, no_password, nullptr),
                                 EVP_PKEY_free);
   ERR_clear_error();
