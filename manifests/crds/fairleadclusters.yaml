@@ -49,7 +49,7 @@ spec:
         - rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterID) || (oldSelf.spec.bootstrap.mode == 'Restore' && self.spec.bootstrap.mode == 'Static') || (self.spec.bootstrap.mode == oldSelf.spec.bootstrap.mode && (has(self.spec.bootstrap.discovery) ? has(oldSelf.spec.bootstrap.discovery) && self.spec.bootstrap.discovery == oldSelf.spec.bootstrap.discovery : !has(oldSelf.spec.bootstrap.discovery)) && (has(self.spec.bootstrap.dnsSRV) ? has(oldSelf.spec.bootstrap.dnsSRV) && self.spec.bootstrap.dnsSRV == oldSelf.spec.bootstrap.dnsSRV : !has(oldSelf.spec.bootstrap.dnsSRV)) && (has(self.spec.bootstrap.restore) ? has(oldSelf.spec.bootstrap.restore) && self.spec.bootstrap.restore == oldSelf.spec.bootstrap.restore : !has(oldSelf.spec.bootstrap.restore)) && (has(self.spec.bootstrap.joinExisting) ? has(oldSelf.spec.bootstrap.joinExisting) && self.spec.bootstrap.joinExisting == oldSelf.spec.bootstrap.joinExisting : !has(oldSelf.spec.bootstrap.joinExisting)))"
           message: "spec.bootstrap cannot be changed once the cluster is formed"
         - rule: "!has(oldSelf.status) || !has(oldSelf.status.clusterID) || (has(self.spec.pods) && has(self.spec.pods.securityContext) ? has(oldSelf.spec.pods) && has(oldSelf.spec.pods.securityContext) && self.spec.pods.securityContext == oldSelf.spec.pods.securityContext : !(has(oldSelf.spec.pods) && has(oldSelf.spec.pods.securityContext)))"
-          message: "spec.pods.securityContext cannot be changed once the cluster is formed, because that user owns the data: restore a backup into a new cluster"
+          message: "spec.pods.securityContext cannot be changed once the cluster is formed, because the user that it names owns the data: restore a backup into a new cluster"
         - rule: "!has(oldSelf.status) || !has(oldSelf.status.intent) || has(oldSelf.status.clusterID) || !has(oldSelf.spec.bootstrap) || (has(self.spec.bootstrap) && self.spec.bootstrap.mode == oldSelf.spec.bootstrap.mode)"
           message: "spec.bootstrap.mode cannot be changed after bootstrap has started: delete and recreate the cluster"
         - rule: "!has(oldSelf.status) || !has(oldSelf.status.intent) || (has(self.status) && has(self.status.intent))"
@@ -572,7 +572,7 @@ spec:
                 - rule: "self.members.all(m, oldSelf.members.all(o, o.name != m.name || ((!has(o.volumeUID) || (has(m.volumeUID) && m.volumeUID == o.volumeUID)) && (!has(o.memberUID) || (has(m.memberUID) && m.memberUID == o.memberUID)) && (!has(o.memberID) || (has(m.memberID) && m.memberID == o.memberID)) && (!has(o.started) || !o.started || (has(m.started) && m.started)))))"
                   message: "volumeUID, memberUID, memberID and started cannot be changed once they are set"
                 - rule: "!has(oldSelf.operations) || (has(self.operations) && self.operations >= oldSelf.operations)"
-                  message: "operations must not decrease"
+                  message: "the counter of operations must not decrease"
                 properties:
                   token: {type: string, minLength: 1, maxLength: 128, description: The --initial-cluster-token of the members.}
                   members:
