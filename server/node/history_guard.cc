@@ -6,6 +6,7 @@
 #include "base/codec.h"
 #include "base/planted.h"
 #include "base/text.h"
+#include "server/peer/wire_text.h"
 
 namespace fairlead::node {
 namespace {
@@ -15,7 +16,7 @@ constexpr uint64_t kNamedWithin = 16;  // kEntryTerm is among this many first en
 void HistoryGuard::start() {
   peer_calls_.set_handler(kCallOtherHistory, [this](const PeerCall& call, std::string_view difference) {
     if ((contradicts(call.from) || replica_.start_guard->stale(call.from)) && !is_confirmed_leader())
-      exit_diverged(call.from, std::string(difference));
+      exit_diverged(call.from, peer::from_wire_text(std::string(difference)));
   });
 }
 
@@ -85,14 +86,15 @@ void HistoryGuard::tick() {
     if (!replica_.transport->connected(id)) continue;
     replica_.logger().error("a member's Raft history contradicts the cluster's; requesting that it exit",
                             {{"remote-peer-id", hex(id.value)}, {"difference", difference}});
-    peer_calls_.notify(id, kCallOtherHistory, difference);
+    peer_calls_.notify(id, kCallOtherHistory, peer::to_wire_text(difference));
   }
 }
 
 void HistoryGuard::exit_diverged(MemberId by, const std::string& difference) {
   replica_.fatal(failed_precondition(
       "the data of member " + hex(replica_.id().value) + " contradicts that of the cluster led by " + hex(by.value) +
-      " (" + difference + "): a member with a stale data directory was part of a quorum while this member was down. " +
+      " (as the leader reports it: " + difference +
+      "): a member with a stale data directory was part of a quorum while this member was down. " +
       replica_.config.data_dir +
       " is unchanged and may contain writes that no other member has. To read them, start an isolated copy with "
       "--force-new-cluster; then remove this member and add it again with an empty directory"));

@@ -128,18 +128,18 @@ peer::HandshakeResult PeerGate::validate(const peer::Hello& remote) {
   }
   // Release 0aa57c2 would exit on a report of its removal, even as part of a healthy majority.
   if (removal_.forced_out(remote.from) && remote.features < state::kLevelIdentity)
-    return {Refusal::kCluster, "this member was forced to go on alone: it is a cluster of its own now"};
+    return {Refusal::kCluster, "this member was started with --force-new-cluster and is now a separate cluster"};
   if (removal_.is_removed(remote.from))
     return {Refusal::kRemoved,
             "the member has been permanently removed from the cluster: its data directory cannot be used again"};
   state::MemberMap all = roster_.members_to_come();
   auto it = all.find(remote.from);
   if (it == all.end() && !needs_unknown_peer(remote, all))
-    return {Refusal::kUnknown, "member " + hex(remote.from.value) + " is not known here (yet)"};
+    return {Refusal::kUnknown, "member " + hex(remote.from.value) + " is not yet in the peer's member list"};
   versions_.on_hello(remote.from, static_cast<uint32_t>(std::min<uint64_t>(remote.features, UINT32_MAX)));
   if (remote.features < versions_.required_level())
     return {Refusal::kFormat, "the cluster is at feature level " + std::to_string(versions_.required_level()) +
-                                  ", and the program of member " + hex(remote.from.value) + " knows levels up to " +
+                                  ", but the binary of member " + hex(remote.from.value) + " supports levels up to " +
                                   std::to_string(remote.features) + ": start it with the release of the other members"};
   if (PLANTED(kAmnesiacVoter)) return {};
   if (it != all.end()) return validate_incarnation(remote, it->second);
@@ -164,8 +164,8 @@ peer::HandshakeResult PeerGate::validate_incarnation(const peer::Hello& remote, 
   if ((known.started() && known.store != remote.store) ||
       (logged != logged_stores_.end() && logged->second != remote.store))
     return {Refusal::kAmnesia, "member " + hex(remote.from.value) +
-                                   " has already been bootstrapped: it was known with another data directory, so it "
-                                   "lost what it acknowledged; remove it and add it again as a new member"};
+                                   " has already been bootstrapped: it previously used another data directory, so it "
+                                   "cannot rejoin without its Raft log; remove it and add it again as a new member"};
   // The connected process keeps its place for as long as it responds.
   if (replica_.start_guard->is_duplicate(remote.from, remote.starts) && !PLANTED(kTwinsRun))
     return {Refusal::kOldStart, "another process of member " + hex(remote.from.value) + " is running and connected"};
@@ -185,7 +185,7 @@ peer::HandshakeResult PeerGate::validate_incarnation(const peer::Hello& remote, 
   if (remote.start_counter < newest)
     return {Refusal::kOldStart,
             "the same data directory was started again elsewhere: two processes must not share it, nor may a copy of "
-            "it come back beside the original"};
+            "it run alongside the original"};
   newest = std::max(newest, remote.start_counter);
   return {};
 }

@@ -4,6 +4,7 @@
 
 #include "base/codec.h"
 #include "base/planted.h"
+#include "server/peer/wire_text.h"
 
 namespace fairlead::node {
 
@@ -35,7 +36,7 @@ void SnapshotReceiver::refuse(const std::string& reason, Index commit_index) {
   if (std::exchange(began_, -1) >= 0) finish_transfer(false);
   if (!channel_) return;
   std::string head;
-  put_lengthed(head, reason);
+  put_lengthed(head, peer::to_wire_text(reason));
   put_fixed(head, commit_index.value);
   channel_->send(kNo, head);
   channel_->flush();
@@ -129,7 +130,7 @@ void SnapshotReceiver::write_next() {
     writing_ = false;
     if (status.code() == Code::kDataLoss) {
       if (++damaged_files_ >= kDamagedFilesMax)
-        return refuse("what arrives is damaged, again and again; is the sender's disk? " + status.to_string());
+        return refuse("repeatedly received damaged files; check the sender's disk: " + status.to_string());
       return restart_requests();  // download the damaged file again
     }
     if (!status.is_ok()) {
@@ -150,7 +151,7 @@ bool SnapshotReceiver::is_useful(Index applied) const {
 void SnapshotReceiver::install() {
   if (!is_useful(applied_)) {
     if (repair_.awaits_snapshot() && !installing_) {
-      refuse("this member has gone on meanwhile", replica_.raft->commit());
+      refuse("the receiver applied newer entries during the transfer", replica_.raft->commit());
       return repair_.on_snapshot_outdated();  // the next offer can reuse most of these files
     }
     files_.reset();

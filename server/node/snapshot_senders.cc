@@ -11,6 +11,7 @@
 #include "base/planted.h"
 #include "base/text.h"
 #include "server/node/snapshot_protocol.h"
+#include "server/peer/wire_text.h"
 
 namespace fairlead::node {
 
@@ -112,7 +113,7 @@ void SnapshotSenders::Sender::on_frame(peer::Channel&, uint8_t type, std::string
   } else if (type == kDone) {
     finish(true, "");
   } else if (type == kNo) {
-    std::string reason(in.lengthed());
+    const std::string reason = peer::from_wire_text(std::string(in.lengthed()));
     Index there(in.fixed<uint64_t>());
     finish(false, reason, in.ok() ? there : Index());
   }

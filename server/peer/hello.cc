@@ -1,6 +1,7 @@
 #include "server/peer/hello.h"
 
 #include "base/codec.h"
+#include "server/peer/wire_text.h"
 
 namespace fairlead::peer {
 
@@ -110,7 +111,7 @@ std::string_view refusal_name(Refusal refusal) {
 std::string encode(const HandshakeResult& v) {
   std::string out;
   put_fixed(out, static_cast<uint8_t>(v.refusal));
-  put_lengthed(out, v.text);
+  put_lengthed(out, to_wire_text(v.text));
   return out;
 }
 
@@ -118,7 +119,7 @@ Result<HandshakeResult> decode_handshake_result(std::string_view bytes) {
   Reader in(bytes);
   HandshakeResult v;
   v.refusal = static_cast<Refusal>(in.fixed<uint8_t>());
-  v.text = in.lengthed();
+  v.text = from_wire_text(std::string(in.lengthed()));
   if (!in.ok()) return invalid_argument("malformed handshake response from a peer");
   return v;
 }

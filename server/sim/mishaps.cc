@@ -266,7 +266,7 @@ void Mishap::forced_new_cluster() {
   isolate(member);
   const std::map<std::string, std::string> then = acknowledged_;
   write(prng_.below(10));
-  record_step("force " + Cluster::name(member) + " to go on alone");
+  record_step("force " + Cluster::name(member) + " to go on alone");  // frozen text: it is part of the trace hash
   cluster_.adjust = [member](size_t m, node::Config& config) { config.force_new_cluster = m == member; };
   cluster_.start(member);
   auto alone = [&] {

@@ -67,7 +67,8 @@ std::optional<std::string> TermHistory::contradiction(const History& local, cons
   for (const TermLeader& a : local.terms)
     for (const TermLeader& b : remote.terms)
       if (a.term == b.term && (a.leader != b.leader || a.start != b.start))
-        return "here " + text(a) + "; there " + text(b) + (a.leader == b.leader ? ", another start of it" : "");
+        return "this log has " + text(a) + "; the other log has " + text(b) +
+               (a.leader == b.leader ? " after a different restart" : "");
   Index from = std::max(floor_of(local), floor_of(remote));
   Index upto = std::min(local.applied, remote.applied);
   auto common = [&](const History& h) {
@@ -79,14 +80,15 @@ std::optional<std::string> TermHistory::contradiction(const History& local, cons
   std::vector<TermLeader> a = common(local), b = common(remote);
   auto [x, y] = std::mismatch(a.begin(), a.end(), b.begin(), b.end());
   if (x == a.end() && y == b.end()) return std::nullopt;
-  return "here " + (x == a.end() ? "no such term" : text(*x)) + "; there " + (y == b.end() ? "no such term" : text(*y));
+  return "this log has " + (x == a.end() ? "no such term" : text(*x)) + "; the other log has " +
+         (y == b.end() ? "no such term" : text(*y));
 }
 
 std::optional<std::string> TermHistory::overruled(const History& local, const History& remote) {
   for (const TermLeader& t : remote.terms) {
     if (t.index <= remote.applied || t.index > local.applied || t.index <= floor_of(local)) continue;
     if (std::none_of(local.terms.begin(), local.terms.end(), [&](const auto& own) { return own.term == t.term; }))
-      return "here no such term; there " + text(t);
+      return "this log has no such term; the other log has " + text(t);
   }
   return std::nullopt;
 }

@@ -13,7 +13,7 @@ std::string piece_path(const std::string& dir, int piece) {
 }  // namespace
 
 Status not_enough_space(const std::string& dir, uint64_t needed, uint64_t free) {
-  return {Code::kResourceExhausted, "no room on the disk of " + dir + ": " + std::to_string(needed) +
+  return {Code::kResourceExhausted, "not enough space on the disk of " + dir + ": " + std::to_string(needed) +
                                         " bytes are needed and " + std::to_string(free) + " are free"};
 }
 

@@ -29,11 +29,13 @@ WORDS = {
 PATTERN = re.compile("|".join(rf"\b(?P<w{i}>{word})\b" for i, word in enumerate(WORDS)), re.IGNORECASE)
 # These files quote the words, or record what earlier releases print or send.
 SKIPPED = re.compile(r"tools/tidy/words|server/peer/wire_text|e2e/released/\w+/|fuzz/corpus/")
+# A comment with these words marks a line whose text is stored or hashed, and so cannot change.
+FROZEN = "frozen text"
 
 
 def check_text(name: str, text: str, allowed: set[str]) -> Iterator[str]:
     for number, line in enumerate(text.splitlines(), 1):
-        if line.strip() not in allowed and (match := PATTERN.search(line)):
+        if line.strip() not in allowed and FROZEN not in line and (match := PATTERN.search(line)):
             instead = list(WORDS.values())[int(str(match.lastgroup)[1:])]
             yield f'{name}:{number}: instead of "{match[0]}", write: {instead}'
 

@@ -46,7 +46,7 @@ Result<size_t> pread_all(int fd, const std::string& path, uint64_t offset, char*
   while (done < size) {
     ssize_t n = pread(fd, into + done, size - done, static_cast<off_t>(offset + done));
     if (n < 0 && errno == EINTR) continue;
-    if (n < 0) return io_error("read of " + at(path, offset + done), errno);
+    if (n < 0) return io_error("cannot read " + at(path, offset + done), errno);
     if (n == 0) break;
     done += static_cast<size_t>(n);
     if (n % kDiskBlockBytes != 0 && done < size) {
