@@ -18,8 +18,8 @@ enum class Reason : uint8_t {
   kNotFound = static_cast<uint8_t>(Code::kNotFound),
   kAlreadyExists = static_cast<uint8_t>(Code::kAlreadyExists),
   kStoreFull = static_cast<uint8_t>(Code::kResourceExhausted),  // the bucket or directory of the backups
-  kDiskFull = static_cast<uint8_t>(Code::kCancelled),         // the target disk of a restore
-  kUnsupported = static_cast<uint8_t>(Code::kUnimplemented),  // a feature or format is not supported
+  kDiskFull = static_cast<uint8_t>(Code::kCancelled),           // the target disk of a restore
+  kUnsupported = static_cast<uint8_t>(Code::kUnimplemented),    // a feature or format is not supported
   kUntrustedCertificate = static_cast<uint8_t>(Code::kUnauthenticated),
   kUnreachable = static_cast<uint8_t>(Code::kUnavailable),
   kWrongKey = static_cast<uint8_t>(Code::kAborted),  // the encryption key is missing or does not match

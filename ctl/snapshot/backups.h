@@ -23,7 +23,7 @@ void delete_backups(Context& context);  // snapshot delete
 void snapshot_restore(Context& context);
 
 Command& add_store_flags(Command& verb);  // adds the S3 connection flags and --result-file
-Command& add_key_flag(Command& verb);  // adds --encryption-key-file
+Command& add_key_flag(Command& verb);     // adds --encryption-key-file
 // These exit on errors.
 backup::Location open_location(Context& context, const std::string& url);
 std::optional<backup::Key> encryption_key(Context& context);

@@ -14,7 +14,7 @@ struct Settings {
   std::vector<Url> endpoints;
   http::Options http;
   std::chrono::nanoseconds header_timeout{};  // for response headers, except in watches; 0 disables it
-  std::chrono::nanoseconds total_timeout{};  // for one request across all endpoints
+  std::chrono::nanoseconds total_timeout{};   // for one request across all endpoints
   bool debug = false;
 };
 

@@ -17,7 +17,7 @@ namespace fairlead::ops {
 
 // Names a Job's cluster. Used instead of fairlead.io/cluster, so that the cluster's Services do not select Job pods.
 inline constexpr const char* kLabelJobOf = "fairlead.io/job-of";
-inline constexpr const char* kLabelTask = "fairlead.io/task";  // the kind of work that a Job does
+inline constexpr const char* kLabelTask = "fairlead.io/task";          // the kind of work that a Job does
 inline constexpr const char* kLabelSchedule = "fairlead.io/schedule";  // the schedule that created a FairleadBackup
 // Marks the safety backup taken before a restore. It is stored in NAMESPACE/NAME.safety/UID, so that replaced data is
 // never selected as the newest backup.

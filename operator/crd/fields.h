@@ -103,7 +103,7 @@ class Fields {
   bool expect(json value);
   size_t map_index(std::string_view key, size_t index, std::span<const char* const> names);  // implements choice()
   Fields reader(const json& in, std::string path) const;  // Creates a reader for a nested value.
-  json& output(std::string_view key);  // Returns the field to write, creating it if needed.
+  json& output(std::string_view key);                     // Returns the field to write, creating it if needed.
   std::string path_of(std::string_view key) const;
 
   const json* in_ = nullptr;

@@ -25,7 +25,7 @@ struct RestoreOptions {
   std::string backup, path, data_volume, users;
   std::optional<int64_t> bump_revision;  // the amount to add to the restored revision
   bool dry_run = false;
-  bool safety_backup = true;  // backs up the current data first
+  bool safety_backup = true;         // backs up the current data first
   bool allow_other_cluster = false;  // accepts a snapshot of another cluster
 };
 

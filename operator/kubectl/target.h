@@ -41,10 +41,10 @@ struct Target {
 
 // Returns the condition of this type, or null.
 const Json& condition(const Json& object, std::string_view type);
-bool is_true(const Json& object, std::string_view type);  // whether that condition has the status "True"
+bool is_true(const Json& object, std::string_view type);             // whether that condition has the status "True"
 std::string explanation(const Json& object, std::string_view type);  // "Reason: message", or empty
 bool status_is_current(const Json& object);  // whether the operator has observed the latest spec
-std::string event_time(const Json& event);  // when the Event last occurred
+std::string event_time(const Json& event);   // when the Event last occurred
 
 Status with_advice(const Status& status, const std::string& advice);  // appends a line to the message
 

@@ -17,7 +17,7 @@ class ApiExtension : public apisim::FrontExtension {
   // Returns a response, or nullopt to pass the request, possibly rewritten, on to the API server.
   Result<std::optional<apisim::HttpAnswer>> intercept(apisim::HttpRequest& request) override;
   bool selects(const apisim::HttpRequest& request, const Json& object) override;  // applies the field selector
-  Json present(const apisim::HttpRequest& request, Json response) override;  // converts to a Table if requested
+  Json present(const apisim::HttpRequest& request, Json response) override;       // converts to a Table if requested
 
  private:
   const apisim::Server& server_;

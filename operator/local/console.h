@@ -29,7 +29,7 @@ class Console {
 
   const apisim::Server& server_;
   const Node& node_;
-  Files files_;  // the client files on disk
+  Files files_;                                    // the client files on disk
   std::map<std::string, ObservedState> observed_;  // by kind and name, such as "pod NS/NAME"
 };
 

@@ -49,7 +49,7 @@ class Container {
   int starts_ = 0;
   bool started_ = false, ready_ = false;  // the results of the startup and readiness probes
   std::chrono::seconds back_off_{0};
-  Clock::time_point start_at_;  // the earliest time to start the next process
+  Clock::time_point start_at_;                // the earliest time to start the next process
   std::optional<Clock::time_point> kill_at_;  // when the grace period ends
 };
 

@@ -25,7 +25,7 @@ class ControlPlane {
   void schedule_pods();
   std::string unschedulable_reason(const Json& pod) const;
   bool bind(const Json& pod);  // assigns the pod to the node; returns whether that succeeded
-  void expire_events();  // keeps only the newest kEventsMax
+  void expire_events();        // keeps only the newest kEventsMax
 
   apisim::Server& server_;
   apisim::Client api_;

@@ -7,7 +7,7 @@ fairlead_library(fairlead_plan
   DEPS fairlead_base)
 
 # For tests only.
-fairlead_library(fairlead_plan_testing COLD_SOURCES notation.cc invariants.cc DEPS fairlead_plan)
+fairlead_library(fairlead_plan_testing COLD_SOURCES notation.cc judge.cc DEPS fairlead_plan)
 if(FAIRLEAD_TESTS)
   fairlead_library(fairlead_plan_worlds COLD_SOURCES world_for_test.cc DEPS fairlead_plan_testing GTest::gtest)
 endif()

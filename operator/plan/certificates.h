@@ -19,7 +19,7 @@ struct OwnedObject {
 };
 
 struct TrustedCa {
-  std::string id;  // prefix of the CA certificate's SHA-256 fingerprint
+  std::string id;        // prefix of the CA certificate's SHA-256 fingerprint
   int64_t since_ms = 0;  // when the CA joined the trust bundle; 0 if it was there from the start
 };
 

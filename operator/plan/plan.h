@@ -11,7 +11,7 @@
 // roll.cc (which change is next), recovery.cc (a new cluster from one member's data), restore.cc and
 // automatic_restore.cc (from a snapshot), finalize.cc (what goes away). round.h is what they share.
 //
-// Invariants (checked by invariants.h in the tests):
+// Invariants (checked by judge.h in the tests):
 //   - a pod starts as new only if its member is an initial one that never ran, on the very volume that was recorded for
 //     it, while the members are still the initial ones (rule 6);
 //   - a member whose volume is gone gets no other one: it is replaced by a new member (it would vote without memory);

@@ -7,7 +7,7 @@
 #include <fstream>
 #include <sstream>
 
-#include "operator/plan/invariants.h"
+#include "operator/plan/judge.h"
 #include "operator/plan/notation.h"
 #include "operator/plan/plan.h"
 
@@ -45,8 +45,7 @@ std::string run_file(const fs::path& path, int* cases) {
     label_volumes(&o);
     const Decision decision = plan(o);
     EXPECT_EQ(to_text(decision, o.now_ms), to_text(plan(o), o.now_ms)) << "not deterministic";
-    for (const std::string& fault : check_invariants(o, decision))
-      ADD_FAILURE() << path << ":" << number << ": " << fault;
+    for (const std::string& fault : judge(o, decision)) ADD_FAILURE() << path << ":" << number << ": " << fault;
     out += to_text(decision, o.now_ms);
     skipping = true;
     ++*cases;
@@ -78,12 +77,12 @@ TEST(Judge, FindsPlantedFaults) {
   ASSERT_TRUE(apply_line("pod demo-b gone", &o).is_ok());
   const Decision good = plan(o);
   ASSERT_TRUE(good.action.has_value());
-  ASSERT_TRUE(check_invariants(o, good).empty());
+  ASSERT_TRUE(judge(o, good).empty());
 
   const auto found = [&](auto change) {
     Decision bad = good;
     bad.action->change = std::move(change);
-    return !check_invariants(o, bad).empty();
+    return !judge(o, bad).empty();
   };
   CreatePod create = std::get<CreatePod>(good.action->change);
   create.state = StartState::kNew;
@@ -104,7 +103,7 @@ TEST(Judge, FindsPlantedFaults) {
   Decision bad = good;
   o.write_probe.answered = false;
   bad.report.conditions[0].status = Truth::kTrue;
-  EXPECT_FALSE(check_invariants(o, bad).empty()) << "Ready without a probe";
+  EXPECT_FALSE(judge(o, bad).empty()) << "Ready without a probe";
 }
 
 // Whoever recovers begins with the newest data.

@@ -66,7 +66,7 @@ void begin_empty(Round& r, Journal journal, const std::string& text);
 // adoption.cc: members of an earlier FairleadCluster of this name
 bool handle_predecessor(Round& r);  // Returns true, and records an action or a Block, if any exist.
 Journal adopted_journal(const Round& r, const std::string& original_uid, std::vector<JournalMember> members);
-void adopt_orphans(Round& r);  // Takes ownership of objects left by a deletion with --cascade=orphan.
+void adopt_orphans(Round& r);     // Takes ownership of objects left by a deletion with --cascade=orphan.
 void confirm_adoption(Round& r);  // Records the cluster ID when a quorum confirms the adopted members.
 
 // earlier_data.cc: restarting the members of an earlier cluster on their retained volumes
@@ -147,8 +147,8 @@ void begin_new_cluster(Journal& journal, const JournalMember& first, std::string
 void add_former_member(Journal& journal, FormerMember member);  // Records a removed member for cleanup.
 
 // restore.cc
-void restore(Round& r);  // Advances the active FairleadRestore by one step.
-void end_restore(Round& r);  // Clears the finished restore from the journal.
+void restore(Round& r);              // Advances the active FairleadRestore by one step.
+void end_restore(Round& r);          // Clears the finished restore from the journal.
 void record_revision(Round& r);      // Records the current revision, so that a later restore can exceed it.
 void delete_restore_jobs(Round& r);  // Deletes the Jobs that are no longer needed.
 // Sets the status of all unfinished restores.
@@ -156,7 +156,7 @@ void set_restore_status(Round& r, const TaskState& state, const RestoreRequest* 
 
 // automatic_restore.cc
 bool reconcile_automatic_restore(Round& r);  // Returns false if restores must not proceed in this round.
-void await_first_restore(Round& r);     // Runs the restore that creates a new cluster's first member.
+void await_first_restore(Round& r);          // Runs the restore that creates a new cluster's first member.
 
 // requests.cc: FairleadOperations
 void move_leader(Round& r);

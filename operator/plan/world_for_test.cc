@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "operator/plan/invariants.h"
+#include "operator/plan/judge.h"
 #include "operator/plan/notation.h"
 #include "operator/plan/plan.h"
 
@@ -391,7 +391,7 @@ void World::operator_step(bool stale, bool lose_write) {
   seen.cluster.spec.grown = journal.recorded && journal.target.grown;
   seen.cluster.spec.quota_bytes = journal.recorded ? journal.target.quota_bytes : seen.cluster.quota_for_size;
   const Decision d = plan(seen);
-  for (const std::string& fault : check_invariants(seen, d))
+  for (const std::string& fault : judge(seen, d))
     ADD_FAILURE() << fault << ", seed " << seed_ << "\n" << to_text(d, o_.now_ms);
   last_decision_ = d;
   for (const RequestReport& said : d.report.requests) {

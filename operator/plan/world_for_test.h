@@ -8,7 +8,7 @@
 #include <string>
 
 #include "operator/plan/decision.h"
-#include "operator/plan/invariants.h"
+#include "operator/plan/judge.h"
 #include "operator/plan/observed.h"
 
 namespace fairlead::plan {

@@ -1,7 +1,7 @@
 # The operator itself on the simulated server.
 if(FAIRLEAD_TESTS)
   fairlead_library(fairlead_operator_testing
-    COLD_SOURCES write_log_checker.cc backup_checker.cc backup_scenarios.cc crash_scenarios.cc gitops_scenarios.cc
+    COLD_SOURCES api_judge.cc backup_checker.cc backup_scenarios.cc crash_scenarios.cc gitops_scenarios.cc
       fault_forks_for_test.cc raft_members.cc
       raft_members_client.cc raft_members_discovery.cc raft_members_process.cc raft_members_start.cc raft_members_tls.cc
       kubelet.cc snapshot_jobs.cc world_for_test.cc

@@ -1,5 +1,5 @@
 // Checks the simulated API server's log of writes against the safety rules for backups and restores (27 and 30 to 34 in
-// operator/plan/README.md). It is called by check_write_log().
+// operator/plan/README.md). It is called by judge_log().
 #pragma once
 
 #include <functional>

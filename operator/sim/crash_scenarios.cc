@@ -4,10 +4,10 @@
 
 #include <utility>
 
+#include "operator/sim/api_judge.h"
 #include "operator/sim/backup_scenarios.h"
 #include "operator/sim/fault_forks_for_test.h"
 #include "operator/sim/gitops_scenarios.h"
-#include "operator/sim/write_log_checker.h"
 
 namespace fairlead::apisim {
 namespace {
@@ -432,7 +432,7 @@ std::unique_ptr<TestWorld> prepare(const Scenario& scenario) {
 
 std::string safety_violations(const TestWorld& world) {
   std::string violations;
-  for (const std::string& fault : check_write_log(world.server.log(), "operator")) violations += fault + "; ";
+  for (const std::string& fault : judge_log(world.server.log(), "operator")) violations += fault + "; ";
   if (world.members.restarts_without_data() != 0) violations += "a member started without the data that it once had; ";
   if (world.members.lost_writes() != 0) violations += "acknowledged writes are lost; ";
   if (world.members.revision_decreased()) violations += "rule 31: the revision went backwards; ";

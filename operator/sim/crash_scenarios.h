@@ -18,12 +18,12 @@ struct Scenario {
   int replicas;
   std::function<void(TestWorld&)> event;  // The failure or user change to test. If null, bootstrap is tested.
   std::string end;                        // expected end state: a summary of conditions and object counts
-  int sample;  // Only one in this many faults is tried.
+  int sample;                             // Only one in this many faults is tried.
   const char* reclaim = "Delete";         // spec.storage.reclaim
   Json bootstrap = {{"mode", "Static"}};  // spec.bootstrap
   const char* tls = "Off";                // spec.tls.mode
   bool early = false;                     // Runs `event` before the cluster is ready.
-  int full_sample = 1;  // replaces `sample` if FAIRLEAD_FULL_MATRIX is set
+  int full_sample = 1;                    // replaces `sample` if FAIRLEAD_FULL_MATRIX is set
 };
 
 std::vector<Scenario> crash_scenarios();
@@ -43,7 +43,7 @@ RunResult run(TestWorld& world);  // Reconciles until nothing changes.
 std::string safety_violations(const TestWorld& world);
 std::string run_errors(const RunResult& result, const std::string& expected_end);  // empty if the run passed
 struct FaultRuns {
-  int all = 0;  // number of runs with a fault
+  int all = 0;         // number of runs with a fault
   int duplicates = 0;  // runs that ended early as duplicates
 };
 // Repeats the scenario for every nth fault and reports violations as test failures. A run ends early when it reaches

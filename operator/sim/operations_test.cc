@@ -1,8 +1,8 @@
 // Tests the lifecycle of FairleadOperations from the user's point of view.
 #include <gtest/gtest.h>
 
+#include "operator/sim/api_judge.h"
 #include "operator/sim/world_for_test.h"
-#include "operator/sim/write_log_checker.h"
 
 namespace fairlead::apisim {
 namespace {
@@ -45,7 +45,7 @@ TEST(Operations, EndWithAResultAndGoAfterAWhile) {
   EXPECT_TRUE(world.has_event("NoSuchMember"));
   world.drive_rounds(65);  // of 5 s
   EXPECT_EQ(status_and_reason(world, "bad"), "gone");
-  for (const std::string& fault : check_write_log(world.server.log(), "operator")) ADD_FAILURE() << fault;
+  for (const std::string& fault : judge_log(world.server.log(), "operator")) ADD_FAILURE() << fault;
 }
 
 TEST(Operations, WaitForTheirClusterAndGoWithIt) {

@@ -120,7 +120,7 @@ class RaftMembers : public member::Client {
   void start(Container& container, const Json& pod);
   Result<std::shared_ptr<MemberData>> open_volume(const Container& container);
   Result<MemberData> first_start(const Container& container);  // Initializes an empty volume.
-  Result<MemberData> restore(const Container& container);  // Copies a surviving member's data.
+  Result<MemberData> restore(const Container& container);      // Copies a surviving member's data.
   void fail(Container& container, const std::string& message);
   void stop_process(Container& container);
   void update_pod_statuses();
@@ -160,7 +160,7 @@ class RaftMembers : public member::Client {
   std::map<ObjectKey, MemberFaults> faults_;
   std::map<std::string, Clients> clients_;  // by the token that a cluster was formed with
   uint64_t seen_version_ = 0;               // last observed resourceVersion
-  uint64_t last_store_id_ = 0;  // source of unique IDs for data directories
+  uint64_t last_store_id_ = 0;              // source of unique IDs for data directories
   int restarts_without_data_ = 0;
   int64_t revision_max_ = 0;  // highest revision acknowledged by any cluster
   bool revision_decreased_ = false;

@@ -102,7 +102,7 @@ class MemberProcess {
     int ticks_left = 0;
   };
 
-  void store(raft::Ready& ready);  // Persists log entries and the HardState.
+  void store(raft::Ready& ready);           // Persists log entries and the HardState.
   void install(const ClusterState& state);  // Installs a received snapshot.
   void read_log(const raft::ReadLogRequest& request);
   void compact();

@@ -22,7 +22,7 @@ class RaftMembers::Tls {
  private:
   bool trusts(const member::Credentials& verifier, const member::Credentials& peer);
 
-  Server& server_;  // the simulated API server
+  Server& server_;                                                // the simulated API server
   std::map<std::pair<std::string, std::string>, bool> verified_;  // cached results by CA bundle and certificate
 };
 

@@ -10,8 +10,8 @@
 #include "operator/controller/objects.h"
 #include "operator/controller/operator.h"
 #include "operator/controller/reconciler.h"
+#include "operator/sim/api_judge.h"
 #include "operator/sim/world_for_test.h"
-#include "operator/sim/write_log_checker.h"
 
 namespace fairlead::apisim {
 namespace {
@@ -423,7 +423,7 @@ TEST(Reconciler, TwoAtOnceAreHarmless) {
               "create fairleadmembers=3; create persistentvolumeclaims=3; create "
               "poddisruptionbudgets=1; create pods=3; "
               "create services=2; ");
-    for (const std::string& fault : check_write_log(world.server.log(), "operator")) ADD_FAILURE() << fault;
+    for (const std::string& fault : judge_log(world.server.log(), "operator")) ADD_FAILURE() << fault;
     if (HasFailure()) return;
   }
   EXPECT_GT(meddled, 15);

@@ -26,8 +26,8 @@ class SnapshotJobs {
   std::map<std::string, StoredSnapshot> stored;  // by URL
 
   // ---- fault injection ----
-  bool denies_reads = false;  // The backup store rejects reads with AccessDenied.
-  bool denies_saves = false;  // The same for saves and deletions.
+  bool denies_reads = false;   // The backup store rejects reads with AccessDenied.
+  bool denies_saves = false;   // The same for saves and deletions.
   bool damages_saves = false;  // Corrupts snapshots after their verification.
   bool hangs = false;          // Jobs never finish.
   int64_t data_bytes = 4096;   // data size that restores report

@@ -55,7 +55,7 @@ class Admission {
   std::vector<ClientVersion> client_versions_;
   std::vector<OpenStream> streams_;  // closed streams are removed at the next check
   size_t streams_prune_at_ = 0;      // closed streams are also removed when streams_ reaches this size
-  int checks_without_leader_ = 0;  // consecutive periodic checks that found no leader
+  int checks_without_leader_ = 0;    // consecutive periodic checks that found no leader
   io::TimerId timer_ = 0;
 };
 

@@ -21,7 +21,7 @@ using EndpointHandler = std::function<bool(const net::HttpRequest& request, net:
 struct HttpOptions {
   bool gateway_enabled = true;  // whether to serve the JSON gateway to the gRPC API
   gateway::GatewayOptions gateway;
-  std::set<std::string> cors;  // allowed origins; empty or "*" allows all
+  std::set<std::string> cors;            // allowed origins; empty or "*" allows all
   std::set<std::string> host_whitelist;  // allowed hosts of requests without TLS; empty or "*" allows all
   EndpointHandler serve_v2;  // may be empty
 };

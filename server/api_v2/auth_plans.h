@@ -25,7 +25,7 @@ struct AuthWrite {
 struct AuthPlan {
   std::vector<AuthWrite> writes;  // in order; at least one
   std::string_view event;         // the log message
-  int status = 200;  // the HTTP status of the response
+  int status = 200;               // the HTTP status of the response
   std::string body;
 };
 

@@ -57,8 +57,8 @@ class Stats {
   int64_t start_time_;  // Unix nanoseconds
   MemberId leader_;
   int64_t leader_start_time_;  // when the leader last changed, in Unix nanoseconds
-  io::Nanos leader_since_;  // the same moment on the event loop's clock
-  Index last_index_;  // the last Raft log index at the previous sample
+  io::Nanos leader_since_;     // the same moment on the event loop's clock
+  Index last_index_;           // the last Raft log index at the previous sample
   Traffic total_;  // byte counts are updated by sample_transport()
   Traffic newer_;  // a recent sample of total_, which later replaces older_
   Traffic older_;  // the sample since which rates are computed

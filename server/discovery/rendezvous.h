@@ -57,7 +57,7 @@ class Rendezvous {
   io::World world_;
   std::unique_ptr<Registry> registry_;  // the client of the discovery service
   std::optional<Candidate> candidate_;  // this server's name and peer URLs
-  std::optional<Claim> claim_;  // a marker file that ties the registration to this data directory
+  std::optional<Claim> claim_;          // a marker file that ties the registration to this data directory
   PeersFound done_;
   std::string possible_founder_;
   std::optional<std::vector<Entry>> seen_;  // the entries of the last listing

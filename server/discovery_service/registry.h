@@ -79,8 +79,8 @@ class Registry {
   io::Random& random_;
   node::Node& node_;
   const Options& options_;
-  Waits waits_;  // the open long polls and watches
-  Tracker tracker_;  // follows the v2 tree to know which tokens exist
+  Waits waits_;                                      // the open long polls and watches
+  Tracker tracker_;                                  // follows the v2 tree to know which tokens exist
   std::multiset<std::string, std::less<>> writing_;  // the token of each pending write; "" for a new token
   struct Owner {
     std::string client;

@@ -33,7 +33,7 @@ class Service {
   void serve_public(const net::HttpHandler& api, net::HttpRequest request, net::HttpReplyPtr reply);
 
   Options options_;
-  Registry registry_;  // stores the tokens and their registrations
+  Registry registry_;    // stores the tokens and their registrations
   Endpoints endpoints_;  // serves / and /new
   V2Protocol v2_;
   V3Protocol v3_;

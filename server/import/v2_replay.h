@@ -42,7 +42,7 @@ class V2Replay {
   Step write(const WalEntry& entry, const V2Request& request, const state::v2::Command& command);
   bool is_unambiguous_path(std::string_view path);  // false if another raw path may have the same JSON form
   void record_unknown_effect(const WalEntry& entry, const std::string& what);
-  Step run(const state::v2::Command& command);  // Applies the command to the tree.
+  Step run(const state::v2::Command& command);                  // Applies the command to the tree.
   bool fails_in_etcd(const state::v2::Command& command) const;  // etcd 3.5 rejects prevExist=true on a directory
 
   V2Store store_;

@@ -35,7 +35,7 @@ class ConnectionBudget final : public net::MemoryGuard {
   net::Server& server_;
   MeasureMemory measure_;
   uint64_t measured_max_ = UINT64_MAX;  // the response limit derived from the last measurement
-  io::RateLimit log_;  // limits the warnings about refused connections
+  io::RateLimit log_;                   // limits the warnings about refused connections
 };
 
 }  // namespace fairlead::server_member

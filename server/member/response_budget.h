@@ -37,7 +37,7 @@ class ResponseBudget final : public node::ReadBudget {
   ~ResponseBudget() override;
 
   size_t small_bytes() const override { return limits_.small_bytes; }
-  mvcc::ResponseLimit largest() const override;  // the size limit of a response if no other response uses memory
+  mvcc::ResponseLimit largest() const override;    // the size limit of a response if no other response uses memory
   mvcc::ResponseLimit available() const override;  // the size limit of a response at the current usage
   bool reserve(Reservation& reservation, size_t bytes) override;
   void release(Reservation& reservation) override;

@@ -18,7 +18,7 @@ namespace fairlead::mvcc {
 namespace watch_internal {
 
 constexpr size_t kQueuedEventBytes = 128;  // per-watcher overhead of an event in a send queue
-constexpr size_t kEventBlockBytes = 64;  // allocation overhead of an encoded event
+constexpr size_t kEventBlockBytes = 64;    // allocation overhead of an encoded event
 // Estimates a watcher's memory, including its entries in the stream and in the matcher, which copies the range.
 inline size_t watcher_memory(std::string_view key, std::string_view end) { return 640 + 2 * (key.size() + end.size()); }
 
@@ -33,7 +33,7 @@ struct Job {  // a disk read of history, and the watchers that wait for it
   std::vector<Watcher*> watchers;
   bool scanned = false;  // `records` and `next` are valid
   std::vector<ColdRecords::Entry> records;
-  Position next;  // where the scan stopped
+  Position next;       // where the scan stopped
   ColdRecords values;  // individual records read from disk
 };
 
@@ -216,7 +216,7 @@ struct WatchHub::Impl {
   void step_fan_out(size_t budget) {
     fan_out.step(budget, [this](Watcher& w) { return send_backlog(w); });
   }
-  size_t send_backlog(Watcher& w);  // returns the amount of work done
+  size_t send_backlog(Watcher& w);                                       // returns the amount of work done
   bool admit(Stream& s, int64_t revision, size_t previous_bytes) const;  // flow control for backlog events
 
   // ---- Catching up ----
@@ -235,7 +235,7 @@ struct WatchHub::Impl {
   }
   template <typename Match>
   void process_record(Step& step, const KeyRecord& record, Match&& match);
-  void advance(Watcher& w, Position next);  // moves the cursor forward
+  void advance(Watcher& w, Position next);      // moves the cursor forward
   size_t step_one_key(Step& step, Watcher& w);  // catches up a single-key watcher through the index
   void step_memory(Step& step, const std::vector<Watcher*>& scan_watchers, size_t records);
   void step_records(Step& step, const std::vector<Watcher*>& scan_watchers, const Job& job);

@@ -62,7 +62,7 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   CallPool* pool = nullptr;
 
  private:
-  void release() override;  // resets the call and returns it to `pool`
+  void release() override;                  // resets the call and returns it to `pool`
   void push(std::span<const Bytes> parts);  // queues one response message
   void compress_reply(std::span<const Bytes> parts, size_t size);
   void on_compressed(const std::vector<Bytes>& parts, const Bytes& as_gzip);
@@ -71,7 +71,7 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   void submit_trailers();
   void refuse_http(const char* http_status, const Status& status);
   void deliver(std::string_view bytes);  // splits input into messages for take_message()
-  void take_message(Bytes message);  // passes it to the stream handler, or stores a unary request
+  void take_message(Bytes message);      // passes it to the stream handler, or stores a unary request
   void account_held(size_t before);  // reports the change in held_bytes(), the buffered input, to the session
   void record_handling_time();
   bool check_request();  // fails the call and returns false if its headers or method are invalid

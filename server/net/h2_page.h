@@ -35,7 +35,7 @@ class H2HttpRequest final : public H2Stream {
 
   std::string take_body();
   void discard(size_t bytes);  // drops request data that arrives after an early response
-  void stop_discarding();  // resets the stream if the client is still sending
+  void stop_discarding();      // resets the stream if the client is still sending
   void send_head(const HttpResponse& response, std::optional<size_t> size);
   void send_body(const Bytes& bytes);
   void send_body(std::shared_ptr<BodySource> source);

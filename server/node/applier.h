@@ -47,7 +47,7 @@ class Applier {
     raft::Entries entries;
     io::Nanos at = 0;  // when the entries were committed
   };
-  bool yields_to_watchers() const;  // whether applying waits for queued watch events to be sent
+  bool yields_to_watchers() const;             // whether applying waits for queued watch events to be sent
   bool apply_entry(const raft::Entry& entry);  // returns false if the entry must be retried later
   void fetch_missing();
   void count_batch(size_t entries, io::Nanos took);

@@ -40,7 +40,7 @@ class Hasher {
 
   Replica& replica_;
   Checkpointer& checkpointer_;
-  size_t hashes_ = 0;  // jobs running or waiting
+  size_t hashes_ = 0;                          // jobs running or waiting
   std::vector<std::shared_ptr<Job>> waiting_;  // jobs waiting for a checkpoint
 };
 

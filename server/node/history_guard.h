@@ -27,7 +27,7 @@ class HistoryGuard {
 
   void start();
   void propose_term_leader();  // proposes the entry that records this member as the leader of the term
-  void tick();  // on a confirmed leader, tells contradicting peers to exit
+  void tick();                 // on a confirmed leader, tells contradicting peers to exit
 
  private:
   bool is_confirmed_leader() const;  // whether this member leads and has applied an entry of its term

@@ -32,7 +32,7 @@ class Leadership {
   raft::SoftState soft_;
   std::vector<std::pair<MemberId, Done>> moves_;  // pending MoveLeader calls and their targets
   io::Nanos leaderless_since_ = 0;  // 0 while there is a leader
-  io::Nanos logged_at_ = 0;  // when log_no_leader() last logged
+  io::Nanos logged_at_ = 0;         // when log_no_leader() last logged
 };
 
 }  // namespace fairlead::node

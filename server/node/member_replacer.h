@@ -28,7 +28,7 @@ class MemberReplacer {
   Index round_index_;
   io::Nanos round_ends_ = 0;
   io::Nanos next_transfer_ = 0;  // earliest time of the next leadership transfer
-  io::Nanos next_log_ = 0;  // earliest time at which log_wait() logs again
+  io::Nanos next_log_ = 0;       // earliest time at which log_wait() logs again
 };
 
 }  // namespace fairlead::node

@@ -61,7 +61,7 @@ class MembershipChanges {
     state::MemberChange change;
     io::Nanos deadline = 0;
     bool confirmed = false;  // the read barrier has completed
-    Status failed;  // the read barrier's error, if any
+    Status failed;           // the read barrier's error, if any
   };
   // These run on the member that received the request.
   void forward_to_leader(uint64_t id);

@@ -38,13 +38,13 @@ void PeerGate::start(std::function<void(std::unique_ptr<peer::Channel>)> on_snap
   });
 
   peer::TransportCallbacks callbacks;
-  callbacks.hello = [this](MemberId to, peer::ChannelKind kind) { return local_hello(to, kind); };
+  callbacks.hello = [this](MemberId to, peer::ChannelKind kind) { return own_hello(to, kind); };
   callbacks.name = [this](MemberId id) { return replica_.name_of(id); };
-  callbacks.validate_hello = [this](const peer::Hello& remote) { return validate(remote); };
+  callbacks.judge = [this](const peer::Hello& remote) { return validate(remote); };
   callbacks.on_message = [this](raft::Message message) { on_message(std::move(message)); };
   callbacks.on_app = [this](MemberId from, std::string_view frame) { peer_calls_.on_frame(from, frame); };
   callbacks.on_connected = [this](MemberId id, bool up) { on_connected(id, up); };
-  callbacks.on_refused = [this](MemberId by, const peer::HandshakeResult& handshake) { on_refused(by, handshake); };
+  callbacks.on_refused = [this](MemberId by, const peer::Verdict& handshake) { on_refused(by, handshake); };
   callbacks.on_snapshot_channel = std::move(on_snapshot_channel);
   replica_.transport = std::make_unique<peer::Transport>(replica_.world, replica_.id(), std::move(callbacks));
 }
@@ -90,7 +90,7 @@ void PeerGate::on_appended(const raft::Entry& entry) {
   if (member.is_ok()) logged_stores_[member->id] = member->store;
 }
 
-peer::Hello PeerGate::local_hello(MemberId to, peer::ChannelKind kind) const {
+peer::Hello PeerGate::own_hello(MemberId to, peer::ChannelKind kind) const {
   peer::Hello hello;
   hello.kind = kind;
   hello.cluster = replica_.cluster_id();
@@ -108,7 +108,7 @@ peer::Hello PeerGate::local_hello(MemberId to, peer::ChannelKind kind) const {
 }
 
 // Decides whether to accept a peer. The rejected member logs the returned text.
-peer::HandshakeResult PeerGate::validate(const peer::Hello& remote) {
+peer::Verdict PeerGate::validate(const peer::Hello& remote) {
   using peer::Refusal;
   if (remote.cluster != replica_.cluster_id())
     return {Refusal::kCluster, "this is cluster " + hex(replica_.cluster_id().value) + ", not " +
@@ -158,7 +158,7 @@ bool PeerGate::needs_unknown_peer(const peer::Hello& remote, const state::Member
          !replica_.start_guard->lacks_local_start(remote.starts);
 }
 
-peer::HandshakeResult PeerGate::validate_incarnation(const peer::Hello& remote, const state::Member& known) {
+peer::Verdict PeerGate::validate_incarnation(const peer::Hello& remote, const state::Member& known) {
   using peer::Refusal;
   auto logged = logged_stores_.find(remote.from);
   if ((known.started() && known.store != remote.store) ||
@@ -190,7 +190,7 @@ peer::HandshakeResult PeerGate::validate_incarnation(const peer::Hello& remote, 
   return {};
 }
 
-void PeerGate::on_refused(MemberId by, const peer::HandshakeResult& handshake) {
+void PeerGate::on_refused(MemberId by, const peer::Verdict& handshake) {
   using peer::Refusal;
   std::string text = "refused by peer " + hex(by.value) + ": " + handshake.text;
   // An unknown peer may be left over from a former cluster with the same IDs.

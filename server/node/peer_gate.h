@@ -38,15 +38,15 @@ class PeerGate {
   void on_appended(const raft::Entry& entry);
 
  private:
-  peer::Hello local_hello(MemberId to, peer::ChannelKind kind) const;
-  peer::HandshakeResult validate(const peer::Hello& remote);
+  peer::Hello own_hello(MemberId to, peer::ChannelKind kind) const;
+  peer::Verdict validate(const peer::Hello& remote);
   // Returns whether to accept a peer that is not in `known`, because it may have been added while this member was down.
   bool needs_unknown_peer(const peer::Hello& remote, const state::MemberMap& known) const;
-  peer::HandshakeResult validate_incarnation(const peer::Hello& remote, const state::Member& known);
+  peer::Verdict validate_incarnation(const peer::Hello& remote, const state::Member& known);
   void on_connected(MemberId id, bool up);
   void on_message(raft::Message message);
   void step(raft::Message&& message);  // passes the message to Raft
-  void on_refused(MemberId by, const peer::HandshakeResult& handshake);
+  void on_refused(MemberId by, const peer::Verdict& handshake);
   void refused_as_duplicate(const std::string& reason, MemberId by);
   void send_starts(MemberId to);  // sends this member's history of process starts
 
@@ -58,8 +58,8 @@ class PeerGate {
   Removal& removal_;
   HistoryGuard& histories_;
   io::Nanos started_at_ = replica_.now();
-  std::map<MemberId, StoreId> logged_stores_;            // data directory IDs published in the log, applied or not
-  std::map<MemberId, uint64_t> incarnations_;            // latest incarnation of peers on the old release 0aa57c2
+  std::map<MemberId, StoreId> logged_stores_;  // data directory IDs published in the log, applied or not
+  std::map<MemberId, uint64_t> incarnations_;  // latest incarnation of peers on the old release 0aa57c2
   std::map<MemberId, io::Nanos> refused_as_duplicate_since_;               // keyed by the rejecting peer
   std::map<MemberId, std::pair<std::string, io::Nanos>> refusals_logged_;  // last message and time per peer
 };

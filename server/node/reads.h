@@ -158,7 +158,7 @@ class Reads {
   std::vector<RangeCall*> range_calls_free_;
   mvcc::RangeResult point_result_;
   std::vector<mvcc::Position> point_missing_;  // records that the last single-key lookup did not find in memory
-  uint32_t reads_of_iteration_ = 0;  // used to time only a sample of the reads
+  uint32_t reads_of_iteration_ = 0;            // used to time only a sample of the reads
   double range_seconds_ = 0;  // duration of the last timed read
   std::map<uint64_t, std::shared_ptr<TxnJob>> txn_jobs_;
   uint64_t next_job_ = 1;

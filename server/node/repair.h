@@ -62,7 +62,7 @@ class Repair {
   bool awaits_snapshot() const { return source_.value != 0; }
   bool accepts(Index applied) const;  // whether a snapshot at this index can replace the local state now
   void on_snapshot_outdated();        // called when the received snapshot is older than the applied index
-  void installed();  // called once a snapshot is installed
+  void installed();                   // called once a snapshot is installed
 
  private:
   void check_damage();
@@ -91,7 +91,7 @@ class Repair {
   io::Nanos next_request_at_ = 0;
   io::Nanos backoff_ = kRepairPauseMin;
   io::Nanos apply_paused_until_ = 0;  // 0 unless applying is paused
-  io::Nanos next_transfer_at_ = 0;  // earliest time of the next leadership transfer
+  io::Nanos next_transfer_at_ = 0;    // earliest time of the next leadership transfer
   io::Nanos transfer_backoff_ = kRepairPauseMin;
   io::Nanos logged_no_source_at_ = 0;  // 0 if never logged
 };

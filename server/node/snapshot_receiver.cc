@@ -14,7 +14,7 @@ void SnapshotReceiver::close() {
   files_.reset();
 }
 
-peer::Hello SnapshotReceiver::local_hello(peer::Channel& c) {
+peer::Hello SnapshotReceiver::own_hello(peer::Channel& c) {
   return replica_.transport->hello(c.theirs().from, peer::ChannelKind::kSnapshot);
 }
 

@@ -31,11 +31,11 @@ class SnapshotReceiver final : public peer::ChannelHandler {
   void close();
 
  private:
-  peer::Hello local_hello(peer::Channel&) override;
-  peer::HandshakeResult validate_hello(peer::Channel&, const peer::Hello&) override { return {}; }
+  peer::Hello own_hello(peer::Channel&) override;
+  peer::Verdict judge(peer::Channel&, const peer::Hello&) override { return {}; }
   void on_established(peer::Channel&) override {}
   void on_frame(peer::Channel&, uint8_t type, std::string_view head, const Bytes& body) override;
-  void on_refused(peer::Channel&, const peer::HandshakeResult&) override {}
+  void on_refused(peer::Channel&, const peer::Verdict&) override {}
   void on_closed(peer::Channel&, const Status& reason) override;
   void on_offer(std::string_view head, const Bytes& manifest);
   void on_piece(std::string_view head, const Bytes& piece);
@@ -53,8 +53,8 @@ class SnapshotReceiver final : public peer::ChannelHandler {
   Repair& repair_;
   std::unique_ptr<peer::Channel> channel_;
   std::unique_ptr<storage::Receiver> files_;
-  std::string manifest_;  // the offered list of files; an identical offer resumes the transfer
-  Index applied_;  // the snapshot's applied index
+  std::string manifest_;   // the offered list of files; an identical offer resumes the transfer
+  Index applied_;          // the snapshot's applied index
   int damaged_files_ = 0;  // since the offer
   io::Nanos began_ = -1;   // start of the current transfer, across reconnects; -1 if idle
   MemberId sender_;

@@ -24,11 +24,11 @@ class SnapshotSenders::Sender final : public peer::ChannelHandler {
   Index applied() const { return info_.applied; }  // the snapshot's index
 
  private:
-  peer::Hello local_hello(peer::Channel&) override;
-  peer::HandshakeResult validate_hello(peer::Channel&, const peer::Hello& remote) override;
+  peer::Hello own_hello(peer::Channel&) override;
+  peer::Verdict judge(peer::Channel&, const peer::Hello& remote) override;
   void on_established(peer::Channel&) override;
   void on_frame(peer::Channel&, uint8_t type, std::string_view head, const Bytes& body) override;
-  void on_refused(peer::Channel&, const peer::HandshakeResult&) override {}
+  void on_refused(peer::Channel&, const peer::Verdict&) override {}
   void on_closed(peer::Channel&, const Status& reason) override;
   void send_pieces();
   void read_piece();
@@ -82,13 +82,13 @@ void SnapshotSenders::Sender::watch_idle() {
   });
 }
 
-peer::Hello SnapshotSenders::Sender::local_hello(peer::Channel&) {
+peer::Hello SnapshotSenders::Sender::own_hello(peer::Channel&) {
   return replica_.transport->hello(to_, peer::ChannelKind::kSnapshot);
 }
 
-peer::HandshakeResult SnapshotSenders::Sender::validate_hello(peer::Channel&, const peer::Hello& remote) {
+peer::Verdict SnapshotSenders::Sender::judge(peer::Channel&, const peer::Hello& remote) {
   if (remote.from != to_) return {peer::Refusal::kNotMe, "another member answers at this address: check the peer URLs"};
-  return replica_.transport->validate_hello(remote);
+  return replica_.transport->judge(remote);
 }
 
 void SnapshotSenders::Sender::on_established(peer::Channel&) {

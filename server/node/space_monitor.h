@@ -33,7 +33,7 @@ class SpaceMonitor {
 
   void start();
   void count_local_writes();  // rechecks the free space once the WAL has grown enough
-  void check_memory();  // raises NOSPACE if the data has reached the memory limit
+  void check_memory();        // raises NOSPACE if the data has reached the memory limit
   void on_alarms_changed(const state::AlarmCommand& command);
   // Runs `done`, possibly synchronously, once no disk measurement is in progress.
   void after_measurement(std::function<void()> done);
@@ -45,7 +45,7 @@ class SpaceMonitor {
   FreeSpace::Usage disk_usage() const;
   void measure();
   void check_space();
-  void alarm_tick();  // disarms NOSPACE once enough space has been free for a while
+  void alarm_tick();        // disarms NOSPACE once enough space has been free for a while
   void purge_tombstones();  // under NOSPACE, frees the tombstones that a compaction kept at its own revision
   bool may_disarm_alarm_of(MemberId member) const;
 

@@ -78,7 +78,7 @@ class StartGuard {
     std::vector<peer::KnownStart> known;  // the starts of other members that this peer has recorded
     bool connected = false;
     bool stale = false;
-    uint64_t recorded_by = 0;  // its start is on disk once durable_ reaches this value
+    uint64_t recorded_by = 0;        // its start is on disk once durable_ reaches this value
     std::deque<raft::Message> held;  // buffered until the peer's start is durable
   };
 

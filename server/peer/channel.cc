@@ -53,7 +53,7 @@ void Channel::on_connected() {
   }
 }
 
-void Channel::send_hello() { send(kFrameHello, encode(handler_->local_hello(*this))); }
+void Channel::send_hello() { send(kFrameHello, encode(handler_->own_hello(*this))); }
 
 Bytes frame_head(uint8_t type, std::string_view head, const Bytes& body, uint32_t body_crc) {
   BytesBuilder builder(kPrefixBytes + head.size());
@@ -197,7 +197,7 @@ bool Channel::parse_frame() {
 
 void Channel::dispatch(uint8_t type, std::string_view head, const Bytes& body) {
   if (type == kFrameHello && !hello_seen_) return on_hello(head);
-  if (type == kFrameHandshakeResult) return on_handshake_result(head);
+  if (type == kFrameVerdict) return on_verdict(head);
   if (!established_) return close(invalid_argument("a peer sent a frame before the handshake"));
   if (type == kFramePing) {
     send(kFramePong, head);
@@ -212,13 +212,13 @@ void Channel::on_hello(std::string_view head) {
   Result<Hello> hello = decode_hello(head);
   if (!hello.is_ok()) return close(hello.status());
   theirs_ = *hello;
-  HandshakeResult handshake;
+  Verdict verdict;
   if (theirs_.format_min > kFormatMax || theirs_.format_max < kFormatMin)
-    handshake = {Refusal::kFormat, "the two members' versions are too far apart: upgrade one version at a time"};
+    verdict = {Refusal::kFormat, "the two members' versions are too far apart: upgrade one version at a time"};
   else
-    handshake = handler_->validate_hello(*this, theirs_);
-  send(kFrameHandshakeResult, encode(handshake));
-  if (handshake.refusal != Refusal::kNone) {
+    verdict = handler_->judge(*this, theirs_);
+  send(kFrameVerdict, encode(verdict));
+  if (verdict.refusal != Refusal::kNone) {
     // Let the verdict reach them: they close, or the handshake timer does.
     close_when_flushed_ = true;
     flush();
@@ -233,12 +233,12 @@ void Channel::on_hello(std::string_view head) {
   if (approved_) establish();
 }
 
-void Channel::on_handshake_result(std::string_view head) {
-  Result<HandshakeResult> handshake = decode_handshake_result(head);
-  if (!handshake.is_ok()) return close(handshake.status());
-  if (handshake->refusal != Refusal::kNone) {
-    handler_->on_refused(*this, *handshake);
-    if (!closed_) close(failed_precondition("refused by the peer: " + handshake->text));
+void Channel::on_verdict(std::string_view head) {
+  Result<Verdict> verdict = decode_verdict(head);
+  if (!verdict.is_ok()) return close(verdict.status());
+  if (verdict->refusal != Refusal::kNone) {
+    handler_->on_refused(*this, *verdict);
+    if (!closed_) close(failed_precondition("refused by the peer: " + verdict->text));
     return;
   }
   approved_ = true;

@@ -30,7 +30,7 @@ constexpr io::Nanos kHandshakeTimeout = 4 * io::kSecond;
 
 enum FrameType : uint8_t {
   kFrameHello = 1,
-  kFrameHandshakeResult = 2,
+  kFrameVerdict = 2,
   kFrameMessage = 3,  // head and body of codec.h
   kFramePing = 4,     // head: anything; answered by a pong with the same head
   kFramePong = 5,
@@ -46,12 +46,12 @@ class Channel;
 class ChannelHandler {
  public:
   virtual ~ChannelHandler() = default;
-  virtual Hello local_hello(Channel&) = 0;
-  virtual HandshakeResult validate_hello(Channel&, const Hello& theirs) = 0;
+  virtual Hello own_hello(Channel&) = 0;
+  virtual Verdict judge(Channel&, const Hello& theirs) = 0;
   virtual void on_established(Channel&) = 0;
   virtual void on_frame(Channel&, uint8_t type, std::string_view head, const Bytes& body) = 0;
   // The other side refused us: on_closed follows.
-  virtual void on_refused(Channel&, const HandshakeResult& handshake) = 0;
+  virtual void on_refused(Channel&, const Verdict& verdict) = 0;
   // Last callback. `why` says who ended it.
   virtual void on_closed(Channel&, const Status& why) = 0;
 };
@@ -90,7 +90,7 @@ class Channel final : public io::StreamHandler {
   bool parse_frame();
   void dispatch(uint8_t type, std::string_view head, const Bytes& body);
   void on_hello(std::string_view head);
-  void on_handshake_result(std::string_view head);
+  void on_verdict(std::string_view head);
   void establish();
 
   io::Loop& loop_;

@@ -134,10 +134,10 @@ TEST(Hello, ComesBackAsItWas) {
   size_t old = bytes.size() - 2 - encode(hello.starts).size() - encode_history(hello.history).size();
   for (size_t n = 0; n < bytes.size(); ++n) EXPECT_EQ(decode_hello(bytes.substr(0, n)).is_ok(), n == old) << n;
 
-  auto handshake = decode_handshake_result(encode(HandshakeResult{Refusal::kAmnesia, "why"}));
-  ASSERT_TRUE(handshake.is_ok());
-  EXPECT_EQ(handshake->refusal, Refusal::kAmnesia);
-  EXPECT_EQ(handshake->text, "why");
+  auto verdict = decode_verdict(encode(Verdict{Refusal::kAmnesia, "why"}));
+  ASSERT_TRUE(verdict.is_ok());
+  EXPECT_EQ(verdict->refusal, Refusal::kAmnesia);
+  EXPECT_EQ(verdict->text, "why");
 }
 
 }  // namespace

@@ -108,16 +108,16 @@ std::string_view refusal_name(Refusal refusal) {
   return "?";
 }
 
-std::string encode(const HandshakeResult& v) {
+std::string encode(const Verdict& v) {
   std::string out;
   put_fixed(out, static_cast<uint8_t>(v.refusal));
   put_lengthed(out, to_wire_text(v.text));
   return out;
 }
 
-Result<HandshakeResult> decode_handshake_result(std::string_view bytes) {
+Result<Verdict> decode_verdict(std::string_view bytes) {
   Reader in(bytes);
-  HandshakeResult v;
+  Verdict v;
   v.refusal = static_cast<Refusal>(in.fixed<uint8_t>());
   v.text = from_wire_text(std::string(in.lengthed()));
   if (!in.ok()) return invalid_argument("malformed handshake response from a peer");

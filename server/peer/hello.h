@@ -77,11 +77,11 @@ enum class Refusal : uint8_t {
 };
 std::string_view refusal_name(Refusal refusal);
 
-struct HandshakeResult {
+struct Verdict {
   Refusal refusal = Refusal::kNone;
   std::string text;  // what is wrong and what to do, for the refused member's log
 };
-std::string encode(const HandshakeResult& handshake);
-Result<HandshakeResult> decode_handshake_result(std::string_view bytes);
+std::string encode(const Verdict& verdict);
+Result<Verdict> decode_verdict(std::string_view bytes);
 
 }  // namespace fairlead::peer

@@ -20,10 +20,10 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     Result<Hello> again = decode_hello(once);
     CHECK(again.is_ok() && encode(*again) == once, "a handshake changed in an encoding round trip");
   } else if (data[0] % 3 == 1) {
-    Result<HandshakeResult> handshake = decode_handshake_result(in);
-    if (!handshake.is_ok()) return 0;
-    std::string once = encode(*handshake);
-    Result<HandshakeResult> again = decode_handshake_result(once);
+    Result<Verdict> verdict = decode_verdict(in);
+    if (!verdict.is_ok()) return 0;
+    std::string once = encode(*verdict);
+    Result<Verdict> again = decode_verdict(once);
     CHECK(again.is_ok() && encode(*again) == once, "a handshake result changed in an encoding round trip");
   } else {
     size_t head = std::min<size_t>(data[1], in.size());

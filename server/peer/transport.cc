@@ -27,10 +27,10 @@ struct Transport::Peer final : ChannelHandler {
   io::Nanos awake_since = 0;  // the end of this process's last pause
   PeerStats stats;            // of ended channels; the live one's bytes are added when asked
 
-  Hello local_hello(Channel&) override { return transport.callbacks_.hello(id, ChannelKind::kMessages); }
-  HandshakeResult validate_hello(Channel&, const Hello& theirs) override {
+  Hello own_hello(Channel&) override { return transport.callbacks_.hello(id, ChannelKind::kMessages); }
+  Verdict judge(Channel&, const Hello& theirs) override {
     if (theirs.from != id) return {Refusal::kNotMe, "another member answers at this address: check the peer URLs"};
-    return transport.callbacks_.validate_hello(theirs);
+    return transport.callbacks_.judge(theirs);
   }
   void on_established(Channel&) override {
     redial_pause = kRedialMin;
@@ -60,9 +60,7 @@ struct Transport::Peer final : ChannelHandler {
     if (FAILPOINT_FIRED(raftDropHeartbeat)) return;  // every message, as etcd's of this name does
     transport.callbacks_.on_message(std::move(*message));
   }
-  void on_refused(Channel&, const HandshakeResult& handshake) override {
-    transport.callbacks_.on_refused(id, handshake);
-  }
+  void on_refused(Channel&, const Verdict& verdict) override { transport.callbacks_.on_refused(id, verdict); }
   void on_closed(Channel& c, const Status& why) override {
     if (&c != channel.get()) return;
     bool was_connected = c.established();
@@ -95,15 +93,15 @@ struct Transport::Pending final : ChannelHandler {
   std::unique_ptr<Channel> channel;
   bool remote = false;  // when its hello was checked
 
-  Hello local_hello(Channel& c) override { return transport.callbacks_.hello(c.theirs().from, c.theirs().kind); }
-  HandshakeResult validate_hello(Channel&, const Hello& theirs) override {
+  Hello own_hello(Channel& c) override { return transport.callbacks_.hello(c.theirs().from, c.theirs().kind); }
+  Verdict judge(Channel&, const Hello& theirs) override {
     if (theirs.to != transport.self_)
       return {Refusal::kNotMe,
               "this address belongs to another member: check the peer URLs, and --initial-cluster-token (cluster ID "
               "mismatch)"};
     auto known = transport.peers_.find(theirs.from);
     remote = known == transport.peers_.end() || known->second->remote;
-    return transport.callbacks_.validate_hello(theirs);
+    return transport.callbacks_.judge(theirs);
   }
   void on_established(Channel& c) override {
     MemberId from = c.theirs().from;
@@ -115,8 +113,8 @@ struct Transport::Pending final : ChannelHandler {
     transport.bury_pending(this);
   }
   void on_frame(Channel&, uint8_t, std::string_view, const Bytes&) override {}
-  void on_refused(Channel& c, const HandshakeResult& handshake) override {
-    transport.callbacks_.on_refused(c.theirs().from, handshake);
+  void on_refused(Channel& c, const Verdict& verdict) override {
+    transport.callbacks_.on_refused(c.theirs().from, verdict);
   }
   void on_closed(Channel&, const Status& why) override {
     transport.world_.log->debug("an incoming peer connection was closed during the handshake",

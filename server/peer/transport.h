@@ -49,11 +49,11 @@ struct PeerStats {
 struct TransportCallbacks {
   std::function<Hello(MemberId to, ChannelKind kind)> hello;
   std::function<std::string(MemberId)> name;  // for the log; may be empty
-  std::function<HandshakeResult(const Hello& theirs)> validate_hello;
+  std::function<Verdict(const Hello& theirs)> judge;
   std::function<void(raft::Message)> on_message;
   std::function<void(MemberId from, std::string_view head)> on_app;
   std::function<void(MemberId, bool connected)> on_connected;
-  std::function<void(MemberId by, const HandshakeResult&)> on_refused;
+  std::function<void(MemberId by, const Verdict&)> on_refused;
   // An accepted snapshot connection whose handshake is done; the handler is to be set by the new owner.
   std::function<void(std::unique_ptr<Channel>)> on_snapshot_channel;
 };
@@ -83,7 +83,7 @@ class Transport {
   // A connection of its own for a snapshot to `to`; null if its address is not known. The handler also judges.
   std::unique_ptr<Channel> dial_snapshot(MemberId to, ChannelHandler* handler);
   Hello hello(MemberId to, ChannelKind kind) const { return callbacks_.hello(to, kind); }
-  HandshakeResult validate_hello(const Hello& theirs) const { return callbacks_.validate_hello(theirs); }
+  Verdict judge(const Hello& theirs) const { return callbacks_.judge(theirs); }
 
  private:
   struct Peer;

@@ -39,9 +39,9 @@ struct Member {
   std::unique_ptr<Transport> transport;
   std::unique_ptr<io::Listener> listener;
   std::vector<std::unique_ptr<FirstBytes>> arriving;
-  std::function<HandshakeResult(const Hello&)> validate_hello = [this](const Hello& theirs) {
+  std::function<Verdict(const Hello&)> judge = [this](const Hello& theirs) {
     const bool known = theirs.kind == ChannelKind::kSnapshot || std::ranges::count(transport->peers(), theirs.from) > 0;
-    return known ? HandshakeResult{} : HandshakeResult{Refusal::kUnknown, "who?"};
+    return known ? Verdict{} : Verdict{Refusal::kUnknown, "who?"};
   };
   std::vector<raft::Message> messages;
   std::vector<std::string> events;  // "up 2", "down 2", "refused 2 unknown-member: text"
@@ -59,12 +59,12 @@ struct Member {
       hello.kind = kind;
       return hello;
     };
-    callbacks.validate_hello = [this](const Hello& theirs) { return validate_hello(theirs); };
+    callbacks.judge = [this](const Hello& theirs) { return judge(theirs); };
     callbacks.on_message = [this](raft::Message m) { messages.push_back(std::move(m)); };
     callbacks.on_connected = [this](MemberId m, bool up) {
       events.push_back((up ? "up " : "down ") + std::to_string(m.value));
     };
-    callbacks.on_refused = [this](MemberId by, const HandshakeResult& v) {
+    callbacks.on_refused = [this](MemberId by, const Verdict& v) {
       events.push_back("refused " + std::to_string(by.value) + " " + std::string(refusal_name(v.refusal)) + ": " +
                        v.text);
     };
@@ -191,10 +191,10 @@ TEST_F(TransportTest, EveryRefusalReachesTheRefusedWithItsReason) {
       uint64_t refused = 3 - refuser;
       if (!sim_.running(0)) start(1);
       if (!sim_.running(1)) start(2);
-      m(refuser).validate_hello = [=](const Hello& theirs) {
+      m(refuser).judge = [=](const Hello& theirs) {
         EXPECT_EQ(theirs.from.value, refused);
         EXPECT_EQ(theirs.store.value, 1000 + refused);
-        return HandshakeResult{refusal, "because"};
+        return Verdict{refusal, "because"};
       };
       know_each_other(1, 2);
       sim_.run_for(2 * kSecond);
@@ -237,10 +237,10 @@ TEST_F(TransportTest, AStrangerIsRefusedUntilItIsKnown) {
   EXPECT_TRUE(connected(1, 2));
 }
 
-HandshakeResult admit_any(const Hello&) { return {}; }
+Verdict admit_any(const Hello&) { return {}; }
 
 TEST_F(TransportTest, ARemoteIsAnsweredAndForgottenWithItsConnection) {
-  m(2).validate_hello = admit_any;
+  m(2).judge = admit_any;
   know(1, 2);
   sim_.run_for(kSecond);
   send(2, 1, 7);
@@ -252,10 +252,10 @@ TEST_F(TransportTest, ARemoteIsAnsweredAndForgottenWithItsConnection) {
 }
 
 TEST_F(TransportTest, ARemoteIsCheckedAgainOnceItIsKnown) {
-  m(2).validate_hello = admit_any;
+  m(2).judge = admit_any;
   know(1, 2);
   sim_.run_for(kSecond);
-  m(2).validate_hello = [](const Hello&) { return HandshakeResult{Refusal::kAmnesia, "another directory"}; };
+  m(2).judge = [](const Hello&) { return Verdict{Refusal::kAmnesia, "another directory"}; };
   know(2, 1);
   sim_.run_for(kSecond);
   EXPECT_EQ(m(2).events, (std::vector<std::string>{"up 1", "down 1"}));
@@ -266,7 +266,7 @@ TEST_F(TransportTest, RemotesAreBounded) {
   constexpr uint64_t kHighest = 99;  // the lower ID dials
   sim_.add_host("10.0.0." + std::to_string(kHighest));
   members_.push_back(std::make_unique<Member>(sim_.start_process(3), kHighest));
-  members_[3]->validate_hello = admit_any;
+  members_[3]->judge = admit_any;
   for (uint64_t id = 4; id <= 4 + kRemotesMax; ++id) {
     const io::sim::HostId host = sim_.add_host("10.0.0." + std::to_string(id));
     Member* member = members_.emplace_back(std::make_unique<Member>(sim_.start_process(host), id)).get();
@@ -410,7 +410,7 @@ TEST_F(BadPeer, DamageEndsThatConnectionAlone) {
   sim_.run_for(kSecond);
   ASSERT_TRUE(connected(1, 2));
   std::string good = greeting();
-  std::string accepted = good + frame(kFrameHandshakeResult, encode(HandshakeResult{}));
+  std::string accepted = good + frame(kFrameVerdict, encode(Verdict{}));
   MessageEncoder encoder;
   auto said = [&](const raft::Message& m) {
     EncodedMessage e = encoder.encode(m);
@@ -478,15 +478,13 @@ struct Collector final : ChannelHandler {
   MemberId to;
   std::string received, ended;
   bool established = false;
-  Hello local_hello(Channel&) override { return member->transport->hello(to, ChannelKind::kSnapshot); }
-  HandshakeResult validate_hello(Channel&, const Hello& theirs) override {
-    return member->transport->validate_hello(theirs);
-  }
+  Hello own_hello(Channel&) override { return member->transport->hello(to, ChannelKind::kSnapshot); }
+  Verdict judge(Channel&, const Hello& theirs) override { return member->transport->judge(theirs); }
   void on_established(Channel&) override { established = true; }
   void on_frame(Channel&, uint8_t type, std::string_view head, const Bytes& body) override {
     received += std::to_string(type) + ":" + std::string(head) + ":" + body.to_string() + ";";
   }
-  void on_refused(Channel&, const HandshakeResult&) override {}
+  void on_refused(Channel&, const Verdict&) override {}
   void on_closed(Channel&, const Status& why) override { ended = why.to_string(); }
 };
 

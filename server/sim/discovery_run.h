@@ -25,7 +25,7 @@ enum class DiscoveryBug : uint8_t {
 struct DiscoveryOutcome {
   std::string failure;                     // empty if all checks passed
   std::map<std::string, uint64_t> counts;  // occurrences of each kind of event
-  uint64_t trace_hash = 0;  // a hash of all events, to check determinism
+  uint64_t trace_hash = 0;                 // a hash of all events, to check determinism
 };
 
 // `trace` prints faults and log lines.

@@ -69,7 +69,7 @@ void DiskTrouble::act() {
 
 void DiskTrouble::failing_writes(size_t member) {
   ++counters_->failed_writes;
-  record_step("failing write on " + Cluster::name(member));
+  say("failing write on " + Cluster::name(member));
   disk(member).fail_next_write(1 + prng_.below(3));
   failed_until_[member] = INT64_MAX;  // whenever it is met
 }
@@ -77,7 +77,7 @@ void DiskTrouble::failing_writes(size_t member) {
 void DiskTrouble::no_space(size_t member) {
   ++counters_->full_disks;
   uint64_t left = prng_.below(200'000);
-  record_step(std::to_string(left) + " bytes left on " + Cluster::name(member));
+  say(std::to_string(left) + " bytes left on " + Cluster::name(member));
   disk(member).faults.capacity_bytes = disk(member).used_bytes() + left;
   full_until_[member] = INT64_MAX;
   const io::Nanos lasts = prng_.between(500, prng_.chance(0.3) ? 25000 : 6000) * kMillisecond;
@@ -85,7 +85,7 @@ void DiskTrouble::no_space(size_t member) {
     if (calm_) return;
     disk(member).faults.capacity_bytes = kUnlimited;
     full_until_[member] = cluster_->now() + kGrace;
-    record_step("space again on " + Cluster::name(member));
+    say("space again on " + Cluster::name(member));
   });
 }
 
@@ -108,7 +108,7 @@ void DiskTrouble::damage() {
 void DiskTrouble::rot_segment(const std::string& path, uint64_t size) {
   auto member = static_cast<size_t>(victim_);
   uint64_t bits = 1 + prng_.below(20);
-  record_step("rot of " + std::to_string(bits) + " bits in " + path + " of " + Cluster::name(member));
+  say("rot of " + std::to_string(bits) + " bits in " + path + " of " + Cluster::name(member));
   ++counters_->rotten_segments;
   damaged_.insert(file_name(path));
   for (uint64_t i = 0; i < bits; ++i) {
@@ -127,7 +127,7 @@ bool DiskTrouble::rot_log() {
   const Batch& batch = batches[prng_.below(batches.size())];
   uint64_t offset =
       batch.header.offset + prng_.below(storage::kLogHeaderBytes + std::max<uint64_t>(batch.header.body_length, 1));
-  record_step("rot in " + batch.path + " of " + Cluster::name(member) + " at " + std::to_string(offset));
+  say("rot in " + batch.path + " of " + Cluster::name(member) + " at " + std::to_string(offset));
   ++counters_->rotten_logs;
   damaged_.insert(file_name(batch.path));
   return disk(member).flip_bit(batch.path, offset, static_cast<int>(prng_.below(8))).is_ok();
@@ -136,7 +136,7 @@ bool DiskTrouble::rot_log() {
 void DiskTrouble::make_unreadable(const std::string& path, uint64_t size) {
   auto member = static_cast<size_t>(victim_);
   uint64_t offset = prng_.below(size) / io::kDiskBlockBytes * io::kDiskBlockBytes;
-  record_step("a block of " + path + " of " + Cluster::name(member) + " cannot be read any more");
+  say("a block of " + path + " of " + Cluster::name(member) + " cannot be read any more");
   ++counters_->unreadable_blocks;
   damaged_.insert(file_name(path));
   [[maybe_unused]] Status there = disk(member).set_unreadable(path, offset, io::kDiskBlockBytes);

@@ -33,7 +33,7 @@ class DiskTrouble {
  private:
   void plan_next();
   void act();
-  void record_step(const std::string& what) const { cluster_->record_step("disk", what, trace); }
+  void say(const std::string& what) const { cluster_->record_step("disk", what, trace); }
   void failing_writes(size_t member);
   void no_space(size_t member);
   void damage();

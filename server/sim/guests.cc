@@ -66,7 +66,7 @@ void Guests::look(size_t machine) {
 void Guests::clear(size_t machine) {
   Guest& guest = guests_[machine - kMembers];
   ++counters_->guests_removed;
-  record_step(Cluster::name(machine) + " is no member any more");
+  say(Cluster::name(machine) + " is no member any more");
   cluster_->end(machine, End::kKill);
   cluster_->world().disk(cluster_->host(machine)).wipe();
   cluster_->world().disk(cluster_->host(machine)).make_durable_dir("/vol");
@@ -85,7 +85,7 @@ void Guests::invite(size_t machine, const node::Node& host) {
   if (!join.members.contains(guest.id)) return;  // this one does not know it yet
   // The page does not tell what tells members apart.
   for (auto& [id, member] : join.members) member.store = StoreId();
-  record_step(Cluster::name(machine) + " joins");
+  say(Cluster::name(machine) + " joins");
   guest.joined = true;
   cluster_->start_guest(machine, std::move(join));
 }
@@ -129,7 +129,7 @@ void Guests::act(size_t machine) {
   }
   if (prng_.chance(0.2) && cluster_->running(machine)) {
     bool power = prng_.chance(0.5);
-    record_step((power ? "power cut " : "kill ") + Cluster::name(machine));
+    say((power ? "power cut " : "kill ") + Cluster::name(machine));
     cluster_->end(machine, power ? End::kPowerCut : End::kKill);
   }
 }
@@ -148,8 +148,8 @@ void Guests::change(size_t machine, state::MemberChange change) {
   size_t by = prng_.below(kMembers);
   if (cluster_->node(by) == nullptr) return;
   constexpr std::array<const char*, 5> kNames = {"?", "add", "remove", "update", "promote"};
-  record_step(std::string(kNames[static_cast<size_t>(change.kind)]) + " " + Cluster::name(machine) + " by " +
-              Cluster::name(by) + (change.replaces ? ", as a successor" : ""));
+  say(std::string(kNames[static_cast<size_t>(change.kind)]) + " " + Cluster::name(machine) + " by " +
+      Cluster::name(by) + (change.replaces ? ", as a successor" : ""));
   guest.asking = true;
   uint64_t generation = ++guest.generation;
   auto over = [this, machine, generation] {
@@ -163,7 +163,7 @@ void Guests::change(size_t machine, state::MemberChange change) {
                                over();
                                if (!status.is_ok()) {
                                  ++counters_->changes_refused;
-                                 return record_step("refused: " + std::string(status.message()));
+                                 return say("refused: " + std::string(status.message()));
                                }
                                Guest& g = guests_[machine - kMembers];
                                if (done->kind == Kind::kAdd) ++counters_->guests_added;
@@ -177,7 +177,7 @@ void Guests::change(size_t machine, state::MemberChange change) {
 }
 
 void Guests::ended(size_t machine) {
-  if (trace) record_step(Cluster::name(machine) + " ended");
+  if (trace) say(Cluster::name(machine) + " ended");
 }
 
 // A guest gives up when it is told that it was removed, or when its disk fails.

@@ -48,7 +48,7 @@ class Guests {
   void clear(size_t machine);
   void change(size_t machine, state::MemberChange change);
   node::Node* best_founder();
-  void record_step(const std::string& what) const { cluster_->record_step("guests", what, trace); }
+  void say(const std::string& what) const { cluster_->record_step("guests", what, trace); }
 
   Cluster* cluster_;
   Counters* counters_;

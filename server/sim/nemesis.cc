@@ -85,18 +85,18 @@ void Nemesis::end_one() {
   if (!cluster_->running(member)) return;
   uint64_t dice = prng_.below(5);
   if (dice == 0) {
-    record_step("stop " + Cluster::name(member));
+    say("stop " + Cluster::name(member));
     ++counters_->kills;
     return cluster_->stop_orderly(member);
   }
   bool power = dice < 3;
-  record_step((power ? "power cut " : "kill ") + Cluster::name(member));
+  say((power ? "power cut " : "kill ") + Cluster::name(member));
   ++(power ? counters_->power_cuts : counters_->kills);
   cluster_->end(member, power ? End::kPowerCut : End::kKill);
 }
 
 void Nemesis::end_all() {
-  record_step("power cut of all");
+  say("power cut of all");
   for (size_t m = 0; m < kMembers; ++m) {
     if (!cluster_->running(m)) continue;
     ++counters_->power_cuts;
@@ -107,7 +107,7 @@ void Nemesis::end_all() {
 void Nemesis::crash_point() {
   size_t member = leader_or_any();
   uint64_t n = 1 + prng_.below(prng_.chance(0.5) ? 10 : 200);
-  record_step("crash point " + std::to_string(n) + " in " + Cluster::name(member));
+  say("crash point " + std::to_string(n) + " in " + Cluster::name(member));
   ++counters_->crash_points;
   cluster_->world().set_crash_point_end(prng_.chance(0.7) ? End::kPowerCut : End::kKill);
   cluster_->world().disk(cluster_->host(member)).crash_at_operation(n, prng_.chance(0.5));
@@ -126,15 +126,15 @@ void Nemesis::partition() {
   size_t member = leader_or_any();
   uint64_t dice = prng_.below(5);
   if (dice < 2) {
-    record_step("isolate " + Cluster::name(member));
+    say("isolate " + Cluster::name(member));
     isolate(member, true, true);
   } else if (dice == 2) {
     bool incoming = prng_.chance(0.5);
-    record_step(std::string("isolate one way ") + (incoming ? "to " : "from ") + Cluster::name(member));
+    say(std::string("isolate one way ") + (incoming ? "to " : "from ") + Cluster::name(member));
     isolate(member, incoming, !incoming);
   } else {  // two that see the third but not each other; one way or both
     size_t a = (member + 1) % kMembers, b = (member + 2) % kMembers;
-    record_step("cut " + Cluster::name(a) + " from " + Cluster::name(b));
+    say("cut " + Cluster::name(a) + " from " + Cluster::name(b));
     cluster_->world().set_link(cluster_->host(a), cluster_->host(b), false);
     if (prng_.chance(0.7)) cluster_->world().set_link(cluster_->host(b), cluster_->host(a), false);
   }
@@ -145,13 +145,13 @@ void Nemesis::partition() {
 }
 
 void Nemesis::heal() {
-  record_step("heal");
+  say("heal");
   cluster_->world().heal_all_links();
 }
 
 void Nemesis::clog() {
   ++counters_->clogs;
-  record_step("clog");
+  say("clog");
   // Link by link, in any order; they clear one by one later.
   for (size_t a = 0; a < kMembers; ++a) {
     for (size_t b = 0; b < kMembers; ++b) {
@@ -167,7 +167,7 @@ void Nemesis::clog() {
 void Nemesis::reset() {
   ++counters_->resets;
   size_t a = any(), b = (a + 1 + prng_.below(kMembers - 1)) % kMembers;
-  record_step("break connections of " + Cluster::name(a) + " and " + Cluster::name(b));
+  say("break connections of " + Cluster::name(a) + " and " + Cluster::name(b));
   cluster_->world().reset_connections(cluster_->host(a), cluster_->host(b));
 }
 
@@ -175,7 +175,7 @@ void Nemesis::pause() {
   ++counters_->pauses;
   size_t member = leader_or_any();
   io::Nanos length = prng_.between(50, 4000) * kMillisecond;
-  record_step("pause " + Cluster::name(member) + " for " + std::to_string(length / kMillisecond) + " ms");
+  say("pause " + Cluster::name(member) + " for " + std::to_string(length / kMillisecond) + " ms");
   cluster_->world().pause(cluster_->host(member), length);
 }
 
@@ -184,14 +184,13 @@ void Nemesis::slow_disk() {
   io::sim::DiskImage& disk = cluster_->world().disk(cluster_->host(member));
   if (prng_.chance(0.25)) {
     ++counters_->failed_syncs;
-    record_step("failing sync on " + Cluster::name(member));
+    say("failing sync on " + Cluster::name(member));
     disk.fail_next_sync(1);
     return;
   }
   ++counters_->slow_disks;
   disk.faults.slow_factor = static_cast<double>(prng_.between(10, 3000));
-  record_step("slow disk of " + Cluster::name(member) + " x" +
-              std::to_string(static_cast<int>(disk.faults.slow_factor)));
+  say("slow disk of " + Cluster::name(member) + " x" + std::to_string(static_cast<int>(disk.faults.slow_factor)));
   cluster_->world().scheduler().after(prng_.between(200, 5000) * kMillisecond, nullptr, "nemesis.disk",
                                       [&disk] { disk.faults.slow_factor = 1; });
 }
@@ -203,7 +202,7 @@ void Nemesis::transfer() {
   size_t to = (static_cast<size_t>(leader) + 1 + prng_.below(kMembers - 1)) % kMembers;
   node::Node* target = cluster_->node(to);
   if (target == nullptr) return;
-  record_step("move leader to " + Cluster::name(to));
+  say("move leader to " + Cluster::name(to));
   cluster_->in_turn(static_cast<size_t>(leader), [id = target->member_id()](node::Node& node) {
     [[maybe_unused]] Status refused = node.transfer_leader(id);  // it may lead no more
   });
@@ -211,7 +210,7 @@ void Nemesis::transfer() {
 
 // Many short lives in a row: what was promised just before an end must hold just after it.
 void Nemesis::storm() {
-  record_step("storm");
+  say("storm");
   restarts_quick_ = true;
   uint64_t ends = 3 + prng_.below(8);
   io::Nanos at = 0;
@@ -238,7 +237,7 @@ void Nemesis::storm() {
 void Nemesis::isolate_long() {
   ++counters_->partitions;
   size_t member = any();
-  record_step("isolate " + Cluster::name(member) + " for long");
+  say("isolate " + Cluster::name(member) + " for long");
   isolate(member, true, true);
   for (size_t m = 0; m < kMembers; ++m) {
     if (m == member) continue;
@@ -252,7 +251,7 @@ void Nemesis::isolate_long() {
 }
 
 void Nemesis::disturb_messages() {
-  record_step("disturb messages");
+  say("disturb messages");
   cluster_->message_loss = prng_.chance(0.5) ? 0.2 * prng_.unit() : 0;
   cluster_->message_repeat = 0.3 * prng_.unit();
   cluster_->message_delay = 0.3 * prng_.unit();
@@ -270,13 +269,13 @@ void Nemesis::wipe() {
   size_t a = static_cast<size_t>(leader), b = (a + 1) % kMembers, c = (a + 2) % kMembers;
   if (prng_.chance(0.5)) std::swap(b, c);
   heal();
-  record_step("isolate " + Cluster::name(c) + ", then wipe " + Cluster::name(b));
+  say("isolate " + Cluster::name(c) + ", then wipe " + Cluster::name(b));
   isolate(c, true, true);
   cluster_->world().scheduler().after(3 * kSecond, nullptr, "nemesis.wipe", [this, a, b] {
     if (calm_) return;
     ++counters_->wipes;
     ++counters_->power_cuts;
-    record_step("wipe");
+    say("wipe");
     gone_[b] = true;  // unless it is let in again, against the rules
     cluster_->end(a, End::kPowerCut);
     cluster_->end(b, End::kPowerCut);
@@ -290,13 +289,13 @@ void Nemesis::wipe() {
 
 void Nemesis::replace(size_t member) {
   if (gone_[member]) return;
-  record_step("take out " + Cluster::name(member));
+  say("take out " + Cluster::name(member));
   gone_[member] = true;
   cluster_->end(member, End::kKill);
 }
 
 void Nemesis::calm() {
-  record_step("calm");
+  say("calm");
   calm_ = true;
   cluster_->world().heal_all_links();
   cluster_->message_loss = cluster_->message_repeat = cluster_->message_delay = 0;

@@ -28,7 +28,7 @@ class Nemesis {
  private:
   void plan_next();
   void act();
-  void record_step(const std::string& what) const { cluster_->record_step("nemesis", what, trace); }
+  void say(const std::string& what) const { cluster_->record_step("nemesis", what, trace); }
   size_t any() { return prng_.below(kMembers); }
   size_t leader_or_any();
 

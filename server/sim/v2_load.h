@@ -23,7 +23,7 @@ io::Net* add_client_machine(Cluster& cluster);
 
 class Load {
  public:
-  struct World {  // callbacks into the running simulation
+  struct World {                                                             // callbacks into the running simulation
     std::function<bool(Nanos limit, std::function<bool()> condition)> wait;  // returns false on timeout
     std::function<bool(size_t member)> in_service;
     ReportFailure fail;

@@ -118,7 +118,7 @@ class State {
   Progress apply_command(Index index, const mvcc::ColdRecords& cold, size_t keys_max, Effects& out);
   Status check_rewrites(const mvcc::Command& command) const;  // limits the bytes that puts with ignore_value rewrite
   void limit_reads(mvcc::Command& command, mvcc::ReadScope scope, const mvcc::ColdRecords& cold, Effects& out);
-  void apply_purge(Index index, Effects& out);  // compacts at a new, empty revision to free tombstones
+  void apply_purge(Index index, Effects& out);               // compacts at a new, empty revision to free tombstones
   void apply_memory(Index index, const Envelope& envelope);  // records a member's memory limit
   void apply_configuration(const raft::Entry& entry, Effects& out);
   void apply_members(Effects& out);

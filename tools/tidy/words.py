@@ -27,6 +27,8 @@ WORDS = {
     "shows? (a|no|its) certificate": "present a certificate",
 }
 PATTERN = re.compile("|".join(rf"\b(?P<w{i}>{word})\b" for i, word in enumerate(WORDS)), re.IGNORECASE)
+# Old files declare these names and keep them, so new code has to use them.
+OLD_NAMES = re.compile(r"peer::Verdict|\bjudge(\(|\.(h|cc))|\.judge\b")
 # These files quote the words, or record what earlier releases print or send.
 SKIPPED = re.compile(r"tools/tidy/words|server/peer/wire_text|e2e/released/\w+/|fuzz/corpus/")
 # A comment with these words marks a line whose text is stored or hashed, and so cannot change.
@@ -35,7 +37,7 @@ FROZEN = "frozen text"
 
 def check_text(name: str, text: str, allowed: set[str]) -> Iterator[str]:
     for number, line in enumerate(text.splitlines(), 1):
-        if line.strip() not in allowed and FROZEN not in line and (match := PATTERN.search(line)):
+        if line.strip() not in allowed and FROZEN not in line and (match := PATTERN.search(OLD_NAMES.sub("", line))):
             instead = list(WORDS.values())[int(str(match.lastgroup)[1:])]
             yield f'{name}:{number}: instead of "{match[0]}", write: {instead}'
 

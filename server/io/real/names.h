@@ -49,7 +49,7 @@ class NameResolver {
   Resolve resolve_;
   std::map<std::string, Name> names_;
   std::map<Ticket, Found> waiting_;
-  uint64_t last_number_ = 0;  // the sequence number of the last Ticket
+  uint64_t last_number_ = 0;                                    // the sequence number of the last Ticket
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // lets pending callbacks detect destruction
 };
 

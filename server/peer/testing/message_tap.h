@@ -31,7 +31,7 @@ class MessageTap final : public io::Net {
   class Tapped;
   void deliver(const raft::Message& message);
 
-  io::World world_;  // the I/O interfaces, including the wrapped network
+  io::World world_;     // the I/O interfaces, including the wrapped network
   std::string suffix_;  // ":PORT" of the tapped addresses
   Filter filter_;
   std::map<MemberId, Tapped*> newest_;  // the connection of each sender's last message

@@ -66,7 +66,7 @@ class HttpForward {
     std::map<int, uint64_t> handled;          // by status
     std::map<std::string, uint64_t> dropped;  // by reason
     std::array<uint64_t, 14> durations{};     // by bucket, not cumulative
-    double seconds = 0;  // the sum of the durations
+    double seconds = 0;                       // the sum of the durations
   };
 
   void list_endpoints(const net::HttpRequest& request, net::HttpReply& reply) const;

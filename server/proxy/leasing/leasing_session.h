@@ -45,7 +45,7 @@ class LeasingSession {
   const net::Metadata& credentials() const { return credentials_; }
   void acquire(const std::string& key);
   void release(const std::string& key, int64_t revision);  // `revision` is the owner key's create revision.
-  void used() { used_at_ = world_.loop->now(); }  // Restarts the idle timeout.
+  void used() { used_at_ = world_.loop->now(); }           // Restarts the idle timeout.
   void tick();  // Call it once per second.
 
  private:

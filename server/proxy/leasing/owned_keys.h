@@ -88,7 +88,7 @@ class OwnedKeys {
   // Releases the ownership with that revision. Returns false if this proxy does not hold it.
   bool release_if_owned(const std::string& key, int64_t revision);
   void pause(const std::string& key, io::Nanos until) { paused_.add(key, until); }  // Delays its acquisition.
-  void expire(io::Nanos now);  // Frees expired permits and pauses.
+  void expire(io::Nanos now);                                                       // Frees expired permits and pauses.
 
   size_t size() const { return order_.size(); }
   size_t bytes() const { return bytes_; }

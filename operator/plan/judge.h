@@ -17,6 +17,6 @@ concept CheckedInSim = std::is_same_v<C, CreateRestore> || std::is_same_v<C, Del
     std::is_same_v<C, ProtectVolume> || std::is_same_v<C, Adopt>;
 
 // Returns one message for each violation, starting with the rule's number.
-std::vector<std::string> check_invariants(const Observed& o, const Decision& d);
+std::vector<std::string> judge(const Observed& o, const Decision& d);
 
 }  // namespace fairlead::plan

@@ -1,4 +1,4 @@
-#include "operator/sim/write_log_checker.h"
+#include "operator/sim/api_judge.h"
 
 #include <algorithm>
 #include <map>
@@ -511,7 +511,7 @@ class WriteLogChecker {
 
 }  // namespace
 
-std::vector<std::string> check_write_log(const std::vector<WriteRecord>& log, const std::string& operator_prefix) {
+std::vector<std::string> judge_log(const std::vector<WriteRecord>& log, const std::string& operator_prefix) {
   return WriteLogChecker(log, operator_prefix).run();
 }
 

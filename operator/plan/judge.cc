@@ -1,4 +1,4 @@
-#include "operator/plan/invariants.h"
+#include "operator/plan/judge.h"
 
 #include <algorithm>
 #include <map>
@@ -841,6 +841,6 @@ class InvariantChecker {
 
 }  // namespace
 
-std::vector<std::string> check_invariants(const Observed& o, const Decision& d) { return InvariantChecker(o, d).run(); }
+std::vector<std::string> judge(const Observed& o, const Decision& d) { return InvariantChecker(o, d).run(); }
 
 }  // namespace fairlead::plan

@@ -10,7 +10,7 @@
 namespace fairlead::apisim {
 
 // Returns one message per violation. Only writes by actors whose names start with `operator_prefix` are checked.
-std::vector<std::string> check_write_log(const std::vector<WriteRecord>& log, const std::string& operator_prefix);
+std::vector<std::string> judge_log(const std::vector<WriteRecord>& log, const std::string& operator_prefix);
 
 // Counts the objects that operators created and deleted, by resource, as text such as "create pods=3; ".
 std::string count_writes(const std::vector<WriteRecord>& log, const std::string& operator_prefix);
