@@ -13,7 +13,8 @@
 namespace fairlead::server {
 namespace {
 
-constexpr std::string_view kMark = "/forming-anew";  // This file exists while the old files are being removed.
+// This file exists while the old files are being removed.
+constexpr std::string_view kMark = "/forming-anew";  // frozen text: releases write this name
 
 Result<bool> names_another_cluster(const Options& options, const node::Config& config, const storage::Identity& own) {
   if (!config.initial_cluster_new) return config.initial_cluster.size() > 1;
