@@ -50,7 +50,7 @@ class Admission {
   void end_streams(const Status& reason, const std::function<bool(const OpenStream&)>& matches);
   void schedule_check();
 
-  io::World world_;
+  io::World world_;  // event loop, network, disk and logger
   const node::Node& node_;
   std::vector<ClientVersion> client_versions_;
   std::vector<OpenStream> streams_;  // closed streams are removed at the next check

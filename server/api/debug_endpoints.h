@@ -39,13 +39,13 @@ class DebugEndpoints {
   void serve_symbols(const net::HttpRequest& request, net::HttpReplyPtr reply);
   std::string vars_body() const;  // the response to /debug/vars
 
-  io::World world_;
+  io::World world_;  // event loop, network, disk and logger
   const node::Node& node_;
   AccessControl& access_;
   telemetry::RequestLog& requests_;
   DebugOptions options_;
   size_t symbol_requests_ = 0;  // symbol requests in progress
-  Lifetime lifetime_;
+  Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::api

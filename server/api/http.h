@@ -40,7 +40,7 @@ class HttpEndpoints {
   void serve_client(net::Router& router, net::HttpRequest request, net::HttpReplyPtr reply);
   void serve_endpoint(net::HttpRequest request, net::HttpReplyPtr reply, bool client_port);
 
-  io::World world_;
+  io::World world_;  // event loop, network, disk and logger
   const node::Node& node_;
   HealthEndpoints& health_;
   Metrics& metrics_;

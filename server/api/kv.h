@@ -27,7 +27,7 @@ class KvService final : public Service {
 
   mvcc::RangeResult point_read_;  // scratch result that range() reuses to avoid allocations
   telemetry::HotKeys hot_keys_;
-  Lifetime lifetime_;
+  Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::api

@@ -66,7 +66,7 @@ class Metrics {
   std::string text();  // renders all metrics in the Prometheus text format
   void add_requests(telemetry::Page& page) const;
 
-  io::World world_;
+  io::World world_;  // event loop, network, disk and logger
   node::Node& node_;
   Sources sources_;
   const net::Server* server_ = nullptr;

@@ -41,7 +41,7 @@ class Service {
     return access_.caller(call);
   }
 
-  io::World world_;
+  io::World world_;  // event loop, network, disk and logger
   node::Node& node_;
   AccessControl& access_;
 };

@@ -62,7 +62,7 @@ class Auth {
   VerifiedPasswords passwords_;
   AuthGuard guard_;
   AuthWriter writer_;
-  Lifetime lifetime_;
+  Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::api_v2

@@ -56,7 +56,7 @@ class AuthGuard {
 
   node::Node& node_;
   VerifiedPasswords& passwords_;
-  Lifetime lifetime_;
+  Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::api_v2

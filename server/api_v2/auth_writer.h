@@ -41,7 +41,7 @@ class AuthWriter {
   node::Node& node_;
   std::deque<Change> changes_;
   AuthPlan plan_;  // for the change at the front of the queue
-  Lifetime lifetime_;
+  Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::api_v2

@@ -30,7 +30,7 @@ class Members {
   io::Logger& log_;
   node::Node& node_;
   Auth& auth_;
-  Lifetime lifetime_;
+  Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::api_v2

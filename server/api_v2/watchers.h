@@ -60,7 +60,7 @@ class Watchers final : public node::V2Listener {
   std::map<uint64_t, Bytes> large_lines_;      // large encoded history events by index, shared by watchers
   uint64_t next_id_ = 1;
   bool poll_scheduled_ = false;
-  Lifetime lifetime_;
+  Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::api_v2

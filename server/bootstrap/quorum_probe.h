@@ -33,7 +33,7 @@ class QuorumProbe {
   std::map<MemberId, std::string> reachable_;                 // the names of the peers that responded
   std::vector<std::unique_ptr<net::HttpExchange>> requests_;  // one for each URL
   size_t pending_requests_ = 0;
-  Lifetime lifetime_;
+  Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::server

@@ -53,7 +53,7 @@ class HttpCall {
   void fail(const Status& error);
   void finish(Result<net::HttpResponse> outcome);
 
-  io::World world_;
+  io::World world_;  // event loop, network, disk and logger
   HttpRoute route_;
   HttpRequest request_;
   Done done_;

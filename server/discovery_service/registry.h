@@ -89,7 +89,7 @@ class Registry {
   std::map<std::string, Owner> owners_;  // the clients that created tokens since this member started
   Rejections rejections_;
   Stats stats_;
-  Lifetime lifetime_;
+  Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::discovery_service

@@ -53,7 +53,7 @@ class WatchLines {
   Table events_, lines_;  // separate, so that the lines of many watch IDs do not evict the events
   uint64_t events_encoded_ = 0;
   bool expiry_scheduled_ = false;
-  Lifetime lifetime_;
+  Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::gateway

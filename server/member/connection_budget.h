@@ -30,7 +30,7 @@ class ConnectionBudget final : public net::MemoryGuard {
   uint64_t response_bytes_max() const { return std::min(node_.memory().buffer_bytes_max(), measured_max_); }
 
  private:
-  io::World world_;
+  io::World world_;  // event loop, network, disk and logger
   node::Node& node_;
   net::Server& server_;
   MeasureMemory measure_;

@@ -100,7 +100,7 @@ class Member {
   void finish_stop();
   bool is_dedicated() const { return settings_.discovery_service && settings_.discovery_service->dedicated; }
 
-  io::World world_;
+  io::World world_;  // event loop, network, disk and logger
   Settings settings_;
   Callbacks callbacks_;
   Phase phase_ = Phase::kNew;

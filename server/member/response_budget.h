@@ -63,7 +63,7 @@ class ResponseBudget final : public node::ReadBudget {
   Stats counters_;
   io::Nanos last_sweep_ = 0;
   bool poll_scheduled_ = false;
-  Lifetime lifetime_;
+  Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::server_member

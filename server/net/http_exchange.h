@@ -38,7 +38,7 @@ class HttpExchange {
   std::string body_;
   Done done_;
   io::TimerId timer_ = 0;
-  Lifetime lifetime_;
+  Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 
 // Serializes a GET request.

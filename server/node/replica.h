@@ -101,7 +101,7 @@ class Replica {
   bool first_start_ = false;
   bool failed_ = false;
   bool iteration_scheduled_ = false;
-  Lifetime lifetime_;
+  Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::node

@@ -51,7 +51,7 @@ class Scrubber {
   const ScrubberOptions options_;
   std::deque<std::shared_ptr<File>> files_;  // remaining in this pass; the first is being read
   ScrubberStats stats_;
-  Lifetime lifetime_;
+  Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::storage

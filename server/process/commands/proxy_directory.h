@@ -29,13 +29,13 @@ class ProxyDirectory {
   ProxyDirectory(const io::World& world, std::string data_dir) : world_(world), data_dir_(std::move(data_dir)) {}
   void write_desired();
 
-  const io::World world_;
+  const io::World world_;  // event loop, network, disk and logger
   const std::string data_dir_;
   std::unique_ptr<io::File> lock_;
   proxy::Membership stored_;
   std::string written_, desired_;  // the current and the desired content of the file
   bool writing_ = false;
-  Lifetime lifetime_;
+  Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::server

@@ -75,7 +75,7 @@ class EndpointSync {
   void fail_round();
   void schedule_next_round(bool settled);  // Waits for the full interval if `settled`; otherwise backs off.
 
-  const io::World world_;
+  const io::World world_;  // event loop, network, disk and logger
   const EndpointSyncOptions options_;
   const FetchMembers fetch_;
   const OnMembers on_members_;
@@ -89,7 +89,7 @@ class EndpointSync {
   std::shared_ptr<void> pending_;  // the request in flight
   std::optional<Membership> found_;
   std::string errors_;
-  Lifetime lifetime_;
+  Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::proxy

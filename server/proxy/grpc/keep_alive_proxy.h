@@ -45,7 +45,7 @@ class KeepAliveProxy {
   class Client;
   class Group;
 
-  const io::World world_;
+  const io::World world_;  // event loop, network, disk and logger
   Upstream& upstream_;
   const size_t waiters_max_;
   size_t waiters_ = 0;

@@ -88,7 +88,7 @@ class HttpForward {
   void close_idle(io::Nanos since_before);  // Closes the connections that became idle before that time.
   void expire_idle();
 
-  const io::World world_;
+  const io::World world_;  // event loop, network, disk and logger
   const HttpForwardOptions options_;
   const std::string via_;  // identifies this process in the Via header
   std::vector<std::string> endpoints_;
@@ -97,7 +97,7 @@ class HttpForward {
   std::deque<Idle> idle_;  // connections to current_, oldest first
   std::map<Request*, std::unique_ptr<Request>> requests_;
   std::map<std::string, MethodStats> stats_;
-  Lifetime lifetime_;
+  Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::proxy

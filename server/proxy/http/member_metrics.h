@@ -41,7 +41,7 @@ class MemberMetrics {
   void succeeded(RequestRef request, Bytes body);
   void failed(RequestRef request, const std::string& cause);
 
-  const io::World world_;
+  const io::World world_;  // event loop, network, disk and logger
   const tls::DialOptions tls_;
   std::list<Request> requests_;
   std::string current_;  // the address that the next request begins with

@@ -30,13 +30,13 @@ class WebSocketRelay final : private io::StreamHandler {
   void wait_for_client();  // Pauses reading from the member until a slow client has caught up.
   void end();
 
-  const io::World world_;
+  const io::World world_;  // event loop, network, disk and logger
   std::unique_ptr<net::WebSocket> client_;
   std::unique_ptr<io::Stream> member_;
   net::WsReader reader_{INT32_MAX, /*masked=*/false};
   net::OutQueue to_member_;
   std::function<void()> on_end_;  // empty once it has ended
-  Lifetime lifetime_;
+  Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::proxy

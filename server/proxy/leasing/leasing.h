@@ -75,7 +75,7 @@ class Leasing {
   void run_waiter(uint64_t id);
   void tick();  // Runs once per second to renew sessions and drop expired entries.
 
-  const io::World world_;
+  const io::World world_;  // event loop, network, disk and logger
   Upstream& upstream_;
   const LeasingProtocol protocol_;
   const size_t sessions_max_;
@@ -90,7 +90,7 @@ class Leasing {
   int64_t revision_ = 0;
   bool stopped_ = false;
   uint64_t hits_ = 0, misses_ = 0, sessions_ended_ = 0, sessions_declined_ = 0;
-  Lifetime lifetime_;
+  Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::proxy

@@ -60,7 +60,7 @@ class LeasingSession {
   void check_authentication();  // Ends an anonymous session once the cluster requires authentication.
   void end(const Status& cause);
 
-  const io::World world_;
+  const io::World world_;  // event loop, network, disk and logger
   Upstream& upstream_;
   const LeasingProtocol& protocol_;
   OwnedKeys& keys_;
@@ -75,7 +75,7 @@ class LeasingSession {
   bool checking_auth_ = false;
   std::string first_key_;        // acquired once the watch is established
   std::set<int64_t> releasing_;  // the create revisions of the owner keys that are being deleted
-  Lifetime lifetime_;
+  Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::proxy

@@ -59,7 +59,7 @@ class LeasingWrites {
   void wake(const WritePtr& write);
   void finish(const WritePtr& write, const Status& status, Bytes response = {});
 
-  const io::World world_;
+  const io::World world_;  // event loop, network, disk and logger
   Upstream& upstream_;
   const LeasingProtocol& protocol_;
   OwnedKeys& keys_;
@@ -69,7 +69,7 @@ class LeasingWrites {
   std::set<std::pair<std::string, uint64_t>> sleeping_;        // by the owner key whose deletion wakes them
   std::set<std::string> revoking_;                             // owner keys with a revocation request in flight
   Stats stats_;
-  Lifetime lifetime_;
+  Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 
 }  // namespace fairlead::proxy
