@@ -1,5 +1,5 @@
-// Sinks that compress and decompress zstd (RFC 8878), and decompress gzip and zlib (RFC 1952, 1950) from other tools.
-// Memory is bounded by zstd's default window limit of 128 MiB. Not thread-safe.
+// Stream filters that compress and decompress zstd (RFC 8878), and decompress gzip and zlib (RFC 1952, 1950). Each
+// writes its output to `next`. Memory is bounded by zstd's default window limit of 128 MiB. Not thread-safe.
 #pragma once
 
 #include <memory>

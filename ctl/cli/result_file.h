@@ -20,7 +20,7 @@ void write_result(const std::string& json);  // does nothing without --result-fi
 void record_failure(int code, const std::string& message);
 // Exits with the code that corresponds to the status's reason.
 [[noreturn]] void fail_backup(const Status& status);
-// Like fail_backup() with --result-file. Otherwise exits with `code`, for compatibility with etcd's tools.
+// Exits like fail_backup() if --result-file is set, and otherwise with `code`, for compatibility with etcd's tools.
 [[noreturn]] void fail_as(backup::Reason reason, int code, const std::string& message);
 
 }  // namespace fairlead::ctl

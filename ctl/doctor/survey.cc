@@ -248,7 +248,7 @@ class Surveyor {
   void read_metrics() {
     static bool warned = false;
     if (const Status loaded = http::load_library(); !loaded.is_ok() && !std::exchange(warned, true))
-      fprintf(stderr, "Warning: checks and figures based on metrics are missing: %s\n", message_of(loaded).c_str());
+      fprintf(stderr, "Warning: cannot fetch metrics, so the report is incomplete: %s\n", message_of(loaded).c_str());
     std::vector<PageOf> pages;
     if (what_.metrics_urls.empty()) {
       for (MemberView& v : survey_.members)

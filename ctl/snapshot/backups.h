@@ -28,7 +28,7 @@ Command& add_key_flag(Command& verb);     // adds --encryption-key-file
 backup::Location open_location(Context& context, const std::string& url);
 std::optional<backup::Key> encryption_key(Context& context);
 
-// Returns the manifest and the backup's location as one JSON object. An indent of -1 gives a single line.
+// Returns the backup's manifest (its metadata file) and location as one JSON object. An indent of -1 gives one line.
 std::string metadata_json(const backup::Backup& backup, const backup::Store& store, int indent);
 // Returns the equivalent for a snapshot without a manifest.
 std::string metadata_json(const std::string& location, uint64_t bytes, const std::string& sha256);

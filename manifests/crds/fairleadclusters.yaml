@@ -53,7 +53,7 @@ spec:
         - rule: "!has(oldSelf.status) || !has(oldSelf.status.intent) || has(oldSelf.status.clusterID) || !has(oldSelf.spec.bootstrap) || (has(self.spec.bootstrap) && self.spec.bootstrap.mode == oldSelf.spec.bootstrap.mode)"
           message: "spec.bootstrap.mode cannot be changed after bootstrap has started: delete and recreate the cluster"
         - rule: "!has(oldSelf.status) || !has(oldSelf.status.intent) || (has(self.status) && has(self.status.intent))"
-          message: "status.intent is the operator's journal and cannot be removed"
+          message: "status.intent is the operator's record of members and membership changes and cannot be removed"
         properties:
           apiVersion: {type: string}
           kind: {type: string}
@@ -360,7 +360,7 @@ spec:
                 - rule: "!has(self.restore) || self.mode == 'Restore'"
                   message: "restore is only allowed when mode is Restore"
                 - rule: "!has(self.restoreIfExists) || !self.restoreIfExists || !(self.mode in ['JoinExisting', 'Restore'])"
-                  message: "restoreIfExists does not apply to the modes JoinExisting and Restore, which never start empty"
+                  message: "restoreIfExists does not apply to the modes JoinExisting and Restore, which always start with existing data"
                 - rule: "has(self.joinExisting) == (self.mode == 'JoinExisting')"
                   message: "joinExisting is required when mode is JoinExisting, and not allowed otherwise"
                 properties:
@@ -493,13 +493,13 @@ spec:
                 default: {size: 1Gi, reclaim: Delete, fixPermissions: false}
                 properties:
                   size:
-                    description: Size of each member's volume. The storage quota is a third of it. A change expands the volumes. If the storage class cannot expand them, or the size is smaller, it replaces the members one at a time.
+                    description: Size of each member's volume. The database may use a third of this size (its storage quota). A change expands the volumes. If the storage class cannot expand them, or the new size is smaller, the members are replaced one at a time.
                     type: string
                     maxLength: 32
                     pattern: '^[0-9]+(\.[0-9]+)?(Ki|Mi|Gi|Ti|Pi|Ei|k|M|G|T|P|E)?$'
                     x-kubernetes-validations:
                     - rule: "!quantity(self).isLessThan(quantity('1Mi'))"
-                      message: "the size is in bytes and needs a unit, such as 10Gi"
+                      message: "spec.storage.size needs a unit, such as 10Gi, because a plain number means bytes"
                     default: 1Gi
                   storageClassName:
                     description: StorageClass of the volumes. If unset, the default class is used. A change replaces members on volumes of another class, one at a time.
@@ -563,16 +563,16 @@ spec:
                   snapshotTime: {type: string, format: date-time, description: Time when the snapshot was taken. Not set for a volume or a snapshot from another tool.}
                   time: {type: string, format: date-time, description: Time when the restore replaced the data.}
               intent:
-                description: The operator's journal, where it records each change before making it. It is the only part of the status that the operator uses as input. Do not edit it.
+                description: The operator's record of the members, and of each change before it is made. It is the only part of the status that the operator uses as input. Do not edit it.
                 type: object
                 required: [token, members]
                 x-kubernetes-validations:
                 - rule: "self.token == oldSelf.token || (has(self.operation) && self.operation.kind in ['RecoverQuorum', 'Restore'])"
-                  message: "the token can only be changed by a restore or a quorum recovery"
+                  message: "status.intent.token (the initial cluster token) can only be changed by a restore or a quorum recovery"
                 - rule: "self.members.all(m, oldSelf.members.all(o, o.name != m.name || ((!has(o.volumeUID) || (has(m.volumeUID) && m.volumeUID == o.volumeUID)) && (!has(o.memberUID) || (has(m.memberUID) && m.memberUID == o.memberUID)) && (!has(o.memberID) || (has(m.memberID) && m.memberID == o.memberID)) && (!has(o.started) || !o.started || (has(m.started) && m.started)))))"
                   message: "volumeUID, memberUID, memberID and started cannot be changed once they are set"
                 - rule: "!has(oldSelf.operations) || (has(self.operations) && self.operations >= oldSelf.operations)"
-                  message: "the counter of operations must not decrease"
+                  message: "status.intent.operations counts membership changes and must not decrease"
                 properties:
                   token: {type: string, minLength: 1, maxLength: 128, description: The --initial-cluster-token of the members.}
                   members:
@@ -600,7 +600,7 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         updating: {type: boolean, description: True if the rolling update has reached this member.}
-                        leftBehind: {type: boolean, description: True if the pod is scheduled with placedBy until the member is replaced.}
+                        leftBehind: {type: boolean, description: True if the pod keeps its previous scheduling constraints (placedBy) until the member is replaced.}
                         outside: {type: boolean, description: True for an external member of a cluster that is being taken over.}
                   formerMembers:
                     description: Removed members. They are listed until some time after their objects are cleaned up.

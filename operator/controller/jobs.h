@@ -2,7 +2,7 @@
 // API token. All functions are pure.
 //
 // A store is the JSON of spec.backup.store: an S3 bucket or a volume. A cluster's backups are in
-// PREFIX/NAMESPACE/NAME/UID (rule 32 in operator/plan/README.md).
+// PREFIX/NAMESPACE/NAME/UID: the store's configured prefix, then the FairleadCluster's namespace, name and UID.
 #pragma once
 
 #include <string>

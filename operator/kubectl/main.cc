@@ -91,14 +91,14 @@ void add_restore_flags(CLI::App& app, Options& o) {
   RestoreOptions& r = o.restore;
   CLI::Option* object =
       add_text(app, "--backup", r.backup, "FairleadBackup to restore (default: the newest good backup)");
-  add_text(app, "--path", r.path, "Directory or object under the store's prefix");
+  add_text(app, "--path", r.path, "Directory or file to restore from, relative to the backup store's prefix");
   CLI::Option* volume =
       add_text(app, "--data-volume", r.data_volume, "Restore from the retained PersistentVolumeClaim of a member");
   app.add_flag("--dry-run", r.dry_run, "Validate the snapshot without changing the cluster");
   app.add_flag("--safety-backup", r.safety_backup,
                "Back up the current data first (default); --safety-backup=false skips this");
   app.add_flag("--allow-other-cluster", r.allow_other_cluster, "Accept a snapshot of another cluster");
-  add_text(app, "--users", r.users, "How to handle the snapshot's users and roles")
+  add_text(app, "--users", r.users, "Whether to keep or reset the snapshot's users and roles")
       ->transform(CLI::IsMember({"Keep", "Reset"}, CLI::ignore_case));
   app.add_option("--bump-revision", r.bump_revision, "Amount to add to the revision, which makes watchers relist")
       ->check(CLI::Range(int64_t{0}, INT64_MAX));

@@ -1,4 +1,4 @@
-// Manages one container: start, probes, stop, restart with back-off, and status. Use it only on the main thread.
+// Emulates a pod's container with a local process: start, probes, stop, restart and status. Main thread only.
 #pragma once
 
 #include <memory>
@@ -39,7 +39,7 @@ class Container {
   void on_exit(int exit_code, const std::string& message);
   void set_waiting(const char* reason, std::string_view message, Clock::duration time);  // delays the start by `time`
 
-  const Sandbox& sandbox_;
+  const Sandbox& sandbox_;  // the settings that all containers of the pod share
   Json spec_;
   Restart restart_;
   std::optional<Probes> probes_;  // Declared before process_, because its destructor waits for requests to the process.

@@ -13,7 +13,7 @@ Result<Files> chosen_items(const Files& all, const Json& source) {
     if (all.contains(key)) {
       chosen[string_at(item, {"path"})] = all.at(key);
     } else if (!bool_at(source, {"optional"})) {
-      return not_found("references non-existent key: " + key);
+      return not_found("the Secret or ConfigMap volume references non-existent key: " + key);
     }
   }
   return chosen;

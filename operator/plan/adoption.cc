@@ -25,7 +25,8 @@ std::string identity_error(const Observed& o, const Member& m, const std::string
   const Pod* pod = find_pod(o, m.name);
   if (pod != nullptr && pod->owner_uid != m.uid) return "the pod with this member's name has a different owner";
   const Endpoint* e = find_endpoint(o, m.name);
-  if (e != nullptr && e->answered && m.id && e->member_id != m.id) return "the server reports a different member ID";
+  if (e != nullptr && e->answered && m.id && e->member_id != m.id)
+    return "the server reports a different member ID than its FairleadMember records";
   return cluster_ids_differ(o) ? "the members report different cluster IDs" : "";
 }
 
@@ -116,7 +117,7 @@ bool handle_predecessor(Round& r) {
       former.push_back({m.name, MemberId(), true});  // it was about to join, or was prepared for a restore
     }
   }
-  if (members.empty()) return refuse("", "no member has ever started; delete their FairleadMembers and Services");
+  if (members.empty()) return refuse("", "no member has ever started; delete the old FairleadMembers and Services");
   if (members.size() > kMembersMax + 1)
     return refuse("", "there are too many members; delete the FairleadMembers of removed members");
   Journal journal = adopted_journal(r, orphans[0].cluster_uid, std::move(members));
@@ -127,7 +128,7 @@ bool handle_predecessor(Round& r) {
 
 void adopt_orphans(Round& r) {
   for (const Orphan& orphan : r.o.orphans)
-    if (!r.acted()) r.act(Adopt{ref(orphan)}, "Adopted", "adopting the orphaned object", {15, 37});
+    if (!r.acted()) r.act(Adopt{ref(orphan)}, "Adopted", "adopting an object of an earlier cluster", {15, 37});
 }
 
 void confirm_adoption(Round& r) {

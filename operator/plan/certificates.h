@@ -1,4 +1,4 @@
-// The TLS state of a cluster as input to the planner. It contains no keys or PEM data; only the controller has those.
+// The TLS state of a cluster, from which the operator plans its next action. It contains no keys or PEM data.
 #pragma once
 
 #include <cstdint>
@@ -32,7 +32,7 @@ struct Certificates {
   bool generates_ca = false;             // spec.tls.mode is Auto.
   OwnedObject ca_secret;
   int64_t ca_rotation_ms = 0;    // when the CA must be rotated
-  std::string requested_by;      // UID of the FairleadOperation that requested this CA
+  std::string requested_by;      // UID of the FairleadOperation (a user's request) that rotated to this CA
   OwnedObject request;           // the cert-manager Certificate
   bool request_outdated = false;  // The Certificate is missing or differs from the spec.
 

@@ -71,7 +71,7 @@ Decision plan(const Observed& observed) {
   } else if (r.cluster.paused) {
     r.block("", "Paused", "reconciliation is paused by spec.paused", {18}, false);
     if (r.journal.secrets) reconcile_certificates(r);  // they would expire
-    set_restore_status(r, {Progress::kWaiting, "Paused", "spec.paused of the cluster is true"});
+    set_restore_status(r, {Progress::kWaiting, "Paused", "the cluster is paused by spec.paused"});
   } else if (!r.journal.recorded) {
     begin_journal(r);
   } else if (r.journal.members.empty()) {

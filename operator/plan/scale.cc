@@ -49,7 +49,7 @@ void scale(Round& r) {
   if (size <= wanted) return;
   const JournalMember* leaver = choose_member_to_remove(r);
   if (leaver == nullptr) {
-    return r.block("", "QuorumAtRisk", "a member will be removed when the remaining members have a healthy quorum", {3},
+    return r.block("", "QuorumAtRisk", "scaling down waits until the members that stay have a healthy quorum", {3},
                    false);
   }
   begin_operation(

@@ -71,7 +71,9 @@ void apply_budget(Round& r) {
   if (!usable(r, r.o.budget, "PodDisruptionBudget " + name, "BudgetForeign")) return;
   if (r.o.budget && r.o.budget->as_wanted && r.o.budget->min_available == wanted) return;
   r.act(ApplyBudget{ref(name, r.o.budget), wanted}, "Budget",
-        "at least " + std::to_string(wanted) + " of " + format_count(voters, "voter") + " must remain available", {28});
+        "applying the PodDisruptionBudget: at least " + std::to_string(wanted) + " of " +
+            format_count(voters, "voter") + " must remain available",
+        {28});
 }
 
 }  // namespace fairlead::plan

@@ -1,4 +1,4 @@
-// The Lease service.
+// Implements etcd's Lease gRPC service.
 #pragma once
 
 #include "server/api/services.h"

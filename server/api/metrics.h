@@ -38,7 +38,7 @@ class Metrics {
  public:
   // The sources of metrics other than the node.
   struct Sources {
-    const Admission& admission;
+    const Admission& admission;  // decides whether to accept client requests
     const HealthEndpoints& health;
     const MaintenanceService& maintenance;
     const SnapshotStats& snapshots;

@@ -1,6 +1,6 @@
 // Pure functions that build the responses to GET /v2/auth/users and /v2/auth/roles. Passwords are omitted.
 //
-// Errors: those of auth_rules.h, and kOutOfRange above kAuthListingBytesMax.
+// Errors: kNotFound for an unknown name, kDataLoss for malformed data, and kOutOfRange above kAuthListingBytesMax.
 #pragma once
 
 #include <string>

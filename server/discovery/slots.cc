@@ -28,7 +28,7 @@ Status check_spelling(const Entry& other, const Candidate& candidate, const Regi
   const Result<PeerMap> peers = parse_peers(other.contents);  // members_of() reports what is malformed
   if (!peers.is_ok() || peers->size() != 1 || hex(candidate.id_of(peers->begin()->second).value) == other.id) return {};
   return failed_precondition("discovery: " + other.contents + " has registered under the ID " + other.id +
-                             ", which was not derived from " + registry.token() +
+                             ", which was not derived from this server's discovery token " + registry.token() +
                              ": give all members exactly the same --discovery URL or the same --discovery-token" +
                              if_left_over(other, registry));
 }

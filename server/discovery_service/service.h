@@ -1,5 +1,5 @@
-// The discovery service of one member (docs/discovery-service.md). Its routes either extend or replace the member's
-// API. Runs on the event loop. It must outlive the net::Server and be destroyed before the Node.
+// Lets a member act like discovery.etcd.io, where the members of a new cluster find each other under a shared token
+// (docs/discovery-service.md). Runs on the event loop. It must outlive the net::Server and be destroyed before `node`.
 #pragma once
 
 #include "server/discovery_service/endpoints.h"
@@ -22,7 +22,7 @@ class Service {
 
   // Handles requests for /, /new and tokens, and returns false for others. The API's HTTP handler calls it first.
   bool serve(const net::HttpRequest& request, net::HttpReplyPtr& reply);
-  // Intercepts the calls for discovery tokens in a router that serves the full API.
+  // Adds discovery to `api`, the router of the full etcd API, by intercepting the calls that concern discovery tokens.
   void add_routes_beside(net::Router& api);
   // Fills an empty router with the routes for anonymous clients. `api` serves the full API and must outlive it.
   void add_public_routes(net::Router& router, net::Router& api);

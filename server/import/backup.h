@@ -22,7 +22,7 @@ std::string unfinished_mark(const BackupArgs& args);
 
 // Backs up an etcd data directory. With `with_v3`, etcd must be stopped.
 Result<Report> back_up_etcd(const io::World& world, const BackupArgs& args);
-// Backs up a Fairlead data directory. Call member.replay() first.
+// Backs up a stopped Fairlead member. `member` is its opened data directory; first call replay() to apply its log.
 Result<Report> back_up_member(const io::World& world, const BackupArgs& args, Survivor& member);
 
 }  // namespace fairlead::import

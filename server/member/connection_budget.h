@@ -15,7 +15,7 @@
 
 namespace fairlead::server_member {
 
-// Returns the anonymous memory of the process. Above `trim_above` it first returns free memory to the system.
+// Returns the process's anonymous memory in bytes. If that exceeds `trim_above`, it first releases unused heap memory.
 using MeasureMemory = std::function<uint64_t(uint64_t trim_above)>;
 
 class ConnectionBudget final : public net::MemoryGuard {

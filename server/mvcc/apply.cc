@@ -289,13 +289,13 @@ void KeyspaceImpl::run_put(Txn& txn, const PutRequest& r, PutResult& out) {
       std::vector<Position> missing;
       Reading reading{txn.values, missing, &out.prev};
       read_newest(id, reading);
-      CHECK(missing.empty(), "a record required by apply() was not loaded");
+      CHECK(missing.empty(), "a key's value was not loaded from disk before the request was applied");
     }
     bool in_record = slot.version == kVersionInRecord || (r.ignore_value && slot.value_size > 0);
     if (in_record) {
       KeyRecord old;
       const Bytes* hold = nullptr;
-      CHECK(newest_record(slot, txn.values, old, &hold), "a record required by apply() was not loaded");
+      CHECK(newest_record(slot, txn.values, old, &hold), "a key's value was not loaded from disk before use");
       old_bytes = *hold;
       record.version = old.version + 1;
       if (r.ignore_value) record.value = old.value;
@@ -335,7 +335,7 @@ bool KeyspaceImpl::run_delete(Txn& txn, const DeleteRangeRequest& r, size_t keys
     if (r.prev_kv) read_newest(id, reading);
     remove(txn, id);
   }
-  CHECK(missing.empty(), "a record required by apply() was not loaded");
+  CHECK(missing.empty(), "a key's value was not loaded from disk before the request was applied");
   if (!whole) {
     running_next_ = slots_.key(ids.back());
     running_next_.push_back('\0');
@@ -349,8 +349,8 @@ RangeResult KeyspaceImpl::run_range(const Txn& txn, const RangeRequest& request)
   ++counters_.ranges_total;
   RangeResult out;
   std::vector<Position> missing;
-  CHECK(range_at(request, txn.values, out, missing).is_ok(), "a range failed after its revision was validated");
-  CHECK(missing.empty(), "a record required by apply() was not loaded");
+  CHECK(range_at(request, txn.values, out, missing).is_ok(), "a range read failed at a validated revision");
+  CHECK(missing.empty(), "a key's value was not loaded from disk before the request was applied");
   return out;
 }
 
@@ -447,7 +447,7 @@ Status KeyspaceImpl::load_limit(std::string_view key, std::string_view payload) 
   limits_.set(key, limit);
   if (limit.keep == 0) return {};
   const SlotId id = find(key);
-  if (id == kNoSlot || slots_[id].tombstone()) return data_loss("a key that does not exist has a history limit");
+  if (id == kNoSlot || slots_[id].tombstone()) return data_loss("a missing key has a limit on its kept versions");
   slots_[id].limited = true;
   return {};
 }
@@ -547,7 +547,7 @@ bool KeyspaceImpl::apply_some(const Command& command, Index applied, const ColdR
                               ApplyResult& out) {
   if (!running_) {
     CHECK(applied > applied_, "entries must be applied once and in order");
-    CHECK(revision_ < kRevisionMax, "the revision exceeds the maximum of the index");
+    CHECK(revision_ < kRevisionMax, "the revision exceeds the largest that the key index can store");
     applied_ = applied;
     out.status = {};
     out.events.clear();
@@ -598,7 +598,7 @@ void KeyspaceImpl::apply_txn(Txn& txn, const TxnRequest& request, ApplyResult& o
   Path path;
   std::vector<Position> missing;
   evaluate(request, txn.values, missing, path);
-  CHECK(missing.empty(), "a record required by apply() was not loaded");
+  CHECK(missing.empty(), "a key's value was not loaded from disk before the request was applied");
   size_t at = 0;
   out.status = check_ops(request, path, at);
   auto& reply = out.reply.emplace<TxnResult>();

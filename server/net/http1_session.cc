@@ -469,7 +469,7 @@ void Http1Session::dropped() {
     close_ = true;
     connection_.mark_dirty();
   } else {
-    reply->send(HttpResponse::text(500, "the request was dropped\n"));
+    reply->send(HttpResponse::text(500, "internal error: the request was dropped by its handler without a response\n"));
   }
 }
 

@@ -119,7 +119,7 @@ void Leadership::log_no_leader(io::Nanos now) {
        {"in-doubt", stale},
        {"hint", stale.empty()
                     ? ""
-                    : "the members listed in in-doubt have stale data and are excluded from the quorum until they "
+                    : "the members in the in-doubt field have stale data and are excluded from the quorum until they "
                       "catch up with a leader; if no quorum is possible without them, start them once with "
                       "--fairlead-accept-old-data, which loses any writes that only the unreachable members have"}});
 }

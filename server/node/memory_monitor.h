@@ -1,5 +1,6 @@
-// Measures the replicated data once per loop iteration and divides the remaining memory (memory_plan.h). It also
-// publishes this member's memory limit, so that the other members respect it even while this one is down.
+// On each event loop iteration, measures the memory of the stored data and divides the rest among connections, watchers
+// and buffers. It also publishes this member's memory limit through Raft, so that the data never outgrows this member,
+// even while it is down.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +15,7 @@ class MemoryMonitor {
  public:
   MemoryMonitor(Replica& replica, Proposals& proposals) : replica_(replica), proposals_(proposals) {}
 
-  void update(uint64_t watcher_bytes);
+  void update(uint64_t watcher_bytes);  // recomputes the limits, given the memory that watchers use now
   void set_connection_bytes(uint64_t bytes) { connection_bytes_ = bytes; }
   void publish();  // does nothing if the published limit is current
 
@@ -23,7 +24,7 @@ class MemoryMonitor {
   MemberId limiting_member() const { return limiting_member_; }  // the voter with the least memory
 
   uint64_t connection_bytes_max() const { return saturating_sub(client_bytes_max_, watcher_bytes_); }
-  // Watchers leave memory for connections, so that an administrator can still connect.
+  // Watchers get only 3/4 of what connections leave unused, so that an administrator can still connect.
   uint64_t watcher_bytes_max() const { return saturating_sub(client_bytes_max_, connection_bytes_) / 4 * 3; }
   uint64_t buffer_bytes_max() const { return buffer_bytes_max_; }  // for responses and events
 

@@ -1,7 +1,7 @@
-// The protocol for sending a snapshot to a member that has fallen behind the leader's log. The receiver requests the
-// files listed in the sender's manifest piece by piece over a dedicated connection. This provides flow control, and
-// lets a transfer resume after a disconnect. If the manifest changes, files with unchanged hashes are kept.
-//
+// The protocol for sending a snapshot to a member that has fallen behind the leader's log. The sender offers its
+// manifest (the list of its data files), and the receiver requests the files piece by piece over a dedicated
+// connection. This provides flow control and lets a transfer resume. If the manifest changes, files with unchanged
+// hashes are kept. Each frame has a type, a head of short fields, and an optional body:
 //   sender   -> offer   head: applied index and term, sender's term; body: the manifest without member-local fields
 //   receiver -> want    head: file, offset; several at once, served in order
 //   sender   -> piece   head: file, offset; body: at most kPieceBytes

@@ -1,10 +1,10 @@
-// Records the leader and first index of each term, to detect diverged members. Raft does not compare entries that both
-// sides have committed, which is safe only if no majority has lost data. If two histories differ at an index that both
-// members have applied, the cluster has split, and one of them must exit. Term numbers alone cannot show this, because
-// a lost vote allows two leaders in one term. That is a contradiction even if no entry was applied.
+// Records the leader and first index of each term, to detect diverged members. Raft does not compare entries that two
+// members have both committed, which is safe only if no majority has lost data. The cluster has split, and one of the
+// two must exit, if their histories differ at an index that both have applied, or name different leaders for any term.
+// A term can have two leaders if a member loses its vote from disk and votes again.
 //
-// From feature level 1, a new leader's first proposal identifies it (kEntryTerm). The last kTermsMax terms are stored
-// in the metadata record (kNode, "terms"), and members exchange them when they connect. No I/O.
+// Once all members support this feature, a new leader first proposes an entry that identifies it. The history is stored
+// with the replicated state under kTermsRecordId, and members exchange it when they connect. No I/O.
 #pragma once
 
 #include <optional>
@@ -25,7 +25,7 @@ struct TermLeader {
   Term term;
   Index index;
   MemberId leader;
-  uint64_t start = 0;  // a random number that identifies the leader's process
+  uint64_t start = 0;  // a random number that changes each time the leader's process starts
   bool operator==(const TermLeader&) const = default;
 };
 struct History {

@@ -1,5 +1,5 @@
 // Periodically verifies every byte of the data files in use, so that damage is found while other members still have the
-// data. Like every reader, it reports damage to Store::damages().
+// data. Like all code that reads these files, it records damage in Store::damages().
 //
 // A pass covers the files that exist when it starts. It does not retain them between reads, so it never prevents space
 // from being freed. Files deleted meanwhile are skipped.

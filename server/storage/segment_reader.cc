@@ -89,23 +89,23 @@ Status SegmentReader::State::open() {
                             std::to_string(info.size_bytes) + " and ends");
   ASSIGN_OR_RETURN(raw_header, read(0, kSegmentHeaderBytes));
   auto h = decode_segment_header(raw_header);
-  if (!h) return damage(0, "damaged header");
+  if (!h) return damage(0, "damaged header of a data file");
   if (h->format != kSegmentFormat)
     return failed_precondition(path + ": format " + std::to_string(h->format) +
                                " is not supported by this release; run a newer one");
-  if (h->kind != info.kind || h->random_id != info.random_id) return damage(0, "header of another segment");
+  if (h->kind != info.kind || h->random_id != info.random_id) return damage(0, "header does not match the manifest");
   header = *h;
   const uint64_t at = size - kSegmentFooterBytes;
   ASSIGN_OR_RETURN(std::string raw, read(at, kSegmentFooterBytes));
   auto f = decode_segment_footer(raw);
-  if (!f) return damage(at, "damaged footer");
+  if (!f) return damage(at, "damaged footer of a data file");
   if (f->random_id != info.random_id || f->records != info.records || f->hash != info.hash || f->first != info.first ||
       f->last != info.last)
     return damage(at, "footer does not match the manifest");
   footer = *f;
   if (footer.table < kSegmentHeaderBytes || footer.directory < footer.table || footer.index < footer.directory ||
       at < footer.index)
-    return damage(at, "invalid footer");
+    return damage(at, "invalid footer of a data file");
   return parse_table();
 }
 
@@ -280,8 +280,8 @@ Result<uint64_t> SegmentReader::State::verify_part(Verification& progress, uint6
   }
   ASSIGN_OR_RETURN(const std::string raw, read(at, kSegmentFooterBytes));
   const auto decoded = decode_segment_footer(raw);
-  if (!decoded || decoded->hash != info.hash) return damage(at, "damaged footer");
-  if (progress.hash.finish() != info.hash) return damage(0, "hash mismatch in the segment starting");
+  if (!decoded || decoded->hash != info.hash) return damage(at, "damaged footer of a data file");
+  if (progress.hash.finish() != info.hash) return damage(0, "hash mismatch in the file's contents, starting");
   return raw.size();
 }
 
@@ -314,7 +314,7 @@ Result<RecordFrame> record_frame(std::string_view in) {
   b.bytes(2);
   frame.place.major = b.varint();
   frame.place.minor = b.varint();
-  if (!r.ok() || !b.ok()) return data_loss("malformed record");
+  if (!r.ok() || !b.ok()) return data_loss("a data file contains a malformed record");
   return frame;
 }
 

@@ -1,12 +1,10 @@
 // Implements --experimental-leasing-prefix, which serves linearizable single-key reads from the proxy's cache
-// (docs/leasing.md).
-//
-// It combines leasing_protocol.h (requests), owned_keys.h (the cache), leasing_session.h and leasing_writes.h. A cache
-// miss is forwarded unchanged and its key is acquired afterwards, so a read never waits for a write or fails because of
-// leasing.
+// (docs/leasing.md). The proxy caches a key only while it owns it, which it does by creating PREFIX+KEY in the cluster.
+// Other proxies revoke that ownership before they write the key. A cache miss is forwarded unchanged and ownership is
+// acquired afterwards, so a read never waits for a write or fails because of leasing.
 //
 // Each set of credentials (a "reader") that reads repeatedly gets a session, whose lease backs the proxy's ownership of
-// cached keys. All keys include the namespace prefix. LeasingLimits bounds memory use. Runs on the event loop.
+// cached keys. All keys include the --namespace prefix. LeasingLimits bounds memory use. Runs on the event loop.
 #pragma once
 
 #include <functional>
@@ -76,7 +74,7 @@ class Leasing {
   void tick();  // Runs once per second to renew sessions and drop expired entries.
 
   const io::World world_;  // event loop, network, disk and logger
-  Upstream& upstream_;
+  Upstream& upstream_;  // the connections to the cluster
   const LeasingProtocol protocol_;
   const size_t sessions_max_;
   OwnedKeys keys_;

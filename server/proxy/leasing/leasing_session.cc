@@ -75,7 +75,7 @@ void LeasingSession::open_streams(const Upstream::ClientPtr& client) {
 void LeasingSession::tick() {
   if (lease_ == 0) return;
   io::Nanos now = world_.loop->now();
-  if (now >= valid_until_) return end(unavailable("the lease of the session was not renewed in time"));
+  if (now >= valid_until_) return end(unavailable("the lease on the proxy's cached keys was not renewed in time"));
   if (now >= used_at_ + kSessionIdleMax) return end({});
   if (credentials_.empty()) check_authentication();
   if (!keep_alive_ || renewal_sent_at_) return;
@@ -88,7 +88,7 @@ void LeasingSession::tick() {
 void LeasingSession::on_renewed(const Bytes& bytes) {
   etcdserverpb::LeaseKeepAliveResponse response;
   if (!renewal_sent_at_ || !proto::parse(bytes, response).is_ok() || response.ttl() <= 0)
-    return end(unavailable("the lease of the session has expired or was revoked"));
+    return end(unavailable("the lease that keeps the proxy's cache valid has expired or was revoked"));
   extend_validity(*std::exchange(renewal_sent_at_, std::nullopt), response.ttl());
   callbacks_.on_revision(response.header().revision());
 }
@@ -112,7 +112,7 @@ void LeasingSession::on_watched(const Bytes& bytes) {
   if (Status s = proto::parse(bytes, response); !s.is_ok()) return end(s);
   if (response.canceled())
     return end({response.created() ? Code::kPermissionDenied : Code::kUnavailable,
-                "the watch of the leasing prefix was canceled: " + response.cancel_reason()});
+                "the proxy's watch on --experimental-leasing-prefix was canceled: " + response.cancel_reason()});
   if (!std::exchange(watching_, true) && !first_key_.empty()) acquire(std::exchange(first_key_, {}));
   for (const mvccpb::Event& event : response.events())
     if (protocol_.is_owner_key(event.kv().key())) on_event(event);
