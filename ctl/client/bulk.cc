@@ -166,7 +166,7 @@ size_t Bulk::write_batch(std::span<Change> batch) {
     const auto& kvs = reply.responses(static_cast<int>(i)).response_range().kvs();
     return (kvs.empty() ? 0 : kvs[0].mod_revision()) != batch[i].mod_revision;
   });
-  if (changed == 0) stop("a transaction failed although none of its keys has changed");
+  if (changed == 0) stop("a transaction's mod revision comparisons failed although none of its keys has changed");
   return changed;
 }
 

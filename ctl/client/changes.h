@@ -1,4 +1,4 @@
-// Describes the writes of `rollback` and `import v2`, and splits them into transactions.
+// Splits the writes of fairleadctl's `rollback` (revert keys) and `import v2` (copy v2 keys to v3) into transactions.
 #pragma once
 
 #include <cstddef>

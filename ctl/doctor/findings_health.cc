@@ -255,7 +255,7 @@ Finding judge_disk(const DiskProbe& probe, const Limits& limits) {
   Finding f{"local-disk", Level::kOk, probe.folder, "", ""};
   if (!probe.error.empty()) {
     f.level = Level::kFail;
-    f.text = "cannot be written: " + probe.error;
+    f.text = "the directory cannot be written: " + probe.error;
     f.advice = "check that the directory exists and is writable by this user";
     return f;
   }

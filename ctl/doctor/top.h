@@ -19,9 +19,9 @@ struct KeyRate {
 // The map key is a key or prefix, and a flag that is true for a complete key.
 using KeyRates = std::map<std::pair<std::string, bool>, KeyRate>;
 
-// Adds one member's request rates between the first and the last of its `reports`. A member's counters cover the last
-// 10 to 20 seconds: at 20, it discards the older 10. So this sums the increases between consecutive reports, and skips
-// the pairs with a discard in between.
+// Adds one member's request rates between the first and the last of its `reports`. Whenever a member's counters span 20
+// seconds, it discards the counts of the older 10 seconds. So this sums the increases between consecutive reports, and
+// skips the pairs with a discard in between.
 void add_key_rates(const std::vector<fairleadpb::TopResponse>& reports, KeyRates& rates);
 
 // Returns the member's row in the table of members. `before` is its state `seconds` earlier, or null.

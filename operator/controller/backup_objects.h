@@ -1,4 +1,4 @@
-// Converts FairleadBackups and FairleadBackupSchedules between JSON and the planner's types.
+// Converts FairleadBackups and FairleadBackupSchedules between JSON and the structs of the operator's decision logic.
 #pragma once
 
 #include "operator/kube/object.h"

@@ -1,4 +1,4 @@
-// Finds the most important problem of a cluster and suggests the next command to run.
+// Finds the most important problem of a cluster (the `Target` of a kubectl plugin command) and suggests what to run.
 #pragma once
 
 #include <optional>

@@ -108,7 +108,7 @@ Result<Exit> report(const Target& target, const Options& options) {
   const std::string path = options.report.output.empty() ? folder + ".tar.gz" : options.report.output;
   TarWriter tar;
   RETURN_IF_ERROR(tar.create(path));
-  std::cerr << "collecting from " << target.description() << "\n";
+  std::cerr << "collecting diagnostics from " << target.description() << "\n";
   Bundle(target, options.report, tar, folder).collect();
   RETURN_IF_ERROR(tar.finish());
   std::cout << path << "\n";

@@ -1,5 +1,5 @@
-// Restricts the local API server to processes of the same user and of root, and rejects browsers. kubectl sends no
-// credentials over plain HTTP, so the owner of the connection is looked up in /proc/net. Thread-safe.
+// Restricts local mode's simulated Kubernetes API server to the same user and root, and rejects browsers. kubectl sends
+// no credentials over plain HTTP, so the owner of the connection is looked up in /proc/net. Thread-safe.
 #pragma once
 
 #include <string>

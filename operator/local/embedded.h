@@ -6,6 +6,6 @@
 namespace fairlead::local {
 
 extern const std::string_view kCrdsYaml;            // manifests/crds/*.yaml
-extern const std::string_view kPodResolverLibrary;  // the shared object built from pod_resolver.cc
+extern const std::string_view kPodResolverLibrary;  // a shared library that resolves the DNS names of local pods
 
 }  // namespace fairlead::local

@@ -1,5 +1,5 @@
-// Runs the pods that are bound to the node, reports their status, and removes those that have terminated. The operator
-// is a static pod: the kubelet creates it again when it is deleted. Use this only on the main thread.
+// A stand-in kubelet that runs pods as local processes, reports their status, and removes terminated ones. The operator
+// is a static pod: it is created again when it is deleted. Use this only on the main thread.
 #pragma once
 
 #include <map>

@@ -26,7 +26,7 @@ class InvariantChecker {
     if (d_.action) {
       const Action& a = *d_.action;
       demand(!a.reason.empty() && !a.text.empty() && !a.rules.empty(), 19,
-             "the action has no reason, message or rule numbers");
+             "the planned action lacks a reason, a message or safety rule numbers");
       std::visit([this](const auto& change) { check(change); }, a.change);
     }
     report(d_.report);
@@ -49,7 +49,7 @@ class InvariantChecker {
     for (const ObjectRef& pod : w.pods) unchanged_.insert(pod.name + "/" + pod.resource_version);
     stays();
     demand(w.uid == o_.cluster.uid && w.resource_version == o_.cluster.resource_version, 19,
-           "the journal write lacks the cluster's UID and resourceVersion as preconditions");
+           "the write of status.intent lacks the cluster's UID and resourceVersion as preconditions");
     demand(after.token.find(o_.cluster.uid) != std::string::npos, 5, "the cluster token lacks the cluster's UID");
     if (!before.recorded) return first_record(after);
     if (after.operation && after.operation->kind == OperationKind::kRecoverQuorum && !recovers()) {
@@ -57,7 +57,7 @@ class InvariantChecker {
     }
     demand(after.token == before.token, 5, "the cluster token changed");
     demand(after.operations == before.operations || after.operations == before.operations + 1, 21,
-           "the operation counter must stay the same or increase by one");
+           "the count of membership operations must stay the same or increase by one");
     if (before.cluster_id) demand(after.cluster_id == before.cluster_id, 6, "the recorded cluster ID changed");
     target(after.target);
     storage(after);
@@ -101,7 +101,7 @@ class InvariantChecker {
     demand(2 * intact <= voters, 27, "starts quorum recovery although a majority of voters still have their data");
     demand(volumes_.count("data-" + op.survivor) == 1, 27, "the surviving member has no volume");
     demand(after.token != j_.token && !after.cluster_id, 5, "quorum recovery must reset the cluster token and ID");
-    demand(after.operations == j_.operations + 1, 21, "quorum recovery must increment the operation counter");
+    demand(after.operations == j_.operations + 1, 21, "quorum recovery must count as one membership operation");
     demand(after.members.size() == 1 && after.members[0].name == op.member && after.members[0].volume_uid.empty() &&
                !after.members[0].id && !after.members[0].started,
            6, "quorum recovery must begin with one unstarted member that has no volume or ID");
@@ -131,16 +131,16 @@ class InvariantChecker {
       const auto v = volumes_.find("data-" + name);
       const int64_t room = v == volumes_.end() ? 0 : v->second->capacity_bytes;
       demand(next.quota_bytes <= now.quota_bytes || room >= next.quota_bytes * 3, 18,
-             "raises the quota above a third of a volume's capacity");
+             "raises the database quota above a third of a volume's capacity");
       demand(after.resizes || next.storage_size_bytes == now.storage_size_bytes || room >= next.storage_size_bytes, 18,
              "records the new volume size before all volumes are expanded");
       demand(!smaller || has_current_pod(name), 18, "shrinks volumes before " + name + " runs with the lower quota");
     }
     demand(!smaller || next.quota_bytes * 3 <= next.storage_size_bytes, 18,
-           "shrinks volumes below three times the quota");
+           "shrinks volumes below three times the database quota");
     for (const auto& [name, e] : endpoints_) {
       demand(!smaller || e->db_size_bytes <= next.quota_bytes, 18,
-             "shrinks volumes although the data exceeds the new quota");
+             "shrinks volumes although the data exceeds the new database quota");
     }
   }
 
@@ -183,7 +183,7 @@ class InvariantChecker {
     for (const ListedMember& l : o_.member_list.members) {
       for (const std::string& url : l.peer_urls) {
         demand(url.starts_with("https:") == (after.peers == Transport::kTls), 36,
-               "disables the protocol of peer URL " + url);
+               "disables the protocol (HTTP or HTTPS) that is still used by peer URL " + url);
       }
     }
   }
@@ -191,14 +191,14 @@ class InvariantChecker {
   // A running cluster is taken over as it is.
   void takeover(const Journal& after) {
     demand(o_.member_list.answered && o_.member_list.members.size() == after.members.size(), 7,
-           "the takeover does not record all members of the existing cluster");
+           "takes over an existing etcd cluster without recording all of its members");
     std::set<uint64_t> ids;
     for (const auto& [name, e] : endpoints_) ids.insert(e->cluster_id.value);
     demand(ids == std::set<uint64_t>{after.cluster_id.value}, 7,
            "the recorded cluster ID differs from the one that members report");
     for (const JournalMember& m : after.members) {
       demand(m.outside && m.joined && m.volume_uid.empty() && listed(m.id) != nullptr, 10,
-             "the takeover records a member that is not an external member of the cluster");
+             "takes over an existing etcd cluster, but records a member that is not one of its original members");
     }
   }
 
@@ -220,7 +220,7 @@ class InvariantChecker {
   }
 
   void kept(const JournalMember& b, const JournalMember& n) {
-    demand(b.joined == n.joined, 6, "a member's joined flag changed");
+    demand(b.joined == n.joined, 6, "changes the record of whether a member is an initial one or joined later");
     if (!b.volume_uid.empty()) {
       demand(b.volume_uid == n.volume_uid && b.member_uid == n.member_uid, 6,
              "a member's recorded volume UID or FairleadMember UID changed");
@@ -238,7 +238,7 @@ class InvariantChecker {
       demand((e != endpoints_.end() && e->second->member_id == n.id) || listed(n.id) != nullptr, 10,
              "records a member ID that the cluster has not reported");
     }
-    demand(!b.started || n.started, 6, "a member's started flag was cleared");
+    demand(!b.started || n.started, 6, "erases the record that a member has started");
     const auto p = pods_.find(n.name);
     demand(b.left_behind || !n.left_behind || (p != pods_.end() && cannot_start(*p->second)), 8,
            "marks a member as unschedulable although its pod can start");
@@ -264,7 +264,7 @@ class InvariantChecker {
     demand(former, 5, "a removed member is missing from formerMembers");
     if (!j_.cluster_id) return demand(never_formed(), 6, "discards initial members that may have data");
     demand(o_.member_list.answered && (!m.id || listed(m.id) == nullptr) && listed_url(m.name) == nullptr, 12,
-           "drops a member from the journal while it may still be in the member list");
+           "drops the operator's record of a member that may still be in the cluster's member list");
   }
 
   void operation(const Journal& after) {
@@ -276,11 +276,11 @@ class InvariantChecker {
                "replaces a member before its replacement was added");
       }
       demand(!after.operation || after.operation == expected, 21,
-             "starts an operation without incrementing the operation counter");
+             "starts a membership operation without incrementing the count of such operations");
       return;
     }
     if (after.target.peers != j_.target.peers || after.target.clients != j_.target.clients) return;  // of its own
-    demand(after.operation.has_value(), 21, "increments the operation counter without starting an operation");
+    demand(after.operation.has_value(), 21, "counts a new membership operation without starting one");
     if (after.operation && after.operation->kind == OperationKind::kRemoveMember) may_leave(after.operation->member);
     if (!j_.operation || !after.operation) return;
     if (after.operation->kind == OperationKind::kRemoveMember && after.operation->member == j_.operation->replaces) {
@@ -300,7 +300,7 @@ class InvariantChecker {
     if (j_.operation && j_.operation->replaces == name) return;  // checked when it was recorded
     if (under_way(OperationKind::kAddMember, name) || static_cast<int>(j_.members.size()) > j_.target.replicas) return;
     const auto it = journal_.find(name);
-    demand(it != journal_.end(), 10, "removes a member that is not in the journal");
+    demand(it != journal_.end(), 10, "removes a member that the operator has no record of");
     if (it == journal_.end() || to_be_replaced(*it->second) || !has_volume(*it->second)) return;
     TimeMs silent_ms = 0;
     for (const Endpoint& e : o_.endpoints) {
@@ -395,7 +395,7 @@ class InvariantChecker {
 
   void check(const CreateMember& a) {
     stays();
-    demand(journal_.count(a.name) == 1, 16, "creates a FairleadMember that is not in the journal");
+    demand(journal_.count(a.name) == 1, 16, "creates a FairleadMember that the operator has no record of");
     demand(journal_.count(a.name) == 0 || journal_[a.name]->volume_uid.empty(), 6,
            "recreates the FairleadMember of a member that is bound to a volume");
     demand(members_.count(a.name) == 0, 16, "creates a FairleadMember that already exists");
@@ -429,7 +429,7 @@ class InvariantChecker {
            "labels a volume with another member's UID");
     demand(a.labels.voters >= 0 || journal_.count(a.name.substr(5)) == 0 || v->second->labels.voters < 0 ||
                journal_[a.name.substr(5)]->volume_uid != a.uid,
-           38, "removes the voters label from a current member's volume");
+           38, "removes the label with the cluster's voter count from a current member's volume");
   }
 
   void check(const CreatePod& a) {
@@ -582,10 +582,10 @@ class InvariantChecker {
   void check(const PrepareRegistry& a) {
     stays();
     demand(o_.registry.answered && o_.registry.size == 0, 19,
-           "sets the discovery token's size although it may already be set");
+           "sets the cluster size in the discovery service although it may already be set");
     demand(!is_discovery_url(a.token), 6, "writes the cluster size to a read-only v2 discovery URL");
     demand(a.size == static_cast<int>(j_.members.size()) && !j_.cluster_id, 6,
-           "the discovery token's size is wrong, or is set after bootstrap");
+           "the cluster size for the discovery service is wrong, or is set after bootstrap");
   }
   void check(const DeleteRegistry& a) {
     demand(o_.registry_cluster && o_.registry_cluster->uid == a.uid && o_.registry_cluster->owner_uid == o_.cluster.uid,
@@ -629,7 +629,7 @@ class InvariantChecker {
         std::any_of(j_.members.begin(), j_.members.end(), [](const auto& m) { return m.outside; });
     if (!leaves_others) stays();
     demand(j_.cluster_id && o_.member_list.answered, 1, "changes membership without a current member list");
-    demand(o_.write_probe.fence <= j_.operations, 21, "changes membership based on an outdated journal");
+    demand(o_.write_probe.fence <= j_.operations, 21, "changes membership based on an outdated FairleadCluster status");
     demand(one_cluster_id(), 7, "changes membership while members report different cluster IDs");
     const auto e = endpoints_.find(via);
     const ListedMember* l = e == endpoints_.end() ? nullptr : listed(e->second->member_id);
@@ -656,13 +656,13 @@ class InvariantChecker {
     if (a.replaces) {
       const auto replaced = decided ? journal_.find(j_.operation->replaces) : journal_.end();
       demand(replaced != journal_.end() && replaced->second->id == a.replaces, 19,
-             "replaces a member without recording it in the journal first");
+             "replaces a member without first recording that decision in the FairleadCluster's status");
     }
     demand(decided || static_cast<int>(j_.members.size()) <= j_.target.replicas + (successor ? 1 : 0), 23,
            "promotes a member that is no longer needed");
     demand(endpoints_.count(a.name) == 1, 2, "promotes a learner that is not responding");
     demand(o_.budget && o_.budget->min_available >= (voters_now() + 1) / 2 + 1, 28,
-           "promotes a learner before raising the PodDisruptionBudget");
+           "promotes a learner before raising the PodDisruptionBudget's minAvailable");
   }
   void check(const RemoveMember& a) {
     change(a.via);
@@ -714,7 +714,7 @@ class InvariantChecker {
   }
 
   void check(const CheckedInSim auto&) {
-    demand(false, 30, "unexpected backup, restore, adoption or volume protection action");
+    demand(false, 30, "this checker cannot verify backup, restore, adoption or volume protection actions");
   }
   void check(const DeleteRequest& a) {
     const auto it =

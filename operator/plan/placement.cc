@@ -39,7 +39,7 @@ void reconcile_placement(Round& r) {
     next.members[i].left_behind = !m.left_behind;
     if (m.left_behind) {
       return r.write(std::move(next), "LeftBehind",
-                     m.name + " is also unschedulable with the previous spec.scheduling; retrying the current one",
+                     m.name + " fits no node under either the old or the new spec.scheduling; retrying the new one",
                      {8, 18, 24});
     }
     return r.write(std::move(next), "LeftBehind",

@@ -1,4 +1,4 @@
-// Types for snapshots, restores and their Jobs, shared by the cluster planner and the backup planner.
+// Types for snapshots, restores and their Jobs, shared by the operator's decision logic for clusters and for backups.
 #pragma once
 
 #include <cstdint>
@@ -51,7 +51,7 @@ struct Job {  // a Kubernetes Job that runs a Task on a snapshot
   int64_t data_bytes = 0;  // size of the restored data, as counted for the quota
   bool auth_enabled = false;  // The restored data has authentication enabled.
   bool has_v2 = false;   // The snapshot has v2 API writes, which do not raise the revision.
-  bool no_data = false;  // The store was listed, and no backup in it has v3 keys.
+  bool no_data = false;  // The Job searched the backup store and found no backup with v3 keys.
 };
 
 // A FairleadRestore.
@@ -68,7 +68,7 @@ struct RestoreRequest {
   int64_t revision_bump = 0;         // amount added to the revision, as with etcdutl's --bump-revision
   bool newest = false;     // No path is specified, so the newest backup is used.
   TaskState source;        // kDone once the snapshot's location is resolved
-  std::string source_uid;  // cluster UID of a source volume; empty for other sources
+  std::string source_uid;  // When restoring from a volume, the UID of the cluster it belonged to; otherwise empty.
   bool has_store = false;  // A store is available for the backup taken before the restore.
   std::string id;          // spec.id; a restore is skipped if one with this ID has completed.
 };

@@ -54,7 +54,7 @@ void change_transport(Round& r) {
   if (spec.peers != target.peers && target.peers != Transport::kBoth && !PLANTED(kOperatorSwitchesAtOnce)) {
     next.target.peers = Transport::kBoth;
     if (spec.clients != target.clients) next.target.clients = Transport::kBoth;
-    text = "enabling both HTTP and HTTPS on all members for the transition";
+    text = "enabling both HTTP and HTTPS on all members while TLS is turned on or off";
   } else {
     if (spec.peers != target.peers && update_urls(r, spec.peers == Transport::kTls)) return;
     next.target.peers = spec.peers;

@@ -1,5 +1,5 @@
-// Scenarios for recreated clusters, failing rollouts and member placement, which tests repeat with a fault at each API
-// call of the operator. They cover safety rules 37 to 46 in operator/plan/README.md.
+// Operator simulation scenarios for recreated clusters, failing rollouts and pod scheduling. Tests rerun each with a
+// fault injected at every API call in turn. operator/plan/README.md lists the invariants they check (rules 37 to 46).
 #pragma once
 
 #include <vector>

@@ -26,8 +26,8 @@ struct ClusterState {
   state::MemberMap members;
   std::vector<MemberId> removed;
   state::ChangeLog changes;     // recent membership changes, for detecting retries
-  uint64_t writes = 0;          // highest client write number applied
-  uint64_t writes_missing = 0;  // number of gaps below `writes`
+  uint64_t writes = 0;          // highest number applied; the test client numbers its writes consecutively
+  uint64_t writes_missing = 0;  // gaps in the applied numbers, which indicate lost writes
 };
 
 // The data directory.

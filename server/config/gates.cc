@@ -13,7 +13,7 @@ namespace {
 const std::vector<Gate> kGates = {
     {"CompactHashCheck", true, "ALPHA",
      "the leader compares all members' hashes after compactions; etcd disables it by default", true},
-    {"FastLeaseKeepAlive", true, "BETA", "keep-alives never wait for the applied index", false},
+    {"FastLeaseKeepAlive", true, "BETA", "lease keep-alives never wait for Raft entries to be applied", false},
     {"InitialCorruptCheck", false, "ALPHA",
      "at startup, a member compares its hash with those of its peers and does not serve if one differs", true},
     {"LeaseCheckpoint", false, "ALPHA", "a new leader uses the remaining TTL of a lease instead of its full TTL", true},
@@ -21,7 +21,7 @@ const std::vector<Gate> kGates = {
     {"PriorityRequest", false, "ALPHA", "an overloaded member rejects new requests regardless of their type", false},
     {"SetMemberLocalAddr", false, "ALPHA", "the system chooses the local address of connections to peers", false},
     {"StopGRPCServiceOnDefrag", false, "ALPHA", "Defragment does not block requests", false},
-    {"TxnModeWriteWithSharedBuffer", true, "BETA", "there are no backend transactions", false},
+    {"TxnModeWriteWithSharedBuffer", true, "BETA", "Fairlead does not use bbolt, whose buffer this tunes", false},
 };
 
 const Gate* find_gate(std::string_view name) {

@@ -47,8 +47,8 @@ Status Rendezvous::process_listing(const Listing& listing) {
     if (!placed) return register_self();
     if (!claimed && !registered_)
       world_.log->warn(
-          "reusing a registration that was not made from this data directory; make sure that no other server has the "
-          "same --name and --initial-advertise-peer-urls",
+          "reusing a discovery registration that was not made from this data directory; make sure that no other server "
+          "has the same --name and --initial-advertise-peer-urls",
           {{"memberInfo", candidate_->entry().contents}});
     if (!std::exchange(registered_, true) || !claimed) RETURN_IF_ERROR(claim_->make());
   }

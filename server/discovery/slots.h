@@ -39,7 +39,7 @@ struct Slots {
 Result<Slots> slots_of(const Listing& listing, const Registry& registry);
 
 // Returns true if the candidate already has a slot, and false if it may register. `claimed` means that its data
-// directory has the registration marker (claim.h).
+// directory has the marker file that a server writes just before it registers (claim.h).
 Result<bool> check_candidate(const Slots& slots, const Candidate& candidate, bool claimed, const Registry& registry);
 bool is_cluster_full(const Status& status);  // Returns whether check_candidate() failed because the cluster is full.
 

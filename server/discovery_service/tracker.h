@@ -1,7 +1,7 @@
-// Follows changes of the v2 tree to track the discovery tokens in use, wake their watchers and remove leftovers.
+// Tracks the discovery tokens (directories in the etcd v2 key tree), wakes their watchers and removes leftovers.
 //
-// A v2 write creates missing parent directories, so a registration that races with the expiry of its token leaves an
-// unreachable directory without a size or TTL. In a dedicated service (`fairlead discovery`), the leader removes such
+// A v2 write creates missing parent directories, so a registration that races with the expiry of its token leaves a
+// directory with no cluster size key or TTL. In a dedicated service (`fairlead discovery`), the leader removes such
 // leftovers. Otherwise the directory could belong to a user, so only the member that created it removes it.
 //
 // Runs on the event loop and must be destroyed before the Node.

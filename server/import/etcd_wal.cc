@@ -185,7 +185,7 @@ class WalReader {
     if (entry.index > behind_ || entry.v2 || entry.type != 0 || entry.request >= kClusterRequests) entry.data = request;
     bytes_ += entry.data.size();
     if (held_.size() == kEntriesMax || bytes_ > kEntryBytesMax)
-      return failed_precondition("too many WAL entries are not yet applied to the database");
+      return failed_precondition("cannot import etcd's data: too many WAL entries are not yet applied to the database");
     held_.push_back(std::move(entry));
     return true;
   }

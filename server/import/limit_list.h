@@ -1,5 +1,5 @@
-// Reads and writes the per-key limits on retained versions in a snapshot. They are stored under `keep_versions` in the
-// bucket `fairlead` (docs/formats/bbolt.md).
+// Fairlead can limit how many versions of a key it retains. This reads and writes those limits in an etcd-format
+// snapshot, under `keep_versions` in the bbolt bucket `fairlead` (docs/formats/bbolt.md).
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@ namespace fairlead::import {
 
 struct ListedLimit {
   uint16_t keep = 0;  // the number of versions to retain
-  // The key's create revision. It reveals a stale limit: etcd keeps the list even if the key is deleted and recreated.
+  // The key's create revision. It reveals a stale limit if etcd, which ignores this bucket, has recreated the key.
   int64_t create = 0;
   bool operator==(const ListedLimit&) const = default;
 };

@@ -1,7 +1,7 @@
-// Estimates from the index how much memory a request needs, and rewrites expensive requests into cheap ones with the
-// same effect. This is needed because a request of a few bytes can read the entire store many times.
+// Estimates from the in-memory key index how much memory a request needs, and rewrites expensive requests into cheap
+// ones with the same effect. This is needed because a request of a few bytes can read the entire store many times.
 //
-// It does no I/O and is not thread-safe.
+// A record is one stored revision of a key, identified by a Position. This code does no I/O and is not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,7 @@ namespace fairlead::mvcc {
 
 struct ResponseLimit {
   uint64_t bytes_max = UINT64_MAX;
-  uint64_t extra_bytes_max = UINT64_MAX;  // for all operations of a transaction but its largest
+  uint64_t extra_bytes_max = UINT64_MAX;  // limits the total of a transaction's operations, excluding the largest
 };
 
 enum class ReadScope : uint8_t { kNothing, kFewKeys, kManyKeys };
@@ -27,7 +27,7 @@ ReadScope read_scope(const Command& command);
 // records read from disk. If it lacks one that a compare needs, only the compares are counted.
 std::optional<uint64_t> response_bytes(const Keyspace& keyspace, const TxnRequest& txn, const ColdRecords& values,
                                        const ResponseLimit& limit);
-// Returns the bytes that puts with ignore_value rewrite in the larger branch. The result is equal on all members.
+// Returns the bytes that ignore_value puts store again, in the branch where that is more. All members agree on it.
 uint64_t rewritten_bytes(const Keyspace& keyspace, const TxnRequest& txn);
 
 // Rewrites the command so that its result contains no keys. Its effect and errors do not change.
@@ -36,8 +36,8 @@ void omit_response(Command& command);
 // Evaluates the value compares of one transaction, with a few MiB of records in memory at a time.
 class CompareScan {
  public:
-  // Returns the records that it needs next; those in `values` are then no longer needed. Call it again with the
-  // original transaction and the same revision. When it returns none, it has replaced the compares by constants.
+  // Returns the records to load next, which may replace those in `values`. Call it again with them, the original
+  // transaction and the same revision. When it returns none, it has replaced the compares in `txn` by constants.
   std::vector<Position> resolve(const Keyspace& keyspace, TxnRequest& txn, const ColdRecords& values);
 
  private:

@@ -1,6 +1,6 @@
-// Writes the applied state to segment files in the background, and then reclaims the space of the Raft log and of
-// obsolete records (docs/formats/segments.md, "Life of a checkpoint"). checkpoint_policy.h decides when. The cleaner
-// defragments segments in the background. A pin keeps a checkpoint's files from being deleted while they are read.
+// A checkpoint writes the applied state to segments (data files) in the background, so that the space of the Raft log
+// and of obsolete key revisions can be reclaimed (docs/formats/segments.md). checkpoint_policy.h decides when. The
+// cleaner defragments segments in the background. A pin keeps a checkpoint's files from being deleted during reads.
 #pragma once
 
 #include <functional>
@@ -16,7 +16,7 @@
 
 namespace fairlead::node {
 
-constexpr size_t kPinWaitsMax = 16;                  // long reads that wait for a checkpoint
+constexpr size_t kPinWaitsMax = 16;                  // the most pin_applied() calls that may wait for a checkpoint
 constexpr io::Nanos kPinTimeout = 60 * io::kSecond;  // limits the wait if checkpoints fail
 
 class Checkpointer {
@@ -30,7 +30,7 @@ class Checkpointer {
       : replica_(replica), applier_(applier), hooks_(std::move(hooks)) {}
 
   void request() { wanted_ = true; }
-  // Returns whether a checkpoint is in progress and new records already use 1/divisor of the next one's memory.
+  // Returns whether a checkpoint is running and the writes that await the next one use memory_max() / divisor or more.
   bool behind(uint64_t divisor) const {
     return running_ && replica_.keyspace().checkpoint_memory() >= memory_max() / divisor;
   }
@@ -47,11 +47,11 @@ class Checkpointer {
   void on_log_recovered(Index first) { previous_ = first - 1; }
   void start(io::Nanos now);
   void stop_cleaner() { cleaner_.stop(); }
-  // Each of these is called once per loop iteration.
+  // The next three are called once per loop iteration.
   void serve_pins();  // completes waiting pin_applied() calls
   void maybe_checkpoint();
   void maybe_defragment();
-  void on_state_replaced();
+  void on_state_replaced();  // called after a snapshot from the leader is installed
 
  private:
   struct PinWait {

@@ -1,4 +1,4 @@
-// Reads key-value records that are not in memory from segment files, on worker threads, and offers them to the cache.
+// Reads key-value records that are not in memory from the data files, on worker threads, and offers them to the cache.
 #pragma once
 
 #include <deque>
@@ -17,7 +17,8 @@ class Fetcher {
  public:
   explicit Fetcher(Replica& replica) : replica_(replica) {}
 
-  // `pin` keeps the files from being deleted. Set `scan` if the records are part of a read of at least kScanRecords.
+  // Loads the records whose revisions are listed in `missing` and adds them to `into`. `pin` keeps the files from being
+  // deleted. Set `scan` if the records are part of a read of at least kScanRecords.
   void fetch(const storage::Pin& pin, std::vector<mvcc::Position> missing, std::shared_ptr<mvcc::ColdRecords> into,
              bool scan, Done done);
   // Drops the callbacks of all pending fetches. Called when the keyspace is replaced.

@@ -1,5 +1,5 @@
-// Detects a peer whose committed Raft history contradicts this member's, and makes one of the two exit. The rules are
-// in state/term_history.h.
+// Detects a peer that contradicts this member, meaning that their committed Raft logs have diverged, and makes one of
+// the two exit. state/term_history.h defines how the logs are compared.
 #pragma once
 
 #include <map>
@@ -22,7 +22,7 @@ class HistoryGuard {
   void set_difference(MemberId peer, const std::optional<std::string>& difference);
   // No Raft messages are exchanged with a contradicting peer, so both logs stay unchanged until one member exits.
   bool contradicts(MemberId peer) const { return contradictions_.contains(peer); }
-  // Checks a message against the committed log. A contradiction may be a fatal error.
+  // Returns whether the message conflicts with this member's committed log. If so, this member may exit.
   bool contradicts(const raft::Message& message);
 
   void start();

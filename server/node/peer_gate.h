@@ -35,7 +35,7 @@ class PeerGate {
              std::function<void()> on_new_incarnation);
   // Returns false if the message passed the filters but definitely could not be sent.
   bool send(raft::Message& message);
-  void on_appended(const raft::Entry& entry);
+  void on_appended(const raft::Entry& entry);  // called for each entry appended to the Raft log
 
  private:
   peer::Hello own_hello(MemberId to, peer::ChannelKind kind) const;
@@ -48,7 +48,7 @@ class PeerGate {
   void step(raft::Message&& message);  // passes the message to Raft
   void on_refused(MemberId by, const peer::Verdict& handshake);
   void refused_as_duplicate(const std::string& reason, MemberId by);
-  void send_starts(MemberId to);  // sends this member's history of process starts
+  void send_starts(MemberId to);  // sends the record of this member's process starts, used to detect duplicates
 
   Replica& replica_;
   PeerCalls& peer_calls_;
@@ -59,7 +59,7 @@ class PeerGate {
   HistoryGuard& histories_;
   io::Nanos started_at_ = replica_.now();
   std::map<MemberId, StoreId> logged_stores_;  // data directory IDs published in the log, applied or not
-  std::map<MemberId, uint64_t> incarnations_;  // latest incarnation of peers on the old release 0aa57c2
+  std::map<MemberId, uint64_t> incarnations_;  // latest incarnation of peers too old to send such a record
   std::map<MemberId, io::Nanos> refused_as_duplicate_since_;               // keyed by the rejecting peer
   std::map<MemberId, std::pair<std::string, io::Nanos>> refusals_logged_;  // last message and time per peer
 };

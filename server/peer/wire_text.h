@@ -6,7 +6,7 @@
 
 namespace fairlead::peer {
 
-// Both functions replace the phrases of one table and leave all other text unchanged.
+// These swap known phrases between the current wording and the wire wording, and leave all other text unchanged.
 std::string to_wire_text(std::string text);
 std::string from_wire_text(std::string text);
 

@@ -17,8 +17,8 @@ namespace fairlead::sim {
 // Deliberate bugs, used to verify that the checks detect them.
 enum class DiscoveryBug : uint8_t {
   kNone,
-  kOwnEntryFirst,   // a server treats its own entry as the oldest
-  kClaimNotNeeded,  // a server treats any entry with its ID as its own
+  kOwnEntryFirst,   // a server treats its own discovery registration as the oldest
+  kClaimNotNeeded,  // a server reuses a registration with its ID without proof in its data directory that it made it
   kNoTimeout,       // a failed request never completes
 };
 

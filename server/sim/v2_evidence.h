@@ -1,4 +1,4 @@
-// The recorded history of a v2 simulation: requests, responses, watch events and applied changes. It is plain data.
+// The recorded history of a simulation of etcd's v2 API: requests, responses, watch events and applied changes.
 //
 // Paths are relative to /v2/keys, and "" is the root. Nanos values are the simulator's global time, which members
 // cannot see. Timestamps and expirations are Unix nanoseconds from a member's wall clock.
@@ -17,14 +17,15 @@ namespace fairlead::sim::v2 {
 
 using io::Nanos;
 
-constexpr uint64_t kEmptyIndex = 1;  // the index of a tree that was never changed
+constexpr uint64_t kEmptyIndex = 1;  // the index of a v2 key tree that was never changed
 constexpr uint64_t kEventsKept = 1000;
 constexpr Nanos kNever = INT64_MAX;
 
 // etcd's errorCode.
 constexpr int kNotFound = 100, kCompareFailed = 101, kNotFile = 102, kNotDir = 104, kExists = 105, kNotEmpty = 108;
 constexpr int kInternal = 300, kCleared = 401;
-constexpr const char* kLevelRefusal = "v2 writes need feature level 3";  // the error until all members support v2
+// The error until all members support v2. A feature level is the version of formats and protocols that all support.
+constexpr const char* kLevelRefusal = "v2 writes need feature level 3";
 
 struct Node {
   std::string path;
@@ -100,7 +101,7 @@ struct Watch {
   Request request;
   uint64_t from = 0;  // its waitIndex, or else the response's X-Etcd-Index plus one
   std::vector<Change> seen;
-  uint64_t cleared_at = 0;  // the index of an error 401
+  uint64_t cleared_at = 0;  // the index reported with kCleared (the requested events are no longer kept)
   bool open_at_end = false;  // it was still open long after the last change
 };
 
@@ -118,7 +119,7 @@ struct Evidence {
   std::vector<Applied> applied;  // in the order of their indexes, from kEmptyIndex + 1
   // Maps the timestamp of each v2 entry to the global time at which its leader's clock first showed that value.
   std::multimap<int64_t, Nanos> stamps;
-  Nanos level_proposed = kNever;  // when an entry that allows v2 first reached a member
+  Nanos level_proposed = kNever;  // when the Raft entry that enables v2 writes first reached a member
 
   uint64_t last_index() const { return kEmptyIndex + applied.size(); }
 };

@@ -293,7 +293,7 @@ Status Store::Core::check_log(const RecoveredLog& recovered, bool& restart) cons
       "member and add it again with an empty data directory";
   if (log.durable_position() < local.log_position)
     return data_loss(log.dir() + " ends with batch " + std::to_string(log.durable_position()) + ", but batch " +
-                     std::to_string(local.log_position) + " was durable" + advice);
+                     std::to_string(local.log_position) + " of WAL writes had already been synced to disk" + advice);
   restart = log.term_at(shared.applied) != shared.applied_term;
   if (!restart || local.reason == ManifestReason::kInstall) return {};
   return data_loss(log.dir() + " holds entries " + std::to_string(log.first_index().value) + " to " +

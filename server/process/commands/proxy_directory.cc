@@ -86,7 +86,7 @@ void ProxyDirectory::write_desired() {
         writing_ = false;
         written_ = status->is_ok() ? text : "";
         if (status->is_ok()) return write_desired();
-        world_.log->warn("proxy failed to write the cluster file; after a restart it may not find the members",
+        world_.log->warn("proxy failed to save the members' peer URLs; after a restart it may not find the members",
                          {{"path", file_in(data_dir_)}, {"error", status->message()}});
       }));
 }

@@ -1,9 +1,9 @@
 // Runs writes through a leasing proxy, which may cache a key while it holds the key's "owner key" in the cluster. A
 // write is a transaction whose comparisons ("guards") fail, making it wait, while other proxies own its keys.
 //
-// An attempt whose guards fail has changed nothing and is retried; any other outcome is final. If the proxy has a
-// session, its watch triggers the retry as soon as the key is released. Otherwise the write retries with exponential
-// backoff. Runs on the event loop.
+// An attempt whose guards fail has changed nothing. It asks the owners to release the keys (a "revocation") and is
+// retried; any other outcome is final. If this proxy has a session (a lease and a watch on the owner keys), the release
+// triggers the retry. Otherwise the write retries with exponential backoff. Runs on the event loop.
 #pragma once
 
 #include <map>
