@@ -105,7 +105,7 @@ void reject_s3_flags(const Context& c) {
 
 void check_file_save_flags(Context& c) {
   if (c.given("encryption-key-file"))
-    fail_backup(invalid_argument("a snapshot file cannot be encrypted. Use --to DIR with --encryption-key-file"));
+    fail_backup(invalid_argument("snapshot save FILE cannot be encrypted. Use --to DIR with --encryption-key-file"));
   reject_s3_flags(c);
   for (const char* flag : {"name", "result-file"})
     if (c.given(flag)) fprintf(stderr, "Warning: --%s has no effect without --to\n", flag);
@@ -115,7 +115,7 @@ void save_to_store(Context& c) {
   begin_result(c, Reason::kClusterUnavailable);
   if (!c.args().empty()) fail_backup(invalid_argument("snapshot save takes a file or --to, not both"));
   if (c.given("data-dir") || c.given("wal-dir"))
-    fail_backup(invalid_argument("--to requires a running member. For a stopped member, save to a file first"));
+    fail_backup(invalid_argument("--to requires a running member. With --data-dir, use snapshot save FILE"));
   for (const char* flag : {"encryption-key-file", "name"}) reject_empty(c, flag);
   if (!c.text("to").starts_with("s3:")) reject_s3_flags(c);
   const std::string name = c.text("name");

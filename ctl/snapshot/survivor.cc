@@ -49,7 +49,7 @@ std::unique_ptr<import::Survivor> open_survivor(Context& c, const std::string& d
   if (locked)
     why +=
         ". Omit --data-dir and use --endpoints: a running member serves snapshots even without a quorum. A member that "
-        "was restarted without a quorum has no client port: stop it first";
+        "was restarted without a quorum does not serve clients: stop that member and repeat this command";
   else if (!why.empty())
     why += ". The lock file must be writable: it prevents the member from starting during the save";
   if (!why.empty()) fail_as(locked ? Reason::kUnreachable : Reason::kAccessDenied, kExitUnusable, why);

@@ -1,4 +1,4 @@
-// Registers the v2 commands and dispatches a command line to the v2 or the v3 commands.
+// Registers the client's commands for etcd's v2 API, and dispatches a command line to the v2 or the v3 commands.
 #pragma once
 
 #include <string>
@@ -8,7 +8,7 @@
 
 namespace fairlead::ctl::v2 {
 
-void add_verbs(Command& root);  // also adds the global flags
+void add_verbs(Command& root);  // adds the v2 commands and their global flags
 
 // Runs a command line and returns the exit code. The argument "v2" before the command selects `v2`. ETCDCTL_API=2
 // selects it for commands that only v2 has, and also for shared commands if the program is invoked as etcdctl.

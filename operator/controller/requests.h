@@ -1,5 +1,5 @@
-// Reads FairleadOperations, which the planner calls requests, into the View (all that one reconciliation has read). The
-// report_*() functions write status subresources. Also has helpers for all kinds with a spec.clusterRef.
+// Reads FairleadOperations (one-time tasks, called requests here) into the View, which holds what one reconciliation
+// has read. The report_*() functions write status subresources. Some helpers work on any kind with a spec.clusterRef.
 #pragma once
 
 #include <string>

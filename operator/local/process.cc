@@ -34,7 +34,7 @@ Status allow(const Descriptor& rules, const Path& path, uint64_t access) {
   if (file.is_open() && ::syscall(SYS_landlock_add_rule, rules.get(), LANDLOCK_RULE_PATH_BENEATH, &rule, 0) == 0) {
     return {};
   }
-  return io_error("cannot allow writes to " + path.string(), errno);
+  return io_error("cannot make the pod's sandbox allow writes to " + path.string(), errno);
 }
 
 Result<Descriptor> write_rules(const std::vector<Path>& writable) {
@@ -42,7 +42,7 @@ Result<Descriptor> write_rules(const std::vector<Path>& writable) {
   landlock_ruleset_attr handled{};
   handled.handled_access_fs = kAccessWrite | (landlock_version() >= 3 ? kAccessTruncate : 0);
   Descriptor rules(static_cast<int>(::syscall(SYS_landlock_create_ruleset, &handled, sizeof handled, 0)));
-  if (!rules.is_open()) return io_error("cannot create Landlock rules", errno);
+  if (!rules.is_open()) return io_error("cannot create Landlock rules to sandbox the pod", errno);
   for (const Path& path : writable) RETURN_IF_ERROR(allow(rules, path, handled.handled_access_fs));
   RETURN_IF_ERROR(allow(rules, "/dev/null", LANDLOCK_ACCESS_FS_WRITE_FILE));
   return rules;

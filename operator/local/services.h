@@ -1,6 +1,6 @@
-// Implements Kubernetes Services: cluster IPs through a TCP proxy, and DNS names through files that the pods' resolver
-// (pod_resolver.cc) reads. Each file is named after its record, without the cluster domain. It contains one address as
-// text, or a DNS response for an SRV record. Not thread-safe.
+// Emulates Kubernetes Services for pods that run as local processes: cluster IPs through a TCP proxy, and DNS names
+// through files that the pods' resolver (pod_resolver.cc) reads. Each file is named after its record, without the
+// cluster domain. It contains one address as text, or a DNS response for an SRV record. Not thread-safe.
 #pragma once
 
 #include "operator/local/node.h"

@@ -186,7 +186,7 @@ class Process {
     while (!ended && signal <= 0 && (!leading_ || time_left().count() > 0)) {
       signal = sigtimedwait(&signals, nullptr, &tick);
     }
-    if (signal <= 0) end_at_once(ended ? result : Status(Code::kAborted, "the Lease was not renewed in time"));
+    if (signal <= 0) end_at_once(ended ? result : Status(Code::kAborted, "renewing the leader Lease timed out"));
     // Rounds end before the lease is given up: the next leader must not meet us at work.
     const int code = stop(signal);
     stop_lease.request_stop();
@@ -232,8 +232,8 @@ int exec_local_mode(char** argv) {
   argv[0] = path.data();
   ::execv(argv[0], argv);
   std::fprintf(stderr,
-               "cannot start %s: %s\nLocal mode is a separate program that is not in the operator's image; ./dev build "
-               "builds it.\n",
+               "cannot start %s: %s\nThe subcommand \"local\" needs this program, which is not in the operator's "
+               "image. Run ./dev build in the source tree to build it.\n",
                path.c_str(), std::strerror(errno));
   return 1;
 }

@@ -65,11 +65,11 @@ bool reconcile_automatic_restore(Round& r) {
   if (wanted.empty() || pending || r.journal.restore) return true;
   if (own != nullptr && own->state.reason == "NoEarlierData") {
     if (r.o.earlier.backup.empty()) {
-      begin_empty(r, r.journal, "there is no earlier data, so the cluster starts empty");
+      begin_empty(r, r.journal, "no data of an earlier cluster with this name exists, so this one starts empty");
     } else {
       r.block("", "EarlierDataUnusable",
               "spec.backup.store has no backup, but FairleadBackup " + r.o.earlier.backup +
-                  " exists: correct the store, or delete the FairleadBackups to start empty",
+                  " exists: correct spec.backup.store, or delete the FairleadBackups to start without data",
               {38}, true);
     }
   } else if (own != nullptr) {

@@ -1,5 +1,5 @@
-// World is a small model of a cluster for the planner's property test: API objects, pods that start on volumes, and a
-// member list. It tracks which volumes hold data independently of the planner.
+// World is a small model of a cluster for the property test of the planner, which chooses the operator's next action.
+// It has API objects, pods, volumes and a member list, and tracks by itself which volumes hold data.
 #pragma once
 
 #include <map>
@@ -59,7 +59,7 @@ class World {
   // FairleadCluster is still as the planner saw it.
   void execute(const Observed& seen, const Action& action);
   bool is_cluster_unchanged(const Observed& seen) const;
-  void write(const WriteJournal& w, bool cluster_unchanged);  // updates status.intent, the operator's record
+  void write(const WriteJournal& w, bool cluster_unchanged);  // records planned changes in status.intent
   void write(const AddFinalizer& w, bool cluster_unchanged);
   void write(const ApplyPeerService& w, bool cluster_unchanged);
   void write(const ApplyClientService& w, bool cluster_unchanged);
@@ -87,7 +87,7 @@ class World {
   void write(const EnableAuth& w, bool cluster_unchanged);
   void write(const DisableAuth& w, bool cluster_unchanged);
   void write(const DeleteRequest& w, bool cluster_unchanged);  // deletes a FairleadOperation
-  void write(const CheckedInSim auto&, bool) {}  // Actions that only operator/sim models; they fail this test earlier.
+  void write(const CheckedInSim auto&, bool) {}  // Never reached: only operator/sim models these actions.
   void write(const DeleteMember& w, bool cluster_unchanged);
   void write(const DeleteVolume& w, bool cluster_unchanged);
   void write(const ReleaseMember& w, bool cluster_unchanged);  // Release: removes the finalizer

@@ -1,5 +1,5 @@
-// Checks the simulated API server's log of writes against the safety rules for backups and restores (27 and 30 to 34 in
-// operator/plan/README.md). It is called by judge_log().
+// Checks that the operator's writes to the simulated API server keep backups and restores safe: for example, no volume
+// is deleted before the final backup is complete. See rules 9, 27 and 30 to 34 in operator/plan/README.md.
 #pragma once
 
 #include <functional>
@@ -28,7 +28,7 @@ class BackupChecker {
  private:
   const Json& find(const char* resource, const Json& in_namespace_of, const std::string& name);
   bool has_data(const Json& cluster);  // True if any started member still has its data.
-  // `name_part` must occur in "BACKUP for:RESTORE;", the names of the backup and of the restore that it precedes.
+  // Searches for `name_part` in "<backup name> for:<restore name>;". The restore, if any, requested the backup.
   bool has_complete_backup(const std::string& cluster_uid, const char* name_part);
   void check_job_creation(const Json& job);
   void check_snapshot_deletion(const Json& backup);

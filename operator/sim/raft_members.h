@@ -49,8 +49,8 @@ class RaftMembers : public member::Client {
   Result<member::Changed> change(const member::Target& voter, const member::Change& change) override;
   Result<member::AuthState> auth_state(const member::Target& voter, const std::string& password) override;
   Status set_auth(const member::Target& voter, const std::string& password) override;
-  // These get and set the cluster size in a discovery service (registry): the embedded one, or http://registry:2379,
-  // which is always available.
+  // These get and set the cluster size in an etcd discovery service (registry): the one that the operator deploys, or
+  // http://registry:2379, which is always available.
   Result<int> registry_size(const std::vector<std::string>& endpoints, const std::string& token) override;
   Status prepare_registry(const std::vector<std::string>& endpoints, const std::string& token, int size) override;
   Result<int> discovery_url_size(const std::string& url, const std::vector<std::string>& names) override;
@@ -82,8 +82,8 @@ class RaftMembers : public member::Client {
   Status restart_container(const ObjectKey& pod);
   // Erases the volume but keeps the claim. A running process is affected only after a restart.
   void empty_volume(const std::string& claim_uid);
-  // Injects write faults into change() and prepare_registry(), whose calls are numbered from 1. kConflict simulates a
-  // concurrent membership change. Crash faults call `crash`, which closes the operator's other connections.
+  // Injects faults into change() and prepare_registry(), whose calls are numbered from 1. kConflict simulates a
+  // concurrent membership change. To simulate an operator crash, `crash` is called to close its other connections.
   void set_change_faults(std::vector<Fault> script, std::function<void()> crash = {});
   // Alternatively, a callback chooses the fault for each call.
   using ChooseFault = std::function<std::optional<Fault>(uint64_t index)>;

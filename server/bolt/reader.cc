@@ -124,12 +124,12 @@ Result<std::unique_ptr<Reader>> Reader::open(std::shared_ptr<const Source> sourc
 
 Status Reader::load_buckets() {
   Visit none = [](std::string_view, std::string_view) -> Status {
-    return data_loss("found a key outside of any bucket");
+    return data_loss("the bbolt database has a key outside of any bucket");
   };
   Walk walk{none, std::vector<bool>(meta_.pages), {}, false, true, {}};
   walk.on_bucket = [this](std::string_view name, std::string_view value) -> Status {
-    if (value.size() < kBucketHeaderBytes) return data_loss("truncated bucket header");
-    if (buckets_.size() == kBucketsMax) return data_loss("too many buckets");
+    if (value.size() < kBucketHeaderBytes) return data_loss("the bbolt database has a truncated bucket header");
+    if (buckets_.size() == kBucketsMax) return data_loss("the bbolt database has too many buckets");
     Bucket bucket{std::string(name), load_fixed<uint64_t>(value.data()), {}};
     if (bucket.root == 0) bucket.inline_page.assign(value.substr(kBucketHeaderBytes));
     buckets_.push_back(std::move(bucket));

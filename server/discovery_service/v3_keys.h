@@ -1,9 +1,10 @@
-// Presents a token as the keys of the v3 discovery protocol. They are a view of the v2 tree, not real v3 keys.
+// Presents the data of a discovery token (one cluster's size and registered members) as the keys of etcd's v3 discovery
+// protocol. The data is kept in the v2 store; these keys are only a view of it.
 //
 //   /_etcd/registry/TOKEN/_config/size
 //   /_etcd/registry/TOKEN/members/MEMBER
 //
-// Revisions are indexes of the v2 tree. All functions except fill_header() are pure.
+// The v2 store's indexes serve as revisions. All functions except fill_header() are pure.
 #pragma once
 
 #include <optional>

@@ -47,7 +47,7 @@ class Survivor {
   Result<Content> content();
 
   int64_t revision() const { return state_.keyspace().revision(); }
-  const mvcc::SideTable& metadata_records() const { return state_.keyspace().side(); }
+  const mvcc::SideTable& metadata_records() const { return state_.keyspace().side(); }  // non-key data, such as leases
   // Valid after replay(). Among several surviving members, the one with the highest last term, then index, has every
   // entry that any of them recorded as committed.
   Index last_index() const { return state_.applied(); }

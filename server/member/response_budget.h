@@ -1,8 +1,8 @@
 // Limits the memory used by responses: reservations of large reads, plus data that clients have not read yet.
 //
 // A read is admitted if usage is below the limit and the member has enough memory. Otherwise reads wait in arrival
-// order, and the connections of slow readers are closed. A paged range also waits here for a free cursor, and other
-// reads may pass it meanwhile.
+// order, and the connections of slow readers are closed. A Range that is read in several steps needs one of a limited
+// number of cursors. It also waits here for that, and other reads may overtake it meanwhile.
 //
 // Threads: event loop only.
 #pragma once
@@ -19,11 +19,11 @@
 
 namespace fairlead::server_member {
 
-constexpr size_t kResponseBudgetMin = 4 << 20;  // small responses alone should not fill it
+constexpr size_t kResponseBudgetMin = 4 << 20;  // lowest limit; small responses alone should not reach it
 
 struct ResponseLimits {
   size_t bytes_max = SIZE_MAX;
-  size_t txn_extra_bytes_max = SIZE_MAX;  // for all operations of a transaction except its largest
+  size_t txn_extra_bytes_max = SIZE_MAX;  // limits a Txn's response, not counting its largest operation
   size_t small_bytes = 256 << 10;         // reads up to this size need no reservation
   size_t waiting_max = 4096;              // maximum number of waiting reads
   io::Nanos wait_max = 60 * io::kSecond;

@@ -7,7 +7,7 @@ namespace fairlead::mvcc {
 Status ColdRecords::add(Position position, Bytes record) {
   std::string_view in = record.view();
   ASSIGN_OR_RETURN(KeyRecord decoded, decode_key_record(in));
-  if (decoded.position != position || !in.empty()) return data_loss("record: unexpected revision or length");
+  if (decoded.position != position || !in.empty()) return data_loss("a stored key has the wrong revision or length");
   sorted_ = sorted_ && (entries_.empty() || entries_.back().first <= position);
   entries_.emplace_back(position, Entry{std::move(record), decoded});
   return {};

@@ -1,7 +1,7 @@
-// Tracks the keys whose history is limited by a put with keep-versions (docs/decisions/0021).
+// Tracks keys written with keep-versions, a put option that keeps only their last N revisions (docs/decisions/0021).
 //
 // Each such key has a floor, which is a per-key compact revision: revisions that a compaction at the floor would drop
-// cannot be read. Limits and floors are replicated as one metadata record per key. Trimming progress is local.
+// cannot be read. Limits and floors are replicated. Each member trims (frees) those revisions at its own pace.
 //
 // A limit is removed by a put that clears it or by deleting the key. Its entry remains until a compaction reaches its
 // floor, so members with the same compact revision exclude the same keys from HashKV.
@@ -27,10 +27,10 @@ constexpr size_t kLimitedKeysMax = 10'000;  // all members must agree on this, b
 struct HistoryLimit {
   uint16_t keep = 0;  // number of revisions, or 0 if the limit was removed
   int64_t floor = 0;  // 0 until a revision is dropped
-  int64_t since = 0;  // the revision that created the entry; 0 if the key had no history then
+  int64_t since = 0;  // the revision at which the key became limited; 0 if it had no history then
   bool operator==(const HistoryLimit&) const = default;
 };
-// The payload of a metadata record of kind kHistoryLimit.
+// These convert a limit to and from its on-disk form.
 std::string encode_history_limit(const HistoryLimit& limit);
 Result<HistoryLimit> decode_history_limit(std::string_view payload);
 

@@ -2,7 +2,7 @@
 // in memory that is still to be written. The member's own writes therefore count immediately. Those of other processes
 // show up in the next measurement.
 //
-// The floor is the space reserved for deletes, compaction, checkpoints and defragmentation.
+// The floor is the space reserved for deletes, compaction, defragmentation and checkpoints (flushes to data files).
 #pragma once
 
 #include <algorithm>
@@ -13,7 +13,7 @@
 namespace fairlead::node {
 
 constexpr uint64_t kLogShareOfDisk = 8;                 // the log may use 1/N of the available space
-constexpr uint64_t kLogShareMin = uint64_t{4} << 20;    // a smaller log does not justify a checkpoint
+constexpr uint64_t kLogShareMin = uint64_t{4} << 20;    // the lower bound of that share, in bytes
 constexpr uint64_t kTightFloors = 4;                    // space is scarce below this multiple of the floor
 
 class FreeSpace {
@@ -26,7 +26,7 @@ class FreeSpace {
   struct Usage {            // bytes
     uint64_t segments = 0;  // data segment files
     uint64_t log = 0;       // WAL files
-    uint64_t waiting = 0;   // records not yet checkpointed
+    uint64_t waiting = 0;   // data in memory that is not yet written to segment files
   };
 
   explicit FreeSpace(uint64_t floor_bytes) : floor_(floor_bytes) {}

@@ -24,7 +24,7 @@ class Roster {
  private:
   void drop(Index from, Index upto);  // drops pending changes with index >= from or index <= upto
 
-  Replica& replica_;
+  Replica& replica_;  // this member's Raft node, storage and state machine
   std::map<Index, state::MemberChange> pending_;
 };
 

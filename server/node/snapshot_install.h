@@ -1,5 +1,5 @@
 // Installs a received snapshot, which is the only way to replace the state of a running member. The steps are:
-//   1. Applying, reads and checkpoints pause.
+//   1. The member pauses applying entries, reads, and checkpoints (flushes of applied state to data files).
 //   2. The manifest, which lists the data files in use, is switched to the received files.
 //   3. A worker frees the old key index, then builds the new one. The new State replaces the old one.
 //   4. Raft resets the log to start after the snapshot, unless the log already contains its last entry.
@@ -32,7 +32,7 @@ class SnapshotInstall {
 
   void on_log_reset(raft::WriteSeq seq) { replica_.install.log_reset = seq; }
   void on_log_durable(raft::WriteSeq upto);
-  // Called once per loop iteration, after Raft's writes are submitted.
+  // Acknowledges the snapshot if step 4 kept the log. Called in each loop iteration after submitting WAL writes.
   void acknowledge_if_log_kept() {
     if (!replica_.install.acknowledged && !store_busy()) acknowledge();
   }

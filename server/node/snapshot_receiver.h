@@ -1,4 +1,5 @@
-// Downloads the files of a snapshot (snapshot_protocol.h) and passes them to SnapshotInstall.
+// Downloads the files of a Raft snapshot from a peer in pieces (snapshot_protocol.h) and passes them to
+// SnapshotInstall. The sender begins with an offer, which lists the files.
 #pragma once
 
 #include <deque>
@@ -32,7 +33,7 @@ class SnapshotReceiver final : public peer::ChannelHandler {
 
  private:
   peer::Hello own_hello(peer::Channel&) override;
-  peer::Verdict judge(peer::Channel&, const peer::Hello&) override { return {}; }
+  peer::Verdict judge(peer::Channel&, const peer::Hello&) override { return {}; }  // accepts every handshake
   void on_established(peer::Channel&) override {}
   void on_frame(peer::Channel&, uint8_t type, std::string_view head, const Bytes& body) override;
   void on_refused(peer::Channel&, const peer::Verdict&) override {}
@@ -47,7 +48,7 @@ class SnapshotReceiver final : public peer::ChannelHandler {
   void refuse(const std::string& reason, Index commit_index = {});
   void finish_transfer(bool succeeded);
 
-  Replica& replica_;
+  Replica& replica_;  // this member's Raft node, storage and state machine
   SnapshotInstall& install_;
   const SpaceMonitor& space_;
   Repair& repair_;
@@ -55,7 +56,7 @@ class SnapshotReceiver final : public peer::ChannelHandler {
   std::unique_ptr<storage::Receiver> files_;
   std::string manifest_;   // the offered list of files; an identical offer resumes the transfer
   Index applied_;          // the snapshot's applied index
-  int damaged_files_ = 0;  // since the offer
+  int damaged_files_ = 0;  // number of files that arrived corrupted since the offer
   io::Nanos began_ = -1;   // start of the current transfer, across reconnects; -1 if idle
   MemberId sender_;
   bool writing_ = false;

@@ -65,7 +65,7 @@ Status StartGuard::begin(uint64_t start_counter, bool accept_old_data) {
     if (records.is_ok())
       records_ = *std::move(records);
     else
-      world_.log->error("the file with this member's start history is damaged; recreating it",
+      world_.log->error("the file that records this member's process starts is damaged; recreating it",
                         {{"path", path}, {"error", records.status().message()}});
   }
   uint64_t last = records_.own.empty() ? 0 : records_.own.back().counter;
@@ -76,14 +76,14 @@ Status StartGuard::begin(uint64_t start_counter, bool accept_old_data) {
   if (accept_old_data_ && stale()) {
     for (const peer::Start& missing : std::exchange(records_.missing_starts, {}))
       peer::add_start(records_.own, missing);
-    world_.log->warn("data directory is stale; accepted because of --fairlead-accept-old-data");
+    world_.log->warn("data directory is stale (an older copy); accepted because of --fairlead-accept-old-data");
   }
   records_.accepted_old_data = accept_old_data;
   process_ = world_.random->next() | 1;
   peer::add_start(records_.own, {std::max(start_counter, last + 1), process_});
   if (stale())
     world_.log->warn(
-        "data directory is still stale; this member is excluded from the quorum until it catches up with a leader",
+        "data directory is still stale (an older copy); this member is excluded from the quorum until it catches up",
         {{"local-member-id", hex(self_.value)}});
   return write_file(*world_.disk, dir_, encode(records_));
 }
@@ -164,7 +164,7 @@ void StartGuard::check_local_starts(const std::vector<peer::KnownStart>& known, 
         records_.missing_starts.end())
       continue;
     bool accept = has_committed || accept_old_data_;
-    world_.log->warn(accept ? "accepted a stale data directory: a peer has recorded a later start of this member"
+    world_.log->warn(accept ? "accepted a stale data directory: it predates a run of this member that a peer has seen"
                             : "data directory is stale: it was replaced by an older copy; this member is excluded from "
                               "the quorum until it catches up with a leader",
                      {{"local-member-id", hex(self_.value)}, {"known-start", name(k.start)}, {"data-dir", dir_}});
@@ -198,8 +198,8 @@ void StartGuard::update_peer(MemberId id, Peer& peer) {
   bool before = std::exchange(peer.stale, lacks_known_start(id, peer));
   // This also happens briefly during a peer's restart, if other members see the new start first.
   if (peer.stale != before) {
-    world_.log->info(peer.stale ? "peer has stale data; excluded from the quorum"
-                                : "peer is no longer stale; included in the quorum",
+    world_.log->info(peer.stale ? "peer has stale data (an older copy of its directory); excluded from the quorum"
+                                : "peer's data is no longer stale; it counts toward the quorum again",
                      {{"remote-peer-id", hex(id.value)}, {"start", name(peer.starts.back())}});
     if (peer.stale && hooks_.changed) hooks_.changed();
   }
@@ -276,7 +276,7 @@ void StartGuard::write() {
 void StartGuard::on_written(const Status& status, uint64_t upto) {
   writing_ = false;
   if (!status.is_ok()) {
-    world_.log->error("failed to save the start history of this member and its peers; retrying",
+    world_.log->error("failed to save the record of process starts, which detects outdated data directories; retrying",
                       {{"data-dir", dir_}, {"error", status.message()}});
     retry_timer_ = world_.loop->add_timer(world_.loop->now() + kWriteRetry, [this] {
       retry_timer_ = 0;

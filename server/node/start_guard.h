@@ -6,10 +6,11 @@
 // the start that a peer has recorded.
 //
 // A stale member still receives entries as a follower, but it does not vote or campaign, and its acknowledgments do not
-// count. It stops being stale when it applies the attributes that its current process proposed, because that entry was
-// appended after it connected and was committed without it. (A candidate that relied on a lost vote for a later term
-// can then no longer win: any quorum intersects the one that committed the entry.) A member that has already taken part
-// in a commit is not marked stale. The term histories are compared instead (term_history.h).
+// count. It stops being stale when it applies the entry in which its current process published its name and client
+// URLs, because that entry was appended after it connected and was committed without it. (A candidate for a later term
+// whose vote from this member was erased from disk can then no longer win: any quorum intersects the one that committed
+// the entry.) Once a proposal of the current process has been committed, the member is not marked stale; members detect
+// diverged logs by comparing their past Raft terms instead (term_history.h).
 //
 // Both the stale member and its peers enforce this, because the member may vote before it detects that it is stale.
 //
@@ -39,10 +40,10 @@ class StartGuard {
   struct Hooks {
     std::function<void(raft::Message)> deliver;  // delivers a buffered message
     std::function<void()> changed;               // resends advertised_starts() to the connected peers
-    std::function<void()> renewed;               // counter() has increased, so request IDs must be renumbered
+    std::function<void()> renewed;               // counter(), on which request IDs depend, has increased
   };
 
-  // Blocks until this start is durable. `start_counter` comes from the data directory.
+  // Blocks until this process start is recorded on disk. `start_counter` is the data directory's count of starts.
   static Result<std::unique_ptr<StartGuard>> open(const io::World& world, const std::string& dir, MemberId self,
                                                   uint64_t start_counter, bool accept_old_data);
   ~StartGuard();

@@ -16,15 +16,16 @@
 
 namespace fairlead::state {
 
-constexpr uint32_t kLevelFirst = 0;     // release 0aa57c2
-constexpr uint32_t kLevelIdentity = 1;  // detection of diverged and stale members; repair snapshots
-constexpr uint32_t kLevelReplace = 2;   // ReplaceMember; multi-part lists of obsolete records
-constexpr uint32_t kLevelV2 = 3;        // the v2 tree
-constexpr uint32_t kLevelKeep = 4;      // put with keep-versions
-constexpr uint32_t kLevelMemory = 5;    // published memory limits; tombstone purge; a limit on ignore_value
+constexpr uint32_t kLevelFirst = 0;     // the formats of the first release (commit 0aa57c2)
+constexpr uint32_t kLevelIdentity = 1;  // detecting diverged or rolled-back data; snapshots that repair corruption
+constexpr uint32_t kLevelReplace = 2;   // the ReplaceMember RPC; a data file's list of obsolete records may be split
+constexpr uint32_t kLevelV2 = 3;        // storage for etcd's v2 API
+constexpr uint32_t kLevelKeep = 4;      // puts that keep only the last N versions of a key
+// Members replicate their memory limits, which cap puts with ignore_value; tombstones can be purged under NOSPACE.
+constexpr uint32_t kLevelMemory = 5;
 constexpr uint32_t kLevelNewest = kLevelMemory;
 
-// Payload of kEntryFeatureLevel.
+// The payload of the log entry that raises the level.
 inline std::string encode_feature_level(uint32_t level) {
   std::string out;
   put_fixed(out, level);

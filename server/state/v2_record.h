@@ -1,6 +1,7 @@
-// Nodes and events of the v2 API, and their metadata records (docs/formats/v2.md).
+// Nodes and events of etcd's v2 API, and their encoding. Each is stored as a record with a kind, an ID and a payload,
+// separately from the v3 keys (docs/formats/v2.md).
 //
-// A path is absolute and clean, and begins with its namespace, as in etcd's store. Times are Unix nanoseconds.
+// A path is absolute and normalized, and begins with a namespace (see below), as in etcd. Times are Unix nanoseconds.
 // The structs hold views of the bytes that they were decoded from.
 #pragma once
 
@@ -51,8 +52,8 @@ constexpr bool removes(Action action) {
 
 struct Event {
   Action action = Action::kGet;
-  bool refresh = false;  // refreshes are not sent to watchers
-  int64_t time = 0;      // the command's timestamp
+  bool refresh = false;  // only the TTL was renewed; such events are not sent to watchers
+  int64_t time = 0;      // the timestamp of the write that caused the event
   Node node;             // has no value or expiration for a removal
   std::optional<Node> previous;
 
@@ -68,7 +69,7 @@ std::string event_record_id(uint64_t index);
 std::string encode_event(const Event& event);
 std::optional<Event> decode_event(std::string_view payload);
 
-// Only an import writes this kV2Event record. It stores the index of a tree without events, as a varint.
+// The (empty) ID of a kV2Event record that holds just the v2 index, as a varint. Only an import from etcd writes it.
 constexpr std::string_view kIndexRecordId;
 
 }  // namespace fairlead::state::v2

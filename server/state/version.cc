@@ -78,7 +78,7 @@ Result<VersionChange> decode_version_change(std::string_view in) {
                change.kind == VersionChange::Kind::kCancelDowngrade;
   if (!r.ok() || !r.at_end() || !known ||
       (change.kind != VersionChange::Kind::kCancelDowngrade && !parse_level(change.version)))
-    return data_loss("a change of the cluster's version is malformed");
+    return data_loss("a log entry with a change of the cluster's version is malformed");
   return change;
 }
 

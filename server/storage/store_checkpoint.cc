@@ -35,7 +35,7 @@ class CheckpointJob {
     }
     for (const std::string& path : written_)  // abandoned; a retry uses new numbers
       if (Status s = core_->world_.disk->remove(path); !s.is_ok())
-        core_->world_.log->warn("cannot remove an abandoned file", {{"path", path}, {"error", s.message()}});
+        core_->world_.log->warn("cannot remove a failed checkpoint's file", {{"path", path}, {"error", s.message()}});
   }
 
   Status status() const { return status_; }
@@ -94,7 +94,7 @@ class CheckpointJob {
         RETURN_IF_ERROR(close(writer, out));
       if (!writer) {
         if (!out.empty() && place_of(position) <= out.back().last)
-          return internal_error("a checkpoint contains the out-of-order revision " + std::to_string(position.main));
+          return internal_error("cannot write a data file: out-of-order revision " + std::to_string(position.main));
         ASSIGN_OR_RETURN(writer, new_segment(SegmentKind::kKeys));
       }
       return writer->add(record);
@@ -120,7 +120,7 @@ class CheckpointJob {
     const Place before = out.empty() ? Place() : out.back().last;
     RETURN_IF_ERROR(close(writer, out));
     if (out.size() > 1 && out.back().first <= before)
-      return internal_error("a checkpoint contains out-of-order metadata of entry " +
+      return internal_error("cannot write a data file: non-key records (e.g. leases) are out of order at log index " +
                             std::to_string(out.back().first.major));
     return {};
   }

@@ -108,7 +108,7 @@ class RealFile final : public File {
 
   Result<uint64_t> size() const override {
     struct stat info;
-    if (fstat(fd_.get(), &info) != 0) return io_error("stat " + path_, errno);
+    if (fstat(fd_.get(), &info) != 0) return io_error("cannot stat " + path_, errno);
     return static_cast<uint64_t>(info.st_size);
   }
 
@@ -206,12 +206,12 @@ Result<std::unique_ptr<File>> RealDisk::open(const std::string& path, OpenMode m
 Status RealDisk::make_dirs(const std::string& path) {
   for (size_t end = path.find('/', 1);; end = path.find('/', end + 1)) {
     std::string part = path.substr(0, end);
-    if (mkdir(part.c_str(), 0700) != 0 && errno != EEXIST) return io_error("make directory " + part, errno);
+    if (mkdir(part.c_str(), 0700) != 0 && errno != EEXIST) return io_error("cannot make directory " + part, errno);
     if (end == std::string::npos) break;
   }
   struct stat info;
-  if (stat(path.c_str(), &info) != 0) return io_error("make directory " + path, errno);
-  return S_ISDIR(info.st_mode) ? Status::ok() : io_error("make directory " + path, ENOTDIR);
+  if (stat(path.c_str(), &info) != 0) return io_error("cannot make directory " + path, errno);
+  return S_ISDIR(info.st_mode) ? Status::ok() : io_error("cannot make directory " + path, ENOTDIR);
 }
 
 Status RealDisk::rename(const std::string& from, const std::string& to) {
@@ -221,7 +221,7 @@ Status RealDisk::rename(const std::string& from, const std::string& to) {
 Status RealDisk::remove(const std::string& path) {
   if (std::remove(path.c_str()) == 0) return Status::ok();
   if (errno == ENOENT) return not_found("remove " + path + ": no such file");
-  return io_error("remove " + path, errno);
+  return io_error("cannot remove " + path, errno);
 }
 
 Status RealDisk::sync_dir(const std::string& path) {
@@ -245,7 +245,7 @@ Result<std::vector<std::string>> RealDisk::list(const std::string& path) {
   }
   int error = errno;
   closedir(dir);
-  if (error != 0) return io_error("list " + path, error);
+  if (error != 0) return io_error("cannot list " + path, error);
   std::sort(names.begin(), names.end());
   return names;
 }
@@ -274,7 +274,7 @@ Result<std::unique_ptr<File>> RealDisk::lock(const std::string& path) {
   if (!fd) return open_error(path, errno);
   if (flock(fd.get(), LOCK_EX | LOCK_NB) != 0) {
     if (errno == EWOULDBLOCK) return failed_precondition(path + " is locked: another process uses this data directory");
-    return io_error("lock " + path, errno);
+    return io_error("cannot lock " + path, errno);
   }
   return std::unique_ptr<File>(new RealFile(path, std::move(fd), Descriptor(), nullptr, syncs_));
 }

@@ -117,7 +117,7 @@ void EndpointSync::on_response(const std::string& url, Result<Membership> result
       return accept(*std::move(result));
     if (!found_ && (!options_.use_peer_urls || contains(known_urls(), url))) found_ = *result;
     result =
-        failed_precondition("it belongs to cluster " + hex(result->cluster_id) + ", not " + hex(known_.cluster_id) +
+        failed_precondition("the URL serves cluster " + hex(result->cluster_id) + ", not " + hex(known_.cluster_id) +
                             "; to use that cluster, start the proxy with an empty data directory");
   }
   errors_ += (errors_.empty() ? "" : "; ") + url + ": " + std::string(result.status().message());
@@ -145,7 +145,7 @@ void EndpointSync::verify_next() { queue_.empty() ? end_round() : query(&Endpoin
 void EndpointSync::on_verified(const std::string& url, Result<Membership> result) {
   if (!result.is_ok() || result->cluster_id != found_->cluster_id) {
     errors_ += (errors_.empty() ? "" : "; ") + url + ": " +
-               std::string(result.is_ok() ? "it belongs to another cluster" : result.status().message());
+               std::string(result.is_ok() ? "the endpoint belongs to another cluster" : result.status().message());
     std::erase(found_->client_urls, url);
     found_->complete = false;
   }
@@ -154,7 +154,7 @@ void EndpointSync::on_verified(const std::string& url, Result<Membership> result
 
 void EndpointSync::end_round() {
   if (errors_ != reported_ && !errors_.empty())
-    world_.log->warn("ignoring advertised client URLs until they respond", {{"error", errors_}});
+    world_.log->warn("ignoring some of the members' client URLs until they respond", {{"error", errors_}});
   if (found_->client_urls != known_.client_urls || (errors_.empty() && !reported_.empty()))
     world_.log->info("endpoints found", {{"endpoints", join(found_->client_urls, ",")}});
   reported_ = errors_;

@@ -56,7 +56,7 @@ struct MemberList::Keeper final : net::ClientCallHandler {
     call->send_message(proto::serialize(request));
     io::Nanos third = list.options_.resolver_ttl_seconds * io::kSecond / 3;
     timer = list.world_.loop->add_timer(list.world_.loop->now() + third, [this] {
-      if (!std::exchange(answered, false)) return ended("keep-alive timed out");
+      if (!std::exchange(answered, false)) return ended("the lease keep-alive timed out");
       if (call) ask();
     });
   }
@@ -162,7 +162,7 @@ void MemberList::put_registration(int64_t lease) {
 }
 
 void MemberList::register_again(const std::string& why) {
-  world_.log->warn("proxy registration was lost; registering again", {{"error", why}});
+  world_.log->warn("the proxy's address registration in the cluster was lost; registering again", {{"error", why}});
   later(kRegisterPause, &MemberList::begin_register);
 }
 
