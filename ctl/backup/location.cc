@@ -28,7 +28,7 @@ Result<S3Settings> s3_settings(const S3Flags& flags) {
   S3Settings s;
   s.endpoint = first_of({flags.endpoint, env_value({"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"})});
   if (s.endpoint.empty() && !profile.get("services").empty())
-    return invalid_argument("profile " + profile.name +
+    return invalid_argument("AWS profile " + profile.name +
                             " has a services section, which is not supported. Set --s3-endpoint");
   s.endpoint = first_of({s.endpoint, profile.get("s3.endpoint_url"), profile.get("endpoint_url")});
   s.ca_file = first_of({flags.ca_file, env_value({"AWS_CA_BUNDLE"}), profile.get("ca_bundle")});

@@ -28,7 +28,7 @@ Result<Candidate> choose_backup(const Location& location, const std::string& nam
 // Returns the Unix time in a name of etcd-backup-restore's form Full-<revision>-<revision>-<time>[.gz].
 std::optional<int64_t> full_snapshot_time(const std::string& object);
 
-// Writes the unpacked snapshot to `to`. Without a manifest, the caller must verify the snapshot's trailing checksum.
+// Writes the unpacked snapshot to `to`. If another tool wrote it, the caller must verify its trailing checksum.
 Status read_candidate(Store& store, const Candidate& chosen, const std::optional<Key>& key, Sink& to);
 
 }  // namespace fairlead::backup

@@ -80,7 +80,7 @@ bolt::KeyHash hash_of_directory(Context& c, const std::string& dir) {
   const int64_t revision = c.number("rev") == 0 ? resting->revision : c.number("rev");
   if (revision > 0 && revision < resting->compact_revision) fail_hash(mvcc::err_compacted());
   if (revision > resting->revision) {
-    fprintf(stderr, "%s is checkpointed up to revision %lld; later WAL entries are applied when the member starts\n",
+    fprintf(stderr, "the data files in %s end at revision %lld; later WAL entries are applied when the member starts\n",
             dir.c_str(), static_cast<long long>(resting->revision));
     fail_hash(mvcc::err_future_revision());
   }

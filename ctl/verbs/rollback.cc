@@ -136,7 +136,8 @@ class Planner {
     }
     fail(kExitError,
          culprit + " has no history at revision " + std::to_string(to_) +
-             " because of --keep-versions. Nothing was written. Choose a prefix without that key, or revision " +
+             " because its --keep-versions limit discarded older versions. Nothing was written. "
+             "Choose a prefix without that key, or revision " +
              std::to_string(oldest_revision()) + " or later");
   }
 

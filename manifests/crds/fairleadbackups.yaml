@@ -85,7 +85,7 @@ spec:
                       prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$'}
                   encryptionKeySecret: {type: string, minLength: 1, maxLength: 253}
               verify:
-                description: How the backup is verified. Checksum reads it back and compares checksums. Restore also runs a restore drill into a temporary directory, and reports the key count and hash.
+                description: How the backup is verified. Checksum reads it back and compares checksums. Restore also runs a trial restore into a temporary directory, and reports the key count and hash.
                 type: string
                 enum: [Checksum, Restore]
                 default: Checksum
@@ -96,7 +96,7 @@ spec:
             properties:
               observedGeneration: {type: integer, format: int64, minimum: 0, description: "Defaults to 0, so that kstatus waits until the operator has written the status."}
               conditions:
-                description: The conditions Complete and Failed, as in a Job, and RestoreVerified after a restore drill.
+                description: The conditions Complete and Failed, as in a Job, and RestoreVerified after the trial restore that spec.verify can request.
                 type: array
                 maxItems: 8
                 x-kubernetes-list-type: map
@@ -112,19 +112,19 @@ spec:
                     reason: {type: string, minLength: 1, maxLength: 1024}
                     message: {type: string, maxLength: 32768}
               clusterUID: {type: string, maxLength: 64, description: UID of the FairleadCluster when the backup started.}
-              store: {type: object, x-kubernetes-preserve-unknown-fields: true, description: The store that contains the backup.}
+              store: {type: object, x-kubernetes-preserve-unknown-fields: true, description: The S3 bucket or volume that contains the backup.}
               expired: {type: boolean, description: True if the backup is being deleted under its schedule's retention policy.}
               snapshot:
                 description: Details of the saved snapshot.
                 type: object
                 properties:
-                  location: {type: string, maxLength: 2048, description: URL of the snapshot. A volume store appears as /backup.}
+                  location: {type: string, maxLength: 2048, description: URL of the snapshot. On a volume it is a path under the mount point /backup.}
                   time: {type: string, format: date-time, description: Time when the snapshot was taken.}
                   clusterUID: {type: string, maxLength: 256, description: UID of the source FairleadCluster.}
                   revision: {type: integer, format: int64, description: The snapshot contains all writes up to this revision.}
                   size: {type: integer, format: int64, description: Size of the snapshot in bytes.}
                   storedSize: {type: integer, format: int64, description: Size of the stored object in bytes.}
                   sha256: {type: string, maxLength: 64, description: Checksum of the snapshot before compression.}
-                  keys: {type: integer, format: int64, description: Number of restored keys.}
+                  keys: {type: integer, format: int64, description: Number of keys found when the snapshot was restored.}
                   hash: {type: integer, format: int64, description: HashKV of the restored data.}
                   skipped: {type: integer, format: int64, description: Number of newer backups that a restore skipped because they are damaged.}

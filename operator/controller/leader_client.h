@@ -19,7 +19,7 @@ class LeaderClient : public member::Client {
   LeaderClient(std::unique_ptr<member::Client> members, const kube::LeaderApi& api)
       : members_(std::move(members)), api_(api) {}
 
-  // Health-checks the members of the cluster with the UID `scope`, which includes a write. A Round holds the results.
+  // Health-checks the members of the cluster with the UID `scope`. The check writes, so a non-leader gets no results.
   member::Round ask(const std::string& scope, const std::vector<member::Target>& targets, int64_t now_ms) override {
     return api_.permit().is_ok() ? members_->ask(scope, targets, now_ms) : member::Round();
   }
@@ -35,7 +35,7 @@ class LeaderClient : public member::Client {
     RETURN_IF_ERROR(api_.permit());
     return members_->set_auth(voter, password);
   }
-  // Implemented here because operator/member has no HTTP client.
+  // Reads the size from a v2 discovery URL, and fails if a member of that cluster is not in `names`.
   Result<int> discovery_url_size(const std::string& url, const std::vector<std::string>& names) override {
     return read_discovery_url(url, names);
   }

@@ -20,7 +20,7 @@ namespace fairlead::crd {
 
 using nlohmann::json;
 
-// Convert between a JSON object and the canonical text that the planner compares. An empty object is the empty string.
+// Convert between a JSON object and canonical text, which can be compared for equality. An empty object becomes "".
 std::string text_of(const json& object);
 json json_of(const std::string& text);
 
@@ -56,7 +56,7 @@ class Fields {
     if (reading() || emit == Emit::kAlways || value != Enum())
       value = static_cast<Enum>(map_index(key, static_cast<size_t>(value), names));
   }
-  // Maps a JSON object to its text_of().
+  // Maps a JSON object of any structure to a string that holds its canonical text (text_of).
   void opaque(std::string_view key, std::string& text, Emit emit = Emit::kIfSet);
   void quantity(std::string_view key, int64_t& bytes, Emit emit = Emit::kIfSet);  // The JSON value is like "10Gi".
   void hex_id(std::string_view key, uint64_t& id);

@@ -1,5 +1,5 @@
-// JSON mappings (see fields.h) of FairleadOperation (plan::Request), FairleadBackup, FairleadBackupSchedule and
-// FairleadRestore. They omit conditions and Job settings, which the controller handles itself.
+// JSON mappings (see fields.h) of the custom resources FairleadOperation (plan::Request), FairleadBackup,
+// FairleadBackupSchedule and FairleadRestore. They omit conditions and Job settings, which the controller handles.
 #pragma once
 
 #include "operator/crd/fields.h"
@@ -17,7 +17,7 @@ void map_fields(Fields& f, plan::Snapshot& s);
 void map_fields(Fields& f, plan::BackupStatus& s);
 void map_fields(Fields& f, plan::ScheduleStatus& s);
 
-// Reads one of the four kinds. An invalid field keeps its default, so that one object cannot block its cluster.
+// Parses one of the four resources. An invalid field keeps its default, so that it cannot block reconciliation.
 template <typename Task>
 Task read_task(const json& object) {
   Task task;

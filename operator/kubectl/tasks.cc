@@ -34,7 +34,7 @@ Result<Json> create(const Target& target, const Options& options, const Task& ta
   object["spec"]["clusterRef"]["name"] = target.name;
   Result<Json> created = target.api.create(task.gvr, object, kPluginWriteOptions);
   if (created.code() == Code::kNotFound)
-    return with_advice(created.status(), "Upgrade the operator and its CRDs to get " + task.kind + ".");
+    return with_advice(created.status(), "Upgrade the operator and its CRDs to add support for " + task.kind + ".");
   if (!kube::outcome_unknown(created.status())) return created;
   if (options.name.empty()) {  // a given name could be that of an older object
     if (Result<Json> found = target.api.get(task.gvr, {target.ns, name}); found.is_ok()) return found;
@@ -103,7 +103,7 @@ Result<std::string> describe_source(const Target& target, const Options& options
   if (!o.data_volume.empty()) return "the data on volume " + o.data_volume;
   if (o.backup.empty()) {
     const std::string store = options.store.bucket + options.store.claim;
-    return (o.path.empty() ? "the newest good backup" : o.path) + " in " + (store.empty() ? "its store" : store);
+    return (o.path.empty() ? "the newest good backup" : o.path) + " in " + (store.empty() ? "its backup store" : store);
   }
   ASSIGN_OR_RETURN(const Json object, target.api.get(kBackups, {target.ns, o.backup}));
   if (!is_true(object, "Complete"))

@@ -1,5 +1,5 @@
-// Adds what kubectl needs to the built-in API server: access checks, discovery, admission, tables and logs.
-// Thread-safe.
+// In local mode the operator runs without Kubernetes, against a built-in API server. This class adds what kubectl needs
+// to that server: access checks, API discovery, admission, table output and pod logs. Thread-safe.
 #pragma once
 
 #include <string>
@@ -21,7 +21,7 @@ class ApiExtension : public apisim::FrontExtension {
 
  private:
   const apisim::Server& server_;
-  const Node& node_;
+  const Node& node_;         // this machine, which runs the pods as processes
   const std::string token_;  // the bearer token in the kubeconfig
 };
 

@@ -58,7 +58,7 @@ Status Container::start() {
   starts_++;
   start_at_ = Clock::now();
   state_ = {{"running", {{"startedAt", kube::format_time(sandbox_.server.time_ms())}}}};
-  if (!is_running()) on_exit(0, "skipped: in local mode volumes belong to the user");
+  if (!is_running()) on_exit(0, "skipped changing the volume owner: in local mode volumes belong to the user");
   return {};
 }
 

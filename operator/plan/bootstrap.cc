@@ -102,7 +102,8 @@ void begin_journal(Round& r) {
   journal.target = r.cluster.spec;
   journal.secrets = journal.target.peers != Transport::kPlain;
   if (r.cluster.begins_with_restore || (looks_for_data && (r.cluster.has_store || !r.o.earlier.backup.empty()))) {
-    return r.write(std::move(journal), "BootstrapPlanned", "recording the member configuration", {19, 20});
+    return r.write(std::move(journal), "BootstrapPlanned",
+                   "recording the members' settings in the status before looking for data to restore", {19, 20});
   }
   begin_empty(r, std::move(journal), "recording the cluster token and " + format_count(replicas, "initial member"));
 }
@@ -130,7 +131,7 @@ void update_target(Round& r) {
   }
   if (replicas == 0 && runs_outside(r.journal)) {
     return r.block("", "TakeoverBlocked",
-                   "cannot scale to 0 during a takeover, because the existing cluster would lose quorum: revert "
+                   "cannot scale to 0 while taking over an external cluster, because it would lose quorum: revert "
                    "spec.replicas or delete the FairleadCluster",
                    {3, 18}, true);
   }
@@ -158,7 +159,7 @@ void record_started(Round& r) {
     next.members[i].started = true;
     if (heard && !m.id) next.members[i].id = e->member_id;
     return r.write(std::move(next), "MemberStarted",
-                   m.name + " has started and will restart only as an existing member", {6, 10});
+                   m.name + " has started; after a restart it will rejoin the cluster, not bootstrap one", {6, 10});
   }
 }
 

@@ -43,7 +43,7 @@ void grow_volumes(Round& r, int64_t size) {
     const bool late = v->requested_bytes >= size && v->grow_requested_ms != 0 &&
                       r.o.now_ms - v->grow_requested_ms >= kGrowthTimeoutMs;
     if (v->capacity_bytes < size && late && serves(r.o, m))
-      return replace_volumes(r, "the volumes were not expanded while in use");
+      return replace_volumes(r, "the volumes were not expanded in time while their pods were running");
     all_expanded &= v->capacity_bytes >= size;
   }
   if (!all_expanded) {
@@ -53,7 +53,7 @@ void grow_volumes(Round& r, int64_t size) {
   next.target.storage_size_bytes = size;
   if (next.target.quota_bytes != 0) next.target.quota_bytes = r.cluster.quota_for_size;
   next.target.grown = true;
-  r.write(std::move(next), "VolumesGrown", "all volumes are expanded; raising the quota", {18, 19});
+  r.write(std::move(next), "VolumesGrown", "all volumes are expanded; raising the database size quota", {18, 19});
 }
 
 void shrink(Round& r) {
@@ -64,13 +64,13 @@ void shrink(Round& r) {
     next.target.quota_bytes = r.cluster.quota_for_size;
     next.target.grown = true;
     next.resizes = true;
-    return r.write(std::move(next), "QuotaLowered", "lowering the quota before replacing the volumes with smaller ones",
-                   {18, 19});
+    return r.write(std::move(next), "QuotaLowered",
+                   "lowering the database size quota before replacing the volumes with smaller ones", {18, 19});
   }
   for (const JournalMember& m : r.journal.members) {
     if (serves_as_made(r.o, m)) continue;
     return r.block("", "VolumesShrink",
-                   "waiting for all members to apply the lower quota before replacing their volumes", {18}, false);
+                   "waiting for all members to apply the lower database quota before replacing volumes", {18}, false);
   }
   replace_volumes(r, "volumes cannot shrink");
 }
@@ -85,7 +85,7 @@ void end_resizing(Round& r) {
   next.resizes = false;
   if (next.target.quota_bytes != 0) next.target.quota_bytes = r.cluster.quota_for_size;
   next.target.grown = true;
-  r.write(std::move(next), "VolumesResized", "all volumes and the quota match spec.storage.size", {18, 19});
+  r.write(std::move(next), "VolumesResized", "volumes and database quota are adjusted to spec.storage.size", {18, 19});
 }
 
 }  // namespace
@@ -109,7 +109,7 @@ Condition space_condition(const Observed& o) {
     if (e.no_space)
       return {c.type, Truth::kFalse, "NoSpace", "the NOSPACE alarm is active, and puts are rejected" + fix};
     if (e.space_used_percent >= kLowPercent)
-      c = {c.type, Truth::kFalse, "SpaceLow", "the data uses over 80% of the quota or memory" + fix};
+      c = {c.type, Truth::kFalse, "SpaceLow", "the data uses over 80% of the database quota or of the memory" + fix};
     if (e.answered && c.status == Truth::kUnknown)
       c = {c.type, Truth::kTrue, "EnoughSpace", "there is enough free space"};
   }

@@ -23,7 +23,7 @@ struct Entry {
 };
 
 struct Listing {
-  std::optional<std::string> size;  // the value of _config/size
+  std::optional<std::string> size;  // the expected cluster size, from the token's key _config/size
   std::vector<Entry> entries;       // in any order
   uint64_t index = 0;               // the entries are as of this index or revision
   uint64_t size_written = 0;        // the index or revision at which `size` was last set
@@ -35,7 +35,7 @@ class Registry {
   using Done = std::function<void(Status)>;
 
   virtual ~Registry() = default;
-  // Reads linearizably. The size is read last, so if it exists, the entries do not belong to a deleted token.
+  // Reads linearizably. The size is read after the entries, so finding it proves that the token was not deleted.
   virtual void read(Listed done) = 0;
   // Fails with kAlreadyExists if the protocol can detect a duplicate.
   virtual void create(const Entry& entry, Done done) = 0;
@@ -44,7 +44,7 @@ class Registry {
   virtual void close() = 0;  // Cancels the operation and closes the connection.
 
   virtual size_t endpoints() const { return 1; }  // Connections use the endpoints in round-robin order.
-  // Returns whether a server may reuse an entry identical to its own while the cluster is not full.
+  // Returns whether a server may reuse or replace an entry with its own member ID while the cluster is not full.
   virtual bool overwrites() const { return false; }
 
   // These return text for messages, without credentials.

@@ -1,7 +1,7 @@
 // Runs token discovery: registers this server and waits until the expected number of members has registered.
 //
-// Every decision is based on a complete, linearizable listing (slots.h), which is read again after a change, after a
-// failure, and every kWaitingInterval. Lost responses, missed events and restarts therefore need no special handling.
+// Every decision is based on a linearizable read of all registrations (Slots), which is repeated after a change, after
+// a failure, and every kWaitingInterval. Lost responses, missed events and restarts thus need no special handling.
 //
 // It logs once per kWaitingInterval while waiting. Failed requests are logged and retried indefinitely, with
 // exponential backoff from 2 seconds to kBackoffMax. Runs on the event loop before the node starts.
@@ -23,20 +23,20 @@ namespace fairlead::discovery {
 constexpr io::Nanos kWaitingInterval = 10 * io::kSecond;
 constexpr io::Nanos kBackoffMin = 2 * io::kSecond;
 constexpr io::Nanos kBackoffMax = 32 * io::kSecond;
-constexpr io::Nanos kIdleWaitMin = io::kSecond;  // Limits the rate of waits that return without a change.
+constexpr io::Nanos kIdleWaitMin = io::kSecond;  // the minimum interval between watch requests if nothing changes
 
 class Rendezvous {
  public:
-  // A proxy passes no candidate, and only reads the members. `done` runs once, never inside this call or after
-  // destruction.
+  // `candidate` is the server to register; a proxy passes none, and only reads the members. `done` runs once, never
+  // inside this call or after destruction.
   Rendezvous(const io::World& world, std::unique_ptr<Registry> registry, std::optional<Candidate> candidate,
              PeersFound done);
   ~Rendezvous();
   Rendezvous(const Rendezvous&) = delete;
   Rendezvous& operator=(const Rendezvous&) = delete;
 
-  // Valid after `done`. If the size changed after the first registration, returns the name of that first server, which
-  // may have bootstrapped a cluster of the earlier size. Otherwise returns an empty string.
+  // Valid after `done`. If the token's cluster size was changed after the first server registered, returns that
+  // server's name, because it may have bootstrapped a cluster of the earlier size. Otherwise returns "".
   const std::string& possible_founder() const { return possible_founder_; }
 
  private:
@@ -62,7 +62,7 @@ class Rendezvous {
   std::string possible_founder_;
   std::optional<std::vector<Entry>> seen_;  // the entries of the last listing
   bool registered_ = false;                 // The service has confirmed this server's entry.
-  Status register_error_;                   // the registration error, which the next listing may explain
+  Status register_error_;                   // a failed registration, reported only if the next read shows no cause
   Step failed_step_ = Step::kRead;
   size_t failures_ = 0;  // since that step last succeeded
   io::Nanos wait_began_ = 0;

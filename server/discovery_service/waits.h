@@ -1,5 +1,5 @@
-// Tracks the long polls and watches on each discovery token, limited by waits_max, waits_per_token_max and
-// wait_time_max in Options. Runs on the event loop.
+// Tracks the waits (v2 long polls and v3 watches) of clients on each discovery token. Options limits their number
+// (waits_max, waits_per_token_max) and duration (wait_time_max). Runs on the event loop.
 #pragma once
 
 #include <cstdint>

@@ -44,7 +44,7 @@ Result<Report> back_up_etcd(const io::World& world, const BackupArgs& args) {
   }
   if (world.disk->lock(database_path(args.data_dir)).code() == Code::kFailedPrecondition)
     return failed_precondition("etcd is running on " + args.data_dir +
-                               ". Stop etcd for --with-v3, or save the v3 data with `fairleadctl snapshot save FILE`");
+                               ". Stop etcd to use --with-v3, or save v3 data with `fairleadctl snapshot save FILE`");
   ASSIGN_OR_RETURN(const EtcdMemberData data, read_etcd_member(world, source, /*as_backup=*/true));
   return DirectoryWriter(world, args.backup_dir, data.reader.get(), data.v2, args.backup_wal_dir)
       .write(data.identity, data.state, 0);

@@ -26,7 +26,7 @@ Result<LimitList> read_limit_list(const bolt::EtcdState& state) {
     const std::string_view key = in.lengthed();
     const uint64_t keep = in.varint(), create = in.varint();
     if (!in.ok() || keep == 0 || keep > mvcc::kKeepVersionsMax || limits.size() == mvcc::kLimitedKeysMax)
-      return data_loss("database bucket fairlead contains a malformed keep_versions list");
+      return data_loss("database bucket fairlead contains a malformed keep_versions list (per-key history limits)");
     limits.emplace(key, ListedLimit{static_cast<uint16_t>(keep), static_cast<int64_t>(create)});
   }
   return limits;

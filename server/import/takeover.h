@@ -2,8 +2,8 @@
 // in dir/member are not modified, and Fairlead's files are written next to them.
 //
 // The import includes the v2 store and unapplied WAL entries (etcd_member.h), so etcd need not have shut down
-// gracefully. It fails while etcd is running, and on unsupported data. It blocks, and runs at startup. The manifest is
-// written last, so an interrupted import starts over.
+// gracefully. It fails while etcd is running, and on unsupported data. It blocks, and runs at startup. The manifest
+// (the file that lists Fairlead's data files) is written last, so an interrupted import starts over.
 #pragma once
 
 #include <string>
@@ -14,7 +14,7 @@ namespace fairlead::import {
 
 struct TakeOverArgs {
   std::string dir;
-  std::string wal_dir;        // Holds both logs. If empty, they are in dir/member/wal and dir/log.
+  std::string wal_dir;        // If empty, etcd's WAL is in dir/member/wal and Fairlead's in dir/log; else both here.
   bool drop_v2_keys = false;  // Skips the v2 store.
   int64_t lease_ttl_min = 2;  // the minimum lease TTL in seconds (mvcc::min_ttl)
 };

@@ -1,4 +1,4 @@
-// One running member: its node, services, listeners and auto-compaction. The program and the simulator both run this.
+// One running member: its node (Raft and storage), services, listeners and auto-compaction. Also used in simulations.
 //
 // Start: recover the node, add the services, listen for peers and metrics. As in etcd, client listeners open only after
 // the member has published itself to the cluster, so an accepted connection can be served.
@@ -36,7 +36,7 @@ class Service;
 
 namespace fairlead::server_member {
 
-constexpr io::Nanos kDrainMax = 200 * io::kMillisecond;  // open streams, such as watches, are then closed
+constexpr io::Nanos kDrainMax = 200 * io::kMillisecond;  // time for requests to finish at shutdown; then streams close
 constexpr io::Nanos kTraceFlushMax = 2 * io::kSecond;
 constexpr std::string_view kReasonRemoved = "removed from the cluster";  // the stop reason after a removal
 // A dedicated discovery service (`fairlead discovery`) serves the etcd API only on this socket in its data directory.
@@ -48,10 +48,10 @@ struct Settings {
   api::ApiOptions api;
   api_v2::Options api_v2;
   std::optional<discovery_service::Options> discovery_service;
-  std::vector<api::Api::Feature> features;
+  std::vector<api::Api::Feature> features;  // the feature gates, as reported in /metrics
   net::ServerOptions client_server;
-  ResponseLimits responses;
-  MeasureMemory measure_memory;
+  ResponseLimits responses;      // limits the memory that responses use
+  MeasureMemory measure_memory;  // returns the process's memory usage
   Listeners listeners;
 };
 
@@ -114,8 +114,8 @@ class Member {
   std::unique_ptr<net::Server> client_server_, peer_server_;
   std::unique_ptr<ConnectionBudget> connection_budget_;
   std::unique_ptr<ResponseBudget> response_budget_;
-  std::vector<std::string> plain_metrics_addresses_;
-  Lifetime lifetime_;  // last: a server completes its drain when it is destroyed
+  std::vector<std::string> plain_metrics_addresses_;  // the metrics listeners without TLS
+  Lifetime lifetime_;  // destroyed first, which disables the callbacks that a net::Server's destructor would run
 };
 
 }  // namespace fairlead::server_member

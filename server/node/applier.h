@@ -1,5 +1,5 @@
-// Applies committed entries in order, for a bounded time per event loop iteration. If an entry needs a value that is
-// not in memory, applying pauses while a worker reads it. The event loop is not blocked.
+// Applies committed Raft entries in order to the Replica (this member's state), for a bounded time per event loop
+// iteration. If an entry needs a value that is not in memory, applying pauses while a worker thread reads it from disk.
 #pragma once
 
 #include <array>
@@ -12,14 +12,14 @@
 namespace fairlead::node {
 
 constexpr io::Nanos kApplyTimePerIteration = 5 * io::kMillisecond;
-constexpr size_t kApplyKeysPerIteration = 2000;  // splits an entry that deletes very many keys
+constexpr size_t kApplyKeysPerIteration = 2000;  // an entry that deletes more keys takes several iterations
 constexpr size_t kCompactKeysPerIteration = 2000;
 
 class Applier {
  public:
   struct Hooks {
-    std::function<void(const state::Effects& effects, io::Nanos batch_began)> on_applied;
-    // Called when an entry needs a damaged record. Returns true if a snapshot from another member will repair it.
+    std::function<void(const state::Effects& effects, io::Nanos batch_began)> on_applied;  // gets each entry's result
+    // Called when an entry needs a value that is corrupt on disk. Returns true if a peer's snapshot will repair it.
     std::function<bool(const Status& reason)> awaits_repair;
     // Returns true if queued watch events must be sent before more are produced.
     std::function<bool()> backlog_full;
@@ -39,7 +39,7 @@ class Applier {
 
   bool paused() const { return paused_; }
   void set_paused(bool paused) { paused_ = paused; }
-  // Drops the queued entries. Raft delivers the entries after `next` again.
+  // Switches to the state `next` and drops the queue. Raft delivers again the entries that `next` has not applied.
   void replace_state(state::State next);
 
  private:
@@ -55,14 +55,14 @@ class Applier {
   Replica& replica_;
   const Hooks hooks_;
   std::deque<Committed> queue_;
-  size_t offset_ = 0;  // position in the first queued batch
+  size_t offset_ = 0;  // the position of the next entry to apply in queue_.front().entries
   bool paused_ = false;
-  mvcc::ColdRecords cold_;  // records read from disk for the next entry
+  mvcc::ColdRecords cold_;  // key versions read from disk for the next entry
   state::Effects effects_;
-  std::array<std::array<uint64_t, 2>, state::kOperationCount> batch_operations_{};  // failed, succeeded
+  std::array<std::array<uint64_t, 2>, state::kOperationCount> batch_operations_{};  // counts by type: {failed, ok}
   io::Nanos last_applied_at_ = 0;
   io::Nanos compaction_since_ = 0;  // when the current compaction began, or 0
-  Lifetime fetches_;  // canceled when the state is replaced
+  Lifetime fetches_;  // disables the callbacks of pending disk reads when the state is replaced
 };
 
 }  // namespace fairlead::node

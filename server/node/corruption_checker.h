@@ -47,7 +47,7 @@ class CorruptionChecker {
   void compare_compactions(std::vector<PeerHash> peers, std::function<void()> on_finished);
   void v2_check(std::function<void()> on_finished);
   void on_v2_hash_request(const PeerCall& call, std::string_view payload);
-  // Groups the comparable members by hash. `members` is the number of members in the check.
+  // Groups maps each hash to the members that reported it. `members` is the number of members in the check.
   using Groups = std::map<uint64_t, std::vector<MemberId>>;
   void raise_for_minority(const Groups& groups, size_t members);
   void raise_corrupt(MemberId member);

@@ -51,7 +51,7 @@ inline void append_envelope(std::string& out, uint8_t kind, MemberId proposer, u
 }
 
 inline Result<Envelope> decode_envelope(std::string_view in) {
-  if (in.size() < kEnvelopeBytes) return data_loss("a log entry is too short");
+  if (in.size() < kEnvelopeBytes) return data_loss("a log entry is too short to contain its header");
   Envelope e;
   e.kind = static_cast<uint8_t>(in[0]);
   e.proposer = MemberId(load_fixed<uint64_t>(in.data() + 1));

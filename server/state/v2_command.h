@@ -1,5 +1,5 @@
-// Commands that modify the v2 tree, and their results. A command is the payload of a kEntryV2 log entry
-// (docs/formats/v2.md).
+// Commands that modify the v2 tree (the keys and directories of etcd's v2 API), and their results. A command is the
+// payload of a Raft log entry of type kEntryV2 (docs/formats/v2.md).
 #pragma once
 
 #include <cstdint>
@@ -12,7 +12,7 @@
 
 namespace fairlead::state::v2 {
 
-constexpr uint64_t kQuotaDefaultBytes = uint64_t{256} << 20;
+constexpr uint64_t kQuotaDefaultBytes = uint64_t{256} << 20;  // the default size limit of the tree
 
 // These values are part of the log format.
 enum class Method : uint8_t {
@@ -41,7 +41,7 @@ struct Command {
 
 std::string encode_command(const Command& command);
 std::optional<Command> decode_command(std::string_view payload);
-constexpr size_t kCommandTimeOffset = 0;  // the leader overwrites these 8 bytes in a forwarded payload
+constexpr size_t kCommandTimeOffset = 0;  // where `time` is encoded; the leader overwrites it in forwarded commands
 
 // etcd's errorCode.
 enum class ErrorCode : uint16_t {
@@ -67,14 +67,14 @@ enum class ErrorCode : uint16_t {
 
 struct Error {
   ErrorCode code = ErrorCode::kNone;
-  std::string cause;  // paths include their namespace prefix
+  std::string cause;  // etcd's "cause" field; a path in it starts with /1 (keys) or /2 (users and roles)
 
   explicit operator bool() const { return code != ErrorCode::kNone; }
 };
 
 // One event, with the additional data that watchers need.
 struct Change {
-  std::string record;                // encode_event()
+  std::string record;                // the serialized event, which event() decodes
   std::vector<std::string> removed;  // the paths removed together with a directory
 
   Event event() const;
@@ -84,7 +84,7 @@ struct Outcome {
   Method method = Method::kPut;
   Action action = Action::kGet;  // the attempted action
   Error error;
-  uint64_t index = 0;           // the tree's index after the command
+  uint64_t index = 0;           // the v2 modification counter (X-Etcd-Index) after the command
   std::vector<Change> changes;  // one, unless it failed or the method is kExpire or kHash
 };
 

@@ -57,7 +57,7 @@ class Walk {
       if (parsed->log_id != log_id_)
         return data_loss(
             dir_ + "/" + name +
-            " does not belong to the WAL in the manifest: files of two data directories were mixed; restore the "
+            " belongs to a different WAL than this member's: files of two data directories were mixed; restore the "
             "complete directory, or remove the member and add it again with an empty data directory");
       out_.found_files = true;
       Candidate c;
@@ -235,7 +235,7 @@ class Walk {
         if (&c == &at && offset < offset_) continue;
         if (h.durable > out_.sequence)
           return data_loss(at.segment->path + ": the batch at offset " + std::to_string(offset_) +
-                           " is damaged, although it was synced according to " + c.segment->path + " at offset " +
+                           " is damaged, although it was synced, as recorded in " + c.segment->path + " at offset " +
                            std::to_string(offset) + advice());
         ++out_.batches_cut;
         out_.bytes_cut += h.size();

@@ -1,6 +1,6 @@
-// A thread pool for DNS lookups. A lookup can block for a minute if the DNS servers do not respond, and must not delay
-// storage, other lookups or shutdown. If the pool is destroyed during a lookup, that thread exits later and `done` is
-// not called.
+// A thread pool for DNS lookups: run() calls `work` on a pool thread, then `done` on the event loop. A lookup can block
+// for a minute if the DNS servers do not respond, and must not delay storage, other lookups or shutdown. If the pool is
+// destroyed during a lookup, that thread exits later and `done` is not called.
 //
 // `work` must therefore own everything that it uses. Bounds: kLookupThreadsMax threads. All but the first start on
 // demand and exit after kLookupThreadIdleSeconds without work.

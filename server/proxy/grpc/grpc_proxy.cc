@@ -83,7 +83,8 @@ void GrpcProxy::recover_order(std::function<void()> done) {
       kv_.seen_revision(reply.header().revision());
       return done();
     }
-    world_.log->warn("ordering recovery failed, retrying in 1s", {{"error", status.message()}});
+    world_.log->warn("cannot read the cluster's revision, which keeps reads from going back in time; retrying in 1s",
+                     {{"error", status.message()}});
     world_.loop->add_timer(world_.loop->now() + kOrderingRetry, [this, alive, done] {
       if (*alive) recover_order(done);
     });

@@ -7,9 +7,9 @@
 // A request is retried on the next endpoint if none of it was sent, or if it is a GET or HEAD without a response yet.
 // Any other request has an unknown outcome, and the client gets 502.
 //
-// The limits are requests_max open requests, kIdleConnectionsMax idle connections, kResponseQueueBytesMax unread bytes
-// per response, and a wait of kUpstreamWaitMax for the first endpoint. Runs on the event loop and must outlive the
-// servers that call it.
+// The limits are requests_max open requests, kIdleConnectionsMax idle connections and kResponseQueueBytesMax unread
+// bytes per response. While no endpoint is known, a request waits at most kUpstreamWaitMax. Runs on the event loop and
+// must outlive the servers that call it.
 #pragma once
 
 #include <array>
@@ -29,7 +29,7 @@ namespace fairlead::proxy {
 
 constexpr size_t kHttpRequestsMax = 32 * 1024;
 constexpr size_t kIdleConnectionsMax = 128;
-// This is shorter than a member's idle timeout, which could race with a request.
+// Pooled connections are closed before a member's idle timeout, so that it cannot close one just as it is reused.
 constexpr io::Nanos kIdleConnectionTime = 60 * io::kSecond;
 constexpr io::Nanos kResponseDelayMax = 3 * io::kSecond;
 constexpr size_t kResponseQueueBytesMax = 1 << 20;
@@ -38,7 +38,7 @@ struct HttpForwardOptions {
   net::HttpTimeouts timeouts;
   io::Nanos failure_wait = 5 * io::kSecond;
   size_t requests_max = kHttpRequestsMax;
-  bool secure_by_default = false;  // for an endpoint without a scheme
+  bool secure_by_default = false;  // whether to use TLS for an endpoint without a scheme
   tls::DialOptions tls;
 };
 
