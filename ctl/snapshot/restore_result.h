@@ -8,8 +8,8 @@
 
 namespace fairlead::ctl {
 
-// Opens the restored directory and stores `metadata`, the JSON object that describes the snapshot, in it, with the key
-// count, hash and size added under "restored". `skipped` is the number of newer backups that were damaged.
+// Stores the result in the restored directory. The result is `metadata`, a JSON object that describes the snapshot,
+// plus the key count, hash and size under "restored". `skipped` is the number of newer backups that were damaged.
 Status record_result(const import::RestoreArgs& args, const import::Report& report, const std::string& metadata,
                      size_t skipped);
 // Returns the stored result, or {"existing":true} if there is none.

@@ -17,7 +17,7 @@ class Reader final : public nlohmann::json_sax<Json> {
   Result<Response> read(std::string_view text) {
     if (!Json::sax_parse(text, this)) return invalid_argument(error_);
     if (!response_.nodes.empty()) return std::move(response_);
-    if (!bare_[0].dir && bare_[0].key.empty()) return invalid_argument("it has no \"node\"");
+    if (!bare_[0].dir && bare_[0].key.empty()) return invalid_argument("the JSON has no \"node\" field");
     response_.nodes = std::move(bare_);
     return std::move(response_);
   }
@@ -65,7 +65,7 @@ class Reader final : public nlohmann::json_sax<Json> {
     if (!skipping() && open_.back().in_list) return open_node(*open_.back().tree, node().depth + 1);
     std::vector<Node>* tree = is("node") ? &response_.nodes : is("prevNode") ? &response_.previous : nullptr;
     if (!tree || open_.size() > 1) return skip();
-    return tree->empty() ? open_node(*tree, 0) : stop("it has \"" + name_ + "\" twice");
+    return tree->empty() ? open_node(*tree, 0) : stop("the JSON has the field \"" + name_ + "\" twice");
   }
   bool end_object() override {
     if (skipping())
@@ -124,7 +124,7 @@ class Reader final : public nlohmann::json_sax<Json> {
     return allowed;
   }
   bool wrong_type() {
-    if (open_.empty()) return stop("it is not a JSON object");
+    if (open_.empty()) return stop("the input is not a JSON object");
     const std::string of = node().key.empty() ? "" : " of " + json_string(node().key);
     return stop("\"" + (open_.back().in_list ? "nodes" : name_) + "\"" + of + " has the wrong type");
   }

@@ -95,7 +95,7 @@ spec:
                   path: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$', description: "Path of a Fairlead or etcd snapshot, relative to the store's prefix. A directory selects its newest valid backup. Defaults to the cluster's directory."}
                   dataVolume: {type: string, minLength: 1, maxLength: 253, description: Name of the PersistentVolumeClaim of a member that is no longer running.}
               users:
-                description: Keep restores users and roles. Reset discards them, and authentication is disabled until the cluster's spec.auth enables it.
+                description: With Keep, the snapshot's users and roles are restored. With Reset, they are discarded, and authentication is disabled until the cluster's spec.auth enables it.
                 type: string
                 enum: [Keep, Reset]
                 default: Keep

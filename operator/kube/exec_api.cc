@@ -34,7 +34,7 @@ Result<std::string> run_plugin(const ConnectionConfig& config) {
   const ExecConfig& exec = *config.exec;
   const bool interactive = exec.interactive_mode != "Never" && ::isatty(STDIN_FILENO) == 1;
   if (exec.interactive_mode == "Always" && !interactive)
-    return failed_precondition("needs a terminal (interactiveMode: Always)");
+    return failed_precondition("the plugin needs a terminal, because the kubeconfig sets interactiveMode: Always");
   Json input = {{"apiVersion", exec.api_version}, {"kind", "ExecCredential"}, {"spec", {{"interactive", interactive}}}};
   if (exec.provide_cluster_info) {
     ASSIGN_OR_RETURN(input["spec"]["cluster"], cluster_info(config));
@@ -52,14 +52,14 @@ Result<Login> log_in(ConnectionConfig config) {
   const Json answer = Json::parse(output, nullptr, false);
   if (string_at(answer, {"kind"}) != "ExecCredential" ||
       string_at(answer, {"apiVersion"}) != config.exec->api_version) {
-    return invalid_argument("its output is not an ExecCredential of " + config.exec->api_version + " in JSON");
+    return invalid_argument("the plugin's output is not an ExecCredential of " + config.exec->api_version + " in JSON");
   }
   config.exec.reset();
   config.token = string_at(answer, {"status", "token"});
   config.client_certificate_pem = string_at(answer, {"status", "clientCertificateData"});
   config.client_key_pem = string_at(answer, {"status", "clientKeyData"});
   if (config.token.empty() && config.client_certificate_pem.empty())
-    return invalid_argument("returned neither a token nor a certificate");
+    return invalid_argument("the plugin returned neither a token nor a certificate");
   Login login;
   if (const std::string expires = string_at(answer, {"status", "expirationTimestamp"}); !expires.empty()) {
     ASSIGN_OR_RETURN(login.expires_ms, parse_time(expires));

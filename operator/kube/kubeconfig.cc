@@ -66,8 +66,8 @@ Status refuse_unsupported(const Json& user, const std::string& name) {
       "use a token (`kubectl create token SERVICEACCOUNT`, in `token` or `tokenFile`), a client certificate, or an "
       "exec plugin";
   constexpr const char* kUseRights =
-      "remove it and grant the permissions to the user directly (manifests/operator.yaml lists those of the "
-      "operator)";
+      "remove this impersonation setting and grant the permissions to the user directly (manifests/operator.yaml "
+      "lists the permissions that the operator needs)";
   constexpr std::pair<const char*, const char*> kUnsupported[] = {{"auth-provider", kUseToken},
                                                                   {"as", kUseRights},
                                                                   {"as-uid", kUseRights},

@@ -1,6 +1,5 @@
-// Caches a file that is rotated externally, such as a token or a certificate. The file is read again when its inode,
-// size or timestamp changes. While it is missing, empty or unreadable, the previous content stays in use. Not
-// thread-safe.
+// Caches a file that is rotated externally, such as a token or a certificate. It is reread when its inode, size or
+// timestamp changes. While it is missing, empty or unreadable, the previous content stays in use. Not thread-safe.
 #pragma once
 
 #include <cstdint>

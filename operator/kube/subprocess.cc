@@ -56,7 +56,7 @@ Result<pid_t> spawn(const Subprocess& process, int output_fd) {
   posix_spawnattr_destroy(&attributes);
   posix_spawn_file_actions_destroy(&files);
   if (error == ENOENT) return not_found("program not found");
-  if (error != 0) return io_error("cannot be started", error);
+  if (error != 0) return io_error("the program cannot be started", error);
   return pid;
 }
 

@@ -41,7 +41,7 @@ bool resume_on_volumes(Round& r) {
   if (founders.size() > 1 || count > kMembersMax + 1) {
     obstacle =
         "volumes of several earlier clusters exist, and the newer ones may belong to a cluster that started empty: "
-        "remove the label fairlead.io/voters from the claims that you do not want";
+        "remove the label fairlead.io/voters from the PersistentVolumeClaims that should not be reused";
   } else if (count >= quorum(voters)) {
     r.write(adopted_journal(r, *founders.begin(), std::move(members)), "Adopted",
             "restarting the members of an earlier cluster on their retained volumes", {6, 38});
@@ -55,7 +55,7 @@ bool resume_on_volumes(Round& r) {
     obstacle +=
         r.cluster.has_store || !r.o.earlier.backup.empty()
             ? "backups may be newer; to restore the newest one, remove the label fairlead.io/cluster from these claims"
-            : "restore from it with spec.bootstrap.mode Restore, or delete these claims to start empty";
+            : "restore from this claim with spec.bootstrap.mode Restore, or delete the old claims to start empty";
   }
   if (!obstacle.empty()) r.block("", "EarlierDataUnusable", obstacle, {38}, true);
   return !volumes.empty() || !released.empty();

@@ -73,13 +73,13 @@ class Restorer {
   bool needs_safety_backup() const { return q_.safety_backup && !r_.journal.members.empty() && !all_data_lost(r_.o); }
 
   std::optional<TaskState> obstacle() const {
-    if (runs_outside(r_.journal)) return refused("TakeoverBlocked", "a running cluster is still being taken over");
+    if (runs_outside(r_.journal)) return refused("TakeoverBlocked", "members of an external cluster are still in use");
     if (q_.dry_run) return std::nullopt;
     if (hibernated(r_.journal)) return refused("ScaledToZero", "spec.replicas is 0: scale the cluster up first");
     if (needs_safety_backup() && !q_.has_store && q_.source.progress == Progress::kDone) {
       return refused(
           "NoStore",
-          "no store for the safety backup: set spec.backup.store in the cluster, or set safetyBackup: false");
+          "nowhere to back up the current data: set spec.backup.store in the cluster, or set safetyBackup: false");
     }
     return std::nullopt;
   }
@@ -174,7 +174,7 @@ class Restorer {
     if (target.quota_bytes != 0 && job.data_bytes > target.quota_bytes) {
       return refused("DataTooLarge",
                      "the restored data (" + format_bytes(job.data_bytes) +
-                         ") exceeds the quota, which is a third of spec.storage.size: set a larger size");
+                         ") exceeds the database quota (a third of spec.storage.size): increase spec.storage.size");
     }
     // The operator authenticates with its certificate. Users need their previous password or the one from spec.auth.
     const bool gets_in = target.clients != Transport::kPlain && (own || (r_.o.auth.wanted && r_.o.auth.error.empty()));
@@ -320,7 +320,7 @@ void record_revision(Round& r) {
   Journal next = r.journal;
   next.revision = revision;
   r.write(std::move(next), "RevisionRecorded",
-          "recording the current revision, so that a restore can exceed it even if all members are lost", {31});
+          "recording the current revision, so that a restore can start above it even if all members are lost", {31});
 }
 
 }  // namespace fairlead::plan

@@ -37,11 +37,11 @@ std::string obstacle(const Observed& o) {
   if (!o.write_probe.answered)
     return "the existing cluster does not accept writes, or does not run Fairlead: " + o.write_probe.error;
   if (o.cluster.spec.peers != Transport::kPlain) {
-    return "a takeover requires HTTP: remove spec.tls, and set it after all external members are replaced";
+    return "taking over a cluster requires HTTP: remove spec.tls until all its original members are replaced";
   }
   if (data_too_large(o)) {
-    return "the existing data exceeds a third of spec.storage.size, which is the quota of the new members: set a "
-           "larger size";
+    return "the existing data exceeds the database quota of the new members (a third of spec.storage.size): "
+           "increase spec.storage.size";
   }
   if (o.member_list.members.size() > static_cast<size_t>(kMembersMax)) {
     return "the existing cluster has more than " + std::to_string(kMembersMax) + " members: remove some";

@@ -1,6 +1,6 @@
 // Serves /v2/auth, and authorizes requests to the other v2 endpoints (docs/v2-auth.md).
 //
-// Threads: event loop only. No callback runs after it is destroyed.
+// Threads: event loop only. No callback runs after the Auth object is destroyed.
 #pragma once
 
 #include <functional>
@@ -36,8 +36,7 @@ class Auth {
                     std::function<void(const std::string& user)> admitted);
 
  private:
-  // An authorized request.
-  struct Call {
+  struct Call {  // an authorized request
     std::string method;
     std::string name;  // the user or role name in the path
     std::string body;
@@ -53,7 +52,7 @@ class Auth {
   void serve_users(const Call& call);
   void serve_roles(const Call& call);
   void put_user(const Call& call);
-  void change(const Call& call, AuthWriter::Planner planner);  // proposes the planner's writes and responds
+  void change(const Call& call, AuthWriter::Planner planner);  // proposes the writes that `planner` computes
   void respond(const Reply& reply, const Result<std::string>& body, int status = 200) const;
   net::HttpResponse error_response(const Status& status) const;
 

@@ -17,7 +17,7 @@ constexpr size_t kAuthChangesMax = 256;
 
 class AuthWriter {
  public:
-  using Planner = std::function<Result<AuthPlan>(const v2::Tree& tree)>;
+  using Planner = std::function<Result<AuthPlan>(const v2::Tree& tree)>;  // computes a change's writes and response
   // Receives the executed plan, or kAborted if a write was rejected or its outcome is unknown.
   using Done = std::function<void(const Result<AuthPlan>& plan)>;
 

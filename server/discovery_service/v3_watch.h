@@ -1,7 +1,7 @@
-// Serves Watch streams on the keys of discovery tokens. Only registrations produce events.
-//
-// If the member also serves the regular API, the first request of a stream selects the handler. Requests are processed
-// one at a time, and the number and duration of watches are limited (waits.h). Runs on the event loop.
+// Serves Watch streams for etcd's v3 discovery protocol, in which the members of a new cluster register under a shared
+// token. Only registrations produce events. If this server also serves the regular etcd API, a stream's first request
+// decides which of the two handles it. Requests are processed one at a time, and the number and duration of watches are
+// limited (waits.h). Runs on the event loop.
 #pragma once
 
 #include <functional>
@@ -13,7 +13,7 @@
 
 namespace fairlead::discovery_service {
 
-// A stream is closed if more than this is unread, not counting the last response.
+// A stream is closed if its client leaves more than this many bytes unread, not counting the last response.
 constexpr size_t kWatchQueueBytesMax = 256 << 10;
 // Delays canceling a watch on an unknown token, because etcd reopens a canceled watch immediately and indefinitely.
 constexpr io::Nanos kUnknownTokenPause = 5 * io::kSecond;

@@ -14,7 +14,7 @@
 namespace fairlead::server_member {
 
 struct Endpoint {
-  std::string address;  // in the format of io::Net
+  std::string address;  // "host:port", "[IPv6]:port" or "unix:PATH"
   std::optional<tls::ListenOptions> tls = std::nullopt;
 };
 
@@ -34,7 +34,7 @@ struct Listeners {
 // Checks that all addresses can be bound, then releases them so that clients cannot connect too early.
 Status check_addresses(io::Net& net, const Listeners& listeners);
 
-// Returns the addresses without TLS, with the ports that were bound.
+// Listens on all endpoints of `listener`. Returns the bound addresses, with actual ports, of those that do not use TLS.
 Result<std::vector<std::string>> listen(net::Server& server, const Listener& listener, net::Router& router,
                                         io::Logger& log);
 

@@ -1,8 +1,8 @@
 // Delivers events in bounded steps for keys and ranges that have very many synced watchers.
 //
-// The watchers of one range form a group. Apply only appends a revision's encoded events to the group's backlog. Later
-// steps visit the watchers in rounds, sending each one all revisions that it lacks. After a round, the revisions queued
-// before it began are dropped. The backlog owns its data, so compaction does not affect it.
+// The watchers of one range form a group. Applying a Raft entry only adds its encoded events to the group's backlog, a
+// queue of unsent revisions. step() visits the watchers in rounds, sending each all revisions that it lacks. After a
+// round, the revisions queued before it began are dropped. The backlog owns its data, so compaction does not affect it.
 #pragma once
 
 #include <algorithm>

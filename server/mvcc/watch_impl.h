@@ -72,7 +72,7 @@ struct WatchHub::Impl {
   uint64_t next_sequence = 1;
   uint64_t next_read = 1;
   WatchMatcher<Watcher> live;             // synced watchers, which receive events as entries are applied
-  WatchFanOut<Watcher> fan_out;           // synced watchers of heavily watched ranges, served from a backlog
+  WatchFanOut<Watcher> fan_out;           // synced watchers of heavily watched ranges (see Fan-out below)
   std::map<uint64_t, Watcher*> runnable;  // unsynced watchers that can make progress, in creation order
   std::map<uint64_t, Job> jobs;
   std::vector<HistoryRead> reads;  // to be returned by the next catch_up
@@ -142,7 +142,7 @@ struct WatchHub::Impl {
   // Moves an unsynced watcher to the state that matches its position and its stream.
   void update_state(Watcher& w) {
     w.read = 0;
-    // Test-only bug.
+    // Deliberate fault injection: tests enable kWatchGap to prove that they detect a skipped revision.
     bool skips_revision = PLANTED(kWatchGap) && w.partial.empty() && w.cursor.main == keyspace->revision();
     if (w.cursor.main > keyspace->revision() || skips_revision) {
       CHECK(w.partial.empty(), "a watcher must become synced at a revision boundary");
@@ -208,7 +208,7 @@ struct WatchHub::Impl {
   bool send_progress(Stream& s);
   void tick(Stream& s);  // sends the periodic progress notifications
 
-  // ---- Fan-out ----
+  // ---- Fan-out: a heavily watched range queues its events once, in a "backlog", and sends them in steps ----
   bool backlog_full() const {
     return fan_out.pending() &&
            (fan_out.revisions() >= limits.backlog_revisions_max || fan_out.bytes() >= limits.backlog_bytes_max);
@@ -217,7 +217,8 @@ struct WatchHub::Impl {
     fan_out.step(budget, [this](Watcher& w) { return send_backlog(w); });
   }
   size_t send_backlog(Watcher& w);                                       // returns the amount of work done
-  bool admit(Stream& s, int64_t revision, size_t previous_bytes) const;  // flow control for backlog events
+  // Whether `s` has room for a watcher's `revision`. `previous_bytes` is the size of the one just sent to it, or 0.
+  bool admit(Stream& s, int64_t revision, size_t previous_bytes) const;
 
   // ---- Catching up ----
   enum class Prev : uint8_t { kNone, kHere, kMissing };  // an event's previous value: none, in memory, or on disk
@@ -237,6 +238,7 @@ struct WatchHub::Impl {
   void process_record(Step& step, const KeyRecord& record, Match&& match);
   void advance(Watcher& w, Position next);      // moves the cursor forward
   size_t step_one_key(Step& step, Watcher& w);  // catches up a single-key watcher through the index
+  // step_memory() delivers history that is in memory; step_records() delivers what `job` has read from disk.
   void step_memory(Step& step, const std::vector<Watcher*>& scan_watchers, size_t records);
   void step_records(Step& step, const std::vector<Watcher*>& scan_watchers, const Job& job);
   void finish_step(Step& step, const std::vector<Watcher*>& scan_watchers, Job job);

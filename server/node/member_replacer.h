@@ -1,4 +1,4 @@
-// Runs on the leader and executes the steps of a member replacement in progress (state/replacement.h).
+// Runs on the leader and proposes the membership changes that replace one member with another (state/replacement.h).
 #pragma once
 
 #include <string_view>

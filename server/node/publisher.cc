@@ -28,7 +28,7 @@ void Publisher::publish() {
                            [this](const Status& status, const mvcc::ApplyResult*) {
                              if (replica_.stopping || PLANTED(kPublishedOnce)) return;
                              if (!status.is_ok()) {
-                               replica_.logger().warn("failed to publish this member to the cluster; retrying",
+                               replica_.logger().warn("failed to publish this member's name and client URLs; retrying",
                                                       {{"error", status.message()}});
                                replica_.after(kPublishRetry, [this] { publish(); });
                                return;

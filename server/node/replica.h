@@ -25,10 +25,10 @@ namespace fairlead::node {
 
 using Done = std::function<void(const Status& status)>;
 
-// Only SnapshotInstall modifies this.
+// The progress of installing a Raft snapshot from the leader. Only the SnapshotInstall component modifies it.
 struct InstallProgress {
-  bool switching = false;    // the in-memory index may not match the segments on disk
-  raft::WriteSeq log_reset;  // the WAL write that resets the log, until it is recorded as durable; otherwise 0
+  bool switching = false;    // data files are being replaced, so the in-memory key index may not match them
+  raft::WriteSeq log_reset;  // sequence number of the WAL write that empties the log; 0 once recorded as durable
   bool acknowledged = true;  // the last install was acknowledged to the sender
 };
 
@@ -50,7 +50,7 @@ class Replica {
   ClusterId cluster_id() const { return store->identity().cluster; }
   std::string name_of(MemberId id) const;
   bool has_leader() const { return raft->leader().value != 0; }
-  // The process start counter is in the high bits, so that a response to an earlier process never matches.
+  // The high bits count how often this member has started, so that a response to an earlier process never matches.
   uint64_t request_id_base() const { return start_guard->counter() << 40; }
 
   io::Nanos now() const { return world.loop->now(); }  // cached per event loop iteration
@@ -59,7 +59,7 @@ class Replica {
   std::function<void()> guard(std::function<void()> closure) const { return lifetime_.guard(std::move(closure)); }
   void post(std::function<void()> closure);
   io::TimerId after(io::Nanos delay, std::function<void()> closure);
-  // Schedules periodic work up to 20% early if it can then share a tick's wakeup. Wakeups dominate idle CPU use.
+  // Like after(), but up to 20% early if it can then run together with a Raft tick. Wakeups dominate idle CPU use.
   io::TimerId after_about(io::Nanos delay, std::function<void()> closure);
   void run_on_worker(std::function<void()> work, std::function<void()> done);
   // Makes the event loop run another iteration without sleeping.
@@ -81,11 +81,11 @@ class Replica {
   std::unique_ptr<storage::Log> log;
   std::unique_ptr<raft::Raft> raft;
   std::unique_ptr<peer::Transport> transport;  // null until the node starts
-  std::unique_ptr<StartGuard> start_guard;     // detects stale data directories
+  std::unique_ptr<StartGuard> start_guard;     // detects a data directory that was replaced by an older copy
 
   Stats stats;
   StageMarks marks;     // timestamps of request stages, for tracing (stages.h)
-  Answering answering;  // timings of the request whose callback is running; otherwise `since` is 0
+  Answering answering;  // timings of the request whose completion callback is running; its `since` is 0 if none is
   InstallProgress install;
   io::Nanos last_tick = 0;  // the scheduled time of the last tick
 

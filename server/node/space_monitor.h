@@ -29,7 +29,7 @@ class SpaceMonitor {
   void refuse(ApplyDone done);            // fails a write with "database space exceeded"
   uint64_t quota_bytes() const;  // 0 means no quota
   Status check_free_space(uint64_t bytes) const;
-  uint64_t log_bytes_max() const;
+  uint64_t log_bytes_max() const;  // the WAL size above which the Raft log is compacted
 
   void start();
   void count_local_writes();  // rechecks the free space once the WAL has grown enough
@@ -46,13 +46,13 @@ class SpaceMonitor {
   void measure();
   void check_space();
   void alarm_tick();        // disarms NOSPACE once enough space has been free for a while
-  void purge_tombstones();  // under NOSPACE, frees the tombstones that a compaction kept at its own revision
+  void purge_tombstones();  // under NOSPACE, compacts again to free keys deleted exactly at the compacted revision
   bool may_disarm_alarm_of(MemberId member) const;
 
   Replica& replica_;
   Proposals& proposals_;
   AlarmChanges& alarms_;
-  Checkpointer& checkpointer_;
+  Checkpointer& checkpointer_;  // writes the applied state to data files, so that space can be reclaimed
   const MemoryMonitor& memory_;
   FreeSpace free_space_{replica_.config.free_space_floor_bytes};
   std::vector<ApplyDone> refused_;   // rejected writes, completed once the alarm is active

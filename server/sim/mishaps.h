@@ -4,9 +4,9 @@
 //   - A copy of a member's directory is started while the original runs. The copy must exit with an explanation.
 //   - All directories are copied together and later restored together. The cluster must serve the earlier state.
 //   - An isolated member is started with --force-new-cluster. It and the others must form two separate clusters.
-//   - The leader's segments are corrupted. Leadership must move, and the segments must be repaired.
+//   - The leader's data files are corrupted. Leadership must move, and the files must be repaired.
 //
-// In the seeds that use the v2 API, every other key is a file of the v2 tree.
+// In the runs that also use etcd's v2 API, every second test key is written through that API.
 #pragma once
 
 #include <array>
@@ -34,7 +34,7 @@ class Mishap {
  private:
   void start_duplicate_member();
   void restore_all_copies();
-  void expect_diverged_exit(size_t member);
+  void expect_diverged_exit(size_t member);  // starts a member whose log contradicts the others'; it must exit
   void forced_new_cluster();
   void corrupt_leader();
 

@@ -1,4 +1,4 @@
-// A minimal reference model of the v2 tree for the checker. It shares no code with server/state.
+// A minimal model of etcd's v2 key tree, against which simulations check replies. It shares no code with server/state.
 //
 // It supports only what the simulated clients use: alphanumeric names, no hidden nodes and no writes to the root.
 #pragma once
@@ -18,7 +18,7 @@ inline bool is_below(const std::string& path, const std::string& directory) {
 
 class Model {
  public:
-  // Returns the response that the request would get now, if its entry had this timestamp.
+  // Returns the response that the request would get now, if its Raft log entry had the timestamp `stamp`.
   Reply preview(const Request& request, int64_t stamp) const;
   std::optional<Change> expiry(const std::string& path, int64_t stamp) const;  // nullopt unless the node has expired
   std::vector<std::string> commit(const Change& change);                       // returns the removed paths

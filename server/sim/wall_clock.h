@@ -1,5 +1,5 @@
 // Provides roughly synchronized wall clocks for testing TTLs. The default simulated clocks differ by up to an hour, so
-// after a leader change a v2 node might not expire before the simulation finishes.
+// after a leader change a key of etcd's v2 API might not expire before the simulation finishes.
 #pragma once
 
 #include <functional>

@@ -253,7 +253,7 @@ void Log::Core::cut_suffix(Index first) {
 }
 
 void Log::Core::append(std::optional<raft::HardState> hard_state, std::span<const raft::Entry> entries, WriteSeq seq) {
-  CHECK(!stopping_, "append after stop()");
+  CHECK(!stopping_, "cannot append to the WAL after it was stopped");
   CHECK(waiting_.empty() || seq > waiting_.back().seq, "write sequence numbers must increase");
   if (failed_) return;
   if (hard_state) {
@@ -294,7 +294,7 @@ void Log::Core::release(Index start) {
 }
 
 void Log::Core::restart_at(Index index, Term term, std::optional<raft::HardState> hard_state, WriteSeq seq) {
-  CHECK(!stopping_, "append after stop()");
+  CHECK(!stopping_, "cannot append to the WAL after it was stopped");
   if (failed_) return;
   if (hard_state) hard_state_ = *hard_state;
   ++truncations_;

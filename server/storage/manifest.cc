@@ -40,7 +40,7 @@ uint16_t format_at(uint32_t feature_level) {
 
 void put_dead(std::string& out, const DeadRefs& dead, uint16_t format) {
   if (format < kManifestFormatDeadParts) {
-    CHECK(dead.parts.size() <= 1, "the feature level must not decrease");
+    CHECK(dead.parts.size() <= 1, "the storage format version that all members support must not decrease");
     const DeadRef ref = dead.parts.empty() ? DeadRef() : dead.parts.front();
     for (uint64_t v : {ref.file, ref.offset, ref.length, ref.count}) put_fixed<uint64_t>(out, v);
     put_fixed<uint32_t>(out, ref.crc);
@@ -95,18 +95,18 @@ Status impossible(const std::string& what) { return data_loss("manifest: " + wha
 Status check_rules(const SharedManifest& m) {
   std::set<uint64_t> dead_files, numbers;
   for (const auto& f : m.dead_files)
-    if (!dead_files.insert(f.number).second) return impossible("file of obsolete records listed twice");
+    if (!dead_files.insert(f.number).second) return impossible("a file of obsolete records appears twice");
   const SegmentInfo* last = nullptr;
   for (const SegmentInfo& s : m.segments) {
     if (s.kind != SegmentKind::kKeys && s.kind != SegmentKind::kSide) return impossible("segment of unknown kind");
-    if (!numbers.insert(s.number).second) return impossible("segment listed twice");
-    if (s.last < s.first || s.records == 0) return impossible("segment without records");
+    if (!numbers.insert(s.number).second) return impossible("a data segment is listed twice");
+    if (s.last < s.first || s.records == 0) return impossible("a data segment has no records");
     if (last != nullptr && (s.kind < last->kind || (s.kind == last->kind && s.first <= last->last)))
-      return impossible("segments that overlap or are out of order");
+      return impossible("data segments overlap or are out of order");
     uint64_t alive = s.records;
     for (const DeadRef& part : s.dead.parts) {
       if (part.count > alive) return impossible("a segment has more obsolete records than total records");
-      if (!dead_files.count(part.file)) return impossible("reference to an unlisted file of obsolete records");
+      if (!dead_files.count(part.file)) return impossible("a segment's file of obsolete records is not listed");
       alive -= part.count;
     }
     last = &s;
@@ -162,7 +162,7 @@ Result<SharedManifest> SharedManifest::decode(std::string_view raw) {
   m.compact_revision = in.fixed<int64_t>();
   m.base_revision = in.fixed<int64_t>();
   uint64_t n = in.varint();
-  if (n > kSegmentsMax) return impossible("too many segments");
+  if (n > kSegmentsMax) return impossible("too many data segments are listed");
   for (uint64_t i = 0; i < n && in.ok(); ++i) m.segments.push_back(take_segment(in, format));
   n = in.varint();
   if (n > kSegmentsMax) return impossible("too many files of obsolete records");
@@ -174,7 +174,7 @@ Result<SharedManifest> SharedManifest::decode(std::string_view raw) {
     m.dead_files.push_back(f);
   }
   if (!in.ok() || !in.at_end()) return impossible("malformed content");
-  if (format > format_at(m.feature_level)) return impossible("format is too new for its feature level");
+  if (format > format_at(m.feature_level)) return impossible("its format is not yet enabled in the cluster");
   RETURN_IF_ERROR(check_rules(m));
   return m;
 }
@@ -240,7 +240,7 @@ Result<Manifest> read_manifest(io::World& world, const std::string& dir) {
   for (uint64_t at : {uint64_t{0}, size / 2}) {
     auto got = file->read_at(at, {raw.data() + at, at == 0 ? size / 2 : size - size / 2});
     if (!got.is_ok())
-      world.log->error("cannot read one copy of the manifest",
+      world.log->error("cannot read one of the two copies of the manifest (the list of data files)",
                        {{"path", path}, {"offset", at}, {"error", got.status().message()}});
   }
   auto m = Manifest::decode(raw);

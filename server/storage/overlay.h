@@ -28,7 +28,7 @@ class Overlay final : public io::Disk {
   bool exists(const std::string& path) override;
   Result<uint64_t> free_bytes(const std::string&) override { return uint64_t{1} << 50; }
   Result<std::unique_ptr<io::File>> lock(const std::string& path) override { return base_.lock(path); }
-  std::string_view log_mode() const override { return "memory"; }
+  std::string_view log_mode() const override { return "memory"; }  // names the I/O method for WAL writes
 
  private:
   class Content;

@@ -94,7 +94,7 @@ void Scrubber::on_piece(uint64_t from) {
   stats_.bytes_remaining -= code == Code::kOk ? read : file->size - from;
   if (code != Code::kOk || file->progress.offset == file->size) files_.pop_front();
   if (code != Code::kOk && code != Code::kDataLoss && code != Code::kAborted)
-    world_.log->warn("failed to verify a data file; skipping it until the next scrubber pass",
+    world_.log->warn("failed to verify a data file; skipping it until the next background integrity check",
                      {{"error", file->status.message()}});
   after(static_cast<io::Nanos>(read * io::kSecond / options_.bytes_per_second), &Scrubber::read_piece);
 }

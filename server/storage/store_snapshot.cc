@@ -27,7 +27,7 @@ Status check_dead_file(io::Disk& disk, const std::string& path, const DeadFileIn
     hash.add({piece.data(), got});
     at += got;
   }
-  if (hash.finish() != info.hash) return data_loss(path + ": the received file's hash differs");
+  if (hash.finish() != info.hash) return data_loss(path + ": the received snapshot file has the wrong hash");
   return {};
 }
 
@@ -144,7 +144,7 @@ void Receiver::Core::start_over(File& f) {
 void Receiver::write(size_t index, Bytes piece, std::function<void(Status)> done) {
   CHECK(!core_->writing, "a snapshot write is already in progress");
   Core::File& f = core_->files.at(index);
-  CHECK(!f.done && piece.size() <= f.size_bytes - f.received, "a snapshot chunk exceeds its file");
+  CHECK(!f.done && piece.size() <= f.size_bytes - f.received, "a snapshot chunk extends past the end of its file");
   core_->writing = true;
   struct Job {
     std::shared_ptr<io::File> file;
@@ -216,7 +216,7 @@ SharedManifest Receiver::Core::renumbered() const {
 
 void Store::install(std::unique_ptr<Receiver> received, const raft::HardState& hard_state, uint64_t log_position,
                     std::function<void(Status)> done) {
-  CHECK(!core_->busy_, "a checkpoint or snapshot install is already in progress");
+  CHECK(!core_->busy_, "a flush of the state to disk or a snapshot install is already in progress");
   CHECK(received->complete(), "cannot install an incomplete snapshot");
   core_->busy_ = true;
   struct Job {

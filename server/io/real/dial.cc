@@ -56,7 +56,7 @@ Dial::~Dial() { loop_->cancel_timer(timer_); }
 void Dial::start(std::vector<SocketAddress> addresses, Done done) {
   addresses_ = interleave_families(std::move(addresses));
   done_ = std::move(done);
-  last_error_ = unavailable("connect " + target_ + ": no address");
+  last_error_ = unavailable("connect " + target_ + ": no address was found for the host");
   try_next_address();
 }
 

@@ -1,5 +1,5 @@
-// Restricts `--proxy readonly` to the gRPC calls that are known not to modify the cluster. All other calls fail with
-// kUnimplemented, which corresponds to the status 501 for HTTP requests.
+// Restricts a proxy started with `--proxy readonly` to the gRPC calls that are known not to modify the cluster. All
+// other calls fail with kUnimplemented, the gRPC counterpart of HTTP status 501.
 #pragma once
 
 #include <string_view>

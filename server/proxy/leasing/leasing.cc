@@ -90,7 +90,7 @@ void Leasing::on_read(const Miss& miss, const Bytes& bytes) {
   RangeResponse response;
   if (!proto::parse(bytes, response).is_ok()) return;
   if (response.header().revision() < miss.revision) {
-    world_.log->warn("the cluster revision decreased, probably after a restore; releasing all leased keys");
+    world_.log->warn("the cluster revision decreased, probably after a restore; releasing all keys in the read cache");
     revision_ = response.header().revision();
     return release_all(nullptr);
   }
@@ -203,7 +203,7 @@ void Leasing::add_metrics(MetricsText& out) const {
   add("fairlead_proxy_leasing_misses_total", "counter", "Linearizable single-key reads forwarded to the cluster.",
       misses_);
   add("fairlead_proxy_leasing_keys", "gauge", "Keys that the proxy owns in its leasing cache.", keys_.size());
-  add("fairlead_proxy_leasing_bytes", "gauge", "Size of the owned keys and their values.", keys_.bytes());
+  add("fairlead_proxy_leasing_bytes", "gauge", "Size of the keys and values in the leasing cache.", keys_.bytes());
   add("fairlead_proxy_leasing_acquired_total", "counter", "Keys acquired for the leasing cache.", keys.acquired);
   add("fairlead_proxy_leasing_revoked_total", "counter", "Cached keys released at the request of a writer.",
       keys.revoked);
@@ -220,7 +220,7 @@ void Leasing::add_metrics(MetricsText& out) const {
   add("fairlead_proxy_leasing_writes_waiting", "gauge", "Writes waiting for another leasing proxy to release a key.",
       writes_.waiting());
   add("fairlead_proxy_leasing_writes_refused_total", "counter",
-      "Writes rejected because they waited too long or too many were waiting.", writes_.stats().refused);
+      "Writes rejected while waiting for a cached key's release (timeout or full queue).", writes_.stats().refused);
 }
 
 }  // namespace fairlead::proxy
