@@ -41,14 +41,14 @@ Result<Manifest> parse_manifest(std::string_view text) {
   try {
     const Json json = Json::parse(text);
     if (const int64_t format = json.at("format").get<int64_t>(); format != kManifestFormat)
-      return failure(Reason::kUnsupported, "the manifest has format " + std::to_string(format) +
+      return failure(Reason::kUnsupported, "the backup manifest has format " + std::to_string(format) +
                                                ", which this version does not support: use a newer fairleadctl");
     Manifest m;
     m.name = json.at("name").get<std::string>();
     m.cluster_id = std::stoull(json.at("clusterID").get<std::string>(), nullptr, 16);
     m.revision = json.at("revision").get<int64_t>();
     const std::optional<Timestamp> created = parse_rfc3339(json.at("created").get<std::string>());
-    if (!created) return failure(Reason::kDamaged, "invalid creation time " + json.at("created").dump());
+    if (!created) return failure(Reason::kDamaged, "invalid backup creation time " + json.at("created").dump());
     m.created = created->seconds;
     m.server_version = json.at("serverVersion").get<std::string>();
     m.snapshot_bytes = json.at("snapshot").at("bytes").get<uint64_t>();
@@ -62,7 +62,7 @@ Result<Manifest> parse_manifest(std::string_view text) {
     }
     return m;
   } catch (const std::exception& error) {
-    return failure(Reason::kDamaged, std::string("the manifest cannot be read: ") + error.what());
+    return failure(Reason::kDamaged, std::string("the backup manifest cannot be read: ") + error.what());
   }
 }
 

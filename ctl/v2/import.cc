@@ -152,7 +152,7 @@ void report(const Context& c, const Dump& dump, const Plan& plan, const WriteOut
     printf("Skipped empty directories: %s. Without recursive=true, all directories in a dump are empty.\n",
            summarize_keys(dump.empty_directories).c_str());
   if (!dump.mangled.empty())
-    printf("Found U+FFFD, which replaces invalid UTF-8 in a dump, in %s.\n", summarize_keys(dump.mangled).c_str());
+    printf("The dump may have replaced invalid UTF-8 with U+FFFD in %s.\n", summarize_keys(dump.mangled).c_str());
   puts("Hidden keys (_name) do not appear in directory listings: dump and import each separately.");
 }
 

@@ -1,4 +1,4 @@
-// Registers `import v2`, which writes a v2 dump into the v3 keyspace. It is a v3 command.
+// Registers `fairleadctl import v2`, which reads a JSON dump of etcd v2 keys and writes them through the v3 API.
 #pragma once
 
 #include "ctl/cli/command.h"

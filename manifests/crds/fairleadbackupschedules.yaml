@@ -48,7 +48,7 @@ spec:
             - rule: "self.clusterRef == oldSelf.clusterRef"
               message: "clusterRef cannot be changed: create another schedule"
             - rule: "!has(self.verifyEvery) || self.verify == 'Restore'"
-              message: "verifyEvery requires verify: Restore"
+              message: "verifyEvery can be set only if verify is Restore"
             properties:
               clusterRef:
                 type: object
@@ -101,7 +101,7 @@ spec:
                 type: string
                 enum: [Checksum, Restore]
                 default: Checksum
-              verifyEvery: {type: integer, format: int32, minimum: 1, description: "Runs a restore drill for the first backup, for every nth after it, and for each backup after a failed drill. Defaults to 1. A change takes effect with the next backup."}
+              verifyEvery: {type: integer, format: int32, minimum: 1, description: "With verify set to Restore, a value of N test-restores the first backup, every Nth after it, and each backup after a failed test. Defaults to 1. A change takes effect with the next backup."}
               timeoutSeconds: {type: integer, format: int32, minimum: 1, default: 3600, description: Maximum run time of each Job in seconds. A change takes effect with the next backup.}
               retention:
                 description: Retention policy. A backup of this schedule is deleted from the store unless a rule keeps it. The newest successful backup is always kept. If unset, all are kept. A change takes effect immediately.
@@ -139,7 +139,7 @@ spec:
               lastSuccessfulTime: {type: string, format: date-time, description: Time of the last successful backup.}
               runs: {type: integer, format: int64, description: Number of backups started.}
               lastDrill:
-                description: Result of the most recent restore drill.
+                description: Result of the most recent restore drill (a test restore of a backup into a temporary directory).
                 type: object
                 properties:
                   backup: {type: string, maxLength: 63}

@@ -147,7 +147,7 @@ class Parser {
           node = make(Kind::kField, name, {node});
           continue;
         }
-        if (!kMethods.contains(name)) return fail("function '" + name + "' is not simulated");
+        if (!kMethods.contains(name)) return fail("function '" + name + "' is not supported by this API server");
         std::vector<NodePtr> args = arguments();
         args.insert(args.begin(), node);
         if (kMacros.contains(name) && (args.size() != 3 || args[1]->kind != Kind::kName)) {
@@ -205,7 +205,7 @@ class Parser {
       if (args.size() != 1 || args[0]->kind != Kind::kField) return fail("has() requires a field");
       return make(Kind::kHas, args[0]->text, args[0]->args);
     }
-    if (!kFunctions.contains(name)) return fail("function '" + name + "' is not simulated");
+    if (!kFunctions.contains(name)) return fail("function '" + name + "' is not supported by this API server");
     if (args.size() != 1) return fail(name + "() requires one argument");
     return make(Kind::kCall, name, std::move(args));
   }
@@ -233,7 +233,7 @@ class Parser {
         else if (c == 't')
           c = '\t';
         else if (c != '\\' && c != '\'' && c != '"')
-          return fail(std::string("escape \\") + c + " is not simulated");
+          return fail(std::string("escape \\") + c + " is not supported by this API server");
       }
       value += c;
     }
@@ -337,7 +337,7 @@ class Evaluator {
       case Kind::kMethod:
         return kMacros.contains(n.text) ? macro(n) : method(n);
     }
-    return internal_error("CEL: unknown node");
+    return internal_error("CEL: the parsed expression has a node of an unknown kind");
   }
 
  private:

@@ -1,5 +1,5 @@
-// Reconciles the backups and schedules of one cluster: reads them, calls the planner (plan/backups.h) and applies its
-// changes.
+// Reconciles the FairleadBackup and FairleadBackupSchedule objects of one cluster: reads them, lets plan/backups.h
+// decide what to change, and writes those changes to Kubernetes.
 //
 // Different clusters may be reconciled concurrently. The only state that it keeps is for metrics.
 #pragma once
@@ -22,9 +22,9 @@ struct ScheduleMetrics {
   kube::ObjectKey cluster;
   std::string name;
   bool suspended = false;
-  int64_t due_ms = 0;        // when the first backup after the last successful one is due
+  int64_t due_ms = 0;        // Unix time at which the first backup after the last successful one is due
   int64_t backups = 0;       // number of the schedule's backups that have a snapshot
-  int64_t stored_bytes = 0;  // total of the schedule's backups
+  int64_t stored_bytes = 0;  // total size of the schedule's backups
   plan::ScheduleStatus status;
 };
 
@@ -40,7 +40,7 @@ class BackupReconciler {
   kube::Api& api_;
   kube::EventRecorder& events_;
   const std::function<int64_t()> now_ms_;
-  const Defaults defaults_;
+  const Defaults defaults_;  // operator-wide settings, such as the server image
   mutable std::mutex mutex_;
   std::map<kube::ObjectKey, std::vector<ScheduleMetrics>> metrics_;  // by cluster; guarded by mutex_
 };

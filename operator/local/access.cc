@@ -54,13 +54,13 @@ bool may_be_web_page(const apisim::HttpRequest& request) {
 
 Status check_access(const apisim::HttpRequest& request, const std::string& token) {
   if (may_be_web_page(request)) {
-    return {Code::kPermissionDenied, "local mode rejects browsers, and hosts other than 127.0.0.1 and localhost"};
+    return {Code::kPermissionDenied, "fairlead-local rejects browsers; Host must be 127.0.0.1 or localhost"};
   }
   const std::string given = request.header("authorization"), expected = "Bearer " + token;
   if (given.size() == expected.size() && CRYPTO_memcmp(given.data(), expected.data(), expected.size()) == 0) return {};
   const std::optional<uid_t> owner = owner_of_connection(request);
   if (owner && (*owner == ::geteuid() || *owner == 0)) return {};
-  return {Code::kPermissionDenied, "local mode serves only the user who started it"};
+  return {Code::kPermissionDenied, "fairlead-local serves only the user who started it"};
 }
 
 }  // namespace fairlead::local

@@ -1,5 +1,5 @@
-// Supports users without kubectl. It prints a line whenever a cluster's state changes, and writes each cluster's client
-// certificate and a file with the environment variables for fairleadctl. Not thread-safe.
+// The terminal output of fairlead-local, which runs clusters without Kubernetes. Prints each change of a cluster's
+// state, and writes its client certificate and a file of environment variables for fairleadctl. Not thread-safe.
 #pragma once
 
 #include <map>
@@ -27,8 +27,8 @@ class Console {
   std::string state_of(const Json& cluster) const;
   std::map<std::string, std::string> states() const;  // the current states, keyed like observed_
 
-  const apisim::Server& server_;
-  const Node& node_;
+  const apisim::Server& server_;  // the simulated Kubernetes API server
+  const Node& node_;  // the paths and addresses of this machine
   Files files_;                                    // the client files on disk
   std::map<std::string, ObservedState> observed_;  // by kind and name, such as "pod NS/NAME"
 };

@@ -1,4 +1,4 @@
-// Manages one pod: its volumes, its init containers in order, then its containers. Use it only on the main thread.
+// Runs one pod as local processes, like a kubelet: volumes, init containers, then containers. Main thread only.
 #pragma once
 
 #include <list>
@@ -25,7 +25,7 @@ class Pod {
   const char* phase() const;
   Json condition(const char* type, bool is_true) const;
 
-  Sandbox sandbox_;
+  Sandbox sandbox_;  // the pod-level settings that its containers share
   const std::string start_time_;
   std::list<Container> init_containers_, containers_;
   std::optional<Clock::time_point> deleted_at_;

@@ -98,8 +98,8 @@ Status Services::step() {
       records[dns_name(*service)] = ip;
       add_routes(*service, endpoints_of(*service), routes);
     } else {
-      refused =
-          invalid_argument(dns_name(*service) + " is not served: its clusterIP is not in " + node_.network + "0.0/24");
+      refused = invalid_argument("cannot route to Service " + dns_name(*service) + ": its clusterIP is not in " +
+                                 node_.network + "0.0/24");
     }
   }
   std::erase_if(records, [](const auto& record) { return !is_file_name(record.first); });

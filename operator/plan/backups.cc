@@ -75,7 +75,7 @@ Step drill(const BackupsObserved& o, const Backup& b) {
     status.drill = job->state;
     return write(b, status,
                  {Progress::kFailed, "DrillFailed",
-                  "the snapshot was saved, but the restore drill failed: " + job->state.message});
+                  "the snapshot was saved, but a test restore of it failed: " + job->state.message});
   }
   const Snapshot& found = job->snapshot;
   status.snapshot = found;

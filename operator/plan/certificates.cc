@@ -20,7 +20,8 @@ bool usable(Round& r, const std::string& name, const OwnedObject& secret) {
   if (secret.uid.empty()) return true;
   if (secret.owner_uid != r.cluster.uid) {
     r.block("", "SecretForeign",
-            "Secret " + name + " already exists and is not owned by this cluster; rename one of them", {15}, true);
+            "Secret " + name + " already exists and is not owned by this cluster; rename the Secret or the cluster",
+            {15}, true);
     return false;
   }
   if (secret.terminating) {

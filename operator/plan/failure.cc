@@ -11,7 +11,7 @@ namespace {
 Failure record_failure(const Observed& o, const JournalMember& m) {
   const Member* record = find_member(o, m.name);
   if (record == nullptr || record->uid != m.member_uid) {
-    return {"MemberRecordLost", "the FairleadMember of a started member no longer exists", {6, 15}};
+    return {"MemberRecordLost", "this member has run before, but its FairleadMember object is gone", {6, 15}};
   }
   return {};
 }
@@ -91,7 +91,7 @@ Failure failure_of(const Observed& o, const JournalMember& m) {
 }
 
 Failure misfit_of(const Observed& o, const JournalMember& m) {
-  if (m.outside) return {"TakenOver", "this external member will be replaced as part of the takeover", {8}, true};
+  if (m.outside) return {"TakenOver", "this member of the etcd cluster being adopted will be replaced", {8}, true};
   const Journal& journal = o.cluster.journal;
   const Target& target = journal.target;
   const Volume* v = find_volume(o, volume_name(m.name));

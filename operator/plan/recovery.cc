@@ -102,7 +102,7 @@ RequestReport report_recovery(const Observed& o, const Request& q) {
     return RequestReport{q.name, progress, std::string(reason), std::move(text)};
   };
   if (const std::optional<Operation>& op = journal.operation; op && op->kind == OperationKind::kRecoverQuorum) {
-    const std::string text = op->member + " has the data of " + op->survivor;
+    const std::string text = "new member " + op->member + " takes over the data of surviving member " + op->survivor;
     if (op->survivor != q.member)
       return make_result(Progress::kWaiting, "OtherRecovery", "another recovery is in progress: " + text);
     if (!journal.cluster_id)

@@ -126,8 +126,8 @@ class Reporter {
     };
     if (m.outside) {
       r->healthy = serves(o_, m);
-      return say("TakenOver", r->healthy ? "this external member keeps serving until it is replaced"
-                                         : "this external member is not responding and will be replaced");
+      return say("TakenOver", r->healthy ? "this member of the adopted etcd cluster serves until it is replaced"
+                                         : "this member of the adopted etcd cluster is unreachable and will be replaced");
     }
     if (pod == nullptr) return say("PodMissing", m.bound() ? "the pod is missing" : "not started yet");
     if (const Node* node = find_node(o_, pod->node); node != nullptr && !node->ready && !serves(o_, m))
@@ -245,7 +245,7 @@ class Reporter {
 
   std::string counted() const {
     std::string text = std::to_string(census_.answering) + " of " + format_count(census_.voters, "voter") +
-                       " responding with a leader, " + std::to_string(census_.needed()) + " needed";
+                       " responding with a leader, " + std::to_string(census_.needed()) + " needed for quorum";
     if (census_.unknown != 0) text += "; " + std::to_string(census_.unknown) + " running but not responding";
     return text;
   }
@@ -255,7 +255,7 @@ class Reporter {
       return say(type, Truth::kFalse, space.reason, space.message);
     // A proposal that was committed proves more than a read: the leader's disk and a quorum take writes now.
     if (o_.write_probe.answered) {
-      return say(type, Truth::kTrue, "WriteCommitted", "the latest probe write was committed");
+      return say(type, Truth::kTrue, "WriteCommitted", "the operator's latest test write was committed");
     }
     if (hibernated(c_.journal)) return say(type, Truth::kFalse, "ScaledToZero", kScaledToZero);
     if (!c_.journal.recorded || r_.replicas == 0) return say(type, Truth::kFalse, "NoMembers", "no member is running");
@@ -263,7 +263,7 @@ class Reporter {
       if (census_.unknown == 0) return say(type, Truth::kFalse, "NoMembers", "no member is running yet");
       return say(type, Truth::kUnknown, "NotProbed", "no member has an IP address yet");
     }
-    const std::string failed = "a probe write failed: " + o_.write_probe.error;
+    const std::string failed = "the operator's test write failed: " + o_.write_probe.error;
     const bool somebody =
         std::any_of(o_.endpoints.begin(), o_.endpoints.end(), [](const Endpoint& e) { return e.answered; });
     if (somebody) return say(type, Truth::kFalse, "WriteProbeFailed", failed);
@@ -298,7 +298,7 @@ class Reporter {
       text += (e == found[0] ? "" : ", ") + e->name + " (term " + std::to_string(e->term.value) + ", entry " +
               std::to_string(e->applied.value) + ")";
     }
-    return text + "; entries that only the other members have would be lost";
+    return text + "; recovering from one of them would lose the Raft entries that only other members have";
   }
 
   Condition fault_tolerant(std::string_view type) const {
@@ -311,7 +311,7 @@ class Reporter {
                      shared.name + ", and its failure would cause quorum loss");
     }
     if (spare >= 1) {
-      return say(type, Truth::kTrue, "SpareMembers", "can lose " + format_count(spare, "more member"));
+      return say(type, Truth::kTrue, "SpareMembers", "the cluster can lose " + format_count(spare, "more member"));
     }
     if (census_.voters < 3)
       return say(type, Truth::kFalse, "SingleMember",

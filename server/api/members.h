@@ -1,4 +1,4 @@
-// The Cluster service, ReplaceMember and MoveLeader.
+// Serves etcd's gRPC Cluster service and MoveLeader, and Fairlead's ReplaceMember, which swaps a member for a new one.
 #pragma once
 
 #include "server/api/services.h"

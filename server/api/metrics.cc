@@ -119,7 +119,7 @@ void add_leases(telemetry::Page& page, const node::Stats& s) {
 void add_alarms(telemetry::Page& page, const node::Node& node) {
   const node::Stats& s = node.stats();
   page.counter("fairlead_proposals_repeated_total",
-               "Proposals that were skipped because they were duplicates or were committed too late.",
+               "Committed proposals that were not applied because they were duplicates or had expired.",
                static_cast<double>(s.proposals_repeated));
   page.counter("fairlead_hash_checks_total", "Corruption checks that this member ran as leader.",
                static_cast<double>(s.hash_checks));
@@ -177,9 +177,9 @@ void add_store(telemetry::Page& page, const node::Node& node) {
              static_cast<double>(status.db_size_in_use_bytes));
   page.gauge("fairlead_keyspace_index_bytes", "Memory used by the key index, including the keys.",
              static_cast<double>(k.bytes_index + k.bytes_keys));
-  page.gauge("fairlead_keyspace_tail_bytes", "Size of the applied records that have not been checkpointed yet.",
+  page.gauge("fairlead_keyspace_tail_bytes", "Size of applied writes not yet flushed to the data files.",
              static_cast<double>(k.bytes_tail));
-  page.gauge("fairlead_keyspace_cache_bytes", "Size of the records in memory, including those not checkpointed yet.",
+  page.gauge("fairlead_keyspace_cache_bytes", "Size of the key-value records in memory, cached or awaiting a flush.",
              static_cast<double>(k.bytes_cached));
   page.gauge("fairlead_keyspace_revisions", "Revisions in the index, tombstones included.",
              static_cast<double>(k.revisions));
@@ -220,7 +220,7 @@ void add_v2(telemetry::Page& page, const node::Node& node) {
   page.counter("fairlead_v2_watchers_dropped_total",
                "v2 watchers that were closed because they fell behind the event history.", s.watchers_dropped);
   page.counter("fairlead_v2_writes_refused_total",
-               "v2 writes rejected because of their size, the quota, NOSPACE or the feature level.", s.writes_refused);
+               "v2 writes rejected due to size, quota, NOSPACE or a member without v2 support.", s.writes_refused);
   page.counter("fairlead_v2_auth_refused_total", "v2 requests rejected because an authentication queue was full.",
                s.auth_refused);
 }
@@ -228,7 +228,7 @@ void add_v2(telemetry::Page& page, const node::Node& node) {
 void add_watch_sends(telemetry::Page& page, const node::WatchSendStats& s) {
   const std::string name = "etcd_debugging_server_watch_send_loop_";
   page.histogram(name + "control_stream_duration_seconds",
-                 "Time to send a created or canceled response, averaged per event loop iteration.",
+                 "Time to send a watch created or canceled response, averaged per event loop iteration.",
                  s.seconds[node::WatchSendStats::kControl]);
   page.histogram(name + "watch_stream_duration_seconds",
                  "Time to send a response with events, averaged per event loop iteration.",
@@ -271,14 +271,14 @@ void add_disk(telemetry::Page& page, const node::Node& node, std::string_view lo
   page.gauge("fairlead_damaged_files", "Data files in use that are known to be damaged.",
              static_cast<double>(store.damage_found));
   page.counter("fairlead_snapshot_throttled_seconds_total",
-               "Time that snapshots to other members waited for --fairlead-snapshot-rate.",
+               "Time that sending snapshots to other members was delayed by the --fairlead-snapshot-rate limit.",
                static_cast<double>(s.snapshot_throttled_ns) / 1e9);
   page.counter("fairlead_scrub_passes_total",
                "Completed passes of the scrubber, which verifies the checksums of the data files.",
                static_cast<double>(node.scrubber().stats().passes));
-  page.counter("fairlead_scrub_read_bytes_total", "Bytes that the scrubber has read.",
+  page.counter("fairlead_scrub_read_bytes_total", "Bytes read by the background checksum scan of data files.",
                static_cast<double>(node.scrubber().stats().bytes_read));
-  page.gauge("fairlead_scrub_remaining_bytes", "Bytes left to verify in the current scrubber pass; 0 between passes.",
+  page.gauge("fairlead_scrub_remaining_bytes", "Bytes left in the running checksum scan of data files, or 0.",
              static_cast<double>(node.scrubber().stats().bytes_remaining));
   page.gauge("fairlead_segments", "Data segment files in use.", static_cast<double>(store.segments));
   page.gauge("fairlead_segments_dead_bytes", "Estimated size of the obsolete records in data segments.",
@@ -424,7 +424,7 @@ std::string Metrics::text() {
   page.gauge("fairlead_gateway_watch_cache_bytes",
              "Size of the JSON watch events that the gateway caches to share between watchers.",
              watch_lines_ ? static_cast<double>(watch_lines_->held_bytes()) : 0);
-  page.gauge("fairlead_watch_backlog_full", "1 while writes are delayed because the backlog of watch events is full.",
+  page.gauge("fairlead_watch_backlog_full", "1 while writes are delayed because too many watch events are unsent.",
              node_.watches().hub().backlog_full());
   page.gauge("fairlead_turn_longest_seconds",
              "The longest time that one event loop iteration spent on Raft, apply and watches since the last scrape.",

@@ -1,4 +1,4 @@
-// The Watch service, with one handler per stream. mvcc::WatchHub encodes the events; this adds the response header.
+// etcd's gRPC Watch service, with one handler per stream. It adds response headers to events from mvcc::WatchHub.
 #pragma once
 
 #include <map>

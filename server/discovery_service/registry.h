@@ -1,4 +1,5 @@
-// Creates discovery tokens and adds and removes their entries. It enforces the rules and limits of both protocols.
+// Creates tokens for etcd's cluster discovery and registers members under them, in the v2 store (the "tree"). It
+// enforces the rules and limits of the v2 and v3 discovery protocols.
 //
 // Limits count applied writes and this member's pending proposals, so concurrent writes through other members can
 // exceed them.
@@ -65,7 +66,7 @@ class Registry {
   const Options& options() const { return options_; }
   const Stats& stats() const { return stats_; }
   Waits& waits() { return waits_; }
-  Rejections& rejections() { return rejections_; }
+  Rejections& rejections() { return rejections_; }  // counts rejected requests
 
  private:
   using Applied = std::function<void(const v2::Outcome& outcome)>;

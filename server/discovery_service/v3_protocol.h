@@ -1,7 +1,7 @@
-// Serves the v3 discovery protocol: Range, Put and Watch on the keys of a token (v3_keys.h).
+// Serves etcd's v3 discovery protocol: Range, Put and Watch on the keys under a discovery token (v3_keys.h).
 //
-// Each method wraps the cluster's regular handler, which receives the calls that are not for a discovery token. If that
-// handler is empty, such calls are rejected.
+// Each *_method() returns a gRPC handler that serves discovery calls and passes all others to `fallback`, the regular
+// KV or Watch handler. If `fallback` is empty, those other calls are rejected.
 //
 // Runs on the event loop and must outlive the net::Server.
 #pragma once
@@ -32,7 +32,7 @@ class V3Protocol {
 
   void range(const net::CallRef& call, const etcdserverpb::RangeRequest& request);
   void put(const net::CallRef& call, const etcdserverpb::PutRequest& request);
-  // Returns true if the token exists, or if authentication is enabled and the call has no credentials.
+  // A call counts as discovery if its token exists, or if authentication is enabled and it has no credentials.
   bool is_for_service(const net::ServerCall& call, std::string_view token) const;
   void reject(const net::CallRef& call, const Rejection& rejection);
 

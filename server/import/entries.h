@@ -15,11 +15,11 @@
 
 namespace fairlead::import {
 
-// Returns whether the entry is a v3 read or login.
+// Returns whether the entry is a v3 read or an Authenticate request, which change no data.
 bool only_reads(const WalEntry& entry);
 
-// Returns a log entry for `command`, which V2Replay derived from the v2 request in `entry`. The effect of such a
-// request depends on the v2 store, so EntryConverter itself converts it to a no-op.
+// Returns a log entry for `command`, the effect that the v2 request in `entry` had when V2Replay ran it on etcd's v2
+// store. EntryConverter has no v2 store and turns such a request into a no-op; use this entry in its place.
 raft::Entry v2_command_entry(const WalEntry& entry, std::string_view command);
 
 class EntryConverter {

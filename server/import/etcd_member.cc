@@ -228,7 +228,7 @@ Status check_gap(const io::World& world, const TakeOverArgs& args, const V2Repla
   ASSIGN_OR_RETURN(const std::vector<std::string> names, world.disk->list(wal_dir(args)));
   if (std::ranges::none_of(names, [](const std::string& name) { return name.starts_with("0000000000000000-"); }))
     return replay.gap();
-  world.log->warn("skipped importing v2 keys, if etcd had any", {{"error", replay.gap().message()}});
+  world.log->warn("skipped importing v2 keys, if any: their history has a gap", {{"error", replay.gap().message()}});
   return {};
 }
 
@@ -245,7 +245,7 @@ Result<Commands> import_v2(const io::World& world, const TakeOverArgs& args, con
   if (!out.v2) {
     ASSIGN_OR_RETURN(out.v2, read_v2_bucket(*out.reader, out.state));
   } else if (out.reader->has(bolt::kV2Bucket)) {
-    world.log->warn("importing etcd's v2 store; ignoring the older Fairlead v2 data in etcd's database", {});
+    world.log->warn("importing etcd's v2 store; ignoring older v2 keys left by a restored Fairlead snapshot", {});
   }
   return commands;
 }
@@ -253,7 +253,7 @@ Result<Commands> import_v2(const io::World& world, const TakeOverArgs& args, con
 void drop_v2(const io::World& world, const EtcdWal& wal, V2Replay& replay, const bolt::Reader& database) {
   for (const WalEntry& entry : wal.entries) replay.apply(entry);
   if (replay.store().is_used() || database.has(bolt::kV2Bucket))
-    world.log->warn("skipped importing v2 keys; they remain in etcd's files", {});
+    world.log->warn("skipped importing v2 keys because of --fairlead-drop-v2-keys; they remain in etcd's files", {});
 }
 
 // Converts the unapplied entries for Fairlead's log, from which they are applied once committed.

@@ -1,9 +1,9 @@
 // Reads the data directory of an etcd 3.4 to 3.7 member for conversion into a Fairlead data directory.
 //
-// The result is the state at one log index, plus the later entries in Fairlead's format. Each member is converted
+// The result is the state at one Raft log index, plus the later entries in Fairlead's format. Each member is converted
 // independently and at a different index, so a converted entry must have exactly the effect of the original, including
-// on the v2 tree and its index. If that is impossible, the directory is rejected, unless the cluster has a single
-// member.
+// on the v2 store (the "tree") and its X-Etcd-Index. Otherwise members would diverge, so a directory that cannot be
+// converted exactly is rejected, unless the cluster has a single member.
 //
 // All functions block and write nothing.
 #pragma once
@@ -28,13 +28,14 @@ struct EtcdMemberData {
   uint64_t progress = 0;  // See etcd_progress().
 };
 
-// `as_backup` prepares a new single-member cluster. It is implied for a directory created by `etcdctl backup`.
+// `args` names etcd's directories. With `as_backup`, the result starts a new single-member cluster instead of
+// continuing as the same member. That is implied for a directory created by `etcdctl backup`.
 Result<EtcdMemberData> read_etcd_member(const io::World& world, const TakeOverArgs& args, bool as_backup);
 
 // Reads only the v2 tree, with the entire WAL applied. etcd may be running. Fails for 3.6 and later, which have none.
 Result<std::optional<V2Records>> read_etcd_tree(const io::World& world, const TakeOverArgs& args);
 
-// Returns a number that increases whenever etcd runs on the directory.
+// Returns a number that increases whenever etcd runs on the directory, which reveals an outdated conversion.
 Result<uint64_t> etcd_progress(io::Disk& disk, const TakeOverArgs& args);
 
 }  // namespace fairlead::import

@@ -74,14 +74,14 @@ Status read_history(const json& root, V2Store& out) {
   for (const json& event : json_field(queue, "Events")) {
     const json& node = json_field(event, "node");
     const uint64_t index = json_number(node, "modifiedIndex");
-    if (index > out.index) return data_loss("an event has a higher index than the v2 store");
+    if (index > out.index) return data_loss("an event in etcd's v2 history is ahead of the v2 store's current index");
     events[index] = &event;
     if (is_clients(json_view(node, "key"))) out.client_index = std::max(out.client_index, index);
   }
   size_t count = 0, bytes = 0;
   for (uint64_t index = out.index; index > v2::kFirstIndex && events.contains(index); --index, ++count) {
     const std::optional<std::string> record = event_record(*events[index]);
-    if (!record) return data_loss("the event " + std::to_string(index) + " has a malformed expiration");
+    if (!record) return data_loss("the v2 event at index " + std::to_string(index) + " has a malformed expiration");
     bytes += record->size();
     if (count == v2::kHistoryEventsMax || (count > 0 && bytes > v2::kHistoryBytesMax)) break;
     if (is_clients(json_view(json_field(*events[index], "node"), "key")))
@@ -136,7 +136,7 @@ Status read_node(const json& object, MangledNodes& mangled, V2Store& out) {
   if (!node.dir && v2::is_below(node.path, "/0")) out.cluster.load(node.path, node.value);
   if (!is_clients(node.path)) return {};
   const std::optional<int64_t> expiration = parse_time(json_text(object, "ExpireTime"));
-  if (!expiration) return data_loss("the node " + std::string(node.path) + " has a malformed expiration");
+  if (!expiration) return data_loss("the v2 key " + std::string(node.path) + " has a malformed expiration");
   node.expiration = *expiration;
   node.created_index = json_number(object, "CreatedIndex");
   node.modified_index = json_number(object, "ModifiedIndex");

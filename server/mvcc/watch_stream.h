@@ -26,22 +26,22 @@ struct Watcher {
   std::string key, end;
   bool one_key = false, open = false;  // `open` means that the range has no upper bound
   bool prev_kv = false, no_put = false, no_delete = false, progress_notify = false, fragment = false;
-  int64_t start = 0;        // earlier events are skipped
+  int64_t start = 0;        // events before this revision are skipped
   int64_t requested_start = 0;  // the start revision in the request
   State state = State::kLive;
-  size_t at = 0;      // index in the WatchMatcher list that holds this watcher
+  size_t at = 0;      // this watcher's index in its list in WatchMatcher, which finds watchers by key
   Position cursor;    // the next revision and sub-revision to send, if unsynced or `group` is set
   uint64_t read = 0;  // the ID of the disk read in state kReading
-  // Set if so many synced watchers share this range that its events are queued in a backlog and sent in steps.
+  // Set if so many synced watchers share this range that its events are queued and sent a limited batch at a time.
   WatchFanOut<Watcher>::Group* group = nullptr;
   bool sent_since_tick = false;  // if set, the next periodic progress notification is skipped
-  // These fields are scratch state for the current entry or step.
-  bool listed = false, blocked = false;  // it is in WatchHub's `touched` list; it needs a record from disk
+  // These fields are scratch state while WatchHub processes one Raft entry or one batch of queued or past events.
+  bool listed = false, blocked = false;  // listed: in WatchHub's list of affected watchers; blocked: needs a disk read
   int64_t partial_main = 0;              // the revision of the events in `partial`
-  std::vector<Bytes> partial;  // events of an incomplete revision
+  std::vector<Bytes> partial;  // events of a revision that may have more events to come
   std::vector<Bytes> complete;  // events ready to be sent, in one message
   size_t partial_bytes = 0, complete_bytes = 0;
-  size_t partial_memory = 0;  // a shared event is charged to its first watcher
+  size_t partial_memory = 0;  // memory used by `partial`; an event shared by watchers counts only for the first
 
   bool contains(std::string_view k) const { return one_key ? k == key : k >= key && (open || k < end); }
   bool overlaps(std::string_view first, std::string_view last) const {  // inclusive bounds
@@ -60,7 +60,8 @@ struct Stream {
   std::map<int64_t, std::unique_ptr<Watcher>> watchers;
   size_t not_live = 0;      // number of unsynced watchers
   int64_t ready_until = 0;  // while not ready, the last revision at which the stream was ready
-  size_t excess_bytes = 0;  // backlog bytes sent since the stream filled, excluding each watcher's last revision
+  // Bytes of queued events (see Watcher::group) sent although the stream was full, not counting each watcher's latest.
+  size_t excess_bytes = 0;
   WatchBatch out;
 };
 

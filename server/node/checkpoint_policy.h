@@ -13,9 +13,9 @@ constexpr io::Nanos kCheckpointRetry = 1 * io::kSecond;  // delay after a failed
 constexpr size_t kIdleCheckpointTailBytes = 1 << 20;  // an idle member flushes only if Backlog::tail_bytes reaches this
 constexpr size_t kSnapshotLogFactorMax = 4;  // multiplies the log size limit while a snapshot is being sent
 
-struct Backlog {
+struct Backlog {  // the inputs for deciding whether a checkpoint is due
   bool has_checkpoint = true;
-  uint64_t tail_bytes = 0;  // size of the records not yet checkpointed
+  uint64_t tail_bytes = 0;  // size of the applied writes that no checkpoint has written yet
   bool log_out_of_space = false;
   io::Nanos since_start = 0;
   io::Nanos since_checkpoint = 0;
@@ -26,7 +26,7 @@ bool checkpoint_due(const Config& config, const Backlog& backlog);
 struct LogUsage {
   uint64_t bytes = 0;
   uint64_t bytes_max = 0;    // above this size a checkpoint compacts the log
-  uint64_t store_bytes = 0;  // total size of the data segments
+  uint64_t store_bytes = 0;  // total size of the key-value data files
 };
 // Returns how much log to keep for lagging members. Beyond this size, sending a snapshot is cheaper.
 uint64_t log_retention_bytes(const LogUsage& log);
@@ -35,11 +35,11 @@ uint64_t log_retention_bytes(const LogUsage& log);
 bool log_has_grown(const Config& config, uint64_t grown);
 bool log_needs_checkpoint(const Config& config, const LogUsage& log, uint64_t grown, io::Nanos since_checkpoint);
 
-struct LogReaders {  // the positions that determine which log entries are still needed
+struct LogReaders {  // the Raft indexes that determine which log entries are still needed
   Index checkpoint;  // applied index of the checkpoint just written
   Index previous_checkpoint;
   Index slowest_follower;                // the lowest match index
-  Index first_retained;                  // the entries from here on total log_retention_bytes()
+  Index first_retained;                  // the entries from this index to the end fill log_retention_bytes()
   std::optional<Index> oldest_snapshot;  // index of the oldest snapshot being sent
 };
 Index first_index_to_keep(const Config& config, const LogUsage& log, bool out_of_space, const LogReaders& readers);

@@ -92,13 +92,13 @@ void Checkpointer::on_checkpoint(const Status& status, const storage::Checkpoint
   if (last_failed_) {
     // Records that become obsolete before the retry then need not be written, which matters on a full disk.
     replica_.keyspace().thaw(std::move(*args.tail));
-    return replica_.logger().error("failed to write a checkpoint; retrying", {{"error", status.message()}});
+    return replica_.logger().error("failed to flush applied state to disk; retrying", {{"error", status.message()}});
   }
   FAILPOINT(afterCommit);
   ++replica_.stats.checkpoints;
   replica_.keyspace().flushed();
   compacted_ = compacted;
-  replica_.logger().debug("checkpoint written", {{"applied-index", args.applied.value}});
+  replica_.logger().debug("flushed the applied state to disk", {{"applied-index", args.applied.value}});
   release_log(args.applied);
   log_bytes_after_last_ = replica_.log->bytes_total();
   hooks_.on_written();

@@ -42,7 +42,7 @@ bool HistoryGuard::contradicts(const raft::Message& message) {
     if (!at && differs(entry.index, entry.term)) at = entry.index;
   if (!at) return false;
   if (append->commit >= at)
-    exit_diverged(message.from, "entry " + std::to_string(at.value) + " has a different term on the leader");
+    exit_diverged(message.from, "Raft entry " + std::to_string(at.value) + " has a different term on the leader");
   return true;
 }
 
@@ -84,7 +84,7 @@ void HistoryGuard::tick() {
   if (contradictions_.empty() || !is_confirmed_leader()) return;
   for (const auto& [id, difference] : contradictions_) {
     if (!replica_.transport->connected(id)) continue;
-    replica_.logger().error("a member's Raft history contradicts the cluster's; requesting that it exit",
+    replica_.logger().error("a member's Raft log has diverged from the cluster's; asking that member to exit",
                             {{"remote-peer-id", hex(id.value)}, {"difference", difference}});
     peer_calls_.notify(id, kCallOtherHistory, peer::to_wire_text(difference));
   }

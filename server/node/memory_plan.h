@@ -17,14 +17,14 @@ struct MemoryPlan {
 
   // Covers code, stacks, kernel structures, the page cache and fragmentation.
   uint64_t program() const { return 16 * kMiB + total / 32; }
-  // Covers recent log entries, the current and the next checkpoint, and defragmentation.
+  // Covers recent Raft log entries, two checkpoints (flushes of applied writes to disk) and defragmentation.
   uint64_t write_path() const { return std::min(total / 32 * 3, 1024 * kMiB); }
-  uint64_t checkpoint() const { return share(40, 256 * kMiB); }  // for records awaiting one flush to disk
+  uint64_t checkpoint() const { return share(40, 256 * kMiB); }  // the writes buffered for one checkpoint
   // The rest is for the data, connections and watchers, the value cache, and requests and responses.
   uint64_t usable() const { return saturating_sub(total, program() + write_path()); }
-  // At this size of the data the cluster raises NOSPACE.
+  // The cluster raises the NOSPACE alarm when the stored data needs this much memory.
   uint64_t data_max() const { return std::max(total / 8, saturating_sub(usable(), total / 8)); }
-  // With more data than this a member cannot run at all.
+  // A member cannot run at all if its stored data needs more memory than this.
   uint64_t loadable() const { return std::max(4 * kMiB, usable() + write_path() / 2); }
   // Connections and watchers get at least this much, regardless of the data size.
   uint64_t clients_min() const { return std::max(4 * kMiB, total / 32); }

@@ -20,10 +20,10 @@ enum CallKind : uint8_t {
   kCallTimeToLive = 3,
   kCallHashKv = 5,
   kCallMemberChange = 7,
-  kCallV2Hash = 9,  // payload: u64 log index; reply: u64 hash of the v2 tree there; needs feature level 3
-  // Notifications have no reply. The old release 0aa57c2 ignores them as replies to unknown calls.
-  kCallStarts = 32,        // payload: the sender's history of process starts (peer::Starts)
-  kCallOtherHistory = 34,  // the leader makes a diverged member exit; payload: where the histories differ
+  kCallV2Hash = 9,  // payload: u64 Raft index; reply: u64 hash of the v2 store at that index; needs v2 enabled
+  // Notifications have no reply. Their values are even, so older releases ignore them as replies to unknown calls.
+  kCallStarts = 32,        // payload: the sender's record of process startups, to detect stale data directories
+  kCallOtherHistory = 34,  // the leader tells a member with a diverged Raft log to exit; payload: the difference
 };
 
 // An incoming call.

@@ -124,7 +124,7 @@ void Removal::update_peer_urls() {
   changes_.change(std::move(change), 0, [this](const Status& status, const state::MemberChange*) {
     if (status.is_ok()) return;
     replica_.logger().warn(
-        "this member still has its peer URLs from the previous cluster; change them with member update",
+        "cannot update this member's peer URLs after --force-new-cluster; run `fairleadctl member update`",
         {{"error", status.message()}});
   });
 }

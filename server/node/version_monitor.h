@@ -27,10 +27,10 @@ class VersionMonitor {
   // Returns the highest feature level that a peer supports, or 0 if it has never connected.
   uint32_t level_of(MemberId peer) const;
   void on_hello(MemberId peer, uint32_t level) { peer_levels_[peer] = level; }  // called on a peer handshake
-  // Peers must support a level as soon as its entry is in the local log.
+  // Returns the feature level that peers must support. A raise counts once it is in the local Raft log.
   uint32_t required_level() const { return std::max(replica_.state().feature_level(), appended_level_); }
 
-  // Each of these is called once per loop iteration.
+  // decide_version() and raise_feature_level() run once per event loop iteration and propose any change that is due.
   void decide_version();
   void raise_feature_level();
   void on_appended(const raft::Entry& entry);
@@ -43,14 +43,14 @@ class VersionMonitor {
 
   Replica& replica_;
   Proposals& proposals_;
-  const Roster& roster_;
-  Checkpointer& checkpointer_;
+  const Roster& roster_;  // the member list
+  Checkpointer& checkpointer_;  // writes the applied state to disk
   std::vector<state::ApiLevel> versions_seen_;
   bool version_proposed_ = false;
   io::Nanos version_check_at_ = 0;
   io::Nanos downgrade_check_at_ = 0;
   std::map<MemberId, uint32_t> peer_levels_;
-  uint32_t appended_level_ = 0;
+  uint32_t appended_level_ = 0;  // the highest feature level in the local Raft log, applied or not
   bool level_proposed_ = false;
 };
 

@@ -43,19 +43,19 @@ class Watches {
   void read_history();  // called once per loop iteration
   void deliver();       // called once per loop iteration
   void set_memory_limits(size_t watchers, size_t events) { hub_.set_memory_limits(watchers, events); }  // in bytes
-  // When the keyspace is replaced, watchers read the events that they missed from the history of `next`.
+  // Called when a snapshot replaces the keyspace. Watchers then read missed events from `next`, the new state.
   void end_history_reads() { history_reads_.cancel_callbacks(); }
   void before_state_replaced(const state::State& next);
 
  private:
   Status check(const state::Caller& caller, const mvcc::WatchCreateRequest& request) const;
   void count_sends(double seconds, const std::array<uint64_t, WatchSendStats::kKinds>& sent, uint64_t events);
-  void read_records(const mvcc::HistoryRead& read);
-  void scan_records(const mvcc::HistoryRead& read);
+  void read_records(const mvcc::HistoryRead& read);  // reads individual revisions from disk
+  void scan_records(const mvcc::HistoryRead& read);  // reads a range of revisions from disk
   void history_failed(uint64_t read, const Status& reason);
 
-  Replica& replica_;
-  ReadBarrier& barrier_;
+  Replica& replica_;  // this member's state machine, storage and Raft
+  ReadBarrier& barrier_;  // waits for a ReadIndex
   mvcc::WatchHub hub_{&replica_.keyspace(), replica_.config.watch_limits};
   std::map<mvcc::StreamId, WatchSink*> sinks_;
   Lifetime history_reads_;  // canceled when the keyspace is replaced

@@ -1,8 +1,9 @@
-// Observes the members and their messages for the v2 checker. It records the index of each change, the clock that each
-// timestamp came from, and the earliest time at which the cluster could enable v2 by raising its feature level.
+// Collects evidence for the simulation's check of the etcd v2 API: the v2 index of each change, the clock that each
+// timestamp came from, and when the cluster first proposed to enable v2. v2 is enabled by raising the feature level,
+// the version of formats and protocols that all members support.
 //
-// Invariants: all members record the same event for an index. No v2 entry is sent before an entry that raises the
-// level, and none reaches an older release.
+// It checks that all members record the same event for a v2 index, that no Raft entry with a v2 write is sent before
+// the entry that enables v2, and that none reaches a member whose release lacks v2.
 #pragma once
 
 #include <array>
@@ -24,7 +25,7 @@ class Witness {
  public:
   Witness(Cluster* cluster, Evidence* evidence, ReportFailure fail);
 
-  void observe();  // must be called long before the event history overflows
+  void observe();  // reads each member's new v2 events; call it often, as members keep only the latest ones
 
  private:
   void read_event(size_t machine, const node::Node& node, uint64_t index);

@@ -96,7 +96,7 @@ Result<ClusterConfig> decode_cluster_config(std::string_view bytes) {
   Reader in(bytes);
   auto format = in.fixed<uint8_t>();
   if (format < 1 || format > kConfigFormatReplacing)
-    return data_loss("the manifest's configuration has an unknown format");
+    return data_loss("the cluster membership in the manifest file has an unknown format");
   ClusterConfig out;
   ASSIGN_OR_RETURN(out.raft, raft::Configuration::decode(in.lengthed()));
   for (uint64_t n = in.varint(); in.ok() && n > 0; --n) {
@@ -120,9 +120,9 @@ Result<ClusterConfig> decode_cluster_config(std::string_view bytes) {
   if (format == kConfigFormatReplacing) {
     out.changes.replacement = {MemberId(in.fixed<uint64_t>()), MemberId(in.fixed<uint64_t>())};
     if (!out.members.contains(out.changes.replacement->successor))
-      return data_loss("the manifest's configuration has a replacement that is not a member");
+      return data_loss("the manifest file records a member replacement whose new member is not in the member list");
   }
-  if (!in.ok()) return data_loss("the manifest's configuration is malformed");
+  if (!in.ok()) return data_loss("the cluster membership in the manifest file is malformed");
   return out;
 }
 

@@ -1,5 +1,5 @@
-// Keeps the most recent events of the v2 tree for waitIndex, one metadata record each. Every change is one event with
-// the next index, so the history also determines the tree's current index.
+// Keeps the latest events of the etcd v2 store (the "tree") for watches with waitIndex. They live in mvcc::SideTable,
+// which persists all state other than v3 keys. Each change is one event, so the newest gives the tree's current index.
 //
 // Bounds: kHistoryEventsMax and kHistoryBytesMax. The newest event always stays.
 #pragma once
@@ -23,7 +23,7 @@ constexpr uint64_t kFirstIndex = 1;
 class History {
  public:
   Status load(const mvcc::SideTable& records);
-  // `record` is the event with the next index. `records` holds all metadata records; `position` orders writes to it.
+  // Stores `record`, the next encoded event. `position` is the Raft index of the write and its number in that entry.
   void add(mvcc::SideTable& records, std::string_view record, mvcc::SidePosition position);
 
   uint64_t index() const { return index_; }

@@ -80,12 +80,12 @@ void OfflineClean::look() {
   if (!fatal_.is_ok()) return end(fatal_);
   const StoreStats stats = store_->stats();
   if (cleaner_->stats().runs_failed >= kFailuresMax)
-    return end(stats.damage_found > 0 ? data_loss("a segment is damaged")
+    return end(stats.damage_found > 0 ? data_loss("a data segment file is damaged")
                                       : internal_error("defragmentation was aborted"));
   if (round_over_ && over_at_ == 0) over_at_ = world_.loop->now();
   const bool waited = over_at_ != 0 && world_.loop->now() - over_at_ > kRemoveWaitMax;
   if (round_over_ && !store_->busy() && log_->idle() && (waited || !orphans_left()))
-    return end(stats.damage_found > 0 ? data_loss("a segment is damaged and was left unchanged") : Status());
+    return end(stats.damage_found > 0 ? data_loss("a data file is damaged and was not defragmented") : Status());
   world_.loop->add_timer(world_.loop->now() + kLookEvery, [this] { look(); });
 }
 

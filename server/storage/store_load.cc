@@ -24,8 +24,8 @@ Status load_side(io::Disk& disk, const std::string& dir, const SegmentList::Segm
     }
   }
   if (seen != segment.info.records)
-    return segment.reader->damage(
-        0, std::to_string(seen) + " records instead of " + std::to_string(segment.info.records) + ", counted");
+    return segment.reader->damage(0, "found " + std::to_string(seen) + " records instead of " +
+                                         std::to_string(segment.info.records) + " when reading from the start");
   return {};
 }
 
@@ -79,7 +79,7 @@ Result<Store::Records> read_records(const SegmentList& list, const std::vector<m
       return not_found("revision " + std::to_string(positions[i].main) + "/" + std::to_string(positions[i].sub) + how);
     };
     const size_t s = list.find(place);
-    if (s == list.key_segments || place < list.segments[s].info.first) return absent(" is not in any segment");
+    if (s == list.key_segments || place < list.segments[s].info.first) return absent(" is not in any data file");
     const SegmentReader& reader = *list.segments[s].reader;
     const size_t b = reader.block_of(place);
     if (s != segment || b != block_number) {

@@ -157,7 +157,7 @@ std::string slow_requests_html(const std::vector<SlowRequest>& calls) {
       "<!doctype html><html><head><meta charset=\"utf-8\"><title>slow requests</title><style>"
       "body{font:14px sans-serif}td,th{padding:2px 8px;text-align:right;border-bottom:1px solid #ddd}"
       ".l{text-align:left}</style></head><body><h1>Slowest recent requests</h1><p>Times in ms. Log "
-      "sync is part of Raft; a request without stages was served locally, or failed before it was "
+      "sync time is included in raft time. A request with only a total was served locally, or failed before it was "
       "proposed. <a href=\"?format=json\">JSON</a></p><table><tr><th class=l>began</th><th class=l>method</th>"
       "<th>total</th><th>receive</th><th>check</th><th>queue</th><th>raft</th><th>log sync</th><th>apply wait</th>"
       "<th>apply</th><th>respond</th><th class=l>code</th><th class=l>from</th><th class=l>request</th></tr>\n";

@@ -13,7 +13,7 @@
 
 namespace fairlead::server {
 
-// Returns true if --proxy is set or the data directory belongs to a proxy. Fails if a proxy would find member data.
+// True if --proxy is set or the data directory is a proxy's. Fails if a proxy's directory holds a member's data.
 Result<bool> starts_as_proxy(const io::World& world, const Options& options);
 
 class ProxyMode {
@@ -22,7 +22,7 @@ class ProxyMode {
   ProxyMode(const io::World& world, const Options& options, TlsSetup& tls);
   ~ProxyMode();
 
-  // The proxy is listening when this returns. `on_fatal` runs on the loop if the flags yield no members.
+  // Starts listening. `bootstrap` then finds the members from flags or discovery; if that fails, `on_fatal` is called.
   Status start(const server_member::Listeners& listeners, const net::ServerOptions& server_options,
                Bootstrap& bootstrap, std::function<void(const Status&)> on_fatal);
 
