@@ -144,7 +144,7 @@ bool is_below(std::string_view text, std::string_view path) {
 Status add_mount_path(const std::string& path, Words& paths) {
   const Words parts = split(path, '/');
   if (!path.starts_with('/') || !std::all_of(parts.begin() + 1, parts.end(), is_file_name)) {
-    return invalid_argument("mount path \"" + path + "\" must be absolute and normalized, with names of [A-Za-z0-9._-]");
+    return invalid_argument("mount path \"" + path + "\" must be absolute, normalized and use only [A-Za-z0-9._/-]");
   }
   for (const std::string& other : paths) {
     if (is_below(path, other) || is_below(other, path)) {

@@ -127,7 +127,7 @@ class Reporter {
     if (m.outside) {
       r->healthy = serves(o_, m);
       return say("TakenOver", r->healthy ? "this member of the adopted etcd cluster serves until it is replaced"
-                                         : "this member of the adopted etcd cluster is unreachable and will be replaced");
+                                         : "this member of the adopted cluster is unreachable and will be replaced");
     }
     if (pod == nullptr) return say("PodMissing", m.bound() ? "the pod is missing" : "not started yet");
     if (const Node* node = find_node(o_, pod->node); node != nullptr && !node->ready && !serves(o_, m))
