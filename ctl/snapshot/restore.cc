@@ -268,7 +268,7 @@ Status restore_any(Context& c, const RestoreArgs& args) {
           format_count(report.records, "key version").c_str(), format_count(report.leases, "lease").c_str(),
           format_count(report.users, "user").c_str(), format_count(report.roles, "role").c_str());
   if (report.v2_index > 0)
-    fprintf(stderr, "v2 tree: index %llu, %s\n", static_cast<unsigned long long>(report.v2_index),
+    fprintf(stderr, "restored the v2 API's data: index %llu, %s\n", static_cast<unsigned long long>(report.v2_index),
             format_count(report.v2_nodes, "node").c_str());
   return {};
 }

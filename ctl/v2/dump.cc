@@ -39,13 +39,13 @@ Lifetime lifetime_of(const std::string& key, const Node& node, const Lifetime& d
 
 Result<Response> parse_dump(std::string_view file) {
   const std::string text = plain_text(file);
-  if (trimmed(text).empty()) return invalid_argument("it is empty");
-  if (text.starts_with("HTTP/")) return invalid_argument("it begins with HTTP headers (curl -i)");
+  if (trimmed(text).empty()) return invalid_argument("the file has no JSON: it is empty");
+  if (text.starts_with("HTTP/")) return invalid_argument("the file begins with HTTP headers (curl -i)");
   Result<Response> response = parse_response(text);
   if (!response.is_ok() && text.size() < 4096 && text.find("\"errorCode\"") != std::string::npos)
-    if (const auto error = parse_key_error(text)) return invalid_argument("it is an error response: " + *error);
+    if (const auto error = parse_key_error(text)) return invalid_argument("the file is an error response: " + *error);
   if (response.is_ok() && !response->action.empty() && response->action != "get")
-    return invalid_argument("it is the reply to a " + json_string(response->action) + ", not to a \"get\"");
+    return invalid_argument("the file is the reply to a " + json_string(response->action) + ", not to a \"get\"");
   return response;
 }
 
@@ -93,7 +93,7 @@ Result<Dump> read_dump(std::string_view file, std::string_view prefix) {
   const auto twice = std::adjacent_find(dump.puts.begin(), dump.puts.end(),
                                         [](const Change& a, const Change& b) { return a.key == b.key; });
   if (twice != dump.puts.end())
-    return invalid_argument("it has the key " + json_string(twice->key.substr(prefix.size())) + " twice");
+    return invalid_argument("the file has the key " + json_string(twice->key.substr(prefix.size())) + " twice");
   return dump;
 }
 

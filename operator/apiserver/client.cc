@@ -150,7 +150,7 @@ Result<Json> Client::write_with_fault(const Request& request, FaultKind kind) {
     case FaultKind::kUnavailable:
       return unavailable(kNoAnswer);
     default:
-      return internal_error("this fault cannot be injected into a write");
+      return internal_error("the simulated API server cannot inject the requested kind of fault into a write");
   }
 }
 

@@ -9,7 +9,7 @@
 namespace fairlead::ops {
 
 // During a rollout, dry-runs one new pod. Also finds fields of spec.scheduling that Kubernetes has dropped. Records
-// both results in view->observed, the planner's input. `pods` are in the order of view->observed.pods.
+// both in view->observed, from which the operator chooses its next action. `pods` is ordered like view->observed.pods.
 Status check_pods(kube::Api& api, const std::vector<kube::Json>& pods, View* view);
 
 // A ResourceQuota counts the dry run in addition to the pod that it would replace. Returns true if `rejection` comes

@@ -53,7 +53,7 @@ Result<TaskState> find_source(kube::Api& api, const View& view, const Json& give
   if (!source->claim.empty()) return find_volume(api, {cluster.name_space, source->claim}, q);
   source->store = given.contains("store") ? at(given, {"store"}) : store_of(view);
   if (source->store.is_null())
-    return unusable("spec.source specifies no backup, volume or store, and the cluster has no spec.backup.store");
+    return unusable("spec.source sets none of backup, dataVolume and store, and the cluster has no spec.backup.store");
   std::string path = string_at(given, {"path"});
   q->newest = path.empty();
   if (q->newest) {

@@ -21,7 +21,7 @@ struct StoreOptions {  // where backups are stored
 };
 
 struct RestoreOptions {
-  // The source (a FairleadBackup, a path in the store or a member's PVC), and whether to "Keep" or "Reset" its users.
+  // The source (a FairleadBackup, a path in the backup store or a member's PVC); "Keep" or "Reset" its etcd users.
   std::string backup, path, data_volume, users;
   std::optional<int64_t> bump_revision;  // the amount to add to the restored revision
   bool dry_run = false;
@@ -44,8 +44,8 @@ struct Options {
   std::string name;                                             // the name of the object to create
   std::string member;                                           // for move-leader and recover-quorum
   std::string verify;                                           // how to verify a new backup: "Checksum" or "Restore"
-  bool verbose = false;                                         // for the `why` command
-  bool undo = false;                                            // for hibernate
+  bool verbose = false;                                         // for `why`, which explains the cluster's state
+  bool undo = false;                                            // for hibernate: restarts the stopped members
   int replicas = 0;                                             // for hibernate --undo; 0 keeps the member count
   StoreOptions store;
   RestoreOptions restore;

@@ -1,5 +1,5 @@
-// Handles the parts of kubectl's writes that the built-in API server lacks: strict field validation, more patch types
-// and deletion protection. Thread-safe.
+// When the operator runs locally without Kubernetes, kubectl talks to a simulated API server. This adds what that
+// server lacks for writes: strict field validation, more patch types and deletion protection. Thread-safe.
 #pragma once
 
 #include "operator/apiserver/http_front.h"

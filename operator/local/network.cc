@@ -43,7 +43,7 @@ Result<Network> reserve_network() {
     for (const uint16_t port : {2379, 2380, 2381}) RETURN_IF_ERROR(check_port(prefix + "0.1", port));
     return Network{prefix, std::move(reservation)};
   }
-  return unavailable("all loopback networks are in use by other local mode instances: stop one of them");
+  return unavailable("other locally running operators use all available 127.N.0.0/16 networks: stop one of them");
 }
 
 }  // namespace fairlead::local

@@ -21,7 +21,7 @@ bool finalize_volume(Round& r, const Volume& v, const std::string& member, const
     r.block(member, "VolumeTerminating", "volume " + v.name + " is being deleted", {9, 17}, false);
   } else if (!unprotect(r, v)) {
     r.act(DeleteVolume{ref(v)}, "VolumeDeleted",
-          is_scratch(r.journal, member) ? "the volume was created for a restore or member move that was not carried out"
+          is_scratch(r.journal, member) ? "the volume was created for an abandoned restore or relocation of a member"
                                         : std::string(why) + ", and spec.storage.reclaim is Delete",
           {9, 15});
   }
@@ -152,7 +152,7 @@ void forget_kept_volumes(Round& r) {
   Journal next = r.journal;
   if (next.operation || std::erase_if(next.former, done) == 0) return;
   r.write(std::move(next), "VolumesKept",
-          "the volumes of the previous cluster are retained; delete them when they are no longer needed", {9, 27});
+          "the volumes of the replaced members are retained; delete them when they are no longer needed", {9, 27});
 }
 
 void forget_scratch_volumes(Round& r) {
@@ -163,7 +163,7 @@ void forget_scratch_volumes(Round& r) {
   if (std::none_of(r.journal.former.begin(), r.journal.former.end(), done)) return;
   Journal next = r.journal;
   std::erase_if(next.former, done);
-  r.write(std::move(next), "RestoreEnded", "cleaned up after a restore or member move that was not carried out", {9});
+  r.write(std::move(next), "RestoreEnded", "cleaned up after an abandoned restore or relocation of a member", {9});
 }
 
 void clean_up_former_members(Round& r) {

@@ -19,7 +19,7 @@ void ask(Round& r, Request request, std::string reason, std::string text, std::v
 JournalMember& member_of(Journal& journal, const std::string& name) {
   const auto it = std::find_if(journal.members.begin(), journal.members.end(),
                                [&](const JournalMember& m) { return m.name == name; });
-  CHECK(it != journal.members.end(), "an operation must refer to a member in the journal");
+  CHECK(it != journal.members.end(), "a membership change must refer to a member that is listed in status.intent");
   return *it;
 }
 
@@ -119,7 +119,7 @@ void add_member(Round& r) {
   if (op.replaces.empty() && !is_still_needed(r.o, m) && !PLANTED(kOperatorNoWayBack)) {
     return cancel_addition(
         r, "ScaledDown",
-        "spec.replicas is " + std::to_string(r.journal.target.replicas) + " again: the new member is not needed");
+        "spec.replicas was changed back to " + std::to_string(r.journal.target.replicas) + ": no new member is needed");
   }
   if (const Failure f = failure_of(r.o, m); !f.reason.empty()) return cancel_addition(r, f.reason, f.text);
   const Endpoint* e = find_endpoint(r.o, m.name);
@@ -127,7 +127,7 @@ void add_member(Round& r) {
     return cancel_addition(r, f.reason, f.text);  // Its volume may be impossible to provision.
   }
   if (op.replaces.empty() && move_has_failed(r.o, m))
-    return cancel_addition(r, "MoveFailed", "the scheduler found no better node for the new member");
+    return cancel_addition(r, "MoveFailed", "the new member found no node that spreads the members more evenly");
   if (op.replaces.empty() && (e == nullptr || !e->answered) && repair_waits(r.o))
     return cancel_addition(r, "RepairFirst",
                            "removing a failed member first, which may free resources for the new member");
@@ -225,8 +225,8 @@ bool members_unexpected(Round& r) {
   }
   if (r.o.write_probe.fence > r.journal.operations && !PLANTED(kOperatorFenceIgnored)) {
     r.block("", "JournalOutdated",
-            "the membership was last changed by operation " + std::to_string(r.o.write_probe.fence) +
-                ", but status.intent ends at operation " + std::to_string(r.journal.operations) +
+            "the cluster has applied the operator's membership change number " + std::to_string(r.o.write_probe.fence) +
+                ", but the operator's record (status.intent) ends at " + std::to_string(r.journal.operations) +
                 ": Kubernetes was restored to an older state; membership changes are blocked",
             {13, 19, 21}, true);
     return true;
@@ -241,7 +241,7 @@ bool members_unexpected(Round& r) {
     for (const FormerMember& f : r.journal.former) {
       if (!is_listed_as(r.o, l, f.name, f.id)) continue;
       ask(r, RemoveMember{f.name, any_voter(r), l.id}, "MemberLeaves",
-          "removing a member that was added after its addition had been canceled", {2, 12, 19});
+          "removing a member that joined late, after the operator had canceled adding it", {2, 12, 19});
       return true;
     }
     r.block("", "MembershipUnexpected",

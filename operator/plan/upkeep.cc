@@ -36,7 +36,7 @@ bool lacks_certificates(const Round& r) {
 bool waits_for_others(Round& r, const JournalMember& m) {
   if (may_meet(r.o)) return false;
   if (r.journal.target.bootstrap.mode == BootstrapMode::kDnsSrv) {
-    r.block(m.name, "PodTerminating", "waiting for the pods of previous members to terminate", {5, 17}, false);
+    r.block(m.name, "PodTerminating", "waiting for old members' pods to terminate and leave DNS", {5, 17}, false);
   }
   return true;  // In mode Discovery, prepare_registry() reports the cause.
 }

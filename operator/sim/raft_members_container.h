@@ -1,4 +1,4 @@
-// The state of a simulated server container, shared by the source files of RaftMembers.
+// The state of one server container. Internal to RaftMembers, which simulates a cluster's servers in operator tests.
 #pragma once
 
 #include <memory>

@@ -24,7 +24,7 @@ Status check_founded_cluster(const node::Config& config, const std::string& url,
   if (hex(state::bootstrap_cluster_id(ids).value) == cluster_id) return {};
   return failed_precondition(
       "discovery: " + url + " bootstrapped the cluster " + cluster_id +
-      " before the size of the token was changed. Add this server with `member add`, or use a new token");
+      " before the token's cluster size was changed. Add this server with `member add`, or use a new token");
 }
 
 }  // namespace
@@ -104,7 +104,7 @@ void Bootstrap::ask_founder(const std::vector<std::string>& urls, size_t attempt
       if (name == "x-etcd-cluster-id") return finish(check_founded_cluster(config_, url, value));
     if (attempt % kAttemptsPerLogLine == 0)
       world_.log->warn(
-          "the size of the discovery token was changed; waiting for its first member to confirm the cluster",
+          "the discovery token's cluster size was changed; waiting for the cluster ID from the first registered member",
           {{"peer-url", url}, {"error", page.status().message()}});
     world_.loop->add_timer(world_.loop->now() + io::kSecond,
                            lifetime_.guard([this, urls, attempt] { ask_founder(urls, attempt + 1); }));

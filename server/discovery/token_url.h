@@ -24,7 +24,7 @@ struct UrlRequest {
   tls::DialOptions tls;                 // for https
 };
 
-// Fails if the URL or the proxy is invalid.
+// Returns a client for registering and listing members at the URL. Fails if the URL or the proxy is invalid.
 Result<std::unique_ptr<Registry>> registry_of_url(const io::World& world, const UrlRequest& request);
 
 }  // namespace fairlead::discovery

@@ -24,11 +24,11 @@ enum class Reason : uint8_t {
   kMalformed,
   kUnavailable,
   kTokensLimit,
-  kSizeLimit,
-  kEntriesLimit,
-  kEntryBytesLimit,
-  kWritesLimit,
-  kWaitsLimit,
+  kSizeLimit,        // The requested cluster size is too large.
+  kEntriesLimit,     // Too many members have registered with the token.
+  kEntryBytesLimit,  // A member's registration is too large.
+  kWritesLimit,      // Too many writes are in progress.
+  kWaitsLimit,       // Too many requests are waiting for members to register.
 };
 constexpr size_t kReasonCount = static_cast<size_t>(Reason::kWaitsLimit) + 1;
 

@@ -23,8 +23,8 @@ Rows steps(const StatusInfo& info, const Options& options) {
   const char* credentials = info.needs_root ? "-H \"Authorization: $ROOT_AUTH_TOKEN\" " : "";
   return {{"Get a discovery URL for a cluster of size " + size + ". Use it for one cluster only.",
            "curl " + (credentials + ("'" + url)) + "/new?size=" + size + "'"},
-          {"Start each member with it (Fairlead, or etcd up to 3.6):", "etcd --discovery " + url + "/TOKEN ..."},
-          {"Or start each member with its token (Fairlead, or etcd from 3.6 on):",
+          {"Start each member with the URL (Fairlead, or etcd up to 3.6):", "etcd --discovery " + url + "/TOKEN ..."},
+          {"Or start each member with the token in the discovery URL (Fairlead, or etcd from 3.6 on):",
            "etcd --discovery-token TOKEN --discovery-endpoints " + url + " ..."},
           {"List the registered members:", "curl " + url + "/TOKEN"}};
 }
@@ -35,8 +35,8 @@ Rows figures(const StatusInfo& info, const Options& options) {
           {"waiting requests", to_string(info.waits) + " of " + to_string(options.waits_max)},
           {"a token expires after", format_short_duration(options.token_ttl)},
           {"maximum cluster size", to_string(options.size_max)},
-          {"entries per token", "cluster size plus " + to_string(kSpareEntriesMax)},
-          {"bytes per entry", to_string(kEntryBytesMax)},
+          {"maximum registrations per token", "cluster size plus " + to_string(kSpareEntriesMax)},
+          {"maximum bytes per registration", to_string(kEntryBytesMax)},
           {"version", std::string(kFairleadVersion)}};
 }
 

@@ -14,7 +14,7 @@
 
 namespace fairlead::import {
 
-// Values of `format` in the bucket `fairlead`. A release that supports only the first rejects the second.
+// Values of the key `format` in the bbolt bucket `fairlead`. Releases without the v2 API reject kFormatWithV2.
 constexpr std::string_view kFormatPlain = "1";
 constexpr std::string_view kFormatWithV2 = "2";
 
@@ -23,7 +23,7 @@ constexpr size_t kV2WindowBytes = 32 << 20;
 // Holds one batch ("window") of records in memory at a time, and rereads the data files for each batch.
 class V2BucketWriter {
  public:
-  // `records` is the number of v2 records in the point-in-time view of the store that `pin` reads.
+  // `records` counts the v2 nodes and events to write. write_some() reads them from `pin`, a frozen view of the store.
   explicit V2BucketWriter(uint64_t records, size_t window_bytes = kV2WindowBytes)
       : records_(records), window_bytes_(window_bytes) {}
 

@@ -94,7 +94,8 @@ V2Replay::Step V2Replay::apply(const WalEntry& entry) {
 
 void V2Replay::expect(uint64_t entry_index) {
   if (entry_index <= store_.entry_index || !gap_.is_ok()) return;
-  gap_ = data_loss("entry " + std::to_string(store_.entry_index + 1) + " is neither in a .snap file nor in the log");
+  gap_ = data_loss("etcd's Raft entry " + std::to_string(store_.entry_index + 1) +
+                   " is neither in a .snap file nor in the log");
 }
 
 V2Replay::Step V2Replay::apply_request(const WalEntry& entry) {

@@ -264,17 +264,17 @@ bool WatchHub::catching_up() const {
 
 void WatchHub::feed_records(uint64_t read, const ColdRecords& records) {
   auto it = impl_->jobs.find(read);
-  CHECK(it != impl_->jobs.end(), "history read completed twice");
+  CHECK(it != impl_->jobs.end(), "a disk read of past events for a watcher completed twice");
   for (const auto& [position, entry] : records) {
     Status status = it->second.values.add(position, entry.bytes);
-    CHECK(status.is_ok(), "failed to decode a verified record");
+    CHECK(status.is_ok(), "failed to decode a stored key version that had already been validated");
   }
   impl_->continue_job(read);
 }
 
 void WatchHub::feed_scan(uint64_t read, const std::vector<ColdRecords::Entry>& records, Position next) {
   auto it = impl_->jobs.find(read);
-  CHECK(it != impl_->jobs.end(), "history read completed twice");
+  CHECK(it != impl_->jobs.end(), "a disk read of past events for a watcher completed twice");
   it->second.scanned = true;
   it->second.records = records;
   it->second.next = next;
@@ -283,7 +283,7 @@ void WatchHub::feed_scan(uint64_t read, const std::vector<ColdRecords::Entry>& r
 
 void WatchHub::feed_failed(uint64_t read) {
   auto it = impl_->jobs.find(read);
-  CHECK(it != impl_->jobs.end(), "history read completed twice");
+  CHECK(it != impl_->jobs.end(), "a disk read of past events for a watcher completed twice");
   std::vector<Watcher*> scan_watchers = std::move(it->second.watchers);
   impl_->jobs.erase(it);
   for (Watcher* w : scan_watchers) impl_->update_state(*w);
@@ -291,7 +291,7 @@ void WatchHub::feed_failed(uint64_t read) {
 
 void WatchHub::feed_damaged(uint64_t read) {
   auto it = impl_->jobs.find(read);
-  CHECK(it != impl_->jobs.end(), "history read completed twice");
+  CHECK(it != impl_->jobs.end(), "a disk read of past events for a watcher completed twice");
   std::vector<Watcher*> scan_watchers = it->second.watchers;
   for (Watcher* w : scan_watchers) {
     Stream& s = *w->stream;

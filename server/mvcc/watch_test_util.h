@@ -1,4 +1,4 @@
-// A test fixture for WatchHub.
+// A test fixture for WatchHub, which delivers events to watchers and requests disk reads for those that lag.
 #pragma once
 
 #include "base/codec.h"
@@ -7,7 +7,8 @@
 
 namespace fairlead::mvcc::test {
 
-// A WatchHub on a test Store. The test decides when disk reads complete.
+// A WatchHub on a Store: a keyspace whose fake disk maps each Position (revision and sub-revision) to a key version.
+// The test decides when disk reads complete. ColdRecords holds their results.
 struct WatchFixture {
   explicit WatchFixture(KeyspaceOptions options = {}, WatchLimits limits = {})
       : owned(std::make_unique<Store>(options)), hub(&owned->keyspace, limits) {

@@ -1,6 +1,6 @@
 // Computes HashKV over this member's data. If the revision is not on disk yet, it waits for the next flush
-// (checkpoint), and meanwhile keeps compaction from dropping records that are visible at the current compact revision.
-// A worker then reads a fixed list of segment files in steps.
+// (checkpoint), and meanwhile keeps new compactions from dropping the key versions to be hashed. A worker thread then
+// reads the data files that exist at that point, a portion at a time.
 #pragma once
 
 #include <functional>

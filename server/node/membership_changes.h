@@ -1,8 +1,8 @@
 // Handles membership changes. Any member accepts a request, the leader validates and appends it, and all apply it.
 //
 // The receiving member keeps a Call and forwards the change to the leader. The leader queues a Task, confirms with a
-// read barrier that it has a quorum, and appends the change once all earlier changes are applied. The call completes
-// when the receiving member applies the entry.
+// ReadIndex request (read barrier) that it has a quorum, and appends the change once all earlier changes are applied.
+// The call completes when the receiving member applies the entry.
 // A change is retried with the next leader only if it was definitely not appended. Otherwise the call waits until the
 // entry is applied or the deadline passes.
 #pragma once

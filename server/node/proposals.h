@@ -49,7 +49,7 @@ class Proposals {
   void fail_all(const Status& reason);
   size_t pending() const { return pending_.size(); }
   size_t pending_bytes() const { return pending_bytes_; }
-  // Above this limit, only small entries that add no data are accepted, such as deletes and alarms.
+  // While pending_bytes() exceeds `bytes`, only small entries that add no data are accepted (deletes, alarms).
   void set_client_bytes_max(size_t bytes) { client_bytes_max_ = bytes; }
   bool awaits(const state::Envelope& entry) const {  // whether a local request is waiting for this entry
     return entry.proposer == replica_.id() && pending_.contains(entry.request);

@@ -1,5 +1,5 @@
-// Publishes this member's attributes through the Raft log: name, client URLs, data directory ID and incarnation (start
-// counter). The member serves clients once that entry is applied.
+// Publishes this member's attributes through the Raft log: name, client URLs, the ID that identifies its data
+// directory, and a counter of its process starts. The member serves clients once that entry is applied.
 #pragma once
 
 #include <functional>

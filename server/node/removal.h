@@ -1,5 +1,5 @@
-// Handles the removal of this member, and --force-new-cluster. A member started with that flag treats all others as
-// removed. They may still form a healthy majority, so its report alone must not make them exit.
+// Handles the removal of this member, and --force-new-cluster. A member started with that flag tells all others that
+// they were removed. They may still form a healthy majority, so a member ignores this while it reaches a quorum.
 #pragma once
 
 #include <functional>

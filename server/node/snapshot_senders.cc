@@ -78,7 +78,7 @@ void SnapshotSenders::Sender::watch_idle() {
   replica_.world.loop->cancel_timer(idle_timer_);
   idle_timer_ = replica_.after(kSnapshotIdleTimeout, [this] {
     idle_timer_ = 0;
-    finish(false, "no progress for 30 seconds");
+    finish(false, "the snapshot transfer made no progress for 30 seconds");
   });
 }
 

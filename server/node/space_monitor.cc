@@ -69,7 +69,7 @@ void SpaceMonitor::log_cause() const {
          {"limiting-member-id", hex(memory_.limiting_member().value)},
          {"limiting-member-name", replica_.name_of(memory_.limiting_member())}});
   replica_.logger().warn(free_space_.low() ? "the disk is almost full: raising alarm NOSPACE"
-                                           : "the quota is reached: raising alarm NOSPACE",
+                                           : "the storage quota is reached: raising alarm NOSPACE",
                          {{"logical-bytes", state::quota_usage(replica_.keyspace())}, {"quota-bytes", quota_bytes()}});
 }
 
@@ -215,7 +215,7 @@ void SpaceMonitor::purge_tombstones() {
   const mvcc::KeyspaceStats index = keyspace.stats();
   const uint64_t tombstones = index.keys_indexed - index.keys;
   if (memory_.data().keys < kIndexBytesMin || tombstones <= index.keys / kKeysPerTombstoneMax) return;
-  replica_.logger().info("compacting at a new, empty revision to free the space of deleted keys",
+  replica_.logger().info("advancing the revision by one and compacting there, to free the space of deleted keys",
                          {{"revision", keyspace.revision() + 1}, {"deleted-keys", tombstones}});
   std::string payload;
   put_fixed(payload, keyspace.revision());

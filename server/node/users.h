@@ -30,7 +30,7 @@ class Users {
   Replica& replica_;
   Proposals& proposals_;
   SpaceMonitor& space_;
-  static constexpr size_t kTokenMemoryBytes = 256;
+  static constexpr size_t kTokenMemoryBytes = 256;  // estimated size of a token; tokens get about 1/64 of the memory
   identity::SimpleTokens tokens_{
       replica_.config.auth_token_ttl,
       MemoryPlan{replica_.config.memory_bytes}.share(64, identity::kTokensMax* kTokenMemoryBytes) / kTokenMemoryBytes};

@@ -1,7 +1,7 @@
-// Simulates an administrator who restores an older copy of one member's data directory, after the other members have
-// recorded a later process start of that member. No acknowledged write may be lost, and the member must serve again.
-//
-// The unsupported cases in docs/recovery.md are not simulated: no reachable member has recorded a later start, the
+// Simulates an administrator who restores an older copy of one member's data directory. Each member counts its process
+// starts on disk and its peers record the count, so a lower count reveals the copy. No acknowledged write may be lost,
+// and the member must serve again.
+// The unsupported cases in docs/recovery.md are not simulated: no reachable member has recorded a higher count, the
 // quorum needs the stale member (which membership changes can cause), or members run an older release.
 #pragma once
 

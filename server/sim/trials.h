@@ -22,8 +22,8 @@ class Trials {
   Trials(Cluster* cluster, Counters* counters, World world);
 
   void standstill();            // runs the pause trial described above
-  void move_leader();           // MoveLeader must complete, and succeed only if the target is leader
-  void replies_out_of_order();  // each call to the leader must get its own reply
+  void move_leader();           // checks that MoveLeader ends, and succeeds only if the target became leader
+  void replies_out_of_order();  // checks that replies to calls forwarded to the leader are not mixed up
   bool trace = false;
 
  private:

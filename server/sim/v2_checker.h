@@ -4,9 +4,9 @@
 //   - an operation of unknown outcome took effect once or never, and a refused one never;
 //   - every response, including a failed compare, matches the model at the response's index;
 //   - a write or quorum read is ordered after every change that was observed before it was sent;
-//   - a timestamp is from the clock of the leader that appended it, after the request and before the change was seen;
-//   - a watcher saw each event from its index on, once and in order, or that index had left the history;
-//   - no write succeeds until all members support v2, and the error names the required feature level;
+//   - a change's timestamp is from its leader's clock, between the sending of the request and the first observation;
+//   - a watcher saw each event from its waitIndex on, once and in order, unless those events were already discarded;
+//   - no write succeeds until all members support v2, and the error names the required format version (feature level);
 //   - in the end every member lists the model's tree, and nothing in it has a TTL.
 // It returns a description of the first violation, or "" if there is none.
 #pragma once

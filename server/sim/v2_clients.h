@@ -33,9 +33,9 @@ class Clients {
 
   void start();
   void stop() { running_ = false; }  // no new operations, except those of a burst
-  void burst();                      // quickly writes more changes than the history keeps
+  void burst();                      // quickly writes more changes than the v2 event history keeps for watchers
   bool idle() const;
-  // Sends one request in the final phase. Wait for the operation to return before sending another.
+  // Sends one request for the checks that end a simulation. Wait for its response before sending another.
   Op& probe(size_t member, Request request);
 
  private:
@@ -64,7 +64,7 @@ class Clients {
   std::deque<Client> clients_;
   Client prober_;                          // used by probe()
   std::map<std::string, Node> last_seen_;  // nodes last seen by any client, used for conditions
-  uint64_t burst_until_ = 0;               // the index at which the burst stops
+  uint64_t burst_until_ = 0;               // the v2 index (X-Etcd-Index) at which the burst stops
   bool running_ = false;
 };
 

@@ -10,12 +10,12 @@
 
 namespace fairlead::sim::v2 {
 
-// The kind is derived from the seed number, so that any 15 consecutive seeds cover every v2 kind.
+// The variant of the v2 workload. It is derived from the seed, and any 15 consecutive seeds cover all variants.
 enum class Kind {
   kNone,
   kPlain,
   kUpgrade,  // the initial members start on a release without the v2 API
-  kBurst,    // one burst overflows the history, while a member is partitioned or after the faults stop
+  kBurst,    // rapid writes overflow the v2 event history, while a member is partitioned or after the faults stop
 };
 Kind kind_of(uint64_t seed);
 void configure(uint64_t seed, ClusterConfig& config);

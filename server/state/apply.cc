@@ -276,7 +276,7 @@ void State::apply_version(Index index, Effects& out) {
 
 void State::apply_feature_level(Effects& out) {
   std::optional<uint32_t> level = decode_feature_level(out.envelope.payload);
-  CHECK(level, "a committed change of the feature level is malformed");
+  CHECK(level, "a committed entry that raises the cluster's format and protocol version (feature level) is malformed");
   if (*level <= feature_level_) return;
   feature_level_ = *level;
   out.change = FeatureLevelRaised();
@@ -301,7 +301,7 @@ void State::apply_v2(Index index, Effects& out) {
 void State::apply_term(const raft::Entry& entry, const Envelope& envelope) {
   Reader in(envelope.payload);
   auto start = in.fixed<uint64_t>();
-  CHECK(in.ok(), "a committed entry with the leader of a term is malformed");
+  CHECK(in.ok(), "a committed entry that records which member leads a Raft term is malformed");
   if (!terms_.add({entry.term, entry.index, envelope.proposer, start})) return;
   keyspace_->side().set(mvcc::SideKind::kNode, kTermsRecordId, terms_.encode(), {entry.index.value, 0});
 }

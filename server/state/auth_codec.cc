@@ -139,7 +139,7 @@ Result<AuthChange> decode_auth_change(std::string_view in) {
   change.token = reader.lengthed();
   if (!permission || !reader.ok() || !reader.at_end() || change.kind < AuthChange::Kind::kEnable ||
       change.kind > AuthChange::Kind::kToken)
-    return data_loss("a change of users and roles is malformed");
+    return data_loss("a Raft entry that changes users or roles is malformed");
   return change;
 }
 

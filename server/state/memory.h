@@ -18,7 +18,7 @@ constexpr uint64_t kUnlimitedMemory = uint64_t{1} << 50;
 constexpr uint64_t kLeaseMemoryBytes = 560;
 constexpr std::string_view kMemoryRecordId = "memory";
 
-// Estimates in bytes, with the allocator's overhead. They differ between members, so applying must not depend on them.
+// Estimated bytes, with allocator overhead. They vary by member, so applying a Raft entry must not depend on them.
 struct DataMemory {
   uint64_t keys = 0, revisions = 0, leases = 0, auth = 0, v2 = 0;
   uint64_t reserved = 0;  // headroom, mainly for deleting and compacting all keys
@@ -26,10 +26,11 @@ struct DataMemory {
   uint64_t resident() const { return keys + revisions + leases + auth + v2; }
   uint64_t total() const { return resident() + reserved; }
 };
-DataMemory data_memory(const mvcc::KeyspaceStats& index, const mvcc::SideTotals& metadata);
+DataMemory data_memory(const mvcc::KeyspaceStats& index,   // sizes of the in-memory index of keys
+                       const mvcc::SideTotals& metadata);  // sizes of the unversioned data: leases, auth and v2
 
-// The memory limit that each member last published (kEntryMemory). It is stored in the metadata record (kNode,
-// "memory") as pairs of u64 member ID and u64 bytes.
+// The memory limit that each member last published through the Raft log. The limits are stored beside the keys, in an
+// unversioned record named kMemoryRecordId, as pairs of u64 member ID and u64 bytes.
 class MemberMemory {
  public:
   Status load(std::string_view record);

@@ -87,12 +87,12 @@ Result<AppliedRequests> AppliedRequests::decode(Reader& in) {
       g.first = at + in.varint();
       g.last = g.first + in.varint();
       if (g.first < at || g.last < g.first || g.last >= p.highest || p.gaps.size() == kRequestGapsMax)
-        return data_loss("the record of applied requests is damaged");
+        return data_loss("the stored IDs of applied requests, used to skip duplicates, are damaged");
       at = g.last;
       p.gaps.push_back(g);
     }
   }
-  if (!in.ok()) return data_loss("the record of applied requests is damaged");
+  if (!in.ok()) return data_loss("the stored IDs of applied requests, used to skip duplicates, are damaged");
   return out;
 }
 

@@ -1,6 +1,6 @@
-// The replicated state machine: the keyspace, the v2 tree, users and roles, alarms, members, the cluster version and
-// feature level, the leader of each term, and the applied proposal IDs. It depends only on the committed entries.
-//
+// The replicated state machine: the keyspace, the v2 tree, users and roles, alarms, members, the cluster version, the
+// feature level (the version of formats and protocols that all members support), the leader of each term, and the
+// applied proposal IDs. It depends only on the committed entries.
 // Only apply() modifies it. At startup and after a snapshot, load() creates a new State.
 // It uses no clock or I/O and is not thread-safe.
 #pragma once
@@ -44,7 +44,7 @@ struct VersionChanged {
 struct FeatureLevelRaised {};
 struct V2Applied {};  // the details are in Effects::v2
 
-// The result of applying an entry. One object is reused for all entries. Its views live as long as the entry.
+// The result of applying an entry. One object is reused for all entries. Its string_views point into the entry.
 struct Effects {
   Envelope envelope;  // the entry's kind, proposer, request ID and payload; kind 0 is Raft's no-op
   Operation operation = kOpUnknown;
@@ -55,7 +55,7 @@ struct Effects {
                FeatureLevelRaised, V2Applied>
       change;
   v2::Outcome v2;
-  std::vector<mvcc::Position> missing;  // set for Progress::kNeedsRecords
+  std::vector<mvcc::Position> missing;  // with kNeedsRecords, the revisions of the records to read from disk
   bool drop_records = false;            // with kNeedsRecords, the records fetched so far can be freed
   // Set by the caller. Returns an entry's response size limit, or nullopt if no client is waiting. If it is unset,
   // responses are unlimited.
@@ -70,7 +70,7 @@ class State {
   static Result<State> load(std::unique_ptr<mvcc::Keyspace> keyspace, const Metadata& metadata);
   // A checkpoint stores this together with the result of keyspace().freeze().
   Metadata metadata() const;
-  // The hash is equal on members at the same applied index. Computing it scans the entire index.
+  // The hash is equal on members at the same applied index. Computing it visits every key.
   uint64_t hash() const;
 
   enum class Progress : uint8_t {
@@ -78,13 +78,13 @@ class State {
     kNeedsRecords,  // nothing has changed: read Effects::missing from disk into `cold`, and call again
     kUnfinished,    // about `keys_max` keys have changed: call again with the same arguments
   };
-  // `entry` is the one after applied().
+  // `entry` is the one after applied(). `cold` holds the records (key versions) that were read from disk for it.
   Progress apply(const raft::Entry& entry, const mvcc::ColdRecords& cold, size_t keys_max, Effects& out);
 
   Index applied() const { return applied_; }
   Term applied_term() const { return applied_term_; }
   const mvcc::Keyspace& keyspace() const { return *keyspace_; }
-  // Use mutable access only for changes that readers cannot observe: cache, pins, compaction steps and checkpoints.
+  // Only for changes that readers cannot observe: caching, holding back or advancing compaction, and checkpoints.
   mvcc::Keyspace& keyspace() { return *keyspace_; }
   const v2::Tree& v2() const { return v2_; }
   const Auth& auth() const { return auth_; }
@@ -136,17 +136,17 @@ class State {
   std::unique_ptr<mvcc::Keyspace> keyspace_;  // keeps its address when the State is moved
   ClusterConfig cluster_;
   uint32_t feature_level_ = kLevelFirst;
-  // Decoded from the keyspace's metadata records.
+  // Decoded from unversioned records that the keyspace stores beside the keys.
   Auth auth_;
   Alarms alarms_;
   ClusterVersion version_;
   TermHistory terms_;
   v2::Tree v2_;
   MemberMemory memory_;
-  mvcc::CompareScan compares_;  // progress of the entry that is waiting for records
+  mvcc::CompareScan compares_;  // how far a Txn's compares were evaluated before kNeedsRecords
 };
 
-// The payloads of entries that apply() reads:
+// The payloads of entries that apply() reads ("var" is a varint; kEntryAs is a command with its caller's identity):
 //   kEntryCommand  command
 //   kEntryAs       u8 who (1 a user, 2 the cluster itself) | length, user | var auth revision | command
 //   kEntryAuth     length, user | var auth revision | change (encode_auth_change)

@@ -1,7 +1,7 @@
 // The tree of the v2 API: files and directories, their expirations, and the history of their changes.
 //
-// Each node is a metadata record of the keyspace, keyed by path. Checkpoints, snapshots and repair therefore include
-// the tree without special handling, and it is in memory only once. It does not affect revisions, v3 watches or HashKV.
+// The v3 store (Keyspace) holds each node as an unversioned record ("side" record), keyed by path. Flushes, snapshots
+// and repair thus include the tree, and it is in memory only once. It does not affect revisions, v3 watches or HashKV.
 //
 // A Node or Event that it returns is valid until the next apply(). It does no I/O and is not thread-safe.
 #pragma once
@@ -71,7 +71,7 @@ class Tree {
   uint64_t nodes_ = 0;
   uint64_t bytes_ = 0;
   uint64_t node_hashes_ = 0;  // a sum, so that it can be updated incrementally
-  mvcc::SidePosition position_;  // orders metadata writes: the log index, and a counter within the entry
+  mvcc::SidePosition position_;  // orders writes of side records: the Raft index, and a counter within the entry
 };
 
 }  // namespace fairlead::state::v2

@@ -8,8 +8,8 @@
 
 namespace fairlead::storage {
 
-// Blocks, and requires exclusive access to both directories. The WAL must be unused, and therefore small. Does nothing
-// if `from` has no WAL. After a crash the complete WAL is in either `from` or `to`.
+// Blocks, and needs exclusive access to both directories. No member may have run on the WAL since the restore, so it is
+// small. Does nothing if `from` has no WAL. After a crash the complete WAL is in either `from` or `to`.
 Status move_unused_log(io::Disk& disk, const std::string& from, const std::string& to);
 
 }  // namespace fairlead::storage

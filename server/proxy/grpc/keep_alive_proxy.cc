@@ -281,7 +281,7 @@ void KeepAliveProxy::add_metrics(MetricsText& out) const {
   add("fairlead_proxy_keepalive_streams", "gauge", "Keep-alive streams to the cluster.", groups_.size());
   add("fairlead_proxy_keepalive_streams_reopened_total", "counter",
       "Keep-alive streams to the cluster that were reopened after a failure.", reopened_);
-  add("fairlead_proxy_keepalive_waiting", "gauge", "Clients waiting for a lease renewal, counted once per renewal.",
+  add("fairlead_proxy_keepalive_waiting", "gauge", "Clients waiting for a lease renewal, summed over all renewals.",
       waiters_);
   add("fairlead_proxy_keepalive_paused_total", "counter",
       "Number of times that flow control paused a client's keep-alive stream.", paused_);

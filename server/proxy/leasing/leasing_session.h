@@ -1,6 +1,6 @@
-// A session of a leasing proxy, which may cache a key while it holds the key's "owner key" in the cluster. The session
-// holds a lease, watches for revocations, and acquires and releases keys. It uses the credentials of the client that it
-// was opened for, because the proxy has none.
+// A session of a leasing proxy, which may cache a key while it holds a lock on it: an "owner key" in the cluster. The
+// session holds a lease, acquires and releases these locks, and watches for writers' requests to release them. It uses
+// the credentials of the client that it was opened for, because the proxy has none.
 //
 // Keep-alives and the watch share one connection, so the lease cannot outlive the watch unnoticed. A broken stream or
 // an acquisition with an unknown outcome ends the session. The caller then revokes the lease, which deletes all its
@@ -33,7 +33,7 @@ class LeasingSession {
  public:
   struct Callbacks {
     std::function<void(int64_t revision)> on_revision;              // reports a cluster revision
-    std::function<void(const std::string& owner_key)> on_released;  // by any owner
+    std::function<void(const std::string& owner_key)> on_released;  // any proxy has released a lock
     std::function<void(const Status& cause)> on_end;                // The status is OK if the session was idle.
   };
 
