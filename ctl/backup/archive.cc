@@ -23,7 +23,7 @@ constexpr std::string_view kCipher = "AES-256-GCM";
 class ManifestBuffer : public Sink {
  public:
   Status write(std::string_view bytes) override {
-    if (text.size() + bytes.size() > kManifestBytesMax) return failure(Reason::kDamaged, "the manifest is too long");
+    if (text.size() + bytes.size() > kManifestBytesMax) return failure(Reason::kDamaged, "backup manifest is too long");
     text += bytes;
     return {};
   }
@@ -235,7 +235,7 @@ Status verify_object(Store& store, Backup& backup) {
     backup.problem = read.message();
     backup.reason = reason_of(read);
   } else if (stored.sha256() != backup.manifest.object_sha256) {
-    backup.problem = "its object does not match the checksum in its manifest";
+    backup.problem = "the backup file does not match the checksum in its manifest";
   }
   return {};
 }

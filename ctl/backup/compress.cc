@@ -87,7 +87,7 @@ class ZlibDecompress : public Sink {
     bool full = false;
     while (stream_.avail_in > 0 || full) {
       if (complete_ && inflateReset(&stream_) != Z_OK)
-        return damaged("cannot read the next gzip member");  // gzip allows several members
+        return damaged("cannot read the next of several concatenated gzip streams");
       stream_.next_out = reinterpret_cast<Bytef*>(buffer_.data());
       stream_.avail_out = static_cast<uInt>(buffer_.size());
       const int code = inflate(&stream_, Z_NO_FLUSH);

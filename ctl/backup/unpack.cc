@@ -40,7 +40,7 @@ class Unpack : public Sink {
       return failure(Reason::kWrongKey, "the backup is encrypted: pass its key with --encryption-key-file");
     out_ = &next_;
     if (encrypted || is_zstd(head_) || is_zlib(head_)) {
-      if (layers_ == 0) return failure(Reason::kDamaged, "too many layers of compression");
+      if (layers_ == 0) return failure(Reason::kDamaged, "the backup has too many nested layers of compression");
       inner_ = std::make_unique<Unpack>(key_, next_, layers_ - 1);
       layer_ = encrypted        ? decrypt(*key_, *inner_)
                : is_zstd(head_) ? decompress_zstd(*inner_)

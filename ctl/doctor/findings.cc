@@ -117,7 +117,8 @@ void judge_leader(const Survey& s, Findings& out) {
                    "an election may be in progress; if this persists, check the network between members"});
   } else if (!none && !leader && !said.empty() && (s.have_list || s.proxies.empty())) {
     out.push_back({"leader", Level::kWarn, "",
-                   "the leader is " + s.name_of(*said.begin()) + ", which is unreachable from here", "see above"});
+                   "the leader is " + s.name_of(*said.begin()) + ", which is unreachable from here",
+                   "check the leader's process and its client URL"});
   } else if (leader && !none) {
     out.push_back({"leader", Level::kOk, "",
                    leader->name() + " is the leader in term " + std::to_string(leader->status.raftterm()), ""});
@@ -157,8 +158,8 @@ void judge_damage(const Survey& s, Findings& out) {
     for (const std::string& error : v.status.errors()) {
       if (!error.starts_with(kDamagedData)) continue;
       out.push_back({"damage", Level::kFail, v.name(), error,
-                     s.voters() > 1 ? "it recovers automatically from another member's snapshot; check the disk, and "
-                                      "the log if this persists"
+                     s.voters() > 1 ? "the member repairs itself from another member's snapshot; check its disk, and "
+                                      "its log if this persists"
                                     : "the affected keys are unreadable: restore the last good backup into a new data "
                                       "directory (snapshot restore) and check the disk"});
     }
@@ -195,7 +196,7 @@ void judge_lag(const Survey& s, const Limits& limits, Findings& out) {
     if (behind > limits.lag_entries)
       out.push_back({"lag", Level::kFail, v.name(),
                      "is " + format_count(behind, "entry", "entries") + " behind the leader",
-                     "it is catching up, or its disk, CPU or network is too slow; if this persists, run doctor"});
+                     "it is catching up, or its disk, CPU or network is slow; if it lasts, run fairleadctl doctor"});
   }
 }
 

@@ -180,7 +180,7 @@ void replace(Context& c) {
   const uint64_t replaced = request.id(), successor = response.member().id();
   // The cluster takes a removed ID with the URL of a voter for a repeated request.
   if (const std::string& known = response.member().name(); !known.empty() && known != name)
-    fail(kExitError, "the member at that peer URL is called " + go_quote(known) + ": check the name and --peer-urls");
+    fail(kExitError, "the member at --peer-urls is called " + go_quote(known) + ": check the new name and the URL");
   if (!printer.simple()) printer.member_add(response);
   if (!is_replaced(response, replaced, successor)) {
     if (printer.simple()) {

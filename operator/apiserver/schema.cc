@@ -55,7 +55,7 @@ Status check_rules(const Json& schema, const std::string& path,
   if (!schema.contains("x-kubernetes-validations")) return {};
   for (const Json& rule : schema["x-kubernetes-validations"]) {
     for (const auto& [key, value] : rule.items()) {
-      if (!kRuleKeys.contains(key)) return invalid_argument(path + ": rule keyword '" + key + "' is not simulated");
+      if (!kRuleKeys.contains(key)) return invalid_argument(path + ": unsupported validation rule field '" + key + "'");
     }
     for (const char* part : {"rule", "messageExpression"}) {
       const std::string text = kube::string_at(rule, {part});
@@ -70,15 +70,15 @@ Status check_schema(const Json& schema, const std::string& path,
                     std::map<std::string, std::shared_ptr<const CelExpression>>* rules) {
   if (!schema.is_object()) return invalid_argument(path + ": a schema must be an object");
   for (const auto& [key, value] : schema.items()) {
-    if (!kKeywords.contains(key)) return invalid_argument(path + ": keyword '" + key + "' is not simulated");
+    if (!kKeywords.contains(key)) return invalid_argument(path + ": unsupported schema keyword '" + key + "'");
   }
   const std::string type = kube::string_at(schema, {"type"});
   const bool typed = !type.empty() || flag(schema, "x-kubernetes-int-or-string") ||
                      flag(schema, "x-kubernetes-preserve-unknown-fields");
-  if (!typed) return invalid_argument(path + ": no type (structural schemas need one)");
+  if (!typed) return invalid_argument(path + ": the schema has no type, which a structural schema requires");
   const std::string format = kube::string_at(schema, {"format"});
   if (!format.empty() && !kFormats.contains(format)) {
-    return invalid_argument(path + ": format '" + format + "' is not simulated");
+    return invalid_argument(path + ": format '" + format + "' is not supported by the simulated API server");
   }
   if (schema.contains("pattern")) {
     try {

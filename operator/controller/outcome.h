@@ -11,7 +11,7 @@ namespace fairlead::ops {
 struct Outcome {
   Status status;            // Errors are retried with backoff.
   int64_t requeue_after_ms = 0;  // Requeue delay. It is -1 if the cluster no longer exists.
-  bool acted = false;            // An action was executed.
+  bool acted = false;            // The reconciliation changed a Kubernetes object or the cluster.
   std::string action;  // name of the attempted action, if any
 };
 

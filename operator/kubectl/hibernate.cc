@@ -16,7 +16,7 @@ int64_t replicas_of(const Json& cluster) { return int_at(cluster, {"spec", "repl
 Result<int64_t> size_when_awake(const Json& cluster, int64_t given) {
   if (const int64_t replicas = replicas_of(cluster); replicas != 0) {
     if (given == 0 || given == replicas) return replicas;
-    return failed_precondition("the cluster is not hibernated: change its size with 'kubectl scale'");
+    return failed_precondition("the cluster is not hibernated (scaled to zero): resize it with 'kubectl scale'");
   }
   if (given != 0) return given;
   const Json& intent = at(cluster, {"status", "intent"});

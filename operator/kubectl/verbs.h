@@ -6,13 +6,13 @@
 
 namespace fairlead::kubectl {
 
-struct Target;
+struct Target;  // the API server connection and the FairleadCluster to act on
 using Verb = Result<Exit>(const Target& target, const Options& options);
 
-Verb status, why, members;                          // show.cc
+Verb status, why, members;                          // show.cc; `why` explains what the operator is doing
 Verb backup, restore, move_leader, recover_quorum;  // tasks.cc
-Verb hibernate;                                     // hibernate.cc
-Verb report;                                        // report.cc
+Verb hibernate;                                     // hibernate.cc: stops all members and keeps their volumes
+Verb report;                                        // report.cc: collects diagnostics in an archive
 
 // Connects, finds the cluster and runs the command on it (target.cc).
 Result<Exit> run(Verb* verb, const Options& options);

@@ -1,4 +1,5 @@
-// Provides a pod's volumes as directories: PersistentVolumeClaims, emptyDir, Secrets and ConfigMaps. Not thread-safe.
+// Provides directories for the volumes of a pod that runs as a local process against a simulated API server. Supports
+// PersistentVolumeClaims, emptyDir, Secrets and ConfigMaps. Not thread-safe.
 #pragma once
 
 #include <map>

@@ -29,7 +29,7 @@ bool registry_serves(Round& r) {
     r.block("", "ObjectTerminating", name + " is being deleted and will be recreated", {17}, false);
   } else if (!registry->ready && !registry->as_wanted) {
     r.act(DeleteRegistry{ref(name, registry)}, "DiscoveryCorrected",
-          "recreating the discovery service with the corrected spec", {20});
+          "recreating the discovery service, which is not ready and has an outdated spec", {20});
   } else if (!registry->ready) {
     r.block("", "DiscoveryStarting", "the initial members start when FairleadCluster " + name + " is ready", {6},
             false);
@@ -72,7 +72,7 @@ void prepare_registry(Round& r) {
   const bool all_run =
       std::all_of(r.journal.members.begin(), r.journal.members.end(), [](const JournalMember& m) { return m.started; });
   if ((r.journal.cluster_id && all_run) || !bootstrap.endpoints.empty()) {
-    delete_registry(r, r.journal.cluster_id ? "the cluster is formed"
+    delete_registry(r, r.journal.cluster_id ? "deleting the discovery service, because the cluster is formed"
                                             : "spec.bootstrap no longer uses the embedded discovery service");
   }
   if (r.journal.cluster_id || hibernated(r.journal) || r.acted()) return;

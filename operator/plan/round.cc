@@ -50,7 +50,7 @@ Decision Round::finish() {
         }
       }
     }
-    if (decision_.why.empty()) decision_.why = cluster.terminating ? "all objects are deleted" : "nothing to do";
+    if (decision_.why.empty()) decision_.why = cluster.terminating ? "all owned objects are deleted" : "nothing to do";
   }
   decision_.report = make_report(o, decision_, blocks_);
   decision_.report.restores = std::move(restores_);

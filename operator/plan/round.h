@@ -1,7 +1,7 @@
-// A Round holds the input and output of one call to the planner. The steps below run in order until one chooses an
-// action. A step that cannot proceed records a Block with the reason, and later steps still run, so that one lost
-// volume does not delay the repair of another member. The journal is status.intent, where the operator records each
-// change before making it. `rules` are the numbers of the safety rules in README.md that justify a decision.
+// A Round is the input and output of one call to the planner, which chooses the operator's next action for a cluster.
+// The steps below run in order until one acts. A step that cannot proceed records a Block (its reason), and later steps
+// still run, so one lost volume does not delay another member's repair. The journal is status.intent, where the
+// operator records each change before making it. `rules` cite the numbered safety rules in README.md.
 #pragma once
 
 #include <string>

@@ -34,7 +34,7 @@ class Scheduler {
     if (status_.last_backup.reason.empty())
       status_.last_backup = {Progress::kWaiting, "NoneYet", "no backup has finished yet"};
     if (status_.verified.reason.empty())
-      status_.verified = {Progress::kWaiting, "NoneYet", "no restore drill has finished yet"};
+      status_.verified = {Progress::kWaiting, "NoneYet", "no test restore of a backup has finished yet"};
     status_.ready = begin_backup();
     for (const Backup* b : own_) {
       const TaskState& said = b->status.state;
@@ -79,7 +79,7 @@ class Scheduler {
       return {Progress::kDone, "RunMissed", "skipped a backup that missed spec.startingDeadlineSeconds"};
     }
     if (const Backup* b = blocking_backup())
-      return {Progress::kDone, "BackupRuns", "the next backup is waiting for " + b->name};
+      return {Progress::kDone, "BackupRuns", "the next backup is waiting for the unfinished backup " + b->name};
     const bool doubted = status_.last_drill && !status_.last_drill->succeeded;
     const bool drill = s_.drill_every != 0 && (doubted || status_.runs % s_.drill_every == 0);
     // The deterministic name makes the creation idempotent.

@@ -45,7 +45,7 @@ void keep_labels(Round& r, const Volume& v) {
       r.journal.cluster_id && member_on(r.journal, v) != nullptr ? r.journal.target.peers : v.labels.peers};
   if (!(labels == v.labels))
     return r.act(LabelVolume{ref(v), labels, v.member_uid}, "VolumeLabeled",
-                 "updating the membership labels of the PersistentVolumeClaim", {38, 39});
+                 "updating the PersistentVolumeClaim's labels that record cluster size and retention", {38, 39});
   if (!protect || v.backing.name.empty() || v.backing.current || !protection_error(r.o, v).empty()) return;
   if (PLANTED(kOperatorVolumesUnprotected)) return;
   r.act(ProtectVolume{ref(v)}, "VolumeProtected",
@@ -82,7 +82,7 @@ Condition protection_condition(const Observed& o) {
       return {type, Truth::kFalse, "ProtectionMissing", "deleting the namespace may delete the data: " + error};
     pending = true;
   }
-  if (pending) return {type, Truth::kUnknown, "Pending", "a volume is not protected yet"};
+  if (pending) return {type, Truth::kUnknown, "Pending", "a PersistentVolume's reclaim policy is not yet Retain"};
   return {type, Truth::kTrue, "Retained", "the PersistentVolumes are retained if the namespace is deleted"};
 }
 

@@ -46,7 +46,7 @@ class V3Registry final : public Registry, private net::ClientCallHandler {
     begin([this, done, bytes = proto::serialize(message)](const Status& status) {
       if (!status.is_ok()) return done(status);
       call<etcdserverpb::PutResponse>("/etcdserverpb.KV/Put", bytes, [done](const Status& put, const auto& reply) {
-        done(put.is_ok() && reply.has_prev_kv() ? Status(Code::kAlreadyExists, "discovery: the entry already exists")
+        done(put.is_ok() && reply.has_prev_kv() ? Status(Code::kAlreadyExists, "discovery: member already registered")
                                                 : classified(put));
       });
     });

@@ -1,5 +1,5 @@
-// Serves two HTTP endpoints of the discovery service: /new creates a token, and / shows usage and status. Runs on the
-// event loop and must outlive the net::Server.
+// Serves two HTTP endpoints of the etcd discovery service: /new creates a token, under which a new cluster's members
+// register, and / shows usage and status. Runs on the event loop and must outlive the net::Server.
 #pragma once
 
 #include <functional>

@@ -1,8 +1,8 @@
-// Caches the JSON lines of watch responses, so that each event is converted once for all watchers of a member.
+// Caches watch responses as JSON lines for the HTTP gateway, so that a member converts each event only once.
 //
-// An event is recognized by the address of its shared bytes. Watchers whose responses are equal share the entire line.
-// Another watch ID, or another selection of events, costs a copy of the events' text. A line is never sent in parts: a
-// WebSocket message is one piece, and clients such as etcd3gw parse each HTTP chunk as one JSON value.
+// All watchers share an event's protobuf buffer, so its address is the cache key. Equal responses share one line. A
+// response with another watch ID or set of events is assembled from the events' cached JSON. A line is always sent
+// whole, as one WebSocket message or HTTP chunk, because clients such as etcd3gw parse each as one JSON value.
 //
 // Runs on the event loop. Events and lines each use at most kWatchTableBytesMax and expire after kWatchLinesTtl.
 #pragma once

@@ -125,7 +125,7 @@ Status DirectoryWriter::write_keys() {
 
 Status DirectoryWriter::write_key(std::string_view key, std::string_view value) {
   std::optional<bolt::RevisionKey> revision = bolt::parse_revision_key(key);
-  if (!revision || revision->main < 1) return data_loss("database bucket key contains an invalid revision");
+  if (!revision || revision->main < 1) return data_loss("the database's \"key\" bucket has an invalid revision");
   std::optional<mvcc::KeyValue> kv = bolt::parse_key_value(value);
   if (!kv) return bad_key(key, "cannot be decoded");
   if (kv->key.empty()) {  // left by etcdutl's --bump-revision: only says how far revisions have come

@@ -58,9 +58,9 @@ Result<std::string> lease_checkpoint_of(std::string_view message) {
 // Returns the password hash. Before 3.5 the WAL had the plaintext, and each member computed its own hash.
 Result<std::string> password_of(const Message& m, uint32_t clear, uint32_t hashed) {
   if (!m.bytes(clear).empty())
-    return failed_precondition("its password is not hashed, because etcd before 3.5 wrote it");
+    return failed_precondition("a user's password is not hashed, because etcd before 3.5 wrote the WAL entry");
   std::optional<std::string> hash = decode_base64(m.bytes(hashed));
-  if (!hash) return data_loss("its password hash is malformed");
+  if (!hash) return data_loss("a user's password hash is malformed");
   return *hash;
 }
 
@@ -186,7 +186,7 @@ Result<raft::Entry> EntryConverter::convert(const WalEntry& entry) {
 
 Result<EntryConverter::Payload> EntryConverter::convert_request(const WalEntry& entry) {
   Message request(entry.data), header(request.bytes(100));
-  if (!request.valid() || entry.request == 0) return data_loss("it cannot be decoded");
+  if (!request.valid() || entry.request == 0) return data_loss("the WAL entry cannot be decoded");
   if (only_reads(entry)) return Payload{state::kEntryProbe, ""};
   const Requester requester{header.text(2), header.number(3)};
   const std::string_view bytes = request.bytes(entry.request);

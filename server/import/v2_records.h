@@ -1,4 +1,4 @@
-// Holds the records of a v2 tree and its event history during an import. All are in memory, as in a running member.
+// Holds etcd's v2 store in memory while it is imported: one record per key or directory, and one per watch event.
 #pragma once
 
 #include <cstdint>
@@ -23,18 +23,19 @@ class V2Records {
   V2Records();
   static Result<V2Records> copy_of(const mvcc::SideTable& table);
 
-  // These modify only the records, so call check() before tree() or apply(). A record replaces one with the same ID.
+  // These change records without validating the tree, so call check() before tree() or apply(). add() overwrites by ID.
   void add(mvcc::SideKind kind, std::string_view id, std::string_view payload);
   void add_silent_event(uint64_t index);  // Records a write to etcd's internal keys, hidden from watchers.
-  void restart_history(uint64_t index);  // Drops all events and sets the index.
+  void restart_history(uint64_t index);  // Drops all events and sets the v2 index (X-Etcd-Index).
   void drop_users();                     // Also drops roles and the auth setting.
   Status check();                        // Walks all records; fails with kDataLoss unless they form a tree.
 
   const state::v2::Tree& tree() const { return tree_; }
   void apply(const state::v2::Command& command, state::v2::Outcome& out);
-  Status skip_to(uint64_t index);  // Advances the index with hidden events.
+  Status skip_to(uint64_t index);  // Advances the v2 index by adding events that watchers do not see.
 
-  const mvcc::SideTable& table() const { return keyspace_->side(); }  // the store's table of records other than v3 keys
+  // A SideTable stores everything other than v3 keys. SideKind is the type of a record in it.
+  const mvcc::SideTable& table() const { return keyspace_->side(); }
   bool empty() const { return table().size() == 0; }
 
  private:
@@ -42,7 +43,7 @@ class V2Records {
 
   std::unique_ptr<mvcc::Keyspace> keyspace_;  // on the heap, because the tree points to it
   state::v2::Tree tree_;
-  uint64_t writes_ = 0;  // Stands in for the log index, because table() needs an increasing position for each write.
+  uint64_t writes_ = 0;  // Counts writes. It replaces the increasing Raft log index that table() needs for each one.
 };
 
 // Visits the nodes, then the events, and stops if `f` fails.

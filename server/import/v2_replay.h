@@ -18,29 +18,30 @@ namespace fairlead::import {
 class V2Replay {
  public:
   // Starts from the newest readable file in `snap_dir` whose index is at most `entry_max`, or from an empty store.
-  // `by_3_5` means that etcd 3.5 or later last applied this WAL; if false, the cluster version decides.
+  // Set `by_3_5` if etcd 3.5 or later last applied this WAL. Otherwise the cluster version selects the behavior to
+  // copy.
   static Result<V2Replay> open(const io::World& world, const std::string& snap_dir, uint64_t entry_max, bool by_3_5);
 
   struct Step {
-    std::string command;  // the entry's effect as a v2::encode_command; empty if it had none
+    std::string command;  // the entry's effect as an encoded Fairlead v2 command; empty if it had none
     bool exact = true;    // false if the entry changed more than `command` does
   };
   // Call it in log order. Entries that the .snap file covers are ignored.
   Step apply(const WalEntry& entry);
-  void expect(uint64_t entry_index);  // Records a gap unless the WAL has reached this index.
+  void expect(uint64_t entry_index);  // Sets gap() unless the WAL was replayed up to this Raft index.
 
   const V2Store& store() const { return store_; }
   bool is_complete() const { return gap_.is_ok(); }  // no entry was missing
   const Status& gap() const { return gap_; }         // reports the first missing entry
-  // Returns an error if the tree may differ from etcd's, unless there is no sign that clients used the store.
+  // Fails if the rebuilt tree may differ from etcd's and there are signs that clients used the v2 store.
   Status check_exact() const;
-  // Returns the records, with their index advanced to etcd's.
+  // Returns the tree and its events in Fairlead's storage format, with the v2 index (X-Etcd-Index) advanced to etcd's.
   Result<V2Records*> records();
 
  private:
   Step apply_request(const WalEntry& entry);
   Step write(const WalEntry& entry, const V2Request& request, const state::v2::Command& command);
-  bool is_unambiguous_path(std::string_view path);  // false if another raw path may have the same JSON form
+  bool is_unambiguous_path(std::string_view path);  // false if it may equal another path once bad UTF-8 is replaced
   void record_unknown_effect(const WalEntry& entry, const std::string& what);
   Step run(const state::v2::Command& command);                  // Applies the command to the tree.
   bool fails_in_etcd(const state::v2::Command& command) const;  // etcd 3.5 rejects prevExist=true on a directory

@@ -21,7 +21,7 @@ Result<HistoryLimit> decode_history_limit(std::string_view payload) {
   Reader in(payload);
   const uint64_t keep = in.varint(), floor = in.varint(), since = in.varint();
   if (!in.ok() || !in.at_end() || keep > kKeepVersionsMax || std::max(floor, since) > kRevisionMax)
-    return data_loss("malformed keep-versions record");
+    return data_loss("the stored limit on a key's number of versions (keep-versions) is malformed");
   return HistoryLimit{static_cast<uint16_t>(keep), static_cast<int64_t>(floor), static_cast<int64_t>(since)};
 }
 

@@ -19,13 +19,13 @@ void BulkLoader::add_key(std::string_view key, std::span<const RecordMeta> revis
   State& s = *state_;
   KeyspaceImpl& impl = *s.impl;
   if (!s.error.empty() || revisions.empty()) return;
-  if (s.any && key <= s.last_key) s.error = "keys are not in order";
+  if (s.any && key <= s.last_key) s.error = "the stored keys are not in order";
   s.last_key = key;
   s.any = true;
   for (size_t i = 0; i < revisions.size(); ++i) {
-    if (revisions[i].position.main > impl.revision_) s.error = "a record is newer than the current revision";
-    if (revisions[i].position.main < 1) s.error = "a record has no revision";
-    if (i > 0 && revisions[i].position <= revisions[i - 1].position) s.error = "revisions are not in order";
+    if (revisions[i].position.main > impl.revision_) s.error = "a key's revision is newer than the store's";
+    if (revisions[i].position.main < 1) s.error = "a stored version of a key has no revision";
+    if (i > 0 && revisions[i].position <= revisions[i - 1].position) s.error = "a key's revisions are not in order";
   }
   if (!s.error.empty()) return;
 
@@ -78,7 +78,7 @@ Status BulkLoader::finish() {
   KeyspaceImpl& impl = *s.impl;
   s.builder.finish();
   if (!s.error.empty())
-    return data_loss("index: " + s.error + " (at a key of " + std::to_string(s.last_key.size()) + " bytes)");
+    return data_loss("cannot load the key index: " + s.error + " (key size " + std::to_string(s.last_key.size()) + ")");
   impl.side_.for_each(SideKind::kLease, [&](std::string_view key, std::string_view payload) {
     if (key.size() != sizeof(int64_t)) {
       s.error = "invalid lease ID";
@@ -100,7 +100,7 @@ Status BulkLoader::finish() {
   if (const std::string* chain = impl.side_.find(SideKind::kKeyspace, "chain"); chain && chain->size() == 8) {
     impl.chain_ = impl.chain_stored_ = load_fixed<uint64_t>(chain->data());
   }
-  if (!s.error.empty()) return data_loss("index: " + s.error);
+  if (!s.error.empty()) return data_loss("cannot load the key index: " + s.error);
   return {};
 }
 

@@ -4,9 +4,9 @@
 // The caller must validate the request (mvcc::check). `owner` keeps the request's string views alive. A serializable
 // request may complete synchronously.
 //
-// A client's read passes a `wanted` callback, and must reserve memory in the ReadBudget if it turns out to be large. If
-// that fails, it discards its results, waits and restarts. A waiting read therefore holds no values and no pin, and
-// cannot block other reads.
+// A client's read passes `wanted`, which returns false once the client cancels. If such a read turns out to be large,
+// it must reserve memory in the ReadBudget. If that fails, it discards its results, waits and restarts. A waiting read
+// therefore holds no values and no pin, and cannot block other reads.
 #pragma once
 
 #include <deque>
@@ -23,7 +23,7 @@
 
 namespace fairlead::node {
 
-constexpr size_t kPagedRangesMax = 64;
+constexpr size_t kPagedRangesMax = 64;           // paged reads in progress; each uses one cursor
 constexpr size_t kStreamChunkBytes = 512 << 10;  // approximate chunk size of a range stream
 constexpr size_t kStreamChunkKeysMax = 2000;
 constexpr size_t kRangeDirectKeys = 1000;  // larger ranges are read in pages
@@ -36,9 +36,9 @@ using TxnReadDone = std::function<void(const Status& status, const mvcc::TxnResu
 class RangeSink {
  public:
   virtual ~RangeSink() = default;
-  // Receives keys in order, without revision, count and more. Return false to pause until resume_range().
+  // Receives keys in order; the fields `revision`, `count` and `more` are unset. False pauses until resume_range().
   virtual bool on_chunk(const mvcc::RangeResult& chunk) = 0;
-  // Receives the last chunk, with revision, count and more. On error `last` is null.
+  // Receives the last chunk, which has those three fields set. On error `last` is null.
   virtual void on_end(const Status& status, const mvcc::RangeResult* last) = 0;
 };
 
@@ -51,7 +51,7 @@ class ReadBudget {
     std::optional<io::Nanos> waiting_since;
   };
   struct Waiter {
-    Reservation* reservation = nullptr;  // empty; `resume` keeps it alive
+    Reservation* reservation = nullptr;  // holds no bytes yet; `resume` keeps it alive
     size_t bytes = 0;
     bool paged = false;            // it also needs one of the kPagedRangesMax cursors
     std::function<bool()> wanted;  // returns false once the client has canceled
@@ -78,8 +78,8 @@ class Reads {
   Reads(Replica& replica, ReadBarrier& barrier) : replica_(replica), barrier_(barrier) {}
   ~Reads();
 
-  // The fast path for a single key that is in memory and needs no read barrier. If it returns nullopt, call
-  // range_later() in the same loop iteration.
+  // The fast path for a single key that is in memory and needs no read barrier (the wait for Raft's ReadIndex). If it
+  // returns nullopt, call range_later() in the same loop iteration.
   std::optional<Status> range_now(const state::Caller& caller, const mvcc::RangeRequest& request,
                                   mvcc::RangeResult& result);
   void range_later(const state::Caller& caller, Bytes owner, const mvcc::RangeRequest& request, RangeDone done,
@@ -107,8 +107,8 @@ class Reads {
 
   void begin_iteration() { reads_of_iteration_ = 0; }
   void fail_all(const Status& reason);
-  void before_state_replaced();
-  size_t fetches_waiting() const { return fetcher_.waiting(); }
+  void before_state_replaced();  // called before a received snapshot replaces the member's data
+  size_t fetches_waiting() const { return fetcher_.waiting(); }  // queued reads of values from disk
 
  private:
   // A range that is waiting for its read barrier. It becomes a RangeJob if one lookup is not enough.

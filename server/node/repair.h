@@ -1,9 +1,9 @@
 // Handles damaged data files, and a CORRUPT alarm for this member. The member gives up leadership, and replaces
 // unreadable files with a snapshot from another member.
 //
-// The transfer uses snapshot_protocol.h and replaces only data segments. The log, term and vote are kept, so no
-// acknowledged write is lost. The snapshot must be at or above the local applied index. The member keeps applying
-// during the transfer; if it passes the snapshot, applying pauses and only the difference is sent again.
+// The transfer (snapshot_protocol.h) replaces only data files. The Raft log, term and vote are kept, so no acknowledged
+// write is lost. The snapshot must be at or above the local applied index. The member keeps applying entries meanwhile;
+// if it overtakes the snapshot, it pauses applying and fetches a newer one, of which only the difference is sent.
 //
 // Only members whose release supports repair are contacted (feature_level.h). A single-member cluster logs that it must
 // be restored from a backup.
@@ -31,7 +31,7 @@ constexpr io::Nanos kRepairCheckInterval = 1 * io::kSecond;
 constexpr io::Nanos kRepairPauseMin = 2 * io::kSecond;
 constexpr io::Nanos kRepairPauseMax = 60 * io::kSecond;
 constexpr io::Nanos kRepairHoldMax = 30 * io::kSecond;
-constexpr io::Nanos kRepairResponseTimeout = 90 * io::kSecond;  // the peer may have to write a checkpoint first
+constexpr io::Nanos kRepairResponseTimeout = 90 * io::kSecond;  // the peer may have to flush its state to disk first
 
 class Repair {
  public:
@@ -52,11 +52,11 @@ class Repair {
 
   void start();
   void stop() { replica_.world.loop->cancel_timer(timer_); }
-  // Returns whether a kCallHashKv payload requests a repair snapshot instead of a hash.
+  // Repair requests reuse the HashKV call between peers. Returns whether its payload asks for a snapshot, not a hash.
   static bool is_repair_request(std::string_view payload);
   void on_repair_request(const PeerCall& call);
 
-  // Called when an entry needs unreadable data. Returns true if it waits for a repair, false if none is possible.
+  // Called when applying a log entry needs unreadable data. Returns true to wait for a repair, false if none can come.
   bool apply_waits(const Status& reason);
 
   bool awaits_snapshot() const { return source_.value != 0; }

@@ -1,6 +1,6 @@
-// Serves the v2 API on a member: it proposes commands, lets the leader expire keys, and reports what was applied. Reads
-// go to state().v2() directly; a linearizable one waits for the ReadBarrier first. Writes need the cluster's feature
-// level (the formats that all members support) to include v2.
+// Serves etcd's v2 API on a member: it proposes writes, lets the leader expire keys, and reports what was applied.
+// Reads go directly to the tree of v2 keys, state().v2(); a linearizable one first waits for Raft's ReadIndex. Writes
+// need the cluster's feature level (the version of formats and protocols that all members support) to include v2.
 #pragma once
 
 #include <array>
@@ -25,20 +25,20 @@ struct V2Stats {
   std::array<uint64_t, 2> recursive_gets{};  // a subset of the kGet actions
   uint64_t watch_requests = 0;
   uint64_t watchers = 0;
-  uint64_t watchers_dropped = 0;  // streams that were not read, or whose history was cleared
+  uint64_t watchers_dropped = 0;  // watches closed because the client did not read or their events were discarded
   uint64_t writes_refused = 0;    // because of the quota, an alarm, their size or the feature level
-  uint64_t auth_refused = 0;      // a queue of v2 authentication was full
+  uint64_t auth_refused = 0;      // requests rejected because too many were waiting for v2 authentication
 };
 
 class V2Listener {
  public:
   virtual ~V2Listener() = default;
   virtual void on_change(const state::v2::Change& change) = 0;
-  // Called when a snapshot replaces the tree. Changes up to `index_before` have been reported.
+  // Called when a snapshot replaces the tree. Changes up to the v2 index `index_before` have been reported.
   virtual void on_tree_replaced(uint64_t index_before) = 0;
 };
 
-// Returns Unix nanoseconds with a nonzero fraction, because some clients cannot parse an expiration without one.
+// Returns the Unix time in nanoseconds, never a whole second: some clients cannot parse an expiration without decimals.
 inline int64_t v2_time(const io::Loop& loop) { return loop.wall_ms() * io::kMillisecond + 1; }
 // The leader sets the time of forwarded v2 commands, so that expirations depend on only one clock.
 void stamp_v2_commands(raft::Propose& forwarded, int64_t time);
@@ -49,13 +49,13 @@ class V2Store {
   // outcome is unknown.
   using WriteDone = std::function<void(const state::v2::Outcome& outcome)>;
   struct Hash {
-    Index entry;
+    Index entry;  // the Raft log index at which the tree was hashed
     uint64_t hash = 0;
   };
 
   V2Store(Replica& replica, Proposals& proposals) : replica_(replica), proposals_(proposals) {}
 
-  // Sets the command's time and quota. Its views need to live only during the call.
+  // Fills in the command's time and quota, and proposes it. Its string views need to live only during the call.
   void write(state::v2::Command command, WriteDone done);
   void set_memory_left(uint64_t bytes) { memory_left_ = bytes; }  // free memory for data; lowers the quota
   void set_listener(V2Listener* listener) { listener_ = listener; }

@@ -81,12 +81,13 @@ void VersionMonitor::on_appended(const raft::Entry& entry) {
 
 void VersionMonitor::on_feature_level_raised() {
   const uint32_t level = replica_.state().feature_level();
-  CHECK(level <= replica_.config.feature_level, "the cluster's feature level is higher than this release supports");
+  CHECK(level <= replica_.config.feature_level, "the cluster uses newer data formats than this release supports");
   checkpointer_.request();  // the new manifest makes older releases reject the directory
   // A new member has no earlier release to return to.
   replica_.logger().info(replica_.is_first_start()
-                             ? "raised the feature level"
-                             : "raised the feature level; members can no longer be downgraded to an older release",
+                             ? "raised the feature level (the version of the cluster's formats and protocols)"
+                             : "raised the feature level (the version of the cluster's formats and protocols); "
+                               "members can no longer be downgraded to an older release",
                          {{"feature-level", level}});
 }
 

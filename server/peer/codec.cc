@@ -25,7 +25,7 @@ enum Kind : uint8_t {
   kReadIndexReply,
 };
 static_assert(std::variant_size_v<decltype(Message::body)> == kReadIndexReply + 1,
-              "a new message type needs a number and a codec");
+              "a new peer message type needs a wire type number, an encoder and a decoder");
 
 void put(std::string& out, uint64_t v) { put_varint(out, v); }
 template <typename Tag>

@@ -1,6 +1,6 @@
-// Simulated v2 watchers over HTTP. Each member has one streaming watcher of the entire tree, which stays connected
-// while the member is partitioned or receives a snapshot. The others poll or stream a subtree and move between members.
-// Each resumes with the waitIndex after its last event.
+// Simulates clients that watch etcd's v2 API over HTTP in fault injection tests. Each member has one streaming watcher
+// of all keys, which stays connected while the member is partitioned or receives a snapshot. The other watchers poll or
+// stream a subtree and move between members. Each resumes with the waitIndex after its last event.
 #pragma once
 
 #include <deque>
@@ -14,10 +14,10 @@ class Watchers {
   Watchers(const Context& context, io::sim::Prng prng);
 
   void start();
-  void on_faults_stopped() { faults_stopped_ = true; }  // watchers then leave only members that are not serving
-  void rewind();                                        // restarts the last watcher at the first index
+  void on_faults_stopped() { faults_stopped_ = true; }  // from now on, watchers stay on any member that is serving
+  void rewind();                                        // makes one watcher request all events from the beginning
   bool quiet_since(Nanos time) const;  // all watchers are waiting and have received nothing since `time`
-  void mark_open_watches();            // sets Watch::open_at_end
+  void mark_open_watches();            // records which watches are still open at the end of the test
 
  private:
   struct Watcher {
@@ -26,7 +26,7 @@ class Watchers {
     Request request;  // the next request
     size_t member = 0;
     bool stays = false;      // never moves to another member
-    Watch* watch = nullptr;  // the open watch
+    Watch* watch = nullptr;  // the record of what the open watch has received, for later checks
     io::sim::Life life;      // identifies the server process that it connected to
     Nanos received_at = kNever;
   };

@@ -1,7 +1,7 @@
-// The rules of ReplaceMember: when a replacement may start, and which step comes next (docs/decisions/0017).
+// Decides when the ReplaceMember RPC, which swaps a voter for a new member, may start, and what its next step is.
 //
-// The first membership change records the replacement in the ChangeLog. The current leader derives each later step from
-// that record and the member list, so a crash cannot lose progress. No I/O.
+// The first step records the replacement in the ChangeLog, the replicated record of membership changes. The leader
+// derives later steps from it and the member list, so a crash cannot lose progress. No I/O. See docs/decisions/0017.
 #pragma once
 
 #include <cstdint>
@@ -32,7 +32,7 @@ struct ReplacementStep {
   enum class Kind : uint8_t { kWait, kTransferLeader, kChange };
   Kind kind = Kind::kWait;
   std::string_view reason;  // set for kWait
-  MemberChange change;      // set for kChange; rejected if the membership changes before it is appended
+  MemberChange change;      // set for kChange; rejected if the membership changes before it enters the Raft log
 };
 ReplacementStep next_step(const MemberMap& members, const Replacement& replacement, const LeaderView& view);
 

@@ -21,7 +21,7 @@ CleanJob::CleanJob(std::shared_ptr<Store::Core> core, Pin list, const std::vecto
     kind_ = s.info.kind;
     inputs_.push_back(std::move(in));
   }
-  CHECK(inputs_.size() == segments.size(), "a segment to defragment is not in the manifest");
+  CHECK(inputs_.size() == segments.size(), "a data file to defragment is not in the store's list of files");
 }
 
 // --- copy
@@ -44,7 +44,7 @@ Status CleanJob::copy(size_t bytes) {
       if (in.seen != in.info.records) {
         damaged_ = in.info.number;
         return data_loss(segment_file_name(in.info.number) + ": " + std::to_string(in.seen) + " records instead of " +
-                         std::to_string(in.info.records) + ": replace the member");
+                         std::to_string(in.info.records) + ": the data file is damaged; replace the member");
       }
       ++at_;
       continue;
@@ -132,7 +132,7 @@ Status CleanJob::build(const Pin& list) {
     now.push_back(*it);
   }
   // A checkpoint has dropped one of them as wholly dead, or an installed snapshot replaced them all.
-  if (now.size() != numbers_.size()) return {Code::kAborted, "the segments are no longer in use"};
+  if (now.size() != numbers_.size()) return {Code::kAborted, "the files being defragmented are no longer in use"};
   ASSIGN_OR_RETURN(std::vector<SegmentInfo> outputs, with_new_deaths(now));
   from = m.segments.erase(from, from + static_cast<ptrdiff_t>(now.size()));
   m.segments.insert(from, outputs.begin(), outputs.end());
@@ -172,7 +172,7 @@ void CleanJob::abandon() {
   writer_ = nullptr;
   for (const std::string& path : written_)
     if (Status s = core_->world_.disk->remove(path); !s.is_ok() && core_->world_.disk->exists(path))
-      core_->world_.log->warn("cannot remove an abandoned file", {{"path", path}, {"error", s.message()}});
+      core_->world_.log->warn("cannot remove an unused data file", {{"path", path}, {"error", s.message()}});
 }
 
 }  // namespace fairlead::storage

@@ -24,7 +24,7 @@ void add_memory_metrics(Page& page, const node::Node& node, const net::Server* s
     page.gauge("fairlead_memory_usage_bytes", "Estimated memory in use, by kind.", static_cast<double>(bytes),
                {{"kind", kind}});
   page.gauge("fairlead_data_memory_bytes",
-             "Memory needed for the replicated data, including a reserve for deleting it.",
+             "Memory needed for the replicated data, plus the extra memory that deleting all of it would take.",
              static_cast<double>(data.total()));
   page.gauge("fairlead_data_memory_limit_bytes",
              "Value of fairlead_data_memory_bytes at which the cluster raises NOSPACE.",

@@ -178,7 +178,7 @@ void HttpForward::try_next(Request& r) {
     r.connection = connection_to(*endpoint);
     if (!r.blocks)
       r.timer = world_.loop->add_timer(world_.loop->now() + kResponseDelayMax, [this, &r] {
-        mark_failed(r.tried.back(), "slow to respond");
+        mark_failed(r.tried.back(), "the endpoint is slow to respond");
         r.reply->alive() ? watch_client(r) : finish(r);
       });
     return r.connection->send(r.wire, r.head_only, [this, &r](Result<net::HttpConnection::Part> part) {
@@ -201,11 +201,11 @@ void HttpForward::on_part(Request& r, net::HttpConnection::Part part) {
     const int status = part.head->status;
     if (status == kLoopDetected) {
       r.repeatable = true;  // no member has seen it
-      return on_error(r, unavailable("it leads back to this proxy"));
+      return on_error(r, unavailable("the endpoint leads back to this proxy"));
     }
     if (status >= 400 && !r.is_v2 && r.tried.size() < endpoints_.size() &&
         part.body.view().find(kLearnerMessage) != std::string::npos) {
-      mark_failed(r.tried.back(), "it is a learner");
+      mark_failed(r.tried.back(), "the endpoint is a learner");
       discard(std::move(r.connection));
       return try_next(r);
     }

@@ -75,7 +75,7 @@ void LeasingWrites::wait(const WritePtr& write, const etcdserverpb::TxnResponse&
   if (full) return finish(write, {Code::kResourceExhausted, "etcdserver: too many requests"});
   if (now >= write->give_up_at)
     return finish(write,
-                  unavailable("the write was not applied: a leasing proxy still owns a key, see the keys under " +
+                  unavailable("the write was not applied: a caching proxy still locks a key; see the locks under " +
                               protocol_.begin()));
   waiting_[write->id] = write;
   int64_t awaited_before = write->awaited_revision;

@@ -1,11 +1,11 @@
-// The cache of a leasing proxy. The proxy owns a key while it holds the key's "owner key" in the cluster, attached to
-// the lease of a session. This class holds the owned keys, and decides whether a read may be served from memory. It
-// does no I/O: times are arguments, and keys are released through a callback.
+// The cache of a leasing proxy, which serves linearizable reads of the keys that it owns from memory, like etcd's
+// clientv3/leasing. It owns a key while it holds a lock on it: an "owner key" in the cluster, attached to a lease that
+// the proxy keeps alive (a session). This class does no I/O: times are arguments, and a callback releases keys.
 //
 // Invariants:
 // - A value is returned only while the lease of its session certainly exists in the cluster.
 // - A key is evicted before the deletion of its owner key is requested.
-// - A key has no value from the start of a write through this proxy until a read that began after its end.
+// - A write through this proxy clears the cached value. Only a read that began after the write ended can refill it.
 // - A write with an unknown outcome may still be applied, so the key is released. The write is conditional on the old
 //   ownership, so it fails if it arrives after the key is acquired again.
 // - A cache hit needs a *permit*: the cluster has authorized a read of that key with the same credentials within
@@ -46,7 +46,7 @@ class OwnedKeys {
   using Release = std::function<void(const std::string& key, int64_t lease, int64_t revision)>;
   struct Stats {
     uint64_t acquired = 0;
-    uint64_t revoked = 0;
+    uint64_t revoked = 0;   // keys lost or given up because another party claimed or removed the owner key
     uint64_t evicted = 0;   // keys released because the cache was full
     uint64_t declined = 0;  // acquisitions and permits skipped because of a limit
   };
