@@ -134,11 +134,10 @@ class Planner {
       if (!is_readable_then(*first)) culprit = go_quote(*first);
       break;
     }
-    fail(kExitError,
-         culprit + " has no history at revision " + std::to_string(to_) +
-             " because its --keep-versions limit discarded older versions. Nothing was written. "
-             "Choose a prefix without that key, or revision " +
-             std::to_string(oldest_revision()) + " or later");
+    fail(kExitError, culprit + " has no history at revision " + std::to_string(to_) +
+                         " because its --keep-versions limit discarded older versions. Nothing was written. "
+                         "Choose a prefix without that key, or revision " +
+                         std::to_string(oldest_revision()) + " or later");
   }
 
   void check(const grpc::Status& status) {

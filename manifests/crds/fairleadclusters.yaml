@@ -596,12 +596,12 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         served:
-                          description: The pod settings with which the member was last ready. Kept until it is ready with the target settings.
+                          description: The pod settings with which the member was last ready. Kept until it is ready with those of the current spec.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         updating: {type: boolean, description: True if the rolling update has reached this member.}
-                        leftBehind: {type: boolean, description: True if the pod keeps its previous scheduling constraints (placedBy) until the member is replaced.}
-                        outside: {type: boolean, description: True for an external member of a cluster that is being taken over.}
+                        leftBehind: {type: boolean, description: True if the pod cannot be scheduled with its volume under the new spec.scheduling. It keeps the previous constraints until the operator replaces the member.}
+                        outside: {type: boolean, description: True for a member of the existing cluster that spec.bootstrap.joinExisting joins. The operator does not run it.}
                   formerMembers:
                     description: Removed members. They are listed until some time after their objects are cleaned up.
                     type: array
@@ -635,7 +635,7 @@ spec:
                   secrets: {type: boolean, description: True if the cluster has certificate Secrets.}
                   resizes: {type: boolean, description: True while members are replaced because their volume size differs from target.storageSize.}
                   credential: {type: string, maxLength: 64, description: The resourceVersion of the Secret from which the root password was set.}
-                  revision: {type: integer, format: int64, description: "A revision that the cluster has reached, updated every 100,000,000 revisions. A restore continues above it."}
+                  revision: {type: integer, format: int64, description: "A revision that the cluster has reached, updated every 100,000,000 revisions. After a restore, revisions start above it."}
                   restore:
                     description: The FairleadRestore for which a volume is being prepared.
                     type: object

@@ -67,7 +67,7 @@ void add_store_flags(CLI::App& app, StoreOptions& o) {
            "Secret with the S3 access key (default: workload identity)")
       ->needs(bucket);
   add_text(app, "--ca-secret", o.ca_secret, "Secret with the S3 service's ca.crt")->needs(bucket);
-  add_text(app, "--claim", o.claim, "PersistentVolumeClaim")->excludes(bucket);
+  add_text(app, "--claim", o.claim, "PersistentVolumeClaim that holds the backups")->excludes(bucket);
   add_text(app, "--prefix", o.prefix, "Path prefix in the bucket or volume");
   add_text(app, "--encryption-key-secret", o.encryption_key_secret, "Secret with the encryption key");
 }

@@ -27,8 +27,8 @@ class Console {
   std::string state_of(const Json& cluster) const;
   std::map<std::string, std::string> states() const;  // the current states, keyed like observed_
 
-  const apisim::Server& server_;  // the simulated Kubernetes API server
-  const Node& node_;  // the paths and addresses of this machine
+  const apisim::Server& server_;                   // the simulated Kubernetes API server
+  const Node& node_;                               // the paths and addresses of this machine
   Files files_;                                    // the client files on disk
   std::map<std::string, ObservedState> observed_;  // by kind and name, such as "pod NS/NAME"
 };

@@ -87,7 +87,7 @@ class World {
   void write(const EnableAuth& w, bool cluster_unchanged);
   void write(const DisableAuth& w, bool cluster_unchanged);
   void write(const DeleteRequest& w, bool cluster_unchanged);  // deletes a FairleadOperation
-  void write(const CheckedInSim auto&, bool) {}  // Never reached: only operator/sim models these actions.
+  void write(const CheckedInSim auto&, bool) {}                // Never reached: only operator/sim models these actions.
   void write(const DeleteMember& w, bool cluster_unchanged);
   void write(const DeleteVolume& w, bool cluster_unchanged);
   void write(const ReleaseMember& w, bool cluster_unchanged);  // Release: removes the finalizer

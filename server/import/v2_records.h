@@ -26,7 +26,7 @@ class V2Records {
   // These change records without validating the tree, so call check() before tree() or apply(). add() overwrites by ID.
   void add(mvcc::SideKind kind, std::string_view id, std::string_view payload);
   void add_silent_event(uint64_t index);  // Records a write to etcd's internal keys, hidden from watchers.
-  void restart_history(uint64_t index);  // Drops all events and sets the v2 index (X-Etcd-Index).
+  void restart_history(uint64_t index);   // Drops all events and sets the v2 index (X-Etcd-Index).
   void drop_users();                     // Also drops roles and the auth setting.
   Status check();                        // Walks all records; fails with kDataLoss unless they form a tree.
 

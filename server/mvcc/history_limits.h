@@ -27,7 +27,7 @@ constexpr size_t kLimitedKeysMax = 10'000;  // all members must agree on this, b
 struct HistoryLimit {
   uint16_t keep = 0;  // number of revisions, or 0 if the limit was removed
   int64_t floor = 0;  // 0 until a revision is dropped
-  int64_t since = 0;  // the revision at which the key became limited; 0 if it had no history then
+  int64_t since = 0;  // the revision that set the limit; 0 if that put was the only version of the key
   bool operator==(const HistoryLimit&) const = default;
 };
 // These convert a limit to and from its on-disk form.
@@ -50,7 +50,7 @@ class HistoryLimits {
 
   // Returns the highest floor in the range if it is above `revision`, and 0 otherwise.
   int64_t floor_above(std::string_view key, std::string_view range_end, int64_t revision) const;
-  // Returns the sorted keys that HashKV excludes. Fails as compacted if `revision` is before the `since` of any limit.
+  // Returns the sorted keys that HashKV excludes. Returns ErrCompacted if `revision` is before the `since` of any limit.
   Result<std::vector<std::string>> unhashed_keys(int64_t revision) const;
 
   struct Trim {

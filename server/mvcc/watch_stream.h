@@ -26,7 +26,7 @@ struct Watcher {
   std::string key, end;
   bool one_key = false, open = false;  // `open` means that the range has no upper bound
   bool prev_kv = false, no_put = false, no_delete = false, progress_notify = false, fragment = false;
-  int64_t start = 0;        // events before this revision are skipped
+  int64_t start = 0;            // events before this revision are skipped
   int64_t requested_start = 0;  // the start revision in the request
   State state = State::kLive;
   size_t at = 0;      // this watcher's index in its list in WatchMatcher, which finds watchers by key
@@ -38,7 +38,7 @@ struct Watcher {
   // These fields are scratch state while WatchHub processes one Raft entry or one batch of queued or past events.
   bool listed = false, blocked = false;  // listed: in WatchHub's list of affected watchers; blocked: needs a disk read
   int64_t partial_main = 0;              // the revision of the events in `partial`
-  std::vector<Bytes> partial;  // events of a revision that may have more events to come
+  std::vector<Bytes> partial;            // events of a revision that may have more events to come
   std::vector<Bytes> complete;  // events ready to be sent, in one message
   size_t partial_bytes = 0, complete_bytes = 0;
   size_t partial_memory = 0;  // memory used by `partial`; an event shared by watchers counts only for the first

@@ -62,7 +62,7 @@ class Applier {
   std::array<std::array<uint64_t, 2>, state::kOperationCount> batch_operations_{};  // counts by type: {failed, ok}
   io::Nanos last_applied_at_ = 0;
   io::Nanos compaction_since_ = 0;  // when the current compaction began, or 0
-  Lifetime fetches_;  // disables the callbacks of pending disk reads when the state is replaced
+  Lifetime fetches_;                // disables the callbacks of pending disk reads when the state is replaced
 };
 
 }  // namespace fairlead::node

@@ -18,7 +18,7 @@ class LogWriter {
   void tick();  // tells Raft if a write has been pending for more than an election timeout
 
  private:
-  Replica& replica_;  // this member's Raft node, storage and state machine
+  Replica& replica_;                                            // this member's Raft node, storage and state machine
   std::deque<std::pair<raft::WriteSeq, io::Nanos>> in_flight_;  // with the time of submission
 };
 

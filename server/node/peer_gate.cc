@@ -139,7 +139,8 @@ peer::Verdict PeerGate::validate(const peer::Hello& remote) {
   versions_.on_hello(remote.from, static_cast<uint32_t>(std::min<uint64_t>(remote.features, UINT32_MAX)));
   if (remote.features < versions_.required_level())
     return {Refusal::kFormat, "the cluster is at feature level " + std::to_string(versions_.required_level()) +
-                                  ", but the binary of member " + hex(remote.from.value) + " supports levels up to " +
+                                  ", but the binary of member " + hex(remote.from.value) +
+                                  " supports protocol versions (feature levels) up to " +
                                   std::to_string(remote.features) + ": start it with the release of the other members"};
   if (PLANTED(kAmnesiacVoter)) return {};
   if (it != all.end()) return validate_incarnation(remote, it->second);

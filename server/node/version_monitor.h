@@ -43,7 +43,7 @@ class VersionMonitor {
 
   Replica& replica_;
   Proposals& proposals_;
-  const Roster& roster_;  // the member list
+  const Roster& roster_;        // the member list
   Checkpointer& checkpointer_;  // writes the applied state to disk
   std::vector<state::ApiLevel> versions_seen_;
   bool version_proposed_ = false;

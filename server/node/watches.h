@@ -54,7 +54,7 @@ class Watches {
   void scan_records(const mvcc::HistoryRead& read);  // reads a range of revisions from disk
   void history_failed(uint64_t read, const Status& reason);
 
-  Replica& replica_;  // this member's state machine, storage and Raft
+  Replica& replica_;      // this member's state machine, storage and Raft
   ReadBarrier& barrier_;  // waits for a ReadIndex
   mvcc::WatchHub hub_{&replica_.keyspace(), replica_.config.watch_limits};
   std::map<mvcc::StreamId, WatchSink*> sinks_;

@@ -15,7 +15,7 @@ constexpr auto kPhrases = std::to_array<std::pair<std::string_view, std::string_
      "was forced to go on alone: it is a cluster of its own now"},
     {"is not yet in the peer's member list", "is not known here (yet)"},
     {", but the binary of member ", ", and the program of member "},
-    {" supports levels up to ", " knows levels up to "},
+    {" supports protocol versions (feature levels) up to ", " knows levels up to "},
     {"it previously used another data directory", "it was known with another data directory"},
     {"cannot rejoin without its Raft log; remove", "lost what it acknowledged; remove"},
     {"it run alongside the original", "it come back beside the original"},

@@ -2,7 +2,7 @@
 // cluster, because the main checker reconstructs history from watchers, which keep-versions may cancel.
 //
 // It checks that:
-//   - a historical read is correct or fails as compacted; a watcher sees each put or is canceled as compacted;
+//   - a historical read is correct or gets ErrCompacted; a watcher sees each put or gets ErrCompacted;
 //   - a key without a limit loses revisions only through compaction;
 //   - members hold the same state, and HashKV of a revision is the same on every member at all times;
 //   - in the end each member has exactly as many revisions of a key as its limit specifies.

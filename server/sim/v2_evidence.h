@@ -101,7 +101,7 @@ struct Watch {
   Request request;
   uint64_t from = 0;  // its waitIndex, or else the response's X-Etcd-Index plus one
   std::vector<Change> seen;
-  uint64_t cleared_at = 0;  // the index reported with kCleared (the requested events are no longer kept)
+  uint64_t cleared_at = 0;   // the index reported with kCleared (the requested events are no longer kept)
   bool open_at_end = false;  // it was still open long after the last change
 };
 

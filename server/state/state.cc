@@ -52,8 +52,10 @@ Status State::check_version(ApiLevel program) const {
 Status State::check_feature_level(uint32_t program, const std::string& data_dir) const {
   if (feature_level_ <= program) return {};
   return failed_precondition("the data directory " + data_dir + " is at feature level " +
-                             std::to_string(feature_level_) + " (its format version), but this release supports levels "
-                             "up to " + std::to_string(program) + ": run the newer release that last used it");
+                             std::to_string(feature_level_) +
+                             " (its format version), but this release supports levels "
+                             "up to " +
+                             std::to_string(program) + ": run the newer release that last used it");
 }
 
 // An identity from an earlier auth revision is accepted if it would still be issued. Current permissions always apply.

@@ -95,18 +95,20 @@ Status impossible(const std::string& what) { return data_loss("manifest: " + wha
 Status check_rules(const SharedManifest& m) {
   std::set<uint64_t> dead_files, numbers;
   for (const auto& f : m.dead_files)
-    if (!dead_files.insert(f.number).second) return impossible("a file of obsolete records appears twice");
+    if (!dead_files.insert(f.number).second) return impossible("an index file of compacted records is listed twice");
   const SegmentInfo* last = nullptr;
   for (const SegmentInfo& s : m.segments) {
-    if (s.kind != SegmentKind::kKeys && s.kind != SegmentKind::kSide) return impossible("segment of unknown kind");
-    if (!numbers.insert(s.number).second) return impossible("a data segment is listed twice");
-    if (s.last < s.first || s.records == 0) return impossible("a data segment has no records");
+    if (s.kind != SegmentKind::kKeys && s.kind != SegmentKind::kSide)
+      return impossible("a data file has an unknown type");
+    if (!numbers.insert(s.number).second) return impossible("a data file is listed twice");
+    if (s.last < s.first || s.records == 0) return impossible("a data file has no records");
     if (last != nullptr && (s.kind < last->kind || (s.kind == last->kind && s.first <= last->last)))
-      return impossible("data segments overlap or are out of order");
+      return impossible("data files overlap or are out of order");
     uint64_t alive = s.records;
     for (const DeadRef& part : s.dead.parts) {
-      if (part.count > alive) return impossible("a segment has more obsolete records than total records");
-      if (!dead_files.count(part.file)) return impossible("a segment's file of obsolete records is not listed");
+      if (part.count > alive) return impossible("a data file has more compacted records than records in total");
+      if (!dead_files.count(part.file))
+        return impossible("a data file refers to an index file that the manifest does not list");
       alive -= part.count;
     }
     last = &s;
@@ -162,10 +164,10 @@ Result<SharedManifest> SharedManifest::decode(std::string_view raw) {
   m.compact_revision = in.fixed<int64_t>();
   m.base_revision = in.fixed<int64_t>();
   uint64_t n = in.varint();
-  if (n > kSegmentsMax) return impossible("too many data segments are listed");
+  if (n > kSegmentsMax) return impossible("too many data files are listed");
   for (uint64_t i = 0; i < n && in.ok(); ++i) m.segments.push_back(take_segment(in, format));
   n = in.varint();
-  if (n > kSegmentsMax) return impossible("too many files of obsolete records");
+  if (n > kSegmentsMax) return impossible("too many index files of compacted records are listed");
   for (uint64_t i = 0; i < n && in.ok(); ++i) {
     DeadFileInfo f;
     f.number = in.fixed<uint64_t>();
@@ -174,7 +176,7 @@ Result<SharedManifest> SharedManifest::decode(std::string_view raw) {
     m.dead_files.push_back(f);
   }
   if (!in.ok() || !in.at_end()) return impossible("malformed content");
-  if (format > format_at(m.feature_level)) return impossible("its format is not yet enabled in the cluster");
+  if (format > format_at(m.feature_level)) return impossible("the format is newer than the cluster has enabled");
   RETURN_IF_ERROR(check_rules(m));
   return m;
 }

@@ -74,7 +74,7 @@ class Leasing {
   void tick();  // Runs once per second to renew sessions and drop expired entries.
 
   const io::World world_;  // event loop, network, disk and logger
-  Upstream& upstream_;  // the connections to the cluster
+  Upstream& upstream_;     // the connections to the cluster
   const LeasingProtocol protocol_;
   const size_t sessions_max_;
   OwnedKeys keys_;
