@@ -133,8 +133,9 @@ class Client::Transfer {
     set(CURLOPT_SSL_VERIFYPEER, options_.skip_verify ? 0L : 1L);
     set(CURLOPT_SSL_VERIFYHOST, options_.skip_verify ? 0L : 2L);
     set_pem(CURLOPT_CAINFO, CURLOPT_CAINFO_BLOB, options_.ca.empty() ? Pem{.file = system_ca_file()} : options_.ca);
-    const char* const ca_directory = options_.ca.empty() ? std::getenv("SSL_CERT_DIR") : nullptr;
-    if (!options_.ca.empty() || ca_directory != nullptr) set(CURLOPT_CAPATH, ca_directory);
+    const bool only_given_ca = !options_.ca.empty() && !options_.trust_ca_directory;
+    const char* const ca_directory = only_given_ca ? nullptr : std::getenv("SSL_CERT_DIR");
+    if (only_given_ca || ca_directory != nullptr) set(CURLOPT_CAPATH, ca_directory);
     set_pem(CURLOPT_SSLCERT, CURLOPT_SSLCERT_BLOB, options_.certificate);
     set_pem(CURLOPT_SSLKEY, CURLOPT_SSLKEY_BLOB, options_.key);
     if (options_.configure_tls) {

@@ -65,7 +65,7 @@ Result<Credentials> from_process(const Profile& profile) {
 class CredentialChain {
  public:
   CredentialChain(std::string region, const std::string& ca_file)
-      : region_(std::move(region)), http_({.ca = {.file = ca_file}}) {}
+      : region_(std::move(region)), http_({.ca = {.file = ca_file}, .trust_ca_directory = true}) {}
 
   Result<Credentials> find() {
     if (!env_value({"AWS_ACCESS_KEY_ID"}).empty()) return from_variables();

@@ -79,7 +79,7 @@ S3Store::S3Store(S3Settings settings, std::string bucket, CredentialCache::Sourc
     : settings_(std::move(settings)),
       bucket_(std::move(bucket)),
       credentials_(std::move(credentials)),
-      http_({.ca = {.file = settings_.ca_file}}) {}
+      http_({.ca = {.file = settings_.ca_file}, .trust_ca_directory = true}) {}
 S3Store::~S3Store() = default;
 
 Result<http::Response> S3Store::send(const Call& call) {
