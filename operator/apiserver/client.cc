@@ -1,8 +1,5 @@
 #include "operator/apiserver/client.h"
 
-#include <charconv>
-#include <random>
-
 namespace fairlead::apisim {
 
 namespace {
@@ -76,33 +73,6 @@ std::string Fault::to_string() const {
   std::string text = std::string(fault_name(kind)) + "@" + std::to_string(index);
   if (kind == FaultKind::kStale) text += ":" + std::to_string(depth);
   return text;
-}
-
-Result<std::vector<Fault>> parse_faults(std::string_view text) {
-  std::vector<Fault> script;
-  while (!text.empty()) {
-    const size_t comma = text.find(',');
-    const std::string_view part = text.substr(0, comma);
-    text = comma == std::string_view::npos ? std::string_view() : text.substr(comma + 1);
-    const Status bad = invalid_argument("invalid fault specification '" + std::string(part) + "'");
-    const size_t sign = part.find('@');
-    if (sign == std::string_view::npos) return bad;
-    Fault fault;
-    bool known = false;
-    for (const FaultWord& w : kFaultWords) {
-      if (w.word != part.substr(0, sign)) continue;
-      fault.kind = w.kind;
-      known = true;
-    }
-    const char* p = part.data() + sign + 1;
-    const char* end = part.data() + part.size();
-    auto [rest, error] = std::from_chars(p, end, fault.index);
-    if (!known || error != std::errc()) return bad;
-    if (rest != end && *rest == ':') rest = std::from_chars(rest + 1, end, fault.depth).ptr;
-    if (rest != end || fault.index == 0) return bad;
-    script.push_back(fault);
-  }
-  return script;
 }
 
 Client::Client(Server& server, std::string name, std::vector<Fault> script)
@@ -214,25 +184,6 @@ std::vector<Fault> write_faults(uint64_t index) {
   for (FaultKind kind : {FaultKind::kCrashBefore, FaultKind::kCrashAfter, FaultKind::kConflict,
                          FaultKind::kTimeoutApplied, FaultKind::kTimeoutLost, FaultKind::kUnavailable}) {
     faults.push_back({kind, index, 0});
-  }
-  return faults;
-}
-
-std::vector<Fault> random_faults(uint64_t seed, size_t count, uint64_t writes, uint64_t reads, uint64_t events) {
-  std::mt19937_64 random(seed);
-  // not std::uniform_int_distribution: its numbers differ between libraries, and a seed is to mean the same everywhere
-  const auto below = [&](uint64_t n) { return random() % n; };
-  std::vector<Fault> faults;
-  std::set<std::pair<Sort, uint64_t>> taken;
-  for (size_t tries = 0; faults.size() < count && tries < 20 * count; tries++) {
-    Fault fault;
-    fault.kind = kFaultWords[below(std::size(kFaultWords))].kind;
-    const Sort sort = sort_of(fault.kind);
-    const uint64_t range = sort == Sort::kWrite ? writes : sort == Sort::kRead ? reads : events;
-    if (range == 0) continue;
-    fault.index = 1 + below(range);
-    fault.depth = 1 + below(5);
-    if (taken.insert({sort, fault.index}).second) faults.push_back(fault);
   }
   return faults;
 }

@@ -47,8 +47,6 @@ struct Fault {
   uint64_t depth = 1;             // kStale
   std::string to_string() const;  // "crash-after@3": what a failing test prints
 };
-// The form to_string() writes, several separated by commas: replays a failing script.
-Result<std::vector<Fault>> parse_faults(std::string_view text);
 
 class Client : public kube::Api {
  public:
@@ -88,7 +86,5 @@ class Client : public kube::Api {
 
 // The faults worth trying at one write, or one change of the members.
 std::vector<Fault> write_faults(uint64_t index);
-// `count` faults drawn from a seed, for longer runs.
-std::vector<Fault> random_faults(uint64_t seed, size_t count, uint64_t writes, uint64_t reads, uint64_t events);
 
 }  // namespace fairlead::apisim

@@ -113,19 +113,10 @@ TEST(Faults, OfReads) {
   EXPECT_EQ(reader.writes(), 0u);
 }
 
-TEST(Faults, ScriptsPrintAndParse) {
-  const std::string text = "crash-after@3,stale@2:4,lose-event@1,read-unavailable@7";
-  std::vector<Fault> script = parse_faults(text).value();
-  std::string again;
-  for (const Fault& f : script) again += (again.empty() ? "" : ",") + f.to_string();
-  EXPECT_EQ(again, text);
-  for (const char* bad : {"crash@1", "crash-after", "crash-after@", "crash-after@0", "stale@1:x"})
-    EXPECT_FALSE(parse_faults(bad).is_ok()) << bad;
+TEST(Faults, ArePrintedAndListed) {
+  EXPECT_EQ((Fault{FaultKind::kCrashAfter, 3}.to_string()), "crash-after@3");
+  EXPECT_EQ((Fault{FaultKind::kStale, 2, 4}.to_string()), "stale@2:4");
   for (const Fault& fault : write_faults(3)) EXPECT_TRUE(is_write_fault(fault.kind) && fault.index == 3);
-  const std::vector<Fault> a = random_faults(7, 10, 50, 50, 50), b = random_faults(7, 10, 50, 50, 50);
-  ASSERT_EQ(a.size(), 10u);
-  for (size_t i = 0; i < a.size(); i++) EXPECT_EQ(a[i].to_string(), b[i].to_string());
-  EXPECT_TRUE(random_faults(7, 10, 0, 0, 0).empty());
 }
 
 TEST(ServerTest, TheSameRequestsMakeTheSameLog) {
