@@ -215,6 +215,25 @@ std::string percent_encode(std::string_view text, std::string_view keep) {
   return out;
 }
 
+std::string go_quote(std::string_view text) {
+  constexpr std::string_view kSpecial = "\a\b\f\n\r\t\v\\\"", kLetters = "abfnrtv\\\"";
+  std::string out = "\"";
+  while (!text.empty()) {
+    uint32_t rune = 0;
+    const size_t size = decode_rune(text, rune);
+    if (const size_t special = kSpecial.find(text[0]); special != std::string_view::npos)
+      out += {'\\', kLetters[special]};
+    else if (size == 0 || rune < 0x20 || rune == 0x7f)
+      out += "\\x" + encode_hex(text.substr(0, 1));
+    else if ((rune >= 0x80 && rune < 0xa1) || rune == 0xad || rune == 0xfeff || rune == 0x2028 || rune == 0x2029)
+      out += "\\u" + hex(0x10000 + rune).substr(1);
+    else
+      out += text.substr(0, size);
+    text.remove_prefix(std::max<size_t>(size, 1));
+  }
+  return out + '"';
+}
+
 size_t edit_distance(std::string_view a, std::string_view b) {
   std::vector<size_t> row(b.size() + 1);
   for (size_t j = 0; j <= b.size(); ++j) row[j] = j;

@@ -42,6 +42,8 @@ std::string lower_case(std::string_view text);
 std::string replace_all(std::string text, std::string_view from, std::string_view to);
 // Percent-encodes all bytes except letters, digits, "-._~" and those in `keep` (RFC 3986, section 2).
 std::string percent_encode(std::string_view text, std::string_view keep = "");
+// Quotes and escapes like Go's %q.
+std::string go_quote(std::string_view text);
 // Returns the Levenshtein distance, for suggestions after a typo.
 size_t edit_distance(std::string_view a, std::string_view b);
 

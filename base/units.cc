@@ -16,4 +16,13 @@ std::string format_bytes(uint64_t bytes) {
   return std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + kNames[power];
 }
 
+std::optional<double> quantity_multiplier(std::string_view suffix) {
+  static constexpr std::array kDecimal = {1e-9, 1e-6, 1e-3, 1e3, 1e6, 1e9, 1e12, 1e15, 1e18};
+  if (suffix.empty()) return 1;
+  const bool binary = suffix.substr(1) == "i";
+  const size_t index = std::string_view(binary ? "KMGTPE" : "numkMGTPE").find(suffix[0]);
+  if (index == std::string_view::npos || (!binary && suffix.size() > 1)) return std::nullopt;
+  return binary ? static_cast<double>(uint64_t{1024} << (10 * index)) : kDecimal[index];
+}
+
 }  // namespace fairlead

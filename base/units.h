@@ -1,7 +1,8 @@
-// Formats sizes and counts for messages.
+// Formats sizes and counts for messages, and reads unit suffixes.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -9,6 +10,9 @@ namespace fairlead {
 
 // Uses binary units, as the flags and Kubernetes do: "512 B", "1.5 KiB", "2 GiB", "340 MiB".
 std::string format_bytes(uint64_t bytes);
+
+// Returns the multiplier for the suffix of a Kubernetes quantity, such as "m", "k" or "Gi", or nullopt if it is unknown.
+std::optional<double> quantity_multiplier(std::string_view suffix);
 
 // Returns "1 member" or "3 members". Pass `plural` if it is not the singular with an "s".
 template <typename Integer>

@@ -64,30 +64,6 @@ std::string go_parse_uint(std::string_view text, int base, uint64_t& out) {
   return parse_number("ParseUint", text, base, out);
 }
 
-std::string go_quote(std::string_view s) {
-  std::string out = "\"";
-  static const std::string_view kFrom = "\a\b\f\n\r\t\v\\\"", kTo = "abfnrtv\\\"";
-  for (size_t i = 0; i < s.size();) {
-    uint32_t rune = 0;
-    size_t n = decode_rune(s.substr(i), rune);
-    if (n == 0) {
-      out += format("\\x%02x", static_cast<unsigned char>(s[i++]));
-      continue;
-    }
-    if (size_t k = rune < 0x80 ? kFrom.find(static_cast<char>(rune)) : std::string_view::npos;
-        k != std::string_view::npos)
-      out += std::string("\\") + kTo[k];
-    else if (rune < 0x20 || rune == 0x7f)
-      out += format("\\x%02x", rune);
-    else if ((rune >= 0x80 && rune < 0xa1) || rune == 0xad || rune == 0xfeff || rune == 0x2028 || rune == 0x2029)
-      out += format("\\u%04x", rune);
-    else
-      out += s.substr(i, n);
-    i += n;
-  }
-  return out + "\"";
-}
-
 bool go_unquote(std::string_view& in, std::string& out) {
   out.clear();
   if (in.starts_with('`')) {

@@ -12,7 +12,6 @@
 
 namespace fairlead::ctl {
 
-std::string go_quote(std::string_view text);  // %q
 // strconv.ParseInt and ParseUint of 64 bits; base 0: as a prefix 0x, 0b, 0o or 0 says (without underscores). "", or
 // their error's text.
 std::string go_parse_int(std::string_view text, int base, int64_t& out);

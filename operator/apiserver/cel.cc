@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/text.h"
+#include "base/units.h"
 
 namespace fairlead::apisim {
 
@@ -564,28 +565,12 @@ const std::regex& compiled_regex(const std::string& text) {
 }
 
 Result<double> parse_quantity(std::string_view text) {
-  static const std::map<std::string_view, double> kUnits = {{"", 1},
-                                                            {"n", 1e-9},
-                                                            {"u", 1e-6},
-                                                            {"m", 1e-3},
-                                                            {"k", 1e3},
-                                                            {"M", 1e6},
-                                                            {"G", 1e9},
-                                                            {"T", 1e12},
-                                                            {"P", 1e15},
-                                                            {"E", 1e18},
-                                                            {"Ki", 1024},
-                                                            {"Mi", 1048576},
-                                                            {"Gi", 1073741824},
-                                                            {"Ti", 1099511627776.0},
-                                                            {"Pi", 1125899906842624.0},
-                                                            {"Ei", 1152921504606846976.0}};
   double number = 0;
   auto [p, e] = std::from_chars(text.data(), text.data() + text.size(), number);
   if (e != std::errc()) return invalid_argument("not a quantity: '" + std::string(text) + "'");
-  const auto unit = kUnits.find(text.substr(static_cast<size_t>(p - text.data())));
-  if (unit == kUnits.end()) return invalid_argument("not a quantity: '" + std::string(text) + "'");
-  return number * unit->second;
+  const auto unit = quantity_multiplier(text.substr(static_cast<size_t>(p - text.data())));
+  if (!unit) return invalid_argument("not a quantity: '" + std::string(text) + "'");
+  return number * *unit;
 }
 
 }  // namespace fairlead::apisim

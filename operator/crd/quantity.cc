@@ -1,34 +1,13 @@
-#include <array>
 #include <cctype>
 #include <cmath>
 #include <limits>
 
 #include "base/text.h"
+#include "base/units.h"
 #include "operator/crd/types.h"
 
 namespace fairlead::crd {
 namespace {
-
-struct Suffix {
-  std::string_view text;
-  double factor;
-};
-
-constexpr double kKi = 1024.0;
-constexpr std::array<Suffix, 14> kSuffixes = {{{"Ki", kKi},
-                                               {"Mi", kKi* kKi},
-                                               {"Gi", kKi* kKi* kKi},
-                                               {"Ti", kKi* kKi* kKi* kKi},
-                                               {"Pi", kKi* kKi* kKi* kKi* kKi},
-                                               {"Ei", kKi* kKi* kKi* kKi* kKi* kKi},
-                                               {"m", 1e-3},
-                                               {"", 1},
-                                               {"k", 1e3},
-                                               {"M", 1e6},
-                                               {"G", 1e9},
-                                               {"T", 1e12},
-                                               {"P", 1e15},
-                                               {"E", 1e18}}};
 
 Status bad_quantity(std::string_view text) {
   return invalid_argument("\"" + std::string(text) +
@@ -52,14 +31,11 @@ Result<int64_t> parse_quantity(std::string_view text) {
     number = number * 10 + (c - '0');
     if (point) scale *= 10;
   }
-  if (!digits) return bad_quantity(text);
-  for (const Suffix& suffix : kSuffixes) {
-    if (suffix.text != text.substr(end)) continue;
-    const double bytes = std::ceil(number / scale * suffix.factor);
-    if (bytes >= static_cast<double>(std::numeric_limits<int64_t>::max())) return bad_quantity(text);
-    return static_cast<int64_t>(bytes);
-  }
-  return bad_quantity(text);
+  const std::optional<double> multiplier = quantity_multiplier(text.substr(end));
+  if (!digits || !multiplier) return bad_quantity(text);
+  const double bytes = std::ceil(number / scale * *multiplier);
+  if (bytes >= static_cast<double>(std::numeric_limits<int64_t>::max())) return bad_quantity(text);
+  return static_cast<int64_t>(bytes);
 }
 
 std::string format_quantity(int64_t bytes) {

@@ -10,29 +10,6 @@ namespace {
 
 constexpr std::string_view kFormType = "application/x-www-form-urlencoded";
 
-// Quotes the three bytes of an escape sequence like Go's strconv.Quote().
-std::string quoted(std::string_view text) {
-  constexpr std::string_view kSpecial = "\a\b\f\n\r\t\v\"\\", kLetters = "abfnrtv\"\\", kHex = "0123456789abcdef";
-  constexpr uint32_t kFirstPrintable = 0xa1;  // beyond ASCII
-  std::string out = "\"";
-  while (!text.empty()) {
-    uint32_t rune = 0;
-    const size_t size = decode_rune(text, rune);
-    const auto byte = static_cast<uint8_t>(text.front());
-    const bool printable = size > 0 && ((rune >= ' ' && rune <= '~') || rune >= kFirstPrintable);
-    if (const size_t special = kSpecial.find(text.front()); special != std::string_view::npos)
-      out.append({'\\', kLetters[special]});
-    else if (printable)
-      out.append(text.substr(0, size));
-    else if (size == 2)
-      out.append({'\\', 'u', '0', '0', kHex[rune >> 4], kHex[rune & 15]});
-    else
-      out.append({'\\', 'x', kHex[byte >> 4], kHex[byte & 15]});
-    text.remove_prefix(std::max<size_t>(size, 1));
-  }
-  return out + '"';
-}
-
 // RFC 2045, section 5.1.
 bool take_token(std::string_view& text) {
   constexpr std::string_view kSpecials = "()<>@,;:\\\"/[]?=";
@@ -92,7 +69,7 @@ Result<std::string> unescape(std::string_view text, bool query) {
     }
     const int high = at + 2 < text.size() ? hex_digit(text[at + 1]) : -1;
     const int low = high < 0 ? -1 : hex_digit(text[at + 2]);
-    if (low < 0) return invalid_argument("invalid URL escape " + quoted(text.substr(at, 3)));
+    if (low < 0) return invalid_argument("invalid URL escape " + go_quote(text.substr(at, 3)));
     *to++ = static_cast<char>(high * 16 + low);
     at += 2;
   }
