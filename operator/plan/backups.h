@@ -26,7 +26,7 @@ inline constexpr TimeMs kExpiryRetryMs = 600'000;  // delay before retrying a fa
 
 struct BackupStatus {
   TaskState state;
-  TaskState drill;          // Result of the restore drill (a test restore); no reason until it finishes.
+  TaskState drill;          // The result of the test restore; drill.reason is empty until it finishes.
   std::string cluster_uid;  // empty until the backup starts
   std::string store;        // S3 bucket or volume settings as JSON, which the planner does not parse
   std::optional<Snapshot> snapshot;

@@ -1,6 +1,6 @@
 // Serves /v2/members and /v2/machines (docs/v2-members.md). Changes follow the same rules as in the v3 API.
 //
-// Threads: event loop only. No callback runs after it is destroyed.
+// Use it only on the event loop. Destroying the object cancels its pending callbacks.
 #pragma once
 
 #include <string>

@@ -27,7 +27,8 @@ ReadScope read_scope(const Command& command);
 // records read from disk. If it lacks one that a compare needs, only the compares are counted.
 std::optional<uint64_t> response_bytes(const Keyspace& keyspace, const TxnRequest& txn, const ColdRecords& values,
                                        const ResponseLimit& limit);
-// Returns the bytes that ignore_value puts store again, in the branch where that is more. All members agree on it.
+// A put with ignore_value writes the existing value again. Returns the total size of these values in the larger branch
+// of the transaction. All members compute the same result.
 uint64_t rewritten_bytes(const Keyspace& keyspace, const TxnRequest& txn);
 
 // Rewrites the command so that its result contains no keys. Its effect and errors do not change.
@@ -36,8 +37,8 @@ void omit_response(Command& command);
 // Evaluates the value compares of one transaction, with a few MiB of records in memory at a time.
 class CompareScan {
  public:
-  // Returns the records to load next, which may replace those in `values`. Call it again with them, the original
-  // transaction and the same revision. When it returns none, it has replaced the compares in `txn` by constants.
+  // Returns the records to load next; earlier ones may be discarded. Call it again with them, the original transaction
+  // and the same revision. When it returns none, it has replaced the compares in `txn` by constants.
   std::vector<Position> resolve(const Keyspace& keyspace, TxnRequest& txn, const ColdRecords& values);
 
  private:

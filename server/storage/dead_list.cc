@@ -29,8 +29,8 @@ Result<DeadList> read_dead_part(io::Disk& disk, const std::string& dir, const De
   DeadList out;
   const std::string path = dir + "/" + dead_file_name(ref.file);
   auto damage = [&](const std::string& what) {
-    if (damages) damages->report(path, ref.offset, "index of compacted records " + what);
-    return data_loss(path + ": the index of compacted records at offset " + std::to_string(ref.offset) + " " + what +
+    if (damages) damages->report(path, ref.offset, "index of reclaimable records " + what);
+    return data_loss(path + ": the index of reclaimable records at offset " + std::to_string(ref.offset) + " " + what +
                      "; this member's data is damaged: replace the member");
   };
   auto file = disk.open(path, io::OpenMode::kRead);

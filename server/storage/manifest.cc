@@ -90,12 +90,12 @@ SegmentInfo take_segment(Reader& in, uint16_t format) {
   return s;
 }
 
-Status impossible(const std::string& what) { return data_loss("manifest: " + what); }
+Status impossible(const std::string& what) { return data_loss("invalid manifest (the list of data files): " + what); }
 
 Status check_rules(const SharedManifest& m) {
   std::set<uint64_t> dead_files, numbers;
   for (const auto& f : m.dead_files)
-    if (!dead_files.insert(f.number).second) return impossible("an index file of compacted records is listed twice");
+    if (!dead_files.insert(f.number).second) return impossible("an index file is listed twice");
   const SegmentInfo* last = nullptr;
   for (const SegmentInfo& s : m.segments) {
     if (s.kind != SegmentKind::kKeys && s.kind != SegmentKind::kSide)
@@ -167,7 +167,7 @@ Result<SharedManifest> SharedManifest::decode(std::string_view raw) {
   if (n > kSegmentsMax) return impossible("too many data files are listed");
   for (uint64_t i = 0; i < n && in.ok(); ++i) m.segments.push_back(take_segment(in, format));
   n = in.varint();
-  if (n > kSegmentsMax) return impossible("too many index files of compacted records are listed");
+  if (n > kSegmentsMax) return impossible("too many index files are listed");
   for (uint64_t i = 0; i < n && in.ok(); ++i) {
     DeadFileInfo f;
     f.number = in.fixed<uint64_t>();

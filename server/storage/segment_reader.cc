@@ -86,7 +86,7 @@ Status SegmentReader::State::open() {
   ASSIGN_OR_RETURN(uint64_t size, file->size());
   if (size != info.size_bytes || size < kSegmentHeaderBytes + kSegmentFooterBytes)
     return damage(size, "the file has " + std::to_string(size) + " bytes instead of " +
-                            std::to_string(info.size_bytes) + " and ends");
+                            std::to_string(info.size_bytes) + "; end of file");
   ASSIGN_OR_RETURN(raw_header, read(0, kSegmentHeaderBytes));
   auto h = decode_segment_header(raw_header);
   if (!h) return damage(0, "damaged header of a data file");

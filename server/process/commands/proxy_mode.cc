@@ -70,7 +70,8 @@ Result<bool> starts_as_proxy(const io::World& world, const Options& o) {
                   : "--proxy: " + o.data_dir + " has the data of a member; give the proxy another --data-dir");
   if (o.proxy == "off")
     world.log->warn(
-        "starting as a proxy: the data directory has a proxy's saved member list; remove it to start as a member",
+        "starting as a proxy: the data directory has a proxy's saved member list; delete that file to start as a "
+        "member",
         {{"path", file}});
   return true;
 }
