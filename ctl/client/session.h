@@ -1,5 +1,5 @@
-// A lease that is renewed in the background, and its position in the queue of a lock or an election. The keys match
-// etcd's concurrency package, so its clients and the server's Lock service can wait in the same queue.
+// A Session renews a lease in the background and uses it to queue for a lock or an election. It uses the same keys as
+// etcd's concurrency package, so it can share a queue with users of that package and of the server's Lock service.
 //
 // A Session starts two threads that never stop, so the program must exit with leave() (cli/exit.h), not by returning.
 #pragma once
@@ -30,8 +30,8 @@ class Session {
  public:
   Session(Client& client, int64_t ttl_seconds);  // exits if the lease cannot be granted
 
-  // Waits until no older key is left below `name`. Returns this session's key as it was read then, or nothing if the
-  // session was lost or `canceled` returned true. Call it once.
+  // Creates this session's key under the prefix `name`, and waits until it is the oldest key there. Returns the result
+  // of reading that key, or nullopt if the session was lost or `canceled` returned true. Call acquire() only once.
   std::optional<pb::RangeResponse> acquire(const std::string& name, const std::string& value,
                                            const std::function<bool()>& canceled);
   grpc::Status release();  // deletes this session's key, which gives up the lock or the leadership

@@ -10,8 +10,9 @@ namespace fairlead::ctl::v2 {
 
 void add_verbs(Command& root);  // adds the v2 commands and their global flags
 
-// Runs a command line and returns the exit code. The argument "v2" before the command selects `v2`. ETCDCTL_API=2
-// selects it for commands that only v2 has, and also for shared commands if the program is invoked as etcdctl.
+// Runs a command line and returns the exit code. `v2` and `v3` are the root commands of the two APIs. The v2 API is
+// used if the word "v2" precedes the command. With ETCDCTL_API=2, commands that exist only in v2 need no such word, and
+// commands that exist in both APIs use v2 if the program is invoked as etcdctl.
 int execute(Command& v2, Command& v3, std::vector<std::string> words);
 
 }  // namespace fairlead::ctl::v2

@@ -42,7 +42,7 @@ struct Backup : ObjectRef {
   std::string store;     // If empty, the cluster's store is used.
   bool drill = false;    // Verify the backup with a restore drill.
   BackupStatus status;
-  std::string store_address;  // S3 endpoint or claim name of status.store, which the snapshot's URL does not include
+  std::string store_address;  // the S3 endpoint or PVC name from status.store; the snapshot's URL lacks this part
 };
 
 struct DrillResult {

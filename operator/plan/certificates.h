@@ -7,7 +7,7 @@
 
 namespace fairlead::plan {
 
-// kBoth serves HTTP and HTTPS on the same port. Members pass through it when TLS is enabled or disabled.
+// kBoth serves HTTP and HTTPS on the same port. Members use kBoth temporarily while TLS is being turned on or off.
 enum class Transport : uint8_t { kPlain, kBoth, kTls };
 
 // A Secret or cert-manager Certificate that belongs to the cluster. `uid` is empty if it does not exist.
@@ -23,8 +23,8 @@ struct TrustedCa {
   int64_t since_ms = 0;  // when the CA joined the trust bundle; 0 if it was there from the start
 };
 
-// Describes three Secrets: the generated CA, the members' certificate and trust bundle, and the same for clients. Times
-// are Unix milliseconds.
+// Describes three Secrets. One holds the generated CA, one holds the members' certificate and trust bundle, and one
+// holds the clients' certificate and trust bundle. Times are Unix milliseconds.
 struct Certificates {
   bool pending = false;                  // cert-manager has not issued the first certificate yet.
   std::string error;                     // set if no certificate can be issued or copied

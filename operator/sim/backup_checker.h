@@ -28,7 +28,8 @@ class BackupChecker {
  private:
   const Json& find(const char* resource, const Json& in_namespace_of, const std::string& name);
   bool has_data(const Json& cluster);  // True if any started member still has its data.
-  // Searches for `name_part` in "<backup name> for:<restore name>;". The restore, if any, requested the backup.
+  // Returns whether the cluster has a complete backup whose description contains `name_part`. The description is
+  // "BACKUP for:RESTORE;", where RESTORE names the FairleadRestore that requested the backup, or is empty.
   bool has_complete_backup(const std::string& cluster_uid, const char* name_part);
   void check_job_creation(const Json& job);
   void check_snapshot_deletion(const Json& backup);
@@ -37,7 +38,7 @@ class BackupChecker {
   ObjectsByResource& objects_;
   const Expect expect_;
   std::map<std::string, Json> restored_;    // restore Job results by claim name
-  std::map<std::string, int> run_counts_;   // run count by FairleadRestore UID or scheduled backup name
+  std::map<std::string, int> run_counts_;   // how often each restore (by UID) ran or backup (by name) was created
 };
 
 }  // namespace fairlead::apisim

@@ -1,7 +1,7 @@
 // Caches successful bcrypt verifications, because a v2 client sends its password with every request.
 //
-// An entry is a SHA-256 digest keyed by the stored hash, so a password change invalidates it. Concurrent requests with
-// the same credentials share one bcrypt run.
+// The cache maps a user's stored bcrypt hash to a SHA-256 digest of the verified credentials. A password change
+// replaces the hash, so the old entry no longer matches. Concurrent requests with equal credentials share a bcrypt run.
 // The oldest entry is evicted at kVerifiedPasswordsMax. Runs on the event loop.
 #pragma once
 

@@ -35,7 +35,7 @@ class Registry {
   using Done = std::function<void(Status)>;
 
   virtual ~Registry() = default;
-  // Reads linearizably. The size is read after the entries, so finding it proves that the token was not deleted.
+  // Reads the entries and then the size, linearizably. If the size is still there, the token was not deleted meanwhile.
   virtual void read(Listed done) = 0;
   // Fails with kAlreadyExists if the protocol can detect a duplicate.
   virtual void create(const Entry& entry, Done done) = 0;

@@ -27,8 +27,8 @@ constexpr io::Nanos kIdleWaitMin = io::kSecond;  // the minimum interval between
 
 class Rendezvous {
  public:
-  // `candidate` is the server to register; a proxy passes none, and only reads the members. `done` runs once, never
-  // inside this call or after destruction.
+  // `candidate` is the server to register. A proxy only reads the members, so it passes nullopt. `done` runs once. It
+  // never runs inside the constructor or after this object is destroyed.
   Rendezvous(const io::World& world, std::unique_ptr<Registry> registry, std::optional<Candidate> candidate,
              PeersFound done);
   ~Rendezvous();
@@ -62,9 +62,9 @@ class Rendezvous {
   std::string possible_founder_;
   std::optional<std::vector<Entry>> seen_;  // the entries of the last listing
   bool registered_ = false;                 // The service has confirmed this server's entry.
-  Status register_error_;                   // a failed registration, reported only if the next read shows no cause
+  Status register_error_;                   // the last registration's error; reported instead of registering again
   Step failed_step_ = Step::kRead;
-  size_t failures_ = 0;  // since that step last succeeded
+  size_t failures_ = 0;  // the number of failures since failed_step_ last succeeded
   io::Nanos wait_began_ = 0;
   std::optional<io::Nanos> waiting_logged_;  // the time of the last "waiting for peers" message
   io::TimerId timer_ = 0;

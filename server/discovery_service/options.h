@@ -8,8 +8,9 @@
 
 namespace fairlead::discovery_service {
 
-// Servers that start at the same moment all register before they learn that the cluster is full.
-constexpr size_t kSpareEntriesMax = 64;  // registrations that a token accepts beyond its cluster size
+// The number of registrations that a token accepts beyond its cluster size. Extra registrations occur when servers
+// start at the same moment and register before they learn that the cluster is full.
+constexpr size_t kSpareEntriesMax = 64;
 constexpr size_t kEntryBytesMax = 1024;
 constexpr size_t kMemberIdBytesMax = 64;
 
@@ -24,7 +25,7 @@ struct Options {
   size_t writes_max = 1024;  // proposed but not yet applied
   size_t waits_max = 10'000;  // open long polls and watches
   size_t waits_per_token_max = 256;
-  io::Nanos wait_time_max = 600 * io::kSecond;  // Frees the waits of dead clients; live clients retry.
+  io::Nanos wait_time_max = 600 * io::kSecond;  // A long poll or watch ends after this time; live clients retry.
 };
 
 }  // namespace fairlead::discovery_service

@@ -1,9 +1,9 @@
 // Reads discovery tokens from the v2 tree. Both discovery protocols use this layout:
 //
 //   /_etcd/registry/TOKEN                   a directory with a TTL
-//   /_etcd/registry/TOKEN/_config/size      marks the token as valid if it has a TTL (manually created keys do not)
-//   /_etcd/registry/TOKEN/_config/protocol  "v2" or "v3", from the first registration on
-//   /_etcd/registry/TOKEN/MEMBER            an entry; never overwritten, so the order of entries is fixed
+//   /_etcd/registry/TOKEN/_config/size      the cluster size; the token is valid only if this key has a TTL
+//   /_etcd/registry/TOKEN/_config/protocol  "v2" or "v3"; written when the first member registers
+//   /_etcd/registry/TOKEN/MEMBER            a member's registration ("entry"); never overwritten, so the order is fixed
 //
 // The functions are pure. Returned nodes and views are valid until the tree changes.
 #pragma once

@@ -15,8 +15,8 @@ namespace fairlead::gateway {
 constexpr size_t kJsonPieceBytes = 48 << 10;     // A piece may exceed this by one key and value.
 constexpr size_t kJsonBufferedBytesMax = 64 << 10;  // Encoded responses up to this size are not streamed.
 
-// `parts` is one response encoded by this server, split anywhere, with its fields in order. Returns null if it is
-// small, or is not a Range, DeleteRange or Txn response.
+// The concatenation of `parts` must be one protobuf response encoded by this server, with its fields in order. Returns
+// null if the response is too small to stream, or is not a Range, DeleteRange or Txn response.
 std::shared_ptr<net::BodySource> json_body(const google::protobuf::Descriptor& type, std::span<const Bytes> parts);
 
 }  // namespace fairlead::gateway

@@ -1,5 +1,5 @@
-// Implements `etcdctl backup`: copies a data directory into that of a new single-member cluster. The copy has the v2
-// store, and with `with_v3` all other data. The source is not modified. All functions block.
+// Implements `etcdctl backup`: copies a data directory so that the copy starts as a new single-member cluster. Only the
+// v2 store is copied, unless `with_v3` is set. The source is not modified. All functions block.
 #pragma once
 
 #include <string>

@@ -86,7 +86,7 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   std::string held_;  // input received while paused
   Bytes request_;     // buffers a unary request until the client half-closes
   Status status_;
-  std::span<const Bytes> reply_;  // only valid during the observer callback
+  std::span<const Bytes> reply_;  // the unary response, set only while the CallObserver is notified
   size_t drain_mark_ = kDrainMarkDefaultBytes;
   uint32_t header_bytes_ = 0;
   io::Nanos began_ = -1;  // set only if handling time is measured
@@ -95,7 +95,7 @@ class GrpcCall final : public ServerCall, public DeadlineEntry, public H2Stream 
   bool is_post_ = false, is_grpc_ = false, bad_timeout_ = false, drain_callback_pending_ = false;
   bool observed_ = false;          // the router's CallObserver is notified about this call
   bool gzip_ = false;              // the request is compressed, so the response is too
-  bool unknown_encoding_ = false;  // the response then lists the supported encodings
+  bool unknown_encoding_ = false;  // the request's grpc-encoding is unsupported
   size_t compressing_bytes_ = 0;   // size of the response that a worker is compressing
 };
 

@@ -58,9 +58,9 @@ class PeerGate {
   Removal& removal_;
   HistoryGuard& histories_;
   io::Nanos started_at_ = replica_.now();
-  std::map<MemberId, StoreId> logged_stores_;  // data directory IDs published in the log, applied or not
-  std::map<MemberId, uint64_t> incarnations_;  // latest incarnation of peers too old to send such a record
-  std::map<MemberId, io::Nanos> refused_as_duplicate_since_;               // keyed by the rejecting peer
+  std::map<MemberId, StoreId> logged_stores_;  // each member's data directory ID, from appended Raft log entries
+  std::map<MemberId, uint64_t> incarnations_;  // latest incarnation of each peer whose release lacks send_starts()
+  std::map<MemberId, io::Nanos> refused_as_duplicate_since_;               // the time of the first refusal, per peer
   std::map<MemberId, std::pair<std::string, io::Nanos>> refusals_logged_;  // last message and time per peer
 };
 

@@ -1,5 +1,6 @@
-// Handles the removal of this member, and --force-new-cluster. A member started with that flag tells all others that
-// they were removed. They may still form a healthy majority, so a member ignores this while it reaches a quorum.
+// Handles the removal of this member, and --force-new-cluster. A member started with that flag tells all other members
+// that they were removed. Those members may still form a healthy majority, so each of them ignores the report as long
+// as it is connected to a quorum.
 #pragma once
 
 #include <functional>
@@ -19,7 +20,7 @@ class Removal {
   Removal(Replica& replica, const Roster& roster, Publisher& publisher, MembershipChanges& changes)
       : replica_(replica), roster_(roster), publisher_(publisher), changes_(changes) {}
 
-  // The callback runs once this member is removed and has sent its final messages. It must then shut down.
+  // The callback runs once this member is removed and has sent its final messages. The member must then shut down.
   void set_on_removed(std::function<void()> on_removed) { on_removed_ = std::move(on_removed); }
   void leave_if_removed();
   void on_local_removal_reported(const std::string& reason);  // called when a peer says that this member was removed
@@ -35,7 +36,7 @@ class Removal {
 
  private:
   bool quorum_connected() const;
-  void verify_removal(const std::string& reason, io::Nanos since);  // accepts the report if no quorum connects in time
+  void verify_removal(const std::string& reason, io::Nanos since);  // shuts down unless a quorum connects in time
   void update_peer_urls();
 
   Replica& replica_;

@@ -56,7 +56,7 @@ class SpaceMonitor {
   const MemoryMonitor& memory_;
   FreeSpace free_space_{replica_.config.free_space_floor_bytes};
   std::vector<ApplyDone> refused_;   // rejected writes, completed once the alarm is active
-  io::Nanos below_quota_since_ = 0;  // 0 while usage is too high
+  io::Nanos below_quota_since_ = 0;  // since when there has been enough space; 0 while there is not
   bool was_low_ = false;             // disk space or memory was low since the alarm was last disarmed
   bool measuring_ = false;
   bool measurement_outdated_ = false;  // the measurement in progress must be repeated
@@ -66,7 +66,7 @@ class SpaceMonitor {
   bool purge_proposed_ = false;
   bool log_was_short_ = false;      // the WAL was out of space at the last check
   uint64_t log_bytes_checked_ = 0;  // WAL bytes written as of the last check
-  io::Nanos log_outdated_until_ = 0;  // until then, an earlier WAL allocation failure is ignored
+  io::Nanos log_outdated_until_ = 0;  // WAL allocation failures are ignored until this time, as they may be stale
   io::Nanos defragmented_at_ = 0;
 };
 

@@ -1,13 +1,13 @@
 // Checks a simulated history of the v2 API. Every change and every response carries an index, which defines the order.
 // The checker replays the applied changes through a model and verifies that:
 //   - each index belongs to one change, made by one operation or by an expiry that was due;
-//   - an operation of unknown outcome took effect once or never, and a refused one never;
+//   - an operation with an unknown outcome took effect at most once, and a refused operation had no effect;
 //   - every response, including a failed compare, matches the model at the response's index;
 //   - a write or quorum read is ordered after every change that was observed before it was sent;
-//   - a change's timestamp is from its leader's clock, between the sending of the request and the first observation;
+//   - the leader took a change's timestamp after the request was sent and before anyone observed the change;
 //   - a watcher saw each event from its waitIndex on, once and in order, unless those events were already discarded;
-//   - no write succeeds until all members support v2, and the error names the required format version (feature level);
-//   - in the end every member lists the model's tree, and nothing in it has a TTL.
+//   - until all members support v2, writes fail with an error that names the required format version (feature level);
+//   - at the end, every member has the same keys and directories as the model, and none of them has a TTL.
 // It returns a description of the first violation, or "" if there is none.
 #pragma once
 

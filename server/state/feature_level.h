@@ -21,7 +21,8 @@ constexpr uint32_t kLevelIdentity = 1;  // detecting diverged or rolled-back dat
 constexpr uint32_t kLevelReplace = 2;   // the ReplaceMember RPC; a data file's list of obsolete records may be split
 constexpr uint32_t kLevelV2 = 3;        // storage for etcd's v2 API
 constexpr uint32_t kLevelKeep = 4;      // puts that keep only the last N versions of a key
-// Members replicate their memory limits, which cap puts with ignore_value; tombstones can be purged under NOSPACE.
+// Members replicate their memory limits. These limits bound how much existing data a request may rewrite by using
+// ignore_value. Also, tombstones can be purged while the NOSPACE alarm is active.
 constexpr uint32_t kLevelMemory = 5;
 constexpr uint32_t kLevelNewest = kLevelMemory;
 

@@ -85,7 +85,7 @@ struct Outcome {
   Action action = Action::kGet;  // the attempted action
   Error error;
   uint64_t index = 0;           // the v2 modification counter (X-Etcd-Index) after the command
-  std::vector<Change> changes;  // one, unless it failed or the method is kExpire or kHash
+  std::vector<Change> changes;  // A successful kPut, kPost or kDelete has exactly one change.
 };
 
 }  // namespace fairlead::state::v2

@@ -38,7 +38,7 @@ class Overlay final : public io::Disk {
   io::Disk& base_;
   io::Loop& loop_;
   std::mutex mutex_;
-  std::map<std::string, std::shared_ptr<Content>> files_;  // opened or changed, null if removed; guarded by mutex_
+  std::map<std::string, std::shared_ptr<Content>> files_;  // files used so far; null means removed; guarded by mutex_
   std::set<std::string> dirs_;                             // created in the overlay; guarded by mutex_
 };
 

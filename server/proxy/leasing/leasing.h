@@ -1,10 +1,10 @@
 // Implements --experimental-leasing-prefix, which serves linearizable single-key reads from the proxy's cache
-// (docs/leasing.md). The proxy caches a key only while it owns it, which it does by creating PREFIX+KEY in the cluster.
+// (docs/leasing.md). The proxy caches only keys that it owns. To own KEY, it creates the key PREFIX+KEY in the cluster.
 // Other proxies revoke that ownership before they write the key. A cache miss is forwarded unchanged and ownership is
 // acquired afterwards, so a read never waits for a write or fails because of leasing.
 //
-// Each set of credentials (a "reader") that reads repeatedly gets a session, whose lease backs the proxy's ownership of
-// cached keys. All keys include the --namespace prefix. LeasingLimits bounds memory use. Runs on the event loop.
+// A "reader" is a set of client credentials. A reader that reads repeatedly gets a session, which holds the lease for
+// its PREFIX+KEY keys. All keys include the --namespace prefix. Runs on the event loop.
 #pragma once
 
 #include <functional>
@@ -20,7 +20,7 @@
 
 namespace fairlead::proxy {
 
-constexpr io::Nanos kSessionPause = io::kSecond;  // between two sessions of the same credentials
+constexpr io::Nanos kSessionPause = io::kSecond;  // the delay before a reader whose session ended gets a new one
 constexpr io::Nanos kRefusedSessionPause = 10 * io::kSecond;  // used instead if the cluster rejected the session
 // An auth token gets a session if it reads twice within this time.
 constexpr io::Nanos kRepeatReadWindow = 60 * io::kSecond;
