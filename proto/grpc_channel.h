@@ -11,8 +11,9 @@
 
 namespace fairlead::proto {
 
-// Call this before any other use of gRPC. Its default resolver, c-ares, waits for a DNS server even if /etc/hosts has
-// the name. Only an environment variable selects the system resolver, and child processes must not inherit it.
+// Initializes gRPC with the system's DNS resolver. Call this before any other use of gRPC. The default resolver,
+// c-ares, waits for a DNS server even if /etc/hosts has the name. The resolver can only be selected by an environment
+// variable, which is unset afterwards so that child processes do not inherit it.
 inline void start_grpc() {
   [[maybe_unused]] static const bool started = [] {
     constexpr const char* kVariable = "GRPC_DNS_RESOLVER";

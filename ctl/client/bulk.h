@@ -42,7 +42,7 @@ class Bulk {
 
   explicit Bulk(Client& client, LeaseGone lease_gone = LeaseGone::kSkip) : client_(client), lease_gone_(lease_gone) {}
 
-  // Returns one result per key. On a failure, `check` is called before the program exits.
+  // Returns one result per key. If an RPC fails, its status is passed to `check` and the program then exits.
   std::vector<Found> read(std::span<const std::string> keys, int64_t revision, const Check& check = nullptr);
   bool lease_exists(int64_t lease);
 

@@ -24,15 +24,15 @@ void snapshot_restore(Context& context);
 
 Command& add_store_flags(Command& verb);  // adds the S3 connection flags and --result-file
 Command& add_key_flag(Command& verb);     // adds --encryption-key-file
-// These exit on errors.
+// The next two functions exit the program on an error.
 backup::Location open_location(Context& context, const std::string& url);
 std::optional<backup::Key> encryption_key(Context& context);
 
 // Returns the backup's manifest (its metadata file) and location as one JSON object. An indent of -1 gives one line.
 std::string metadata_json(const backup::Backup& backup, const backup::Store& store, int indent);
-// Returns the equivalent for a snapshot without a manifest.
+// Returns the metadata JSON for a snapshot that has no manifest.
 std::string metadata_json(const std::string& location, uint64_t bytes, const std::string& sha256);
-// Computes that JSON by reading the plain snapshot at `path`.
+// Computes metadata_json() by reading the uncompressed, unencrypted snapshot at `path`.
 Result<std::string> file_metadata_json(const std::string& path, const std::string& location);
 
 // Returns whether `source` needs fetch_snapshot(), because it is neither a plain snapshot nor a data directory.

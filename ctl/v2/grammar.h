@@ -24,7 +24,8 @@ CommandLine parse_command_line(Command& root, const std::vector<std::string>& wo
 // Returns the subcommand with exactly this name, or null.
 Command* exact_child(const Command& group, std::string_view name);
 
-// Returns the index of the first argument that is neither a global flag of `roots` nor its value, or words.size().
+// Returns the index of the command name in `words`, or words.size() if there is none. It skips global flags and their
+// values. `roots` are the root commands (v2 and v3) that define those flags.
 size_t command_position(const std::vector<const Command*>& roots, const std::vector<std::string>& words);
 
 }  // namespace fairlead::ctl::v2

@@ -31,7 +31,7 @@ struct Response {
   std::vector<Node> previous;  // prevNode, if there is one
 };
 
-// A bare node is accepted as a response without an action. Fails with kInvalidArgument.
+// `text` may also be a single JSON node, which leaves `action` empty. Invalid input fails with kInvalidArgument.
 Result<Response> parse_response(std::string_view text);
 
 // `index` is the header X-Etcd-Index. Returns nullopt for a format other than simple, extended and json.

@@ -16,7 +16,7 @@ struct Field {
 };
 
 struct Rule {
-  int64_t every_ms = 0;                     // the interval of "@every"; if it is set, the fields are empty
+  int64_t every_ms = 0;                     // the interval of "@every"; if it is set, the five Fields below are empty
   Field minute, hour, day, month, weekday;  // Sunday is 0
 };
 

@@ -1,8 +1,8 @@
 // Reads a Kubernetes watch, an HTTP response with one line of JSON for each event.
 //
-// An idle watch is healthy, because not every server sends bookmarks. TCP keepalive detects a dead connection. The
-// server also closes the stream after WatchOptions::timeout, so a stream that stays open kWatchOverrunMax longer is
-// treated as dead, even if a proxy keeps the connection alive.
+// An idle watch is healthy, because not every server sends bookmarks. TCP keepalive detects a dead connection, unless a
+// proxy keeps it alive. As a second check, the server must close the stream after WatchOptions::timeout. If the stream
+// is still open kWatchOverrunMax after that timeout, it is treated as dead.
 #pragma once
 
 #include <chrono>

@@ -12,7 +12,7 @@ namespace fairlead::member {
 
 // Returns whether authentication is enabled, and whether root can log in with `password`.
 Result<AuthState> read_auth_state(const std::shared_ptr<grpc::Channel>& channel, const std::string& password);
-// First creates the root user and role if necessary, and sets root's password.
+// Creates the root user and role if necessary, sets root's password, and then enables authentication.
 Status enable_auth(const std::shared_ptr<grpc::Channel>& channel, const std::string& password);
 Status disable_auth(const std::shared_ptr<grpc::Channel>& channel);
 

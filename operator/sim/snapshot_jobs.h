@@ -27,8 +27,8 @@ class SnapshotJobs {
 
   // ---- fault injection ----
   bool denies_reads = false;   // The backup store rejects reads with AccessDenied.
-  bool denies_saves = false;   // The same for saves and deletions.
-  bool damages_saves = false;  // Corrupts snapshots after their verification.
+  bool denies_saves = false;   // The backup store rejects saves and deletions with AccessDenied.
+  bool damages_saves = false;  // Saves succeed, but the stored snapshots are corrupt.
   bool hangs = false;          // Jobs never finish.
   int64_t data_bytes = 4096;   // data size that restores report
   enum class Kill { kNever, kBeforeWork, kAfterWork };

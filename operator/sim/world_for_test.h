@@ -50,8 +50,8 @@ struct TestWorld {
   bool has_event(const std::string& reason) const;
   size_t count(const kube::Gvr& gvr) const { return server.all(gvr, "ns").size(); }
   int ready_pods() const;
-  // Hashes the operator's actions in this round and its in-memory state, or returns nullopt if that is not possible.
-  // Worlds that were equal before the round and have equal fingerprints behave identically afterwards.
+  // Hashes the operator's actions in this round and its in-memory state. Returns nullopt if that state is unavailable.
+  // If two TestWorlds were equal before the round and have equal fingerprints, they behave identically afterwards.
   std::optional<uint64_t> fingerprint() const;
   // Summarizes all objects, omitting the random names and UIDs.
   std::string end_state() const;

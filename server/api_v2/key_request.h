@@ -1,4 +1,4 @@
-// Parses and validates a request to /v2/keys. If it has several errors, the same one is reported as in etcd.
+// Parses and validates a request to /v2/keys. If a request has several errors, this reports the one that etcd would.
 #pragma once
 
 #include <cstdint>

@@ -6,7 +6,8 @@
 namespace fairlead::api_v2 {
 
 struct Options {
-  // --enable-v2. If unset, the API is served unless v3 authentication is enabled and v2 authentication is not.
+  // The value of --enable-v2. Without the flag, the v2 API is served with one exception: when authentication is enabled
+  // for v3 but disabled for v2.
   std::optional<bool> enabled;
 };
 

@@ -1,9 +1,9 @@
 // Manages the empty marker file DATA_DIR/registered-ID, which is synced before the server registers with a discovery
 // service under that ID.
 //
-// A server that finds its own registration but has no data was either killed during bootstrap or has lost its data
-// directory. It may continue only in the first case, because otherwise it may have voted and acknowledged writes. The
-// marker exists only in the first case.
+// A server may find its own registration although it has no data. If the marker exists, the server was killed during
+// bootstrap and can safely continue. If the marker is missing, the server has lost its data directory. It must not
+// continue then, because it may already have voted and acknowledged writes.
 //
 // All calls block on the disk, so use them only at startup.
 #pragma once

@@ -1,7 +1,7 @@
 // Serves Watch streams for etcd's v3 discovery protocol, in which the members of a new cluster register under a shared
 // token. Only registrations produce events. If this server also serves the regular etcd API, a stream's first request
-// decides which of the two handles it. Requests are processed one at a time, and the number and duration of watches are
-// limited (waits.h). Runs on the event loop.
+// decides whether the stream goes to that API or to the discovery service. Requests are processed one at a time, and
+// the number and duration of watches are limited (waits.h). Runs on the event loop.
 #pragma once
 
 #include <functional>
@@ -15,7 +15,7 @@ namespace fairlead::discovery_service {
 
 // A stream is closed if its client leaves more than this many bytes unread, not counting the last response.
 constexpr size_t kWatchQueueBytesMax = 256 << 10;
-// Delays canceling a watch on an unknown token, because etcd reopens a canceled watch immediately and indefinitely.
+// A watch on an unknown token is canceled only after this delay, because etcd always reopens a canceled watch at once.
 constexpr io::Nanos kUnknownTokenPause = 5 * io::kSecond;
 
 // Returns true if the discovery service, rather than the regular API, should handle the call.

@@ -13,7 +13,8 @@ namespace fairlead::import {
 
 struct ListedLimit {
   uint16_t keep = 0;  // the number of versions to retain
-  // The key's create revision. It reveals a stale limit if etcd, which ignores this bucket, has recreated the key.
+  // The key's create revision. etcd ignores this bucket, so it may delete and recreate the key without removing the
+  // limit. The revisions then differ, which shows that the limit is stale.
   int64_t create = 0;
   bool operator==(const ListedLimit&) const = default;
 };

@@ -23,11 +23,12 @@ constexpr size_t kV2WindowBytes = 32 << 20;
 // Holds one batch ("window") of records in memory at a time, and rereads the data files for each batch.
 class V2BucketWriter {
  public:
-  // `records` counts the v2 nodes and events to write. write_some() reads them from `pin`, a frozen view of the store.
+  // `records` is the number of v2 nodes and events to write.
   explicit V2BucketWriter(uint64_t records, size_t window_bytes = kV2WindowBytes)
       : records_(records), window_bytes_(window_bytes) {}
 
-  // Writes about `bytes`. Returns true when the bucket is complete; the next call then starts over.
+  // Copies about `bytes` from `pin`, a frozen view of the store, to `writer`. Returns true when the bucket is complete.
+  // A call after that starts again at the first record.
   Result<bool> write_some(const storage::PinReader& pin, bolt::Writer& writer, size_t bytes);
 
  private:

@@ -1,7 +1,7 @@
 // Keeps client connections within the member's memory.
 //
-// New connections are refused when the estimated memory of the open ones reaches its limit. Buffers are limited by
-// measuring the process's memory, because many connections may share the same queued bytes, such as one watch event.
+// New connections are refused when the estimated memory of the open ones reaches a limit. To limit buffers, the memory
+// of the whole process is measured. Adding up buffer sizes would count shared data, such as a watch event, many times.
 //
 // Threads: event loop only.
 #pragma once
@@ -15,7 +15,7 @@
 
 namespace fairlead::server_member {
 
-// Returns the process's anonymous memory in bytes. If that exceeds `trim_above`, it first releases unused heap memory.
+// Returns the process's anonymous memory in bytes. If usage exceeds `trim_above`, unused heap memory is released first.
 using MeasureMemory = std::function<uint64_t(uint64_t trim_above)>;
 
 class ConnectionBudget final : public net::MemoryGuard {

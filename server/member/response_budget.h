@@ -1,8 +1,8 @@
-// Limits the memory used by responses: reservations of large reads, plus data that clients have not read yet.
+// Limits the memory used by responses: bytes reserved for large reads, plus data that clients have not read yet.
 //
 // A read is admitted if usage is below the limit and the member has enough memory. Otherwise reads wait in arrival
-// order, and the connections of slow readers are closed. A Range that is read in several steps needs one of a limited
-// number of cursors. It also waits here for that, and other reads may overtake it meanwhile.
+// order, and the connections of slow readers are closed. A Range that is read in several steps also needs a cursor, and
+// the number of cursors is limited. While a Range waits in this queue for a cursor, other reads may overtake it.
 //
 // Threads: event loop only.
 #pragma once
@@ -59,7 +59,7 @@ class ResponseBudget final : public node::ReadBudget {
   const ConnectionBudget& connections_;
   ResponseLimits limits_;
   size_t reserved_bytes_ = 0;
-  std::multimap<io::Nanos, Waiter> waiting_;  // by the start of their first wait
+  std::multimap<io::Nanos, Waiter> waiting_;  // keyed by the time at which each read first had to wait
   Stats counters_;
   io::Nanos last_sweep_ = 0;
   bool poll_scheduled_ = false;

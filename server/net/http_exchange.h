@@ -18,8 +18,8 @@ class HttpExchange {
   // Header names are in lower case. The error kOutOfRange means that the body exceeds `body_bytes_max`.
   using Done = std::function<void(Result<HttpResponse>)>;
 
-  // `request` is the serialized request. `timeout` covers the entire exchange, and 0 disables it. `done` runs once,
-  // never inside this call or after destruction, and may destroy this object.
+  // `request` is the serialized request. `timeout` covers the entire exchange; 0 means no timeout. `done` is called
+  // once, after the constructor returns, unless this object is destroyed first. `done` may destroy this object.
   HttpExchange(io::Loop& loop, std::unique_ptr<io::Stream> stream, std::string request, io::Nanos timeout, Done done,
                size_t body_bytes_max = 4 << 20);
   ~HttpExchange() { loop_.cancel_timer(timer_); }

@@ -1,5 +1,5 @@
-// RPCs between members, separate from Raft messages. A request is: kind u8 | call id u64 | payload. A reply uses the
-// request's kind plus one, and carries: status code u8, message | payload.
+// RPCs between members, separate from Raft messages. A request consists of a u8 CallKind, a u64 call ID and a payload.
+// A reply consists of the request's kind plus one, the call ID, a u8 status code, a status message and a payload.
 //
 // Bounds: at most kPeerCallsMax outstanding calls, each with a timeout.
 #pragma once
@@ -23,7 +23,7 @@ enum CallKind : uint8_t {
   kCallV2Hash = 9,  // payload: u64 Raft index; reply: u64 hash of the v2 store at that index; needs v2 enabled
   // Notifications have no reply. Their values are even, so older releases ignore them as replies to unknown calls.
   kCallStarts = 32,        // payload: the sender's record of process startups, to detect stale data directories
-  kCallOtherHistory = 34,  // the leader tells a member with a diverged Raft log to exit; payload: the difference
+  kCallOtherHistory = 34,  // the leader tells a member to exit; the payload describes how their Raft logs diverge
 };
 
 // An incoming call.

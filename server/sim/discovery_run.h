@@ -18,7 +18,7 @@ namespace fairlead::sim {
 enum class DiscoveryBug : uint8_t {
   kNone,
   kOwnEntryFirst,   // a server treats its own discovery registration as the oldest
-  kClaimNotNeeded,  // a server reuses a registration with its ID without proof in its data directory that it made it
+  kClaimNotNeeded,  // a server that has lost its data directory still reuses its earlier registration
   kNoTimeout,       // a failed request never completes
 };
 

@@ -23,11 +23,12 @@ constexpr uint64_t kFirstIndex = 1;
 class History {
  public:
   Status load(const mvcc::SideTable& records);
-  // Stores `record`, the next encoded event. `position` is the Raft index of the write and its number in that entry.
+  // Stores `record`, the next encoded event. `position` identifies the write by the index of its Raft entry and its
+  // sequence number within that entry.
   void add(mvcc::SideTable& records, std::string_view record, mvcc::SidePosition position);
 
   uint64_t index() const { return index_; }
-  // A waitIndex below this has been cleared.
+  // Returns the lowest waitIndex that can be served. Older events have been discarded.
   uint64_t start_index() const;
   size_t size() const { return sizes_.size(); }
   size_t bytes() const { return bytes_; }

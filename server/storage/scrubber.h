@@ -1,8 +1,8 @@
 // Periodically verifies every byte of the data files in use, so that damage is found while other members still have the
 // data. Like all code that reads these files, it records damage in Store::damages().
 //
-// A pass covers the files that exist when it starts. It does not retain them between reads, so it never prevents space
-// from being freed. Files deleted meanwhile are skipped.
+// A pass covers the files that exist when it starts. The scrubber does not hold on to a file between reads, so it never
+// prevents disk space from being freed. Files that are deleted during the pass are skipped.
 //
 // Threads: the event loop; one piece at a time is read by a worker.
 #pragma once
@@ -16,7 +16,7 @@
 
 namespace fairlead::storage {
 
-constexpr io::Nanos kFirstScrub = 600 * io::kSecond;  // delay after startup, unless the interval is shorter
+constexpr io::Nanos kFirstScrub = 600 * io::kSecond;  // delay before the first pass, or `interval` if that is shorter
 
 struct ScrubberOptions {
   io::Nanos interval = 0;  // delay between passes; 0 disables scrubbing

@@ -18,7 +18,7 @@
 namespace fairlead::io {
 
 constexpr size_t kNamesMax = 1024;
-// A result may arrive after the dial has timed out. It is then cached this long for the next attempt.
+// If a lookup finishes after its dial has timed out, the result is cached this long for the next dial.
 constexpr Nanos kUnclaimedResultTtl = 10 * kSecond;
 
 class NameResolver {

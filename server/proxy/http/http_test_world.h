@@ -66,7 +66,7 @@ class HttpForwardTest : public testing::Test {
       if (!members_read) members[i].back()->stream->pause_reading(true);
     });
   }
-  // Member 0 is the current endpoint.
+  // Starts the proxy with both members as endpoints. It tries member 0 first.
   void start(const HttpForwardOptions& options = {}) {
     forward = std::make_unique<HttpForward>(proxy_world, options);
     forward->set_endpoints({url(0)});
