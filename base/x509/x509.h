@@ -19,7 +19,7 @@ struct KeyPair {
 };
 
 struct CertificateSpec {
-  std::string common_name = {}, organization = {};  // Empty fields are left out, here and below.
+  std::string common_name = {}, organization = {};  // Every empty field of this struct is omitted from the certificate.
   std::vector<std::string> names = {};              // DNS names and IP addresses for subjectAltName
   int64_t not_before = 0, not_after = 0;            // Unix seconds
   // Extensions in the syntax of x509v3_config(5), such as "critical,CA:TRUE".

@@ -37,7 +37,7 @@ using Produce = std::function<Status(Sink&)>;
 Result<Backup> save_backup(Store& store, const std::string& dir, Manifest metadata, const std::optional<Key>& key,
                            const Produce& produce);
 
-// Writes the snapshot to `to` and finishes it. Fails with kDamaged before finishing if it differs from the manifest.
+// Writes the snapshot to `to`. Calls to.finish() if the data matches the manifest, and otherwise fails with kDamaged.
 Status read_backup(Store& store, const Backup& backup, const std::optional<Key>& key, Sink& to);
 
 // Reads the object and compares it with the manifest's checksum, which needs no key. A mismatch or a read error becomes
@@ -46,7 +46,7 @@ Status verify_object(Store& store, Backup& backup);
 
 // Removes the manifest first, so that an interruption cannot leave a listed backup without its data.
 Status remove_backup(Store& store, const std::string& object);
-// Removes what interrupted saves left under `dir` over a day ago, if `filter` accepts it. Returns the names.
+// Removes leftovers of interrupted saves under `dir` that are over a day old and match `filter`. Returns their names.
 using NameFilter = std::function<bool(const std::string& name)>;
 Result<std::vector<std::string>> remove_leftovers(Store& store, const std::string& dir, int64_t now, bool dry_run,
                                                   const NameFilter& filter);

@@ -19,7 +19,7 @@ pugi::xml_document parse_xml(std::string_view text);
 // Returns the text of the first element with this name at any depth, or "".
 std::string xml_text(std::string_view text, std::string_view name);
 
-// Returns Unix seconds, or 0 for invalid text. Unlike in RFC 3339, the offset may lack its colon or be absent (UTC).
+// Converts an RFC 3339 time to Unix seconds, or 0 if invalid. Also accepts "+0100", and no offset, which means UTC.
 int64_t parse_iso_time(std::string text);
 
 inline bool is_http_url(std::string_view text) { return text.starts_with("http://") || text.starts_with("https://"); }

@@ -8,7 +8,7 @@ namespace fairlead::ops {
 
 plan::Backup backup_to_plan(const kube::Json& backup);
 plan::Schedule schedule_to_plan(const kube::Json& schedule, int64_t now_ms);
-// Returns when the first backup after the last successful one is due. With an invalid schedule it is due immediately.
+// Returns when the next backup is due, counting from the last successful backup. An invalid schedule is always due.
 int64_t backup_due_ms(const kube::Json& schedule);
 
 // These build a new status. Transition times of unchanged conditions are copied from the existing object.

@@ -50,7 +50,7 @@ class Fields {
       Fields(&output(key)).convert(value);
     }
   }
-  // Maps an enum or a bool to the name at its index.
+  // Maps an enum or a bool to the JSON string names[value].
   template <typename Enum>
   void choice(std::string_view key, Enum& value, std::span<const char* const> names, Emit emit = Emit::kAlways) {
     if (reading() || emit == Emit::kAlways || value != Enum())

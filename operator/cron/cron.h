@@ -5,8 +5,9 @@
 // fields are restricted, a day must match one of them. Other rules: @yearly, @annually, @monthly, @weekly, @daily,
 // @midnight, @hourly, and "@every 1h30m", whose intervals are counted from the Unix epoch.
 //
-// Daylight saving time is as in Vixie cron. A fixed time that is skipped runs right after the jump, and a repeated one
-// runs the first time only. A rule whose minute or hour begins with a wildcard runs whenever the clock shows its time.
+// Daylight saving time is as in Vixie cron. If the clock skips a rule's fixed time, the rule runs right after the jump.
+// If the clock repeats that time, the rule runs only the first time. A rule whose minute or hour begins with a wildcard
+// runs whenever the clock shows a matching time.
 //
 // Times are Unix milliseconds. No clock is read, and a time zone file is read once per process. Thread-safe.
 #pragma once

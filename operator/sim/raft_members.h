@@ -65,7 +65,7 @@ class RaftMembers : public member::Client {
   std::optional<Contents> take_snapshot(const ObjectKey& pod, bool use_tls) const;
   std::optional<Contents> read_volume(const std::string& claim_uid) const;
   // Restores `contents` to a volume. `arguments` are flags that describe the only member of a new cluster. If `bumped`
-  // (--bump-revision), its revisions must exceed all earlier ones; revision_decreased() reports a violation.
+  // (--bump-revision), the new cluster must exceed all earlier revisions, or revision_decreased() becomes true.
   Status fill_volume(const std::string& claim_uid, const Json& arguments, const Contents& contents, bool bumped);
   bool revision_decreased() const { return revision_decreased_; }
 
@@ -83,7 +83,7 @@ class RaftMembers : public member::Client {
   // Erases the volume but keeps the claim. A running process is affected only after a restart.
   void empty_volume(const std::string& claim_uid);
   // Injects faults into change() and prepare_registry(), whose calls are numbered from 1. kConflict simulates a
-  // concurrent membership change. To simulate an operator crash, `crash` is called to close its other connections.
+  // concurrent membership change. A simulated operator crash calls `crash` to close the operator's other connections.
   void set_change_faults(std::vector<Fault> script, std::function<void()> crash = {});
   // Alternatively, a callback chooses the fault for each call.
   using ChooseFault = std::function<std::optional<Fault>(uint64_t index)>;

@@ -27,7 +27,8 @@ class RecordedMembers : public member::Client {
     append({"forget", scope});
     members_.forget(scope);
   }
-  // Changes the membership. `guards` reject repeated or stale requests; `fence` is a number that must never decrease.
+  // Changes the membership. The server uses `change.guards` to detect repeated or stale requests. For example, it
+  // rejects a request whose `fence` number is lower than that of an earlier change.
   Result<member::Changed> change(const member::Target& voter, const member::Change& change) override {
     append_target(voter);
     append({"change", std::to_string(static_cast<int>(change.kind)), std::to_string(change.id.value),

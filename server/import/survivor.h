@@ -48,8 +48,8 @@ class Survivor {
 
   int64_t revision() const { return state_.keyspace().revision(); }
   const mvcc::SideTable& metadata_records() const { return state_.keyspace().side(); }  // non-key data, such as leases
-  // Valid after replay(). Among several surviving members, the one with the highest last term, then index, has every
-  // entry that any of them recorded as committed.
+  // Valid after replay(). If several members survive, choose the one with the highest last_term(), breaking ties by
+  // last_index(). Its log has every entry that any of the survivors recorded as committed.
   Index last_index() const { return state_.applied(); }
   Term last_term() const { return state_.applied_term(); }
   const std::string& storage_version() const { return storage_version_; }  // valid after writing the snapshot

@@ -34,7 +34,7 @@ struct Listeners {
 // Checks that all addresses can be bound, then releases them so that clients cannot connect too early.
 Status check_addresses(io::Net& net, const Listeners& listeners);
 
-// Listens on all endpoints of `listener`. Returns the bound addresses, with actual ports, of those that do not use TLS.
+// Listens on all endpoints of `listener`. Returns the addresses and ports that the non-TLS endpoints were bound to.
 Result<std::vector<std::string>> listen(net::Server& server, const Listener& listener, net::Router& router,
                                         io::Logger& log);
 

@@ -1,8 +1,8 @@
 // A priority queue of deadlines that can all be restarted in constant time, as a new leader does with leases.
 //
-// Each entry has a deadline, and a duration for which it runs after a restart. Entries are the nodes of a binary tree
-// and never move. A node stores the earliest deadline and the shortest duration in its subtree. A restart just starts a
-// new epoch: in a subtree of an older epoch every deadline is the time of the restart plus the duration.
+// Each entry has a deadline and a duration. A restart sets every deadline to the time of the restart plus the duration.
+// Entries are the nodes of a binary tree and never move. A node stores the earliest deadline and the shortest duration
+// in its subtree. restart() only begins a new epoch; the deadlines in nodes of older epochs are computed on demand.
 //
 // Memory: 64 bytes per entry. Erased entries are reused, not freed.
 #pragma once
@@ -21,7 +21,7 @@ class Deadlines {
   using Handle = uint32_t;  // 0 means no entry
 
   struct Entry {
-    int64_t ms = kNever;  // the deadline, or the duration in Node::shortest
+    int64_t ms = kNever;  // a deadline, except in Node::shortest, where it is a duration
     int64_t id = 0;
     auto operator<=>(const Entry&) const = default;
   };

@@ -198,9 +198,9 @@ struct WatchHub::Impl {
 
   void offer_event(const Event& event);  // queues the event for the matching synced watchers
   void applied(const ApplyResult& result);
-  void demote_affected(const ApplyResult& result);  // marks the watchers of a very large entry as unsynced
+  void demote_affected(const ApplyResult& result);  // marks watchers as unsynced if a very large entry affects them
   void cancel_compacted();
-  int64_t compacted_at(const Watcher& w) const;  // the revision that compacted its next events away, or 0
+  int64_t compacted_at(const Watcher& w) const;  // the compaction revision if `w` needs compacted events, otherwise 0
   void cancel_if_compacted(Watcher& w);
   void cancel_as_compacted(Watcher& w, int64_t compacted, std::string_view reason);
   bool synced(const Stream& s) const;
@@ -217,7 +217,8 @@ struct WatchHub::Impl {
     fan_out.step(budget, [this](Watcher& w) { return send_backlog(w); });
   }
   size_t send_backlog(Watcher& w);                                       // returns the amount of work done
-  // Whether `s` has room for a watcher's `revision`. `previous_bytes` is the size of the one just sent to it, or 0.
+  // Returns whether `s` has room for one watcher's events of `revision`. `previous_bytes` is the size of the previous
+  // revision that the same send_backlog() call sent, or 0 if it has sent none.
   bool admit(Stream& s, int64_t revision, size_t previous_bytes) const;
 
   // ---- Catching up ----

@@ -7,8 +7,8 @@
 
 namespace fairlead::mvcc::test {
 
-// A WatchHub on a Store: a keyspace whose fake disk maps each Position (revision and sub-revision) to a key version.
-// The test decides when disk reads complete. ColdRecords holds their results.
+// Store is a test keyspace with a fake disk, which maps each Position (revision and sub-revision) to a key version. The
+// test decides when disk reads complete. ColdRecords holds the key versions that were read from disk.
 struct WatchFixture {
   explicit WatchFixture(KeyspaceOptions options = {}, WatchLimits limits = {})
       : owned(std::make_unique<Store>(options)), hub(&owned->keyspace, limits) {

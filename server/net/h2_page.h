@@ -44,7 +44,7 @@ class H2HttpRequest final : public H2Stream {
   void abort_response();
   void finish();
 
-  std::shared_ptr<H2HttpRequest> self_;  // the session's reference
+  std::shared_ptr<H2HttpRequest> self_;  // keeps this object alive until detach()
   Reply* reply_ = nullptr;        // set while the handler is responding
   std::string body_;              // the request body
   size_t discarded_bytes_ = 0;

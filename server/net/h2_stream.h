@@ -84,11 +84,11 @@ class H2Stream {
                                 nghttp2_data_source* source, void*) -> ssize_t {
       return static_cast<Derived*>(static_cast<H2Stream*>(source->ptr))->read_data(length, flags);
     };
-    // Fails only when the stream is closing already; detach() follows.
+    // This fails only if the stream is already closing, and then the session cleans it up.
     (void)nghttp2_submit_response(session_->h2(), stream_id_, fields, count, &provider);
   }
 
-  // Reports to nghttp2 how many queued bytes fit into the next DATA frame. They are moved when the frame is sent.
+  // Tells nghttp2 how many queued bytes fit into the next DATA frame. The bytes stay in `out` until the frame is sent.
   ssize_t read_data(size_t length, uint32_t* flags) {
     if (out.empty() && !finished_) {
       deferred_ = true;
@@ -121,7 +121,7 @@ class H2Stream {
   nghttp2_rcbuf* path_ = nullptr;
   int32_t stream_id_ = 0;
   const Kind kind_;
-  bool half_closed_ = false;  // by the client
+  bool half_closed_ = false;  // the client has finished sending
   bool head_sent_ = false;
   bool finished_ = false;      // the entire response is queued
   bool deferred_ = false;      // nghttp2 waits for resume()

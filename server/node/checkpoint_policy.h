@@ -30,8 +30,8 @@ struct LogUsage {
 };
 // Returns how much log to keep for lagging members. Beyond this size, sending a snapshot is cheaper.
 uint64_t log_retention_bytes(const LogUsage& log);
-// Returns whether `grown`, the bytes logged since the last checkpoint, justifies another. This prevents a checkpoint
-// per entry while a long log is kept for a slow member.
+// Returns whether the log has grown enough for a new checkpoint. `grown` is the bytes logged since the last checkpoint.
+// Without this check, every entry would cause a checkpoint while a long log is kept for a slow member.
 bool log_has_grown(const Config& config, uint64_t grown);
 bool log_needs_checkpoint(const Config& config, const LogUsage& log, uint64_t grown, io::Nanos since_checkpoint);
 
@@ -39,7 +39,7 @@ struct LogReaders {  // the Raft indexes that determine which log entries are st
   Index checkpoint;  // applied index of the checkpoint just written
   Index previous_checkpoint;
   Index slowest_follower;                // the lowest match index
-  Index first_retained;                  // the entries from this index to the end fill log_retention_bytes()
+  Index first_retained;                  // the oldest entry that fits within log_retention_bytes()
   std::optional<Index> oldest_snapshot;  // index of the oldest snapshot being sent
 };
 Index first_index_to_keep(const Config& config, const LogUsage& log, bool out_of_space, const LogReaders& readers);

@@ -1,4 +1,4 @@
-// Reads key-value records that are not in memory from the data files, on worker threads, and offers them to the cache.
+// Reads uncached key-value records from the data files on worker threads. The cache may then keep the records.
 #pragma once
 
 #include <deque>

@@ -1,5 +1,5 @@
-// Detects a peer that contradicts this member, meaning that their committed Raft logs have diverged, and makes one of
-// the two exit. state/term_history.h defines how the logs are compared.
+// Detects that the committed Raft logs of this member and a peer have diverged, and makes one of the two members exit.
+// Such a peer "contradicts" this member. state/term_history.h defines how the logs are compared.
 #pragma once
 
 #include <map>
@@ -27,7 +27,7 @@ class HistoryGuard {
 
   void start();
   void propose_term_leader();  // proposes the entry that records this member as the leader of the term
-  void tick();                 // on a confirmed leader, tells contradicting peers to exit
+  void tick();                 // tells contradicting peers to exit if is_confirmed_leader()
 
  private:
   bool is_confirmed_leader() const;  // whether this member leads and has applied an entry of its term

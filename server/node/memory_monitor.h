@@ -1,6 +1,6 @@
-// On each event loop iteration, measures the memory of the stored data and divides the rest among connections, watchers
-// and buffers. It also publishes this member's memory limit through Raft, so that the data never outgrows this member,
-// even while it is down.
+// On each event loop iteration, measures how much memory the stored data uses and divides the remaining memory among
+// connections, watchers and buffers. It also publishes this member's memory limit through Raft, so that the cluster
+// never stores more data than this member can hold, even while this member is down.
 #pragma once
 
 #include <cstdint>

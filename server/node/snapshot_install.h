@@ -1,8 +1,8 @@
 // Installs a received snapshot, which is the only way to replace the state of a running member. The steps are:
-//   1. The member pauses applying entries, reads, and checkpoints (flushes of applied state to data files).
+//   1. The member stops applying entries, serving reads and writing checkpoints (applied state saved to data files).
 //   2. The manifest, which lists the data files in use, is switched to the received files.
 //   3. A worker frees the old key index, then builds the new one. The new State replaces the old one.
-//   4. Raft resets the log to start after the snapshot, unless the log already contains its last entry.
+//   4. Raft resets the log to start after the snapshot, unless the log already contains the snapshot's last entry.
 //   5. The manifest records that the reset log is durable. Only then is the snapshot acknowledged.
 #pragma once
 

@@ -1,8 +1,8 @@
-// Injects single faults into a healthy cluster, and checks time limits that would not hold under concurrent faults.
+// Each trial injects one fault into a healthy simulated cluster. With no other faults, it can check strict time limits.
 //
 // One trial pauses one, two or all members while a lease is not being renewed. It checks that:
 //   - the lease never expires early, and expires with a bounded delay;
-//   - the leader and term do not change, unless the running members could hold an election or lose the quorum.
+//   - the leader and term change only if the leader pauses while a quorum runs, or keeps running without a quorum.
 #pragma once
 
 #include <functional>

@@ -1,7 +1,8 @@
-// Decides when the ReplaceMember RPC, which swaps a voter for a new member, may start, and what its next step is.
+// The ReplaceMember RPC swaps a voter for a new member. This file decides when that may start and which step is next.
 //
 // The first step records the replacement in the ChangeLog, the replicated record of membership changes. The leader
-// derives later steps from it and the member list, so a crash cannot lose progress. No I/O. See docs/decisions/0017.
+// derives later steps from the ChangeLog and the member list, so a crash cannot lose progress. These functions do no
+// I/O. See docs/decisions/0017.
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,6 @@
-// Reserves disk blocks and inodes in placeholder ("ballast") files, so that a member with a full disk can still start,
-// defragment or write a checkpoint (save its state to shorten the WAL), which frees more space. Only the needed files
-// are deleted, just before such a write, so that another process that fills the disk cannot take the reserve.
+// Reserves disk blocks and inodes in placeholder ("ballast") files. A member with a full disk deletes some of them to
+// start, to defragment or to write a checkpoint (save its state to shorten the WAL). It deletes only as many as it
+// needs, just before it writes, so that another process that is filling the disk cannot take the reserved space.
 //
 // Threads: any; all calls block. Failing to create the files is not an error.
 #pragma once

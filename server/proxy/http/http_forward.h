@@ -1,8 +1,8 @@
 // A reverse proxy (RFC 9110, 7.6) that forwards HTTP requests to a member: the v2 API, the JSON gateway and /version.
 //
 // All requests go to one endpoint until it fails, so that a non-quorum v2 read sees the client's own writes. An
-// endpoint fails if its connection breaks, no response begins within kResponseDelayMax, or it returns 503, 504, or 500
-// from the v2 API. It is then tried last for `failure_wait`.
+// endpoint fails if its connection breaks, no response begins within kResponseDelayMax, or it returns 503 or 504 (for
+// the v2 API, also 500). For the duration `failure_wait`, the other endpoints are then tried first.
 //
 // A request is retried on the next endpoint if none of it was sent, or if it is a GET or HEAD without a response yet.
 // Any other request has an unknown outcome, and the client gets 502.
@@ -29,7 +29,7 @@ namespace fairlead::proxy {
 
 constexpr size_t kHttpRequestsMax = 32 * 1024;
 constexpr size_t kIdleConnectionsMax = 128;
-// Pooled connections are closed before a member's idle timeout, so that it cannot close one just as it is reused.
+// Shorter than a member's idle timeout, so that a member never closes a pooled connection just as the proxy reuses it.
 constexpr io::Nanos kIdleConnectionTime = 60 * io::kSecond;
 constexpr io::Nanos kResponseDelayMax = 3 * io::kSecond;
 constexpr size_t kResponseQueueBytesMax = 1 << 20;

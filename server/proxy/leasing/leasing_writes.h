@@ -1,5 +1,6 @@
-// Runs writes through a leasing proxy, which may cache a key while it holds the key's "owner key" in the cluster. A
-// write is a transaction whose comparisons ("guards") fail, making it wait, while other proxies own its keys.
+// Runs writes through a leasing proxy. Such a proxy may cache a key while it owns the key, which it records in an
+// "owner key" in the cluster. Each write is a transaction whose comparisons ("guards") fail if another proxy owns any
+// of the keys to be written.
 //
 // An attempt whose guards fail has changed nothing. It asks the owners to release the keys (a "revocation") and is
 // retried; any other outcome is final. If this proxy has a session (a lease and a watch on the owner keys), the release
@@ -25,7 +26,7 @@ constexpr io::Nanos kRevocationTimeout = 5 * io::kSecond;
 
 struct LeasingWritesLimits {
   size_t waiting = 4096;              // writes that wait for a key to be released
-  size_t revocations = 4096;          // requests in flight; the rest are sent by a later attempt
+  size_t revocations = 4096;          // revocations in flight; further ones are sent when their write is retried
   io::Nanos wait = 90 * io::kSecond;  // maximum wait of a write; longer than the 60 s lease of etcd's proxy
 };
 
@@ -65,8 +66,9 @@ class LeasingWrites {
   OwnedKeys& keys_;
   const LeasingWritesLimits limits_;
   uint64_t last_id_ = 0;
-  std::map<uint64_t, WritePtr> waiting_, waiting_for_ranges_;  // from their first failed attempt to their end
-  std::set<std::pair<std::string, uint64_t>> sleeping_;        // by the owner key whose deletion wakes them
+  // unfinished writes whose guards have failed, by write ID
+  std::map<uint64_t, WritePtr> waiting_, waiting_for_ranges_;
+  std::set<std::pair<std::string, uint64_t>> sleeping_;        // (owner key, write ID); woken when the key is deleted
   std::set<std::string> revoking_;                             // owner keys with a revocation request in flight
   Stats stats_;
   Lifetime lifetime_;  // disables pending callbacks on destruction
