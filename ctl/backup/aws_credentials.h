@@ -23,7 +23,7 @@ class CredentialCache {
 
   // If a renewal fails, the old credentials are used until they expire.
   Result<Credentials> get(int64_t now);
-  // Forces a renewal, for when the S3 server reports expired credentials. Returns whether they changed.
+  // Renews the credentials now. Call it when S3 reports that they have expired. Returns true if the new ones differ.
   Result<bool> renew(int64_t now);
 
  private:

@@ -1,7 +1,8 @@
 // A Store in a bucket of Amazon S3 or a compatible server (API version 2006-03-01). Objects are written in parts and
 // read in ranges, so only one part is in memory at a time. Each request has a deadline and is retried a few times.
 //
-// If-None-Match prevents overwrites. Servers that lack it get only an existence check before the write.
+// The If-None-Match header prevents overwrites. If a server does not support that header, the only protection is a
+// check before the write that the object does not exist.
 #pragma once
 
 #include <functional>
@@ -22,8 +23,9 @@ struct S3Settings {
   std::string encryption, kms_key_id;     // server-side encryption; empty for the bucket's default
 };
 
-// The URL of a bucket, without a trailing slash. "auto" puts the bucket in the path for custom endpoints, where
-// "BUCKET.HOST" often has no address, and for names with dots, which no certificate covers.
+// Returns the URL of a bucket, without a trailing slash. The addressing style "auto" uses HOST/BUCKET instead of
+// BUCKET.HOST in two cases: for a custom endpoint, where BUCKET.HOST often does not resolve, and for a bucket name with
+// dots, which the server's TLS certificate would not match.
 std::string bucket_url(const S3Settings& settings, const std::string& bucket);
 // Returns the part size of a multipart upload. S3 allows 10,000 parts, and Cloudflare R2 requires equal sizes.
 uint64_t part_bytes(uint64_t expected_object_bytes);

@@ -25,7 +25,7 @@ Result<std::vector<Candidate>> candidates(const Location& location, const std::s
 // Returns the newest candidate that is not known to be damaged, without reading its data.
 Result<Candidate> choose_backup(const Location& location, const std::string& name);
 
-// Returns the Unix time in a name of etcd-backup-restore's form Full-<revision>-<revision>-<time>[.gz].
+// Extracts the Unix time from an object name that etcd-backup-restore wrote: Full-<revision>-<revision>-<time>[.gz].
 std::optional<int64_t> full_snapshot_time(const std::string& object);
 
 // Writes the unpacked snapshot to `to`. If another tool wrote it, the caller must verify its trailing checksum.

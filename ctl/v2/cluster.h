@@ -15,7 +15,7 @@
 
 namespace fairlead::ctl::v2 {
 
-// `error` uses the texts of Go's network stack, which scripts match.
+// `error` is worded like Go's network errors, because existing scripts match that wording.
 struct Reply {
   enum class Failure : uint8_t { kNone, kConnection, kDeadline, kOther };
   Failure failure = Failure::kNone;

@@ -16,7 +16,8 @@ constexpr int kExitNotHealthy = 5;
 
 void print(std::string_view text);  // binary-safe
 
-// As in etcdctl, key commands exit with "Error: " and a specific code, and the others with the bare text and code 1.
+// Both exit as etcdctl does. Commands on keys use fail_with(), which prints "Error: " before the text. The other
+// commands use fail_plain(), which prints only the text and exits with code 1.
 [[noreturn]] void fail_with(int code, const std::string& text);
 [[noreturn]] void fail_plain(const std::string& text);
 

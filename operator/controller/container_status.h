@@ -8,7 +8,7 @@
 
 namespace fairlead::ops {
 
-// Returns the named entry, or the only entry, of a list of containers or container statuses. Others are sidecars.
+// Returns the entry called `name` in a list of containers or container statuses. A sole entry matches any name.
 const kube::Json& main_container(const kube::Json& list, std::string_view name);
 
 // Fills in the fields of `out` that describe container failures, data loss, restarts and the start time.

@@ -40,7 +40,7 @@ void remove_tree(const Path& path);
 // Both functions replace the file atomically and create its directory.
 Status write_file(const Path& path, std::string_view content);
 Status write_link(const Path& path, const Path& target);
-// Updates a directory whose contents are `present` so that it contains `desired`, and updates `present`.
+// Makes `directory` contain the `desired` files. `present` describes its current files and is kept up to date.
 Status sync_files(const Path& directory, Files& present, const Files& desired);
 
 // These functions treat an unreadable file as empty.

@@ -64,7 +64,7 @@ void record_cluster(Round& r);  // Records the cluster ID when a quorum confirms
 void begin_empty(Round& r, Journal journal, const std::string& text);
 
 // adoption.cc: members of an earlier FairleadCluster of this name
-bool handle_predecessor(Round& r);  // Returns true, and records an action or a Block, if any exist.
+bool handle_predecessor(Round& r);  // If such members exist, records an action or a Block and returns true.
 Journal adopted_journal(const Round& r, const std::string& original_uid, std::vector<JournalMember> members);
 void adopt_orphans(Round& r);     // Takes ownership of objects left by a deletion with --cascade=orphan.
 void confirm_adoption(Round& r);  // Records the cluster ID when a quorum confirms the adopted members.
@@ -115,7 +115,7 @@ void reconcile_storage_class(Round& r);
 
 // placement.cc: members that are unschedulable after a change of spec.scheduling
 void reconcile_placement(Round& r);
-// Records a new spec.scheduling, and each member's previous one as a fallback.
+// Records a new spec.scheduling in the journal. Each member keeps its previous scheduling settings as a fallback.
 void remember_placement(Journal& journal, const std::string& scheduling);
 
 // discovery.cc: the discovery service, called the registry here
@@ -132,7 +132,7 @@ std::string any_voter(const Round& r, const std::string& except = "");
 void begin_operation(Round& r, OperationKind kind, const std::string& member, const std::string& reason,
                      const std::string& text, std::vector<int> rules);
 
-// repair.cc: returns the next member to remove if it is waiting for its replacement, or an empty string
+// repair.cc: returns the member that will be removed next, once its replacement is ready, or "" if there is none
 std::string next_to_replace(const Round& r);
 
 void repair(Round& r);  // repair.cc: replaces failed members

@@ -46,8 +46,8 @@ struct FaultRuns {
   int all = 0;         // number of runs with a fault
   int duplicates = 0;  // runs that ended early as duplicates
 };
-// Repeats the scenario for every nth fault and reports violations as test failures. A run ends early when it reaches
-// the fingerprint of another run, because the rest would be identical.
+// Repeats the scenario with one fault at a time, trying one out of each `every` faults. Violations fail the test. A run
+// ends early when its fingerprint equals that of another run, because the two would continue identically.
 FaultRuns try_faults(TestWorld& world, const RunResult& baseline, int every);
 
 }  // namespace fairlead::apisim

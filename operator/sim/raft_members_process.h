@@ -26,7 +26,7 @@ struct ClusterState {
   state::MemberMap members;
   std::vector<MemberId> removed;
   state::ChangeLog changes;     // recent membership changes, for detecting retries
-  uint64_t writes = 0;          // highest number applied; the test client numbers its writes consecutively
+  uint64_t writes = 0;          // the number of the latest applied write; test writes are numbered consecutively
   uint64_t writes_missing = 0;  // gaps in the applied numbers, which indicate lost writes
 };
 

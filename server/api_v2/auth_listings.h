@@ -10,7 +10,8 @@
 
 namespace fairlead::api_v2 {
 
-constexpr size_t kAuthListingBytesMax = 64 << 20;  // a role is repeated for each of its users
+// the user list can be large, as it repeats each user's roles in full
+constexpr size_t kAuthListingBytesMax = 64 << 20;
 
 Result<std::string> user_listing(const v2::Tree& tree, std::string_view name);
 Result<std::string> users_listing(const v2::Tree& tree);

@@ -36,7 +36,7 @@ class HttpCall {
  public:
   using Done = net::HttpExchange::Done;
 
-  // `done` runs once, never inside this call or after destruction, and may destroy this object.
+  // `done` runs once, after the constructor returns, unless this object is destroyed first. It may destroy this object.
   HttpCall(const io::World& world, HttpRoute route, HttpRequest request, Done done);
 
  private:

@@ -2,7 +2,7 @@
 //
 // A v2 write creates missing parent directories, so a registration that races with the expiry of its token leaves a
 // directory with no cluster size key or TTL. In a dedicated service (`fairlead discovery`), the leader removes such
-// leftovers. Otherwise the directory could belong to a user, so only the member that created it removes it.
+// leftovers. In a regular cluster, a user's directory may look the same, so each member removes only its own leftovers.
 //
 // Runs on the event loop and must be destroyed before the Node.
 #pragma once

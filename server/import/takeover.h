@@ -14,7 +14,8 @@ namespace fairlead::import {
 
 struct TakeOverArgs {
   std::string dir;
-  std::string wal_dir;        // If empty, etcd's WAL is in dir/member/wal and Fairlead's in dir/log; else both here.
+  // The directory of both etcd's and Fairlead's WAL. If empty, etcd uses dir/member/wal and Fairlead uses dir/log.
+  std::string wal_dir;
   bool drop_v2_keys = false;  // Skips the v2 store.
   int64_t lease_ttl_min = 2;  // the minimum lease TTL in seconds (mvcc::min_ttl)
 };

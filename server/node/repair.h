@@ -2,8 +2,9 @@
 // unreadable files with a snapshot from another member.
 //
 // The transfer (snapshot_protocol.h) replaces only data files. The Raft log, term and vote are kept, so no acknowledged
-// write is lost. The snapshot must be at or above the local applied index. The member keeps applying entries meanwhile;
-// if it overtakes the snapshot, it pauses applying and fetches a newer one, of which only the difference is sent.
+// write is lost. The snapshot must be at or above the local applied index. The member keeps applying entries during the
+// transfer. If its applied index passes the snapshot's, the member pauses applying and fetches a newer snapshot. Only
+// the difference between the two snapshots is sent.
 //
 // Only members whose release supports repair are contacted (feature_level.h). A single-member cluster logs that it must
 // be restored from a backup.
@@ -56,7 +57,7 @@ class Repair {
   static bool is_repair_request(std::string_view payload);
   void on_repair_request(const PeerCall& call);
 
-  // Called when applying a log entry needs unreadable data. Returns true to wait for a repair, false if none can come.
+  // Called when applying an entry needs unreadable data. Returns true to wait for a repair, false if none is possible.
   bool apply_waits(const Status& reason);
 
   bool awaits_snapshot() const { return source_.value != 0; }

@@ -6,13 +6,15 @@
 // the start that a peer has recorded.
 //
 // A stale member still receives entries as a follower, but it does not vote or campaign, and its acknowledgments do not
-// count. It stops being stale when it applies the entry in which its current process published its name and client
-// URLs, because that entry was appended after it connected and was committed without it. (A candidate for a later term
-// whose vote from this member was erased from disk can then no longer win: any quorum intersects the one that committed
-// the entry.) Once a proposal of the current process has been committed, the member is not marked stale; members detect
-// diverged logs by comparing their past Raft terms instead (term_history.h).
+// count. Each process publishes its name and client URLs in a log entry, and a member stops being stale when it applies
+// that entry. This is safe because the entry was appended after the member connected, and the others committed it on
+// their own. A vote that the member has forgotten can then no longer elect a candidate for a later term, because every
+// quorum overlaps the one that committed the entry.
 //
-// Both the stale member and its peers enforce this, because the member may vote before it detects that it is stale.
+// Once a proposal of its current process has been committed, a member is no longer marked stale. From then on, members
+// detect diverged logs by comparing their past Raft terms (term_history.h).
+//
+// Both the stale member and its peers enforce the exclusion, because the member may vote before it knows it is stale.
 //
 // A stale copy is not detected if no reachable member has recorded a later start. A start is identified by a counter
 // and a random number; peers on the old release 0aa57c2 record only the counter.
@@ -40,7 +42,7 @@ class StartGuard {
   struct Hooks {
     std::function<void(raft::Message)> deliver;  // delivers a buffered message
     std::function<void()> changed;               // resends advertised_starts() to the connected peers
-    std::function<void()> renewed;               // counter(), on which request IDs depend, has increased
+    std::function<void()> renewed;               // called when counter() increases; request IDs depend on it
   };
 
   // Blocks until this process start is recorded on disk. `start_counter` is the data directory's count of starts.
@@ -56,7 +58,7 @@ class StartGuard {
   bool stale(MemberId peer) const;
   // Returns whether a peer has recorded a start of this member that the local data directory lacks.
   bool lacks_local_start(const peer::Starts& remote) const;
-  bool has_recorded(MemberId peer, const peer::Start& start) const;  // durably
+  bool has_recorded(MemberId peer, const peer::Start& start) const;  // true only once the record is on disk
   peer::Starts advertised_starts() const;
 
   // Returns whether a different process with the peer's member ID is connected.
@@ -64,7 +66,7 @@ class StartGuard {
   // Processes the starts that a peer advertises; release 0aa57c2 sends only the counter. `has_committed` means that a
   // proposal of this process has been committed.
   void on_peer_starts(MemberId peer, uint64_t counter, peer::Starts remote, bool has_committed);
-  void connected(MemberId peer, bool up);  // call after on_peer_starts(); a disconnect clears the current start
+  void connected(MemberId peer, bool up);  // call after on_peer_starts(); a disconnect drops buffered messages
   void forget(MemberId peer);              // called when the peer is removed
   void caught_up();                        // clears this member's stale state
 

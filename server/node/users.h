@@ -22,7 +22,7 @@ class Users {
   identity::SimpleTokens& tokens() { return tokens_; }
 
   void on_applied(const state::AuthChange& change);
-  // Invalidates all tokens, because the entries that a snapshot skipped may have changed their users.
+  // Invalidates all tokens when a snapshot is loaded, because users may have changed without a call to on_applied().
   void on_state_loaded() { tokens_.clear(); }
   void tick() { tokens_.expire(replica_.now()); }
 

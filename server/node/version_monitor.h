@@ -27,7 +27,7 @@ class VersionMonitor {
   // Returns the highest feature level that a peer supports, or 0 if it has never connected.
   uint32_t level_of(MemberId peer) const;
   void on_hello(MemberId peer, uint32_t level) { peer_levels_[peer] = level; }  // called on a peer handshake
-  // Returns the feature level that peers must support. A raise counts once it is in the local Raft log.
+  // Returns the feature level that peers must support, including an increase that is logged but not yet applied.
   uint32_t required_level() const { return std::max(replica_.state().feature_level(), appended_level_); }
 
   // decide_version() and raise_feature_level() run once per event loop iteration and propose any change that is due.

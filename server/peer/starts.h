@@ -30,8 +30,8 @@ std::string encode(const StartRecords& records);
 Result<std::string> read_starts_file(io::Disk& disk, const std::string& path);  // blocking
 Result<StartRecords> decode_start_records(std::string_view file);
 
-// Returns whether the history `own` continues from the start that a peer has recorded. Crash loops and offline tools
-// add starts that peers never see, so there may be others in between.
+// Returns whether a member's history, `own`, is consistent with `known`, the start that a peer has recorded for it.
+// `known` need not be the previous start, because crash loops and offline tools add starts that peers never see.
 bool follows(const std::vector<Start>& own, const Start& known);
 // Inserts a start in order, and keeps at most kStartsMax.
 void add_start(std::vector<Start>& own, const Start& start);

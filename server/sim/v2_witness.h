@@ -2,8 +2,8 @@
 // timestamp came from, and when the cluster first proposed to enable v2. v2 is enabled by raising the feature level,
 // the version of formats and protocols that all members support.
 //
-// It checks that all members record the same event for a v2 index, that no Raft entry with a v2 write is sent before
-// the entry that enables v2, and that none reaches a member whose release lacks v2.
+// It checks three things. All members record the same event for a v2 index. No Raft entry with a v2 write is sent
+// before the entry that enables v2. No v2 write reaches a member that runs a release without v2 support.
 #pragma once
 
 #include <array>

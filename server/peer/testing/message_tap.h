@@ -15,7 +15,7 @@ namespace fairlead::peer {
 
 class MessageTap final : public io::Net {
  public:
-  // Delivers on the newest connection from the message's sender. Without one the message is lost.
+  // Delivers a message on the newest connection from its sender. If there is no such connection, the message is lost.
   using Deliver = std::function<void(raft::Message)>;
   using Filter = std::function<void(raft::Message, const Deliver&)>;
 

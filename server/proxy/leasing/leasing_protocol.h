@@ -1,12 +1,12 @@
 // Builds the requests of the leasing protocol of etcd's client/v3/leasing package. It does no I/O.
 //
 // The proxy that creates the *owner key* PREFIX+KEY, attached to its session lease, may serve reads of KEY from its
-// cache. A write is a transaction whose comparisons (*guards*) fail while another proxy owns one of its keys. The
-// writer then sets the owner key to "REVOKE", and the owner evicts the key and deletes the owner key, or its lease
-// expires.
+// cache. A write is a transaction whose comparisons (*guards*) fail while another proxy owns a key to be written. The
+// writer then sets the owner key to "REVOKE". In response, the owner evicts KEY from its cache and deletes the owner
+// key. If the owner does not respond, the owner key disappears when the session lease expires.
 //
-// An ownership is identified by the create revision of its owner key. Every request that ends one includes that
-// revision, so it is safe to repeat or delay.
+// An ownership is identified by the create revision of its owner key. Requests to release or revoke an ownership check
+// that revision, so they are safe to repeat or delay.
 //
 // All keys include the namespace: the owner key of NAMESPACE+KEY is NAMESPACE+PREFIX+KEY.
 #pragma once
@@ -42,8 +42,8 @@ class LeasingProtocol {
   std::string owner_key(std::string_view key) const;
   std::string key_of(std::string_view owner_key) const;
 
-  // The transaction succeeds if the key has no owner and no lease, whose expiry would bypass the protocol. Its first
-  // response contains the key.
+  // Builds a transaction that takes ownership of `key` and reads the key in its first operation. It fails if the key
+  // already has an owner. It also fails if the key has a lease, because expiry would delete the key without a revoke.
   etcdserverpb::TxnRequest acquire(const std::string& key, int64_t lease) const;
   etcdserverpb::TxnRequest release(const std::string& key, int64_t revision) const;
   static etcdserverpb::TxnRequest revoke(const mvccpb::KeyValue& owner);
