@@ -10,11 +10,12 @@
 
 namespace fairlead::ctl {
 
-// Returns the names with the smallest edit distance, within a limit that grows with the word. Prefixes also match.
+// Returns the names with the smallest edit distance to `word`. A longer word may have more typos. A name that begins
+// with `word` also matches.
 std::vector<std::string> nearest(std::string_view word, const std::vector<std::string>& names);
 
-// Returns similar commands of `group`, nested commands with exactly this name ("endpoint health"), and equivalents of
-// other tools' commands.
+// Suggests commands of `group` for the unknown command `word`: those with a similar name, nested commands ("endpoint
+// health" for "health"), and the command that other tools call `word`.
 std::vector<std::string> suggest_commands(const Command& group, const std::string& word);
 
 // Returns a line such as "--endpoint: did you mean --endpoints?" for each unknown flag. If `command` is a group, the

@@ -19,9 +19,9 @@ struct KeyRate {
 // The map key is a key or prefix, and a flag that is true for a complete key.
 using KeyRates = std::map<std::pair<std::string, bool>, KeyRate>;
 
-// Adds one member's request rates between the first and the last of its `reports`. Whenever a member's counters span 20
-// seconds, it discards the counts of the older 10 seconds. So this sums the increases between consecutive reports, and
-// skips the pairs with a discard in between.
+// Adds one member's request rates to `rates`, by summing how much its counters grew from each report to the next. When
+// the counters cover 20 seconds, the member discards the older 10 seconds. Two reports cannot be compared across such a
+// discard, so the interval between them is skipped.
 void add_key_rates(const std::vector<fairleadpb::TopResponse>& reports, KeyRates& rates);
 
 // Returns the member's row in the table of members. `before` is its state `seconds` earlier, or null.

@@ -22,7 +22,7 @@ struct ScheduleMetrics {
   kube::ObjectKey cluster;
   std::string name;
   bool suspended = false;
-  int64_t due_ms = 0;        // Unix time at which the first backup after the last successful one is due
+  int64_t due_ms = 0;        // the first scheduled Unix time after the last successful backup
   int64_t backups = 0;       // number of the schedule's backups that have a snapshot
   int64_t stored_bytes = 0;  // total size of the schedule's backups
   plan::ScheduleStatus status;

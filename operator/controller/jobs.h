@@ -26,8 +26,8 @@ inline constexpr const char* kLabelRestore = "fairlead.io/restore";
 plan::Task task_of(const kube::Json& job);  // Returns the kind of work that the Job does.
 std::string store_url(const kube::Json& store, const std::string& path);  // `path` is relative to PREFIX.
 
-// Returns the endpoints to back up from, with followers first to spare the leader. Without a quorum, it includes all
-// responding voters.
+// Returns the endpoints to back up from, with followers first to spare the leader. If the cluster has no quorum, the
+// list includes all voters that respond.
 std::vector<std::string> snapshot_endpoints(const crd::Cluster& cluster);
 
 // The backup's status must contain the store. If the cluster was deleted, `cluster` has only a namespace and a name.

@@ -8,7 +8,7 @@
 
 namespace fairlead::local {
 
-// A request with `token` skips the lookup. The token is in the kubeconfig, which only the user can read.
+// A request that carries `token` is accepted without the lookup. Only the user can read the kubeconfig that holds it.
 Status check_access(const apisim::HttpRequest& request, const std::string& token);
 
 }  // namespace fairlead::local

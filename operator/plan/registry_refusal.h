@@ -3,7 +3,7 @@
 
 namespace fairlead::plan {
 
-// The operator recognizes such an error by this prefix. Retrying does not help. The token names the new cluster.
+// The operator recognizes the error by this prefix. Retrying does not help. A discovery token identifies a new cluster.
 inline constexpr const char* kDiscoveryAccessDenied = "the discovery service denied access to the token: ";
 
 }  // namespace fairlead::plan

@@ -29,7 +29,7 @@ struct MemberSettings {
   size_t discovery_srv_size = 0;  // number of members expected in the SRV records
   bool is_new = true;  // --initial-cluster-state=new
   Schemes peers, clients;
-  std::string survivor_claim;  // after quorum loss, the surviving member's PVC that the init container restores from
+  std::string survivor_claim;  // The init container restores from this PVC, whose member survived a quorum loss.
 
   bool uses_discovery() const { return !discovery_srv.empty() || !discovery_token.empty(); }
 };

@@ -1,7 +1,7 @@
 // Serves the long polls and streams of /v2/keys?wait=true. Each event is encoded once for all watchers.
 //
-// Events are not buffered for a stream whose client is slow: it catches up from the tree's history. If that has been
-// cleared meanwhile, the response ends, and the client's next waitIndex gets v2 error 401 (event index cleared).
+// A slow client's events are not buffered, but read later from the v2 event history. If the history no longer has them,
+// the response ends, and the client's next request gets v2 error 401 (event index cleared).
 #pragma once
 
 #include <cstdint>

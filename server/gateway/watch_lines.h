@@ -24,7 +24,7 @@ constexpr io::Nanos kWatchLinesTtl = 100 * io::kMillisecond;
 
 class WatchLines {
  public:
-  // `has_space` returns whether that many bytes of new lines fit in memory in one iteration of the loop.
+  // `has_space` receives the size of the lines created in this loop iteration, and returns false if memory is short.
   explicit WatchLines(io::Loop& loop, std::function<bool(size_t)> has_space = nullptr)
       : loop_(loop), has_space_(std::move(has_space)) {}
 
@@ -38,7 +38,7 @@ class WatchLines {
  private:
   struct Table {
     std::unordered_map<std::string, Bytes> texts;
-    std::vector<Bytes> sources;  // Keeps the addresses in cache keys from being reused by other events.
+    std::vector<Bytes> sources;  // Holds the event buffers, so that no other event can reuse their addresses.
     size_t bytes = 0;
     io::Nanos created_at = 0;
   };

@@ -1,7 +1,7 @@
 // Tracks the cluster metadata under /0 in etcd's v2 store: members, removed members and the cluster version.
 //
-// Each write there consumes a v2 index, so a replay must count the writes of each entry. For etcd 3.4, it is also the
-// only record of the membership at a known log index.
+// Each write under /0 increments the v2 index (X-Etcd-Index), so a WAL replay must count these writes. In etcd 3.4, /0
+// is also the only place that records the membership at a known log index.
 #pragma once
 
 #include <cstdint>

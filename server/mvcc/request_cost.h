@@ -15,7 +15,7 @@ namespace fairlead::mvcc {
 
 struct ResponseLimit {
   uint64_t bytes_max = UINT64_MAX;
-  uint64_t extra_bytes_max = UINT64_MAX;  // limits the total of a transaction's operations, excluding the largest
+  uint64_t extra_bytes_max = UINT64_MAX;  // limits a transaction's response size, not counting its largest operation
 };
 
 enum class ReadScope : uint8_t { kNothing, kFewKeys, kManyKeys };
@@ -23,8 +23,8 @@ enum class ReadScope : uint8_t { kNothing, kFewKeys, kManyKeys };
 ReadScope read_scope(const TxnRequest& txn);
 ReadScope read_scope(const Command& command);
 
-// Returns the size of the keys and values that the request loads, or nullopt if it exceeds the limit. `values` holds
-// records read from disk. If it lacks one that a compare needs, only the compares are counted.
+// Returns the size of the keys and values that the request loads, or nullopt if that exceeds `limit`. `values` holds
+// records read from disk. If a compare needs a record that is not yet in `values`, only the compares are counted.
 std::optional<uint64_t> response_bytes(const Keyspace& keyspace, const TxnRequest& txn, const ColdRecords& values,
                                        const ResponseLimit& limit);
 // A put with ignore_value writes the existing value again. Returns the total size of these values in the larger branch
@@ -37,15 +37,16 @@ void omit_response(Command& command);
 // Evaluates the value compares of one transaction, with a few MiB of records in memory at a time.
 class CompareScan {
  public:
-  // Returns the records to load next; earlier ones may be discarded. Call it again with them, the original transaction
-  // and the same revision. When it returns none, it has replaced the compares in `txn` by constants.
+  // Returns the records to load next. Pass them as `values` in the next call, with the original transaction and an
+  // unchanged keyspace; older records may be freed. An empty result means that the scan is complete, and that each
+  // value compare in `txn` was replaced by its result.
   std::vector<Position> resolve(const Keyspace& keyspace, TxnRequest& txn, const ColdRecords& values);
 
  private:
   std::vector<Position> scan(const KeyspaceImpl& index, const Compare& compare, const ColdRecords& values);
 
   std::vector<bool> results_;  // of the compares evaluated so far
-  std::string next_key_;  // where the first unevaluated compare resumes; empty at its start
+  std::string next_key_;  // the key at which the current compare resumes; empty if that compare has not begun
 };
 
 }  // namespace fairlead::mvcc

@@ -19,7 +19,7 @@ class LogWriter {
 
  private:
   Replica& replica_;                                            // this member's Raft node, storage and state machine
-  std::deque<std::pair<raft::WriteSeq, io::Nanos>> in_flight_;  // with the time of submission
+  std::deque<std::pair<raft::WriteSeq, io::Nanos>> in_flight_;  // unsynced writes and when each was submitted
 };
 
 }  // namespace fairlead::node

@@ -44,7 +44,7 @@ class Proposals {
   bool has_new() const { return has_new_; }  // whether anything was proposed since submit()
   void on_forwarded(const raft::ProposeReply& reply);
   void on_applied(const state::Effects& effects, io::Nanos batch_began);
-  void on_new_incarnation();  // called when the process start counter, which is part of request IDs, increases
+  void on_new_incarnation();  // Called when this member's count of process starts increases. Request IDs contain it.
   void tick();
   void fail_all(const Status& reason);
   size_t pending() const { return pending_.size(); }

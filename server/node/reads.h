@@ -36,7 +36,7 @@ using TxnReadDone = std::function<void(const Status& status, const mvcc::TxnResu
 class RangeSink {
  public:
   virtual ~RangeSink() = default;
-  // Receives keys in order; the fields `revision`, `count` and `more` are unset. False pauses until resume_range().
+  // Receives keys in order, without `revision`, `count` and `more`. Return false to pause until resume_range().
   virtual bool on_chunk(const mvcc::RangeResult& chunk) = 0;
   // Receives the last chunk, which has those three fields set. On error `last` is null.
   virtual void on_end(const Status& status, const mvcc::RangeResult* last) = 0;
@@ -55,7 +55,7 @@ class ReadBudget {
     size_t bytes = 0;
     bool paged = false;            // it also needs one of the kPagedRangesMax cursors
     std::function<bool()> wanted;  // returns false once the client has canceled
-    Done resume;  // receives OK once the bytes are reserved; may receive an error inside wait()
+    Done resume;  // Called with OK once the bytes are reserved. wait() may call it at once with an error.
   };
   struct Stats {
     uint64_t bytes_max = 0, bytes = 0;

@@ -8,8 +8,8 @@
 //   receiver -> done    head: applied index     (installed and durable)
 //   receiver -> no      head: reason; its commit index if it does not need the snapshot, otherwise 0
 //
-// Threads: event loop only. Bounds: kPiecesInFlight pieces requested or waiting to be written, kSnapshotIdleTimeout
-// without progress, one snapshot received at a time.
+// Runs on the event loop. A member receives one snapshot at a time, with at most kPiecesInFlight pieces requested but
+// not yet written. A transfer fails after kSnapshotIdleTimeout without progress.
 #pragma once
 
 #include <memory>
@@ -23,7 +23,7 @@ namespace fairlead::node {
 constexpr size_t kPieceBytes = 256 << 10;
 constexpr size_t kPiecesInFlight = 8;
 constexpr io::Nanos kSnapshotIdleTimeout = 30 * io::kSecond;
-constexpr int kDamagedFilesMax = 2;  // per offer; more indicate damage on the sender's disk, not in transit
+constexpr int kDamagedFilesMax = 2;  // After this many damaged files, the receiver blames the sender's disk and stops.
 
 enum SnapshotFrame : uint8_t { kOffer = peer::kFrameFirstFree, kWant, kPiece, kDone, kNo };
 

@@ -24,7 +24,7 @@ constexpr Nanos kNever = INT64_MAX;
 // etcd's errorCode.
 constexpr int kNotFound = 100, kCompareFailed = 101, kNotFile = 102, kNotDir = 104, kExists = 105, kNotEmpty = 108;
 constexpr int kInternal = 300, kCleared = 401;
-// The error until all members support v2. A feature level is the version of formats and protocols that all support.
+// v2 writes fail with this error until all members support them, which they do from feature level (format version) 3.
 constexpr const char* kLevelRefusal = "v2 writes need feature level 3";
 
 struct Node {
@@ -86,7 +86,7 @@ struct Op {
   size_t member = 0;
   Request request;
   bool member_had_level = false;  // the member supported v2 writes when the request was sent
-  bool last_read = false;         // sent after the last change
+  bool last_read = false;         // a final read, which must see the last change of the simulation
 
   Nanos invoked = 0;
   Nanos returned = kNever;
@@ -117,7 +117,7 @@ struct Evidence {
   std::deque<Op> ops;
   std::deque<Watch> watches;
   std::vector<Applied> applied;  // in the order of their indexes, from kEmptyIndex + 1
-  // Maps the timestamp of each v2 entry to the global time at which its leader's clock first showed that value.
+  // Maps the timestamp of each v2 log entry to the global time at which the leader's clock first reached it.
   std::multimap<int64_t, Nanos> stamps;
   Nanos level_proposed = kNever;  // when the Raft entry that enables v2 writes first reached a member
 

@@ -48,7 +48,7 @@ struct V2Applied {};  // the details are in Effects::v2
 struct Effects {
   Envelope envelope;  // the entry's kind, proposer, request ID and payload; kind 0 is Raft's no-op
   Operation operation = kOpUnknown;
-  bool repeated = false;     // skipped as a duplicate (requests.h)
+  bool repeated = false;     // the entry was skipped because the same proposal was already applied
   mvcc::ApplyResult result;  // only the status is valid unless the entry is a command
   // Holds the command that the keyspace executed, even if it failed, or another kind of change.
   std::variant<std::monostate, mvcc::Command, AuthChange, AlarmCommand, Member, MemberChange, VersionChanged,
@@ -57,8 +57,8 @@ struct Effects {
   v2::Outcome v2;
   std::vector<mvcc::Position> missing;  // with kNeedsRecords, the revisions of the records to read from disk
   bool drop_records = false;            // with kNeedsRecords, the records fetched so far can be freed
-  // Set by the caller. Returns an entry's response size limit, or nullopt if no client is waiting. If it is unset,
-  // responses are unlimited.
+  // The caller may set this function to limit the size of responses. It returns the limit for an entry, or nullopt if
+  // no client is waiting for the response.
   std::function<std::optional<mvcc::ResponseLimit>(const Envelope&)> response_limit;
 
   bool is_command() const { return envelope.kind == kEntryCommand || envelope.kind == kEntryAs; }
@@ -84,7 +84,7 @@ class State {
   Index applied() const { return applied_; }
   Term applied_term() const { return applied_term_; }
   const mvcc::Keyspace& keyspace() const { return *keyspace_; }
-  // Only for changes that readers cannot observe: caching, holding back or advancing compaction, and checkpoints.
+  // Mutable access is only for changes that readers cannot observe: caching, the pace of compaction, and checkpoints.
   mvcc::Keyspace& keyspace() { return *keyspace_; }
   const v2::Tree& v2() const { return v2_; }
   const Auth& auth() const { return auth_; }
@@ -95,8 +95,9 @@ class State {
   const TermHistory& terms() const { return terms_; }
 
   const MemberMap& members() const { return cluster_.members; }
-  const raft::Configuration& configuration() const { return cluster_.raft; }  // Raft itself may be a change ahead
-  const std::vector<MemberId>& removed() const { return cluster_.removed; }   // sorted
+  // Returns the applied configuration. Raft may already be using the next one.
+  const raft::Configuration& configuration() const { return cluster_.raft; }
+  const std::vector<MemberId>& removed() const { return cluster_.removed; }  // sorted
   bool is_removed(MemberId id) const;
   const ChangeLog& change_log() const { return cluster_.changes; }
   // A joining member has only the other members' addresses until it receives a snapshot.
@@ -116,7 +117,8 @@ class State {
   bool is_repeated(const Envelope& envelope) const;
   Progress apply_proposal(const raft::Entry& entry, const mvcc::ColdRecords& cold, size_t keys_max, Effects& out);
   Progress apply_command(Index index, const mvcc::ColdRecords& cold, size_t keys_max, Effects& out);
-  Status check_rewrites(const mvcc::Command& command) const;  // limits the bytes that puts with ignore_value rewrite
+  // A put with ignore_value writes the existing value again. This fails if those values are too large in total.
+  Status check_rewrites(const mvcc::Command& command) const;
   void limit_reads(mvcc::Command& command, mvcc::ReadScope scope, const mvcc::ColdRecords& cold, Effects& out);
   void apply_purge(Index index, Effects& out);               // compacts at a new, empty revision to free tombstones
   void apply_memory(Index index, const Envelope& envelope);  // records a member's memory limit

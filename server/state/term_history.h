@@ -1,7 +1,7 @@
-// Records the leader and first index of each term, to detect diverged members. Raft does not compare entries that two
-// members have both committed, which is safe only if no majority has lost data. The cluster has split, and one of the
-// two must exit, if their histories differ at an index that both have applied, or name different leaders for any term.
-// A term can have two leaders if a member loses its vote from disk and votes again.
+// Records the leader and first index of each term, to detect diverged members. Raft assumes that committed entries are
+// equal on all members, which may be false after a majority has lost data. Two members have diverged if their histories
+// differ at an index that both have applied, or name different leaders for a term. One of them must then exit. A term
+// can have two leaders if a member loses its vote from disk and votes again.
 //
 // Once all members support this feature, a new leader first proposes an entry that identifies it. The history is stored
 // with the replicated state under kTermsRecordId, and members exchange it when they connect. No I/O.
@@ -47,8 +47,9 @@ class TermHistory {
   // Describes the first term in which the histories differ, or returns nullopt if their common part agrees. Terms after
   // `applied` come from unapplied log entries.
   static std::optional<std::string> contradiction(const History& local, const History& remote);
-  // Describes a term in the remote log whose indexes were committed locally with other entries. Raft would discard it
-  // as uncommitted, which is wrong if a majority has lost acknowledged entries.
+  // Describes a term that only `remote` has and has not yet applied, if `local` has applied other entries in its place.
+  // Raft would discard that term's entries as uncommitted, which is wrong if a majority acknowledged and then lost
+  // them.
   static std::optional<std::string> overruled(const History& local, const History& remote);
 
  private:

@@ -1,6 +1,6 @@
-// A session of a leasing proxy, which may cache a key while it holds a lock on it: an "owner key" in the cluster. The
-// session holds a lease, acquires and releases these locks, and watches for writers' requests to release them. It uses
-// the credentials of the client that it was opened for, because the proxy has none.
+// A leasing proxy may cache a key only while it holds that key's lock, which is an "owner key" in the cluster. A
+// session holds a lease, acquires and releases these locks, and watches for writers' requests to release them. The
+// proxy has no credentials of its own, so each session uses those of a client.
 //
 // Keep-alives and the watch share one connection, so the lease cannot outlive the watch unnoticed. A broken stream or
 // an acquisition with an unknown outcome ends the session. The caller then revokes the lease, which deletes all its
@@ -73,7 +73,7 @@ class LeasingSession {
   std::unique_ptr<MemberStream> keep_alive_, watch_;
   bool watching_ = false;
   bool checking_auth_ = false;
-  std::string first_key_;        // acquired once the watch is established
+  std::string first_key_;        // a key that was requested early and is acquired once the watch is established
   std::set<int64_t> releasing_;  // the create revisions of the owner keys that are being deleted
   Lifetime lifetime_;  // disables pending callbacks on destruction
 };

@@ -9,7 +9,8 @@
 // - A write with an unknown outcome may still be applied, so the key is released. The write is conditional on the old
 //   ownership, so it fails if it arrives after the key is acquired again.
 // - A cache hit needs a *permit*: the cluster has authorized a read of that key with the same credentials within
-//   kPermitTime. Anonymous reads of an anonymous session's keys need none; enabling authentication ends that session.
+//   kPermitTime. No permit is needed if neither the reader nor the session has credentials, because such a session
+//   ends when authentication is enabled.
 //
 // When OwnedKeysLimits is reached, the least recently read key is released.
 #pragma once
@@ -29,7 +30,7 @@ namespace fairlead::proxy {
 
 constexpr io::Nanos kPermitTime = io::kSecond;
 constexpr io::Nanos kRevokedPause = 2 * io::kSecond;       // the delay before reacquiring a revoked key, as in etcd
-constexpr io::Nanos kNotAcquiredPause = 10 * io::kSecond;  // Each attempt costs a Raft log entry.
+constexpr io::Nanos kNotAcquiredPause = 10 * io::kSecond;  // the delay after a failed attempt, which costs a Raft entry
 constexpr size_t kOwnedKeyBytesMax = 1024;
 
 struct OwnedKeysLimits {
@@ -37,7 +38,7 @@ struct OwnedKeysLimits {
   size_t bytes = 64 << 20;
   size_t acquiring = 64;  // acquisitions in flight
   size_t permit_bytes = 16 << 20;
-  size_t pause_bytes = 4 << 20;  // memory for the keys that may temporarily not be acquired
+  size_t pause_bytes = 4 << 20;  // memory for tracking the keys whose acquisition is delayed by pause()
 };
 
 class OwnedKeys {
@@ -79,7 +80,8 @@ class OwnedKeys {
   bool lacks_value(const std::string& key) const;  // Returns whether the key is owned but has no cached value.
   void forget_permits();
 
-  // Returns the owner key's create revision, for the write's condition and end_write(), or 0 if the key is not owned.
+  // Returns the owner key's create revision, or 0 if the key is not owned. Make the write conditional on this revision,
+  // and pass it to end_write().
   int64_t begin_write(const std::string& key);
   void end_write(const std::string& key, int64_t revision, bool outcome_known);
 
@@ -101,7 +103,7 @@ class OwnedKeys {
   };
   struct Acquiring {
     int64_t lease = 0;
-    int64_t lost_at = 0;  // the highest revision passed to lost(), which can precede acquired()
+    int64_t lost_at = 0;  // the highest revision passed to lost() while the acquisition was in flight
   };
   struct Owned {
     std::string key;
@@ -110,7 +112,7 @@ class OwnedKeys {
     std::optional<etcdserverpb::RangeResponse> value = {};
     size_t bytes = 0;
     size_t writes = 0;        // writes in flight
-    uint64_t changed_at = 0;  // a value of changes_
+    uint64_t changed_at = 0;  // the value of changes_ when the key was acquired or last written
   };
   using Position = std::list<Owned>::iterator;
 
