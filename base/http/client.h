@@ -48,11 +48,11 @@ struct Request {
   std::string_view body = {};
   Clock::time_point deadline = Clock::time_point::max();
   Clock::time_point header_deadline = Clock::time_point::max();  // for the first response header
-  std::chrono::seconds stall_timeout{0};  // If not 0, the request fails after this long below 100 bytes per second.
+  std::chrono::seconds stall_timeout{0};  // If not 0, the longest time a transfer may stay below 100 bytes per second.
   size_t response_bytes_max = 16 << 20;
   std::stop_token stop = {};
-  // For requests that are not idempotent. The request is not resent if a reused connection breaks, and the kernel
-  // discards its unsent bytes if it fails or the process exits.
+  // Set this for a request that is not idempotent. The request is then not resent if a reused connection breaks. If the
+  // request fails or the process exits, the kernel discards any unsent bytes.
   bool at_most_once = false;
   // Called when the connection is ready, just before sending. Returning false cancels the request.
   std::function<bool()> before_send = {};

@@ -1,7 +1,7 @@
 // Converts a v2 dump, the JSON of GET /v2/keys/...?recursive=true, to v3 keys and leases.
 //
-// A key gets the lease of whichever expires first, the key or one of its parent directories. The lease ID is derived
-// from that node, so a repeated import reuses the lease.
+// In v2, a key and each of its parent directories can have a TTL. The one that expires first determines the key's
+// lease. The lease ID is derived from that key or directory, so a repeated import reuses the lease.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// A command and its descendants in a process group that cannot outlive a deadline. A watchdog process kills the group
-// when the deadline passes or this process dies, so the limit also holds after SIGKILL or SIGSTOP.
+// Runs a command and its descendants in a process group. A separate watchdog process kills the group when a deadline
+// passes or the calling process dies. The deadline therefore holds even if the caller gets SIGKILL or SIGSTOP.
 //
 // An interactive command gets the terminal, and job control passes through. Not thread-safe.
 #pragma once

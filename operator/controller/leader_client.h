@@ -19,7 +19,7 @@ class LeaderClient : public member::Client {
   LeaderClient(std::unique_ptr<member::Client> members, const kube::LeaderApi& api)
       : members_(std::move(members)), api_(api) {}
 
-  // Health-checks the members of the cluster with the UID `scope`. The check writes, so a non-leader gets no results.
+  // Health-checks the members. `scope` is the cluster's UID. The check includes a write, so a non-leader skips it.
   member::Round ask(const std::string& scope, const std::vector<member::Target>& targets, int64_t now_ms) override {
     return api_.permit().is_ok() ? members_->ask(scope, targets, now_ms) : member::Round();
   }

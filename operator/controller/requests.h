@@ -25,7 +25,8 @@ void emit_result_event(kube::EventRecorder& events, const kube::Json& object, co
 Status observe_requests(kube::Api& api, const kube::ObjectKey& cluster, View* view);
 Status report_requests(kube::Api& api, kube::EventRecorder& events, const View& view,
                        const std::vector<plan::RequestReport>& reports);
-// Sets ClusterNotFound on the operations and restores of a missing cluster. Returns true while any still waits for it.
+// Reports ClusterNotFound in the status of the operations and restores that refer to a missing cluster. They wait a
+// limited time for the cluster to appear. Returns true if any of them is still waiting.
 Result<bool> report_no_cluster(kube::Api& api, const kube::ObjectKey& cluster, int64_t now_ms);
 
 }  // namespace fairlead::ops

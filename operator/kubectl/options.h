@@ -21,7 +21,8 @@ struct StoreOptions {  // where backups are stored
 };
 
 struct RestoreOptions {
-  // The source (a FairleadBackup, a path in the backup store or a member's PVC); "Keep" or "Reset" its etcd users.
+  // The source is `backup` (a FairleadBackup), `path` (in the backup store) or `data_volume` (a member's PVC). `users`
+  // is "Keep" or "Reset", and applies to the snapshot's etcd users and roles.
   std::string backup, path, data_volume, users;
   std::optional<int64_t> bump_revision;  // the amount to add to the restored revision
   bool dry_run = false;

@@ -24,8 +24,9 @@ class Container {
   bool is_running() const { return process_ != nullptr; }
   bool has_run() const { return starts_ > 0; }
   bool is_ready() const { return ready_; }
-  std::optional<int> final_exit_code() const { return final_exit_code_; }  // nullopt until it exits without a restart
-  Json status() const;                                                     // a ContainerStatus
+  // Returns the exit code once the container has exited and will not be restarted.
+  std::optional<int> final_exit_code() const { return final_exit_code_; }
+  Json status() const;  // a ContainerStatus
 
  private:
   struct Probes {
@@ -42,7 +43,7 @@ class Container {
   const Sandbox& sandbox_;  // the settings that all containers of the pod share
   Json spec_;
   Restart restart_;
-  std::optional<Probes> probes_;  // Declared before process_, because its destructor waits for requests to the process.
+  std::optional<Probes> probes_;  // Destroyed after process_, because a Probe's destructor waits for its request.
   std::unique_ptr<Process> process_;
   Json state_, last_state_ = Json::object();  // ContainerStatus.state and lastState
   std::optional<int> final_exit_code_;

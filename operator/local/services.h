@@ -19,7 +19,7 @@ class Services {
   const apisim::Server& server_;
   const Node& node_;
   ServiceProxy proxy_;
-  Files records_;
+  Files records_;  // the DNS files that were last written
 };
 
 }  // namespace fairlead::local

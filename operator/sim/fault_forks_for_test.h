@@ -25,8 +25,8 @@ class FaultForks {
   explicit FaultForks(int every);
   ~FaultForks() { collect_all(); }
 
-  // Forks one child per fault. Returns the fault in that child, and nullopt in the parent and in the child's later
-  // calls. `prefix` precedes the fault's description in failure messages.
+  // Forks one child per fault. Returns that fault in the child, and nullopt in the parent. Any later call in a child
+  // returns nullopt. `prefix` precedes the fault's description in failure messages.
   std::optional<Fault> choose(const std::vector<Fault>& faults, const char* prefix = "");
   bool in_child() const { return pipe_ >= 0; }
   // Returns false if any process has already reached the state with this hash, which must not be 0.

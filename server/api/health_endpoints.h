@@ -32,7 +32,7 @@ class HealthEndpoints {
   };
 
   std::string alarm_reason(const std::vector<std::string>& excluded) const;  // `excluded`: alarm types to ignore
-  std::string corruption_reason() const;  // like alarm_reason(), empty if no alarm applies
+  std::string corruption_reason() const;  // describes a CORRUPT alarm or damaged data; empty if the check passes
 
   node::Node& node_;
   uint64_t health_success_ = 0;

@@ -23,7 +23,7 @@ static_assert(v2::parent_of(kEnabledPath) == v2::kAuthRoot);
 constexpr std::string_view kRootName = "root";  // both a user name and a role name
 constexpr std::string_view kGuestRole = "guest";
 
-// Returns the path of a user or role, or nullopt if the name would resolve to a different node.
+// Returns the path of a user or role, or nullopt if `name` is empty, is "." or "..", or contains a slash.
 std::optional<std::string> record_path(std::string_view directory, std::string_view name);
 
 // Returns true if the flag is set or malformed.

@@ -18,8 +18,8 @@ namespace fairlead::import {
 // Returns whether the entry is a v3 read or an Authenticate request, which change no data.
 bool only_reads(const WalEntry& entry);
 
-// Returns a log entry for `command`, the effect that the v2 request in `entry` had when V2Replay ran it on etcd's v2
-// store. EntryConverter has no v2 store and turns such a request into a no-op; use this entry in its place.
+// Converts an entry that holds a v2 request. `command` is the request's effect, as computed by V2Replay. Use the result
+// instead of EntryConverter's, which is a no-op because EntryConverter has no v2 store.
 raft::Entry v2_command_entry(const WalEntry& entry, std::string_view command);
 
 class EntryConverter {

@@ -43,7 +43,7 @@ class V2Records {
 
   std::unique_ptr<mvcc::Keyspace> keyspace_;  // on the heap, because the tree points to it
   state::v2::Tree tree_;
-  uint64_t writes_ = 0;  // Counts writes. It replaces the increasing Raft log index that table() needs for each one.
+  uint64_t writes_ = 0;  // table() needs an increasing Raft index for each write. This counter stands in for it.
 };
 
 // Visits the nodes, then the events, and stops if `f` fails.

@@ -18,8 +18,8 @@ namespace fairlead::import {
 class V2Replay {
  public:
   // Starts from the newest readable file in `snap_dir` whose index is at most `entry_max`, or from an empty store.
-  // Set `by_3_5` if etcd 3.5 or later last applied this WAL. Otherwise the cluster version selects the behavior to
-  // copy.
+  // etcd 3.5 rejects some requests that 3.4 accepts. The replay behaves like 3.5 if the cluster version is at least
+  // 3.5, or if `by_3_5` says that etcd 3.5 or later was the last to apply this WAL.
   static Result<V2Replay> open(const io::World& world, const std::string& snap_dir, uint64_t entry_max, bool by_3_5);
 
   struct Step {
@@ -28,7 +28,7 @@ class V2Replay {
   };
   // Call it in log order. Entries that the .snap file covers are ignored.
   Step apply(const WalEntry& entry);
-  void expect(uint64_t entry_index);  // Sets gap() unless the WAL was replayed up to this Raft index.
+  void expect(uint64_t entry_index);  // Records an error in gap() if the replay has not reached this Raft index.
 
   const V2Store& store() const { return store_; }
   bool is_complete() const { return gap_.is_ok(); }  // no entry was missing
@@ -52,7 +52,7 @@ class V2Replay {
   Status damage_;  // the error from a newer, unreadable .snap file
   Status gap_;
   Status unknown_;  // the first entry whose effect is not known
-  // The original bytes from the WAL, where the tree has U+FFFD in place of invalid UTF-8.
+  // The tree replaces invalid UTF-8 with U+FFFD. These maps keep the original bytes from the WAL.
   std::map<uint64_t, std::string> raw_values_;  // by modified index
   std::map<size_t, std::string> raw_names_;     // the last path segment, by the hash of the path in the tree
 };

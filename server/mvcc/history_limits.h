@@ -3,8 +3,8 @@
 // Each such key has a floor, which is a per-key compact revision: revisions that a compaction at the floor would drop
 // cannot be read. Limits and floors are replicated. Each member trims (frees) those revisions at its own pace.
 //
-// A limit is removed by a put that clears it or by deleting the key. Its entry remains until a compaction reaches its
-// floor, so members with the same compact revision exclude the same keys from HashKV.
+// Deleting the key removes its limit, and a put can remove it too. The key stays in this table until a compaction
+// reaches its floor. HashKV skips the keys in this table, so members with the same compact revision skip the same keys.
 //
 // It does no I/O and is not thread-safe.
 #pragma once
@@ -27,7 +27,7 @@ constexpr size_t kLimitedKeysMax = 10'000;  // all members must agree on this, b
 struct HistoryLimit {
   uint16_t keep = 0;  // number of revisions, or 0 if the limit was removed
   int64_t floor = 0;  // 0 until a revision is dropped
-  int64_t since = 0;  // the revision that set the limit; 0 if that put was the only version of the key
+  int64_t since = 0;  // the revision of the put that set the limit, or 0 if the key had no older revisions
   bool operator==(const HistoryLimit&) const = default;
 };
 // These convert a limit to and from its on-disk form.
@@ -50,14 +50,14 @@ class HistoryLimits {
 
   // Returns the highest floor in the range if it is above `revision`, and 0 otherwise.
   int64_t floor_above(std::string_view key, std::string_view range_end, int64_t revision) const;
-  // Returns the sorted keys that HashKV excludes. Returns ErrCompacted if `revision` is before the `since` of any limit.
+  // Returns the sorted keys that HashKV excludes. Returns ErrCompacted if any limit has `since` > `revision`.
   Result<std::vector<std::string>> unhashed_keys(int64_t revision) const;
 
   struct Trim {
     std::string_view key;
     int64_t revision = 0;
   };
-  // Returns a key with revisions below its floor to drop. `lowest_pin` is the oldest revision that a reader needs.
+  // Returns a key whose old revisions can be freed now. `lowest_pin` is the oldest revision that a reader still needs.
   std::optional<Trim> next_trim(int64_t lowest_pin) const;
   void trimmed(const Trim& trim);  // records that the trim is complete
 
@@ -70,7 +70,7 @@ class HistoryLimits {
 
   std::map<std::string, Entry, std::less<>> entries_;
   ByRevision by_floor_;
-  ByRevision untrimmed_;  // by trimmed_to, where that is below the floor
+  ByRevision untrimmed_;  // the keys that are not yet trimmed up to their floor, ordered by trimmed_to
 };
 
 }  // namespace fairlead::mvcc

@@ -29,10 +29,10 @@ struct Watcher {
   int64_t start = 0;            // events before this revision are skipped
   int64_t requested_start = 0;  // the start revision in the request
   State state = State::kLive;
-  size_t at = 0;      // this watcher's index in its list in WatchMatcher, which finds watchers by key
+  size_t at = 0;      // WatchMatcher finds watchers by key and keeps them in lists. This is the index in the list.
   Position cursor;    // the next revision and sub-revision to send, if unsynced or `group` is set
   uint64_t read = 0;  // the ID of the disk read in state kReading
-  // Set if so many synced watchers share this range that its events are queued and sent a limited batch at a time.
+  // Set if many synced watchers share this key range. Their events are then queued and sent in limited batches.
   WatchFanOut<Watcher>::Group* group = nullptr;
   bool sent_since_tick = false;  // if set, the next periodic progress notification is skipped
   // These fields are scratch state while WatchHub processes one Raft entry or one batch of queued or past events.
@@ -41,7 +41,7 @@ struct Watcher {
   std::vector<Bytes> partial;            // events of a revision that may have more events to come
   std::vector<Bytes> complete;  // events ready to be sent, in one message
   size_t partial_bytes = 0, complete_bytes = 0;
-  size_t partial_memory = 0;  // memory used by `partial`; an event shared by watchers counts only for the first
+  size_t partial_memory = 0;  // memory used by `partial`; a shared event is charged to its first watcher only
 
   bool contains(std::string_view k) const { return one_key ? k == key : k >= key && (open || k < end); }
   bool overlaps(std::string_view first, std::string_view last) const {  // inclusive bounds
@@ -60,7 +60,8 @@ struct Stream {
   std::map<int64_t, std::unique_ptr<Watcher>> watchers;
   size_t not_live = 0;      // number of unsynced watchers
   int64_t ready_until = 0;  // while not ready, the last revision at which the stream was ready
-  // Bytes of queued events (see Watcher::group) sent although the stream was full, not counting each watcher's latest.
+  // A full stream still accepts some queued events (see Watcher::group). This counts their bytes, except for the latest
+  // revision sent to each watcher.
   size_t excess_bytes = 0;
   WatchBatch out;
 };

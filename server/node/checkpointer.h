@@ -30,7 +30,7 @@ class Checkpointer {
       : replica_(replica), applier_(applier), hooks_(std::move(hooks)) {}
 
   void request() { wanted_ = true; }
-  // Returns whether a checkpoint is running and the writes that await the next one use memory_max() / divisor or more.
+  // Returns true if a checkpoint is running and newer writes already use at least memory_max() / divisor bytes.
   bool behind(uint64_t divisor) const {
     return running_ && replica_.keyspace().checkpoint_memory() >= memory_max() / divisor;
   }
@@ -59,8 +59,9 @@ class Checkpointer {
     io::Nanos deadline = 0;
     std::function<void(Result<storage::PinnedState>)> done;
   };
-  // A requested defragmentation waits for a checkpoint that starts after the request, with no compaction pending.
-  enum class Defragment : uint8_t { kNone, kWanted, kFrozen, kWritten };  // kFrozen: that checkpoint is running
+  // A defragmentation first needs a new checkpoint that starts while no compaction is pending. That checkpoint has not
+  // started in kWanted, is running in kFrozen, and is complete in kWritten.
+  enum class Defragment : uint8_t { kNone, kWanted, kFrozen, kWritten };
   storage::Cleaner::Hooks cleaner_hooks();
   LogUsage log_usage() const;
   bool due() const;

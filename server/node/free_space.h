@@ -37,8 +37,8 @@ class FreeSpace {
   uint64_t for_log(const Usage& now) const;   // free bytes for the WAL
   uint64_t floor() const { return floor_; }
 
-  // Space is low from when it drops below the floor until twice the floor is free. It is also low if `log_waits`, which
-  // means that a WAL allocation has failed.
+  // Updates and returns low(). It becomes true when the free space drops below the floor, and stays true until twice
+  // the floor is free. It is also true if `log_waits` is set, which means that a WAL allocation has failed.
   bool update_low(const Usage& now, bool log_waits);
   bool low() const { return low_; }
   // Returns whether space is scarce enough to measure it every second.

@@ -18,8 +18,8 @@ class ReadBarrier {
 
   // `ready` runs once every write that any member acknowledged before this call is applied locally.
   void wait(Done ready);
-  // Runs `check`, and if it fails, runs it again after the barrier, because a granted permission may not be applied
-  // locally yet. `done` may run synchronously.
+  // Runs the permission check `check`. If the check fails, it is repeated after a wait(), because this member may not
+  // have applied a recent grant yet. `done` may run synchronously.
   void authorize(std::function<Status()> check, Done done);
 
   void submit();  // called once per loop iteration

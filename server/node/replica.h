@@ -28,7 +28,7 @@ using Done = std::function<void(const Status& status)>;
 // The progress of installing a Raft snapshot from the leader. Only the SnapshotInstall component modifies it.
 struct InstallProgress {
   bool switching = false;    // data files are being replaced, so the in-memory key index may not match them
-  raft::WriteSeq log_reset;  // sequence number of the WAL write that empties the log; 0 once recorded as durable
+  raft::WriteSeq log_reset;  // the WAL write that empties the log; reset to 0 once that write is recorded as durable
   bool acknowledged = true;  // the last install was acknowledged to the sender
 };
 
@@ -59,7 +59,7 @@ class Replica {
   std::function<void()> guard(std::function<void()> closure) const { return lifetime_.guard(std::move(closure)); }
   void post(std::function<void()> closure);
   io::TimerId after(io::Nanos delay, std::function<void()> closure);
-  // Like after(), but up to 20% early if it can then run together with a Raft tick. Wakeups dominate idle CPU use.
+  // Like after(), but may fire up to 20% early to share a wakeup with a Raft tick. This saves CPU on an idle member.
   io::TimerId after_about(io::Nanos delay, std::function<void()> closure);
   void run_on_worker(std::function<void()> work, std::function<void()> done);
   // Makes the event loop run another iteration without sleeping.
@@ -85,7 +85,7 @@ class Replica {
 
   Stats stats;
   StageMarks marks;     // timestamps of request stages, for tracing (stages.h)
-  Answering answering;  // timings of the request whose completion callback is running; its `since` is 0 if none is
+  Answering answering;  // timings of the request that is being answered; answering.since is 0 between requests
   InstallProgress install;
   io::Nanos last_tick = 0;  // the scheduled time of the last tick
 

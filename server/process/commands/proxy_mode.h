@@ -13,7 +13,8 @@
 
 namespace fairlead::server {
 
-// True if --proxy is set or the data directory is a proxy's. Fails if a proxy's directory holds a member's data.
+// Returns true if --proxy is set or a proxy has used the data directory. In both cases, it fails if the directory holds
+// a member's data.
 Result<bool> starts_as_proxy(const io::World& world, const Options& options);
 
 class ProxyMode {

@@ -18,7 +18,8 @@ constexpr size_t kRelayQueueBytesMax = 1 << 20;
 
 class WebSocketRelay final : private io::StreamHandler {
  public:
-  // `received` holds the member's bytes after the handshake. `on_end` runs once, later, and may destroy this object.
+  // `received` holds bytes that were already read from the member after the handshake. `on_end` is called once,
+  // asynchronously, when the relay ends. It may destroy this object.
   WebSocketRelay(const io::World& world, std::unique_ptr<net::WebSocket> client, std::unique_ptr<io::Stream> member,
                  std::string_view received, std::function<void()> on_end);
 
@@ -35,7 +36,7 @@ class WebSocketRelay final : private io::StreamHandler {
   std::unique_ptr<io::Stream> member_;
   net::WsReader reader_{INT32_MAX, /*masked=*/false};
   net::OutQueue to_member_;
-  std::function<void()> on_end_;  // empty once it has ended
+  std::function<void()> on_end_;  // empty after end() was called
   Lifetime lifetime_;  // disables pending callbacks on destruction
 };
 
