@@ -10,8 +10,9 @@ namespace fairlead::backup {
 struct Retention {
   int64_t last = 0;            // Keeps this many of the newest backups.
   int64_t within_seconds = 0;  // Keeps the backups taken at most this long before the newest one.
-  // Each keeps the newest backup of this many days, weeks (starting on Monday) or months in UTC that have a backup. If
-  // there are fewer such periods, the oldest backup is kept too, so that the history grows to the requested length.
+  // daily = N takes the last N days that have a backup, and keeps the newest backup of each. If there are fewer than N
+  // such days, the oldest backup is kept too, so that the history grows to the requested length. The same applies to
+  // weeks, which start on Monday, and to months. All periods are in UTC.
   int64_t daily = 0;
   int64_t weekly = 0;
   int64_t monthly = 0;

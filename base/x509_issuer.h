@@ -9,7 +9,8 @@ namespace fairlead {
 // A callback for X509_STORE_set_check_issued. By default, OpenSSL uses the first CA with the issuer's name.
 inline int has_issued(X509_STORE_CTX*, X509* certificate, X509* issuer) {
   const int likely = X509_check_issued(issuer, certificate);
-  if (likely != X509_V_OK && likely != X509_V_ERR_KEYUSAGE_NO_CERTSIGN) return 0;  // verification reports the latter
+  // A CA that may not sign certificates is accepted here, because OpenSSL's verification reports that error later.
+  if (likely != X509_V_OK && likely != X509_V_ERR_KEYUSAGE_NO_CERTSIGN) return 0;
   ERR_set_mark();
   const int signed_by_it = X509_verify(certificate, X509_get0_pubkey(issuer));
   ERR_pop_to_mark();

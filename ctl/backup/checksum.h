@@ -49,7 +49,7 @@ class SnapshotVerifier : public Sink {
   Status finish() override;
 
   uint64_t bytes() const { return bytes_; }
-  const std::string& sha256() const { return sha256_; }  // after finish()
+  const std::string& sha256() const { return sha256_; }  // valid only after finish()
 
  private:
   Sink& next_;

@@ -34,7 +34,7 @@ class Store {
   // Lists the objects with this prefix, sorted by name. `dir` is empty or ends in '/'.
   virtual Result<std::vector<Object>> list(const std::string& dir) = 0;
   virtual Result<std::optional<Object>> find(const std::string& name) = 0;
-  // Writes the object to `to` without finishing it. Fails with kDamaged if the object changes during the read.
+  // Writes the object to `to`, but does not call to.finish(). Fails with kDamaged if the object changes meanwhile.
   virtual Status get(const std::string& name, Sink& to) = 0;
   // The object appears when the sink's finish() succeeds. Fails with kAlreadyExists if the name is taken. Destroying an
   // unfinished sink removes its partial data on a best-effort basis.

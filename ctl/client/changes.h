@@ -20,12 +20,12 @@ struct Change {
   size_t bytes() const;  // an upper bound of its size in a transaction
 };
 
-// Limits the size of a transaction. Clients cannot query the server's limits, so this starts at the defaults and halves
-// them after each rejection.
+// Limits the size of a transaction. Clients cannot query the server's limits, so this starts at the defaults. When the
+// server rejects a batch, shrink() lowers the byte limit or the operation limit to half the size of that batch.
 class BatchLimit {
  public:
   size_t count(std::span<const Change> changes) const;  // how many fit in the next transaction; at least one
-  void shrink(std::span<const Change> batch, bool too_many_bytes);  // halves bytes_ if true, otherwise operations_
+  void shrink(std::span<const Change> batch, bool too_many_bytes);
 
  private:
   size_t operations_ = 128;

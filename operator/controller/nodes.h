@@ -1,4 +1,4 @@
-// Reads the nodes that matter for member placement into the View (all that one reconciliation has read). A
+// Reads the nodes that matter for member placement. A View holds everything that one reconciliation has read. A
 // namespace-scoped operator lacks the permission to read nodes, and works without them.
 #pragma once
 
@@ -14,7 +14,7 @@ inline bool is_missing_or_forbidden(const Status& status) {
 
 Status observe_nodes(kube::Api& api, View* view);  // Adds nodes to `view`. Call after the pods have been read.
 
-// Returns the node that a PersistentVolume is tied to if that node no longer exists, and otherwise an empty string.
+// If the PersistentVolume is tied to a node that no longer exists, returns the node's name. Otherwise returns "".
 Result<std::string> deleted_node_of(kube::Api& api, const kube::Json& volume);
 
 }  // namespace fairlead::ops

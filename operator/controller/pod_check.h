@@ -8,12 +8,13 @@
 
 namespace fairlead::ops {
 
-// During a rollout, dry-runs one new pod. Also finds fields of spec.scheduling that Kubernetes has dropped. Records
-// both in view->observed, from which the operator chooses its next action. `pods` is ordered like view->observed.pods.
+// During a rollout, creates one new pod as a dry run. Also finds fields of spec.scheduling that Kubernetes has dropped
+// from existing pods. Records both results in view->observed, from which the operator chooses its next action. `pods`
+// must be in the same order as view->observed.pods.
 Status check_pods(kube::Api& api, const std::vector<kube::Json>& pods, View* view);
 
-// A ResourceQuota counts the dry run in addition to the pod that it would replace. Returns true if `rejection` comes
-// from a quota that would admit the new pod after `old_pod` is deleted.
+// A dry run can exceed a ResourceQuota because both the new pod and the old pod count. Returns true if `rejection`
+// comes from a quota that would admit the new pod after `old_pod` is deleted.
 bool fits_quota_without(const std::string& rejection, const kube::Json& old_pod);
 
 }  // namespace fairlead::ops

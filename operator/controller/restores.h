@@ -1,6 +1,6 @@
-// Reads FairleadRestores with their sources, Jobs and safety backups (of the data that a restore replaces) into the
-// View, which holds all that one reconciliation has read. report_restores() updates their status. Also builds the
-// FairleadRestores and FairleadBackups that the operator creates itself.
+// Reads FairleadRestores with their sources, Jobs and safety backups into the View, which holds everything that one
+// reconciliation has read. A safety backup saves the data that a restore will replace. Also updates the status of
+// FairleadRestores, and builds the FairleadRestores and FairleadBackups that the operator creates itself.
 #pragma once
 
 #include <vector>

@@ -20,7 +20,7 @@ struct TaskState {
   bool operator==(const TaskState&) const = default;
 };
 
-// Snapshot metadata from fairleadctl. Unknown fields, as for snapshots from other tools, are empty or 0.
+// Snapshot metadata from fairleadctl. A field is empty or 0 if it is unknown, as when another tool took the snapshot.
 struct Snapshot {
   std::string location;  // URL in the backup store
   TimeMs time_ms = 0;
@@ -29,7 +29,7 @@ struct Snapshot {
   int64_t size_bytes = 0;    // size of the snapshot itself
   int64_t stored_bytes = 0;  // space that it occupies in the store
   std::string sha256;
-  bool restored = false;  // The snapshot has been restored, which sets the following fields.
+  bool restored = false;  // The snapshot has been restored. Only then are the following fields set.
   int64_t keys = 0;       // number of restored keys
   int64_t hash = 0;       // HashKV of the restored data
   int64_t skipped = 0;  // number of newer backups skipped as damaged
@@ -68,7 +68,7 @@ struct RestoreRequest {
   int64_t revision_bump = 0;         // amount added to the revision, as with etcdutl's --bump-revision
   bool newest = false;     // No path is specified, so the newest backup is used.
   TaskState source;        // kDone once the snapshot's location is resolved
-  std::string source_uid;  // When restoring from a volume, the UID of the cluster it belonged to; otherwise empty.
+  std::string source_uid;  // If the source is a volume, the UID of the cluster that owned that volume; otherwise empty.
   bool has_store = false;  // A store is available for the backup taken before the restore.
   std::string id;          // spec.id; a restore is skipped if one with this ID has completed.
 };

@@ -1,5 +1,5 @@
-// Simulates TLS between members and with the operator, based on their listen URLs and mounted certificates. Like a
-// kubelet, a node refreshes a changed Secret when the pod changes, and otherwise after a minute.
+// Simulates TLS between members and with the operator, based on their listen URLs and mounted certificates. As with a
+// real kubelet, a changed Secret reaches a container after a minute, or immediately if the pod is updated too.
 #pragma once
 
 #include <map>

@@ -61,7 +61,7 @@ class Stats {
   Index last_index_;           // the last Raft log index at the previous sample
   Traffic total_;  // byte counts are updated by sample_transport()
   Traffic newer_;  // a recent sample of total_, which later replaces older_
-  Traffic older_;  // the sample since which rates are computed
+  Traffic older_;  // rates are computed from the difference between total_ and this sample
   std::map<MemberId, Latency> latencies_;
   uint64_t hook_;  // the ID of the callback that runs in each loop iteration
 };

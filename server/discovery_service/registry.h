@@ -1,8 +1,8 @@
 // Creates tokens for etcd's cluster discovery and registers members under them, in the v2 store (the "tree"). It
 // enforces the rules and limits of the v2 and v3 discovery protocols.
 //
-// Limits count applied writes and this member's pending proposals, so concurrent writes through other members can
-// exceed them.
+// A member checks the limits against the applied writes and its own pending proposals. Concurrent writes through other
+// members can therefore exceed a limit.
 //
 // Runs on the event loop. A callback runs once, possibly inside the call, and never after the Registry is destroyed.
 #pragma once
@@ -87,7 +87,7 @@ class Registry {
     std::string client;
     bool pending = true;  // The token is being created.
   };
-  std::map<std::string, Owner> owners_;  // the clients that created tokens since this member started
+  std::map<std::string, Owner> owners_;  // by token; covers only tokens created since this member started
   Rejections rejections_;
   Stats stats_;
   Lifetime lifetime_;  // disables pending callbacks on destruction

@@ -24,7 +24,7 @@ class Service {
   bool serve(const net::HttpRequest& request, net::HttpReplyPtr& reply);
   // Adds discovery to `api`, the router of the full etcd API, by intercepting the calls that concern discovery tokens.
   void add_routes_beside(net::Router& api);
-  // Fills an empty router with the routes for anonymous clients. `api` serves the full API and must outlive it.
+  // Fills the empty `router` with routes for anonymous clients. `api` serves the full API and must outlive `router`.
   void add_public_routes(net::Router& router, net::Router& api);
 
   void add_metrics(telemetry::Page& page);

@@ -32,7 +32,7 @@ class V3Protocol {
 
   void range(const net::CallRef& call, const etcdserverpb::RangeRequest& request);
   void put(const net::CallRef& call, const etcdserverpb::PutRequest& request);
-  // A call counts as discovery if its token exists, or if authentication is enabled and it has no credentials.
+  // True if the discovery token exists, or if authentication is enabled and the call has no credentials.
   bool is_for_service(const net::ServerCall& call, std::string_view token) const;
   void reject(const net::CallRef& call, const Rejection& rejection);
 

@@ -15,7 +15,8 @@ class CompactionWalk {
   explicit CompactionWalk(int64_t compacted_to = -1) : compacted_to_(compacted_to), target_(compacted_to) {}
 
   bool pending(int64_t target) const { return walking() || target > compacted_to_; }
-  // Scans about `keys` more keys, unless that many are queued. A scan in progress keeps its original target.
+  // Scans about `keys` more keys and queues those that need compaction. Does nothing if the queue already has that
+  // many. `target` is the revision to compact to, and is ignored if a scan is already in progress.
   void find_keys(const KeyTree& tree, const SlotTable& slots, int64_t target, size_t keys);
   int64_t target() const { return target_; }  // the compact revision of the current scan
 

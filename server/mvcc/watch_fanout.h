@@ -1,8 +1,9 @@
 // Delivers events in bounded steps for keys and ranges that have very many synced watchers.
 //
 // The watchers of one range form a group. Applying a Raft entry only adds its encoded events to the group's backlog, a
-// queue of unsent revisions. step() visits the watchers in rounds, sending each all revisions that it lacks. After a
-// round, the revisions queued before it began are dropped. The backlog owns its data, so compaction does not affect it.
+// queue of unsent revisions. step() visits the watchers in rounds, and a visit sends the revisions that the watcher has
+// not received yet. When a round ends, the revisions that were queued at its start are dropped. The backlog owns its
+// data, so compaction does not affect it.
 #pragma once
 
 #include <algorithm>
@@ -32,11 +33,11 @@ struct BacklogRevision {
   size_t bytes = 0;
 };
 
-// T is the watcher type. It has Group's range fields, stream->id, `sequence` (creation order) and Group* group.
+// T is the watcher type. It needs key, end, one_key, open, stream->id, sequence (creation order) and Group* group.
 template <typename T>
 class WatchFanOut {
  public:
-  using Order = std::pair<uint64_t, uint64_t>;  // by stream first, so that a step writes to few connections
+  using Order = std::pair<uint64_t, uint64_t>;  // (stream ID, sequence), so that a step writes to few connections
   struct Group {
     std::string key, end;
     bool one_key = false, open = false;  // `open` means that the range has no upper bound
@@ -88,7 +89,7 @@ class WatchFanOut {
     });
   }
 
-  // Calls visit(watcher) until the work that the calls return reaches `budget`. A visit may remove its own watcher.
+  // Calls visit(watcher), which returns its cost, until the total reaches `budget`. A visit may remove its own watcher.
   template <typename Visit>
   void step(size_t budget, Visit&& visit) {
     for (size_t work = 0; work < budget && pending();) {
@@ -146,7 +147,7 @@ class WatchFanOut {
     group.round_next = {};
   }
 
-  std::map<Range, std::unique_ptr<Group>> groups_;  // a range points into its group
+  std::map<Range, std::unique_ptr<Group>> groups_;  // the string views in each map key point into its Group
   WatchMatcher<Group> matcher_;                     // finds the groups whose range contains a key
   std::deque<Group*> pending_;  // groups with a backlog, served round-robin
   size_t revisions_ = 0;

@@ -11,7 +11,7 @@ namespace fairlead::node {
 
 // The error message includes the amount of memory required.
 Status check_data_fits(const Config& config, const state::DataMemory& data);
-// Loads the keys from the data files, blocking. If they do not fit, the rest is only measured, for the error message.
+// Loads the keys from the data files, and blocks. If they do not fit, fails with the amount of memory that they need.
 Result<std::unique_ptr<mvcc::Keyspace>> load_keyspace(const Config& config, const storage::PinReader& reader);
 
 }  // namespace fairlead::node

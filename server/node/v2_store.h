@@ -26,7 +26,7 @@ struct V2Stats {
   uint64_t watch_requests = 0;
   uint64_t watchers = 0;
   uint64_t watchers_dropped = 0;  // watches closed because the client did not read or their events were discarded
-  uint64_t writes_refused = 0;    // because of the quota, an alarm, their size or the feature level
+  uint64_t writes_refused = 0;    // writes rejected because of their size, the quota, an alarm or the feature level
   uint64_t auth_refused = 0;      // requests rejected because too many were waiting for v2 authentication
 };
 
@@ -38,7 +38,7 @@ class V2Listener {
   virtual void on_tree_replaced(uint64_t index_before) = 0;
 };
 
-// Returns the Unix time in nanoseconds, never a whole second: some clients cannot parse an expiration without decimals.
+// Returns Unix nanoseconds. The added 1 avoids whole seconds, as some clients cannot parse a time without decimals.
 inline int64_t v2_time(const io::Loop& loop) { return loop.wall_ms() * io::kMillisecond + 1; }
 // The leader sets the time of forwarded v2 commands, so that expirations depend on only one clock.
 void stamp_v2_commands(raft::Propose& forwarded, int64_t time);
@@ -57,7 +57,7 @@ class V2Store {
 
   // Fills in the command's time and quota, and proposes it. Its string views need to live only during the call.
   void write(state::v2::Command command, WriteDone done);
-  void set_memory_left(uint64_t bytes) { memory_left_ = bytes; }  // free memory for data; lowers the quota
+  void set_memory_left(uint64_t bytes) { memory_left_ = bytes; }  // the memory left for data also caps the quota
   void set_listener(V2Listener* listener) { listener_ = listener; }
   V2Stats& stats() { return stats_; }
   const V2Stats& stats() const { return stats_; }

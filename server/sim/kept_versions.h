@@ -61,7 +61,7 @@ class KeptVersions {
   std::map<std::pair<int64_t, int64_t>, uint32_t> hashes_;  // by revision and compact revision
   int64_t newest_ = 1;                                      // the highest known revision
   uint64_t puts_ = 0;
-  // These record the revision up to which watchers may be canceled, for keys without and with a keep-versions limit.
+  // Each holds the highest revision at which a watcher may get ErrCompacted. limited_ is for keys with keep-versions.
   History unlimited_, limited_;
   std::vector<std::unique_ptr<Watcher>> watchers_;
   Cluster cluster_;

@@ -28,7 +28,7 @@ class Mishap {
   ~Mishap();
 
   std::string run();  // returns the failure, or "" on success
-  uint64_t hash() { return cluster_.world().scheduler().trace_hash(); }  // of all events, to check determinism
+  uint64_t hash() { return cluster_.world().scheduler().trace_hash(); }  // hashes all events, to check determinism
   uint64_t events() { return cluster_.world().scheduler().events_run(); }
 
  private:

@@ -1,8 +1,9 @@
 // Simulates an administrator who restores an older copy of one member's data directory. Each member counts its process
 // starts on disk and its peers record the count, so a lower count reveals the copy. No acknowledged write may be lost,
 // and the member must serve again.
-// The unsupported cases in docs/recovery.md are not simulated: no reachable member has recorded a higher count, the
-// quorum needs the stale member (which membership changes can cause), or members run an older release.
+// Three cases that docs/recovery.md lists as unsupported are not simulated: (1) no reachable peer has recorded a higher
+// count; (2) there is no quorum without the restored member, as can happen after a membership change; (3) members run
+// an older release.
 #pragma once
 
 #include <functional>

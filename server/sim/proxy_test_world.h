@@ -20,7 +20,7 @@ namespace fairlead::sim {
 class ProxyWorld {
  public:
   static constexpr size_t kProxies = 3;
-  static constexpr size_t kDirect = kProxies;  // target kDirect + N connects directly to member N
+  static constexpr size_t kDirect = kProxies;  // A `target` below kDirect is a proxy; kDirect + N is member N.
 
   explicit ProxyWorld(uint64_t seed, proxy::GrpcProxyOptions options = {}, const ClusterConfig& config = {})
       : options_(std::move(options)), cluster(seed, config, &counters_) {
@@ -123,7 +123,8 @@ class ProxyWorld {
   }
   template <typename Request>
   Status run(size_t target, const std::string& method, const Request& request, const net::Metadata& metadata = {}) {
-    return call<etcdserverpb::AuthEnableResponse>(target, method, request, metadata).status();  // header only
+    // Any response can be parsed as AuthEnableResponse, which has only a header.
+    return call<etcdserverpb::AuthEnableResponse>(target, method, request, metadata).status();
   }
 
   Status put(size_t target, const std::string& key, const std::string& value, int64_t lease = 0,

@@ -1,7 +1,7 @@
 // Tracks the damaged files of a store. Every reader of data files reports read errors and checksum mismatches here, and
 // each location is logged when it is first found. The store's owner queries which files in use are affected.
 //
-// Threads: any. Bounds: kDamagesMax files, each with its first damaged location and kDamageLinesMax log lines.
+// Thread-safe. Tracks up to kDamagesMax files. For each, it keeps the first error and logs up to kDamageLinesMax lines.
 #pragma once
 
 #include <cstdint>
@@ -34,7 +34,7 @@ class Damages {
  public:
   explicit Damages(io::Logger* log) : log_(log) {}
   void report(const std::string& path, uint64_t offset, const std::string& what);
-  // Returns the damage in the given files, sorted by name. Drops the entries of other files, which are now unused.
+  // `files` are all files in use. Returns their damage, sorted by file name, and forgets the damage of all other files.
   std::vector<Damage> among(const std::set<std::string>& files);
   bool none() const;
 

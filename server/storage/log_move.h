@@ -8,7 +8,7 @@
 
 namespace fairlead::storage {
 
-// Blocks, and needs exclusive access to both directories. No member may have run on the WAL since the restore, so it is
+// Blocks, and needs exclusive access to both directories. The WAL must be unused since the restore, and is therefore
 // small. Does nothing if `from` has no WAL. After a crash the complete WAL is in either `from` or `to`.
 Status move_unused_log(io::Disk& disk, const std::string& from, const std::string& to);
 

@@ -1,10 +1,10 @@
 // Keeps a proxy's endpoints current by periodically fetching the member list, trying one member after another.
 //
-// Responses from other clusters are ignored, because the address of a removed member may have been reused. A new
-// cluster ID is accepted only if no member responds with the old one, which indicates a restore. With `use_peer_urls`,
-// the new ID must also come from a known member's URL, because the saved member list outlives changes to the flags.
-// Otherwise, a newly listed client URL is used only after it has returned the same cluster ID, because from the proxy's
-// host an advertised address may lead to a different server.
+// Responses from other clusters are ignored, because the address of a removed member may have been reused. If no member
+// responds with the old cluster ID, the proxy assumes a restore and accepts the new ID. With `use_peer_urls`, the new
+// ID must come from a known member's URL, so that changed flags cannot override the saved member list. Without
+// `use_peer_urls`, a newly listed client URL is used only after it has returned the expected cluster ID, because from
+// the proxy's host an advertised address may lead to a different server.
 //
 // Each refresh is a "round". After a round without a response, or with a member that is not usable yet, the retry
 // delay doubles from kSyncPauseMin up to the interval. At most kUpstreamEndpointsMax peer URLs and as many client URLs
@@ -55,8 +55,8 @@ struct EndpointSyncOptions {
 
 class EndpointSync {
  public:
-  // Runs with sorted URLs after each successful round. After a failed round it runs with the `given` client URLs added:
-  // while the member list cannot be read (for example, without credentials), the known members may all be replaced.
+  // Receives sorted URLs after each successful round. After a failed round it receives the known client URLs plus the
+  // `given` URLs, because all known members could be replaced while the proxy is unable to read the member list.
   using OnMembers = std::function<void(const Membership&)>;
 
   EndpointSync(const io::World& world, EndpointSyncOptions options, FetchMembers fetch, OnMembers on_members);

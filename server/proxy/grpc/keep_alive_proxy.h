@@ -1,10 +1,10 @@
 // Implements LeaseKeepAlive in the gRPC proxy. It coalesces client streams, and their renewals of the same lease.
 //
 // Clients with the same credentials and the same require-leader option are a group. A group has one stream to the
-// cluster, and on it at most one renewal of each lease.
+// cluster. At most one renewal of each lease is in flight on that stream.
 //
 // Invariants:
-// - A response comes from a renewal sent after the request arrived, because one already in flight may be too old.
+// - A request is answered only by a renewal that the proxy sent afterwards. An earlier renewal may be too old.
 // - Responses are never delayed, because a client counts the TTL from their arrival. Responses for different leases
 //   may therefore be out of request order.
 // - Renewals of a lease shared by several clients are spaced by 1/20 of its TTL, at most kKeepAliveGapMax. Requests
