@@ -230,9 +230,11 @@ def test_calm_cluster_has_data_for_every_dashboard_expression(prometheus, calm):
         values = [float(one["value"][1]) for one in prometheus.query(expression)]
         return values and not any(map(math.isnan, values))
 
-    for expression in (rules.dashboard_expressions(os.environ["JSONNET"], os.environ["MIXIN"], calm.name)
-                       + rules.own_dashboard_expressions(ROOT / "packaging/dashboard.json", calm.name)):
+    expressions = (rules.dashboard_expressions(os.environ["JSONNET"], os.environ["MIXIN"], calm.name)
+                   + rules.own_dashboard_expressions(ROOT / "packaging/dashboard.json", calm.name))
+    for expression in expressions:
         wait_for(f"data for {expression}", functools.partial(has_data, expression), 60)
+    assert [expression for expression in expressions if not has_data(expression)] == []
 
 
 def test_calm_cluster_fires_no_alert(prometheus, calm):

@@ -348,6 +348,7 @@ def test_http_interface(work):
             ("POST", name, None, (405, "Method not allowed\n"))):
         got = member.gofail(method, path, body)
         assert got == expected, (method, path, got)
+        member.put("key", "value")  # reaches the armed failpoints
     for name in ("walAfterSync", "raftBeforeSave"):
         assert member.disarm(name) == 204
 

@@ -18,7 +18,7 @@ from pathlib import Path
 import pytest
 from backup_support import Bucket, fails, save, snapshot
 from ctl_support import CTL, ctl, start_in
-from harness import Process, etcdctl, free_port
+from harness import Process, etcdctl, free_port, run
 
 ID = "20\\d{6}T\\d{6}Z-r\\d+"
 
@@ -166,6 +166,12 @@ def test_private_ca(work, pki, source):
     save_fails(work, "UntrustedCertificate", source, "s3://backups/a", env=bucket.env, stderr="AWS_CA_BUNDLE")
     save(source, "s3://backups/a", env={**bucket.env, "AWS_CA_BUNDLE": tls.ca})
     snapshot("verify", "s3://backups/a", "--s3-ca-file", tls.ca, env=bucket.env)
+    # The system's directory of CAs stays trusted beside the given file.
+    system = work / "system"
+    system.mkdir()
+    (system / "ca.pem").symlink_to(tls.ca)
+    run("openssl", "rehash", system)
+    snapshot("verify", "s3://backups/a", "--s3-ca-file", pki.issue("other").cert, env={**bucket.env, "SSL_CERT_DIR": system})
 
 
 class ResettingProxy:

@@ -312,7 +312,8 @@ def test_in_a_cluster(work):
     form_cluster(work, service, [programs.etcd()] * 2, by_token(v3_url))
     expect(401, service.url + "/v2/keys/_etcd/registry")
     assert "user name is empty" in ctl(service.url, "get", "--prefix", "/_etcd/registry/", code=1).stderr
-    assert ctl(service.url, "get", "--prefix", f"/_etcd/registry/{UNKNOWN}").stdout == ""
+    unknown = ctl(service.url, "get", "--prefix", f"/_etcd/registry/{UNKNOWN}")
+    assert unknown.stdout + unknown.stderr == ""
     assert "_config/size" in ctl(service.url, "--user", f"root:{password}", "get", "--prefix", f"/_etcd/registry/{UNKNOWN}").stdout
 
 
@@ -344,7 +345,8 @@ def test_a_service_never_becomes_a_proxy(work, service):
 def test_a_put_returns_the_previous_entry(work, service):
     _, token, *endpoints = by_token(new_token(service, 1))
     put = (service.url, "put", "--prev-kv", f"/_etcd/registry/{token}/members/a", "a=http://a:1")
-    assert ctl(*put).stdout == "OK\n" and "a=http://a:1" in ctl(*put).stdout
+    first = ctl(*put)
+    assert first.stdout + first.stderr == "OK\n" and "a=http://a:1" in ctl(*put).stdout
     spawn(work, FAIRLEAD, "--discovery-token", by_token(new_token(service, 1))[1], *endpoints, "--discovery-user", "nobody:x").ready()
 
 

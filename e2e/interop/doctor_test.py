@@ -342,7 +342,7 @@ def test_top_shows_what_is_asked_for(cluster):
 def test_top_goes_on_until_a_signal(work, member):
     top = Process(work / "top.log", CTL, "--endpoints", member.url, "top", "--interval=300ms", "-w", "json").spawn()
     top.wait_for_log(r"^\{", 3)
-    assert all(record["members"][0]["answers"] for record in top.records())
+    assert all(json.loads(line)["members"][0]["answers"] for line in top.lines()[:3])
     assert top.stop(signal.SIGINT) == 0
     assert "connection refused" in ctl(f"http://127.0.0.1:{free_port()}", "top", "--once", "--interval=300ms", code=2).stderr
 

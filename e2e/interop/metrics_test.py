@@ -25,8 +25,8 @@ def exercise(cluster):
     wait_for("a write", lambda: try_ctl(cluster.endpoints, "put", "a", "1"))
     watch = spawn_ctl(cluster.work, cluster.endpoints, "watch", "--prefix", "a")
     lease = ctl(cluster.endpoints, "lease", "grant", "60").stdout.split()[1]
-    for member in cluster:
-        ctl(member.url, "put", f"a{member}", "2", "--lease", lease)
+    for i, member in enumerate(cluster):
+        ctl(member.url, "put", f"a{i}", "2", "--lease", lease)
         ctl(member.url, "get", "--prefix", "a")
         ctl(member.url, "get", "a", "--consistency=s")
         ctl(member.url, "lease", "keep-alive", "--once", lease)

@@ -35,6 +35,19 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[Any]) -> No
             items.remove(item)
         elif f"{unit}.{item.originalname}" in listed_tests(item.module.SUITE, item.callspec.params["server"]):
             item.add_marker(pytest.mark.xfail(strict=True, reason="listed in docs/conformance.md"))
+    own = [item for item in items if item.path.parent == Path(__file__).parent]
+    if own and not any(map(is_expected_to_pass, own)):
+        config.hook.pytest_collectreport(report=pytest.CollectReport("selection", "failed", "no test that should pass is selected", []))
+
+
+def is_expected_to_pass(item: Any) -> bool:
+    if item.cls:
+        return not item.get_closest_marker("xfail")
+    params = item.callspec.params
+    if "unit" not in params:  # This only checks the list of known failures.
+        return False
+    tests = item.module.TESTS[params["module"], params["unit"]] if "module" in params else {params["unit"]}
+    return bool(tests - listed_tests(item.module.SUITE, params["server"]))
 
 
 @pytest.fixture

@@ -19,6 +19,7 @@ def wait_for_client_urls(member: Member) -> None:
 
 
 def kill_leader(cluster: Cluster, leader: Member) -> None:
+    assert get(leader.url + "/v2/members/leader")["name"] == leader.name
     leader.kill()
     wait_for("a new leader", lambda: all(get(m.url + "/v2/members/leader")["name"] != leader.name for m in cluster.running()))
     for member in cluster.running():
