@@ -46,7 +46,7 @@ class CompareScan {
   std::vector<Position> scan(const KeyspaceImpl& index, const Compare& compare, const ColdRecords& values);
 
   std::vector<bool> results_;  // of the compares evaluated so far
-  std::string next_key_;  // the key at which the current compare resumes; empty if that compare has not begun
+  std::string next_key_;       // the key at which the current compare resumes; empty if that compare has not begun
 };
 
 }  // namespace fairlead::mvcc
