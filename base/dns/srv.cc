@@ -49,7 +49,8 @@ Result<std::vector<SrvRecord>> parse_srv_answer(std::string_view message) {
         target[0] == '\0')
       return malformed();
     records.push_back({.target = target.data(), .port = u16(data + 4), .priority = u16(data), .weight = u16(data + 2)});
-    if (records.size() > kSrvRecordsMax) return data_loss("DNS SRV response has too many records");
+    if (records.size() > kSrvRecordsMax)
+      return data_loss("DNS SRV response has more than " + std::to_string(kSrvRecordsMax) + " records");
   }
   return records;
 }

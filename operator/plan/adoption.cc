@@ -119,7 +119,8 @@ bool handle_predecessor(Round& r) {
   }
   if (members.empty()) return refuse("", "no member has ever started; delete the old FairleadMembers and Services");
   if (members.size() > kMembersMax + 1)
-    return refuse("", "there are too many members; delete the FairleadMembers of removed members");
+    return refuse("", "more than " + std::to_string(kMembersMax + 1) +
+                          " members were found; delete the FairleadMembers of removed members");
   Journal journal = adopted_journal(r, orphans[0].cluster_uid, std::move(members));
   journal.former = std::move(former);
   r.write(std::move(journal), "Adopted", "adopting the orphaned members of an earlier cluster", {6, 37});

@@ -177,7 +177,7 @@ Status read_lease(std::string_view key, std::string_view value, EtcdState& s) {
   const EtcdLease lease{.id = in.integer(1), .ttl = in.integer(2), .remaining_ttl = in.integer(3)};
   if (!in.valid() || static_cast<uint64_t>(lease.id) != load_big(key.data())) return bad("lease", "a malformed lease");
   if (lease.ttl <= 0 || lease.remaining_ttl < 0) return bad("lease", "a lease with an invalid TTL");
-  if (s.leases.size() == kSideItemsMax) return bad("lease", "too many leases");
+  if (s.leases.size() == kSideItemsMax) return bad("lease", "more than " + std::to_string(kSideItemsMax) + " leases");
   s.leases.push_back(lease);
   return {};
 }

@@ -129,7 +129,8 @@ Status Reader::load_buckets() {
   Walk walk{none, std::vector<bool>(meta_.pages), {}, false, true, {}};
   walk.on_bucket = [this](std::string_view name, std::string_view value) -> Status {
     if (value.size() < kBucketHeaderBytes) return data_loss("the bbolt database has a truncated bucket header");
-    if (buckets_.size() == kBucketsMax) return data_loss("the bbolt database has too many buckets");
+    if (buckets_.size() == kBucketsMax)
+      return data_loss("the bbolt database has more than " + std::to_string(kBucketsMax) + " buckets");
     Bucket bucket{std::string(name), load_fixed<uint64_t>(value.data()), {}};
     if (bucket.root == 0) bucket.inline_page.assign(value.substr(kBucketHeaderBytes));
     buckets_.push_back(std::move(bucket));

@@ -150,7 +150,8 @@ Status DirectoryWriter::write_key(std::string_view key, std::string_view value) 
   }
   note_limit(record);
   note_lease(record);
-  if (dangling_.size() > kDanglingMax) return data_loss("too many keys are attached to leases that do not exist");
+  if (dangling_.size() > kDanglingMax)
+    return data_loss("more than " + std::to_string(kDanglingMax) + " keys are attached to leases that do not exist");
   record_.clear();
   mvcc::append_key_record(record_, record);
   ++report_.records;

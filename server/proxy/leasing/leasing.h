@@ -59,8 +59,8 @@ class Leasing {
   }
   // Records a cluster revision. Cached responses carry the highest one.
   void seen_revision(int64_t revision) { revision_ = std::max(revision_, revision); }
-  // Ends all sessions and drops cached read permissions. `done` runs on the loop when the leases are revoked, or after
-  // kSessionRevokeTimeout.
+  // Ends all sessions and clears the cache of which clients may read which keys. `done` runs on the loop when the
+  // leases are revoked, or after kSessionRevokeTimeout.
   void release_all(std::function<void()> done);
   void stop(std::function<void()> done);  // Like release_all(), but also prevents new sessions.
   void add_metrics(MetricsText& out) const;
