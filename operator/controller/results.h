@@ -1,4 +1,5 @@
-// Reads and writes the conditions of operations, backups and restores, and reads the results of their Jobs.
+// Reads and writes the status conditions of tasks, and reads the results of their Jobs. A task is a custom resource
+// that runs once: a FairleadOperation, FairleadBackup or FairleadRestore.
 #pragma once
 
 #include <string>

@@ -35,7 +35,7 @@ Result<Path> program_of(const Sandbox& sandbox, const Json& container, const Wor
   if (words.size() > 1 && kCommands.contains(words[1])) return sandbox.node.bin_directory / "fairleadctl";
   return Status(Code::kPermissionDenied,
                 "local mode runs only the commands snapshot, get, put, del, endpoint, member and status of " + name +
-                    ", given as its first argument");
+                    "; the command must come before any flag");
 }
 
 // Only variables that Fairlead reads are passed, because LD_PRELOAD, OPENSSL_CONF and many others load code.

@@ -26,7 +26,7 @@ std::string identity_error(const Observed& o, const Member& m, const std::string
   if (pod != nullptr && pod->owner_uid != m.uid) return "the pod with this member's name has a different owner";
   const Endpoint* e = find_endpoint(o, m.name);
   if (e != nullptr && e->answered && m.id && e->member_id != m.id)
-    return "the server reports a different member ID than its FairleadMember records";
+    return "the server reports a member ID that differs from the one in its FairleadMember";
   return cluster_ids_differ(o) ? "the members report different cluster IDs" : "";
 }
 
@@ -100,8 +100,8 @@ bool handle_predecessor(Round& r) {
   }
   if (orphans.empty()) return false;
   const auto refuse = [&r](const std::string& member, const std::string& why) {
-    r.block(member, "AdoptionBlocked", "cannot adopt the members of an earlier cluster with this name: " + why,
-            {15, 37}, true);
+    r.block(member, "AdoptionBlocked",
+            "the FairleadCluster was recreated, but cannot adopt its earlier members: " + why, {15, 37}, true);
     return true;
   };
   std::vector<JournalMember> members;

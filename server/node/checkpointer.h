@@ -22,9 +22,9 @@ constexpr io::Nanos kPinTimeout = 60 * io::kSecond;  // limits the wait if check
 class Checkpointer {
  public:
   struct Hooks {
-    std::function<uint64_t()> log_bytes_max;
+    std::function<uint64_t()> log_bytes_max;                // returns the size limit of the WAL
     std::function<std::optional<Index>()> oldest_snapshot;  // index of the oldest snapshot being sent
-    std::function<void()> on_written;
+    std::function<void()> on_written;                       // called after each checkpoint
   };
   Checkpointer(Replica& replica, const Applier& applier, Hooks hooks)
       : replica_(replica), applier_(applier), hooks_(std::move(hooks)) {}

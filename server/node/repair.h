@@ -38,7 +38,7 @@ class Repair {
  public:
   struct Hooks {
     std::function<bool()> receiving;  // whether a snapshot is being received or installed
-    std::function<bool()> installing;
+    std::function<bool()> installing;  // true while a snapshot is being installed
   };
   Repair(Replica& replica, ReadBarrier& barrier, PeerCalls& peer_calls, const VersionMonitor& versions,
          Checkpointer& checkpointer, SnapshotSenders& senders, SnapshotInstall& install, Hooks hooks)

@@ -17,15 +17,16 @@ namespace fairlead::node {
 class SnapshotInstall {
  public:
   struct Hooks {
-    std::function<void()> end_reads;
+    std::function<void()> end_reads;  // stops all reads that use the old state
     std::function<void(state::State next)> replace_state;
-    std::function<void()> on_durable;
+    std::function<void()> on_durable;  // called when the installation is complete on disk
   };
   SnapshotInstall(Replica& replica, Applier& applier, Hooks hooks)
       : replica_(replica), applier_(applier), hooks_(std::move(hooks)) {}
 
-  void set_paused(bool paused);
+  void set_paused(bool paused);  // pauses or resumes applying entries
   // Returns whether a checkpoint or the previous install is still in progress.
+  // log_reset is the sequence number of a pending reset of the WAL, or 0 if there is none.
   bool store_busy() const { return replica_.store->busy() || replica_.install.log_reset.value != 0; }
   // Requires that applying is paused and the store is idle. `done` runs after step 3. An error changes nothing.
   void run(std::unique_ptr<storage::Receiver> files, Done done);

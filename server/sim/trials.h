@@ -17,7 +17,7 @@ class Trials {
  public:
   struct World {  // callbacks into the running simulation
     std::function<bool(io::Nanos limit, std::function<bool()> condition)> wait;  // returns false on timeout
-    std::function<void(std::string)> fail;
+    std::function<void(std::string)> fail;  // fails the simulation with this message
   };
   Trials(Cluster* cluster, Counters* counters, World world);
 

@@ -25,7 +25,7 @@ class Load {
  public:
   struct World {                                                             // callbacks into the running simulation
     std::function<bool(Nanos limit, std::function<bool()> condition)> wait;  // returns false on timeout
-    std::function<bool(size_t member)> in_service;
+    std::function<bool(size_t member)> in_service;  // false for a member that will never restart
     ReportFailure fail;
   };
   Load(uint64_t seed, Cluster* cluster, Counters* counters, World world, bool trace);
