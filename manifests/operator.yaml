@@ -15,7 +15,7 @@ metadata:
   labels:
     app.kubernetes.io/name: fairlead-operator
 ---
-# Exactly the calls that the operator makes, no wildcard.
+# Grants only the permissions that the operator uses, without wildcards.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -48,7 +48,7 @@ rules:
   resources: [fairleadclusters/status, fairleadmembers/status, fairleadoperations/status,
               fairleadbackups/status, fairleadbackupschedules/status, fairleadrestores/status]
   verbs: [update]
-# Owner references that block the owner's deletion need this where the admission plugin for it is on.
+# Required to set blockOwnerDeletion if the OwnerReferencesPermissionEnforcement admission plugin is enabled.
 - apiGroups: [fairlead.io]
   resources: [fairleadclusters/finalizers, fairleadmembers/finalizers]
   verbs: [update]
@@ -61,7 +61,7 @@ rules:
 - apiGroups: [""]
   resources: [services]
   verbs: [get, list, watch, create, patch, delete]
-# Read by name: certificates of clusters with TLS, and the Secrets that their specs name.
+# The operator reads Secrets only by name: TLS certificates, and Secrets that a spec references.
 - apiGroups: [""]
   resources: [secrets]
   verbs: [get, create, patch, delete]
@@ -74,7 +74,7 @@ rules:
 - apiGroups: [""]
   resources: [events]
   verbs: [get, create, patch]
-# To spread members, and to notice a local volume whose node was deleted.
+# Used to spread members across nodes and to detect local volumes whose node was deleted.
 - apiGroups: [""]
   resources: [nodes]
   verbs: [get, list]
@@ -221,7 +221,7 @@ spec:
             cpu: 20m
             memory: 32Mi
 ---
-# spec.deletionProtection: the API server itself refuses the deletion, also while the operator is away.
+# Enforces spec.deletionProtection in the API server, so it also works while the operator is down.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -238,7 +238,7 @@ spec:
   - expression: "!has(oldObject.spec.deletionProtection) || !oldObject.spec.deletionProtection"
     message: "the cluster is protected: set spec.deletionProtection to false before you delete it"
 ---
-# Warns of misspelled keys where the schema accepts any. It refuses nothing, so a manifest that worked still applies.
+# Warns about misspelled keys in free-form fields. It never rejects a request, so existing manifests still apply.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

@@ -31,12 +31,12 @@ spec:
     - {name: Location, type: string, jsonPath: .status.snapshot.location, priority: 1}
     schema:
       openAPIV3Schema:
-        description: One snapshot of a FairleadCluster in a store. Deleting this object leaves the snapshot there.
+        description: A snapshot of a FairleadCluster in a backup store. Deleting this object does not delete the snapshot.
         type: object
         required: [spec]
         x-kubernetes-validations:
         - rule: "self.metadata.name.size() <= 63"
-          message: "metadata.name may have at most 63 characters"
+          message: "metadata.name must have at most 63 characters"
         properties:
           apiVersion: {type: string}
           kind: {type: string}
@@ -52,20 +52,20 @@ spec:
                 type: object
                 required: [name]
                 properties:
-                  name: {type: string, maxLength: 63, pattern: '^[a-z]([-a-z0-9]*[a-z0-9])?$', description: The FairleadCluster in the same namespace.}
+                  name: {type: string, maxLength: 63, pattern: '^[a-z]([-a-z0-9]*[a-z0-9])?$', description: Name of the FairleadCluster in the same namespace.}
               store:
-                description: Where it goes, in the form of the cluster's spec.backup.store. Absent, that one.
+                description: Destination of the backup. Defaults to the cluster's spec.backup.store, and has the same fields.
                 type: object
                 x-kubernetes-validations:
                 - rule: "has(self.s3) != has(self.volume)"
-                  message: "a store has either s3 or volume"
+                  message: "exactly one of s3 and volume must be set"
                 properties:
                   s3:
                     type: object
                     required: [bucket]
                     x-kubernetes-validations:
                     - rule: "!has(self.kmsKeyID) || !has(self.serverSideEncryption) || self.serverSideEncryption != 'AES256'"
-                      message: "kmsKeyID needs serverSideEncryption aws:kms"
+                      message: "kmsKeyID requires serverSideEncryption aws:kms"
                     properties:
                       bucket: {type: string, maxLength: 255, pattern: '^[A-Za-z0-9._-]+$'}
                       prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$'}
@@ -85,18 +85,18 @@ spec:
                       prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$'}
                   encryptionKeySecret: {type: string, minLength: 1, maxLength: 253}
               verify:
-                description: Checksum reads the backup back and compares it. Restore also restores it into a scratch directory, and reports keys and hash.
+                description: How the backup is verified. Checksum reads it back and compares checksums. Restore also runs a trial restore into a temporary directory, and reports the key count and hash.
                 type: string
                 enum: [Checksum, Restore]
                 default: Checksum
-              timeoutSeconds: {type: integer, format: int32, minimum: 1, default: 3600, description: A Job fails if it has not ended after this long.}
+              timeoutSeconds: {type: integer, format: int32, minimum: 1, default: 3600, description: Maximum run time of each Job in seconds.}
           status:
             type: object
             default: {observedGeneration: 0}
             properties:
-              observedGeneration: {type: integer, format: int64, minimum: 0, description: "0 until the operator has seen the object, so that kstatus waits."}
+              observedGeneration: {type: integer, format: int64, minimum: 0, description: "Defaults to 0, so that kstatus waits until the operator has written the status."}
               conditions:
-                description: Complete and Failed, as a Job has them, and RestoreVerified after a restore drill.
+                description: The conditions Complete and Failed, as in a Job, and RestoreVerified after the trial restore that spec.verify can request.
                 type: array
                 maxItems: 8
                 x-kubernetes-list-type: map
@@ -111,20 +111,20 @@ spec:
                     lastTransitionTime: {type: string, format: date-time}
                     reason: {type: string, minLength: 1, maxLength: 1024}
                     message: {type: string, maxLength: 32768}
-              clusterUID: {type: string, maxLength: 64, description: UID of the FairleadCluster when the backup began.}
-              store: {type: object, x-kubernetes-preserve-unknown-fields: true, description: The store that it is in.}
-              expired: {type: boolean, description: Its schedule's retention is removing it from the store.}
+              clusterUID: {type: string, maxLength: 64, description: UID of the FairleadCluster when the backup started.}
+              store: {type: object, x-kubernetes-preserve-unknown-fields: true, description: The S3 bucket or volume that contains the backup.}
+              expired: {type: boolean, description: True if the backup is being deleted under its schedule's retention policy.}
               snapshot:
-                description: What was saved.
+                description: Details of the saved snapshot.
                 type: object
                 properties:
-                  location: {type: string, maxLength: 2048, description: URL of the object. A volume appears as /backup.}
-                  time: {type: string, format: date-time, description: When it was taken.}
-                  clusterUID: {type: string, maxLength: 256, description: UID of the FairleadCluster that it is of.}
-                  revision: {type: integer, format: int64, description: It has all writes up to this revision.}
-                  size: {type: integer, format: int64, description: Bytes of the snapshot.}
-                  storedSize: {type: integer, format: int64, description: Bytes in the store.}
+                  location: {type: string, maxLength: 2048, description: URL of the snapshot. On a volume it is a path under the mount point /backup.}
+                  time: {type: string, format: date-time, description: Time when the snapshot was taken.}
+                  clusterUID: {type: string, maxLength: 256, description: UID of the source FairleadCluster.}
+                  revision: {type: integer, format: int64, description: The snapshot contains all writes up to this revision.}
+                  size: {type: integer, format: int64, description: Size of the snapshot in bytes.}
+                  storedSize: {type: integer, format: int64, description: Size of the stored object in bytes.}
                   sha256: {type: string, maxLength: 64, description: Checksum of the snapshot before compression.}
-                  keys: {type: integer, format: int64, description: Number of keys that a restore found.}
+                  keys: {type: integer, format: int64, description: Number of keys found when the snapshot was restored.}
                   hash: {type: integer, format: int64, description: HashKV of the restored data.}
-                  skipped: {type: integer, format: int64, description: Number of newer backups that a restore found damaged.}
+                  skipped: {type: integer, format: int64, description: Number of newer backups that a restore skipped because they are damaged.}

@@ -31,12 +31,12 @@ spec:
     - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
     schema:
       openAPIV3Schema:
-        description: Creates FairleadBackups at regular times, and removes old ones. Deleting this object leaves its backups.
+        description: Creates FairleadBackups on a schedule and deletes expired ones. Deleting this object does not delete its backups.
         type: object
         required: [spec]
         x-kubernetes-validations:
         - rule: "self.metadata.name.size() <= 52"
-          message: "metadata.name may have at most 52 characters"
+          message: "metadata.name must have at most 52 characters"
         properties:
           apiVersion: {type: string}
           kind: {type: string}
@@ -48,36 +48,36 @@ spec:
             - rule: "self.clusterRef == oldSelf.clusterRef"
               message: "clusterRef cannot be changed: create another schedule"
             - rule: "!has(self.verifyEvery) || self.verify == 'Restore'"
-              message: "verifyEvery counts restore drills: set verify to Restore"
+              message: "verifyEvery can be set only if verify is Restore"
             properties:
               clusterRef:
                 type: object
                 required: [name]
                 properties:
-                  name: {type: string, maxLength: 63, pattern: '^[a-z]([-a-z0-9]*[a-z0-9])?$', description: The FairleadCluster in the same namespace. A change is refused.}
-              schedule: {type: string, minLength: 1, maxLength: 128, description: "Five fields as in a CronJob, a word such as @daily, or @every 30m. A change takes effect at once."}
-              timeZone: {type: string, minLength: 1, maxLength: 64, description: "Name such as Europe/Berlin. Absent, UTC. A change takes effect at once."}
-              suspend: {type: boolean, default: false, description: No backup is begun and none expires. A change takes effect at once.}
-              immediate: {type: boolean, default: false, description: The first backup is taken as soon as the cluster runs. A change takes effect until the first backup.}
+                  name: {type: string, maxLength: 63, pattern: '^[a-z]([-a-z0-9]*[a-z0-9])?$', description: Name of the FairleadCluster in the same namespace. A change is rejected.}
+              schedule: {type: string, minLength: 1, maxLength: 128, description: "Cron expression with five fields as in a CronJob, a macro such as @daily, or an interval such as @every 30m. A change takes effect immediately."}
+              timeZone: {type: string, minLength: 1, maxLength: 64, description: "Time zone of the schedule, such as Europe/Berlin. Defaults to UTC. A change takes effect immediately."}
+              suspend: {type: boolean, default: false, description: "If true, no backups are started and none expire. A change takes effect immediately."}
+              immediate: {type: boolean, default: false, description: "If true, the first backup is taken as soon as the cluster is running. A change has no effect after the first backup."}
               concurrencyPolicy:
-                description: When the backup before has not ended. Forbid waits for it. Allow runs up to three side by side. Replace cancels it, unless its snapshot is saved already. A change takes effect at once.
+                description: What to do if the previous backup is still running. Forbid waits for it. Allow runs up to three concurrently. Replace cancels it, unless its snapshot is already saved. A change takes effect immediately.
                 type: string
                 enum: [Forbid, Allow, Replace]
                 default: Forbid
-              startingDeadlineSeconds: {type: integer, format: int32, minimum: 10, description: "A backup that is later than this is left out. Absent, one backup makes up for all missed ones. A change takes effect at once."}
+              startingDeadlineSeconds: {type: integer, format: int32, minimum: 10, description: "A backup is skipped if it cannot start within this many seconds of its scheduled time. If unset, one backup runs for all missed ones. A change takes effect immediately."}
               store:
-                description: Where they go, in the form of the cluster's spec.backup.store. Absent, that one. A change takes effect with the next backup.
+                description: Destination of the backups. Defaults to the cluster's spec.backup.store, and has the same fields. A change takes effect with the next backup.
                 type: object
                 x-kubernetes-validations:
                 - rule: "has(self.s3) != has(self.volume)"
-                  message: "a store has either s3 or volume"
+                  message: "exactly one of s3 and volume must be set"
                 properties:
                   s3:
                     type: object
                     required: [bucket]
                     x-kubernetes-validations:
                     - rule: "!has(self.kmsKeyID) || !has(self.serverSideEncryption) || self.serverSideEncryption != 'AES256'"
-                      message: "kmsKeyID needs serverSideEncryption aws:kms"
+                      message: "kmsKeyID requires serverSideEncryption aws:kms"
                     properties:
                       bucket: {type: string, maxLength: 255, pattern: '^[A-Za-z0-9._-]+$'}
                       prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$'}
@@ -97,29 +97,29 @@ spec:
                       prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$'}
                   encryptionKeySecret: {type: string, minLength: 1, maxLength: 253}
               verify:
-                description: Checksum reads the backup back and compares it. Restore also restores it into a scratch directory, and reports keys and hash. A change takes effect with the next backup.
+                description: How the backup is verified. Checksum reads it back and compares checksums. Restore also runs a restore drill into a temporary directory, and reports the key count and hash. A change takes effect with the next backup.
                 type: string
                 enum: [Checksum, Restore]
                 default: Checksum
-              verifyEvery: {type: integer, format: int32, minimum: 1, description: "The first backup and each n-th after it is restored, and each one after a failed drill. Absent, 1. A change takes effect with the next backup."}
-              timeoutSeconds: {type: integer, format: int32, minimum: 1, default: 3600, description: A Job fails if it has not ended after this long. A change takes effect with the next backup.}
+              verifyEvery: {type: integer, format: int32, minimum: 1, description: "With verify set to Restore, a value of N test-restores the first backup, every Nth after it, and each backup after a failed test. Defaults to 1. A change takes effect with the next backup."}
+              timeoutSeconds: {type: integer, format: int32, minimum: 1, default: 3600, description: Maximum run time of each Job in seconds. A change takes effect with the next backup.}
               retention:
-                description: A backup of this schedule is removed from the store unless a rule keeps it. The newest good one always stays. Absent, all stay. A change takes effect at once.
+                description: Retention policy. A backup of this schedule is deleted from the store unless a rule keeps it. The newest successful backup is always kept. If unset, all are kept. A change takes effect immediately.
                 type: object
                 minProperties: 1
                 properties:
-                  last: {type: integer, format: int32, minimum: 1, maximum: 500, description: Keeps so many of the newest.}
-                  within: {type: string, pattern: '^[1-9][0-9]{0,4}(m|h)$', description: "Keeps all that are at most so much older than the newest, such as 48h."}
-                  daily: {type: integer, format: int32, minimum: 1, maximum: 400, description: Keeps the newest of so many days in UTC.}
-                  weekly: {type: integer, format: int32, minimum: 1, maximum: 400, description: Keeps the newest of so many weeks.}
-                  monthly: {type: integer, format: int32, minimum: 1, maximum: 400, description: Keeps the newest of so many months.}
+                  last: {type: integer, format: int32, minimum: 1, maximum: 500, description: Number of most recent backups to keep.}
+                  within: {type: string, pattern: '^[1-9][0-9]{0,4}(m|h)$', description: "Keeps all backups taken within this duration before the newest one, such as 48h."}
+                  daily: {type: integer, format: int32, minimum: 1, maximum: 400, description: Number of days (in UTC) for which the last backup of the day is kept.}
+                  weekly: {type: integer, format: int32, minimum: 1, maximum: 400, description: Number of weeks for which the last backup of the week is kept.}
+                  monthly: {type: integer, format: int32, minimum: 1, maximum: 400, description: Number of months for which the last backup of the month is kept.}
           status:
             type: object
             default: {observedGeneration: 0}
             properties:
-              observedGeneration: {type: integer, format: int64, minimum: 0, description: The metadata.generation that this status is about.}
+              observedGeneration: {type: integer, format: int64, minimum: 0, description: The metadata.generation that this status reflects.}
               conditions:
-                description: Ready, LastBackupSucceeded and RestoreVerified.
+                description: The conditions Ready, LastBackupSucceeded and RestoreVerified.
                 type: array
                 maxItems: 8
                 x-kubernetes-list-type: map
@@ -134,12 +134,12 @@ spec:
                     lastTransitionTime: {type: string, format: date-time}
                     reason: {type: string, minLength: 1, maxLength: 1024}
                     message: {type: string, maxLength: 32768}
-              lastScheduleTime: {type: string, format: date-time, description: When the newest backup was due.}
-              nextScheduleTime: {type: string, format: date-time, description: When the next one is due.}
-              lastSuccessfulTime: {type: string, format: date-time, description: When the newest good backup was taken.}
-              runs: {type: integer, format: int64, description: Number of backups begun.}
+              lastScheduleTime: {type: string, format: date-time, description: Scheduled time of the most recent backup.}
+              nextScheduleTime: {type: string, format: date-time, description: Scheduled time of the next backup.}
+              lastSuccessfulTime: {type: string, format: date-time, description: Time of the last successful backup.}
+              runs: {type: integer, format: int64, description: Number of backups started.}
               lastDrill:
-                description: The newest restore drill that has ended.
+                description: Result of the most recent restore drill (a test restore of a backup into a temporary directory).
                 type: object
                 properties:
                   backup: {type: string, maxLength: 63}

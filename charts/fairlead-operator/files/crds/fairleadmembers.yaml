@@ -1,4 +1,4 @@
-# FairleadMember (flm): one server of a cluster. Made and kept by the operator.
+# FairleadMember (flm): one server of a cluster. Managed by the operator.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -50,22 +50,22 @@ spec:
                 type: object
                 required: [name]
                 properties:
-                  name: {type: string, minLength: 1, maxLength: 63, description: The FairleadCluster in the same namespace.}
-              volumeName: {type: string, minLength: 1, maxLength: 253, description: Its PersistentVolumeClaim.}
+                  name: {type: string, minLength: 1, maxLength: 63, description: Name of the FairleadCluster in the same namespace.}
+              volumeName: {type: string, minLength: 1, maxLength: 253, description: Name of the member's PersistentVolumeClaim.}
           status:
             type: object
             default: {observedGeneration: 0}
             properties:
-              observedGeneration: {type: integer, format: int64, minimum: 0, description: The metadata.generation that this status is about.}
-              memberID: {type: string, maxLength: 16, description: Its ID in the cluster in hexadecimal.}
-              role: {type: string, enum: [Leader, Follower, Learner, Unknown], description: A learner receives the data and does not vote yet.}
-              version: {type: string, maxLength: 64, description: API version that it reports.}
-              fairleadVersion: {type: string, maxLength: 64, description: Its version of Fairlead.}
-              dbSize: {type: string, maxLength: 64, description: Size of its data.}
-              podUID: {type: string, maxLength: 64, description: UID of its pod.}
-              volumeUID: {type: string, maxLength: 64, description: UID of its PersistentVolumeClaim.}
+              observedGeneration: {type: integer, format: int64, minimum: 0, description: The metadata.generation that this status reflects.}
+              memberID: {type: string, maxLength: 16, description: Member ID in hexadecimal.}
+              role: {type: string, enum: [Leader, Follower, Learner, Unknown], description: Raft role of the member. A learner replicates data but does not vote.}
+              version: {type: string, maxLength: 64, description: The etcd API version that the member reports.}
+              fairleadVersion: {type: string, maxLength: 64, description: Fairlead version of the member.}
+              dbSize: {type: string, maxLength: 64, description: Size of the member's database.}
+              podUID: {type: string, maxLength: 64, description: UID of the member's pod.}
+              volumeUID: {type: string, maxLength: 64, description: UID of the member's PersistentVolumeClaim.}
               conditions:
-                description: "One condition, Ready."
+                description: Contains only the Ready condition.
                 type: array
                 maxItems: 32
                 x-kubernetes-list-type: map

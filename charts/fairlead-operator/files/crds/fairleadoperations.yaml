@@ -1,4 +1,4 @@
-# FairleadOperation (flo): something that is asked for once and has no field in the cluster's spec.
+# FairleadOperation (flo): a one-time task for a cluster.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -31,7 +31,7 @@ spec:
     - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
     schema:
       openAPIV3Schema:
-        description: One task for a FairleadCluster. Its result is in the status.
+        description: A one-time task for a FairleadCluster. The status reports the result.
         type: object
         required: [spec]
         properties:
@@ -45,51 +45,51 @@ spec:
             - rule: "self == oldSelf"
               message: "an operation cannot be changed: delete it and create another one"
             - rule: "[has(self.moveLeader), has(self.replaceMember), has(self.recoverQuorum), has(self.rotateCertificates)].exists_one(task, task)"
-              message: "name one task: moveLeader, replaceMember, recoverQuorum or rotateCertificates"
+              message: "exactly one of moveLeader, replaceMember, recoverQuorum and rotateCertificates must be set"
             properties:
               clusterRef:
                 type: object
                 required: [name]
                 properties:
-                  name: {type: string, minLength: 1, maxLength: 63, description: The FairleadCluster in the same namespace.}
+                  name: {type: string, minLength: 1, maxLength: 63, description: Name of the FairleadCluster in the same namespace.}
               moveLeader:
-                description: Another member takes over the leadership. Fails if it cannot do so within 10 minutes.
+                description: Transfers leadership to another member. Fails if this does not succeed within 10 minutes.
                 type: object
                 required: [to]
                 properties:
                   to:
-                    description: Name of the member that shall lead.
+                    description: Name of the new leader.
                     type: string
                     minLength: 1
                     maxLength: 63
               replaceMember:
-                description: A new member joins, then this one leaves.
+                description: Adds a new member and then removes the named one.
                 type: object
                 required: [name]
                 properties:
-                  name: {type: string, minLength: 1, maxLength: 63, description: Name of the member that leaves.}
+                  name: {type: string, minLength: 1, maxLength: 63, description: Name of the member to replace.}
               recoverQuorum:
                 description: >-
-                  For a cluster that has lost its quorum for good. A new cluster begins with the data of one member, and
+                  Recovers from permanent quorum loss. A new cluster starts with the data of one member, and
                   the others join it empty. Their old volumes are kept. Fails while the members have a quorum, or could
-                  have one again.
+                  regain it.
                 type: object
                 required: [from, acceptDataLoss]
                 properties:
                   from:
-                    description: The member whose data is used. The condition QuorumHealthy names those that answer, the one with the newest data first.
+                    description: Name of the member whose data is used. The QuorumHealthy condition lists the reachable members, the most up-to-date first.
                     type: string
                     minLength: 1
                     maxLength: 63
                   acceptDataLoss:
-                    description: Acknowledged writes that this member does not have are lost.
+                    description: Confirms that acknowledged writes that this member does not have will be lost.
                     type: boolean
                     enum: [true]
               rotateCertificates:
-                description: The cluster gets another authority, and members and clients get certificates of it. The old one is trusted for spec.tls.overlap twice. Fails unless spec.tls.mode is Auto.
+                description: Rotates the CA and reissues the member and client certificates. The old CA remains trusted for twice spec.tls.overlap. Requires spec.tls.mode Auto.
                 type: object
               ttlSecondsAfterFinished:
-                description: The operation is deleted this long after its end.
+                description: Number of seconds after which a finished operation is deleted.
                 type: integer
                 format: int32
                 minimum: 0
@@ -98,9 +98,9 @@ spec:
             type: object
             default: {observedGeneration: 0}
             properties:
-              observedGeneration: {type: integer, format: int64, minimum: 0, description: "0 until the operator has seen the object, so that kstatus waits."}
+              observedGeneration: {type: integer, format: int64, minimum: 0, description: "Defaults to 0, so that kstatus waits until the operator has written the status."}
               conditions:
-                description: Complete and Failed, as a Job has them.
+                description: The conditions Complete and Failed, as in a Job.
                 type: array
                 maxItems: 8
                 x-kubernetes-list-type: map

@@ -1,4 +1,4 @@
-# FairleadRestore (flr): a cluster goes back to a snapshot.
+# FairleadRestore (flr): restores a cluster from a snapshot.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -31,12 +31,12 @@ spec:
     - {name: Location, type: string, jsonPath: .status.snapshot.location, priority: 1}
     schema:
       openAPIV3Schema:
-        description: Replaces the data of a FairleadCluster by that of a snapshot. The volumes of the members before it are kept.
+        description: Replaces the data of a FairleadCluster with a snapshot. The volumes of the previous members are retained.
         type: object
         required: [spec]
         x-kubernetes-validations:
         - rule: "self.metadata.name.size() <= 63"
-          message: "metadata.name may have at most 63 characters"
+          message: "metadata.name must have at most 63 characters"
         properties:
           apiVersion: {type: string}
           kind: {type: string}
@@ -52,28 +52,28 @@ spec:
                 type: object
                 required: [name]
                 properties:
-                  name: {type: string, maxLength: 63, pattern: '^[a-z]([-a-z0-9]*[a-z0-9])?$', description: The FairleadCluster in the same namespace.}
+                  name: {type: string, maxLength: 63, pattern: '^[a-z]([-a-z0-9]*[a-z0-9])?$', description: Name of the FairleadCluster in the same namespace.}
               source:
-                description: What is restored. Absent, the newest good backup of the cluster in its spec.backup.store.
+                description: The data to restore. Defaults to the cluster's newest valid backup in its spec.backup.store.
                 type: object
                 x-kubernetes-validations:
                 - rule: "[has(self.backup), has(self.dataVolume), has(self.store) || has(self.path)].filter(given, given).size() <= 1"
-                  message: "name one source: backup, dataVolume, or store and path"
+                  message: "only one source may be set: backup, dataVolume, or store and path"
                 properties:
                   backup: {type: string, minLength: 1, maxLength: 63, description: Name of a FairleadBackup.}
                   store:
-                    description: Where the snapshot is, in the form of the cluster's spec.backup.store. Absent, that one.
+                    description: The store that contains the snapshot. Defaults to the cluster's spec.backup.store, and has the same fields.
                     type: object
                     x-kubernetes-validations:
                     - rule: "has(self.s3) != has(self.volume)"
-                      message: "a store has either s3 or volume"
+                      message: "exactly one of s3 and volume must be set"
                     properties:
                       s3:
                         type: object
                         required: [bucket]
                         x-kubernetes-validations:
                         - rule: "!has(self.kmsKeyID) || !has(self.serverSideEncryption) || self.serverSideEncryption != 'AES256'"
-                          message: "kmsKeyID needs serverSideEncryption aws:kms"
+                          message: "kmsKeyID requires serverSideEncryption aws:kms"
                         properties:
                           bucket: {type: string, maxLength: 255, pattern: '^[A-Za-z0-9._-]+$'}
                           prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$'}
@@ -92,32 +92,32 @@ spec:
                           claimName: {type: string, minLength: 1, maxLength: 253}
                           prefix: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$'}
                       encryptionKeySecret: {type: string, minLength: 1, maxLength: 253}
-                  path: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$', description: "A snapshot below the store's prefix, also one of etcd, or a folder for its newest good backup. Absent, the cluster's folder."}
-                  dataVolume: {type: string, minLength: 1, maxLength: 253, description: PersistentVolumeClaim of a member that no longer runs.}
+                  path: {type: string, maxLength: 512, pattern: '^([.]?[A-Za-z0-9_][A-Za-z0-9_.:=+@-]*(/|$))+$', description: "Path of a Fairlead or etcd snapshot, relative to the store's prefix. A directory selects its newest valid backup. Defaults to the cluster's directory."}
+                  dataVolume: {type: string, minLength: 1, maxLength: 253, description: Name of the PersistentVolumeClaim of a member that is no longer running.}
               users:
-                description: Keep restores users and roles. Reset restores none, and authentication is off until spec.auth of the cluster enables it.
+                description: With Keep, the snapshot's users and roles are restored. With Reset, they are discarded, and authentication is disabled until the cluster's spec.auth enables it.
                 type: string
                 enum: [Keep, Reset]
                 default: Keep
               bumpRevision:
-                description: The revision goes on this far above both the snapshot's and the cluster's, and all before it is marked compacted, so that watchers list again. 0 keeps revision and history.
+                description: Raises the revision by this amount above both the snapshot's and the cluster's revision, and marks earlier revisions as compacted, so that watchers relist. 0 keeps the revision and history.
                 type: integer
                 format: int64
                 minimum: 0
                 maximum: 1000000000000
                 default: 1000000000
-              id: {type: string, maxLength: 63, pattern: '^[A-Za-z0-9][A-Za-z0-9_.:-]*$', description: "A restore whose ID the cluster has completed is not run again, so the object can stay in Git. The cluster remembers 256 IDs."}
-              dryRun: {type: boolean, default: false, description: The snapshot is restored onto a new volume and checked. That volume is deleted and the members are not touched.}
-              safetyBackup: {type: boolean, default: true, description: The members stop only after a backup of their data has succeeded.}
-              allowOtherCluster: {type: boolean, default: false, description: "The snapshot may be of another FairleadCluster, also of an earlier one of the same name, or written by another tool."}
-              timeoutSeconds: {type: integer, format: int32, minimum: 1, default: 3600, description: A Job fails if it has not ended after this long.}
+              id: {type: string, maxLength: 63, pattern: '^[A-Za-z0-9][A-Za-z0-9_.:-]*$', description: "Idempotency key. A restore whose ID has already completed is not run again, so the object can stay in Git. The cluster records the last 256 IDs."}
+              dryRun: {type: boolean, default: false, description: "If true, the snapshot is only restored to a temporary volume and verified. The members are not changed."}
+              safetyBackup: {type: boolean, default: true, description: "If true, the members are stopped only after their current data has been backed up."}
+              allowOtherCluster: {type: boolean, default: false, description: "Allows a snapshot from another FairleadCluster, including an earlier one with the same name, or from another tool."}
+              timeoutSeconds: {type: integer, format: int32, minimum: 1, default: 3600, description: Maximum run time of each Job in seconds.}
           status:
             type: object
             default: {observedGeneration: 0}
             properties:
-              observedGeneration: {type: integer, format: int64, minimum: 0, description: "0 until the operator has seen the object, so that kstatus waits."}
+              observedGeneration: {type: integer, format: int64, minimum: 0, description: "Defaults to 0, so that kstatus waits until the operator has written the status."}
               conditions:
-                description: Complete and Failed, as a Job has them.
+                description: The conditions Complete and Failed, as in a Job.
                 type: array
                 maxItems: 8
                 x-kubernetes-list-type: map
@@ -133,7 +133,7 @@ spec:
                     reason: {type: string, minLength: 1, maxLength: 1024}
                     message: {type: string, maxLength: 32768}
               snapshot:
-                description: What is restored, as a FairleadBackup describes it.
+                description: Details of the restored snapshot, as in a FairleadBackup.
                 type: object
                 properties:
                   location: {type: string, maxLength: 2048}
