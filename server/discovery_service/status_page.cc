@@ -13,7 +13,6 @@ namespace {
 
 constexpr std::string_view kTitle = "Fairlead discovery service";
 constexpr std::string_view kPurpose = "The members of a new etcd or Fairlead cluster find each other here.";
-constexpr size_t kNameColumns = 22;
 
 using Rows = std::vector<std::pair<std::string, std::string>>;
 
@@ -40,14 +39,15 @@ Rows figures(const StatusInfo& info, const Options& options) {
           {"version", std::string(kFairleadVersion)}};
 }
 
-// Escapes text for the content of an HTML element.
 }  // namespace
 
 std::string status_text(const StatusInfo& info, const Options& options) {
   std::string out = std::string(kTitle).append("\n\n").append(kPurpose).append("\n\n");
   for (const auto& [what, command] : steps(info, options)) out += what + "\n    " + command + "\n\n";
-  for (const auto& [name, value] : figures(info, options))
-    out += name + ":" + std::string(kNameColumns - name.size(), ' ') + value + "\n";
+  const Rows rows = figures(info, options);
+  size_t width = 0;
+  for (const auto& row : rows) width = std::max(width, row.first.size());
+  for (const auto& [name, value] : rows) out += name + ":" + std::string(width + 1 - name.size(), ' ') + value + "\n";
   return out;
 }
 
