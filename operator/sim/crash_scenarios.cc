@@ -421,8 +421,8 @@ std::unique_ptr<TestWorld> prepare(const Scenario& scenario) {
   if (scenario.event != nullptr && scenario.early) scenario.event(*world);
   if (scenario.event != nullptr && !scenario.early) {
     EXPECT_TRUE(world->drive()) << "bootstrap did not converge";
-    EXPECT_EQ(world->status_and_reason("Ready"), "unexpected state after bootstrap: ")
-        << "the bootstrap ends as " << world->end_state();
+    EXPECT_EQ(world->status_and_reason("Ready"), "True/AllMembersHealthy")
+        << "unexpected state after bootstrap: " << world->end_state();
     scenario.event(*world);
   }
   world->restart();

@@ -35,7 +35,7 @@ TEST(TermHistory, TwoLeadersOfATermContradictBeforeTheyAreApplied) {
   History a{Index(6), {led(1, 2, 1), led(2, 10, 3, 7)}};
   History b{Index(30), {led(1, 2, 1), led(2, 12, 3, 8)}};
   ASSERT_TRUE(TermHistory::contradiction(a, b));
-  EXPECT_NE(TermHistory::contradiction(a, b)->find("another start"), std::string::npos);
+  EXPECT_NE(TermHistory::contradiction(a, b)->find("a different restart"), std::string::npos);
   b.terms.back() = led(2, 10, 3, 7);
   EXPECT_FALSE(TermHistory::contradiction(a, b));
   b.terms.back() = led(3, 9, 2);  // entries that were never committed were overwritten
@@ -46,7 +46,8 @@ TEST(TermHistory, OtherEntriesWereCommittedInThePlaceOfATerm) {
   History here{Index(30), {led(1, 2, 1), led(3, 10, 2)}};
   History there{Index(6), {led(1, 2, 1), led(2, 10, 3)}};
   ASSERT_TRUE(TermHistory::overruled(here, there));
-  EXPECT_NE(TermHistory::overruled(here, there)->find("there term 2 from entry 10 on, led by 3"), std::string::npos);
+  EXPECT_NE(TermHistory::overruled(here, there)->find("the other log has term 2 from entry 10 on, led by 3"),
+            std::string::npos);
   EXPECT_FALSE(TermHistory::overruled(there, here)) << "it has applied nothing there yet";
   here.applied = Index(9);
   EXPECT_FALSE(TermHistory::overruled(here, there));
