@@ -190,7 +190,8 @@ std::string translate(std::string_view word, const Words& paths, const std::stri
 }
 
 Status check_supported(const Json& container) {
-  if (!is_file_name(string_at(container, {"name"}))) return invalid_argument("the container's name is not valid");
+  if (!is_file_name(string_at(container, {"name"})))
+    return invalid_argument("invalid container name: use only letters, digits, '-', '_' and '.'");
   for (const std::string field : {"envFrom", "lifecycle", "restartPolicy", "workingDir"}) {
     if (container.contains(field))
       return {Code::kUnimplemented, "local mode does not support " + field + " for containers"};

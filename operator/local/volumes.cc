@@ -63,7 +63,7 @@ const Volumes::Volume* Volumes::find(const std::string& name) const {
 
 Status Volumes::sync_one(const Json& pod, const Json& spec) {
   const std::string name = string_at(spec, {"name"}), ns = kube::namespace_of(pod);
-  if (!is_file_name(name)) return invalid_argument("the volume name is not valid");
+  if (!is_file_name(name)) return invalid_argument("invalid volume name: use only letters, digits, '-', '_' and '.'");
   Volume& volume = volumes_[name];
   volume.path = node_.pod_dir(pod) / "volumes" / name;
   if (const Json& secret = at(spec, {"secret"}); secret.is_object()) {

@@ -84,7 +84,8 @@ void prepare_registry(Round& r) {
   const int size = static_cast<int>(r.journal.members.size());
   const Registry& registry = r.o.registry;
   if (!registry.answered) {
-    r.block("", "DiscoveryUnreachable", "the discovery service is unreachable: " + registry.error, {14}, false);
+    r.block("", "DiscoveryUnreachable", "cannot read the cluster size from the discovery service: " + registry.error,
+            {14}, false);
     r.wake_at(r.o.now_ms + kRegistryCheckMs);
   } else if (registry.size == 0) {
     r.act(PrepareRegistry{r.cluster.name, registry_token(r.journal), size}, "DiscoveryPrepared",

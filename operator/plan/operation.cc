@@ -32,10 +32,11 @@ void forget_member(Round& r, const std::string& name, const std::string& reason,
     const auto done = std::find_if(next.former.begin(), next.former.end(),
                                    [&](const FormerMember& f) { return find_member(r.o, f.name) == nullptr; });
     if (done == next.former.end()) {
-      return r.block("", "CleanUpNeeded",
-                     "the limit of " + std::to_string(next.former.size()) +
-                         " removed members that still have pods on unreachable nodes is reached",
-                     {9}, true);
+      return r.block(
+          "", "CleanUpNeeded",
+          "the limit of " + std::to_string(next.former.size()) +
+              " removed members that still have pods on unreachable nodes is reached; restore or delete those nodes",
+          {9}, true);
     }
     next.former.erase(done);
   }

@@ -30,7 +30,7 @@ Result<proxy::Membership> decode(const std::string& text) {
   if (id == file.end()) return out;  // etcd does not write this field.
   const std::string digits = id->is_string() ? id->get<std::string>() : "";
   const std::optional<uint64_t> cluster_id = fairlead::parse_integer<uint64_t>(digits, 16);
-  if (!cluster_id) return invalid_argument("ClusterID is invalid");
+  if (!cluster_id) return invalid_argument("ClusterID is invalid: expected a hexadecimal string");
   out.cluster_id = *cluster_id;
   return out;
 }
