@@ -297,7 +297,7 @@ const Flag kFlags[] = {
 
     {"Fairlead", "fairlead-accept-old-data", Kind::kBool, field<&Options::fairlead_accept_old_data>,
      "For this run only, count this member toward the quorum even though its data directory is an outdated copy. Writes that exist only on unavailable members are lost.",
-     "server/node/start_guard_test.cc: AreTakenWhenTheOperatorSaysSo"},
+     "server/node/start_guard_test.cc: AreAcceptedWithTheFlag"},
     {"Fairlead", "fairlead-termination-log", Kind::kString, field<&Options::fairlead_termination_log>,
      "File to which the server writes its exit reason as JSON on failure, such as /dev/termination-log in Kubernetes.",
      "e2e/interop/exit_reason_test.py: test_exit_reasons"},
