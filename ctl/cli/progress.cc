@@ -28,7 +28,8 @@ std::string percent_of(const ProgressState& s) { return std::to_string(static_ca
 // Extrapolates the average rate so far.
 std::string time_left(const ProgressState& s) {
   constexpr double kSecondsMax = 1e9;  // more would overflow as nanoseconds
-  if (s.total == 0 || rate_of(s) <= 0) return "time left unknown";
+  const bool too_early = s.seconds < 1 && s.done < s.total;  // The rate is still dominated by the startup.
+  if (s.total == 0 || rate_of(s) <= 0 || too_early) return "time left unknown";
   const double seconds = std::min(std::ceil(static_cast<double>(s.total - s.done) / rate_of(s)), kSecondsMax);
   return format_short_duration(static_cast<int64_t>(seconds) * 1'000'000'000) + " left";
 }
@@ -73,6 +74,11 @@ void Progress::show(uint64_t done, uint64_t total) {
   state_.columns = columns - 1;
   const std::string line = text_(state_);
   fprintf(stderr, "\r%-*s", static_cast<int>(std::exchange(shown_columns_, line.size())), line.c_str());
+}
+
+void Progress::finish(bool succeeded) {
+  if (succeeded) show(state_.total);
+  end();
 }
 
 void Progress::end() {

@@ -29,6 +29,8 @@ class Progress {
   void show(uint64_t done) { show(done, state_.total); }
   void show(uint64_t done, uint64_t total);
   void add(uint64_t more) { show(state_.done + more); }
+  // Shows 100% on success, because the free pages of a database are never read.
+  void finish(bool succeeded);
   void end();  // leaves the line
 
  private:

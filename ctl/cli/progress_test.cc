@@ -13,6 +13,7 @@ TEST(Progress, ShowsRateAndTimeLeft) {
 
 TEST(Progress, HasNoEstimateWithoutARateOrATotal) {
   EXPECT_EQ(bytes_text({0, 1024, 0, 80}), "0 B of 1 KiB (0%), 0 B/s, time left unknown");
+  EXPECT_EQ(bytes_text({32, 1 << 30, 0.25, 80}), "32 B of 1 GiB (0%), 128 B/s, time left unknown");
   EXPECT_EQ(bytes_text({2048, 0, 2, 80}), "2 KiB, 1 KiB/s, time left unknown");
 }
 

@@ -56,10 +56,10 @@ void defrag_etcds(Context& c, const std::string& dir) {
   const std::string path = import::database_path(dir);
   if (!local_world().disk->exists(path)) fail_defrag(kExitError, dir, "stat " + path + ": " + errno_text());
   FileLock lock(c, path, FileLock::Kind::kExclusive);
-  Progress progress(kDefragReads * file_bytes(path));
+  Progress progress(file_bytes(path));
   Result<import::Rewritten> done =
-      import::defrag_database(*local_world().disk, dir, [&](uint64_t n) { progress.add(n); });
-  progress.end();
+      import::defrag_database(*local_world().disk, dir, [&](uint64_t n) { progress.add(n / kDefragReads); });
+  progress.finish(done.is_ok());
   if (!done.is_ok())
     fail_defrag(done.code() == Code::kDataLoss ? kExitUnusable : kExitError, dir, message_of(done.status()));
   fprintf(stderr, "%s: %s before, %s now\n", path.c_str(), format_bytes(done->bytes_before).c_str(),

@@ -131,10 +131,11 @@ struct Source {
 Result<Report> write_directory(RestoreArgs args, const Source& source) {
   args.snapshot_path = source.path;
   args.skip_hash_check = args.skip_hash_check || source.checked;
-  Progress progress(file_bytes(source.path) * (args.skip_hash_check ? 1 : 2));
-  args.on_read = [&](uint64_t n) { progress.add(n); };
+  const uint64_t passes = args.skip_hash_check ? 1 : 2;
+  Progress progress(file_bytes(source.path));
+  args.on_read = [&](uint64_t n) { progress.add(n / passes); };
   Result<Report> report = import::restore_snapshot(local_world(), args);
-  progress.end();
+  progress.finish(report.is_ok());
   if (report.code() == Code::kNotFound) return not_found("open " + source.path + ": no such file or directory");
   if (report.is_ok() && wants_result()) RETURN_IF_ERROR(record_result(args, *report, source.metadata, source.skipped));
   return report;

@@ -19,7 +19,8 @@ constexpr uint64_t kReads = 2;  // of the whole file: its structure or what a co
 constexpr size_t kHashStepBytes = 4 << 20;  // between two looks at the progress
 
 Result<std::unique_ptr<bolt::Reader>> open_database(const std::string& path, Progress& progress) {
-  ASSIGN_OR_RETURN(auto source, bolt::open_source(*local_world().disk, path, [&](uint64_t n) { progress.add(n); }));
+  ASSIGN_OR_RETURN(auto source,
+                   bolt::open_source(*local_world().disk, path, [&](uint64_t n) { progress.add(n / kReads); }));
   return bolt::Reader::open(std::move(source));
 }
 
@@ -37,7 +38,7 @@ void snapshot_status(Context& c) {
                   ? ": use hashkv to inspect a data directory, or snapshot save --data-dir to take a snapshot"
                   : ""));
   FileLock lock(c, path, FileLock::Kind::kShared);
-  Progress progress(file_bytes(path) * kReads);
+  Progress progress(file_bytes(path));
   Result<std::unique_ptr<bolt::Reader>> reader = open_database(path, progress);
   if (!reader.is_ok()) fail(kExitError, message_of(reader.status()));
   Status whole = (*reader)->check();
@@ -46,7 +47,7 @@ void snapshot_status(Context& c) {
     fail(kExitError, "snapshot file integrity check failed. 1 errors found.\n" + message_of(whole));
   }
   Result<bolt::Summary> summary = bolt::summarize(**reader);
-  progress.end();
+  progress.finish(summary.is_ok());
   if (!summary.is_ok()) fail(kExitError, message_of(summary.status()));
   printer.database_status(*summary);
 }
@@ -63,11 +64,11 @@ void snapshot_status(Context& c) {
 
 bolt::KeyHash hash_of_file(Context& c, const std::string& path) {
   FileLock lock(c, path, FileLock::Kind::kShared);
-  Progress progress(file_bytes(path) * kReads);
+  Progress progress(file_bytes(path));
   Result<std::unique_ptr<bolt::Reader>> reader = open_database(path, progress);
   if (!reader.is_ok()) fail(kExitUnusable, message_of(reader.status()));
   Result<bolt::KeyHash> hash = bolt::hash_keys(**reader, c.number("rev"));
-  progress.end();
+  progress.finish(hash.is_ok());
   if (!hash.is_ok()) fail_hash(hash.status());
   return *hash;
 }

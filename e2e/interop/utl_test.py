@@ -297,4 +297,4 @@ def test_progress_is_for_terminals(work, links, files):
         os.close(side)
         shown = os.read(terminal, 65536)
         os.close(terminal)
-        assert b"%)" in shown and b"\r" not in done.stdout, (line, shown)
+        assert b"(100%)" in shown and b"\r" not in done.stdout, (line, shown)
