@@ -79,7 +79,8 @@ std::string columns(const std::vector<std::string>& header, const std::vector<st
 
 void print_findings(const Findings& findings, Level least) {
   for (const Finding& f : chosen(findings, least)) {
-    std::string member = f.member.empty() ? "" : f.member + ": ";
+    const bool is_subject = f.text.starts_with("is ") || f.text.starts_with("has ");
+    std::string member = f.member.empty() ? "" : f.member + (is_subject ? " " : ": ");
     printf("  %-4s  %s: %s%s\n", level_name(f.level), f.check.c_str(), member.c_str(), f.text.c_str());
     if (!f.advice.empty()) printf("        -> %s\n", f.advice.c_str());
   }

@@ -96,7 +96,7 @@ def test_members_that_do_not_answer(cluster):
     expect(cluster, ["fail members m2", "warn quorum"])
     done = ctl(cluster, "status", *CALM, code=1)
     assert done.stdout.startswith("The cluster is NOT fine.\n")
-    assert "m2: is unreachable at " + cluster[2].url + ": connection refused" in done.stdout and "-> check its process" in done.stdout
+    assert "m2 is unreachable at " + cluster[2].url + ": connection refused" in done.stdout and "-> check its process" in done.stdout
     # Found without being named.
     code, found, _ = status(cluster[0])
     assert (code, found) == (1, ["fail members m2", "warn quorum"])

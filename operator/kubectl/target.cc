@@ -75,6 +75,8 @@ Result<Exit> run(Verb* verb, const Options& options) {
   const Result<Json> cluster = find_cluster(*api, config.default_namespace, options.cluster);
   if (cluster.code() == Code::kUnauthenticated)
     return with_advice(cluster.status(), "Check your credentials for " + config.server + ".");
+  if (cluster.code() == Code::kUnavailable)
+    return with_advice(cluster.status(), "Check the context, and that its API server is running.");
   RETURN_IF_ERROR(cluster.status());
   return verb(Target{*api, config.server, config.default_namespace, name_of(*cluster), *cluster}, options);
 }
