@@ -162,26 +162,26 @@ free_port() { free_ports 1; }
 # run_pytest [--isolated] [VARIABLE=VALUE...] ARGUMENT...: runs Python tests and prints their score. An argument is a path in the
 # checkout, a pytest option or part of a test name. --isolated lets a user other than root create namespaces.
 run_pytest() (
-  local command=(/usr/bin/python3 -B -m pytest --score)
+  local pytest_command=(/usr/bin/python3 -B -m pytest --score)
   cd "$root" || exit
   export FAIRLEAD_BIN=$bin_dir
   if [ "$1" = --isolated ]; then
     # pytest names its temporary directory after LOGNAME, and must not pick that of the real root.
     unshare --net true 2>/dev/null ||
-      command=(env "LOGNAME=$(id -un)" unshare --map-root-user --net --mount sh -c 'ip link set lo up && exec "$@"' sh "${command[@]}")
+      pytest_command=(env "LOGNAME=$(id -un)" unshare --map-root-user --net --mount sh -c 'ip link set lo up && exec "$@"' sh "${pytest_command[@]}")
     shift
   fi
   while [[ $1 =~ ^[A-Z_0-9]+= ]]; do export "${1?}" && shift; done
   while [ $# -gt 0 ]; do
     case $1 in
       '') ;;
-      -[kmn]) command+=("${@:1:2}") && { [ $# = 1 ] || shift; } ;;
-      -* | "$root"/* | e2e/* | bench/* | tools/*) command+=("$1") ;;
-      *) command+=("--name=$1") ;;
+      -[kmn]) pytest_command+=("${@:1:2}") && { [ $# = 1 ] || shift; } ;;
+      -* | "$root"/* | e2e/* | bench/* | tools/*) pytest_command+=("$1") ;;
+      *) pytest_command+=("--name=$1") ;;
     esac
     shift
   done
-  exec "${command[@]}"
+  exec "${pytest_command[@]}"
 )
 
 # The score of a run: case_passed and case_failed count, print_score prints the closing line.
