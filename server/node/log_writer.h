@@ -15,7 +15,7 @@ class LogWriter {
   void submit(const raft::Ready& ready);
   void on_durable(raft::WriteSeq upto);  // all writes up to this sequence number are synced
   void read_old_entries(const raft::ReadLogRequest& request);
-  void tick();  // tells Raft if a write has been pending for more than an election timeout
+  void tick();  // keeps this member from campaigning while a write is pending for more than an election timeout
 
  private:
   Replica& replica_;                                            // this member's Raft node, storage and state machine
