@@ -96,7 +96,7 @@ def test_follows_membership(work):
     with ModeProxy(work, "follow", "--proxy=on", "--initial-cluster", "x=" + new.peer_url) as proxy:
         assert value_at(proxy.url) == "2"
     proxy = ModeProxy(work, "follow", "--advertise-client-urls=http://127.0.0.1:1")
-    assert value_at(proxy.url) == "2" and "remove the file to start as a member" in proxy.log()
+    assert value_at(proxy.url) == "2" and "delete that file to start as a member" in proxy.log()
 
 
 def test_members_of_etcd(work):
