@@ -139,3 +139,6 @@ def pytest_runtest_makereport() -> Generator[None, Any, None]:
             if path.is_file():
                 lines = path.read_text(errors="replace").splitlines()[-20:]
                 report.sections.append((f"end of {path}", "\n".join(line[:400] for line in lines)))
+                if directory := os.environ.get("FAIRLEAD_KEEP_LOGS"):
+                    os.makedirs(directory, exist_ok=True)
+                    shutil.copy(path, directory)
