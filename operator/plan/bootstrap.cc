@@ -1,4 +1,5 @@
 // Names the initial members, and records their first start and the formation of the cluster.
+// Also copies later changes of the spec, such as a new size, into status.intent.
 #include <set>
 
 #include "base/planted.h"
