@@ -1,8 +1,8 @@
 #include "operator/local/protobuf_body.h"
 
 #include <map>
-#include <protozero/pbf_reader.hpp>
 
+#include "base/proto_message.h"
 #include "base/text.h"
 
 namespace fairlead::local {
@@ -24,20 +24,16 @@ Status unsupported() {
 }
 
 // A field that is not in `known` is an error, because its value would be lost.
-Result<Message> parse(std::string_view bytes, std::initializer_list<uint64_t> known) try {
+Result<Message> parse(std::string_view bytes, std::initializer_list<uint64_t> known) {
   Message message;
-  for (protozero::pbf_reader in(bytes.data(), bytes.size()); in.next();) {
-    const uint64_t number = in.tag();
-    if (in.wire_type() == protozero::pbf_wire_type::varint && in.get_uint64() == 0) continue;
-    if (in.wire_type() != protozero::pbf_wire_type::length_delimited) return unsupported();
-    const protozero::data_view value = in.get_view();
-    if (value.empty()) continue;
-    if (std::count(known.begin(), known.end(), number) == 0) return unsupported();
-    message.emplace(number, std::string_view(value.data(), value.size()));
-  }
+  bool supported = true;
+  const bool valid = for_each_field(bytes, [&](const ProtoField& f) {
+    if (f.varint == 0 && f.bytes.empty()) return;
+    supported = supported && f.is_bytes && std::count(known.begin(), known.end(), f.number) != 0;
+    message.emplace(f.number, f.bytes);
+  });
+  if (!valid || !supported) return unsupported();
   return message;
-} catch (const protozero::exception&) {
-  return unsupported();
 }
 
 std::string_view field(const Message& message, int number) {

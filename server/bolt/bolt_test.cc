@@ -6,9 +6,9 @@
 
 #include "base/codec.h"
 #include "base/crc32c.h"
+#include "base/proto_message.h"
 #include "server/bolt/etcd.h"
 #include "server/bolt/inspect.h"
-#include "server/bolt/proto_message.h"
 
 namespace fairlead::bolt {
 namespace {

@@ -3,8 +3,8 @@
 #include <nlohmann/json.hpp>
 
 #include "base/codec.h"
+#include "base/proto_message.h"
 #include "base/text.h"
-#include "server/bolt/proto_message.h"
 
 namespace fairlead::bolt {
 namespace {

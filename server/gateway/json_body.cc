@@ -1,12 +1,12 @@
 #include "server/gateway/json_body.h"
 
 #include <deque>
-#include <protozero/varint.hpp>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "base/check.h"
+#include "base/codec.h"
 #include "proto/rpc.pb.h"
 #include "server/gateway/proto_json.h"
 
@@ -42,11 +42,12 @@ class PartReader {
   }
 
   uint64_t varint() {
-    std::string encoded = bytes(1);  // It may span parts, and protozero needs contiguous input.
+    std::string encoded = bytes(1);  // It may span parts, and Reader needs contiguous input.
     while (static_cast<uint8_t>(encoded.back()) >= 0x80) encoded += bytes(1);
-    CHECK(encoded.size() <= protozero::max_varint_length, "encoded response has an oversized varint");
-    const char* begin = encoded.data();
-    return protozero::decode_varint(&begin, begin + encoded.size());
+    fairlead::Reader in(encoded);
+    const uint64_t value = in.varint();
+    CHECK(in.ok(), "encoded response has an oversized varint");
+    return value;
   }
 
  private:

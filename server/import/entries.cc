@@ -4,8 +4,8 @@
 #include <charconv>
 #include <functional>
 
+#include "base/proto_message.h"
 #include "base/text.h"
-#include "server/bolt/proto_message.h"
 #include "server/import/fields.h"
 #include "server/mvcc/lease.h"
 #include "server/mvcc/proto_decode.h"
@@ -46,7 +46,7 @@ Result<std::string> command_of(std::string_view message) {
 
 Result<std::string> lease_checkpoint_of(std::string_view message) {
   mvcc::LeaseCheckpointRequest request;
-  bolt::for_each_field(message, [&](const bolt::ProtoField& f) {
+  for_each_field(message, [&](const ProtoField& f) {
     if (f.number == 1) {
       Message one(f.bytes);
       request.items.push_back({one.integer(1), one.integer(2)});
@@ -224,7 +224,7 @@ Result<EntryConverter::Payload> EntryConverter::convert_request(const WalEntry& 
       return Payload{state::kEntryVersion, version_of(m.text(1))};
     case 1301: {
       std::vector<std::string> urls;
-      bolt::for_each_field(m.bytes(2), [&](const bolt::ProtoField& f) {
+      for_each_field(m.bytes(2), [&](const ProtoField& f) {
         if (f.number == 2) urls.emplace_back(f.bytes);
       });
       return Payload{state::kEntryAttributes, attributes_of(m.number(1), Message(m.bytes(2)).text(1), std::move(urls))};

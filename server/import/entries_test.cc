@@ -3,8 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include "base/proto_message.h"
 #include "base/text.h"
-#include "server/bolt/proto_message.h"
 #include "server/mvcc/types.h"
 #include "server/state/alarm.h"
 #include "server/state/auth.h"
@@ -14,9 +14,6 @@
 
 namespace fairlead::import {
 namespace {
-
-using bolt::put_proto_bytes;
-using bolt::put_proto_number;
 
 // {field, number} or {field, bytes}, in order.
 struct Part {

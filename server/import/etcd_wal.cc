@@ -6,7 +6,7 @@
 
 #include "base/codec.h"
 #include "base/crc32c.h"
-#include "server/bolt/proto_message.h"
+#include "base/proto_message.h"
 
 namespace fairlead::import {
 namespace {
@@ -90,7 +90,7 @@ class WalReader {
   Result<bool> take_record(std::string_view record) {
     uint64_t type = 0, crc = 0;
     std::string_view data;
-    const bool valid = bolt::for_each_field(record, [&](const bolt::ProtoField& f) {
+    const bool valid = for_each_field(record, [&](const ProtoField& f) {
       if (f.number == 1) type = f.varint;
       if (f.number == 2) crc = f.varint;
       if (f.number == 3) data = f.bytes;
@@ -114,7 +114,7 @@ class WalReader {
   // A follower that installs a snapshot leaves its own entries in the file, though the leader had others.
   bool take_snapshot(std::string_view data) {
     uint64_t index = 0, term = 0;
-    const bool valid = bolt::for_each_field(data, [&](const bolt::ProtoField& f) {
+    const bool valid = for_each_field(data, [&](const ProtoField& f) {
       if (f.number == 1) index = f.varint;
       if (f.number == 2) term = f.varint;
       if (f.number == 3 && index <= behind_) take_configuration(f.bytes);
@@ -129,7 +129,7 @@ class WalReader {
 
   void take_configuration(std::string_view data) {
     out_.snapshot_members.clear();
-    bolt::for_each_field(data, [&](const bolt::ProtoField& f) {
+    for_each_field(data, [&](const ProtoField& f) {
       if (f.number <= 2 && !f.is_bytes) out_.snapshot_members.push_back(f.varint);
     });
   }
@@ -146,7 +146,7 @@ class WalReader {
   }
 
   bool take_metadata(std::string_view data) {
-    const bool valid = bolt::for_each_field(data, [&](const bolt::ProtoField& f) {
+    const bool valid = for_each_field(data, [&](const ProtoField& f) {
       if (f.number == 1) out_.member = f.varint;
       if (f.number == 2) out_.cluster = f.varint;
     });
@@ -154,7 +154,7 @@ class WalReader {
   }
   bool take_state(std::string_view data) {
     out_.term = out_.vote = out_.commit = 0;
-    const bool valid = bolt::for_each_field(data, [&](const bolt::ProtoField& f) {
+    const bool valid = for_each_field(data, [&](const ProtoField& f) {
       if (f.number == 1) out_.term = f.varint;
       if (f.number == 2) out_.vote = f.varint;
       if (f.number == 3) out_.commit = f.varint;
@@ -166,7 +166,7 @@ class WalReader {
   Result<bool> take_entry(std::string_view data) {
     WalEntry entry;
     std::string_view request;
-    const bool valid = bolt::for_each_field(data, [&](const bolt::ProtoField& f) {
+    const bool valid = for_each_field(data, [&](const ProtoField& f) {
       if (f.number == 1) entry.type = static_cast<uint32_t>(f.varint);
       if (f.number == 2) entry.term = f.varint;
       if (f.number == 3) entry.index = f.varint;
@@ -175,7 +175,7 @@ class WalReader {
     if (!valid) return false;
     entry.empty = request.empty();
     entry.v2 = entry.type == 0 && is_v2_request(request);
-    bolt::for_each_field(entry.v2 ? std::string_view() : request, [&](const bolt::ProtoField& f) {
+    for_each_field(entry.v2 ? std::string_view() : request, [&](const ProtoField& f) {
       if (f.is_bytes && f.number > 1 && f.number != 100) entry.request = f.number;  // 1: id of old, 100: header
     });
     out_.version_test |= entry.request == kVersionTest;

@@ -8,11 +8,11 @@
 
 #include <nlohmann/json.hpp>
 
-#include "server/bolt/proto_message.h"
+#include "base/proto_message.h"
 
 namespace fairlead::import {
 
-using Message = bolt::ProtoMessage;
+using Message = ProtoMessage;
 
 inline nlohmann::json parse_json(std::string_view text) {
   return nlohmann::json::parse(text, nullptr, /*allow_exceptions=*/false);

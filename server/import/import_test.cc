@@ -6,9 +6,9 @@
 
 #include "base/codec.h"
 #include "base/crc32c.h"
+#include "base/proto_message.h"
 #include "base/text.h"
 #include "server/bolt/etcd.h"
-#include "server/bolt/proto_message.h"
 #include "server/import/etcd_wal.h"
 #include "server/import/limit_list.h"
 #include "server/import/takeover.h"
@@ -332,8 +332,8 @@ TEST_F(Restore, WhatIsNoTreeIsRefused) {
 std::string message(std::initializer_list<std::pair<uint32_t, uint64_t>> fields, std::string_view data = {},
                     uint32_t data_field = 0) {
   std::string out;
-  for (auto [field, value] : fields) bolt::put_proto_number(out, field, value);
-  if (data_field) bolt::put_proto_bytes(out, data_field, data);
+  for (auto [field, value] : fields) put_proto_number(out, field, value);
+  if (data_field) put_proto_bytes(out, data_field, data);
   return out;
 }
 
@@ -345,7 +345,7 @@ class WalFile {
     std::string record = message({{1, type}});
     put_varint(record, 2 << 3);
     put_varint(record, crc_);
-    bolt::put_proto_bytes(record, 3, data);
+    put_proto_bytes(record, 3, data);
     frame(record);
   }
   void entry(uint64_t index, uint64_t term, const std::string& data, uint64_t type = 0) {

@@ -2,13 +2,13 @@
 
 #include <algorithm>
 
-#include "server/bolt/proto_message.h"
+#include "base/proto_message.h"
 
 namespace fairlead::import {
 
 bool is_v2_request(std::string_view data) {
   std::optional<std::string_view> method;
-  bolt::for_each_field(data, [&](const bolt::ProtoField& f) {
+  for_each_field(data, [&](const ProtoField& f) {
     if (f.number == 2 && !method) method = f.bytes;
   });
   return method && !method->empty() && std::ranges::all_of(*method, [](char c) { return c >= 'A' && c <= 'Z'; });
@@ -16,7 +16,7 @@ bool is_v2_request(std::string_view data) {
 
 V2Request parse_v2_request(std::string_view data) {
   V2Request r;
-  bolt::for_each_field(data, [&](const bolt::ProtoField& f) {
+  for_each_field(data, [&](const ProtoField& f) {
     if (f.number == 2) r.method = f.bytes;
     if (f.number == 3) r.path = f.bytes;
     if (f.number == 4) r.value = f.bytes;

@@ -2,75 +2,34 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <protozero/pbf_reader.hpp>
 
 #include "base/check.h"
-#include "base/codec.h"
+#include "proto/rpc.pb.h"
 
 namespace fairlead::sim {
 namespace {
 
-// Events are decoded with protozero, which shares no code with the server's encoder.
-constexpr uint32_t varint_field(uint32_t number) {
-  return protozero::tag_and_type(number, protozero::pbf_wire_type::varint);
-}
-constexpr uint32_t bytes_field(uint32_t number) {
-  return protozero::tag_and_type(number, protozero::pbf_wire_type::length_delimited);
-}
-
-bool read_kv(protozero::pbf_reader p, Kv& kv) {
-  while (p.next()) {
-    switch (p.tag_and_type()) {
-      case bytes_field(1):
-        kv.key = p.get_bytes();
-        break;
-      case varint_field(2):
-        kv.create_revision = p.get_int64();
-        break;
-      case varint_field(3):
-        kv.mod_revision = p.get_int64();
-        break;
-      case varint_field(4):
-        kv.version = p.get_int64();
-        break;
-      case bytes_field(5):
-        kv.value = p.get_bytes();
-        break;
-      case varint_field(6):
-        kv.lease = p.get_int64();
-        break;
-      default:
-        return false;
-    }
-  }
-  return true;
+// Events are decoded with the Protobuf library, which shares no code with the server's encoder.
+void read_kv(const mvccpb::KeyValue& from, Kv& kv) {
+  kv.key = from.key();
+  kv.create_revision = from.create_revision();
+  kv.mod_revision = from.mod_revision();
+  kv.version = from.version();
+  kv.value = from.value();
+  kv.lease = from.lease();
 }
 
 // `field`: tag of field 11, length, mvccpb.Event.
-bool read_event(std::string_view field, SeenEvent& event) try {
-  protozero::pbf_reader outer(field.data(), field.size());
-  if (!outer.next() || outer.tag_and_type() != bytes_field(11)) return false;
-  protozero::pbf_reader p = outer.get_message();
-  if (outer.next()) return false;
-  while (p.next()) {
-    switch (p.tag_and_type()) {
-      case varint_field(1):
-        event.put = p.get_uint64() == 0;
-        break;
-      case bytes_field(2):
-        if (!read_kv(p.get_message(), event.kv)) return false;
-        break;
-      case bytes_field(3):
-        event.has_prev = true;
-        if (!read_kv(p.get_message(), event.prev)) return false;
-        break;
-      default:
-        return false;
-    }
-  }
-  return true;
-} catch (const protozero::exception&) {
-  return false;
+bool read_event(std::string_view field, SeenEvent& event) {
+  etcdserverpb::WatchResponse response;
+  if (!response.ParseFromString(std::string(field)) || response.events_size() != 1) return false;
+  const mvccpb::Event& from = response.events(0);
+  event.put = from.type() == mvccpb::Event::PUT;
+  event.has_prev = from.has_prev_kv();
+  read_kv(from.kv(), event.kv);
+  if (event.has_prev) read_kv(from.prev_kv(), event.prev);
+  response.DiscardUnknownFields();
+  return response.ByteSizeLong() == field.size();
 }
 
 }  // namespace

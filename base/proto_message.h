@@ -1,16 +1,15 @@
-// Reads and writes etcd's stored protobuf messages by field number, using protozero. The input is untrusted: these
-// wrappers never throw, and never reach protozero's assertions about wire types.
+// Reads and writes Protobuf messages by field number, without a schema. The input may be corrupt.
 #pragma once
 
 #include <cstdint>
-#include <protozero/pbf_reader.hpp>
-#include <protozero/pbf_writer.hpp>
 #include <string>
 #include <string_view>
 
 #include "base/codec.h"
 
-namespace fairlead::bolt {
+namespace fairlead {
+
+enum ProtoWireType : uint8_t { kWireVarint = 0, kWireFixed64 = 1, kWireBytes = 2, kWireFixed32 = 5 };
 
 struct ProtoField {
   uint32_t number = 0;
@@ -22,31 +21,27 @@ struct ProtoField {
 // Calls `visit` for each field in order. Stops and returns false at the first malformed field.
 template <typename Visit>
 bool for_each_field(std::string_view message, Visit visit) {
-  using Type = protozero::pbf_wire_type;
-  protozero::pbf_reader in(message.data(), message.size());
-  // protozero silently truncates oversized tags, lengths and varints, which would hide corruption.
-  auto next_varint_fits = [&](uint64_t max) {
-    fairlead::Reader rest(message.substr(message.size() - in.length()));
-    return rest.varint() <= max && rest.ok();
-  };
-  try {
-    while (in) {
-      if (!next_varint_fits(UINT32_MAX) || !in.next()) return false;
-      ProtoField field{in.tag(), in.has_wire_type(Type::length_delimited)};
-      if (field.is_bytes) {
-        if (!next_varint_fits(UINT32_MAX)) return false;
-        const protozero::data_view view = in.get_view();
-        field.bytes = {view.data(), view.size()};
-      } else if (in.has_wire_type(Type::varint)) {
-        if (!next_varint_fits(UINT64_MAX)) return false;
-        field.varint = in.get_uint64();
-      } else {
-        field.varint = in.has_wire_type(Type::fixed64) ? in.get_fixed64() : in.get_fixed32();
-      }
-      visit(field);
+  for (Reader in(message); !in.at_end();) {
+    const uint64_t tag = in.varint();
+    ProtoField field{static_cast<uint32_t>(tag >> 3), (tag & 7) == kWireBytes};
+    switch (tag & 7) {
+      case kWireVarint:
+        field.varint = in.varint();
+        break;
+      case kWireFixed64:
+        field.varint = in.fixed<uint64_t>();
+        break;
+      case kWireBytes:
+        field.bytes = in.lengthed();
+        break;
+      case kWireFixed32:
+        field.varint = in.fixed<uint32_t>();
+        break;
+      default:
+        return false;
     }
-  } catch (const protozero::exception&) {
-    return false;
+    if (!in.ok() || tag > UINT32_MAX || field.number == 0) return false;
+    visit(field);
   }
   return true;
 }
@@ -76,10 +71,14 @@ class ProtoMessage {
 
 // Both functions omit zero and empty values, as proto3 serializers do.
 inline void put_proto_number(std::string& out, uint32_t field, uint64_t value) {
-  if (value != 0) protozero::pbf_writer(out).add_uint64(field, value);
+  if (value == 0) return;
+  put_varint(out, field << 3 | kWireVarint);
+  put_varint(out, value);
 }
 inline void put_proto_bytes(std::string& out, uint32_t field, std::string_view value) {
-  if (!value.empty()) protozero::pbf_writer(out).add_bytes(field, value.data(), value.size());
+  if (value.empty()) return;
+  put_varint(out, field << 3 | kWireBytes);
+  put_lengthed(out, value);
 }
 
-}  // namespace fairlead::bolt
+}  // namespace fairlead
