@@ -97,7 +97,7 @@ spec:
                 type: object
                 properties:
                   nodeSelector:
-                    description: Required node labels. kubernetes.io/arch defaults to amd64.
+                    description: Required node labels. For Fairlead 0.1.0, kubernetes.io/arch defaults to amd64.
                     type: object
                     maxProperties: 32
                     additionalProperties: {type: string, maxLength: 63}

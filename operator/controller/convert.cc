@@ -28,7 +28,7 @@ const char* role_of(const plan::MemberReport& m) {
   return m.learner ? "Learner" : m.leader ? "Leader" : "Follower";
 }
 
-// Pods of the first release have the state among their arguments, where nobody can change it.
+// Pods of the first release have the state among their arguments, which cannot be changed.
 void read_start_state(const Json& pod, plan::Pod* p) {
   const std::string marked = kube::string_at(pod, {"metadata", "annotations", kAnnotationState});
   p->state = marked == "new" ? plan::StartState::kNew : plan::StartState::kExisting;
@@ -188,7 +188,8 @@ crd::ClusterStatus make_status(const plan::Report& report, const plan::Journal& 
   s.quorum = std::to_string(report.ready_replicas) + "/" + std::to_string(report.voters) + " (needs " +
              std::to_string(plan::quorum(report.voters)) + ")";
   s.version = report.version;
-  s.fairlead_version = report.fairlead_version;
+  // The last known version is kept while all members are down, because it restricts where their pods can run.
+  s.fairlead_version = report.fairlead_version.empty() ? previous.status.fairlead_version : report.fairlead_version;
   if (report.db_size_bytes != 0) s.db_size = format_bytes(report.db_size_bytes);
   for (const plan::MemberReport& m : report.members) {
     s.members.push_back({m.name, hex_or_empty(m.id.value), m.healthy, role_of(m), m.version, m.volume_uid, m.reason,

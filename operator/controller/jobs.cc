@@ -126,7 +126,8 @@ class JobBuilder {
   // Uses the members' nodes, because a restored volume may be tied to its node. There is no anti-affinity, because
   // every node may already run a member.
   void place() {
-    set_scheduling({}, crd::json_of(target_.scheduling), pod_);
+    const bool amd64_only = needs_amd64(string_at(container_, {"image"}), cluster_.status.fairlead_version);
+    set_scheduling({}, crd::json_of(target_.scheduling), amd64_only, pod_);
     pod_.erase("topologySpreadConstraints");
     pod_["affinity"].erase("podAntiAffinity");
   }

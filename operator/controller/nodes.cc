@@ -60,7 +60,9 @@ Status read_nodes(kube::Api& api, View* view) {
     o.nodes.push_back(node_to_plan(node, scheduling));
   }
   Json pod_spec;
-  set_scheduling(view->cluster, scheduling, pod_spec);
+  const auto& status = view->parsed.status;
+  set_scheduling(view->cluster, scheduling, needs_amd64(status.journal.target.image, status.fairlead_version),
+                 pod_spec);
   const auto add_sample = [&](std::vector<std::string> terms) -> Status {
     for (const auto& label : pod_spec["nodeSelector"].items())
       terms.push_back(label.key() + "=" + label.value().get<std::string>());

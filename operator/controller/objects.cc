@@ -320,11 +320,15 @@ Json permission_fixer(const plan::Target& target, const char* volume, const std:
           {"volumeMounts", Json::array({{{"name", volume}, {"mountPath", path}}})}};
 }
 
+bool needs_amd64(std::string_view image, std::string_view running_version) {
+  return image.find(":0.1.0") != std::string_view::npos || running_version == "0.1.0";
+}
+
 // Which nodes it may run on: as the spec says, and where it says nothing, on different nodes and in different zones if
 // possible.
-void set_scheduling(const Json& cluster, const Json& wanted, Json& pod_spec) {
+void set_scheduling(const Json& cluster, const Json& wanted, bool amd64_only, Json& pod_spec) {
   const Json own = {{"matchLabels", {{kLabelCluster, kube::name_of(cluster)}}}};
-  pod_spec["nodeSelector"] = {{"kubernetes.io/arch", "amd64"}};  // what the images are built for
+  if (amd64_only) pod_spec["nodeSelector"] = {{"kubernetes.io/arch", "amd64"}};
   pod_spec["affinity"] = anti_affinity(cluster);
   pod_spec["topologySpreadConstraints"] = Json::array({{{"maxSkew", 1},
                                                         {"topologyKey", "topology.kubernetes.io/zone"},
@@ -410,7 +414,8 @@ Json pod_object(const Json& cluster, const Json& member, const plan::Journal& re
           {"volumes", Json::array({volume("data", name)})}};
   spec.update(restricted_pod_spec(journal.target));
   if (needs_certificates(journal.target)) spec["volumes"].push_back(certificates_volume(kube::name_of(cluster)));
-  set_scheduling(cluster, crd::json_of(target.scheduling), spec);
+  const bool amd64_only = needs_amd64(target.image, kube::string_at(cluster, {"status", "fairleadVersion"}));
+  set_scheduling(cluster, crd::json_of(target.scheduling), amd64_only, spec);
   for (const std::string& secret : settings.pull_secrets) spec["imagePullSecrets"].push_back({{"name", secret}});
   if (journal.target.fix_permissions) {
     spec["initContainers"].push_back(permission_fixer(journal.target, "data", kVolumePath));

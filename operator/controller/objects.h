@@ -100,7 +100,9 @@ Json restricted_pod_spec(const plan::Target& target);
 void order_search_domains(const kube::ObjectKey& cluster, const std::string& cluster_domain, Json& container);
 Json locked_down();  // a container's securityContext
 Json permission_fixer(const plan::Target& target, const char* volume, const std::string& path);
-void set_scheduling(const Json& cluster, const Json& wanted, Json& pod_spec);
+// Fairlead 0.1.0 was built only for amd64.
+bool needs_amd64(std::string_view image, std::string_view running_version);
+void set_scheduling(const Json& cluster, const Json& wanted, bool amd64_only, Json& pod_spec);
 // Of `fairleadctl snapshot restore`, for the only member of a new cluster. It may run again: then it has no effect.
 std::vector<std::string> first_member_arguments(const kube::ObjectKey& cluster, const std::string& name,
                                                 const plan::Journal& journal, const std::string& token);

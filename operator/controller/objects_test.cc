@@ -130,6 +130,25 @@ TEST(Objects, MembersSpreadAndJobsMayRunBesideThem) {
   EXPECT_TRUE(holds(job, wanted));
 }
 
+TEST(Objects, OnlyTheFirstVersionIsRestrictedToAmd64) {
+  for (const auto& [image, version, architecture] : {std::tuple{"fairlead:0.2.0", "", ""},
+                                                     {"fairlead:dev", "0.2.0", ""},
+                                                     {"fairlead:0.1.0", "0.2.0", "amd64"},
+                                                     {"fairlead:dev", "0.1.0", "amd64"}}) {
+    crd::Cluster cluster;
+    cluster.status.journal = journal_of_two();
+    cluster.status.journal.target.image = image;
+    cluster.status.fairlead_version = version;
+    Json live = live_cluster();
+    live["status"]["fairleadVersion"] = version;
+    const Json member = pod_object(live, member_object(live, "demo-a"), cluster.status.journal, {});
+    const Json job = backup_job({}, plan::Task::kDrill, cluster, {})["spec"]["template"];
+    for (const Json* pod : {&member, &job})
+      EXPECT_EQ(kube::string_at(*pod, {"spec", "nodeSelector", "kubernetes.io/arch"}), architecture)
+          << image << version;
+  }
+}
+
 TEST(Objects, ABackupAsksFollowersFirstAndReachesItsStore) {
   crd::Cluster cluster;
   cluster.meta = {"ns", "demo", "C"};

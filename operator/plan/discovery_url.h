@@ -1,7 +1,7 @@
 // Support for bootstrapping from a v2 discovery URL, as with etcd's --discovery.
 //
 // The operator stores such a URL in its v3 discovery settings, as the only endpoint and also as the token, because the
-// server derives the initial member IDs from the URL. Whoever creates the URL sets the cluster size.
+// server derives the initial member IDs from the URL. The cluster size is set when the URL is created.
 #pragma once
 
 #include <string_view>
