@@ -8,7 +8,7 @@
 
 FROM debian:bookworm-slim AS build
 COPY dev /src/dev
-COPY tools/dev/common.sh tools/dev/requirements.sh tools/dev/setup.sh /src/tools/dev/
+COPY tools/dev/common.sh tools/dev/requirements.sh tools/dev/setup.sh tools/dev/toolchain.sh /src/tools/dev/
 RUN /src/dev setup --build
 COPY . /src
 RUN cd /src && CI=true ./dev build

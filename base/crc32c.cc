@@ -5,6 +5,12 @@
 
 #ifdef __SSE4_2__
 #include <nmmintrin.h>
+#define FAIRLEAD_CRC32C_BYTE _mm_crc32_u8
+#define FAIRLEAD_CRC32C_WORD _mm_crc32_u64
+#elif defined(__ARM_FEATURE_CRC32)
+#include <arm_acle.h>
+#define FAIRLEAD_CRC32C_BYTE __crc32cb
+#define FAIRLEAD_CRC32C_WORD __crc32cd
 #endif
 
 namespace fairlead {
@@ -21,7 +27,7 @@ constexpr std::array<uint32_t, 256> make_table() {
 }
 constexpr auto kTable = make_table();
 
-#ifdef __SSE4_2__
+#ifdef FAIRLEAD_CRC32C_WORD
 // The instruction takes three cycles, and one can begin in each. So three lanes are computed side by side.
 constexpr size_t kLaneBytes = 256;
 
@@ -46,7 +52,7 @@ uint64_t skip_lane(uint64_t crc) {
 uint64_t add_word(uint64_t crc, const char* at) {
   uint64_t word;
   std::memcpy(&word, at, sizeof word);
-  return _mm_crc32_u64(crc, word);
+  return FAIRLEAD_CRC32C_WORD(crc, word);
 }
 #endif
 
@@ -61,7 +67,7 @@ uint32_t extend_portable(uint32_t seed, std::string_view data) {
 }  // namespace crc32c_internal
 
 uint32_t crc32c_extend(uint32_t seed, std::string_view data) {
-#ifdef __SSE4_2__
+#ifdef FAIRLEAD_CRC32C_WORD
   const char* p = data.data();
   size_t n = data.size();
   uint64_t crc = static_cast<uint32_t>(~seed);
@@ -76,7 +82,7 @@ uint32_t crc32c_extend(uint32_t seed, std::string_view data) {
   }
   for (; n >= 8; n -= 8, p += 8) crc = add_word(crc, p);
   auto crc32 = static_cast<uint32_t>(crc);
-  for (; n > 0; --n, ++p) crc32 = _mm_crc32_u8(crc32, static_cast<unsigned char>(*p));
+  for (; n > 0; --n, ++p) crc32 = FAIRLEAD_CRC32C_BYTE(crc32, static_cast<unsigned char>(*p));
   return ~crc32;
 #else
   return crc32c_internal::extend_portable(seed, data);

@@ -1,14 +1,10 @@
 # fairlead-bench: the load generator, the client side of our own net. fairlead-bench-grpc: the same put and read load
-# through gRPC C++, as a second opinion; left out where gRPC C++ is not installed.
+# through gRPC C++, as a second opinion.
 fairlead_library(fairlead_bench_common SOURCES messages.cc options.cc result.cc DEPS fairlead_base)
-fairlead_binary(fairlead-bench
+fairlead_benchmark(fairlead-bench
   SOURCES load.cc auth_load.cc closed_loop.cc crowd.cc gateway_load.cc lease_load.cc
   SOURCES watch_lists_load.cc probes.cc
   SOURCES list_load.cc watch_load.cc zookeeper_load.cc
   DEPS fairlead_bench_common fairlead_net fairlead_io)
-set_target_properties(fairlead-bench PROPERTIES EXCLUDE_FROM_ALL TRUE)
-if(TARGET fairlead_proto_grpc)
-  fairlead_binary(fairlead-bench-grpc SOURCES load_grpc.cc DEPS fairlead_bench_common fairlead_proto_grpc)
-  set_target_properties(fairlead-bench-grpc PROPERTIES EXCLUDE_FROM_ALL TRUE)
-endif()
+fairlead_benchmark(fairlead-bench-grpc SOURCES load_grpc.cc DEPS fairlead_bench_common fairlead_proto_grpc)
 fairlead_test(bench_test SOURCES bench_test.cc DEPS fairlead_bench_common fairlead_proto)

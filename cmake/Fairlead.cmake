@@ -3,6 +3,7 @@
 #   fairlead_library(NAME SOURCES... DEPS...)   a static library, headers included as "server/raft/raft.h"
 #   fairlead_test(NAME SOURCES... DEPS...)      a GoogleTest program, run by ctest
 #   fairlead_binary(NAME SOURCES... DEPS...)    a program in build/<preset>/bin
+#   fairlead_benchmark(NAME SOURCES... DEPS...) a program that is built by name, or with FAIRLEAD_BENCHMARKS
 #   fairlead_fuzz(NAME SOURCES... DEPS...)      a fuzz target (fuzz/README.md); elsewhere a test over its corpus
 #   fairlead_precompile(NAME HEADER...)         headers that several translation units of a target share
 #
@@ -10,20 +11,22 @@
 # repeated. COLD_SOURCES is the same with less optimization, for code that does not run for each request or key.
 # docs/decisions/0023-unity-builds.md has the measurements.
 
-find_package(Threads REQUIRED)
-if(FAIRLEAD_TESTS)
-  enable_testing()
-  find_package(GTest REQUIRED)
-  include(GoogleTest)
-endif()
-
 add_compile_options(-Wall -Wextra -Wshadow -Wnon-virtual-dtor -Wimplicit-fallthrough
   -Werror=return-type -Werror=unused-result -fno-omit-frame-pointer
   # a build path in a binary would make two builds of one commit differ
   -ffile-prefix-map=${CMAKE_SOURCE_DIR}/=)
-# Our only processor family so far: SSE4.2 has the CRC32C instruction (x86-64-v2).
+# Both baselines include the CRC32C instructions. A processor that is named in CXXFLAGS takes precedence.
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
-  add_compile_options(-march=x86-64-v2)
+  set(baseline x86-64-v2)
+elseif(CMAKE_SYSTEM_PROCESSOR MATCHES "aarch64|arm64")
+  set(baseline armv8-a+crc)
+  # Members on both architectures must compute identical results.
+  add_compile_options(-fsigned-char -ffp-contract=off -Wno-psabi)
+else()
+  message(FATAL_ERROR "Fairlead supports x86-64 and arm64, not ${CMAKE_SYSTEM_PROCESSOR}")
+endif()
+if(NOT CMAKE_CXX_FLAGS MATCHES "-m(arch|cpu)=")
+  add_compile_options(-march=${baseline})
 endif()
 if(FAIRLEAD_SANITIZE)
   add_compile_options(-fsanitize=${FAIRLEAD_SANITIZE} -fno-sanitize-recover=all)
@@ -41,7 +44,8 @@ if(FAIRLEAD_FAILPOINTS)
   add_compile_definitions(FAIRLEAD_FAILPOINTS=1)
 endif()
 
-find_program(FAIRLEAD_MOLD ld.mold)
+include(CheckLinkerFlag)
+check_linker_flag(CXX -fuse-ld=mold FAIRLEAD_MOLD)
 if(FAIRLEAD_MOLD AND NOT FAIRLEAD_SANITIZE)
   add_link_options(-fuse-ld=mold)
 endif()
@@ -147,6 +151,13 @@ function(fairlead_binary name)
   fairlead_fill_target(${name} PRIVATE ${ARGN} DEPS Threads::Threads)
 endfunction()
 
+function(fairlead_benchmark name)
+  fairlead_binary(${name} ${ARGN})
+  if(NOT FAIRLEAD_BENCHMARKS)
+    set_target_properties(${name} PROPERTIES EXCLUDE_FROM_ALL TRUE)
+  endif()
+endfunction()
+
 function(fairlead_test name)
   if(NOT FAIRLEAD_TESTS)
     return()
@@ -155,7 +166,7 @@ function(fairlead_test name)
   set_target_properties(${name} PROPERTIES FAIRLEAD_PROFILE test RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
   # One ctest entry a program: a thousand process starts cost more than they tell.
   add_test(NAME ${name} COMMAND ${name} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-  set_tests_properties(${name} PROPERTIES TIMEOUT 300)
+  set_tests_properties(${name} PROPERTIES TIMEOUT $<IF:$<BOOL:${CMAKE_CROSSCOMPILING}>,3000,300>)
 endfunction()
 
 # Each file still names what it needs: the build for failpoints, which has only the server, is without this.
@@ -182,5 +193,3 @@ function(fairlead_fuzz name)
     set_tests_properties(${target}_corpus PROPERTIES TIMEOUT 120)
   endif()
 endfunction()
-
-include(${CMAKE_CURRENT_LIST_DIR}/Standalone.cmake)

@@ -3,6 +3,7 @@
 
 #include <cstdio>
 
+#include "base/build_info.h"
 #include "base/version.h"
 #include "base/x509_issuer.h"
 #include "ctl/cli/exit.h"
@@ -156,6 +157,10 @@ int main(int argc, char** argv) {
   else
     fairlead::ctl::add_both(root);
   std::vector<std::string> args(argv + 1, argv + argc);
-  if (!fairlead::ctl::speaks_as_etcd && args == std::vector<std::string>{"--version"}) args = {"version"};
+  if (!fairlead::ctl::speaks_as_etcd && args == std::vector<std::string>{"--version"}) {
+    root.execute({"version"});
+    puts(fairlead::build_details().c_str());
+    fairlead::ctl::leave(0);
+  }
   fairlead::ctl::leave(name == "etcdutl" ? root.execute(args) : fairlead::ctl::execute_either(root, args));
 }

@@ -1,2 +1,4 @@
 # Programs of the end-to-end tests that are in C++.
-add_subdirectory(clients/cpp)
+if(TARGET Deps::httplib)
+  add_subdirectory(clients/cpp)
+endif()

@@ -1,2 +1,2 @@
-find_package(CURL REQUIRED)  # Only the headers are needed, because curl.cc loads the library at run time.
-fairlead_library(fairlead_http COLD_SOURCES client.cc curl.cc proxy.cc DEPS fairlead_base ${CMAKE_DL_LIBS})
+# curl.cc is a separate object, because static programs replace it.
+fairlead_library(fairlead_http COLD_SOURCES client.cc proxy.cc COLD_SOURCES curl.cc DEPS fairlead_base Deps::curl ${CMAKE_DL_LIBS})

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "base/http/curl.h"
+#include "base/os/ca_bundle.h"
 #include "base/text.h"
 #include "base/units.h"
 #include "base/url.h"
@@ -298,13 +299,6 @@ Status load_library() {
   return failed_precondition("cannot load libcurl: " + error + "; on Debian, install the package libcurl4");
 }
 
-std::string system_ca_file() {
-  // The program and its libcurl may have been built for another distribution, so libcurl's default is not used.
-  for (const char* file : {static_cast<const char*>(std::getenv("SSL_CERT_FILE")), "/etc/ssl/certs/ca-certificates.crt",
-                           "/etc/pki/tls/certs/ca-bundle.crt", "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
-                           "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"})
-    if (file != nullptr && access(file, R_OK) == 0) return file;
-  return "";
-}
+std::string system_ca_file() { return os::ca_bundle(); }
 
 }  // namespace fairlead::http

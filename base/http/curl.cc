@@ -9,9 +9,10 @@ const Curl& Curl::get() {
   return curl;
 }
 
-Curl::Curl() {
-  if (load_error.empty() && global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) load_error = "initialization failed";
-}
+#ifdef FAIRLEAD_STATIC
+#define FAIRLEAD_CURL_BIND(name) this->name = &curl_##name;
+#else
+#define FAIRLEAD_CURL_BIND(name) this->name = reinterpret_cast<decltype(name)>(load("curl_" #name));
 
 void* Curl::load(const char* name) {
   if (!load_error.empty()) return nullptr;
@@ -19,6 +20,12 @@ void* Curl::load(const char* name) {
   void* const function = library != nullptr ? dlsym(library, name) : nullptr;
   if (function == nullptr) load_error = dlerror();
   return function;
+}
+#endif
+
+Curl::Curl() {
+  FAIRLEAD_CURL_FUNCTIONS(FAIRLEAD_CURL_BIND)
+  if (load_error.empty() && global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) load_error = "initialization failed";
 }
 
 }  // namespace fairlead::http

@@ -1,10 +1,29 @@
 // Loads libcurl on first use. It depends on 25 other libraries, and loading them takes longer than most fairleadctl
-// commands, which do not need it. Thread-safe.
+// commands, which do not need it. Static programs link a minimal libcurl instead. Thread-safe.
 #pragma once
 
 #include <curl/curl.h>
 
 #include <string>
+
+#define FAIRLEAD_CURL_FUNCTIONS(X) \
+  X(global_init)                   \
+  X(easy_init)                     \
+  X(easy_cleanup)                  \
+  X(easy_setopt)                   \
+  X(easy_getinfo)                  \
+  X(easy_strerror)                 \
+  X(slist_append)                  \
+  X(slist_free_all)                \
+  X(getdate)                       \
+  X(multi_init)                    \
+  X(multi_cleanup)                 \
+  X(multi_add_handle)              \
+  X(multi_remove_handle)           \
+  X(multi_perform)                 \
+  X(multi_poll)                    \
+  X(multi_wakeup)                  \
+  X(multi_info_read)
 
 namespace fairlead::http {
 
@@ -14,26 +33,9 @@ class Curl {
 
   std::string load_error;  // If this is not empty, no function may be called.
 
-#define FAIRLEAD_CURL_FUNCTION(name) \
-  decltype(&curl_##name) name = reinterpret_cast<decltype(&curl_##name)>(load("curl_" #name))
-  FAIRLEAD_CURL_FUNCTION(global_init);
-  FAIRLEAD_CURL_FUNCTION(easy_init);
-  FAIRLEAD_CURL_FUNCTION(easy_cleanup);
-  FAIRLEAD_CURL_FUNCTION(easy_setopt);
-  FAIRLEAD_CURL_FUNCTION(easy_getinfo);
-  FAIRLEAD_CURL_FUNCTION(easy_strerror);
-  FAIRLEAD_CURL_FUNCTION(slist_append);
-  FAIRLEAD_CURL_FUNCTION(slist_free_all);
-  FAIRLEAD_CURL_FUNCTION(getdate);
-  FAIRLEAD_CURL_FUNCTION(multi_init);
-  FAIRLEAD_CURL_FUNCTION(multi_cleanup);
-  FAIRLEAD_CURL_FUNCTION(multi_add_handle);
-  FAIRLEAD_CURL_FUNCTION(multi_remove_handle);
-  FAIRLEAD_CURL_FUNCTION(multi_perform);
-  FAIRLEAD_CURL_FUNCTION(multi_poll);
-  FAIRLEAD_CURL_FUNCTION(multi_wakeup);
-  FAIRLEAD_CURL_FUNCTION(multi_info_read);
-#undef FAIRLEAD_CURL_FUNCTION
+#define FAIRLEAD_CURL_DECLARE(name) decltype(&curl_##name) name = nullptr;
+  FAIRLEAD_CURL_FUNCTIONS(FAIRLEAD_CURL_DECLARE)
+#undef FAIRLEAD_CURL_DECLARE
 
  private:
   Curl();

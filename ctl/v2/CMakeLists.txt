@@ -1,4 +1,3 @@
-find_package(nlohmann_json REQUIRED)
 fairlead_library(fairlead_ctl_v2
   COLD_SOURCES auth.cc cluster.cc documents.cc dump.cc grammar.cc import.cc keys.cc members.cc nodes.cc program.cc request.cc
     settings.cc terminal.cc

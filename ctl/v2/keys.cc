@@ -11,6 +11,7 @@
 #include <cstring>
 #include <utility>
 
+#include "base/os/descriptors.h"
 #include "ctl/cli/exit.h"
 #include "ctl/v2/cluster.h"
 #include "ctl/v2/documents.h"
@@ -210,7 +211,7 @@ void start(std::vector<std::string> command, std::vector<std::string> environmen
   posix_spawn_file_actions_t files{};
   posix_spawn_file_actions_init(&files);
   posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-  posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
+  os::close_in_child_from(&files, STDERR_FILENO + 1);
   sigset_t ignored_here{};
   sigemptyset(&ignored_here);
   sigaddset(&ignored_here, SIGPIPE);

@@ -14,6 +14,7 @@ cmake_minimum_required(VERSION 3.22)
 project(small LANGUAGES CXX)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 set(FAIRLEAD_UNITY ON)
+find_package(Threads)
 include(cmake/Fairlead.cmake)
 fairlead_binary(small SOURCES src/main.cc src/code.cc)
 """

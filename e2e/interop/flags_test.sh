@@ -290,7 +290,7 @@ version_lines() {
   lines=$("$FAIRLEAD_BIN/fairlead" --version)
   [ "$(head -n 1 <<<"$lines")" = "$("$ETCD_BIN/etcd" --version | head -n 1)" ] &&
     [ "$(sed -n '2,4s/:.*//p' <<<"$lines")" = "$("$ETCD_BIN/etcd" --version | sed -n '2,4s/:.*//p')" ] &&
-    [ "$(sed -n 5p <<<"$lines" | cut -d: -f1)" = "Fairlead Version" ] && [ "$(wc -l <<<"$lines")" = 5 ]
+    [ "$(sed -n '5,$s/:.*//p' <<<"$lines")" = $'Fairlead Version\nCommit\nFeature level' ]
 }
 # Every flag of etcd's help is in the table, and works or has no effect in both helps at the same place of a line.
 help_names() {

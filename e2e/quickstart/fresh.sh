@@ -1,4 +1,4 @@
-# ./dev test fresh: each command of the README's quickstart, as the first command on a minimal Debian 12 without caches.
+# ./dev test fresh: runs the README's quickstart, or a plain CMake installation, on a minimal Debian without caches.
 # It tests the commit HEAD, not the working tree.
 
 # shellcheck source=../../tools/dev/debian.sh
@@ -10,7 +10,7 @@ fresh_machine() {
   tar -C "$machine" -xf "$debian_archive"
   cp /etc/resolv.conf "$machine/etc/"
   case $1 in
-    clone) git clone --quiet --no-hardlinks "$root" "$machine/src" ;;
+    clone) git clone --quiet "file://$root" "$machine/src" ;;
     archive) git -C "$root" archive --prefix=src/ HEAD | tar -C "$machine" -x ;;
   esac
 }
@@ -23,19 +23,30 @@ fresh_case() {
   local name=$1 user=$2 script=$3 home=/root begin=$SECONDS code=0
   [ "$user" = 0 ] || home=/tmp
   # unshare ignores SIGTERM. timeout passes it on to the whole process group.
-  quietly "$name" "$log_dir/${name//[^a-z]/-}.log" timeout --kill-after=2 2h unshare --mount --pid --kill-child sh -ec '
+  quietly "$name" "$log_dir/${name//[^a-z0-9]/-}.log" timeout --kill-after=2 2h unshare --mount --pid --kill-child sh -ec '
     mount --bind "$0" "$0"
     mount -t proc proc "$0/proc"
     mount --rbind /dev "$0/dev"
     mount --rbind /sys "$0/sys"
     exec "$@"' "$machine" chroot --userspec="$user:$user" "$machine" \
-    env -i -C /src HOME="$home" PATH=/usr/sbin:/usr/bin:/sbin:/bin ${http_proxy:+"http_proxy=$http_proxy"} \
+    env -i -C /src HOME="$home" PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
+    ${http_proxy:+"http_proxy=$http_proxy"} ${https_proxy:+"https_proxy=$https_proxy"} \
     bash -ec "$script; exit" || code=$?
   case_result $code "$name ($((SECONDS - begin)) s)"
 }
 
+# Leaves the machine with micromamba and CA certificates, but without a compiler, Python or root.
+add_micromamba() {
+  local program
+  program=$(type -P micromamba) || fail "./dev test fresh conda needs micromamba" "put it into PATH"
+  install -D "$program" "$machine/usr/local/bin/micromamba"
+  install -D -m 644 /etc/ssl/certs/ca-certificates.crt "$machine/etc/ssl/certs/ca-certificates.crt"
+  chown -R 65534:65534 "$machine/src"
+}
+
+# Each of these takes a description of the machine and a user ID.
 fresh_demo() {
-  fresh_case "demo from the $1" 0 '
+  fresh_case "demo, $1" "$2" '
     ./dev demo --local
     . ~/.cache/fairlead/local-demo/node/clients/demo.default.env
     build/bin/fairleadctl put color blue
@@ -43,30 +54,45 @@ fresh_demo() {
     ./dev demo --local down'
 }
 fresh_test() {
-  fresh_case "test from the $1" 0 './dev test'
+  fresh_case "test, $1" "$2" './dev test'
+  [ "$2" = 0 ] || return 0
   chown -R 65534:65534 "$machine/src"
-  fresh_case "test from the $1 again without root" 65534 './dev test'
+  fresh_case "test again without root, $1" 65534 './dev test'
+}
+fresh_cmake() {
+  fresh_case "cmake, $1" "$2" '
+    ./dev setup --build
+    cmake -B build
+    cmake --build build --parallel '"$jobs"'
+    ctest --test-dir build --parallel '"$jobs"' --output-on-failure
+    cmake --install build
+    rm -rf build
+    FAIRLEAD_BIN=/usr/local/bin /usr/bin/python3 -B -m pytest --short e2e/cluster/cluster_test.py e2e/local'
 }
 
-# test_fresh [demo | test] [archive | clone]
 test_fresh() {
-  local word source commands=() sources=()
+  local word source commands=() sources=() suite=bookworm user=0 toolchain=apt
   for word in "$@"; do
     case $word in
-      demo | test) commands+=("$word") ;;
+      demo | test | cmake) commands+=("$word") ;;
       archive | clone) sources+=("$word") ;;
-      *) fail "unknown argument '$word'" "./dev test fresh [demo | test] [archive | clone]" ;;
+      debian12) suite=bookworm ;;
+      debian13) suite=trixie ;;
+      conda) toolchain=conda user=65534 ;;
+      *) fail "unknown argument '$word'" "./dev test fresh [demo | test | cmake] [archive | clone] [debian12 | debian13] [conda]" ;;
     esac
   done
+  [[ $toolchain = apt || ${commands[*]} != *cmake* ]] || fail "the cmake test uses Debian's packages" "leave out 'conda'"
   [ ${#commands[@]} -gt 0 ] || commands=(demo test)
   [ ${#sources[@]} -gt 0 ] || sources=(archive clone)
-  say "The quickstart of commit $(git -C "$root" rev-parse --short HEAD) on a minimal Debian 12"
-  debian_base_archive
+  say "Commit $(git -C "$root" rev-parse --short HEAD) on a minimal Debian $suite, with packages from $toolchain"
+  debian_base_archive $suite
   for source in "${sources[@]}"; do
     for word in "${commands[@]}"; do
       trap remove_fresh_machine EXIT
       fresh_machine "$source"
-      "fresh_$word" "$source"
+      [ $toolchain = apt ] || add_micromamba
+      "fresh_$word" "$suite, $toolchain, $source" $user
       trap - EXIT
       remove_fresh_machine
     done

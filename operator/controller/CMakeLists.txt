@@ -1,16 +1,10 @@
-find_package(prometheus-cpp CONFIG REQUIRED COMPONENTS core)
-find_package(OpenSSL REQUIRED)
-
 fairlead_library(fairlead_controller
   COLD_SOURCES backup_objects.cc backup_reconciler.cc certificates.cc defaults.cc execute.cc jobs.cc log.cc metrics.cc pod_settings.cc
     objects.cc observe.cc operator.cc read_discovery_url.cc reconciler.cc requests.cc restores.cc results.cc status_server.cc convert.cc
     container_status.cc nodes.cc pod_check.cc volumes.cc
   DEPS fairlead_plan fairlead_crd fairlead_cron fairlead_http fairlead_kube fairlead_member fairlead_pki prometheus-cpp::core)
-target_link_libraries(fairlead_controller PRIVATE cpp-httplib OpenSSL::SSL OpenSSL::Crypto)
-# Debian's cpp-httplib is a compiled library, built with OpenSSL: class layouts depend on this macro.
-target_compile_definitions(fairlead_controller PRIVATE CPPHTTPLIB_OPENSSL_SUPPORT)
+target_link_libraries(fairlead_controller PRIVATE Deps::httplib OpenSSL::SSL OpenSSL::Crypto)
 
 if(FAIRLEAD_TESTS)
-  fairlead_test(controller_test SOURCES container_status_test.cc status_server_test.cc objects_test.cc read_discovery_url_test.cc DEPS fairlead_controller cpp-httplib OpenSSL::SSL OpenSSL::Crypto)
-  target_compile_definitions(controller_test PRIVATE CPPHTTPLIB_OPENSSL_SUPPORT)
+  fairlead_test(controller_test SOURCES container_status_test.cc status_server_test.cc objects_test.cc read_discovery_url_test.cc DEPS fairlead_controller Deps::httplib OpenSSL::SSL OpenSSL::Crypto)
 endif()

@@ -9,6 +9,8 @@
 #include <cerrno>
 #include <csignal>
 
+#include "base/os/descriptors.h"
+
 namespace fairlead::kube {
 
 namespace {
@@ -45,7 +47,7 @@ Result<pid_t> spawn(const Subprocess& process, int output_fd) {
   posix_spawn_file_actions_init(&files);
   posix_spawn_file_actions_adddup2(&files, output_fd, STDOUT_FILENO);
   if (!process.inherit_stdin) posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-  posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
+  os::close_in_child_from(&files, STDERR_FILENO + 1);
   posix_spawnattr_t attributes;
   posix_spawnattr_init(&attributes);
   reset_signals(&attributes);

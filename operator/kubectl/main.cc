@@ -3,8 +3,8 @@
 #include <CLI/CLI.hpp>
 #include <iostream>
 
+#include "base/build_info.h"
 #include "base/time.h"
-#include "base/version.h"
 #include "operator/kubectl/verbs.h"
 
 namespace fairlead::kubectl {
@@ -166,7 +166,7 @@ Exit parse_and_run(int argc, char** argv) {
   Command command;
   CLI::App app("Inspect and operate Fairlead clusters on Kubernetes.", "kubectl fairlead");
   app.fallthrough()->require_subcommand(0, 1);
-  app.set_version_flag("--version", "kubectl-fairlead " + std::string(kFairleadVersion));
+  app.set_version_flag("--version", version_text("kubectl-fairlead"));
   add_connection_flags(app, command.options.connection);
   add_verbs(app, command);
   try {

@@ -1,7 +1,3 @@
-find_package(Boost 1.74 REQUIRED)
-find_package(CLI11 REQUIRED)
-find_package(OpenSSL REQUIRED)
-
 # Preloaded into the programs of pods, which need not have a sanitizer's runtime.
 add_library(fairlead_pod_resolver MODULE pod_resolver.cc)
 target_compile_options(fairlead_pod_resolver PRIVATE -fno-sanitize=all -fno-exceptions -g0)
@@ -19,9 +15,9 @@ fairlead_library(fairlead_local
     volumes.cc
   COLD_SOURCES ${CMAKE_CURRENT_BINARY_DIR}/embedded.cc
   DEPS fairlead_apiserver fairlead_kube)
-target_include_directories(fairlead_local PRIVATE ${Boost_INCLUDE_DIRS})
+target_link_libraries(fairlead_local PRIVATE Deps::boost)
 target_link_libraries(fairlead_local PRIVATE OpenSSL::SSL OpenSSL::Crypto Threads::Threads)
 
-fairlead_binary(fairlead-local COLD_SOURCES main.cc DEPS fairlead_local CLI11::CLI11)
+fairlead_binary(fairlead-local COLD_SOURCES main.cc DEPS fairlead_local build_info CLI11::CLI11)
 
 fairlead_test(operator_local_test SOURCES local_test.cc DEPS fairlead_local)

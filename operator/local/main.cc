@@ -1,14 +1,14 @@
 // The entry point of fairlead-local, which `fairlead-operator local` also starts.
 #include <CLI/CLI.hpp>
 
-#include "base/version.h"
+#include "base/build_info.h"
 #include "operator/local/local.h"
 
 int main(int argc,
          char** argv) {  // NOLINT(bugprone-exception-escape): CLI11 throws otherwise only for bugs in this file
   fairlead::local::Options options;
   CLI::App app{"Runs FairleadClusters as local processes, without Kubernetes."};
-  app.set_version_flag("--version", "fairlead-local " + std::string(fairlead::kFairleadVersion));
+  app.set_version_flag("--version", fairlead::version_text("fairlead-local"));
   app.add_option("-f,--filename", options.files, "YAML file with objects to create; can be repeated");
   app.add_option("--port", options.port, "port of the API server on 127.0.0.1; 0 selects a free port")
       ->check(CLI::Range(0, 65535))

@@ -1,7 +1,6 @@
 #include "operator/local/process.h"
 
 #include <fcntl.h>
-#include <linux/landlock.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
@@ -12,26 +11,32 @@
 #include <csignal>
 #include <cstring>
 
+#include "base/os/descriptors.h"
 #include "operator/local/embedded.h"
 
 namespace fairlead::local {
 namespace {
 
 constexpr int kResolverFd = 3;
-constexpr int kCannotExecute = 126;               // as in a shell
-constexpr uint64_t kAccessTruncate = 1ULL << 14;  // Landlock 3, newer than Debian 12's headers
-constexpr uint64_t kAccessWrite =
-    LANDLOCK_ACCESS_FS_WRITE_FILE | LANDLOCK_ACCESS_FS_REMOVE_DIR | LANDLOCK_ACCESS_FS_REMOVE_FILE |
-    LANDLOCK_ACCESS_FS_MAKE_CHAR | LANDLOCK_ACCESS_FS_MAKE_DIR | LANDLOCK_ACCESS_FS_MAKE_REG |
-    LANDLOCK_ACCESS_FS_MAKE_SOCK | LANDLOCK_ACCESS_FS_MAKE_FIFO | LANDLOCK_ACCESS_FS_MAKE_BLOCK |
-    LANDLOCK_ACCESS_FS_MAKE_SYM | LANDLOCK_ACCESS_FS_REFER;
+constexpr int kCannotExecute = 126;  // as in a shell
 
-long landlock_version() { return ::syscall(SYS_landlock_create_ruleset, nullptr, 0, LANDLOCK_CREATE_RULESET_VERSION); }
+// The ABI of landlock(7). The kernel headers that come with older C libraries lack it.
+constexpr long kLandlockCreateRuleset = 444, kLandlockAddRule = 445, kLandlockRestrictSelf = 446;
+constexpr int kLandlockQueryVersion = 1, kLandlockPathBeneath = 1;
+constexpr uint64_t kAccessWriteFile = 1ULL << 1;
+constexpr uint64_t kAccessWrite = kAccessWriteFile | 0x3ff0;  // and LANDLOCK_ACCESS_FS_REMOVE_*, MAKE_* and REFER
+constexpr uint64_t kAccessTruncate = 1ULL << 14;              // since version 3
+struct [[gnu::packed]] PathBeneath {
+  uint64_t allowed_access;
+  int32_t parent_fd;
+};
+
+long landlock_version() { return ::syscall(kLandlockCreateRuleset, nullptr, 0L, kLandlockQueryVersion); }
 
 Status allow(const Descriptor& rules, const Path& path, uint64_t access) {
   const Descriptor file(::open(path.c_str(), O_PATH | O_CLOEXEC));
-  const landlock_path_beneath_attr rule{access, file.get()};
-  if (file.is_open() && ::syscall(SYS_landlock_add_rule, rules.get(), LANDLOCK_RULE_PATH_BENEATH, &rule, 0) == 0) {
+  const PathBeneath rule{access, file.get()};
+  if (file.is_open() && ::syscall(kLandlockAddRule, rules.get(), kLandlockPathBeneath, &rule, 0) == 0) {
     return {};
   }
   return io_error("cannot make the pod's sandbox allow writes to " + path.string(), errno);
@@ -39,12 +44,11 @@ Status allow(const Descriptor& rules, const Path& path, uint64_t access) {
 
 Result<Descriptor> write_rules(const std::vector<Path>& writable) {
   if (!can_restrict_writes()) return Descriptor();
-  landlock_ruleset_attr handled{};
-  handled.handled_access_fs = kAccessWrite | (landlock_version() >= 3 ? kAccessTruncate : 0);
-  Descriptor rules(static_cast<int>(::syscall(SYS_landlock_create_ruleset, &handled, sizeof handled, 0)));
+  const uint64_t handled = kAccessWrite | (landlock_version() >= 3 ? kAccessTruncate : 0);
+  Descriptor rules(static_cast<int>(::syscall(kLandlockCreateRuleset, &handled, sizeof handled, 0)));
   if (!rules.is_open()) return io_error("cannot create Landlock rules to sandbox the pod", errno);
-  for (const Path& path : writable) RETURN_IF_ERROR(allow(rules, path, handled.handled_access_fs));
-  RETURN_IF_ERROR(allow(rules, "/dev/null", LANDLOCK_ACCESS_FS_WRITE_FILE));
+  for (const Path& path : writable) RETURN_IF_ERROR(allow(rules, path, handled));
+  RETURN_IF_ERROR(allow(rules, "/dev/null", kAccessWriteFile));
   return rules;
 }
 
@@ -77,7 +81,7 @@ struct Child {
     // In a process group of its own, a Ctrl-C reaches the parent alone.
     return ::prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && ::getppid() == parent && ::setpgid(0, 0) == 0 &&
            ::prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 &&
-           (!rules.is_open() || ::syscall(SYS_landlock_restrict_self, rules.get(), 0) == 0);
+           (!rules.is_open() || ::syscall(kLandlockRestrictSelf, rules.get(), 0) == 0);
   }
 
   [[noreturn]] void execute() const {
@@ -87,10 +91,11 @@ struct Child {
     if (::dup2(input.get(), STDIN_FILENO) >= 0 && ::dup2(log.get(), STDOUT_FILENO) >= 0 &&
         ::dup2(log.get(), STDERR_FILENO) >= 0 && ::chdir(launch.directory.c_str()) == 0 && confine() &&
         ::dup2(resolver.get(), kResolverFd) >= 0 && ::fcntl(kResolverFd, F_SETFD, 0) == 0) {
-      ::closefrom(kResolverFd + 1);  // the sockets of httplib and Asio lack O_CLOEXEC
+      os::close_from(kResolverFd + 1);  // the sockets of httplib and Asio lack O_CLOEXEC
       ::execve(launch.program.c_str(), arguments.data(), environment.data());
     }
-    for (const char* part : {"cannot execute ", launch.program.c_str(), ": ", ::strerrordesc_np(errno), "\n"}) {
+    for (const char* part :
+         {"cannot execute ", launch.program.c_str(), ": ", static_cast<const char*>(std::strerror(errno)), "\n"}) {
       if (::write(STDERR_FILENO, part, std::strlen(part)) < 0) break;
     }
     ::_exit(kCannotExecute);

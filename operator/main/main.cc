@@ -13,6 +13,7 @@
 #include <random>
 #include <thread>
 
+#include "base/build_info.h"
 #include "base/version.h"
 #include "operator/controller/leader_client.h"
 #include "operator/controller/log.h"
@@ -247,7 +248,7 @@ int main(int argc, char** argv) {
   Flags flags;
   flags.defaults.cluster_domain = cluster_domain_of(file_text("/etc/resolv.conf"));
   CLI::App app{"Runs FairleadClusters on Kubernetes."};
-  app.set_version_flag("--version", "fairlead-operator " + std::string(fairlead::kFairleadVersion));
+  app.set_version_flag("--version", fairlead::version_text("fairlead-operator"));
   app.add_option("--kubeconfig", flags.kubeconfig,
                  "kubeconfig file (default: $KUBECONFIG, or the pod's service account)");
   app.add_option("--context", flags.context, "kubeconfig context (default: current-context)");

@@ -1,8 +1,4 @@
-find_package(OpenSSL REQUIRED)
 # gRPC C++ fits here: a few calls a second, and its stubs are the public API itself.
-if(NOT TARGET fairlead_proto_grpc)
-  message(FATAL_ERROR "the operator needs gRPC C++ (libgrpc++-dev, protobuf-compiler-grpc)")
-endif()
 fairlead_library(fairlead_member
   COLD_SOURCES registry.cc auth.cc grpc_client.cc members_hash.cc silence_log.cc
   DEPS fairlead_base fairlead_proto_grpc OpenSSL::Crypto)

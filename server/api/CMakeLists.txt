@@ -1,5 +1,3 @@
-find_package(nlohmann_json REQUIRED)
-find_package(OpenSSL REQUIRED)
 fairlead_library(fairlead_api
   SOURCES access.cc admit.cc api.cc audit.cc auth.cc election.cc health.cc health_endpoints.cc http.cc identity.cc kv.cc kv_codec.cc
     lease.cc lock.cc maintenance.cc metrics.cc pages.cc probe.cc snapshot.cc top.cc waiter.cc watch.cc

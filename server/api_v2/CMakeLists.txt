@@ -1,5 +1,3 @@
-find_package(nlohmann_json REQUIRED)
-find_package(OpenSSL REQUIRED)
 fairlead_library(fairlead_api_v2
   SOURCES api.cc auth_guard.cc auth_passwords.cc auth_rules.cc form.cc json.cc key_request.cc keys.cc path.cc response.cc watchers.cc
   COLD_SOURCES auth.cc auth_listings.cc auth_plans.cc auth_records.cc auth_writer.cc members.cc members_request.cc stats.cc

@@ -1,4 +1,4 @@
-// Serves /v2/auth, and authorizes requests to the other v2 endpoints (docs/v2-auth.md).
+// Serves /v2/auth, and authorizes requests to the other v2 endpoints (docs/v2.md).
 //
 // Threads: event loop only. No callback runs after the Auth object is destroyed.
 #pragma once

@@ -1,4 +1,4 @@
-// Serves /v2/members and /v2/machines (docs/v2-members.md). Changes follow the same rules as in the v3 API.
+// Serves /v2/members and /v2/machines (docs/v2.md). Changes follow the same rules as in the v3 API.
 //
 // Use it only on the event loop. Destroying the object cancels its pending callbacks.
 #pragma once

@@ -1,4 +1,4 @@
-// Serves /v2/stats/self, /v2/stats/leader and /v2/stats/store. docs/v2-members.md describes each field.
+// Serves /v2/stats/self, /v2/stats/leader and /v2/stats/store. docs/v2.md describes each field.
 //
 // It needs no timer, because it samples Raft and the transport whenever the event loop runs.
 // Threads: event loop only.

@@ -1,4 +1,3 @@
-find_package(nlohmann_json REQUIRED)
 fairlead_library(fairlead_bolt
   SOURCES format.cc etcd.cc inspect.cc reader.cc writer.cc
   DEPS fairlead_base fairlead_io fairlead_mvcc nlohmann_json::nlohmann_json)

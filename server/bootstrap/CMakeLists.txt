@@ -1,4 +1,3 @@
-find_package(nlohmann_json REQUIRED)
 fairlead_library(fairlead_bootstrap
   COLD_SOURCES bootstrap.cc rebootstrap.cc join.cc quorum_probe.cc
   DEPS fairlead_config fairlead_discovery fairlead_net fairlead_node nlohmann_json::nlohmann_json)

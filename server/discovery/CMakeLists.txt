@@ -1,4 +1,3 @@
-find_package(nlohmann_json REQUIRED)
 fairlead_library(fairlead_discovery
   COLD_SOURCES claim.cc client_srv.cc dns.cc http_call.cc slots.cc rendezvous.cc srv.cc token.cc token_url.cc
   DEPS fairlead_base fairlead_net fairlead_io fairlead_proto fairlead_dns)

@@ -1,4 +1,4 @@
-// Settings of the discovery service, where a new cluster's members register under a token (docs/discovery-service.md).
+// Settings of the discovery service, where a new cluster's members register under a token (docs/discovery.md).
 #pragma once
 
 #include <cstddef>

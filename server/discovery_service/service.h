@@ -1,5 +1,5 @@
 // Lets a member act like discovery.etcd.io, where the members of a new cluster find each other under a shared token
-// (docs/discovery-service.md). Runs on the event loop. It must outlive the net::Server and be destroyed before `node`.
+// (docs/discovery.md). Runs on the event loop. It must outlive the net::Server and be destroyed before `node`.
 #pragma once
 
 #include "server/discovery_service/endpoints.h"

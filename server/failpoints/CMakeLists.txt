@@ -2,7 +2,6 @@
 fairlead_library(fairlead_failpoint_terms SOURCES failpoint_terms.cc DEPS fairlead_base fairlead_config)
 fairlead_test(failpoint_terms_test SOURCES failpoint_terms_test.cc DEPS fairlead_failpoint_terms)
 if(FAIRLEAD_FAILPOINTS)
-  find_package(Boost 1.74 REQUIRED)
   fairlead_library(fairlead_failpoints SOURCES failpoints.cc DEPS fairlead_failpoint_terms Threads::Threads)
-  target_include_directories(fairlead_failpoints PRIVATE ${Boost_INCLUDE_DIRS})
+  target_link_libraries(fairlead_failpoints PRIVATE Deps::boost)
 endif()

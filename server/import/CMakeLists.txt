@@ -1,4 +1,3 @@
-find_package(nlohmann_json REQUIRED)
 fairlead_library(fairlead_import
   SOURCES backup.cc directory.cc import.cc limit_list.cc public_snapshot.cc rewrite.cc survivor.cc
   COLD_SOURCES entries.cc etcd_member.cc etcd_wal.cc takeover.cc v2_bucket.cc v2_cluster.cc v2_records.cc v2_replay.cc v2_request.cc

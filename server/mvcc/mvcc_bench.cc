@@ -27,7 +27,11 @@ double now_ns() {
 }
 
 size_t heap_bytes() {
+#if __GLIBC_PREREQ(2, 33)
   struct mallinfo2 info = mallinfo2();
+#else
+  struct mallinfo info = mallinfo();
+#endif
   return info.uordblks + info.hblkhd;
 }
 

@@ -620,7 +620,11 @@ TEST_F(BadInput, IdleConnectionsAreCheap) {
   start();
   std::vector<std::unique_ptr<RawPeer>> peers;
   auto used = [] {
+#if __GLIBC_PREREQ(2, 33)
     struct mallinfo2 info = mallinfo2();
+#else
+    struct mallinfo info = mallinfo();
+#endif
     return info.uordblks + info.hblkhd - std::min(info.uordblks + info.hblkhd, h2_slab_bytes());
   };
   auto talk = [&] {

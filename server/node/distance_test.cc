@@ -1,4 +1,4 @@
-// Tests the --heartbeat-interval and --election-timeout advice in docs/network.md with members at three distant sites.
+// Tests the --heartbeat-interval and --election-timeout advice in docs/limits.md with members at three distant sites.
 #include <gtest/gtest.h>
 
 #include "server/node/cluster_for_test.h"

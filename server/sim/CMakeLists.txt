@@ -12,7 +12,6 @@ fairlead_library(fairlead_sim
 target_link_options(fairlead_sim PUBLIC -rdynamic)
 fairlead_binary(fairlead-sim SOURCES main.cc DEPS ${fairlead_hot_libraries} fairlead_sim)
 fairlead_test(sim_judge_test SOURCES checker_test.cc v2_checker_test.cc DEPS fairlead_sim_judge)
-find_package(OpenSSL REQUIRED)
 fairlead_test(sim_outside_test SOURCES outside_test.cc DEPS fairlead_sim OpenSSL::Crypto)
 fairlead_test(sim_discovery_test SOURCES discovery_run.cc discovery_run_test.cc
   DEPS fairlead_discovery fairlead_io_sim fairlead_server_member)

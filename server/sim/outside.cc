@@ -74,9 +74,10 @@ int gettimeofday(struct timeval* __restrict out, void* __restrict) noexcept {
 
 time_t time(time_t* out) noexcept {
   fairlead::sim::note("time", __builtin_return_address(0));
-  time_t now = syscall(SYS_time, nullptr);
-  if (out != nullptr) *out = now;
-  return now;
+  timespec now{};
+  syscall(SYS_clock_gettime, CLOCK_REALTIME, &now);
+  if (out != nullptr) *out = now.tv_sec;
+  return now.tv_sec;
 }
 
 ssize_t getrandom(void* into, size_t size, unsigned flags) {

@@ -1,4 +1,3 @@
-find_package(OpenSSL REQUIRED)
 fairlead_library(fairlead_state
   SOURCES alarm.cc apply.cc auth.cc auth_check.cc auth_codec.cc auth_ranges.cc member_change.cc membership.cc replacement.cc requests.cc
     memory.cc state.cc term_history.cc v2_command.cc v2_history.cc v2_record.cc v2_tree.cc version.cc

@@ -1,4 +1,3 @@
-find_package(OpenSSL REQUIRED)
 fairlead_library(fairlead_storage
   SOURCES ballast.cc clean_job.cc clean_plan.cc cleaner.cc damage.cc dead_list.cc hash_kv.cc log.cc log_format.cc log_move.cc log_recovery.cc manifest.cc offline.cc overlay.cc pin_reader.cc
           scrubber.cc segment_format.cc segment_reader.cc

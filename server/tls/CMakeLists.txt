@@ -1,4 +1,3 @@
-find_package(OpenSSL REQUIRED)
 fairlead_library(fairlead_tls
   SOURCES config.cc context.cc engine.cc gate.cc handshakes.cc net.cc self_cert.cc stream.cc
   DEPS fairlead_base fairlead_x509 OpenSSL::SSL OpenSSL::Crypto)

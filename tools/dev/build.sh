@@ -7,15 +7,18 @@ user_programs=(fairlead fairleadctl fairlead-operator kubectl-fairlead)
 
 tree_of() { if [ "$1" = release ]; then echo "$root/build"; else echo "$root/build/$1"; fi; }
 
-# configure PRESET. CMake and Ninja do not lock a tree, so this function and the next one do.
-configure() { locked "$(tree_of "$1")/tree" run_cmake "$1"; }
+# configure PRESET [-DNAME=VALUE...]. CMake and Ninja do not lock a tree, so this function and the next one do.
+configure() { locked "$(tree_of "$1")/tree" run_cmake "$@"; }
 run_cmake() {
-  local preset=$1 tree settings
+  local preset=$1 tree settings options=("${@:2}")
   tree=$(tree_of "$preset")
+  command -v ccache >/dev/null || options+=(-DCMAKE_CXX_COMPILER_LAUNCHER=)
+  case $preset in asan | tsan) options+=("-DCMAKE_CXX_COMPILER=clang++$clang_suffix") ;; esac
   # Ninja notices all other changes, and runs CMake itself.
-  settings=$(echo "$root" && cat "$root/CMakePresets.json")
+  settings=$(echo "$root" "$(realpath "$(command -v cmake)")" "${options[@]}" && cat "$root/CMakePresets.json")
   [ ! -f "$tree/build.ninja" ] || [ "$(cat "$tree/configured" 2>/dev/null)" != "$settings" ] || return 0
-  quietly "configure ($preset)" "$log_dir/configure-$preset.log" env -C "$root" cmake --fresh --preset "$preset" ||
+  rm -rf "$tree"/{configured,CMakeCache.txt,CMakeFiles}
+  quietly "configure ($preset)" "$log_dir/configure-$preset.log" env -C "$root" cmake --preset "$preset" "${options[@]}" ||
     fail "CMake configuration failed" "the reason is above"
   echo "$settings" >"$tree/configured"
 }

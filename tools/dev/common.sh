@@ -6,7 +6,8 @@ cache_dir=${FAIRLEAD_CACHE:-${HOME:-/root}/.cache/fairlead}
 state_dir=${FAIRLEAD_STATE:-/var/lib/fairlead-demo}
 bin_dir=$root/build/bin
 log_dir=${FAIRLEAD_LOG_DIR:-$root/build/log}
-jobs=${FAIRLEAD_JOBS:-$(nproc)}
+jobs=${FAIRLEAD_JOBS:-$(nproc 2>/dev/null || echo 1)}
+host_arch=$(uname -m | sed 's/x86_64/amd64/; s/aarch64/arm64/')
 etcd_version=3.7.1
 kubernetes_version=1.36.3
 # Earlier releases. The current build must interoperate with their programs and read their data.
@@ -57,9 +58,8 @@ has_read_only_build() { [ -x "$bin_dir/fairlead-local" ] && [ ! -w "$root/build"
 
 need_linux() {
   [ "$(uname -s)" = Linux ] || fail "this needs Linux, and this is $(uname -s)" \
-    "use a Debian 12 machine or virtual machine"
-  [ "$(uname -m)" = x86_64 ] || fail "this needs an x86-64 processor, and this is $(uname -m)" \
-    "the server is built for x86-64-v2"
+    "on macOS and Windows, use Docker as README.md describes"
+  [[ $host_arch =~ ^(amd64|arm64)$ ]] || fail "this needs an x86-64 or arm64 processor, and this is $host_arch"
 }
 need_root() {
   [ "$(id -u)" = 0 ] || fail "$1 needs root (it creates network namespaces and mounts)" "run it with sudo"
@@ -162,7 +162,7 @@ free_port() { free_ports 1; }
 # run_pytest [--isolated] [VARIABLE=VALUE...] ARGUMENT...: runs Python tests and prints their score. An argument is a path in the
 # checkout, a pytest option or part of a test name. --isolated lets a user other than root create namespaces.
 run_pytest() (
-  local pytest_command=(/usr/bin/python3 -B -m pytest --score)
+  local pytest_command=("${FAIRLEAD_PYTHON:-/usr/bin/python3}" -B -m pytest --score)
   cd "$root" || exit
   export FAIRLEAD_BIN=$bin_dir
   if [ "$1" = --isolated ]; then

@@ -31,7 +31,7 @@ verb_fuzz() {
   [ ${#names[@]} -gt 0 ] || mapfile -t names < <(fuzz_names)
   # Undefined behavior must fail the run.
   export UBSAN_OPTIONS="print_stacktrace=1 halt_on_error=1"
-  PATH=$PATH:$(llvm-config-16 --bindir) # llvm-symbolizer adds source lines to reports
+  PATH=$PATH:$("llvm-config$clang_suffix" --bindir) # llvm-symbolizer adds source lines to reports
   say "Building ${#names[@]} fuzz targets"
   compile "$fuzz_tree" "${names[@]/%/_fuzz}"
   say "Running each for $seconds s, $jobs at a time"

@@ -3,13 +3,24 @@
 # A requirement is a Debian package, a group (@NAME), or one of these:
 #   +root  +clone (a git checkout)  +history (with the released commit)  +go  +node  +java  +rust  +conda
 
+# The default Boost and clang of Debian 12 are too old.
+if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then
+  boost_package=libboost1.81-dev clang_suffix=-16
+else
+  boost_package=libboost-dev clang_suffix=
+fi
+if [ "$host_arch" = amd64 ]; then cross_arch=arm64 cross_cpu=aarch64; else cross_arch=amd64 cross_cpu=x86_64; fi
+
 declare -gA requirement_groups=(
-  [build]="g++ cmake ninja-build ccache mold pkg-config python3 python3-pytest python3-pytest-xdist ca-certificates curl openssl tzdata
-    libnghttp2-dev libboost1.81-dev libcpp-httplib-dev libabsl-dev libprotobuf-dev protobuf-compiler libgrpc++-dev
-    protobuf-compiler-grpc nlohmann-json3-dev libyaml-cpp-dev prometheus-cpp-dev liburing-dev libzstd-dev zlib1g-dev libssl-dev
-    libcrypt-dev libc-ares-dev libcurl4-openssl-dev libcli11-dev libprotozero-dev libpugixml-dev libgtest-dev libbenchmark-dev"
-  [sanitizers]="@build clang-16 libclang-rt-16-dev llvm-16"
-  [linters]="@build git clang-format-14 clang-tidy-22 shellcheck python3-venv"
+  # environment.yml lists the same for conda-forge.
+  [build]="@libraries g++ cmake make ninja-build ccache mold pkg-config protobuf-compiler protobuf-compiler-grpc python3 python3-pytest
+    python3-pytest-xdist ca-certificates curl openssl tzdata"
+  [libraries]="libnghttp2-dev $boost_package libcpp-httplib-dev libabsl-dev libprotobuf-dev libgrpc++-dev
+    nlohmann-json3-dev libyaml-cpp-dev prometheus-cpp-dev liburing-dev libzstd-dev zlib1g-dev libssl-dev
+    libcrypt-dev libc-ares-dev libcurl4-openssl-dev libcli11-dev libpugixml-dev libgtest-dev libbenchmark-dev"
+  [cross]="@build g++-${cross_cpu/_/-}-linux-gnu qemu-user"
+  [sanitizers]="@build clang$clang_suffix libclang-rt$clang_suffix-dev llvm$clang_suffix"
+  [linters]="@build git clang-format clang-tidy-22 shellcheck python3-venv"
   [package]="@build dpkg-dev patchelf binutils"
   [e2e]="@build +go iproute2 jq procps netbase python3-yaml"
   [podman]="iptables podman podman-compose runc netavark aardvark-dns"
@@ -41,7 +52,7 @@ requirements_of() {
       case "$* " in 'e2e operator ' | *' helm '* | *' --oldest '*) echo +conda ;; esac
       ;;
     'e2e smoke '* | 'e2e kube up '*) echo +root @kubernetes ;;
-    'fmt '*) echo +clone clang-format-14 ;;
+    'fmt '*) echo +clone clang-format ;;
     'fuzz '*) echo @sanitizers ;;
     'image --dockerfile ') echo +root @build buildah debootstrap ;;
     'nightly '*) nightly_requirements "${@:2}" ;;
@@ -67,12 +78,16 @@ test_requirements() {
       esac
       ;;
     conformance | v2) echo @e2e ;;
+    cross) echo @cross ;;
     ctl | interop) echo @interop ;;
     discovery) echo @build dnsmasq-base iproute2 ;;
     docs) echo @docs ;;
     examples) echo @examples ;;
     failpoints) echo @build python3-hpack ;;
-    fresh) echo +root +clone debootstrap ;;
+    fresh)
+      echo +root +clone debootstrap
+      [[ "$* " != *' conda '* ]] || echo +conda
+      ;;
     matrix) echo @build libjemalloc2 ;;
     memory) echo +root @build python3-hpack ;;
     released) echo @build iproute2 python3-yaml ;;

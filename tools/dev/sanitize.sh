@@ -89,7 +89,7 @@ test_sanitize() {
     tsan) export TSAN_OPTIONS="log_path=$log_dir/sanitize-tsan/report second_deadlock_stack=1" ;;
     *) fail "'--sanitize $name' is unknown" "./dev test --sanitize asan|tsan" ;;
   esac
-  PATH=$PATH:$(llvm-config-16 --bindir) # its llvm-symbolizer names the lines of a report
+  PATH=$PATH:$("llvm-config$clang_suffix" --bindir) # its llvm-symbolizer names the lines of a report
   say "Building with sanitizers: $name"
   configure "$name"
   mkdir -p "$log_dir/sanitize-$name"

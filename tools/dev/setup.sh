@@ -2,6 +2,8 @@
 
 # shellcheck source=requirements.sh
 . "$root/tools/dev/requirements.sh"
+# shellcheck source=toolchain.sh
+. "$root/tools/dev/toolchain.sh"
 
 # prepare VERB [ARGUMENT...]: checks what cannot be installed, then installs the rest with one call of apt-get.
 prepare() {
@@ -10,7 +12,7 @@ prepare() {
   [ -n "$requirements" ] || return 0
   # shellcheck disable=SC2086 # a list of words
   requirements=$(expand_requirements $requirements | sort -u)
-  need_linux
+  choose_toolchain
   for item in $requirements; do
     case $item in
       +root) need_root "./dev $*" ;;
@@ -18,21 +20,22 @@ prepare() {
         [ -e "$root/.git" ] || fail "./dev $* needs a git clone, and $root has no .git" "run it in a clone of the repository"
         command -v git >/dev/null || packages+=(git)
         ;;
-      +conda) command -v micromamba >/dev/null || fail "./dev $* needs micromamba, for programs from conda-forge" "put it into PATH" ;;
+      +conda) has_conda || fail "./dev $* needs micromamba or conda, for programs from conda-forge" "put one into PATH" ;;
       +go) command -v go >/dev/null || packages+=(golang-go ca-certificates) ;;
       +node) command -v npm >/dev/null || packages+=(nodejs npm) ;;
       +java)
-        command -v javac >/dev/null || packages+=(openjdk-17-jdk-headless)
+        command -v javac >/dev/null || packages+=(default-jdk-headless)
         command -v mvn >/dev/null || packages+=(maven)
         ;;
       # Debian's rustc is too old; rustc-web is the one that it builds browsers with.
       +rust) command -v cargo >/dev/null || packages+=(rustc-web cargo-web) ;;
-      *) packages+=("$item") ;;
+      *) toolchain_provides "$item" || packages+=("$item") ;;
     esac
   done
   setup_packages "${packages[@]}"
   for item in $requirements; do
     case $item in
+      python3) setup_toolchain ;;
       +history) need_commit "$released_commit" ;;
       +go) setup_go ;;
       +node) need_version node 18.0 ;;
@@ -64,9 +67,11 @@ setup_packages() {
   local missing
   mapfile -t missing < <(missing_packages "$@")
   [ ${#missing[@]} -gt 0 ] || return 0
-  command -v apt-get >/dev/null || fail "apt-get was not found; automatic setup needs Debian" \
-    "install the equivalents of: ${missing[*]}"
-  [ "$(id -u)" = 0 ] || fail "Debian packages are missing, and installing them needs root" \
+  if ! has_apt; then
+    note "assuming that the equivalents of these Debian packages are installed: ${missing[*]}"
+    return
+  fi
+  [ "$(id -u)" = 0 ] || fail "Debian packages are missing, and installing them needs root (docs/platforms.md shows how to build without it)" \
     "sudo apt-get update && sudo apt-get install --no-install-recommends ${missing[*]}"
   locked "$cache_dir/apt" install_packages "${missing[@]}"
 }
@@ -112,7 +117,7 @@ unpack_into() (
 conda_packages() {
   local names=$* dir
   dir=$cache_dir/conda-${names//[= ]/-}
-  once "$dir" "$names" micromamba create --yes --prefix "$dir.new" --override-channels --channel conda-forge "$@"
+  once "$dir" "$names" "$(conda_program)" create --yes --prefix "$dir.new" --override-channels --channel conda-forge "$@"
   conda_bin=$dir/bin
 }
 
@@ -124,7 +129,7 @@ setup_go() {
   unset GOROOT
 }
 download_go() {
-  local module=golang.org/toolchain@v0.0.1-go$go_version.linux-amd64 result
+  local module=golang.org/toolchain@v0.0.1-go$go_version.linux-$host_arch result
   result=$(cd / && go mod download -json "$module") || true
   [[ $result == *"\"$go_checksum\""* ]] || {
     printf '%s\n' "$result" "$module is unavailable, or its checksum is not $go_checksum"

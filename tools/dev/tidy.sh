@@ -70,7 +70,7 @@ check_new_files() {
 warn_format() {
   local file count=0
   while read -r file; do
-    clang-format-14 --dry-run --Werror "$root/$file" >/dev/null 2>&1 || count=$((count + 1))
+    clang-format --dry-run --Werror "$root/$file" >/dev/null 2>&1 || count=$((count + 1))
   done < <(cpp_sources)
   [ $count = 0 ] || note "warning: $count of $(cpp_sources | wc -l) source files need ./dev fmt"
 }

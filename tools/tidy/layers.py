@@ -30,13 +30,14 @@ CONFIG, BOOTSTRAP, PROCESS, FAILPOINTS = "server/config", "server/bootstrap", "s
 PROXY_COMMON, LEASING = "server/proxy/common", "server/proxy/leasing"
 SETTINGS, COMMANDS = "server/process/settings", "server/process/commands"
 PROXIES = [PROXY_COMMON, LEASING, "server/proxy/tcp", "server/proxy/grpc", "server/proxy/http"]
-HTTP, X509, DNS = "base/http", "base/x509", "base/dns"
+HTTP, X509, DNS, OS = "base/http", "base/x509", "base/dns", "base/os"
 BACKUP, CLI, CLIENT, DOCTOR, SNAPSHOT, VERBS = "ctl/backup", "ctl/cli", "ctl/client", "ctl/doctor", "ctl/snapshot", "ctl/verbs"
 
 # folder: what it may use besides itself and base
 LAYERS = {
     "base": [],
-    HTTP: [],
+    OS: [],
+    HTTP: [OS],
     X509: [],
     DNS: [],
     "proto": [],
@@ -75,7 +76,7 @@ LAYERS = {
     "server/sim": SERVER + PROXIES + [DISCOVERY, "proto"],
     PLAN: [],
     CRD: [PLAN],
-    KUBE: [HTTP, X509],
+    KUBE: [HTTP, X509, OS],
     MEMBER: [PLAN, "proto"],
     PKI: [X509],
     CRON: [],
@@ -83,7 +84,7 @@ LAYERS = {
     "operator/main": [CONTROLLER, KUBE, MEMBER],
     APISERVER: [KUBE],
     "operator/sim": [CONTROLLER, APISERVER, PLAN, CRD, KUBE, MEMBER, PKI, RAFT, STATE],
-    LOCAL: [APISERVER, KUBE, HTTP],
+    LOCAL: [APISERVER, KUBE, HTTP, OS],
     "operator/kubectl": [KUBE, CRD],
     "fuzz": [],
     BACKUP: [HTTP],
@@ -92,7 +93,7 @@ LAYERS = {
     DOCTOR: [CLIENT, CLI, HTTP, "proto"],
     SNAPSHOT: [CLIENT, CLI, BACKUP, IMPORT, BOLT, STORAGE, IO, REAL, STATE, MVCC, "proto"],
     VERBS: [SNAPSHOT, CLIENT, CLI, BACKUP, HTTP, "proto"],
-    "ctl/v2": [VERBS, SNAPSHOT, CLIENT, CLI, BACKUP, HTTP, DNS, "proto"],
+    "ctl/v2": [VERBS, SNAPSHOT, CLIENT, CLI, BACKUP, HTTP, DNS, OS, "proto"],
     "ctl": ["ctl/v2", VERBS, SNAPSHOT, DOCTOR, CLIENT, CLI],
     "bench": [NET, TLS, IO, REAL, "proto"],
     "e2e": [NET, IO, REAL, "proto"],

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "base/build_info.h"
 #include "base/url.h"
 #include "server/api/api.h"
 #include "server/bootstrap/bootstrap.h"
@@ -27,6 +28,7 @@
 #include "server/process/settings/member_settings.h"
 #include "server/process/settings/settings_log.h"
 #include "server/process/settings/tls_setup.h"
+#include "server/state/feature_level.h"
 
 namespace fairlead::server {
 namespace {
@@ -271,10 +273,9 @@ int run_server(const std::string& program, const std::vector<std::string>& args)
   if (options->show_help) return fputs(help_text(program.substr(program.rfind('/') + 1)).c_str(), stdout), 0;
   if (options->show_help_markdown) return fputs(flags_markdown().c_str(), stdout), 0;
   if (options->show_version) {
-    printf(
-        "etcd Version: %s\nGit SHA: not etcd: fairlead\nGo Version: none\nGo OS/Arch: linux/amd64\nFairlead Version: "
-        "%s\n",
-        std::string(api::kEtcdVersion).c_str(), std::string(api::kFairleadVersion).c_str());
+    static_assert(kBuildFeatureLevel == state::kLevelNewest);
+    printf("etcd Version: %s\nGit SHA: not etcd: fairlead\nGo Version: none\nGo OS/Arch: linux/%s\n%s\n",
+           std::string(api::kEtcdVersion).c_str(), kBuildArchitecture, version_text("Fairlead Version:").c_str());
     return 0;
   }
   warn_unknown_environment(environment_lines(), *options);

@@ -1,0 +1,21 @@
+# Writes commit.cc for base/build_info.h. It runs in every build, and leaves an unchanged file alone.
+cmake_minimum_required(VERSION 3.22)
+
+cmake_path(GET CMAKE_CURRENT_LIST_DIR PARENT_PATH source)
+set(commit "$Format:%H$")  # `git archive` fills this in.
+set(changes "")
+if(NOT "$ENV{FAIRLEAD_COMMIT}" STREQUAL "")
+  set(commit "$ENV{FAIRLEAD_COMMIT}")
+else()
+  if(EXISTS ${source}/.git)
+    execute_process(COMMAND git -C ${source} rev-parse HEAD OUTPUT_VARIABLE commit ERROR_QUIET)
+    execute_process(COMMAND git -C ${source} --no-optional-locks status --porcelain --untracked-files=no OUTPUT_VARIABLE changes ERROR_QUIET)
+  endif()
+  string(SUBSTRING "${commit}" 0 12 commit)
+endif()
+if(NOT commit MATCHES "^[0-9A-Za-z.+_~-]+$")
+  set(commit unknown)
+elseif(NOT changes STREQUAL "")
+  string(APPEND commit -dirty)
+endif()
+file(CONFIGURE OUTPUT commit.cc CONTENT "namespace fairlead { extern const char kBuildCommit[] = \"${commit}\"; }\n")

@@ -1,0 +1,62 @@
+# Chooses the source of the compiler and libraries: apt, conda, or system (whatever is installed). FAIRLEAD_TOOLCHAIN overrides the choice.
+
+has_apt() { [ -e /etc/debian_version ] && command -v apt-get >/dev/null; }
+conda_program() { type -P micromamba || type -P mamba || type -P conda; }
+has_conda() { conda_program >/dev/null; }
+
+choose_toolchain() {
+  mapfile -t build_packages < <(expand_requirements @build)
+  case ${FAIRLEAD_TOOLCHAIN:-} in
+    apt) has_apt || fail "FAIRLEAD_TOOLCHAIN=apt needs Debian or Ubuntu" "use conda or system" ;;
+    conda | system) ;;
+    '')
+      if has_apt && { [ "$(id -u)" = 0 ] || ! has_conda || [ -z "$(missing_packages "${build_packages[@]}")" ]; }; then
+        FAIRLEAD_TOOLCHAIN=apt
+      elif has_conda; then
+        FAIRLEAD_TOOLCHAIN=conda
+      else
+        FAIRLEAD_TOOLCHAIN=system
+      fi
+      ;;
+    *) fail "unknown FAIRLEAD_TOOLCHAIN '$FAIRLEAD_TOOLCHAIN'" "valid values: apt, conda, system" ;;
+  esac
+  export FAIRLEAD_TOOLCHAIN
+}
+
+# toolchain_provides PACKAGE: succeeds if the toolchain replaces this Debian package.
+toolchain_provides() { [ "$FAIRLEAD_TOOLCHAIN" != apt ] && [[ " ${build_packages[*]} " == *" $1 "* ]]; }
+
+setup_toolchain() {
+  local program
+  case $FAIRLEAD_TOOLCHAIN in
+    apt) return ;;
+    conda) use_conda_environment ;;
+  esac
+  for program in c++ cmake ninja python3; do
+    command -v $program >/dev/null || fail "program '$program' was not found" \
+      "put micromamba or conda into PATH, or install the dependencies that docs/platforms.md lists"
+  done
+  export FAIRLEAD_PYTHON=python3
+}
+
+use_conda_environment() {
+  local prefix
+  prefix=$cache_dir/env-$host_arch-$(sha256sum <"$root/tools/dev/environment.yml" | cut -c 1-12)
+  [ -e "$prefix/complete" ] || locked "$prefix" create_conda_environment "$prefix"
+  export PATH=$prefix/bin:$PATH CMAKE_PREFIX_PATH=$prefix CXX=$prefix/bin/c++
+  [ -d /usr/share/zoneinfo ] || export TZDIR=$prefix/share/zoneinfo
+}
+# An environment contains its own path, so it is created in place and marked when complete.
+create_conda_environment() {
+  local packages
+  [ ! -e "$1/complete" ] || return 0
+  has_conda || fail "neither micromamba nor conda was found" "put one into PATH"
+  say "Installing the compiler and libraries from conda-forge into $1"
+  # Unlike the options for an environment file, those for a package list are the same in conda, mamba and micromamba.
+  mapfile -t packages < <(sed -n 's/^  - \([^ ]*=[^ ]*\).*/\1/p' "$root/tools/dev/environment.yml")
+  [ "$host_arch" = amd64 ] || packages=("${packages[@]/linux-64/linux-aarch64}")
+  rm -rf "$1"
+  quietly "packages" "$log_dir/conda.log" "$(conda_program)" create --yes --prefix "$1" --override-channels --channel conda-forge \
+    "${packages[@]}" || fail "the conda environment could not be created" "the reason is above"
+  touch "$1/complete"
+}
