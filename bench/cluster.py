@@ -32,6 +32,12 @@ def file_system_of(path):
     return best[1]
 
 
+def version_of(program):
+    """Returns Fairlead's version and feature level, as the manual writes them."""
+    fields = dict(re.findall(r"^(.+?): (.+)$", harness.run(program, "--version").stdout, re.M))
+    return " at feature level ".join(fields[name] for name in ("Fairlead Version", "Feature level") if name in fields)
+
+
 def wait_for(what, condition, seconds=READY_SECONDS):
     """Reports a timeout as a BenchError, which the benchmarks handle."""
     try:

@@ -7,7 +7,44 @@ import svg
 US, THEM, BASELINE = "Fairlead", "etcd", "baseline"
 MIB = 1024 * 1024
 
-# (text, scenario, column, the most that ours may be as a share of etcd's)
+SCENARIOS = [  # name, label; the numbers are members and calls in flight
+    ("put-1-1", "put, one node, 1 in flight"),
+    ("put-1-256", "put, one node, 256 in flight"),
+    ("read-s-1-1", "serializable read, one node, 1"),
+    ("read-s-1-256", "serializable read, one node, 256"),
+    ("read-l-1-1", "linearizable read, one node, 1"),
+    ("read-l-1-256", "linearizable read, one node, 256"),
+    ("watch-1", "watch, 1000 watchers, 100 streams"),
+    ("put-grpc-1-256", "put, one node, gRPC C++ client"),
+    ("read-grpc-1-256", "serializable read, gRPC C++ client"),
+    ("put-tls-1-256", "put over TLS, one node, 256 in flight"),
+    ("read-tls-1-256", "serializable read over TLS, one node, 256"),
+    ("connect-tls-1", "TLS handshake (ECDSA P-256) and one read"),
+    ("put-token-1-256", "put with a token, one node, 256"),
+    ("read-token-1-256", "serializable read with a token, 256"),
+    ("authenticate-1", "Authenticate (bcrypt, cost 10)"),
+    ("gateway-put-1", "JSON gateway: put, 64 connections"),
+    ("gateway-read-1", "JSON gateway: serializable read, 64"),
+    ("crowd-open", "opening 10,000 connections, each"),
+    ("crowd-idle", "keeping 10,000 connections, each and second"),
+    ("crowd-read", "serializable read over 10,000 connections"),
+    ("crowd-put", "put over 10,000 connections"),
+    ("list-pages", "a list of 100 MB in pages of 500 keys"),
+    ("list-stream", "a list of 100 MB by RangeStream"),
+    ("list-watch", "an event beside 8 lists of 3 MB"),
+    ("list-watch-tls", "an event beside 8 lists of 3 MB, TLS"),
+    ("lease-grant", "grant of a lease, up to 100,000"),
+    ("lease-keepalive", "keep-alive among 100,000 leases, 256"),
+    ("lease-steady", "keep-alive, 100,000 leases, each every 20 s"),
+    ("lease-idle", "100,000 leases left alone, each and second"),
+    ("put-3-1", "put, three nodes, 1 in flight"),
+    ("put-3-256", "put, three nodes, 256 in flight"),
+    ("read-s-3-256", "serializable read, three nodes, 256"),
+    ("read-l-3-1", "linearizable read, three nodes, 1"),
+    ("read-l-3-256", "linearizable read, three nodes, 256"),
+]
+
+# (text, scenario, column, the highest allowed ratio of Fairlead's figure to etcd's)
 TARGETS = [
     ("three-node put, 256 in flight: CPU per put of all members", "put-3-256", "cpu_us_per_op", 1 / 5),
     ("one-node put, 256 in flight: CPU per put", "put-1-256", "cpu_us_per_op", 1 / 4),
@@ -54,11 +91,11 @@ def medians(rows):
         for contender, measured in by_contender.items():
             columns = {c for row in measured for c, v in row.items() if isinstance(v, (int, float))}
             out.setdefault(scenario, {})[contender] = {
-                c: statistics.median([row[c] for row in measured if c in row]) for c in columns}
+                c: statistics.median([row[c] for row in measured if c in row]) for c in sorted(columns)}
     return out
 
 
-def verdicts(table):
+def target_results(table):
     found = []
     for text, scenario, column, most in TARGETS:
         ours = table.get(scenario, {}).get(US, {}).get(column)
@@ -91,7 +128,7 @@ def markdown_table(head, rows):
     return "\n".join(lines) + "\n"
 
 
-def verdict_table(found):
+def target_table(found):
     return markdown_table(
         ["target", US, THEM, "ratio", "at most", ""],
         [[v["target"], show(v["ours"], v["column"]), show(v["etcd"], v["column"]), share(v["ratio"]),
@@ -150,29 +187,31 @@ def plots(table, scenarios):
         "latency.svg": svg.bars("Median latency, one call at a time", "milliseconds; less is better",
                                 rows("p50_ms", single)),
     }
-    shares = [(v["target"], v["ratio"], v["most"]) for v in verdicts(table) if v["column"] == "cpu_us_per_op"]
+    shares = [(v["target"], v["ratio"], v["most"]) for v in target_results(table) if v["column"] == "cpu_us_per_op"]
     out["share.svg"] = svg.shares("CPU as a share of etcd's", "percent; the line is the most that it may be", shares)
     if memory:
         out["memory.svg"] = svg.bars("Memory", "MiB; less is better", megabytes)
     return out
 
 
-def write(out_dir, rows, facts, scenarios, sections, duet_rows):
+def write(directory, texts):
+    directory.mkdir(parents=True, exist_ok=True)
+    for name, text in texts.items():
+        (directory / name).write_text(text)
+
+
+def files(rows, facts, sections, duet_rows):
+    """Returns the text of each file of a report, by name."""
     table = medians(rows)
-    found = verdicts(table)
-    out_dir.mkdir(parents=True, exist_ok=True)
-    pictures = plots(table, scenarios)
-    for name, text in pictures.items():
-        (out_dir / name).write_text(text)
-    (out_dir / "report.json").write_text(
-        json.dumps({"facts": facts, "targets": found, "medians": table, "rows": rows, "duets": duet_rows},
-                   indent=1, sort_keys=True) + "\n")
-    lines = ["# Fairlead beside etcd", "",
-             "Written by `./dev bench`; raw figures in `report.json`. Both servers ran on the same machine and disk in one "
-             "run, taking turns; a figure is the median of the rounds. CPU is user and system time of the server "
-             "processes, of all members together.", ""]
-    lines += [f"- {name}: {value}" for name, value in facts.items()]
-    lines += ["", "## Targets", "", verdict_table(found)]
+    found = target_results(table)
+    pictures = plots(table, SCENARIOS)
+    stored = {"facts": facts, "targets": found, "medians": table, "rows": rows, "duets": duet_rows}
+    lines = ["# Fairlead compared with etcd", "",
+             "`./dev bench` writes this page; `report.json` has the raw figures and the commit. Both servers ran in turn on the "
+             "same machine and disk. A figure is the median of the rounds. CPU is the user and system time of all members "
+             "together, in microseconds. Latencies are in milliseconds.", ""]
+    lines += [f"- {name}: {value}" for name, value in facts.items() if name != "commit"]
+    lines += ["", "## Targets", "", target_table(found)]
     for scenario, text, yardstick in YARDSTICKS:
         rate = table.get(scenario, {}).get(US, {}).get("rate")
         if rate:
@@ -180,14 +219,14 @@ def write(out_dir, rows, facts, scenarios, sections, duet_rows):
     lines += ["", *sections, "## Loads", "",
               "Clients and servers share the machine's cores, so throughput is bounded by their sum. Syncs are what the "
               "server's own metrics count (log syncs and, for etcd, commits of its database), per operation; `-` where "
-              "a server does not tell. Disk bytes include what a server writes besides: new log segments are filled in "
-              "advance, which shows at low rates.", "", scenario_table(table, scenarios)]
+              "they were not counted. Disk bytes include background writes: new log segments are filled in "
+              "advance, which shows at low rates.", "", scenario_table(table, SCENARIOS)]
     if "crowd-open" in table or "lease-grant" in table:
         lines += ["## Memory of connections and leases", "",
                   "The growth of the server's anonymous memory from before the first to after the last, divided by their "
                   "number; the kernel's socket buffers are not in it.", "", things_table(table)]
     if "memory" in table:
-        lines += [f"## Memory, {facts['keys in the memory test']}", "", memory_table(table)]
+        lines += [f"## Memory, {facts['keys in the memory test']}", "",
+                  "One member. The restart time is the shortest of three graceful restarts.", "", memory_table(table)]
     lines += ["## Plots", ""] + [f"![{name}]({name})" for name in pictures]
-    (out_dir / "report.md").write_text("\n".join(lines) + "\n")
-    return found
+    return {**pictures, "report.json": json.dumps(stored, indent=1) + "\n", "report.md": "\n".join(lines) + "\n"}

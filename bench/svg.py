@@ -1,9 +1,16 @@
-"""Horizontal bar charts as SVG, without a library: for each row one bar a contender, its value written beside it."""
+"""Bar charts as SVG, without a library."""
 from xml.sax.saxutils import escape
 
 COLOURS = {"Fairlead": "#2f6fb5", "etcd": "#c8792b"}
 LABEL_WIDTH, BAR_WIDTH, VALUE_WIDTH = 250, 420, 110
 BAR_HEIGHT, BAR_GAP, ROW_GAP, TOP, BOTTOM = 16, 3, 14, 62, 16
+# The card has its own background, so it stays readable where the page's theme differs from the browser's.
+CARD_STYLE = """<style>
+.card{fill:#f6f8fa;stroke:#d1d9e0} text{fill:#1f2328} .note{fill:#59636e} .Fairlead{fill:#0969da} .etcd{fill:#9aa4af}
+@media (prefers-color-scheme: dark) {
+.card{fill:#151b23;stroke:#3d444d} text{fill:#f0f6fc} .note{fill:#9198a1} .Fairlead{fill:#4493f8} .etcd{fill:#59636e}
+}
+</style>"""
 
 
 def number(value):
@@ -18,6 +25,25 @@ def head(title, width, height):
             f"<title>{escape(title)}</title>",
             f'<rect width="{width}" height="{height}" fill="#ffffff"/>',
             f'<text x="16" y="24" font-size="16" font-weight="bold" fill="#222">{escape(title)}</text>']
+
+
+def card(caption, panels):
+    """Draws a pair of columns for each panel: (title, unit, {contender: value}). Each pair has its own scale from zero."""
+    width, height, floor, tallest, column = 720, 200, 148, 86, 48
+    out = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}" '
+           'font-family="Helvetica, Arial, sans-serif" font-size="12" text-anchor="middle" role="img">',
+           f"<title>{escape(caption)}</title>", CARD_STYLE,
+           f'<rect class="card" x="0.5" y="0.5" width="{width - 1}" height="{height - 1}" rx="8"/>']
+    for index, (title, unit, values) in enumerate(panels):
+        middle = (index + 0.5) * width / len(panels)
+        out.append(f'<text x="{middle:g}" y="28" font-size="14" font-weight="bold">{escape(title)}</text>')
+        for x, (name, value) in zip((middle - 31, middle + 31), values.items(), strict=True):
+            size = value / max(values.values()) * tallest
+            out += [f'<rect class="{name}" x="{x - column / 2:g}" y="{floor - size:.1f}" width="{column}" height="{size:.1f}" rx="2"/>',
+                    f'<text x="{x:g}" y="{floor - size - 6:.1f}">{number(round(value, 2))} {escape(unit)}</text>',
+                    f'<text class="note" x="{x:g}" y="{floor + 15}">{name}</text>']
+    out += [f'<text class="note" x="{width // 2}" y="{height - 12}" font-size="11">{escape(caption)}</text>', "</svg>"]
+    return "\n".join(out) + "\n"
 
 
 def shares(title, unit, rows):

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Three members of Fairlead and three of Debian's ZooKeeper take turns at the same loads. Writes the figures of docs/guide/comparison.md.
+"""Three members of Fairlead and three of Debian's ZooKeeper take turns at the same loads. Writes the figures of zookeeper.md.
 
 Needs FAIRLEAD_BIN (folder with fairlead, fairleadctl and fairlead-bench) and Debian's package zookeeper."""
 import argparse
@@ -20,7 +20,7 @@ from pathlib import Path
 
 import bounds
 import zookeeper_report as report
-from cluster import FSYNC_METRICS, BenchError, Cluster, file_system_of
+from cluster import FSYNC_METRICS, BenchError, Cluster, file_system_of, version_of
 from ensemble import JAR, Ensemble
 from zookeeper_report import LOADS, Load, Row
 
@@ -158,7 +158,7 @@ def compare(work: Path, args: argparse.Namespace) -> str:
         rows = take_turns(sides, args)
         memory["after all loads"] = {side.name: side.memory_bytes() for side in sides}
         java = first_line("java", "--version")
-        versions = f"Fairlead {first_line('git', 'describe', '--always', '--dirty')}; ZooKeeper {ensemble.version()} on {java}"
+        versions = f"Fairlead {version_of(programs / 'fairlead')}; ZooKeeper {ensemble.version()} on {java}"
     return report.text(rows, memory, load_before > (os.cpu_count() or 1) / 2, {
         "date": f"{datetime.datetime.now(datetime.UTC):%Y-%m-%d}",
         "command": f"`{' '.join(['./dev bench zookeeper', *sys.argv[1:]])}`",

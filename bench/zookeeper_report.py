@@ -1,4 +1,4 @@
-"""The loads of zookeeper.py, and their figures as a part of docs/guide/comparison.md."""
+"""The loads of zookeeper.py, and their figures as a part of zookeeper.md."""
 import statistics
 from pathlib import Path
 from typing import NamedTuple
@@ -6,7 +6,7 @@ from typing import NamedTuple
 from cluster import BenchError
 from headline import PLACE
 
-PAGE = Path(__file__).resolve().parents[1] / "docs/guide/comparison.md"
+PAGE = Path(__file__).resolve().with_name("zookeeper.md")
 US, THEM = "Fairlead", "ZooKeeper"
 BUSY = "**Other work kept the machine busy during this run.** That distorts rates and latencies most, and CPU time less.\n\n"
 COLD = "**The JVM was not warm in this run, so ZooKeeper is faster than these figures say.** Do not compare the two by them.\n\n"
