@@ -1,4 +1,4 @@
-"""Checks the links of all Markdown files, and the flags and metrics that the docs mention.
+"""Checks the links of all Markdown files, the length of the manual, and the flags, metrics and commits that it mentions.
 
 With $MANUAL set, test_links checks the manual that is installed in that directory. Its links to sources refer to the checkout.
 """
@@ -19,6 +19,10 @@ OTHER_FLAGS = {"etcd-servers", "etcd-servers-overrides", "leasing-prefix", "rm"}
 # This page also lists the etcd metrics that Fairlead lacks. e2e/interop/metrics_test.py compares it with etcd.
 METRICS_PAGE = "docs/metrics.md"
 NO_METRICS = {"fairlead_v2"}  # a bucket name in snapshots
+WORDS_MAX = 32_000
+NOT_COUNTED = "decisions", "formats", "performance/report.md", "flags.md", "metrics.md", "kubernetes/fields.md"
+# An abbreviated or full hash with a digit and a letter. Member and lease IDs are longer than the first and shorter than the second.
+COMMIT = re.compile(r"(?<![\w-])(?!ed25519)(?=[a-f]*\d)(?=\d*[a-f])(?:[0-9a-f]{7,12}|[0-9a-f]{40})\b")
 
 
 def without_code(text: str) -> str:
@@ -44,7 +48,7 @@ def links(page: pathlib.Path) -> Iterator[tuple[pathlib.Path, str]]:
 
 
 def is_source(file: pathlib.Path, manual: pathlib.Path) -> bool:
-    is_page = file.suffix == ".md" and not file.is_relative_to(manual / "e2e")
+    is_page = file.suffix == ".md" and not any(file.is_relative_to(manual / name) for name in ("e2e", "bench"))
     return not is_page and file.is_relative_to(manual) and (ROOT / file.relative_to(manual)).is_file()
 
 
@@ -79,6 +83,16 @@ def unknown_metrics(page: pathlib.Path) -> Iterator[str]:
             yield f"names the metric {name}, which no program has"
 
 
+def docs_except(*names: str) -> list[pathlib.Path]:
+    docs = ROOT / "docs"
+    return [page for page in sorted(docs.rglob("*.md")) if not any(page.is_relative_to(docs / name) for name in names)]
+
+
+def commits(text: str) -> list[str]:
+    """Returns the commit hashes in the text. URLs may pin another project's file to a commit."""
+    return COMMIT.findall(re.sub(r"https?://[^\s)]+", "", text))
+
+
 @pytest.fixture(scope="module")
 def pages():
     return [ROOT / name for name in run("git", "ls-files", "*.md", cwd=ROOT).stdout.split() if (ROOT / name).exists()]
@@ -100,6 +114,29 @@ def test_links(request):
 def test_every_page_of_the_docs_is_linked(pages):
     linked = {file for page in pages for file, _ in links(page) if file != page}
     assert not [page for page in pages if (ROOT / "docs") in page.parents and page not in linked]
+
+
+def test_the_index_lists_every_page():
+    for index in (ROOT / "docs" / name / "README.md" for name in ("", "formats", "decisions")):
+        expected = docs_except("formats", "decisions") if index.parent.name == "docs" else index.parent.glob("*.md")
+        missing = set(expected) - {index} - {file for file, _ in links(index)}
+        assert not missing, f"{index} does not list {sorted(page.name for page in missing)}"
+
+
+def test_the_manual_is_within_its_word_limit():
+    words = {str(page.relative_to(ROOT)): len(page.read_text().split()) for page in docs_except(*NOT_COUNTED)}
+    total = sum(words.values())
+    assert 0 < total <= WORDS_MAX, f"the manual has {total} words: {words}"
+
+
+def test_commit_hashes_are_recognized():
+    assert commits(f"release 0aa57c2, `2119c7e-dirty`, {'a1' * 20}.") == ["0aa57c2", "2119c7e", "a1" * 20]
+    assert not commits("1572864 defaced ed25519 member 8e9e05c52164694d /tmp/local-5d1c07aa https://example.com/blob/0aa57c2/x")
+
+
+def test_only_formats_name_commits():
+    errors = [f"{page.relative_to(ROOT)}: {commit}" for page in docs_except("formats") for commit in commits(page.read_text())]
+    assert not errors, "name a version and feature level instead of a commit:\n" + "\n".join(errors)
 
 
 def test_flags_exist(user_pages):
