@@ -1,4 +1,4 @@
-"""Starts and inspects the clusters that the tests of docs/commands.md use."""
+"""Starts and inspects the clusters that the tests of e2e/commands/plan.md use."""
 import re
 import secrets
 from typing import Any

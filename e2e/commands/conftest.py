@@ -1,4 +1,4 @@
-"""Passes each row of docs/commands.md to its test: the row `member-add` runs test_member_add(lab, LINE...)."""
+"""Passes each row of e2e/commands/plan.md to its test: the row `member-add` runs test_member_add(lab, LINE...)."""
 import inspect
 import re
 from collections.abc import Generator
@@ -15,7 +15,7 @@ ROWS = {row.name: row for row in page.select([])}
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--row", action="append", default=[], help="a row or a section number of docs/commands.md; may be repeated")
+    parser.addoption("--row", action="append", default=[], help="a row or a section number of e2e/commands/plan.md; may be repeated")
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:

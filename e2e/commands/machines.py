@@ -1,4 +1,4 @@
-"""Simulates the machines of one row of docs/commands.md.
+"""Simulates the machines of one row of e2e/commands/plan.md.
 
 Each machine is a network namespace with a working directory. A private bridge, 10.0.1.0/24, connects them, and there is no other route.
 """

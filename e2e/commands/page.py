@@ -1,4 +1,4 @@
-"""page.py [ROW...]: parses docs/commands.md, checks it against the tests, and prints the section of each selected row."""
+"""page.py [ROW...]: parses e2e/commands/plan.md, checks it against the tests, and prints the section of each selected row."""
 import ast
 import dataclasses
 import difflib
@@ -41,7 +41,7 @@ def read() -> list[Row]:
     """Every table below a numbered heading consists of rows."""
     rows: list[Row] = []
     section = 0
-    for line in (ROOT / "docs/commands.md").read_text().splitlines():
+    for line in (ROOT / "e2e/commands/plan.md").read_text().splitlines():
         if line.startswith("## "):
             numbered = HEADING.match(line)
             section = int(numbered[1]) if numbered else 0
@@ -94,4 +94,4 @@ if __name__ == "__main__":
     try:
         print(*(row.section for row in select(sys.argv[1:])))
     except PageError as error:
-        sys.exit(f"docs/commands.md: {error}")
+        sys.exit(f"e2e/commands/plan.md: {error}")

@@ -6,7 +6,7 @@ import page
 import pytest
 from harness import ROOT, programs, run
 
-PAGE, TESTS = "docs/commands.md", "e2e/commands/test_v2.py"
+PAGE, TESTS = "e2e/commands/plan.md", "e2e/commands/test_v2.py"
 (CACHE_ROW,) = page.select(["example-cache"])
 
 

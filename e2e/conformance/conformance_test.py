@@ -97,8 +97,8 @@ def regressions(reference, results):
 
 
 def test_like_etcd(name, short, record_property):
-    allowed = dict(EXCEPTION.findall((ROOT / "docs/conformance.md").read_text()))
-    assert len(allowed) <= EXCEPTIONS_MAX, "docs/conformance.md lists too many exceptions"
+    allowed = dict(EXCEPTION.findall((ROOT / "e2e/conformance/plan.md").read_text()))
+    assert len(allowed) <= EXCEPTIONS_MAX, "e2e/conformance/plan.md lists too many exceptions"
     baseline, logs = pathlib.Path(setting("BASELINE")), pathlib.Path(setting("LOGS"))
     if setting("FRESH") or name not in read_results(baseline):
         save_results(baseline, name, run_go_test(name, programs.etcd().parent, logs.with_name("reference"), short))

@@ -34,7 +34,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[Any]) -> No
         if not pattern.search(unit) or (config.getoption("short") and unit and unit not in SHORT):
             items.remove(item)
         elif f"{unit}.{item.originalname}" in listed_tests(item.module.SUITE, item.callspec.params["server"]):
-            item.add_marker(pytest.mark.xfail(strict=True, reason="listed in docs/conformance.md"))
+            item.add_marker(pytest.mark.xfail(strict=True, reason="listed in e2e/v2-suites/plan.md"))
     own = [item for item in items if item.path.parent == Path(__file__).parent]
     if own and not any(map(is_expected_to_pass, own)):
         config.hook.pytest_collectreport(report=pytest.CollectReport("selection", "failed", "no test that should pass is selected", []))
@@ -65,7 +65,7 @@ def cluster(request: pytest.FixtureRequest, server: str, module_work: Path) -> C
     """The tests of a class share a cluster of `size` members."""
     for test in listed_tests(request.module.SUITE, server):
         unit, name = test.split(".")
-        assert hasattr(getattr(request.module, f"Test{unit}", None), name), f"docs/conformance.md lists the unknown test {test}"
+        assert hasattr(getattr(request.module, f"Test{unit}", None), name), f"e2e/v2-suites/plan.md lists the unknown test {test}"
     work = Path(tempfile.mkdtemp(dir=module_work))
     cluster = Cluster(work, getattr(request.cls, "size", 1), program=write_server_script(work, server)).start()
     for member in cluster:

@@ -1,4 +1,4 @@
-"""Runs other projects' v2 tests in isolation, and compares the results with the expected failures in docs/conformance.md."""
+"""Runs other projects' v2 tests in isolation, and compares the results with the expected failures in e2e/v2-suites/plan.md."""
 import contextlib
 import fcntl
 import os
@@ -22,7 +22,7 @@ ISOLATE = ["unshare", "--net", "--pid", "--kill-child", "sh", "-c", 'ip link set
 
 def listed_tests(suite: str, server: str) -> set[str]:
     """Returns the tests that are documented to fail on this server."""
-    return {test for name, tests, servers in EXCEPTION.findall((ROOT / "docs/conformance.md").read_text())
+    return {test for name, tests, servers in EXCEPTION.findall((ROOT / "e2e/v2-suites/plan.md").read_text())
             if name == suite and server in servers.split(", ") for test in re.findall(r"`([^`]+)`", tests)}
 
 
@@ -56,7 +56,7 @@ class ExternalSuite:
             self.record("repeated", " ".join(sorted(unexpected)))
             unexpected &= self._passing(f"{unit}.repeated", command, fcntl.LOCK_EX) ^ expected
         assert not unexpected - self.listed, f"failed: {sorted(unexpected - self.listed)}"
-        assert not unexpected, f"passed, but listed as failing in docs/conformance.md: {sorted(unexpected)}"
+        assert not unexpected, f"passed, but listed as failing in e2e/v2-suites/plan.md: {sorted(unexpected)}"
         self.record("pass", f"{len(expected)} of {len(tests)}")
 
     def _passing(self, name: str, command: list[object], lock_mode: int) -> set[str]:

@@ -1,10 +1,10 @@
-# ./dev test commands: the rows of docs/commands.md, each run as it is printed there (e2e/commands).
+# ./dev test commands: the rows of e2e/commands/plan.md, each run as it is printed there (e2e/commands).
 
 # commands_select [--short | ROW ...]: sets commands_sections to the section of each row, and commands_options to pytest's options.
 commands_select() {
   [ "$*" != --short ] || set -- 1 2 3 4
   commands_sections=$(python3 -B "$root/e2e/commands/page.py" "$@") ||
-    fail "no rows to run" "pass either --short, or rows and sections of docs/commands.md"
+    fail "no rows to run" "pass either --short, or rows and sections of e2e/commands/plan.md"
   commands_options=("${@/#/--row=}")
 }
 
@@ -34,13 +34,13 @@ commands_jobs() {
 test_commands() {
   local scripts=e2e/commands/scripts_test.py
   if [[ ${1:-} =~ ^(-h|--help)$ ]]; then
-    echo "./dev test commands [--short | ROW ...]: a ROW is a name or section number of docs/commands.md; --short is sections 1 to 4"
+    echo "./dev test commands [--short | ROW ...]: a ROW is a name or section number of e2e/commands/plan.md; --short is sections 1 to 4"
     exit
   fi
   commands_select "$@" # a misspelled row is reported before the build
   build_programs
   commands_setup "$@"
-  say "The commands of docs/commands.md"
+  say "The commands of e2e/commands/plan.md"
   [[ $commands_sections != *[1-4]* ]] || scored "$log_dir/commands.log" commands_run
   [[ $commands_sections != *5* ]] || scored "$log_dir/commands-5.log" run_pytest -n 4 "$scripts::test_example" "${commands_options[@]}"
   [[ $commands_sections != *6* ]] || scored "$log_dir/commands-6.log" run_pytest "$scripts::test_containers" "${commands_options[@]}"

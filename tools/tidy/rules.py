@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Every test that docs/conformance.md names is there.
+"""Every test that e2e/conformance/plan.md names is there.
 
 In the last cell of a row of its table of rules, words in backquotes are files, names of tests of ours (a * at the end
 stands for any), or `Test...`, etcd's own. Prints one line a finding.
@@ -8,7 +8,7 @@ import pathlib
 import re
 import sys
 
-HEADING = "## What is kept, and by which test"
+HEADING = "## API rules and their tests"
 THEIRS = re.compile(r"Test\w+\*?$")
 
 
@@ -40,7 +40,7 @@ def main():
     def exists(name):
         return any(root.glob(name))
 
-    rows, found = findings((root / "docs/conformance.md").read_text(), exists, tests)
+    rows, found = findings((root / "e2e/conformance/plan.md").read_text(), exists, tests)
     for line in found:
         print(line)
     print(f"{rows} rules, {len(found)} findings")
