@@ -38,8 +38,10 @@ def exec_line(*words: object) -> str:
 
 def write_server_script(directory: Path, server: str) -> Path:
     """Creates a program named `etcd` that starts Fairlead, or this version of etcd with the v2 API."""
-    line = exec_line(programs.FAIRLEAD) if server == FAIRLEAD else exec_line(programs.etcd(version=server), "--enable-v2")
-    return write_script(directory / "etcd", line)
+    if server == FAIRLEAD:
+        return write_script(directory / "etcd", exec_line(programs.FAIRLEAD))
+    enable_v2 = '[ "$1" = grpc-proxy ] || set -- --enable-v2 "$@"\n'
+    return write_script(directory / "etcd", enable_v2 + exec_line(programs.etcd(version=server)))
 
 
 class ExternalSuite:

@@ -7,15 +7,20 @@ v2_suites=(python-etcd etcd-3.4 etcdctl ctdb)
 v2_sample=(python-etcd etcdctl ctdb)
 v2_etcd34=$cache_dir/debian-etcd-3.4
 v2_ctdb=$cache_dir/debian-ctdb
-v2_e2e=$cache_dir/etcd-3.4-e2e/e2e.test
+v2_e2e=$cache_dir/etcd-3.4-tests
 
-# v2_build_e2e FOLDER: Debian keeps Go sources in a GOPATH, without modules. To install them would bring in systemd's packages.
+# v2_build_e2e DIR: builds the tests with and without a v2 proxy in front of each member.
+# Debian keeps Go sources in a GOPATH, without modules. To install them would bring in systemd's packages.
 v2_build_e2e() {
-  local packages
+  local packages sources=$1/sources
+  local -x GO111MODULE=off GOPATH=$sources/usr/share/gocode
   mapfile -t packages < <(apt-get --simulate -o Dir::State::status=/dev/null install --no-install-recommends golang-etcd-server-dev |
     awk '$1 == "Inst" && $2 ~ /^golang-.*-dev$/ { print $2 }')
-  unpack_into "$1" "${packages[@]}" &&
-    GO111MODULE=off GOPATH=$1/usr/share/gocode go test -c -vet=off -o "$v2_e2e.new" go.etcd.io/etcd/tests/e2e && rm -rf "$1"
+  # The tests wait for a log message of the proxy. Fairlead logs it without etcd 3.4's package prefix.
+  unpack_into "$sources" "${packages[@]}" &&
+    sed -i 's/"httpproxy: endpoints found"/"endpoints found"/' "$GOPATH/src/go.etcd.io/etcd/tests/e2e/cluster_proxy_test.go" &&
+    go test -c -vet=off -o "$1/direct.test" go.etcd.io/etcd/tests/e2e &&
+    go test -c -vet=off -tags cluster_proxy -o "$1/proxy.test" go.etcd.io/etcd/tests/e2e && rm -rf "$sources"
 }
 
 # v2_suites_setup SUITE...: installs the programs that these suites need.
@@ -27,7 +32,7 @@ v2_suites_setup() {
       ctdb) unpack_packages "$v2_ctdb" ctdb ;;
       etcd-3.4)
         unpack_packages "$v2_etcd34" etcd-server etcd-client
-        once "$v2_e2e" "etcd 3.4's tests" v2_build_e2e "$v2_e2e.sources"
+        once "$v2_e2e" "etcd 3.4's tests" v2_build_e2e "$v2_e2e.new"
         ;;
     esac
   done
