@@ -51,7 +51,7 @@ std::string plain_text(std::string_view file) {
 
 std::string_view without_typographic_quotes(std::string_view text) {
   constexpr std::string_view kPairs[][2] = {{"“", "”"}, {"”", "”"}, {"„", "“"}, {"„", "”"}, {"«", "»"}, {"»", "«"}};
-  for (auto [open, close] : kPairs)
+  for (const auto& [open, close] : kPairs)
     if (text.size() >= open.size() + close.size() && text.starts_with(open) && text.ends_with(close))
       return text.substr(open.size(), text.size() - open.size() - close.size());
   return text;

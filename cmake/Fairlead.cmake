@@ -28,6 +28,9 @@ endif()
 if(NOT CMAKE_CXX_FLAGS MATCHES "-m(arch|cpu)=")
   add_compile_options(-march=${baseline})
 endif()
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13)
+  add_compile_options(-Wno-dangling-reference)  # It reports every lookup that takes a temporary key and returns a reference.
+endif()
 if(FAIRLEAD_SANITIZE)
   add_compile_options(-fsanitize=${FAIRLEAD_SANITIZE} -fno-sanitize-recover=all)
   # A third of the time to compile instrumented code goes into clang's optimizing back end.

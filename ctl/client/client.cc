@@ -15,6 +15,9 @@
 #include <grpcpp/security/tls_certificate_provider.h>
 #include <grpcpp/security/tls_certificate_verifier.h>
 #include <grpcpp/security/tls_credentials_options.h>
+#if GRPC_CPP_VERSION_MINOR >= 65
+#include <absl/log/globals.h>
+#endif
 
 #include "base/url.h"
 #include "base/x509/x509.h"
@@ -27,6 +30,15 @@
 
 namespace fairlead::ctl {
 namespace {
+
+// gRPC's messages would be mixed with the output that scripts read.
+void silence_grpc_log() {
+#if GRPC_CPP_VERSION_MINOR >= 65
+  absl::SetMinLogLevel(absl::LogSeverityAtLeast::kFatal);
+#else
+  gpr_set_log_function([](gpr_log_func_args*) {});
+#endif
+}
 
 using Clock = Deadline::clock;
 
@@ -178,7 +190,7 @@ ClientOptions read_options(Context& context) {
   if (context.on("debug"))
     show_settings(command);
   else
-    gpr_set_log_function([](gpr_log_func_args*) {});  // gRPC's own words would stand between what scripts read
+    silence_grpc_log();
   proto::start_grpc();
   ClientOptions o;
   for (const std::string& text : context.list("endpoints"))

@@ -51,7 +51,13 @@ class PluginTest : public testing::Test {
 
   // Uses an empty environment, so that the tests cannot find the developer's kubeconfig.
   Output shell(const std::string& command) {
-    const std::string programs = std::filesystem::read_symlink("/proc/self/exe").parent_path() / "../bin";
+    std::string programs = std::filesystem::read_symlink("/proc/self/exe").parent_path() / "../bin";
+    if (const char* emulator = std::getenv("FAIRLEAD_EMULATOR")) {
+      const std::string script =
+          "#!/bin/sh\nexec " + std::string(emulator) + " " + programs + "/kubectl-fairlead \"$@\"\n";
+      std::filesystem::permissions(home_.write("kubectl-fairlead", script), std::filesystem::perms::owner_all);
+      programs = home_.path();
+    }
     world_lock_.unlock();
     const Result<std::string> code =
         kube::output_of({.command = {"env", "-i", "HOME=" + home_.path(), "PATH=" + programs + ":/usr/bin:/bin", "sh",

@@ -75,7 +75,7 @@ class ObserveCall final : public net::CallHandler, public node::WatchSink {
     for (const mvcc::WatchMessage& m : batch.messages) {
       etcdserverpb::WatchResponse response;
       for (size_t i = m.events_begin; i < m.events_end; ++i)
-        response.MergeFromString(std::string(batch.events[i].view()));
+        CHECK(response.MergeFromString(std::string(batch.events[i].view())), "an encoded event is malformed");
       for (const mvccpb::Event& event : response.events()) {
         if (event.type() == mvccpb::Event::DELETE) return look_again();
         send(event.kv(), following_ ? m.revision : event.kv().mod_revision());

@@ -11,12 +11,11 @@
 
 using namespace fairlead;
 using namespace fairlead::api;
-namespace pb = etcdserverpb;
 
 namespace {
 
 // Half of what is compared is the decision; the other half that each field says the same.
-void same(const pb::RangeRequest& a, const mvcc::RangeRequest& b) {
+void same(const etcdserverpb::RangeRequest& a, const mvcc::RangeRequest& b) {
   CHECK(a.key() == b.key && a.range_end() == b.range_end && a.limit() == b.limit && a.revision() == b.revision);
   CHECK(static_cast<int>(a.sort_order()) == static_cast<int>(b.sort_order));
   CHECK(static_cast<int>(a.sort_target()) == static_cast<int>(b.sort_target));
@@ -25,41 +24,43 @@ void same(const pb::RangeRequest& a, const mvcc::RangeRequest& b) {
   CHECK(a.min_create_revision() == b.min_create_revision && a.max_create_revision() == b.max_create_revision);
 }
 
-void same(const pb::PutRequest& a, const mvcc::PutRequest& b) {
+void same(const etcdserverpb::PutRequest& a, const mvcc::PutRequest& b) {
   CHECK(a.key() == b.key && a.value() == b.value && a.lease() == b.lease && a.prev_kv() == b.prev_kv);
   CHECK(a.ignore_value() == b.ignore_value && a.ignore_lease() == b.ignore_lease);
 }
 
-void same(const pb::DeleteRangeRequest& a, const mvcc::DeleteRangeRequest& b) {
+void same(const etcdserverpb::DeleteRangeRequest& a, const mvcc::DeleteRangeRequest& b) {
   CHECK(a.key() == b.key && a.range_end() == b.range_end && a.prev_kv() == b.prev_kv);
 }
 
-void same(const pb::CompactionRequest& a, const mvcc::CompactRequest& b) { CHECK(a.revision() == b.revision); }
+void same(const etcdserverpb::CompactionRequest& a, const mvcc::CompactRequest& b) {
+  CHECK(a.revision() == b.revision);
+}
 
-int64_t number_of(const pb::Compare& c) {
+int64_t number_of(const etcdserverpb::Compare& c) {
   switch (c.target()) {
-    case pb::Compare::VERSION:
+    case etcdserverpb::Compare::VERSION:
       return c.version();
-    case pb::Compare::CREATE:
+    case etcdserverpb::Compare::CREATE:
       return c.create_revision();
-    case pb::Compare::MOD:
+    case etcdserverpb::Compare::MOD:
       return c.mod_revision();
-    case pb::Compare::LEASE:
+    case etcdserverpb::Compare::LEASE:
       return c.lease();
     default:
       return 0;
   }
 }
 
-void same(const pb::Compare& a, const mvcc::Compare& b) {
+void same(const etcdserverpb::Compare& a, const mvcc::Compare& b) {
   CHECK(a.key() == b.key && a.range_end() == b.range_end && a.value() == b.value && number_of(a) == b.number);
   CHECK(static_cast<int>(a.result()) == static_cast<int>(b.result));
   CHECK(static_cast<int>(a.target()) == static_cast<int>(b.target));
 }
 
-void same(const pb::TxnRequest& a, const mvcc::TxnRequest& b);
+void same(const etcdserverpb::TxnRequest& a, const mvcc::TxnRequest& b);
 
-void same(const pb::RequestOp& a, const mvcc::RequestOp& b) {
+void same(const etcdserverpb::RequestOp& a, const mvcc::RequestOp& b) {
   CHECK(static_cast<size_t>(a.request_case()) == b.op.index(),
         "the hand-written and generated decoders disagree on the operation type");
   if (a.has_request_range()) same(a.request_range(), std::get<mvcc::RangeRequest>(b.op));
@@ -74,7 +75,7 @@ void same_list(const Theirs& a, const Ours& b) {
   for (int i = 0; i < a.size(); ++i) same(a.Get(i), b[static_cast<size_t>(i)]);
 }
 
-void same(const pb::TxnRequest& a, const mvcc::TxnRequest& b) {
+void same(const etcdserverpb::TxnRequest& a, const mvcc::TxnRequest& b) {
   same_list(a.compare(), b.compares);
   same_list(a.success(), b.success);
   same_list(a.failure(), b.failure);
@@ -109,19 +110,19 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   std::string bytes(reinterpret_cast<const char*>(data) + 1, size - 1);
   switch (data[0] % 5) {
     case 0:
-      compare<pb::RangeRequest, mvcc::RangeRequest>(bytes);
+      compare<etcdserverpb::RangeRequest, mvcc::RangeRequest>(bytes);
       break;
     case 1:
-      compare<pb::PutRequest, mvcc::PutRequest>(bytes);
+      compare<etcdserverpb::PutRequest, mvcc::PutRequest>(bytes);
       break;
     case 2:
-      compare<pb::DeleteRangeRequest, mvcc::DeleteRangeRequest>(bytes);
+      compare<etcdserverpb::DeleteRangeRequest, mvcc::DeleteRangeRequest>(bytes);
       break;
     case 3:
-      compare<pb::TxnRequest, mvcc::TxnRequest>(bytes);
+      compare<etcdserverpb::TxnRequest, mvcc::TxnRequest>(bytes);
       break;
     default:
-      compare<pb::CompactionRequest, mvcc::CompactRequest>(bytes);
+      compare<etcdserverpb::CompactionRequest, mvcc::CompactRequest>(bytes);
   }
   return 0;
 }

@@ -315,7 +315,7 @@ class KeySpace {
   KeySpace(io::World world, const std::string& address) : server_(world, net::ServerOptions{}) {
     router_.add_unary("/etcdserverpb.Auth/Authenticate", [this](net::CallRef call, Bytes in) {
       etcdserverpb::AuthenticateRequest request;
-      request.ParseFromArray(in.data(), static_cast<int>(in.size()));
+      EXPECT_TRUE(request.ParseFromArray(in.data(), static_cast<int>(in.size())));
       if (request.name() != "root" || request.password() != password)
         return call->finish(invalid_argument("etcdserver: authentication failed, invalid user ID or password"));
       etcdserverpb::AuthenticateResponse reply;
@@ -326,7 +326,7 @@ class KeySpace {
     router_.add_unary("/etcdserverpb.KV/Put", [this](net::CallRef call, Bytes in) {
       if (!may(call)) return;
       etcdserverpb::PutRequest request;
-      request.ParseFromArray(in.data(), static_cast<int>(in.size()));
+      EXPECT_TRUE(request.ParseFromArray(in.data(), static_cast<int>(in.size())));
       put(request.key(), request.value());
       call->reply(serialize(etcdserverpb::PutResponse()));
     });
@@ -359,7 +359,7 @@ class KeySpace {
     ~Watcher() override { registry->watchers_.erase(this); }
     void on_message(net::ServerCall&, Bytes in) override {
       etcdserverpb::WatchRequest request;
-      request.ParseFromArray(in.data(), static_cast<int>(in.size()));
+      EXPECT_TRUE(request.ParseFromArray(in.data(), static_cast<int>(in.size())));
       key = request.create_request().key();
       end = request.create_request().range_end();
       etcdserverpb::WatchResponse created;
@@ -387,7 +387,7 @@ class KeySpace {
   void range(net::CallRef& call, const Bytes& in) {
     if (!may(call)) return;
     etcdserverpb::RangeRequest request;
-    request.ParseFromArray(in.data(), static_cast<int>(in.size()));
+    EXPECT_TRUE(request.ParseFromArray(in.data(), static_cast<int>(in.size())));
     etcdserverpb::RangeResponse reply;
     reply.mutable_header()->set_revision(revision);
     for (const auto& [key, value] : keys) {

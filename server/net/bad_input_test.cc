@@ -625,7 +625,7 @@ TEST_F(BadInput, IdleConnectionsAreCheap) {
 #else
     struct mallinfo info = mallinfo();
 #endif
-    return info.uordblks + info.hblkhd - std::min(info.uordblks + info.hblkhd, h2_slab_bytes());
+    return info.uordblks + info.hblkhd - std::min<size_t>(info.uordblks + info.hblkhd, h2_slab_bytes());
   };
   auto talk = [&] {
     peers.push_back(std::make_unique<RawPeer>(dial()));

@@ -43,6 +43,9 @@ class HttpConnection::Parser final : public beast::http::basic_parser<false> {
   void on_field_impl(beast::http::field, Text name, Text value, Error&) override {
     if (!is_header_done()) head_->headers.emplace_back(std::string(name), std::string(value));  // else a trailer
   }
+#if BOOST_VERSION >= 109000
+  void on_trailer_field_impl(beast::http::field, Text, Text, Error&) override {}
+#endif
   void on_header_impl(Error&) override {}
   void on_body_init_impl(const boost::optional<uint64_t>&, Error&) override {}
   size_t on_body_impl(Text body, Error&) override {

@@ -67,7 +67,12 @@ int clock_gettime(clockid_t clock, struct timespec* out) noexcept {
   return static_cast<int>(syscall(SYS_clock_gettime, clock, out));
 }
 
-int gettimeofday(struct timeval* __restrict out, void* __restrict) noexcept {
+#if __GLIBC_PREREQ(2, 31)
+using TimeZone = void;
+#else
+using TimeZone = struct timezone;
+#endif
+int gettimeofday(struct timeval* __restrict out, TimeZone* __restrict) noexcept {
   fairlead::sim::note("gettimeofday", __builtin_return_address(0));
   return static_cast<int>(syscall(SYS_gettimeofday, out, nullptr));
 }

@@ -19,7 +19,7 @@ std::string name_of(std::string_view who, const etcdserverpb::RangeRequest& requ
   serializable.set_serializable(true);
   std::string out(who);
   out.push_back('\0');
-  serializable.AppendToString(&out);
+  out += serializable.SerializeAsString();
   return out;
 }
 
