@@ -162,6 +162,7 @@ verb_demo() {
     shift
   done
   [ $where != local ] || [ -z "$context" ] || fail "--local and --context cannot be used together"
+  ! has_conda || export FAIRLEAD_PREBUILT=${FAIRLEAD_PREBUILT:-1}
   [ -z "$context" ] || use_context
   case $where-$action in
     kubernetes-run) run_demo ;;

@@ -23,15 +23,14 @@ kube_up() {
   [[ $store =~ ^(ours|etcd)$ ]] || fail "--store is ours or etcd, not '$store'"
   [[ $nodes =~ ^([1-$nodes_max]|)$ ]] || fail "--nodes is a number from 1 to $nodes_max, not '$nodes'"
   [ "$store" = etcd ] || build_programs fairlead
-  say "Kubernetes $kubernetes_version, built from Go modules"
+  say "Preparing Kubernetes, CoreDNS and etcdctl"
   go_programs etcd kubernetes coredns
   store_program=$bin_dir/fairlead
   [ "$store" = ours ] || store_program=$(etcd_bin_dir)/etcd
   export store_program
-  local running="Kubernetes $kubernetes_version"
-  [ -z "${FAIRLEAD_KUBE_BIN:-}" ] || running=$("$FAIRLEAD_KUBE_BIN/kube-apiserver" --version)
-  say "$running on $(basename "$store_program")"
+  say "$("${FAIRLEAD_KUBE_BIN:-$(module_dir kubernetes)}/kube-apiserver" --version) on $(basename "$store_program")"
   "$root/e2e/kube/up.sh" "$nodes"
+  echo "${FAIRLEAD_PREBUILT:-0}" >"$state_dir/prebuilt"
 }
 kube_down() {
   say "Taking everything down"
@@ -73,6 +72,11 @@ kube_env() {
 }
 
 verb_e2e() {
+  # A running cluster keeps the programs that it was started with.
+  if [ "${1:-}" = kube ] && [ -r "$state_dir/prebuilt" ]; then
+    FAIRLEAD_PREBUILT=$(<"$state_dir/prebuilt")
+    export FAIRLEAD_PREBUILT
+  fi
   case "${1:-} ${2:-}" in
     "kube up") kube_up "${@:3}" ;;
     "kube down") kube_down ;;
@@ -91,6 +95,7 @@ verb_e2e() {
     "smoke "*)
       # shellcheck source=../../e2e/smoke/smoke.sh
       . "$root/e2e/smoke/smoke.sh"
+      [ "${2:-}" != --prebuilt ] || export FAIRLEAD_PREBUILT=1
       run_smoke
       ;;
     *) fail "'./dev e2e $*' is unknown" \

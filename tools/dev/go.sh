@@ -2,6 +2,9 @@
 # The folder of a program's cache carries the version and a hash of module files and flags, so that a
 # change of either builds anew and never uses what is stale.
 
+# shellcheck source=toolchain.sh
+. "$root/tools/dev/toolchain.sh"
+
 go_modules=$root/e2e/kube/modules
 export CGO_ENABLED=0 GOWORK=off
 
@@ -68,9 +71,24 @@ module() {
   esac
 }
 
+# prebuilt MODULE: with FAIRLEAD_PREBUILT=1, succeeds and sets prebuilt_packages if conda-forge has the module's programs.
+# The demo prefers these. Tests need the exact versions of the modules.
+prebuilt() {
+  case ${FAIRLEAD_PREBUILT:-0}:$1 in
+    1:kubernetes) prebuilt_packages=("kubernetes-server=1.34.3" "kubernetes-client=1.34.3") ;;
+    1:helm) prebuilt_packages=("kubernetes-helm=4.2.0") ;;
+    1:coredns) prebuilt_packages=("coredns=1.8.4") ;;
+    *) return 1 ;;
+  esac
+}
+
 # module_dir MODULE: where its programs are kept.
 module_dir() {
   local hash
+  if prebuilt "$1"; then
+    echo "$(conda_dir "${prebuilt_packages[@]}")/bin"
+    return
+  fi
   module "$1"
   hash=$({ cat "$go_modules/$1/go.mod" "$go_modules/$1/go.sum"
     printf '%s\n' "${module_flags[@]}" "${module_packages[@]}"
@@ -84,6 +102,10 @@ go_programs() {
   local m i dir
   need_go
   for m in "$@"; do
+    if prebuilt "$m"; then
+      (conda_packages "${prebuilt_packages[@]}") || fail "no prebuilt $m is available" "FAIRLEAD_PREBUILT=0 compiles it instead"
+      continue
+    fi
     dir=$(module_dir "$m")
     module "$m"
     for i in "${!module_names[@]}"; do

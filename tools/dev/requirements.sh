@@ -51,6 +51,7 @@ requirements_of() {
       case "$* " in 'e2e operator ' | *' release '* | *' --oldest ') echo +history ;; esac
       case "$* " in 'e2e operator ' | *' helm '* | *' --oldest '*) echo +conda ;; esac
       ;;
+    'e2e smoke --prebuilt ') echo +root +conda @kubernetes ;;
     'e2e smoke '* | 'e2e kube up '*) echo +root @kubernetes ;;
     'fmt '*) echo +clone clang-format ;;
     'fuzz '*) echo @sanitizers ;;

@@ -113,14 +113,6 @@ unpack_into() (
   for package in *.deb; do dpkg-deb -x "$package" . && rm "$package" || exit; done
 )
 
-# conda_packages NAME=VERSION...: sets conda_bin, the folder of their programs. They must work after the folder is renamed.
-conda_packages() {
-  local names=$* dir
-  dir=$cache_dir/conda-${names//[= ]/-}
-  once "$dir" "$names" "$(conda_program)" create --yes --prefix "$dir.new" --override-channels --channel conda-forge "$@"
-  conda_bin=$dir/bin
-}
-
 # Debian 12's Go is too old for etcd and Kubernetes. The Go project publishes its releases as modules, which any Go can download.
 setup_go() {
   ! has_go || return 0

@@ -3,6 +3,20 @@
 has_apt() { [ -e /etc/debian_version ] && command -v apt-get >/dev/null; }
 conda_program() { type -P micromamba || type -P mamba || type -P conda; }
 has_conda() { conda_program >/dev/null; }
+# conda_create PREFIX PACKAGE...
+conda_create() {
+  has_conda || fail "neither micromamba nor conda was found" "put one into PATH"
+  "$(conda_program)" create --yes --override-channels --channel conda-forge --prefix "$@"
+}
+
+conda_dir() { echo "$cache_dir/conda-$(tr '= ' - <<<"$*")"; }
+# conda_packages NAME=VERSION...: sets conda_bin, the directory of their programs. They must work after the directory is renamed.
+conda_packages() {
+  local dir
+  dir=$(conda_dir "$@")
+  once "$dir" "$*" conda_create "$dir.new" "$@"
+  conda_bin=$dir/bin
+}
 
 choose_toolchain() {
   mapfile -t build_packages < <(expand_requirements @build)
@@ -50,13 +64,12 @@ use_conda_environment() {
 create_conda_environment() {
   local packages
   [ ! -e "$1/complete" ] || return 0
-  has_conda || fail "neither micromamba nor conda was found" "put one into PATH"
   say "Installing the compiler and libraries from conda-forge into $1"
   # Unlike the options for an environment file, those for a package list are the same in conda, mamba and micromamba.
   mapfile -t packages < <(sed -n 's/^  - \([^ ]*=[^ ]*\).*/\1/p' "$root/tools/dev/environment.yml")
   [ "$host_arch" = amd64 ] || packages=("${packages[@]/linux-64/linux-aarch64}")
   rm -rf "$1"
-  quietly "packages" "$log_dir/conda.log" "$(conda_program)" create --yes --prefix "$1" --override-channels --channel conda-forge \
-    "${packages[@]}" || fail "the conda environment could not be created" "the reason is above"
+  quietly "packages" "$log_dir/conda.log" conda_create "$1" "${packages[@]}" ||
+    fail "the conda environment could not be created" "the reason is above"
   touch "$1/complete"
 }
