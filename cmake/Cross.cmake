@@ -6,7 +6,8 @@ set(CMAKE_SYSTEM_PROCESSOR ${FAIRLEAD_CPU})
 set(triplet ${FAIRLEAD_CPU}-linux-gnu)
 set(CMAKE_C_COMPILER ${triplet}-gcc)
 set(CMAKE_CXX_COMPILER ${triplet}-g++)
-set(CMAKE_CROSSCOMPILING_EMULATOR qemu-${FAIRLEAD_CPU} -L ${CMAKE_SYSROOT})
+# Tests that start another program, or need system calls that qemu lacks, read FAIRLEAD_EMULATOR.
+set(CMAKE_CROSSCOMPILING_EMULATOR env "FAIRLEAD_EMULATOR=qemu-${FAIRLEAD_CPU} -L ${CMAKE_SYSROOT}" qemu-${FAIRLEAD_CPU} -L ${CMAKE_SYSROOT})
 # The compiler's own copy of glibc gets no security updates.
 set(CMAKE_EXE_LINKER_FLAGS_INIT -B${CMAKE_SYSROOT}/usr/lib/${triplet})
 

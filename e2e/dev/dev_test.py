@@ -4,11 +4,17 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 
 import pytest
 from harness import ROOT, is_alive
 
 USER = os.getuid() or 65534
+# These tests must not install another conda environment, so they use the active one as a system toolchain.
+USES_APT = os.environ.get("FAIRLEAD_TOOLCHAIN", "apt") == "apt"
+TOOLCHAIN = {"PATH": os.defpath} if USES_APT else {"PATH": os.environ["PATH"], "FAIRLEAD_TOOLCHAIN": "system", "FAIRLEAD_PYTHON": "python3"}
+pytestmark = pytest.mark.skipif(subprocess.run(["test", "-x", sys.executable], user=USER).returncode != 0,
+                                reason="only root can read the toolchain")
 PROJECT = """
 cmake_minimum_required(VERSION 3.22)
 project(small LANGUAGES CXX)
@@ -41,7 +47,7 @@ def tree(work):
 
 def run(tree, script):
     return subprocess.run(["bash", "-ec", script], cwd=tree, user=USER, capture_output=True, text=True, timeout=600,
-                          env={"HOME": str(tree), "TMPDIR": str(tree), "PATH": os.defpath, "root": str(tree)})
+                          env={"HOME": str(tree), "TMPDIR": str(tree), "root": str(tree), **TOOLCHAIN})
 
 
 def run_concurrently(tree, script, count):
@@ -82,9 +88,25 @@ def test_unmet_requirements_and_typos_are_reported_before_the_build(tree):
                              ("nightly seeds smoke", "needs root"), ("nightly sedes", "'sedes'"), ("test uint", "is unknown"),
                              ("test --seconds soon", "whole number")):
         assert message in error_of(tree, f"./dev {command}"), command
+    assert "apt, conda, system" in error_of(tree, "FAIRLEAD_TOOLCHAIN=mamba ./dev build")
+    assert not (tree / "build/build.ninja").exists()
+
+
+@pytest.mark.parametrize(("apt", "uid", "missing", "conda", "expected"), [
+    (True, 0, "g++", True, "apt"), (True, 1, "", True, "apt"), (True, 1, "g++", True, "conda"), (True, 1, "g++", False, "apt"),
+    (False, 0, "g++", True, "conda"), (False, 1, "g++", False, "system")])
+def test_toolchain_is_chosen(tree, apt, uid, missing, conda, expected):
+    result = run(tree, f""". tools/dev/common.sh; . tools/dev/setup.sh; FAIRLEAD_TOOLCHAIN=
+        has_apt() (({apt:d})); has_conda() (({conda:d})); id() (echo {uid}); missing_packages() (echo {missing})
+        choose_toolchain; echo $FAIRLEAD_TOOLCHAIN""")
+    assert result.stdout.strip() == expected, result
+
+
+@pytest.mark.skipif(not USES_APT, reason="the toolchain is not from apt")
+def test_missing_packages_are_reported_before_the_build(tree):
     with (tree / "tools/dev/requirements.sh").open("a") as file:
         file.write("requirement_groups[build]+=' absent-package'\n")
-    assert "install --no-install-recommends absent-package\n" in error_of(tree, "./dev build")
+    assert "install --no-install-recommends absent-package\n" in error_of(tree, "FAIRLEAD_TOOLCHAIN=apt ./dev build")
     assert not (tree / "build/build.ninja").exists()
 
 
@@ -96,7 +118,7 @@ def test_the_quickstart_requires_only_the_build_and_every_suite_is_declared(tree
         return set(result.stdout.split())
     assert requirements("test") == requirements("demo --local") == requirements("setup --build")
     assert not [item for item in requirements("test") if item.startswith("+")]
-    assert {"etcd-client", "patchelf"} <= requirements("test all")
+    assert {"etcd-client", "dpkg-dev"} <= requirements("test all")
     suites = re.findall(r"^ {6}([a-z][\w-]+)", re.search(r"^  test .*?^  \w", run(tree, "./dev help").stdout, re.M | re.S)[0], re.M)
     parts = re.findall(r'^  "[\w-]+ +(.*)"$', (tree / "tools/dev/nightly.sh").read_text(), re.M)
     assert suites and parts

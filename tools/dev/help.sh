@@ -20,8 +20,11 @@ verb_help() {
                         lock, elect, watch and make-mirror under faults                     1 min
       backup [NAME]     backups to a directory: corruption, links, mistyped flags           5 s
       dev [NAME]        this script and the test harness                                    20 s
-      fresh [demo | test] [archive | clone]
-                        the README's quickstart at HEAD on a minimal Debian 12              70 min
+      fresh [demo | test | cmake] [archive | clone] [debian13] [conda]
+                        the README's quickstart, or cmake --install, at HEAD on a minimal
+                        Debian; with conda as a user without root                           20 min each
+      cross [NAME]      the other architecture under qemu: unit tests, simulator hashes,
+                        a mixed cluster and moved data directories                          40 min
       sim [--seconds S] simulator seeds (default 150 s)
       interop [FILE] [NAME]
                         third-party clients, and comparisons with etcd                      10 min
@@ -42,7 +45,7 @@ verb_help() {
       local [NAME]      the operator without Kubernetes, and its demo                       40 s
       docs              the commands, links and names in the documentation                  2 min
       commands [--short | ROW ...]
-                        the rows of docs/commands.md, by name or by section                 20 min; short 1 min
+                        the rows of e2e/commands/plan.md, by name or by section             20 min; short 1 min
       examples [NAME]   the files in examples/, by name or by group                         1 min
       discovery [--runs N] [--seed S]
                         100 bootstraps with a killed process, and simulated ones            5 min
@@ -82,6 +85,7 @@ verb_help() {
                         CPU time per v2 write; the limit is 1/4 of etcd 3.5's               1 min
       zookeeper         compare with Debian's ZooKeeper and update the guide's figures      3 min
   e2e smoke             run the demo's steps as a test, then remove everything              15 min, 90 s
+      smoke --prebuilt  the same with Kubernetes, CoreDNS and Helm from conda-forge
       alerts            etcd's alert rules and dashboard on live clusters                   5 min
       operator [--oldest] [--short | NAME ...]
                         clusters scale and lose pods, disks and nodes under load            80 min; short 2 min
@@ -102,6 +106,8 @@ In the Python suites, NAME selects the tests whose name contains it. Options go 
 parallel, and --collect-only lists them. See e2e/README.md.
 
 Third-party programs are cached in ${FAIRLEAD_CACHE:-~/.cache/fairlead}; Go and ccache use their default caches.
+FAIRLEAD_TOOLCHAIN=apt|conda|system selects where the compiler and libraries come from (docs/platforms.md).
+With micromamba or conda in PATH, the demo installs Kubernetes; FAIRLEAD_PREBUILT=0 compiles it instead.
 A running demo keeps its state in ${FAIRLEAD_STATE:-/var/lib/fairlead-demo}.
 Each run writes its logs to a new directory in build/log.
 TEXT

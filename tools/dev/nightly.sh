@@ -4,6 +4,10 @@
 nightly_parts=(
   "test            test all"
   "fresh           test fresh"
+  "debian13        test fresh debian13 clone"
+  "conda           test fresh conda clone"
+  "cmake           test fresh cmake clone"
+  "cross           test cross"
   "clients         test clients"
   "reference       test clients --reference"
   "v2              test v2 --sequences 20000 --seed fresh"
@@ -24,6 +28,7 @@ nightly_parts=(
   "failpoints      test failpoints"
   "alerts          e2e alerts"
   "smoke           e2e smoke"
+  "prebuilt        e2e smoke --prebuilt"
   "operator        e2e operator"
   "oldest          e2e operator --oldest hostile"
   "charts          test charts --live"

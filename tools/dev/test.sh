@@ -26,16 +26,19 @@
 . "$root/tools/dev/discovery.sh"
 # shellcheck source=../../e2e/quickstart/fresh.sh
 . "$root/e2e/quickstart/fresh.sh"
+# shellcheck source=cross.sh
+. "$root/tools/dev/cross.sh"
 # shellcheck source=side_by_side.sh
 . "$root/tools/dev/side_by_side.sh"
 
 # The slowest files of e2e/interop start first, which shortens the total time.
 interop_longest=(flags_test.sh ctl_test.py tls_test.sh space_test.sh doctor_test.py debug_test.py etcdctl_test.sh backup_test.py)
 
+# test_unit [TREE]
 test_unit() {
   say "Unit and interaction tests"
   local report=$log_dir/ctest.xml
-  quietly "ctest" "$log_dir/ctest.log" ctest --test-dir "$root/build" -j "$jobs" \
+  quietly "ctest" "$log_dir/ctest.log" ctest --test-dir "${1:-$root/build}" -j "$jobs" \
     --output-on-failure --no-tests=error --test-output-size-passed 1000000 --output-junit "$report" || true
   python3 "$root/tools/dev/ctest_score.py" "$report" >"$log_dir/ctest.score" || true
   sed '$d' "$log_dir/ctest.score"
@@ -136,6 +139,18 @@ test_failpoints() {
   configure failpoints
   compile "$root/build/failpoints" bin/fairlead
   pytest_job failpoints e2e/failpoints "$@"
+  run_jobs 1
+}
+
+# Tests the build for the other architecture under qemu-user. With arguments, it runs only the matching tests of e2e/cross.
+test_cross() {
+  build_programs fairlead fairleadctl fairlead-sim
+  say "Building for $cross_arch"
+  configure_cross
+  compile "$root/build/cross"
+  [ $# -gt 0 ] || test_unit "$root/build/cross"
+  say "$host_arch and $cross_arch together"
+  pytest_job cross "FAIRLEAD_EMULATOR=qemu-$cross_cpu -L $sysroot" e2e/cross -n "$jobs" "$@"
   run_jobs 1
 }
 
@@ -260,7 +275,7 @@ verb_test() {
       build_programs
       test_docs
       ;;
-    commands | examples | discovery | fresh)
+    commands | cross | examples | discovery | fresh)
       "test_$1" "${@:2}"
       ;;
     charts)
