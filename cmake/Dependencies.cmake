@@ -93,7 +93,7 @@ if(FAIRLEAD_OPERATOR)
   find_package(prometheus-cpp CONFIG REQUIRED COMPONENTS core)
   find_package(httplib CONFIG QUIET)
   if(httplib_FOUND)
-    fairlead_dependency(httplib httplib::httplib)
+    fairlead_dependency(httplib httplib::httplib anl)  # Before glibc 2.34, getaddrinfo_a is in libanl.
     target_compile_definitions(Deps::httplib INTERFACE CPPHTTPLIB_OPENSSL_SUPPORT)
   else()
     pkg_check_modules(httplib REQUIRED IMPORTED_TARGET cpp-httplib)  # Debian compiles it into a library.
