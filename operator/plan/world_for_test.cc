@@ -54,7 +54,8 @@ void World::run() {
   for (int i = 0; i < kStepsWithFaults && cluster_exists_; ++i) {
     if (chance(25)) inject_event();
     if (chance(60)) kubelet_step();
-    operator_step(chance(20), chance(10));
+    const bool lose_write = chance(10);
+    operator_step(chance(20), lose_write);
     if (chance(10)) save_stale_state();
   }
   settle();
@@ -378,7 +379,7 @@ bool World::quorum_lost() {
 void World::operator_step(bool stale, bool lose_write) {
   Observed seen = o_;
   if (stale && stale_state_.cluster.uid == o_.cluster.uid) {  // each kind may lag on its own
-    if (chance(50)) {                                     // Secrets are read after the cluster.
+    if (chance(50)) {                                         // Secrets are read after the cluster.
       seen.cluster = stale_state_.cluster;
       if (chance(50)) seen.certificates = stale_state_.certificates;
     }

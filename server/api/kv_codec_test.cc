@@ -13,7 +13,10 @@ namespace {
 namespace pb = etcdserverpb;
 using Rng = std::mt19937_64;
 
-std::string some_bytes(Rng& rng) { return std::string(rng() % 40, static_cast<char>(rng())); }
+std::string some_bytes(Rng& rng) {
+  const char filler = static_cast<char>(rng());
+  return std::string(rng() % 40, filler);
+}
 int64_t some_number(Rng& rng) {
   return rng() % 3 == 0 ? 0 : static_cast<int64_t>(rng() >> (rng() % 64)) * (rng() % 5 == 0 ? -1 : 1);
 }

@@ -105,7 +105,8 @@ TEST(Bolt, RandomContentRoundTrips) {
       for (size_t n = random() % 800; n > 0; --n) {
         std::string key(random() % 30 + 1, '\0');
         for (char& ch : key) ch = static_cast<char>(random());
-        items[key] = std::string(random() % 10 == 0 ? random() % 20'000 : random() % 100, static_cast<char>(random()));
+        const char filler = static_cast<char>(random());
+        items[key] = std::string(random() % 10 == 0 ? random() % 20'000 : random() % 100, filler);
       }
     }
     ASSERT_EQ(round_trip(c), c) << "round " << round;

@@ -395,7 +395,8 @@ TEST_F(DiscoveryServiceTest, ARegistrationThatRacesWithExpiryLeavesNothing) {
 
 TEST_F(DiscoveryServiceTest, AnAdministratorRemovesAllTokens) {
   start_all();
-  Http& waiting = poll(1, new_token(), next_index() + 2);
+  const auto after_token = next_index() + 2;
+  Http& waiting = poll(1, new_token(), after_token);
   write_v2(v2::Method::kDelete, "/1/_etcd");
   EXPECT_EQ(finish(waiting).body(), "0\r\n\r\n");
   EXPECT_EQ(metric(1, "tokens"), 0);

@@ -308,7 +308,8 @@ class Generator {
   void forget() { strings_.clear(); }
   std::string_view key() {
     static const char* kPrefixes[] = {"a", "a/b/", "a/b/c/long-shared-prefix-", "z"};
-    return keep(kPrefixes[rng() % 4] + std::to_string(rng() % 12));
+    const std::string suffix = std::to_string(rng() % 12);
+    return keep(kPrefixes[rng() % 4] + suffix);
   }
   std::string_view end() {
     switch (rng() % 4) {
@@ -323,7 +324,8 @@ class Generator {
   PutRequest put() {
     PutRequest p;
     p.key = key();
-    p.value = keep(std::string(rng() % 40, static_cast<char>('a' + rng() % 3)));
+    const char filler = static_cast<char>('a' + rng() % 3);
+    p.value = keep(std::string(rng() % 40, filler));
     if (rng() % 40 == 0) p.value = keep(std::string(100'000, 'L'));
     if (rng() % 3 == 0) p.lease = static_cast<int64_t>(1 + rng() % 4);
     p.prev_kv = rng() % 3 == 0;
@@ -362,7 +364,8 @@ class Generator {
     c.target = static_cast<CompareTarget>(rng() % 5);
     c.key = key();
     if (rng() % 3 == 0) c.range_end = end();
-    c.value = keep(std::string(rng() % 20, static_cast<char>('a' + rng() % 3)));
+    const char filler = static_cast<char>('a' + rng() % 3);
+    c.value = keep(std::string(rng() % 20, filler));
     c.number = static_cast<int64_t>(rng() % 4);
     if (c.target == CompareTarget::kMod || c.target == CompareTarget::kCreate)
       c.number = std::max<int64_t>(0, model.revision - static_cast<int64_t>(rng() % 30));

@@ -91,8 +91,10 @@ std::string random_key(std::mt19937_64& rng, int style) {
       for (size_t n = rng() % 12; n > 0; --n) key.push_back("\0ab\xff"[rng() % 4]);
       return key.empty() ? std::string(1, '\0') : key;
     }
-    case 1:
-      return "/registry/pods/namespace-" + std::to_string(rng() % 30) + "/pod-" + std::to_string(rng() % 500);
+    case 1: {
+      const std::string pod = std::to_string(rng() % 500);
+      return "/registry/pods/namespace-" + std::to_string(rng() % 30) + "/pod-" + pod;
+    }
     default:
       return std::to_string(rng());
   }

@@ -529,7 +529,10 @@ TEST_P(WatchRandom, EveryWatcherSeesItsHistoryOnceAndInOrder) {
   uint64_t compacted_cancels = 0, replies = 0, installs = 0;
   std::map<StreamId, std::vector<Follower>> asked;  // waiting for their created reply
 
-  auto key = [&] { return std::string(1, static_cast<char>('a' + rng() % 6)) + std::to_string(rng() % 4); };
+  auto key = [&] {
+    const std::string digit = std::to_string(rng() % 4);
+    return std::string(1, static_cast<char>('a' + rng() % 6)) + digit;
+  };
   auto apply_to = [&](Store& store, const Command& command) {
     ApplyResult result = store.apply(command);
     // what a previous value is, independently of the hub: the state before this entry

@@ -242,10 +242,11 @@ TEST_F(BadInput, FrameSoup) {
       std::string body(random() % (random() % 8 == 0 ? 9000 : 20), 'm');
       switch (random() % 9) {
         case 0:
-        case 1:
-          peer.send(frame(kHeaders, kEndHeaders | (random() % 8 == 0 ? kEndStream : 0), stream,
-                          grpc_headers(paths[random() % std::size(paths)])));
+        case 1: {
+          const auto block = grpc_headers(paths[random() % std::size(paths)]);
+          peer.send(frame(kHeaders, kEndHeaders | (random() % 8 == 0 ? kEndStream : 0), stream, block));
           break;
+        }
         case 2:
         case 3:
           peer.send(frame(kData, random() % 4 == 0 ? kEndStream : 0, stream, message(body)));
@@ -253,9 +254,11 @@ TEST_F(BadInput, FrameSoup) {
         case 4:
           peer.send(frame(kReset, 0, stream, number(random() % 14)));
           break;
-        case 5:
-          peer.send(frame(kWindowUpdate, 0, random() % 2 ? 0 : stream, number(1 + random() % 100'000)));
+        case 5: {
+          const auto increment = number(1 + random() % 100'000);
+          peer.send(frame(kWindowUpdate, 0, random() % 2 ? 0 : stream, increment));
           break;
+        }
         case 6:
           peer.send(frame(kSettings, 0, 0, std::string("\0\4", 2) + number(random() % 100'000)));
           break;

@@ -188,8 +188,9 @@ TEST(ClientFuzz, RandomFramesFromTheServer) {
     for (int i = 0; i < 20; ++i) {
       std::string payload(random() % 40, '\0');
       for (char& c : payload) c = static_cast<char>(random() % 2 ? random() : 0x88);
-      server.send(frame(static_cast<uint8_t>(random() % 10), static_cast<uint8_t>(random() % 2 ? random() : 4),
-                        random() % 12, payload));
+      const uint32_t stream_id = random() % 12;
+      const auto flags = static_cast<uint8_t>(random() % 2 ? random() : 4);
+      server.send(frame(static_cast<uint8_t>(random() % 10), flags, stream_id, payload));
       loop.settle();
     }
     server.hang_up();

@@ -160,7 +160,8 @@ TEST(OutQueue, KeepsTheOrder) {
       got.append(buffer, result.bytes);
     };
     for (int i = 0; i < 300; ++i) {
-      std::string piece(random() % (random() % 4 == 0 ? 30'000 : 300), static_cast<char>('a' + random() % 26));
+      const char filler = static_cast<char>('a' + random() % 26);
+      std::string piece(random() % (random() % 4 == 0 ? 30'000 : 300), filler);
       expected += piece;
       if (random() % 2) {
         queue.append(std::string_view(piece));
@@ -191,7 +192,8 @@ TEST(MessageQueue, PartsAndSplits) {
       std::vector<Bytes> parts;
       std::string whole;
       for (size_t n = random() % 4; n > 0; --n) {
-        std::string part(random() % 2 ? random() % 5000 : random() % 3, static_cast<char>('A' + random() % 26));
+        const char filler = static_cast<char>('A' + random() % 26);
+        std::string part(random() % 2 ? random() % 5000 : random() % 3, filler);
         whole += part;
         parts.push_back(Bytes::copy(part));
       }

@@ -182,9 +182,11 @@ TEST_F(LogModel, AgreesWithPaper) {
         case 1:
           compact();
           break;
-        case 2:
-          log_.trim_memory(Index(paper_.start + below(paper_.terms.size() + 1)), below(1000));
+        case 2: {
+          const auto bytes_max = below(1000);
+          log_.trim_memory(Index(paper_.start + below(paper_.terms.size() + 1)), bytes_max);
           break;
+        }
         case 3:
           if (below(10) == 0) reset();
           break;

@@ -254,7 +254,8 @@ class Run {
     m.logger.inner = std::exchange(m.world.log, &m.logger);
     if (faulty_ && !m.keeper && prng().chance(0.25)) {
       sim_.set_crash_point_end(prng().chance(0.5) ? End::kKill : End::kPowerCut);
-      sim_.disk(m.host).crash_at_operation(1 + prng().below(prng().chance(0.5) ? 6 : 40), prng().chance(0.5));
+      const bool before = prng().chance(0.5);
+      sim_.disk(m.host).crash_at_operation(1 + prng().below(prng().chance(0.5) ? 6 : 40), before);
       note("crash point set", m.name);
     }
     sim_.post(m.host, [this, &m] { bootstrap(m); });

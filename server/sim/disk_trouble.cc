@@ -112,7 +112,8 @@ void DiskTrouble::rot_segment(const std::string& path, uint64_t size) {
   ++counters_->rotten_segments;
   damaged_.insert(file_name(path));
   for (uint64_t i = 0; i < bits; ++i) {
-    Status flipped = disk(member).flip_bit(path, prng_.below(size), static_cast<int>(prng_.below(8)));
+    const int bit = static_cast<int>(prng_.below(8));
+    Status flipped = disk(member).flip_bit(path, prng_.below(size), bit);
     if (!flipped.is_ok()) return;
   }
 }

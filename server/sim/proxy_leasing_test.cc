@@ -370,10 +370,11 @@ class Trial final : private net::ClientCallHandler {
     switch (prng_.below(8)) {
       case 0:
         return send_write(client, "KV/DeleteRange", delete_range(any_key(client), ""), "");
-      case 1:
+      case 1: {
         if (at_home_) return next(client);
-        return send_write(client, "KV/DeleteRange",
-                          delete_range(any_key(client), prng_.chance(0.8) ? any_key(client) : "z"), "");
+        const std::string range_end = prng_.chance(0.8) ? any_key(client) : "z";
+        return send_write(client, "KV/DeleteRange", delete_range(any_key(client), range_end), "");
+      }
       case 2: {
         TxnRequest txn;
         if_exists(txn, any_key(client));
@@ -407,8 +408,10 @@ class Trial final : private net::ClientCallHandler {
         return w_.cluster.end(m, io::sim::End::kKill);
       case 2:
         return w_.link_to_members(p, false);
-      case 3:
-        return world.pause(prng_.chance(0.7) ? proxy : member, prng_.between(kSecond, 14 * kSecond));
+      case 3: {
+        const io::Nanos duration = prng_.between(kSecond, 14 * kSecond);
+        return world.pause(prng_.chance(0.7) ? proxy : member, duration);
+      }
       case 4:
         return world.set_link(member, proxy, false);
       case 5:

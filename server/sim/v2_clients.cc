@@ -57,7 +57,8 @@ void Clients::schedule_next(Client& client, bool at_once) {
     if (prng_.chance(0.02)) client.member = prng_.below(kMembers);
     const Nanos timeout = bursting() ? kBurstTimeout : timeout_;
     // Some requests time out just as the response is due, so their outcome is unknown without any fault.
-    send_request(client, choose(), prng_.chance(0.03) ? prng_.delay(kMillisecond) : timeout);
+    const Nanos limit = prng_.chance(0.03) ? prng_.delay(kMillisecond) : timeout;
+    send_request(client, choose(), limit);
   });
 }
 

@@ -174,7 +174,8 @@ TEST_F(V2Tree, LoadingGivesWhatApplyingGave) {
     auto draw = [&random](uint64_t below) { return std::exchange(random, random / below) % below; };
     std::string path = "/1";
     for (uint64_t depth = 1 + draw(3); depth > 0; --depth) path += "/" + std::to_string(draw(3));
-    Command c = command(static_cast<Method>(1 + draw(4)), path, draw(2) == 0 ? "" : "value");
+    const char* value = draw(2) == 0 ? "" : "value";
+    Command c = command(static_cast<Method>(1 + draw(4)), path, value);
     c.time += static_cast<int64_t>(step) * kSecond;
     c.dir = draw(4) == 0;
     c.recursive = draw(4) == 0;

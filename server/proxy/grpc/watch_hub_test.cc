@@ -302,7 +302,10 @@ TEST_P(WatchHubModel, EachWatcherGetsWhatAMemberCouldHaveSent) {
     if (below(20) == 0) compacted = std::max(compacted, newest - below(8));
     if (below(50) == 0) reconnect();
     if (below(2) == 0) answer_requests();
-    if (below(4) == 0) set_slow(std::next(starts.begin(), below(starts.size()))->first, below(3) == 0);
+    if (below(4) == 0) {
+      const bool is_slow = below(3) == 0;
+      set_slow(std::next(starts.begin(), below(starts.size()))->first, is_slow);
+    }
     for (const auto& cursor : std::map(cursors))
       if (below(3) > 0) advance(cursor.first);
   }
