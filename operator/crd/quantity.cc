@@ -34,6 +34,7 @@ Result<int64_t> parse_quantity(std::string_view text) {
   const std::optional<double> multiplier = quantity_multiplier(text.substr(end));
   if (!digits || !multiplier) return bad_quantity(text);
   const double bytes = std::ceil(number / scale * *multiplier);
+  if (std::isnan(bytes)) return bad_quantity(text);  // both number and scale overflowed
   if (bytes >= static_cast<double>(std::numeric_limits<int64_t>::max())) return bad_quantity(text);
   return static_cast<int64_t>(bytes);
 }
