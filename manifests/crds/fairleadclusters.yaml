@@ -225,7 +225,7 @@ spec:
                     maxProperties: 64
                     additionalProperties: {type: string, maxLength: 4096}
               tls:
-                description: TLS for peer and client connections. If unset, all connections use plain HTTP. Adding or removing it restarts the members one at a time; new certificates need no restart.
+                description: TLS for peer and client connections. If unset, all connections use plain HTTP. A change needs no restart, except that adding or removing TLS replaces the pods one at a time.
                 type: object
                 x-kubernetes-validations:
                 - rule: "has(self.secretName) == (self.mode == 'Secret')"
